@@ -33,7 +33,11 @@ const (
 //   - Revision 1 is that of release 1.2.0.
 //   - Revision 2 adds the requests of pub/sub and renewals without the value. It also announces
 //     that the node allows other nodes to purge tombstones early.
-const Protocol = 2
+//   - Revision 3 adds atomic databases.
+const Protocol = 3
+
+// AtomicProtocol is the first revision with atomic databases.
+const AtomicProtocol = 3
 
 // Member is what this node knows about one node.
 type Member struct {

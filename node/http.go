@@ -30,7 +30,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		Status:           n.status,
 		Quotas:           n.quotas,
 		Backups:          n.backups,
-		Coordinator:      n.replication,
+		Coordinator:      n.router,
 		Cluster:          n.membership,
 		Store:            n.store,
 		Operations:       n,

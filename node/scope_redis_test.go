@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/test/resptest"
 )
@@ -86,6 +87,11 @@ var commandExamples = map[string][]string{
 
 	"lmpop":       {"lmpop 1 $KEY left", "lmpop 2 $OWN $KEY left"},
 	"zmpop":       {"zmpop 1 $KEY min", "zmpop 2 $OWN $KEY min"},
+	"blmpop":      {"blmpop 1 1 $KEY left", "blmpop 1 2 $OWN $KEY left"},
+	"bzmpop":      {"bzmpop 1 1 $KEY min", "bzmpop 1 2 $OWN $KEY min"},
+	"blmove":      {"blmove $KEY $OWN left left 1", "blmove $OWN $KEY left left 1"},
+	"bitop":       {"bitop or $KEY $OWN", "bitop or $OWN $KEY"},
+	"xread":       {"xread streams $KEY 0", "xread block 1 streams $OWN $KEY 0 0"},
 	"sintercard":  {"sintercard 1 $KEY", "sintercard 2 $OWN $KEY"},
 	"zintercard":  {"zintercard 1 $KEY", "zintercard 2 $OWN $KEY"},
 	"zunion":      {"zunion 1 $KEY", "zunion 2 $OWN $KEY"},
@@ -209,7 +215,7 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 					replies := runExample(c, example, "$KEY", input, "$PREFIX", input, "$OWN", "config/web/own")
 					check(example+" with "+input, strings.Join(replies, "\n"))
 					isForeign := text != shopToken && !strings.HasPrefix(input, "config/web/")
-					mustFail := isForeign && strings.Contains(example, "$KEY") && !strings.ContainsAny(example, ";(")
+					mustFail := isForeign && !cmd.AtomicOnly && strings.Contains(example, "$KEY") && !strings.ContainsAny(example, ";(")
 					if mustFail && !strings.HasPrefix(replies[0], "-NOPERM") && !strings.HasPrefix(replies[0], "-CROSSSLOT") {
 						t.Errorf("%s with %s: got %s, want NOPERM; if the arguments are invalid, add the command to commandExamples", example, input, replies[0])
 					}
@@ -218,6 +224,33 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNoCommandLeavesItsScopeInAnAtomicDatabase(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, "admin "+adminToken+"\nwrite "+webToken+" prefix=9/web:\n")
+	n.createAtomic(t, atomicdb.Settings{})
+	admin := n.dialAs(t, adminToken)
+	admin.want("select 9", "+OK", "mset other "+canary+" "+canary+" 1", "+OK", "watch other "+canary, "+OK")
+	for _, name := range command.Names() {
+		cmd, _ := command.Find([]byte(name))
+		examples := commandExamples[name]
+		if examples == nil && cmd.KeyArgs.First > 0 {
+			examples = keyExamples(cmd)
+		}
+		for _, example := range examples {
+			for _, commands := range []string{example, "multi;" + example + ";exec"} {
+				c := n.dialAs(t, webToken)
+				got := strings.Join(runExample(c, commands, "$KEY", "other", "$PREFIX", "", "$OWN", "web:own"), " ")
+				mustFail := strings.Contains(example, "$KEY") && !strings.ContainsAny(commands, ";(")
+				if strings.Contains(got, canary) || mustFail && !strings.HasPrefix(got, "-NOPERM") {
+					t.Errorf("%s: got %.200s", commands, got)
+				}
+				_ = c.Close()
+			}
+		}
+	}
+	admin.want("multi", "+OK", "get other", "+QUEUED", "exec", canary)
 }
 
 func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {

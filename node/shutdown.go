@@ -76,6 +76,7 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 			return n.server.Close()
 		}},
 		{awaited: "writes to other members", deadline: requestsEnd, run: func(context.Context) error {
+			n.databases.Close()
 			n.replication.Close()
 			return nil
 		}},

@@ -47,12 +47,22 @@ func matchesTag(headers []string, etag string, strong bool) bool {
 			var tag string
 			var isWeak bool
 			tag, isWeak, rest = cutTag(rest)
-			if tag == etag && !(isWeak && strong) {
+			if isSameTag(tag, etag) && !(isWeak && strong) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// isSameTag reports whether two quoted tags identify the same write.
+func isSameTag(a, b string) bool {
+	if a == b {
+		return true
+	}
+	v, errA := version.Parse(strings.Trim(a, `"`))
+	w, errB := version.Parse(strings.Trim(b, `"`))
+	return errA == nil && errB == nil && v.IsWriteBack() && v.IsSameWrite(w)
 }
 
 // findForeignTag returns the first tag in the headers that is not a snakes ETag, truncated for an

@@ -47,6 +47,9 @@ func (c *call) result() resp.Reply {
 // ServeBatch implements transport.Handler.
 func (s *session) ServeBatch() (hasMore bool) {
 	s.isBusy.Store(true)
+	if s.blocked != nil {
+		s.serveBlocked()
+	}
 	s.updateGrant()
 	s.isDebug = s.server.config.Log.IsDebug()
 	s.batchStart = s.writeCount()
@@ -63,9 +66,9 @@ func (s *session) ServeBatch() (hasMore bool) {
 		} else {
 			break
 		}
-		hasMore = s.executor.IsBatchFull()
+		hasMore = s.executor.IsBatchFull() || s.blocked != nil
 	}
-	s.completeCalls(false)
+	s.completeCalls(s.blocked != nil)
 	s.publish()
 	s.conn.SetLargeBatches(s.executor.WantsLargeBatches())
 	return hasMore
@@ -160,7 +163,9 @@ func (s *session) handle(args [][]byte) {
 		s.completeCalls(true)
 	}
 	if !s.replyFromCache(cmd, args) {
-		s.calls = append(s.calls, s.start(cmd, args))
+		if c := s.start(cmd, args); s.blocked == nil {
+			s.calls = append(s.calls, c)
+		}
 	}
 	s.client.HasRunCommand = true
 }
@@ -168,7 +173,7 @@ func (s *session) handle(args [][]byte) {
 // replyFromCache is the fast path for reads after READONLY. It reports whether it has replied.
 func (s *session) replyFromCache(cmd *command.Command, args [][]byte) bool {
 	readsKey := cmd.Apply != nil && cmd.Flags&command.ReadOnly != 0 && len(args) > cmd.KeyArgs.First
-	if !s.client.LocalReads || len(s.calls) > 0 || !readsKey {
+	if !s.client.LocalReads || len(s.calls) > 0 || !readsKey || cmd.AtomicOnly {
 		return false
 	}
 	key, err := s.database().Key(args[cmd.KeyArgs.First])
@@ -191,6 +196,7 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 	c := &call{name: cmd.Name, cmd: cmd, args: args, view: s.view, database: s.client.Database}
 	s.executor.Trace = &c.trace
 	switch {
+	case s.startIfAtomic(c):
 	case cmd.Apply != nil:
 		s.startOnKey(c, cmd, args)
 	case cmd.Plan != nil:
@@ -271,6 +277,10 @@ func (s *session) rename(c *call, plan *command.Plan) {
 	keys, problem := s.resolveKeys(plan)
 	if keys == nil {
 		c.reply = problem
+		return
+	}
+	if err := s.checkOrdinary(keys); err != nil {
+		c.reply = errreply.ForRead(err)
 		return
 	}
 	s.executor.Rename(keys[0], keys[1], plan.Rename.IfAbsent, &c.reply)

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
@@ -47,6 +48,8 @@ type Config struct {
 
 	Coordinator access.Backend
 	Store       access.LocalStore
+	// Databases runs the commands of atomic databases. If it is nil, there are none.
+	Databases *atomicdb.Databases
 	// Now returns the cluster time, by which values expire, and whether this node knows it. ToWall converts
 	// an expiry time to wall time. See replication.ClusterTime.
 	Now    func() (now time.Time, known bool)
@@ -109,7 +112,7 @@ type Server struct {
 	feeder     transport.Feeder
 	started    time.Time
 	slowLog    *slowlog.Log
-	blocked    atomic.Int64 // sessions in WAIT or WAITAOF
+	blocked    atomic.Int64 // sessions in a blocking command
 
 	failedLines, slowLines requestlog.LineLimiter
 
@@ -147,6 +150,7 @@ func New(config Config) *Server {
 // view is the data as the connections with one grant may use it. A session reaches keys only through
 // its view. Each view has its own scan cursors.
 type view struct {
+	policy    *access.Policy
 	keyspace  keyspace.Keyspace
 	execution executor.Config
 
@@ -164,12 +168,14 @@ func (s *Server) newView(policy *access.Policy) *view {
 		return admission.Limit{Share: l.For(app), OnOverload: c.OnOverload}
 	}
 	v := &view{
+		policy:   policy,
 		requests: limit(c.Limits.Requests), readAhead: limit(s.readAhead),
 		scriptContext: backpressure.WithApplication(context.Background(), app),
 		keyspace: keyspace.Keyspace{
 			Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead,
 		},
 		execution: executor.Config{
+			Databases: c.Databases, Quota: policy,
 			Coordinator: coordinator, Store: store, Internal: c.Coordinator, MaxValue: c.MaxValue,
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall},
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),

@@ -53,6 +53,8 @@ type session struct {
 	// isBusy is set from the start of a batch until its replies have been sent. Any goroutine may read it.
 	isBusy atomic.Bool
 
+	blocked *blockedCall // the command that starts the next batch, or nil
+
 	isInScript  bool // a script is running without atomicity
 	transaction transaction
 	calls       []*call // commands whose replies are pending, in order

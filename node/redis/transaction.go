@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -21,6 +22,8 @@ const (
 	severalKeys = "/"
 )
 
+const errUnguarded = errreply.Error("EXECABORT Transaction discarded because WATCH was rejected.")
+
 var queued = resp.StatusText("QUEUED")
 
 // transaction is the MULTI and WATCH state of a session. It implements command.Transaction.
@@ -29,6 +32,7 @@ type transaction struct {
 	queue   *queue // nil outside MULTI
 	memory  admission.Reservation
 	watch   *executor.Watch // nil without WATCH
+	watches atomicWatches   // takes its place in an atomic database
 	// unguarded is the key of a rejected WATCH, or severalKeys. EXEC aborts unless it is empty.
 	unguarded string
 }
@@ -63,6 +67,7 @@ func (t *transaction) poison() {
 func (t *transaction) reset() {
 	t.queue = nil
 	t.watch = nil
+	t.watches = atomicWatches{}
 	t.unguarded = ""
 	t.memory.ShrinkTo(0)
 }
@@ -91,13 +96,7 @@ func (t *transaction) enqueue(cmd *command.Command, args [][]byte) error {
 			return err
 		}
 	}
-	kept := slices.Clone(args)
-	for i, arg := range args {
-		if len(arg) <= resp.SmallWord {
-			kept[i] = bytes.Clone(arg) // it points into the read buffer
-		}
-	}
-	q.commands = append(q.commands, queuedCommand{cmd, kept})
+	q.commands = append(q.commands, queuedCommand{cmd, keepArgs(args)})
 	return nil
 }
 
@@ -120,8 +119,9 @@ func (t *transaction) Discard() resp.Reply {
 	return resp.OK
 }
 
-// Exec implements command.Transaction. Commands run in order, and consecutive commands on one key are
-// atomic. After WATCH the client relies on full atomicity, so all commands must concern the watched key.
+// Exec implements command.Transaction. In an ordinary database, commands run in order, and consecutive
+// commands on one key are atomic. After WATCH the client relies on full atomicity, so all commands must then
+// concern the watched key.
 func (t *transaction) Exec() resp.Reply {
 	if !t.isOpen() {
 		return resp.Errorf("ERR EXEC without MULTI")
@@ -129,11 +129,17 @@ func (t *transaction) Exec() resp.Reply {
 	defer t.reset()
 	commands := t.queue.commands
 	barrier := slices.IndexFunc(commands, queuedCommand.isBarrier)
-	switch {
+	switch isAtomic, err := t.session.isAtomic(); {
 	case t.queue.poisoned:
 		return resp.Errorf("EXECABORT Transaction discarded because of previous errors.")
 	case t.unguarded != "":
-		return resp.Errorf("EXECABORT Transaction discarded because WATCH was rejected.")
+		return errUnguarded.Reply()
+	case err != nil:
+		return errreply.ForRead(err)
+	case isAtomic:
+		return t.execAtomic()
+	case t.watches.keys != nil:
+		return atomicrun.ErrOtherDatabase.Reply()
 	case t.watch != nil && barrier >= 0:
 		return resp.Errorf(
 			"%s after WATCH, a transaction may only contain commands on the watched key, which excludes %s",
@@ -148,6 +154,11 @@ func (t *transaction) Exec() resp.Reply {
 	case outcome.Failure.Kind == resp.Error && barrier < 0 && (outcome.Tasks == 1 || !mayHaveWritten):
 		return outcome.Failure // it applies to the whole transaction
 	}
+	return t.collectReplies(calls, mayHaveWritten)
+}
+
+// collectReplies returns the reply to EXEC.
+func (t *transaction) collectReplies(calls []*call, mayHaveWritten bool) resp.Reply {
 	replies := make([]resp.Reply, 0, len(calls))
 	for _, c := range calls {
 		reply := c.result()
@@ -190,6 +201,12 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 		t.poison()
 		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
 	}
+	if isAtomic, err := t.session.isAtomic(); err != nil {
+		t.unguarded = severalKeys
+		return errreply.ForRead(err)
+	} else if isAtomic {
+		return t.watchAtomic(names)
+	}
 	key, err := t.session.database().Key(names[0])
 	isOther := func(name []byte) bool { return !bytes.Equal(name, names[0]) }
 	switch {
@@ -218,6 +235,10 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 // Unwatch implements command.Transaction.
 func (t *transaction) Unwatch() resp.Reply {
 	t.watch = nil
+	t.watches = atomicWatches{}
 	t.unguarded = ""
+	if !t.isOpen() {
+		t.memory.ShrinkTo(0)
+	}
 	return resp.OK
 }

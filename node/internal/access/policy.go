@@ -48,8 +48,8 @@ func (p *Policy) Narrow(prefix string) (string, error) {
 	return prefix, p.CheckRead(prefix)
 }
 
-// narrowWrite is like Narrow, for an operation that deletes the keys.
-func (p *Policy) narrowWrite(prefix string) (string, error) {
+// NarrowWrite is like Narrow, for an operation that deletes the keys.
+func (p *Policy) NarrowWrite(prefix string) (string, error) {
 	if p.Grant.DenyBulkDelete {
 		return "", errkind.Errorf(errkind.ErrForbidden,
 			"%s cannot flush a database or delete by prefix, because it has bulk-delete=deny.", p.subject())
@@ -112,3 +112,6 @@ func (v *Views[V]) For(grant token.Grant) V {
 	v.views[grant] = view
 	return view
 }
+
+// CountKey counts an operation for the busiest keys. Only the commands of atomic databases need to call it.
+func (p *Policy) CountKey(key string, isWrite bool) { p.hotKeys.count(key, isWrite) }

@@ -146,17 +146,46 @@ func (p *Policy) reserve(growth int64) (reservation, error) {
 	if ok {
 		return reservation{p.meter, growth}, nil
 	}
+	return reservation{}, p.reject(growth, shouldWarn)
+}
+
+// reject returns the error for a write that exceeds the size limit.
+func (p *Policy) reject(growth int64, shouldWarn bool) error {
 	limit := p.Grant.MaxSizeText()
 	if shouldWarn {
 		p.meter.log.Warn("rejecting writes that exceed the size limit of a token",
 			"token", p.Grant.Label(), "max_size", limit)
 	}
 	if growth > p.Grant.MaxSize {
-		return reservation{}, errkind.Errorf(errkind.ErrQuota,
+		return errkind.Errorf(errkind.ErrQuota,
 			"%s is limited to max-size=%s, and this value alone needs more disk space. "+
 				"Raise the limit in the token file.", p.subject(), limit)
 	}
-	return reservation{}, errkind.Errorf(errkind.ErrQuota,
+	return errkind.Errorf(errkind.ErrQuota,
 		"%s has reached its limit of max-size=%s, so it cannot add data. "+
 			"Delete keys, or raise the limit in the token file.", p.subject(), limit)
+}
+
+// CheckGrowth admits a transaction of an atomic database that increases the usage of the scope by growth
+// bytes. unstored is the growth of the earlier transactions that the store does not show yet.
+//
+// A removal may use up to twice the limit. Workers can then drain a queue although each job takes more space
+// while it runs, and a client cannot evade the limit by removing something in each transaction.
+func (p *Policy) CheckGrowth(growth, unstored int64, isRemoval bool) error {
+	if p.meter == nil {
+		return nil
+	}
+	limit := p.Grant.MaxSize
+	if isRemoval {
+		limit = max(limit, 2*limit) // it may overflow
+	}
+	ok, shouldWarn := p.meter.reserve(0, limit-unstored)
+	if !ok || growth > limit {
+		return p.reject(growth, shouldWarn)
+	}
+	// The measurement is reused for a while, during which a write-back can take the growth out of unstored.
+	p.meter.mu.Lock()
+	defer p.meter.mu.Unlock()
+	p.meter.stored += growth
+	return nil
 }

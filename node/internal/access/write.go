@@ -146,7 +146,7 @@ func (l *limitedUpdate) explain(err error) error {
 func (c *Coordinator) DeletePrefix(
 	ctx context.Context, d replication.PrefixDeletion,
 ) (replication.PrefixDeleted, receipt, error) {
-	prefix, err := c.policy.narrowWrite(d.Prefix)
+	prefix, err := c.policy.NarrowWrite(d.Prefix)
 	if err != nil {
 		return replication.PrefixDeleted{}, receipt{}, err
 	}
@@ -157,7 +157,7 @@ func (c *Coordinator) DeletePrefix(
 // Flush deletes all keys that start with prefix, except those for which skip returns true. skip may
 // be nil. Unlike DeletePrefix, it also deletes values that clients update in the meantime.
 func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key string) bool, l level) (int, error) {
-	prefix, err := c.policy.narrowWrite(prefix)
+	prefix, err := c.policy.NarrowWrite(prefix)
 	if err != nil {
 		return 0, err
 	}

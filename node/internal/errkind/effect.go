@@ -11,6 +11,7 @@ import (
 // rejections are the errors with which a node rejects a write before any replica receives it.
 var rejections = []error{
 	ErrOverloaded, ErrStarting, ErrForbidden, ErrQuota, ErrNoQuorum, membership.ErrNotSynced,
+	ErrDatabaseBusy, ErrDatabaseState, ErrTransactionSize,
 	replication.ErrClosed, replication.ErrNotReady, replication.ErrBehind,
 	replication.ErrClusterTimeUnknown, replication.ErrFenced, replication.ErrReadOnly, replication.ErrMemoryFull,
 }

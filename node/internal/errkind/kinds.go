@@ -54,6 +54,16 @@ var (
 	ErrUnconfirmed = errors.New("no majority has acknowledged the message")
 )
 
+// These errors reject a request for an atomic database.
+var (
+	// ErrDatabaseBusy means that the database cannot run the request now.
+	ErrDatabaseBusy = errors.New("database is busy")
+	// ErrDatabaseState means that the contents or the mode of the database do not allow the request.
+	ErrDatabaseState = errors.New("not possible in this database")
+	// ErrTransactionSize means that a transaction was rolled back because it exceeded a limit.
+	ErrTransactionSize = fmt.Errorf("transaction is %w", ErrTooLarge)
+)
+
 // ErrOverloaded means that the node rejected a request without starting it. A peer treats it like a
 // request that was never sent: it had no effect, and the node is not considered failed.
 var ErrOverloaded = fmt.Errorf("overloaded: %w", replication.ErrNotSent)
@@ -158,6 +168,8 @@ var kinds = []Kind{
 	newKind(membership.ErrDuplicateID, "twin", Conflict, "conflict", "Node id is taken",
 		"Another live process has the same node id."),
 
+	newKind(ErrDatabaseBusy, "database-busy", Unavailable, "not-ready", "Database is busy", ""),
+	newKind(ErrDatabaseState, "database-state", Conflict, "conflict", "Not possible in this database", ""),
 	newKind(ErrNoQuorum, "no-quorum", Unavailable, "not-ready", "No majority of members", ""),
 	newKind(ErrUnconfirmed, "unconfirmed", Unavailable, "quorum", "Message not acknowledged", ""),
 	newKind(ErrBadParameter, "bad-parameter", Invalid, "bad-parameter", "Bad parameter", ""),

@@ -81,6 +81,16 @@ func (n *Notifier) isEnabled(key string, class byte) bool {
 	return false
 }
 
+// IsEnabledWithin reports whether any scope has enabled events for keys that start with prefix.
+func (n *Notifier) IsEnabledWithin(prefix string) bool {
+	for scope := range n.current() {
+		if strings.HasPrefix(prefix, scope) || strings.HasPrefix(scope, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
 // HandleInternal implements pubsub.Config.OnInternal.
 func (n *Notifier) HandleInternal(m pubsub.Message) {
 	v, err := version.Decode(m.Payload)
@@ -140,7 +150,7 @@ func (n *Notifier) eventsOf(t *replication.Transition) (events []event) {
 	switch {
 	case t.After.Deleted && !existed:
 		return events
-	case t.After.Deleted && n.isRenamed(t.Before.Version):
+	case t.After.Deleted && (t.After.Version.Cause() == version.ByRename || n.isRenamed(t.Before.Version)):
 		return append(events, event{"rename_from", 'g'})
 	case t.After.Deleted:
 		return append(events, event{"del", 'g'})

@@ -183,7 +183,6 @@ func TestUnknownCommandErrors(t *testing.T) {
 		"nosuch a b\x01 " + strings.Repeat("x", 1000) + " y": "ERR unknown command 'nosuch', with args beginning with: 'a' 'b",
 		"cluster slots": "ERR unknown command 'cluster'",
 		"module list":   "ERR unknown command 'module'",
-		"BLPOP a 0":     "UNSUPPORTED unknown command 'BLPOP': snakes does not support blocking pops, because it is not a job queue",
 		"xack log g 1":  "UNSUPPORTED unknown command 'xack': snakes does not support consumer groups",
 		"move a 1":      "UNSUPPORTED unknown command 'move'",
 	} {

@@ -166,6 +166,11 @@ var bitCommands = []Command{
 		Since: "2.6.0", Group: "bitmap", Summary: "Counts the set bits",
 	},
 	{
+		Name: "bitop", Arity: -4, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: KeyArgs{2, -1, 1},
+		Plan: planBitOp, AtomicOnly: true,
+		Since: "2.6.0", Group: "bitmap", Summary: "Combines values bit by bit and stores the result",
+	},
+	{
 		Name: "bitpos", Arity: -3, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
 		Apply: onString(bitPos),
 		Since: "2.8.7", Group: "bitmap", Summary: "Finds the first set or clear bit",

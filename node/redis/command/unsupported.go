@@ -58,14 +58,13 @@ func CodeOf(f resp.Feature) string {
 var unsupported = byCommand(map[resp.Feature]string{
 	resp.FieldTTLs: `hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime
 		hpttl hsetex httl`,
-	resp.BlockingPops:   "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin",
 	resp.ConsumerGroups: "xack xackdel xautoclaim xclaim xdelex xgroup xpending xreadgroup",
 	resp.Geospatial: `geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
 		georadiusbymember_ro geosearch geosearchstore`,
 	resp.HyperLogLogs:  "pfadd pfcount pfmerge",
 	resp.Functions:     "fcall fcall_ro",
 	resp.Serialization: "dump migrate restore",
-	resp.OtherCommand:  "bitop delex digest lcs move msetex sort sort_ro swapdb",
+	resp.OtherCommand:  "delex digest lcs move msetex sort sort_ro swapdb",
 })
 
 // absent holds further commands that snakes lacks. Clients expect "ERR unknown command" for them, but
@@ -107,12 +106,7 @@ func Unsupported(name []byte) (resp.Reply, bool) {
 	if !found {
 		return resp.Reply{}, false
 	}
-	reason := ""
-	if feature == resp.BlockingPops {
-		reason = ", because it is not a job queue: each change rewrites the whole collection"
-	}
-	reply := resp.Errorf("%s unknown command '%s': snakes does not support %s%s",
-		CodeUnsupported, name, feature, reason)
+	reply := resp.Errorf("%s unknown command '%s': snakes does not support %s", CodeUnsupported, name, feature)
 	return reply.Lacking(feature), true
 }
 

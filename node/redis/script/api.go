@@ -32,6 +32,7 @@ type session struct {
 	// calls is recorded if the script may be suspended. nonAtomic is set once it has been resumed.
 	calls     []recordedCall
 	nonAtomic *nonAtomicRun
+	atomic    *atomicRun // nil outside atomic databases
 	// messages are those that the run has published, and messageBytes is their size.
 	messages     []pubsub.Message
 	messageBytes int64
@@ -110,7 +111,7 @@ func (s *session) execute(c lua.Call) resp.Reply {
 			// Commands cannot be interrupted, so they get no longer arguments than a client can send.
 			if limit := s.entry.MaxValue; limit > 0 && int64(len(arg)) > max(limit, keyspace.MaxName) {
 				s.noteMissing(resp.LargeValues)
-				return command.ValueTooLarge(limit)
+				return s.rejectTooLarge(c.Machine, command.ValueTooLarge(limit))
 			}
 			c.Alloc(len(arg))
 			args[i] = []byte(arg)
@@ -160,7 +161,13 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 		return reply
 	}
 	if c.Publish != nil {
-		return s.publish(c.Publish(args))
+		return s.rejectTooLarge(m, s.publish(c.Publish(args)))
+	}
+	if s.atomic != nil {
+		return s.atomic.call(m, c, args)
+	}
+	if c.AtomicOnly {
+		return c.NeedsAtomic()
 	}
 	if s.nonAtomic != nil {
 		return s.nonAtomic.call(m, s.turn, c, args)

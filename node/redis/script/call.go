@@ -69,7 +69,11 @@ func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
 
 // run runs the script once. It returns an error instead of a reply if the script was stopped.
 func (s *session) run(ctx context.Context) (reply resp.Reply, err error) {
-	err = s.engine.withMachine(ctx, func(m *lua.Machine, t *turn) error {
+	limit := s.engine.config.Time
+	if s.atomic != nil {
+		limit *= atomicTimeFactor
+	}
+	err = s.engine.withMachine(ctx, limit, func(m *lua.Machine, t *turn) error {
 		s.turn = t
 		m.Host = s
 		m.OnUndefined = s.noteUndefined

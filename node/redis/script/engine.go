@@ -123,7 +123,7 @@ func (e *Engine) compile(ctx context.Context, s *script) (*lua.Program, resp.Rep
 	if program != nil {
 		return program, resp.Reply{}
 	}
-	err := e.withMachine(ctx, func(m *lua.Machine, _ *turn) (err error) {
+	err := e.withMachine(ctx, e.config.Time, func(m *lua.Machine, _ *turn) (err error) {
 		program, err = m.Compile(s.body)
 		return err
 	})

@@ -28,14 +28,14 @@ type turn struct {
 
 // withMachine waits for a CPU slot and then calls f with a new machine. The slot is
 // charged to the application that ctx carries.
-func (e *Engine) withMachine(ctx context.Context, f func(*lua.Machine, *turn) error) error {
+func (e *Engine) withMachine(ctx context.Context, limit time.Duration, f func(*lua.Machine, *turn) error) error {
 	t := &turn{engine: e, ctx: ctx, app: backpressure.ApplicationOf(ctx)}
 	if !t.acquire() {
 		return errBusy
 	}
 	defer t.free()
 	defer t.freeMemory()
-	limits := lua.Limits{Time: e.config.Time, Clock: t.clock, Memory: e.config.Memory, Reserve: t.reserve}
+	limits := lua.Limits{Time: limit, Clock: t.clock, Memory: e.config.Memory, Reserve: t.reserve}
 	return f(lua.NewMachine(ctx, e.globals, limits), t)
 }
 

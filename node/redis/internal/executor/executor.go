@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -50,6 +51,9 @@ type Config struct {
 	Clock       Clock
 	// Internal stores the locks of renames.
 	Internal Updater
+	// Databases runs units, and Quota limits their disk space.
+	Databases *atomicdb.Databases
+	Quota     atomicdb.Quota
 	// IsMemberDown reports whether a member is unreachable. It must not block.
 	IsMemberDown func() bool
 	// MaxValue is the maximum value size in bytes.
@@ -117,6 +121,10 @@ type Executor struct {
 	// sharesLargeValue is set if several commands of the batch have shared the work on a large value.
 	sharesLargeValue bool
 
+	// units are the pending commands of an atomic database. There are none while the stage has tasks.
+	units        []*Unit
+	unitDatabase int
+
 	stage          stage
 	commandKind    Kind         // of the command whose steps are being added
 	transaction    *transaction // nil outside EXEC
@@ -156,6 +164,9 @@ func (e *Executor) BeginWrite() (ctx context.Context, err error) {
 // Begin starts a command on the given keys, for each of which the caller then calls Add. If the command
 // must not run concurrently with the open stage, Begin runs that stage first.
 func (e *Executor) Begin(kind Kind, keys ...string) {
+	if len(e.units) > 0 {
+		e.runUnits()
+	}
 	s := &e.stage
 	isSameKind := e.transaction == nil && s.kind == kind
 	isSameKey := len(s.tasks) == 1 && !slices.ContainsFunc(keys, func(key string) bool { return key != s.tasks[0].key })
@@ -256,7 +267,7 @@ func (e *Executor) ReadCached(
 	}
 	entry := e.entryOf(record, now)
 	reply = apply(&entry, args, now.Wall)
-	if reply.Items != nil && replySize(reply) > backpressure.SmallBody { // it can repeat the members of a collection
+	if reply.Items != nil && ReplySize(reply) > backpressure.SmallBody { // it can repeat the members of a collection
 		return resp.Reply{}, false
 	}
 	elapsed := time.Since(started)

@@ -55,11 +55,11 @@ func (b *replyBudget) errTooLarge() error {
 	return errreply.Error(fmt.Sprintf("ERR the reply would exceed %d bytes; request less data at a time", b.limit))
 }
 
-// replySize returns the approximate memory usage of a reply.
-func replySize(r resp.Reply) int64 {
+// ReplySize returns the approximate memory usage of a reply.
+func ReplySize(r resp.Reply) int64 {
 	size := int64(len(r.Text)) + command.ReplyOverhead
 	for _, item := range r.Items {
-		size += replySize(item)
+		size += ReplySize(item)
 	}
 	return size
 }
@@ -67,7 +67,7 @@ func replySize(r resp.Reply) int64 {
 // ChargeReply accounts for a reply that no task produced. It returns that reply, or an error reply if
 // the unsent replies would be too large.
 func (e *Executor) ChargeReply(reply resp.Reply) resp.Reply {
-	if err := e.replies.charge(replySize(reply)); err != nil {
+	if err := e.replies.charge(ReplySize(reply)); err != nil {
 		return errreply.ForRead(err)
 	}
 	return reply
@@ -78,7 +78,7 @@ func (e *Executor) ChargeReply(reply resp.Reply) resp.Reply {
 // state of the connection.
 func (e *Executor) ReserveKeyless(reply resp.Reply) resp.Reply {
 	b := &e.replies
-	size := replySize(reply)
+	size := ReplySize(reply)
 	if err := b.charge(size); err != nil {
 		return errreply.ForRead(err)
 	}

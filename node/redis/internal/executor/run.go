@@ -18,6 +18,9 @@ import (
 
 // Run runs the open stage. Afterwards every step that was added has its reply.
 func (e *Executor) Run() {
+	if len(e.units) > 0 {
+		e.runUnits()
+	}
 	if len(e.stage.tasks) == 0 {
 		return
 	}

@@ -93,7 +93,7 @@ func (e *Executor) applySteps(t *task, entry *command.Entry, now time.Time) erro
 		}
 		t.steps[i].found = entry.Exists
 		*s.Reply = s.Apply(entry, s.Args, now)
-		size := replySize(*s.Reply)
+		size := ReplySize(*s.Reply)
 		if err := e.replies.charge(size); err != nil {
 			refund()
 			return err

@@ -13,11 +13,16 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Coordinator lists and deletes keys across the cluster.
-type Coordinator interface {
+// Lister lists keys.
+type Lister interface {
 	List(
 		ctx context.Context, span replication.Span, level replication.Level,
 	) (replication.Listing, replication.Receipt, error)
+}
+
+// Coordinator lists and deletes keys across the cluster.
+type Coordinator interface {
+	Lister
 	Flush(
 		ctx context.Context, prefix string, skip func(key string) bool, level replication.Level,
 	) (deleted int, err error)
@@ -49,11 +54,19 @@ type Database struct {
 	Number int
 	Level  replication.Level
 	prefix string
+	lister Lister
 }
 
 // Database returns the database with the given number.
 func (k *Keyspace) Database(number int, level replication.Level) *Database {
-	return &Database{Keyspace: k, Number: number, Level: level, prefix: prefixOf(number)}
+	return &Database{Keyspace: k, Number: number, Level: level, prefix: prefixOf(number), lister: k.Coordinator}
+}
+
+// ListedBy returns a copy of d that gets its keys from lister.
+func (d *Database) ListedBy(lister Lister) *Database {
+	listed := *d
+	listed.lister = lister
+	return &listed
 }
 
 // FlushAll deletes the keys of all databases. It returns their number, even with an error.
@@ -143,7 +156,7 @@ func compile(pattern []byte) *glob.Pattern {
 // list returns the matching names in span, and the key to continue after. That key is empty at the end
 // and after an error.
 func (d *Database) list(span replication.Span, pattern *glob.Pattern) (names [][]byte, last string, err error) {
-	listing, _, err := d.Coordinator.List(context.Background(), span, d.Level)
+	listing, _, err := d.lister.List(context.Background(), span, d.Level)
 	if errors.Is(err, errkind.ErrForbidden) {
 		return nil, "", nil // a pattern outside the scope of the token matches nothing
 	}

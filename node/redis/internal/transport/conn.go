@@ -57,6 +57,8 @@ type Conn struct {
 	pooled    *[]byte // where out came from, see replyBuffers
 	pushes    pushQueue
 
+	deliveries deliveries
+
 	deadline time.Time // the read deadline, apart from wake-ups; zero means none
 	received int       // bytes since the deadline was set
 
@@ -83,16 +85,16 @@ func Refuse(raw *clientconn.Conn, reply resp.Reply) {
 	go func() { // ends after lingerTime
 		_, _ = raw.Write(resp.Append(nil, reply, 2)) // fails if the client has disconnected
 		linger(raw)
+		_ = raw.Close()
 	}()
 }
 
-// linger closes raw once the client has closed its side, or after lingerTime. Closing with unread
+// linger waits until the client has closed its side, for at most lingerTime. Closing with unread
 // commands would send a reset, and the client could lose the last replies.
 func linger(raw *clientconn.Conn) {
 	if raw.CloseWrite() == nil && raw.SetReadDeadline(time.Now().Add(lingerTime)) == nil {
 		_, _ = io.CopyN(io.Discard, raw, 64<<20) // any error also ends the wait
 	}
-	_ = raw.Close()
 }
 
 // Serve passes commands to h until either side ends the connection, and then closes it.
@@ -100,13 +102,15 @@ func (c *Conn) Serve(h Handler) {
 	c.handler = h
 	defer c.requests.ShrinkTo(0)
 	defer c.readAhead.memory.ShrinkTo(0)
+	defer c.raw.Close()
+	defer c.pollDeliveries()
 	for !c.closing && c.await() {
 		c.serveBatch()
 		c.serveSocket()
 		if c.send() != nil {
-			_ = c.raw.Close() // the client has disconnected or is not reading
-			return
+			return // the client has disconnected or is not reading
 		}
+		c.noteSent()
 	}
 	linger(c.raw)
 }
@@ -141,6 +145,7 @@ func (c *Conn) serveSocket() {
 			if hasWork || c.closing || c.holdsMemory() || c.draining.Load() {
 				return true
 			}
+			c.noteSent()
 			c.releaseReplies()
 			c.raw.SetWaiting()
 			if err := c.in.Fill(); err != nil {

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"strings"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/redis"
+)
+
+// createDatabases creates the atomic databases, and the router through which clients reach all keys.
+func (n *Node) createDatabases() {
+	n.databases = atomicdb.New(atomicdb.Config{
+		Coordinator:      n.replication,
+		Replica:          n.replication.Replica,
+		CacheBytes:       n.budget.AtomicDatabases / 2,
+		WorkBytes:        n.budget.AtomicDatabases / 2,
+		MaxValue:         n.cfg.MaxValue,
+		CheckMembers:     n.checkUpgraded,
+		HasNotifications: n.keyEvents.IsEnabledWithin,
+		Redeliver:        redis.Redeliver,
+		Logger:           n.logger.Named("databases"),
+	})
+	n.router = atomicdb.Router{Backend: n.replication, Databases: n.databases}
+}
+
+// checkUpgraded returns an error if a member runs a release without atomic databases.
+func (n *Node) checkUpgraded() error {
+	var names []string
+	for _, m := range n.membership.Snapshot().Members {
+		if m.Live && m.Protocol < membership.AtomicProtocol {
+			names = append(names, m.Name)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return errkind.Errorf(errkind.ErrDatabaseState,
+		"Atomic databases need release 1.4.0 or later on all members. Upgrade %s first.", strings.Join(names, ", "))
+}

@@ -1,0 +1,147 @@
+package node
+
+import (
+	"fmt"
+	"net"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+)
+
+// block sends a blocking command on a new connection, and waits until it has found nothing.
+func (r *running) block(t *testing.T, line string) atomicClient {
+	t.Helper()
+	c := r.dialAtomic(t)
+	before := r.databases.Stats()[9].Waiters
+	c.send(line)
+	r.awaitWaiters(t, before+1)
+	r.dialAtomic(t).want("exists nothing", "0")
+	return c
+}
+
+func (r *running) awaitWaiters(t *testing.T, want int64) {
+	t.Helper()
+	awaitTrue(t, fmt.Sprint(want, " waiters"), func() bool { return r.databases.Stats()[9].Waiters == want })
+}
+
+func (r *running) awaitHolds(t *testing.T, want int) {
+	t.Helper()
+	awaitTrue(t, fmt.Sprint(want, " holds"), func() bool {
+		info, err := r.databases.Info(t.Context(), 9)
+		return err == nil && info.Held == want
+	})
+}
+
+func TestAPushWakesWaitersOnAnotherNodeInOrder(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	first := b.block(t, "blpop other queue 0")
+	second := b.block(t, "blmove queue next left right 0")
+	third := b.block(t, "blmpop 0 1 queue left count 5")
+	chained := a.block(t, "brpop next 0")
+	scored := b.block(t, "bzpopmin scores 0")
+	reader := b.block(t, "xread block 0 streams events $")
+	c := a.dialAtomic(t)
+	c.want("set scores wrong-type", "OK")
+	c.want("rpush queue 1 2 3 4", "4")
+	first.wantNext("[queue 1]")
+	second.wantNext("2")
+	third.wantNext("[queue [3 4]]")
+	chained.wantNext("[next 2]")
+	c.wantExec("[1 1 5-1]", "del scores", "zadd scores 7 member", "xadd events 5-1 f v")
+	scored.wantNext("[scores member 7]")
+	reader.wantNext("[[events [[5-1 [f v]]]]]")
+}
+
+func TestBlockingCommandsInPipelinesTransactionsAndScripts(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	c := a.dialAtomic(t)
+	c.wantExec("[nil nil]", "blpop queue 0", "brpoplpush queue other 0")
+	c.want(`eval "return redis.call('brpop', 'queue', 0)" 0`, "nil")
+	c.want("blpop queue 0.05", "nil")
+	c.want("blpop queue -1", "-ERR timeout is negative")
+	c.send("incr n", "blpop queue 0", "incr n")
+	c.wantNext("1")
+	a.awaitWaiters(t, 1)
+	c.send("incr n")
+	a.dialAtomic(t).wantExec("[1 1]", "get n", "lpush queue job")
+	c.wantNext("[queue job]")
+	c.wantNext("2")
+	c.wantNext("3")
+}
+
+func TestWaitersAreReleasedWithoutTakingElements(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	_ = a.block(t, "brpop queue 0").Close()
+	a.awaitWaiters(t, 0)
+	drained := b.block(t, "brpop queue 0")
+	if err := b.Drain(); err != nil {
+		t.Fatal(err)
+	}
+	drained.wantNext("closed")
+	c := a.dialAtomic(t)
+	c.want("lpush queue job", "1")
+	c.want("llen queue", "1")
+	isolated := a.block(t, "brpop empty 0")
+	b.end()
+	isolated.wantNext("closed")
+}
+
+func TestWaitersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	remote := b.block(t, "brpop queue 0")
+	for range 2 {
+		local := a.block(t, "brpop queue 0")
+		go func() { // ends when the connection closes
+			for reply := local.next(); reply == "[queue job]"; {
+				reply = local.do("brpop", "queue", "0")
+			}
+		}()
+	}
+	producer := a.dialAtomic(t)
+	awaitTrue(t, "the remote waiter's turn", func() bool {
+		a.awaitWaiters(t, 2)
+		producer.want("lpush queue job", "...")
+		return b.databases.Stats()[9].Waiters == 0
+	})
+	remote.wantNext("[queue job]")
+}
+
+func TestPopsAreRedeliveredUnlessDeliveredOrDeleted(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("acknowledgements are tracked only on Linux")
+	}
+	t.Parallel()
+	a := run(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{Redeliver: true})
+	c := a.dialAtomic(t)
+	c.want("rpush queue 1 2 3 4 5", "5")
+	c.want("blpop queue 0", "[queue 1]")
+	a.awaitHolds(t, 0)
+	c.want("rpush deleted job", "1")
+	c.want("zadd scores 1.5 member", "1")
+	c.want("expire scores 1000", "1")
+	c.do("rpush", "large", strings.Repeat("x", 500_000))
+
+	// This client reads nothing, so its machine never acknowledges the end of the replies.
+	stuck := a.dialAtomic(t)
+	_ = stuck.Conn.(*net.TCPConn).SetReadBuffer(4096)
+	stuck.send("rpop large", "lpop queue 2", "lmpop 1 queue left", "rpop deleted", "zpopmin scores")
+	a.awaitHolds(t, 5)
+	c.want("del deleted", "0")
+	a.awaitHolds(t, 0)
+	c.want("lrange queue 0 -1", "[2 3 4 5]")
+	c.want("zrange scores 0 -1 withscores", "[member 1.5]")
+	c.want("ttl scores", "9...")
+	c.want("llen large", "1")
+	c.want("exists deleted", "0")
+}

@@ -1,0 +1,225 @@
+package atomicdb
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// maxWaiterAge is how long the result of a round that has served waiters may be used. After that, the round
+// checks again whether their clients are connected.
+const maxWaiterAge = 100 * time.Millisecond
+
+// attempt is one call of the coordinator for the queued requests. It has a round for each head that the
+// coordinator proposes as the current one.
+type attempt struct {
+	lane  *lane
+	ctx   context.Context // carries the earliest deadline
+	round *round          // the last one, or nil
+	err   error           // why the last round could not run
+	// isLarge is set while the attempt holds a slot of Databases.largeRounds.
+	isLarge bool
+}
+
+// runRound runs queued requests and ready waiters. It returns the number of clients to expect for the next
+// round.
+func (l *lane) runRound() (clients int) {
+	l.awaitLargeWriteBack()
+	began := replication.EnsureDeadline(context.Background())
+	a := &attempt{lane: l, ctx: began}
+	defer a.releaseMemory()
+	for _, r := range l.queue {
+		if replication.IsEarlier(r.ctx, a.ctx) {
+			a.ctx = r.ctx
+		}
+	}
+	result, err := a.commit()
+	l.hasReadyKeys = false
+	if err != nil {
+		l.fail(a.round, err)
+		return 0
+	}
+	r := a.round
+	l.adopt(r, began)
+	var settleErr error
+	if r.settles || r.writes && l.cfg.HasNotifications(l.prefix) {
+		settleErr = withoutEffect(l.settle())
+	}
+	clients = l.arrived() + len(r.progress)
+	l.finish(r, result, settleErr)
+	return clients
+}
+
+// commit runs a round on the current head, and commits it if it has written.
+func (a *attempt) commit() (receipt, error) {
+	l := a.lane
+	if l.isQueueReadOnly() {
+		current, result, err := l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
+		if err != nil && !errors.Is(err, replication.ErrNotFound) {
+			return result, err
+		}
+		if _, writes := a.change(current); !writes {
+			return result, a.checkRead()
+		}
+	}
+	result, err := l.cfg.Coordinator.UpdateUnbatched(a.ctx, l.headKey, replication.LevelDefault, a.change)
+	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp {
+		return result, a.checkRead()
+	}
+	if missed, _ := errors.AsType[*replication.QuorumError](err); isUnknownOutcome(err) && missed.Acks >= missed.Need {
+		return a.resolve(err)
+	}
+	return result, err
+}
+
+func (l *lane) isQueueReadOnly() bool {
+	for _, r := range l.queue {
+		if slices.ContainsFunc(r.transactions, func(t *Transaction) bool { return !t.ReadOnly }) {
+			return false
+		}
+	}
+	return len(l.queue) > 0
+}
+
+// checkRead returns the outcome of a round that has not written. After a long pause, the tombstone that would
+// have revealed a newer head may have been collected.
+func (a *attempt) checkRead() error {
+	if a.err == nil && replication.TimeLeft(a.ctx) <= 0 {
+		return errContended
+	}
+	return a.err
+}
+
+// change is the function of the update. The coordinator may call it repeatedly with the same head.
+func (a *attempt) change(current record) (next record, write bool) {
+	known := a.lane.committed
+	if a.round != nil {
+		known = a.round.base
+	}
+	base, err := decodeHead(current, known)
+	if err != nil {
+		a.err = err
+		return next, false
+	}
+	r := a.round
+	if r == nil || base != r.base || r.hasServed && time.Since(r.finishedAt) > maxWaiterAge {
+		r.discard()
+		a.round = newRound(a, base)
+		a.err = a.round.execute()
+	}
+	return a.round.record, a.err == nil && a.round.writes
+}
+
+// resolve finds out whether a commit that another node has overtaken is part of the chain of heads. It
+// returns unknown if that is impossible.
+func (a *attempt) resolve(unknown error) (receipt, error) {
+	l := a.lane
+	current, result, err := l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
+	if err != nil {
+		return result, unknown
+	}
+	switch h, err := decodeHead(current, nil); {
+	case err != nil:
+	case slices.Contains(h.lineage, a.round.next.id()):
+		return result, nil
+	case slices.Index(h.lineage, a.round.base.id()) > 0: // the base has another successor
+		return result, errOvertaken
+	}
+	return result, unknown
+}
+
+var errOvertaken = errors.New("another node has committed first")
+
+// reserveMemory waits until the node has memory for a large round.
+func (a *attempt) reserveMemory() {
+	if !a.isLarge {
+		a.lane.largeRounds <- struct{}{}
+		a.isLarge = true
+	}
+}
+
+func (a *attempt) releaseMemory() {
+	if a.isLarge {
+		<-a.lane.largeRounds
+	}
+}
+
+// adopt makes a round that has succeeded the state of the lane.
+func (l *lane) adopt(r *round, began context.Context) {
+	l.committed = r.base
+	l.confirmedAt = began
+	if r.writes {
+		l.committed = r.next
+		l.committedAt = time.Now()
+		l.commits.Add(1)
+	}
+	for _, it := range r.dirty {
+		it.isDirty = false
+		it.growth = 0
+		l.cache.measure(it)
+	}
+	if r.next.Floor == r.base.Floor {
+		l.cache.validFor = l.committed.id()
+	}
+	if r.writes || !r.hasReleased {
+		clear(l.released)
+	}
+	l.writeBacks.noteHead(l.committed)
+	l.noteExamined(r)
+}
+
+// finish returns the results of a round that has succeeded.
+func (l *lane) finish(r *round, result receipt, settleErr error) {
+	for _, p := range r.progress {
+		for _, t := range p.request.transactions[:p.finished] {
+			t.Receipt = result
+			if t.settles && t.Err == nil {
+				t.Err = settleErr
+			}
+		}
+		if p.delay > 0 {
+			p.request.transactions[p.finished].hasWaited = true
+		}
+		p.request.finished = p.finished
+		p.request.delay = p.delay
+		l.transactions.Add(uint64(p.finished))
+		l.complete(p.request, nil)
+	}
+	// The started requests are either complete or parked as waiters.
+	l.queue = slices.DeleteFunc(slices.Delete(l.queue, 0, r.started), (*request).isDone)
+	switch {
+	case r.isHeadFull && settleErr != nil:
+		l.failAll(settleErr)
+	case l.committed.State != Ready:
+		l.releaseWaiters(l.errNotReady(l.committed.State))
+	}
+}
+
+// fail returns the error of a round, which may be nil if it has not run.
+func (l *lane) fail(r *round, err error) {
+	r.discard()
+	if errors.Is(err, errOvertaken) {
+		l.hasReadyKeys = len(l.waiters) > 0
+		return // the requests run again, within their deadlines
+	}
+	if p, ok := errors.AsType[*replication.PanicError](err); ok {
+		l.cfg.Logger.Error("panic in a round", "db", l.number, "panic", p.Value, "stack", string(p.Stack))
+	}
+	rejection := withoutEffect(err)
+	if r != nil && isUnknownOutcome(err) {
+		for _, p := range r.progress {
+			for _, t := range p.request.transactions[:p.finished] {
+				t.Err = rejection
+				if t.Stamp != 0 {
+					t.Err = err
+				}
+			}
+			p.request.finished = p.finished
+			l.complete(p.request, rejection)
+		}
+	}
+	l.failAll(rejection)
+}

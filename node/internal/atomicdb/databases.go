@@ -1,0 +1,207 @@
+package atomicdb
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+)
+
+// Short names for the signatures in this package.
+type (
+	level   = replication.Level
+	receipt = replication.Receipt
+	record  = replication.Record
+	change  = func(current record) (next record, write bool)
+)
+
+// Coordinator reads and writes records across the cluster. Package replication documents its methods.
+type Coordinator interface {
+	Get(ctx context.Context, key string, l level) (record, receipt, error)
+	UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error)
+	Confirm(ctx context.Context, known []replication.KeyVersion) ([]record, error)
+	WriteBack(ctx context.Context, records []record, l level) (receipt, error)
+	ListStored(ctx context.Context, span replication.Span, l level) (replication.Listing, error)
+	Writable() error
+}
+
+// Config configures the atomic databases of a node. All fields are required.
+type Config struct {
+	Coordinator Coordinator
+	// Replica provides the local records, the members and the clocks.
+	Replica *replication.Replica
+	// CacheBytes limits the values and pages that all lanes keep between rounds. WorkBytes is the memory for
+	// large transactions.
+	CacheBytes, WorkBytes int64
+	// MaxValue is the maximum size of a value.
+	MaxValue int64
+	// CheckMembers returns why the members cannot create an atomic database, or nil.
+	CheckMembers func() error
+	// HasNotifications reports whether keyspace notifications are enabled for any key with the given prefix.
+	// They are derived from records, so each commit is then written back before the next one.
+	HasNotifications func(prefix string) bool
+	// Redeliver adds the elements that were passed to Tx.Hold to their key again. If it creates the key, it
+	// uses the expiry time ends.
+	Redeliver func(tx *Tx, key string, elements []byte, ends int64) error
+	Logger    hclog.Logger
+}
+
+const (
+	// minWriteLimit is what a transaction may write, unless values may be larger. maxWriteLimit keeps the head
+	// within the size of a record.
+	minWriteLimit = 16 << 20
+	maxWriteLimit = replication.MaxValue - 8<<20
+	// readLimit is what a transaction may read if the node has enough memory.
+	readLimit = 64 << 20
+)
+
+// Databases is this node's access to all atomic databases. It is safe for concurrent use.
+type Databases struct {
+	cfg               Config
+	maxWrite, maxRead int64
+	// largeRounds is a semaphore for the rounds that use more than largeRound bytes.
+	largeRounds chan struct{}
+	cached      atomic.Int64 // bytes in all caches
+	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
+	rangeWrites atomic.Int64 // ordinary writes in flight that may concern any database
+
+	mu      sync.Mutex // guards lanes, and orders running.Go before running.Wait
+	lanes   map[int]*lane
+	closing chan struct{}
+	running sync.WaitGroup
+}
+
+// New returns the atomic databases of a node. The caller must call Run and then Close.
+func New(cfg Config) *Databases {
+	maxWrite := min(max(minWriteLimit, 2*cfg.MaxValue), maxWriteLimit)
+	return &Databases{
+		cfg:         cfg,
+		maxWrite:    maxWrite,
+		maxRead:     max(maxWrite, min(readLimit, cfg.WorkBytes)),
+		largeRounds: make(chan struct{}, max(1, min(8, cfg.WorkBytes/readLimit))),
+		lanes:       make(map[int]*lane),
+		closing:     make(chan struct{}),
+	}
+}
+
+// Close fails all queued transactions and stops the lanes. It needs the coordinator, to release the holds of
+// delivered replies. It may be called more than once.
+func (d *Databases) Close() {
+	d.mu.Lock()
+	if d.lanes != nil {
+		d.lanes = nil
+		close(d.closing)
+	}
+	d.mu.Unlock()
+	d.running.Wait()
+}
+
+// lane returns the lane of a database, or nil after Close.
+func (d *Databases) lane(number int) *lane {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	l := d.lanes[number]
+	if l == nil && d.lanes != nil {
+		l = newLane(d, number)
+		d.lanes[number] = l
+		d.running.Go(l.run)
+	}
+	return l
+}
+
+// Transaction is a function that runs atomically, and its outcome.
+type Transaction struct {
+	// Run reads and writes keys. If it returns an error, its writes are discarded. It runs in the lane, so it
+	// must not wait. It may run several times, even on an inconsistent state. The last call counts, so every
+	// call must set all of the caller's results.
+	Run func(tx *Tx) error
+	// ReadOnly is a hint that Run does not write.
+	ReadOnly bool
+	// Quota, unless nil, limits the disk space of the transaction.
+	Quota Quota
+
+	// Err is nil if the transaction has taken effect. Otherwise it has not, unless Err is a
+	// *replication.QuorumError with WrittenUnknown.
+	Err error
+	// Stamp is the stamp of the transaction's writes, or 0 if it has none.
+	Stamp int64
+	// Receipt is that of the head.
+	Receipt receipt
+
+	// isInternal lets the transaction run in any state, and on a full disk.
+	isInternal bool
+	// settles delays the result until all entries have been written back.
+	settles bool
+	// hasWaited is set once it has waited for a value to expire on all members.
+	hasWaited bool
+}
+
+// Do runs one transaction, and returns its error.
+func (d *Databases) Do(ctx context.Context, number int, run func(tx *Tx) error) error {
+	return d.do(ctx, number, &Transaction{Run: run})
+}
+
+func (d *Databases) do(ctx context.Context, number int, t *Transaction) error {
+	d.Execute(ctx, number, []*Transaction{t})
+	return t.Err
+}
+
+// Execute runs transactions in order, and sets their outcomes. If the cluster fails one of them, the later
+// ones fail without running. ctx carries the deadline of the client's request, which each round renews.
+// Cancelling it has no effect, because the lane may be using the caller's memory.
+func (d *Databases) Execute(ctx context.Context, number int, transactions []*Transaction) {
+	first := context.WithoutCancel(ctx)
+	ctx = replication.EnsureDeadline(first)
+	for {
+		r := &request{ctx: ctx, transactions: transactions}
+		d.lane(number).submit(r)
+		<-r.done
+		transactions = transactions[r.finished:]
+		if len(transactions) == 0 {
+			return
+		}
+		err := r.err
+		if err == nil {
+			time.Sleep(r.delay)
+			ctx, err = replication.NextStep(first)
+		}
+		if err != nil {
+			for _, t := range transactions {
+				t.Err = err
+				t.Stamp = 0
+			}
+			return
+		}
+	}
+}
+
+// Stats are the counters of one database on this node.
+type Stats struct {
+	// Transactions counts the finished transactions, and Commits the heads that this node has written.
+	Transactions, Commits uint64
+	// Redelivered counts the holds that this node has returned to their keys.
+	Redelivered uint64
+	// Waiters is the number of blocked clients.
+	Waiters int64
+}
+
+// Stats returns the counters of each database that this node has used.
+func (d *Databases) Stats() map[int]Stats {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := make(map[int]Stats)
+	for number, l := range d.lanes {
+		all[number] = Stats{
+			Transactions: l.transactions.Load(),
+			Commits:      l.commits.Load(),
+			Redelivered:  l.redelivered.Load(),
+			Waiters:      l.waiting.Load(),
+		}
+	}
+	return all
+}

@@ -1,0 +1,53 @@
+// Package atomicdb runs strictly serializable transactions on the keys of one numbered database.
+//
+// It is a layer above the coordinator, and knows nothing about Redis commands. [Databases] runs
+// transactions and creates and drops databases. [Router] decides which keys are atomic for everything that
+// uses the coordinator's interface.
+//
+// # Terms
+//
+//   - head: the record that holds the state of a database and its latest writes, which are called entries.
+//     The value of a key is its entry, or else its own record.
+//   - stamp: the position of a transaction in its database. Stamps increase, and stay close to the wall
+//     time in nanoseconds.
+//   - write-back: the copy of an entry in the record of its key. Its version contains the stamp.
+//   - floor: the stamp of the last flush. Records at or below it count as missing.
+//   - lane: the goroutine that runs this node's transactions of one database.
+//   - tree: the pages of one large collection. They are records with a common key prefix.
+//   - waiter: a transaction that runs again when one of its keys changes.
+//   - hold: popped elements that return to their key unless the reply reaches the client.
+//
+// # Protocol
+//
+// A lane runs all queued transactions in one round, inside one update of the head:
+//
+//  1. Execute them on the head and the local records.
+//  2. Confirm the records that were read with a majority. If any differs, execute again.
+//  3. Commit the next head with the new entries, and reply.
+//  4. Write the entries of a committed head back, in the background.
+//  5. Trim the entries that a majority has stored from a later head.
+//
+// A round without writes confirms the head with a quorum read instead of committing. There is no recovery
+// procedure: the next node reads the head and continues.
+//
+// # Invariants
+//
+//   - A1: the heads form one chain, because each replaces its predecessor by consensus. All writes of a
+//     transaction are in one head.
+//   - A2: only entries of a committed head are written back, within a deadline. A late write-back loses,
+//     because its version is lower than that of any later write.
+//   - A3: an entry leaves the head only when a majority has its write-back, so step 2 finds it.
+//   - A4: a round that has read a record with a stamp above its head must commit. That fails if a newer head
+//     exists, so no result mixes two states.
+//   - A5: a transaction whose commit may have succeeded never runs again.
+//   - A6: a value expires only through a transaction that commits its deletion.
+//   - A7: a database accepts transactions only after every member has stored the head and finished its
+//     ordinary writes to the database. From then on, no member starts another one.
+//   - A8: every tree belongs to a key or has a garbage marker, which is committed with the change that
+//     has dropped the tree.
+//
+// # Goroutines
+//
+// [Databases.Run] starts one goroutine for the maintenance of each database. A lane starts with its first
+// transaction, and has one more goroutine during a write-back. [Databases.Close] stops the lanes.
+package atomicdb

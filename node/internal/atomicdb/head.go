@@ -1,0 +1,129 @@
+package atomicdb
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// State is the stage in the life of an atomic database:
+//
+//	Ordinary ──▶ Creating ──▶ Ready ──▶ Dropping ──▶ Ordinary
+//	                 └──────▶ Cancelled ───────────▶ Ordinary
+//
+// A node treats a database as ordinary as soon as it stores the tombstone of the head, which may not be
+// committed yet. The head is therefore deleted only from states that have no other successor.
+type State string
+
+// The states of a database. Clients can use it only while it is Ready, or as an ordinary one.
+const (
+	Ordinary  State = ""
+	Creating  State = "creating"
+	Cancelled State = "cancelled"
+	Ready     State = "ready"
+	Dropping  State = "dropping"
+)
+
+// Settings are the options of an atomic database.
+type Settings struct {
+	// Redeliver returns popped elements to their key if the reply does not reach the client.
+	Redeliver bool `json:"redeliver,omitempty"`
+}
+
+// control is the part of a head that is stored as JSON.
+type control struct {
+	Settings
+	State State `json:"state"`
+	// Created is the stamp at which the creation started. Confirmed lists the members that have stopped
+	// their ordinary writes since.
+	Created   int64    `json:"created"`
+	Confirmed []string `json:"confirmed,omitempty"`
+	// Floor is the stamp of the last flush, and Swept is the floor up to which records have been deleted.
+	Floor int64 `json:"floor"`
+	Swept int64 `json:"swept"`
+	// Keys is the number of client keys.
+	Keys int64 `json:"keys"`
+	// Turns maps a key to the origin of the node whose waiters get its next element.
+	Turns map[string]uint64 `json:"turns,omitempty"`
+}
+
+const (
+	// recentHeads is the number of commits for which a node can still find out whether its own succeeded.
+	recentHeads = 32
+	// entryOverhead is the approximate size of an entry without its key and value.
+	entryOverhead = 64
+)
+
+// head is a decoded head. Only the round that builds it may modify it.
+type head struct {
+	control
+	sequence uint64 // counts the commits
+	stamp    int64  // of the last transaction
+	writer   uint64 // the origin of the node that has committed it
+	// lineage has the random ids of this head and its recent predecessors, newest first.
+	lineage []uint64
+	entries map[string]*entry
+	holds   []hold // oldest first
+}
+
+// entry is a write in a head. It is immutable.
+type entry struct {
+	stamp    int64
+	sequence uint64 // of the head that added it
+	writer   uint64
+
+	isDeleted   bool
+	cause       version.Cause
+	contentType string
+	value       []byte
+	ends        int64
+
+	// These fields are not stored. isHot is set if the entry has replaced another one, and growth is the
+	// disk space that its write-back adds.
+	isHot  bool
+	growth int64
+}
+
+func (e *entry) size(key string) int64 { return int64(len(key) + len(e.value) + entryOverhead) }
+
+// record returns the write-back of e, without a dot.
+func (e *entry) record(key string) replication.Record {
+	return replication.Record{
+		Key:         key,
+		Version:     version.Version{Timestamp: version.WriteBackAt(e.stamp, e.cause)},
+		Deleted:     e.isDeleted,
+		ContentType: e.contentType,
+		Value:       e.value,
+		Ends:        e.ends,
+	}
+}
+
+// id returns the random number that identifies h, or 0 for the missing head of an ordinary database.
+func (h *head) id() uint64 {
+	if len(h.lineage) == 0 {
+		return 0
+	}
+	return h.lineage[0]
+}
+
+// isVisible reports whether a record is a value of the database.
+func (h *head) isVisible(m replication.Meta) bool {
+	return !m.Deleted && m.Version.IsWriteBack() && m.Version.Wall > h.Floor
+}
+
+// successor returns a modifiable copy of h with the given id, without entries.
+func (h *head) successor(id, writer uint64) *head {
+	next := &head{
+		control:  h.control,
+		sequence: h.sequence + 1,
+		stamp:    h.stamp,
+		writer:   writer,
+		lineage:  append([]uint64{id}, h.lineage[:min(len(h.lineage), recentHeads-1)]...),
+		holds:    slices.Clone(h.holds),
+	}
+	next.Confirmed = slices.Clone(h.Confirmed)
+	next.Turns = maps.Clone(h.Turns)
+	return next
+}

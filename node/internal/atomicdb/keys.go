@@ -1,0 +1,40 @@
+package atomicdb
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+)
+
+// The prefix of a database, such as "9/", follows each of these.
+const (
+	garbagePrefix = replication.InternalPrefix + "garbage/"
+	heldPrefix    = replication.InternalPrefix + "held/"
+)
+
+// HeadKey returns the key of the head of a database.
+func HeadKey(number int) string { return replication.HeadPrefix + strconv.Itoa(number) }
+
+// Prefix returns the prefix of the client keys of a database.
+func Prefix(number int) string { return strconv.Itoa(number) + "/" }
+
+// Prefixes returns the prefixes of all records of a database, except for its head.
+func Prefixes(number int) []string {
+	prefix := Prefix(number)
+	return []string{prefix, replication.PagePrefix + prefix, garbagePrefix + prefix, heldPrefix + prefix}
+}
+
+// NumberOf returns the database that contains a client key or a prefix, or 0 if no numbered one does.
+func NumberOf(key string) int {
+	if key == "" || key[0] < '1' || key[0] > '9' {
+		return 0
+	}
+	return token.Grant{Prefix: key}.Database()
+}
+
+// numberOfHead is the inverse of HeadKey.
+func numberOfHead(key string) int {
+	return NumberOf(strings.TrimPrefix(key, replication.HeadPrefix) + "/")
+}

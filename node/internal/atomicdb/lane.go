@@ -1,0 +1,264 @@
+package atomicdb
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+const (
+	// maxGather limits the pause in which the clients of a round can return with their next transactions.
+	maxGather = 2 * time.Millisecond
+	// minTimeLeft is the time that a request must have left to join a round. A round fails at the earliest
+	// deadline of its requests, so one that is about to time out must not decide the outcome of the others.
+	minTimeLeft = 2 * time.Second
+)
+
+// request is a client's part of a round.
+type request struct {
+	ctx          context.Context // carries the deadline
+	transactions []*Transaction
+	waiter       *waiter // nil unless the only transaction may block
+
+	done chan struct{} // closed once the fields below are set
+	// finished is the number of transactions that have their outcome. The others fail with err or, if that is
+	// nil, are submitted again after delay.
+	finished int
+	err      error
+	delay    time.Duration
+}
+
+// lane runs the transactions of one database on this node, in rounds.
+type lane struct {
+	*Databases
+	number  int
+	prefix  string
+	headKey string
+
+	transactions, commits, redelivered atomic.Uint64
+	waiting                            atomic.Int64
+
+	wake  chan struct{} // has a buffer of one
+	inbox struct {
+		sync.Mutex // guards the fields below
+		requests   []*request
+		cancelled  []*request
+		released   []HoldID
+		expected   int // the number of requests below which submit need not wake the lane
+		isTicked   bool
+		isClosed   bool
+	}
+
+	// Only the lane's goroutine uses the remaining fields.
+
+	queue []*request
+	cache cache
+	tx    *Tx // the running transaction
+	// committed is the last head that a round has committed or confirmed, and confirmedAt is a context whose
+	// deadline counts from the start of that round.
+	committed   *head
+	confirmedAt context.Context
+	committedAt time.Time
+	writeBacks  writeBacks
+	released    map[HoldID]bool // holds that the next commit removes
+	waiters     map[string]*waitQueue
+	// hasReadyKeys is set if a key with waiters may have changed. checkedHead is the version of the local head
+	// at the last check.
+	hasReadyKeys bool
+	checkedHead  version.Version
+}
+
+func newLane(d *Databases, number int) *lane {
+	return &lane{
+		Databases:  d,
+		number:     number,
+		prefix:     Prefix(number),
+		headKey:    HeadKey(number),
+		wake:       make(chan struct{}, 1),
+		cache:      cache{items: make(map[string]*item), total: &d.cached},
+		committed:  new(head),
+		writeBacks: writeBacks{stored: make(map[string]int64)},
+		released:   make(map[HoldID]bool),
+		waiters:    make(map[string]*waitQueue),
+	}
+}
+
+func (l *lane) signal() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// submit queues a request. l is nil after Databases.Close.
+func (l *lane) submit(r *request) {
+	r.done = make(chan struct{})
+	if l != nil {
+		l.inbox.Lock()
+		defer l.inbox.Unlock()
+	}
+	if l == nil || l.inbox.isClosed {
+		r.err = replication.ErrClosed
+		close(r.done)
+		return
+	}
+	l.inbox.requests = append(l.inbox.requests, r)
+	if len(l.inbox.requests) >= l.inbox.expected {
+		l.signal()
+	}
+}
+
+// tick makes the lane do its periodic checks.
+func (l *lane) tick() {
+	l.inbox.Lock()
+	defer l.inbox.Unlock()
+	l.inbox.isTicked = true
+	l.signal()
+}
+
+func (l *lane) run() {
+	for l.awaitWork() {
+		began := time.Now()
+		clients := l.runRound()
+		l.tx = nil
+		l.cache.evict(l.cfg.CacheBytes)
+		l.gather(clients, min(time.Since(began)/2, maxGather))
+	}
+	l.inbox.Lock()
+	l.inbox.isClosed = true
+	l.inbox.Unlock()
+	l.readInbox()
+	l.failAll(replication.ErrClosed)
+	if len(l.released) > 0 {
+		l.runRound()
+	}
+	l.awaitWriteBack()
+}
+
+// awaitWork returns true when a round is needed, and false when the lane must stop.
+func (l *lane) awaitWork() bool {
+	for {
+		var changed <-chan struct{}
+		if len(l.waiters) > 0 {
+			changed = l.cfg.Replica.Changed.Wait() // before the head is checked, so that no commit is missed
+		}
+		isTicked := l.readInbox()
+		l.checkWaitedKeys(isTicked)
+		due := l.continueWriteBack()
+		if isTicked {
+			l.cache.evict(l.cfg.CacheBytes)
+		}
+		select {
+		case <-l.closing:
+			return false
+		default:
+		}
+		if len(l.queue) > 0 || l.hasReadyKeys || isTicked && l.mustRelease() {
+			return true
+		}
+		var timer <-chan time.Time
+		if due > 0 {
+			timer = time.After(due)
+		}
+		select {
+		case <-l.wake:
+		case <-changed:
+		case <-timer:
+		case <-l.closing:
+		}
+	}
+}
+
+// readInbox moves the messages of other goroutines to the state of the lane.
+func (l *lane) readInbox() (isTicked bool) {
+	in := &l.inbox
+	in.Lock()
+	defer in.Unlock()
+	for _, r := range in.requests {
+		l.addWaiter(r)
+	}
+	l.queue = append(l.queue, in.requests...)
+	for _, r := range in.cancelled {
+		l.complete(r, context.Canceled)
+	}
+	for _, id := range in.released {
+		l.released[id] = true
+	}
+	for _, r := range l.queue {
+		if replication.TimeLeft(r.ctx) < minTimeLeft {
+			l.complete(r, errContended)
+		}
+	}
+	l.queue = slices.DeleteFunc(l.queue, (*request).isDone)
+	isTicked = in.isTicked
+	in.requests = nil
+	in.cancelled = nil
+	in.released = nil
+	in.expected = 0
+	in.isTicked = false
+	return isTicked
+}
+
+// gather waits at most limit for the clients of the last round. Without the pause, each round would serve
+// only the half of the clients that the previous one has not.
+func (l *lane) gather(clients int, limit time.Duration) {
+	if clients <= 1 || len(l.queue) > 0 {
+		return
+	}
+	l.continueWriteBack()
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	for {
+		l.inbox.Lock()
+		l.inbox.expected = clients
+		hasAll := len(l.inbox.requests) >= clients
+		l.inbox.Unlock()
+		if hasAll {
+			return
+		}
+		select {
+		case <-l.wake:
+		case <-timer.C:
+			return
+		}
+	}
+}
+
+// arrived returns the number of requests that have been submitted since the round began.
+func (l *lane) arrived() int {
+	l.inbox.Lock()
+	defer l.inbox.Unlock()
+	return len(l.inbox.requests)
+}
+
+func (r *request) isDone() bool {
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// complete returns a request to its client, unless that has happened already.
+func (l *lane) complete(r *request, err error) {
+	if !r.isDone() {
+		l.removeWaiter(r)
+		r.err = err
+		close(r.done)
+	}
+}
+
+// failAll fails the queued requests and the waiters.
+func (l *lane) failAll(err error) {
+	for _, r := range l.queue {
+		l.complete(r, err)
+	}
+	l.queue = nil
+	l.releaseWaiters(err)
+}

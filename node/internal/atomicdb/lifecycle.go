@@ -1,0 +1,274 @@
+package atomicdb
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// creationTimeout is how long the members have to confirm a creation. It outlasts their ordinary writes.
+	creationTimeout = 15 * time.Second
+	// confirmationPause is the time between two checks for confirmations.
+	confirmationPause = 20 * time.Millisecond
+)
+
+// Info describes a database.
+type Info struct {
+	Number int
+	State  State
+	Settings
+	// Keys is the number of keys, and Held the number of pops whose replies are not known to be delivered.
+	Keys int64
+	Held int
+}
+
+// Info returns the committed state of a database.
+func (d *Databases) Info(ctx context.Context, number int) (Info, error) {
+	h, err := d.readHead(ctx, number)
+	if err != nil {
+		return Info{}, err
+	}
+	return Info{Number: number, State: h.State, Settings: h.Settings, Keys: h.Keys, Held: len(h.holds)}, nil
+}
+
+func (d *Databases) readHead(ctx context.Context, number int) (*head, error) {
+	current, _, err := d.cfg.Coordinator.Get(ctx, HeadKey(number), replication.LevelQuorum)
+	if err != nil && !errors.Is(err, replication.ErrNotFound) {
+		return nil, err
+	}
+	return decodeHead(current, nil)
+}
+
+// List returns the atomic databases in ascending order.
+func (d *Databases) List(ctx context.Context) (all []Info, _ error) {
+	span := replication.Span{Prefix: replication.HeadPrefix, Limit: replication.MaxSpan}
+	for {
+		page, err := d.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page.Keys {
+			info, err := d.Info(ctx, numberOfHead(e.Key))
+			if err != nil {
+				return nil, err
+			}
+			if info.State != Ordinary {
+				all = append(all, info)
+			}
+		}
+		span.After = page.Next
+		if page.Next == "" {
+			slices.SortFunc(all, func(a, b Info) int { return a.Number - b.Number })
+			return all, nil
+		}
+	}
+}
+
+// Create makes an empty database from 1 to token.MaxDatabase atomic. If it is atomic already, Create changes
+// nothing and returns false. Otherwise all members must be live. The error wraps errkind.ErrDatabaseState if
+// the database has keys or a member does not confirm.
+func (d *Databases) Create(ctx context.Context, number int, settings Settings) (isNew bool, _ error) {
+	began := time.Now()
+	for {
+		step, err := replication.NextStep(ctx)
+		if err != nil {
+			return false, err
+		}
+		h, err := d.readHead(step, number)
+		switch {
+		case err != nil:
+		case h.State == Ready:
+			return isNew, nil
+		case h.State == Ordinary:
+			isNew = true
+			err = d.beginCreation(step, number, settings)
+		case h.State == Creating:
+			err = d.finishCreation(step, number, h, time.Since(began) >= creationTimeout)
+		case h.State == Cancelled:
+			err = d.removeHead(step, number)
+		default:
+			err = errkind.Errorf(errkind.ErrDatabaseState,
+				"Database %d is in the state %q. Retry when that has finished, or drop it.", number, h.State)
+		}
+		if err != nil {
+			return false, err
+		}
+		if sleep.For(ctx, confirmationPause) != nil {
+			return false, ctx.Err()
+		}
+	}
+}
+
+// beginCreation writes the head. It checks the conditions first, because the head interrupts the clients of
+// an ordinary database.
+func (d *Databases) beginCreation(ctx context.Context, number int, settings Settings) error {
+	if down := d.memberNames(func(m replication.Member) bool { return !m.Live }); down != "" {
+		return errkind.Errorf(errkind.ErrDatabaseState,
+			"Creating an atomic database needs all members, and these are down: %s. Start or forget them.", down)
+	}
+	if err := d.cfg.CheckMembers(); err != nil {
+		return err
+	}
+	if err := d.checkEmpty(ctx, number, replication.LevelQuorum); err != nil {
+		return err
+	}
+	return d.administer(ctx, number, func(tx *Tx) error {
+		if h := tx.round.next; h.State == Ordinary {
+			*tx.control() = control{State: Creating, Settings: settings, Created: h.stamp}
+		}
+		return nil
+	})
+}
+
+func (d *Databases) memberNames(selects func(replication.Member) bool) string {
+	var names []string
+	for _, m := range d.cfg.Replica.Members.View().Members {
+		if selects(m) {
+			names = append(names, m.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+func (d *Databases) checkEmpty(ctx context.Context, number int, l level) error {
+	now := d.cfg.Replica.Instant()
+	span := replication.Span{Prefix: Prefix(number), Limit: replication.MaxSpan}
+	for {
+		page, err := d.cfg.Coordinator.ListStored(ctx, span, l)
+		if slices.ContainsFunc(page.Keys, func(e replication.Entry) bool { return !now.CanExpire(e.Ends) }) {
+			return errkind.Errorf(errkind.ErrDatabaseState,
+				"Database %d has keys, and only an empty database can become atomic. "+
+					"Choose another number, and copy the keys there with snakes import.", number)
+		}
+		if err != nil || page.Next == "" {
+			return err
+		}
+		span.After = page.Next
+	}
+}
+
+// finishCreation opens the database if all members have confirmed the creation in h. It cancels the creation
+// if a write has got in first, or if it is overdue.
+func (d *Databases) finishCreation(ctx context.Context, number int, h *head, isOverdue bool) error {
+	var rejection error
+	isMissing := func(m replication.Member) bool { return !slices.Contains(h.Confirmed, m.ID) }
+	switch {
+	case !slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing):
+		rejection = d.checkEmpty(ctx, number, replication.LevelAll)
+	case isOverdue:
+		rejection = errkind.Errorf(errkind.ErrDatabaseState,
+			"Database %d was not created, because these members have not confirmed it: %s. "+
+				"Check them with snakes status, and retry.", number, d.memberNames(isMissing))
+	default:
+		return nil
+	}
+	isChanged, err := d.changeCreation(ctx, number, h, func(next *head) {
+		next.State = Cancelled
+		if rejection == nil {
+			next.State = Ready
+			next.Confirmed = nil
+			next.Floor = next.stamp
+			next.Swept = next.stamp
+		}
+	})
+	if err != nil || !isChanged || rejection == nil {
+		return err
+	}
+	_ = d.removeHead(ctx, number) // maintenance retries it
+	return rejection
+}
+
+// changeCreation changes the head if the creation in h is still in progress.
+func (d *Databases) changeCreation(ctx context.Context, number int, h *head, change func(*head)) (bool, error) {
+	isSame := false
+	err := d.administer(ctx, number, func(tx *Tx) error {
+		next := tx.round.next
+		isSame = next.State == Creating && next.Created == h.Created
+		if isSame {
+			tx.changesHead = true
+			change(next)
+		}
+		return nil
+	})
+	return isSame, err
+}
+
+// continueCreation is this node's part in the creation in its local head h. Its confirmation also raises the
+// stamp above the versions of all its ordinary writes.
+func (l *lane) continueCreation(ctx context.Context, h *head, idle time.Duration) (err error) {
+	self := l.cfg.Replica.Members.View().Self
+	switch {
+	case idle > creationTimeout+takeoverTime: // the node that started it has failed
+		_, err = l.changeCreation(ctx, l.number, h, func(next *head) { next.State = Cancelled })
+	case !slices.Contains(h.Confirmed, self) && l.mode(l.number).writes.Load() == 0 && l.rangeWrites.Load() == 0:
+		_, err = l.changeCreation(ctx, l.number, h, func(next *head) {
+			if !slices.Contains(next.Confirmed, self) {
+				next.Confirmed = append(next.Confirmed, self)
+			}
+		})
+	}
+	return err
+}
+
+// Configure changes the settings of an atomic database.
+func (d *Databases) Configure(ctx context.Context, number int, settings Settings) error {
+	return d.Do(ctx, number, func(tx *Tx) error {
+		if tx.Settings() != settings {
+			tx.control().Settings = settings
+		}
+		return nil
+	})
+}
+
+// Drop deletes an atomic database, which makes its number an ordinary database again. Unless force is set, it
+// fails with errkind.ErrDatabaseState if there are keys. It fails with errkind.ErrNoResource if the database
+// is not atomic. If it is interrupted, the members finish it in the background.
+func (d *Databases) Drop(ctx context.Context, number int, force bool) error {
+	err := d.administer(ctx, number, func(tx *Tx) error {
+		switch h := tx.round.next; {
+		case h.State == Ordinary:
+			return errkind.Errorf(errkind.ErrNoResource, "Database %d is not an atomic database.", number)
+		case h.State == Creating || h.State == Cancelled:
+			tx.control().State = Cancelled
+		case h.State == Dropping:
+		case (h.Keys > 0 || len(h.holds) > 0) && !force:
+			return errkind.Errorf(errkind.ErrDatabaseState,
+				"Database %d is not empty, and dropping it deletes its keys. Confirm that with force.", number)
+		default:
+			tx.Flush()
+			h.State = Dropping
+		}
+		return nil
+	})
+	if err == nil {
+		err = d.awaitSweep(ctx, number)
+	}
+	if err == nil {
+		ctx, err = replication.NextStep(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return d.removeHead(ctx, number)
+}
+
+// removeHead deletes the head of a database that was cancelled, or was dropped and has been swept.
+func (d *Databases) removeHead(ctx context.Context, number int) error {
+	settled, err := d.settle(ctx, number)
+	if err != nil || settled.State != Cancelled && settled.State != Dropping || settled.Swept != settled.Floor {
+		return err
+	}
+	return d.administer(ctx, number, func(tx *Tx) error {
+		if h := tx.round.next; h.Created == settled.Created && h.State == settled.State {
+			tx.control().State = Ordinary
+		}
+		return nil
+	})
+}

@@ -1,0 +1,156 @@
+package atomicdb
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+// load returns the item of a key, whether or not its value has expired.
+func (tx *Tx) load(key string) *item {
+	r := tx.round
+	it := r.cache.items[key]
+	if it == nil || it.epoch != r.cache.epoch {
+		it = r.newItem(tx.readRecord(key), it)
+		r.cache.add(it)
+		r.loadedBytes += it.size
+	}
+	if it.readBy == tx.serial {
+		return it
+	}
+	it.readBy = tx.serial
+	it.isRecent = true
+	tx.read = append(tx.read, it)
+	tx.chargeRead(it.size + entryOverhead)
+	return it
+}
+
+func (tx *Tx) chargeRead(bytes int64) {
+	tx.readBytes += bytes
+	if tx.readBytes > tx.round.maxRead {
+		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
+			"On this node, a command, transaction or script may read at most %d bytes. Nothing was written. "+
+				"Use smaller ranges, or the SCAN commands.", tx.round.maxRead))
+	}
+	if tx.readBytes > largeRound {
+		tx.round.attempt.reserveMemory()
+	}
+}
+
+// newItem returns the item for a record. It keeps the decoded form of stale, which may be nil, if the value
+// is the same.
+func (r *round) newItem(stored record, stale *item) *item {
+	it := &item{key: stored.Key}
+	if stored.Version.IsWriteBack() {
+		it.stamp = stored.Version.Wall
+		it.cause = stored.Version.Cause()
+	}
+	if !r.next.isVisible(stored.Meta()) {
+		it.isHidden = !stored.Deleted && !stored.Version.IsZero()
+		return it
+	}
+	if stale != nil && stale.ContentType == stored.ContentType && bytes.Equal(stale.Bytes, stored.Value) {
+		it.Value = stale.Value
+	} else if r.base.entries[it.key] != nil {
+		it.Bytes = bytes.Clone(stored.Value) // it would keep the whole head in memory
+	} else {
+		it.Bytes = stored.Value
+	}
+	it.Exists = true
+	it.ContentType = stored.ContentType
+	it.Ends = stored.Ends
+	it.size = int64(len(it.Bytes))
+	it.tree = collection.TreeOf(it.ContentType, it.Bytes)
+	return it
+}
+
+// readRecord returns the entry of a key in the base, or else its record. That is normally the local one,
+// which the round confirms after the pass.
+func (tx *Tx) readRecord(key string) record {
+	r := tx.round
+	if e := r.base.entries[key]; e != nil {
+		return e.record(key)
+	}
+	if stored, found := r.records[key]; found {
+		return stored
+	}
+	local, isReadable := r.readLocal(key)
+	r.noteRecord(local)
+	known := replication.KeyVersion{Key: key, Version: local.Version}
+	if isReadable && r.stalePasses < maxStalePasses {
+		r.unconfirmed = append(r.unconfirmed, known)
+		return local
+	}
+	if replication.TimeLeft(r.attempt.ctx) <= 0 {
+		tx.Abort(roundFailure{errContended})
+	}
+	differing, err := r.cfg.Coordinator.Confirm(r.attempt.ctx, []replication.KeyVersion{known})
+	if err != nil {
+		tx.Abort(roundFailure{err})
+	}
+	for _, stored := range differing {
+		r.noteRecord(stored)
+	}
+	return r.records[key]
+}
+
+func (r *round) noteRecord(stored record) {
+	r.records[stored.Key] = stored
+	r.newest = max(r.newest, stored.Version.Wall)
+	if stored.Version.IsWriteBack() && stored.Version.Wall > r.base.stamp {
+		r.hasSeenNewer = true
+	}
+}
+
+// confirm compares the local records that were read with those of a majority, and replaces the stale ones.
+func (r *round) confirm() (isCurrent bool, _ error) {
+	if len(r.unconfirmed) == 0 {
+		return true, nil
+	}
+	differing, err := r.cfg.Coordinator.Confirm(r.attempt.ctx, r.unconfirmed)
+	r.unconfirmed = nil
+	for _, stored := range differing {
+		r.noteRecord(stored)
+		r.cache.remove(stored.Key)
+	}
+	return len(differing) == 0, err
+}
+
+// List returns a page of the keys in span, which must be within the database. The entries have only their
+// keys, and there may be more than span.Limit. Each call takes a round trip.
+func (tx *Tx) List(span replication.Span) replication.Listing {
+	r := tx.round
+	page, err := r.cfg.Coordinator.ListStored(r.attempt.ctx, span, replication.LevelQuorum)
+	if err != nil {
+		tx.Abort(roundFailure{err})
+	}
+	r.writes = true // a listing has no tombstones, so only a commit shows that no newer head has affected it
+	exists := make(map[string]bool)
+	note := func(key string, isLive bool, ends int64) {
+		if strings.HasPrefix(key, span.Prefix) && key > span.After && (page.Next == "" || key <= page.Next) {
+			exists[key] = isLive && (!tx.now.IsExpired(ends) || tx.Get(key).Exists)
+		}
+	}
+	for _, e := range page.Keys {
+		note(e.Key, r.next.isVisible(e.Meta), e.Ends)
+	}
+	for key, e := range r.base.entries {
+		note(key, !e.isDeleted, e.ends)
+	}
+	for _, it := range r.dirty {
+		note(it.key, it.Exists, it.Ends)
+	}
+	page.Keys = nil
+	for _, key := range slices.Sorted(maps.Keys(exists)) {
+		if exists[key] {
+			tx.chargeRead(int64(len(key)) + entryOverhead)
+			page.Keys = append(page.Keys, replication.Entry{Key: key})
+		}
+	}
+	return page
+}

@@ -1,0 +1,303 @@
+package atomicdb
+
+import (
+	"errors"
+	"math"
+	"math/rand/v2"
+	"runtime/debug"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// maxRoundTime is the time after which a round starts no further transaction. The head should reach the
+	// replicas while this node has its lease, or other nodes overtake the round.
+	maxRoundTime = 25 * time.Millisecond
+	// maxHeadBytes is the size of the head from which a round starts no further write.
+	maxHeadBytes = 2 << 20
+	// largeRound is the amount of data above which a round needs a slot of Databases.largeRounds. It then
+	// starts no further transaction.
+	largeRound = 4 << 20
+	// maxStalePasses is the number of passes with stale records after which each read is confirmed separately.
+	// Otherwise a chain of dependent reads could take a pass for each.
+	maxStalePasses = 2
+)
+
+// round executes the queued transactions on one head.
+//
+// Transactions modify cached values in place, so there is no undo log. To roll one back, the round drops the
+// affected values from the cache and starts another pass, in which that transaction fails without running.
+type round struct {
+	*lane
+	attempt    *attempt
+	base       *head
+	began      time.Time
+	finishedAt time.Time
+	record     record // the next head
+
+	// records holds the records that were read, and unconfirmed those that come from this node alone.
+	records     map[string]record
+	unconfirmed []replication.KeyVersion
+	stalePasses int
+	loadedBytes int64
+	// newest is the highest wall time among those records, and hasSeenNewer is set if a write-back is newer
+	// than base.
+	newest       int64
+	hasSeenNewer bool
+	// rejected holds the transactions that were rolled back. minSteps is the number of steps up to the last
+	// of them, which the next pass must reach.
+	rejected map[*Transaction]error
+	minSteps int
+
+	pass
+}
+
+// pass is the part of a round that a rollback discards.
+type pass struct {
+	next   *head
+	dirty  []*item
+	trees  []string // created in this pass
+	writes bool     // next must be committed
+	// headBytes is the size of next, and growth the disk space that its entries will add.
+	headBytes, growth int64
+
+	steps    int        // the transactions that have run
+	started  int        // the queued requests that have had their turn
+	progress []progress // of the requests that return to their clients
+	// examined holds what the pass has found out about keys with waiters, and served the waiters that have
+	// their result.
+	examined  map[string]examination
+	served    map[*request]bool
+	ready     []string // the keys whose waiters are still to be served
+	hasServed bool
+
+	settles, isHeadFull, hasReleased bool
+}
+
+// progress is the future result of a request.
+type progress struct {
+	request  *request
+	finished int
+	delay    time.Duration
+}
+
+// errRolledBack ends a pass.
+var errRolledBack = errors.New("a transaction was rolled back")
+
+func newRound(a *attempt, base *head) *round {
+	a.lane.cache.begin(base)
+	return &round{lane: a.lane, attempt: a, base: base, began: time.Now(), records: make(map[string]record)}
+}
+
+// execute runs passes until one has used only current records.
+func (r *round) execute() error {
+	for {
+		err := r.runPass()
+		if errors.Is(err, errRolledBack) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		isCurrent, err := r.confirm()
+		if err != nil {
+			return err
+		}
+		if isCurrent {
+			break
+		}
+		r.stalePasses++
+		r.rejected = nil
+		r.minSteps = r.steps
+	}
+	for _, err := range r.rejected {
+		if p, ok := errors.AsType[*replication.PanicError](err); ok && !r.hasSeenNewer {
+			r.cfg.Logger.Error("panic in a transaction", "db", r.number, "panic", p.Value, "stack", string(p.Stack))
+		}
+	}
+	r.writes = r.writes || r.hasSeenNewer || r.hasReleased && (r.steps == 0 || r.mustRelease())
+	if r.writes {
+		r.buildHead()
+	}
+	r.finishedAt = time.Now()
+	return nil
+}
+
+// discard drops the uncommitted values from the cache. r may be nil.
+func (r *round) discard() {
+	if r == nil {
+		return
+	}
+	for _, it := range r.dirty {
+		r.cache.remove(it.key)
+	}
+	r.dirty = nil
+	if r.next != nil && r.next.Floor != r.base.Floor {
+		r.cache.epoch++
+	}
+}
+
+func (r *round) runPass() error {
+	r.discard()
+	r.pass = pass{next: r.base.successor(1+rand.Uint64N(math.MaxUint64), r.cfg.Replica.Origin())}
+	r.next.stamp = max(r.base.stamp, r.cfg.Replica.Clock.Next().Wall)
+	for key, e := range r.base.entries {
+		if !r.writeBacks.isStored(key, e) {
+			r.headBytes += e.size(key)
+			r.growth += e.growth
+		}
+	}
+	r.isHeadFull = r.headBytes >= maxHeadBytes
+	r.settles = r.isHeadFull
+	r.removeReleased()
+	if r.hasReadyKeys || r.base != r.committed {
+		r.ready = r.changedKeys(r.base)
+	}
+	err := r.serveWaiters()
+	for err == nil && r.started < len(r.queue) && r.hasRoomFor(r.queue[r.started].transactions[0]) {
+		r.started++
+		err = r.runRequest(r.queue[r.started-1])
+	}
+	return err
+}
+
+// hasRoomFor reports whether the pass may start a transaction.
+func (r *round) hasRoomFor(t *Transaction) bool {
+	if r.headBytes >= maxHeadBytes && !t.ReadOnly {
+		return false
+	}
+	return r.steps < max(1, r.minSteps) || r.loadedBytes < largeRound && time.Since(r.began) < maxRoundTime
+}
+
+func (r *round) runRequest(q *request) error {
+	if q.waiter != nil {
+		return r.runNewWaiter(q)
+	}
+	p := progress{request: q}
+	for _, t := range q.transactions {
+		if p.finished > 0 && !r.hasRoomFor(t) {
+			break
+		}
+		if err := r.runTransaction(t); err != nil {
+			return err
+		}
+		if delay, ok := t.Err.(postponement); ok {
+			p.delay = time.Duration(delay)
+			break
+		}
+		p.finished++
+		if err := r.serveWaiters(); err != nil {
+			return err
+		}
+	}
+	r.progress = append(r.progress, p)
+	return nil
+}
+
+// runTransaction sets the outcome that t has if the round succeeds. An error ends the pass.
+func (r *round) runTransaction(t *Transaction) error {
+	r.steps++
+	t.Stamp = 0
+	t.Err = r.rejected[t]
+	if t.Err == nil && r.next.State != Ready && !t.isInternal {
+		t.Err = r.errNotReady(r.next.State)
+	}
+	if t.Err != nil {
+		return nil
+	}
+	tx := r.begin(t)
+	t.Err = tx.Catch(func() error { return t.Run(tx) })
+	if t.Err == nil {
+		t.Err = tx.checkSpace()
+	}
+	if t.Err == nil || t.Err == ErrWouldBlock {
+		tx.finish()
+		r.settles = r.settles || t.settles
+		return nil
+	}
+	for _, it := range tx.read {
+		r.cache.remove(it.key)
+	}
+	if failure, ok := t.Err.(roundFailure); ok {
+		return failure.error
+	}
+	if r.rejected == nil {
+		r.rejected = make(map[*Transaction]error)
+	}
+	r.rejected[t] = t.Err
+	r.minSteps = max(r.minSteps, r.steps)
+	return errRolledBack
+}
+
+// roundFailure aborts a transaction because the cluster has failed. The others could not commit either.
+type roundFailure struct{ error }
+
+// postponement aborts a transaction that must run again after that time.
+type postponement time.Duration
+
+func (postponement) Error() string { return "the transaction has to wait" }
+
+// abortion is the argument of the panic with which a method of Tx aborts its transaction.
+type abortion struct{ err error }
+
+// Catch returns the error of f, or the error with which the transaction was aborted during f. Code that cannot
+// let a panic pass, such as an interpreter, calls it and must then return that error from Transaction.Run.
+func (tx *Tx) Catch(f func() error) (err error) {
+	defer func() {
+		switch value := recover().(type) {
+		case nil:
+		case abortion:
+			err = value.err
+		default:
+			err = &replication.PanicError{Value: value, Stack: debug.Stack()}
+		}
+	}()
+	return f()
+}
+
+// Abort rolls the transaction back with err. It does not return.
+func (tx *Tx) Abort(err error) { panic(abortion{err}) }
+
+// buildHead adds the entries to the next head, and encodes it.
+func (r *round) buildHead() {
+	for _, it := range r.dirty {
+		it.Bytes = it.Encode()
+	}
+	r.markGarbage()
+	next := r.next
+	next.stamp = max(next.stamp, r.newest)
+	next.entries = make(map[string]*entry, len(r.base.entries)+len(r.dirty))
+	for key, e := range r.base.entries {
+		if !r.writeBacks.isStored(key, e) {
+			next.entries[key] = e
+		}
+	}
+	for _, it := range r.dirty {
+		e := &entry{
+			stamp:       it.stamp,
+			sequence:    next.sequence,
+			writer:      next.writer,
+			isDeleted:   !it.Exists,
+			cause:       it.cause,
+			contentType: it.ContentType,
+			value:       it.Bytes,
+			ends:        it.Ends,
+			isHot:       r.base.entries[it.key] != nil,
+			growth:      it.growth,
+		}
+		if replaced := next.entries[it.key]; replaced != nil {
+			e.growth += replaced.growth
+		}
+		next.entries[it.key] = e
+	}
+	r.record = next.record()
+}
+
+// errNotReady returns the error for a client of a database in another state than Ready.
+func (l *lane) errNotReady(s State) error {
+	return errkind.Errorf(errkind.ErrDatabaseBusy,
+		"Database %d is being created or dropped (state %q). Nothing was written. "+
+			"Retry, or check it with: snakes db list", l.number, s)
+}

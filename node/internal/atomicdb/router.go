@@ -1,0 +1,140 @@
+package atomicdb
+
+import (
+	"context"
+	"slices"
+
+	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// Router is the [access.Backend] that clients use. It turns each operation on a key of an atomic database
+// into a transaction, and passes all others to the coordinator. It is safe for concurrent use.
+//
+// The value of a paged collection is its root record, which clients can read and delete but not write.
+type Router struct {
+	access.Backend
+	Databases *Databases
+}
+
+// GetCached implements access.Backend. It declines the keys of atomic databases.
+func (r Router) GetCached(key string) (_ record, known bool) {
+	if number := NumberOf(key); number != 0 && r.Databases.HasHead(number) {
+		return record{}, false
+	}
+	return r.Backend.GetCached(key)
+}
+
+// Get implements access.Backend.
+func (r Router) Get(ctx context.Context, key string, l level) (record, receipt, error) {
+	if result, isAtomic := r.getAtomic(ctx, key, l); isAtomic {
+		return result.Record, result.Receipt, result.Err
+	}
+	return r.Backend.Get(ctx, key, l)
+}
+
+// GetWithLocal implements access.Backend.
+func (r Router) GetWithLocal(ctx context.Context, key string, l level) (record, receipt, error) {
+	if result, isAtomic := r.getAtomic(ctx, key, l); isAtomic {
+		return result.Record, result.Receipt, result.Err
+	}
+	return r.Backend.GetWithLocal(ctx, key, l)
+}
+
+// GetAll implements access.Backend.
+func (r Router) GetAll(ctx context.Context, keys []string, l level) []replication.Result {
+	isRouted := func(key string) bool {
+		isAtomic, err := r.Databases.IsAtomic(ctx, NumberOf(key), l)
+		return isAtomic || err != nil
+	}
+	if !slices.ContainsFunc(keys, isRouted) {
+		return r.Backend.GetAll(ctx, keys, l)
+	}
+	return concurrently(keys, func(key string) (result replication.Result) {
+		result.Record, result.Receipt, result.Err = r.Get(ctx, key, l)
+		return result
+	})
+}
+
+// getAtomic reads key and returns true, unless the key is known to be in an ordinary database.
+func (r Router) getAtomic(ctx context.Context, key string, l level) (result replication.Result, isAtomic bool) {
+	d := r.Databases
+	number := NumberOf(key)
+	isAtomic, result.Err = d.IsAtomic(ctx, number, l)
+	if !isAtomic {
+		return result, result.Err != nil
+	}
+	if l == replication.LevelOne {
+		if result, ok := d.getLocal(number, key); ok {
+			return result, true
+		}
+	}
+	ctx = replication.EnsureDeadline(ctx)
+	t := &Transaction{ReadOnly: true, Run: func(tx *Tx) error {
+		result.Record = tx.record(key)
+		return nil
+	}}
+	if err := d.do(ctx, number, t); err != nil {
+		return replication.Result{Err: asRead(err)}, true
+	}
+	result.Receipt = t.Receipt
+	stored, _ := d.cfg.Replica.Store.Lookup(key) // zero without a readable record
+	switch {
+	case stored.Version.IsSameWrite(result.Record.Version):
+		result.Receipt.Version = stored.Version
+	case result.Record.Deleted:
+		result.Receipt.Version = version.Version{}
+	default:
+		result.Receipt, result.Err = d.writeThrough(ctx, result.Record, replication.LevelQuorum)
+		result.Err = asRead(result.Err)
+	}
+	return finishRead(result), true
+}
+
+func finishRead(result replication.Result) replication.Result {
+	result.Record.Version = result.Receipt.Version
+	if result.Err == nil && result.Record.Deleted {
+		result.Err = replication.ErrNotFound
+	}
+	if result.Err != nil {
+		result.Record = record{}
+	}
+	return result
+}
+
+// getLocal reads this node's record of key, which is committed but may be stale.
+func (d *Databases) getLocal(number int, key string) (result replication.Result, ok bool) {
+	view := d.cfg.Replica.Members.View()
+	h := d.localHead(number, nil)
+	result.Record, ok = d.readLocal(key)
+	if !ok || h == nil || h.State != Ready || !view.ServesOne || d.cfg.Replica.MayBeExpired(result.Record.Ends) {
+		return result, false
+	}
+	result.Receipt = receipt{Version: result.Record.Version, Acks: 1, N: 1 + len(view.Others)}
+	result.Record.Deleted = !h.isVisible(result.Record.Meta())
+	return finishRead(result), true
+}
+
+// record returns the value of key as a record. Its version has a placeholder for the dot, and is equal to that
+// of the write-back according to version.Version.IsSameWrite.
+func (tx *Tx) record(key string) record {
+	v := tx.Get(key)
+	r := record{Key: key, Deleted: !v.Exists, ContentType: v.ContentType, Value: v.Encode(), Ends: v.Ends}
+	if it := tx.load(key); it.stamp != 0 {
+		r.Version.Timestamp = version.WriteBackAt(it.stamp, it.cause)
+		r.Version.Dot = version.Dot{Origin: 1, Counter: 1}
+	}
+	return r
+}
+
+// writeThrough writes a committed value back without waiting for the lane, because the client needs the
+// version of its record. The deadline of ctx must have started before the transaction.
+func (d *Databases) writeThrough(ctx context.Context, committed record, l level) (receipt, error) {
+	committed.Version.Dot = version.Dot{}
+	records := []record{committed}
+	result, err := d.cfg.Coordinator.WriteBack(ctx, records, l)
+	result.Version = records[0].Version
+	result.ExpiresAt = committed.Ends
+	return result, err
+}

@@ -1,0 +1,223 @@
+package atomicdb
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// within returns the atomic databases that can have keys with prefix.
+func (d *Databases) within(ctx context.Context, prefix string, l level) ([]int, error) {
+	if number := NumberOf(prefix); number != 0 {
+		if isAtomic, err := d.IsAtomic(ctx, number, l); !isAtomic {
+			return nil, err
+		}
+		return []int{number}, nil
+	}
+	if strings.Trim(prefix, "0123456789") != "" {
+		return nil, nil
+	}
+	numbers := d.Local()
+	if !d.cfg.Replica.Members.View().Synced && l != replication.LevelOne {
+		all, err := d.List(ctx)
+		if err != nil {
+			return nil, err
+		}
+		numbers = nil
+		for _, info := range all {
+			numbers = append(numbers, info.Number)
+		}
+	}
+	return slices.DeleteFunc(numbers, func(number int) bool { return !strings.HasPrefix(Prefix(number), prefix) }), nil
+}
+
+// settleWithin returns the heads of the databases within prefix. Unless l is one, all their committed writes
+// are records afterwards.
+func (d *Databases) settleWithin(ctx context.Context, prefix string, l level) (map[int]*head, error) {
+	numbers, err := d.within(ctx, prefix, l)
+	heads := make(map[int]*head)
+	for _, number := range numbers {
+		if l == replication.LevelOne {
+			heads[number] = d.localHead(number, nil)
+		}
+		if heads[number] == nil && err == nil {
+			heads[number], err = d.settle(ctx, number)
+		}
+	}
+	return heads, err
+}
+
+type listFunc = func(context.Context, replication.Span, level) (replication.Listing, receipt, error)
+
+// list lists the records of span without those that an atomic database hides.
+func (r Router) list(
+	ctx context.Context, s replication.Span, l level, f listFunc,
+) (replication.Listing, receipt, error) {
+	heads, err := r.Databases.settleWithin(ctx, s.Prefix, l)
+	if err != nil {
+		return replication.Listing{}, receipt{}, asRead(err)
+	}
+	page, result, err := f(ctx, s, l)
+	page.Keys = slices.DeleteFunc(page.Keys, func(e replication.Entry) bool {
+		h := heads[NumberOf(e.Key)]
+		if h != nil && h.State == Ready {
+			return !h.isVisible(e.Meta)
+		}
+		return h != nil && e.Version.IsWriteBack()
+	})
+	return page, result, err
+}
+
+// List implements access.Backend.
+func (r Router) List(ctx context.Context, span replication.Span, l level) (replication.Listing, receipt, error) {
+	return r.list(ctx, span, l, r.Backend.List)
+}
+
+// ListWithLocal implements access.Backend.
+func (r Router) ListWithLocal(ctx context.Context, s replication.Span, l level) (replication.Listing, receipt, error) {
+	return r.list(ctx, s, l, r.Backend.ListWithLocal)
+}
+
+// ListFolders implements access.Backend.
+func (r Router) ListFolders(
+	ctx context.Context, span replication.Span, delimiter string, l level, here bool,
+) (replication.Listing, receipt, error) {
+	return r.list(ctx, span, l, func(context.Context, replication.Span, level) (replication.Listing, receipt, error) {
+		return r.Backend.ListFolders(ctx, span, delimiter, l, here)
+	})
+}
+
+// BeginRangeWrite delays the creation of atomic databases until end is called with the result of an ordinary
+// write to many keys. The caller must find out afterwards which databases are atomic.
+func (d *Databases) BeginRangeWrite() (end func(error)) {
+	d.rangeWrites.Add(1)
+	return ordinaryWrite{&d.rangeWrites}.end
+}
+
+// DeletePrefix implements access.Backend.
+func (r Router) DeletePrefix(
+	ctx context.Context, deletion replication.PrefixDeletion,
+) (_ replication.PrefixDeleted, _ receipt, err error) {
+	end := r.Databases.BeginRangeWrite()
+	defer func() { end(err) }()
+	if _, err := r.Databases.settleWithin(ctx, deletion.Prefix, replication.LevelQuorum); err != nil {
+		return replication.PrefixDeleted{}, receipt{}, withoutEffect(err)
+	}
+	deletion.DeleteAtomic = func(ctx context.Context, entries []replication.Entry) (int, error) {
+		return r.Databases.deleteListed(ctx, entries, true)
+	}
+	return r.Backend.DeletePrefix(ctx, deletion)
+}
+
+// deleteListed deletes keys in ascending order, each in a transaction of its own. If onlyUnchanged is set, it
+// keeps those that have been written since they were listed.
+func (d *Databases) deleteListed(
+	ctx context.Context, entries []replication.Entry, onlyUnchanged bool,
+) (deleted int, _ error) {
+	for len(entries) > 0 {
+		step, err := replication.NextStep(ctx)
+		if err != nil {
+			return deleted, err
+		}
+		number := NumberOf(entries[0].Key)
+		var transactions []*Transaction
+		for ; len(entries) > 0 && NumberOf(entries[0].Key) == number; entries = entries[1:] {
+			e := entries[0]
+			transactions = append(transactions, &Transaction{Run: func(tx *Tx) error {
+				if !onlyUnchanged || tx.load(e.Key).stamp == e.Version.Wall {
+					tx.Delete(e.Key)
+				}
+				return nil
+			}})
+		}
+		transactions[len(transactions)-1].settles = true
+		d.Execute(step, number, transactions)
+		for _, t := range transactions {
+			if t.Stamp != 0 && !isUnknownOutcome(t.Err) {
+				deleted++
+			}
+			if t.Err != nil {
+				return deleted, t.Err
+			}
+		}
+	}
+	return deleted, nil
+}
+
+// Flush implements access.Backend. skip must treat all keys of a numbered database alike.
+func (r Router) Flush(ctx context.Context, prefix string, skip func(string) bool, l level) (deleted int, err error) {
+	end := r.Databases.BeginRangeWrite()
+	defer func() { end(err) }()
+	numbers, err := r.Databases.within(ctx, prefix, replication.LevelQuorum)
+	if err != nil {
+		return 0, withoutEffect(err)
+	}
+	for _, number := range numbers {
+		if skip != nil && skip(Prefix(number)) {
+			continue
+		}
+		n, err := r.flushAtomic(ctx, number, prefix)
+		deleted += n
+		if err != nil || number == NumberOf(prefix) {
+			return deleted, err
+		}
+	}
+	n, err := r.Backend.Flush(ctx, prefix, func(key string) bool {
+		return skip != nil && skip(key) || slices.Contains(numbers, NumberOf(key))
+	}, l)
+	return deleted + n, err
+}
+
+// flushAtomic deletes the keys of a database that start with prefix. That is atomic if all keys do.
+func (r Router) flushAtomic(ctx context.Context, number int, prefix string) (deleted int, _ error) {
+	if len(prefix) > len(Prefix(number)) {
+		return r.flushPart(ctx, number, prefix)
+	}
+	step, err := replication.NextStep(ctx)
+	if err == nil {
+		err = r.Databases.Do(step, number, func(tx *Tx) error {
+			deleted = int(tx.Len())
+			tx.Flush()
+			return nil
+		})
+	}
+	if err != nil {
+		return 0, err
+	}
+	// Clients expect the space to be free and the counts to be right afterwards, but they time out on a large
+	// database. The keys are gone either way, and maintenance finishes the sweep.
+	ctx, cancel := context.WithTimeout(ctx, takeoverTime)
+	defer cancel()
+	_ = r.Databases.awaitSweep(ctx, number)
+	return deleted, nil
+}
+
+func (r Router) flushPart(ctx context.Context, number int, prefix string) (deleted int, _ error) {
+	err := r.Databases.Do(ctx, number, func(tx *Tx) error {
+		tx.changesHead = tx.removeHolds(func(held hold) bool { return strings.HasPrefix(held.key, prefix) })
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
+	for ctx.Err() == nil {
+		step, err := replication.NextStep(ctx)
+		if err != nil {
+			return deleted, err
+		}
+		page, _, err := r.List(step, span, replication.LevelQuorum)
+		if err != nil {
+			return deleted, err
+		}
+		n, err := r.Databases.deleteListed(ctx, page.Keys, false)
+		deleted += n
+		if err != nil || page.Next == "" {
+			return deleted, err
+		}
+		span.After = page.Next
+	}
+	return deleted, ctx.Err()
+}

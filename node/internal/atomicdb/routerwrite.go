@@ -1,0 +1,214 @@
+package atomicdb
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// A root record names its pages, so a client that could write one could read and delete those of others.
+var errRootRecord = errkind.Errorf(errkind.ErrDatabaseState,
+	"A stream or a large collection can be written only with Redis commands in its atomic database. "+
+		"Nothing was written.")
+
+// Write implements access.Backend.
+func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err error) {
+	if collection.IsPaged(w.ContentType) {
+		return receipt{}, errRootRecord
+	}
+	number, ordinary, err := r.Databases.beginWrite(ctx, w.Key, w.Level)
+	if err != nil {
+		return receipt{}, err
+	}
+	if number == 0 {
+		defer func() { ordinary.end(err) }()
+		return r.Backend.Write(ctx, w)
+	}
+	return r.Databases.update(ctx, number, w.Key, w.Level, func(current record) (record, bool) {
+		next := record{Deleted: w.Delete, Value: w.Value, ContentType: w.ContentType}
+		holds := w.If == nil || w.If(current.Meta())
+		switch {
+		case w.Delete || w.TTL == 0:
+		case w.TTL == replication.KeepTTL:
+			next.Ends = current.Ends
+			holds = holds && !current.Deleted
+		default:
+			now, _ := r.Databases.cfg.Replica.ClusterTime() // Tx.Put checks that it is known
+			next.Ends = now.Add(w.TTL).UnixMilli()
+		}
+		return next, holds
+	})
+}
+
+// WriteAll implements access.Backend.
+func (r Router) WriteAll(ctx context.Context, records []record, l level) []replication.Result {
+	var few [4]ordinaryWrite
+	begun := few[:0]
+	var unknown error
+	defer func() {
+		for _, w := range begun {
+			w.end(unknown)
+		}
+	}()
+	for i := range records {
+		number, w, err := r.Databases.beginWrite(ctx, records[i].Key, l)
+		if w.count != nil {
+			begun = append(begun, w)
+		}
+		if number != 0 || err != nil || collection.IsPaged(records[i].ContentType) {
+			return concurrently(records, func(next record) replication.Result { return r.writeOne(ctx, next, l) })
+		}
+	}
+	results := r.Backend.WriteAll(ctx, records, l)
+	for i := range results {
+		if isUnknownOutcome(results[i].Err) {
+			unknown = results[i].Err
+		}
+	}
+	return results
+}
+
+func (r Router) writeOne(ctx context.Context, next record, l level) (result replication.Result) {
+	number, ordinary, err := r.Databases.beginWrite(ctx, next.Key, l)
+	defer func() { ordinary.end(result.Err) }()
+	switch {
+	case err != nil:
+		result.Err = err
+	case collection.IsPaged(next.ContentType):
+		result.Err = errRootRecord
+	case number == 0:
+		result = r.Backend.WriteAll(ctx, []record{next}, l)[0]
+	default:
+		replace := func(record) (record, bool) { return next, true }
+		result.Receipt, result.Err = r.Databases.update(ctx, number, next.Key, l, replace)
+	}
+	return result
+}
+
+// concurrently returns the result of run for each item. The transactions of the calls share their rounds.
+func concurrently[T any](items []T, run func(T) replication.Result) []replication.Result {
+	results := make([]replication.Result, len(items))
+	var running sync.WaitGroup
+	for i, item := range items {
+		running.Go(func() { results[i] = run(item) })
+	}
+	running.Wait()
+	return results
+}
+
+// Update implements access.Backend.
+func (r Router) Update(ctx context.Context, key string, l level, c change) (receipt, error) {
+	return r.routeUpdate(ctx, key, l, c, r.Backend.Update)
+}
+
+// UpdateUnbatched implements access.Backend.
+func (r Router) UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error) {
+	return r.routeUpdate(ctx, key, l, c, r.Backend.UpdateUnbatched)
+}
+
+func (r Router) routeUpdate(
+	ctx context.Context, key string, l level, c change,
+	update func(context.Context, string, level, change) (receipt, error),
+) (_ receipt, err error) {
+	number, ordinary, err := r.Databases.beginWrite(ctx, key, l)
+	switch {
+	case err != nil:
+		return receipt{}, err
+	case number != 0:
+		return r.Databases.update(ctx, number, key, l, c)
+	}
+	defer func() { ordinary.end(err) }()
+	return update(ctx, key, l, c)
+}
+
+// BeginUpdate implements access.Backend.
+func (r Router) BeginUpdate(ctx context.Context, key string, l level, c change) (await func() (receipt, error)) {
+	number, ordinary, err := r.Databases.beginWrite(ctx, key, l)
+	if err != nil {
+		return func() (receipt, error) { return receipt{}, err }
+	}
+	if number != 0 {
+		update := sync.OnceValues(func() (receipt, error) { return r.Databases.update(ctx, number, key, l, c) })
+		go update() // the caller waits for it
+		return update
+	}
+	result := r.Backend.BeginUpdate(ctx, key, l, c)
+	if ordinary.count == nil {
+		return result
+	}
+	return func() (_ receipt, err error) {
+		defer func() { ordinary.end(err) }()
+		return result()
+	}
+}
+
+// update is the coordinator's Update as a transaction. The commit needs a majority at any level.
+func (d *Databases) update(ctx context.Context, number int, key string, l level, c change) (receipt, error) {
+	if err := replication.ValidKey(key); err != nil {
+		return receipt{}, err
+	}
+	ctx = replication.EnsureDeadline(ctx)
+	var current, next record
+	var writes bool
+	t := &Transaction{Run: func(tx *Tx) error {
+		current = tx.record(key)
+		next, writes = c(current)
+		if !writes {
+			return nil
+		}
+		err := tx.replace(current, next)
+		next = tx.record(key)
+		return err
+	}}
+	if err := d.do(ctx, number, t); err != nil {
+		return t.Receipt, err
+	}
+	if !writes {
+		if stored, _ := d.cfg.Replica.Store.Lookup(key); stored.Version.IsSameWrite(current.Version) {
+			current.Version = stored.Version
+		}
+		t.Receipt.Version = current.Version
+		return t.Receipt, &replication.ConditionError{Current: current.Meta()}
+	}
+	next.Version.Timestamp = version.WriteBackAt(t.Stamp, version.ByClient)
+	result, err := d.writeThrough(ctx, next, l)
+	if err != nil {
+		missed, ok := errors.AsType[*replication.QuorumError](err)
+		if !ok {
+			missed = &replication.QuorumError{Op: "put", Err: err}
+		}
+		missed.Written = replication.WrittenUnknown // the client must not assume that it can retry
+		return result, missed
+	}
+	return result, nil
+}
+
+// replace writes next in place of current. As in an ordinary database, deleting a missing key is a write.
+func (tx *Tx) replace(current, next record) error {
+	keepsValue := !next.Deleted && next.ContentType == current.ContentType && bytes.Equal(next.Value, current.Value)
+	if !keepsValue {
+		tx.DropHolds(current.Key)
+	}
+	switch {
+	case next.Deleted:
+		if err := tx.round.cfg.Replica.Admit(current.Key, true); err != nil {
+			return err
+		}
+		tx.write(tx.load(current.Key), Value{})
+		tx.changesHead = true
+	case collection.IsPaged(next.ContentType) && !keepsValue:
+		return errRootRecord
+	default:
+		if next.Ends < 0 {
+			next.Ends = 1 // any past time has the same effect
+		}
+		tx.Put(current.Key, Value{Exists: true, ContentType: next.ContentType, Ends: next.Ends, Bytes: next.Value})
+	}
+	return nil
+}

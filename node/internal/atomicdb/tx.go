@@ -1,0 +1,274 @@
+package atomicdb
+
+import (
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// Decoded is the form of a value that commands work on.
+type Decoded interface {
+	// Encode returns the bytes to store, and Size their approximate length.
+	Encode() []byte
+	Size() int64
+}
+
+// Value is the value of a key. The zero Value is a missing key.
+type Value struct {
+	Exists      bool
+	ContentType string
+	// Ends is the expiry time, as in replication.Record.
+	Ends int64
+	// Bytes must not be modified. It is out of date if Decoded has been changed in this round.
+	Bytes []byte
+	// Decoded may be nil. It is kept for later transactions, and encoded once per round.
+	Decoded Decoded
+}
+
+// Encode returns the current bytes of the value.
+func (v *Value) Encode() []byte {
+	if v.Decoded != nil {
+		return v.Decoded.Encode()
+	}
+	return v.Bytes
+}
+
+// Tx is one run of a transaction. Its methods abort the transaction with a panic if it exceeds a limit or a
+// record cannot be read. All keys must belong to the database.
+type Tx struct {
+	round       *round
+	transaction *Transaction
+	serial      uint64
+	now         replication.Instant
+
+	read, written         []*item
+	readBytes, writeBytes int64
+	// growth is the disk space that the writes add, and created holds their new keys.
+	growth    int64
+	created   []string
+	isRemoval bool
+	// changesHead is set if the transaction has an effect other than expiry.
+	changesHead bool
+}
+
+func (r *round) begin(t *Transaction) *Tx {
+	r.cache.serial++
+	r.tx = &Tx{round: r, transaction: t, serial: r.cache.serial, now: r.cfg.Replica.Instant()}
+	return r.tx
+}
+
+// Get returns the value of a key. The caller may set Decoded. If it modifies the decoded value, it must call
+// Put.
+func (tx *Tx) Get(key string) *Value {
+	it := tx.load(key)
+	if it.Ends == 0 {
+		return &it.Value
+	}
+	tx.requireTime()
+	switch {
+	case tx.now.CanExpire(it.Ends):
+		tx.write(it, Value{})
+		it.cause = version.ByExpiry
+		tx.DropHolds(key)
+	case tx.now.IsExpired(it.Ends) && !tx.transaction.hasWaited:
+		// The clocks of other members may not have reached the expiry time.
+		tx.Abort(postponement(max(time.Millisecond, tx.now.ExpiryWait(it.Ends))))
+	}
+	return &it.Value
+}
+
+func (tx *Tx) requireTime() {
+	if _, isKnown := tx.round.cfg.Replica.ClusterTime(); !isKnown {
+		tx.Abort(replication.ErrClusterTimeUnknown)
+	}
+}
+
+// Put replaces the value of a key, or deletes the key if v does not exist.
+func (tx *Tx) Put(key string, v Value) {
+	if v.Ends != 0 {
+		tx.requireTime()
+	}
+	if it := tx.load(key); v.Exists || it.Exists {
+		tx.write(it, v)
+		tx.changesHead = true
+	}
+}
+
+// Delete deletes a key together with its holds, and reports whether it existed.
+func (tx *Tx) Delete(key string) (existed bool) {
+	existed = tx.Get(key).Exists
+	tx.Put(key, Value{})
+	tx.DropHolds(key)
+	return existed
+}
+
+// Rename moves an existing value, with its pages and holds, to another key.
+func (tx *Tx) Rename(from, to string) {
+	v := *tx.Get(from)
+	tx.Delete(to)
+	tx.Put(from, Value{})
+	tx.load(from).cause = version.ByRename
+	tx.Put(to, v)
+	for i, held := range tx.round.next.holds {
+		if held.key == from {
+			tx.round.next.holds[i].key = to
+		}
+	}
+}
+
+// overwrite writes an internal key without reading it.
+func (tx *Tx) overwrite(key string, v Value) {
+	c := &tx.round.cache
+	it := c.items[key]
+	if it == nil || it.epoch != c.epoch {
+		it = &item{key: key}
+		c.add(it)
+	}
+	tx.write(it, v)
+}
+
+func (tx *Tx) write(it *item, v Value) {
+	r := tx.round
+	size := int64(len(v.Bytes))
+	if v.Decoded != nil {
+		size = v.Decoded.Size()
+	}
+	overhead := int64(len(it.key)) + entryOverhead
+	if !it.isDirty {
+		it.isDirty = true
+		r.dirty = append(r.dirty, it)
+		r.headBytes += it.size + overhead
+	}
+	if it.writtenBy != tx.serial {
+		it.writtenBy = tx.serial
+		tx.written = append(tx.written, it)
+		tx.writeBytes += it.size + overhead
+	}
+	r.headBytes += size - it.size
+	tx.writeBytes += size - it.size
+	tx.countUsage(it, v.Exists, size)
+	it.Value = v
+	it.size = size
+	it.cause = version.ByClient
+	it.isHidden = false
+	if tx.writeBytes > r.maxWrite && !tx.transaction.isInternal {
+		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
+			"A command, transaction or script may write at most %d bytes. Nothing was written. "+
+				"Split it into smaller ones.", r.maxWrite))
+	}
+	if tx.writeBytes > largeRound {
+		r.attempt.reserveMemory()
+	}
+}
+
+// countUsage accounts for the keys and the disk space of a write that is about to replace the value of it.
+func (tx *Tx) countUsage(it *item, exists bool, size int64) {
+	var keys, growth int64
+	if it.Exists {
+		keys--
+		growth -= disk.FileBytes(it.key, it.size)
+	}
+	if exists {
+		keys++
+		growth += disk.FileBytes(it.key, size)
+	}
+	if keys > 0 {
+		tx.created = append(tx.created, it.key)
+	}
+	if !replication.IsInternalKey(it.key) {
+		tx.round.next.Keys += keys
+	}
+	it.growth += growth
+	tx.growth += growth
+}
+
+// finish gives the writes their stamp.
+func (tx *Tx) finish() {
+	r := tx.round
+	if len(tx.written) == 0 && !tx.changesHead {
+		return
+	}
+	r.writes = true
+	r.growth += tx.growth
+	r.next.stamp = max(r.next.stamp, r.newest) + 1
+	if tx.changesHead {
+		tx.transaction.Stamp = r.next.stamp
+	}
+	for _, it := range tx.written {
+		it.stamp = r.next.stamp
+		if r.waiters[it.key] != nil {
+			r.ready = append(r.ready, it.key)
+		}
+	}
+}
+
+// control returns the state of the database for a transaction that changes it.
+func (tx *Tx) control() *control {
+	tx.changesHead = true
+	return &tx.round.next.control
+}
+
+// Settings returns the settings of the database.
+func (tx *Tx) Settings() Settings { return tx.round.next.Settings }
+
+// Len returns the number of keys. An expired value counts until it has been deleted.
+func (tx *Tx) Len() int64 { return tx.round.next.Keys }
+
+// Flush deletes all keys in constant time. Their records are removed in the background.
+func (tx *Tx) Flush() {
+	r := tx.round
+	// Entries get tombstones, because their write-backs could arrive after the records have been listed.
+	for key, e := range r.base.entries {
+		if !e.isDeleted {
+			tx.overwrite(key, Value{})
+		}
+	}
+	r.cache.epoch++
+	for _, it := range slices.Clone(r.dirty) {
+		it.epoch = r.cache.epoch
+		it.tree = ""
+		tx.write(it, Value{})
+	}
+	r.trees = nil
+	r.next.holds = nil
+	c := tx.control()
+	c.Floor = r.next.stamp
+	c.Keys = 0
+}
+
+// Watch is the state of a key at some time.
+type Watch struct {
+	key    string
+	exists bool
+	stamp  int64 // of the key
+	asOf   int64 // the stamp of the database
+}
+
+// Watch returns the current state of a key.
+func (tx *Tx) Watch(key string) Watch {
+	exists := tx.Get(key).Exists
+	it := tx.load(key)
+	r := tx.round
+	w := Watch{key: key, exists: exists, stamp: it.stamp, asOf: max(r.base.stamp, it.stamp)}
+	if it.writtenBy == tx.serial { // it has just expired
+		tx.finish()
+		tx.written = nil
+		w.asOf = it.stamp
+	}
+	return w
+}
+
+// HasChanged reports whether a key has been written, flushed or has expired since w. A missing key that was
+// created and deleted counts as unchanged once its tombstone has been collected.
+func (tx *Tx) HasChanged(w Watch) bool {
+	exists := tx.Get(w.key).Exists
+	stamp := tx.load(w.key).stamp
+	if exists || w.exists {
+		return exists != w.exists || stamp != w.stamp
+	}
+	return stamp > w.asOf
+}

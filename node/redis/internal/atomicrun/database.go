@@ -1,0 +1,117 @@
+package atomicrun
+
+import (
+	"context"
+	"math/rand/v2"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/replication"
+)
+
+// session is the command.Session for commands on the whole database. It replaces the methods that access keys.
+type session struct {
+	command.Session
+	runner *Runner
+	cmd    *command.Command
+}
+
+// Database implements command.Session.
+func (s session) Database() command.Database {
+	return database{s.runner.Names.ListedBy(lister{s.runner}), s.runner}
+}
+
+// ReserveReply implements command.Session. The transaction limits what a listing reads.
+func (session) ReserveReply(int64) error { return nil }
+
+// ReadEach implements command.Session.
+func (s session) ReadEach(names [][]byte, apply command.ApplyFunc) []resp.Reply {
+	replies := make([]resp.Reply, len(names))
+	for i, name := range names {
+		if key, err := s.runner.Names.Key(name); err != nil {
+			replies[i] = errreply.ForRead(err)
+		} else {
+			replies[i] = s.runner.apply(s.cmd, key, apply, [][]byte{nil, name})
+		}
+	}
+	return replies
+}
+
+// Flush implements command.Session.
+func (s session) Flush(all bool) error {
+	r := s.runner
+	prefix, err := r.Policy.NarrowWrite(atomicdb.Prefix(r.Names.Number))
+	switch {
+	case err != nil:
+		return err
+	case all && r.Policy.Grant.Database() != r.Names.Number:
+		return ErrOtherDatabase
+	case r.reachesAll():
+		r.Tx.Flush()
+		return nil
+	}
+	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
+	for {
+		page := r.Tx.List(span)
+		for _, e := range page.Keys {
+			r.Tx.Delete(e.Key)
+		}
+		span.After = page.Next
+		if page.Next == "" {
+			return nil
+		}
+	}
+}
+
+func (r *Runner) reachesAll() bool { return r.Policy.Grant.Reaches(atomicdb.Prefix(r.Names.Number)) }
+
+// lister implements keyspace.Lister.
+type lister struct{ *Runner }
+
+// List implements keyspace.Lister.
+func (l lister) List(
+	_ context.Context, span replication.Span, _ replication.Level,
+) (page replication.Listing, _ replication.Receipt, err error) {
+	if span.Prefix, err = l.Policy.Narrow(span.Prefix); err == nil {
+		err = span.Valid()
+	}
+	if err == nil {
+		page = l.Tx.List(span)
+	}
+	return page, replication.Receipt{}, err
+}
+
+// database implements command.Database.
+type database struct {
+	*keyspace.Database
+	runner *Runner
+}
+
+// Size implements command.Database. For a part of the database, it counts the records of this node.
+func (d database) Size() (int64, error) {
+	if d.runner.reachesAll() {
+		return d.runner.Tx.Len(), nil
+	}
+	return d.Database.Size()
+}
+
+// RandomKey implements command.Database. In a large database, this node's records are a good sample.
+func (d database) RandomKey() ([]byte, error) {
+	if name, _ := d.Database.RandomKey(); name != nil && d.runner.Tx.Len() > replication.MaxSpan {
+		if key, err := d.Key(name); err == nil && d.runner.Tx.Get(key).Exists {
+			return name, nil
+		}
+	}
+	for names, err := range d.Keys(nil) {
+		if err != nil {
+			return nil, err
+		}
+		if len(names) > 0 {
+			return names[rand.N(len(names))], nil
+		}
+	}
+	return nil, nil
+}

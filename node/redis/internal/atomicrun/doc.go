@@ -1,0 +1,8 @@
+// Package atomicrun executes Redis commands inside a transaction of an atomic database.
+//
+// It uses the same handlers as package executor does for ordinary databases. The steps and sequences into
+// which package command splits a command on several keys are atomic here, because they share one transaction.
+//
+// As in Redis, a command that fails leaves the earlier writes of its transaction in place. A command that
+// exceeds a limit aborts the whole transaction instead.
+package atomicrun

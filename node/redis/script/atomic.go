@@ -1,0 +1,64 @@
+package script
+
+import (
+	"context"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/lua"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// atomicTimeFactor multiplies the time limit in an atomic database, where the scripts of job queues move
+// thousands of jobs at a time.
+const atomicTimeFactor = 10
+
+// ExecuteAtomic executes one valid command in the transaction of a script. An error aborts the transaction, and
+// the script cannot catch it.
+type ExecuteAtomic func(cmd *command.Command, args [][]byte) (resp.Reply, error)
+
+// atomicRun is the part of a session that only RunAtomic uses.
+type atomicRun struct {
+	execute ExecuteAtomic
+	err     error
+}
+
+// RunAtomic runs a script in a transaction of an atomic database, and may be called again. It needs no Bind.
+// An error means that the script has exceeded a limit or was aborted, and that the caller must roll it back.
+// After an error reply, the earlier writes and messages of the script remain.
+func (c *Call) RunAtomic(ctx context.Context, maxValue int64, execute ExecuteAtomic) (resp.Reply, error) {
+	s := &session{Call: c, entry: command.Entry{MaxValue: maxValue}, linesToSkip: c.linesLogged}
+	s.atomic = &atomicRun{execute: execute}
+	reply, err := s.run(ctx)
+	c.linesLogged = max(c.linesLogged, s.logLines)
+	c.Messages = s.messages
+	switch {
+	case s.atomic.err != nil:
+		return reply, s.atomic.err
+	case err != nil:
+		return reply, errreply.Error(c.engine.abortReply(c.script, err, nothingWritten).Text)
+	}
+	s.noteMissing(reply.Lacks)
+	return reply.Lacking(s.lacks), nil
+}
+
+func (r *atomicRun) call(m *lua.Machine, cmd *command.Command, args [][]byte) (reply resp.Reply) {
+	reply, err := r.execute(cmd, args)
+	if err != nil {
+		r.abort(m, err)
+	}
+	return reply
+}
+
+func (r *atomicRun) abort(m *lua.Machine, err error) {
+	r.err = err
+	m.Interrupt(errStopped)
+}
+
+// rejectTooLarge returns the reply for a value or message above a limit. It aborts an atomic run instead.
+func (s *session) rejectTooLarge(m *lua.Machine, reply resp.Reply) resp.Reply {
+	if s.atomic != nil && command.MissingFeature(reply) == resp.LargeValues {
+		s.atomic.abort(m, errreply.Error(reply.Text))
+	}
+	return reply
+}
