@@ -420,7 +420,8 @@ const maxFlushTimeAtClose = 5 * time.Second
 // skips it if nothing changed or too many records are dirty. The journal is sufficient in those
 // cases. The caller has exclusive access to the store.
 func (s *Store) checkpointAtClose() error {
-	if s.volume.failure() != nil {
+	if err := s.volume.failure(); err != nil {
+		s.WarnIfRenewalsRemain(err)
 		return nil
 	}
 	waiting := s.flushBacklog()
@@ -428,7 +429,7 @@ func (s *Store) checkpointAtClose() error {
 	if waiting <= maxFilesAtClose {
 		s.flushDeadline = s.flushDeadline.Add(maxFlushTimeAtClose)
 	}
-	if s.renewalMark.isSet {
+	if s.renewalMark.isSet.Load() {
 		return s.removeRenewals()
 	}
 	if !s.uncheckpointed.Load() && waiting == 0 || waiting > maxFilesAtClose {

@@ -91,10 +91,11 @@ func (s *Store) readJournal(key string, want replication.Meta, at journal.Positi
 // renewalMark tracks whether the format file says renewalFormat. Releases before 1.3.0 would discard
 // renewal entries as corrupt, so they must reject the directory while the journal has any.
 type renewalMark struct {
-	mu    sync.Mutex // held while the format file is written; guards isSet
-	isSet bool       // the format file may say renewalFormat
+	mu    sync.Mutex  // held while the format file is written
+	isSet atomic.Bool // the format file may say renewalFormat
 	// isSynced means that this process has synced the mark. A killed process may not have done so.
-	isSynced atomic.Bool
+	isSynced  atomic.Bool
+	hasWarned atomic.Bool // see WarnIfRenewalsRemain
 }
 
 // markRenewals durably sets the format to renewalFormat.
@@ -108,7 +109,7 @@ func (s *Store) markRenewals() error {
 	if m.isSynced.Load() {
 		return nil
 	}
-	m.isSet = true
+	m.isSet.Store(true)
 	err := s.volume.overwriteFormat(renewalFormat)
 	m.isSynced.Store(err == nil)
 	return err
@@ -117,13 +118,24 @@ func (s *Store) markRenewals() error {
 // unmarkRenewals restores currentFormat once the journal directory has no segment with renewals. The
 // caller has exclusive access to the store.
 func (s *Store) unmarkRenewals() error {
-	if !s.renewalMark.isSet {
+	if !s.renewalMark.isSet.Load() {
 		return nil
 	}
 	if err := s.volume.syncDir(journalDir); err != nil { // a power cut must not restore those segments
 		return err
 	}
-	return s.volume.retryWithBallast(func() error { return s.volume.overwriteFormat(currentFormat) })
+	err := s.volume.retryWithBallast(func() error { return s.volume.overwriteFormat(currentFormat) })
+	s.renewalMark.isSet.Store(err != nil)
+	return err
+}
+
+// WarnIfRenewalsRemain logs a warning, at most once, if the directory still has the format that releases
+// before 1.3.0 reject. Close calls it, and so must a process that exits without waiting for Close.
+func (s *Store) WarnIfRenewalsRemain(cause error) {
+	if m := &s.renewalMark; m.isSet.Load() && !m.hasWarned.Swap(true) {
+		s.logger.Warn("cannot complete the final checkpoint; releases before 1.3.0 will reject the data directory "+
+			"until this release has been started and stopped again", "error", cause)
+	}
 }
 
 // removeRenewals makes a checkpoint that leaves no renewal in the journal, and then restores the
@@ -137,9 +149,8 @@ func (s *Store) removeRenewals() error {
 	if err == nil {
 		err = s.unmarkRenewals()
 	}
+	s.WarnIfRenewalsRemain(err)
 	if errors.Is(err, replication.ErrDiskFull) || errors.Is(err, errPostponed) {
-		s.logger.Warn("cannot complete the final checkpoint; releases before 1.3.0 will reject the data directory "+
-			"until this release has been started and stopped again", "error", err)
 		return nil
 	}
 	return err
