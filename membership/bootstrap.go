@@ -24,7 +24,7 @@ func (m *Membership) findCluster(ctx context.Context) {
 	}
 	isFirst := len(others) > 0 && m.chooseFounder(others) == m.cfg.ID && m.isSettled()
 	if before.IsZero() && !m.lostCluster() && len(hosts) == 0 && !orphans && isFirst && !m.awaitsSeeds() {
-		if err := m.bootstrap("lowest id among the nodes looking for a cluster"); err != nil {
+		if err := m.bootstrap("lowest id among the nodes looking for a cluster", len(others)+1); err != nil {
 			m.logger.Warn("cannot bootstrap a cluster", "error", err)
 		}
 	}
@@ -152,7 +152,7 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 		m.reportFatal(why)
 		return false
 	}
-	if err := m.ledger.Join(before, r); err != nil {
+	if err := m.enterCluster(before, r, a.Founders); err != nil {
 		m.logger.Warn("cannot join the cluster", "id", host.id, "error", err)
 		return false
 	}
@@ -168,9 +168,11 @@ func (m *Membership) lostCluster() bool {
 	return m.previousMembers != nil && m.ledger.Roster().IsZero()
 }
 
-// bootstrap makes this node the first member of a new cluster.
-func (m *Membership) bootstrap(why string) error {
-	if err := m.ledger.Join(roster.Roster{}, roster.New(m.cfg.ID)); err != nil {
+// bootstrap makes this node the first member of a new cluster. count is the number of nodes that
+// have met to bootstrap it, including this one.
+func (m *Membership) bootstrap(why string, count int) error {
+	r := roster.New(m.cfg.ID)
+	if err := m.enterCluster(roster.Roster{}, r, &founders{Cluster: r.Cluster, Count: count}); err != nil {
 		return err
 	}
 	m.update(func() {

@@ -52,7 +52,7 @@ func (m *Membership) bootstrapIfUnanimous(ctx context.Context, result dialResult
 	if time.Since(polledAt) > 3*callTimeout {
 		return errors.New("the responses of the other nodes are out of date")
 	}
-	return m.bootstrap("enough empty nodes have met, and all seeds have responded")
+	return m.bootstrap("enough empty nodes have met, and all seeds have responded", len(others)+1)
 }
 
 // checkBootstrap returns the reason why this node must not bootstrap a cluster, as far as gossip

@@ -66,3 +66,27 @@ func TestTheFounderPollsItsSeedsBeforeItBootstraps(t *testing.T) {
 		})
 	}
 }
+
+func TestTheWaitForFoundersSurvivesARestart(t *testing.T) {
+	for name, test := range map[string]struct {
+		before func(*Membership)
+		want   int
+	}{
+		"with seeds":    {func(m *Membership) { m.forgetFounders() }, 1},
+		"without seeds": {func(m *Membership) { m.cfg.Seeds = nil }, 0},
+		"formed and shrunk": {func(m *Membership) {
+			addMembers(t, m, "6")
+			m.forgetFounders()
+			must(t, m.ledger.Force(roster.Change{Remove: nodeID("6")}))
+		}, 0},
+	} {
+		m, _ := alone(t, "127.0.0.1:9006")
+		must(t, m.bootstrap("test", 3))
+		test.before(m)
+		restarted, err := New(m.cfg)
+		must(t, err)
+		if got := restarted.Snapshot().Awaited; got != test.want {
+			t.Errorf("%s: awaits %d members, want %d", name, got, test.want)
+		}
+	}
+}

@@ -90,7 +90,7 @@ func (m *Membership) bootstrapIfAlone(d *discovery, result dialResult) {
 	case d.onlySelfSince.IsZero():
 		d.onlySelfSince = time.Now()
 	case time.Since(d.onlySelfSince) >= m.cfg.BootstrapAfter && !m.lostCluster():
-		if err := m.bootstrap("all seeds refer to this node"); err != nil {
+		if err := m.bootstrap("all seeds refer to this node", 1); err != nil {
 			m.logger.Warn("cannot bootstrap a cluster", "error", err)
 		}
 	}

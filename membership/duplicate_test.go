@@ -36,7 +36,7 @@ func copyOf5(t *testing.T, c claim) *Membership {
 	}
 	m, _ := alone(t, seeds...)
 	if m.ledger.Roster().IsZero() {
-		must(t, m.bootstrap("it ran before"))
+		must(t, m.bootstrap("it ran before", 1))
 	}
 	if c.Others > 0 {
 		addMembers(t, m, "6")

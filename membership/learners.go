@@ -14,6 +14,7 @@ func (m *Membership) runEnrollment(ctx context.Context) {
 	for m.awaitChange(ctx, m.enrollSignal) {
 		m.logStateChanges()
 		m.enrollLearners()
+		m.forgetFounders()
 	}
 	m.logStateChanges()
 }

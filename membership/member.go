@@ -101,6 +101,9 @@ type Snapshot struct {
 	// Waiting is the reason why this node does not bootstrap a cluster although it has found none
 	// to join. It is set only with Config.ClusterSize or Config.JoinOnly.
 	Waiting string
+	// Awaited is the number of members that a new cluster lacks for a majority of the nodes that
+	// bootstrap it together. While it is positive, the cluster is forming and has no quorum.
+	Awaited int
 	// Foreign lists the addresses of the nodes of another cluster with the same name with which
 	// this node is in contact, in ascending order. It is normally empty.
 	Foreign []string

@@ -112,6 +112,7 @@ type Membership struct {
 	// joinProblem points to the result of explainProblem for the last round of dialing.
 	joinProblem atomic.Pointer[error]
 	silentSeeds atomic.Pointer[silentAddresses] // from the last round; nil before the first
+	founders    atomic.Pointer[founders]        // nil once the cluster has formed
 	createdAt   time.Time                       // when New was called
 	startedAt   time.Time                       // when Start was called
 }
@@ -247,7 +248,7 @@ func New(cfg Config) (*Membership, error) {
 	}
 	m.wasAlone = len(m.ledger.Roster().Members()) <= 1 && !m.lostCluster()
 	if m.ledger.Roster().IsZero() && !cfg.hasSeeds() && !m.lostCluster() {
-		if err := m.bootstrap("no seeds were given"); err != nil {
+		if err := m.bootstrap("no seeds were given", 1); err != nil {
 			return nil, err
 		}
 	}
@@ -256,6 +257,9 @@ func New(cfg Config) (*Membership, error) {
 
 // openLedger loads the saved roster, if there is one.
 func (m *Membership) openLedger() error {
+	if err := m.loadFounders(); err != nil {
+		return err
+	}
 	saved, err := m.cfg.Storage.LoadState(rosterState)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -67,6 +67,8 @@ type response struct {
 	Sizing *sizing `json:"sizing,omitempty"`
 	// Vote is the response to message.Vote.
 	Vote *bootstrapVote `json:"vote,omitempty"`
+	// Founders is set while the cluster of the responding node is forming. Releases before 1.4.0 ignore it.
+	Founders *founders `json:"founders,omitempty"`
 	// OtherName reports that the responding node's cluster name is not message.ClusterName.
 	OtherName bool `json:"other_name,omitempty"`
 	// Fill echoes message.Fill.
@@ -252,6 +254,7 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	if request.Vote {
 		a.Vote = m.voteOnBootstrap()
 	}
+	a.Founders = m.founders.Load()
 	a.Reached = request.Reach != "" && m.canReach(ctx, request.Reach)
 	return json.Marshal(a)
 }

@@ -508,7 +508,7 @@ func TestOfTwoClustersOfOneTheEmptyOneGivesWayOrElseTheHigherID(t *testing.T) {
 	} {
 		m, _ := alone(t, "127.0.0.1:9009")
 		m.cfg.Writes = func() uint64 { return map[bool]uint64{true: 1}[row.written] }
-		must(t, m.bootstrap("test"))
+		must(t, m.bootstrap("test", 1))
 		m.hears(row.digit, info{Cluster: nodeID("c"), Counted: true, Discovering: true, Written: row.others}, time.Now())
 		hosts, _, _ := m.joinCandidates(m.ledger.Roster())
 		if got := slices.Contains(hosts, joinCandidate{nodeID(row.digit), "127.0.0.1:900" + row.digit}); got != row.joins {
@@ -519,7 +519,7 @@ func TestOfTwoClustersOfOneTheEmptyOneGivesWayOrElseTheHigherID(t *testing.T) {
 
 func TestANodeWithSeedsPromotesNoLearnerBeforeItHasSettled(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
-	must(t, m.bootstrap("test"))
+	must(t, m.bootstrap("test", 1))
 	m.SetSynced(true)
 	m.cfg.Link = pinged(nodeID("6"))
 	learner := info{Cluster: m.Snapshot().ClusterID, Synced: true}

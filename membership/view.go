@@ -69,6 +69,7 @@ func (m *Membership) snapshotLocked() *Snapshot {
 		Admitted:   m.admittedAt,
 		Announcing: m.isAnnouncing,
 		Foreign:    m.foreign,
+		Awaited:    m.founders.Load().awaited(known.Roster),
 	}
 	if known.Roster.IsZero() {
 		s.Waiting = m.waiting

@@ -62,6 +62,9 @@ func (r *Reporter) writeChecks() []Check {
 // checkSynced returns an error unless this node has caught up and is a full member.
 func (r *Reporter) checkSynced(s *membership.Snapshot, self membership.Member) error {
 	switch {
+	case s.Awaited > 0:
+		return fmt.Errorf("the new cluster is waiting for %s to join; to run without them, restart without --join",
+			verdict.Count(s.Awaited, "more member", "more members"))
 	case self.Synced && self.Counted && s.Announcing:
 		return errors.New("this node has caught up and is informing the other members")
 	case self.Synced && self.Counted:

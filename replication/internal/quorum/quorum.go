@@ -149,7 +149,7 @@ func (q Rule) CheckReady() error {
 	if q.Level < LevelAll {
 		return fmt.Errorf("%w: %d", ErrBadLevel, int(q.Level))
 	}
-	if q.Joining() && q.Level != LevelOne {
+	if (q.Joining() || q.Forming) && q.Level != LevelOne {
 		return fmt.Errorf("%w: it has not joined a cluster yet, and serves only level one from its local data",
 			kv.ErrNotReady)
 	}
