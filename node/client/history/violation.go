@@ -39,6 +39,14 @@ const (
 	RepeatedMessage Anomaly = "repeated message"
 	// LostMessage is a published message that a subscriber missed without being disconnected.
 	LostMessage Anomaly = "lost message"
+	// BrokenRename is a race of renames that has no single winner, or whose losers changed a key.
+	BrokenRename Anomaly = "broken rename"
+	// EarlyExpiry is a key that was missing although it had been renewed in time.
+	EarlyExpiry Anomaly = "early expiry"
+	// FalseEvent is the keyspace notification expired for such a key.
+	FalseEvent Anomaly = "false event"
+	// LostEvent is a keyspace notification that a subscriber missed without being disconnected.
+	LostEvent Anomaly = "lost event"
 	// ChangedRoster is a node that counts the wrong number of members.
 	ChangedRoster Anomaly = "changed roster"
 )

@@ -1,0 +1,67 @@
+package check
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/protocol7/snakes/node/client/history"
+)
+
+const (
+	// renewedTTL is short enough to run out during a pause that a request survives.
+	renewedTTL = 2 * time.Second
+	// clockSlack is the largest difference between the clocks of two members.
+	clockSlack = 500 * time.Millisecond
+)
+
+// renewKey renews a key through one server for as long as each renewal succeeds in time. Meanwhile a client of
+// the next server must find the key.
+func (s *scenarios) renewKey(ctx context.Context, server int) {
+	key := s.newKey("lease")
+	ttl := strconv.FormatInt(renewedTTL.Milliseconds(), 10)
+	ctx, stop := context.WithCancel(ctx)
+	defer func() {
+		s.mu.Lock()
+		delete(s.renewed, key)
+		s.mu.Unlock()
+		stop()
+	}()
+	for isFirst := true; ctx.Err() == nil; isFirst = false {
+		sent := time.Now()
+		if _, err := s.endpoints[server].Do("SET", key, "held", "PX", ttl); err != nil || !isFirst && !s.mustExist(key) {
+			return
+		}
+		s.mu.Lock()
+		s.renewed[key] = sent.Add(renewedTTL - clockSlack)
+		s.mu.Unlock()
+		if isFirst {
+			s.work.Go(func() { s.readRenewed(ctx, (server+1)%len(s.endpoints), key, ttl) })
+		}
+		pause(ctx, renewPause)
+	}
+}
+
+// mustExist reports whether acknowledged renewals cover the whole time from the creation of key until now.
+func (s *scenarios) mustExist(key string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Before(s.renewed[key])
+}
+
+// readRenewed reads a key with an update, as a sliding session does, until ctx is done.
+func (s *scenarios) readRenewed(ctx context.Context, server int, key, ttl string) {
+	for ctx.Err() == nil {
+		value, err := s.endpoints[server].Do("GETEX", key, "PX", ttl)
+		switch {
+		case err != nil:
+			pause(ctx, retryPause)
+		case value == nil && s.mustExist(key):
+			s.report(history.EarlyExpiry, "server %d found %s missing, although it was renewed in time", server, key)
+			return
+		default:
+			pause(ctx, s.cfg.restAfter(history.Operation{Status: http.StatusOK}))
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/client/history"
+)
+
+// leftoverSeconds is the TTL that removes the keys of an abandoned scenario.
+const leftoverSeconds = "600"
+
+// scenarios runs short exchanges over the Redis protocol whose correctness involves time or several keys.
+// Each uses new keys, and is abandoned after a command with an unknown outcome.
+type scenarios struct {
+	cfg       Config
+	endpoints []history.Endpoint
+	work      sync.WaitGroup
+	keys      atomic.Uint64 // the number of keys so far
+
+	mu    sync.Mutex // guards the fields below
+	wrong []history.Violation
+	// renewed holds, for each key that is being renewed, the time until which it must exist.
+	renewed map[string]time.Time
+	// owed holds the events that each connected subscriber has yet to receive, by server. The time is that of
+	// the acknowledged write, or zero before then.
+	owed map[int]map[keyEvent]time.Time
+}
+
+func newScenarios(cfg Config, endpoints []history.Endpoint) *scenarios {
+	return &scenarios{
+		cfg: cfg, endpoints: endpoints, renewed: map[string]time.Time{}, owed: map[int]map[keyEvent]time.Time{},
+	}
+}
+
+// start runs the scenarios until ctx is done.
+func (s *scenarios) start(ctx context.Context, servers []*client.Client) {
+	repeat := func(gap time.Duration, scenario func()) {
+		s.work.Go(func() {
+			for ; ctx.Err() == nil; pause(ctx, gap) {
+				scenario()
+			}
+		})
+	}
+	repeat(renameInterval*DefaultLoad/time.Duration(s.cfg.Load), s.raceRenames)
+	hasEvents := s.areEventsEnabled()
+	for i, e := range s.endpoints {
+		repeat(retryPause, func() { s.renewKey(ctx, i) })
+		if hasEvents {
+			repeat(retryPause, func() { s.receiveEvents(ctx, i, servers[i]) })
+			repeat(retryPause, func() { s.causeEvents(ctx, e) })
+		}
+	}
+}
+
+func (s *scenarios) keyPrefix() string { return s.cfg.Prefix + "x" }
+
+func (s *scenarios) newKey(purpose string) string {
+	return fmt.Sprintf("%s%s%d", s.keyPrefix(), purpose, s.keys.Add(1))
+}
+
+func (s *scenarios) anyEndpoint() history.Endpoint { return s.endpoints[rand.IntN(len(s.endpoints))] }
+
+func (s *scenarios) report(anomaly history.Anomaly, format string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wrong = append(s.wrong, history.Violationf(anomaly, format, args...))
+}
+
+// takeViolations returns the violations since the last call, including overdue events.
+func (s *scenarios) takeViolations(now time.Time) []history.Violation {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wrong := append(s.wrong, s.takeOverdueEvents(now)...)
+	s.wrong = nil
+	return wrong
+}
