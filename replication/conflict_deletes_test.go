@@ -138,7 +138,7 @@ func TestOrdinaryDeletesMakeNoConflict(t *testing.T) {
 	})
 }
 
-// An isolated node expires its value while the others write a newer one.
+// An isolated node expires its value, as release 1.3.0 does, while the others write a newer one.
 func TestTheEndOfAValueIsNoDelete(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
@@ -149,9 +149,11 @@ func TestTheEndOfAValueIsNoDelete(t *testing.T) {
 		cl.split(true)
 		cl.write(t, "b", "session", "newer", replication.LevelDefault)
 		time.Sleep(time.Minute)
-		if held, err := cl["a"].store.Lookup("session"); err != nil || !held.Deleted {
-			t.Fatalf("the value of the lone node has not ended: %+v, %v", held, err)
+		held, err := cl["a"].store.Lookup("session")
+		if err != nil {
+			t.Fatal(err)
 		}
+		cl.put(t, "a", cl["a"].Replica.TombstoneAfter("session", held.Version))
 		cl.split(false)
 		time.Sleep(10 * time.Second)
 		cl.wantHeld(t, "session", "newer", "abc")

@@ -16,6 +16,10 @@
 //   - An application can remove only its own flags, and only all at once. Applications that share a
 //     token, or have none, therefore add to each other's flags instead of replacing them.
 //   - A node reads the setting from a majority before it accepts its first subscriber.
+//   - A node disconnects the subscribers of notifications if it has missed a write, or if a write that
+//     other members have does not arrive within five seconds, whatever the cause. See verify.go.
+//   - No stale local record causes expired. Either the writer of the tombstone has asked a majority,
+//     or the event waits until this node has verified that it has missed no write.
 //   - A value causes at most one of del, expired and rename_from on each node.
 //   - A record does not state its command. RENAME therefore announces the version that it is about
 //     to delete through package pubsub, which disconnects the subscribers of a node that misses it.

@@ -46,6 +46,8 @@ type Config struct {
 type Notifier struct {
 	cfg     Config
 	setting atomic.Pointer[setting]
+	held    heldEvents
+	wake    chan struct{} // requests a check from Run
 
 	mu sync.Mutex // guards the fields below
 	// renamed holds the announced versions since rotatedAt, and renamedBefore the previous ones.
@@ -53,9 +55,9 @@ type Notifier struct {
 	rotatedAt              time.Time
 }
 
-// New returns a Notifier. The caller must pass the hub's internal messages to HandleInternal.
+// New returns a Notifier. The caller must call Run, and pass the hub's internal messages to HandleInternal.
 func New(cfg Config) *Notifier {
-	n := &Notifier{cfg: cfg}
+	n := &Notifier{cfg: cfg, wake: make(chan struct{}, 1)}
 	n.setting.Store(new(setting))
 	return n
 }
@@ -189,16 +191,13 @@ func (n *Notifier) Observe(t replication.Transition) {
 			continue
 		}
 		for _, e := range events {
+			isUnconfirmed := t.IsUnconfirmed && e.name == "expired"
 			if flags.has(e.class) && flags.has('K') {
-				n.deliver(scope, "__keyspace@"+database+"__:"+name, e.name)
+				n.deliver(scope, "__keyspace@"+database+"__:"+name, e.name, isUnconfirmed)
 			}
 			if flags.has(e.class) && flags.has('E') {
-				n.deliver(scope, "__keyevent@"+database+"__:"+e.name, name)
+				n.deliver(scope, "__keyevent@"+database+"__:"+e.name, name, isUnconfirmed)
 			}
 		}
 	}
-}
-
-func (n *Notifier) deliver(scope, channel, payload string) {
-	n.cfg.Hub.DeliverLocal(pubsub.Message{Scope: scope, Channel: channel, Payload: []byte(payload)})
 }

@@ -28,6 +28,7 @@ const (
 	Missed        Reason = "missed"
 	Unverified    Reason = "unverified"
 	RosterChanged Reason = "roster"
+	Behind        Reason = "behind"
 	Slow          Reason = "slow"
 	Closed        Reason = "closed"
 )
@@ -41,6 +42,8 @@ func (r Reason) Error() string {
 		return "this node was paused or could not reach a majority, and may have missed a message"
 	case RosterChanged:
 		return "a member joined or left, and this node may have missed a message"
+	case Behind:
+		return "this node fell behind, and may have missed a keyspace notification"
 	case Slow:
 		return "the subscriber could not keep up with the messages"
 	}

@@ -108,6 +108,32 @@ func (h *Hub) CountLocal(m Message) int {
 	return h.countReceivers(m)
 }
 
+// CloseMatching closes the subscribers of a scope that could receive a plain channel with the given prefix.
+func (h *Hub) CloseMatching(scope, prefix string, reason Reason) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := h.scopes[scope]
+	if s == nil {
+		return
+	}
+	matching := make(map[*Subscriber]bool)
+	for _, kind := range []Kind{Channel, Pattern} {
+		for name, t := range s.topics[kind] {
+			if strings.HasPrefix(name, prefix) || kind == Pattern && strings.HasPrefix(prefix, t.prefix) {
+				for _, subscriber := range t.subscribers {
+					matching[subscriber] = true
+				}
+			}
+		}
+	}
+	if len(matching) > 0 {
+		h.cfg.Log.Warn("disconnected subscribers", "reason", reason.Error(), "subscribers", len(matching))
+	}
+	for subscriber := range matching {
+		subscriber.closeFor(reason)
+	}
+}
+
 // DeliverLocal delivers m only to the subscribers on this node. The payload must not be modified
 // afterwards.
 func (h *Hub) DeliverLocal(m Message) {

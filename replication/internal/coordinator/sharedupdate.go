@@ -29,7 +29,7 @@ type sharedUpdate struct {
 	// promises is the call that has carried the prepare message, which is its message number promiseIndex.
 	promises     *request.Multicall
 	promiseIndex int
-	asked        replica.Instant // precedes that call
+	asked        replica.Instant // precedes the ballot; zero, which expires nothing, if base has no TTL
 	decided      time.Time       // when that call stopped waiting
 }
 
@@ -78,6 +78,10 @@ func (c *Coordinator) newSharedUpdate(t target) (s *sharedUpdate) {
 		return nil
 	}
 	deadline := c.sender.DeadlineIn(kv.DefaultTimeout)
+	var asked replica.Instant
+	if u.trial.base.Ends != 0 {
+		asked = c.replica.Instant()
+	}
 	ballot := c.newBallot(follows, version.Timestamp{})
 	if checkVersion(ballot) != nil {
 		return nil // the proposer reports it
@@ -89,6 +93,7 @@ func (c *Coordinator) newSharedUpdate(t target) (s *sharedUpdate) {
 		update:   u,
 		base:     u.trial.base,
 		ballot:   ballot,
+		asked:    asked,
 		deadline: deadline,
 		unlock:   unlock,
 	}
@@ -169,7 +174,6 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 		hasRival = hasRival || c.hasRival(s.base.Version)
 	}
 	skipsSlow := c.sender.HasSlowMember()
-	asked := c.replica.Instant()
 	promises := c.sender.PrepareAll(requests, request.PrepareOptions{AskAll: hasRival, SkipsSlow: skipsSlow})
 	decided := time.Now()
 	options := request.WriteOptions{Turn: t}
@@ -178,7 +182,6 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 	for i, s := range batch {
 		s.promises = promises
 		s.promiseIndex = i
-		s.asked = asked
 		s.decided = decided
 		if !promises.IsPromised(i, s.base) || c.replica.MayBeExpired(s.base.Ends) || !s.update.confirmTrial() {
 			c.finishUpdate(s)

@@ -3,6 +3,8 @@ package repair
 import (
 	"context"
 	"errors"
+	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +32,8 @@ const (
 	// behind. It then writes batches of overdueBatch without pauses.
 	expiryOverdue = time.Second
 	overdueBatch  = 1000
+	// confirmBatch is the number of values that one round trip to a majority confirms.
+	confirmBatch = 2000
 	// expiryWindow is how many batches may be in flight to other nodes, so that the round-trip time
 	// to the most distant one does not set the pace.
 	expiryWindow = 8
@@ -40,7 +44,7 @@ const (
 
 // expirer writes the tombstones of expired values that no client reads, like the active expiry of
 // Redis. By then no node returns these values, whether or not it has the tombstones. The expirer
-// therefore does not wait for a majority, and a node that misses a tombstone pulls it later.
+// therefore does not wait for a majority to store them, and a node that misses one pulls it later.
 type expirer struct {
 	cfg config
 }
@@ -85,10 +89,7 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 	var batch []kv.Record
 	size := 0
 	rest := time.Duration(0)
-	for key, current := range e.cfg.Store.ScanExpiring(by.UnixMilli()) {
-		if current.Version.IsWriteBack() || e.isResponsible(key) != areOwn {
-			continue
-		}
+	for current := range e.dueValues(ctx, by, areOwn) {
 		if len(batch) == 0 { // values come oldest first, so this one shows the backlog
 			size = expiryBatch
 			rest = expiryPauseFactor
@@ -98,7 +99,7 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 				wasBehind = true
 			}
 		}
-		batch = append(batch, e.cfg.Replica.TombstoneAfter(key, current.Version))
+		batch = append(batch, e.cfg.Replica.TombstoneAfter(current.Key, current.Version))
 		if len(batch) == size {
 			took := write(batch)
 			batch = nil
@@ -111,6 +112,36 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 		write(batch)
 	}
 	return wasBehind
+}
+
+// dueValues yields the values that had expired by the given time, oldest first. A majority confirms that they
+// were not renewed, because this node may have fallen behind. The renewal would outrank the tombstone, but
+// watches and keyspace notifications would report the key as expired.
+func (e expirer) dueValues(ctx context.Context, by time.Time, areOwn bool) iter.Seq[kv.Entry] {
+	return func(yield func(kv.Entry) bool) {
+		var due []kv.Entry
+		confirm := func() bool {
+			current, err := e.cfg.Coordinator.ConfirmCurrent(ctx, due) // after an error, the next sweep retries
+			due = due[:0]
+			for _, entry := range current {
+				if !yield(entry) {
+					return false
+				}
+			}
+			return err == nil
+		}
+		for key, meta := range e.cfg.Store.ScanExpiring(by.UnixMilli()) {
+			if !meta.Version.IsWriteBack() && e.isResponsible(key) == areOwn {
+				due = append(due, kv.Entry{Key: key, Meta: meta})
+			}
+			if len(due) == confirmBatch && !confirm() {
+				return
+			}
+		}
+		if len(due) > 0 {
+			confirm()
+		}
+	}
 }
 
 // ExpiryLag returns the time since the expiry of the oldest value that has no tombstone on this
@@ -164,17 +195,18 @@ func (e expirer) storeTombstones(tombstones []kv.Record) (stored, fenced []kv.Re
 	return stored, fenced
 }
 
-// replicate sends the stored tombstones to all other live nodes, and commits each fenced tombstone
+// replicate sends the tombstones to all other live nodes, and commits each fenced tombstone
 // through consensus.
 func (e expirer) replicate(ctx context.Context, stored, fenced []kv.Record) {
+	all := slices.Concat(stored, fenced) // a node that was never sent a write would count it as missed
 	var others sync.WaitGroup
 	view := e.cfg.Members.View()
 	for _, m := range view.Members {
-		if m.Live && m.ID != view.Self && len(stored) > 0 && m.Disk.WriteError(true) == nil {
+		if m.Live && m.ID != view.Self && len(all) > 0 && m.Disk.WriteError(true) == nil {
 			others.Go(func() {
 				// Errors are ignored, because the peer pulls any tombstones that it misses.
 				_, _ = kv.Await(ctx, func(answer func([]kv.Outcome, error)) kv.Call {
-					return e.cfg.Peers.BeginWrite(m.ID, stored, time.Now().Add(kv.DefaultSilence), answer)
+					return e.cfg.Peers.BeginWrite(m.ID, all, time.Now().Add(kv.DefaultSilence), answer)
 				})
 			})
 		}

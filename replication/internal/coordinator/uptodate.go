@@ -1,0 +1,52 @@
+package coordinator
+
+import (
+	"context"
+
+	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/request"
+	"github.com/protocol7/snakes/replication/internal/wait"
+)
+
+// ConfirmCurrent returns those of this node's entries for which a majority has no newer record. It repairs
+// nothing. The errors are those of Get.
+func (c *Coordinator) ConfirmCurrent(ctx context.Context, entries []kv.Entry) (current []kv.Entry, _ error) {
+	if err := c.enter(); err != nil {
+		return nil, err
+	}
+	defer c.leave()
+	known := make([]kv.KeyVersion, len(entries))
+	for i, e := range entries {
+		known[i].Key = e.Key
+	}
+	q, err := c.queryNewest(ctx, known)
+	if err != nil {
+		return nil, err
+	}
+	for i, e := range entries {
+		if q.newest[i].Version.Compare(e.Version) <= 0 {
+			current = append(current, e)
+		}
+	}
+	return current, nil
+}
+
+// AwaitObserved waits until every write that a majority had acknowledged before the call has reached this
+// node, which must have an Observer. It retries failed requests, and returns only errors of ctx.
+func (c *Coordinator) AwaitObserved(ctx context.Context) error {
+	for {
+		r := c.sender.NewRequest(request.OpBackup, quorum.LevelQuorum)
+		if r.CheckStart() == nil {
+			r.Start()
+			writes, err := c.gatherSeen(ctx, &r)
+			r.Stop()
+			if err == nil {
+				return wait.Until(ctx, func() (bool, error) { return c.replica.HasObserved(writes), nil })
+			}
+		}
+		if err := wait.Sleep(ctx, kv.DefaultSilence/4); err != nil {
+			return err
+		}
+	}
+}
