@@ -71,6 +71,14 @@ func (n *Node) runBackups(ctx context.Context) {
 	if n.cfg.BackupTo == "" {
 		return
 	}
+	source := backups.Source{
+		Self:        n.id,
+		Name:        n.membership.Name,
+		Cluster:     n.membership,
+		Coordinator: n.replication,
+		Databases:   n.databases,
+		ToWall:      n.replication.Replica.Time.ToWall,
+	}
 	scheduler := backups.Scheduler{
 		Tracker:     n.backups,
 		Destination: n.cfg.BackupTo,
@@ -80,7 +88,7 @@ func (n *Node) runBackups(ctx context.Context) {
 		IsEligible: func() bool { return n.sentinelHealth() != sentinel.Unavailable && n.hasMajority() },
 		Peers:      n.backupPeers,
 		View:       n.viewOfLivePeer,
-		Write:      n.api.WriteBackup,
+		Write:      source.WriteAll,
 	}
 	scheduler.Run(ctx)
 }

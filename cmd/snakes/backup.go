@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -118,6 +119,9 @@ Use --as-new to undo unwanted writes or deletes. It stores every value in the ba
 which overwrites the current value. Keys that already have that value, and keys that are not in the
 backup, are not changed. --as-new asks for confirmation, unless --yes is given.
 
+An atomic database is never merged. It is created if necessary and restored as a whole, and is
+unavailable until the restore has finished. If it has keys, --replace is required and deletes them.
+
 Use --db or --prefix to restore one application and leave all other keys unchanged. --dry-run shows
 what would be written in each Redis database and top-level prefix.
 
@@ -168,6 +172,7 @@ already been restored.
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false,
 		"count the records that would be restored, without writing them")
 	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "store the values as new writes, overwriting current values")
+	cmd.Flags().BoolVar(&options.Replace, "replace", false, "delete the current keys of the restored atomic databases")
 	source.addTo(cmd, "restore")
 	return cmd
 }
@@ -192,7 +197,8 @@ func (r *remoteCommands) confirmRestore(
 		if _, err := file.seeker.Seek(0, io.SeekStart); err != nil {
 			return err
 		}
-		warning += "\n" + formatRestoredGroups(predicted) + "It " + describeRestored(predicted) + "."
+		warning += "\n" + formatRestoredGroups(predicted) + "It " + describeRestored(predicted) +
+			describeReplaced(predicted) + "."
 	}
 	return r.confirm(cmd.Context(), warning)
 }
@@ -230,14 +236,21 @@ func (r *remoteCommands) reportRestore(in *backupFile, restored client.Restored,
 
 // printRestored prints the result of a restore, and for a dry run also the result for each group.
 func (r *remoteCommands) printRestored(restored client.Restored) error {
-	err := r.printResult(restored.Body, describeRestored(restored)+"\n")
+	err := r.printResult(restored.Body, describeRestored(restored)+describeReplaced(restored)+"\n")
 	if restored.DryRun && !r.wantsJSON() {
 		fmt.Fprint(r.stderr, formatRestoredGroups(restored))
 	}
+	r.warnOfOmitted(restored.Omitted)
 	if restored.Incomplete {
 		fmt.Fprintln(r.stderr, "the backup is possibly incomplete, because it was taken from a single node with -r 1")
 	}
 	return err
+}
+
+func (r *remoteCommands) warnOfOmitted(databases []int) {
+	for _, number := range databases {
+		fmt.Fprintf(r.stderr, "warning: the backup lacks atomic database %d, whose restore had not finished\n", number)
+	}
 }
 
 // backupSummary describes a complete backup.
@@ -247,9 +260,22 @@ type backupSummary struct {
 	backup.Header
 	// Groups is set by verify and restore.
 	Groups []backupGroup `json:"groups,omitempty"`
+	// Atomic and Omitted list the atomic databases that the backup has and lacks.
+	Atomic  []int `json:"atomic_databases,omitempty"`
+	Omitted []int `json:"omitted,omitempty"`
 	backup.Trailer
 
 	selectedKeys uint64 // the values in Groups, excluding internal ones
+}
+
+func (s *backupSummary) setDatabases(databases []backup.AtomicDatabase) {
+	for _, database := range databases {
+		if database.Omitted {
+			s.Omitted = append(s.Omitted, database.Number)
+		} else {
+			s.Atomic = append(s.Atomic, database.Number)
+		}
+	}
 }
 
 // String returns the summary in one line.
@@ -257,6 +283,12 @@ func (s backupSummary) String() string {
 	remarks := ""
 	if !s.Scope.IsAll() {
 		remarks += ", only " + printable(s.Scope.String())
+	}
+	if len(s.Atomic) > 0 {
+		remarks += ", with " + describeAtomic(s.Atomic)
+	}
+	if len(s.Omitted) > 0 {
+		remarks += ", without the partly restored " + describeAtomic(s.Omitted)
 	}
 	if s.Incomplete {
 		remarks += ", possibly incomplete"
@@ -388,8 +420,30 @@ func describeRestored(r client.Restored) string {
 	if r.Forgotten > 0 {
 		text += fmt.Sprintf(", %d deleted since the backup", r.Forgotten)
 	}
+	if r.Skipped > 0 {
+		text += ", " + pluralize(r.Skipped, "deletion") + " skipped"
+	}
 	if r.Newer > 0 {
 		text += "; use --as-new to overwrite the newer writes"
 	}
 	return text
+}
+
+// describeReplaced returns the end of the sentence from describeRestored.
+func describeReplaced(r client.Restored) string {
+	switch {
+	case len(r.Replaced) == 0:
+		return ""
+	case r.DryRun:
+		return "; would replace " + describeAtomic(r.Replaced)
+	}
+	return "; replaced " + describeAtomic(r.Replaced)
+}
+
+// describeAtomic returns a phrase such as "atomic databases 8 and 9".
+func describeAtomic(numbers []int) string {
+	if len(numbers) == 1 {
+		return fmt.Sprint("atomic database ", numbers[0])
+	}
+	return "atomic databases " + strings.ReplaceAll(strings.Trim(fmt.Sprint(numbers), "[]"), " ", " and ")
 }

@@ -61,7 +61,8 @@ func suggestLocal(err error) error {
 // The command has validated the parameters, so the node does not know them.
 func explainOldNode(err error) error {
 	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == "bad-parameter" {
-		return fmt.Errorf("%w\nNothing was changed. --db, --prefix and -r require a node of 1.3.0 or later", err)
+		return fmt.Errorf("%w\nNothing was changed. --db, --prefix and -r require a node of 1.3.0 or later, "+
+			"and --replace one of 1.4.0 or later", err)
 	}
 	return err
 }
@@ -90,7 +91,9 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 			sorted := slices.SortedFunc(maps.Values(groups), func(a, b backupGroup) int {
 				return strings.Compare(a.Prefix, b.Prefix)
 			})
-			return backupSummary{Header: from.Header(), Groups: sorted, Trailer: from.Trailer(), selectedKeys: keys}, nil
+			summary := backupSummary{Header: from.Header(), Groups: sorted, Trailer: from.Trailer(), selectedKeys: keys}
+			summary.setDatabases(from.AtomicDatabases())
+			return summary, nil
 		case err != nil:
 			return backupSummary{}, err
 		case !scope.Contains(record.Key):
@@ -102,7 +105,7 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 		group.Bytes += uint64(len(record.Value))
 		if record.Deleted {
 			group.Deletions++
-		} else {
+		} else if replication.IsInternalKey(record.Key) == replication.IsInternalKey(prefix) { // not a page
 			group.Keys++
 		}
 		if !record.Deleted && !replication.IsInternalKey(record.Key) {

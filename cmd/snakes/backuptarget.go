@@ -72,7 +72,9 @@ type storeTarget struct {
 
 func (t storeTarget) save(ctx context.Context, source io.Reader, to backupstore.Recipients) (backupSummary, error) {
 	saved, err := backupstore.Save(ctx, t.store, source, backupstore.SaveOptions{File: t.name, Recipients: to})
-	return backupSummary{Location: t.store.Location(saved.File), Header: saved.Header, Trailer: saved.Trailer}, err
+	summary := backupSummary{Location: t.store.Location(saved.File), Header: saved.Header, Trailer: saved.Trailer}
+	summary.setDatabases(saved.Atomic)
+	return summary, err
 }
 
 func (t storeTarget) discard() { t.store.Close() }
@@ -85,11 +87,12 @@ func (t outputTarget) save(_ context.Context, source io.Reader, to backupstore.R
 	if err != nil {
 		return backupSummary{}, err
 	}
-	header, trailer, err := backup.Verify(io.TeeReader(source, encrypted))
+	summary, err := summarizeBackup(io.TeeReader(source, encrypted), backup.Scope{})
 	if err != nil {
 		return backupSummary{}, err
 	}
-	return backupSummary{Header: header, Trailer: trailer}, encrypted.Close()
+	summary.Groups = nil
+	return summary, encrypted.Close()
 }
 
 func (outputTarget) discard() {}

@@ -135,6 +135,7 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 var flagsForAdvice = strings.NewReplacer(
 	"?w=", "-w ",
 	"?r=", "-r ",
+	"?replace=1", "--replace",
 	"?force=1", "--force",
 	"If-None-Match: *", "--if-absent",
 	"GET /-/conflicts/", "snakes conflicts ",

@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/internal/status"
@@ -89,6 +90,8 @@ type Config struct {
 
 	// Quotas measures the scopes of tokens. It is required if a token has a size limit.
 	Quotas *access.Quotas
+	// Databases are the atomic databases. It may be nil if no request concerns one.
+	Databases *atomicdb.Databases
 	// Backups records the backups of all keys that clients download. It may be nil.
 	Backups backupTracker
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may

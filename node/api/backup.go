@@ -1,8 +1,6 @@
 package api
 
 import (
-	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/backups"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/requestlog"
@@ -22,7 +21,7 @@ import (
 )
 
 const (
-	// writeBufferSize is the buffer size for sending backups and batch results.
+	// writeBufferSize is the buffer size for sending batch results.
 	writeBufferSize = 64 << 10
 	// restoreRecords and restoreBytes limit one batch of a restore, like one page of a pull.
 	restoreRecords = replication.DefaultPageRecords
@@ -40,20 +39,23 @@ func (a *API) getBackup(w *web.Response, r *http.Request, args arguments) error 
 		return err
 	}
 	started := time.Now()
-	header := a.newBackupHeader(started)
+	source := a.backupSource()
+	header := source.NewHeader()
 	header.Scope = scope
-	from, isLocal, err := a.startBackup(w, r, args)
-	header.Incomplete = isLocal
+	if header.Incomplete, err = parseBackupLevel(args); err != nil {
+		return err
+	}
+	from, receipt, err := source.Open(r.Context(), header)
+	if !header.Incomplete {
+		w.SetAcks(receipt)
+	}
 	if err != nil {
-		if r.Method != http.MethodHead && !errors.Is(err, errkind.ErrBadParameter) {
+		if r.Method != http.MethodHead {
 			a.recordFailedBackup(w, header, err)
 		}
 		return err
 	}
 	defer from.Close()
-	if !scope.IsAll() {
-		from.Restrict(scope.Prefix, scope.Contains)
-	}
 	filename := fmt.Sprintf("%s-%s.backup", header.Cluster, header.Time.Format("20060102T150405Z"))
 	w.Header().Set("Content-Disposition", `attachment; filename="`+filename+`"`)
 	w.StartStreaming(backup.ContentType)
@@ -62,7 +64,7 @@ func (a *API) getBackup(w *web.Response, r *http.Request, args arguments) error 
 	}
 	out := w.Writer()
 	counted := &countingWriter{Writer: out}
-	trailer, err := a.writeBackup(r.Context(), counted, header, from)
+	trailer, err := source.Write(r.Context(), counted, header, from)
 	if err != nil {
 		a.recordFailedBackup(w, header, err)
 		w.Err = err
@@ -113,74 +115,27 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteBackup writes a backup of all keys to w, for the scheduler.
-func (a *API) WriteBackup(ctx context.Context, w io.Writer) error {
-	header := a.newBackupHeader(time.Now())
-	from, _, err := a.Coordinator.Backup(ctx)
-	if err == nil {
-		defer from.Close()
-		_, err = a.writeBackup(ctx, w, header, from)
-	}
-	return err
-}
-
-func (a *API) newBackupHeader(started time.Time) backup.Header {
-	s := a.Cluster.Snapshot()
-	self, _ := s.Member(a.Self)
-	return backup.Header{
-		Cluster:   s.Cluster,
-		ClusterID: s.ClusterID,
-		Node:      a.Name(),
-		NodeID:    a.Self,
-		Release:   self.Version,
-		Time:      started.UTC(),
+func (a *API) backupSource() backups.Source {
+	return backups.Source{
+		Self:        a.Self,
+		Name:        a.Name,
+		Cluster:     a.Cluster,
+		Coordinator: a.Coordinator,
+		Databases:   a.Databases,
+		ToWall:      a.ToWall,
 	}
 }
 
-// startBackup starts a backup at the requested consistency level. isLocal is set for level one.
-func (a *API) startBackup(
-	w *web.Response, r *http.Request, args arguments,
-) (from *replication.Backup, isLocal bool, err error) {
+// parseBackupLevel reports whether the consistency level of a backup is one.
+func parseBackupLevel(args arguments) (isLocal bool, _ error) {
 	switch level, present := args.lookup("r"); {
 	case level == "1" || level == "one":
-		from, err = a.Coordinator.BackupLocal()
-		return from, true, err
+		return true, nil
 	case present && level != "quorum":
-		return nil, false, errkind.Errorf(errkind.ErrBadParameter,
+		return false, errkind.Errorf(errkind.ErrBadParameter,
 			"r must be quorum or 1 for a backup, not %q.", web.Truncate(level))
 	}
-	from, receipt, err := a.Coordinator.Backup(r.Context())
-	w.SetAcks(receipt)
-	return from, false, err
-}
-
-func (a *API) writeBackup(
-	ctx context.Context, to io.Writer, header backup.Header, from *replication.Backup,
-) (backup.Trailer, error) {
-	keys, err := from.CountKeys()
-	if err != nil {
-		return backup.Trailer{}, err
-	}
-	header.Snapshot = backup.Snapshot{Taken: true, Keys: keys}
-	buffered := bufio.NewWriterSize(to, writeBufferSize)
-	out, err := backup.NewWriter(buffered, header, from.Seen())
-	if err != nil {
-		return backup.Trailer{}, err
-	}
-	for record, err := range from.Records(ctx) {
-		if err == nil {
-			record.Ends = a.ToWall(record.Ends)
-			err = out.Write(record)
-		}
-		if err != nil {
-			return backup.Trailer{}, err
-		}
-	}
-	trailer, err := out.Close(from.Collected())
-	if err == nil {
-		err = buffered.Flush()
-	}
-	return trailer, err
+	return false, nil
 }
 
 // restoreBackup restores the backup in the request body as it arrives. Each frame is verified
@@ -204,22 +159,35 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	w.Quiet = true
 	in := w.Reader(r)
 	restorer := &restorer{to: restore, scope: scope, body: in, fromWall: a.FromWall}
+	restorer.atomic = atomicRestorer{
+		databases: a.Databases,
+		scope:     scope,
+		replace:   args.hasAny("replace"),
+		dryRun:    options.DryRun,
+	}
 	from, err := backup.NewReader(in)
+	if err == nil && scope.IsAll() && from.Header().ClusterID == a.Cluster.Snapshot().ClusterID {
+		err = restore.CatchUp(r.Context(), from.Seen())
+	}
 	if err == nil {
 		err = restorer.run(r.Context(), from)
 	}
-	counts := restore.Counts()
+	counts := restorer.counts()
+	outcome := describeCounts(options, counts)
+	if unfinished := restorer.atomic.describeUnfinished(); unfinished != "" {
+		outcome = unfinished
+		a.EventLog.Error("restore interrupted", "effect", unfinished)
+	}
 	switch {
 	case err == nil:
 	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrFormat):
-		return errkind.Errorf(errkind.ErrBadBackup, "%v. %s", err, describeCounts(options, counts))
+		return errkind.Errorf(errkind.ErrBadBackup, "%v. %s", err, outcome)
 	case errors.Is(in.Err, os.ErrDeadlineExceeded):
 		return errkind.Errorf(errkind.ErrTimeout,
 			"The upload timed out: neither %d more bytes nor the end of the backup arrived within %v. %s",
-			clientconn.ProgressBytes, clientconn.ProgressTime, describeCounts(options, counts))
+			clientconn.ProgressBytes, clientconn.ProgressTime, outcome)
 	case in.Err != nil:
-		return errkind.Errorf(errkind.ErrBadHeader, "The request body was truncated. %s",
-			describeCounts(options, counts))
+		return errkind.Errorf(errkind.ErrBadHeader, "The request body was truncated. %s", outcome)
 	default:
 		return err
 	}
@@ -232,6 +200,9 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	if !scope.IsAll() { // the prefix is not logged, because tokens without access to it can read events
 		fields = append(fields, "partial", true)
+	}
+	if len(restorer.atomic.replaced) > 0 {
+		fields = append(fields, "atomic_databases", restorer.atomic.replaced)
 	}
 	message := "backup restored"
 	if options.DryRun {
@@ -258,6 +229,8 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 
 		Groups:     restorer.sortedGroups(),
 		Incomplete: header.Incomplete,
+		Replaced:   restorer.atomic.replaced,
+		Omitted:    restorer.atomic.omitted,
 	}))
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -36,14 +37,16 @@ func parseBackupScope(args arguments) (backup.Scope, error) {
 // restorer restores the records of a backup that are within a scope, and counts them by group.
 type restorer struct {
 	to       *replication.Restore
+	atomic   atomicRestorer
 	scope    backup.Scope
 	body     *web.BodyReader
 	fromWall func(ends int64) int64
 
 	selected backup.Trailer // the totals of the records in the scope
+	skipped  uint64         // the tombstones of keys that are now in atomic databases
 	groups   map[string]client.RestoredGroup
 
-	// The records that have been read but not yet written. They all belong to one group.
+	// The records that have been read but not yet written. They all belong to one group and database.
 	batch      []replication.Record
 	batchBytes int
 	batchGroup string
@@ -52,6 +55,10 @@ type restorer struct {
 // run restores the records of from in batches. It reads the next batch only after the previous one
 // is written, so the client cannot send faster than the members can write.
 func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
+	if err := r.atomic.begin(ctx, from); err != nil {
+		return err
+	}
+	r.body.ResetDeadline()
 	r.groups = make(map[string]client.RestoredGroup)
 	grouper := backup.Grouper{Within: cmp.Or(r.scope.Prefix, from.Header().Scope.Prefix)}
 	for {
@@ -63,6 +70,8 @@ func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
 			return err
 		case !r.scope.Contains(record.Key):
 			continue
+		case r.atomic.isStray(record):
+			return fmt.Errorf("%w: key %s belongs to no atomic database of the backup", backup.ErrDamaged, record.Key)
 		}
 		group := grouper.GroupOf(record.Key)
 		size := len(record.Key) + len(record.ContentType) + len(record.Value)
@@ -84,12 +93,23 @@ func (r *restorer) finish(ctx context.Context, from *backup.Reader) error {
 	if err := r.flush(ctx); err != nil {
 		return err
 	}
+	if err := r.atomic.finish(ctx); err != nil {
+		return err
+	}
 	// The seen set of the backup also covers the records outside the scope. A node that merged it
 	// would treat those keys as deleted, and would neither pull nor restore them.
 	if !r.scope.IsAll() {
 		return nil
 	}
 	return r.to.Finish(from.Seen(), from.Collected())
+}
+
+// counts returns the outcomes of the records so far.
+func (r *restorer) counts() replication.Restored {
+	counts := r.to.Counts()
+	counts.Written += r.atomic.written
+	counts.Skipped += r.skipped
+	return counts
 }
 
 func (r *restorer) count(record replication.Record) {
@@ -106,11 +126,13 @@ func (r *restorer) flush(ctx context.Context) error {
 	if len(r.batch) == 0 {
 		return nil
 	}
-	before := r.to.Counts()
-	if err := r.to.Apply(ctx, r.batch); err != nil {
+	before := r.counts()
+	skipped, err := r.atomic.route(ctx, r.batch, func() error { return r.to.Apply(ctx, r.batch) })
+	if err != nil {
 		return err
 	}
-	after := r.to.Counts()
+	r.skipped += skipped
+	after := r.counts()
 	group := r.groups[r.batchGroup]
 	group.Prefix = r.batchGroup
 	group.Written += after.Written - before.Written

@@ -592,7 +592,7 @@ var operatorRoutes = []Route{
 		Query: []Parameter{backupDatabase, backupPrefix, enumParameter("r",
 			"`1` backs up this node alone, which needs no majority but may miss writes", "1", "one", "quorum")},
 		Responses: okResponse("the backup; a truncated backup has no trailer", anyBody, "Snakes-Acks"),
-		Errors:    readErrors,
+		Errors:    append([]string{"conflict"}, readErrors...),
 		serve:     (*API).getBackup,
 	},
 	{
@@ -605,12 +605,13 @@ var operatorRoutes = []Route{
 		Query: []Parameter{
 			flagParameter("dry-run", "`1` counts the records without writing them"),
 			flagParameter("as-new", "`1` writes the values with new versions, so that they replace newer values"),
+			flagParameter("replace", "`1` allows deleting the current keys of atomic databases"),
 			backupDatabase,
 			backupPrefix,
 		},
 		Body:      anyBody,
 		Responses: okResponse("a summary of the restore", jsonOf(client.Restored{})),
-		Errors:    []string{"bad-backup", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"},
+		Errors:    []string{"bad-backup", "conflict", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"},
 		serve:     (*API).restoreBackup,
 	},
 	{

@@ -8,17 +8,18 @@
 // A file consists of one line of text followed by frames. Numbers are big-endian, and sizes in
 // parentheses are in bytes:
 //
-//	file      "snakes-backup 2\n" (or 1, for the format 1 preview), then frames
+//	file      "snakes-backup 2\n" (3 with atomic databases, 1 for the preview), then frames
 //	frame     kind (1), body length (4), body, checksum (4)
 //	kinds     h: Header, JSON
 //	          s: the seen set of the backup
+//	          a: a list of AtomicDatabase, JSON; only in format 3
 //	          r: a record: key length (1), key, version (28), flags (1), expiry (8) if its flag
 //	             is set, content type length (2), content type, and the value in the remainder
 //	          c: the collected set: writes that may have been deletes whose tombstones are gone
 //	          t: Trailer, JSON
 //
-// The frames are, in order: one h, one s, any number of r in ascending key order, one c and one t.
-// Nothing may follow them.
+// The frames are, in order: one h, one s, one a in format 3, any number of r in ascending key order,
+// one c and one t. Nothing may follow them.
 //
 // Each checksum is the CRC32C of the previous checksum, the kind, the length and the body, so
 // frames cannot be reordered or omitted. The first frame uses the checksum of the first line as its
@@ -29,6 +30,11 @@
 //
 // A backup of a [Scope] has the same format, with empty seen and collected sets. Every release
 // therefore restores it without drawing conclusions about the keys that it lacks.
+//
+// # Atomic databases
+//
+// The records of atomic database N are its values, and internal records below "-/page/N/",
+// "-/garbage/N/" and "-/held/N/". The value of a large collection only refers to its pages.
 //
 // # Invariants
 //

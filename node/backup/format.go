@@ -18,6 +18,7 @@ const (
 	magicPrefix = "snakes-backup " // the start of every backup
 	magic       = magicPrefix + "2\n"
 	magic1      = magicPrefix + "1\n" // the header of the format 1 preview
+	magic3      = magicPrefix + "3\n" // for backups with atomic databases, which earlier releases must reject
 
 	headSize     = 1 + 4 // kind and length of a frame
 	checksumSize = 4
@@ -43,6 +44,7 @@ type kind byte
 const (
 	kindHeader    kind = 'h'
 	kindSeen      kind = 's'
+	kindAtomic    kind = 'a'
 	kindRecord    kind = 'r'
 	kindCollected kind = 'c'
 	kindTrailer   kind = 't'
@@ -74,8 +76,8 @@ type Header struct {
 	Incomplete bool `json:"possibly_incomplete,omitempty"`
 	// Snapshot is zero in the backups of releases before 1.4.0.
 	Snapshot Snapshot `json:"snapshot,omitzero"`
-	// Format is the format of a backup that was read. It is 2, or 0 for a backup from the format 1
-	// preview. Writers ignore it.
+	// Format is the format of a backup that was read. It is 2, 3 if it has atomic databases, or 0 for
+	// a backup from the format 1 preview. Writers ignore it.
 	Format int `json:"-"`
 }
 
@@ -95,7 +97,8 @@ type Trailer struct {
 	Deletions uint64 `json:"deletions"`
 	// Bytes is the total size of the values.
 	Bytes uint64 `json:"bytes"`
-	// Digest is the result of GET /-/digest in a cluster that has exactly these keys and versions.
+	// Digest is the result of GET /-/digest in a cluster that has exactly these keys and versions,
+	// and no atomic database.
 	Digest string `json:"digest"`
 	// SHA256 is the hash of everything before the trailer, in hexadecimal.
 	SHA256 string `json:"sha256"`

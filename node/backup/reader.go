@@ -32,6 +32,7 @@ type Reader struct {
 	tally     tally
 	header    Header
 	seen      *seen.Set
+	atomic    []AtomicDatabase
 	collected *seen.Set
 	trailer   Trailer
 	err       error // sticky: all later calls return it
@@ -51,6 +52,9 @@ func NewReader(r io.Reader) (*Reader, error) {
 	if err == nil {
 		b.seen, err = b.readSet(kindSeen)
 	}
+	if err == nil && b.header.Format == 3 {
+		err = b.readAtomicDatabases()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -60,9 +64,13 @@ func NewReader(r io.Reader) (*Reader, error) {
 // Header returns the header of the backup.
 func (b *Reader) Header() Header { return b.header }
 
+// AtomicDatabases returns the atomic databases in ascending order. The caller must not modify them.
+func (b *Reader) AtomicDatabases() []AtomicDatabase { return b.atomic }
+
 // Seen returns the writes that the node had seen when it wrote the backup. For each of these
 // writes, the backup contains its record or a newer record of the same key, unless the write was a
-// delete whose tombstone had been purged. The caller must not modify the set.
+// delete whose tombstone had been purged or was in an atomic database. The caller must not modify the
+// set.
 func (b *Reader) Seen() *seen.Set { return b.seen }
 
 // Collected returns the writes that may have been deletes whose tombstones had been purged. It is
@@ -154,15 +162,13 @@ func (b *Reader) readMagic() error {
 	line := make([]byte, len(magic))
 	n, err := b.readFull(line)
 	switch {
-	case string(line) == magic, string(line) == magic1:
-		if string(line) == magic {
-			b.header.Format = 2
-		}
+	case string(line) == magic, string(line) == magic1, string(line) == magic3:
+		b.header.Format = map[string]int{magic: 2, magic3: 3}[string(line)]
 		b.checksum = crc32.Checksum(line, castagnoli)
 		return nil
 	case err != nil && !errors.Is(err, ErrDamaged):
 		return err
-	case strings.HasPrefix(string(line[:n]), magicPrefix) && line[len(magicPrefix)] >= '3' &&
+	case strings.HasPrefix(string(line[:n]), magicPrefix) && line[len(magicPrefix)] >= '4' &&
 		line[len(magicPrefix)] <= '9':
 		return fmt.Errorf("%w: %q; use a later release of snakes to read it", ErrFormat, bytes.TrimSpace(line[:n]))
 	}
@@ -177,6 +183,17 @@ func (b *Reader) readFrameOf(want kind) ([]byte, error) {
 		err = damaged(offset, "found a frame of kind %q, want kind %q", byte(k), byte(want))
 	}
 	return body, err
+}
+
+func (b *Reader) readAtomicDatabases() error {
+	body, err := b.readFrameOf(kindAtomic)
+	if err != nil {
+		return err
+	}
+	if b.atomic, err = parseAtomicDatabases(body); err != nil {
+		return damaged(b.offset, "atomic databases: %v", err)
+	}
+	return nil
 }
 
 func (b *Reader) readSet(k kind) (*seen.Set, error) {

@@ -18,7 +18,7 @@ const (
 )
 
 // Scope selects the keys of a partial backup or restore. The zero Scope selects all records. Every
-// other scope excludes internal keys, and therefore conflicting values.
+// other scope excludes internal keys, such as conflicting values, except those of atomic databases.
 type Scope struct {
 	// Prefix selects the keys that start with it. It is URL-encoded like a key. The prefix of Redis
 	// database N is "N/".
@@ -52,6 +52,7 @@ func (s Scope) IsAll() bool { return s == Scope{} }
 
 // Contains reports whether s selects key.
 func (s Scope) Contains(key string) bool {
+	key = withoutPartPrefix(key)
 	switch {
 	case s.IsAll():
 		return true
@@ -122,6 +123,7 @@ type Grouper struct {
 // start up to the first slash or colon. It returns Within for keys without such a prefix, and for
 // all top-level prefixes after the first hundred. Keys must be passed in ascending order.
 func (g *Grouper) GroupOf(key string) string {
+	key = withoutPartPrefix(key)
 	prefix := key[:strings.IndexAny(key, "/:")+1]
 	switch {
 	case len(prefix) <= len(g.Within):

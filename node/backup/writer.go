@@ -28,7 +28,16 @@ type Writer struct {
 // that the node had seen before it read the records. The Writer makes many small writes, so w
 // should be buffered. Any error comes from w.
 func NewWriter(w io.Writer, header Header, seen *seen.Set) (*Writer, error) {
+	return NewAtomicWriter(w, header, seen, nil)
+}
+
+// NewAtomicWriter is like [NewWriter] for a backup that may have atomic databases, which must be in
+// ascending order. If there are any, releases before 1.4.0 reject the backup.
+func NewAtomicWriter(w io.Writer, header Header, seen *seen.Set, databases []AtomicDatabase) (*Writer, error) {
 	line := []byte(magic)
+	if len(databases) > 0 {
+		line = []byte(magic3)
+	}
 	b := &Writer{w: w, sha: sha256.New(), checksum: crc32.Checksum(line, castagnoli)}
 	b.writeBytes(line)
 	text, err := json.Marshal(header)
@@ -38,6 +47,10 @@ func NewWriter(w io.Writer, header Header, seen *seen.Set) (*Writer, error) {
 	b.writeFrame(kindHeader, text, nil)
 	set, _ := seen.AppendBinary(nil) // the error is always nil
 	b.writeFrame(kindSeen, set, nil)
+	if len(databases) > 0 {
+		text, _ := json.Marshal(databases) // cannot fail: only strings and numbers
+		b.writeFrame(kindAtomic, text, nil)
+	}
 	return b, b.err
 }
 

@@ -33,6 +33,7 @@ type Saved struct {
 	File    string
 	Size    int64
 	Header  backup.Header
+	Atomic  []backup.AtomicDatabase
 	Trailer backup.Trailer
 }
 
@@ -65,7 +66,7 @@ func Save(ctx context.Context, store Store, source io.Reader, options SaveOption
 	if err == nil {
 		err = u.publish(ctx)
 	}
-	return Saved{File: file, Size: u.size, Header: header, Trailer: trailer}, err
+	return Saved{File: file, Size: u.size, Header: header, Atomic: peeked.AtomicDatabases(), Trailer: trailer}, err
 }
 
 // copyBackup verifies and encrypts a backup, and counts the keys of each database.

@@ -85,6 +85,9 @@ type RestoreOptions struct {
 	DryRun bool
 	// AsNew writes the values of the backup as new versions, which replace the current values.
 	AsNew bool
+	// Replace allows the restore to delete the current keys of atomic databases, which are always
+	// restored as a whole. It requires release 1.4.0.
+	Replace bool
 	// Keys selects the records of the backup to restore. All other keys are left unchanged.
 	Keys KeySelection
 }
@@ -114,6 +117,10 @@ type Restored struct {
 	// Groups has the outcome for each Redis database and top-level prefix, ordered by prefix. It is
 	// empty for releases before 1.3.0.
 	Groups []RestoredGroup `json:"groups,omitempty"`
+	// Replaced lists the atomic databases that were restored as a whole. Omitted lists those that the
+	// backup lacks, because they were being restored when it was taken.
+	Replaced []int `json:"replaced,omitempty"`
+	Omitted  []int `json:"omitted,omitempty"`
 	// Keys is the number of selected values in the backup, Bytes is their total size, and Deletions
 	// is the number of selected tombstones.
 	Keys      uint64 `json:"keys"`
@@ -129,7 +136,8 @@ type Restored struct {
 	// Forgotten counts the records that stay deleted because their tombstones have already been
 	// purged.
 	Forgotten uint64 `json:"forgotten"`
-	// Skipped counts the tombstones, expired values and internal records that AsNew omits.
+	// Skipped counts the tombstones, expired values and internal records that AsNew omits, and the
+	// tombstones of keys that are now in an atomic database.
 	Skipped uint64 `json:"skipped"`
 	DryRun  bool   `json:"dry_run"`
 	AsNew   bool   `json:"as_new"`
@@ -143,8 +151,8 @@ type Restored struct {
 //
 // body may still be read briefly after Restore returns. If the connection is lost, Restore fails
 // over to the next server provided that nothing has been read from body yet. It also fails over if
-// body is an [io.Seeker], unless AsNew is set, because a second run would overwrite values that
-// clients wrote after the first.
+// body is an [io.Seeker], unless AsNew or Replace is set, because a second run would overwrite
+// values that clients wrote after the first.
 //
 // The error is an [*Error] with the code "bad-backup" if body is not a complete backup. After any
 // error, part of the backup may have been restored, unless the node rejected the request
@@ -157,7 +165,10 @@ func (c *Client) Restore(ctx context.Context, body io.Reader, options RestoreOpt
 	if options.AsNew {
 		query.Set("as-new", "1")
 	}
-	if options.AsNew && !options.DryRun {
+	if options.Replace {
+		query.Set("replace", "1")
+	}
+	if (options.AsNew || options.Replace) && !options.DryRun {
 		body = struct{ io.Reader }{body} // hides Seek
 	}
 	var restored Restored

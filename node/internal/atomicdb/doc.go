@@ -15,6 +15,7 @@
 //   - lane: the goroutine that runs this node's transactions of one database.
 //   - tree: the pages of one large collection. They are records with a common key prefix.
 //   - waiter: a transaction that runs again when one of its keys changes.
+//   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot].
 //   - hold: popped elements that return to their key unless the reply reaches the client.
 //
 // # Protocol

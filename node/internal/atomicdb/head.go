@@ -13,6 +13,8 @@ import (
 //	Ordinary ──▶ Creating ──▶ Ready ──▶ Dropping ──▶ Ordinary
 //	                 └──────▶ Cancelled ───────────▶ Ordinary
 //
+// A restore leads from Ready to Restoring and back. A database can be dropped in both states.
+//
 // A node treats a database as ordinary as soon as it stores the tombstone of the head, which may not be
 // committed yet. The head is therefore deleted only from states that have no other successor.
 type State string
@@ -23,6 +25,7 @@ const (
 	Creating  State = "creating"
 	Cancelled State = "cancelled"
 	Ready     State = "ready"
+	Restoring State = "restoring"
 	Dropping  State = "dropping"
 )
 
@@ -47,6 +50,9 @@ type control struct {
 	Keys int64 `json:"keys"`
 	// Turns maps a key to the origin of the node whose waiters get its next element.
 	Turns map[string]uint64 `json:"turns,omitempty"`
+	// Pins identifies the snapshots for which trimming is suspended.
+	Pins    []uint64        `json:"pins,omitempty"`
+	Restore restoreProgress `json:"restore,omitzero"`
 }
 
 const (

@@ -65,7 +65,8 @@ type lane struct {
 	confirmedAt context.Context
 	committedAt time.Time
 	writeBacks  writeBacks
-	released    map[HoldID]bool // holds that the next commit removes
+	released    map[HoldID]bool      // holds that the next commit removes
+	pinsSeen    map[uint64]time.Time // when each pin of the head was first seen
 	waiters     map[string]*waitQueue
 	// hasReadyKeys is set if a key with waiters may have changed. checkedHead is the version of the local head
 	// at the last check.
@@ -84,6 +85,7 @@ func newLane(d *Databases, number int) *lane {
 		committed:  new(head),
 		writeBacks: writeBacks{stored: make(map[string]int64)},
 		released:   make(map[HoldID]bool),
+		pinsSeen:   make(map[uint64]time.Time),
 		waiters:    make(map[string]*waitQueue),
 	}
 }

@@ -74,6 +74,7 @@ type pass struct {
 	hasServed bool
 
 	settles, isHeadFull, hasReleased bool
+	isStalled                        bool // writers wait for a snapshot
 }
 
 // progress is the future result of a request.
@@ -151,6 +152,7 @@ func (r *round) runPass() error {
 	}
 	r.isHeadFull = r.headBytes >= maxHeadBytes
 	r.settles = r.isHeadFull
+	r.isStalled = r.expirePins()
 	r.removeReleased()
 	if r.hasReadyKeys || r.base != r.committed {
 		r.ready = r.changedKeys(r.base)
@@ -178,6 +180,10 @@ func (r *round) runRequest(q *request) error {
 	p := progress{request: q}
 	for _, t := range q.transactions {
 		if p.finished > 0 && !r.hasRoomFor(t) {
+			break
+		}
+		if r.isStalled && !t.ReadOnly && !t.isInternal {
+			p.delay = pinPause
 			break
 		}
 		if err := r.runTransaction(t); err != nil {
@@ -270,7 +276,7 @@ func (r *round) buildHead() {
 	next.stamp = max(next.stamp, r.newest)
 	next.entries = make(map[string]*entry, len(r.base.entries)+len(r.dirty))
 	for key, e := range r.base.entries {
-		if !r.writeBacks.isStored(key, e) {
+		if !r.writeBacks.isStored(key, e) || len(next.Pins) > 0 {
 			next.entries[key] = e
 		}
 	}
@@ -298,6 +304,6 @@ func (r *round) buildHead() {
 // errNotReady returns the error for a client of a database in another state than Ready.
 func (l *lane) errNotReady(s State) error {
 	return errkind.Errorf(errkind.ErrDatabaseBusy,
-		"Database %d is being created or dropped (state %q). Nothing was written. "+
+		"Database %d is being created, restored or dropped (state %q). Nothing was written. "+
 			"Retry, or check it with: snakes db list", l.number, s)
 }

@@ -21,11 +21,16 @@ func (tx *Tx) NoteRemoval() { tx.isRemoval = true }
 // checkSpace returns an error if there is no space for the writes. Heads and write-backs may use the headroom
 // of a disk, so this is the only check.
 func (tx *Tx) checkSpace() error {
-	r := tx.round
-	t := tx.transaction
-	if t.isInternal || !tx.changesHead {
+	if tx.transaction.isInternal || !tx.changesHead {
 		return nil
 	}
+	return tx.checkGrowth()
+}
+
+// checkGrowth is checkSpace for any transaction.
+func (tx *Tx) checkGrowth() error {
+	r := tx.round
+	t := tx.transaction
 	isRemoval := tx.isRemoval && tx.growth <= maxRemovalGrowth
 	for _, key := range tx.created {
 		if isRemoval && !replication.IsInternalKey(key) {

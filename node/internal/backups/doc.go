@@ -1,5 +1,6 @@
 // Package backups takes a cluster's scheduled backups, and tracks the results of all backups.
 //
+// [Source] produces the content of all backups.
 // Package backupstore publishes the files and applies retention. The [Tracker] records manual
 // backups too, and exists on every node. The [Scheduler] runs only on nodes with a destination.
 //

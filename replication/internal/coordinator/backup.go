@@ -161,12 +161,23 @@ func (c *Coordinator) awaitSeen(ctx context.Context, target *seen.Set, deadline 
 }
 
 // Restrict makes Records yield only the keys that start with prefix and for which keep returns true.
-// Seen and Collected are then empty. Call it before any other method.
+// Seen and Collected are then empty. Call it before CountKeys and Records.
 func (b *Backup) Restrict(prefix string, keep func(key string) bool) {
 	b.isPartial = true
 	b.snapshot.Restrict(prefix)
-	b.keep = func(e kv.Entry) bool { return keep(e.Key) }
+	b.Filter(func(e kv.Entry) bool { return keep(e.Key) })
 }
+
+// Filter makes Records omit the records for which keep returns false. They stay in Seen, so a restore
+// into the same cluster must call Restore.CatchUp.
+func (b *Backup) Filter(keep func(kv.Entry) bool) {
+	previous := b.keep
+	b.keep = func(e kv.Entry) bool { return (previous == nil || previous(e)) && keep(e) }
+}
+
+// Get returns one record of the snapshot, with the errors of Store.Get. Call it before Restrict and
+// Records.
+func (b *Backup) Get(key string) (kv.Record, error) { return b.snapshot.Get(key) }
 
 // Close releases the snapshot. Until then, writes save the values that they replace.
 func (b *Backup) Close() { b.snapshot.Close() }

@@ -134,6 +134,21 @@ func (r *Restore) Apply(ctx context.Context, records []kv.Record) error {
 	return nil
 }
 
+// CatchUp waits for the writes that the members have, unless this node has seen all writes in saved.
+// Finish then cannot mark a write as seen that the backup omits and this node has yet to receive. The
+// errors are those of Backup.
+func (r *Restore) CatchUp(ctx context.Context, saved *seen.Set) error {
+	if r.options.AsNew || r.options.DryRun || saved.Missing(r.c.replica.Seen()) == 0 {
+		return nil
+	}
+	if err := r.c.enter(); err != nil {
+		return err
+	}
+	defer r.c.leave()
+	_, err := r.c.catchUp(ctx)
+	return err
+}
+
 // Finish completes a restore after all records have been applied. As after a pull, it merges the
 // seen set of the backup into the local one, so that an older backup cannot resurrect keys that
 // this backup knew to be deleted. With AsNew or DryRun it does nothing. Finish neither modifies nor

@@ -1,0 +1,165 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/replication"
+)
+
+// atomicRestorer replaces the databases that are atomic in a backup or in the cluster.
+type atomicRestorer struct {
+	databases       *atomicdb.Databases // nil only in tests of ordinary backups
+	scope           backup.Scope
+	replace, dryRun bool
+
+	savedScope backup.Scope // of the backup
+	// unfinished has the databases that are closed to clients, or would be without dryRun.
+	unfinished map[int]*atomicRestore
+	// replaced and omitted list databases, and written counts their client keys.
+	replaced, omitted []int
+	written           uint64
+}
+
+type atomicRestore struct {
+	*atomicdb.Restore                        // nil in a dry run
+	saved             *backup.AtomicDatabase // nil if the database is ordinary in the backup
+}
+
+// begin creates and empties the selected atomic databases of a backup. It checks and creates all of
+// them before it deletes any key.
+func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
+	r.savedScope = from.Header().Scope
+	r.unfinished = make(map[int]*atomicRestore)
+	var selected []backup.AtomicDatabase
+	var missing []int
+	for _, saved := range from.AtomicDatabases() {
+		switch isSelected, err := atomicdb.Selects(r.scope, saved.Number); {
+		case err != nil:
+			return err
+		case !isSelected:
+			continue
+		case saved.Omitted:
+			r.omitted = append(r.omitted, saved.Number)
+			continue
+		}
+		isNew, err := r.databases.CheckRestore(ctx, saved.Number, r.replace)
+		if err != nil {
+			return err
+		}
+		if isNew && !r.dryRun {
+			missing = append(missing, saved.Number)
+		}
+		selected = append(selected, saved)
+	}
+	for _, number := range missing {
+		if _, err := r.databases.Create(ctx, number, atomicdb.Settings{}); err != nil {
+			return err
+		}
+	}
+	for _, saved := range selected {
+		if err := r.beginDatabase(ctx, saved.Number, &saved); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *atomicRestorer) beginDatabase(ctx context.Context, number int, saved *backup.AtomicDatabase) (err error) {
+	restore := &atomicRestore{saved: saved}
+	if r.dryRun {
+		_, err = r.databases.CheckRestore(ctx, number, r.replace)
+	} else {
+		restore.Restore, err = r.databases.BeginRestore(ctx, number, r.replace)
+	}
+	if err == nil {
+		r.unfinished[number] = restore
+	}
+	return err
+}
+
+// isStray reports whether a record would bypass the head of an atomic database. Nodes write no such
+// backup, but a program that copies only the records of a backup does.
+func (r *atomicRestorer) isStray(record replication.Record) bool {
+	if restore := r.unfinished[backup.OwnerOf(record.Key)]; restore != nil && restore.saved != nil {
+		return false
+	}
+	return record.Version.IsWriteBack() || strings.HasPrefix(record.Key, replication.HeadPrefix)
+}
+
+// route writes a batch of one database through its head, or passes it to ordinary. It returns the
+// number of tombstones that it has skipped.
+func (r *atomicRestorer) route(
+	ctx context.Context, batch []replication.Record, ordinary func() error,
+) (skipped uint64, err error) {
+	number := backup.OwnerOf(batch[0].Key)
+	if r.databases == nil || number == 0 {
+		return 0, ordinary()
+	}
+	if r.unfinished[number] == nil {
+		end := r.databases.BeginRangeWrite() // a concurrent creation waits for the batch
+		if !r.databases.HasHead(number) {
+			err = ordinary()
+			end(err)
+			return 0, err
+		}
+		end(nil)
+	}
+	values := slices.DeleteFunc(batch, func(record replication.Record) bool { return record.Deleted })
+	if len(values) > 0 {
+		err = r.write(ctx, number, values)
+	}
+	return uint64(len(batch) - len(values)), err
+}
+
+func (r *atomicRestorer) write(ctx context.Context, number int, values []replication.Record) error {
+	if r.unfinished[number] == nil { // it has become atomic since the backup
+		for _, scope := range []backup.Scope{r.scope, r.savedScope} {
+			if _, err := atomicdb.Selects(scope, number); err != nil {
+				return err
+			}
+		}
+		if err := r.beginDatabase(ctx, number, nil); err != nil {
+			return err
+		}
+	}
+	if !r.dryRun {
+		if err := r.unfinished[number].Write(ctx, values); err != nil {
+			return err
+		}
+	}
+	for i := range values {
+		if !replication.IsInternalKey(values[i].Key) {
+			r.written++
+		}
+	}
+	return nil
+}
+
+// finish opens the databases. The whole backup must have been verified.
+func (r *atomicRestorer) finish(ctx context.Context) error {
+	for _, number := range slices.Sorted(maps.Keys(r.unfinished)) {
+		if restore := r.unfinished[number]; !r.dryRun {
+			if err := restore.Finish(ctx, restore.saved); err != nil {
+				return err
+			}
+		}
+		delete(r.unfinished, number)
+		r.replaced = append(r.replaced, number)
+	}
+	return nil
+}
+
+// describeUnfinished returns a sentence about the databases that a failed restore leaves closed, or "".
+func (r *atomicRestorer) describeUnfinished() string {
+	if r.dryRun || len(r.unfinished) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The atomic databases %v are unavailable until they are restored again or dropped.",
+		slices.Sorted(maps.Keys(r.unfinished)))
+}

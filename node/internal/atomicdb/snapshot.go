@@ -1,0 +1,233 @@
+package atomicdb
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// snapshotAttempts limits the attempts of a snapshot, including the first one without pins.
+const snapshotAttempts = 6
+
+var errNoSnapshot = errkind.Errorf(errkind.ErrDatabaseBusy,
+	"This node could not catch up with an atomic database in time for a consistent snapshot. "+
+		"Retry the backup, or use another node.")
+
+// Snapshot is a backup in which each atomic database has the state of one committed head. It is not safe for
+// concurrent use, and must be closed. It is taken in three steps:
+//
+//  1. Pin the head, so that no entry leaves it.
+//  2. Start a replication.Backup, which has every write-back that a majority had before.
+//  3. Read the head and unpin it.
+//
+// If the pin has survived, a key without an entry in that head was last written before step 1, so the backup
+// has its value (A3). The same holds without a pin if the head has not changed. The first attempt relies on
+// that, so that a backup of idle databases writes nothing.
+type Snapshot struct {
+	*replication.Backup
+	// heads has the selected databases, and entries their live entries in key order.
+	heads   map[int]*head
+	entries []record
+	isLocal bool
+}
+
+// Snapshot returns a snapshot of the keys in scope. It may call start several times. d may be nil.
+func (d *Databases) Snapshot(
+	ctx context.Context, scope backup.Scope, start func() (*replication.Backup, error),
+) (*Snapshot, error) {
+	var failure error
+	for attempt := range snapshotAttempts {
+		numbers, err := d.selectedBy(scope)
+		if err != nil {
+			return nil, err
+		}
+		id := rand.Uint64()
+		begin := d.readHead
+		end := d.readHead
+		if attempt > 0 {
+			begin = func(ctx context.Context, number int) (*head, error) { return d.pin(ctx, number, id) }
+			end = func(ctx context.Context, number int) (*head, error) { return d.unpin(ctx, number, id) }
+		}
+		before, beginErr := forEachHead(ctx, numbers, begin)
+		records, err := start()
+		after, endErr := forEachHead(ctx, numbers, end)
+		if err != nil {
+			return nil, err
+		}
+		now, err := d.selectedBy(scope)
+		failure = cmp.Or(beginErr, endErr, err)
+		isIntact := func(before, after *head) bool {
+			return before.id() == after.id() || slices.Contains(after.Pins, id) ||
+				before.State == after.State && after.State != Ready
+		}
+		if failure == nil && slices.Equal(numbers, now) && maps.EqualFunc(before, after, isIntact) {
+			return newSnapshot(records, scope, after), nil
+		}
+		records.Close()
+	}
+	return nil, cmp.Or(asRead(failure), error(errNoSnapshot))
+}
+
+// LocalSnapshot is like Snapshot for the records of this node alone. If the node has missed writes, the result
+// can contain a part of a transaction. It closes records if it fails.
+func (d *Databases) LocalSnapshot(scope backup.Scope, records *replication.Backup) (*Snapshot, error) {
+	numbers, err := d.selectedBy(scope)
+	heads := make(map[int]*head)
+	for i := 0; err == nil && i < len(numbers); i++ {
+		var stored record
+		if stored, err = records.Get(HeadKey(numbers[i])); err == nil {
+			heads[numbers[i]], err = decodeHead(stored, nil)
+		}
+	}
+	if err != nil {
+		records.Close()
+		return nil, err
+	}
+	s := newSnapshot(records, scope, heads)
+	s.isLocal = true
+	return s, nil
+}
+
+// selectedBy returns the databases in scope whose heads this node stores.
+func (d *Databases) selectedBy(scope backup.Scope) (numbers []int, _ error) {
+	if d == nil {
+		return nil, nil
+	}
+	for _, number := range d.Local() {
+		switch isSelected, err := Selects(scope, number); {
+		case err != nil:
+			return nil, err
+		case isSelected:
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers, nil
+}
+
+// Selects reports whether scope contains an atomic database. It fails if scope is only a part of it.
+func Selects(scope backup.Scope, number int) (bool, error) {
+	if NumberOf(scope.Prefix) == number && scope.Prefix != Prefix(number) {
+		return false, errkind.Errorf(errkind.ErrDatabaseState,
+			"Database %d is atomic, so it is backed up and restored as a whole, not by prefix.", number)
+	}
+	return scope.Contains(Prefix(number)), nil
+}
+
+// forEachHead calls read concurrently for all databases, as one step of a request.
+func forEachHead(
+	ctx context.Context, numbers []int, read func(context.Context, int) (*head, error),
+) (map[int]*head, error) {
+	ctx, err := replication.NextStep(ctx)
+	if err != nil {
+		return nil, err
+	}
+	heads := make(map[int]*head)
+	var mu sync.Mutex // guards heads and err
+	var calls sync.WaitGroup
+	for _, number := range numbers {
+		calls.Go(func() {
+			h, failure := read(ctx, number)
+			mu.Lock()
+			defer mu.Unlock()
+			heads[number] = h
+			err = cmp.Or(err, failure)
+		})
+	}
+	calls.Wait()
+	return heads, err
+}
+
+func newSnapshot(records *replication.Backup, scope backup.Scope, heads map[int]*head) *Snapshot {
+	// In the other states, a database has at most ordinary keys.
+	maps.DeleteFunc(heads, func(_ int, h *head) bool { return h.State != Ready && h.State != Restoring })
+	s := &Snapshot{Backup: records, heads: heads}
+	for _, h := range heads {
+		for key, e := range h.entries {
+			if r := e.record(key); h.State == Ready && h.isVisible(r.Meta()) {
+				r.Version.Dot = version.Dot{Origin: 1, Counter: 1} // a restore does not use the version
+				s.entries = append(s.entries, r)
+			}
+		}
+	}
+	slices.SortFunc(s.entries, func(a, b record) int { return strings.Compare(a.Key, b.Key) })
+	switch {
+	case scope.IsAll():
+	case len(heads) > 0:
+		records.Restrict("", scope.Contains) // pages do not have the prefix
+	default:
+		records.Restrict(scope.Prefix, scope.Contains)
+	}
+	records.Filter(s.includes)
+	return s
+}
+
+// includes reports whether a stored record belongs to the snapshot.
+func (s *Snapshot) includes(e replication.Entry) bool {
+	if h := s.heads[backup.OwnerOf(e.Key)]; h != nil {
+		return h.State == Ready && h.isVisible(e.Meta) && h.entries[e.Key] == nil
+	}
+	return !e.Version.IsWriteBack() && !strings.HasPrefix(e.Key, replication.HeadPrefix)
+}
+
+// Databases describes the atomic databases in ascending order. toWall converts expiry times.
+func (s *Snapshot) Databases(toWall func(ends int64) int64) (all []backup.AtomicDatabase) {
+	for _, number := range slices.Sorted(maps.Keys(s.heads)) {
+		h := s.heads[number]
+		database := backup.AtomicDatabase{Number: number, Redeliver: h.Redeliver, Omitted: h.State != Ready}
+		for _, held := range h.holds {
+			database.Holds = append(database.Holds,
+				backup.Hold{ID: uint64(held.id), Key: held.key, Ends: toWall(held.ends), Elements: held.elements})
+		}
+		all = append(all, database)
+	}
+	return all
+}
+
+// CountKeys is like replication.Backup.CountKeys.
+func (s *Snapshot) CountKeys() (uint64, error) {
+	count, err := s.Backup.CountKeys()
+	for i := range s.entries {
+		if !replication.IsInternalKey(s.entries[i].Key) {
+			count++
+		}
+	}
+	return count, err
+}
+
+// Records is like replication.Backup.Records. It yields no heads, and no tombstones of atomic databases.
+func (s *Snapshot) Records(ctx context.Context) iter.Seq2[record, error] {
+	return func(yield func(record, error) bool) {
+		entries := s.entries
+		for stored, err := range s.Backup.Records(ctx) {
+			// A corrupt record is replaced by the current one of another member.
+			if h := s.heads[backup.OwnerOf(stored.Key)]; h != nil && stored.Version.Wall > h.stamp && !s.isLocal {
+				err = fmt.Errorf("%w: key %s was unreadable and has changed since the backup started",
+					replication.ErrDamaged, stored.Key)
+			}
+			for ; len(entries) > 0 && entries[0].Key < stored.Key; entries = entries[1:] {
+				if !yield(entries[0], nil) {
+					return
+				}
+			}
+			if !yield(stored, err) || err != nil {
+				return
+			}
+		}
+		for _, r := range entries {
+			if !yield(r, nil) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,246 @@
+package atomicdb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/storetest"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// soleMember is the membership and the saved state of a cluster of one node.
+type soleMember struct{}
+
+func (soleMember) View() *replication.View {
+	return replication.NewView(replication.View{
+		Self: "a", Cluster: "c", Rosters: [][]string{{"a"}},
+		Members: []replication.Member{{ID: "a", Name: "a", Live: true, Synced: true}},
+	}, nil)
+}
+func (soleMember) Failed(string, time.Time, error)  {}
+func (soleMember) Responded(string)                 {}
+func (soleMember) Enroll(string) error              { return nil }
+func (soleMember) SetSynced(bool)                   {}
+func (soleMember) LoadState(string) ([]byte, error) { return nil, fs.ErrNotExist }
+func (soleMember) SaveState(string, []byte) error   { return nil }
+func (soleMember) RemoveState(string) error         { return nil }
+
+// backupNode is a single node with the atomic database 9.
+type backupNode struct {
+	*replication.Node
+	t *testing.T
+	d *Databases
+	// If hidesCommit is set, the next commit succeeds but reports an unknown outcome.
+	hidesCommit atomic.Bool
+}
+
+func (n *backupNode) UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error) {
+	result, err := n.Node.UpdateUnbatched(ctx, key, l, c)
+	if err == nil && n.hidesCommit.Swap(false) {
+		err = &replication.QuorumError{Need: 1, Written: replication.WrittenUnknown}
+	}
+	return result, err
+}
+
+func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
+	synctest.Test(t, func(t *testing.T) {
+		node, err := replication.New(replication.Config{
+			Store: new(storetest.Memory), State: soleMember{}, Members: soleMember{}, Origin: 0xa,
+			Peers: struct{ replication.Peers }{}, Clock: version.NewClock(time.Now, version.Timestamp{}),
+		})
+		n := &backupNode{Node: node, t: t}
+		n.must(err)
+		node.Replica.Time.SetAgreed()
+		n.d = New(Config{
+			Coordinator: n, Replica: node.Replica, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
+			CheckMembers:     func() error { return nil },
+			HasNotifications: func(string) bool { return false },
+			Redeliver: func(tx *Tx, key string, elements []byte, _ int64) error {
+				tx.Put(key, Value{Exists: true, Bytes: elements})
+				return nil
+			},
+		})
+		var running sync.WaitGroup
+		running.Go(func() { n.d.Run(t.Context()) })
+		t.Cleanup(func() {
+			running.Wait()
+			n.d.Close()
+			node.Close()
+		})
+		_, err = n.d.Create(t.Context(), 9, Settings{Redeliver: true})
+		n.must(err)
+		test(t, n)
+	})
+}
+
+func (n *backupNode) must(err error) {
+	n.t.Helper()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *backupNode) set(value string, keys ...string) error {
+	return n.d.Do(n.t.Context(), 9, func(tx *Tx) error {
+		for _, key := range keys {
+			tx.Put("9/"+key, Value{Exists: true, Bytes: []byte(value)})
+		}
+		return nil
+	})
+}
+
+// snapshot takes a snapshot, and calls during, unless it is nil, after each attempt has frozen the records.
+func (n *backupNode) snapshot(during func()) (records []record, _ []backup.AtomicDatabase) {
+	n.t.Helper()
+	s, err := n.d.Snapshot(n.t.Context(), backup.Scope{}, func() (*replication.Backup, error) {
+		b, _, err := n.Backup(n.t.Context())
+		if during != nil {
+			during()
+		}
+		return b, err
+	})
+	n.must(err)
+	defer s.Close()
+	for r, err := range s.Records(n.t.Context()) {
+		n.must(err)
+		records = append(records, r)
+	}
+	return records, s.Databases(n.Replica.Time.ToWall)
+}
+
+func (n *backupNode) wantSnapshot(want string, during func()) {
+	n.t.Helper()
+	records, _ := n.snapshot(during)
+	var got []string
+	for _, r := range records {
+		got = append(got, fmt.Sprintf("%s=%.10s", strings.TrimPrefix(r.Key, "9/"), r.Value))
+	}
+	if strings.Join(got, " ") != want {
+		n.t.Errorf("got the snapshot %q, want %s", got, want)
+	}
+}
+
+func TestSnapshotHasWholeTransactionsAndStartsOverWithoutItsPin(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.set("0", "a", "b", "c", "d"))
+		attempt := 0
+		n.wantSnapshot("a=3 b=last c=last d=0", func() {
+			attempt++
+			n.must(n.set(fmt.Sprint(attempt), "a", "b"))
+			time.Sleep(time.Second) // without a pin, the entries are trimmed
+			if attempt == 2 {
+				time.Sleep(maxPinTime)
+			}
+			n.must(n.set("last", "b", "c"))
+		})
+	})
+}
+
+func TestSnapshotOfAnIdleDatabaseWritesNothing(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.set("1", "a"))
+		time.Sleep(time.Second)
+		before := n.Replica.Store.Digest()
+		n.wantSnapshot("a=1", nil)
+		if n.Replica.Store.Digest() != before {
+			t.Error("the snapshot has changed the store")
+		}
+	})
+}
+
+func TestSnapshotOmitsFlushedAndDroppedRecords(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.set("1", "a"))
+		time.Sleep(time.Second)
+		n.must(n.d.Do(t.Context(), 9, func(tx *Tx) error {
+			tx.Flush()
+			return nil
+		}))
+		n.wantSnapshot("", nil)
+		n.must(n.d.Drop(t.Context(), 9, true))
+		if records, databases := n.snapshot(nil); len(records)+len(databases) > 0 {
+			t.Errorf("after the drop, got %v and %v", records, databases)
+		}
+	})
+}
+
+func TestAnAbandonedPinStallsWritersOnlyBriefly(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		_, err := n.d.pin(t.Context(), 9, 1)
+		n.must(err)
+		began := time.Now()
+		for i := range 4 {
+			n.must(n.set(strings.Repeat("x", maxPinnedBytes/2), fmt.Sprint(i)))
+		}
+		if took := time.Since(began); took < maxPinStall || took > maxPinStall+time.Second {
+			t.Errorf("the writes took %v, want about %v", took, maxPinStall)
+		}
+	})
+}
+
+func TestRestoreReplacesADatabaseAndExposesNothingPartial(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		ctx := t.Context()
+		n.must(n.set("old", "a", "b"))
+		n.must(n.d.Do(ctx, 9, func(tx *Tx) error {
+			tx.Hold("9/queue", []byte("job"), 0)
+			tx.Hold("9/queue2", []byte(strings.Repeat("j", maxInlineBytes)), 0)
+			return nil
+		}))
+		records, databases := n.snapshot(nil)
+		n.must(n.set("new", "b", "c"))
+		n.must(n.d.Configure(ctx, 9, Settings{}))
+		if _, err := n.d.BeginRestore(ctx, 9, false); !errors.Is(err, errkind.ErrDatabaseState) {
+			t.Fatalf("without replace: got %v", err)
+		}
+
+		first, err := n.d.BeginRestore(ctx, 9, true)
+		n.must(err)
+		n.must(first.Write(ctx, []record{{Key: "9/partial"}}))
+		time.Sleep(time.Minute)
+		for _, l := range []level{replication.LevelOne, replication.LevelQuorum} {
+			if _, _, err := (Router{Backend: n.Node, Databases: n.d}).Get(ctx, "9/partial", l); !errors.Is(err, errkind.ErrDatabaseBusy) {
+				t.Errorf("a read during the restore: got %v", err)
+			}
+		}
+		if got, databases := n.snapshot(nil); len(got) > 0 || !databases[0].Omitted {
+			t.Errorf("a backup during the restore: got %v and %v", got, databases)
+		}
+
+		second, err := n.d.BeginRestore(ctx, 9, false)
+		n.must(err)
+		if err := first.Finish(ctx, nil); !errors.Is(err, errkind.ErrDatabaseState) {
+			t.Errorf("a superseded restore: got %v", err)
+		}
+		time.Sleep(time.Minute)
+		n.hidesCommit.Store(true)
+		n.must(second.Write(ctx, records))
+		n.must(second.Finish(ctx, &databases[0]))
+		time.Sleep(time.Minute)
+		n.wantSnapshot("a=old b=old queue=job queue2=jjjjjjjjjj", nil)
+		if info, err := n.d.Info(ctx, 9); err != nil || info.Keys != 4 || !info.Redeliver || info.State != Ready {
+			t.Errorf("got %+v, %v", info, err)
+		}
+	})
+}
+
+func TestBackupsKnowAllRecordsOfADatabase(t *testing.T) {
+	for _, prefix := range Prefixes(9) {
+		if got := backup.OwnerOf(prefix + "x"); got != 9 {
+			t.Errorf("a backup assigns %s to database %d", prefix, got)
+		}
+	}
+}
