@@ -57,6 +57,27 @@ area_changed() {
   changed "${paths[@]}"
 }
 
+# affected_packages prints the packages outside test/ that have changed, or whose tests import a
+# changed package, directly or not. Many internal packages are tested through the package above them.
+affected_packages() {
+  local module tests dir package imports
+  local -A is_changed=()
+  module=$(go list -m) || return
+  tests=$(go list -test -f '{{.ImportPath}} {{join .Deps " "}}' ./...) || return
+  for dir in $(git ls-files --cached --others --exclude-standard '*.go' | xargs dirname | sort -u); do
+    if changed "$dir/*.go" go.mod ':!**/*_test.go'; then is_changed[$module/$dir]=yes; fi
+  done
+  while read -r -a imports; do
+    dir=${imports[0]#"$module"/}
+    [[ $dir = *.test && $dir != test[./]* ]] || continue
+    dir=${dir%.test}
+    if changed "$dir/*.go"; then echo "./$dir"; fi
+    for package in "${imports[@]}"; do
+      [ -z "${is_changed[$package]:-}" ] || echo "./$dir"
+    done
+  done <<<"$tests" | sort -u
+}
+
 # is_selected PACKAGE AREA... succeeds if a suite of the package with these areas has to run.
 is_selected() {
   local package=$1 area
@@ -94,7 +115,8 @@ check_suites() {
   selected_suites "$1" >"$work/suites" && compile_suites "$work/suites"
 }
 
-# check_areas verifies that suites name only defined areas, and that the paths of the areas exist.
+# check_areas verifies that suites name only defined areas, that the paths of the areas exist, and
+# that all code outside test/ belongs to an area.
 check_areas() {
   local area path paths status=0
   for area in $({ listed_suites e2e && listed_suites system; } | cut -d ' ' -f 3-); do
@@ -103,6 +125,10 @@ check_areas() {
   read -r -d '' -a paths <<<"${areas[*]}"
   for path in "${paths[@]}"; do
     compgen -G "$path" >/dev/null || { echo ".ci/suites.sh: $path does not exist"; status=1; }
+  done
+  for path in $(git --glob-pathspecs ls-files '**/*.go' ':!**/*_test.go' ':!test/' ':!.ci/' "${paths[@]/#/:!}"); do
+    echo ".ci/suites.sh: $path belongs to no area"
+    status=1
   done
   return $status
 }

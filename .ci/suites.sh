@@ -5,12 +5,16 @@
 # directory. A page of the manual belongs to the area whose suites run its examples.
 declare -A areas=(
   [storage]='disk/ replication/internal/kv/ replication/seen/ replication/version/ test/volume/'
-  [cluster]='disk/ membership/ replication/ node/*.go node/peer/ node/backup/ node/client/check/
-    node/client/history/ test/*.go test/clock/ test/machines/ test/release/ go.mod'
-  [server]='cmd/snakes/ node/backupstore/ node/*.go node/api/ node/web/ node/internal/ node/docs/api.md test/programs/ go.mod'
-  [redis]='node/redis/ node/internal/ node/docs/failover.md test/redis/ test/release/'
+  [cluster]='disk/ membership/ replication/ node/*.go node/peer/ node/backup/ node/client/ node/secret/
+    node/marker/ node/verdict/ node/internal/status/ node/internal/indexguard/
+    test/*.go test/clock/ test/machines/ test/release/ go.mod'
+  [server]='cmd/snakes/ node/backupstore/ node/*.go node/api/ node/web/ node/internal/ node/docs/api.md test/programs/ go.mod
+    node/client/ node/docs/*.go node/events/ node/keyfile/ node/metrics/ node/page/ node/textfile/ node/token/'
+  [redis]='node/redis/ node/client/redis/ node/token/ node/internal/ node/docs/failover.md test/redis/ test/release/'
+  [pubsub]='node/internal/pubsub/ node/internal/keyevents/ node/pubsub.go node/api/pubsub.go node/peer/
+    node/client/check/'
   [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/release/ go.mod
-    node/docs/deployment.md node/docs/operations.md node/docs/security.md'
+    node/secret/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
   [binaries]='deploy/release/ go.mod'
 )
 
@@ -74,6 +78,7 @@ system_cpu='
 '
 
 system_wait='
+  test/faults:NothingWrongWithMessages  pubsub
   test/faults:CheckFindsNothingWrong    all
   test/faults                           cluster
   test/deploy/debian                    packaging
@@ -92,6 +97,7 @@ system_wait='
 system_alone='
   test/faults:OnSlowDisks               cluster server redis
   test                                  server
-  test/overload                         server
+  test/overload                         server redis
+  test/fairness                         server redis
   test/scale                            cluster
 '
