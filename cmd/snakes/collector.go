@@ -16,6 +16,11 @@ const (
 	// percentStep is the granularity of the GC percentage, because each change briefly stops the
 	// process.
 	percentStep = 5
+	// burstBytes is kept between the heap goal and the memory limit. It covers the runtime's own
+	// memory, and what a script or a few large values allocate while a collection is running.
+	burstBytes = 80 << 20
+	// minPercent bounds the CPU time that is spent to keep burstBytes free.
+	minPercent = 30
 )
 
 // tuneCollector makes garbage collection less frequent while the heap is small, and requests large
@@ -36,7 +41,9 @@ func tuneCollector() {
 	hugePages := canUseHugePages()
 	current := 100
 	afterEachCollection(func() {
-		if percent := gcPercent(liveHeap(), uint64(len(ballast))); adjusts && percent != current {
+		live := liveHeap()
+		percent := min(gcPercent(live, uint64(len(ballast))), maxPercent(int64(live), limit))
+		if adjusts && percent != current {
 			debug.SetGCPercent(percent)
 			current = percent
 		}
@@ -55,6 +62,16 @@ func gcPercent(live, ballast uint64) int {
 	}
 	percent := int(min(100, 100*max(live-ballast, minHeadroom)/live))
 	return (percent + percentStep/2) / percentStep * percentStep
+}
+
+// maxPercent returns the highest GC percentage that leaves room for a burst below the memory limit.
+// Go's limit alone is not enough on a small node, because the heap can overshoot it by 40 MiB.
+func maxPercent(live, limit int64) int {
+	room := limit - min(burstBytes, limit/8*3) - live
+	if room >= live {
+		return 100
+	}
+	return max(minPercent, int(100*room/live)/percentStep*percentStep)
 }
 
 // liveHeap returns the bytes that were in use at the last collection.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"runtime"
@@ -54,4 +55,21 @@ func TestTheHeapGrowsByItsSizeOrTheMinimumHeadroom(t *testing.T) {
 		return nil
 	})
 	runtime.KeepAlive(data)
+}
+
+func TestTheCollectorLeavesRoomForABurstOnlyNearTheLimit(t *testing.T) {
+	for _, row := range []struct {
+		live, limit int64
+		want        int
+	}{
+		{0, math.MaxInt64, 100},
+		{30 << 20, 220 << 20, 100},
+		{100 << 20, 220 << 20, 40},
+		{200 << 20, 220 << 20, minPercent},
+		{3 << 30, 7 << 30, 100},
+	} {
+		if got := maxPercent(row.live, row.limit); got != row.want {
+			t.Errorf("%+v: got %d", row, got)
+		}
+	}
 }
