@@ -97,7 +97,8 @@ system_wait='
 system_alone='
   test/faults:OnSlowDisks               cluster server redis
   test                                  server
-  test/overload                         server redis
+  test/overload:MixedPressure           server redis
+  test/overload                         server
   test/fairness                         server redis
   test/scale                            cluster
 '

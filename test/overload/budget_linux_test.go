@@ -5,6 +5,7 @@ package overload
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/test/bench/machine"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -117,9 +119,14 @@ func TestASmallNodeStaysWithinItsMemoryUnderMixedPressure(t *testing.T) {
 		})
 		t.Logf("%s: %d commands", p.name, p.served.Load())
 	}
+	// The kernel can drop the pages of the binary at any time, so they do not count.
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
+	cluster.Must(t, err)
+	binaryKiB, err := strconv.Atoi(strings.TrimSuffix(machine.Field(text, "RssFile", ""), " kB"))
+	cluster.Must(t, err)
 	peak := peakMiB(t, n) << 20
-	t.Logf("peak memory: %d MB", peak/1e6)
-	if peak > limit {
+	t.Logf("peak memory: %d MB, including %d MB of the binary", peak/1e6, binaryKiB<<10/1e6)
+	if peak-binaryKiB<<10 > limit {
 		t.Error("the node has exceeded its memory limit")
 	}
 }

@@ -30,6 +30,8 @@ type Budget struct {
 	CollectionCache int64
 	// AtomicDatabases is the working memory of all atomic databases.
 	AtomicDatabases int64
+	// Watches holds the open watches, which take WatchBytes each.
+	Watches int64
 
 	// Cache holds values. The store uses up to half as much again for recently written values.
 	Cache int64
@@ -45,8 +47,6 @@ type Budget struct {
 	Queue int64
 	// PubSub applies separately to subscriptions, unread messages and messages in transit.
 	PubSub int64
-	// Watches holds the open watches, which take WatchBytes each.
-	Watches int64
 	// Scripts holds the data of running scripts.
 	Scripts int64
 	// ScriptCache holds the source and the compiled code of scripts.
@@ -71,7 +71,6 @@ func (b *Budget) flexibleShares() []share {
 		{"decoding", &b.Decoding, 32, 64 << 20, 1},
 		{"waiting", &b.Queue, 32, 64 << 20, 3}, // the queues of further peers hold the same values
 		{"pubsub", &b.PubSub, 16, 128 << 20, 3},
-		{"watches", &b.Watches, 8, 8192 * WatchBytes, 1}, // a node has no more connections
 		{"scripts", &b.Scripts, 16, 256 << 20, 1},
 		{"script-cache", &b.ScriptCache, 16, 52 << 20, 1},
 	}
@@ -85,6 +84,7 @@ func Divide(memory int64) Budget {
 		Index:           max((memory-baseBytes)/5*2, memory/4),
 		CollectionCache: max(1, memory/100*5),
 		AtomicDatabases: max(1, memory/100*8),
+		Watches:         min(memory/8, 8192*WatchBytes), // a node has no more connections
 	}
 	shares := b.flexibleShares()
 	preferred := 1.0
@@ -92,7 +92,7 @@ func Divide(memory int64) Budget {
 		*s.size = min(memory/s.fraction, s.ceiling)
 		preferred += float64(*s.size) * s.copies
 	}
-	available := memory - min(baseBytes, memory/4) - b.Index - b.CollectionCache - b.AtomicDatabases
+	available := memory - min(baseBytes, memory/4) - b.Index - b.CollectionCache - b.AtomicDatabases - b.Watches
 	factor := min(1, float64(available)/preferred)
 	for _, s := range shares {
 		*s.size = max(1, int64(float64(*s.size)*factor)) // zero would select a default
@@ -102,7 +102,9 @@ func Divide(memory int64) Budget {
 
 // Shares returns the size of each share by the label of its metric.
 func (b Budget) Shares() map[string]int64 {
-	sizes := map[string]int64{"index": b.Index, "collections": b.CollectionCache, "atomic": b.AtomicDatabases}
+	sizes := map[string]int64{
+		"index": b.Index, "collections": b.CollectionCache, "atomic": b.AtomicDatabases, "watches": b.Watches,
+	}
 	for _, s := range b.flexibleShares() {
 		sizes[s.name] = *s.size
 	}
