@@ -25,6 +25,7 @@
 //	snakes backup FILE|-                                back up all keys and verify the backup
 //	snakes verify FILE|-                                check that a backup is complete
 //	snakes restore FILE|- [--dry-run] [--as-new]        merge a backup into the cluster
+//	snakes db create|list|drop [NUMBER]                 manage atomic databases
 //	snakes drain                                        steer clients and members away from a node before a restart
 //	snakes undrain                                      cancel a drain
 //	snakes leave                                        make a node leave the cluster permanently

@@ -94,7 +94,7 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 		remote.newBackupCommand(), remote.newBackupsCommand(), remote.newVerifyCommand(), remote.newRestoreCommand(),
 		remote.newImportCommand(), remote.newExportCommand(),
 		remote.newDrainCommand(), remote.newUndrainCommand(), remote.newLeaveCommand(), remote.newForgetCommand(),
-		remote.newRecoverCommand(),
+		remote.newRecoverCommand(), remote.newDatabaseCommand(),
 		newDemo(p).newCommand(), newSecretCommand(p), remote.newTokenCommand(),
 		remote.newCompletionCommand(), remote.newManCommand(), version,
 	)

@@ -55,7 +55,7 @@ func TestPagesOfSitesThatAreAllowedUseKeysAndNothingElse(t *testing.T) {
 		config.LookupToken = set.Lookup
 		n := start(t, config)
 		for _, route := range routes {
-			path := strings.NewReplacer("{key}", "foo", "{member}", idB).Replace(route.Path)
+			path := strings.NewReplacer("{key}", "foo", "{number}", "9", "{member}", idB).Replace(route.Path)
 			if strings.HasSuffix(path, "/events") || strings.HasSuffix(path, "/watch") {
 				path += "?follow=never" // rejected, so the request does not stream forever
 			}

@@ -43,7 +43,7 @@ func (r *Route) describeUsage() string {
 		}
 		*into = append(*into, text)
 	}
-	path := strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID").Replace(r.Path)
+	path := strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID", "{number}", "NUMBER").Replace(r.Path)
 	next := "?"
 	if required != nil {
 		path = path + "?" + strings.Join(required, "&")

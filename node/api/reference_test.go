@@ -99,7 +99,7 @@ func writeSharedParameters(b *bytes.Buffer, shared []Parameter) {
 }
 
 func writeRoute(b *bytes.Buffer, r *Route, shared []Parameter) {
-	request := "`" + r.Methods[0] + " " + strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID").Replace(r.Path) + "`"
+	request := "`" + r.Methods[0] + " " + strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID", "{number}", "NUMBER").Replace(r.Path) + "`"
 	if r.Path == web.KeyPath {
 		request += "<br>or `" + r.Methods[0] + " " + valuePath + "?key=KEY`"
 	}

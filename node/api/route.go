@@ -17,7 +17,7 @@ type Route struct {
 	// Name is the OpenAPI operationId. Generated clients name their functions after it, so it must
 	// never change.
 	Name string
-	// Path is matched exactly, except that its last segment may be {key} or {member}.
+	// Path is matched exactly, except that its last segment may be {key}, {member} or {number}.
 	Path    string
 	Methods []string
 	// Role is the lowest role that may send the request.

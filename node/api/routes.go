@@ -29,6 +29,7 @@ var routes []Route
 func init() {
 	addRoutes("Keys", keyRoutes, withKeyParameter(keyRoutes), stateRoutes, manyKeysRoutes)
 	addRoutes("Pub/sub", pubSubRoutes)
+	addRoutes("Atomic databases", databaseRoutes)
 	addRoutes("The cluster", clusterRoutes)
 	addRoutes("The node", nodeRoutes)
 	addRoutes("Operating", operatorRoutes)

@@ -24,7 +24,7 @@ func findRoute(method, path string) *Route {
 
 // example returns a path that the route is for.
 func (r *Route) example() string {
-	return strings.NewReplacer("{key}", "foo", "{member}", "node-b").Replace(r.Path)
+	return strings.NewReplacer("{key}", "foo", "{number}", "9", "{member}", "node-b").Replace(r.Path)
 }
 
 func TestEachRouteNeedsTheRoleOfItsDescription(t *testing.T) {

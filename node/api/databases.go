@@ -1,0 +1,179 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/requestlog"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
+)
+
+var databaseRoutes = []Route{
+	{
+		Name:        "listDatabases",
+		Path:        "/-/databases",
+		Methods:     getMethods,
+		Role:        token.Monitor,
+		Summary:     "list the atomic databases",
+		Description: "A scoped token sees only the databases that are entirely within its scope.",
+		Responses:   okResponse("the databases", jsonOf(client.DatabaseList{})),
+		Errors:      []string{"quorum", "not-ready"},
+		serve:       (*API).listDatabases,
+	},
+	{
+		Name:    "createDatabase",
+		Path:    "/-/databases/{number}",
+		Methods: []string{http.MethodPut},
+		Role:    token.Admin,
+		Summary: "make an empty database from 1 to 9999 atomic",
+		Description: "Succeeds if it is atomic already. " +
+			"Otherwise fails with 409 if it has keys, or if a member is down or older than 1.4.0.",
+		Query: []Parameter{
+			{
+				Name:        "atomic",
+				Description: "must be `true`",
+				Schema:      schema{"type": "boolean"},
+				Required:    true,
+			},
+			{
+				Name: "redeliver",
+				Description: "`true` returns popped elements whose reply is lost, which can duplicate the tokens " +
+					"of a list-based semaphore; if omitted, an existing database keeps its setting",
+				Schema: schema{"type": "boolean"},
+			},
+		},
+		Responses: okResponse("the database", jsonOf(client.Database{})),
+		Errors:    []string{"conflict", "quorum", "not-ready"},
+		serve:     (*API).createDatabase,
+	},
+	{
+		Name:        "dropDatabase",
+		Path:        "/-/databases/{number}",
+		Methods:     []string{http.MethodDelete},
+		Role:        token.Admin,
+		Summary:     "delete an atomic database",
+		Description: "Without `force`, it fails with 409 if the database has keys.",
+		Query:       []Parameter{flagParameter("force", "`1` also deletes its keys")},
+		Responses:   emptyResponse("the number is an ordinary, empty database again"),
+		Errors:      []string{"not-found", "conflict", "quorum", "not-ready"},
+		serve:       (*API).dropDatabase,
+	},
+}
+
+func (a *API) listDatabases(w *web.Response, r *http.Request, _ arguments) error {
+	list := client.DatabaseList{Databases: []client.Database{}}
+	if a.Databases != nil {
+		all, err := a.Databases.List(r.Context())
+		if err != nil {
+			return fmt.Errorf("list databases: %w", err)
+		}
+		for _, info := range all {
+			if seesDatabase(w.Grant, info.Number) {
+				list.Databases = append(list.Databases, DescribeDatabase(info))
+			}
+		}
+	}
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(list))
+}
+
+// seesDatabase reports whether all keys of a database are in the scope of a token.
+func seesDatabase(viewer token.Grant, number int) bool {
+	return strings.HasPrefix(atomicdb.Prefix(number), viewer.Prefix)
+}
+
+// DescribeDatabase returns an atomic database as clients see it.
+func DescribeDatabase(info atomicdb.Info) client.Database {
+	return client.Database{
+		Number:    info.Number,
+		State:     string(info.State),
+		Redeliver: info.Redeliver,
+		Keys:      info.Keys,
+		Held:      info.Held,
+	}
+}
+
+func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) error {
+	number, err := a.parseDatabasePath(r)
+	if err != nil {
+		return err
+	}
+	if isAtomic, err := args.parseBool("atomic"); err != nil || !isAtomic {
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"Creating a database requires ?atomic=true. Ordinary databases exist without being created.")
+	}
+	redeliver, err := args.parseBool("redeliver")
+	if err != nil {
+		return err
+	}
+	settings := atomicdb.Settings{Redeliver: redeliver}
+	fields := requestlog.AppendTokenName([]any{"database", number, "redeliver", redeliver}, w.Grant)
+	isNew, err := a.Databases.Create(r.Context(), number, settings)
+	if err != nil {
+		return fmt.Errorf("create database: %w", err)
+	}
+	if isNew {
+		a.EventLog.Info("atomic database created", fields...)
+	}
+	ctx, err := replication.NextStep(r.Context())
+	if err != nil {
+		return err
+	}
+	info, err := a.Databases.Info(ctx, number)
+	if err != nil {
+		return fmt.Errorf("read database: %w", err)
+	}
+	if args.hasAny("redeliver") && info.Settings != settings {
+		if err := a.Databases.Configure(ctx, number, settings); err != nil {
+			return fmt.Errorf("configure database: %w", err)
+		}
+		info.Settings = settings
+		a.EventLog.Info("atomic database changed", fields...)
+	}
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(DescribeDatabase(info)))
+}
+
+func (a *API) dropDatabase(w *web.Response, r *http.Request, args arguments) error {
+	number, err := a.parseDatabasePath(r)
+	if err != nil {
+		return err
+	}
+	force := args.hasAny("force")
+	if err := a.Databases.Drop(r.Context(), number, force); err != nil {
+		return fmt.Errorf("drop database: %w", err)
+	}
+	fields := []any{"database", number, "force", force}
+	a.EventLog.Info("atomic database dropped", requestlog.AppendTokenName(fields, w.Grant)...)
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (a *API) parseDatabasePath(r *http.Request) (int, error) {
+	text := strings.TrimPrefix(web.Path(r), "/-/databases/")
+	number := atomicdb.NumberOf(text + "/")
+	switch {
+	case number == 0 || strconv.Itoa(number) != text:
+		return 0, errkind.Errorf(errkind.ErrBadParameter,
+			"The number of an atomic database must be from 1 to %d, not %q.", token.MaxDatabase, web.Truncate(text))
+	case a.Databases == nil:
+		return 0, errkind.Errorf(errkind.ErrDatabaseState, "This node does not provide atomic databases.")
+	}
+	return number, nil
+}
+
+// parseBool returns a boolean parameter, or false if it is omitted.
+func (args arguments) parseBool(name string) (bool, error) {
+	text, present := args.lookup(name)
+	value, err := strconv.ParseBool(text)
+	if present && err != nil {
+		return false, errkind.Errorf(errkind.ErrBadParameter,
+			"%s must be true or false, not %q.", name, web.Truncate(text))
+	}
+	return value, nil
+}
