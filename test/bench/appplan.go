@@ -37,6 +37,10 @@ type appWorkload struct {
 	// operations is how many operations one call of run counts as, or 0 for one.
 	operations int
 	run        func(c *appClient) error
+	// members is a collection that the workload needs. The zero value means none.
+	members appCollection
+	// isAtomic selects the atomic database, and usesAllNodes spreads the clients over the nodes of snakes.
+	isAtomic, usesAllNodes bool
 }
 
 // planAppWorkloads returns the application workloads in the order in which they run.

@@ -49,7 +49,7 @@ type appOutcome struct {
 // measureApps runs the chosen application workloads on snakes, Valkey and the other build, in
 // turns.
 func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) ([]appOutcome, error) {
-	workloads := slices.DeleteFunc(planAppWorkloads(), func(w appWorkload) bool {
+	workloads := slices.DeleteFunc(slices.Concat(planAppWorkloads(), planCollections()), func(w appWorkload) bool {
 		return !b.chosen.MatchString(w.name)
 	})
 	if len(workloads) == 0 && !slices.Contains(b.parts, "work") {
@@ -67,18 +67,26 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 		return nil, err
 	}
 	var outcomes []appOutcome
-	stored := make(map[appData]bool)
+	stored := make(map[any]bool)
 	for _, w := range workloads {
 		o := appOutcome{w, make(map[string]*appSample)}
-		for _, s := range running {
+		able := slices.DeleteFunc(slices.Clone(running), func(s *system) bool { return w.isAtomic && s.name == "other" })
+		for _, s := range able {
 			o.samples[s.name] = new(appSample)
+			if w.isAtomic {
+				err = errors.Join(err, s.createAtomic(ctx, binary))
+			}
 			if !stored[w.data] {
 				err = errors.Join(err, storeAppData(ctx, s, w.data))
 			}
+			if !stored[w.members] {
+				err = errors.Join(err, storeCollection(ctx, s, w))
+			}
 		}
 		stored[w.data] = true
+		stored[w.members] = true
 		for range b.rounds {
-			for _, s := range running {
+			for _, s := range able {
 				if err == nil {
 					err = b.runAppRound(ctx, s, w, o.samples[s.name])
 				}
@@ -130,7 +138,7 @@ func storeAppData(ctx context.Context, s *system, d appData) error {
 func (b *bench) runAppRound(ctx context.Context, s *system, w appWorkload, sample *appSample) error {
 	var clients []*appClient
 	for id := range cmp.Or(w.connections, baseConnections) {
-		c, err := dialApp(ctx, s, id)
+		c, err := dialWorkload(ctx, s, w, id)
 		if err != nil {
 			return err
 		}

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -115,10 +113,7 @@ func TestGoalsAreMetOrMissedByWhatWasMeasured(t *testing.T) {
 			t.Errorf("%d against %d: got %v, want %s", test.snakes, test.valkey, row, test.want)
 		}
 	}
-	healthy, late := someResult(t, 1000, time.Second), someResult(t, 790, time.Second)
 	r := &report{
-		faults:    []faultRun{{op: load.Put, fault: "frozen", healthy: healthy, after: late}},
-		allFrozen: &faultRun{after: load.Result{Failed: map[string]uint64{"503": 1}}},
 		growth: &growth{
 			wanted: 1_000_000, idle: []idle{{cpu: 0.004, memory: 29e6}}, afterRestart: 230e6, stages: []stage{{keys: fewKeys}, {keys: 1_000_000}},
 			stopped: time.Second, killed: 4 * time.Second, digest: latencies{time.Millisecond}, members: latencies{time.Millisecond},
@@ -130,26 +125,14 @@ func TestGoalsAreMetOrMissedByWhatWasMeasured(t *testing.T) {
 		verdicts[row[0]+": "+row[1]] = row[3]
 	}
 	for goal, want := range map[string]string{
-		"PUT quorum, one of three frozen: ≥ 0.8 of before, p99 ≤ 2 ×":        "missed",
-		"all three frozen for 6 s and resumed: none failed from 1.5 s after": "missed",
-		"1,000,000 keys: ready ≤ 3 s after restart":                          "missed",
-		"1,000,000 keys: digest and members ≤ 5 ms (p99)":                    "met",
-		"1,000,000 keys: memory ≤ 200 B a key, without values":               "missed",
-		"idle, no keys: ≤ 0.5 % of a core, ≤ 30 MB, no writes":               "met",
-		"PUT w=3, 256 B, 64 conn: ≥ 0.9 × valkey":                            notMeasured,
+		"1,000,000 keys: ready ≤ 3 s after restart":            "missed",
+		"1,000,000 keys: digest and members ≤ 5 ms (p99)":      "met",
+		"1,000,000 keys: memory ≤ 200 B a key, without values": "missed",
+		"idle, no keys: ≤ 0.5 % of a core, ≤ 30 MB, no writes": "met",
+		"PUT w=3, 256 B, 64 conn: ≥ 0.9 × valkey":              notMeasured,
 	} {
 		if verdicts[goal] != want {
 			t.Errorf("%s: got %q, want %q", goal, verdicts[goal], want)
-		}
-	}
-}
-
-func TestFailuresDuringFaultsCountOnce(t *testing.T) {
-	failed := func(n uint64) load.Result { return load.Result{Failed: map[string]uint64{"503": n}} }
-	r := &report{faults: []faultRun{{failures: failed(3), after: failed(2)}}}
-	for range 2 { // a run writes its report twice: to RESULTS.md and to the output
-		if row := r.faultTable().rows[0]; row[len(row)-1] != "3 x 503" {
-			t.Errorf("got %v, want 3 failures", row)
 		}
 	}
 }
@@ -207,7 +190,7 @@ func fixed() *report {
 		machine: machine.Machine{
 			Processor: "A processor", Cores: 2, Memory: "4 GiB", Kernel: "Linux 6.1 amd64", FileSystem: "tmpfs", Go: "go1.26",
 		},
-		rivals:   []rival{{name: "other", version: "0123456789ab"}, {name: "valkey", version: "8.0.1"}, {name: "etcd", version: "3.7.4"}, {name: "nats"}},
+		rivals:   []rival{{name: "other", version: "0123456789ab"}, {name: "valkey", version: "8.0.1"}, {name: "etcd"}},
 		settings: " -quick", day: "2026-11-22", took: 90 * time.Second,
 		floor: floor{latencies{time.Millisecond}, latencies{100 * time.Microsecond, 2500 * time.Microsecond}},
 		outcomes: []outcome{
@@ -216,8 +199,6 @@ func fixed() *report {
 			}},
 			{get, map[string]*sample{"snakes": {memory: 31e6, rounds: []float64{20000}}, "bare": {memory: 12e6, rounds: []float64{25000}}}},
 		},
-		faults:    []faultRun{{op: load.Put, fault: "killed", began: time.Second, timeline: []timedWindow{{time.Second, window(nil)}}}},
-		allFrozen: &faultRun{op: load.Mix, fault: "all frozen", began: time.Second},
 		growth: &growth{
 			idle: []idle{{cpu: 0.0031, memory: 21e6, over: 10 * time.Second}}, stages: []stage{{keys: 10_000, memory: 40e6}, {keys: 500_000, memory: 200e6}},
 			started: 1500 * time.Millisecond,
@@ -225,7 +206,7 @@ func fixed() *report {
 			digest: latencies{800 * time.Microsecond}, members: latencies{time.Millisecond},
 			page: latencies{60 * time.Millisecond}, pageBytes: 13_000,
 		},
-		problems: []error{errors.New("faults: it broke\nin the middle")},
+		problems: []error{errors.New("keys: it broke\nin the middle")},
 	}
 }
 
@@ -243,32 +224,6 @@ func TestReportIsTheSameTextAsBefore(t *testing.T) {
 	}
 	if got != string(want) {
 		t.Errorf("got another report; run with -update if it is right:\n%s", got)
-	}
-}
-
-func TestReportIsWrittenWithTheChartsThatItShowsAndNoOthers(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "old.svg"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	r := fixed()
-	if err := r.writeFiles(dir); err != nil {
-		t.Fatal(err)
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, entry := range entries {
-		got = append(got, entry.Name())
-		if strings.HasSuffix(entry.Name(), ".svg") && !strings.Contains(r.Markdown(), "]("+entry.Name()+")") {
-			t.Errorf("%s is in no report", entry.Name())
-		}
-	}
-	want := []string{"RESULTS.md", "faults-all.svg", "faults-put.svg", "latency.svg", "throughput.svg"}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
@@ -295,140 +250,6 @@ func TestDeviceCountsSectorsWritten(t *testing.T) {
 	for _, text := range []string{"", "1 2 3 4 5 6 7", "1 2 3 4 5 6 x 8 9 10 11"} {
 		if got, err := parseDevice(text); err == nil {
 			t.Errorf("%q: got %d, want an error", text, got)
-		}
-	}
-}
-
-// TestNATSIsDrivenAsHTTPIs checks that a load counts the answers of NATS like those of HTTP.
-func TestNATSIsDrivenAsHTTPIs(t *testing.T) {
-	const (
-		put    = "PUB $KV.bench.k000000000 %s 5\r\nhello\r\n"
-		get    = "PUB $JS.API.DIRECT.GET.KV_bench %s 39\r\n{\"last_by_subj\":\"$KV.bench.k000000000\"}\r\n"
-		leader = "PUB $JS.API.STREAM.MSG.GET.KV_bench %s 39\r\n{\"last_by_subj\":\"$KV.bench.k000000000\"}\r\n"
-	)
-	for _, test := range []struct {
-		op            load.Op
-		read          string
-		want          string // the request that the server gets; %s is the inbox
-		headers, body string // of the answer
-		failed        string
-	}{
-		{load.Put, "3", put, "", `{"stream":"KV_bench","seq":1}`, ""},
-		{load.Put, "3", put, "", `{"error":{"code":503,"err_code":10077,"description":"no room"}}`, "1 x 503"},
-		{load.Put, "3", put, "NATS/1.0 503\r\n\r\n", "", "1 x 503"},
-		{load.Get, "1", get, "NATS/1.0\r\nNats-Sequence: 7\r\n\r\n", "hello", ""},
-		{load.Get, "1", get, "NATS/1.0 404 Message Not Found\r\n\r\n", "", "1 x 404"},
-		{load.Get, "3", leader, "", `{"message":{"data":"aGVsbG8="}}`, ""},
-	} {
-		server, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := make(chan string, 1)
-		go func() {
-			c, err := server.Accept()
-			if err != nil {
-				got <- err.Error()
-				return
-			}
-			defer c.Close()
-			_, _ = io.WriteString(c, "INFO {}\r\nPING\r\n")
-			r := bufio.NewReader(c)
-			_, _ = r.ReadString('\n') // CONNECT
-			line, _ := r.ReadString('\n')
-			inbox := strings.Fields(line)[1]
-			request := make([]byte, len(fmt.Sprintf(test.want, inbox)))
-			_, _ = io.ReadFull(r, request)
-			got <- strings.Replace(string(request), inbox, "%s", 1)
-			if test.headers == "" {
-				_, _ = fmt.Fprintf(c, "MSG %s 1 %d\r\n%s\r\n", inbox, len(test.body), test.body)
-			} else {
-				_, _ = fmt.Fprintf(c, "HMSG %s 1 %d %d\r\n%s%s\r\n", inbox, len(test.headers), len(test.headers)+len(test.body), test.headers, test.body)
-			}
-			_, _ = io.Copy(io.Discard, r)
-		}()
-		l, err := load.Start(t.Context(), load.Config{
-			Servers: []string{server.Addr().String()}, Dial: newStore("nats", nil, newNATSConn).dial,
-			Format: formatStoreRequests(test.read, "3"), Op: test.op, Prefix: "k", Value: []byte("hello"), Connections: 1, Requests: 1,
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		result := l.Wait()
-		if request := <-got; request != test.want {
-			t.Errorf("%v r=%s: got %q, want %q", test.op, test.read, request, test.want)
-		}
-		if result.Reasons() != test.failed || result.Requests()+result.Failures() != 1 {
-			t.Errorf("%s%s: got %d requests, %q (%s); want %q", test.headers, test.body, result.Requests(), result.Reasons(), result.Example, test.failed)
-		}
-		if err := server.Close(); err != nil {
-			t.Error(err)
-		}
-	}
-}
-
-func TestRelayPassesOnLateWhatItGets(t *testing.T) {
-	echo, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer echo.Close()
-	go func() {
-		for {
-			c, err := echo.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				_, _ = io.Copy(c, c)
-				_ = c.Close()
-			}()
-		}
-	}()
-	packets, err := net.ListenPacket("udp", echo.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer packets.Close()
-	ports, err := freePorts(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := newRelay(loopback(ports[0]), echo.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.close()
-	tcp, err := net.Dial("tcp", loopback(ports[0]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer tcp.Close()
-	udp, err := net.Dial("udp", loopback(ports[0]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer udp.Close()
-	for _, delay := range []time.Duration{0, 100 * time.Millisecond} {
-		r.delay.Store(int64(delay))
-		begun := time.Now()
-		for _, c := range []net.Conn{tcp, udp} {
-			if _, err := io.WriteString(c, "hello"); err != nil {
-				t.Fatal(err)
-			}
-		}
-		var got [5]byte
-		if _, err := io.ReadFull(tcp, got[:]); err != nil || string(got[:]) != "hello" {
-			t.Fatalf("TCP: got %q, %v", got, err)
-		}
-		if took := time.Since(begun); took < delay {
-			t.Errorf("TCP: took %v, want at least %v", took, delay)
-		}
-		if n, _, err := packets.ReadFrom(got[:]); err != nil || string(got[:n]) != "hello" {
-			t.Fatalf("UDP: got %q, %v", got[:n], err)
-		}
-		if took := time.Since(begun); took < delay {
-			t.Errorf("UDP: took %v, want at least %v", took, delay)
 		}
 	}
 }
@@ -463,7 +284,7 @@ func TestQuickIsBeatenByFlags(t *testing.T) {
 }
 
 func TestReportsDoNotNamePlacesOfThisMachine(t *testing.T) {
-	args := []string{"-quick", "-dir", "/home/me/data", "-out=/home/me/out", "-work", "GET r=1", "--etcd", "/home/me/etcd", "-valkey", "/home/me/valkey", "-other=/home/me/before", "-nats", "/home/me/nats"}
+	args := []string{"-quick", "-dir", "/home/me/data", "-out=/home/me/out", "-work", "GET r=1", "--etcd", "/home/me/etcd", "-valkey", "/home/me/valkey", "-other=/home/me/before"}
 	if got, want := formatArgs(args), " -quick -work 'GET r=1'"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -1,16 +1,15 @@
 // Bench compares a three-node snakes cluster on this machine with other stores, with the previous
 // release of snakes, and with a bare net/http server.
 //
-//	go run ./test/bench            all parts, 15 to 30 minutes
+//	go run ./test/bench            the default parts, 15 to 30 minutes
 //	go run ./test/bench -quick     rough figures for the main workloads, under 2 minutes
 //	go run ./test/bench -parts work -work 'GET r=1' -duration 10s -rounds 5
-//	go run ./test/bench -parts work -work 'PUT w=3' -valkey '' -etcd '' -nats '' -other PROGRAM
+//	go run ./test/bench -parts work -work 'PUT w=3' -valkey '' -etcd '' -other PROGRAM
 //
 // The last command compares two builds of snakes. Bench builds ./cmd/snakes, starts nodes with
-// their data on disk, and generates load with package node/client/load. It writes RESULTS.md and
-// charts to the directory given by -out. It requires Linux, because it reads /proc and pauses
-// processes with signals. All servers exit with this process, and their data is removed unless
-// -keep is set.
+// their data on disk, and generates load with package node/client/load. It writes RESULTS.md to the
+// directory given by -out. It requires Linux, because it reads /proc. All servers exit with this
+// process, and their data is removed unless -keep is set.
 //
 // # Systems
 //
@@ -20,8 +19,6 @@
 //     which requires version 7.2 or later. To build it from github.com/valkey-io/valkey, run
 //     "make -C src valkey-server".
 //   - etcd: three members, using the v3 API ("etcd" in PATH, or -etcd).
-//   - nats: the NATS JetStream key-value store with three replicas and sync_interval "always"
-//     ("nats-server" in PATH, or -nats).
 //   - redis: snakes over the Redis protocol, using SET, GET and INCR, with READONLY for r=1.
 //   - other: another build of snakes. -other takes a binary, a release version or a commit, and
 //     defaults to the previous release if git has it.
@@ -29,7 +26,7 @@
 //   - bare: three net/http servers with gorilla/mux that return a constant. This is the cost of the
 //     HTTP API without a store.
 //
-// The systems valkey, nats, redis and other run only the main workloads and those selected by
+// The systems valkey, redis and other run only the main workloads and those selected by
 // -work. The system other also runs the single-client write workload.
 //
 // # Parts
@@ -39,14 +36,17 @@
 //     stay running and take turns under load, so that changes in the machine's speed affect them
 //     equally. The main workloads and those selected by -work run three rounds and report the
 //     median throughput. The others run one round.
-//   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks
-//     and session renewals. One client drives snakes, Valkey and the other build, in turns. -work
+//   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks,
+//     session renewals and collections, and those of an atomic database.
+//     One client drives snakes, Valkey and the other build, in turns. -work
 //     selects among these workloads too.
 //   - pubsub: the rate and latency of messages on snakes and Valkey, the memory of 10,000 idle
 //     subscribers, and the effect of keyspace notifications on writes. -work selects among these
 //     too. It needs a limit of more than 10,000 open files.
-//   - faults: one of three nodes is killed, frozen or delayed by 500 ms while clients use the other
-//     two. Then all three are frozen for six seconds and resumed.
+//   - queues: the rate of BullMQ with 100,000 waiting jobs, on snakes and Valkey in turns. It needs
+//     Node.js, with the package bullmq in NODE_PATH, and runs only if -parts names it.
+//   - soak: BullMQ at 500 jobs per second, with one member down for a third of the time. It has the
+//     same requirements, and reports errors, tombstones, memory and disk space over time.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,
 //     restart time and status requests.
 //
@@ -59,7 +59,7 @@
 //
 // The load is a closed loop over keep-alive connections, which understates the tail latency of a
 // server that stalls (see package load). Failed requests do not count towards throughput. For
-// valkey, etcd and nats, the load generator translates HTTP to the native protocol, and the column
+// valkey and etcd, the load generator translates HTTP to the native protocol, and the column
 // "client" shows its CPU time.
 //
 // "CPU" is the CPU time of all three servers per request. "Written" is the number of bytes written
@@ -71,11 +71,10 @@
 // The systems run the same workloads, but their guarantees differ:
 //
 //   - PUT w=3 is synced on all three nodes in snakes and valkey (SET, then WAITAOF 1 2, with
-//     appendfsync always), and on two in etcd and nats. If the valkey primary fails, writes stop
+//     appendfsync always), and on two in etcd. If the valkey primary fails, writes stop
 //     until an operator or Sentinel promotes a replica. The other stores fail over automatically.
 //   - GET r=3 consults three nodes in snakes. In etcd it is a linearizable read, for which the
-//     leader confirms its leadership with a majority. The nats leader consults no other server, so
-//     a deposed leader can return a stale value. valkey has no equivalent.
+//     leader confirms its leadership with a majority. valkey has no equivalent.
 //   - GET r=1 returns one server's local value in every store.
 //   - Increments of one key are sent through all three snakes nodes and synced on all three.
 //

@@ -18,7 +18,6 @@ const notMeasured = "not measured"
 func (r *report) goalTable() *table {
 	t := &table{header: []string{"work", "goal", "measured", ""}}
 	r.addWorkloadGoals(t)
-	r.addFaultGoals(t)
 	r.addGrowthGoals(t)
 	return t
 }
@@ -107,28 +106,6 @@ func (r *report) findSample(c workload, system string) *sample {
 		}
 	}
 	return nil
-}
-
-func (r *report) addFaultGoals(t *table) {
-	for _, f := range r.faults {
-		before := f.healthy.Throughput()
-		after := f.after.Throughput()
-		slow := f.healthy.Quantile(0.99)
-		slower := f.after.Quantile(0.99)
-		t.addGoal(fmt.Sprintf("%v quorum, one of three %s", f.op, f.fault), "≥ 0.8 of before, p99 ≤ 2 ×",
-			before > 0, after >= 0.8*before && slower > 0 && slower <= 2*slow,
-			formatRatio(after, before)+", p99 "+formatRatio(slower.Seconds(), slow.Seconds())+" ×")
-	}
-	if len(r.faults) == 0 {
-		t.addGoal("quorum, one of three killed, frozen, slow", "≥ 0.8 of before, p99 ≤ 2 ×", false, false, "")
-	}
-	late := load.Result{}
-	if r.allFrozen != nil {
-		late = r.allFrozen.after
-	}
-	t.addGoal("all three frozen for 6 s and resumed", "none failed from 1.5 s after",
-		r.allFrozen != nil, late.Failures() == 0 && late.Requests() > 0,
-		fmt.Sprintf("%d failed, %s did not", late.Failures(), formatCount(float64(late.Requests()))))
 }
 
 // manyKeys is the minimum number of keys for measuring the memory per key. With fewer, the result

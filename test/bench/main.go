@@ -63,10 +63,10 @@ type settings struct {
 	partList, sizeList, connectionList string
 	only                               string
 	duration, warmup, fillTime         time.Duration
-	idleTime                           time.Duration
+	idleTime, soakTime                 time.Duration
 	rounds, keys, many                 int
 	parent, out, binary                string
-	other, valkey, etcd, nats          string
+	other, valkey, etcd                string
 }
 
 // bench is one run of this program.
@@ -84,13 +84,16 @@ type bench struct {
 
 const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 
-var allParts = []string{"floor", "work", "apps", "pubsub", "faults", "keys"}
+// minDuration is the shortest measurement that the flags accept.
+const minDuration = 100 * time.Millisecond
+
+var allParts = []string{"floor", "work", "apps", "pubsub", "keys", "queues", "soak"}
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(output)
 	f.BoolVar(&s.quick, "quick", false, "measure only the main workloads, in less than two minutes")
-	f.StringVar(&s.partList, "parts", strings.Join(allParts, ","), "parts to measure")
+	f.StringVar(&s.partList, "parts", "floor,work,apps,pubsub,keys", "parts to measure; also queues and soak")
 	f.StringVar(&s.only, "work", "", "measure only the workloads whose names in the results match this `regexp`")
 	f.StringVar(&s.sizeList, "sizes", "256,16384", "value sizes in bytes")
 	f.StringVar(&s.connectionList, "connections", "1,64", "numbers of connections")
@@ -104,14 +107,14 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.DurationVar(&s.idleTime, "idle", 10*time.Second, "duration of each measurement of an idle cluster")
 	f.StringVar(&s.parent, "dir", "",
 		"`directory` for the data (default: the temporary directory, or the current one if that is in memory)")
-	f.StringVar(&s.out, "out", "test/bench", "`directory` for RESULTS.md and charts; empty: none")
+	f.StringVar(&s.out, "out", "test/bench", "`directory` for RESULTS.md; empty: none")
 	f.StringVar(&s.binary, "binary", "", "`snakes` binary to measure (default: built from ./cmd/snakes)")
 	f.StringVar(&s.other, "other", release.Previous().Version,
 		"another `build` of snakes to compare with: a binary, a release version or a commit; empty: none")
 	f.StringVar(&s.valkey, "valkey", "valkey-server",
 		"`valkey-server` 7.2 or later to compare with, a path or a name on PATH; empty: none")
 	f.StringVar(&s.etcd, "etcd", "etcd", "`etcd` to compare with, a path or a name on PATH; empty: none")
-	f.StringVar(&s.nats, "nats", "nats-server", "`nats-server` to compare with, a path or a name on PATH; empty: none")
+	f.DurationVar(&s.soakTime, "soak", 30*time.Minute, `duration of the part "soak"`)
 	f.BoolVar(&s.secret, "secret", true, "also measure a cluster with a secret")
 	f.BoolVar(&s.keep, "keep", false, "keep the data and logs of the servers")
 	return f
@@ -181,7 +184,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	}
 	r.took = time.Since(b.begun)
 	if b.out != "" {
-		err = r.writeFiles(b.out)
+		err = os.WriteFile(filepath.Join(b.out, "RESULTS.md"), []byte(r.Markdown()), 0o644)
 	}
 	_, writeErr := io.WriteString(stdout, r.Markdown())
 	return errors.Join(append(r.problems, err, writeErr)...)
@@ -192,7 +195,7 @@ func formatArgs(args []string) string {
 	var b strings.Builder
 	for i := 0; i < len(args); i++ {
 		name, _, together := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
-		if slices.Contains([]string{"dir", "out", "binary", "other", "valkey", "etcd", "nats"}, name) {
+		if slices.Contains([]string{"dir", "out", "binary", "other", "valkey", "etcd"}, name) {
 			if !together {
 				i++
 			}
@@ -232,8 +235,8 @@ func (b *bench) checkSettings(rest []string) (err error) {
 		return fmt.Errorf("-work: %w", err)
 	}
 	for name, d := range map[string]time.Duration{"duration": b.duration, "idle": b.idleTime, "warmup": b.warmup} {
-		if d < windowTime {
-			return fmt.Errorf("-%s %v is less than %v", name, d, windowTime)
+		if d < minDuration {
+			return fmt.Errorf("-%s %v is less than %v", name, d, minDuration)
 		}
 	}
 	if b.rounds < 1 || b.keys < 1 || b.keys > load.MaxKeys || b.many <= fewKeys || b.many > load.MaxKeys {
@@ -264,7 +267,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	if err != nil {
 		return err
 	}
-	if slices.Contains(b.parts, "work") || slices.Contains(b.parts, "apps") || slices.Contains(b.parts, "pubsub") {
+	compares := func(part string) bool { return part != "floor" && part != "keys" && part != "soak" }
+	if slices.ContainsFunc(b.parts, compares) {
 		r.rivals, err = b.findRivals(ctx)
 		if err != nil {
 			return err
@@ -293,12 +297,10 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.apps, err = b.measureApps(ctx, binary, r.rivals)
 		case "pubsub":
 			r.pubSub, err = b.measurePubSub(ctx, binary, r.rivals)
-		case "faults":
-			ops := []load.Op{load.Put, load.Get}
-			if b.quick {
-				ops = ops[:1]
-			}
-			r.faults, r.allFrozen, err = b.measureFaults(ctx, binary, ops)
+		case "queues":
+			r.queues, err = b.measureQueues(ctx, binary, r.rivals)
+		case "soak":
+			r.soak, err = b.measureSoak(ctx, binary)
 		case "keys":
 			r.growth, err = b.measureGrowth(ctx, binary, uint64(b.many))
 		}

@@ -80,8 +80,6 @@ func (w workload) runsOn(system string, thorough bool) bool {
 		return thorough && (w.op == load.Get || w.isFullWrite())
 	case "etcd":
 		return hasEquivalent
-	case "nats":
-		return hasEquivalent && thorough
 	case "valkey":
 		// Valkey has no read that returns the newest value from any server. Also, a single client
 		// would wait a second for each write. A replica reports its synced offset before it syncs

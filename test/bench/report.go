@@ -3,43 +3,35 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/test/bench/machine"
-	"github.com/protocol7/snakes/test/bench/plot"
 )
 
 // report is the results of a run. Parts that were not measured are empty.
 type report struct {
-	machine   machine.Machine
-	rivals    []rival // also those that this machine does not have
-	settings  string  // the flags of the run
-	day       string
-	took      time.Duration
-	floor     floor
-	outcomes  []outcome
-	apps      []appOutcome
-	pubSub    *pubSubOutcome
-	faults    []faultRun
-	allFrozen *faultRun
-	growth    *growth
-	problems  []error // of parts that ended early
+	machine      machine.Machine
+	rivals       []rival // also those that this machine does not have
+	settings     string  // the flags of the run
+	day          string
+	took         time.Duration
+	floor        floor
+	outcomes     []outcome
+	apps         []appOutcome
+	pubSub       *pubSubOutcome
+	queues, soak *table
+	growth       *growth
+	problems     []error // of parts that ended early
 }
 
 // systems are all systems, in the order of the tables.
-var systems = []string{"snakes", "other", "closed", "redis", "valkey", "etcd", "nats", "bare"}
+var systems = []string{"snakes", "other", "closed", "redis", "valkey", "etcd", "bare"}
 
 // compared are the systems in the table of ratios.
-var compared = []string{"other", "valkey", "etcd", "nats", "bare"}
-
-// charted are the systems in the charts.
-var charted = []string{"snakes", "valkey", "etcd", "bare"}
+var compared = []string{"other", "valkey", "etcd", "bare"}
 
 // Markdown returns the text of RESULTS.md.
 func (r *report) Markdown() string {
@@ -69,7 +61,6 @@ func (r *report) Markdown() string {
 			ratios += fmt.Sprintf(" \"other\" is snakes at commit %s.", commit)
 		}
 		section("Ratios", ratios, r.ratioTable())
-		b.WriteString("\n![Requests per second](throughput.svg)\n\n![p99 latency](latency.svg)\n")
 	}
 	if len(r.apps) > 0 {
 		section("Applications", appText, r.appTable())
@@ -82,11 +73,11 @@ func (r *report) Markdown() string {
 			}
 		}
 	}
-	if len(r.faults) > 0 || r.allFrozen != nil {
-		section("Faults", faultText, r.faultTable())
-		for _, name := range r.faultChartNames() {
-			fmt.Fprintf(&b, "\n![Requests per second during faults](%s)\n", name)
-		}
+	if r.queues != nil {
+		section("Job queues", queueText, r.queues)
+	}
+	if r.soak != nil {
+		section("Sustained jobs", soakText, r.soak)
 	}
 	if r.growth != nil {
 		text := fmt.Sprintf(keysText, formatSize(baseSize), baseConnections, len(load.KeyName(growthPrefix, 0)))
@@ -105,11 +96,6 @@ Each cluster has three nodes, and clients connect to all of them. "Requests/s" i
 "min–max" is their range. "CPU" is the servers' CPU time per request, and "client" is that of the load generator, which
 shares the same cores. "Written" is the write amplification per node. "Memory" is the resident memory of the largest
 process.`
-
-const faultText = `
-Clients connect to the two unaffected nodes and use the quorum level. "After" starts one second after the fault. For the
-slow node, all incoming requests and gossip are delayed by 500 ms. When all nodes are frozen, clients connect to all
-three and use the default levels.`
 
 // describeMachine returns the section about the machine, with the versions of the installed rivals
 // and the names of the missing ones.
@@ -224,29 +210,6 @@ func formatRatio(a, b float64) string {
 	return formatDigits(a / b)
 }
 
-func (r *report) faultTable() *table {
-	t := &table{header: []string{
-		"load", "fault", "before, /s", "after, /s", "ratio", "p99 before", "p99 after", "failed",
-	}}
-	row := func(load string, f faultRun) {
-		failed := "0"
-		if f.failures.Failures() > 0 {
-			failed = f.failures.Reasons()
-		}
-		before := f.healthy.Throughput()
-		after := f.after.Throughput()
-		t.addRow(load, f.fault, formatCount(before), formatCount(after), formatRatio(after, before),
-			formatDuration(f.healthy.Quantile(0.99)), formatDuration(f.after.Quantile(0.99)), failed)
-	}
-	for _, f := range r.faults {
-		row(f.op.String()+" quorum", f)
-	}
-	if r.allFrozen != nil {
-		row("MIX default", *r.allFrozen)
-	}
-	return t
-}
-
 func (r *report) stageTable() *table {
 	t := &table{header: []string{
 		"keys", "files took", "PUT w=3, /s", "p99", "GET r=3, /s", "p99", "GET r=1, /s", "p99", "memory of a node",
@@ -287,89 +250,4 @@ func (r *report) describeRestarts() string {
 		formatDuration(g.digest.quantile(0.5)), formatDuration(g.digest.quantile(0.99)),
 		formatDuration(g.members.quantile(0.5)), formatDuration(g.members.quantile(0.99)))
 	return b.String()
-}
-
-// drawCharts returns the charts by their file names.
-func (r *report) drawCharts() map[string][]byte {
-	charts := make(map[string][]byte)
-	if len(r.outcomes) > 0 {
-		bars := func(title string, value func(*sample) float64) []byte {
-			chart := plot.Bars{Title: title, Series: charted}
-			for _, o := range r.outcomes {
-				group := plot.Group{Name: o.workload.name()}
-				for _, name := range charted {
-					group.Values = append(group.Values, value(o.samples[name]))
-				}
-				chart.Groups = append(chart.Groups, group)
-			}
-			return chart.SVG()
-		}
-		charts["throughput.svg"] = bars("Requests per second", throughputOf)
-		charts["latency.svg"] = bars("p99 latency (ms)", func(s *sample) float64 { return 1e3 * p99Of(s) })
-	}
-	for _, name := range r.faultChartNames() {
-		charts[name] = r.drawFaultChart(name)
-	}
-	return charts
-}
-
-// faultChartNames returns the file names of the charts of faults.
-func (r *report) faultChartNames() []string {
-	var names []string
-	for i, f := range r.faults {
-		if i == 0 || f.op != r.faults[i-1].op {
-			names = append(names, "faults-"+strings.ToLower(f.op.String())+".svg")
-		}
-	}
-	if r.allFrozen != nil {
-		names = append(names, "faults-all.svg")
-	}
-	return names
-}
-
-func (r *report) drawFaultChart(name string) []byte {
-	chart := plot.Lines{XLabel: "seconds"}
-	line := func(f faultRun) {
-		s := plot.Series{Name: f.fault}
-		for _, m := range f.timeline {
-			s.Points = append(s.Points, plot.Point{X: m.at.Seconds(), Y: m.Throughput()})
-		}
-		chart.Series = append(chart.Series, s)
-		if len(chart.Marks) == 0 {
-			chart.Marks = []plot.Mark{{X: f.began.Seconds(), Text: "fault"}}
-		}
-	}
-	if name == "faults-all.svg" {
-		chart.Title = "Requests per second, all three nodes frozen for 6 s"
-		line(*r.allFrozen)
-		chart.Marks = append(chart.Marks, plot.Mark{X: (r.allFrozen.began + frozenTime).Seconds(), Text: "resumed"})
-		return chart.SVG()
-	}
-	for _, f := range r.faults {
-		if name == "faults-"+strings.ToLower(f.op.String())+".svg" {
-			chart.Title = fmt.Sprintf("%v quorum per second, %d connections, one of three nodes", f.op, baseConnections)
-			line(f)
-		}
-	}
-	return chart.SVG()
-}
-
-// writeFiles writes RESULTS.md and its charts into dir, and removes the charts of earlier runs.
-func (r *report) writeFiles(dir string) error {
-	old, err := filepath.Glob(filepath.Join(dir, "*.svg"))
-	if err != nil {
-		return err
-	}
-	charts := r.drawCharts()
-	var errs []error
-	for _, path := range old {
-		if charts[filepath.Base(path)] == nil {
-			errs = append(errs, os.Remove(path))
-		}
-	}
-	for name, chart := range charts {
-		errs = append(errs, os.WriteFile(filepath.Join(dir, name), chart, 0o644))
-	}
-	errs = append(errs, os.WriteFile(filepath.Join(dir, "RESULTS.md"), []byte(r.Markdown()), 0o644))
-	return errors.Join(errs...)
 }

@@ -44,7 +44,6 @@ func (b *bench) findRivals(ctx context.Context) ([]rival, error) {
 	}{
 		{"valkey", b.valkey, "Valkey server v=", newValkey},
 		{"etcd", b.etcd, "etcd Version: ", newEtcd},
-		{"nats", b.nats, "nats-server: ", newNATS},
 	} {
 		if r.program == "" {
 			continue
