@@ -145,3 +145,16 @@ func TestPopsAreRedeliveredUnlessDeliveredOrDeleted(t *testing.T) {
 	c.want("llen large", "1")
 	c.want("exists deleted", "0")
 }
+
+func TestARevokedTokenReleasesItsWaiter(t *testing.T) {
+	t.Parallel()
+	const admin = "admin " + adminToken + "\n"
+	n := runShared(t, admin+"write "+shopToken+" db=9\n")
+	n.createAtomic(t, atomicdb.Settings{})
+	waiter := atomicClient{n.dialAs(t, shopToken)}
+	waiter.send("brpop queue 0")
+	n.awaitWaiters(t, 1)
+	n.reload(t, admin)
+	n.dialAs(t, adminToken).want("select 9", "+OK", "lpush queue job", ":1", "llen queue", ":1")
+	waiter.wantNext("-NOPERM ...")
+}

@@ -56,7 +56,7 @@ func (s *session) serveBlocked() {
 	err := s.awaitBlocked(b)
 	switch {
 	case err == nil:
-	case errors.Is(err, context.Canceled), err == errClientLeft,
+	case errors.Is(err, context.Canceled), err == errClientLeft, atomicdb.IsContended(err),
 		errkind.Of(err).Class == errkind.Unavailable && !errors.Is(err, errkind.ErrDatabaseBusy):
 		// All queue libraries reconnect after a closed connection, whereas an error reply stops some workers.
 		s.conn.CloseAfterReplies()

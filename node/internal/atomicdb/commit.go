@@ -221,5 +221,9 @@ func (l *lane) fail(r *round, err error) {
 			l.complete(p.request, rejection)
 		}
 	}
-	l.failAll(rejection)
+	if IsContended(rejection) { // the cluster is available, so parked waiters keep their places
+		l.failQueued(rejection)
+	} else {
+		l.failAll(rejection)
+	}
 }

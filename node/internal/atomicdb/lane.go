@@ -258,9 +258,13 @@ func (l *lane) complete(r *request, err error) {
 
 // failAll fails the queued requests and the waiters.
 func (l *lane) failAll(err error) {
+	l.failQueued(err)
+	l.releaseWaiters(err)
+}
+
+func (l *lane) failQueued(err error) {
 	for _, r := range l.queue {
 		l.complete(r, err)
 	}
 	l.queue = nil
-	l.releaseWaiters(err)
 }

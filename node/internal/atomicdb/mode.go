@@ -126,6 +126,9 @@ func asRead(err error) error {
 var errContended = errkind.Errorf(errkind.ErrDatabaseBusy,
 	"The atomic database was too busy to run the request in time. Nothing was written. Retry the request.")
 
+// IsContended reports whether a transaction has failed only because it did not get its turn in time.
+func IsContended(err error) bool { return errors.Is(err, errContended) }
+
 // Local returns the numbers of the databases whose heads this node stores.
 func (d *Databases) Local() (numbers []int) {
 	for key, meta := range d.localRecords(replication.HeadPrefix) {

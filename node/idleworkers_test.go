@@ -1,0 +1,35 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+)
+
+// A node admits 512 writes at a time, so the final push also shows that waiters hold no admission slot.
+func TestAThousandIdleWorkersWriteNothing(t *testing.T) {
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{Redeliver: true})
+	workers := make([]atomicClient, 1000)
+	for i := range workers {
+		workers[i] = b.dialAtomic(t)
+	}
+	written := func() int64 { return a.store.BytesWritten() + b.store.BytesWritten() }
+	// The first cycles may overlap with the writes that have created the database.
+	awaitTrue(t, "a cycle of timeouts without a write", func() bool {
+		before := written()
+		for _, w := range workers {
+			w.send("brpop urgent queue 1")
+		}
+		for _, w := range workers {
+			w.wantNext("nil")
+		}
+		return written() == before
+	})
+	for _, w := range workers {
+		w.send("brpop urgent queue 0")
+	}
+	b.awaitWaiters(t, int64(len(workers)))
+	b.dialAtomic(t).want("lpush queue job", "1")
+	b.awaitWaiters(t, int64(len(workers)-1))
+}
