@@ -115,6 +115,34 @@ func TestAPullThatSkipsAWriteIsReported(t *testing.T) {
 	}
 }
 
+func TestAPullThatOvertakesAWriteInFlightIsNotReported(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		events := observe(cl["a"])
+		overtaken := record("k", "v", at(0))
+		cl.put(t, "bc", overtaken)
+		cl.put(t, "bc", record("k", "v", at(1)))
+		cl["a"].syncer(t)
+		time.Sleep(300 * time.Millisecond)
+		events.want(t, "set")
+		cl["a"].Replica.Write([]replication.Record{overtaken})
+		time.Sleep(5 * time.Second)
+		events.want(t, "set")
+	})
+}
+
+func TestASlowReplicaIsSentTheTombstoneOfAnExpiredValue(t *testing.T) {
+	for _, slow := range []string{"b", "c"} {
+		runInCluster(t, slow, "abc", setup{}, func(t *testing.T, cl cluster) {
+			cl.put(t, "abc", expiringAt(0, 1))
+			time.Sleep(5 * time.Second)
+			cl["a"].peers.set(slow, takes(500*time.Millisecond))
+			cl.shows(t, "a", "k", replication.LevelQuorum)
+			time.Sleep(5 * time.Second)
+			cl.wantHeld(t, "k", "gone", "abc")
+		})
+	}
+}
+
 // faultyStore calls fault instead of applying records.
 type faultyStore struct {
 	replication.Store

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/internal/wait"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -56,10 +58,15 @@ func (r *Replica) HasObserved(writes *seen.Set) bool {
 }
 
 // UnitePulled marks the writes that the source of a complete pull has seen as seen. The pull has delivered
-// only the newest write of each key, so the Observer may have missed the others.
-func (r *Replica) UnitePulled(writes *seen.Set) error {
-	if r.transitions != nil && !r.HasObserved(writes) {
-		r.transitions.observer.Missed()
+// only the newest write of each key, so the Observer may have missed the others. On a busy key they are
+// usually still in flight, so an active Observer waits for them briefly.
+func (r *Replica) UnitePulled(ctx context.Context, writes *seen.Set) error {
+	if t := r.transitions; t != nil && !r.HasObserved(writes) && t.observer.IsActive() {
+		ctx, cancel := context.WithTimeout(ctx, lateAfter)
+		defer cancel()
+		if wait.Until(ctx, func() (bool, error) { return r.HasObserved(writes), nil }) != nil {
+			t.observer.Missed()
+		}
 	}
 	return r.Store.Unite(writes)
 }
