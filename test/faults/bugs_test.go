@@ -181,8 +181,8 @@ var bugs = []bug{
 		name: "superseded write is resent",
 		patch: patch{
 			file: "replication/internal/coordinator/write.go",
-			old:  ".Upgraded && !w.isEarly() {",
-			new:  ".Upgraded && false {",
+			old:  "if !w.isEarly() {",
+			new:  "if false {",
 		},
 		causes: []history.Anomaly{history.AppliedTwice},
 		fault:  "short pauses", within: 160, plain: "m",

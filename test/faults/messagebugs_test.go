@@ -40,8 +40,8 @@ var messageBugs = []messageBug{
 		name: "messages are also sent to their own node",
 		patch: patch{
 			file: "node/pubsub.go",
-			old:  "case !m.Live || m.ID == s.Self:",
-			new:  "case !m.Live:",
+			old:  "if m.Live && m.ID != s.Self {",
+			new:  "if m.Live {",
 		},
 		causes: []history.Anomaly{history.RepeatedMessage},
 		fault:  "frozen node", within: 3, hold: time.Second,

@@ -80,6 +80,7 @@ func (p *pressure) repeat(conn *redis.Conn, key string) {
 	}
 }
 
+// TMPDIR must not be a tmpfs, whose files would count towards the memory limit.
 func TestASmallNodeStaysWithinItsMemoryUnderMixedPressure(t *testing.T) {
 	if cluster.RaceEnabled() {
 		t.Skip("the race detector takes ten times the memory")
