@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -85,6 +84,10 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 			if err == nil {
 				e.warnOfLosses()
 			}
+			if err == nil && len(e.omitted) > 0 {
+				return fmt.Errorf("the export lacks large collections that kept changing or need a majority; "+
+					"use 'snakes backup' for them: %s", strings.Join(e.omitted, ", "))
+			}
 			return err
 		},
 	}
@@ -108,6 +111,7 @@ type exporter struct {
 
 	scope string   // the token's scope if it hides some of the requested keys, or else empty
 	large []string // keys whose values exceed Consul's limit
+	omitted []string // keys of collections that could not be read
 }
 
 // findScope determines whether the token's scope hides keys that start with prefix. Nodes before
@@ -140,17 +144,11 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 		timer.restart()
 		for _, key := range page.Keys {
 			if key.Value == nil { // too large for a list
-				value, _, err := c.Get(timer.ctx, key.Key, x.level)
-				if errors.Is(err, client.ErrNotFound) { // deleted meanwhile
-					continue
-				}
-				if err != nil {
-					return timer.explain(err)
-				}
-				key.Value = &value
-				timer.restart()
+				err = x.exportLarge(c, key, timer)
+			} else {
+				err = x.writeKey(key)
 			}
-			if err := x.writeKey(key); err != nil {
+			if err != nil {
 				return err
 			}
 		}
@@ -159,17 +157,20 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 }
 
 func (x *exporter) writeKey(key client.Key) error {
-	name := trimName(client.DecodeName(key.Key), x.trimPrefix)
 	if x.isConsul && len(key.Value.Data) > maxConsulValue {
 		x.large = append(x.large, key.Key)
 	}
-	return x.out.Write(keyfile.Entry{
-		Key:       x.keyPrefix + name,
+	return x.out.Write(x.entryOf(key))
+}
+
+func (x *exporter) entryOf(key client.Key) keyfile.Entry {
+	return keyfile.Entry{
+		Key:       x.keyPrefix + trimName(client.DecodeName(key.Key), x.trimPrefix),
 		KeepSlash: x.keyPrefix == "",
 		Value:     key.Value.Data,
 		Type:      key.Value.ContentType,
 		ExpiresAt: key.Ends,
-	})
+	}
 }
 
 // trimName removes prefix from name. For example, app/db/host becomes db/host with either app/ or

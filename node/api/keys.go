@@ -132,6 +132,12 @@ func (a *API) deleteKey(w *web.Response, r *http.Request, args arguments) error 
 func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 	key := args.key
 	record, receipt, err := a.readValue(w, r, key, args.level, args.seen)
+	next := 0
+	if err == nil && collection.IsPaged(record.ContentType) && r.Context().Value(wantsRoot{}) == nil {
+		var first replication.Result
+		first, next = a.readFirstPart(w, r, record)
+		record, receipt, err = first.Record, first.Receipt, first.Err
+	}
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrNotFound) {
 		if rejected := a.checkAccepted(key); rejected != nil {
@@ -163,7 +169,7 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
-	sendValue(w, r, record)
+	a.sendParts(w, r, record, next)
 	return nil
 }
 
@@ -244,7 +250,7 @@ func checkContentHeaders(h http.Header) error {
 // read it as that type.
 func checkCollection(contentType string, value []byte) error {
 	t := collection.TypeOf(contentType)
-	if t == collection.String {
+	if t == collection.String || collection.IsPaged(contentType) { // the coordinator rejects a root record
 		return nil
 	}
 	if err := collection.Validate(t, value); err != nil {

@@ -1,6 +1,7 @@
 package api
 
 import (
+"context"
 	"net/http"
 	"net/url"
 	"strings"
@@ -13,9 +14,11 @@ import (
 // parent. The subrequest is validated, counted and limited as if the client had sent it, but the
 // caller must check that the client has the required role. target is the path with an optional
 // query. The caller must close the response.
+// The value of a paged collection is its root record; see [API.ReadCollection].
 func (a *API) SendSubRequest(
 	w *web.Response, parent *http.Request, method, target string, header http.Header, body []byte,
 ) *web.SubResponse {
+	parent = parent.WithContext(context.WithValue(parent.Context(), wantsRoot{}, true))
 	return w.ServeSubRequest(newSubRequest(parent, method, target, header), body, (*web.Response).Serve)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -22,7 +23,11 @@ const (
 	valueCopies = 4
 )
 
+// contentOf returns the value of a record. It omits a paged collection, like any other large value.
 func contentOf(r replication.Record) client.Content {
+	if collection.IsPaged(r.ContentType) {
+		return client.Content{}
+	}
 	return client.ContentOf(&client.Value{Data: r.Value, ContentType: r.ContentType})
 }
 
@@ -54,7 +59,7 @@ func (a *API) addValues(
 			case errors.Is(err, replication.ErrNotFound): // deleted since it was listed
 			case err != nil: // omit the value; the client gets the error when it reads the key
 				p.addKey(e, nil)
-			case size > maxValueBytes: // replaced by a larger value since it was listed
+			case size > maxValueBytes, collection.IsPaged(record.ContentType): // larger than it was listed
 				p.addKey(replication.Entry{Key: e.Key, Meta: record.Meta()}, nil)
 			case size > left && i > 0:
 				next = found.Keys[i-1].Key

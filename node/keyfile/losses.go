@@ -3,7 +3,6 @@ package keyfile
 import (
 	"strings"
 
-	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -26,7 +25,7 @@ func (w *Writer) countLosses(e Entry) {
 	if !e.ExpiresAt.IsZero() {
 		w.losses.TTLs++
 	}
-	if collection.TypeOf(e.Type) != collection.String {
+	if isCollection(e.Type) {
 		w.losses.Collections++
 	} else if e.Type != "" && e.Type != web.PlainText {
 		w.losses.ContentTypes++

@@ -26,7 +26,6 @@ type valuePage struct {
 	MayWrite bool   // the user may change and delete the value
 	Error    string // why a change was not made
 	Current  *value // nil if there is none, or if it is unknown
-	Offset   int    // the first row of a collection that is shown
 	Draft    *draft // nil if the user may not write
 	ShowBoth bool   // the draft is not based on the current value, so both are shown
 
@@ -89,14 +88,14 @@ func (p *Page) showValue(w *web.Response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	current, err := p.readValue(w, r, key)
+	offset, _ := strconv.Atoi(parameters["offset"]) // without a number, the table starts at its first row
+	current, err := p.readValueFrom(w, r, key, offset)
 	if err != nil {
 		return err
 	}
 	v := p.newValuePage(w, key)
 	v.show(current)
 	v.Location = ""
-	v.Offset, _ = strconv.Atoi(parameters["offset"]) // without a number, the table starts at its first row
 	// The ETag of a single value may be older than the value that was just read.
 	if etag := parameters["etag"]; isConflictETag(etag) && v.Draft != nil {
 		if v.Draft.KeepsValue {
@@ -196,7 +195,7 @@ func (p *Page) saveDraft(w *web.Response, r *http.Request, v valuePage, key stri
 		return p.showUnsaved(w, r, v, put.Status,
 			"Your change was not saved, but is still in the form below. "+errkind.Detail(put.Err))
 	case !d.KeepsValue:
-		return p.showSaved(w, key, newValue(put, []byte(d.Text), d.Type))
+		return p.showSaved(w, key, newValue(put, []byte(d.Text), d.Type, 0))
 	}
 	current, err := p.readValue(w, r, key)
 	if err != nil {

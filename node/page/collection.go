@@ -2,32 +2,110 @@ package page
 
 import (
 	"fmt"
+	"net/http"
+"slices"
 	"strconv"
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/collection"
+"github.com/protocol7/snakes/node/verdict"
+"github.com/protocol7/snakes/node/web"
 )
 
 const (
 	tableRows = 100     // elements of a collection on one page
+	tableBytes = 4 << 20 // bytes read of a paged collection for one page
 	cellBytes = 1 << 10 // bytes shown of each element
 )
 
-// table is a Redis hash, set, sorted set or list.
+// table is a Redis hash, set, sorted set, list or stream.
 type table struct {
 	of      collection.Type
-	members []collection.Member
+	length int
+	size int64 // in bytes
+	// rows are the members that are shown, from the position offset on.
+	rows   [][]cell
+	offset int
+}
+
+// parseTable returns the table of a collection with the rows from offset on. That of a paged collection
+// has no rows.
+func parseTable(data []byte, contentType string, offset int) (*table, error) {
+	of := collection.TypeOf(contentType)
+	if collection.IsPaged(contentType) {
+		paged, err := collection.Open(of, data, nil)
+		if err != nil {
+			return nil, err
+		}
+		return &table{of: of, length: paged.Len(), size: paged.Bytes()}, nil
+	}
+	members, err := collection.Decode(of, data)
+	t := &table{of: of, length: len(members), size: int64(len(data))}
+	from, to := t.seek(offset)
+	for _, m := range members[from:to] {
+		t.addRow(m)
+	}
+	return t, err
+}
+
+// readTable reads the rows of a paged collection from offset on, up to tableBytes. It returns nil if the
+// key no longer holds one.
+func (p *Page) readTable(w *web.Response, r *http.Request, key string, offset int) (t *table, _ error) {
+	result := p.api.ReadCollection(w, r, key, func(paged *collection.Paged) {
+		t = &table{of: paged.Type(), length: paged.Len(), size: paged.Bytes()}
+		from, to := t.seek(offset)
+		size := 0
+		for _, m := range paged.Walk(from, to, false) {
+			t.addRow(m)
+			if size += len(m.Name) + len(m.Value); size > tableBytes {
+				break
+			}
+		}
+	})
+	if !collection.IsPaged(result.Record.ContentType) {
+		return nil, result.Err
+	}
+	return t, result.Err
+}
+
+// seek selects up to tableRows rows from offset on, or the first ones if offset is out of range.
+func (t *table) seek(offset int) (from, to int) {
+	if offset >= 0 && offset < t.length {
+		t.offset = offset
+	}
+	return t.offset, min(t.offset+tableRows, t.length)
+}
+
+func (t *table) addRow(m collection.Member) {
+	row := []cell{newCell(m.Name)}
+	switch t.of {
+	case collection.Hash:
+		row = append(row, newCell(m.Value))
+	case collection.SortedSet:
+		row = append(row, cell{Text: string(collection.AppendScore(nil, m.Score))})
+	case collection.List:
+		row = []cell{{Text: strconv.Itoa(t.offset + len(t.rows))}, row[0]}
+	case collection.Stream:
+		var fields []collection.Member
+		for pair := range slices.Chunk(m.Fields(), 2) {
+			fields = append(fields, collection.Member{Name: pair[0], Value: pair[1]})
+		}
+		row = []cell{newCell(m.ID().Append(nil)), newCell(collection.Encode(collection.Hash, fields))}
+	}
+	t.rows = append(t.rows, row)
 }
 
 // Summary returns the number of elements, such as "3 fields".
 func (t *table) Summary() string {
 	switch t.of {
 	case collection.Hash:
-		return formatQuantity(int64(len(t.members)), "field")
+		return formatQuantity(int64(t.length), "field")
 	case collection.List:
-		return formatQuantity(int64(len(t.members)), "element")
+		return formatQuantity(int64(t.length), "element")
+	case collection.Stream:
+		return verdict.Count(t.length, "entry", "entries")
 	}
-	return formatQuantity(int64(len(t.members)), "member")
+	return formatQuantity(int64(t.length), "member")
 }
 
 // tablePage is the part of a table that is shown.
@@ -39,36 +117,23 @@ type tablePage struct {
 	Previous, Next       int // the offsets of the neighbouring pages
 }
 
-// Page returns up to tableRows rows from offset on, or the first ones if offset is out of range.
-func (t *table) Page(offset int) tablePage {
-	if offset < 0 || offset >= len(t.members) {
-		offset = 0
-	}
-	end := min(offset+tableRows, len(t.members))
-	page := tablePage{
+// Page returns the rows with their headings and links.
+func (t *table) Page() tablePage {
+	offset := t.offset
+	end := offset + len(t.rows)
+	return tablePage{
+Rows: t.rows,
 		Columns: map[collection.Type][]string{
 			collection.Hash:      {"Field", "Value"},
 			collection.Set:       {"Member"},
 			collection.SortedSet: {"Member", "Score"},
 			collection.List:      {"Index", "Element"},
+collection.Stream: {"ID", "Fields"},
 		}[t.of],
 		Range: fmt.Sprintf("%s to %s of %s",
-			formatCount(offset+1), formatCount(end), formatCount(len(t.members))),
-		HasPrevious: offset > 0, Previous: max(0, offset-tableRows), HasNext: end < len(t.members), Next: end,
+			formatCount(offset+1), formatCount(end), formatCount(t.length)),
+		HasPrevious: offset > 0, Previous: max(0, offset-tableRows), HasNext: end < t.length, Next: end,
 	}
-	for i, m := range t.members[offset:end] {
-		row := []cell{newCell(m.Name)}
-		switch t.of {
-		case collection.Hash:
-			row = append(row, newCell(m.Value))
-		case collection.SortedSet:
-			row = append(row, cell{Text: string(collection.AppendScore(nil, m.Score))})
-		case collection.List:
-			row = []cell{{Text: strconv.Itoa(offset + i)}, row[0]}
-		}
-		page.Rows = append(page.Rows, row)
-	}
-	return page
 }
 
 // cell is the content of a table cell.

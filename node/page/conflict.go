@@ -30,7 +30,7 @@ func (c *conflict) Excerpt(v client.ConflictValue) string {
 	if content == nil { // the value is too large for the response
 		return v.Type
 	}
-	return parseValue(content.Data, content.ContentType).Excerpt()
+	return parseValue(content.Data, content.ContentType, 0).Excerpt()
 }
 
 // findConflict returns all values of key, or nil if none conflict or if that is unknown.

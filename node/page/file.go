@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/web"
+"github.com/protocol7/snakes/node/internal/collection"
+"github.com/protocol7/snakes/replication"
 )
 
 // serveFile serves a value for image elements and for downloads. The headers keep browsers from
@@ -34,5 +36,8 @@ func (p *Page) serveFile(w *web.Response, r *http.Request) error {
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
+	if stored := response.Header().Get("Content-Type"); collection.IsPaged(stored) {
+		return p.api.SendCollection(w, r, replication.Record{Key: key, ContentType: stored, Value: response.Body})
+	}
 	return w.Send(http.StatusOK, contentType, response.Body)
 }

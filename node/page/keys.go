@@ -212,7 +212,7 @@ func (p *Page) describeListed(w *web.Response, r *http.Request, listed client.Ke
 	_ = w.WithLimit(r.Context(), p.api.Limits.Reads, listed.Size, func() error {
 		record, err := p.api.For(w.Grant).Store.Get(listed.Key)
 		if err == nil && record.Version.String() == strings.Trim(listed.ETag, `"`) {
-			v := parseValue(record.Value, record.ContentType)
+			v := parseValue(record.Value, record.ContentType, 0)
 			k = v.Kind
 			excerpt = v.Excerpt()
 		}

@@ -63,14 +63,14 @@ type value struct {
 	Written, Ends time.Time // Ends is zero if the value does not expire
 }
 
-// parseValue determines the kind of a value.
-func parseValue(data []byte, contentType string) *value {
+// parseValue determines the kind of a value. offset is the first row of a collection to show.
+func parseValue(data []byte, contentType string, offset int) *value {
 	v := &value{Value: client.Value{Data: data, ContentType: contentType}}
 	if of := collection.TypeOf(contentType); of != collection.String {
-		members, err := collection.Decode(of, data)
+		table, err := parseTable(data, contentType, offset)
 		if err == nil {
 			v.Kind = kind(of.String())
-			v.Table = &table{of, members}
+			v.Table = table
 			return v
 		}
 		v.Problem = fmt.Sprintf("Redis commands cannot use this value, because it is not a valid %s: %v", of, err)
@@ -89,12 +89,12 @@ func parseValue(data []byte, contentType string) *value {
 }
 
 // newValue returns the value with this data and the headers of response.
-func newValue(response *web.SubResponse, data []byte, contentType string) *value {
+func newValue(response *web.SubResponse, data []byte, contentType string, offset int) *value {
 	at := func(name string) time.Time {
 		t, _ := http.ParseTime(response.Header().Get(name)) // zero if there is none
 		return t
 	}
-	v := parseValue(data, contentType)
+	v := parseValue(data, contentType, offset)
 	v.ETag = response.Header().Get("Etag")
 	v.Written = at("Last-Modified")
 	v.Ends = at("Expires")
@@ -103,6 +103,11 @@ func newValue(response *web.SubResponse, data []byte, contentType string) *value
 
 // readValue returns the value of a valid key, or nil if it has none.
 func (p *Page) readValue(w *web.Response, r *http.Request, key string) (*value, error) {
+	return p.readValueFrom(w, r, key, 0)
+}
+
+// readValueFrom is like readValue, and shows a collection from the row offset on.
+func (p *Page) readValueFrom(w *web.Response, r *http.Request, key string, offset int) (*value, error) {
 	response := p.api.SendSubRequest(w, r, http.MethodGet, "/"+key, make(http.Header), nil)
 	defer response.Close()
 	// The API reports a missing key as a bad key if --keys does not allow creating it.
@@ -112,7 +117,20 @@ func (p *Page) readValue(w *web.Response, r *http.Request, key string) (*value, 
 	if response.Err != nil {
 		return nil, response.Err
 	}
-	return newValue(response, response.Body, response.Header().Get("Content-Type")), nil
+	v := newValue(response, response.Body, response.Header().Get("Content-Type"), offset)
+	if !collection.IsPaged(v.ContentType) {
+		return v, nil
+	}
+	table, err := p.readTable(w, r, key, offset)
+	if err != nil && !errors.Is(err, replication.ErrNotFound) {
+		return nil, err
+	}
+	if table == nil { // it has just been replaced or deleted
+		return p.readValueFrom(w, r, key, offset)
+	}
+	v.Table = table
+	v.ContentType = table.of.ContentType()
+	return v, nil
 }
 
 // isText reports whether data is UTF-8 without control characters other than tabs and line breaks.
@@ -135,8 +153,8 @@ func (v *value) IsText() bool { return v.Kind == kindString || v.Kind == kindJSO
 func (v *value) IsImage() bool { return v.Kind == kindImage && len(v.Data) <= maxImage }
 
 // IsEditable reports whether a text field can hold the value without changing it. A collection is
-// edited as JSON. Browsers convert all line breaks to one form, so a value with several forms is
-// not editable.
+// edited as JSON. A paged one is not editable, because its root record is binary. Browsers convert all
+// line breaks to one form, so a value with several forms is not editable either.
 func (v *value) IsEditable() bool {
 	if len(v.Data) > maxText || !v.IsText() && (v.Table == nil || !isText(v.Data)) {
 		return false
@@ -174,7 +192,12 @@ func (v *value) Text() string {
 func (v *value) Hex() string { return hex.Dump(v.Data[:min(len(v.Data), previewBytes)]) }
 
 // Size returns the size of the value in bytes.
-func (v *value) Size() int64 { return int64(len(v.Data)) }
+func (v *value) Size() int64 {
+if v.Table != nil {
+return v.Table.size
+}
+return int64(len(v.Data))
+}
 
 // FormattedJSON returns the value indented and highlighted, or nil if it is not JSON or is too
 // large or too deeply nested.

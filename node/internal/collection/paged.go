@@ -54,6 +54,9 @@ func (p *Paged) trees() []*tree {
 	return []*tree{p.members}
 }
 
+// Type returns the Redis type.
+func (p *Paged) Type() Type { return p.kind }
+
 // ContentType returns the content type of the root record.
 func (p *Paged) ContentType() string { return pagedContentTypes[p.kind] }
 

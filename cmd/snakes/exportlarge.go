@@ -1,0 +1,83 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// downloadAttempts is how often an export reads a collection that changes during the transfer.
+const downloadAttempts = 5
+
+// exportLarge writes a key whose value was not in the listing. A collection that cannot be read
+// consistently is added to x.omitted, so that the other keys are still exported.
+func (x *exporter) exportLarge(c *client.Client, key client.Key, timer *idleTimer) (err error) {
+	for range downloadAttempts {
+		if err = x.download(c, key, timer); !errors.Is(err, io.ErrUnexpectedEOF) {
+			break
+		}
+	}
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF), x.level == client.One && errors.Is(err, client.ErrQuorum):
+		x.omitted = append(x.omitted, key.Key)
+	case err != nil && !errors.Is(err, client.ErrNotFound): // it may have been deleted meanwhile
+		return timer.explain(err)
+	}
+	return nil
+}
+
+// download writes a key once all of its value has arrived.
+func (x *exporter) download(c *client.Client, key client.Key, timer *idleTimer) error {
+	buffer := &valueBuffer{timer: timer}
+	defer buffer.close()
+	defer timer.restart()
+	value, _, err := c.Download(timer.ctx, key.Key, x.level, buffer)
+	if err != nil {
+		return err
+	}
+	timer.pause()
+	key.Value = &value
+	if buffer.file == nil {
+		value.Data = buffer.start.Bytes()
+		return x.writeKey(key)
+	}
+	if x.isConsul {
+		x.large = append(x.large, key.Key)
+	}
+	if _, err := buffer.file.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	return x.out.WriteFrom(x.entryOf(key), io.MultiReader(&buffer.start, buffer.file))
+}
+
+// valueBuffer keeps a value in memory up to the size that a single record can have, and the rest in a
+// temporary file.
+type valueBuffer struct {
+	timer *idleTimer
+	start bytes.Buffer
+	file  *os.File
+}
+
+func (b *valueBuffer) Write(data []byte) (_ int, err error) {
+	b.timer.restart()
+	if b.file == nil && b.start.Len()+len(data) <= client.DefaultMaxValue {
+		return b.start.Write(data)
+	}
+	if b.file == nil {
+		if b.file, err = os.CreateTemp("", "snakes-export-"); err != nil {
+			return 0, fmt.Errorf("a large collection needs a temporary file (set TMPDIR): %w", err)
+		}
+	}
+	return b.file.Write(data)
+}
+
+func (b *valueBuffer) close() {
+	if b.file != nil { // errors do not affect the export
+		_ = b.file.Close()
+		_ = os.Remove(b.file.Name())
+	}
+}
