@@ -54,8 +54,7 @@ func (x *exporter) download(c *client.Client, key client.Key, timer *idleTimer) 
 	return x.out.WriteFrom(x.entryOf(key), io.MultiReader(&buffer.start, buffer.file))
 }
 
-// valueBuffer keeps a value in memory up to the size that a single record can have, and the rest in a
-// temporary file.
+// valueBuffer keeps the start of a value in memory, and the rest in a temporary file.
 type valueBuffer struct {
 	timer *idleTimer
 	start bytes.Buffer
@@ -63,13 +62,14 @@ type valueBuffer struct {
 }
 
 func (b *valueBuffer) Write(data []byte) (_ int, err error) {
+	const maxInMemory = 8 << 20
 	b.timer.restart()
-	if b.file == nil && b.start.Len()+len(data) <= client.DefaultMaxValue {
+	if b.file == nil && b.start.Len()+len(data) <= maxInMemory {
 		return b.start.Write(data)
 	}
 	if b.file == nil {
 		if b.file, err = os.CreateTemp("", "snakes-export-"); err != nil {
-			return 0, fmt.Errorf("a large collection needs a temporary file (set TMPDIR): %w", err)
+			return 0, fmt.Errorf("a large value needs a temporary file (set TMPDIR): %w", err)
 		}
 	}
 	return b.file.Write(data)
