@@ -29,6 +29,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		Limits:           n.limits,
 		Status:           n.status,
 		Quotas:           n.quotas,
+		ReadPaged:        n.databases.ReadPaged,
 		Databases:        n.databases,
 		Backups:          n.backups,
 		Coordinator:      n.router,

@@ -109,8 +109,8 @@ type exporter struct {
 	isConsul   bool
 	level      client.Level
 
-	scope string   // the token's scope if it hides some of the requested keys, or else empty
-	large []string // keys whose values exceed Consul's limit
+	scope   string   // the token's scope if it hides some of the requested keys, or else empty
+	large   []string // keys whose values exceed Consul's limit
 	omitted []string // keys of collections that could not be read
 }
 

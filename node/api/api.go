@@ -69,6 +69,8 @@ type Config struct {
 	Limits backpressure.Limits
 	// Status reports the state and the readiness of this node.
 	Status *status.Reporter
+	// ReadPaged reads a paged collection in an atomic database, without checking the scope.
+	ReadPaged readPagedFunc
 
 	Coordinator access.Backend
 	Cluster     cluster

@@ -17,6 +17,9 @@ const partBytes = 2 << 20
 
 var errCollectionChanged = errors.New("the collection changed while it was being sent")
 
+// readPagedFunc is the type of atomicdb.Databases.ReadPaged.
+type readPagedFunc = func(ctx context.Context, key string, read func(*collection.Paged)) replication.Result
+
 // wantsRoot is the context key of a subrequest that receives the root record of a paged collection
 // instead of its JSON.
 type wantsRoot struct{}

@@ -3,26 +3,26 @@ package page
 import (
 	"fmt"
 	"net/http"
-"slices"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/collection"
-"github.com/protocol7/snakes/node/verdict"
-"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/web"
 )
 
 const (
-	tableRows = 100     // elements of a collection on one page
+	tableRows  = 100     // elements of a collection on one page
 	tableBytes = 4 << 20 // bytes read of a paged collection for one page
-	cellBytes = 1 << 10 // bytes shown of each element
+	cellBytes  = 1 << 10 // bytes shown of each element
 )
 
 // table is a Redis hash, set, sorted set, list or stream.
 type table struct {
-	of      collection.Type
+	of     collection.Type
 	length int
-	size int64 // in bytes
+	size   int64 // in bytes
 	// rows are the members that are shown, from the position offset on.
 	rows   [][]cell
 	offset int
@@ -122,13 +122,13 @@ func (t *table) Page() tablePage {
 	offset := t.offset
 	end := offset + len(t.rows)
 	return tablePage{
-Rows: t.rows,
+		Rows: t.rows,
 		Columns: map[collection.Type][]string{
 			collection.Hash:      {"Field", "Value"},
 			collection.Set:       {"Member"},
 			collection.SortedSet: {"Member", "Score"},
 			collection.List:      {"Index", "Element"},
-collection.Stream: {"ID", "Fields"},
+			collection.Stream:    {"ID", "Fields"},
 		}[t.of],
 		Range: fmt.Sprintf("%s to %s of %s",
 			formatCount(offset+1), formatCount(end), formatCount(t.length)),

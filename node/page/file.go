@@ -6,9 +6,9 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/web"
-"github.com/protocol7/snakes/node/internal/collection"
-"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication"
 )
 
 // serveFile serves a value for image elements and for downloads. The headers keep browsers from

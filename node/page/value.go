@@ -193,10 +193,10 @@ func (v *value) Hex() string { return hex.Dump(v.Data[:min(len(v.Data), previewB
 
 // Size returns the size of the value in bytes.
 func (v *value) Size() int64 {
-if v.Table != nil {
-return v.Table.size
-}
-return int64(len(v.Data))
+	if v.Table != nil {
+		return v.Table.size
+	}
+	return int64(len(v.Data))
 }
 
 // FormattedJSON returns the value indented and highlighted, or nil if it is not JSON or is too

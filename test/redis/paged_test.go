@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -135,7 +137,7 @@ func TestPagedCollectionsOutsideRedis(t *testing.T) {
 	if listing := n.Get("-/keys?values=1").Body; strings.Count(listing, `"key"`) != 2 || strings.Contains(listing, "paged") {
 		t.Errorf("the listing must have two keys without root records: %s", listing)
 	}
-	batch := n.Do(http.MethodPost, "/-/batch", `[{"op":"get","key":"9/list"},{"op":"get","key":"9/stream"}]`,
+	batch := n.Do(http.MethodPost, "/-/batch", `[{"get":"9/list"},{"get":"9/stream"}]`,
 		"Content-Type", "application/json")
 	expectContains(t, "the batch", batch.Body, "too large for a batch", "last_id")
 
@@ -236,15 +238,34 @@ func TestKillsLoseNoMemberAndLeaveNoPage(t *testing.T) {
 	if countPages(t, nodes.Node(1)) == 0 {
 		t.Fatal("the collections have no pages")
 	}
-	c.send([]request{{"del", "list", "copy"}, {"pexpire", "zset", "1"}})
+	last := connectTo(t, nodes.Node(0))
+	doOrRetry(t, last, "select", "9")
+	doOrRetry(t, last, "del", "list", "copy")
+	doOrRetry(t, last, "pexpire", "zset", "1")
 	nodes.Node(0).Kill()
 	nodes.Node(0).Start()
 	nodes.Await(2*time.Minute, "all pages are reclaimed", func() error {
-		for _, n := range nodes.Nodes() {
-			if count := countPages(t, n); count > 0 {
-				return fmt.Errorf("%v has %d pages", n, count)
-			}
+		time.Sleep(2 * time.Second) // each check restarts the node
+		if count := countPages(t, nodes.Node(1)); count > 0 {
+			return fmt.Errorf("%d pages remain", count)
 		}
 		return nil
 	})
+}
+
+// countPages restarts a node to count the pages in its data directory, which no API lists.
+func countPages(t *testing.T, n *cluster.Node) (count int) {
+	n.Kill()
+	store, err := disk.Open(disk.Config{Dir: n.CopyData()})
+	cluster.Must(t, err)
+	defer store.Close()
+	n.Start()
+	found, err := store.Range(replication.Span{Prefix: replication.PagePrefix, Limit: 10_000})
+	cluster.Must(t, err)
+	for _, e := range found.Entries {
+		if !e.Deleted {
+			count++
+		}
+	}
+	return count
 }

@@ -70,13 +70,18 @@ func (r Router) getAtomic(ctx context.Context, key string, l level) (result repl
 			return result, true
 		}
 	}
+	return d.get(ctx, key, func(*Tx, record) error { return nil }), true
+}
+
+// get reads key in a transaction, which also calls visit with the record.
+func (d *Databases) get(ctx context.Context, key string, visit func(*Tx, record) error) (result replication.Result) {
 	ctx = replication.EnsureDeadline(ctx)
 	t := &Transaction{ReadOnly: true, Run: func(tx *Tx) error {
 		result.Record = tx.record(key)
-		return nil
+		return visit(tx, result.Record)
 	}}
-	if err := d.do(ctx, number, t); err != nil {
-		return replication.Result{Err: asRead(err)}, true
+	if err := d.do(ctx, NumberOf(key), t); err != nil {
+		return replication.Result{Err: asRead(err)}
 	}
 	result.Receipt = t.Receipt
 	stored, _ := d.cfg.Replica.Store.Lookup(key) // zero without a readable record
@@ -89,7 +94,7 @@ func (r Router) getAtomic(ctx context.Context, key string, l level) (result repl
 		result.Receipt, result.Err = d.writeThrough(ctx, result.Record, replication.LevelQuorum)
 		result.Err = asRead(result.Err)
 	}
-	return finishRead(result), true
+	return finishRead(result)
 }
 
 func finishRead(result replication.Result) replication.Result {

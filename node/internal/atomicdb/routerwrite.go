@@ -208,6 +208,9 @@ func (tx *Tx) replace(current, next record) error {
 		if next.Ends < 0 {
 			next.Ends = 1 // any past time has the same effect
 		}
+		if collection.IsStreamJSON(next.ContentType) {
+			return tx.putStream(current.Key, next)
+		}
 		tx.Put(current.Key, Value{Exists: true, ContentType: next.ContentType, Ends: next.Ends, Bytes: next.Value})
 	}
 	return nil

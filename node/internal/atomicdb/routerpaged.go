@@ -1,0 +1,36 @@
+package atomicdb
+
+import (
+	"context"
+
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+// ReadPaged reads a key of an atomic database from a majority. If the result is the root record of a paged
+// collection, the last call of read was with that version. read is subject to the rules of Transaction.Run,
+// and must not change the collection.
+func (d *Databases) ReadPaged(ctx context.Context, key string, read func(*collection.Paged)) replication.Result {
+	return d.get(ctx, key, func(tx *Tx, root record) error {
+		if !collection.IsPaged(root.ContentType) {
+			return nil
+		}
+		paged, err := collection.Open(collection.TypeOf(root.ContentType), root.Value, tx.Pages(key))
+		if err == nil {
+			read(paged)
+		}
+		return err
+	})
+}
+
+// putStream stores a stream that a client has sent as JSON.
+func (tx *Tx) putStream(key string, sent record) error {
+	stream, err := collection.DecodeStream(sent.Value, tx.Pages(key))
+	if err != nil {
+		return errkind.Errorf(errkind.ErrBadHeader,
+			"The value does not match its Content-Type: %v. Nothing was written.", err)
+	}
+	tx.Put(key, Value{Exists: true, ContentType: stream.ContentType(), Ends: sent.Ends, Bytes: stream.Encode()})
+	return nil
+}
