@@ -157,7 +157,12 @@ func (p *pair) compareState() {
 // findDifference describes the first difference between two replies that is not accepted, or returns "".
 func findDifference(r request, got, want reply) string {
 	if isUnordered(r) {
-		byText := func(a, b reply) int { return strings.Compare(a.String(), b.String()) }
+		byText := func(a, b reply) int {
+			if a.Text != b.Text { // formatting long members is slow
+				return strings.Compare(a.Text, b.Text)
+			}
+			return strings.Compare(a.String(), b.String())
+		}
 		slices.SortFunc(got.Items, byText)
 		slices.SortFunc(want.Items, byText)
 	}

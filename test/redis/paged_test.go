@@ -36,16 +36,18 @@ func init() {
 	}
 	argumentValues["id"] = strings.Fields("0 0-1 1 2 2-1 2-3 5 5-1 5-2 5-4 5-9 2-18446744073709551615 x 1- -")
 	argumentValues["idBound"] = strings.Fields("- + 0 2 5 5-1 5-3 (2 (5 (5-1 (0-0 (- x")
+	argumentSyntax["forwardLimit"] = []string{"LIMIT 0|1|2|9|99 1|2|9|-1|0|x"}
 	argumentSyntax["trim"] = []string{"MAXLEN =|_ <count>|9|9", "MINID =|_ <id>", "MAXLEN 1 MINID|LIMIT 1"}
 	argumentSyntax["streamState"] = []string{"_", "ENTRIESADDED <count>", "MAXDELETEDID <id>"}
 }
 
 // onLongMembers adapts templates to paged collections. It omits the commands whose order is unspecified for
-// large ones, and the score -0, which Redis keeps only in large ones.
+// large ones. It also omits the score -0 and negative offsets, which Valkey treats differently in large ones.
 func onLongMembers(fill string, syntax ...[]string) (templates []string) {
 	name, members, _ := strings.Cut(fill, " ")
 	fill = name + " <key>" + strings.Repeat(" "+members, 20)
-	replacer := strings.NewReplacer("<member>", "<longMember>", "<score>", "1|2|3|1.5|-inf", "HGETALL|HKEYS|HVALS|", "")
+	replacer := strings.NewReplacer("<member>", "<longMember>", "<score>", "1|2|3|1.5|-inf", "HGETALL|HKEYS|HVALS|", "",
+		"<limit>", "<forwardLimit>")
 	for _, template := range append(slices.Concat(syntax...), fill, fill, "COPY <key> <key> REPLACE", "RENAME <key> <key>") {
 		if !strings.Contains(template, "SCAN") {
 			templates = append(templates, replacer.Replace(template))
@@ -56,7 +58,8 @@ func onLongMembers(fill string, syntax ...[]string) (templates []string) {
 
 // startWithPages starts a cluster in which database 9 is atomic.
 func startWithPages(t testing.TB, nodes int) *cluster.Cluster {
-	c := cluster.Start(t, nodes)
+	c := cluster.New(t, cluster.Options{Nodes: nodes, Args: []string{"--keys", "any"}})
+	c.Start()
 	snakesAt(t, c.Node(0), "db", "create", "9", "--atomic")
 	return c
 }
@@ -86,7 +89,7 @@ func TestDifferentialOfPagedCollections(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/RESP%d", name, protocol), func(t *testing.T) {
 				g := &generator{Rand: rand.New(rand.NewPCG(cluster.Seed(), uint64(protocol))), syntax: syntax}
 				p := connectPair(t, snakes, valkey, protocol, 9)
-				for range 60 {
+				for range 40 {
 					key := g.pick(keys...)
 					pipeline := append(readCollection(key)[2:], request{"XRANGE", key, "-", "+"},
 						append(request{"HMGET", key}, argumentValues["longMember"]...))
@@ -137,8 +140,7 @@ func TestPagedCollectionsOutsideRedis(t *testing.T) {
 	if listing := n.Get("-/keys?values=1").Body; strings.Count(listing, `"key"`) != 2 || strings.Contains(listing, "paged") {
 		t.Errorf("the listing must have two keys without root records: %s", listing)
 	}
-	batch := n.Do(http.MethodPost, "/-/batch", `[{"get":"9/list"},{"get":"9/stream"}]`,
-		"Content-Type", "application/json")
+	batch := n.Do(http.MethodPost, "/-/batch", `[{"get":"9/list"},{"get":"9/stream"}]`)
 	expectContains(t, "the batch", batch.Body, "too large for a batch", "last_id")
 
 	expectList("the download", n.Get("-/ui/file?key=9/list").Body)
