@@ -218,7 +218,7 @@ func (f *backupFile) checkHasKeys(keys uint64, options client.RestoreOptions) er
 
 // reportRestore prints the result of a restore, with a warning if it suggests the wrong backup.
 func (r *remoteCommands) reportRestore(in *backupFile, restored client.Restored, options client.RestoreOptions) error {
-	if err := in.checkHasKeys(restored.Keys, options); err != nil {
+	if err := in.checkHasKeys(restored.Keys, options); err != nil && len(restored.Replaced) == 0 {
 		return err
 	}
 	err := r.printRestored(restored)

@@ -32,6 +32,7 @@ const destination = "s3://backups/prod"
 // startStorage starts an S3 server with HTTPS, and puts its certificate into the volume of the image
 // in dir. It returns the environment for scheduled backups to that server.
 func startStorage(t *testing.T, dir string) []string {
+	t.Setenv("PATH", os.Getenv("PATH")+":"+source)
 	address := cluster.StartRclone(t, "backups", "access", "secret")
 	server := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address}))
 	t.Cleanup(server.Close)

@@ -45,6 +45,10 @@ func made(t *testing.T) string {
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
+	// The simulated machine has its own PATH.
+	rclone, err := exec.LookPath("rclone")
+	must(t, err)
+	must(t, exec.Command("cp", rclone, dir).Run())
 	return dir
 }
 
