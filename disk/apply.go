@@ -235,16 +235,19 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 	if err == nil {
 		return
 	}
-	left := int64(0)
+	var left, leftForGrowth int64
 	if errors.Is(err, replication.ErrDiskFull) {
-		left = s.renewalSpace()
+		left, leftForGrowth = s.renewalSpace()
 	}
 	for _, w := range writes {
 		size := 2*int64(len(w.record.Value)) + fileOverhead // in the journal and in its file
 		switch {
 		case w.record.Deleted:
+		case w.growsDatabase() && size > leftForGrowth:
+			w.err = err
 		case !w.record.AddsData(w.stored.Meta) && size <= left:
 			left -= size
+			leftForGrowth -= size
 			s.usedHeadroom.Store(true)
 		default:
 			w.err = err
@@ -256,6 +259,7 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 func (s *Store) logWrites(p *applyPlan) {
 	s.applying.RLock()
 	defer s.applying.RUnlock()
+	s.markAtomicWrites(p.toWrite)
 	s.planRenewals(p.toWrite)
 	order := slices.DeleteFunc(p.toWrite, func(w *pendingWrite) bool { return w.err != nil })
 	for last := false; !last; {

@@ -429,7 +429,9 @@ func (s *Store) checkpointAtClose() error {
 	if waiting <= maxFilesAtClose {
 		s.flushDeadline = s.flushDeadline.Add(maxFlushTimeAtClose)
 	}
-	if s.renewalMark.isSet.Load() {
+	if s.hasAtomicRecords() {
+		s.formatMark.hasWarned.Store(true) // the format is meant to stay
+	} else if s.formatMark.isSet.Load() {
 		return s.removeRenewals()
 	}
 	if !s.uncheckpointed.Load() && waiting == 0 || waiting > maxFilesAtClose {

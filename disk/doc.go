@@ -67,8 +67,8 @@
 //
 // # Layout
 //
-//	format              one line, "snakes data format 2", or 3 while the journal may contain renewals;
-//	                    Open upgrades 1 and rejects anything else
+//	format              one line, "snakes data format 2", or 3 while the journal may contain renewals,
+//	                    or 4 with atomic databases; Open upgrades 1 and rejects anything else
 //	lock                locked by the process that has the directory open; contains its pid
 //	node                the node id, 32 hexadecimal digits
 //	keys/2c/foo         a record other than a tombstone: one header line, then the raw value

@@ -13,8 +13,10 @@ const (
 	// instead of treating unknown records as corrupt.
 	Format        = "snakes data format 1"
 	currentFormat = "snakes data format 2"
-	// renewalFormat is currentFormat with a journal that may contain renewals; see renewalMark.
+	// renewalFormat is currentFormat with a journal that may contain renewals; see formatMark.
 	renewalFormat = "snakes data format 3"
+	// atomicFormat is renewalFormat with the records of atomic databases.
+	atomicFormat = "snakes data format 4"
 )
 
 // FormatError is returned by Open if this release does not support the format of the data
@@ -28,7 +30,7 @@ type FormatError struct {
 func (e *FormatError) Error() string {
 	return fmt.Sprintf("data directory %s has format %.80q, but this release reads only %q to %q; "+
 		"use the release that wrote it",
-		e.Dir, e.Found, Format, renewalFormat)
+		e.Dir, e.Found, Format, atomicFormat)
 }
 
 // readFormat returns the format of a data directory, or "" if the directory is empty or new. It
@@ -48,7 +50,7 @@ func readFormat(files fileSystem, dir string) (string, error) {
 				return "", err
 			}
 			line, _, _ := strings.Cut(string(found), "\n")
-			if line != Format && line != currentFormat && line != renewalFormat {
+			if line != Format && line != currentFormat && line != renewalFormat && line != atomicFormat {
 				return "", &FormatError{Dir: dir, Found: line}
 			}
 			return line, nil

@@ -122,18 +122,29 @@ func (s *Store) pendingBytes() (files int, bytes int64) {
 // renewals. Checkpoints free their space again, so they may use the headroom. They must leave the
 // ballast, the space for pending files and a snapshot, and one journal segment. Without that
 // segment no checkpoint could start, and deletes would have no journal space.
-func (s *Store) renewalSpace() int64 {
+//
+// forGrowth is a further limit for write-backs that add data. No checkpoint frees their space, so they
+// must also leave half a segment for heads and renewals, and the segment that the first checkpoint takes.
+func (s *Store) renewalSpace() (left, forGrowth int64) {
 	space := s.freeSpace.current(maxSpaceAge)
 	waiting, pending := s.pendingBytes()
 	if !s.volume.keepsBallast() || space.Files > 0 && space.FreeFiles < headroomFiles/2+uint64(waiting) {
-		return 0
+		return 0, 0
 	}
 	free := int64(min(space.Free, ampleBytes)) - pending
 	used, further := s.journal.Capacity()
 	// withSegments returns the space that is left once n further segments exist.
 	withSegments := func(n int) int64 { return free - int64(max(0, n-further))*s.segmentBytes }
+	forGrowth = withSegments(1) - s.segmentBytes/2
+	if s.snapshotSegment.Load() == 0 {
+		forGrowth -= s.segmentBytes
+	}
+	if space.Files > 0 { // each value counts as at least fileOverhead
+		files := int64(min(space.FreeFiles, ampleFiles)) - int64(waiting) - int64(headroomFiles*3/4)
+		forGrowth = min(forGrowth, files*fileOverhead)
+	}
 	// Renewals either fit well into the current segment, or may use up the next one.
-	return max(min(withSegments(1), s.segmentBytes*3/4-used), withSegments(2))
+	return max(min(withSegments(1), s.segmentBytes*3/4-used), withSegments(2)), forGrowth
 }
 
 // checkValueSpace returns an error if there is no space for values. If the disk is known to be

@@ -309,7 +309,7 @@ func TestRenewalsUseTheHeadroomAndLeaveSpaceForDeletes(t *testing.T) {
 	must(t, err)
 	room = Space{Free: segment, Size: 1 << 40}
 	s.freeSpace.invalidate()
-	if left := s.renewalSpace(); left > 0 {
+	if left, _ := s.renewalSpace(); left > 0 {
 		t.Errorf("got %d bytes for renewals, although the next journal segment needs them", left)
 	}
 	apply(t, s, tombstone("session", 100))

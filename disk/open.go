@@ -190,7 +190,7 @@ func (s *Store) loadRecords(progress *progressReporter) error {
 	}
 	// Another process may start from a snapshot that this one could not read.
 	s.basesAfter = replayed.gaps.last
-	if replayed.hasRenewals && !s.renewalMark.isSet.Load() { // the directory was copied while it was in use
+	if replayed.hasRenewals && !s.formatMark.isSet.Load() { // the directory was copied while it was in use
 		if err := s.volume.retryWithBallast(s.markRenewals); err != nil {
 			return err
 		}
@@ -276,7 +276,8 @@ func (s *Store) prepareDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	s.renewalMark.isSet.Store(format == renewalFormat)
+	s.formatMark.isSet.Store(format == renewalFormat || format == atomicFormat)
+	s.formatMark.isAtomic.Store(format == atomicFormat)
 	v.findBallast()
 	// The format is written first: with any other file alone, the directory would be foreign.
 	if err := v.retryWithBallast(func() error { return v.writeFormat(format) }); err != nil {

@@ -88,19 +88,22 @@ func (s *Store) readJournal(key string, want replication.Meta, at journal.Positi
 	return append(h.appendTo(content), value...), nil
 }
 
-// renewalMark tracks whether the format file says renewalFormat. Releases before 1.3.0 would discard
-// renewal entries as corrupt, so they must reject the directory while the journal has any.
-type renewalMark struct {
+// formatMark tracks whether the format file says renewalFormat. Releases before 1.3.0 would discard
+// renewal entries as corrupt, so they must reject the directory while the journal has any. Likewise,
+// atomicFormat keeps releases before 1.4.0 away from atomic databases. Only Close lowers the format.
+type formatMark struct {
 	mu    sync.Mutex  // held while the format file is written
-	isSet atomic.Bool // the format file may say renewalFormat
+	isSet atomic.Bool // the format file may say renewalFormat or atomicFormat
 	// isSynced means that this process has synced the mark. A killed process may not have done so.
 	isSynced  atomic.Bool
 	hasWarned atomic.Bool // see WarnIfRenewalsRemain
+	// isAtomic and isAtomicSynced are isSet and isSynced for atomicFormat alone.
+	isAtomic, isAtomicSynced atomic.Bool
 }
 
-// markRenewals durably sets the format to renewalFormat.
+// markRenewals durably sets the format to at least renewalFormat.
 func (s *Store) markRenewals() error {
-	m := &s.renewalMark
+	m := &s.formatMark
 	if m.isSynced.Load() {
 		return nil
 	}
@@ -109,30 +112,46 @@ func (s *Store) markRenewals() error {
 	if m.isSynced.Load() {
 		return nil
 	}
+	return s.writeMark()
+}
+
+// writeMark durably raises the format. The caller holds s.formatMark.mu.
+func (s *Store) writeMark() error {
+	m := &s.formatMark
+	format := renewalFormat
+	if m.isAtomic.Load() {
+		format = atomicFormat
+	}
 	m.isSet.Store(true)
-	err := s.volume.overwriteFormat(renewalFormat)
+	err := s.volume.overwriteFormat(format)
 	m.isSynced.Store(err == nil)
+	m.isAtomicSynced.Store(err == nil && format == atomicFormat)
 	return err
 }
 
 // unmarkRenewals restores currentFormat once the journal directory has no segment with renewals. The
 // caller has exclusive access to the store.
 func (s *Store) unmarkRenewals() error {
-	if !s.renewalMark.isSet.Load() {
+	if !s.formatMark.isSet.Load() {
 		return nil
 	}
 	if err := s.volume.syncDir(journalDir); err != nil { // a power cut must not restore those segments
 		return err
 	}
 	err := s.volume.retryWithBallast(func() error { return s.volume.overwriteFormat(currentFormat) })
-	s.renewalMark.isSet.Store(err != nil)
+	s.formatMark.isSet.Store(err != nil)
 	return err
 }
 
 // WarnIfRenewalsRemain logs a warning, at most once, if the directory still has the format that releases
 // before 1.3.0 reject. Close calls it, and so must a process that exits without waiting for Close.
 func (s *Store) WarnIfRenewalsRemain(cause error) {
-	if m := &s.renewalMark; m.isSet.Load() && !m.hasWarned.Swap(true) {
+	switch m := &s.formatMark; {
+	case !m.isSet.Load() || m.hasWarned.Swap(true):
+	case m.isAtomic.Load():
+		s.logger.Warn("cannot complete the final checkpoint; releases before 1.4.0 will reject the data directory "+
+			"until this release has been started and stopped again without atomic databases", "error", cause)
+	default:
 		s.logger.Warn("cannot complete the final checkpoint; releases before 1.3.0 will reject the data directory "+
 			"until this release has been started and stopped again", "error", cause)
 	}

@@ -93,8 +93,8 @@ type Store struct {
 	uncheckpointed atomic.Bool // something was appended since the last rotateJournal
 	// basesAfter is the position after which entries may be the base of a renewal. It is guarded by
 	// applying.
-	basesAfter  journal.Position
-	renewalMark renewalMark
+	basesAfter journal.Position
+	formatMark formatMark
 	// usedHeadroom is set once a value that adds no data has used the headroom.
 	usedHeadroom atomic.Bool
 

@@ -9,7 +9,7 @@ import (
 // Usage is the total of a set of values on this node: Keys is their number, Expiring is how many of
 // them have a TTL, and Bytes is the disk space of their files (see [FileBytes]). It excludes
 // tombstones, damaged records and the store's own keys. An expired value counts until its tombstone
-// is stored.
+// is stored. The pages of a large collection add to the bytes of its key.
 type Usage = index.Usage
 
 // FileBytes returns the disk space that [Usage] counts for a value: its file, including the header

@@ -22,7 +22,7 @@ type Index struct {
 	removed    []cellRef // removed cells that open snapshots may still read, in order of removal
 	freed      int       // number of cells that were removed before those and released for reuse
 	total      Usage
-	databases  map[int]Usage // Invariant: adds up to total, and has no entry without keys
+	databases  map[int]Usage // Invariant: adds up to total, and has no zero entry
 	expired    uint64        // see Expired
 	damage     damage
 	digest     uint64 // XOR of replication.DigestOf over all undamaged values

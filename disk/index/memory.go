@@ -40,19 +40,24 @@ func (x *Index) CanReuse(key string) bool {
 
 // TombstoneMemory returns the number of tombstones whose keys start with prefix, and their part of
 // Memory.Used. It adds one subtotal per block of tombstones. It does not wait for the keys to be
-// sorted, and returns zero until they are.
+// sorted, and returns zero until they are. The tombstones of pages count for the key of their collection.
 func (x *Index) TombstoneMemory(prefix string) (count, bytes int64) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	if x.unsorted != nil {
 		return 0, 0
 	}
+	sum := sumWithPages(prefix, x.sumTombstones)
+	return sum.Keys, sum.Bytes
+}
+
+// sumTombstones returns the total of the tombstones whose keys start with prefix. The caller holds x.mu.
+func (x *Index) sumTombstones(prefix string) (sum Usage) {
 	end := prefix + "\xff" // keys are ASCII
 	for _, run := range x.tombstones.runsBetween(x.cells.sortsBefore(prefix), x.cells.sortsBefore(end)) {
-		count += run.Keys
-		bytes += run.Bytes
+		sum = sum.Plus(run)
 	}
-	return count, bytes
+	return sum
 }
 
 // tombstoneMemoryOf returns what a tombstone adds to the subtotals of x.tombstones. In these, Bytes

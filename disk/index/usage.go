@@ -1,8 +1,10 @@
 package index
 
 import (
+	"bytes"
 	"iter"
 	"maps"
+	"strings"
 
 	"github.com/protocol7/snakes/replication"
 )
@@ -18,7 +20,8 @@ const (
 )
 
 // Usage is the total of a set of values. It excludes tombstones, damaged records and the store's
-// own keys. An expired value counts until its tombstone is stored.
+// own keys. An expired value counts until its tombstone is stored. The pages of a large collection add
+// to the bytes of its key.
 type Usage struct {
 	// Keys is the number of values, and Expiring is how many of them have a TTL.
 	Keys, Expiring int64
@@ -46,8 +49,12 @@ func FileBytes(keyBytes int, valueBytes int64) int64 {
 func (x *Index) usageOf(r cellRef) Usage {
 	c := x.cells.load(r)
 	key := x.cells.key(r)
-	const own = replication.InternalPrefix
-	if c.damaged || c.kind == kindTombstone || len(key) >= len(own) && string(key[:len(own)]) == own {
+	switch {
+	case c.damaged || c.kind == kindTombstone:
+		return Usage{}
+	case bytes.HasPrefix(key, []byte(replication.PagePrefix)):
+		return Usage{Bytes: FileBytes(len(key), c.size)}
+	case bytes.HasPrefix(key, []byte(replication.InternalPrefix)):
 		return Usage{}
 	}
 	u := Usage{Keys: 1, Bytes: FileBytes(len(key), c.size)}
@@ -75,8 +82,8 @@ func databaseOf(key string) (number int) {
 // addToTotals adds a change in the usage of key to the totals. x is locked.
 func (x *Index) addToTotals(key string, change Usage) {
 	x.total = x.total.Plus(change)
-	number := databaseOf(key)
-	if sum := x.databases[number].Plus(change); sum.Keys > 0 {
+	number := databaseOf(strings.TrimPrefix(key, replication.PagePrefix))
+	if sum := x.databases[number].Plus(change); sum.Bytes > 0 {
 		x.databases[number] = sum
 	} else {
 		delete(x.databases, number)
@@ -88,7 +95,9 @@ func (x *Index) addToTotals(key string, change Usage) {
 func (x *Index) Databases() map[int]Usage {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	return maps.Clone(x.databases)
+	databases := maps.Clone(x.databases)
+	maps.DeleteFunc(databases, func(_ int, u Usage) bool { return u.Keys == 0 }) // its pages are being deleted
+	return databases
 }
 
 // Usage returns the usage of the keys that start with prefix. It takes constant time for the empty
@@ -108,7 +117,17 @@ func (x *Index) Usage(prefix string) (sum Usage) {
 	case isDatabase:
 		return x.databases[number]
 	}
-	return x.sumPrefix(prefix)
+	return sumWithPages(prefix, x.sumPrefix)
+}
+
+// sumWithPages returns the total of the keys that start with prefix and of their pages. sum returns the total
+// of all records with a prefix.
+func sumWithPages(prefix string, sum func(prefix string) Usage) Usage {
+	total := sum(prefix).Plus(sum(replication.PagePrefix + prefix))
+	if strings.HasPrefix(replication.PagePrefix, prefix) { // the first sum has included all pages
+		total = total.Minus(sum(replication.PagePrefix))
+	}
+	return total
 }
 
 // sumPrefix returns the usage of the keys that start with prefix. The caller holds x.mu.

@@ -1,0 +1,76 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/replication"
+)
+
+func (n *sharedNode) dialAtomicAs(t *testing.T, token string) atomicClient {
+	t.Helper()
+	c := atomicClient{n.dialAs(t, token)}
+	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
+	c.want("select 9", "OK")
+	return c
+}
+
+// wantDrainable checks that a full database rejects growth, and lets a worker process the list "waiting".
+func (c atomicClient) wantDrainable(t *testing.T) {
+	t.Helper()
+	c.want("set new x", "-OOM ...")
+	c.want("mset small y new x", "-OOM ...")
+	c.want("get small", "x")
+	for i := range 5 {
+		const take = "redis.call('lmove', 'waiting', 'active', 'left', 'right') return redis.call('set', KEYS[1], 1)"
+		c.want(fmt.Sprintf("eval %q 1 lock%d", take, i), "OK")
+		c.want("brpop active 1", "[active job...]")
+		c.want(fmt.Sprint("del lock", i), "1")
+	}
+	c.want("del small", "1")
+	c.want("flushdb", "OK")
+	awaitTrue(t, "space for a write", func() bool { return c.do("set", "small", "x") == "OK" })
+}
+
+func TestAFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens+"write "+cacheToken+" name=jobs db=9 max-size=1MiB\n")
+	n.createAtomic(t, atomicdb.Settings{Redeliver: true})
+	c := n.dialAtomicAs(t, cacheToken)
+	c.want("set small x", "OK")
+	job := "job" + strings.Repeat("j", 30<<10)
+	pushed := 0
+	awaitTrue(t, "a full quota", func() bool {
+		if !strings.HasPrefix(c.do("rpush", "waiting", job), "-OOM The token jobs has reached its limit") {
+			pushed += len(job)
+		}
+		return pushed > 2<<20 || n.store.Usage("9/").Bytes >= 1<<20
+	})
+	if pushed > 1<<20+len(job) || n.countRecords(replication.PagePrefix) == 0 {
+		t.Fatalf("pushed %d bytes, want a paged list of at most 1 MiB", pushed)
+	}
+	if got := n.askAs(t, cacheToken, "PUT", "/9/new", "x"); !strings.HasPrefix(got, "507") {
+		t.Errorf("PUT: got %s, want 507", got)
+	}
+	c.wantDrainable(t)
+}
+
+func TestAFullIndexAllowsDraining(t *testing.T) {
+	t.Parallel()
+	n := runSmall(t, smallIndex)
+	n.createAtomic(t, atomicdb.Settings{Redeliver: true})
+	c := n.dialAtomicAs(t, adminToken)
+	c.want("set small x", "OK")
+	c.want("rpush waiting job job job job job job", "6")
+	for i := 0; n.store.IndexMemory().Used <= smallIndex; i++ {
+		key := fmt.Sprintf("/9/%0200d", i)
+		if strings.HasPrefix(n.askAs(t, adminToken, "PUT", key, "x"), "507") {
+			break
+		}
+	}
+	awaitTrue(t, "a full index", func() bool { return n.index.Admit("9/new", false) != nil })
+	c.wantDrainable(t)
+}
