@@ -67,6 +67,9 @@ type Config struct {
 	// not take its data into another cluster, and Fatal delivers ErrOtherHistory instead. Writes
 	// must not call the Membership. The default returns 0.
 	Writes func() uint64
+	// HasAtomicDatabase reports whether nodes below AtomicProtocol must be rejected. It must not call the
+	// Membership. It may be nil.
+	HasAtomicDatabase func() bool
 	// View derives the caller's own representation from each new Snapshot, and its result becomes
 	// Snapshot.View. before is the View of the previous Snapshot, or nil. View must not call the
 	// Membership. It may be nil.

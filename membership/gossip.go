@@ -219,6 +219,9 @@ func (g gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 		g.warnOnce("rejected a node of an outdated release", err)
 		return err
 	}
+	if err := g.checkAtomicSupport(i.Protocol, i.Address); err != nil {
+		return err
+	}
 	g.mu.Lock()
 	self := g.self
 	allowed := g.mayGossipWith(n.Name, i)

@@ -83,6 +83,8 @@ type Hello struct {
 	Address string
 	// Origin is the sender's Config.Origin.
 	Origin uint64
+	// Protocol is the sender's protocol revision, or 0 if it is below AtomicProtocol.
+	Protocol uint8
 }
 
 // callTimeout is the timeout for one message to another node.
@@ -91,7 +93,8 @@ const callTimeout = time.Second
 // Admit decides whether to serve a request from another node. It returns ErrRemoved if the node was
 // removed, ErrOtherCluster if it belongs to another cluster, and ErrDuplicateID if another live
 // process has its id. To check the last case, Admit may ping that process for up to half a second.
-// It returns ErrOutdated if the node is known to run a release below MinProtocol.
+// It returns ErrOutdated if the node is known to run a release below MinProtocol, or below AtomicProtocol
+// while there is an atomic database.
 //
 // If Admit returns nil for a node of this cluster, the node is enrolled; see Enroll. This is
 // necessary because a request may arrive before the sender's gossip. The sender holds the keys that
@@ -105,6 +108,9 @@ func (m *Membership) Admit(ctx context.Context, h Hello) error {
 	case h.ClusterID != "" && s.ClusterID != "" && h.ClusterID != s.ClusterID:
 		m.recordForeignNode(h.Address)
 		return ErrOtherCluster
+	}
+	if err := m.checkAtomicSupport(h.Protocol, h.Address); err != nil {
+		return err
 	}
 	if err := m.admitProcess(ctx, h); err != nil {
 		return err
@@ -125,6 +131,7 @@ func (m *Membership) Hello() Hello {
 		ClusterID: m.Snapshot().ClusterID,
 		Address:   m.address.Load().HostPort,
 		Origin:    m.cfg.Origin,
+		Protocol:  Protocol,
 	}
 }
 
@@ -196,6 +203,8 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 		if err := m.Admit(ctx, h); err != nil {
 			return nil, err
 		}
+	} else if err := m.checkAtomicSupport(h.Protocol, h.Address); err != nil {
+		return nil, err
 	}
 	a := response{Origin: m.cfg.Origin, Fill: request.Fill}
 	switch {

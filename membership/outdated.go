@@ -33,3 +33,23 @@ func (i info) checkRelease() error {
 	return fmt.Errorf("%w: %s at %s last reported version %s; upgrade it to %s or later",
 		ErrOutdated, i.Name, i.Address, i.Version, minRelease)
 }
+
+// atomicSupportError is the ErrOutdated for a node that would bypass the heads of atomic databases.
+type atomicSupportError struct{ address string }
+
+func (e atomicSupportError) Error() string {
+	return "the cluster has an atomic database, which the node at " + e.address +
+		" does not support; upgrade it to 1.4.0 or later"
+}
+
+func (atomicSupportError) Unwrap() error { return ErrOutdated }
+
+// checkAtomicSupport rejects a node below AtomicProtocol while there is an atomic database.
+func (m *Membership) checkAtomicSupport(protocol uint8, address string) error {
+	if protocol >= AtomicProtocol || m.cfg.HasAtomicDatabase == nil || !m.cfg.HasAtomicDatabase() {
+		return nil
+	}
+	err := atomicSupportError{address}
+	m.warnOnce("rejected a node of an outdated release", err)
+	return err
+}

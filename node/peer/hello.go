@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
@@ -34,6 +35,8 @@ const (
 	// headerFormat is the highest record format that the sender supports. Nodes that omit it, as
 	// the format 1 preview does, are rejected.
 	headerFormat = "Snakes-Format"
+	// headerRevision is the sender's membership.Protocol. Releases before 1.4.0 omit it.
+	headerRevision = "Snakes-Revision"
 )
 
 var ownFormat = strconv.Itoa(replication.Format)
@@ -68,6 +71,7 @@ func setHello(h http.Header, hello membership.Hello) {
 	h.Set(headerCluster, hello.ClusterID)
 	h.Set(headerAddress, hello.Address)
 	h.Set(headerOrigin, strconv.FormatUint(hello.Origin, 16))
+	h.Set(headerRevision, strconv.Itoa(int(hello.Protocol)))
 }
 
 // parseHello validates and returns the sender that setHello wrote to h.
@@ -88,6 +92,11 @@ func parseHello(h http.Header) (membership.Hello, error) {
 		return hello, errkind.Errorf(errkind.ErrBadHeader, "%s is not an origin", headerOrigin)
 	}
 	hello.Origin = origin
+	revision, err := strconv.ParseUint(cmp.Or(h.Get(headerRevision), "0"), 10, 8)
+	if err != nil {
+		return hello, errkind.Errorf(errkind.ErrBadHeader, "%s is not a protocol revision", headerRevision)
+	}
+	hello.Protocol = uint8(revision)
 	return hello, nil
 }
 
