@@ -41,6 +41,10 @@ func (c *call) result() resp.Reply {
 		c.parts = nil
 		c.join = nil
 	}
+	if c.cmd != nil && command.IsCrossSlot(c.reply) {
+		keys, _ := c.cmd.Keys(c.args) // an invalid key count has another error
+		c.reply = command.KeyNames{}.With(keys...).AddTo(c.reply)
+	}
 	return c.reply
 }
 

@@ -15,9 +15,10 @@ const scriptGrace = 5 * time.Second
 
 const (
 	errScriptNeedsSetting = errreply.Error(command.CodeCrossSlot + " Keys in request don't hash to the same slot: " +
-		"the script needs more than one key, and snakes is atomic only on one." + command.NonAtomicAdvice)
+		"the script needs more than one key, and this database is atomic only on one." +
+		command.AtomicAdvice + command.NonAtomicAdvice)
 	errScriptInTransaction = errreply.Error(command.CodeCrossSlot + " Keys in request don't hash to the same slot: " +
-		"inside MULTI, a script can use only one key.")
+		"inside MULTI, a script can use only one key." + command.AtomicAdvice)
 	errGrantChanged = errreply.Error("NOPERM the script was stopped, because the permissions of its token have changed")
 )
 
@@ -46,6 +47,9 @@ func (s scripts) Plan(args [][]byte) command.Plan {
 	}
 	call.Publish = s.checkScriptMessages()
 	plan := s.bind(call)
+	if s.transaction.isOpen() && s.transaction.watch != nil && call.Key != nil {
+		s.transaction.names = s.transaction.names.With(call.Key)
+	}
 	plan.Messages = committedMessages(call)
 	return plan
 }

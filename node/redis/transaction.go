@@ -35,6 +35,8 @@ type transaction struct {
 	watches atomicWatches   // takes its place in an atomic database
 	// unguarded is the key of a rejected WATCH, or severalKeys. EXEC aborts unless it is empty.
 	unguarded string
+	// names has the watched keys and those that scripts have chosen, for a CROSSSLOT error.
+	names command.KeyNames
 }
 
 // queue holds the commands between MULTI and EXEC.
@@ -68,6 +70,7 @@ func (t *transaction) reset() {
 	t.queue = nil
 	t.watch = nil
 	t.watches = atomicWatches{}
+	t.names = nil
 	t.unguarded = ""
 	t.memory.ShrinkTo(0)
 }
@@ -128,6 +131,17 @@ func (t *transaction) Exec() resp.Reply {
 	}
 	defer t.reset()
 	commands := t.queue.commands
+	reply := t.exec(commands)
+	if command.IsCrossSlot(reply) {
+		for _, q := range commands {
+			keys, _ := q.Keys(q.args) // none if the key count is invalid
+			t.names = t.names.With(keys...)
+		}
+	}
+	return t.names.AddTo(reply)
+}
+
+func (t *transaction) exec(commands []queuedCommand) resp.Reply {
 	barrier := slices.IndexFunc(commands, queuedCommand.isBarrier)
 	switch isAtomic, err := t.session.isAtomic(); {
 	case t.queue.poisoned:
@@ -142,8 +156,8 @@ func (t *transaction) Exec() resp.Reply {
 		return atomicrun.ErrOtherDatabase.Reply()
 	case t.watch != nil && barrier >= 0:
 		return resp.Errorf(
-			"%s after WATCH, a transaction may only contain commands on the watched key, which excludes %s",
-			command.CodeCrossSlot, commands[barrier].Name)
+			"%s after WATCH, a transaction may only contain commands on the watched key, which excludes %s.%s",
+			command.CodeCrossSlot, commands[barrier].Name, command.AtomicAdvice)
 	}
 	writesBefore := t.session.writeCount()
 	calls, outcome := t.run(commands)
@@ -201,11 +215,12 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 		t.poison()
 		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
 	}
+	t.names = t.names.With(names...)
 	if isAtomic, err := t.session.isAtomic(); err != nil {
 		t.unguarded = severalKeys
 		return errreply.ForRead(err)
 	} else if isAtomic {
-		return t.watchAtomic(names)
+		return t.names.AddTo(t.watchAtomic(names))
 	}
 	key, err := t.session.database().Key(names[0])
 	isOther := func(name []byte) bool { return !bytes.Equal(name, names[0]) }
@@ -229,13 +244,14 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 		key = severalKeys
 	}
 	t.unguarded = key
-	return errreply.ForRead(err)
+	return t.names.AddTo(errreply.ForRead(err))
 }
 
 // Unwatch implements command.Transaction.
 func (t *transaction) Unwatch() resp.Reply {
 	t.watch = nil
 	t.watches = atomicWatches{}
+	t.names = nil
 	t.unguarded = ""
 	if !t.isOpen() {
 		t.memory.ShrinkTo(0)

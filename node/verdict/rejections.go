@@ -28,7 +28,7 @@ func (c *cluster) rejectionProblems() (problems []Problem) {
 			Node: n.name(),
 			What: fmt.Sprintf("%s has rejected Redis commands: %s.", c.label(n), strings.Join(kinds, "; ")),
 			Do: "Applications often ignore such errors. UNSUPPORTED is a command that snakes lacks, " +
-				"CROSSSLOT needs atomicity across keys (caches can do without it; see --multi-key), " +
+				"CROSSSLOT, blocking pops and streams need an atomic database (see snakes db --help), " +
 				"and TOOLARGE exceeds --max-value or another limit. Identify the application among the node's clients:",
 			Command: "redis-cli -u " + Quote(strings.Replace(n.url(), "http", "redis", 1)) + " client list",
 		})

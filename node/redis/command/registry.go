@@ -145,7 +145,8 @@ var stringCommands = []Command{
 	{
 		Name: "msetnx", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: keyValuePairs,
 		Plan:  planMSetNX,
-		Since: "1.0.1", Group: "string", Summary: "Stores a value if the key does not exist; limited to one key",
+		Since: "1.0.1", Group: "string",
+		Summary: "Stores a value if the key does not exist; several keys need an atomic database",
 	},
 }
 

@@ -142,7 +142,8 @@ var setCommands = []Command{
 	{
 		Name: "smove", Arity: 4, Flags: Write | Fast, Role: token.Write, KeyArgs: twoKeys,
 		Plan:  planSetMove,
-		Since: "1.0.0", Group: "set", Summary: "Moves a member; limited to one key",
+		Since: "1.0.0", Group: "set",
+		Summary: "Moves a member; several keys need an atomic database",
 	},
 	{
 		Name: "sunion", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: allKeys,
@@ -290,7 +291,8 @@ var sortedSetCommands = []Command{
 	{
 		Name: "zmpop", Arity: -4, Flags: Write | MovableKeys, Role: token.Write, FindKeys: popKeys,
 		Plan:  planMultiPop(collection.SortedSet, "min", "max", nestedScoresReply),
-		Since: "7.0.0", Group: "sorted-set", Summary: "Removes members and returns them; limited to one key",
+		Since: "7.0.0", Group: "sorted-set",
+		Summary: "Removes members and returns them; several keys need an atomic database",
 	},
 	{
 		Name: "zrandmember", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
@@ -381,7 +383,8 @@ var listCommands = []Command{
 	{
 		Name: "lmpop", Arity: -4, Flags: Write | MovableKeys, Role: token.Write, FindKeys: popKeys,
 		Plan:  planMultiPop(collection.List, "left", "right", elementsReply),
-		Since: "7.0.0", Group: "list", Summary: "Removes elements and returns them; limited to one key",
+		Since: "7.0.0", Group: "list",
+		Summary: "Removes elements and returns them; several keys need an atomic database",
 	},
 	{
 		Name: "llen", Arity: 2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
@@ -426,11 +429,13 @@ var listCommands = []Command{
 	{
 		Name: "lmove", Arity: 5, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
 		Plan:  planListMove,
-		Since: "6.2.0", Group: "list", Summary: "Moves an element between the ends of a list; limited to one key",
+		Since: "6.2.0", Group: "list",
+		Summary: "Moves an element between the ends of a list; several keys need an atomic database",
 	},
 	{
 		Name: "rpoplpush", Arity: 3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
 		Plan:  planListMove,
-		Since: "1.2.0", Group: "list", Summary: "Moves the last element to the front; limited to one key",
+		Since: "1.2.0", Group: "list",
+		Summary: "Moves the last element to the front; several keys need an atomic database",
 	},
 }

@@ -23,7 +23,8 @@ const (
 
 // ErrCrossSlot rejects a command or transaction that must be atomic across keys.
 const ErrCrossSlot = errreply.Error(CodeCrossSlot +
-	" Keys in request don't hash to the same slot: snakes cannot update several keys atomically.")
+	" Keys in request don't hash to the same slot: this database cannot update several keys atomically." +
+	AtomicAdvice)
 
 // MissingFeature returns the feature whose absence caused a reply, or the zero Feature.
 func MissingFeature(reply resp.Reply) resp.Feature {

@@ -68,20 +68,21 @@ func (s *session) applyToBoundKey(m *lua.Machine, cmd *command.Command, args, ke
 	case len(keys) == 0:
 		now = s.clock
 	case !command.AreSame(keys):
-		return s.needSeveralKeys(m)
+		return s.needSeveralKeys(m, keys)
 	case s.isBinding:
 		s.Key = keys[0]
 		m.Interrupt(errFirstKey)
 	case bytes.Equal(keys[0], s.Key):
 		s.hasUsedKey = true
 	case s.hasUsedKey:
-		return s.needSeveralKeys(m)
+		return s.needSeveralKeys(m, keys)
 	default:
+		s.noteRejected(keys)
 		m.Interrupt(errOtherKey)
 	}
 	reply := cmd.ApplyToOne(&s.entry, args, now)
 	if command.MissingFeature(reply) == resp.SeveralKeys {
-		return s.needSeveralKeys(m)
+		return s.needSeveralKeys(m, keys)
 	}
 	return reply
 }
@@ -90,7 +91,8 @@ func (s *session) applyToBoundKey(m *lua.Machine, cmd *command.Command, args, ke
 //
 // As in Redis Cluster, a script can catch the error for a key that it has not declared. A script that
 // declares several keys expects to reach all of them, so it must not continue with only one.
-func (s *session) needSeveralKeys(m *lua.Machine) resp.Reply {
+func (s *session) needSeveralKeys(m *lua.Machine, keys [][]byte) resp.Reply {
+	s.noteRejected(keys)
 	switch {
 	case s.Rejection == "":
 		s.suspended = &suspension{calls: s.calls, logLines: s.logLines}
@@ -98,5 +100,14 @@ func (s *session) needSeveralKeys(m *lua.Machine) resp.Reply {
 	case !command.AreSame(s.keys):
 		m.Interrupt(errSeveralKeys)
 	}
-	return s.Rejection.Reply()
+	return s.rejectedKeys.AddTo(s.Rejection.Reply())
+}
+
+// noteRejected sets rejectedKeys to the bound key, the keys of the rejected command and the declared keys.
+func (c *Call) noteRejected(keys [][]byte) {
+	var names command.KeyNames
+	if c.Key != nil {
+		names = names.With(c.Key)
+	}
+	c.rejectedKeys = names.With(keys...).With(c.keys...)
 }

@@ -35,6 +35,8 @@ type Call struct {
 	program *lua.Program
 	// keys and args become KEYS and ARGV.
 	keys, args [][]byte
+	// rejectedKeys are named by the latest CROSSSLOT error.
+	rejectedKeys command.KeyNames
 
 	// seed and boundAt let every run repeat the choices that the script made during Bind.
 	seed    uint64
@@ -99,9 +101,9 @@ func (s *session) finalReply(reply resp.Reply, err error) resp.Reply {
 	switch {
 	case err == nil:
 	case err == errSeveralKeys:
-		reply = s.Rejection.Reply()
+		reply = s.rejectedKeys.AddTo(s.Rejection.Reply())
 	case err == errOtherKey:
-		reply = command.ErrCrossSlot.Reply()
+		reply = s.rejectedKeys.AddTo(command.ErrCrossSlot.Reply())
 	case err == errStopped:
 		reply = s.nonAtomic.failure
 	case s.nonAtomic != nil:
