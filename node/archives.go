@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/replication"
@@ -82,12 +85,13 @@ func updateReasons(archives []disk.Archive) []disk.Archive {
 // conflicting value.
 //
 // The records of a removed node may predate deletes whose tombstones have been purged, so they
-// always become conflicting values.
+// always become conflicting values. So do values from or for an atomic database, which only a transaction
+// may write.
 //
 // The archive is marked as settled only after awaitCopies succeeds. A node that restarts before
 // then waits for the copies again.
 func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
-	var missing, damaged int
+	var missing, damaged, skipped int
 	var batch []replication.Record
 	batchBytes := 0
 	seen := n.store.Seen()
@@ -99,6 +103,9 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 		case err != nil:
 			return err
 		case seen.Has(record.Version.Dot):
+			continue
+		case isDatabaseStructure(record):
+			skipped++
 			continue
 		}
 		missing++
@@ -123,6 +130,9 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 	}
 	fields := []any{"path", archive.Path, "records", missing, "damaged", damaged}
 	switch {
+	case skipped > 0:
+		n.logger.Warn("merged the archived data except for atomic databases, which only a backup can restore; "+
+			"see snakes conflicts for their small values", append(fields, "skipped", skipped)...)
 	case missing == 0 && damaged == 0:
 		n.logger.Info("the cluster has all archived data", fields...)
 	case missing == 0:
@@ -137,13 +147,31 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 	return nil
 }
 
+// isDatabaseStructure reports whether a record is meaningful only in the state of the atomic database that
+// has written it: a head, or the root or a page of a large collection.
+func isDatabaseStructure(r replication.Record) bool {
+	return strings.HasPrefix(r.Key, replication.HeadPrefix) ||
+		r.Version.IsWriteBack() && (replication.IsInternalKey(r.Key) || collection.IsPaged(r.ContentType))
+}
+
 func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) error {
-	if archive.Reason == reasonRemoved {
-		return n.replication.Replica.KeepAsConflicts(batch)
+	end := n.databases.BeginRangeWrite()
+	defer end(nil)
+	var conflicting, merged []replication.Record
+	for _, r := range batch {
+		number := atomicdb.NumberOf(r.Key)
+		if archive.Reason == reasonRemoved || r.Version.IsWriteBack() || number != 0 && n.databases.HasHead(number) {
+			conflicting = append(conflicting, r)
+		} else {
+			merged = append(merged, r)
+		}
 	}
-	for i, outcome := range n.replication.Replica.Merge(batch) {
+	if err := n.replication.Replica.KeepAsConflicts(conflicting); err != nil {
+		return err
+	}
+	for i, outcome := range n.replication.Replica.Merge(merged) {
 		if outcome.Err != nil {
-			return fmt.Errorf("rewrite %s: %w", batch[i].Key, outcome.Err)
+			return fmt.Errorf("rewrite %s: %w", merged[i].Key, outcome.Err)
 		}
 	}
 	return nil

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
 )
 
@@ -38,4 +40,22 @@ func (n *Node) checkUpgraded() error {
 	}
 	return errkind.Errorf(errkind.ErrDatabaseState,
 		"Atomic databases need release 1.4.0 or later on all members. Upgrade %s first.", strings.Join(names, ", "))
+}
+
+// atomicNumbers returns the atomic databases that this node stores, in ascending order.
+func (n *Node) atomicNumbers() []int {
+	if !n.store.HasAtomicDatabase() { // Local would wait until the keys are sorted
+		return nil
+	}
+	return slices.Sorted(slices.Values(n.databases.Local()))
+}
+
+// readAtomicStats returns the current values for metrics.Metrics.AddAtomicDatabases.
+func (n *Node) readAtomicStats() map[int]metrics.AtomicStats {
+	used := n.databases.Stats()
+	all := make(map[int]metrics.AtomicStats)
+	for _, number := range n.atomicNumbers() {
+		all[number] = metrics.AtomicStats(used[number])
+	}
+	return all
 }

@@ -205,8 +205,9 @@ var routeExamples = map[string][]string{
 	"GET /-/conflicts/{key}": {"/-/conflicts/$PATH"},
 	"GET /-/inspect/{key}":   {"/-/inspect/$PATH"},
 
-	"GET /-/members": {"/-/members", "/-/members?format=text"},
-	"GET /-/events":  {"/-/events?follow=0"},
+	"GET /-/databases": {"/-/databases"},
+	"GET /-/members":   {"/-/members", "/-/members?format=text"},
+	"GET /-/events":    {"/-/events?follow=0"},
 
 	"GET /-/ui":         {"/-/ui?key=$KEY"},
 	"GET /-/ui/":        {"/-/ui/", "/-/ui/?key=$KEY"},

@@ -42,12 +42,14 @@ func (n *Node) createStatus() {
 		Backups:             n.backups.Status,
 		RedisRejections:     n.rejections.Recent,
 		LargeCollections:    n.largeKeys.List,
+		AtomicDatabases:     n.atomicNumbers,
 	}
 }
 
 // registerMetrics adds the metrics that are collected from the components on request.
 func (n *Node) registerMetrics() {
 	n.metrics.AddIndex(n.readIndex)
+	n.metrics.AddAtomicDatabases(n.readAtomicStats)
 	n.metrics.AddPubSub(n.hub.Stats)
 	n.metrics.AddSources(metrics.Sources{
 		ID:           n.id,

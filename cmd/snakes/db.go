@@ -178,3 +178,15 @@ func onOrOff(isOn bool) string {
 	}
 	return "off"
 }
+
+// describeAtomicDatabases returns the line for 'snakes status', which is empty without atomic databases.
+func describeAtomicDatabases(numbers []int) string {
+	if len(numbers) == 0 {
+		return ""
+	}
+	var texts []string
+	for _, number := range numbers {
+		texts = append(texts, strconv.Itoa(number))
+	}
+	return "atomic databases: " + strings.Join(texts, ", ") + "\n"
+}

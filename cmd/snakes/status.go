@@ -308,6 +308,7 @@ func formatStatus(report statusReport, now time.Time) string {
 		b.WriteString(", protected")
 	}
 	b.WriteString("\n")
+	b.WriteString(describeAtomicDatabases(cluster.AtomicDatabases))
 	b.WriteString(describeBackups(report.LastBackup, cluster.Backups.Interval))
 	writeMemberTable(&b, report.Views, now)
 	for _, p := range problems {

@@ -76,7 +76,7 @@ func (a *API) listDatabases(w *web.Response, r *http.Request, _ arguments) error
 		}
 		for _, info := range all {
 			if seesDatabase(w.Grant, info.Number) {
-				list.Databases = append(list.Databases, DescribeDatabase(info))
+				list.Databases = append(list.Databases, describeDatabase(info))
 			}
 		}
 	}
@@ -88,8 +88,8 @@ func seesDatabase(viewer token.Grant, number int) bool {
 	return strings.HasPrefix(atomicdb.Prefix(number), viewer.Prefix)
 }
 
-// DescribeDatabase returns an atomic database as clients see it.
-func DescribeDatabase(info atomicdb.Info) client.Database {
+// describeDatabase returns an atomic database as clients see it.
+func describeDatabase(info atomicdb.Info) client.Database {
 	return client.Database{
 		Number:    info.Number,
 		State:     string(info.State),
@@ -100,15 +100,15 @@ func DescribeDatabase(info atomicdb.Info) client.Database {
 }
 
 func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) error {
-	number, err := a.parseDatabasePath(r)
-	if err != nil {
-		return err
-	}
 	if isAtomic, err := args.parseBool("atomic"); err != nil || !isAtomic {
 		return errkind.Errorf(errkind.ErrBadParameter,
 			"Creating a database requires ?atomic=true. Ordinary databases exist without being created.")
 	}
 	redeliver, err := args.parseBool("redeliver")
+	if err != nil {
+		return err
+	}
+	number, err := a.parseDatabasePath(r)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 		info.Settings = settings
 		a.EventLog.Info("atomic database changed", fields...)
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(DescribeDatabase(info)))
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(describeDatabase(info)))
 }
 
 func (a *API) dropDatabase(w *web.Response, r *http.Request, args arguments) error {

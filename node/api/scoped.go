@@ -61,6 +61,13 @@ func RestrictView(view client.Members, viewer token.Grant) client.Members {
 	if viewer.Prefix == "" {
 		return view
 	}
+	var databases []int
+	for _, number := range view.AtomicDatabases {
+		if seesDatabase(viewer, number) {
+			databases = append(databases, number)
+		}
+	}
+	view.AtomicDatabases = databases
 	var throttled []client.Throttled
 	for _, t := range view.Throttled {
 		if slices.Contains(t.Tokens, viewer.Name) {

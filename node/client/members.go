@@ -57,6 +57,8 @@ type Members struct {
 	// LargeCollections lists the collections that clients of the responding node have used and that
 	// are close to the maximum value size, largest first.
 	LargeCollections []LargeCollection `json:"large_collections,omitempty"`
+	// AtomicDatabases has the numbers of the atomic databases that the responding node stores.
+	AtomicDatabases []int `json:"atomic_databases,omitempty"`
 	// Backups describes the backups that the responding node knows of.
 	Backups BackupStatus `json:"backups,omitzero"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node

@@ -81,6 +81,7 @@ type UsageStore interface {
 type Applications struct {
 	store  UsageStore
 	grants func() []token.Grant // nil if the node has no tokens
+	atomic func() map[int]AtomicStats
 
 	tokens    table[tokenKey, *trafficCounter]
 	databases table[int, *trafficCounter]
@@ -299,6 +300,7 @@ func (applicationSource) Describe(chan<- *prometheus.Desc) {}
 func (a applicationSource) Collect(ch chan<- prometheus.Metric) {
 	w := metricWriter(ch)
 	viewer := a.viewer
+	a.collectAtomic(w)
 	w.writeCounter("keys_expired_total", "Expired values that were removed from this node.", a.Expired())
 	for _, r := range a.Tokens(viewer) {
 		for protocol, t := range map[Protocol]Traffic{ProtocolHTTP: r.HTTP, ProtocolRedis: r.Redis} {

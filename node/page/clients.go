@@ -32,7 +32,8 @@ type clientList struct {
 // databaseRow is a row in the table of Redis databases.
 type databaseRow struct {
 	metrics.DatabaseReport
-	Path string // of its keys; empty if the user may not browse them
+	Path     string // of its keys; empty if the user may not browse them
+	IsAtomic bool
 }
 
 // IsOther reports whether the row aggregates the databases that are not listed individually.
@@ -52,6 +53,7 @@ func (p *Page) showClients(w *web.Response, r *http.Request) error {
 	list.HotKeys = p.api.For(w.Grant).HotKeys(maxHotKeys)
 	for _, report := range applications.Databases(w.Grant) {
 		row := databaseRow{DatabaseReport: report}
+		row.IsAtomic = report.Number > 0 && p.api.Databases != nil && p.api.Databases.HasHead(report.Number)
 		if list.Banner.MayRead && !row.IsOther() {
 			row.Path = position{Prefix: databasePrefix(report.Number)}.Path()
 		}

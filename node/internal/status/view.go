@@ -61,6 +61,9 @@ func (r *Reporter) View() client.Members {
 	if r.Backups != nil {
 		body.Backups = r.Backups()
 	}
+	if r.AtomicDatabases != nil {
+		body.AtomicDatabases = r.AtomicDatabases()
+	}
 	if r.LargeCollections != nil {
 		body.LargeCollections = r.LargeCollections()
 	}

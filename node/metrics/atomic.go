@@ -1,0 +1,53 @@
+package metrics
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+)
+
+// AtomicStats are the counters of one atomic database on this node.
+type AtomicStats struct {
+	Transactions, Commits uint64
+	Redelivered           uint64
+	Waiters               int64
+}
+
+// AddAtomicDatabases enables the metrics of atomic databases. stats returns them by number. It must be called
+// at most once, before the first request.
+func (m *Metrics) AddAtomicDatabases(stats func() map[int]AtomicStats) { m.Applications.atomic = stats }
+
+// collectAtomic writes the metrics of the first MaxDatabases atomic databases that the viewer may see, and
+// the sum of the others.
+func (a applicationSource) collectAtomic(w metricWriter) {
+	if a.atomic == nil {
+		return
+	}
+	all := a.atomic()
+	byLabel := make(map[string]AtomicStats)
+	for _, number := range slices.Sorted(maps.Keys(all)) {
+		label := strconv.Itoa(number)
+		if !seesAll(a.viewer) && !a.viewer.Reaches(label+"/") {
+			continue
+		}
+		if len(byLabel) >= MaxDatabases {
+			label = other
+		}
+		sum := byLabel[label]
+		sum.Transactions += all[number].Transactions
+		sum.Commits += all[number].Commits
+		sum.Redelivered += all[number].Redelivered
+		sum.Waiters += all[number].Waiters
+		byLabel[label] = sum
+	}
+	for label, s := range byLabel {
+		w.writeCounter("atomic_transactions_total", "Transactions that this node ran in an atomic database.",
+			s.Transactions, "db", label)
+		w.writeCounter("atomic_commits_total", "Commits by this node, each with one or more transactions.",
+			s.Commits, "db", label)
+		w.writeCounter("atomic_redeliveries_total", "Pops whose elements this node returned to their key.",
+			s.Redelivered, "db", label)
+		w.writeGauge("atomic_blocked_clients", "Clients of this node that wait in a blocking command.",
+			float64(s.Waiters), "db", label)
+	}
+}
