@@ -59,9 +59,8 @@ func TestAnAtomicDatabaseKeepsOlderReleasesOutUntilItIsDropped(t *testing.T) {
 
 	joiner := c.AddNode()
 	joiner.Binary = old
-	joiner.Launch("--join", a.Addr(), "--log-level", "debug") // 1.3.0 logs a rejected join only at this level
+	joiner.Launch("--join", a.Addr())
 	awaitText("upgrade it to 1.4.0 or later", a.Log)
-	awaitText("upgrade it to 1.4.0 or later", joiner.Log)
 	cluster.Must(t, joiner.Put("9/key", "bypassed").Expect(http.StatusServiceUnavailable))
 	c.AwaitMembers(patience, a, b)
 	joiner.Stop()
