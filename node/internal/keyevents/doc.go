@@ -3,7 +3,8 @@
 // Every node stores every key, so a node derives the events from the records that its own replica
 // applies, and delivers them only to its own subscribers. That covers writes through any node and
 // either protocol, and a write that outlives the node that coordinated it. Writes pay for this only
-// on a node that has subscribers, and only while notifications are enabled.
+// on a node that has subscribers, and only while notifications are enabled. The same records
+// invalidate the caches of clients, on a node where one uses CLIENT TRACKING.
 //
 // The setting notify-keyspace-events is stored under an internal key, so it reaches all nodes and
 // survives restarts. It has an entry for each application, which is a token's scope and name, or

@@ -49,6 +49,8 @@ type Notifier struct {
 	held    heldEvents
 	wake    chan struct{} // requests a check from Run
 
+	trackers atomic.Int64 // see StartTracking
+
 	mu sync.Mutex // guards the fields below
 	// renamed holds the announced versions since rotatedAt, and renamedBefore the previous ones.
 	renamed, renamedBefore map[version.Version]bool
@@ -116,7 +118,9 @@ func (n *Notifier) isRenamed(v version.Version) bool {
 }
 
 // IsActive implements replication.Observer.
-func (n *Notifier) IsActive() bool { return n.cfg.Hub.HasSubscribers() && len(n.current()) > 0 }
+func (n *Notifier) IsActive() bool {
+	return n.trackers.Load() > 0 || n.cfg.Hub.HasSubscribers() && len(n.current()) > 0
+}
 
 // event is a notification, and the letter of its class.
 type event struct {
@@ -176,6 +180,7 @@ func (n *Notifier) Observe(t replication.Transition) {
 	if replication.IsInternalKey(key) {
 		return
 	}
+	n.invalidate(key)
 	events := n.eventsOf(&t)
 	if len(events) == 0 {
 		return

@@ -43,6 +43,11 @@ type Settings struct {
 	LocalReads bool
 	// Muted and SkipNext are set by CLIENT REPLY.
 	Muted, SkipNext bool
+	// Tracking is set by CLIENT TRACKING, and HasOpted by CLIENT CACHING.
+	Tracking Tracking
+	HasOpted bool
+	// Purpose is set by the username in AUTH or HELLO.
+	Purpose Purpose
 	// HasRunCommand is false during the first command.
 	HasRunCommand bool
 }

@@ -16,6 +16,21 @@ const (
 	ChannelSwitch = "+switch-master"
 )
 
+// Purpose is what a client uses a connection for. A node serves both purposes on one port.
+type Purpose uint8
+
+const (
+	// Undeclared means that the node infers the purpose from the commands.
+	Undeclared Purpose = iota
+	// ForSentinel means that the client looks for the master.
+	ForSentinel
+	// ForData means that the client uses keys and channels.
+	ForData
+)
+
+// purposes holds the usernames that declare a purpose.
+var purposes = map[string]Purpose{"snakes-sentinel": ForSentinel, "snakes-data": ForData}
+
 // Sentinel is what a connection needs to serve a client that treats the node as a Redis Sentinel.
 type Sentinel interface {
 	// MasterName returns the name of the only master, which is the name of the cluster.
@@ -25,8 +40,8 @@ type Sentinel interface {
 	Master() (Peer, bool)
 	// Sentinels returns the other members that support SENTINEL, and the size of a majority.
 	Sentinels() (others []Peer, quorum int)
-	// IsOnlySentinel reports whether the client has sent SENTINEL, and no command that a real Sentinel
-	// lacks. CLIENT counts as such a command.
+	// IsOnlySentinel reports whether the client has declared that purpose, or has sent SENTINEL and no
+	// command that a real Sentinel lacks. CLIENT counts as such a command.
 	IsOnlySentinel() bool
 }
 
