@@ -40,3 +40,7 @@ func StoredSize(typeName string, items []string) (int64, error) {
 	}
 	return size, nil
 }
+
+// PageOrder returns a sort key for the name of a member of a hash, set or sorted set. Adding members
+// in this order rewrites the fewest pages of a large collection.
+func PageOrder(name string) uint64 { return collection.PageOrder([]byte(name)) }

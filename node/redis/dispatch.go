@@ -155,6 +155,7 @@ func (s *session) handle(args [][]byte) {
 		s.reject(cmd.Name, errreply.ForRead(err))
 		return
 	}
+	s.tracker.noteCommand(cmd, args)
 	if s.transaction.isOpen() && !cmd.Immediate {
 		if err := s.transaction.enqueue(cmd, args); err != nil {
 			s.reject(cmd.Name, errreply.ForRead(err))
@@ -356,6 +357,9 @@ func (s *session) deliver(c *call, reply resp.Reply) {
 	s.account(c, reply)
 	switch {
 	case reply.Kind == 0:
+	case reply.Kind == resp.Push: // the confirmation of a subscription is never suppressed
+		s.client.SkipNext = false
+		s.conn.Reply(reply)
 	case s.client.Muted, s.client.SkipNext:
 		s.client.SkipNext = false
 	default:

@@ -79,16 +79,20 @@ func (s *subscriptions) sourcesOf(sub subscription) (events, messages bool) {
 	}
 	matchesEvent := matches(command.ChannelDown) || matches(command.ChannelSwitch)
 	hasSign := strings.HasPrefix(sub.name, "+") || strings.HasPrefix(sub.name, "-")
+	// node-redis uses the pattern [-+]sdown.
+	namesEvent := hasSign || strings.Contains(sub.name, "sdown") || strings.Contains(sub.name, "switch-master")
+	isSentinel := client.Grant.Role == token.Monitor || client.Purpose == command.ForSentinel
 	switch {
 	case sub.kind == pubsub.Shard:
 		return false, true
-	case pubsub.IsSentinelEvent(sub.name), client.Grant.Role == token.Monitor && (matchesEvent || hasSign):
+	case pubsub.IsSentinelEvent(sub.name), isSentinel && (matchesEvent || hasSign):
 		return true, false
-	case matchesEvent && sub.name == "*":
-		// Lettuce subscribes to * on its Sentinel connections, and sends no SENTINEL command on them.
-		return true, !s.session.sentinel.IsOnlySentinel() && !strings.HasPrefix(client.Library, "Lettuce")
+	case !matchesEvent, client.Purpose == command.ForData:
+		return false, true
+	case sub.name == "*":
+		return s.session.sentinel.sourcesOfStar()
 	}
-	return matchesEvent, true
+	return namesEvent || s.session.sentinel.IsOnlySentinel(), true
 }
 
 // Subscribe implements command.PubSub. If it fails for one name, it skips the rest.
@@ -269,6 +273,7 @@ func (s *subscriptions) reset() {
 
 // checkGrant closes the connection if grant does not allow its subscriptions.
 func (s *subscriptions) checkGrant(grant token.Grant) {
+	s.session.tracker.flushSoon()
 	if s.messages != nil && (grant.Role < token.Read || grant.Prefix != s.messages.Scope()) {
 		s.closeMessages()
 		s.session.conn.CloseAfterReplies()
@@ -278,6 +283,7 @@ func (s *subscriptions) checkGrant(grant token.Grant) {
 // feed queues the waiting messages. If the hub has closed the subscriber, it closes the connection,
 // which is how the client learns that it may have missed a message. It implements transport.Conn.Feed.
 func (s *subscriptions) feed() {
+	s.session.tracker.feed()
 	if s.messages != nil && s.messages.Receive(s.send) != nil {
 		s.messages.Close()
 		s.session.conn.CloseAfterReplies()

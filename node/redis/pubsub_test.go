@@ -236,6 +236,45 @@ func TestSentinelClientsReceiveNoApplicationTraffic(t *testing.T) {
 	lettuce.want("ping", `["pong" ""]`)
 }
 
+func TestPatternsReceiveWhatTheConnectionIsFor(t *testing.T) {
+	const lettuce, ioredis = "client setinfo lib-name Lettuce,", "client setinfo lib-name ioredis,"
+	for commands, want := range map[string]struct{ events, messages bool }{
+		"psubscribe *":                                      {false, true},
+		ioredis + "psubscribe *":                            {false, true},
+		ioredis + "psubscribe *-*":                          {false, true},
+		ioredis + "psubscribe [-+]sdown":                    {true, false},
+		ioredis + "auth snakes-sentinel x,psubscribe *":     {true, false},
+		lettuce + "psubscribe *":                            {true, false},
+		lettuce + "psubscribe **":                           {false, true},
+		lettuce + "select 1,psubscribe *":                   {false, true},
+		lettuce + "hello 3 auth snakes-data x,psubscribe *": {false, true},
+		"hello 3,psubscribe *":                              {true, true},
+	} {
+		t.Run(commands, func(t *testing.T) {
+			n, _ := startSentinel(t, newCluster(), nil)
+			client := n.dial()
+			for command := range strings.SplitSeq(commands, ",") {
+				client.want(command, "...")
+			}
+			if got := len(n.watcher.next()) > 0; got != want.events {
+				t.Errorf("receives Sentinel events: got %v, want %v", got, want.events)
+			}
+			n.dial().want("publish a-b x", map[bool]string{false: "0", true: "1"}[want.messages])
+		})
+	}
+}
+
+func TestClientReplyDoesNotSuppressSubscriptions(t *testing.T) {
+	n := newCluster().start(t, nil)
+	client := n.dial()
+	client.send("client reply skip")
+	client.want("subscribe a", `["subscribe" "a" 1]`, "ping", `["pong" ""]`, "unsubscribe", `["unsubscribe" "a" 0]`)
+	client.send("client reply off")
+	client.want("subscribe a", `["subscribe" "a" 1]`)
+	n.dial().want("publish a x", "1")
+	client.wantReplies(`["message" "a" "x"]`)
+}
+
 func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	n := newCluster().start(t, nil)
 	slow, fast := n.subscribe("c"), n.subscribe("c")

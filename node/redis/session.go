@@ -47,6 +47,7 @@ type session struct {
 
 	subscriptions subscriptions
 	outbox        outbox
+	tracker       tracker
 
 	sentinel sentinelSession
 	isLate   bool // opened while the node shuts down
@@ -83,6 +84,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	s.transaction = transaction{session: s, memory: s.requests.NewReservation()}
 	s.sentinel = sentinelSession{session: s}
 	s.subscriptions.session = s
+	s.tracker.session = s
 	s.conn.Feed = s.subscriptions.feed
 	s.conn.FeedFew = s.subscriptions.feedFew
 	s.env = command.Env{
@@ -118,6 +120,7 @@ func (s *session) release() {
 	s.releaseGrant()
 	s.server.watcher.remove(s)
 	s.subscriptions.closeMessages()
+	s.tracker.close()
 	s.transaction.reset()
 	s.executor.EndBatch()
 }

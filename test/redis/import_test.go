@@ -63,9 +63,15 @@ func describeKey(c *connection, key string) (content string, expires time.Time) 
 	read := map[string]request{
 		"string": {"GET", key}, "hash": {"HGETALL", key}, "set": {"SMEMBERS", key},
 		"zset": {"ZRANGE", key, "0", "-1", "WITHSCORES"}, "list": {"LRANGE", key, "0", "-1"}, "none": {"EXISTS", key},
+		"stream": {"XRANGE", key, "-", "+"},
 	}[replies[0].Text]
 	value := mustSend(c, read)[0]
 	parts := []string{value.Text}
+	if read[0] == "XRANGE" {
+		info := mustSend(c, request{"XINFO", "STREAM", key})[0].Items
+		at := slices.IndexFunc(info, func(r reply) bool { return r.Text == "last-generated-id" })
+		parts = append(parts, info[at+1].Text)
+	}
 	width := 1
 	if read[0] == "HGETALL" {
 		width = 2

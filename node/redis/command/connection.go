@@ -13,7 +13,8 @@ import (
 
 var errBadName = resp.Errorf("ERR Client names cannot contain spaces, newlines or special characters.")
 
-// auth executes AUTH [username] password. The password is a token, and the username is ignored.
+// auth executes AUTH [username] password. The password is a token, and the username can
+// declare a [Purpose].
 func auth(env *Env, args [][]byte) resp.Reply {
 	switch {
 	case len(args) > 3:
@@ -24,6 +25,9 @@ func auth(env *Env, args [][]byte) resp.Reply {
 	}
 	if err := env.Session.Authenticate(args[len(args)-1]); err != nil {
 		return errreply.ForRead(err)
+	}
+	if len(args) == 3 {
+		env.Client.Purpose = purposes[string(args[1])]
 	}
 	return resp.OK
 }
@@ -47,6 +51,7 @@ func hello(env *Env, args [][]byte) resp.Reply {
 			if err := env.Session.Authenticate(options[2]); err != nil {
 				return errreply.ForRead(err)
 			}
+			env.Client.Purpose = purposes[string(options[1])]
 			options = options[3:]
 		case isOption(options[0], "setname") && len(options) > 1:
 			name = string(options[1])
@@ -188,10 +193,13 @@ func client(env *Env, args [][]byte) resp.Reply {
 	case subcommand == "reply" && len(rest) == 1:
 		return c.setReplyMode(strings.ToLower(string(rest[0])))
 	case subcommand == "no-evict" && len(rest) == 1, subcommand == "no-touch" && len(rest) == 1: // snakes never evicts
-	case subcommand == "tracking" && len(rest) > 0 && isOption(rest[0], "off"):
+	case subcommand == "tracking" && len(rest) > 0:
+		return c.setTracking(rest[0], rest[1:])
+	case subcommand == "caching" && len(rest) == 1:
+		return c.setCaching(rest[0])
 	default:
 		return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'client|%.40s'. "+
-			"Supported subcommands are GETNAME, ID, INFO, KILL, LIST, REPLY, SETINFO and SETNAME.",
+			"Supported subcommands are CACHING, GETNAME, ID, INFO, KILL, LIST, REPLY, SETINFO, SETNAME and TRACKING.",
 			subcommand).Lacking(subcommandFeature(args))
 	}
 	return resp.OK

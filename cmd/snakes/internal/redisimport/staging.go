@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/node/keyfile"
 )
 
 const (
@@ -48,8 +48,8 @@ func (s *staging) flush(ctx context.Context) error {
 	members := s.record.members
 	s.record.members = nil
 	s.record.memory = 0
-	if !s.isOrdered() { // a chunk of neighbours rewrites few pages
-		slices.SortStableFunc(members, func(a, b member) int { return strings.Compare(a[0], b[0]) })
+	if !s.isOrdered() {
+		sortByPage(members)
 	}
 	for limit := len(members); len(members) > 0; {
 		n := 0
@@ -68,6 +68,24 @@ func (s *staging) flush(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// sortByPage makes each chunk change few pages of an atomic database. In the order of the source,
+// every member would rewrite a page of its own.
+func sortByPage(members []member) {
+	type ranked struct {
+		order  uint64
+		index  int // a member that was read twice keeps its later value
+		member member
+	}
+	all := make([]ranked, len(members))
+	for i, m := range members {
+		all[i] = ranked{keyfile.PageOrder(m[0]), i, m}
+	}
+	slices.SortFunc(all, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.order, b.order), a.index-b.index) })
+	for i, r := range all {
+		members[i] = r.member
+	}
 }
 
 // start chooses the temporary name. It begins like the key, so the same permissions apply.
