@@ -102,6 +102,7 @@ func (s *session) newAtomicCall(c *call, u *executor.Unit) *atomicCall {
 	}
 	if a.script != nil {
 		a.script.Publish = s.checkScriptMessages()
+		a.script.Inspector = s.newInspector()
 	}
 	u.ReadOnly = u.ReadOnly && isRead
 	for _, arg := range c.args {

@@ -140,8 +140,9 @@ func (a activity) Keyspace() map[int]disk.Usage {
 }
 
 // Stats implements command.Activity.
-func (a activity) Stats() command.Stats {
-	s := a.session.server
+func (a activity) Stats() command.Stats { return a.session.server.stats() }
+
+func (s *Server) stats() command.Stats {
 	traffic := s.Metrics.Applications.Total(metrics.ProtocolRedis)
 	stats := command.Stats{
 		Commands: traffic.Requests,

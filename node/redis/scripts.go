@@ -46,6 +46,7 @@ func (s scripts) Plan(args [][]byte) command.Plan {
 		call.Rejection = ""
 	}
 	call.Publish = s.checkScriptMessages()
+	call.Inspector = s.newInspector()
 	plan := s.bind(call)
 	if s.transaction.isOpen() && s.transaction.watch != nil && call.Key != nil {
 		s.transaction.names = s.transaction.names.With(call.Key)

@@ -159,6 +159,9 @@ func (s *session) Quit() { s.conn.CloseAfterReplies() }
 // Database implements command.Session.
 func (s *session) Database() command.Database { return listing{s.database(), s} }
 
+// IsAtomic implements command.Session.
+func (s *session) IsAtomic() (bool, error) { return s.isAtomic() }
+
 // ReserveReply implements command.Session.
 func (s *session) ReserveReply(n int64) error { return s.executor.ReserveReply(n) }
 

@@ -128,13 +128,8 @@ func (h *Hub) askAll(q query, timeout time.Duration) ([]answer, error) {
 
 // Count returns the number of subscribers of each channel on all members that respond.
 func (h *Hub) Count(scope string, kind Kind, channels [][]byte) ([]int, error) {
-	if len(channels) > maxCounted {
-		return nil, errkind.Errorf(errkind.ErrTooLarge, "One request can count at most %d channels.", maxCounted)
-	}
-	for _, name := range channels {
-		if err := CheckName(kind, string(name)); err != nil {
-			return nil, err
-		}
+	if err := checkCounted(kind, channels); err != nil {
+		return nil, err
 	}
 	answers, err := h.askAll(query{Subject: askCounts, Scope: scope, Kind: kind, Names: channels}, patience)
 	if err != nil {
@@ -164,4 +159,39 @@ func (h *Hub) List(scope string, kind Kind, pattern []byte) ([]string, error) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names), err
+}
+
+func checkCounted(kind Kind, channels [][]byte) error {
+	if len(channels) > maxCounted {
+		return errkind.Errorf(errkind.ErrTooLarge, "One request can count at most %d channels.", maxCounted)
+	}
+	for _, name := range channels {
+		if err := CheckName(kind, string(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CountEachLocal is Count for this node alone.
+func (h *Hub) CountEachLocal(scope string, kind Kind, channels [][]byte) ([]int, error) {
+	if err := checkCounted(kind, channels); err != nil {
+		return nil, err
+	}
+	return h.localCounts(scope, kind, channels), nil
+}
+
+// ListLocal is List for this node alone.
+func (h *Hub) ListLocal(scope string, kind Kind, pattern []byte) (names []string, _ error) {
+	if err := CheckName(Pattern, string(pattern)); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(h.ctx, patience)
+	defer cancel()
+	own, err := h.answer(ctx, query{Subject: askNames, Scope: scope, Kind: kind, Pattern: pattern})
+	for _, name := range own.Names {
+		names = append(names, string(name))
+	}
+	slices.Sort(names)
+	return names, err
 }

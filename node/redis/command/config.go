@@ -24,6 +24,7 @@ const (
 	slowThresholdSetting = "slowlog-log-slower-than"
 	slowLengthSetting    = "slowlog-max-len"
 	keyEventsSetting     = "notify-keyspace-events"
+	atomicSetting        = "atomic-database"
 )
 
 var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG SET for %s, %s and %s; "+
@@ -33,6 +34,8 @@ var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG S
 // config executes CONFIG GET and CONFIG SET.
 func config(env *Env, args [][]byte) resp.Reply {
 	switch {
+	case isOption(args[1], "get") && len(args) == 3 && isOption(args[2], atomicSetting):
+		return getAtomic(env)
 	case isOption(args[1], "get") && len(args) > 2:
 		return getConfig(env, args[2:])
 	case isOption(args[1], "set") && len(args) == 4 && isOption(args[2], keyEventsSetting):
@@ -66,6 +69,20 @@ func getConfig(env *Env, patterns [][]byte) resp.Reply {
 		}
 	}
 	return reply
+}
+
+// getAtomic executes CONFIG GET atomic-database, which 'snakes import' sends. Patterns do not select
+// this setting, because reading it can fail.
+func getAtomic(env *Env) resp.Reply {
+	isAtomic, err := env.Session.IsAtomic()
+	if err != nil {
+		return errreply.ForRead(err)
+	}
+	value := "no"
+	if isAtomic {
+		value = "yes"
+	}
+	return resp.Reply{Kind: resp.Map, Items: []resp.Reply{bulk(atomicSetting), bulk(value)}}
 }
 
 // setConfig executes CONFIG SET name value [name value ...] for the settings of the slow log. They apply

@@ -250,22 +250,31 @@ func unwatch(env *Env, _ [][]byte) resp.Reply  { return env.Transaction.Unwatch(
 const maxWait = time.Minute
 
 // wait executes WAIT numreplicas timeout. One of the nodes that have the write counts as the primary.
-func wait(env *Env, args [][]byte) resp.Reply { return awaitReplicas(env.Session, args[1], args[2]) }
+func wait(env *Env, args [][]byte) resp.Reply {
+	return awaitReplicas(env.Session.AwaitCopies, args[1], args[2])
+}
 
 // waitAOF executes WAITAOF numlocal numreplicas timeout. Every write is synced before it is
 // acknowledged, so the local count is always 1.
 func waitAOF(env *Env, args [][]byte) resp.Reply {
+	return awaitSynced(env.Session.AwaitCopies, 1, args)
+}
+
+// awaitFunc is the type of Session.AwaitCopies.
+type awaitFunc func(need int, timeout time.Duration) int
+
+func awaitSynced(await awaitFunc, localCopies int64, args [][]byte) resp.Reply {
 	if local, err := strconv.Atoi(string(args[1])); err != nil || local < 0 || local > 1 {
 		return resp.Errorf("ERR value is out of range, must be between 0 and 1")
 	}
-	replicas := awaitReplicas(env.Session, args[2], args[3])
+	replicas := awaitReplicas(await, args[2], args[3])
 	if replicas.Kind == resp.Error {
 		return replicas
 	}
-	return resp.List(resp.Number(1), replicas)
+	return resp.List(resp.Number(localCopies), replicas)
 }
 
-func awaitReplicas(s Session, replicas, milliseconds []byte) resp.Reply {
+func awaitReplicas(await awaitFunc, replicas, milliseconds []byte) resp.Reply {
 	need, err := strconv.ParseInt(string(replicas), 10, 32)
 	if err != nil || need < 0 {
 		return resp.Errorf("ERR value is out of range, must be positive")
@@ -279,6 +288,6 @@ func awaitReplicas(s Session, replicas, milliseconds []byte) resp.Reply {
 	case limit == 0 || limit > maxWait.Milliseconds():
 		limit = maxWait.Milliseconds()
 	}
-	copies := s.AwaitCopies(int(min(need+1, math.MaxInt32)), time.Duration(limit)*time.Millisecond)
+	copies := await(int(min(need+1, math.MaxInt32)), time.Duration(limit)*time.Millisecond)
 	return resp.Number(int64(copies - 1))
 }

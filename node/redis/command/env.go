@@ -65,6 +65,8 @@ type Session interface {
 	Quit()
 	// Database returns the selected database.
 	Database() Database
+	// IsAtomic reports whether the selected database is atomic.
+	IsAtomic() (bool, error)
 	// Flush deletes the keys of the selected database, or of all databases.
 	Flush(all bool) error
 	// ReadEach applies a read to each of the named keys, and returns the replies. Only a barrier may call it.

@@ -18,9 +18,14 @@ type PubSub interface {
 	Unsubscribe(kind pubsub.Kind, names [][]byte) resp.Reply
 	// IsSubscribed reports whether the connection has any subscription.
 	IsSubscribed() bool
-	// Count returns the number of subscribers of each channel in the cluster.
+	Channels
+}
+
+// Channels implements PUBSUB, for the cluster or for one node.
+type Channels interface {
+	// Count returns the number of subscribers of each channel.
 	Count(kind pubsub.Kind, channels [][]byte) ([]int, error)
-	// List returns the names that match pattern and have subscribers in the cluster.
+	// List returns the names that match pattern and have subscribers.
 	List(kind pubsub.Kind, pattern []byte) ([]string, error)
 }
 
@@ -106,7 +111,9 @@ func subscribedPong(args [][]byte) resp.Reply {
 }
 
 // inspectPubSub executes PUBSUB.
-func inspectPubSub(env *Env, args [][]byte) resp.Reply {
+func inspectPubSub(env *Env, args [][]byte) resp.Reply { return describeChannels(env.PubSub, args) }
+
+func describeChannels(hub Channels, args [][]byte) resp.Reply {
 	subcommand := lowerName(args[1])
 	rest := args[2:]
 	kind := pubsub.Channel
@@ -116,13 +123,13 @@ func inspectPubSub(env *Env, args [][]byte) resp.Reply {
 	switch subcommand {
 	case "channels", "shardchannels":
 		if len(rest) <= 1 {
-			return listChannels(env, kind, rest)
+			return listChannels(hub, kind, rest)
 		}
 	case "numsub", "shardnumsub":
-		return countSubscribers(env, kind, rest)
+		return countSubscribers(hub, kind, rest)
 	case "numpat":
 		if len(rest) == 0 {
-			return countPatterns(env)
+			return countPatterns(hub)
 		}
 	case "help":
 		return Help("PUBSUB", "CHANNELS [<pattern>]", "NUMPAT", "NUMSUB [<channel> ...]",
@@ -133,12 +140,12 @@ func inspectPubSub(env *Env, args [][]byte) resp.Reply {
 	return WrongArity("pubsub|" + subcommand)
 }
 
-func listChannels(env *Env, kind pubsub.Kind, patterns [][]byte) resp.Reply {
+func listChannels(hub Channels, kind pubsub.Kind, patterns [][]byte) resp.Reply {
 	pattern := []byte("*")
 	if len(patterns) > 0 {
 		pattern = patterns[0]
 	}
-	names, err := env.PubSub.List(kind, pattern)
+	names, err := hub.List(kind, pattern)
 	if err != nil {
 		return errreply.ForRead(err)
 	}
@@ -149,8 +156,8 @@ func listChannels(env *Env, kind pubsub.Kind, patterns [][]byte) resp.Reply {
 	return reply
 }
 
-func countSubscribers(env *Env, kind pubsub.Kind, channels [][]byte) resp.Reply {
-	counts, err := env.PubSub.Count(kind, channels)
+func countSubscribers(hub Channels, kind pubsub.Kind, channels [][]byte) resp.Reply {
+	counts, err := hub.Count(kind, channels)
 	if err != nil {
 		return errreply.ForRead(err)
 	}
@@ -161,8 +168,8 @@ func countSubscribers(env *Env, kind pubsub.Kind, channels [][]byte) resp.Reply 
 	return reply
 }
 
-func countPatterns(env *Env) resp.Reply {
-	patterns, err := env.PubSub.List(pubsub.Pattern, []byte("*"))
+func countPatterns(hub Channels) resp.Reply {
+	patterns, err := hub.List(pubsub.Pattern, []byte("*"))
 	if err != nil {
 		return errreply.ForRead(err)
 	}

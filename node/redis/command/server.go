@@ -24,8 +24,12 @@ type infoField struct {
 
 // info executes INFO [section ...]. Client libraries read the version and the loading state from it.
 func info(env *Env, args [][]byte) resp.Reply {
+	return formatInfo(infoSections(env.Node, env.Activity, serverMode(env.Sentinel)), args)
+}
+
+func formatInfo(sections []infoSection, args [][]byte) resp.Reply {
 	var text []byte
-	for _, s := range infoSections(env) {
+	for _, s := range sections {
 		selects := func(name []byte) bool {
 			return isOption(name, s.name) ||
 				isOption(name, "all") || isOption(name, "default") || isOption(name, "everything")
@@ -44,18 +48,18 @@ func info(env *Env, args [][]byte) resp.Reply {
 	return resp.Reply{Kind: resp.Verbatim, Text: text}
 }
 
-func infoSections(env *Env) []infoSection {
-	settings := env.Node.Settings()
-	status := env.Node.Status()
+func infoSections(node Node, totals Totals, mode string) []infoSection {
+	settings := node.Settings()
+	status := node.Status()
 	uptime := int64(time.Since(settings.Started).Seconds())
-	stats := env.Activity.Stats()
+	stats := totals.Stats()
 	return []infoSection{
 		{"Server", []infoField{
 			{"redis_version", RedisVersion},
 			{"server_name", "snakes"},
 			{"snakes_version", settings.Version},
 			{"snakes_node", status.Name},
-			{"redis_mode", serverMode(env.Sentinel)},
+			{"redis_mode", mode},
 			{"os", runtime.GOOS},
 			{"arch_bits", strconv.IntSize},
 			{"process_id", os.Getpid()},
@@ -69,7 +73,7 @@ func infoSections(env *Env) []infoSection {
 		{"Stats", statsFields(stats)},
 		{"Replication", []infoField{{"role", "master"}, {"connected_slaves", max(0, status.LiveMembers-1)}}},
 		{"Cluster", []infoField{{"cluster_enabled", 0}}},
-		{"Keyspace", keyspaceFields(env.Activity.Keyspace())},
+		{"Keyspace", keyspaceFields(totals.Keyspace())},
 	}
 }
 

@@ -22,6 +22,11 @@ type Activity interface {
 	Kill(ids []int64) int
 	// SlowLog returns the slow log of the node.
 	SlowLog() *slowlog.Log
+	Totals
+}
+
+// Totals are the counters in INFO.
+type Totals interface {
 	// Stats returns the totals of the node.
 	Stats() Stats
 	// Keyspace returns the usage of each database that has keys within the connection's scope.

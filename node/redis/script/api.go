@@ -157,6 +157,9 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	if reply.Kind == resp.Error {
 		return reply
 	}
+	if reply, ok := c.Inspect(s.Inspector, args); ok {
+		return s.repeatable(m, args, reply)
+	}
 	if reply, ok := c.CheckInScript(args); !ok {
 		return reply
 	}

@@ -25,6 +25,8 @@ type Call struct {
 	Rejection errreply.Error
 	// Publish replies to PUBLISH and SPUBLISH. The caller must set it before Bind.
 	Publish PublishFunc
+	// Inspector serves INFO and PUBSUB. The caller must set it before Bind too.
+	Inspector command.Inspector
 	// Reply and Messages are the results of the latest run that has finished. The caller publishes the
 	// messages once the writes of that run have been committed.
 	Reply    resp.Reply
