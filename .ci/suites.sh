@@ -69,6 +69,7 @@ system_cpu='
   test/deploy/release                   binaries
   test/clock                            cluster
   test/release                          cluster redis packaging
+  node/internal/atomicdb                cluster redis
   replication/model                     cluster
   disk                                  storage
   replication                           cluster

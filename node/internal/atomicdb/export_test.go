@@ -1,0 +1,16 @@
+package atomicdb
+
+// These methods let the model plant bugs in a round.
+
+// IgnoreNewerRecords lets the round reply without a commit, although it has read a record of a later head.
+func (tx *Tx) IgnoreNewerRecords() { tx.round.hasSeenNewer = false }
+
+// ForgetTrees prevents the garbage markers for the values that the round has replaced.
+func (tx *Tx) ForgetTrees() {
+	for _, it := range tx.round.dirty {
+		it.tree = ""
+	}
+}
+
+// ForgetHolds drops all holds.
+func (tx *Tx) ForgetHolds() { tx.round.next.holds = nil }

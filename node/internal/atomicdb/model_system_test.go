@@ -1,0 +1,45 @@
+//go:build system
+
+package atomicdb_test
+
+import (
+	"testing"
+
+	"github.com/protocol7/snakes/test/seed"
+)
+
+func TestModelAtLength(t *testing.T) { runModel(t, 10) }
+
+var plantedBugs = []struct {
+	bug      bug
+	scenario func(*world)
+	causes   anomaly
+}{
+	{uncommittedWriteBack, runTransactions, notSerializable},
+	{lateWriteBackWins, runTransactions, notSerializable},
+	{noDeadline, runLateWriteBack, notSerializable},
+	{trimsTooEarly, runTransactions, notSerializable},
+	{unconfirmedRead, runTransactions, notSerializable},
+	{mixedRead, runTransactions, notSerializable},
+	{repeatedCommit, runTransactions, notSerializable},
+	{expiryOutsideHead, runExpiry, wrongExpiry},
+	{uncountedWrite, runLifecycle, lostWrite},
+	{noGarbageMarker, runTransactions, leftover},
+	{noHold, runQueue, lostJob},
+}
+
+func TestModelFindsPlantedBugs(t *testing.T) {
+	for _, planted := range plantedBugs {
+		t.Run(string(planted.bug), func(t *testing.T) {
+			run := 0
+			for n := range seed.Series(300) {
+				run++
+				if detail := simulate(t, n, planted.scenario, planted.bug, map[string]int{})[planted.causes]; detail != "" {
+					t.Logf("run %d: %.200s", run, detail)
+					return
+				}
+			}
+			t.Errorf("%q was not found in %d runs", planted.causes, run)
+		})
+	}
+}

@@ -1,0 +1,105 @@
+package atomicdb_test
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/replication"
+)
+
+// bug is a planted bug, or "".
+type bug string
+
+const (
+	uncommittedWriteBack bug = "A2 an unknown outcome counts as a commit"
+	lateWriteBackWins    bug = "A2 a write-back takes the current time as its version"
+	noDeadline           bug = "A2 a write-back has no deadline"
+	trimsTooEarly        bug = "A3 a failed write-back is trimmed"
+	unconfirmedRead      bug = "A3 local records are not confirmed"
+	mixedRead            bug = "A4 a newer record forces no commit"
+	repeatedCommit       bug = "A5 an unknown outcome is retried"
+	expiryOutsideHead    bug = "A6 records expire without a transaction"
+	uncountedWrite       bug = "A7 a creation does not wait for ordinary writes"
+	noGarbageMarker      bug = "A8 a dropped tree gets no marker"
+	noHold               bug = "a pop is not held"
+)
+
+func (b bug) afterRun(tx *atomicdb.Tx) {
+	switch b {
+	case mixedRead:
+		tx.IgnoreNewerRecords()
+	case noGarbageMarker:
+		tx.ForgetTrees()
+	case noHold:
+		tx.ForgetHolds()
+	}
+}
+
+func (b bug) expireRecords(w *world) {
+	if b != expiryOutsideHead {
+		return
+	}
+	p := w.pick()
+	for key := range p.memory.ScanExpiring(time.Now().UnixMilli()) {
+		_, _ = p.Write(p.life, replication.Write{Key: key, Delete: true}) // the next call retries
+	}
+}
+
+// coordinator adds pauses and planted bugs between the steps of the protocol.
+type coordinator struct{ *process }
+
+func (c coordinator) Get(ctx context.Context, key string, l replication.Level) (replication.Record, replication.Receipt, error) {
+	defer c.pause()
+	return c.Node.Get(ctx, key, l)
+}
+
+func (c coordinator) Write(ctx context.Context, w replication.Write) (replication.Receipt, error) {
+	ctx = replication.EnsureDeadline(ctx)
+	if c.w.strikes(2) {
+		time.Sleep(c.w.upTo(3 * time.Second))
+	}
+	return c.Node.Write(ctx, w)
+}
+
+func (c coordinator) UpdateUnbatched(
+	ctx context.Context, key string, l replication.Level, change func(replication.Record) (replication.Record, bool),
+) (replication.Receipt, error) {
+	defer c.pause()
+	result, err := c.Node.UpdateUnbatched(ctx, key, l, change)
+	switch {
+	case isUnknown(err) && c.w.bug == uncommittedWriteBack:
+		return result, nil
+	case isUnknown(err) && c.w.bug == repeatedCommit:
+		return c.Node.UpdateUnbatched(ctx, key, l, change)
+	}
+	return result, err
+}
+
+func (c coordinator) Confirm(ctx context.Context, known []replication.KeyVersion) ([]replication.Record, error) {
+	if c.w.bug == unconfirmedRead {
+		return nil, nil
+	}
+	c.pause()
+	return c.Node.Confirm(ctx, known)
+}
+
+func (c coordinator) WriteBack(ctx context.Context, records []replication.Record, l replication.Level) (replication.Receipt, error) {
+	c.pause()
+	time.Sleep(time.Duration(c.writeBackPause.Swap(0)))
+	switch c.w.bug {
+	case noDeadline:
+		ctx = replication.EnsureDeadline(context.Background())
+	case lateWriteBackWins:
+		records = slices.Clone(records)
+		for i := range records {
+			records[i].Version.Wall = max(records[i].Version.Wall, c.clock.Next().Wall)
+		}
+	}
+	result, err := c.Node.WriteBack(ctx, records, l)
+	if c.w.bug == trimsTooEarly {
+		err = nil
+	}
+	return result, err
+}

@@ -1,0 +1,263 @@
+package atomicdb_test
+
+import (
+	"context"
+	"io/fs"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/membership/roster"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/storetest"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// tombstoneAge exceeds the deadline of a request plus the delay of a message.
+const tombstoneAge = 20 * time.Second
+
+// machine is what survives a crash.
+type machine struct {
+	id     string
+	memory storetest.Memory
+	state  sync.Map
+	floor  version.Timestamp
+	skew   atomic.Int64
+}
+
+func (m *machine) now() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
+
+// process is one run of a node.
+type process struct {
+	*machine
+	*replication.Node
+	w         *world
+	clock     *version.Clock
+	ledger    *roster.Ledger
+	members   *members
+	databases *atomicdb.Databases
+	router    atomicdb.Router
+	// writeBackPause delays the next write-back.
+	writeBackPause atomic.Int64
+
+	life   context.Context
+	cancel context.CancelFunc
+	power  sync.Mutex // orders writes to the machine before the crash
+}
+
+// start starts a process. If the machine is new, it joins the cluster of r.
+func (w *world) start(m *machine, r roster.Roster) *process {
+	p := &process{machine: m, w: w, clock: version.NewClock(m.now, m.floor)}
+	p.life, p.cancel = context.WithCancel(context.Background())
+	p.members = &members{p: p, peers: make(map[string]status)}
+	v := volume{&m.memory, p}
+	saved, _ := v.LoadState("roster") // nil on a new machine
+	p.ledger = must(roster.Open(roster.Config{
+		Self: m.id, Saved: saved,
+		Save:    func(b []byte) error { return v.SaveState("roster", b) },
+		Changed: func() { p.members.update(func() {}) },
+	}))
+	if saved == nil {
+		must(0, p.ledger.Join(roster.Roster{}, r))
+	}
+	p.members.update(func() {})
+	p.Node = must(replication.New(replication.Config{
+		Store: v, State: v, Members: p.members, Peers: peers{p}, Clock: p.clock, Origin: w.serial.Add(1),
+		Now: m.now, Uptime: func() time.Duration { return time.Since(w.began) }, Boot: "1", TombstoneAge: tombstoneAge,
+		OnRollback: func(err error) { w.report(stuck, "a node suspects an old copy of its data: %v", err) },
+	}))
+	p.databases = atomicdb.New(atomicdb.Config{
+		Coordinator: coordinator{p}, Replica: p.Replica, CacheBytes: int64(w.draw(3)) << 12, MaxValue: 1 << 20,
+		CheckMembers:     func() error { return nil },
+		HasNotifications: func(string) bool { return false },
+		Redeliver:        push,
+		Logger:           hclog.NewNullLogger(),
+	})
+	p.router = atomicdb.Router{Backend: coordinator{p}, Databases: p.databases}
+	w.locked(func() { w.processes[m.id] = p })
+	w.background.Go(func() {
+		var loops sync.WaitGroup
+		loops.Go(func() { p.Run(p.life) })
+		loops.Go(func() { p.databases.Run(p.life) })
+		loops.Wait()
+		p.databases.Close()
+		p.Close()
+	})
+	return p
+}
+
+func (p *process) crash() {
+	p.w.locked(func() { delete(p.w.processes, p.id) })
+	p.power.Lock()
+	defer p.power.Unlock()
+	p.cancel()
+	p.floor = p.clock.Last()
+	p.memory.LosePromises(p.w.upTo(250 * time.Millisecond))
+}
+
+func (p *process) hasCrashed() bool { return p.life.Err() != nil }
+
+// pause sometimes suspends the caller, for up to the time in which a tombstone is written and collected.
+func (p *process) pause() {
+	switch w := p.w; {
+	case w.strikes(300):
+		_ = sleep.For(p.life, w.upTo(3*tombstoneAge))
+	case w.strikes(8):
+		time.Sleep(w.upTo(time.Second))
+	}
+}
+
+// volume is the store of one process. It rejects writes after the crash.
+type volume struct {
+	*storetest.Memory
+	p *process
+}
+
+func (v volume) write(f func() error) error {
+	v.p.power.Lock()
+	defer v.p.power.Unlock()
+	if v.p.hasCrashed() {
+		return replication.ErrReadOnly
+	}
+	return f()
+}
+
+func (v volume) writeAll(count int, f func() outcomes) (all outcomes) {
+	time.Sleep(v.p.w.upTo(5 * time.Millisecond))
+	err := v.write(func() error {
+		all = f()
+		return nil
+	})
+	if err != nil {
+		return slices.Repeat(outcomes{{Err: err}}, count)
+	}
+	return all
+}
+
+func (v volume) Apply(records []replication.Record) outcomes {
+	return v.writeAll(len(records), func() outcomes { return v.Memory.Apply(records) })
+}
+
+func (v volume) Adopt(r replication.Record) replication.Outcome {
+	return v.writeAll(1, func() outcomes { return outcomes{v.Memory.Adopt(r)} })[0]
+}
+
+func (v volume) PromiseAll(requests []replication.PromiseRequest) outcomes {
+	return v.writeAll(len(requests), func() outcomes { return v.Memory.PromiseAll(requests) })
+}
+
+func (v volume) Unite(s *seen.Set) error {
+	return v.write(func() error { return v.Memory.Unite(s) })
+}
+
+func (v volume) Drop(key string, at version.Version) (isDropped bool, err error) {
+	v.p.w.count("collected tombstones")
+	err = v.write(func() error {
+		isDropped, err = v.Memory.Drop(key, at)
+		return err
+	})
+	return isDropped, err
+}
+
+func (v volume) LoadState(name string) ([]byte, error) {
+	if b, found := v.p.state.Load(name); found {
+		return slices.Clone(b.([]byte)), nil
+	}
+	return nil, fs.ErrNotExist
+}
+
+func (v volume) SaveState(name string, b []byte) error {
+	return v.write(func() error {
+		v.p.state.Store(name, slices.Clone(b))
+		return nil
+	})
+}
+
+func (v volume) RemoveState(name string) error {
+	return v.write(func() error {
+		v.p.state.Delete(name)
+		return nil
+	})
+}
+
+// status is what gossip reports about a node.
+type status struct{ isLive, isSynced, isMember bool }
+
+// members implements replication.Members with a real roster and simulated gossip.
+type members struct {
+	p    *process
+	view atomic.Pointer[replication.View]
+
+	mu    sync.Mutex // guards the fields below
+	self  status
+	peers map[string]status
+}
+
+// update applies change and publishes a new view.
+func (m *members) update(change func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change()
+	known := m.p.ledger.Knowledge()
+	isMember := known.Roster.Has(m.p.id)
+	// A promoted learner must catch up again.
+	m.self = status{isLive: true, isSynced: m.self.isSynced && isMember == m.self.isMember, isMember: isMember}
+	m.peers[m.p.id] = m.self
+	view := replication.View{Self: m.p.id, Cluster: known.Roster.Cluster}
+	for _, r := range m.p.ledger.Rosters() {
+		view.Rosters = append(view.Rosters, r.Members())
+	}
+	ids := slices.Concat(known.Roster.Members(), known.Learners, []string{m.p.id})
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		s := m.peers[id]
+		view.Members = append(view.Members, replication.Member{
+			ID: id, Name: id, Live: s.isLive, Synced: s.isSynced && (s.isMember || !known.Roster.Has(id)),
+		})
+	}
+	m.view.Store(replication.NewView(view, m.view.Load()))
+}
+
+func (m *members) status() status {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.self
+}
+
+func (m *members) setLive(id string, isLive bool) {
+	if member, isKnown := m.View().Member(id); isKnown && member.Live != isLive {
+		m.update(func() {
+			s := m.peers[id]
+			s.isLive = isLive
+			m.peers[id] = s
+		})
+	}
+}
+
+// hear receives the gossip of another process.
+func (m *members) hear(from *process) {
+	if m.p.ledger.Stamp() != from.ledger.Stamp() {
+		_ = m.p.ledger.Merge(from.ledger.Knowledge()) // fails after a crash
+	}
+	_ = m.Enroll(from.id) // likewise
+	s := from.members.status()
+	m.mu.Lock()
+	isNew := m.peers[from.id] != s
+	m.mu.Unlock()
+	if isNew {
+		m.update(func() { m.peers[from.id] = s })
+	}
+}
+
+func (m *members) View() *replication.View                { return m.view.Load() }
+func (m *members) Failed(id string, _ time.Time, _ error) { m.setLive(id, false) }
+func (m *members) Responded(id string)                    { m.setLive(id, true) }
+func (m *members) SetSynced(isSynced bool)                { m.update(func() { m.self.isSynced = isSynced }) }
+
+func (m *members) Enroll(id string) error { return m.p.ledger.Enroll(m.p.ledger.Roster().Cluster, id) }
