@@ -1,0 +1,23 @@
+package contents
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client/history"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// CreateAtomic makes a database atomic, and returns an endpoint of n that selects it.
+func CreateAtomic(t testing.TB, n *cluster.Node, database int) history.Endpoint {
+	t.Helper()
+	cluster.Await(t, time.Minute, "the database is atomic", func() error {
+		return n.Do(http.MethodPut, fmt.Sprintf("/-/databases/%d?atomic=true", database), "").Expect(http.StatusOK)
+	})
+	e := EndpointOf(n)
+	e.Redis.Database = database
+	t.Cleanup(e.Redis.Close)
+	return e
+}
