@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +26,9 @@ var ErrNotSent = errors.New("no connection")
 
 // Pool holds the idle Redis connections to one node. The zero value is ready to use.
 type Pool struct {
+	// Database is the database that the connections select.
+	Database int
+
 	mu   sync.Mutex
 	idle []*redis.Conn
 }
@@ -163,6 +167,12 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 	if e.Token != "" {
 		_ = c.SetDeadline(time.Now().Add(requestTimeout))
 		if _, err := c.Do("AUTH", e.Token); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
+	if e.Redis != nil && e.Redis.Database != 0 {
+		_ = c.SetDeadline(time.Now().Add(requestTimeout))
+		if _, err := c.Do("SELECT", strconv.Itoa(e.Redis.Database)); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}

@@ -31,6 +31,10 @@ const (
 	AppliedTwice Anomaly = "applied twice"
 	// NotLinearizable is a history of one key that has no valid sequential order.
 	NotLinearizable Anomaly = "not linearizable"
+	// NotSerializable is a history of transactions that has no valid sequential order.
+	NotSerializable Anomaly = "not serializable"
+	// WrongTotal is a sum of balances that transfers have changed.
+	WrongTotal Anomaly = "wrong total"
 	// ServedByMinority is a quorum operation that succeeded on a node without a majority.
 	ServedByMinority Anomaly = "served by a minority"
 	// BrokenLock is a lock that had two holders, was lost early, or reused a fencing token.

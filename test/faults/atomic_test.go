@@ -1,0 +1,130 @@
+//go:build system
+
+package faults
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client/history"
+	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/contents"
+)
+
+// auditBackup returns the total of the accounts, the number of transactions that are only in the lists or only
+// in the hash, and the number of all appending transactions.
+const auditBackup = `local total, torn, count, seen = 0, 0, 0, {}
+	for _, key in ipairs(redis.call('keys', 'account*')) do total = total + redis.call('get', key) end
+	for _, key in ipairs(redis.call('keys', 'list*')) do
+		for _, element in ipairs(redis.call('lrange', key, 0, -1)) do seen[string.match(element, '%d+')] = true end
+	end
+	for id in pairs(seen) do
+		count = count + 1
+		torn = torn + 1 - redis.call('hexists', 'ids', id)
+	end
+	return {total, torn + math.abs(redis.call('hlen', 'ids') - count), count}`
+
+// TestAtomicDatabaseUnderFaults runs the workload of 'snakes check --atomic-db', and restores the backups that
+// it takes meanwhile.
+func TestAtomicDatabaseUnderFaults(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][]string{
+		{"frozen node", "kill -9 of one", "short pauses", "kill -9 of all", "wiped disk"},
+		{"one node partitioned", "one node partitioned"},
+		{"power cut of one", "power cut of all"},
+	} {
+		t.Run(strings.ReplaceAll(names[0], " ", "-"), func(t *testing.T) {
+			t.Parallel()
+			s := newTestbed(t, faultNamed(t, names[0]), cluster.Options{})
+			s.load = new(history.Clients) // no other requests are pending
+			load := &history.Transactions{Pause: 100 * time.Millisecond, Seed: *seed}
+			for _, n := range s.Nodes() {
+				load.Nodes = append(load.Nodes, contents.CreateAtomic(t, n, 9))
+			}
+			backups := s.runTransactions(t, load, names)
+			s.Await(time.Minute, "the final state can be read", func() error {
+				wrong, err := load.Check(load.Nodes[0])
+				if len(wrong) > 0 {
+					t.Fatalf("seed %d: %s", *seed, history.Summary(wrong))
+				}
+				return err
+			})
+			checkAtomicBackups(t, backups)
+			t.Logf("%d transactions and %d backups under %q", load.Succeeded(), len(backups), names)
+		})
+	}
+}
+
+// runTransactions injects the faults in turn. It returns the files of the backups, which it takes during each
+// fault if a majority remains, and after it.
+func (s *testbed) runTransactions(t *testing.T, load *history.Transactions, faults []string) (backups []string) {
+	random := rand.New(rand.NewPCG(*seed, 1))
+	backUp := func(nodes []int) {
+		target := load.Succeeded() + 40
+		s.Await(2*time.Minute, "transactions succeed", func() error {
+			if n := load.Succeeded(); n < target {
+				return fmt.Errorf("%d of %d have succeeded", n, target)
+			}
+			return nil
+		})
+		file := filepath.Join(t.TempDir(), "backup")
+		runUntilSuccess(t, s.Node(nodes[random.IntN(len(nodes))]), "backup", file, "--db", "9")
+		backups = append(backups, file)
+	}
+	load.Start()
+	defer load.Stop()
+	backUp(s.allBut())
+	for _, name := range faults {
+		f := faultNamed(t, name)
+		active := f.inject(s, random)
+		held := time.After(draw(random, f.hold))
+		if len(active.victims) == 1 {
+			backUp(s.allBut(active.victims...))
+		}
+		<-held
+		active.heal()
+		s.AwaitMembers(2 * time.Minute)
+		backUp(s.allBut())
+	}
+	return backups
+}
+
+func runUntilSuccess(t *testing.T, n *cluster.Node, args ...string) {
+	t.Helper()
+	cluster.Await(t, 2*time.Minute, "snakes "+args[0], func() error {
+		output, err := n.Exec(cluster.Binary(t), append(args, "--server", n.Addr())...)
+		if err != nil {
+			t.Logf("snakes %s: %v: %s", args[0], err, output)
+		}
+		return err
+	})
+}
+
+func checkAtomicBackups(t *testing.T, backups []string) {
+	n := cluster.Start(t, 1).Node(0)
+	e := contents.CreateAtomic(t, n, 9)
+	previous := 0
+	for i, file := range backups {
+		runUntilSuccess(t, n, "restore", file, "--replace")
+		var total, torn, count int
+		cluster.Await(t, time.Minute, "the restored database can be read", func() error {
+			reply, err := e.Do("EVAL", auditBackup, "0")
+			if err == nil {
+				_, err = fmt.Sscan(string(reply), &total, &torn, &count)
+			}
+			return err
+		})
+		if total != 0 || torn != 0 || count < previous {
+			t.Errorf("backup %d has the total %d and %d torn of %d transactions, want 0, 0 and at least %d",
+				i, total, torn, count, previous)
+		}
+		previous = count
+	}
+	if previous == 0 {
+		t.Error("the last backup is empty")
+	}
+}
