@@ -254,7 +254,10 @@ func (tx *Tx) Watch(key string) Watch {
 	it := tx.load(key)
 	r := tx.round
 	w := Watch{key: key, exists: exists, stamp: it.stamp, asOf: max(r.base.stamp, it.stamp)}
-	if it.writtenBy == tx.serial { // it has just expired
+	if it.isHidden { // otherwise the sweep's tombstone would look like a client's write
+		tx.write(it, Value{})
+	}
+	if it.writtenBy == tx.serial { // it has just got a tombstone
 		tx.finish()
 		tx.written = nil
 		w.asOf = it.stamp
