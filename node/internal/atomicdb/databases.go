@@ -69,6 +69,7 @@ type Databases struct {
 	cached      atomic.Int64 // bytes in all caches
 	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
 	rangeWrites atomic.Int64 // ordinary writes in flight that may concern any database
+	wallOffset  wallOffset
 
 	mu      sync.Mutex // guards lanes, and orders running.Go before running.Wait
 	lanes   map[int]*lane

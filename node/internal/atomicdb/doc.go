@@ -47,6 +47,8 @@
 //   - A8: every tree belongs to a key or has a garbage marker, which is committed with the change that
 //     has dropped the tree.
 //
+// The model in model_test.go checks these invariants under faults, and finds a planted bug for A2 to A8.
+//
 // # Goroutines
 //
 // [Databases.Run] starts one goroutine for the maintenance of each database. A lane starts with its first

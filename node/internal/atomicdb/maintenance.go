@@ -30,6 +30,7 @@ func (d *Databases) Run(ctx context.Context) {
 	defer running.Wait()
 	var maintained sync.Map
 	for sleep.For(ctx, tickInterval) == nil {
+		d.wallOffset.update(d.cfg.Replica)
 		for _, number := range d.Local() {
 			l := d.lane(number)
 			if _, isRunning := maintained.LoadOrStore(number, true); !isRunning && l != nil {

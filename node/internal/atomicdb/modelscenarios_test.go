@@ -210,8 +210,8 @@ func runFastClocks(w *world) {
 			p.skew.Store(int64(time.Hour))
 		}
 		t := &atomicdb.Transaction{Run: func(tx *atomicdb.Tx) error { return push(tx, queueKey, nil, 0) }}
-		for range 60 {
-			time.Sleep(250 * time.Millisecond)
+		for range 120 {
+			time.Sleep(time.Second)
 			all[0].databases.Execute(context.Background(), database, []*atomicdb.Transaction{t})
 			w.count("transactions")
 		}

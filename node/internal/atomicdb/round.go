@@ -143,7 +143,7 @@ func (r *round) discard() {
 func (r *round) runPass() error {
 	r.discard()
 	r.pass = pass{next: r.base.successor(1+rand.Uint64N(math.MaxUint64), r.cfg.Replica.Origin())}
-	r.next.stamp = max(r.base.stamp, r.cfg.Replica.Clock.Next().Wall)
+	r.next.stamp = r.firstStamp(r.base)
 	for key, e := range r.base.entries {
 		if !r.writeBacks.isStored(key, e) {
 			r.headBytes += e.size(key)
