@@ -30,7 +30,8 @@ func (s *scenarios) renewKey(ctx context.Context, server int) {
 	}()
 	for isFirst := true; ctx.Err() == nil; isFirst = false {
 		sent := time.Now()
-		if _, err := s.endpoints[server].Do("SET", key, "held", "PX", ttl); err != nil || !isFirst && !s.mustExist(key) {
+		_, err := s.endpoints[server].Do("SET", key, "held", "PX", ttl)
+		if err != nil || !isFirst && !s.mustExist(key) {
 			return
 		}
 		s.mu.Lock()
