@@ -44,7 +44,7 @@ func TestAFullClusterDrainsAndFlushesAnAtomicDatabase(t *testing.T) {
 		for ; err == nil; err = db.Do(t.Context(), push...).Err() {
 			rejections = 0
 		}
-		if strings.HasPrefix(err.Error(), "OOM ") {
+		if strings.Contains(err.Error(), "are full. Nothing was written.") {
 			rejections++
 			time.Sleep(time.Second) // a full node looks for space once a second
 		}
