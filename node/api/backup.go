@@ -166,7 +166,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		dryRun:    options.DryRun,
 	}
 	from, err := backup.NewReader(in)
-	if err == nil && scope.IsAll() && from.Header().ClusterID == a.Cluster.Snapshot().ClusterID {
+	if err == nil && !options.AsNew && scope.IsAll() && from.Header().ClusterID == a.Cluster.Snapshot().ClusterID {
 		err = restore.CatchUp(r.Context(), from.Seen())
 	}
 	if err == nil {
