@@ -49,7 +49,7 @@ const (
 )
 
 const multiKeyUsage = "non-atomic lets Redis scripts, COPY and the STORE commands use several keys, without " +
-	"atomicity or rollback; this is unsafe for locks, semaphores and queues"
+	"atomicity or rollback; this is unsafe for locks, semaphores and queues, so prefer an atomic database"
 
 // newMultiKeyFlag returns the value of --multi-key.
 func newMultiKeyFlag() choice { return choice{"reject", []string{"reject", "non-atomic"}} }
@@ -153,10 +153,11 @@ func (l *byteLimit) Set(text string) error {
 		*l = 0
 		return nil
 	}
-	if (*byteSize)(l).Set(text) != nil {
-		return errors.New("must be a size such as 1048576, 512KiB, 1MiB or 10MB, or 0 for no limit")
+	err := (*byteSize)(l).Set(text)
+	if err == nil || errors.Is(err, textfile.ErrUnknownUnit) {
+		return err
 	}
-	return nil
+	return errors.New("must be a size such as 1048576, 512KiB, 1MiB or 10MB, or 0 for no limit")
 }
 
 // positiveCount is a flag that takes a number of at least 1. Zero means unset.

@@ -20,6 +20,9 @@ var commandGroups = []struct{ title, names string }{
 	{"Other", "demo secret token completion man version"},
 }
 
+// helpWidth is the column at which the descriptions of flags wrap.
+const helpWidth = 100
+
 // commonFlags are the flags of a node that most nodes need.
 var commonFlags = strings.Fields("port data join secret-file token-file keys name")
 
@@ -46,9 +49,11 @@ func describeRoot(root *cobra.Command) {
 		}
 	})
 	root.Annotations = map[string]string{
-		commandList: listCommands(root), commonFlagList: common.FlagUsages(), otherFlagList: others.FlagUsages(),
+		commandList:    listCommands(root),
+		commonFlagList: common.FlagUsagesWrapped(helpWidth),
+		otherFlagList:  others.FlagUsagesWrapped(helpWidth),
 	}
-	root.SetUsageTemplate(usageTemplate)
+	root.SetUsageTemplate(fmt.Sprintf(usageTemplate, helpWidth))
 }
 
 // listCommands lists the commands of root by group, one per line.
@@ -90,7 +95,7 @@ func rejectUnknownHelpTopics(root *cobra.Command) {
 
 // usageTemplate matches cobra's template, except for the root command. Its help shows the commands
 // before the examples, and divides the flags into common node flags, other node flags and client
-// flags.
+// flags. It is a format string that takes the width.
 const usageTemplate = `Usage:
 {{- if .HasParent}}
   {{.UseLine}}
@@ -109,12 +114,12 @@ Commands:
 {{- if .HasAvailableLocalFlags}}
 
 Flags:
-{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}
+{{.LocalFlags.FlagUsagesWrapped %[1]d | trimTrailingWhitespaces}}
 {{- end}}
 {{- if and .HasAvailableInheritedFlags (not .Annotations)}}
 
 Client flags:
-{{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}
+{{.InheritedFlags.FlagUsagesWrapped %[1]d | trimTrailingWhitespaces}}
 {{- end}}
 {{- else}}
   snakes [flags]            run a node
@@ -125,13 +130,13 @@ Client flags:
 Examples:
 {{.Example}}
 
-Common node flags (every node flag has an environment variable, such as SNAKES_SECRET_FILE for --secret-file):
+Common node flags (every node flag has an environment variable, such as SNAKES_SECRET_FILE):
 {{index .Annotations "common flags" | trimTrailingWhitespaces}}
 
 Other node flags:
 {{index .Annotations "other flags" | trimTrailingWhitespaces}}
 
 Client flags:
-{{.PersistentFlags.FlagUsages | trimTrailingWhitespaces}}
+{{.PersistentFlags.FlagUsagesWrapped %[1]d | trimTrailingWhitespaces}}
 {{- end}}
 `

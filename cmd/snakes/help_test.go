@@ -112,8 +112,41 @@ func TestTheFirstScreenOfHelpHasWhatPeopleNeedFirst(t *testing.T) {
 func TestHelpStatesTheRealDefaultOfKeys(t *testing.T) {
 	for _, args := range [][]string{{"--help"}, {"demo", "--help"}} {
 		help := runHere(context.Background(), strings.NewReader(""), args...).stdout
-		if !strings.Contains(help, "(default: plain for HTTP clients, any for Redis clients)\n") {
-			t.Errorf("%v: got no line that ends with the default of --keys:\n%s", args, help)
+		unwrapped := strings.Join(strings.Fields(help), " ")
+		if !strings.Contains(unwrapped, "(default: plain for HTTP clients, any for Redis clients) -") {
+			t.Errorf("%v: got no description that ends with the default of --keys:\n%s", args, help)
+		}
+	}
+}
+
+func TestHelpIsReadableInATerminal(t *testing.T) {
+	const maxColumns = 120 // examples are not wrapped
+	for path := range everyCommand(t) {
+		args := append(strings.Fields(path)[1:], "--help")
+		help := runHere(context.Background(), strings.NewReader(""), args...).stdout
+		for line := range strings.SplitSeq(help, "\n") {
+			if len(line) > maxColumns {
+				t.Errorf("%s: got a line of %d columns: %s", path, len(line), line)
+			}
+		}
+		if strings.Contains(strings.Join(strings.Fields(help), " "), "(default default)") {
+			t.Errorf("%s: the help contains (default default)", path)
+		}
+	}
+}
+
+func TestInvalidSizesNameTheCause(t *testing.T) {
+	for flag, want := range map[string]string{
+		"--max-value=1G":             "must have one of the units",
+		"--sync-limit=10M":           "must have one of the units",
+		"--max-value=1GB":            "between 1 byte and 64 MiB",
+		"--max-value=1.5MiB":         "must be a whole number",
+		"--max-value=0":              "must be a positive size",
+		"--max-value=99999999999GiB": "is too large",
+	} {
+		got := runHere(context.Background(), strings.NewReader(""), "--data", t.TempDir(), "--port=0", flag)
+		if got.code != 2 || !strings.Contains(got.stderr, want) {
+			t.Errorf("%s: got exit code %d and %q, want 2 and %q", flag, got.code, got.stderr, want)
 		}
 	}
 }

@@ -27,7 +27,7 @@ type nodeCommand struct {
 	logFormat choice
 	keys      choice
 	multiKey  choice
-	level     choice         // the default consistency level
+	level     choice         // the default consistency level; empty means "default"
 	flags     *pflag.FlagSet // the flags that have an environment variable
 }
 
@@ -35,7 +35,7 @@ func newNodeCommand(p program) *nodeCommand {
 	return &nodeCommand{
 		program: p, cfg: node.Config{MaxValue: node.DefaultMaxValue, CheckpointBytes: node.DefaultCheckpointBytes},
 		logLevel: newLogLevelFlag("info"), logFormat: choice{"text", []string{"text", "json"}}, keys: newKeysFlag(),
-		level: choice{"default", []string{"default", "quorum"}}, multiKey: newMultiKeyFlag(),
+		level: choice{"", []string{"default", "quorum"}}, multiKey: newMultiKeyFlag(),
 		flags: pflag.NewFlagSet("snakes", pflag.ContinueOnError),
 	}
 }
@@ -89,7 +89,7 @@ func (n *nodeCommand) addNetworkFlags() {
 		"intended `NUMBER` of members, at least 3: new nodes replace members that are down, "+
 			"and surplus members are removed when they go down")
 	f.Var(&n.level, "default-consistency", "consistency level of HTTP requests without r or w, and of Redis writes; "+
-		"quorum does not wait for a distant node")
+		"quorum does not wait for a distant node (default: all live members, and at least a majority)")
 	f.StringVar(&n.cfg.SecretFile, "secret-file", "",
 		"`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; "+
 			"reloaded when it changes")
@@ -109,7 +109,7 @@ func (n *nodeCommand) addNetworkFlags() {
 func (n *nodeCommand) addStorageFlags() {
 	f := n.flags
 	f.StringVarP(&n.cfg.Data, "data", "d", node.DefaultData, "data `DIRECTORY`; each node needs its own")
-	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value", "maximum size of a value")
+	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value", "maximum size of a value, up to 64MiB")
 	f.Var(&n.keys, "keys", keysUsage)
 	f.Var(&n.multiKey, "multi-key", multiKeyUsage)
 	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size",

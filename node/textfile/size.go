@@ -28,19 +28,26 @@ var units = []unit{
 	{"", 1},
 }
 
+// ErrUnknownUnit is returned for a size such as "1G", which is decimal in Redis and binary in systemd.
+var ErrUnknownUnit = errors.New("must have one of the units B, kB, KiB, MB, MiB, GB or GiB")
+
 // ParseSize returns the number of bytes in a size such as "512KiB" or "10MB". The number must be a
 // positive integer. The unit is optional, and its case is ignored. The error does not contain text.
 func ParseSize(text string) (int64, error) {
 	digits, name := cutUnit(text)
-	for _, unit := range units {
-		if !strings.EqualFold(name, unit.name) {
-			continue
-		}
-		if n, err := strconv.ParseUint(digits, 10, 63); err == nil && n >= 1 && int64(n) <= math.MaxInt64/unit.bytes {
-			return int64(n) * unit.bytes, nil
-		}
+	index := slices.IndexFunc(units, func(u unit) bool { return strings.EqualFold(u.name, name) })
+	n, err := strconv.ParseUint(digits, 10, 63)
+	switch {
+	case strings.Contains(digits, "."):
+		return 0, errors.New("must be a whole number, such as 1536KiB instead of 1.5MiB")
+	case n == 0:
+		return 0, errors.New("must be a positive size such as 1048576, 512KiB, 1MiB or 10MB")
+	case index < 0:
+		return 0, ErrUnknownUnit
+	case err != nil || int64(n) > math.MaxInt64/units[index].bytes:
+		return 0, errors.New("is too large")
 	}
-	return 0, errors.New("must be a positive size such as 1048576, 512KiB, 1MiB or 10MB")
+	return int64(n) * units[index].bytes, nil
 }
 
 // FormatSize is the inverse of [ParseSize]. It uses the largest unit of which bytes is a multiple,
