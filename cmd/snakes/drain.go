@@ -42,8 +42,8 @@ is lost either way.`,
 func (r *remoteCommands) newUndrainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "undrain", Short: "Return a drained node to service",
-		Long: "Returns the node at --server to service and waits until the other members have seen the change. " +
-			"It has no effect on a node\nthat is not drained.",
+		Long: "Returns the node at --server to service and waits until the other members have seen the change.\n" +
+			"It has no effect on a node that is not drained.",
 		Example: "  snakes undrain --server http://127.0.0.1:9001",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.changeDrain(cmd, (*client.Client).Undrain, "draining", 0)

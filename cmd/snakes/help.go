@@ -13,7 +13,7 @@ import (
 // Unlisted commands are appended to the last group.
 var commandGroups = []struct{ title, names string }{
 	{"Keys", "get put delete keys add watch lock"},
-	{"Cluster", "status members events db drain undrain leave forget recover"},
+	{"Cluster", "status members events drain undrain leave forget recover db"},
 	{"Pub/sub", "publish subscribe"},
 	{"Backup, import and export", "backup backups verify restore import export"},
 	{"Diagnostics", "healthy top inspect conflicts check bench"},
