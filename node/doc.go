@@ -11,7 +11,7 @@
 //   - peer: the client and server for traffic between nodes.
 //   - web: an HTTP server that withstands misbehaving clients and turns errors into responses.
 //
-// DESIGN.md has a map of all subpackages, explains the design decisions, and has the measurements
+// DESIGN.md has a map of all subpackages, and explains the design decisions and the reasons
 // behind the limits.
 //
 // # Terms
