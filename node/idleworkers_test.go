@@ -14,7 +14,9 @@ func TestAThousandIdleWorkersWriteNothing(t *testing.T) {
 	for i := range workers {
 		workers[i] = b.dialAtomic(t)
 	}
-	written := func() int64 { return a.store.BytesWritten() + b.store.BytesWritten() }
+	written := func() [2]int64 {
+		return [2]int64{a.store.BytesWritten() + b.store.BytesWritten(), int64(a.syncs.Load() + b.syncs.Load())}
+	}
 	// The first cycles may overlap with the writes that have created the database.
 	awaitTrue(t, "a cycle of timeouts without a write", func() bool {
 		before := written()
