@@ -128,7 +128,10 @@ func (s *session) execute(c lua.Call) resp.Reply {
 	// A command replaces the value, so only growth adds to the live heap. The cost of a command depends
 	// on the size of the value, which --max-value bounds.
 	c.Alloc(max(len(s.entry.Value)-before, 0))
-	c.CheckTime()
+	// Reading the CPU time costs as much as a command in an atomic database, and the wall clock bounds it.
+	if s.atomic == nil || time.Since(s.atomic.started) > s.engine.config.Time {
+		c.CheckTime()
+	}
 	return reply
 }
 

@@ -2,6 +2,7 @@ package script
 
 import (
 	"context"
+	"time"
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
@@ -20,6 +21,7 @@ type ExecuteAtomic func(cmd *command.Command, args [][]byte) (resp.Reply, error)
 // atomicRun is the part of a session that only RunAtomic uses.
 type atomicRun struct {
 	execute ExecuteAtomic
+	started time.Time
 	err     error
 }
 
@@ -28,7 +30,7 @@ type atomicRun struct {
 // After an error reply, the earlier writes and messages of the script remain.
 func (c *Call) RunAtomic(ctx context.Context, maxValue int64, execute ExecuteAtomic) (resp.Reply, error) {
 	s := &session{Call: c, entry: command.Entry{MaxValue: maxValue}, linesToSkip: c.linesLogged}
-	s.atomic = &atomicRun{execute: execute}
+	s.atomic = &atomicRun{execute: execute, started: time.Now()}
 	reply, err := s.run(ctx)
 	c.linesLogged = max(c.linesLogged, s.logLines)
 	c.Messages = s.messages
