@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -323,5 +324,20 @@ func TestAtomicMessagesAndNotificationsFollowTheCommit(t *testing.T) {
 	c.want("set key 1 px 300", "OK")
 	for _, want := range []string{"first", "second", "set", "rename_from", "set", "expire", "expired"} {
 		subscriber.wantNext("[message ... " + want + "]")
+	}
+}
+
+func TestAJoiningNodeDoesNotWriteToADatabaseThatMayBeAtomic(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	n := run(t, Config{Join: []string{silent.Addr().String()}, JoinOnly: true, AnyKeys: true})
+	for path, want := range map[string]string{"/plain?w=1": "201", "/9/key?w=1": "503"} {
+		if got := n.ask(t, "PUT", path, "value"); !strings.HasPrefix(got, want) {
+			t.Errorf("PUT %s: got %s, want %s", path, got, want)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/redis"
@@ -232,6 +233,7 @@ func TestNoCommandLeavesItsScopeInAnAtomicDatabase(t *testing.T) {
 	n.createAtomic(t, atomicdb.Settings{})
 	admin := n.dialAs(t, adminToken)
 	admin.want("select 9", "+OK", "mset other "+canary+" "+canary+" 1", "+OK", "watch other "+canary, "+OK")
+	_ = admin.SetDeadline(time.Time{}) // it stays open during all examples
 	for _, name := range command.Names() {
 		cmd, _ := command.Find([]byte(name))
 		examples := commandExamples[name]

@@ -13,9 +13,9 @@ import (
 // mode is what this node tracks to decide whether a database is atomic.
 type mode struct {
 	headKey string
-	// isKnown is set once the local store is known to have the head if there is one. That stays true, because
-	// creating a database needs the confirmation of this node.
-	isKnown atomic.Bool
+	// knownIn is the id of the cluster for which the local store is known to have the head if there is one. That
+	// stays true, because creating a database needs the confirmation of this node.
+	knownIn atomic.Pointer[string]
 	// writes counts the ordinary writes in flight.
 	writes atomic.Int64
 }
@@ -41,16 +41,18 @@ func (d *Databases) IsAtomic(ctx context.Context, number int, l level) (bool, er
 	}
 	m := d.mode(number)
 	view := d.cfg.Replica.Members.View()
-	if !m.isKnown.Load() && view.Synced {
-		m.isKnown.Store(true)
+	cluster := m.knownIn.Load()
+	isKnown := cluster != nil && *cluster == view.Cluster
+	if !isKnown && view.Synced && len(view.Rosters) > 0 {
+		m.knownIn.Store(new(view.Cluster))
+		isKnown = true
 	}
-	isKnown := m.isKnown.Load()
 	if hasHead := d.HasHead(number); hasHead || isKnown || l == replication.LevelOne && view.ServesOne {
 		return hasHead, nil
 	}
 	_, _, err := d.cfg.Coordinator.Get(ctx, m.headKey, replication.LevelQuorum)
 	if errors.Is(err, replication.ErrNotFound) {
-		m.isKnown.Store(true)
+		m.knownIn.Store(new(view.Cluster))
 		return false, nil
 	}
 	return err == nil, err
@@ -66,7 +68,15 @@ func (d *Databases) beginWrite(ctx context.Context, key string, l level) (atomic
 	// The write is counted before the mode is read, and a creation stores the head before it reads the count.
 	writes := &d.mode(number).writes
 	writes.Add(1)
+	mustAsk := l == replication.LevelOne && d.cfg.Replica.SyncState.IsBlank()
+	if mustAsk { // the write could later replace a write-back
+		l = replication.LevelQuorum
+	}
 	isAtomic, err := d.IsAtomic(ctx, number, l)
+	if err != nil && mustAsk {
+		err = errkind.Errorf(replication.ErrNotReady, "This node has not caught up, so it does not know whether "+
+			"database %d is atomic. Nothing was written. Retry, or use another member.", number)
+	}
 	if isAtomic || err != nil {
 		writes.Add(-1)
 		return number, w, withoutEffect(err)

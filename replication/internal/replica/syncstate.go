@@ -89,6 +89,9 @@ func (s *SyncState) markOf(view *quorum.View) string {
 // Phase returns the current phase.
 func (s *SyncState) Phase() Phase { return s.phase.Load() }
 
+// IsBlank reports whether this node has yet to receive the data of its cluster.
+func (s *SyncState) IsBlank() bool { return s.Phase() == CatchingUp || s.Phase() == OldCopy }
+
 // Enter switches to Comparing or CatchingUp if the node has just started, has become or ceased to
 // be a member, or is in another cluster. It reports whether any of these happened.
 func (s *SyncState) Enter(view *quorum.View) bool {
