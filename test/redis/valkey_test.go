@@ -27,11 +27,17 @@ var units = map[string]int{
 // collectionUnits are the same for the test files of hashes, sets, sorted sets, lists and scans.
 var collectionUnits = map[string]int{"type/hash": 60, "type/set": 80, "type/zset": 160, "type/list": 95, "scan": 15}
 
+// atomicUnits are the same for the test files with commands that need an atomic database, and for pub/sub.
+var atomicUnits = map[string]int{
+	"type/set": 105, "type/zset": 270, "type/list": 230, "keyspace": 40, "multi": 20, "bitops": 35, "pubsub": 20,
+}
+
 // failure matches a test that failed, with the line that says why. Errors outside of tests are
 // those of CONFIG SET, which comes before tests that need another configuration.
 var failure = regexp.MustCompile(`(?m)^\[(err\]: .* in tests/unit|exception|TIMEOUT).*\n.*`)
 
-func TestValkeysOwnTests(t *testing.T) {
+// copyValkeySource returns a temporary directory with the source of Valkey.
+func copyValkeySource(t *testing.T) string {
 	source := os.Getenv("VALKEY_SOURCE")
 	if source == "" {
 		cluster.SkipMissing(t, "VALKEY_SOURCE does not name the source of Valkey, which has the tests")
@@ -39,21 +45,38 @@ func TestValkeysOwnTests(t *testing.T) {
 	cluster.NeedPrograms(t, "tclsh")
 	dir := t.TempDir() // the tests write into their directory
 	cluster.Must(t, os.CopyFS(dir, os.DirFS(source)))
-	runScriptsByEvalOnly(t, dir)
-	skipped := writeSkipFile(t, dir)
-	nodes := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--max-value", "64MiB"}})
-	nodes.Start()
-	runUnits(t, dir, skipped, units, nodes.Node(0))
-	for unit := range collectionUnits {
-		ignoreEncodingSettings(t, dir, unit)
-	}
-	runUnits(t, dir, skipped, collectionUnits, cluster.Start(t, 1).Node(0)) // one node, because they write a lot
+	return dir
 }
 
-func runUnits(t *testing.T, dir, skipped string, units map[string]int, n *cluster.Node) {
+func TestValkeysOwnTestsInAnAtomicDatabase(t *testing.T) {
+	dir := copyValkeySource(t)
+	for unit := range atomicUnits {
+		addPrelude(t, dir, unit, "testdata/harness.tcl")
+	}
+	n := cluster.Start(t, 1).Node(0)
+	if out, err := n.Exec(cluster.Binary(t), "db", "create", "9", "--atomic"); err != nil { // the tests select it
+		t.Fatalf("%v: %s", err, out)
+	}
+	runUnits(t, dir, writeSkipFile(t, dir, "testdata/skipped-atomic.txt"), atomicUnits, n)
+}
+
+func TestValkeysOwnTests(t *testing.T) {
+	dir := copyValkeySource(t)
+	runScriptsByEvalOnly(t, dir)
+	skipped := writeSkipFile(t, dir, "testdata/skipped-valkey.txt")
+	nodes := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--max-value", "64MiB"}})
+	nodes.Start()
+	runUnits(t, dir, skipped, units, nodes.Node(0), "--singledb")
+	for unit := range collectionUnits {
+		addPrelude(t, dir, unit, "testdata/encodings.tcl")
+	}
+	runUnits(t, dir, skipped, collectionUnits, cluster.Start(t, 1).Node(0), "--singledb") // one node, because they write a lot
+}
+
+func runUnits(t *testing.T, dir, skipped string, units map[string]int, n *cluster.Node, flags ...string) {
 	for unit, least := range units {
 		t.Run(unit, func(t *testing.T) {
-			output := runUnit(t, dir, skipped, unit, n.Port)
+			output := runUnit(t, dir, skipped, unit, n.Port, flags)
 			if failed := failure.FindAll(output, -1); failed != nil {
 				t.Errorf("%s", bytes.Join(failed, []byte("\n")))
 			}
@@ -77,9 +100,9 @@ func runScriptsByEvalOnly(t *testing.T, dir string) {
 	cluster.Must(t, os.WriteFile(path, changed, 0o600))
 }
 
-// ignoreEncodingSettings prepends testdata/encodings.tcl to a test file.
-func ignoreEncodingSettings(t *testing.T, dir, unit string) {
-	prelude, err := os.ReadFile("testdata/encodings.tcl")
+// addPrelude prepends a file to a test file.
+func addPrelude(t *testing.T, dir, unit, file string) {
+	prelude, err := os.ReadFile(file)
 	cluster.Must(t, err)
 	path := filepath.Join(dir, "tests", "unit", unit+".tcl")
 	text, err := os.ReadFile(path)
@@ -89,8 +112,8 @@ func ignoreEncodingSettings(t *testing.T, dir, unit string) {
 
 // writeSkipFile writes the names of the tests to leave out as Valkey reads them, one a line, and
 // returns the path.
-func writeSkipFile(t *testing.T, dir string) string {
-	path, names := filepath.Join(dir, "skipped"), readSkipped(t, "testdata/skipped-valkey.txt")
+func writeSkipFile(t *testing.T, dir, list string) string {
+	path, names := filepath.Join(dir, "skipped"), readSkipped(t, list)
 	cluster.Must(t, os.WriteFile(path, []byte(strings.Join(names, "\n")+"\n"), 0o600))
 	return path
 }
@@ -110,14 +133,15 @@ func readSkipped(t *testing.T, path string) (names []string) {
 	return names
 }
 
-func runUnit(t *testing.T, dir, skipped, unit string, port int) []byte {
+func runUnit(t *testing.T, dir, skipped, unit string, port int, flags []string) []byte {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	// --durable continues after a failed test. The tags mark the tests that need features that only
 	// Valkey has: DEBUG, CONFIG SET and replicas.
 	run := exec.CommandContext(ctx, "tclsh", "tests/test_helper.tcl", "--host", "127.0.0.1", "--port", strconv.Itoa(port),
-		"--single", "unit/"+unit, "--singledb", "--ignore-encoding", "--ignore-digest", "--durable", "--clients", "1",
+		"--single", "unit/"+unit, "--ignore-encoding", "--ignore-digest", "--durable", "--clients", "1",
 		"--tags", "-needs:debug -needs:repl -needs:config-maxmemory -slow", "--skipfile", skipped)
+	run.Args = append(run.Args, flags...)
 	run.Dir = dir
 	output, _ := run.CombinedOutput() // a failure is in the output
 	return regexp.MustCompile(`\x1b\[[0-9;]*m`).ReplaceAll(output, nil)
