@@ -39,8 +39,8 @@ type Settings struct {
 type control struct {
 	Settings
 	State State `json:"state"`
-	// Created is the stamp at which the creation started. Confirmed lists the members that have stopped
-	// their ordinary writes since.
+	// Created is the random id of the creation. A stamp would repeat after a clock was set back. Confirmed
+	// lists the members that have stopped their ordinary writes since.
 	Created   int64    `json:"created"`
 	Confirmed []string `json:"confirmed,omitempty"`
 	// Floor is the stamp of the last flush, and Swept is the floor up to which records have been deleted.

@@ -3,6 +3,7 @@ package atomicdb
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -121,7 +122,7 @@ func (d *Databases) beginCreation(ctx context.Context, number int, settings Sett
 	}
 	return d.administer(ctx, number, func(tx *Tx) error {
 		if h := tx.round.next; h.State == Ordinary {
-			*tx.control() = control{State: Creating, Settings: settings, Created: h.stamp}
+			*tx.control() = control{State: Creating, Settings: settings, Created: rand.Int64()}
 		}
 		return nil
 	})

@@ -40,6 +40,7 @@ func runModel(t *testing.T, runs int) {
 		{"lifecycle", runLifecycle, "drops"},
 		{"late write-back", runLateWriteBack, "collected tombstones"},
 		{"fast clocks", runFastClocks, "transactions"},
+		{"hidden learner", runHiddenLearner, "creations"},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			counts := make(map[string]int)

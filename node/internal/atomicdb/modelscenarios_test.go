@@ -220,3 +220,18 @@ func runFastClocks(w *world) {
 		}
 	}
 }
+
+// runHiddenLearner checks that a creation waits for the write of a learner that the creating node cannot reach.
+func runHiddenLearner(w *world) {
+	creator := w.pick()
+	m := w.newMachine()
+	w.locked(func() { w.cut = [2]string{creator.id, m.id} })
+	end := w.start(m, creator.ledger.Roster()).databases.BeginRangeWrite()
+	time.Sleep(2 * time.Second)
+	if _, err := creator.databases.Create(context.Background(), database, atomicdb.Settings{}); err == nil {
+		w.report(lostWrite, "the database was created during an ordinary write of a learner")
+	}
+	end(nil)
+	w.create()
+	w.count("creations")
+}
