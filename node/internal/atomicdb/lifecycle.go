@@ -163,6 +163,9 @@ func (d *Databases) finishCreation(ctx context.Context, number int, h *head, isO
 	switch {
 	case !slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing):
 		rejection = d.checkEmpty(ctx, number, replication.LevelAll)
+		if rejection == nil && slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing) {
+			return nil // the replies have revealed a learner that only another member had enrolled
+		}
 	case isOverdue:
 		rejection = errkind.Errorf(errkind.ErrDatabaseState,
 			"Database %d was not created, because these members have not confirmed it: %s. "+

@@ -27,6 +27,11 @@ func (d *Databases) mode(number int) *mode {
 	return d.modes[number].Load()
 }
 
+func (m *mode) isKnown(view *replication.View) bool {
+	cluster := m.knownIn.Load()
+	return cluster != nil && *cluster == view.Cluster
+}
+
 // HasHead reports whether this node stores the head of a database. A corrupt head counts.
 func (d *Databases) HasHead(number int) bool {
 	meta, err := d.cfg.Replica.Store.Lookup(d.mode(number).headKey)
@@ -41,8 +46,7 @@ func (d *Databases) IsAtomic(ctx context.Context, number int, l level) (bool, er
 	}
 	m := d.mode(number)
 	view := d.cfg.Replica.Members.View()
-	cluster := m.knownIn.Load()
-	isKnown := cluster != nil && *cluster == view.Cluster
+	isKnown := m.isKnown(view)
 	if !isKnown && view.Synced && len(view.Rosters) > 0 {
 		m.knownIn.Store(new(view.Cluster))
 		isKnown = true
@@ -50,9 +54,13 @@ func (d *Databases) IsAtomic(ctx context.Context, number int, l level) (bool, er
 	if hasHead := d.HasHead(number); hasHead || isKnown || l == replication.LevelOne && view.ServesOne {
 		return hasHead, nil
 	}
+	// A creation waits only for the nodes that a member has enrolled, which it does before it serves a pull.
+	isEnrolled := view.InForce(view.Self) || d.cfg.Replica.SyncState.HasPulled.Load()
 	_, _, err := d.cfg.Coordinator.Get(ctx, m.headKey, replication.LevelQuorum)
 	if errors.Is(err, replication.ErrNotFound) {
-		m.knownIn.Store(new(view.Cluster))
+		if isEnrolled {
+			m.knownIn.Store(new(view.Cluster))
+		}
 		return false, nil
 	}
 	return err == nil, err
@@ -68,12 +76,12 @@ func (d *Databases) beginWrite(ctx context.Context, key string, l level) (atomic
 	// The write is counted before the mode is read, and a creation stores the head before it reads the count.
 	writes := &d.mode(number).writes
 	writes.Add(1)
-	mustAsk := l == replication.LevelOne && d.cfg.Replica.SyncState.IsBlank()
-	if mustAsk { // the write could later replace a write-back
+	isBlank := d.cfg.Replica.SyncState.IsBlank()
+	if isBlank { // it must not decide alone, because the write could later replace a write-back
 		l = replication.LevelQuorum
 	}
 	isAtomic, err := d.IsAtomic(ctx, number, l)
-	if err != nil && mustAsk {
+	if isBlank && !isAtomic && !d.mode(number).isKnown(d.cfg.Replica.Members.View()) {
 		err = errkind.Errorf(replication.ErrNotReady, "This node has not caught up, so it does not know whether "+
 			"database %d is atomic. Nothing was written. Retry, or use another member.", number)
 	}

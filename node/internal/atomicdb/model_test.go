@@ -41,6 +41,7 @@ func runModel(t *testing.T, runs int) {
 		{"late write-back", runLateWriteBack, "collected tombstones"},
 		{"fast clocks", runFastClocks, "transactions"},
 		{"hidden learner", runHiddenLearner, "creations"},
+		{"unknown learner", runUnknownLearner, "writes"},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			counts := make(map[string]int)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing/synctest"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
@@ -234,4 +235,18 @@ func runHiddenLearner(w *world) {
 	end(nil)
 	w.create()
 	w.count("creations")
+}
+
+// runUnknownLearner checks that a learner makes no ordinary write before a creation would wait for it.
+func runUnknownLearner(w *world) {
+	learner := w.start(w.newMachine(), w.pick().ledger.Roster())
+	for _, member := range w.all() {
+		learner.members.hear(member)
+	}
+	synctest.Wait()
+	_, err := learner.router.Write(context.Background(), replication.Write{Key: atomicdb.Prefix(database) + "key"})
+	if !errors.Is(err, replication.ErrNotReady) {
+		w.report(lostWrite, "the write of a learner that has not pulled returned %v", err)
+	}
+	w.count("writes")
 }

@@ -56,6 +56,8 @@ type SyncState struct {
 	phase atomic.Uint32
 	// Pulling is the progress of the current pull, or nil if there is none.
 	Pulling atomic.Pointer[SyncProgress]
+	// HasPulled is set once a member of the current cluster has served a pull to this process.
+	HasPulled atomic.Bool
 	// promisesLostBefore is the time before which this member may have made promises that it has
 	// lost. It is nil if the member has all its promises.
 	promisesLostBefore atomic.Pointer[time.Time]
@@ -98,6 +100,9 @@ func (s *SyncState) Enter(view *quorum.View) bool {
 	isMember := view.InForce(view.Self)
 	if !s.since.IsZero() && isMember == s.isMember && view.Cluster == s.cluster {
 		return false
+	}
+	if view.Cluster != s.cluster {
+		s.HasPulled.Store(false)
 	}
 	s.isMember = isMember
 	s.cluster = view.Cluster
