@@ -176,7 +176,7 @@ func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
 	// The commands of one pipeline share a round, so the rollback must spare the others.
 	c.send("hset hash before 1",
 		`eval "redis.call('hset', 'hash', 'lost', 1); for i = 1, 20 do redis.pcall('setrange', i, 1e6, 'x') end" 0`,
-		`eval "redis.call('incr', 'a'); redis.call('del', 'hash'); while true do end" 0`,
+		`eval "redis.call('incr', 'a'); redis.call('del', 'hash'); while true do string.rep('x', 1e7) end" 0`,
 		"hset hash after 1")
 	c.wantNext("1")
 	c.wantNext("-TOOLARGE ...")

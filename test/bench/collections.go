@@ -70,7 +70,8 @@ func collectionWorkloads(count int, isAtomic bool) []appWorkload {
 		if isAtomic {
 			name = "atomic: " + name
 		}
-		return appWorkload{name: name, members: m, isAtomic: isAtomic, run: func(c *appClient) error { return run(c, m) }}
+		bound := func(c *appClient) error { return run(c, m) }
+		return appWorkload{name: name, members: m, isAtomic: isAtomic, run: bound}
 	}
 	change := func(c *appClient, m appCollection) error {
 		return check(c.add(m.appendMember([]string{m.command, m.key}, rand.IntN(count))...).write())
