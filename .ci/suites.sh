@@ -10,7 +10,7 @@ declare -A areas=(
     test/*.go test/clock/ test/machines/ test/release/ go.mod'
   [server]='cmd/snakes/ node/backupstore/ node/*.go node/api/ node/web/ node/internal/ node/docs/api.md test/programs/ go.mod
     node/client/ node/docs/*.go node/events/ node/keyfile/ node/metrics/ node/page/ node/textfile/ node/token/'
-  [redis]='node/redis/ node/client/redis/ node/token/ node/internal/ node/docs/failover.md test/redis/ test/release/'
+  [redis]='node/redis/ node/client/redis/ node/token/ node/internal/ node/docs/failover.md node/docs/queues.md test/redis/ test/release/'
   [pubsub]='node/internal/pubsub/ node/internal/keyevents/ node/pubsub.go node/api/pubsub.go node/peer/
     node/client/check/'
   [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/release/ go.mod
@@ -81,12 +81,14 @@ system_cpu='
 system_wait='
   test/faults:NothingWrongWithMessages  pubsub
   test/faults:CheckFindsNothingWrong    all
+  test/programs/queues:TwentyFaults     all
   test/faults                           cluster
   test/deploy/debian                    packaging
   test/fulldisk                         storage
   test/disks                            storage
   test/deploy/upgrade                   cluster redis
   test/redis                            redis
+  test/programs/queues                  redis
   test/machines                         cluster
   test/deploy/join                      cluster packaging
   test/deploy/systemd                   packaging

@@ -32,7 +32,10 @@ install_system_tools() {
     openssl:openssl mkfs.ext4:e2fsprogs mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs npm:npm tclsh:tcl \
     lintian:lintian buildah:buildah adduser:adduser systemd-analyze:systemd dbus-daemon:dbus || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
-    php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore || status=1
+    php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore php-illuminate-queue \
+    php-illuminate-events ruby-sidekiq || status=1
+  command -v haproxy >/dev/null || install_haproxy || status=1
+  install_conda celery celery=5.6 rq=2.4 redis-py=7.4 || status=1
   install_conda rclone rclone=1.73 || status=1
   fetch_valkey_source || status=1
   return $status
@@ -84,12 +87,12 @@ unpack_debian() {
   for path; do ln -s -f "$tools/$package/$path" "$tools/bin/" || return; done
 }
 
-# install_conda COMMAND PACKAGE installs a program that Debian 12 lacks from conda-forge.
+# install_conda COMMAND PACKAGE... installs a program that Debian 12 lacks from conda-forge.
 install_conda() {
   command -v "$1" >/dev/null && return
   command -v micromamba >/dev/null || { echo "$1 is missing: install it, or install micromamba"; return 1; }
   rm -rf "${tools:?}/$1"
-  micromamba create -y -q -p "$tools/$1" --override-channels -c conda-forge "$2" && ln -s -f "$tools/$1/bin/$1" "$tools/bin/"
+  micromamba create -y -q -p "$tools/$1" --override-channels -c conda-forge "${@:2}" && ln -s -f "$tools/$1/bin/$1" "$tools/bin/"
 }
 
 # fetch_valkey_source provides Valkey's test suite for test/redis. Debian has the source from release 13 on.

@@ -40,12 +40,13 @@ var buildBinary = sync.OnceValues(func() (string, error) {
 	return path, nil
 })
 
+// moduleRoot returns the root of the repository, even if the test belongs to a nested module.
 func moduleRoot() (string, error) {
-	out, err := exec.Command("go", "env", "GOMOD").Output()
+	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/protocol7/snakes").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module's root: %w", err)
 	}
-	return filepath.Dir(strings.TrimSpace(string(out))), nil
+	return strings.TrimSpace(string(out)), nil
 }
 
 // Main runs the tests of a package and removes the binary that they built. It returns the exit
