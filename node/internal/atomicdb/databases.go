@@ -58,6 +58,9 @@ const (
 	maxWriteLimit = replication.MaxValue - 8<<20
 	// readLimit is what a transaction may read if the node has enough memory.
 	readLimit = 64 << 20
+	// maxCacheBytes keeps a large machine from caching the keys of finished jobs, which only slows down the
+	// garbage collector.
+	maxCacheBytes = 256 << 20
 )
 
 // Databases is this node's access to all atomic databases. It is safe for concurrent use.
@@ -80,6 +83,7 @@ type Databases struct {
 // New returns the atomic databases of a node. The caller must call Run and then Close.
 func New(cfg Config) *Databases {
 	maxWrite := min(max(minWriteLimit, 2*cfg.MaxValue), maxWriteLimit)
+	cfg.CacheBytes = min(cfg.CacheBytes, maxCacheBytes)
 	return &Databases{
 		cfg:         cfg,
 		maxWrite:    maxWrite,
