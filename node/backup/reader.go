@@ -32,7 +32,7 @@ type Reader struct {
 	tally     tally
 	header    Header
 	seen      *seen.Set
-	atomic    []AtomicDatabase
+	atomic    *[]AtomicDatabase // a pointer keeps Reader comparable
 	collected *seen.Set
 	trailer   Trailer
 	err       error // sticky: all later calls return it
@@ -65,7 +65,12 @@ func NewReader(r io.Reader) (*Reader, error) {
 func (b *Reader) Header() Header { return b.header }
 
 // AtomicDatabases returns the atomic databases in ascending order. The caller must not modify them.
-func (b *Reader) AtomicDatabases() []AtomicDatabase { return b.atomic }
+func (b *Reader) AtomicDatabases() []AtomicDatabase {
+	if b.atomic == nil {
+		return nil
+	}
+	return *b.atomic
+}
 
 // Seen returns the writes that the node had seen when it wrote the backup. For each of these
 // writes, the backup contains its record or a newer record of the same key, unless the write was a
@@ -190,7 +195,8 @@ func (b *Reader) readAtomicDatabases() error {
 	if err != nil {
 		return err
 	}
-	if b.atomic, err = parseAtomicDatabases(body); err != nil {
+	b.atomic = new([]AtomicDatabase)
+	if *b.atomic, err = parseAtomicDatabases(body); err != nil {
 		return damaged(b.offset, "atomic databases: %v", err)
 	}
 	return nil
