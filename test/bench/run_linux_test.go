@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -35,7 +36,7 @@ func TestWorkloadsRunOnRealProcesses(t *testing.T) {
 		"\n| MGET of 100 keys ", "\n| atomic: HGET, 1,000 members ", "\n| SET NX, then release by script | other ",
 		"\n| PUBLISH, 64 publishers, 1 subscriber | snakes ", "\n| SET, notifications enabled, a subscriber on each node | snakes ",
 	} {
-		if !strings.Contains(stdout.String(), want) {
+		if !strings.Contains(regexp.MustCompile(" +").ReplaceAllString(stdout.String(), " "), want) {
 			t.Errorf("got no %q in\n%s", want, stdout.String())
 		}
 	}
