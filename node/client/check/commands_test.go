@@ -68,8 +68,15 @@ func TestRunFindsWhatIsWrongWithCommands(t *testing.T) {
 			t.Parallel()
 			node := startNode(t).Host
 			cfg := Config{Prefix: "check", Round: 3 * time.Second, Load: 100, Redis: true}
+			// The rename and renewal scenarios would notice some of the faults first, and end the run.
+			change := func(words []string, do do) string {
+				if strings.Contains(strings.Join(words, " "), " checkx") {
+					return do(words...)
+				}
+				return c.change(words, do)
+			}
 			for range 2 {
-				cfg.Servers = append(cfg.Servers, between(t, node, c.change))
+				cfg.Servers = append(cfg.Servers, between(t, node, change))
 			}
 			lasts := 30 * time.Second
 			if c.want == "" {
