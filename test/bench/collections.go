@@ -27,14 +27,13 @@ type appCollection struct {
 
 func memberName(i int) string { return fmt.Sprintf("element:%012d", i) }
 
-// appendMember appends the arguments that add member i, with a new value or score.
-func (m appCollection) appendMember(args []string, i int) []string {
-	random := strconv.Itoa(rand.IntN(1e6))
+// appendMember appends the arguments that add member i, with the given value or score.
+func (m appCollection) appendMember(args []string, i, value int) []string {
 	switch m.command {
 	case "HSET":
-		return append(args, memberName(i), random)
+		return append(args, memberName(i), strconv.Itoa(value))
 	case "ZADD":
-		return append(args, random, memberName(i))
+		return append(args, strconv.Itoa(value), memberName(i))
 	}
 	return append(args, memberName(i))
 }
@@ -74,7 +73,7 @@ func collectionWorkloads(count int, isAtomic bool) []appWorkload {
 		return appWorkload{name: name, members: m, isAtomic: isAtomic, run: bound}
 	}
 	change := func(c *appClient, m appCollection) error {
-		return check(c.add(m.appendMember([]string{m.command, m.key}, rand.IntN(count))...).write())
+		return check(c.add(m.appendMember([]string{m.command, m.key}, rand.IntN(count), rand.IntN(count))...).write())
 	}
 	read := func(command string) func(*appClient, appCollection) error {
 		return func(c *appClient, m appCollection) error {
@@ -133,7 +132,7 @@ func storeCollection(ctx context.Context, s *system, w appWorkload) error {
 	for first := 0; first < m.count; first += fillBatch {
 		args := []string{m.command, m.key}
 		for i := first; i < min(first+fillBatch, m.count); i++ {
-			args = m.appendMember(args, i)
+			args = m.appendMember(args, i, i)
 		}
 		if _, err := c.add(args...).write(); err != nil {
 			return fmt.Errorf("fill %s: %w", s.name, err)
