@@ -52,8 +52,8 @@ func TestStatusShowsApplicationsThatNeedSeveralKeys(t *testing.T) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 			status, err := n.Exec(cluster.Binary(t), "status", "--server", n.Addr())
-			if err != nil || !strings.Contains(status, "EVAL") || !strings.Contains(status, "--multi-key") {
-				t.Errorf("want a status that names EVAL and the setting, got %v:\n%s", err, status)
+			if err != nil || !strings.Contains(status, "EVAL") || !strings.Contains(status, "atomic database") {
+				t.Errorf("want a status that names EVAL and atomic databases, got %v:\n%s", err, status)
 			}
 		})
 	}
