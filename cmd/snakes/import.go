@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ import (
 	"github.com/protocol7/snakes/node/keyfile"
 )
 
-// maxImport is the size of the largest file that can be imported. The file is kept in memory.
+// maxImport limits the part of a file that is kept in memory, which excludes large collections.
 const maxImport = 1 << 30
 
 // importOptions are the flags of the command import.
@@ -160,16 +161,16 @@ func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options imp
 func (r *remoteCommands) importText(
 	ctx context.Context, in io.Reader, name string, format keyfile.Format, options importOptions,
 ) error {
-	text, err := readInput(ctx, in, name, maxImport)
-	if errors.Is(err, client.ErrTooLarge) {
-		err = fmt.Errorf("%w; split it into smaller files", err)
-	}
-	if err != nil {
+	var spool keyfile.Spool
+	defer spool.Close()
+	file, err := spool.Load(interruptibleReader{ctx, in}, format, maxImport)
+	switch {
+	case errors.Is(err, errInterrupted):
 		return err
-	}
-	file, err := keyfile.NewReader(text, format)
-	if err != nil {
+	case errors.Is(err, keyfile.ErrFormat):
 		return fmt.Errorf("%s: %w", name, err)
+	case err != nil:
+		return fmt.Errorf("read %s: %w", name, err)
 	}
 	i := &importer{remoteCommands: r, importOptions: options, file: file, fileName: name}
 	if err := i.checkFile(); err != nil {
@@ -187,9 +188,30 @@ func (r *remoteCommands) importText(
 		"only the file was checked, because no node responded at %s; pass --server to check a cluster\n",
 		client.DefaultServer)
 	fmt.Fprintf(r.stderr, "would import %s\n", pluralize(i.keys, "key"))
-	if len(i.largest.Value) > node.DefaultMaxValue {
-		fmt.Fprintf(r.stderr, "the value of %s has %d bytes, which exceeds the default --max-value of the nodes\n",
-			printable(i.largest.Key), len(i.largest.Value))
+	for _, database := range slices.Sorted(maps.Keys(i.largest)) {
+		if e := i.largest[database]; e.Size() > node.DefaultMaxValue {
+			fmt.Fprintf(r.stderr, "the value of %s has %d bytes, which exceeds the default --max-value of the nodes\n",
+				printable(e.key), e.Size())
+		}
 	}
 	return nil
+}
+
+// interruptibleReader fails with errInterrupted when ctx is done, even during a read.
+type interruptibleReader struct {
+	ctx context.Context
+	in  io.Reader
+}
+
+// Read implements io.Reader.
+func (r interruptibleReader) Read(p []byte) (int, error) {
+	data, err := interruptible(r.ctx, func() ([]byte, error) {
+		own := make([]byte, min(len(p), 64<<10)) // an abandoned read must not write to p
+		n, err := r.in.Read(own)
+		return own[:n], err
+	})
+	if failed, ok := errors.AsType[*os.PathError](err); ok {
+		err = failed.Err // the caller names the file
+	}
+	return copy(p, data), err
 }

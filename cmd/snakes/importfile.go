@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 )
@@ -23,10 +25,13 @@ type importer struct {
 	keys         uint64 // in the file, without the skipped keys
 	special      string // a key that requires --keys any, or empty
 	commonPrefix string // of all keys
-	largest      keyfile.Entry
 	put, skipped uint64
 	progress     *progress
 	started      time.Time
+
+	// largest has the largest collection of each numbered database, and at 0 the largest other value.
+	largest map[int]importEntry
+	loaders map[int]*redisimport.Loader // for the atomic databases with large collections
 }
 
 // entries yields the entries of the file with their final names. It stops after an error in the
@@ -77,6 +82,7 @@ func (i *importer) checkFile() error {
 	lost := make([]int, len(importLosses))
 	var invalid []string
 	hasValues := false
+	i.largest = make(map[int]importEntry)
 	for e, err := range i.entries {
 		if err != nil {
 			return err
@@ -143,8 +149,9 @@ func (i *importer) count(e importEntry) {
 	if strings.ContainsAny(e.key, "-._~:@/%") { // the characters of a key other than letters and digits
 		i.special = e.key
 	}
-	if i.largest.Key == "" || len(e.Value) > len(i.largest.Value) {
-		i.largest = keyfile.Entry{Key: e.key, Value: e.Value}
+	database := e.collectionDatabase()
+	if other, exists := i.largest[database]; !exists || e.Size() > other.Size() {
+		i.largest[database] = e
 	}
 }
 
@@ -197,45 +204,49 @@ func hasExpired(e keyfile.Entry) bool {
 	return !e.ExpiresAt.IsZero() && time.Until(e.ExpiresAt) < client.MinTTL
 }
 
-// checkNode probes whether the node accepts the file's special keys and its largest value, so that
+// checkNode probes whether the node accepts the file's special keys and its largest values, so that
 // the import does not fail halfway.
-func (i *importer) checkNode(ctx context.Context, c *client.Client) error {
-	for _, e := range []keyfile.Entry{{Key: unusedKeyLike(i.special)}, i.largest} {
-		if e.Key == "" {
-			continue
-		}
-		switch err := i.probe(ctx, c, e); {
-		case errors.Is(err, client.ErrTooLarge):
-			return fmt.Errorf("nothing was written: the value of %s has %d bytes; "+
-				"start the nodes with a larger --max-value: %w", e.Key, len(e.Value), err)
-		case !errors.Is(err, client.ErrPrecondition):
-			return fmt.Errorf("nothing was written: %w", err)
-		}
+func (i *importer) checkNode(ctx context.Context, c *client.Client) (err error) {
+	if i.special != "" {
+		err = i.probe(ctx, c, unusedKeyLike(i.special), 0)
+	}
+	if err == nil {
+		err = i.checkSizes(ctx, c)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was written: %w", err)
 	}
 	return nil
 }
 
-// probe sends a write of e whose condition always fails. The client does not repeat a conditional
-// write that a server may have received. This one has no effect, so probe tries every server.
-func (i *importer) probe(ctx context.Context, c *client.Client, e keyfile.Entry) error {
+// probe sends a write of size bytes whose condition always fails, and returns any other error. The
+// client does not repeat a conditional write that a server may have received. This one has no effect,
+// so probe tries every server.
+func (i *importer) probe(ctx context.Context, c *client.Client, key string, size int64) error {
+	if size > backup.MaxValue { // the highest --max-value
+		return client.ErrTooLarge
+	}
+	value := client.Value{Data: make([]byte, size)}
 	never := client.Condition{ETag: "none"} // no value has this ETag
 	for untried := len(c.Servers()) - 1; ; untried-- {
 		limited, cancel := i.withTimeout(ctx)
-		_, err := c.PutIf(limited, e.Key, client.Value{Data: e.Value}, never, client.Default)
+		_, err := c.PutIf(limited, key, value, never, client.Default)
 		cancel()
+		if errors.Is(err, client.ErrPrecondition) {
+			return nil
+		}
+		if err == nil {
+			return fmt.Errorf("the server ignored If-Match in a test write to %s; check that key and your proxy", key)
+		}
 		if !errors.Is(err, client.ErrUnreachable) || untried <= 0 || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// unusedKeyLike returns a key that does not exist and starts like key, or "" if key is empty. Nodes
-// with default flags accept any key that already exists, so a key from the file would prove
-// nothing.
+// unusedKeyLike returns a key that does not exist and starts like key. Nodes with default flags accept
+// any key that already exists, so a key from the file would prove nothing.
 func unusedKeyLike(key string) string {
-	if key == "" {
-		return ""
-	}
 	key = key[:min(len(key), 200)]
 	if escape := strings.LastIndexByte(key, '%'); escape >= 0 && escape > len(key)-3 {
 		key = key[:escape]
@@ -251,18 +262,24 @@ func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 	i.started = time.Now()
 	i.progress = newProgress(i.stderr, "import")
 	defer i.progress.clear()
+	if err := i.putLargeCollections(ctx); err != nil {
+		return err
+	}
 	var batch []client.Operation
 	size := 0
 	for e, err := range i.entries {
 		if err != nil {
 			return err
 		}
-		value := client.Value{Data: e.Value, ContentType: e.Type, TTL: e.TTL}
+		value := client.Value{ContentType: e.Type, TTL: e.TTL}
 		if !e.ExpiresAt.IsZero() {
 			value.TTL = time.Until(e.ExpiresAt).Truncate(time.Millisecond)
 		}
-		if e.invalid != nil || e.Folder || !e.ExpiresAt.IsZero() && value.TTL < client.MinTTL {
+		if e.invalid != nil || e.Folder || i.loaderFor(e) != nil || !e.ExpiresAt.IsZero() && value.TTL < client.MinTTL {
 			continue
+		}
+		if value.Data, err = e.ReadValue(); err != nil {
+			return err
 		}
 		batch = append(batch, client.Operation{
 			Method:    http.MethodPut,
@@ -270,7 +287,7 @@ func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 			Value:     value,
 			Condition: client.Condition{Absent: i.ifAbsent},
 		})
-		size += len(e.Value)
+		size += len(value.Data)
 		if len(batch) == client.MaxBatch || size > client.MaxBatchBytes {
 			if err := i.putBatch(ctx, c, batch); err != nil {
 				return err
@@ -308,14 +325,23 @@ func (i *importer) putBatch(ctx context.Context, c *client.Client, batch []clien
 			failure = result.Err
 		}
 	}
-	done := float64(i.put + i.skipped)
-	i.progress.showShare(done/float64(max(i.keys, 1)), done/max(time.Since(i.started).Seconds(), 0.001))
-	if failure != nil && ctx.Err() != nil {
-		failure = errInterrupted
-	}
-	if failure != nil { // keys of this batch may have been written despite the error
-		return fmt.Errorf("at least %d of %s were imported; repeat the import for the rest: %w",
-			i.put, pluralize(i.keys, "key"), failure)
+	i.showProgress()
+	if failure != nil {
+		return i.explainFailure(ctx, failure)
 	}
 	return nil
+}
+
+func (i *importer) showProgress() {
+	done := float64(i.put + i.skipped)
+	i.progress.showShare(done/float64(max(i.keys, 1)), done/max(time.Since(i.started).Seconds(), 0.001))
+}
+
+// explainFailure returns the error for a failed write, which may still have taken effect.
+func (i *importer) explainFailure(ctx context.Context, failure error) error {
+	if ctx.Err() != nil {
+		failure = errInterrupted
+	}
+	return fmt.Errorf("at least %d of %s were imported; repeat the import for the rest: %w",
+		i.put, pluralize(i.keys, "key"), failure)
 }

@@ -124,7 +124,7 @@ func (i *importer) predict(ctx context.Context, c *client.Client) error {
 		if e.invalid != nil || e.Folder || hasExpired(e.Entry) {
 			continue
 		}
-		isWritten, err := forecast.write(e.key, int64(len(e.Value)))
+		isWritten, err := forecast.write(e.key, e.Size())
 		if err != nil {
 			return err
 		}

@@ -14,7 +14,8 @@
 //   - [Etcdctl]: a shell script with one command per key. This format is for export only.
 //
 // A [Reader] detects the JSON formats automatically and accepts Windows encodings and line endings.
-// It does not check whether a cluster would accept the keys.
+// It does not check whether a cluster would accept the keys. It holds the file in memory, except for
+// the large collections that a [Spool] has moved to a temporary file.
 //
 // # Invariants
 //

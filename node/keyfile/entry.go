@@ -1,8 +1,10 @@
 package keyfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -34,6 +36,8 @@ type Entry struct {
 	// the encoded key.
 	Key   string
 	Value []byte
+	// Spooled, if not nil, replaces Value for a collection that a [Spool] holds. A Writer ignores it.
+	Spooled *io.SectionReader
 	// Type is the media type of the value, or empty if the file does not specify one.
 	Type string
 	// ExpiresAt is the expiry time, and TTL is the time to live from the moment of the import. At most
@@ -77,4 +81,27 @@ func (e Entry) StoredKey() (string, error) {
 		return "", fmt.Errorf("%w: %w", ErrBadKey, err)
 	}
 	return key, nil
+}
+
+// Size returns the length of the value, even if it is spooled.
+func (e Entry) Size() int64 {
+	if e.Spooled != nil {
+		return e.Spooled.Size()
+	}
+	return int64(len(e.Value))
+}
+
+// ReadValue returns the value, even if it is spooled.
+func (e Entry) ReadValue() ([]byte, error) {
+	if e.Spooled != nil {
+		return io.ReadAll(e.open())
+	}
+	return e.Value, nil
+}
+
+func (e Entry) open() io.Reader {
+	if e.Spooled != nil {
+		return io.NewSectionReader(e.Spooled, 0, e.Spooled.Size())
+	}
+	return bytes.NewReader(e.Value)
 }

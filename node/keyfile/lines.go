@@ -50,6 +50,9 @@ func (p *pass) readLine(v jsonValue) error {
 		return errorAt(line, "the field key is missing; expected an object such as %s", lineExample)
 	}
 	e := Entry{Key: unescapeKey(fields[fieldKey].String())}
+	if v.offset == 0 || p.text[v.offset-1] == '\n' {
+		e.Spooled = p.spooled[line]
+	}
 	value := fields[fieldValue]
 	encoded := fields[fieldBase64]
 	switch {

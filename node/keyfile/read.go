@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"path/filepath"
 	"strings"
@@ -46,6 +47,8 @@ type Reader struct {
 	// isCRFile is set if all lines of the file ended with CR, which text has as LF.
 	isCRFile bool
 	last     *pass // the current or most recent call of Entries
+	// spooled has the values that a Spool has removed from text, by line.
+	spooled map[int]*io.SectionReader
 }
 
 // NewReader returns a reader of text, which it keeps. If format is empty, it detects the format.
@@ -108,7 +111,7 @@ func FormatOf(name string) Format {
 // [*SyntaxError].
 func (r *Reader) Entries() iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		p := &pass{text: r.text, isExplicit: r.isExplicit, isCRFile: r.isCRFile, yield: yield}
+		p := &pass{text: r.text, isExplicit: r.isExplicit, isCRFile: r.isCRFile, spooled: r.spooled, yield: yield}
 		r.last = p
 		read := map[Format]func() error{
 			Lines:  p.readLines,
@@ -137,6 +140,7 @@ type pass struct {
 	text       []byte
 	isExplicit bool
 	isCRFile   bool
+	spooled    map[int]*io.SectionReader
 	yield      func(Entry, error) bool
 	entryLine  int
 	notes      notes

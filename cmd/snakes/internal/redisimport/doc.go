@@ -4,7 +4,8 @@
 // One connection scans the source and reads the values in pipelines. Many connections write them to
 // the cluster concurrently, so that the nodes can sync them in groups. The writes use the Redis
 // protocol too, because it accepts any key name with the default node flags. A collection that is too
-// large for one transaction is written in chunks to a temporary key, which is then renamed.
+// large for one transaction is written in chunks to a temporary key, which is then renamed. A
+// [Loader] does the same for the large collections in a key file.
 //
 // # Invariants
 //

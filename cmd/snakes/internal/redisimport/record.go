@@ -44,6 +44,7 @@ type record struct {
 	size       int64     // in bytes; an estimate until the value has been read
 	expires    time.Time // zero if the key has no TTL
 	lastID     string    // of a stream
+	idOptions  []string  // further arguments of XSETID
 
 	members []member // read and not yet written
 	memory  int64    // of members
@@ -97,7 +98,7 @@ func (r *record) addCommands(name string, members []member) (commands [][]string
 // The error is an outcome if it has expired.
 func (r *record) finalCommands(name string) (commands [][]string, err error) {
 	if r.isStream() {
-		commands = append(commands, []string{"XSETID", name, r.lastID})
+		commands = append(commands, append([]string{"XSETID", name, r.lastID}, r.idOptions...))
 	}
 	ttl, err := remainingTTL(r)
 	if ttl != "" {

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// This file imports the collections that are too large for an HTTP request. They are written with the
+// Redis protocol, which an import otherwise avoids so that it works through an HTTP proxy.
+
+// collectionDatabase returns the numbered database of a collection, or 0 for any other entry.
+func (e importEntry) collectionDatabase() int {
+	if number := (token.Grant{Prefix: e.key}).Database(); number != 0 && e.CollectionType() != "" {
+		return number
+	}
+	return 0
+}
+
+// checkSizes checks that the cluster accepts the largest values, and creates the loaders that they need.
+func (i *importer) checkSizes(ctx context.Context, c *client.Client) error {
+	i.loaders = make(map[int]*redisimport.Loader)
+	for _, database := range slices.Sorted(maps.Keys(i.largest)) {
+		e := i.largest[database]
+		err := i.probe(ctx, c, e.key, e.Size())
+		isTooLarge := errors.Is(err, client.ErrTooLarge)
+		if err != nil && !isTooLarge {
+			return err
+		}
+		advice := "start the nodes with a larger --max-value"
+		if database != 0 && (isTooLarge || e.Spooled != nil) {
+			if err := i.addLoader(ctx, c, database); err != nil {
+				return err
+			}
+			advice = fmt.Sprintf("run 'snakes db create %d --atomic' first, or %s", database, advice)
+		}
+		if isTooLarge && i.loaders[database] == nil {
+			return fmt.Errorf("the value of %s has %d bytes; %s: %w", e.key, e.Size(), advice, err)
+		}
+	}
+	return i.checkLargeCollections(ctx)
+}
+
+// addLoader creates the loader for a database if the database is atomic.
+func (i *importer) addLoader(ctx context.Context, c *client.Client, database int) error {
+	limited, cancel := i.withTimeout(ctx)
+	defer cancel()
+	members, err := c.Members(limited)
+	if err != nil || !slices.Contains(members.AtomicDatabases, database) {
+		return err
+	}
+	i.loaders[database], err = redisimport.NewLoader(ctx, redisimport.Config{
+		Targets: i.redisEndpoints(c, database), IfAbsent: i.ifAbsent, Timeout: i.timeout,
+	})
+	return err
+}
+
+// loaderFor returns the loader that must write e, or nil if e belongs in a batch.
+func (i *importer) loaderFor(e importEntry) *redisimport.Loader {
+	if l := i.loaders[e.collectionDatabase()]; l != nil && (e.Spooled != nil || e.Size() > l.MaxValue()) {
+		return l
+	}
+	return nil
+}
+
+// checkLargeCollections validates the members of the collections that the loaders will write.
+func (i *importer) checkLargeCollections(ctx context.Context) error {
+	if len(i.loaders) == 0 {
+		return nil
+	}
+	for e, err := range i.entries {
+		if err != nil {
+			return err
+		}
+		loader := i.loaderFor(e)
+		if loader == nil || hasExpired(e.Entry) {
+			continue
+		}
+		_, err := e.ReadMembers(func(member []string) error {
+			if slices.ContainsFunc(member, func(item string) bool { return int64(len(item)) > loader.MaxValue() }) {
+				return fmt.Errorf("a member exceeds the nodes' --max-value of %d bytes", loader.MaxValue())
+			}
+			return ctx.Err()
+		})
+		if err != nil {
+			return fmt.Errorf("%s: line %d: the %s %s: %w", i.fileName, e.line, e.CollectionType(), e.key, err)
+		}
+	}
+	return nil
+}
+
+// putLargeCollections writes the entries that have a loader.
+func (i *importer) putLargeCollections(ctx context.Context) error {
+	if len(i.loaders) == 0 {
+		return nil
+	}
+	for e, err := range i.entries {
+		if err != nil {
+			return err
+		}
+		loader := i.loaderFor(e)
+		if loader == nil || hasExpired(e.Entry) {
+			continue
+		}
+		counts, err := loader.Store(ctx, strings.TrimPrefix(e.Name(), databasePrefix(e.collectionDatabase())), e.Entry)
+		i.put += counts.Copied
+		i.skipped += counts.Existing
+		if err != nil {
+			return i.explainFailure(ctx, fmt.Errorf("%s: %w", e.key, err))
+		}
+		i.showProgress()
+	}
+	return nil
+}

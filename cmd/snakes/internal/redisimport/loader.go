@@ -1,0 +1,59 @@
+package redisimport
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/protocol7/snakes/node/keyfile"
+)
+
+// Loader writes single collections from a key file to an atomic database, in the same way as a Copier.
+type Loader struct{ copier *Copier }
+
+// NewLoader checks the target. It uses only Targets, IfAbsent and Timeout of config.
+func NewLoader(ctx context.Context, config Config) (*Loader, error) {
+	c := &Copier{config: config}
+	if err := c.checkTarget(ctx); err != nil {
+		return nil, err
+	}
+	return &Loader{c}, nil
+}
+
+// MaxValue returns the --max-value of the target.
+func (l *Loader) MaxValue() int64 { return l.copier.maxValue }
+
+// Store atomically replaces the key name with the collection in e. Unless it fails, the result counts
+// the key as copied, existing or expired.
+func (l *Loader) Store(ctx context.Context, name string, e keyfile.Entry) (Counts, error) {
+	r := &record{name: name, kind: e.CollectionType(), expires: e.ExpiresAt}
+	if e.TTL != 0 {
+		r.expires = time.Now().Add(e.TTL)
+	}
+	w := l.copier.newWriter()
+	defer w.close()
+	w.tally = new(tally)
+	var rejection error
+	w.tally.onSkip = func(_, reason string) { rejection = errors.New(reason) }
+	s := &sink{Copier: l.copier, writer: w, submit: func(b batch) error { return w.store(ctx, b.records) }}
+	err := w.tally.settle(r, s.copyValue(ctx, r, readEntry(e, r)))
+	l.copier.node = w.node
+	if cause, isTarget := errors.AsType[targetError](err); isTarget {
+		err = cause.error
+	}
+	return w.tally.snapshot(), errors.Join(err, rejection)
+}
+
+// readEntry returns the reader of the collection in e.
+func readEntry(e keyfile.Entry, r *record) valueReader {
+	return func(add func(member) error) error {
+		stream, err := e.ReadMembers(add)
+		r.lastID = string(stream.LastID.Append(nil))
+		r.idOptions = []string{
+			"ENTRIESADDED", strconv.FormatUint(stream.Added, 10),
+			"MAXDELETEDID", string(stream.MaxDeleted.Append(nil)),
+		}
+		return err
+	}
+}
