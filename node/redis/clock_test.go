@@ -31,3 +31,27 @@ func TestTTLIsExactWhileTheWallOffsetChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyKeepsTheExpiryTimeWhileTheWallOffsetChanges(t *testing.T) {
+	keys := newCluster()
+	now := time.Now()
+	var offset atomic.Int64
+	c := keys.start(t, func(config *Config) {
+		config.NonAtomic = true
+		config.Now = func() (time.Time, bool) { return now, true }
+		config.ToWall = func(ms int64) int64 { return ms + offset.Add(1000) }
+	}).dial()
+	c.want("SET k 1 EX 3600", "OK", "SET old 2 EX 7200", "OK")
+	for key, command := range map[string]string{
+		"new":      "COPY k new",
+		"old":      "COPY k old REPLACE",
+		"2/k":      "COPY k k DB 2",
+		"scripted": `EVAL "return redis.call('copy', KEYS[1], KEYS[2])" 2 k scripted`,
+	} {
+		c.want(command, "1")
+		stored, err := keys.Lookup(key)
+		if want := now.Add(time.Hour).UnixMilli(); err != nil || stored.Ends != want {
+			t.Errorf("%s: the copy expires at %d (%v), want %d", command, stored.Ends, err, want)
+		}
+	}
+}

@@ -16,6 +16,7 @@ func (s *session) runSequence(c *call, plan *command.Plan) {
 		return
 	}
 	s.executor.Run()
+	defer s.executor.PinClock()()
 	if s.client.LocalReads && !plan.ReadOnly { // A write must not be based on a stale read.
 		s.setLocalReads(false)
 		defer s.setLocalReads(true)

@@ -38,12 +38,32 @@ type Instant struct {
 // Read reads the clock.
 func (c Clock) Read() Instant {
 	now, known := c.Now()
-	offset := c.ToWall(now.UnixMilli()) - now.UnixMilli()
+	return newInstant(now, known, c.ToWall(now.UnixMilli())-now.UnixMilli())
+}
+
+func newInstant(now time.Time, known bool, offset int64) Instant {
 	return Instant{Wall: now.Add(time.Duration(offset) * time.Millisecond), Known: known, offset: offset}
 }
 
 // Wall returns the current time for a command that has no key.
 func (c Clock) Wall() time.Time { return c.Read().Wall }
+
+// PinClock makes all steps convert expiry times with one Instant until unpin is called. A command that
+// carries an expiry time from one step to another, such as COPY, needs that. No stage may be open.
+func (e *Executor) PinClock() (unpin func()) {
+	outer := e.pinned
+	e.pinned = new(e.readClock())
+	return func() { e.pinned = outer }
+}
+
+// readClock reads the clock for a step. The time advances even while the clock is pinned.
+func (e *Executor) readClock() Instant {
+	if e.pinned == nil {
+		return e.Clock.Read()
+	}
+	now, known := e.Clock.Now()
+	return newInstant(now, known, e.pinned.offset)
+}
 
 // ToWall converts Record.Ends to Entry.ExpiresAt. Zero means no TTL in both.
 func (t Instant) ToWall(ends int64) time.Time {

@@ -128,6 +128,7 @@ type Executor struct {
 	stage          stage
 	commandKind    Kind         // of the command whose steps are being added
 	transaction    *transaction // nil outside EXEC
+	pinned         *Instant     // see PinClock
 	replies        replyBudget
 	writeCount     uint64
 	uncertainCount uint64
@@ -260,7 +261,7 @@ func (e *Executor) ReadCached(
 		return reply, false
 	}
 	started := time.Now()
-	now := e.Clock.Read()
+	now := e.readClock()
 	record, known := e.Coordinator.GetCached(key)
 	if !known || buffered+len(record.Value) > backpressure.SmallBody { // larger replies need a reservation
 		return reply, false

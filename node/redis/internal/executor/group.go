@@ -168,7 +168,7 @@ func (e *Executor) lead(key string, g, previous *group) {
 
 // applyGroup is applyTo for as many members of a group as fit in a round.
 func (e *Executor) applyGroup(key string, g *group, current replication.Record) (replication.Record, bool) {
-	now := e.Clock.Read()
+	now := e.readClock()
 	entry := e.entryOf(current, now)
 	write := false
 	err := e.withMembers(key, &entry, func() error {

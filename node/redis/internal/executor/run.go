@@ -146,7 +146,7 @@ func (e *Executor) readAll(tasks []*task) {
 	for i, t := range tasks {
 		keys[i] = t.key
 	}
-	now := e.Clock.Read() // by a later reading, a value that has been renewed since could have no time left
+	now := e.readClock() // by a later reading, a value that has been renewed since could have no time left
 	results := e.Coordinator.GetAll(context.Background(), keys, e.ReadLevel)
 	var entry command.Entry // it escapes, so the keys share one
 	for i := range results {
@@ -164,7 +164,7 @@ func (e *Executor) readAll(tasks []*task) {
 // writeAll runs tasks that may write. It reads the clock after admission, so that waiting for the limit
 // does not shorten a TTL.
 func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
-	now := e.Clock.Read()
+	now := e.readClock()
 	var blind, updates []*task
 	var records []replication.Record
 	for _, t := range tasks {
@@ -271,7 +271,7 @@ func (e *Executor) applyTo(t *task, current replication.Record) (next replicatio
 	if t.guardFailed {
 		return current, false, nil
 	}
-	now := e.Clock.Read() // the update may have waited seconds for its key
+	now := e.readClock() // the update may have waited seconds for its key
 	entry := e.entryOf(current, now)
 	if err := e.apply(t, &entry, now.Wall); err != nil {
 		return current, false, err
