@@ -13,7 +13,8 @@ import (
 // reverse order, which is short for zero and for small integers.
 //
 //	root   = tree name, "\n", format, next page number, count, free page numbers,
-//	         tree, [tree by name, of a sorted set], [last ID, highest deleted ID, entries added]
+//	         tree, [tree by name, of a sorted set], [last ID, highest deleted ID, entries added],
+//	         [revision, unless it is 0]
 //	tree   = total size of the members, node
 //	page   = format, node
 //	node   = 0, count, members | level, count, hot child, children
@@ -97,6 +98,9 @@ func (p *Paged) Encode() []byte {
 	if s := p.Stream; p.kind == Stream {
 		out = appendNumbers(out, s.LastID.Time, s.LastID.Sequence, s.MaxDeleted.Time, s.MaxDeleted.Sequence, s.Added)
 	}
+	if p.pager.revision > 0 {
+		out = appendNumbers(out, p.pager.revision)
+	}
 	return out
 }
 
@@ -119,6 +123,9 @@ func Open(t Type, root []byte, pages Pages) (*Paged, error) {
 		p.Stream.LastID = ID{r.number(), r.number()}
 		p.Stream.MaxDeleted = ID{r.number(), r.number()}
 		p.Stream.Added = r.number()
+	}
+	if len(r.data) > 0 {
+		p.pager.revision = r.number()
 	}
 	if err := r.finish(); err != nil {
 		return nil, err

@@ -66,6 +66,9 @@ type pager struct {
 	name     string // empty until the first page is needed
 	next     uint64
 	free     []uint64
+	// revision counts the page writes, so that the root changes whenever a page does. Keyspace
+	// notifications compare roots to find out whether a write has changed only the TTL.
+	revision uint64
 }
 
 // add stores a new page and returns its number.
@@ -84,7 +87,10 @@ func (p *pager) add(n *node) (number uint64) {
 	return number
 }
 
-func (p *pager) store(number uint64, n *node) { p.pages.Store(p.name, number, n) }
+func (p *pager) store(number uint64, n *node) {
+	p.revision++
+	p.pages.Store(p.name, number, n)
+}
 
 func (p *pager) release(number uint64) {
 	p.pages.Free(p.name, number)
