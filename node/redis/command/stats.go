@@ -73,12 +73,29 @@ func keyspaceFields(databases map[int]disk.Usage) (fields []infoField) {
 	return fields
 }
 
-// memoryFields reads the heap size from runtime/metrics, because runtime.ReadMemStats pauses all
-// goroutines. It omits the resident set size on systems without /proc.
+// readHeap returns the size of the objects on the heap, and the largest size that the heap has had. The
+// runtime never unmaps heap memory, so the sum of its classes covers every peak, however brief. That sum
+// includes fragmentation and goroutine stacks, and grows in steps of 4 MiB.
+//
+// It uses runtime/metrics, because runtime.ReadMemStats pauses all goroutines.
+func readHeap() (used, peak uint64) {
+	classes := []metrics.Sample{
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/stacks:bytes"},
+	}
+	metrics.Read(classes)
+	for _, class := range classes {
+		peak += class.Value.Uint64()
+	}
+	return classes[0].Value.Uint64(), peak
+}
+
+// memoryFields omits the resident set size on systems without /proc.
 func memoryFields() []infoField {
-	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	metrics.Read(heap)
-	used := heap[0].Value.Uint64()
+	used, peak := readHeap()
 	fields := []infoField{{"used_memory", used}, {"used_memory_human", humanBytes(used)}}
 	if resident, err := residentBytes(); err == nil {
 		fields = append(fields,
@@ -87,6 +104,9 @@ func memoryFields() []infoField {
 		)
 	}
 	return append(fields,
+		infoField{"used_memory_peak", peak},
+		infoField{"used_memory_peak_human", humanBytes(peak)},
+		infoField{"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(used)/float64(peak))},
 		infoField{"maxmemory", 0},
 		infoField{"maxmemory_human", "0B"},
 		infoField{"maxmemory_policy", "noeviction"},
