@@ -43,6 +43,7 @@ func (n *Node) createStatus() {
 		RedisRejections:     n.rejections.Recent,
 		LargeCollections:    n.largeKeys.List,
 		AtomicDatabases:     n.atomicNumbers,
+		IsRestoring:         n.databases.IsRestoring,
 	}
 }
 

@@ -61,13 +61,8 @@ func RestrictView(view client.Members, viewer token.Grant) client.Members {
 	if viewer.Prefix == "" {
 		return view
 	}
-	var databases []int
-	for _, number := range view.AtomicDatabases {
-		if seesDatabase(viewer, number) {
-			databases = append(databases, number)
-		}
-	}
-	view.AtomicDatabases = databases
+	view.AtomicDatabases = visibleDatabases(viewer, view.AtomicDatabases)
+	view.RestoringDatabases = visibleDatabases(viewer, view.RestoringDatabases)
 	var throttled []client.Throttled
 	for _, t := range view.Throttled {
 		if slices.Contains(t.Tokens, viewer.Name) {
@@ -77,6 +72,15 @@ func RestrictView(view client.Members, viewer token.Grant) client.Members {
 	}
 	view.Throttled = throttled
 	return view
+}
+
+func visibleDatabases(viewer token.Grant, all []int) (visible []int) {
+	for _, number := range all {
+		if seesDatabase(viewer, number) {
+			visible = append(visible, number)
+		}
+	}
+	return visible
 }
 
 // scopedChanges confines watches to the scope of a policy.

@@ -59,6 +59,8 @@ type Members struct {
 	LargeCollections []LargeCollection `json:"large_collections,omitempty"`
 	// AtomicDatabases has the numbers of the atomic databases that the responding node stores.
 	AtomicDatabases []int `json:"atomic_databases,omitempty"`
+	// RestoringDatabases has the atomic databases that a running or interrupted restore has closed.
+	RestoringDatabases []int `json:"restoring_databases,omitempty"`
 	// Backups describes the backups that the responding node knows of.
 	Backups BackupStatus `json:"backups,omitzero"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node

@@ -77,6 +77,7 @@ const (
 	CodeBackupOverdue   Code = "backup-overdue"
 	CodeBackupRetention Code = "backup-retention"
 	CodeBackupSettings  Code = "backup-settings"
+	CodeRestoring       Code = "database-restoring"
 )
 
 // diskCode returns the code for a disk that accepts no values. See [Disks.Add] for the states.

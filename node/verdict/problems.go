@@ -40,6 +40,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.quotaProblems(),
 		c.releaseProblems(),
 		c.intentProblems(),
+		c.restoreProblems(),
 		c.rejectionProblems(),
 		c.collectionProblems(),
 		c.backupProblems(),

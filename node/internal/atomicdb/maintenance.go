@@ -61,6 +61,7 @@ type maintainer struct {
 
 func (m *maintainer) run(ctx context.Context) {
 	l := m.lane
+	defer l.mode(l.number).isRestoring.Store(false)
 	for l.HasHead(l.number) {
 		began := time.Now()
 		hasMore, err := m.step(ctx)
@@ -89,6 +90,7 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	if h != m.head {
 		m.head = h
 		m.changedAt = time.Now()
+		l.mode(l.number).isRestoring.Store(h.State == Restoring)
 	}
 	idle := time.Since(m.changedAt)
 	if h.State == Creating {

@@ -18,6 +18,8 @@ type mode struct {
 	knownIn atomic.Pointer[string]
 	// writes counts the ordinary writes in flight.
 	writes atomic.Int64
+	// isRestoring is set if the maintainer last saw the local head in the state Restoring.
+	isRestoring atomic.Bool
 }
 
 func (d *Databases) mode(number int) *mode {

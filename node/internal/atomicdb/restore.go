@@ -35,6 +35,10 @@ type Restore struct {
 	progress  restoreProgress
 }
 
+// IsRestoring reports whether a running or interrupted restore has closed a database, according to a
+// recent copy of its head on this node. It does not block.
+func (d *Databases) IsRestoring(number int) bool { return d.mode(number).isRestoring.Load() }
+
 // CheckRestore returns the error that the state of a database would cause in a restore, without changing
 // anything. isNew reports whether the database has to be created first.
 func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) (isNew bool, _ error) {

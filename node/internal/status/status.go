@@ -84,6 +84,8 @@ type Reporter struct {
 	LargeCollections func() []client.LargeCollection
 	// AtomicDatabases returns the numbers of the atomic databases. It may be nil.
 	AtomicDatabases func() []int
+	// IsRestoring reports whether a restore has closed one of AtomicDatabases.
+	IsRestoring func(number int) bool
 	// ClockUnsynchronised reports whether this node stores values with a TTL while its clock is not
 	// synchronised.
 	ClockUnsynchronised func() bool

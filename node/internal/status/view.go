@@ -64,6 +64,11 @@ func (r *Reporter) View() client.Members {
 	if r.AtomicDatabases != nil {
 		body.AtomicDatabases = r.AtomicDatabases()
 	}
+	for _, number := range body.AtomicDatabases {
+		if r.IsRestoring(number) {
+			body.RestoringDatabases = append(body.RestoringDatabases, number)
+		}
+	}
 	if r.LargeCollections != nil {
 		body.LargeCollections = r.LargeCollections()
 	}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/token"
+)
+
+func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	c := b.newClient(t, "")
+	var view client.Members
+	reports := func(want ...int) func() bool {
+		return func() bool {
+			var err error
+			view, err = c.Members(t.Context())
+			return err == nil && slices.Equal(view.RestoringDatabases, want)
+		}
+	}
+	for _, resolve := range []func(*atomicdb.Restore) error{
+		func(r *atomicdb.Restore) error { return r.Finish(t.Context(), nil) },
+		func(*atomicdb.Restore) error { return c.DropDatabase(t.Context(), 9, true) },
+	} {
+		restore, err := a.databases.BeginRestore(t.Context(), 9, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		awaitTrue(t, "the report of the restore", reports(9))
+		if got := api.RestrictView(view, token.Grant{Role: token.Write, Prefix: "2/"}).RestoringDatabases; got != nil {
+			t.Errorf("a token for database 2 sees %v", got)
+		}
+		if err := resolve(restore); err != nil {
+			t.Fatal(err)
+		}
+		awaitTrue(t, "the end of the report", reports())
+	}
+}

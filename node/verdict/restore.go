@@ -1,0 +1,27 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+)
+
+// restoreProblems returns a warning for each atomic database that a restore has closed. Its state does
+// not show whether that restore is still running.
+func (c *cluster) restoreProblems() (problems []Problem) {
+	var numbers []int
+	for _, n := range c.responding {
+		numbers = append(numbers, n.view.RestoringDatabases...)
+	}
+	slices.Sort(numbers)
+	for _, number := range slices.Compact(numbers) {
+		problems = append(problems, Problem{
+			Code: CodeRestoring,
+			Word: OK,
+			What: fmt.Sprintf("The restore of atomic database %d has not finished, so clients cannot use the "+
+				"database and backups omit it.", number),
+			Do: fmt.Sprintf("If the restore was interrupted, repeat the same 'snakes restore' command, or delete "+
+				"the database with 'snakes db drop %d'.", number),
+		})
+	}
+	return problems
+}

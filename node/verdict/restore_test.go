@@ -1,0 +1,17 @@
+package verdict
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAnUnfinishedRestoreIsOneWarning(t *testing.T) {
+	all := views("a:+++|w", "b:+++|w", "c:+++|w")
+	all[1].Members.RestoringDatabases = []int{9}
+	all[2].Members.RestoringDatabases = []int{9}
+	v := Of(all, now)
+	if len(v.Problems) != 1 || v.Problems[0].Code != CodeRestoring || v.Severity != SeverityWarning ||
+		!strings.Contains(v.Problems[0].Do, "snakes db drop 9") {
+		t.Errorf("got %+v, want one warning about database 9", v)
+	}
+}
