@@ -287,8 +287,8 @@ func (c *cluster) setFails(fails func(op, key string) error) {
 	c.fails = fails
 }
 
-// start starts a server for the cluster. change may modify its Config.
-func (c *cluster) start(t testing.TB, change func(*Config)) *node {
+// newServer returns a server for the cluster. change may modify its Config.
+func (c *cluster) newServer(t testing.TB, change func(*Config)) *Server {
 	t.Helper()
 	m := metrics.New("")
 	config := Config{
@@ -311,7 +311,14 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 		grants = func() []token.Grant { return nil }
 	}
 	m.AddApplications(c, grants)
-	n := &node{t: t, Server: New(config)}
+	return New(config)
+}
+
+// start starts the result of newServer on a local port.
+func (c *cluster) start(t testing.TB, change func(*Config)) *node {
+	t.Helper()
+	n := &node{t: t, Server: c.newServer(t, change)}
+	config := &n.config
 	var err error
 	if n.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
