@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -84,6 +85,9 @@ func (r *remoteCommands) importDump(cmd *cobra.Command, in dumpInput, options im
 		return err
 	}
 	file, cleanup, err := in.seekable(cmd.Context())
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("%s: the gzip file is truncated; download it again", in.name)
+	}
 	if err != nil {
 		return fmt.Errorf("unpack %s into a temporary file: %w", in.name, err)
 	}

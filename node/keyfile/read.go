@@ -57,6 +57,9 @@ func NewReader(text []byte, format Format) (*Reader, error) {
 		return nil, errorAt(0,
 			"expected text, but the file is a workbook or is compressed; save it as CSV or decompress it")
 	}
+	if tool := compressorOf(text); tool != "" {
+		return nil, errorAt(0, "the file is compressed with %[1]s; decompress it with '%[1]s -d'", tool)
+	}
 	text = textfile.ToUTF8(text)
 	isCRFile := !bytes.ContainsRune(text, '\n')
 	if isCRFile { // spreadsheets on older Macs end lines with "\r"
@@ -74,6 +77,19 @@ func NewReader(text []byte, format Format) (*Reader, error) {
 		}
 	}
 	return r, nil
+}
+
+// compressorOf recognizes the output of xz, zstd and bzip2, and returns "" for other data.
+func compressorOf(data []byte) string {
+	switch {
+	case bytes.HasPrefix(data, []byte("\xfd7zXZ\x00")):
+		return "xz"
+	case bytes.HasPrefix(data, []byte("\x28\xb5\x2f\xfd")):
+		return "zstd"
+	case len(data) > 10 && string(data[:3]) == "BZh" && string(data[4:10]) == "1AY&SY":
+		return "bzip2"
+	}
+	return ""
 }
 
 // checkEncoding returns an error for the first line that is not text in UTF-8.

@@ -170,10 +170,19 @@ func (r *Reader) skipMetadata(code uint64) bool {
 	return true
 }
 
+// A server ends a diskless transfer with a random mark. 'redis-cli --rdb' removes the mark from a file,
+// but cannot remove it from standard output.
+const endMarkBytes = 40
+
+var endMark = regexp.MustCompile(`^[0-9a-f]+$`)
+
 func (r *Reader) readEnd() {
 	computed := r.checksum
 	if stored := r.readFixed(8); stored != computed && stored != 0 { // 0 means "rdbchecksum no"
 		r.failCorrupt("wrong checksum")
+	}
+	if mark, _ := r.in.Peek(endMarkBytes); len(mark) == endMarkBytes && endMark.Match(mark) {
+		r.readBytes(endMarkBytes)
 	}
 	next, err := r.in.Peek(1)
 	switch {
