@@ -21,6 +21,10 @@
 // Package command is the registry of commands and holds their handlers. Package resp encodes the
 // protocol, script runs Lua, and internal/keyspace maps databases and key names to stored keys.
 //
+// In an atomic database, each command, script or MULTI block is one transaction of package
+// node/internal/atomicdb, in which internal/atomicrun calls the same handlers. See atomic.go,
+// atomicexec.go and blocking.go.
+//
 // Every reply passes through session.account, which feeds the metrics, INFO, the slow log
 // (internal/slowlog) and the node's log. For a key command it reads no clock, takes no lock and allocates
 // nothing, unless the command has failed or was slow.
@@ -33,6 +37,8 @@
 // committed.
 //
 // # Invariants
+//
+// The first three describe ordinary databases. Atomic databases are strictly serializable.
 //
 //   - A connection's commands take effect in order. The only exceptions are the keys of one multi-key
 //     command and, outside MULTI, consecutive commands of the same kind on different keys.

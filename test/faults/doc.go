@@ -56,7 +56,7 @@
 // # What must hold
 //
 // Package history records the operations and checks these properties, except for those about
-// members and earlier rounds. The numbers are those of the invariants in DESIGN.md.
+// members and earlier rounds. The numbers are those of the invariants in replication/doc.go.
 //
 //   - I1: the value that a node returns at r=1 never gets older.
 //   - I3, I9: the final state has every acknowledged write or a newer one. If a disk is lost,

@@ -34,6 +34,4 @@
 //     the future is ignored, so a wrong clock delays a backup by at most one interval.
 //   - A backup that makes no progress for ten minutes fails, even if it is blocked in a system call.
 //   - The status applies to one cluster id, and is dropped if the node joins another cluster.
-//
-// Members before release 1.3.0 report no status. They contribute data, but take no backups.
 package backups

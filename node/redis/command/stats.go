@@ -35,7 +35,7 @@ type Totals interface {
 
 // Stats are the totals of a node over all its Redis connections. Counters start with the node.
 type Stats struct {
-	// Clients is the number of open connections, and Blocked is how many of them are in WAIT or WAITAOF.
+	// Clients is the number of open connections, and Blocked is how many of them are in a blocking command.
 	Clients, Blocked int64
 	// Accepted counts the connections that were served, and Rejected those above the connection limit.
 	Accepted, Rejected uint64

@@ -1,4 +1,5 @@
-// Package script implements EVAL, EVALSHA and SCRIPT: Lua scripts that are atomic on one key.
+// Package script implements EVAL, EVALSHA and SCRIPT. In an ordinary database, a Lua script is
+// atomic on one key.
 //
 // An [Engine] caches the scripts that the node has received. [Engine.Parse] turns a command into a
 // [Call], and [Call.Bind] finds its key by running it up to the first command that names one. KEYS
@@ -14,6 +15,11 @@
 // does, the script is suspended: its effects on the first key so far are stored atomically, and
 // [Call.RunNonAtomic] continues it with one operation for each further command. A script that uses only
 // one key is therefore always atomic, and no command is executed twice.
+//
+// # Atomic databases
+//
+// [Call.RunAtomic] runs the whole script in the caller's transaction, on any number of keys and without
+// Bind. As in Redis, the writes that precede an error persist, unless the script has exceeded a limit.
 //
 // # Limits
 //
