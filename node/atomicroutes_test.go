@@ -211,3 +211,27 @@ func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
 		t.Error("a head or a page was merged")
 	}
 }
+
+func TestANewWatchOmitsFlushedKeys(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{AnyKeys: true})
+	a.createAtomic(t, atomicdb.Settings{})
+	c, err := client.New(client.Config{Servers: []string{a.Address()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	redis := a.dialAtomic(t)
+	redis.want(`eval "for i = 1, 600 do redis.call('set', i, 1) end" 0`, "nil")
+	redis.want("keys 1", "[1]") // this waits for the write-backs, so that the next commit trims the head
+	redis.want("del 1", "1")
+	redis.wantExec("[OK OK]", "flushdb", "set new x")
+	for e, err := range c.Watch(t.Context(), client.Watch{Prefix: "9/", Marker: client.Beginning}) {
+		if err != nil || e.Type == client.Put && e.Key != "9/new" {
+			t.Fatalf("got key %s and error %v, want only 9/new", e.Key, err)
+		}
+		if e.Key == "9/new" {
+			break
+		}
+	}
+}

@@ -74,3 +74,23 @@ func TestAFullIndexAllowsDraining(t *testing.T) {
 	awaitTrue(t, "a full index", func() bool { return n.index.Admit("9/new", false) != nil })
 	c.wantDrainable(t)
 }
+
+func TestAFullQuotaAllowsRecordingAJobAndLargeRemovals(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens+"write "+cacheToken+" name=jobs db=9 max-size=6MiB\n")
+	n.createAtomic(t, atomicdb.Settings{})
+	admin := n.dialAtomicAs(t, adminToken)
+	job := strings.Repeat("j", 300<<10)
+	admin.do("rpush", "jobs", job)
+	admin.want(`eval "for i = 1, 1000 do local v = string.rep('v', 3000) `+
+		`redis.call('rpush', 'log', v) redis.call('xadd', 'events', '*', 'f', v) end" 0`, "nil")
+	admin.want("keys jobs", "[jobs]") // this waits for the write-backs
+	c := n.dialAtomicAs(t, cacheToken)
+	c.want("hset unacked 1 job", "-OOM ...")
+	n.dialAtomicAs(t, cacheToken).want("brpop jobs 1", "[jobs j...]")
+	c.want("lpush jobs new", "-OOM ...")
+	if got := c.do("hset", "unacked", "1", job); got != "1" {
+		t.Errorf("recording the job: got %s, want 1", got)
+	}
+	c.wantExec("[OK 850]", "ltrim log 0 149", "xtrim events maxlen 150")
+}

@@ -158,3 +158,29 @@ func TestARevokedTokenReleasesItsWaiter(t *testing.T) {
 	n.dialAs(t, adminToken).want("select 9", "+OK", "lpush queue job", ":1", "llen queue", ":1")
 	waiter.wantNext("-NOPERM ...")
 }
+
+func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens+"write "+cacheToken+" prefix=9/part\n")
+	n.createAtomic(t, atomicdb.Settings{Redeliver: true})
+	n.transact(t, func(tx *atomicdb.Tx) {
+		for _, key := range []string{"9/jobs", "9/http1", "9/part1"} {
+			tx.Hold(key, []byte("invalid, so it is never redelivered"), 0)
+		}
+	})
+	wantHolds := func(want int) {
+		t.Helper()
+		if info, err := n.databases.Info(t.Context(), 9); err != nil || info.Held != want {
+			t.Errorf("got %d holds and error %v, want %d", info.Held, err, want)
+		}
+	}
+	outside := n.dialAs(t, adminToken)
+	outside.want("lpush 9/jobs x", ":1", "lpush 9/jobs y", ":2")
+	wantHolds(3)
+	t.Log(n.askAs(t, adminToken, "DELETE", "/-/keys?prefix=9/http", ""))
+	wantHolds(2)
+	n.dialAtomicAs(t, cacheToken).wantExec("[OK]", "flushdb")
+	wantHolds(1)
+	outside.want("del 9/jobs", ":1")
+	wantHolds(0)
+}

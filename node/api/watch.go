@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/backpressure"
@@ -51,6 +52,7 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 		api:         a,
 		application: w.Application,
 		watch:       watch,
+		prefix:      scope.Prefix,
 		withValues:  args.hasAny("values"),
 		marker:      r.Header.Get(headerLastEvent),
 		requestID:   w.ID,
@@ -132,6 +134,9 @@ type watchStream struct {
 	withValues  bool
 	marker      string // the most recently sent marker
 	requestID   string // for the log
+	prefix      string
+	// isFlushed, unless nil, selects the values to omit from the current state.
+	isFlushed func(replication.KeyVersion) bool
 }
 
 // addNext waits for changes and adds their events, or adds a heartbeat if none arrive in time. It
@@ -153,6 +158,7 @@ func (s *watchStream) addNext(ctx context.Context) bool {
 		s.api.Log.Warn("watch aborted", "request_id", s.requestID, "error", err)
 		return false // the client resumes, on this node or another one
 	case batch.Reset != "":
+		s.isFlushed = s.api.Databases.Flushed(ctx, s.prefix)
 		s.AddEvent("reset", s.updateMarker(), client.Event{Reason: batch.Reset})
 	default:
 		return s.addBatch(ctx, batch) == nil
@@ -163,12 +169,16 @@ func (s *watchStream) addNext(ctx context.Context) bool {
 // addBatch adds an event for each change, and a "complete" event once the client has the current
 // state. An error means that the client has disconnected or is too slow.
 func (s *watchStream) addBatch(ctx context.Context, b replication.Batch) (err error) {
+	if s.isFlushed != nil && b.Step == nil {
+		b.Changes = slices.DeleteFunc(slices.Clone(b.Changes), s.isFlushed)
+	}
 	if b.Step != nil && len(b.Changes) > 0 && !s.withValues {
 		err = s.sendStep(b)
 	} else {
 		err = s.addChanges(ctx, b.Changes)
 	}
 	if err == nil && b.Complete {
+		s.isFlushed = nil
 		// The event is unnamed, because clients may treat any named event as a change.
 		s.AddEvent("", s.updateMarker(), client.Event{Type: client.Complete})
 	}

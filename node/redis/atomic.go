@@ -196,6 +196,7 @@ func (s *session) bindUnit(u *executor.Unit, a *atomicCall, execute func(*atomic
 		r := newRunner(tx)
 		reply, err := execute(r)
 		if err == nil {
+			r.CreditPop(a.cmd)
 			held = r.Hold(a.cmd, a.args, reply)
 		}
 		return reply, err

@@ -23,7 +23,7 @@ type blockedCall struct {
 	*call
 	plan command.Plan
 	keys []string
-	// hasBlocked is set once the command has found nothing.
+	// hasBlocked is set once a confirmed run of the command has found nothing.
 	hasBlocked bool
 }
 
@@ -83,6 +83,7 @@ func (s *session) awaitBlocked(b *blockedCall) error {
 		if err := s.tryBlocked(b); err != atomicdb.ErrWouldBlock {
 			return err
 		}
+		b.hasBlocked = true
 		b.args = wait.Retry()
 		b.plan = b.cmd.Plan(nil, b.args)
 	}
@@ -99,6 +100,7 @@ func (s *session) awaitBlocked(b *blockedCall) error {
 	s.server.blocked.Add(1)
 	s.conn.Block(func() { s.executor.AwaitUnit(waiting, b.database, u, b.keys) }, cancel)
 	s.server.blocked.Add(-1)
+	b.hasBlocked = b.hasBlocked || u.HasBlocked()
 	switch {
 	case u.Err() != context.Canceled:
 		return u.Err()
@@ -126,9 +128,9 @@ func (s *session) newBlockedUnit(b *blockedCall) *executor.Unit {
 	u := &executor.Unit{Reply: &b.reply, ReadOnly: b.cmd.Flags&command.ReadOnly != 0}
 	s.bindUnit(u, &atomicCall{call: b.call}, func(r *atomicrun.Runner) (resp.Reply, error) {
 		reply := r.ExecutePlan(b.cmd, b.args, b.plan)
+		b.hasBlocked = b.hasBlocked || u.HasBlocked()
 		switch {
 		case b.mustWait(r, reply):
-			b.hasBlocked = true
 			return reply, atomicdb.ErrWouldBlock
 		case s.isRevoked(b):
 			return reply, errRevoked

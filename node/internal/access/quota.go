@@ -189,3 +189,6 @@ func (p *Policy) CheckGrowth(growth, unstored int64, isRemoval bool) error {
 	p.meter.stored += growth
 	return nil
 }
+
+// Scope returns the prefix of the keys that the token can access, and whether they have a size limit.
+func (p *Policy) Scope() (prefix string, isLimited bool) { return p.Grant.Prefix, p.meter != nil }

@@ -9,7 +9,7 @@ import (
 const (
 	// itemOverhead is the approximate memory of an item without its value.
 	itemOverhead = 400
-	// decodedFactor estimates the memory of a decoded collection, as a multiple of its encoded size.
+	// decodedFactor estimates the memory of a value without its MemberBytes, as a multiple of its encoded size.
 	decodedFactor = 4
 )
 
@@ -68,6 +68,9 @@ func (c *cache) add(it *item) {
 // measure accounts for the current size of an item in the cache.
 func (c *cache) measure(it *item) {
 	memory := itemOverhead + decodedFactor*it.size
+	if holder, ok := it.Decoded.(memberHolder); ok {
+		memory += holder.MemberBytes()
+	}
 	c.total.Add(memory - it.memory)
 	it.memory = memory
 }

@@ -133,11 +133,26 @@ func (a *attempt) resolve(unknown error) (receipt, error) {
 
 var errOvertaken = errors.New("another node has committed first")
 
-// reserveMemory waits until the node has memory for a large round.
-func (a *attempt) reserveMemory() {
-	if !a.isLarge {
-		a.lane.largeRounds <- struct{}{}
+// reserveMemory waits until the node has memory for a large round. It aborts the transaction while the other
+// queued requests still have time for a round.
+func (tx *Tx) reserveMemory() {
+	a := tx.round.attempt
+	if a.isLarge {
+		return
+	}
+	select {
+	case a.lane.largeRounds <- struct{}{}:
 		a.isLarge = true
+		return
+	default:
+	}
+	select {
+	case a.lane.largeRounds <- struct{}{}:
+		a.isLarge = true
+	case <-time.After(replication.TimeLeft(a.ctx) - minTimeLeft - finishTime):
+		if tx.transaction.Run != nil { // the round's own bookkeeping cannot be rolled back
+			tx.Abort(errContended)
+		}
 	}
 }
 
@@ -169,6 +184,7 @@ func (l *lane) adopt(r *round, began context.Context) {
 	}
 	l.writeBacks.noteHead(l.committed)
 	l.noteExamined(r)
+	r.saveCredits()
 }
 
 // finish returns the results of a round that has succeeded.

@@ -73,6 +73,8 @@ type Databases struct {
 	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
 	rangeWrites atomic.Int64 // ordinary writes in flight that may concern any database
 	wallOffset  wallOffset
+	// savedCredits maps each creditOwner to its immutable *credit.
+	savedCredits sync.Map
 
 	mu      sync.Mutex // guards lanes, and orders running.Go before running.Wait
 	lanes   map[int]*lane
@@ -137,8 +139,10 @@ type Transaction struct {
 	Stamp int64
 	// Receipt is that of the head.
 	Receipt receipt
+	// HasBlocked is set once a waiter has found nothing in a round that has succeeded. Run may read it.
+	HasBlocked bool
 
-	// isInternal lets the transaction run in any state, and on a full disk.
+	// isInternal lets the transaction run in any state, on a full disk, and without size limits.
 	isInternal bool
 	// settles delays the result until all entries have been written back.
 	settles bool

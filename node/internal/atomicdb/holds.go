@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -16,6 +17,8 @@ const (
 	maxInlineBytes = 256 << 10
 	// maxHolds limits the holds of a database. Only clients that do not read their replies can reach it.
 	maxHolds = 10_000
+	// warnInterval is the minimum time between two warnings about failed redeliveries.
+	warnInterval = time.Minute
 )
 
 // HoldID identifies a hold. It is never 0.
@@ -67,6 +70,14 @@ func (tx *Tx) DropHolds(key string) {
 	}
 }
 
+// DropHoldsWithin discards the held elements of the keys that start with prefix and sort after the key after.
+// A listing does not find the keys that pops have emptied.
+func (tx *Tx) DropHoldsWithin(prefix, after string) {
+	if tx.removeHolds(func(held hold) bool { return strings.HasPrefix(held.key, prefix) && held.key > after }) {
+		tx.changesHead = true
+	}
+}
+
 func (tx *Tx) removeHolds(selects func(hold) bool) (found bool) {
 	r := tx.round
 	r.next.holds = slices.DeleteFunc(r.next.holds, func(held hold) bool {
@@ -104,15 +115,46 @@ func (r *round) removeReleased() {
 	}
 }
 
-// redeliver returns overdue holds to their keys. It starts with the newest, so that the elements of a list
+// redeliver returns the overdue holds. Each key has a round of its own, because an unreadable record fails the
+// whole round.
+func (m *maintainer) redeliver(ctx context.Context) {
+	l := m.lane
+	if time.Since(m.redeliveryFailedAt) < takeoverTime/2 {
+		return
+	}
+	now := l.cfg.Replica.Instant()
+	overdue := make(map[string]bool)
+	for _, held := range m.head.holds {
+		if now.IsExpired(held.due) {
+			overdue[held.key] = true
+		}
+	}
+	began := time.Now()
+	for key := range overdue { // the order is random, so a slow key cannot starve the others
+		if ctx.Err() != nil || time.Since(began) > takeoverTime {
+			return
+		}
+		err := l.redeliverKey(ctx, key)
+		if err == nil {
+			continue
+		}
+		m.redeliveryFailedAt = time.Now()
+		if time.Since(m.warnedAt) >= warnInterval {
+			m.warnedAt = time.Now()
+			l.cfg.Logger.Warn("cannot redeliver popped elements", "db", l.number, "key", key, "error", err)
+		}
+	}
+}
+
+// redeliverKey returns the overdue holds of a key. It starts with the newest, so that the elements of a list
 // regain their order.
-func (l *lane) redeliver(ctx context.Context) error {
+func (l *lane) redeliverKey(ctx context.Context, key string) error {
 	var returned map[HoldID]bool
 	t := &Transaction{isInternal: true}
 	t.Run = func(tx *Tx) error {
 		returned = make(map[HoldID]bool)
 		for _, held := range slices.Backward(slices.Clone(tx.round.next.holds)) {
-			if !tx.now.IsExpired(held.due) || tx.writeBytes > maxHeadBytes {
+			if held.key != key || !tx.now.IsExpired(held.due) || tx.writeBytes > maxHeadBytes {
 				continue
 			}
 			returned[held.id] = true

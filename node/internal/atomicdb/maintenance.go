@@ -3,7 +3,6 @@ package atomicdb
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -57,6 +56,8 @@ type maintainer struct {
 
 	sweep      *sweep // in progress, or nil
 	searchedAt time.Time
+
+	redeliveryFailedAt, warnedAt time.Time
 }
 
 func (m *maintainer) run(ctx context.Context) {
@@ -102,17 +103,14 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	if h.State == Cancelled || h.State == Dropping && h.Swept == h.Floor {
 		return false, l.removeHead(ctx, l.number)
 	}
-	now := l.cfg.Replica.Instant()
-	var holdErr, trimErr error
-	if slices.ContainsFunc(h.holds, func(held hold) bool { return now.IsExpired(held.due) }) {
-		holdErr = l.redeliver(ctx)
-	}
+	m.redeliver(ctx)
+	var trimErr error
 	if len(h.entries) > 0 && idle >= tickInterval {
 		trimErr = l.trim(ctx, l.number)
 	}
-	hasMore, expiryErr := m.expire(ctx, now)
+	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())
 	sweepErr := m.continueSweep(ctx)
-	return hasMore || m.sweep != nil, errors.Join(holdErr, trimErr, expiryErr, sweepErr)
+	return hasMore || m.sweep != nil, errors.Join(trimErr, expiryErr, sweepErr)
 }
 
 // trim empties the head of an idle database.

@@ -5,10 +5,19 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// maxConfirmTime is how long a client's transaction may confirm records one at a time, which a node that is
+	// catching up has to do. The other clients of the database wait meanwhile.
+	maxConfirmTime = time.Second
+	// finishTime is the time that a round needs to finish after it has rejected a slow transaction.
+	finishTime = 500 * time.Millisecond
 )
 
 // load returns the item of a key, whether or not its value has expired.
@@ -32,13 +41,27 @@ func (tx *Tx) load(key string) *item {
 
 func (tx *Tx) chargeRead(bytes int64) {
 	tx.readBytes += bytes
-	if tx.readBytes > tx.round.maxRead {
+	tx.checkRead(tx.readBytes)
+}
+
+// ChargeMembers accounts for the memory of the members that the caller has just decoded from the value of key.
+// They have a limit of their own, of which one value uses at most half, so that every value remains usable.
+func (tx *Tx) ChargeMembers(key string, bytes int64) {
+	r := tx.round
+	r.cache.measure(tx.load(key))
+	r.loadedBytes += bytes
+	tx.memberBytes += min(bytes, r.maxRead/2)
+	tx.checkRead(tx.memberBytes)
+}
+
+func (tx *Tx) checkRead(total int64) {
+	if total > tx.round.maxRead && !tx.transaction.isInternal {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
 			"On this node, a command, transaction or script may read at most %d bytes. Nothing was written. "+
 				"Use smaller ranges, or the SCAN commands.", tx.round.maxRead))
 	}
-	if tx.readBytes > largeRound {
-		tx.round.attempt.reserveMemory()
+	if total > largeRound {
+		tx.reserveMemory()
 	}
 }
 
@@ -86,10 +109,13 @@ func (tx *Tx) readRecord(key string) record {
 		r.unconfirmed = append(r.unconfirmed, known)
 		return local
 	}
-	if replication.TimeLeft(r.attempt.ctx) <= 0 {
-		tx.Abort(roundFailure{errContended})
+	if replication.TimeLeft(r.attempt.ctx) < finishTime ||
+		tx.confirmTime > maxConfirmTime && !tx.transaction.isInternal {
+		tx.Abort(errContended)
 	}
+	began := time.Now()
 	differing, err := r.cfg.Coordinator.Confirm(r.attempt.ctx, []replication.KeyVersion{known})
+	tx.confirmTime += time.Since(began)
 	if err != nil {
 		tx.Abort(roundFailure{err})
 	}

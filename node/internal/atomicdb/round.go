@@ -62,6 +62,9 @@ type pass struct {
 	writes bool     // next must be committed
 	// headBytes is the size of next, and growth the disk space that its entries will add.
 	headBytes, growth int64
+	// scopes and credits hold those that the transactions of the pass have needed.
+	scopes  []scopeGrowth
+	credits []*credit
 
 	steps    int        // the transactions that have run
 	started  int        // the queued requests that have had their turn
@@ -72,6 +75,8 @@ type pass struct {
 	served    map[*request]bool
 	ready     []string // the keys whose waiters are still to be served
 	hasServed bool
+	// blocked holds the waiters that have found nothing.
+	blocked []*Transaction
 
 	settles, isHeadFull, hasReleased bool
 	isStalled                        bool // writers wait for a snapshot

@@ -49,6 +49,31 @@ func (d *Databases) settleWithin(ctx context.Context, prefix string, l level) (m
 	return heads, err
 }
 
+// Flushed returns a function that recognizes the values within prefix that have been flushed but not swept yet,
+// or nil without atomic databases. It omits a recent flush that a majority does not confirm, because the local
+// head may never be committed. d may be nil.
+func (d *Databases) Flushed(ctx context.Context, prefix string) func(replication.KeyVersion) bool {
+	if d == nil {
+		return nil
+	}
+	ctx = replication.EnsureDeadline(ctx)
+	numbers, _ := d.within(ctx, prefix, replication.LevelOne) // after an error, the sweep reports the deletions
+	floors := make(map[int]int64)
+	for _, number := range numbers {
+		if h := d.localHead(number, nil); h != nil && h.Swept == h.Floor {
+			floors[number] = h.Floor // the last tombstones of the sweep may not have been written back
+		} else if h, err := d.settle(ctx, number); err == nil {
+			floors[number] = h.Floor
+		}
+	}
+	if len(floors) == 0 {
+		return nil
+	}
+	return func(c replication.KeyVersion) bool {
+		return !c.Deleted && c.Version.IsWriteBack() && c.Version.Wall <= floors[NumberOf(c.Key)]
+	}
+}
+
 type listFunc = func(context.Context, replication.Span, level) (replication.Listing, receipt, error)
 
 // list lists the records of span without those that an atomic database hides.
@@ -102,13 +127,27 @@ func (r Router) DeletePrefix(
 ) (_ replication.PrefixDeleted, _ receipt, err error) {
 	end := r.Databases.BeginRangeWrite()
 	defer func() { end(err) }()
-	if _, err := r.Databases.settleWithin(ctx, deletion.Prefix, replication.LevelQuorum); err != nil {
+	heads, err := r.Databases.settleWithin(ctx, deletion.Prefix, replication.LevelQuorum)
+	for number, h := range heads {
+		// A deletion that continues must keep the elements that were pushed and popped since its start.
+		if err == nil && deletion.Began == nil && h.State == Ready && len(h.holds) > 0 {
+			err = r.Databases.dropHolds(ctx, number, deletion.Prefix, deletion.After)
+		}
+	}
+	if err != nil {
 		return replication.PrefixDeleted{}, receipt{}, withoutEffect(err)
 	}
 	deletion.DeleteAtomic = func(ctx context.Context, entries []replication.Entry) (int, error) {
 		return r.Databases.deleteListed(ctx, entries, true)
 	}
 	return r.Backend.DeletePrefix(ctx, deletion)
+}
+
+func (d *Databases) dropHolds(ctx context.Context, number int, prefix, after string) error {
+	return d.Do(ctx, number, func(tx *Tx) error {
+		tx.DropHoldsWithin(prefix, after)
+		return nil
+	})
 }
 
 // deleteListed deletes keys in ascending order, each in a transaction of its own. If onlyUnchanged is set, it
@@ -195,11 +234,7 @@ func (r Router) flushAtomic(ctx context.Context, number int, prefix string) (del
 }
 
 func (r Router) flushPart(ctx context.Context, number int, prefix string) (deleted int, _ error) {
-	err := r.Databases.Do(ctx, number, func(tx *Tx) error {
-		tx.changesHead = tx.removeHolds(func(held hold) bool { return strings.HasPrefix(held.key, prefix) })
-		return nil
-	})
-	if err != nil {
+	if err := r.Databases.dropHolds(ctx, number, prefix, ""); err != nil {
 		return 0, err
 	}
 	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}

@@ -30,7 +30,7 @@ func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err 
 		defer func() { ordinary.end(err) }()
 		return r.Backend.Write(ctx, w)
 	}
-	return r.Databases.update(ctx, number, w.Key, w.Level, func(current record) (record, bool) {
+	return r.Databases.update(ctx, number, w.Key, w.Level, replacing, func(current record) (record, bool) {
 		next := record{Deleted: w.Delete, Value: w.Value, ContentType: w.ContentType}
 		holds := w.If == nil || w.If(current.Meta())
 		switch {
@@ -86,7 +86,7 @@ func (r Router) writeOne(ctx context.Context, next record, l level) (result repl
 		result = r.Backend.WriteAll(ctx, []record{next}, l)[0]
 	default:
 		replace := func(record) (record, bool) { return next, true }
-		result.Receipt, result.Err = r.Databases.update(ctx, number, next.Key, l, replace)
+		result.Receipt, result.Err = r.Databases.update(ctx, number, next.Key, l, replacing, replace)
 	}
 	return result
 }
@@ -121,7 +121,7 @@ func (r Router) routeUpdate(
 	case err != nil:
 		return receipt{}, err
 	case number != 0:
-		return r.Databases.update(ctx, number, key, l, c)
+		return r.Databases.update(ctx, number, key, l, editing, c)
 	}
 	defer func() { ordinary.end(err) }()
 	return update(ctx, key, l, c)
@@ -134,7 +134,9 @@ func (r Router) BeginUpdate(ctx context.Context, key string, l level, c change) 
 		return func() (receipt, error) { return receipt{}, err }
 	}
 	if number != 0 {
-		update := sync.OnceValues(func() (receipt, error) { return r.Databases.update(ctx, number, key, l, c) })
+		update := sync.OnceValues(func() (receipt, error) {
+			return r.Databases.update(ctx, number, key, l, editing, c)
+		})
 		go update() // the caller waits for it
 		return update
 	}
@@ -148,8 +150,18 @@ func (r Router) BeginUpdate(ctx context.Context, key string, l level, c change) 
 	}
 }
 
+// writeKind is how a write relates to the previous value of its key.
+type writeKind int
+
+const (
+	replacing writeKind = iota // such as PUT, which discards the holds of the key
+	editing                    // such as LPUSH, which keeps them if the result is a collection
+)
+
 // update is the coordinator's Update as a transaction. The commit needs a majority at any level.
-func (d *Databases) update(ctx context.Context, number int, key string, l level, c change) (receipt, error) {
+func (d *Databases) update(
+	ctx context.Context, number int, key string, l level, kind writeKind, c change,
+) (receipt, error) {
 	if err := replication.ValidKey(key); err != nil {
 		return receipt{}, err
 	}
@@ -162,7 +174,7 @@ func (d *Databases) update(ctx context.Context, number int, key string, l level,
 		if !writes {
 			return nil
 		}
-		err := tx.replace(current, next)
+		err := tx.replace(current, next, kind)
 		next = tx.record(key)
 		return err
 	}}
@@ -190,9 +202,10 @@ func (d *Databases) update(ctx context.Context, number int, key string, l level,
 }
 
 // replace writes next in place of current. As in an ordinary database, deleting a missing key is a write.
-func (tx *Tx) replace(current, next record) error {
+func (tx *Tx) replace(current, next record, kind writeKind) error {
 	keepsValue := !next.Deleted && next.ContentType == current.ContentType && bytes.Equal(next.Value, current.Value)
-	if !keepsValue {
+	editsMembers := kind == editing && !next.Deleted && collection.TypeOf(next.ContentType) != collection.String
+	if !keepsValue && !editsMembers {
 		tx.DropHolds(current.Key)
 	}
 	switch {

@@ -45,6 +45,9 @@ type backupNode struct {
 	d *Databases
 	// If hidesCommit is set, the next commit succeeds but reports an unknown outcome.
 	hidesCommit atomic.Bool
+	// If isBehind is set, Confirm is slow and reports every record as stale.
+	isBehind atomic.Bool
+	isFull   atomic.Bool
 }
 
 func (n *backupNode) UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error) {

@@ -17,6 +17,9 @@ type Decoded interface {
 	Size() int64
 }
 
+// memberHolder is a Decoded whose members can take many times the memory of their encoding.
+type memberHolder interface{ MemberBytes() int64 }
+
 // Value is the value of a key. The zero Value is a missing key.
 type Value struct {
 	Exists      bool
@@ -47,10 +50,14 @@ type Tx struct {
 
 	read, written         []*item
 	readBytes, writeBytes int64
+	memberBytes           int64         // see ChargeMembers
+	confirmTime           time.Duration // see maxConfirmTime
 	// growth is the disk space that the writes add, and created holds their new keys.
-	growth    int64
-	created   []string
-	isRemoval bool
+	growth  int64
+	created []string
+	// removalGrowth is the part of growth that removals have caused.
+	removalGrowth     int64
+	isRemoval, isPush bool
 	// changesHead is set if the transaction has an effect other than expiry.
 	changesHead bool
 }
@@ -161,7 +168,7 @@ func (tx *Tx) write(it *item, v Value) {
 				"Split it into smaller ones.", r.maxWrite))
 	}
 	if tx.writeBytes > largeRound {
-		r.attempt.reserveMemory()
+		tx.reserveMemory()
 	}
 }
 
@@ -184,6 +191,9 @@ func (tx *Tx) countUsage(it *item, exists bool, size int64) {
 	}
 	it.growth += growth
 	tx.growth += growth
+	for i := range tx.round.scopes {
+		tx.round.scopes[i].count(it.key, growth)
+	}
 }
 
 // finish gives the writes their stamp.

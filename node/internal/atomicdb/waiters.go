@@ -190,8 +190,12 @@ func (r *round) runWaiter(w *request) error {
 		return nil
 	}
 	t := w.transactions[0]
-	if err := r.runTransaction(t); err != nil || t.Err == ErrWouldBlock {
+	if err := r.runTransaction(t); err != nil {
 		return err
+	}
+	if t.Err == ErrWouldBlock {
+		r.blocked = append(r.blocked, t)
+		return nil
 	}
 	if r.served == nil {
 		r.served = make(map[*request]bool)
@@ -276,6 +280,9 @@ func (r *round) takeTurn(it *item, q *waitQueue) (isDeferred bool) {
 
 // noteExamined records what a round that has succeeded has found out about the keys with waiters.
 func (l *lane) noteExamined(r *round) {
+	for _, t := range r.blocked {
+		t.HasBlocked = true
+	}
 	for key, e := range r.examined {
 		switch q := l.waiters[key]; {
 		case !e.isDeferred:

@@ -71,6 +71,10 @@ func (o *combination) plan(keys [][]byte, read ApplyFunc, reply func([]member) r
 		} else if o.invalid.Kind == resp.Error {
 			return o.invalid
 		}
+		if o.countProbes(parts) > maxProbes {
+			return resp.Errorf("%s the command needs more than %d lookups; combine fewer keys at a time",
+				CodeTooLarge, maxProbes)
+		}
 		result := o.combine(parts)
 		if o.countOnly {
 			return resp.Number(min(int64(len(result)), cmp.Or(o.limit, math.MaxInt64)))

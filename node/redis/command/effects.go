@@ -50,9 +50,14 @@ func (c *Command) IsFor(contentType string) bool {
 	return c.Group == kind.String() || c.Group == "sorted-set" && kind == collection.SortedSet
 }
 
-// RemovesMembers reports whether all changes by the command take members out of a hash, set, sorted set or list.
+// RemovesMembers reports whether all changes by the command take members out of a collection or stream.
 func (c *Command) RemovesMembers() bool {
-	return c.Flags&(Write|DenyOOM) == Write && c.Decodes() && c.Group != "stream"
+	return c.Flags&(Write|DenyOOM) == Write && c.Decodes()
+}
+
+// PopsList reports whether the command takes elements from an end of a list, as a worker does to fetch a job.
+func (c *Command) PopsList() bool {
+	return c.Group == "list" && (strings.HasSuffix(c.Name, "pop") || strings.HasSuffix(c.Name, "move"))
 }
 
 // HasDiscarded reports whether a step of the command, which has just been applied to entry, has deleted or

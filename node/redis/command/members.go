@@ -116,6 +116,15 @@ func (e *Entry) DecodedSize() int64 {
 	return int64(len(e.Value)) + int64(count)*int64(unsafe.Sizeof(member{}))
 }
 
+// MemberBytes returns the memory of the decoded members of an unpaged collection, without their texts. Unlike
+// DecodedSize, it takes constant time, and returns 0 until a command has decoded them.
+func (e *Entry) MemberBytes() int64 {
+	if e.members == nil || e.members.paged() != nil {
+		return 0
+	}
+	return int64(e.members.Len()) * int64(unsafe.Sizeof(member{}))
+}
+
 // Encode updates Value after commands have changed a collection.
 func (e *Entry) Encode() {
 	if e.members != nil && e.Value == nil {

@@ -11,6 +11,23 @@ import (
 // so that its cost depends on the smallest or first input. Paged inputs exist only in atomic databases,
 // where all steps and Join run in one transaction.
 
+// maxProbes limits the lookups of one command, for which all other clients of the database wait. The limit on
+// reads does not, because it counts each page once.
+const maxProbes = 1_000_000
+
+// countProbes returns the number of lookups that combining the inputs takes.
+func (o *combination) countProbes(inputs []resp.Reply) int64 {
+	probed := int64(len(o.deferred))
+	if probed == 0 {
+		return 0
+	}
+	first := inputs[o.inputOrder(inputs)[0]]
+	if first.Kind == resp.Integer {
+		probed--
+	}
+	return probed * int64(o.lengthOf(first))
+}
+
 // deferPaged wraps the function that lists an input. For a paged input, it replies with an index into
 // o.deferred instead.
 func (o *combination) deferPaged(read ApplyFunc) ApplyFunc {

@@ -53,6 +53,7 @@ func (s session) Flush(all bool) error {
 		r.Tx.Flush()
 		return nil
 	}
+	r.Tx.DropHoldsWithin(prefix, "")
 	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
 	for {
 		page := r.Tx.List(span)

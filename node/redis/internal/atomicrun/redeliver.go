@@ -11,6 +11,13 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
+// CreditPop lets the client record the job that the last command has popped, even if space has run out.
+func (r *Runner) CreditPop(cmd *command.Command) {
+	if r.changedKey != "" && cmd.PopsList() {
+		r.Tx.CreditPop()
+	}
+}
+
 // Hold holds the elements that the last command has popped, if the database redelivers them. It returns 0
 // otherwise. A hold is the command that adds the elements again, without its key. Each argument is preceded
 // by its length.

@@ -138,13 +138,20 @@ func (r *Runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	d.Pages = r.Tx.Pages(key)
 	d.Changed = false
 	d.DeletedMissing = false
+	mayDecode := v.Exists && d.MemberBytes() == 0
+	growth := r.Tx.Growth()
 	reply := r.checkLimits(apply(&d.Entry, args, r.Now.Wall))
+	if mayDecode && d.MemberBytes() > 0 {
+		r.Tx.ChargeMembers(key, d.MemberBytes())
+	}
 	if cmd.HasDiscarded(&d.Entry) {
 		r.Tx.DropHolds(key)
 	}
 	if d.Changed {
 		if cmd.RemovesMembers() {
-			r.Tx.NoteRemoval()
+			r.Tx.NoteRemoval(r.Tx.Growth() - growth)
+		} else if cmd.Group == "list" {
+			r.Tx.NotePush()
 		}
 		r.store(key, d, v.Ends)
 	}

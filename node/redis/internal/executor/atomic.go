@@ -31,6 +31,9 @@ type Unit struct {
 // Err returns the error of a unit that has run.
 func (u *Unit) Err() error { return u.transaction.Err }
 
+// HasBlocked returns atomicdb.Transaction.HasBlocked.
+func (u *Unit) HasBlocked() bool { return u.transaction.HasBlocked }
+
 // AddUnit queues a unit after all earlier commands. The next call of Run executes it.
 func (e *Executor) AddUnit(database int, u *Unit) {
 	if len(e.units) == 0 || len(e.units) == maxStageKeys || database != e.unitDatabase {

@@ -1,0 +1,48 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/collection"
+)
+
+// transact runs a transaction in database 9.
+func (r *running) transact(t *testing.T, f func(*atomicdb.Tx)) {
+	t.Helper()
+	err := r.databases.Do(t.Context(), 9, func(tx *atomicdb.Tx) error {
+		f(tx)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestLookupsInPagedSetsAreLimited(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	c := a.dialAtomic(t)
+	c.want(`eval "for i = 1, 2000 do redis.call('sadd', 's', i) end" 0`, "nil")
+	c.want("sintercard 3 s s s", "2000")
+	c.want("sintercard 2000"+strings.Repeat(" s", 2000), "-TOOLARGE ...")
+}
+
+func TestDecodedMembersAreLimited(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	list := atomicdb.Value{Exists: true, ContentType: collection.List.ContentType()}
+	list.Bytes = []byte("[1" + strings.Repeat(",1", 199_999) + "]")
+	var reads []string
+	for i := range 7 {
+		a.transact(t, func(tx *atomicdb.Tx) { tx.Put(fmt.Sprint("9/", i), list) })
+		reads = append(reads, fmt.Sprint("llen ", i))
+	}
+	c := a.dialAtomic(t)
+	c.wantExec("-TOOLARGE ...", reads...)
+	c.want("llen 0", "200000")
+}

@@ -1,0 +1,75 @@
+package atomicdb
+
+import "time"
+
+const (
+	// popCredit is the credit for a pop, in addition to the size of the data that it has read.
+	popCredit = 64 << 10
+	// creditTime is how long a credit lasts after the last pop.
+	creditTime = 10 * time.Second
+)
+
+// credit is disk space that the clients of a scope may use on this node when space has run out. Celery and RQ
+// pop a job and then record it in another transaction, often on another connection. Rejecting that transaction
+// would lose the job.
+type credit struct {
+	owner    creditOwner
+	bytes    int64
+	poppedAt time.Time
+}
+
+type creditOwner struct {
+	database int
+	prefix   string
+}
+
+// CreditPop adds to the credit of the transaction's scope, because the transaction has popped a job.
+func (tx *Tx) CreditPop() {
+	if tx.transaction.Quota != nil {
+		c := tx.credit()
+		c.bytes = min(c.bytes+tx.readBytes+popCredit, tx.round.maxWrite)
+		c.poppedAt = tx.round.began
+	}
+}
+
+// NotePush records that the transaction has added to a list. It then cannot use the credit, which producers
+// would otherwise take from the workers.
+func (tx *Tx) NotePush() { tx.isPush = true }
+
+// spendCredit deducts the growth of the transaction from the credit, and reports whether that was possible.
+func (tx *Tx) spendCredit() bool {
+	if tx.isPush || tx.transaction.Quota == nil {
+		return false
+	}
+	c := tx.credit()
+	cost := max(tx.growth, itemOverhead*int64(len(tx.created))) // new keys need memory even without growth
+	if cost > c.bytes {
+		return false
+	}
+	c.bytes -= cost
+	return true
+}
+
+// credit returns the pass's copy of the credit of the transaction's scope.
+func (tx *Tx) credit() *credit {
+	r := tx.round
+	prefix, _ := tx.transaction.Quota.Scope()
+	for _, c := range r.credits {
+		if c.owner.prefix == prefix {
+			return c
+		}
+	}
+	c := &credit{owner: creditOwner{r.number, prefix}}
+	if saved, ok := r.savedCredits.Load(c.owner); ok && r.began.Sub(saved.(*credit).poppedAt) < creditTime {
+		*c = *saved.(*credit)
+	}
+	r.credits = append(r.credits, c)
+	return c
+}
+
+// saveCredits keeps the credits of a round that has succeeded.
+func (r *round) saveCredits() {
+	for _, c := range r.credits {
+		r.savedCredits.Store(c.owner, c)
+	}
+}

@@ -1,0 +1,196 @@
+package atomicdb
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+func (n *backupNode) Confirm(ctx context.Context, known []replication.KeyVersion) (stale []record, _ error) {
+	for _, k := range known {
+		if k.Key == "9/unreadable" {
+			return nil, replication.ErrDamaged
+		}
+		stale = append(stale, record{Key: k.Key})
+	}
+	if !n.isBehind.Load() {
+		return n.Node.Confirm(ctx, known)
+	}
+	time.Sleep(10 * time.Millisecond)
+	return stale, nil
+}
+
+// run runs a transaction under quota, which may be nil.
+func (n *backupNode) run(quota Quota, f func(*Tx)) error {
+	return n.d.do(n.t.Context(), 9, &Transaction{Quota: quota, Run: func(tx *Tx) error {
+		f(tx)
+		return nil
+	}})
+}
+
+func putBytes(key string, size int) func(*Tx) {
+	return func(tx *Tx) { tx.Put(key, Value{Exists: true, Bytes: make([]byte, size)}) }
+}
+
+func TestRedeliverySurvivesLargeAndUnreadableHolds(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.run(nil, putBytes("9/large", 9<<20)))
+		n.must(n.run(nil, func(tx *Tx) {
+			tx.Hold("9/small", []byte("job"), 0)
+			tx.Hold("9/large", make([]byte, 9<<20), 0)
+			tx.Hold("9/unreadable", []byte("job"), 0)
+		}))
+		time.Sleep(HoldTime + time.Second)
+		if got := n.d.Stats()[9].Redelivered; got != 2 {
+			t.Errorf("got %d redeliveries, want 2", got)
+		}
+	})
+}
+
+// wantRejectedAlone checks that slow fails with a retryable error, and that the request behind it succeeds.
+func (n *backupNode) wantRejectedAlone(slow func(*Tx)) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() {
+		if err := n.run(nil, slow); !IsContended(err) {
+			n.t.Errorf("got %v, want %v", err, errContended)
+		}
+	})
+	synctest.Wait()
+	n.must(n.set("x", "other"))
+}
+
+func TestALargeReadOnAStaleNodeFailsAlone(t *testing.T) {
+	withBackupNode(t, func(_ *testing.T, n *backupNode) {
+		n.isBehind.Store(true)
+		page := 0 // each pass finds other pages
+		n.wantRejectedAlone(func(tx *Tx) {
+			for range 1000 {
+				page++
+				tx.Get(fmt.Sprint("9/", page))
+			}
+		})
+	})
+}
+
+func TestATransactionWithoutMemoryFailsAlone(t *testing.T) {
+	withBackupNode(t, func(_ *testing.T, n *backupNode) {
+		n.d.largeRounds <- struct{}{}
+		release := time.AfterFunc(time.Minute, func() { <-n.d.largeRounds })
+		defer release.Stop()
+		n.wantRejectedAlone(putBytes("9/large", largeRound))
+	})
+}
+
+// fakeQuota admits removals, and other growth while the unstored growth is below free.
+type fakeQuota struct {
+	prefix string
+	free   int64
+}
+
+func (q fakeQuota) Scope() (string, bool) { return q.prefix, true }
+
+func (q fakeQuota) CheckGrowth(_, unstored int64, isRemoval bool) error {
+	if unstored >= q.free && !isRemoval {
+		return fmt.Errorf("%s is full", q.prefix)
+	}
+	return nil
+}
+
+func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.set("x", "b1", "b2", "b3"))
+		var batch []*Transaction
+		for _, key := range []string{"9/a1", "9/c1", "9/a2", "9/a3"} {
+			batch = append(batch, &Transaction{Quota: fakeQuota{key[:3], 8192}, Run: func(tx *Tx) error {
+				putBytes(key, 1)(tx)
+				return nil
+			}})
+		}
+		n.d.Execute(t.Context(), 9, batch)
+		for i, done := range batch {
+			if (done.Err != nil) != (i == 3) {
+				t.Errorf("write %d: got %v, want only the last one to fail", i, done.Err)
+			}
+		}
+	})
+}
+
+func TestTheCreditOfAPopIsLimited(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		want := func(key string, size int, isAdmitted bool) {
+			if err := n.run(fakeQuota{prefix: key[:3]}, putBytes(key, size)); (err == nil) != isAdmitted {
+				t.Errorf("%s: got %v, want admitted=%t", key, err, isAdmitted)
+			}
+		}
+		n.must(n.run(fakeQuota{prefix: "9/a"}, (*Tx).CreditPop))
+		want("9/b-other-scope", 1, false)
+		want("9/a-first", popCredit/2, true)
+		want("9/a-too-much", popCredit/2, false)
+		want("9/a-rest", 1, true)
+		time.Sleep(creditTime)
+		want("9/a-too-late", 1, false)
+	})
+}
+
+type manyMembers struct{ Decoded }
+
+func (manyMembers) MemberBytes() int64 { return 1 << 30 }
+
+func TestTheCacheCountsDecodedMembers(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.run(nil, func(tx *Tx) {
+			tx.Get("9/list").Decoded = manyMembers{}
+			tx.ChargeMembers("9/list", 1<<30)
+			if got := n.d.cached.Load(); got < 1<<30 {
+				t.Errorf("got %d cached bytes, want at least 1 GiB", got)
+			}
+		}))
+	})
+}
+
+func TestADiscardedPassDoesNotBlockAWaiter(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.isBehind.Store(true)
+		var seen []bool
+		waiter := new(Transaction)
+		waiter.Run = func(tx *Tx) error {
+			tx.Get("9/queue")
+			seen = append(seen, waiter.HasBlocked)
+			return ErrWouldBlock
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		n.d.Await(ctx, 9, waiter, []string{"9/queue"})
+		if len(seen) < 2 || seen[1] || !waiter.HasBlocked {
+			t.Errorf("got HasBlocked=%v and then %t, want it set only after two passes", seen, waiter.HasBlocked)
+		}
+	})
+}
+
+func (n *backupNode) Writable() error {
+	if n.isFull.Load() {
+		return replication.ErrDiskFull
+	}
+	return n.Node.Writable()
+}
+
+func TestAFullDiskAdmitsOnlySmallWritesAfterAPop(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.isFull.Store(true)
+		quota := fakeQuota{free: 1 << 30}
+		early := n.run(quota, putBytes("9/job", 1))
+		for range 10 {
+			n.must(n.run(quota, (*Tx).CreditPop))
+		}
+		if large := n.run(quota, putBytes("9/job", maxRemovalGrowth+1)); early == nil || large == nil {
+			t.Errorf("got %v before the pops and %v for a large write, want errors", early, large)
+		}
+		n.must(n.run(quota, putBytes("9/job", 1)))
+	})
+}
