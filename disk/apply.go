@@ -80,7 +80,9 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 	p.records = records
 	p.outcomes = outcomes
 	p.ignorePromises = ignorePromises
+	bytes := 0
 	for i := range records {
+		bytes += len(records[i].Value)
 		outcomes[i].Err = validateRecord(&records[i])
 		p.keys = append(p.keys, records[i].Key)
 		p.writes = append(p.writes, pendingWrite{})
@@ -89,7 +91,7 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 	err := s.beginOperation()
 	if err == nil {
 		defer s.endOperation()
-		s.waitForFlush()
+		s.waitForFlush(len(records), bytes)
 		err = s.waitForCheckpoint()
 	}
 	if err != nil {

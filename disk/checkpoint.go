@@ -30,7 +30,7 @@ const (
 	// Removed segments of up to spareFactor times Config.CheckpointBytes are kept for reuse,
 	// because checkpoints run late under heavy load.
 	spareFactor = 2
-	// flushPause is the minimum pause between two flushes.
+	// flushPause is the pause between two flushes, unless writers are being delayed.
 	flushPause = 100 * time.Millisecond
 	// busyWrites is the number of writes per flushPause at which flushing is delayed. Opening and
 	// closing a file costs more than the rest of a write, and a key that is overwritten during the
@@ -80,6 +80,8 @@ func (s *Store) runFlusher() {
 			}
 			again = retryPause
 			s.wakeFlusher()
+		} else if s.backlogFill() > delayFill {
+			again = flushWaitStep
 		}
 		if !s.pause(again) {
 			return
@@ -100,14 +102,16 @@ func (s *Store) pause(d time.Duration) bool {
 // canDelayFlush reports whether flushing can wait for another flushPause. It can if the write rate
 // is so high that many keys will be overwritten, and no limit has been reached.
 func (s *Store) canDelayFlush() bool {
-	return s.dirty.takeAdded() >= busyWrites && !s.mustFlush() && s.bytesSinceCheckpoint() < s.checkpointThreshold()
+	return s.dirty.takeAdded() >= busyWrites && !s.mustFlush() && !s.isCheckpointDue()
 }
 
 // mustFlush reports whether the whole dirty set must be flushed now: it is too large, including the
 // pending drops that will join it, or the disk is full, so that waiting gains nothing.
-func (s *Store) mustFlush() bool {
-	return s.flushBacklog() >= s.maxDirtyRecords || !s.volume.hasSpace() || s.isSpaceScarce()
-}
+func (s *Store) mustFlush() bool { return s.flushBacklog() >= s.maxDirtyRecords || s.needsSpace() }
+
+func (s *Store) needsSpace() bool { return !s.volume.hasSpace() || s.isSpaceScarce() }
+
+func (s *Store) isCheckpointDue() bool { return s.bytesSinceCheckpoint() >= s.checkpointThreshold() }
 
 // flushBacklog returns the number of records that await a flush, including pending drops.
 func (s *Store) flushBacklog() int {
@@ -117,9 +121,13 @@ func (s *Store) flushBacklog() int {
 // flushRound flushes, prepares a segment and makes a checkpoint, each only if it is due.
 func (s *Store) flushRound() error {
 	var err error
-	if s.mustFlush() {
+	switch {
+	case s.needsSpace():
 		err = s.reclaimSpace()
-	} else if s.bytesSinceCheckpoint() < s.checkpointThreshold() {
+	case s.isCheckpointDue():
+	case s.mustFlush():
+		err = s.flushUntilCheckpoint()
+	default:
 		err = s.flushWhileQuiet()
 	}
 	// An empty store prepares no segment, because many new nodes on one disk would slow each other
@@ -129,10 +137,19 @@ func (s *Store) flushRound() error {
 			err = prepared
 		}
 	}
-	if err == nil && s.bytesSinceCheckpoint() >= s.checkpointThreshold() {
+	if err == nil && s.isCheckpointDue() {
 		err = s.checkpoints.run(s.checkpoint)
 	}
 	return err
+}
+
+// flushUntilCheckpoint is like flush, but leaves the remaining records to a checkpoint once one is due.
+func (s *Store) flushUntilCheckpoint() error {
+	if err := s.logDrops(); err != nil {
+		return err // logged drops are in the dirty set
+	}
+	proceed := func() bool { return !s.isCheckpointDue() && !s.needsSpace() }
+	return s.flushInChunks(s.dirty.flushableKeys(), math.MaxUint64, checkpointPauseFactor, proceed)
 }
 
 // flushWhileQuiet is like flush, but stops when the write rate rises again. Otherwise writers would
@@ -154,7 +171,7 @@ func (s *Store) flushWhileQuiet() error {
 }
 
 // flushInChunks calls flushKeys for one chunk at a time, as long as proceed returns true. Under
-// load it pauses after each chunk for pauseFactor times the chunk's duration.
+// load it pauses after each chunk for up to pauseFactor times the chunk's duration.
 func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Duration, proceed func() bool) error {
 	var full error
 	load := s.newLoadMeter()
@@ -169,20 +186,16 @@ func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Durat
 		if !proceed() {
 			return full
 		}
-		if load.isHigh() && !s.isCheckpointUrgent() {
-			if err := s.prepareSegment(); err != nil {
+		if load.isHigh() {
+			rest := float64(pauseFactor*time.Since(began)) * s.flushSlack()
+			// A writer that finds no prepared segment stalls all others while it creates one.
+			if err := s.prepareSegment(); err != nil && !errors.Is(err, replication.ErrDiskFull) {
 				return err
 			}
-			s.pause(pauseFactor * time.Since(began))
+			s.pause(time.Duration(rest))
 		}
 	}
 	return full
-}
-
-// isCheckpointUrgent reports whether writers will soon have to wait for a checkpoint or a flush.
-func (s *Store) isCheckpointUrgent() bool {
-	isJournalLong := s.journal.Size() >= maxJournalFactor*s.checkpointThreshold()*3/4
-	return isJournalLong || !s.volume.hasSpace() || s.dirtyReaches(75)
 }
 
 // loadMeter measures how many reads and writes a store serves.
@@ -276,8 +289,7 @@ func (s *Store) runCheckpoint(removeAll bool) error {
 	if err := s.relogTombstones(ended); err != nil {
 		return err
 	}
-	beforeDeadline := func() bool { return s.flushDeadline.IsZero() || time.Now().Before(s.flushDeadline) }
-	err = s.flushInChunks(s.dirty.keysUpTo(ended), ended, checkpointPauseFactor, beforeDeadline)
+	err = s.flushSegments(ended)
 	if err == nil && removeAll {
 		err = s.relogUnflushed(ended)
 	}
@@ -293,7 +305,8 @@ func (s *Store) runCheckpoint(removeAll bool) error {
 	if err := s.syncFiles(false); err != nil {
 		return err
 	}
-	if removeAll {
+	// If the next checkpoint is due already, the journal has no space for the segments of an older snapshot.
+	if removeAll || s.offsetAfter(s.journal.End().Segment-1)-s.offsetAfter(ended) >= s.checkpointThreshold() {
 		if err := s.writeSnapshot(snapshot); err != nil {
 			return err
 		}
@@ -308,6 +321,19 @@ func (s *Store) runCheckpoint(removeAll bool) error {
 	s.checkpointCount.Add(1)
 	s.checkpointedAt.Store(time.Now().UnixNano())
 	return nil
+}
+
+// flushSegments flushes the records of a checkpoint until s.flushDeadline, and publishes its progress.
+func (s *Store) flushSegments(upTo uint64) error {
+	keys := s.dirty.keysUpTo(upTo)
+	offset := max(s.checkpointOffset.Load(), s.offsetAfter(s.snapshotSegment.Load()))
+	step := (s.offsetAfter(upTo) - offset) / int64(len(keys)/flushChunk+1)
+	defer s.checkpointOffset.Store(s.offsetAfter(upTo))
+	return s.flushInChunks(keys, upTo, checkpointPauseFactor, func() bool {
+		offset += step
+		s.checkpointOffset.Store(offset)
+		return s.flushDeadline.IsZero() || time.Now().Before(s.flushDeadline)
+	})
 }
 
 // rotateJournal ends the current segment of the journal and returns a snapshot as of its end.

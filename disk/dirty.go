@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -176,28 +177,37 @@ func (d *dirtySet) remove(key string, u *dirtyRecord) {
 	}
 }
 
-// flushableKeys returns the keys to flush, in order. It leaves out those that wait for a retry.
+// flushableKeys returns the keys to flush. It leaves out those that wait for a retry.
 func (d *dirtySet) flushableKeys() []string {
 	return d.keys(func(u *dirtyRecord) bool {
 		return u.failure == nil || time.Since(u.failure.lastTry) >= flushRetryPause
 	})
 }
 
-// keysUpTo returns the keys, in order, whose records are in the given segment or earlier ones.
+// keysUpTo returns the keys whose records are in the given segment or earlier ones.
 func (d *dirtySet) keysUpTo(segment uint64) []string {
 	return d.keys(func(u *dirtyRecord) bool { return u.at.Segment <= segment })
 }
 
-// keys returns the keys of the wanted records, in order.
+// flushWindow is the number of journal segments whose records are flushed together. Their content may have to
+// be read from the journal, so they should fit in the page cache.
+const flushWindow = 4
+
+// keys returns the keys of the wanted records, from the oldest flushWindow to the newest, and by directory
+// within each.
 func (d *dirtySet) keys(wanted func(*dirtyRecord) bool) (keys []string) {
+	windows := make(map[uint64][]string)
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	for key, u := range d.records {
 		if wanted(u) {
-			keys = append(keys, key)
+			window := u.at.Segment / flushWindow
+			windows[window] = append(windows[window], key)
 		}
 	}
-	slices.Sort(keys)
+	d.mu.Unlock() // sorting takes long enough to stall readers and writers
+	for _, window := range slices.Sorted(maps.Keys(windows)) {
+		keys = append(keys, sortByDirectory(windows[window])...)
+	}
 	return keys
 }
 
@@ -296,7 +306,7 @@ func (s *Store) cacheFlushed(key string, u *dirtyRecord, content []byte) {
 	case u.removesFile():
 	case u.value != nil:
 		s.cache.share(u.toRecord(key))
-	default:
+	case s.backlogFill() < hurryFill: // otherwise the flusher has no time to spare
 		if r, err := parseRecord(content); err == nil {
 			s.cache.put(r)
 		}

@@ -45,7 +45,7 @@ func (s *Store) Drop(key string, v version.Version) (bool, error) {
 		return false, err
 	}
 	defer s.endOperation()
-	s.waitForFlush()
+	s.waitForFlush(1, 0)
 	lock := s.keyLocks.lock(key)
 	defer lock.unlock()
 	if err := s.volume.failure(); err != nil {

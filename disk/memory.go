@@ -4,19 +4,12 @@ import (
 	"errors"
 	"io/fs"
 	"math"
-	"time"
 
 	"github.com/protocol7/snakes/disk/index"
 )
 
-const (
-	// dirtyRecordBytes estimates the memory of a dirty record and its key, without the content.
-	dirtyRecordBytes = 300
-	// maxFlushWait is how long a batch waits for the flusher. It is well below the time after which
-	// other nodes consider this one unresponsive.
-	maxFlushWait  = 250 * time.Millisecond
-	flushWaitStep = 5 * time.Millisecond
-)
+// dirtyRecordBytes estimates the memory of a dirty record and its key, without the content.
+const dirtyRecordBytes = 300
 
 // limitDirtySet applies Config.DirtyBytes. The limit is at least two batches.
 func (s *Store) limitDirtySet(bytes int64) {
@@ -26,30 +19,11 @@ func (s *Store) limitDirtySet(bytes int64) {
 	}
 }
 
-// dirtyReaches reports whether the dirty set, with the pending drops, has reached a percentage of
-// its limit.
-func (s *Store) dirtyReaches(percent int) bool {
-	return s.throttleRecords > 0 && s.flushBacklog() >= s.throttleRecords/100*percent
-}
-
-// waitForFlush delays a writer while the dirty set is at its limit. The journal accepts new keys
-// much faster than their files can be created. Writers do not wait on a full disk, where deletes
-// must continue and flushing may be stuck.
-func (s *Store) waitForFlush() {
-	for waited := time.Duration(0); waited < maxFlushWait; waited += flushWaitStep {
-		if !s.dirtyReaches(100) || s.volume.writable() != nil {
-			return
-		}
-		s.wakeFlusher()
-		time.Sleep(flushWaitStep)
-	}
-}
-
 // needsNoRemoval reports whether replay may leave a deleted key out of the dirty set, because its
 // file is gone already. The journal can have far more deletes than the dirty set has memory for.
 // Checking slows down Open, so it is done only once the dirty set is large.
 func (s *Store) needsNoRemoval(key string) bool {
-	if !s.dirtyReaches(50) {
+	if s.throttleRecords == 0 || s.flushBacklog() < s.throttleRecords/2 {
 		return false
 	}
 	f, err := s.volume.fs.OpenFile(keyPath(key), readOnly)

@@ -3,6 +3,7 @@ package disk
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/replication"
@@ -39,6 +40,20 @@ func keyPath(key string) string {
 		name = pathFileName(key, hash)
 	}
 	return keysDir + "/" + hex.EncodeToString(hash[:1]) + "/" + name
+}
+
+// sortByDirectory returns the keys in the order of their directories, and sorted within each. Files are
+// cheaper to write in that order, because neighbours share directory blocks and inode blocks.
+func sortByDirectory(keys []string) []string {
+	var directories [256][]string
+	for _, key := range keys {
+		i := sha256.Sum256([]byte(key))[0]
+		directories[i] = append(directories[i], key)
+	}
+	for _, directory := range directories {
+		slices.Sort(directory)
+	}
+	return slices.Concat(directories[:]...)
 }
 
 func plainFileName(key string, hash [sha256.Size]byte) string {

@@ -118,6 +118,8 @@ type Store struct {
 	loss                atomic.Pointer[Loss]
 	archiveReadFailures readFailures  // the same for files in archives, by path
 	flushing            coalescer     // runs flush
+	writeTurns          turnQueue     // of writers that wait for the flusher
+	checkpointOffset    atomic.Int64  // how far in the journal checkpoints have flushed; see offsetAfter
 	flushWorkers        int           // number of files written at the same time
 	retryTimeout        time.Duration // journal.Config.RetryTimeout
 	flushSignal         chan struct{} // has an element when there is something to flush

@@ -196,6 +196,12 @@ func (j *Journal) Segments() (oldest, current uint64) {
 	return j.oldest, j.current.number
 }
 
+// End returns approximately where the next entry will be. It does not wait for the disk.
+func (j *Journal) End() Position {
+	_, current := j.Segments()
+	return Position{Segment: current, Offset: j.used.Load()}
+}
+
 // Size returns the total length of all segments in bytes. A prepared next segment does not count.
 func (j *Journal) Size() int64 {
 	j.mu.RLock()
