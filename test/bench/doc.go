@@ -47,6 +47,10 @@
 //     Node.js, with the package bullmq in NODE_PATH, and runs only if -parts names it.
 //   - soak: BullMQ at 500 jobs per second, with one member down for a third of the time. It has the
 //     same requirements, and reports errors, tombstones, memory and disk space over time.
+//   - sustained: the rate and latency of creating -many keys. It needs 16 GB per million keys, and
+//     runs only if -parts names it.
+//   - files: the rate at which a bare program creates the files of those keys. It has the same
+//     requirements.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,
 //     restart time and status requests.
 //

@@ -87,13 +87,14 @@ const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 // minDuration is the shortest measurement that the flags accept.
 const minDuration = 100 * time.Millisecond
 
-var allParts = []string{"floor", "work", "apps", "pubsub", "keys", "queues", "soak"}
+var allParts = []string{"floor", "work", "apps", "pubsub", "keys", "queues", "soak", "sustained", "files"}
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(output)
 	f.BoolVar(&s.quick, "quick", false, "measure only the main workloads, in less than two minutes")
-	f.StringVar(&s.partList, "parts", "floor,work,apps,pubsub,keys", "parts to measure; also queues and soak")
+	f.StringVar(&s.partList, "parts", "floor,work,apps,pubsub,keys",
+		"parts to measure; also queues, soak, sustained and files")
 	f.StringVar(&s.only, "work", "", "measure only the workloads whose names in the results match this `regexp`")
 	f.StringVar(&s.sizeList, "sizes", "256,16384", "value sizes in bytes")
 	f.StringVar(&s.connectionList, "connections", "1,64", "numbers of connections")
@@ -101,7 +102,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
 	f.IntVar(&s.rounds, "rounds", 3, "rounds per system for the main workloads and those that -work selects")
 	f.IntVar(&s.keys, "keys", 30_000, `number of keys in the part "work"`)
-	f.IntVar(&s.many, "many", 1_000_000, `number of keys in the part "keys"`)
+	f.IntVar(&s.many, "many", 1_000_000, `number of keys in the parts "keys", "sustained" and "files"`)
 	f.DurationVar(&s.fillTime, "fill", 6*time.Minute,
 		"time limit for storing -many keys; the run then continues with fewer")
 	f.DurationVar(&s.idleTime, "idle", 10*time.Second, "duration of each measurement of an idle cluster")
@@ -267,7 +268,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	if err != nil {
 		return err
 	}
-	compares := func(part string) bool { return part != "floor" && part != "keys" && part != "soak" }
+	compares := func(part string) bool { return slices.Contains([]string{"work", "apps", "pubsub", "queues"}, part) }
 	if slices.ContainsFunc(b.parts, compares) {
 		r.rivals, err = b.findRivals(ctx)
 		if err != nil {
@@ -301,6 +302,10 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.queues, err = b.measureQueues(ctx, binary, r.rivals)
 		case "soak":
 			r.soak, err = b.measureSoak(ctx, binary)
+		case "sustained":
+			r.sustained, err = b.measureSustained(ctx, binary)
+		case "files":
+			r.files, err = b.measureFiles(ctx)
 		case "keys":
 			r.growth, err = b.measureGrowth(ctx, binary, uint64(b.many))
 		}

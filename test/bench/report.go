@@ -13,18 +13,19 @@ import (
 
 // report is the results of a run. Parts that were not measured are empty.
 type report struct {
-	machine      machine.Machine
-	rivals       []rival // also those that this machine does not have
-	settings     string  // the flags of the run
-	day          string
-	took         time.Duration
-	floor        floor
-	outcomes     []outcome
-	apps         []appOutcome
-	pubSub       *pubSubOutcome
-	queues, soak *table
-	growth       *growth
-	problems     []error // of parts that ended early
+	machine          machine.Machine
+	rivals           []rival // also those that this machine does not have
+	settings         string  // the flags of the run
+	day              string
+	took             time.Duration
+	floor            floor
+	outcomes         []outcome
+	apps             []appOutcome
+	pubSub           *pubSubOutcome
+	queues, soak     *table
+	sustained, files *table
+	growth           *growth
+	problems         []error // of parts that ended early
 }
 
 // systems are all systems, in the order of the tables.
@@ -78,6 +79,12 @@ func (r *report) Markdown() string {
 	}
 	if r.soak != nil {
 		section("Sustained jobs", soakText, r.soak)
+	}
+	if r.files != nil {
+		section("File creation", filesText, r.files)
+	}
+	if r.sustained != nil {
+		section("Sustained writes", sustainedText, r.sustained)
 	}
 	if r.growth != nil {
 		text := fmt.Sprintf(keysText, formatSize(baseSize), baseConnections, len(load.KeyName(growthPrefix, 0)))

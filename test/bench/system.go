@@ -131,13 +131,13 @@ func (s *system) largestMemory() (uint64, error) {
 	return most, nil
 }
 
-// awaitQuietDisk waits until the servers have written nothing for 300 ms, but at most three
+// awaitQuietDisk waits until the servers have written nothing for 300 ms, but at most 20
 // seconds. Deferred writes then count for the load that caused them, and not for the next one.
 func (s *system) awaitQuietDisk(ctx context.Context) error {
 	begun := time.Now()
 	last, err := s.readUsage()
 	quiet := time.Now()
-	for err == nil && time.Since(quiet) < 300*time.Millisecond && time.Since(begun) < 3*time.Second {
+	for err == nil && time.Since(quiet) < 300*time.Millisecond && time.Since(begun) < 20*time.Second {
 		if err = sleepFor(ctx, 50*time.Millisecond); err != nil {
 			break
 		}
