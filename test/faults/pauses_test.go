@@ -19,7 +19,7 @@ var pausedBinary = flag.String("paused-binary", "", "the `executable` for TestCh
 func TestCheckFindsNothingWrongAfterPauses(t *testing.T) {
 	t.Parallel()
 	f := faultNamed(t, "frozen node")
-	f.hold = between(3*time.Second, 3300*time.Millisecond)
+	f.hold = between(2800*time.Millisecond, 3*time.Second)
 	f.load = 100
 	s := newTestbed(t, f, cluster.Options{Binary: *pausedBinary})
 	_, err := s.nodes[0].Do("CONFIG", "SET", "notify-keyspace-events", "Kgx")

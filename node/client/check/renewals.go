@@ -11,7 +11,7 @@ import (
 
 const (
 	// renewedTTL is short enough to run out during a pause that a request survives.
-	renewedTTL = 2 * time.Second
+	renewedTTL = 2500 * time.Millisecond
 	// clockSlack is the largest difference between the clocks of two members.
 	clockSlack = 500 * time.Millisecond
 )

@@ -15,6 +15,10 @@ import (
 // leftoverSeconds is the TTL that removes the keys of an abandoned scenario.
 const leftoverSeconds = "600"
 
+// loadPerScenario is the part of Config.Load that adds one scenario of each kind per server. A pause must hit
+// a scenario at a particular step, which is more likely if many run concurrently.
+const loadPerScenario = DefaultLoad
+
 // scenarios runs short exchanges over the Redis protocol whose correctness involves time or several keys.
 // Each uses new keys, and is abandoned after a command with an unknown outcome.
 type scenarios struct {
@@ -50,10 +54,14 @@ func (s *scenarios) start(ctx context.Context, servers []*client.Client) {
 	repeat(renameInterval*DefaultLoad/time.Duration(s.cfg.Load), s.raceRenames)
 	hasEvents := s.areEventsEnabled()
 	for i, e := range s.endpoints {
-		repeat(retryPause, func() { s.renewKey(ctx, i) })
 		if hasEvents {
 			repeat(retryPause, func() { s.receiveEvents(ctx, i, servers[i]) })
-			repeat(retryPause, func() { s.causeEvents(ctx, e) })
+		}
+		for range max(1, s.cfg.Load/loadPerScenario) {
+			repeat(retryPause, func() { s.renewKey(ctx, i) })
+			if hasEvents {
+				repeat(retryPause+rand.N(eventGap), func() { s.causeEvents(ctx, e) })
+			}
 		}
 	}
 }
