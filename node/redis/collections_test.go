@@ -216,3 +216,13 @@ func TestScoresAreAggregatedFromTheSmallestInput(t *testing.T) {
 		"zinter 3 x y z withscores", `["m" "0.6"]`,
 	)
 }
+
+func TestStoreCommandsTurnNegativeZeroIntoZero(t *testing.T) {
+	newCluster().start(t, nil).dial().want(
+		"zadd z -1 m", "1",
+		"zunionstore z 1 z weights 0", "1",
+		"zscore z m", `"0"`,
+		"zinterstore z 1 z weights -1", "1",
+		"zscore z m", `"0"`,
+	)
+}

@@ -20,6 +20,9 @@ func planStore(destination []byte, kind collection.Type, read Plan) Plan {
 	read.ReadOnly = true
 	write := func(result resp.Reply) ApplyFunc {
 		list := new(combination).membersOf(result, 0)
+		for i := range list {
+			list[i].Score = withoutNegativeZero(list[i].Score)
+		}
 		return func(entry *Entry, _ [][]byte, _ time.Time) resp.Reply { return entry.replace(kind, list) }
 	}
 	if AreSame(read.Args) && bytes.Equal(read.Args[0], destination) {
