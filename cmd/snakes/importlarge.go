@@ -70,8 +70,8 @@ func (i *importer) loaderFor(e importEntry) *redisimport.Loader {
 	return nil
 }
 
-// checkLargeCollections validates the members of the collections that the loaders will write.
-func (i *importer) checkLargeCollections(ctx context.Context) error {
+// forEachLarge calls visit for each unexpired entry that has a loader.
+func (i *importer) forEachLarge(visit func(importEntry, *redisimport.Loader) error) error {
 	if len(i.loaders) == 0 {
 		return nil
 	}
@@ -83,6 +83,16 @@ func (i *importer) checkLargeCollections(ctx context.Context) error {
 		if loader == nil || hasExpired(e.Entry) {
 			continue
 		}
+		if err := visit(e, loader); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLargeCollections validates the members of the collections that the loaders will write.
+func (i *importer) checkLargeCollections(ctx context.Context) error {
+	return i.forEachLarge(func(e importEntry, loader *redisimport.Loader) error {
 		_, err := e.ReadMembers(func(member []string) error {
 			if slices.ContainsFunc(member, func(item string) bool { return int64(len(item)) > loader.MaxValue() }) {
 				return fmt.Errorf("a member exceeds the nodes' --max-value of %d bytes", loader.MaxValue())
@@ -92,23 +102,13 @@ func (i *importer) checkLargeCollections(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s: line %d: the %s %s: %w", i.fileName, e.line, e.CollectionType(), e.key, err)
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // putLargeCollections writes the entries that have a loader.
 func (i *importer) putLargeCollections(ctx context.Context) error {
-	if len(i.loaders) == 0 {
-		return nil
-	}
-	for e, err := range i.entries {
-		if err != nil {
-			return err
-		}
-		loader := i.loaderFor(e)
-		if loader == nil || hasExpired(e.Entry) {
-			continue
-		}
+	return i.forEachLarge(func(e importEntry, loader *redisimport.Loader) error {
 		counts, err := loader.Store(ctx, strings.TrimPrefix(e.Name(), databasePrefix(e.collectionDatabase())), e.Entry)
 		i.put += counts.Copied
 		i.skipped += counts.Existing
@@ -116,6 +116,6 @@ func (i *importer) putLargeCollections(ctx context.Context) error {
 			return i.explainFailure(ctx, fmt.Errorf("%s: %w", e.key, err))
 		}
 		i.showProgress()
-	}
-	return nil
+		return nil
+	})
 }
