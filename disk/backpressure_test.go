@@ -37,7 +37,7 @@ func TestSustainedWritesSlowDownWithoutStalls(t *testing.T) {
 					if latency := time.Since(sent); latency > 20*fileTime {
 						t.Fatalf("write %d took %v", i, latency)
 					}
-					time.Sleep(fileTime / 5)
+					time.Sleep(fileTime / 5) // paces the writer on the fake clock
 				}
 				if took := time.Since(began); took > keys*fileTime {
 					t.Errorf("the writes took %v, although the disk needs only %v", took, keys*fileTime)
@@ -57,6 +57,22 @@ func TestBurstIsNotDelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, Config{fs: newMemFS(), DirtyBytes: 1, noGoroutines: true})
 		applyMany(t, s, s.throttleRecords*3/4, 0, shortValue)
+		began := time.Now()
+		for range 10 {
+			s.waitForFlush(maxBatch, 0)
+		}
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("writers waited %v", waited)
+		}
+	})
+}
+
+func TestBurstBeyondOneCheckpointIsNotDelayed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := mustOpen(t, Config{fs: newMemFS(), CheckpointBytes: MinCheckpointBytes, segmentBytes: 64 << 10})
+		for i := 1; s.journal.Size() < MinCheckpointBytes*5/4; i++ {
+			apply(t, s, put(fmt.Sprint("k", i), i, strings.Repeat("v", 4000)))
+		}
 		began := time.Now()
 		for range 10 {
 			s.waitForFlush(maxBatch, 0)
