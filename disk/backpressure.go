@@ -67,7 +67,7 @@ func (s *Store) waitForFlush(records, bytes int) {
 	}
 	for time.Now().Before(turn) && s.backlogFill() > delayFill && s.volume.writable() == nil {
 		s.wakeFlusher()
-		time.Sleep(min(flushWaitStep, time.Until(turn)))
+		time.Sleep(min(flushWaitStep, time.Until(turn))) // in steps, because the backlog may shrink earlier
 	}
 }
 

@@ -177,7 +177,7 @@ func (d *dirtySet) remove(key string, u *dirtyRecord) {
 	}
 }
 
-// flushableKeys returns the keys to flush. It leaves out those that wait for a retry.
+// flushableKeys returns the keys to flush. It omits keys that are waiting for a retry.
 func (d *dirtySet) flushableKeys() []string {
 	return d.keys(func(u *dirtyRecord) bool {
 		return u.failure == nil || time.Since(u.failure.lastTry) >= flushRetryPause

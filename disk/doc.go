@@ -101,7 +101,8 @@
 //     date within a second.
 //   - Segments are removed oldest first. A segment is removed only when all of its contents are
 //     synced elsewhere (tombstones in later segments) and covered by a synced snapshot. The
-//     previous snapshot stays usable, together with the segments that it needs.
+//     other snapshot stays usable, together with the segments that it needs. A checkpoint that lags
+//     behind the writers replaces both snapshots, one at a time.
 //   - No checkpoint starts between a renewal and its base, so neither replay nor the removal of
 //     segments separates them.
 //   - The format is durably 3 while any segment contains a renewal. Close restores format 2.

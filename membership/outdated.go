@@ -37,11 +37,13 @@ func (i info) checkRelease() error {
 // atomicSupportError is the ErrOutdated for a node that would bypass the heads of atomic databases.
 type atomicSupportError struct{ address string }
 
+// Error implements error.
 func (e atomicSupportError) Error() string {
 	return "the cluster has an atomic database, which the node at " + e.address +
 		" does not support; upgrade it to 1.4.0 or later"
 }
 
+// Unwrap returns ErrOutdated.
 func (atomicSupportError) Unwrap() error { return ErrOutdated }
 
 // checkAtomicSupport rejects a node below AtomicProtocol while there is an atomic database.

@@ -61,6 +61,7 @@ type valueBuffer struct {
 	file  *os.File
 }
 
+// Write implements io.Writer.
 func (b *valueBuffer) Write(data []byte) (_ int, err error) {
 	const maxInMemory = 8 << 20
 	b.timer.restart()

@@ -40,6 +40,7 @@ var jsonQuoter = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r
 
 type quotingWriter struct{ w *Writer }
 
+// Write implements io.Writer.
 func (q quotingWriter) Write(text []byte) (int, error) {
 	q.w.writeText(jsonQuoter.Replace(string(text)))
 	return len(text), q.w.err

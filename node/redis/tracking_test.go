@@ -28,14 +28,14 @@ func TestTrackingFlushesTheCacheAMinuteAfterItsFirstRead(t *testing.T) {
 		for range 2 {
 			started := time.Now()
 			c.want("get a", "nil")
-			time.Sleep(40 * time.Second)
-			c.want("get b", "nil") // does not postpone the flush
+			time.Sleep(40 * time.Second) // less than the flush interval, on the fake clock
+			c.want("get b", "nil")       // does not postpone the flush
 			c.wantReplies(`["invalidate" nil]`)
 			if got := time.Since(started).Round(time.Second); got != time.Minute {
 				t.Errorf("the flush arrived after %v, want 1m", got)
 			}
-			time.Sleep(90 * time.Second)
-			c.want("ping", "PONG") // an empty cache is not flushed
+			time.Sleep(90 * time.Second) // more than the flush interval, on the fake clock
+			c.want("ping", "PONG")       // an empty cache is not flushed
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 // report is the results of a run. Parts that were not measured are empty.
 type report struct {
 	machine          machine.Machine
-	rivals           []rival // also those that this machine does not have
+	rivals           []rival // including stores that are not installed
 	settings         string  // the flags of the run
 	day              string
 	took             time.Duration

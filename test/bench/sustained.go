@@ -123,7 +123,7 @@ func createKeys(ctx context.Context, s *system, keys int, rate float64) (latenci
 				due := time.Now()
 				if rate > 0 {
 					due = began.Add(time.Duration(float64(i*sustainedPipeline) / rate * float64(time.Second)))
-					time.Sleep(time.Until(due))
+					time.Sleep(time.Until(due)) // keeps the schedule
 				}
 				if err := set(c); err != nil {
 					return err

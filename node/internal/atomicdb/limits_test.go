@@ -21,7 +21,7 @@ func (n *backupNode) Confirm(ctx context.Context, known []replication.KeyVersion
 	if !n.isBehind.Load() {
 		return n.Node.Confirm(ctx, known)
 	}
-	time.Sleep(10 * time.Millisecond)
+	time.Sleep(10 * time.Millisecond) // a round trip, on the fake clock
 	return stale, nil
 }
 
@@ -45,7 +45,7 @@ func TestRedeliverySurvivesLargeAndUnreadableHolds(t *testing.T) {
 			tx.Hold("9/large", make([]byte, 9<<20), 0)
 			tx.Hold("9/unreadable", []byte("job"), 0)
 		}))
-		time.Sleep(HoldTime + time.Second)
+		time.Sleep(HoldTime + time.Second) // the holds become overdue, on the fake clock
 		if got := n.d.Stats()[9].Redelivered; got != 2 {
 			t.Errorf("got %d redeliveries, want 2", got)
 		}
@@ -133,7 +133,7 @@ func TestTheCreditOfAPopIsLimited(t *testing.T) {
 		want("9/a-first", popCredit/2, true)
 		want("9/a-too-much", popCredit/2, false)
 		want("9/a-rest", 1, true)
-		time.Sleep(creditTime)
+		time.Sleep(creditTime) // the credit expires, on the fake clock
 		want("9/a-too-late", 1, false)
 	})
 }

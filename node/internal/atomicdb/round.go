@@ -62,7 +62,7 @@ type pass struct {
 	writes bool     // next must be committed
 	// headBytes is the size of next, and growth the disk space that its entries will add.
 	headBytes, growth int64
-	// scopes and credits hold those that the transactions of the pass have needed.
+	// scopes and credits have an element for each token scope whose growth or credit the pass has used.
 	scopes  []scopeGrowth
 	credits []*credit
 
@@ -248,6 +248,7 @@ type roundFailure struct{ error }
 // postponement aborts a transaction that must run again after that time.
 type postponement time.Duration
 
+// Error implements error.
 func (postponement) Error() string { return "the transaction has to wait" }
 
 // abortion is the argument of the panic with which a method of Tx aborts its transaction.

@@ -77,12 +77,16 @@ func detach(added []member) {
 	}
 }
 
+// ContentType implements [container].
 func (f *flat) ContentType() string { return f.kind.ContentType() }
 
+// Encode implements [container].
 func (f *flat) Encode() []byte { return collection.Encode(f.kind, f.list) }
 
+// Len implements [container].
 func (f *flat) Len() int { return len(f.list) }
 
+// Size implements [container].
 func (f *flat) Size() int64 {
 	if f.size == 0 {
 		f.size = 1 + collection.Size(f.kind, f.list...)
@@ -90,8 +94,10 @@ func (f *flat) Size() int64 {
 	return f.size
 }
 
+// Slice implements [container].
 func (f *flat) Slice(from, to int) []member { return f.list[from:to] }
 
+// Walk implements [container].
 func (f *flat) Walk(from, to int, backward bool) iter.Seq2[int, member] {
 	return func(yield func(int, member) bool) {
 		for i := range to - from {
@@ -106,10 +112,12 @@ func (f *flat) Walk(from, to int, backward bool) iter.Seq2[int, member] {
 	}
 }
 
+// Search implements [container].
 func (f *flat) Search(isAfter func(member) bool) int {
 	return sort.Search(len(f.list), func(i int) bool { return isAfter(f.list[i]) })
 }
 
+// Get implements [container].
 func (f *flat) Get(name []byte) *member {
 	if at := f.Find(name); at >= 0 {
 		return &f.list[at]
@@ -117,6 +125,7 @@ func (f *flat) Get(name []byte) *member {
 	return nil
 }
 
+// Find implements [container].
 func (f *flat) Find(name []byte) int {
 	f.searches++
 	switch {
@@ -222,6 +231,7 @@ func (f *flat) merge(added []member) {
 	f.list = list
 }
 
+// Insert implements [container].
 func (f *flat) Insert(at int, elements ...member) {
 	f.own()
 	detach(elements)
@@ -229,6 +239,7 @@ func (f *flat) Insert(at int, elements ...member) {
 	f.insertAt(at, elements...)
 }
 
+// Replace implements [container].
 func (f *flat) Replace(at int, element member) {
 	f.own()
 	f.size = f.Size() + collection.Size(f.kind, element) - collection.Size(f.kind, f.list[at])
@@ -236,6 +247,7 @@ func (f *flat) Replace(at int, element member) {
 	detach(f.list[at : at+1])
 }
 
+// RemoveAt implements [container].
 func (f *flat) RemoveAt(positions []int) {
 	f.own()
 	for _, at := range positions {
@@ -244,12 +256,14 @@ func (f *flat) RemoveAt(positions []int) {
 	f.deleteAt(positions)
 }
 
+// RemoveRange implements [container].
 func (f *flat) RemoveRange(from, to int) {
 	f.own()
 	f.forget(f.list[from:to])
 	f.deleteRange(from, to)
 }
 
+// Keep implements [container].
 func (f *flat) Keep(from, to int) {
 	f.RemoveRange(to, len(f.list))
 	f.RemoveRange(0, from)
