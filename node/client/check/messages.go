@@ -22,6 +22,9 @@ const (
 	// pipelineDepth is the number of messages that a publisher sends together over Redis. Only
 	// messages that are in flight together are likely to be reordered.
 	pipelineDepth = 3
+	// Publishers that take breaks are active for publishTime in each publishCycle.
+	publishTime  = 15 * time.Second
+	publishCycle = publishTime + 2*messageLimit
 )
 
 // messageID identifies a message, and is its payload.
@@ -44,6 +47,9 @@ type subscription struct {
 // messageChecker checks the promise of pub/sub with one publisher and one subscriber per server.
 type messageChecker struct {
 	work sync.WaitGroup
+	// takesBreaks is set if keyspace events are checked too. A node that misses a message disconnects all its
+	// subscribers, so constant publishing would hide lost events.
+	takesBreaks bool
 
 	mu            sync.Mutex // guards the fields below
 	published     map[messageID]*publication
@@ -100,7 +106,12 @@ func (p publisher) send(ctx context.Context, first, last int) error {
 // publishAll publishes until ctx is done. If Redis is enabled, it alternates between the protocols.
 func (m *messageChecker) publishAll(ctx context.Context, p publisher, gap time.Duration) {
 	last := 0
+	began := time.Now()
 	for turn := 0; ctx.Err() == nil; turn++ {
+		if elapsed := time.Since(began) % publishCycle; m.takesBreaks && elapsed > publishTime {
+			pause(ctx, publishCycle-elapsed)
+			continue
+		}
 		first := last + 1
 		last = first
 		if turn%2 == 1 && p.endpoint.Redis != nil {

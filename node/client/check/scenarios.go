@@ -43,7 +43,7 @@ func newScenarios(cfg Config, endpoints []history.Endpoint) *scenarios {
 }
 
 // start runs the scenarios until ctx is done.
-func (s *scenarios) start(ctx context.Context, servers []*client.Client) {
+func (s *scenarios) start(ctx context.Context, servers []*client.Client, hasEvents bool) {
 	repeat := func(gap time.Duration, scenario func()) {
 		s.work.Go(func() {
 			for ; ctx.Err() == nil; pause(ctx, gap) {
@@ -52,7 +52,6 @@ func (s *scenarios) start(ctx context.Context, servers []*client.Client) {
 		})
 	}
 	repeat(renameInterval*DefaultLoad/time.Duration(s.cfg.Load), s.raceRenames)
-	hasEvents := s.areEventsEnabled()
 	for i, e := range s.endpoints {
 		if hasEvents {
 			repeat(retryPause, func() { s.receiveEvents(ctx, i, servers[i]) })
