@@ -71,6 +71,14 @@ func (s *Store) waitForFlush(records, bytes int) {
 	}
 }
 
+// waitBeforeDrop is waitForFlush for a drop. Drops arrive one at a time, so a batch of them shares one turn.
+// Otherwise each would wait behind whole batches of writes, which add tombstones much faster.
+func (s *Store) waitBeforeDrop() {
+	if s.pendingDrops.calls.Add(1)%maxBatch == 0 || s.backlogFill() >= 1 {
+		s.waitForFlush(maxBatch, 0)
+	}
+}
+
 // turnQueue spaces batches in time, so that the rate does not depend on the number of writers.
 type turnQueue struct {
 	mu   sync.Mutex

@@ -3,9 +3,12 @@ package disk
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/protocol7/snakes/replication"
 )
 
 // The writer could add keys five times as fast as the disk creates files.
@@ -79,6 +82,49 @@ func TestBurstBeyondOneCheckpointIsNotDelayed(t *testing.T) {
 		}
 		if waited := time.Since(began); waited > 0 {
 			t.Errorf("writers waited %v", waited)
+		}
+	})
+}
+
+// Tombstones are dropped one at a time. If each waited behind a whole batch of writes, they would fill the index.
+func TestDropsKeepUpWithSustainedWrites(t *testing.T) {
+	const (
+		tombstones = 4 * maxBatch
+		batchSize  = 250
+	)
+	synctest.Test(t, func(t *testing.T) {
+		s, err := Open(Config{fs: slowFS{newMemFS(), 200 * time.Microsecond}, DirtyBytes: 4 << 20})
+		must(t, err)
+		defer s.Close()
+		for i := 1; i <= tombstones; i++ {
+			apply(t, s, tombstone(fmt.Sprint("old", i), i))
+		}
+		written := 0
+		writeBatch := func() {
+			var batch []replication.Record
+			for range batchSize {
+				written++
+				batch = append(batch, put(fmt.Sprint("new", written), tombstones+written, "v"))
+			}
+			for _, outcome := range s.Apply(batch) {
+				must(t, outcome.Err)
+			}
+		}
+		for s.backlogFill() < (1+delayFill)/2 {
+			writeBatch()
+		}
+		var collector sync.WaitGroup
+		defer collector.Wait()
+		collector.Go(func() {
+			for i := 1; i <= tombstones; i++ {
+				drop(t, s, fmt.Sprint("old", i), i, true)
+			}
+		})
+		for range 2 * tombstones / batchSize {
+			writeBatch()
+		}
+		if left := s.TombstoneCount(); left > 0 {
+			t.Errorf("%d of %d tombstones are left after twice as many writes", left, tombstones)
 		}
 	})
 }

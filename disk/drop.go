@@ -13,6 +13,7 @@ import (
 
 // pendingDrops has the dropped tombstones whose drops are not in the journal yet.
 type pendingDrops struct {
+	calls    atomic.Int64 // of Drop; see waitBeforeDrop
 	count    atomic.Int64
 	mu       sync.Mutex // held while drops are appended to the journal; guards versions
 	versions map[string]version.Version
@@ -45,7 +46,7 @@ func (s *Store) Drop(key string, v version.Version) (bool, error) {
 		return false, err
 	}
 	defer s.endOperation()
-	s.waitForFlush(1, 0)
+	s.waitBeforeDrop()
 	lock := s.keyLocks.lock(key)
 	defer lock.unlock()
 	if err := s.volume.failure(); err != nil {
