@@ -150,8 +150,9 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 		if t.DialContext != nil {
 			dial = t.DialContext
 		}
-		if t.TLSClientConfig != nil {
-			settings = t.TLSClientConfig.Clone()
+		// The first HTTP request changes the TLS settings. Only Transport.Clone synchronizes with it.
+		if cloned := t.Clone().TLSClientConfig; cloned != nil {
+			settings = cloned
 		}
 	}
 	conn, err := dial(ctx, "tcp", address)
