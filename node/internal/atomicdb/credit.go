@@ -7,6 +7,9 @@ const (
 	popCredit = 64 << 10
 	// creditTime is how long a credit lasts after the last pop.
 	creditTime = 10 * time.Second
+	// startCredit is the credit that needs no pop and does not expire, in a database with redelivery. Celery and
+	// RQ workers register before their first pop. Only pops refill it, so other writes cannot use up the reserves.
+	startCredit = 256 << 10
 )
 
 // credit is disk space that the clients of a scope may use on this node when space has run out. Celery and RQ
@@ -60,8 +63,15 @@ func (tx *Tx) credit() *credit {
 		}
 	}
 	c := &credit{owner: creditOwner{r.number, prefix}}
-	if saved, ok := r.savedCredits.Load(c.owner); ok && r.began.Sub(saved.(*credit).poppedAt) < creditTime {
+	if r.next.Redeliver {
+		c.bytes = startCredit
+	}
+	if saved, ok := r.savedCredits.Load(c.owner); ok {
+		lasting := c.bytes
 		*c = *saved.(*credit)
+		if r.began.Sub(c.poppedAt) >= creditTime {
+			c.bytes = min(c.bytes, lasting)
+		}
 	}
 	r.credits = append(r.credits, c)
 	return c

@@ -102,8 +102,14 @@ func (q fakeQuota) CheckGrowth(_, unstored int64, isRemoval bool) error {
 	return nil
 }
 
+// disableRedelivery removes the credit for starting a worker.
+func (n *backupNode) disableRedelivery(t *testing.T) {
+	n.must(n.d.Configure(t.Context(), 9, Settings{}))
+}
+
 func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.disableRedelivery(t)
 		n.must(n.set("x", "b1", "b2", "b3"))
 		var batch []*Transaction
 		for _, key := range []string{"9/a1", "9/c1", "9/a2", "9/a3"} {
@@ -123,6 +129,7 @@ func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
 
 func TestTheCreditOfAPopIsLimited(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.disableRedelivery(t)
 		want := func(key string, size int, isAdmitted bool) {
 			if err := n.run(fakeQuota{prefix: key[:3]}, putBytes(key, size)); (err == nil) != isAdmitted {
 				t.Errorf("%s: got %v, want admitted=%t", key, err, isAdmitted)
@@ -135,6 +142,25 @@ func TestTheCreditOfAPopIsLimited(t *testing.T) {
 		want("9/a-rest", 1, true)
 		time.Sleep(creditTime) // the credit expires, on the fake clock
 		want("9/a-too-late", 1, false)
+	})
+}
+
+func TestOnlyPopsRefillTheCreditForStartingAWorker(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		quota := fakeQuota{prefix: "9/"}
+		want := func(key string, isAdmitted bool) {
+			time.Sleep(creditTime) // on the fake clock
+			if err := n.run(quota, putBytes(key, startCredit/2)); (err == nil) != isAdmitted {
+				t.Errorf("%s: got %v, want admitted=%t", key, err, isAdmitted)
+			}
+		}
+		want("9/first", true)
+		want("9/too-much", false)
+		for range 20 {
+			n.must(n.run(quota, (*Tx).CreditPop))
+		}
+		want("9/after-pops", true)
+		want("9/expired", false)
 	})
 }
 
@@ -182,6 +208,7 @@ func (n *backupNode) Writable() error {
 
 func TestAFullDiskAdmitsOnlySmallWritesAfterAPop(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.disableRedelivery(t)
 		n.isFull.Store(true)
 		quota := fakeQuota{free: 1 << 30}
 		early := n.run(quota, putBytes("9/job", 1))

@@ -23,6 +23,8 @@ type application struct {
 	dir   string
 	input *os.File // of the producer
 
+	startWorker func()
+
 	mu         sync.Mutex // guards the fields below
 	jobs       map[string]*job
 	newestRun  int // the highest number of a job that has run
@@ -39,7 +41,7 @@ type job struct {
 	runs           int
 }
 
-func (b *testbed) startApplication(l library) *application {
+func (b *testbed) startProducer(l library) *application {
 	a := &application{library: l, bed: b, dir: b.t.TempDir(), jobs: make(map[string]*job)}
 	command := l.install(b.t)
 	stdin, input, err := os.Pipe()
@@ -47,7 +49,9 @@ func (b *testbed) startApplication(l library) *application {
 	a.input = input
 	var processes sync.WaitGroup
 	processes.Go(func() { a.supervise(command, "producer", stdin) })
-	processes.Go(func() { a.supervise(command, "worker", os.Stdin) })
+	a.startWorker = func() {
+		processes.Go(func() { a.supervise(command, "worker", os.Stdin) })
+	}
 	b.t.Cleanup(func() {
 		processes.Wait()
 		stdin.Close()
@@ -113,8 +117,10 @@ func (a *application) record(line string) {
 func (a *application) checkRun(id string, j *job) {
 	switch j.kind {
 	case "delayed":
-		// Several libraries round the due time down to a whole second.
-		if delay := time.Since(j.submitted); delay < time.Second {
+		// Several libraries round the due time down to a whole second. Sidekiq drops the delay when it
+		// retries after the READONLY error of a former Valkey primary.
+		_, isSnakes := a.bed.servers[0].(*cluster.Node)
+		if delay := time.Since(j.submitted); delay < time.Second && isSnakes {
 			a.bed.t.Errorf("%s ran %s after only %v", a.name, id, delay)
 		}
 	case "retried":

@@ -61,7 +61,9 @@ type workload struct {
 func (b *testbed) startWorkload(libraries ...library) *workload {
 	w := &workload{testbed: b}
 	for _, l := range libraries {
-		w.applications = append(w.applications, b.startApplication(l))
+		a := b.startProducer(l)
+		a.startWorker()
+		w.applications = append(w.applications, a)
 	}
 	w.stop = sync.OnceFunc(cluster.Repeat(500*time.Millisecond, func() {
 		for _, a := range w.applications {

@@ -54,9 +54,9 @@ func newTestbed(t *testing.T) *testbed {
 	return &testbed{Cluster: cluster.New(t, options), t: t}
 }
 
-func startSnakes(t *testing.T) *testbed {
+func startSnakes(t *testing.T, tokenOptions ...string) *testbed {
 	b := newTestbed(t)
-	tokens := writeFile(t, "tokens", "admin "+adminToken+"\nwrite "+token+" name=jobs db=9\n")
+	tokens := writeFile(t, "tokens", "admin "+adminToken+"\nwrite "+token+" name=jobs db=9 "+strings.Join(tokenOptions, " ")+"\n")
 	for i, n := range b.Nodes()[:servers] {
 		n.Args = []string{"--token-file", tokens}
 		if i > 0 {
