@@ -5,6 +5,10 @@ package faults
 import (
 	"flag"
 	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,7 +18,42 @@ import (
 
 var pausedBinary = flag.String("paused-binary", "", "the `executable` for TestCheckFindsNothingWrongAfterPauses")
 
-// The pauses outlast the TTL of the check's renewed keys, but not the lease of pub/sub. The test runs for
+// pauseRepeatedly freezes one node several times in a row, so that consecutive clock samples are equally stale.
+// It stops early if that has shifted the node's time. While the node then takes new samples, slow scripts make
+// each renewal of a lock wait for its turn.
+func pauseRepeatedly(s *testbed, random *rand.Rand) activeFault {
+	victim := random.IntN(len(s.nodes))
+	endpoint := s.nodes[victim]
+	for i := 0; i < 12 && !isTimeBehind(endpoint); i++ {
+		s.Node(victim).Freeze()
+		time.Sleep(1500 * time.Millisecond)
+		s.Node(victim).Thaw()
+		time.Sleep(100 * time.Millisecond)
+	}
+	var isHealed atomic.Bool
+	var clients sync.WaitGroup
+	for range 6 {
+		clients.Go(func() {
+			for !isHealed.Load() {
+				_, _ = endpoint.Do("EVAL", "local n = 0 for i = 1, 200000 do n = n + i end", "0") // only adds load
+			}
+		})
+	}
+	return activeFault{heal: func() {
+		isHealed.Store(true)
+		clients.Wait()
+	}}
+}
+
+// isTimeBehind reports whether a node's wall time is more than half a second behind that of this process.
+func isTimeBehind(e history.Endpoint) bool {
+	const script = "local t = redis.call('time') return t[1] * 1000 + t[2] / 1000 < tonumber(ARGV[1])"
+	limit := time.Now().Add(-500 * time.Millisecond)
+	reply, err := e.Do("EVAL", script, "0", strconv.FormatInt(limit.UnixMilli(), 10))
+	return err == nil && string(reply) == "1"
+}
+
+// The single pauses outlast the TTL of the check's renewed keys, but not the lease of pub/sub. The test runs for
 // longer than the check waits for an event. It fails on release 1.3.0.
 func TestCheckFindsNothingWrongAfterPauses(t *testing.T) {
 	t.Parallel()
@@ -28,7 +67,10 @@ func TestCheckFindsNothingWrongAfterPauses(t *testing.T) {
 	quiet := f
 	quiet.hold = between(35*time.Second, 35*time.Second)
 	quiet.inject = func(*testbed, *rand.Rand) activeFault { return activeFault{heal: func() {}} }
-	var faults []fault
+	repeated := f
+	repeated.hold = between(3*time.Second, 3*time.Second)
+	repeated.inject = pauseRepeatedly
+	faults := slices.Repeat([]fault{repeated}, max(1, *rounds/4))
 	for range max(8, *rounds) {
 		faults = append(faults, f)
 	}

@@ -14,8 +14,9 @@
 // With Config.Redis, clients also use the Redis protocol. They store sessions, increment counters,
 // and send GETDEL, SET NX, pipelines and WATCH transactions to the mixed keys. They also take a
 // lock with SET NX, which they renew and release with scripts. Further clients race to rename a key,
-// and read keys that are constantly renewed. If keyspace notifications are enabled, a subscriber on
-// each server must receive every del and expired, and no expired for a renewed key.
+// read keys that are constantly renewed, and verify the TTL of locks after each renewal. If keyspace
+// notifications are enabled, a subscriber on each server must receive every del and expired, and no
+// expired for a renewed key.
 //
 // Each round is checked for strict linearizability.
 //

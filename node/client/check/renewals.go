@@ -12,6 +12,8 @@ import (
 const (
 	// renewedTTL is short enough to run out during a pause that a request survives.
 	renewedTTL = 2500 * time.Millisecond
+	// rivalPause is the time between two attempts to take a lock that seems to expire early.
+	rivalPause = 20 * time.Millisecond
 	// clockSlack is the largest difference between the clocks of two members.
 	clockSlack = 500 * time.Millisecond
 )
@@ -63,6 +65,52 @@ func (s *scenarios) readRenewed(ctx context.Context, server int, key, ttl string
 			return
 		default:
 			pause(ctx, s.cfg.restAfter(history.Operation{Status: http.StatusOK}))
+		}
+	}
+}
+
+// renewLock renews a lock by script through one server, and reads its TTL through the next. Only if that is too
+// short does a rival wait for the lock, because waiting each time would test just one renewal per TTL.
+func (s *scenarios) renewLock(ctx context.Context, server int) {
+	key := s.newKey("lock")
+	ttl := strconv.FormatInt(renewedTTL.Milliseconds(), 10)
+	holder := s.endpoints[server]
+	rival := s.endpoints[(server+1)%len(s.endpoints)]
+	if _, err := holder.Do("SET", key, "held", "NX", "PX", ttl); err != nil {
+		return
+	}
+	for ctx.Err() == nil {
+		heldUntil := time.Now().Add(renewedTTL)
+		renewed, err := holder.Do("EVAL", renewScript, "1", key, "held", ttl)
+		if err != nil || string(renewed) != "1" {
+			return
+		}
+		reply, err := rival.Do("PTTL", key)
+		if err != nil {
+			return
+		}
+		left, err := time.ParseDuration(string(reply) + "ms")
+		if err != nil {
+			s.report(history.InvalidResponse, "PTTL of %s returned %q", key, reply)
+			return
+		}
+		if left+rivalPause < time.Until(heldUntil) {
+			pause(ctx, left)
+			s.takeHeldLock(ctx, rival, key, heldUntil)
+			return
+		}
+		pause(ctx, s.cfg.restAfter(history.Operation{Status: http.StatusOK}))
+	}
+}
+
+// takeHeldLock tries to acquire a lock that another client holds until the given time.
+func (s *scenarios) takeHeldLock(ctx context.Context, rival history.Endpoint, key string, heldUntil time.Time) {
+	for ; ctx.Err() == nil && time.Now().Before(heldUntil); pause(ctx, rivalPause) {
+		reply, err := rival.Do("SET", key, "rival", "NX", "EX", "1")
+		if early := time.Until(heldUntil); err == nil && reply != nil && early > 0 {
+			s.report(history.BrokenLock, "lock %s got a second holder %v before the end of its renewed TTL",
+				key, early.Round(time.Millisecond))
+			return
 		}
 	}
 }

@@ -58,6 +58,7 @@ func (s *scenarios) start(ctx context.Context, servers []*client.Client, hasEven
 		}
 		for range max(1, s.cfg.Load/loadPerScenario) {
 			repeat(retryPause, func() { s.renewKey(ctx, i) })
+			repeat(retryPause, func() { s.renewLock(ctx, i) })
 			if hasEvents {
 				repeat(retryPause+rand.N(eventGap), func() { s.causeEvents(ctx, e) })
 			}
