@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-var pausedBinary = flag.String("paused-binary", "", "the `executable` for TestCheckFindsNothingWrongAfterPauses")
+var pausedBinary = flag.String("paused-binary", "", "the `executable` for the checks after pauses")
 
 // pauseRepeatedly freezes one node several times in a row, so that consecutive clock samples are equally stale.
 // It stops early if that has shifted the node's time. While the node then takes new samples, slow scripts make
@@ -53,7 +53,7 @@ func isTimeBehind(e history.Endpoint) bool {
 	return err == nil && string(reply) == "1"
 }
 
-// The single pauses outlast the TTL of the check's renewed keys, but not the lease of pub/sub. The test runs for
+// The pauses outlast the TTL of the check's renewed keys, but not the lease of pub/sub. The test runs for
 // longer than the check waits for an event. It fails on release 1.3.0.
 func TestCheckFindsNothingWrongAfterPauses(t *testing.T) {
 	t.Parallel()
@@ -67,17 +67,23 @@ func TestCheckFindsNothingWrongAfterPauses(t *testing.T) {
 	quiet := f
 	quiet.hold = between(35*time.Second, 35*time.Second)
 	quiet.inject = func(*testbed, *rand.Rand) activeFault { return activeFault{heal: func() {}} }
-	repeated := f
-	repeated.hold = between(3*time.Second, 3*time.Second)
-	repeated.inject = pauseRepeatedly
-	faults := slices.Repeat([]fault{repeated}, max(1, *rounds/4))
-	for range max(8, *rounds) {
-		faults = append(faults, f)
-	}
+	s.checkPauses(t, append(slices.Repeat([]fault{f}, max(8, *rounds)), quiet))
+}
+
+// On release 1.3.0, this test finds a lock with two holders, given enough rounds and a machine that is not overloaded.
+func TestCheckFindsNothingWrongAfterRepeatedPauses(t *testing.T) {
+	t.Parallel()
+	f := fault{name: "repeated pauses", hold: between(3*time.Second, 3*time.Second), load: 100, inject: pauseRepeatedly}
+	s := newTestbed(t, f, cluster.Options{Binary: *pausedBinary})
+	s.checkPauses(t, slices.Repeat([]fault{f}, max(2, *rounds)))
+}
+
+// checkPauses runs the check through all faults, and reports the violations that involve time or several keys.
+func (s *testbed) checkPauses(t *testing.T, faults []fault) {
 	y := newTally([]history.Anomaly{
 		history.BrokenRename, history.BrokenLock, history.EarlyExpiry, history.FalseEvent, history.LostEvent,
 	})
-	result, _, err := s.runCheckIgnoring(append(faults, quiet), *seed, len(faults)+1, func(v history.Violation) bool {
+	result, _, err := s.runCheckIgnoring(faults, *seed, len(faults), func(v history.Violation) bool {
 		y.ignore(v)
 		return true
 	})
