@@ -179,17 +179,12 @@ func (m *messageChecker) checkMessage(server int, s *subscription, data []byte) 
 			id.number, id.server, highest)
 		return
 	}
-	// A publisher has the result of each request before it sends the next.
-	for number := id.number - 1; number > highest; number-- {
-		skipped := m.published[messageID{id.server, number}]
-		if skipped == nil || skipped.started.Before(s.confirmed) {
-			break
-		}
-		if s.isOwed(skipped) {
-			m.report(server, history.LostMessage, "received message %d of server %d without message %d",
-				id.number, id.server, number)
-			return
-		}
+	// A publisher has the result of each request before it sends the next. The server may have restarted
+	// during a failed request, and its messages from before that only have to arrive within messageLimit.
+	if previous := id.number - 1; previous > highest && s.isOwed(m.published[messageID{id.server, previous}]) {
+		m.report(server, history.LostMessage, "received message %d of server %d without message %d",
+			id.number, id.server, previous)
+		return
 	}
 	s.received[id] = true
 	s.highest[id.server] = max(highest, id.number)

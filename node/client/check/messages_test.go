@@ -24,6 +24,8 @@ func TestMessagesAreJudgedByThePromise(t *testing.T) {
 		"S ?? 2 1":          history.RepeatedMessage,
 		"S + + 2":           history.LostMessage,
 		"S + 1 + ? + 4":     history.LostMessage,
+		"S + 1 + ? + 4 D":   "",
+		"S + 1 + + 3 D":     history.LostMessage,
 		"S + 1 +":           history.LostMessage,
 		"S + 1 1":           history.RepeatedMessage,
 		"S ? 1 1":           history.RepeatedMessage,
