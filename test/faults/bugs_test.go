@@ -32,6 +32,7 @@ type bug struct {
 
 	// These override the fields of the fault, unless they are zero.
 	plain, mixed string
+	args         []string
 	mount        string
 	interval     time.Duration
 	load         int
@@ -57,6 +58,9 @@ var bugs = []bug{
 		},
 		causes: []history.Anomaly{history.LostWrite, history.StaleRead},
 		fault:  "power cut of all", within: 20, interval: wideInterval,
+		// Each round of tombstone collection saves what the peers have reported. If that is frequent, all nodes
+		// detect the loss themselves and serve no more requests.
+		args: []string{"--tombstone-age", "1h"},
 	},
 	{
 		name: "sync of directories skipped",

@@ -95,6 +95,7 @@ func findEachBug(t *testing.T, search checker) {
 			t.Parallel()
 			f := faultNamed(t, b.fault)
 			f.mount = b.mount
+			f.args = slices.Concat(f.args, b.args)
 			f.interval = b.interval
 			f.load = cmp.Or(b.load, f.load)
 			f.plain = cmp.Or(b.plain, f.plain)
