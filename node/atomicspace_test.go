@@ -21,6 +21,10 @@ func (n *sharedNode) dialAtomicAs(t *testing.T, token string) atomicClient {
 // wantDrainable checks that a full database rejects growth, and lets a worker process the list "waiting".
 func (c atomicClient) wantDrainable(t *testing.T) {
 	t.Helper()
+	// A new worker can register, until it has used up the allowance of 256 KiB.
+	for i := range 4 {
+		c.want(fmt.Sprintf("set worker%d %s", i, strings.Repeat("w", 62<<10)), "OK")
+	}
 	c.want("set new x", "-OOM ...")
 	c.want("mset small y new x", "-OOM ...")
 	c.want("get small", "x")
