@@ -327,7 +327,8 @@ func TestClientsUseWallTime(t *testing.T) {
 	client.want(fmt.Sprintf("set a 1 EXAT %d", ends), "OK", "expiretime a", fmt.Sprint(ends), "ttl a", "10...", "append a x", "2", "expiretime a", fmt.Sprint(ends), "persist a", "1", "ttl a", "-1")
 	client.want("pexpireat a 9223372036854770000", "1")
 	client.want("pexpiretime a", "253402214400000", "persist a", "1") // HTTP has no later date
-	client.want("set a 1 EX 50", "OK", "time", `["`+fmt.Sprint(ends)[:6]+"...")
+	client.want("set a 1 EX 50", "OK")
+	client.want(fmt.Sprintf(`eval "return math.abs(redis.call('time')[1] - %d) < 10" 0`, ends-100), "1")
 	if left := time.Until(time.UnixMilli(c.records["a"].Ends)); left < 49*time.Second || left > 50*time.Second {
 		t.Errorf("%v are left, want 50 s", left)
 	}
