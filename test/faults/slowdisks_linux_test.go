@@ -77,7 +77,7 @@ func TestAContendedCounterOnSlowDisksHasNoErrors(t *testing.T) {
 	// A disk that slows down during a turn may cause an unknown outcome. These writes take the additional syncs of
 	// new journals, and let the leases adapt to the latency.
 	for i := range 3 * members {
-		cluster.Must(t, c.Node(i%members).Retry(http.MethodPost, "/warm-up?add=1", "").Expect(http.StatusOK))
+		cluster.Must(t, c.Node(i%members).Retry(http.MethodPost, "/warmup?add=1", "").Expect(http.StatusOK))
 	}
 	t.Logf("%.0f increments per second", incrementFor(t, 15*time.Second, true, c.Nodes()...))
 }
