@@ -14,8 +14,8 @@ import (
 // of one data directory. Both processes compare the same two claims, so exactly one of them yields.
 // See "Cloned data directories" in DESIGN.md.
 type claim struct {
-	// Others ranks how much other members depend on the process: 0, hasNewcomers, hasOthers or
-	// hearsOthers.
+	// Others ranks how much other members depend on the process: hasNoCluster, 0, hasNewcomers,
+	// hasOthers or hearsOthers.
 	Others int `json:"others,omitempty"`
 	// Joins reports whether the process has seeds, with which it could find the cluster under a new
 	// id.
@@ -37,6 +37,10 @@ const (
 	hasOthers               // it cannot change its id
 	hearsOthers             // it cannot change its id, and another member is live
 )
+
+// hasNoCluster ranks below a clone that has bootstrapped a cluster. If that clone yielded, its learners would be
+// left without a member.
+const hasNoCluster = -1
 
 // outranks reports whether the process with claim c keeps the id against the process with claim d.
 func (c claim) outranks(d claim) bool {
@@ -61,6 +65,8 @@ func (m *Membership) claim() claim {
 	if m.canChangeID() {
 		if len(members.Members()) > 1 {
 			c.Others = hasNewcomers
+		} else if members.Cluster == "" && c.Joins {
+			c.Others = hasNoCluster
 		}
 		return c
 	}

@@ -35,7 +35,7 @@ func copyOf5(t *testing.T, c claim) *Membership {
 		seeds = []string{"127.0.0.1:9009"}
 	}
 	m, _ := alone(t, seeds...)
-	if m.ledger.Roster().IsZero() {
+	if m.ledger.Roster().IsZero() && c.Others != hasNoCluster {
 		must(t, m.bootstrap("it ran before", 1))
 	}
 	if c.Others > 0 {
@@ -69,6 +69,7 @@ func TestOneOfTwoCopiesGivesWayWhicheverAsks(t *testing.T) {
 		"one is to join":                   {claim{Origin: 9, Since: 9}, claim{Joins: true, Writes: 9, Origin: 1}, ErrCopy},
 		"one has taken more writes":        {claim{Joins: true, Writes: 8, Since: 9, Origin: 9}, claim{Joins: true, Writes: 7, Origin: 1}, ErrCopy},
 		"one was there first":              {claim{Joins: true, Since: 1, Origin: 9}, claim{Joins: true, Since: 2, Origin: 1}, ErrCopy},
+		"only one has a cluster":           {claim{Joins: true, Origin: 9}, claim{Others: hasNoCluster, Joins: true, Writes: 9}, ErrCopy},
 		"both began at once":               {claim{Joins: true, Origin: 1}, claim{Joins: true, Origin: 2}, ErrCopy},
 		"one is a member among others":     {claim{Others: hearsOthers, Joins: true, Origin: 9}, claim{Joins: true, Writes: 9, Origin: 1}, ErrCopy},
 		"both are members among others":    {claim{Others: hearsOthers, Writes: 2, Origin: 9}, claim{Others: hearsOthers, Origin: 1}, ErrDuplicateID},
