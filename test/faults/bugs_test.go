@@ -58,7 +58,7 @@ var bugs = []bug{
 		},
 		causes: []history.Anomaly{history.LostWrite, history.StaleRead},
 		fault:  "power cut of all", within: 20, interval: wideInterval,
-		// Each round of tombstone collection saves what the peers have reported. If that is frequent, all nodes
+		// Each round of tombstone collection saves the peers' reports. If that is frequent, all nodes
 		// detect the loss themselves and serve no more requests.
 		args: []string{"--tombstone-age", "1h"},
 	},

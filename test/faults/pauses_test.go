@@ -26,9 +26,9 @@ func pauseRepeatedly(s *testbed, random *rand.Rand) activeFault {
 	endpoint := s.nodes[victim]
 	for i := 0; i < 12 && !isTimeBehind(endpoint); i++ {
 		s.Node(victim).Freeze()
-		time.Sleep(1500 * time.Millisecond)
+		time.Sleep(1500 * time.Millisecond) // the fault: requests from peers become stale
 		s.Node(victim).Thaw()
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) // long enough to process them, but rarely a fresh one
 	}
 	var isHealed atomic.Bool
 	var clients sync.WaitGroup

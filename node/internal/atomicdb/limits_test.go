@@ -149,7 +149,7 @@ func TestOnlyPopsRefillTheCreditForStartingAWorker(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		quota := fakeQuota{prefix: "9/"}
 		want := func(key string, isAdmitted bool) {
-			time.Sleep(creditTime) // on the fake clock
+			time.Sleep(creditTime) // credit above startCredit expires, on the fake clock
 			if err := n.run(quota, putBytes(key, startCredit/2)); (err == nil) != isAdmitted {
 				t.Errorf("%s: got %v, want admitted=%t", key, err, isAdmitted)
 			}
