@@ -56,17 +56,22 @@ func TestSustainedWritesSlowDownWithoutStalls(t *testing.T) {
 	}
 }
 
+func checkNoDelay(t *testing.T, s *Store) {
+	t.Helper()
+	began := time.Now()
+	for range 10 {
+		s.waitForFlush(maxBatch, 0)
+	}
+	if waited := time.Since(began); waited > 0 {
+		t.Errorf("writers waited %v", waited)
+	}
+}
+
 func TestBurstIsNotDelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, Config{fs: newMemFS(), DirtyBytes: 1, noGoroutines: true})
 		applyMany(t, s, s.throttleRecords*3/4, 0, shortValue)
-		began := time.Now()
-		for range 10 {
-			s.waitForFlush(maxBatch, 0)
-		}
-		if waited := time.Since(began); waited > 0 {
-			t.Errorf("writers waited %v", waited)
-		}
+		checkNoDelay(t, s)
 	})
 }
 
@@ -76,13 +81,7 @@ func TestBurstBeyondOneCheckpointIsNotDelayed(t *testing.T) {
 		for i := 1; s.journal.Size() < MinCheckpointBytes*5/4; i++ {
 			apply(t, s, put(fmt.Sprint("k", i), i, strings.Repeat("v", 4000)))
 		}
-		began := time.Now()
-		for range 10 {
-			s.waitForFlush(maxBatch, 0)
-		}
-		if waited := time.Since(began); waited > 0 {
-			t.Errorf("writers waited %v", waited)
-		}
+		checkNoDelay(t, s)
 	})
 }
 
