@@ -23,7 +23,9 @@ const (
 	sustainedSteps    = 10
 	sustainedPipeline = 4
 	// pacedShare is the part of the sustained rate at which latency is measured.
-	pacedShare     = 0.7
+	pacedShare = 0.7
+	// shortRuns is the number of short runs, because a single stall determines the p99 of one.
+	shortRuns      = 5
 	keyDirectories = 256
 )
 
@@ -50,17 +52,24 @@ func (b *bench) measureSustained(ctx context.Context, binary string) (*table, er
 			}
 		}
 		rate = pacedShare * float64(sustainedSteps/2*step) / time.Since(halfway).Seconds()
-		return b.addCreationRow(ctx, t, "paced, directly afterwards", s, step, rate)
+		if err := b.addCreationRow(ctx, t, "paced, directly afterwards", s, step, rate); err != nil {
+			return err
+		}
+		return b.addCreationRow(ctx, t, "paced, continued", s, step, rate)
 	})
 	if err != nil {
 		return t, err
 	}
 	unix.Sync()
 	return t, b.withCluster(ctx, "short", binary, func(s *system) error {
-		if _, err := createKeys(ctx, s, int(rate*b.duration.Seconds()), rate); err != nil { // warm-up
-			return err
+		keys := int(rate * b.duration.Seconds())
+		for i := range shortRuns {
+			name := fmt.Sprintf("paced, short run %d on a second cluster", i+1)
+			if err := b.addCreationRow(ctx, t, name, s, keys, rate); err != nil {
+				return err
+			}
 		}
-		return b.addCreationRow(ctx, t, "paced, short run on a new cluster", s, int(rate*b.duration.Seconds()), rate)
+		return nil
 	})
 }
 
