@@ -21,8 +21,7 @@
 // sorted lists order the cells: all cells by key, all cells by the dot of their record, and
 // tombstones by key. Overwriting a record updates its cell and the dot order, and also the
 // tombstone order if the old or the new record is a tombstone. Cells are referenced by number, so
-// the garbage collector has almost no pointers to follow. DESIGN.md in package disk has the reasons
-// and measurements.
+// the garbage collector has almost no pointers to follow. DESIGN.md in package disk has the reasons.
 //
 // Each block of the key order has a subtotal of its cells, so [Index.Usage] adds up blocks instead
 // of keys. A write updates the subtotal only if it changes the usage of its key.

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// hashTable maps keys to cells. It uses open addressing, takes about 7 bytes per key and has no
-// pointers for the garbage collector to follow. A Go map from hashes to cells takes 27 bytes. The
+// hashTable maps keys to cells. It uses open addressing, takes 5 bytes per slot and has no
+// pointers for the garbage collector to follow. A Go map from hashes to cells is larger. The
 // zero hashTable is not ready for use.
 //
 // The table is divided by hash into parts, which grow and shrink independently. So no call has to

@@ -21,7 +21,7 @@
 // number, which is the count of its new writes. Dividing by any other origin's weight gives a
 // random 64-bit number. The node subtracts the recovered writes from the origin's other three
 // cells, which leaves more cells with a single contributor, and repeats. In this way 256 cells can
-// resolve the differences of any set of up to about 170 origins.
+// resolve the differences of any set of up to about 150 origins.
 //
 // The node then truncates each origin of its own set at the marker's last counter. Gaps below that
 // counter are the same in both sets, except for writes that were in flight. To cover those, the

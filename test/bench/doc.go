@@ -56,8 +56,8 @@
 //
 // # Interpreting the results
 //
-// The figures of the current release are in node/docs/benchmarks.md. Three-second rounds vary by 10
-// to 30% on a small virtual machine, and by more between machines, so compare systems only within
+// The figures of the current release are in node/docs/benchmarks.md. Short rounds vary widely
+// on a small virtual machine, and even more between machines, so compare systems only within
 // one run. The load generator and all servers share the same cores, so the figures are not suitable
 // for capacity planning.
 //
@@ -84,35 +84,27 @@
 //
 // # CPU profile
 //
-// For a PUT, net/http and the handlers take a third of the cluster's CPU time, storage takes a
-// third, and traffic between nodes takes a sixth. Syncs take a tenth, and also leave cores idle:
-// with data on tmpfs, write throughput with 64 connections is 1.5 times as high.
-//
-// A GET r=1 over the Redis protocol spends two thirds of its server CPU time in socket system
-// calls.
-//
-// Pipelined increments have no hot spot. On their coordinator, the store takes a quarter of the CPU
-// time, and no other part more than a sixth.
+// For a PUT, the main costs are HTTP handling and storage, followed by traffic between nodes. Syncs
+// also leave cores idle, so data on tmpfs overstates write throughput. A GET r=1 over the Redis
+// protocol is dominated by socket system calls. Pipelined increments have no hot spot.
 //
 // # Rejected optimizations
 //
 //   - Making the journal wait for recent writers reduces syncs, but lets one distant peer slow down
 //     all clients. Instead, the coordinator batches its own clients' writes (see package request in
 //     replication).
-//   - A custom HTTP server would raise write throughput by 6% at most. A server that parses nothing
-//     takes 10 µs per request, and net/http takes 15.
-//   - An event loop for Redis connections would save at most 1.5 µs per GET, and every blocking
+//   - A custom HTTP server would gain little, because parsing is a small part of a write.
+//   - An event loop for Redis connections would save little time per GET, and every blocking
 //     command would have to be handed to a goroutine.
-//   - Syncing with Linux AIO saves a single node a sixth of its CPU time. However, three nodes on
+//   - Syncing with Linux AIO saves a single node some CPU time. However, three nodes on
 //     two cores notice completions late, and write throughput falls.
-//   - A timer slack of 4 ms instead of 1 ms saves 7% of CPU time, but a slow disk could then stall
+//   - A timer slack of 4 ms instead of 1 ms saves some CPU time, but a slow disk could then stall
 //     all scheduler threads for 8 ms.
-//   - O_DIRECT cuts the CPU time of a journal write from 60 to 45 µs, which is only 4% of a node's
-//     total.
-//   - Profile-guided optimization gains 2% and adds two minutes of CPU time to each build.
-//   - Yielding before a batch of prepare messages is sent saves only a tenth of those batches.
-//   - Reusing the per-command state of Redis pipelines saves less than 3% of CPU time.
-//   - Raising GOMAXPROCS by one gains 2% at most.
+//   - O_DIRECT makes journal writes cheaper, but saves little of a node's total CPU time.
+//   - Profile-guided optimization gains little and makes each build much slower.
+//   - Yielding before a batch of prepare messages is sent saves few of those batches.
+//   - Reusing the per-command state of Redis pipelines saves little CPU time.
+//   - Raising GOMAXPROCS by one gains little.
 //   - These have no measurable effect: delaying syncs by 0.3 to 2 ms, sending more concurrent
 //     batches between nodes, and deferring the check for client disconnects. For Redis SET, neither
 //     does collecting garbage an eighth as often or changing how long a batch waits for clients.

@@ -56,18 +56,16 @@
 // code. TestEachMissingSyncIsNoticed requires that this leads to data loss: a write is missing
 // after the restart, or the node rejects or reports corrupt files. A slow start, a failed request
 // or a failure of the test rig does not count. The control is
-// TestAPowerCutLosesNothingAcknowledged, which runs the same rounds with all syncs. The table shows
-// how many rounds it took to detect each missing sync, in three runs with noauto_da_alloc:
+// TestAPowerCutLosesNothingAcknowledged, which runs the same rounds with all syncs. With
+// noauto_da_alloc, the test detects these missing syncs:
 //
-//	journal entries                    1 to 2
-//	contents of a segment              1 to 9
-//	names of segments                  1 to 7
-//	files at a checkpoint              1 to 6
-//	state files, format, node id       1 to 3, each round with an empty directory
-//	all fdatasync, all fsync           1 to 5
+//	journal entries
+//	contents and names of segments
+//	files at a checkpoint
+//	state files, format, node id (each round with an empty directory)
+//	all fdatasync, all fsync
 //
-// These missing syncs were not detected in 60 rounds, because ext4 or a later sync compensates for
-// them:
+// These missing syncs are not detected, because ext4 or a later sync compensates for them:
 //
 //	index snapshots                    the next checkpoint syncs the whole file system, and until then
 //	                                   the previous snapshot and its segments are valid
@@ -77,11 +75,6 @@
 // TestEachSyncIsNeeded in package disk detects these, on an in-memory file system that compensates
 // for nothing. TestTheNameOfANewDataDirectoryIsSynced in this package covers the name of a new data
 // directory.
-//
-// # Results
-//
-// A run of 1,000 rounds, half with each set of mount options, made 1,492 cuts and lost none of its
-// 139,476 acknowledged writes.
 //
 // # Limitations
 //
