@@ -3,6 +3,7 @@ package replication_test
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -148,4 +149,70 @@ func TestWhatALearnerTookIsOfferedAgainOnceItCounts(t *testing.T) {
 			t.Errorf("the plain write was acknowledged at %v, below the first value at %v", receipt.Version, first.Version)
 		}
 	})
+}
+
+// A roster change must be noticed promptly whichever step of the Syncer it interrupts.
+func TestAPromotedLearnerCatchesUpPromptly(t *testing.T) {
+	for views := int64(1); views <= 40; views++ {
+		inCluster(t, "ab", setup{blank: "b"}, func(t *testing.T, cl cluster) {
+			a, b := cl["a"], cl["b"]
+			a.members.rosters("a")
+			b.members.rosters("a")
+			var left atomic.Int64
+			promoted := make(chan struct{})
+			b.members.beforeView = func() {
+				if left.Add(-1) == 0 {
+					a.members.rosters("ab")
+					b.members.promote()
+					close(promoted)
+				}
+			}
+			syncer := b.syncer(t)
+			time.Sleep(2 * time.Second)
+			if !syncer.Synced() {
+				t.Fatal("the learner is not synced")
+			}
+			left.Store(views)
+			<-promoted
+			time.Sleep(150 * time.Millisecond)
+			if !syncer.Synced() {
+				t.Errorf("promoted at view %d: not synced after 150ms", views)
+			}
+		})
+	}
+}
+
+// promote adds b to the roster of a. As in a real cluster, the same View shows b as not synced.
+func (m *members) promote() {
+	m.change(func(v *replication.View) {
+		v.Rosters = [][]string{{"a", "b"}}
+		v.Members[v.IndexOf("b")].Synced = false
+	})
+}
+
+func TestCatchUpYieldsOnlyIfClientsDoNotDependOnIt(t *testing.T) {
+	const pageTime = 10 * time.Millisecond
+	for name, row := range map[string]struct {
+		members    string
+		wantYields bool
+	}{
+		"needed for a majority":      {"ab", false},
+		"the others have a majority": {"abc", true},
+	} {
+		runInCluster(t, name, row.members, setup{blank: "b", pageRecords: 10}, func(t *testing.T, cl cluster) {
+			a, b := cl["a"], cl["b"]
+			a.peers.set("b", refuses)
+			a.put(t, 100, "k", "v")
+			b.peers.page = func(id string, pull, from uint64) (replication.Page, error) {
+				time.Sleep(pageTime)
+				return b.peers.paged(id, pull, from)
+			}
+			b.Syncer.Busy = func() bool { return true }
+			syncer := b.syncer(t)
+			time.Sleep(20 * pageTime)
+			if yields := !syncer.Synced(); yields != row.wantYields {
+				t.Errorf("still catching up after twice the time of its 10 pages: got %v, want %v", yields, row.wantYields)
+			}
+		})
+	}
 }

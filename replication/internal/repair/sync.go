@@ -162,7 +162,9 @@ func (s *Syncer) clearPending(id string, p *peer, local *seen.Set) {
 // pause returns how long to wait before the next check. It is short while a pull or a phase change
 // can become due without an exchange that would wake the Syncer.
 func (s *Syncer) pause() time.Duration {
-	if view := s.cfg.Members.View(); !view.InForce(view.Self) || s.cfg.Replica.SyncState.Phase() != replica.Current {
+	// A learner that was promoted after updatePhase is still in phase Current, but no longer synced.
+	view := s.cfg.Members.View()
+	if !view.InForce(view.Self) || !view.Synced || s.cfg.Replica.SyncState.Phase() != replica.Current {
 		return pollPause
 	}
 	s.mu.Lock()
