@@ -184,3 +184,27 @@ func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
 	outside.want("del 9/jobs", ":1")
 	wantHolds(0)
 }
+
+// Tools that wait for blocked_clients rely on the counted clients being served before later ones.
+func TestInfoCountsAWaiterOnceItHasItsPlace(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	operator := a.dialAtomic(t)
+	awaitBlocked := func(count int) {
+		t.Helper()
+		line := fmt.Sprintf("blocked_clients:%d\r\n", count)
+		awaitTrue(t, line, func() bool { return strings.Contains(operator.do("info", "clients"), line) })
+	}
+	waiters := make([]atomicClient, 10)
+	for i := range waiters {
+		waiters[i] = a.dialAtomic(t)
+		waiters[i].send("blpop queue 0")
+		awaitBlocked(i + 1)
+	}
+	operator.want("rpush queue 0 1 2 3 4 5 6 7 8 9", "10")
+	for i, waiter := range waiters {
+		waiter.wantNext(fmt.Sprintf("[queue %d]", i))
+	}
+	awaitBlocked(0)
+}

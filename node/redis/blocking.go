@@ -97,9 +97,7 @@ func (s *session) awaitBlocked(b *blockedCall) error {
 		defer stop()
 	}
 	u := s.newBlockedUnit(b)
-	s.server.blocked.Add(1)
 	s.conn.Block(func() { s.executor.AwaitUnit(waiting, b.database, u, b.keys) }, cancel)
-	s.server.blocked.Add(-1)
 	b.hasBlocked = b.hasBlocked || u.HasBlocked()
 	switch {
 	case u.Err() != context.Canceled:

@@ -142,12 +142,24 @@ func (a activity) Keyspace() map[int]disk.Usage {
 // Stats implements command.Activity.
 func (a activity) Stats() command.Stats { return a.session.server.stats() }
 
+// blockedClients returns the number of sessions in a blocking command. The databases count their own waiters,
+// so that a client is reported only once no later client can overtake it.
+func (s *Server) blockedClients() int64 {
+	count := s.blocked.Load()
+	if s.config.Databases != nil {
+		for _, stats := range s.config.Databases.Stats() {
+			count += stats.Waiters
+		}
+	}
+	return count
+}
+
 func (s *Server) stats() command.Stats {
 	traffic := s.Metrics.Applications.Total(metrics.ProtocolRedis)
 	stats := command.Stats{
 		Commands: traffic.Requests,
 		Errors:   traffic.Errors,
-		Blocked:  s.blocked.Load(),
+		Blocked:  s.blockedClients(),
 		Expired:  s.Metrics.Applications.Expired(),
 	}
 	stats.Hits, stats.Misses = s.Metrics.Lookups()

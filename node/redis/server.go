@@ -112,7 +112,7 @@ type Server struct {
 	feeder     transport.Feeder
 	started    time.Time
 	slowLog    *slowlog.Log
-	blocked    atomic.Int64 // sessions in a blocking command
+	blocked    atomic.Int64 // sessions in WAIT or WAITAOF
 
 	failedLines, slowLines requestlog.LineLimiter
 

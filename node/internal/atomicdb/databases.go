@@ -195,7 +195,7 @@ type Stats struct {
 	Transactions, Commits uint64
 	// Redelivered counts the holds that this node has returned to their keys.
 	Redelivered uint64
-	// Waiters is the number of blocked clients.
+	// Waiters is the number of blocked clients. Each of them is ahead of all clients that block later.
 	Waiters int64
 }
 

@@ -110,6 +110,9 @@ func (l *lane) submit(r *request) {
 		return
 	}
 	l.inbox.requests = append(l.inbox.requests, r)
+	if r.waiter != nil {
+		l.waiting.Add(1)
+	}
 	if len(l.inbox.requests) >= l.inbox.expected {
 		l.signal()
 	}

@@ -79,7 +79,6 @@ func (l *lane) addWaiter(r *request) {
 	if r.waiter == nil {
 		return
 	}
-	l.waiting.Add(1)
 	for _, key := range r.waiter.keys {
 		if l.waiters[key] == nil {
 			l.waiters[key] = &waitQueue{stamp: -1}
