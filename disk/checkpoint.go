@@ -171,9 +171,11 @@ func (s *Store) flushWhileQuiet() error {
 }
 
 // flushInChunks calls flushKeys for one chunk at a time, as long as proceed returns true. Under
-// load it pauses after each chunk for up to pauseFactor times the chunk's duration.
+// load it pauses after each chunk for up to pauseFactor times the chunk's duration, and syncs the
+// files in portions.
 func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Duration, proceed func() bool) error {
 	var full error
+	var unsynced portion
 	load := s.newLoadMeter()
 	for chunk := range slices.Chunk(keys, flushChunk) {
 		began := time.Now()
@@ -192,7 +194,11 @@ func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Durat
 			if err := s.prepareSegment(); err != nil && !errors.Is(err, replication.ErrDiskFull) {
 				return err
 			}
-			s.pause(time.Duration(rest))
+			syncTime, err := s.syncPortion(&unsynced, len(chunk))
+			if err != nil {
+				return err
+			}
+			s.pause(time.Duration(rest) - syncTime)
 		}
 	}
 	return full

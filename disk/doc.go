@@ -218,7 +218,7 @@
 // # Files
 //
 // In dependency order, with few references to earlier files: oldnames, overview, usage, archives,
-// stats, archive, state, check, open, replay, checkpoint, tombstones, journalonly, drop, apply,
+// stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
 // backpressure, renewal, headroom, format, promises, promisejournal, journalfs, loss, scrub, snapshot, ballast,
 // read, readfailures, dirty, store, entries, path, volume, space, cache, coalescer, keylocks,
 // opening, fs, history, record. Below them are the packages journal and index, which share only the
