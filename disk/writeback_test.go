@@ -42,7 +42,7 @@ func TestFilesAreSyncedInPortionsUnderLoad(t *testing.T) {
 						syncs++
 						time.Sleep(row.syncTime) // a slow disk on the fake clock
 					} else if done.op == "write" && strings.HasPrefix(done.name, "keys/") && row.syncTime > 0 {
-						time.Sleep(fileTime)
+						time.Sleep(fileTime) // lets the fake clock advance between syncs
 					}
 					return nil
 				}

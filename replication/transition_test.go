@@ -168,13 +168,13 @@ func TestAPromotedLearnerCatchesUpPromptly(t *testing.T) {
 				}
 			}
 			syncer := b.syncer(t)
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) // on the fake clock, until the learner has pulled and is idle
 			if !syncer.Synced() {
 				t.Fatal("the learner is not synced")
 			}
 			left.Store(views)
 			<-promoted
-			time.Sleep(150 * time.Millisecond)
+			time.Sleep(150 * time.Millisecond) // longer than a poll, and much shorter than the idle pause
 			if !syncer.Synced() {
 				t.Errorf("promoted at view %d: not synced after 150ms", views)
 			}
@@ -204,12 +204,12 @@ func TestCatchUpYieldsOnlyIfClientsDoNotDependOnIt(t *testing.T) {
 			a.peers.set("b", refuses)
 			a.put(t, 100, "k", "v")
 			b.peers.page = func(id string, pull, from uint64) (replication.Page, error) {
-				time.Sleep(pageTime)
+				time.Sleep(pageTime) // a slow peer on the fake clock
 				return b.peers.paged(id, pull, from)
 			}
 			b.Syncer.Busy = func() bool { return true }
 			syncer := b.syncer(t)
-			time.Sleep(20 * pageTime)
+			time.Sleep(20 * pageTime) // enough for 10 pages only if the pull does not yield
 			if yields := !syncer.Synced(); yields != row.wantYields {
 				t.Errorf("still catching up after twice the time of its 10 pages: got %v, want %v", yields, row.wantYields)
 			}
