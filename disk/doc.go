@@ -25,7 +25,8 @@
 // This is the write path of an LSM tree, with key files instead of sorted runs. A record stays in
 // the journal until its file is known to be synced, and after a crash the next process writes the
 // file again. Until a record is flushed, Get reads it from memory, or from the journal if the dirty
-// set is large. Recently flushed or read values are cached.
+// set is large. Recently flushed or read values are cached. Under load, the flusher also syncs files
+// between checkpoints. That keeps latency even, but durability does not depend on it.
 //
 // # Terms
 //
