@@ -34,4 +34,9 @@
 // The skipped-*.txt files in testdata list the excluded tests, each with its reason. To run the rest:
 //
 //	VALKEY_SOURCE=/tmp/valkey TAIR_SUITE=/tmp/tair go test -tags system ./test/redis -v
+//
+// BenchmarkValkeySuite also runs the tests that are known to fail, and reports the count that
+// node/docs/redis.md states:
+//
+//	VALKEY_SOURCE=/tmp/valkey go test -tags system ./test/redis -run '^$' -bench ValkeySuite -benchtime 1x -v
 package redis

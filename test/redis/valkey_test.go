@@ -37,7 +37,7 @@ var atomicUnits = map[string]int{
 var failure = regexp.MustCompile(`(?m)^\[(err\]: .* in tests/unit|exception|TIMEOUT).*\n.*`)
 
 // copyValkeySource returns a temporary directory with the source of Valkey.
-func copyValkeySource(t *testing.T) string {
+func copyValkeySource(t testing.TB) string {
 	source := os.Getenv("VALKEY_SOURCE")
 	if source == "" {
 		cluster.SkipMissing(t, "VALKEY_SOURCE does not name the source of Valkey, which has the tests")
@@ -53,11 +53,16 @@ func TestValkeysOwnTestsInAnAtomicDatabase(t *testing.T) {
 	for unit := range atomicUnits {
 		addPrelude(t, dir, unit, "testdata/harness.tcl")
 	}
+	runUnits(t, dir, writeSkipFile(t, dir, "testdata/skipped-atomic.txt"), atomicUnits, startAtomicNode(t))
+}
+
+// startAtomicNode starts a node on which database 9, which Valkey's tests select, is atomic.
+func startAtomicNode(t testing.TB) *cluster.Node {
 	n := cluster.Start(t, 1).Node(0)
-	if out, err := n.Exec(cluster.Binary(t), "db", "create", "9", "--atomic"); err != nil { // the tests select it
+	if out, err := n.Exec(cluster.Binary(t), "db", "create", "9", "--atomic"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	runUnits(t, dir, writeSkipFile(t, dir, "testdata/skipped-atomic.txt"), atomicUnits, n)
+	return n
 }
 
 func TestValkeysOwnTests(t *testing.T) {
@@ -89,19 +94,23 @@ func runUnits(t *testing.T, dir, skipped string, units map[string]int, n *cluste
 }
 
 // runScriptsByEvalOnly changes the tests of scripts, which run each one as a function first.
-func runScriptsByEvalOnly(t *testing.T, dir string) {
-	path := filepath.Join(dir, "tests", "unit", "scripting.tcl")
+func runScriptsByEvalOnly(t testing.TB, dir string) {
+	replaceInUnit(t, dir, "scripting", "foreach is_eval {0 1}", "foreach is_eval {1}")
+}
+
+// replaceInUnit replaces the first occurrence of a string in a test file.
+func replaceInUnit(t testing.TB, dir, unit, from, to string) {
+	path := filepath.Join(dir, "tests", "unit", unit+".tcl")
 	text, err := os.ReadFile(path)
 	cluster.Must(t, err)
-	changed := bytes.Replace(text, []byte("foreach is_eval {0 1}"), []byte("foreach is_eval {1}"), 1)
-	if len(changed) == len(text) {
-		t.Fatalf("%s does not run its tests as functions, or in another way", path)
+	if !bytes.Contains(text, []byte(from)) {
+		t.Fatalf("%s does not contain %q", path, from)
 	}
-	cluster.Must(t, os.WriteFile(path, changed, 0o600))
+	cluster.Must(t, os.WriteFile(path, bytes.Replace(text, []byte(from), []byte(to), 1), 0o600))
 }
 
 // addPrelude prepends a file to a test file.
-func addPrelude(t *testing.T, dir, unit, file string) {
+func addPrelude(t testing.TB, dir, unit, file string) {
 	prelude, err := os.ReadFile(file)
 	cluster.Must(t, err)
 	path := filepath.Join(dir, "tests", "unit", unit+".tcl")
@@ -112,7 +121,7 @@ func addPrelude(t *testing.T, dir, unit, file string) {
 
 // writeSkipFile writes the names of the tests to leave out as Valkey reads them, one a line, and
 // returns the path.
-func writeSkipFile(t *testing.T, dir, list string) string {
+func writeSkipFile(t testing.TB, dir, list string) string {
 	path, names := filepath.Join(dir, "skipped"), readSkipped(t, list)
 	cluster.Must(t, os.WriteFile(path, []byte(strings.Join(names, "\n")+"\n"), 0o600))
 	return path
@@ -120,7 +129,7 @@ func writeSkipFile(t *testing.T, dir, list string) string {
 
 // readSkipped returns the names of the tests in a file whose lines are of the form REASON: TEST. For
 // Valkey, a name that starts with a slash is a regular expression.
-func readSkipped(t *testing.T, path string) (names []string) {
+func readSkipped(t testing.TB, path string) (names []string) {
 	text, err := os.ReadFile(path)
 	cluster.Must(t, err)
 	for line := range strings.Lines(string(text)) {
@@ -133,7 +142,7 @@ func readSkipped(t *testing.T, path string) (names []string) {
 	return names
 }
 
-func runUnit(t *testing.T, dir, skipped, unit string, port int, flags []string) []byte {
+func runUnit(t testing.TB, dir, skipped, unit string, port int, flags []string) []byte {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	// --durable continues after a failed test. The tags mark the tests that need features that only
