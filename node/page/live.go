@@ -67,7 +67,8 @@ func (p *Page) streamUpdates(w *web.Response, r *http.Request) error {
 	}
 	s.AddField("retry", "1000") // milliseconds
 	var sent map[string]string
-	for maxAge := minUpdateInterval; maxAge > 0; maxAge = p.awaitUpdate(ctx) {
+	// The first frame is always new, because an existing one may be older than the page that it updates.
+	for maxAge := time.Duration(0); ctx.Err() == nil; maxAge = p.awaitUpdate(ctx) {
 		f, ok := p.currentFrame(ctx, w.Grant, maxAge)
 		if !ok {
 			return nil
