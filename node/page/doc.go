@@ -40,7 +40,8 @@
 //   - Every change starts with a prompt or a form, and passes the guard like any other request.
 //     Browsers send the token as a password, which is accepted only for the UI.
 //   - While no page is open, the only cost is sampling the node's counters every 5 s. All open
-//     pages receive the same frames, and each frame is rendered once.
+//     pages share frames, and each frame is rendered once. The first frame of a page is rendered
+//     after the page has loaded, so an update never shows an older state.
 //
 // # Failure handling
 //
