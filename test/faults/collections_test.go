@@ -12,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client/history"
 	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/collections"
 )
 
 // TestCollectionsUnderFaults checks that concurrent commands on collections through all nodes lose
@@ -38,7 +39,7 @@ func (s *testbed) runCollectionRound(t *testing.T, f fault, seed uint64) report 
 	const minAnswered = 50
 	random := rand.New(rand.NewPCG(seed, 1))
 	h := history.New()
-	load := &history.Collections{
+	load := &collections.Workload{
 		History: h, Nodes: s.nodes, Prefix: "r" + strconv.FormatUint(seed, 10), Pause: defaultPause, Seed: seed,
 	}
 	awaitAnswers := func() {
@@ -67,5 +68,5 @@ func (s *testbed) runCollectionRound(t *testing.T, f fault, seed uint64) report 
 		return err
 	})
 	t.Logf("seed %d: %s: %d of %d operations were answered", seed, active.what, h.Answered(), h.Len())
-	return report{seed: seed, what: active.what, history: h, violations: history.CheckCollections(h.Operations, final)}
+	return report{seed: seed, what: active.what, history: h, violations: collections.Check(h.Operations, final)}
 }

@@ -81,7 +81,7 @@
 //   - At the default level or quorum, the operations of each key are linearizable. The results count
 //     repeated writes as "twice". Keys for which Porcupine times out are counted as undecided.
 //
-// TestCollectionsUnderFaults has a separate workload, whose properties history.CheckCollections
+// TestCollectionsUnderFaults has a separate workload, whose properties collections.Check
 // lists.
 //
 // # What is measured

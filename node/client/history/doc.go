@@ -23,10 +23,7 @@
 // WATCH with EXEC, and commands that follow a rejected SET in a pipeline. Values are numbers that
 // are a million apart, so the result of every update identifies the write that it was applied to.
 //
-// # Collections
-//
-// [Collections] is a separate workload of HSET, SADD, ZINCRBY, RPUSH and LPOP. Every member is
-// added once, so [CheckCollections] can find members that are lost or popped twice.
+// # Users
 //
 // 'snakes check' uses this package on its users' clusters, test/faults under injected faults, and
 // test/power on a node whose disk loses power. The documentation of test/faults lists the

@@ -203,11 +203,12 @@ func (h *History) Do(o Operation, ask func(method, body string) Response) Operat
 		}
 	}
 	o = o.Do(h.Now, ask)
-	h.add(o)
+	h.Record(o)
 	return o
 }
 
-func (h *History) add(o Operation) {
+// Record adds an operation that has finished.
+func (h *History) Record(o Operation) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.Operations = append(h.Operations, o)

@@ -218,6 +218,9 @@ func answerOfError(err error) Response {
 	return Response{Err: err}
 }
 
+// RecordError records the outcome of a Redis command that has failed with err.
+func (o *Operation) RecordError(err error) { answerOfError(err).fillIn(o) }
+
 // answerOf translates an error reply into the equivalent HTTP response. After ERR it is unknown
 // whether anything was written. Codes other than ERR, TRYAGAIN and LOADING are unexpected.
 func answerOf(refusal redis.ServerError) Response {

@@ -157,8 +157,8 @@ func (w *Transactions) runOnLists(e Endpoint, lists []int, appends int) ([]int64
 	switch {
 	case w.IsUnreliable != nil && w.IsUnreliable():
 	case err != nil:
-		o := Operation{Kind: Insert}
-		answerOfError(err).fillIn(&o)
+		o := Operation{Kind: Put}
+		o.RecordError(err)
 		t.isRejected = o.Outcome == Refused
 	case len(results) != len(commands):
 		err = fmt.Errorf("EXEC returned %d results for %d commands", len(results), len(commands))

@@ -1,4 +1,4 @@
-package history
+package collections
 
 import (
 	"context"
@@ -11,15 +11,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/client/history"
 )
 
-// The kinds of operations on collections. ZINCRBY is an [Add].
+// The kinds of operations on collections. ZINCRBY is an history.Add.
 const (
 	// Insert adds a unique member to a hash, a set or the tail of a list. Its Value is the member.
-	Insert kind = "insert"
+	Insert = "insert"
 	// Pop removes the head of a list. Its Value is the element.
-	Pop kind = "pop"
+	Pop = "pop"
 )
 
 // The keys of a collection workload, without the prefix.
@@ -30,11 +30,11 @@ const (
 	listKey      = "list"
 )
 
-// Collections is a workload in which clients of all nodes change one hash, set, sorted set and list
-// concurrently. It needs a separate History, which [CheckCollections] examines.
-type Collections struct {
-	History *History
-	Nodes   []Endpoint
+// Workload has clients on all nodes that change one hash, set, sorted set and list
+// concurrently. It needs a separate History, which [Check] examines.
+type Workload struct {
+	History *history.History
+	Nodes   []history.Endpoint
 	// Prefix is the prefix of all keys.
 	Prefix string
 	// Pause is the longest time that a client rests after an operation. It must be positive.
@@ -47,30 +47,30 @@ type Collections struct {
 }
 
 // Start runs two clients per node until Stop is called.
-func (c *Collections) Start() {
+func (w *Workload) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
-	c.end = cancel
-	for client := range 2 * len(c.Nodes) {
-		c.work.Go(func() {
-			random := rand.New(rand.NewPCG(c.Seed, uint64(client)))
+	w.end = cancel
+	for client := range 2 * len(w.Nodes) {
+		w.work.Go(func() {
+			random := rand.New(rand.NewPCG(w.Seed, uint64(client)))
 			for ctx.Err() == nil {
-				c.doOne(Operation{Client: client, Node: client % len(c.Nodes)}, random)
-				_ = sleep.For(ctx, time.Duration(random.Int64N(int64(c.Pause)))) // the loop checks ctx
+				w.doOne(history.Operation{Client: client, Node: client % len(w.Nodes)}, random)
+				time.Sleep(time.Duration(random.Int64N(int64(w.Pause))))
 			}
 		})
 	}
 }
 
 // Stop stops the clients and waits for their last commands.
-func (c *Collections) Stop() {
-	c.end()
-	c.work.Wait()
+func (w *Workload) Stop() {
+	w.end()
+	w.work.Wait()
 }
 
 // doOne sends one command and records it.
-func (c *Collections) doOne(o Operation, random *rand.Rand) {
+func (w *Workload) doOne(o history.Operation, random *rand.Rand) {
 	o.Kind = Insert
-	o.Value = c.members.Add(1)
+	o.Value = w.members.Add(1)
 	member := strconv.FormatUint(o.Value, 10)
 	var args []string
 	switch random.IntN(5) {
@@ -85,32 +85,32 @@ func (c *Collections) doOne(o Operation, random *rand.Rand) {
 		o.Value = 0
 		args = []string{"LPOP", listKey}
 	default:
-		o.Kind = Add
+		o.Kind = history.Add
 		o.Value = 0
-		args = []string{"ZINCRBY", sortedSetKey, "1", counted}
+		args = []string{"ZINCRBY", sortedSetKey, "1", "count"}
 	}
 	o.Key = args[1]
 	o.Via = args[0]
-	args[1] = c.Prefix + args[1]
-	o.Start = c.History.Now()
-	reply, err := c.Nodes[o.Node].Do(args...)
-	o.End = c.History.Now()
-	o.recordReply(reply, err)
-	c.History.add(o)
+	args[1] = w.Prefix + args[1]
+	o.Start = w.History.Now()
+	reply, err := w.Nodes[o.Node].Do(args...)
+	o.End = w.History.Now()
+	recordReply(&o, reply, err)
+	w.History.Record(o)
 }
 
 // recordReply records the result of a command on a collection.
-func (o *Operation) recordReply(reply []byte, err error) {
+func recordReply(o *history.Operation, reply []byte, err error) {
 	if err != nil {
-		answerOfError(err).fillIn(o)
+		o.RecordError(err)
 		return
 	}
-	o.Outcome = Done
+	o.Outcome = history.Done
 	o.Status = http.StatusOK
 	n, err := strconv.ParseUint(string(reply), 10, 64)
 	switch {
 	case o.Kind == Pop && reply == nil:
-		o.Outcome = Absent
+		o.Outcome = history.Absent
 	case err != nil:
 		o.Note = fmt.Sprintf("unexpected reply %.40q", reply)
 	case o.Kind != Insert:
@@ -120,14 +120,14 @@ func (o *Operation) recordReply(reply []byte, err error) {
 	}
 }
 
-// Final reads the collections through a node, for CheckCollections. It maps each key to its
+// Final reads the collections through a node, for Check. It maps each key to its
 // members, or to the score for the sorted set.
-func (c *Collections) Final(node int) (map[string][]uint64, error) {
+func (w *Workload) Final(node int) (map[string][]uint64, error) {
 	final := make(map[string][]uint64)
 	for key, args := range map[string][]string{
-		hashKey: {"HKEYS"}, setKey: {"SMEMBERS"}, listKey: {"LRANGE", "0", "-1"}, sortedSetKey: {"ZSCORE", counted},
+		hashKey: {"HKEYS"}, setKey: {"SMEMBERS"}, listKey: {"LRANGE", "0", "-1"}, sortedSetKey: {"ZSCORE", "count"},
 	} {
-		reply, err := c.Nodes[node].Do(append([]string{args[0], c.Prefix + key}, args[1:]...)...)
+		reply, err := w.Nodes[node].Do(append([]string{args[0], w.Prefix + key}, args[1:]...)...)
 		if err != nil {
 			return nil, fmt.Errorf("read the %s: %w", key, err)
 		}

@@ -1,0 +1,6 @@
+// Package collections checks hashes, sets, sorted sets and lists for lost and repeated writes.
+//
+// A [Workload] sends HSET, SADD, ZINCRBY, RPUSH and LPOP through all nodes, and records them in a history of
+// package node/client/history. Every member is added once, so [Check] can find members that are lost or popped
+// twice. Package test/faults runs the workload under injected faults.
+package collections
