@@ -122,6 +122,9 @@ type Config struct {
 	ClusterSize int
 	// JoinOnly prevents this node from ever bootstrapping a cluster. It requires Seeds or Nearby.
 	JoinOnly bool
+	// Replica keeps this node a learner, which never counts toward N. It implies JoinOnly. It has
+	// no effect on a node that is already a member.
+	Replica bool
 }
 
 // keyBytes is the length of a key for AES-256.
@@ -202,7 +205,7 @@ func (c Config) Validate() error {
 	if c.ClusterSize != 0 && c.ClusterSize < MinMembers {
 		addProblem("cluster size %d is less than %d", c.ClusterSize, MinMembers)
 	}
-	if c.JoinOnly && !c.hasSeeds() {
+	if (c.JoinOnly || c.Replica) && !c.hasSeeds() {
 		addProblem("a node that only joins needs seeds")
 	}
 	if c.Transport == nil || c.Storage == nil || c.Link == nil {
@@ -241,6 +244,7 @@ func validAddress(address string) error {
 func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	c.Locator = cmp.Or[Locator](c.Locator, &advertise.Finder{Configured: c.Address})
+	c.JoinOnly = c.JoinOnly || c.Replica
 	c.ProbeInterval = cmp.Or(c.ProbeInterval, time.Second)
 	c.RejoinEvery = cmp.Or(c.RejoinEvery, 5*time.Second)
 	c.BootstrapAfter = cmp.Or(c.BootstrapAfter, 5*time.Second)

@@ -22,6 +22,9 @@ type info struct {
 	Cluster string `json:"c,omitempty"`
 	// Counted reports whether the node is a member of that cluster, not a learner.
 	Counted bool `json:"m,omitempty"`
+	// Replica is Config.Replica. It is set only while Counted is not, because gossip has no space
+	// for both. Releases before 1.5.0 omit it when they relay the info of another node.
+	Replica bool `json:"r,omitempty"`
 	// Discovering reports whether the node is looking for a cluster to join; see wantsOtherCluster.
 	Discovering bool `json:"s,omitempty"`
 	// JoinOnly is Config.JoinOnly. It is set only while Cluster is empty, because gossip has no
@@ -40,9 +43,9 @@ type info struct {
 }
 
 // supersedes reports whether i replaces old, an info of the same node. If their times are equal,
-// old may be a copy of i that lost its Protocol when a node of an earlier release relayed it.
+// old may be a copy of i that lost a field when a node of an earlier release relayed it.
 func (i info) supersedes(old info) bool {
-	return i.At > old.At || i.At == old.At && i.Protocol > old.Protocol
+	return i.At > old.At || i.At == old.At && (i.Protocol > old.Protocol || i.Replica && !old.Replica)
 }
 
 // equalIgnoringTime reports whether a and b are equal except for At.
@@ -101,6 +104,7 @@ func (i info) validate(now time.Time) error {
 		namePattern.MatchString(i.Name) &&
 		versionPattern.MatchString(i.Version) &&
 		(i.Cluster == "" || idPattern.MatchString(i.Cluster) && !i.JoinOnly) &&
+		!(i.Counted && i.Replica) &&
 		diskPattern.MatchString(i.Disk) &&
 		i.Protocol <= maxProtocol
 	if !isValid {

@@ -70,7 +70,7 @@ func (m *Membership) nextPromotion(ctx context.Context, r roster.Roster) (roster
 		return roster.Change{}, false
 	}
 	for _, learner := range s.Members {
-		isReady := learner.State == Syncing && learner.Synced && learner.Live
+		isReady := learner.State == Syncing && learner.Synced && learner.Live && !learner.Replica
 		if !isReady || r.Has(learner.ID) || r.HasRemoved(learner.ID) {
 			continue
 		}

@@ -34,10 +34,14 @@ const (
 //   - Revision 2 adds the requests of pub/sub and renewals without the value. It also announces
 //     that the node allows other nodes to purge tombstones early.
 //   - Revision 3 adds atomic databases.
-const Protocol = 3
+//   - Revision 4 is that of release 1.5.0, and adds replicas.
+const Protocol = 4
 
 // AtomicProtocol is the first revision with atomic databases.
 const AtomicProtocol = 3
+
+// ReplicaProtocol is the first revision with replicas and the other features of release 1.5.0.
+const ReplicaProtocol = 4
 
 // Member is what this node knows about one node.
 type Member struct {
@@ -60,6 +64,9 @@ type Member struct {
 	Enrolled bool
 	// Counted reports whether the node is in the roster in force, and so counts toward N.
 	Counted bool
+	// Replica reports whether the node is a learner that is never promoted; see Config.Replica. It
+	// is false if Counted is true, and until the node's info has arrived.
+	Replica bool
 	// Vacant reports whether ID belongs to no node, and only holds the seat of a member that has to
 	// copy all data again. Name and Address are those of that member. See Membership.Vacate.
 	Vacant bool

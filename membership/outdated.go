@@ -23,6 +23,19 @@ func (m Member) CheckRelease() error {
 	return info{Name: m.Name, Address: m.Address, Version: m.Version, Protocol: m.Protocol}.checkRelease()
 }
 
+// NotUpgraded returns the names of the nodes that keep the cluster from using the features of a
+// protocol revision, or nil. A node that is down counts with the revision that it last reported,
+// because it may return. A member whose info has not arrived yet counts as not upgraded.
+func (s *Snapshot) NotUpgraded(revision uint8) (names []string) {
+	for i := range s.Members {
+		m := &s.Members[i]
+		if m.Protocol < revision && m.Enrolled && !m.Vacant && (m.Counted || m.Address != "") {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // isOutdated is false for the placeholder of a node whose info has not arrived yet.
 func (i info) isOutdated() bool { return i.Address != "" && i.Protocol < MinProtocol }
 

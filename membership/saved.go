@@ -193,7 +193,7 @@ func (m *Membership) newerInfos(infos map[string]json.RawMessage) map[string]inf
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, raw := range infos {
-		old := info{At: m.lastInfoAt, Protocol: Protocol}
+		old := info{At: m.lastInfoAt, Protocol: Protocol, Replica: m.cfg.Replica}
 		if id != m.cfg.ID {
 			p, found := m.peers[id]
 			if found && p.raw == string(raw) || !known.HasEnrolled(id) {

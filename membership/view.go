@@ -153,6 +153,7 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	}
 	self.Cluster = inForce.Cluster
 	self.Counted = counted
+	self.Replica = m.cfg.Replica && !counted
 	self.Discovering = m.wantsOtherCluster(inForce)
 	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
 	self.Written = self.Written || m.cfg.Writes() > 0
@@ -315,6 +316,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	member.Version = i.Version
 	member.Disk = i.Disk
 	member.Protocol = i.Protocol
+	member.Replica = i.Replica && !member.Counted
 	// A node that announced that it was synced as a learner is not yet synced as a member.
 	member.Synced = i.Synced && (i.Counted || !member.Counted)
 	member.Since = m.states[id].since

@@ -29,17 +29,18 @@ func (n *Node) createDatabases() {
 
 // checkUpgraded returns an error if a member runs a release without atomic databases.
 func (n *Node) checkUpgraded() error {
-	var names []string
-	for _, m := range n.membership.Snapshot().Members {
-		if m.Live && m.Protocol < membership.AtomicProtocol {
-			names = append(names, m.Name)
-		}
-	}
+	return n.requireProtocol(membership.AtomicProtocol, "Atomic databases need release 1.4.0")
+}
+
+// requireProtocol returns an error that names the nodes below a protocol revision, if there are any.
+// need starts the message, and names the feature and its release.
+func (n *Node) requireProtocol(revision uint8, need string) error {
+	names := n.membership.Snapshot().NotUpgraded(revision)
 	if names == nil {
 		return nil
 	}
 	return errkind.Errorf(errkind.ErrDatabaseState,
-		"Atomic databases need release 1.4.0 or later on all members. Upgrade %s first.", strings.Join(names, ", "))
+		"%s or later on all members. Upgrade %s first.", need, strings.Join(names, ", "))
 }
 
 // atomicNumbers returns the atomic databases that this node stores, in ascending order.

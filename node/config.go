@@ -153,6 +153,10 @@ type Config struct {
 	// JoinOnly prevents the node from bootstrapping a cluster: with an empty data directory, it
 	// waits until it reaches an existing one. It requires Join.
 	JoinOnly bool
+	// Replica makes the node store every key and serve every request without ever counting toward
+	// a quorum. It requires Join and implies JoinOnly. Without it, the same data directory makes
+	// the node a member.
+	Replica bool
 	// DefaultQuorum makes quorum the consistency level of requests to this node that do not specify
 	// one, over both HTTP and the Redis protocol.
 	DefaultQuorum bool
@@ -271,6 +275,7 @@ func (c Config) Validate() error {
 		"--cluster-size %d is too small, because replacing a member requires a majority without it; use %d or more",
 		c.ClusterSize, membership.MinMembers)
 	addIf(c.JoinOnly && len(c.Join) == 0, "--join-only requires --join with the address of a member")
+	addIf(c.Replica && len(c.Join) == 0, "--replica requires --join with the address of a member")
 	addIf(c.TombstoneAge < 0, "tombstone age %v is negative", c.TombstoneAge)
 	addIf(c.CheckpointBytes < disk.MinCheckpointBytes,
 		"checkpoint size of %d bytes is less than 1 MiB", c.CheckpointBytes)

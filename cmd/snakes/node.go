@@ -76,6 +76,8 @@ func (n *nodeCommand) addNetworkFlags() {
 	f.StringArrayVar(&n.cfg.Join, "join", nil, "`ADDRESS` of a member to join: host, host:port, http://host:port or "+
 		"[v6]:port, or mdns to discover nodes on the local network; repeatable or comma-separated")
 	f.BoolVar(&n.cfg.JoinOnly, "join-only", false, "only join an existing cluster, and never bootstrap a new one")
+	f.BoolVar(&n.cfg.Replica, "replica", false,
+		"store every key and serve every request, but never count toward a quorum; requires --join")
 	f.StringVar(&n.cfg.Bind, "bind", "", "`ADDRESS` to listen on (default 127.0.0.1, or all interfaces with "+
 		"--secret-file; without a secret, non-loopback addresses require --insecure)")
 	f.StringVar(&n.cfg.Advertise, "advertise", "",

@@ -59,7 +59,7 @@ func (r *Reporter) writeChecks() []Check {
 	return []Check{{"disk writable", r.checkDisk()}, {"default write level reachable", errkind.PublicWriteError(err)}}
 }
 
-// checkSynced returns an error unless this node has caught up and is a full member.
+// checkSynced returns an error unless this node has caught up and is a member or a replica.
 func (r *Reporter) checkSynced(s *membership.Snapshot, self membership.Member) error {
 	switch {
 	case s.Awaited > 0:
@@ -67,7 +67,7 @@ func (r *Reporter) checkSynced(s *membership.Snapshot, self membership.Member) e
 			verdict.Count(s.Awaited, "more member", "more members"))
 	case self.Synced && self.Counted && s.Announcing:
 		return errors.New("this node has caught up and is informing the other members")
-	case self.Synced && self.Counted:
+	case self.Synced && (self.Counted || self.Replica && s.Joined()):
 		return r.CheckMerged()
 	case self.Synced && s.Joined():
 		return errors.New("this node has caught up and is waiting for a majority of the members to admit it")
