@@ -61,47 +61,55 @@ e2e_alone='
   test/faults:Contending
 '
 
+# A regular run has a fault test for each guarantee, and the upgrade from the previous release. Longer
+# variants of these, packaging, scale and older releases run only with "all".
 system_cpu='
   test/faults:CheckFindsEachPlantedBug  all
   test/faults:Planted                   all
   test/power:OutlivesItsBase            all
+  test/power:EachMissingSync            all
+  test/deploy/release                   all
+  test/release:Older                    all
+  test/clock                            all
+  replication/model                     all
+  disk                                  all
+  node/internal/atomicdb                all
+  test/programs                         all
+  test/deploy/container                 all
   test/power                            storage
-  test/deploy/release                   binaries
-  test/clock                            cluster
   test/release                          cluster redis packaging
-  node/internal/atomicdb                cluster redis
-  replication/model                     cluster
-  disk                                  storage
   replication                           cluster
-  test/programs                         server
   test/deploy/manifests                 packaging
-  test/deploy/container                 packaging
 '
 
 system_wait='
-  test/faults:NothingWrongWithMessages  pubsub
-  test/faults:CheckFindsNothingWrong    all
+  test/faults:InARollingUpgrade         pubsub
+  test/faults:CheckFinds                all
   test/programs/queues:TwentyFaults     all
-  test/faults                           cluster
-  test/deploy/debian                    packaging
+  test/faults:AtomicDatabaseUnderFaults cluster redis
+  test/faults:ThePreviousRelease        cluster
+  test/faults                           all
+  test/deploy/debian                    all
+  test/deploy/upgrade:OlderReleases     all
+  test/deploy/upgrade:Skip              all
+  test/deploy/upgrade                   cluster redis
   test/fulldisk                         storage
   test/disks                            storage
-  test/deploy/upgrade                   cluster redis
-  test/redis                            redis
-  test/programs/queues                  redis
-  test/machines                         cluster
-  test/deploy/join                      cluster packaging
+  test/redis                            all
+  test/programs/queues                  all
+  test/machines                         all
+  test/deploy/join                      all
   test/deploy/systemd                   packaging
-  test/deploy/machine                   packaging
-  test/volume                           storage
+  test/deploy/machine                   all
+  test/volume                           all
   test:Clock                            cluster
 '
 
 system_alone='
-  test/faults:OnSlowDisks               cluster server redis
-  test                                  server
-  test/overload:MixedPressure           server redis
-  test/overload                         server
-  test/fairness                         server redis
-  test/scale                            cluster
+  test/faults:OnSlowDisks               all
+  test                                  all
+  test/overload:MixedPressure           all
+  test/overload                         all
+  test/fairness                         all
+  test/scale                            all
 '

@@ -27,10 +27,14 @@ install_e2e_tools() {
 }
 
 install_system_tools() {
-  local status=0
   install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
-    openssl:openssl mkfs.ext4:e2fsprogs mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs npm:npm tclsh:tcl \
-    lintian:lintian buildah:buildah adduser:adduser systemd-analyze:systemd dbus-daemon:dbus || status=1
+    openssl:openssl mkfs.ext4:e2fsprogs mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs systemd-analyze:systemd
+}
+
+# install_tools_for_all installs the further tools of the system suites that are marked "all".
+install_tools_for_all() {
+  local status=0
+  install_debian npm:npm tclsh:tcl lintian:lintian buildah:buildah adduser:adduser dbus-daemon:dbus || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
     php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore php-illuminate-queue \
     php-illuminate-events ruby-sidekiq || status=1

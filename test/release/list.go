@@ -32,3 +32,9 @@ func Previous() Release {
 	releases := All()
 	return releases[len(releases)-1]
 }
+
+// Older returns the releases before Previous, oldest first.
+func Older() []Release {
+	releases := All()
+	return releases[:len(releases)-1]
+}

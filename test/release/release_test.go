@@ -11,13 +11,14 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// .ci/run runs this before the upgrade tests, which then find the compiled packages in the build
-// cache and do not compile while clusters run.
-func TestEarlierReleasesBuild(t *testing.T) {
-	for _, r := range All() {
-		if r.Version == "preview-2" {
-			continue // no test runs it
-		}
+// .ci/run runs these tests before the upgrade tests, which then find the compiled packages in the
+// build cache and do not compile while clusters run.
+func TestThePreviousReleaseBuilds(t *testing.T) { testBuilds(t, Previous()) }
+
+func TestOlderReleasesBuild(t *testing.T) { testBuilds(t, Older()...) }
+
+func testBuilds(t *testing.T, releases ...Release) {
+	for _, r := range releases {
 		t.Run(r.Version, func(t *testing.T) {
 			program, _, err := Build(t.Context(), r.Version, t.TempDir())
 			if errors.Is(err, ErrNoHistory) {

@@ -237,9 +237,14 @@ func joinEachOther(t *testing.T, old string) {
 
 // All nodes of a release are stopped or killed and then restarted with this version, and a new cluster
 // restores a backup that the release made.
-func TestDataAndBackupsOfAllReleasesAreReadWhole(t *testing.T) {
+func TestDataAndBackupOfThePreviousReleaseAreReadWhole(t *testing.T) {
 	t.Parallel()
-	for _, r := range release.All() {
+	openDataAndBackup(t, buildPrevious(t))
+}
+
+func TestDataAndBackupsOfOlderReleasesAreReadWhole(t *testing.T) {
+	t.Parallel()
+	for _, r := range release.Older() {
 		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()
 			openDataAndBackup(t, build(t, r.Version))
