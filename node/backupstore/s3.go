@@ -2,6 +2,7 @@ package backupstore
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -9,9 +10,15 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/protocol7/snakes/node/internal/sleep"
 )
+
+// regionRetryPause is added to the pause before each further attempt to look up the region.
+const regionRetryPause = 100 * time.Millisecond
 
 // bucket is a Store in S3-compatible storage. The key of its location is the prefix of its objects.
 type bucket struct {
@@ -27,6 +34,31 @@ func (b bucket) below(prefix string) *bucket {
 		b.key += "/"
 	}
 	return &b
+}
+
+// findRegion makes the S3 client look up and cache the region of the bucket, unless it is configured.
+// The client would do so before its first request, but without the retries of other requests.
+func (b *bucket) findRegion(ctx context.Context) error {
+	for attempt := 1; ; attempt++ {
+		_, err := b.core.GetBucketLocation(ctx, b.bucket)
+		if err == nil || attempt == maxAttempts || !isTransient(err) ||
+			sleep.For(ctx, time.Duration(attempt)*regionRetryPause) != nil {
+			return b.wrap("look up the region of", "", err)
+		}
+	}
+}
+
+// isTransient reports whether a failed request may succeed if it is retried.
+func isTransient(err error) bool {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return false
+	}
+	switch status := minio.ToErrorResponse(err).StatusCode; status {
+	case 0, http.StatusRequestTimeout, http.StatusTooManyRequests:
+		return true
+	default:
+		return status >= 500 && status != http.StatusNotImplemented
+	}
 }
 
 // List implements Store.

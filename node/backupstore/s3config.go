@@ -129,7 +129,7 @@ func openBucket(ctx context.Context, url string, options Options) (*bucket, erro
 			return nil, err
 		}
 	}
-	keys, err := findCredentials(ctx, location, transport)
+	keys, err := findCredentials(ctx, location, p, transport)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,12 @@ func openBucket(ctx context.Context, url string, options Options) (*bucket, erro
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint %s: %w", endpoint, err)
 	}
-	return &bucket{s3Location: location, core: core, transport: transport}, nil
+	b := &bucket{s3Location: location, core: core, transport: transport}
+	if err := b.findRegion(ctx); err != nil {
+		b.Close()
+		return nil, err
+	}
+	return b, nil
 }
 
 // trust adds the CA certificates in the file bundle to config, unless bundle is empty.

@@ -1,91 +1,25 @@
 package backupstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
-
-	"github.com/protocol7/snakes/node/textfile"
 )
 
 // credentialsTimeout limits the time to obtain credentials from a service or a process.
 const credentialsTimeout = time.Minute
 
-// profile has the settings of an AWS profile that the S3 client does not read itself.
-type profile struct{ endpoint, region, caBundle string }
-
-// readProfile reads the selected profile from the AWS config and credentials files, if they exist.
-func readProfile() (profile, error) {
-	config, err := readAWSFile("AWS_CONFIG_FILE", "config")
-	if err != nil {
-		return profile{}, err
-	}
-	keys, err := readAWSFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
-	if err != nil {
-		return profile{}, err
-	}
-	name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
-	sections := []*ini.Section{keys.Section(name), config.Section("profile " + name)}
-	if name == "default" {
-		sections = append(sections, config.Section(name))
-	}
-	var p profile
-	for _, section := range sections {
-		services := config.Section("services " + section.Key("services").String())
-		p.endpoint = cmp.Or(
-			p.endpoint, nestedEndpoint(services), nestedEndpoint(section), section.Key("endpoint_url").String())
-		p.region = cmp.Or(p.region, section.Key("region").String())
-		p.caBundle = cmp.Or(p.caBundle, section.Key("ca_bundle").String())
-	}
-	return p, nil
-}
-
-// nestedEndpoint returns the endpoint_url that is indented below "s3 =" in a section.
-func nestedEndpoint(section *ini.Section) string {
-	for _, line := range section.Key("s3").NestedValues() {
-		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(name) == "endpoint_url" {
-			return strings.TrimSpace(value)
-		}
-	}
-	return ""
-}
-
-// readAWSFile parses the file that variable names, or else the file name in ~/.aws.
-func readAWSFile(variable, name string) (*ini.File, error) {
-	path := os.Getenv(variable)
-	isDefault := path == ""
-	if home, err := os.UserHomeDir(); isDefault && err == nil {
-		path = filepath.Join(home, ".aws", name)
-	}
-	text, err := os.ReadFile(path)
-	switch {
-	// A service often has no access to its home directory.
-	case errors.Is(err, fs.ErrNotExist), isDefault && err != nil:
-		return ini.Empty(), nil
-	case err != nil:
-		return nil, fmt.Errorf("%s: %w", variable, err)
-	}
-	file, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, textfile.ToUTF8(text))
-	if err != nil { // not shown, because it quotes a line that may contain a secret key
-		return nil, fmt.Errorf("%s is not a valid AWS %s file", path, name)
-	}
-	return file, nil
-}
-
 // findCredentials returns the credentials for location. It fails if there are none, where the S3
-// client would send anonymous requests.
+// client would send anonymous requests. Its errors never quote a secret.
 func findCredentials(
-	ctx context.Context, location s3Location, transport *http.Transport,
+	ctx context.Context, location s3Location, p profile, transport *http.Transport,
 ) (*credentials.Credentials, error) {
 	ctx, cancel := context.WithTimeout(ctx, credentialsTimeout)
 	defer cancel()
@@ -96,24 +30,61 @@ func findCredentials(
 		}
 		return keys, nil
 	}
-	var cause error
-	sources := []*credentials.Credentials{credentials.NewEnvAWS(), credentials.NewFileAWSCredentials("", "")}
-	for _, keys := range sources {
-		err := retrieve(ctx, keys, transport)
-		if err == nil {
-			return keys, nil
-		}
-		// Other errors are not shown, because the parser quotes lines that may contain a secret key.
-		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
-			cause = pathErr
-		}
+	if keys := credentials.NewEnvAWS(); retrieve(ctx, keys, transport) == nil {
+		return keys, nil
 	}
-	const advice = "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
-		"set AWS_SHARED_CREDENTIALS_FILE to a valid credentials file in UTF-8, or add ?credentials=role to the URL"
-	if cause = cmp.Or(ctx.Err(), cause); cause != nil {
-		return nil, fmt.Errorf("%s (%v)", advice, cause)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
 	}
-	return nil, errors.New(advice)
+	if !p.hasKeys && !p.usesSSO && p.process == "" && !p.assumesRole {
+		return nil, missingCredentialsError(p)
+	}
+	keys, err := profileCredentials(p)
+	if err == nil {
+		err = retrieve(ctx, keys, transport)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("get the S3 credentials of AWS profile %q: %v", p.name, err)
+	}
+	return keys, nil
+}
+
+// profileCredentials returns the credentials of a profile that has a source for them.
+func profileCredentials(p profile) (*credentials.Credentials, error) {
+	switch {
+	case p.hasKeys || p.usesSSO:
+		// The S3 client parses the files again, and its error would quote the invalid line.
+		for _, file := range []awsFile{p.configFile, p.credentialsFile} {
+			if !file.isPlain {
+				return nil, fmt.Errorf("%s must be in UTF-8, with each setting in the form NAME = VALUE", file.path)
+			}
+		}
+		return credentials.NewFileAWSCredentials("", p.name), nil
+	case p.process != "":
+		return credentials.New(&credentialProcess{command: p.process}), nil
+	}
+	return nil, fmt.Errorf("role_arn is not supported; select another profile that has "+
+		"\"credential_process = aws configure export-credentials --profile %s\", "+
+		"or add ?credentials=role to the URL to use the role of this instance or pod", p.name)
+}
+
+// missingCredentialsError explains that neither the environment nor the profile has credentials.
+func missingCredentialsError(p profile) error {
+	var cause string
+	switch {
+	case os.Getenv("AWS_ACCESS_KEY_ID") != "":
+		cause = "AWS_SECRET_ACCESS_KEY is empty"
+	case os.Getenv("AWS_SECRET_ACCESS_KEY") != "":
+		cause = "AWS_ACCESS_KEY_ID is empty"
+	case errors.Is(p.configFile.readErr, fs.ErrPermission):
+		cause = p.configFile.readErr.Error()
+	case p.credentialsFile.readErr != nil:
+		cause = fmt.Sprintf("AWS profile %q: %v", p.name, p.credentialsFile.readErr)
+	default:
+		cause = fmt.Sprintf("AWS profile %q does not exist or has no keys", p.name)
+	}
+	return fmt.Errorf("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "+
+		"set AWS_SHARED_CREDENTIALS_FILE to a credentials file, or add ?credentials=role to the URL (%s)", cause)
 }
 
 // roleCredentials returns the credentials of a web identity, a container or an instance, whichever
@@ -132,7 +103,7 @@ func roleCredentials(transport *http.Transport) *credentials.Credentials {
 	return credentials.New(role)
 }
 
-// retrieve fills the cache of keys. It returns when ctx is done, which a credential_process ignores.
+// retrieve fills the cache of keys. It returns when ctx is done, even if a provider does not.
 func retrieve(ctx context.Context, keys *credentials.Credentials, transport *http.Transport) error {
 	result := make(chan error, 1)
 	go func() {

@@ -61,7 +61,7 @@ func Validate(destination string) error {
 }
 
 // Open returns the store at destination, which is a directory or s3://BUCKET/PREFIX. It obtains the
-// S3 credentials, but does not contact the storage service.
+// S3 credentials, and contacts the storage service only if no region is configured.
 func Open(ctx context.Context, destination string, options Options) (Store, error) {
 	if !IsURL(destination) {
 		return directory(destination), nil
