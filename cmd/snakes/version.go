@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// sourceVersion is the version of this source tree. It equals the first heading of CHANGELOG.md.
+const sourceVersion = "1.5.0"
+
 // version is the release number. Release builds set it with -ldflags "-X main.version=1.0.0".
 var version string
 
@@ -40,22 +43,32 @@ func readBuild() build {
 			b.Modified = setting.Value == "true"
 		}
 	}
-	b.Version = cmp.Or(b.Version, releaseOfModule(info.Main.Version))
+	b.Version = cmp.Or(b.Version, b.versionOfModule(info.Main.Version))
 	return b
 }
 
-// pseudoVersion matches the timestamp and 12-digit revision at the end of a module pseudo-version.
-// The group keeps 7 digits of the revision.
-var pseudoVersion = regexp.MustCompile(`([.-][0-9]{14}-[0-9a-f]{7})[0-9a-f]{5}$`)
+// pseudoVersion matches the timestamp and the revision at the end of a module pseudo-version.
+var pseudoVersion = regexp.MustCompile(`[.-][0-9]{14}-([0-9a-f]{12})$`)
 
-// releaseOfModule derives the release number from the main module's version, which "go install
-// MODULE@latest" records.
-func releaseOfModule(module string) string {
-	release := pseudoVersion.ReplaceAllString(strings.TrimPrefix(module, "v"), "$1")
-	if release == "" || release == "(devel)" || len(release) > maxReleaseBytes {
-		return "dev"
+// versionOfModule returns the version of a build that is not a release build, given the version that
+// Go has recorded for the main module. An unmodified tag, as in "go install MODULE@v1.5.0", is that
+// release. Anything else is marked as a source build: 1.5.0+source, or 1.5.0+source.e7419cd if the
+// revision is known, so that members that run different commits can be told apart.
+func (b build) versionOfModule(module string) string {
+	tag, isTag := strings.CutPrefix(module, "v")
+	revision := b.Revision
+	if match := pseudoVersion.FindStringSubmatch(module); match != nil {
+		isTag, revision = false, match[1]
 	}
-	return release
+	switch {
+	case isTag && !b.Modified && len(tag) <= maxReleaseBytes:
+		return tag
+	case revision == "":
+		return sourceVersion + "+source"
+	case b.Modified:
+		return fmt.Sprintf("%s+source.%.7s.dirty", sourceVersion, revision)
+	}
+	return fmt.Sprintf("%s+source.%.7s", sourceVersion, revision)
 }
 
 // releaseName returns the version string that is shown to users and other nodes.
