@@ -70,13 +70,13 @@ func accessesKeys(cmd *command.Command) bool {
 
 // readsKeys reports whether the keys of a command count as keyspace hits or misses.
 func readsKeys(cmd *command.Command) bool {
-	return cmd.Flags&command.ReadOnly != 0 || cmd.Name == "getex" || cmd.Name == "getdel" || cmd.Name == "getset"
+	return cmd.Flags&command.ReadOnly != 0 || cmd.Has(command.ReturnsValue)
 }
 
 // handleTimed runs the Handle function of a command. Key commands need no clock here, because the
 // executor times their stages.
 func (s *session) handleTimed(c *call) {
-	if isBlocking(c.cmd) {
+	if c.cmd.Has(command.Waits) {
 		s.server.blocked.Add(1)
 		defer s.server.blocked.Add(-1)
 	}
@@ -87,9 +87,7 @@ func (s *session) handleTimed(c *call) {
 
 // isTimed reports whether the duration of a command can make it slow. WAIT takes as long as the client
 // chooses, and the commands of a transaction are timed separately.
-func isTimed(cmd *command.Command) bool { return !isBlocking(cmd) && cmd.Name != "exec" }
-
-func isBlocking(cmd *command.Command) bool { return cmd.Name == "wait" || cmd.Name == "waitaof" }
+func isTimed(cmd *command.Command) bool { return !cmd.Has(command.Waits | command.RunsQueue) }
 
 // flushTally adds the tally to the shared counters. It must be called before the connection changes its
 // token.
@@ -117,8 +115,12 @@ func (s *session) addToSlowLog(c *call) {
 	if s.tally.slowEntries > maxSlowPerBatch || c.view != s.view {
 		return
 	}
+	args := c.args
+	if c.cmd.HasSecret != nil && c.cmd.HasSecret(args) {
+		args = slowlog.Redact(args)
+	}
 	s.server.slowLog.Add(slowlog.Entry{
-		Finished: time.Now(), Took: c.trace.Took, Args: c.args,
+		Finished: time.Now(), Took: c.trace.Took, Args: args,
 		Addr: s.client.Addr, ClientName: s.client.Name, Grant: s.client.Grant,
 	})
 }

@@ -45,13 +45,13 @@ func (s *session) checkOrdinary(keys []string) error {
 // startIfAtomic starts a command and returns true, unless it is left to the executor or its handler. Those
 // reach the keys of an atomic database one at a time, through atomicdb.Router.
 func (s *session) startIfAtomic(c *call) bool {
-	if !atomicrun.Executes(c.cmd) || c.cmd.TakesLong() {
+	if !atomicrun.Executes(c.cmd) || c.cmd.Has(command.VisitsAllKeys) {
 		return false
 	}
 	switch isAtomic, err := s.isAtomic(); {
 	case err != nil:
 		c.reply = errreply.ForRead(err)
-	case !isAtomic && c.cmd.AtomicOnly:
+	case !isAtomic && c.cmd.AtomicOnly != 0:
 		c.reply = c.cmd.NeedsAtomic()
 	case !isAtomic:
 		return false
@@ -93,7 +93,7 @@ func (s *session) newAtomicCall(c *call, u *executor.Unit) *atomicCall {
 	a := &atomicCall{call: c}
 	isRead := c.cmd.Flags&command.ReadOnly != 0
 	first := c.cmd.KeyArgs.First
-	if c.cmd.IsScript() {
+	if c.cmd.Has(command.RunsScript) {
 		a.script, c.reply = s.server.scripts.Parse(s.view.scriptContext, c.args)
 		a.isInvalid = a.script == nil
 		isRead = a.isInvalid || a.script.ReadOnly
@@ -119,11 +119,11 @@ func (s *session) noteKey(cmd *command.Command, name []byte, isRead bool) int64 
 	}
 	s.view.policy.CountKey(key, !isRead)
 	switch {
-	case !isRead || cmd.HasShortReply():
+	case !isRead || cmd.Has(command.ShortReply):
 		return 0
-	case cmd.Decodes() && cmd.Flags&command.Fast == 0:
+	case cmd.Has(command.Decodes) && cmd.Flags&command.Fast == 0:
 		return expectedRangeBytes
-	case cmd.Decodes():
+	case cmd.Has(command.Decodes):
 		return 0
 	}
 	local, _ := s.executor.Store.Lookup(key) // zero without a readable record

@@ -93,7 +93,7 @@ func (t *transaction) checkAtomic() error {
 		}
 	}
 	for _, q := range t.queue.commands {
-		if q.ChangesContext(q.args, selected) {
+		if q.ChangesContext != nil && q.ChangesContext(q.args, selected) {
 			return atomicrun.ErrOtherDatabase
 		}
 	}
@@ -112,7 +112,7 @@ func (t *transaction) execAtomic() (reply resp.Reply) {
 	atomic := make([]*atomicCall, len(calls)) // nil for the commands that access no keys
 	for i, q := range t.queue.commands {
 		switch {
-		case q.LoadsScripts():
+		case q.Has(command.LoadsScripts):
 			calls[i] = s.start(q.Command, q.args)
 		case atomicrun.Executes(q.Command):
 			calls[i] = &call{name: q.Name, cmd: q.Command, args: q.args, view: s.view, database: s.client.Database}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
@@ -29,7 +30,7 @@ type blockedCall struct {
 
 // blockIfNeeded sets a blocking command aside, and reports whether c is one.
 func (s *session) blockIfNeeded(c *call) bool {
-	if !c.cmd.AtomicOnly || c.cmd.Plan == nil {
+	if c.cmd.AtomicOnly == 0 || c.cmd.Plan == nil {
 		return false
 	}
 	b := &blockedCall{call: c, plan: c.cmd.Plan(nil, c.args)}
@@ -144,7 +145,8 @@ func (s *session) newBlockedUnit(b *blockedCall) *executor.Unit {
 // created with another type does not unblock it.
 func (b *blockedCall) mustWait(r *atomicrun.Runner, reply resp.Reply) bool {
 	if b.hasBlocked && reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("WRONGTYPE ")) {
-		return !slices.ContainsFunc(b.keys, func(key string) bool { return b.cmd.IsFor(r.Tx.Get(key).ContentType) })
+		hasType := func(key string) bool { return collection.TypeOf(r.Tx.Get(key).ContentType) == b.cmd.Type }
+		return !slices.ContainsFunc(b.keys, hasType)
 	}
 	return reply.Kind == resp.Null || reply.Kind == resp.NullArray
 }

@@ -104,7 +104,7 @@ func (s *session) rejectInput(err error) {
 		reply = resp.Errorf("%s %v; keys are limited to %d bytes, and values to %d by --max-value",
 			command.CodeTooLarge, refusal.Err, keyspace.MaxName, s.server.config.MaxValue)
 	}
-	if name == "watch" { // its handler never sees it
+	if cmd, found := command.Find([]byte(name)); found && cmd.Has(command.Watches) { // its handler never sees it
 		s.transaction.unguarded = severalKeys
 	}
 	s.reject(name, reply)
@@ -129,7 +129,7 @@ func (s *session) reject(name string, reply resp.Reply) {
 // handle validates a command, and then queues or starts it.
 func (s *session) handle(args [][]byte) {
 	cmd, found := command.Find(args[0])
-	if s.isLate && !(found && cmd.AllowedWhileStopping()) {
+	if s.isLate && !(found && cmd.Has(command.WhileStopping)) {
 		s.refuseLate()
 		return
 	}
@@ -178,7 +178,7 @@ func (s *session) handle(args [][]byte) {
 // replyFromCache is the fast path for reads after READONLY. It reports whether it has replied.
 func (s *session) replyFromCache(cmd *command.Command, args [][]byte) bool {
 	readsKey := cmd.Apply != nil && cmd.Flags&command.ReadOnly != 0 && len(args) > cmd.KeyArgs.First
-	if !s.client.LocalReads || len(s.calls) > 0 || !readsKey || cmd.AtomicOnly {
+	if !s.client.LocalReads || len(s.calls) > 0 || !readsKey || cmd.AtomicOnly != 0 {
 		return false
 	}
 	key, err := s.database().Key(args[cmd.KeyArgs.First])

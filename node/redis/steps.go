@@ -38,10 +38,10 @@ func stepOf(cmd *command.Command, apply command.ApplyFunc, args [][]byte, reply 
 		Apply:    apply,
 		Args:     args,
 		Reply:    reply,
-		Decodes:  cmd.Decodes(),
+		Decodes:  cmd.Has(command.Decodes),
 		IsLookup: cmd.Flags&command.Fast != 0,
 	}
-	step.HasShortReply = cmd.HasShortReply()
+	step.HasShortReply = cmd.Has(command.ShortReply)
 	if cmd.Grows != nil {
 		step.Grows = cmd.Grows(args)
 	}

@@ -43,13 +43,13 @@ type tracker struct {
 func (t *tracker) noteCommand(cmd *command.Command, args [][]byte) {
 	client := &t.session.client
 	isQueued := t.session.transaction.isOpen() && !cmd.Immediate
-	if isQueued && cmd.Name == "client" && isTrackingSubcommand(args[1]) {
+	if isQueued && cmd.Has(command.ConfiguresClient) && isTrackingSubcommand(args[1]) {
 		t.mustFlush = true // it takes effect too late for the queued reads
 	}
 	if client.Tracking == command.TrackNothing || client.Protocol < 3 {
 		return
 	}
-	if isQueued && (cmd.Name == "select" || cmd.Name == "auth" || cmd.Name == "hello") {
+	if isQueued && cmd.ChangesContext != nil {
 		t.mustFlush = true // later names may refer to another database
 	}
 	names, _ := cmd.Keys(args) // the command reports invalid arguments
@@ -63,7 +63,7 @@ func (t *tracker) noteCommand(cmd *command.Command, args [][]byte) {
 			t.mustFlush = !t.follow(key, name)
 		}
 	}
-	if cmd.Name != "multi" && cmd.Name != "client" && !isQueued {
+	if !cmd.Has(command.KeepsOptIn) && !isQueued {
 		client.HasOpted = false
 	}
 }

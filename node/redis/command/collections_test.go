@@ -87,7 +87,7 @@ func TestEveryCommandChecksTheType(t *testing.T) {
 			applyLine(entry, create)
 			entry = stored(entry)
 			takesSets := own == collection.SortedSet && c.Flags&MovableKeys != 0 && c.Name != "zmpop"
-			if !isTyped || c.AtomicOnly || line == "" || entry.Type == own || takesSets && entry.Type == collection.Set {
+			if !isTyped || c.AtomicOnly != 0 || line == "" || entry.Type == own || takesSets && entry.Type == collection.Set {
 				continue
 			}
 			if reply := applyLine(entry, line); !bytes.Equal(reply.Text, errWrongType.Text) || entry.Changed {
@@ -126,7 +126,7 @@ func FuzzCollectionCommand(f *testing.F) {
 			return
 		}
 		c, found := Find(args[0])
-		if !found || !c.Decodes() {
+		if !found || !c.Has(Decodes) {
 			return
 		}
 		if _, ok := c.Check(args); !ok {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/token"
@@ -23,6 +24,10 @@ type Command struct {
 	Arity int
 	// Flags are reported by COMMAND.
 	Flags Flags
+	// Traits declares the effects of the command, and the states of a connection that allow it.
+	Traits Traits
+	// Type is the type of collection that the command works on, or String for all other commands.
+	Type collection.Type
 	// Role is the role that a client needs. It equals the role for the same operation over HTTP.
 	Role token.Role
 	// KeyArgs says which arguments are keys. Commands with the flag MovableKeys have FindKeys instead,
@@ -43,6 +48,8 @@ type Command struct {
 	Handle func(env *Env, args [][]byte) resp.Reply
 	// Publish returns the message that the command sends, without its scope.
 	Publish func(args [][]byte) pubsub.Message
+	// InScript, unless nil, replaces Handle in a script.
+	InScript func(node Inspector, args [][]byte) resp.Reply
 
 	// Blind reports whether the command, unless it fails, overwrites the value regardless of what it
 	// was. Such a write needs no read. Nil means never.
@@ -50,13 +57,22 @@ type Command struct {
 	// Grows returns the length to which the command may extend a value, if that can exceed the length
 	// of its arguments. It may be nil.
 	Grows func(args [][]byte) int64
+	// Undo is set for a pop whose elements can be redelivered. It returns the name and options of the command that
+	// puts them back. See UndoPop.
+	Undo func(args [][]byte) []string
+	// ChangesContext reports whether later commands may run with another token, or in another database than the
+	// selected one. Nil means never.
+	ChangesContext func(args [][]byte, selected int) bool
+	// HasSecret reports whether the arguments may contain a token, and must not be shown. Nil means never.
+	HasSecret func(args [][]byte) bool
 	// Barrier makes Handle wait for all earlier commands, because it depends on their effects or
 	// changes how they are executed or encoded.
 	Barrier bool
 	// Immediate makes the command execute inside MULTI instead of being queued.
 	Immediate bool
-	// AtomicOnly restricts the command to atomic databases.
-	AtomicOnly bool
+	// AtomicOnly restricts the command to atomic databases, unless it is 0. It is the feature that ordinary
+	// databases lack.
+	AtomicOnly resp.Feature
 }
 
 // ApplyFunc executes a command on the entry of one key.

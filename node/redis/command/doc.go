@@ -1,8 +1,8 @@
 // Package command is the registry of Redis commands and defines what each one does.
 //
-// Every command is one [Command] in registry.go or registry_collections.go. The row
-// declares the command's arity, keys, required
-// role and handler. No other package selects behaviour by command name.
+// Every command is one [Command] in a table of the registry. The row declares the command's arity, keys,
+// required role, handler and [Traits], such as whether it pops, pushes or replaces. No code selects behaviour
+// by the name or the documentation group of a command.
 //
 // # Handlers
 //
@@ -26,7 +26,8 @@
 // # Adding a command
 //
 // Write the handler, add its row to the registry, and remove its name from unsupported.go. COMMAND,
-// the metrics, access control, transactions and scripts all follow from the row.
+// the metrics, access control, transactions and scripts all follow from the row. If the command has a
+// synonym or a blocking form, add both to the groups in effects_test.go.
 //
 // Where Redis has an error for the same case, the text is copied from Redis and Valkey, because
 // client libraries match on it.

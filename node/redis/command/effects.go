@@ -2,99 +2,104 @@ package command
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// This file describes the effects of commands, as far as atomic databases need to know them.
+// Traits declares what a command does, beyond the [Flags] that COMMAND reports. Packages select behaviour by
+// these, and never by the name or the documentation group of a command.
+type Traits uint32
+
+// These traits describe the effects of a command on its keys.
+const (
+	// Decodes marks commands that work on the members of a collection. A Type other than String implies it.
+	Decodes Traits = 1 << iota
+	// Removes marks commands whose only change is to take members out of a collection. They work when space has
+	// run out.
+	Removes
+	// Pops marks commands that take elements from an end of a list, as a worker does to fetch a job.
+	Pops
+	// Pushes marks commands that add elements to a list, as a producer does to enqueue a job.
+	Pushes
+	// Replaces marks commands that overwrite a collection as a whole, and Clears those that count as DEL if they
+	// leave no member. Both discard the elements that await redelivery.
+	Replaces
+	Clears
+	// ReturnsValue marks writes that also count as keyspace hits or misses.
+	ReturnsValue
+	// ShortReply marks commands on a string that may be large, which reply only with a number. A pipeline can
+	// then apply many of them to one value without reserving its size for each reply.
+	ShortReply
+	// VisitsAllKeys marks commands that visit every key of a database, or are one step of doing so. Outside MULTI
+	// and scripts they are not transactions, so that they do not delay other clients.
+	VisitsAllKeys
+
+	// RunsScript marks EVAL and its variants, and ByHash those that name a cached script.
+	RunsScript
+	ByHash
+	// LoadsScripts marks commands that run before the transaction in an atomic database, which may need them.
+	LoadsScripts
+
+	// Waits marks commands that take as long as the client chooses, and count as a blocked client meanwhile.
+	Waits
+	// RunsQueue marks EXEC, whose commands are timed separately.
+	RunsQueue
+	// Watches marks commands whose rejection makes the next EXEC abort.
+	Watches
+	// ConfiguresClient marks CLIENT, which can change client-side caching and which a Sentinel lacks.
+	ConfiguresClient
+	// KeepsOptIn marks commands that do not use up CLIENT CACHING.
+	KeepsOptIn
+
+	// WhileSubscribed marks commands that a RESP2 connection with subscriptions may send. Such a client cannot
+	// distinguish other replies from messages.
+	WhileSubscribed
+	// WhileStopping marks commands that a node executes on a new connection while it shuts down. Clients need
+	// them to find another node.
+	WhileStopping
+	// ForSentinels marks commands that StackExchange.Redis may send to a Sentinel. On its connections to a master,
+	// it starts with CLIENT and CONFIG.
+	ForSentinels
+
+	// subscribes is for SUBSCRIBE, UNSUBSCRIBE and their variants.
+	subscribes = WhileSubscribed | WhileStopping | ForSentinels
+)
+
+// Has reports whether the command has any of the given traits.
+func (c *Command) Has(traits Traits) bool { return c.Traits&traits != 0 }
+
+// ofType sets the Type of commands.
+func ofType(kind collection.Type, commands []Command) []Command {
+	for i := range commands {
+		commands[i].Type = kind
+	}
+	return commands
+}
 
 // NeedsAtomic returns the error for a command with AtomicOnly in an ordinary database.
 func (c *Command) NeedsAtomic() resp.Reply {
-	feature := resp.BlockingPops
-	switch c.Group {
-	case "stream":
-		feature = resp.Streams
-	case "bitmap":
-		feature = resp.SeveralKeys
-	}
 	return resp.Errorf("%s '%s' needs an atomic database. Create one with `snakes db create 9 --atomic`, "+
-		"and select it, for example with /9 in the URL.", CodeUnsupported, c.Name).Lacking(feature)
-}
-
-// IsScript reports whether the command is EVAL or one of its variants.
-func (c *Command) IsScript() bool { return c.Group == "scripting" && c.Plan != nil }
-
-// LoadsScripts reports whether the command is SCRIPT, on which later commands may depend.
-func (c *Command) LoadsScripts() bool { return c.Name == "script" }
-
-// ChangesContext reports whether later commands may run with another token, or in another database than the
-// one whose number is selected.
-func (c *Command) ChangesContext(args [][]byte, selected int) bool {
-	if c.Name == "select" {
-		number, ok := parseInteger(args[1])
-		return !ok || number != int64(selected)
-	}
-	return c.Name == "auth" || c.Name == "hello" && len(args) > 2
-}
-
-// TakesLong reports whether the command visits every key of a database, or is one step of doing so.
-func (c *Command) TakesLong() bool {
-	return c.Name == "keys" || c.Name == "scan" || c.Name == "flushdb" || c.Name == "flushall"
-}
-
-// IsFor reports whether a command on collections works on values with the given content type.
-func (c *Command) IsFor(contentType string) bool {
-	kind := collection.TypeOf(contentType)
-	return c.Group == kind.String() || c.Group == "sorted-set" && kind == collection.SortedSet
-}
-
-// RemovesMembers reports whether all changes by the command take members out of a collection or stream.
-func (c *Command) RemovesMembers() bool {
-	return c.Flags&(Write|DenyOOM) == Write && c.Decodes()
-}
-
-// PopsList reports whether the command takes elements from an end of a list, as a worker does to fetch a job.
-func (c *Command) PopsList() bool {
-	return c.Group == "list" && (strings.HasSuffix(c.Name, "pop") || strings.HasSuffix(c.Name, "move"))
+		"and select it, for example with /9 in the URL.", CodeUnsupported, c.Name).Lacking(c.AtomicOnly)
 }
 
 // HasDiscarded reports whether a step of the command, which has just been applied to entry, has deleted or
 // replaced the value as a whole. Removing the last member does not count.
 func (c *Command) HasDiscarded(entry *Entry) bool {
-	switch {
-	case !entry.Changed:
+	if !entry.Changed {
 		return entry.DeletedMissing
-	case c.Name == "copy", strings.HasSuffix(c.Name, "store"):
-		return true
 	}
-	return entry.Type == collection.String && (!c.Decodes() || c.Name == "ltrim")
+	return c.Has(Replaces) || entry.Type == collection.String && (c.Has(Clears) || !c.Has(Decodes))
 }
 
 // UndoPop returns the command, without its key, that puts the elements in the reply of a pop back where they
-// were. It returns nil for other commands.
-func (c *Command) UndoPop(args [][]byte, reply resp.Reply) [][]byte {
-	name := strings.TrimPrefix(c.Name, "b")
-	var undo [][]byte
-	switch name {
-	case "lpop":
-		undo = [][]byte{[]byte("lpush")}
-	case "rpop":
-		undo = [][]byte{[]byte("rpush")}
-	case "lmpop":
-		end := args[len(args)-1]
-		if isOption(args[len(args)-2], "count") && !isOption(end, "left") && !isOption(end, "right") {
-			end = args[len(args)-3]
-		}
-		from, _ := parseSide(end, "left", "right")
-		undo = [][]byte{[]byte(from.prefix() + "push")}
-	case "spop":
-		undo = [][]byte{[]byte("sadd")}
-	case "zpopmin", "zpopmax", "zmpop":
-		undo = [][]byte{[]byte("zadd"), []byte("nx")}
-	default:
+// were. It returns nil for a command without Undo.
+func (c *Command) UndoPop(args [][]byte, reply resp.Reply) (undo [][]byte) {
+	if c.Undo == nil {
 		return nil
+	}
+	for _, word := range c.Undo(args) {
+		undo = append(undo, []byte(word))
 	}
 	texts := appendTexts(nil, reply)
 	if c.Plan != nil { // the reply starts with the key
@@ -112,4 +117,38 @@ func appendTexts(texts [][]byte, reply resp.Reply) [][]byte {
 		texts = appendTexts(texts, item)
 	}
 	return texts
+}
+
+// undoWith returns the Undo function of a pop that is always undone by the same command.
+func undoWith(words ...string) func([][]byte) []string {
+	return func([][]byte) []string { return words }
+}
+
+// undoMultiPop is the Undo function of LMPOP and BLMPOP, which end with LEFT|RIGHT [COUNT count].
+func undoMultiPop(args [][]byte) []string {
+	from, ok := parseSide(args[len(args)-1], "left", "right")
+	if !ok {
+		from, _ = parseSide(args[len(args)-3], "left", "right")
+	}
+	return []string{from.prefix() + "push"}
+}
+
+// selectsOther is the ChangesContext function of SELECT.
+func selectsOther(args [][]byte, selected int) bool {
+	number, ok := parseInteger(args[1])
+	return !ok || number != int64(selected)
+}
+
+// mayAuthenticate returns the ChangesContext function of a command that can have a password if it has more than
+// length arguments.
+func mayAuthenticate(length int) func([][]byte, int) bool {
+	return func(args [][]byte, _ int) bool { return len(args) > length }
+}
+
+// setsPassword is the HasSecret function of the commands that configure passwords in Redis. snakes rejects that,
+// but the argument is likely to be a valid token.
+func setsPassword(args [][]byte) bool {
+	return slices.ContainsFunc(args, func(arg []byte) bool {
+		return optionIndex(arg, "requirepass", "masterauth", "primaryauth", "auth-pass", "sentinel-pass") >= 0
+	})
 }

@@ -14,22 +14,21 @@ type Inspector interface {
 	Channels
 }
 
-// Inspect executes a command of a script that only describes the node. It returns false for any
-// other command.
-func (c *Command) Inspect(node Inspector, args [][]byte) (resp.Reply, bool) {
-	// As in Redis, a script does not wait. None of its writes has been stored yet.
-	noReplicas := func(int, time.Duration) int { return 1 }
-	switch c.Name {
-	case "command":
-		return Describe(args), true
-	case "info":
-		return formatInfo(infoSections(node, node, "standalone"), args), true
-	case "pubsub":
-		return describeChannels(node, args), true
-	case "wait":
-		return awaitReplicas(noReplicas, args[1], args[2]), true
-	case "waitaof":
-		return awaitSynced(noReplicas, 0, args), true
-	}
-	return resp.Reply{}, false
+// The functions below are the InScript handlers of the commands that only describe the node.
+
+func describeInScript(_ Inspector, args [][]byte) resp.Reply { return Describe(args) }
+
+func infoInScript(node Inspector, args [][]byte) resp.Reply {
+	return formatInfo(infoSections(node, node, "standalone"), args)
 }
+
+func pubSubInScript(node Inspector, args [][]byte) resp.Reply { return describeChannels(node, args) }
+
+func waitInScript(_ Inspector, args [][]byte) resp.Reply {
+	return awaitReplicas(noReplicas, args[1], args[2])
+}
+
+func waitAOFInScript(_ Inspector, args [][]byte) resp.Reply { return awaitSynced(noReplicas, 0, args) }
+
+// noReplicas returns immediately. As in Redis, a script does not wait, and none of its writes has been stored yet.
+func noReplicas(int, time.Duration) int { return 1 }

@@ -44,48 +44,39 @@ var pubSubCommands = []Command{
 	},
 	{
 		Name: "subscribe", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: subscribe(pubsub.Channel), Barrier: true,
+		Handle: subscribe(pubsub.Channel), Barrier: true, Traits: subscribes,
 		Since: "2.0.0", Group: "pubsub", Summary: "Subscribes to channels",
 	},
 	{
 		Name: "psubscribe", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: subscribe(pubsub.Pattern), Barrier: true,
+		Handle: subscribe(pubsub.Pattern), Barrier: true, Traits: subscribes,
 		Since: "2.0.0", Group: "pubsub", Summary: "Subscribes to the channels that match patterns",
 	},
 	{
 		Name: "ssubscribe", Arity: -2, Flags: NoScript | NoMulti, Role: token.Read,
-		Handle: subscribe(pubsub.Shard), Barrier: true,
+		Handle: subscribe(pubsub.Shard), Barrier: true, Traits: subscribes,
 		Since: "7.0.0", Group: "pubsub", Summary: "Subscribes to shard channels",
 	},
 	{
 		Name: "unsubscribe", Arity: -1, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: unsubscribe(pubsub.Channel), Barrier: true,
+		Handle: unsubscribe(pubsub.Channel), Barrier: true, Traits: subscribes,
 		Since: "2.0.0", Group: "pubsub", Summary: "Cancels SUBSCRIBE",
 	},
 	{
 		Name: "punsubscribe", Arity: -1, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: unsubscribe(pubsub.Pattern), Barrier: true,
+		Handle: unsubscribe(pubsub.Pattern), Barrier: true, Traits: subscribes,
 		Since: "2.0.0", Group: "pubsub", Summary: "Cancels PSUBSCRIBE",
 	},
 	{
 		Name: "sunsubscribe", Arity: -1, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: unsubscribe(pubsub.Shard), Barrier: true,
+		Handle: unsubscribe(pubsub.Shard), Barrier: true, Traits: subscribes,
 		Since: "7.0.0", Group: "pubsub", Summary: "Cancels SSUBSCRIBE",
 	},
 	{
 		Name: "pubsub", Arity: -2, Role: token.Read,
-		Handle: inspectPubSub, Barrier: true,
+		Handle: inspectPubSub, Barrier: true, InScript: pubSubInScript,
 		Since: "2.8.0", Group: "pubsub", Summary: "Lists channels and counts subscribers across the cluster",
 	},
-}
-
-// isSubscription reports whether the command is SUBSCRIBE, UNSUBSCRIBE or one of their variants.
-func (c *Command) isSubscription() bool { return strings.HasSuffix(c.Name, "subscribe") }
-
-// AllowedWhileSubscribed reports whether a RESP2 connection with subscriptions may send the command.
-// Such a client cannot distinguish other replies from messages.
-func (c *Command) AllowedWhileSubscribed() bool {
-	return c.isSubscription() || c.Name == "ping" || c.Name == "quit" || c.Name == "reset"
 }
 
 // messageOf returns the Publish function of PUBLISH or SPUBLISH channel message.

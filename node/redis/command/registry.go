@@ -3,6 +3,8 @@ package command
 import (
 	"slices"
 
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/token"
 )
 
@@ -17,12 +19,18 @@ var (
 func init() {
 	registry = slices.Concat(
 		stringCommands, bitCommands, expiryCommands, keyCommands,
-		hashCommands, setCommands, sortedSetCommands, listCommands, streamCommands,
+		ofType(collection.Hash, hashCommands), ofType(collection.Set, setCommands),
+		ofType(collection.SortedSet, sortedSetCommands), ofType(collection.List, listCommands),
+		ofType(collection.Stream, streamCommands),
 		scriptCommands, transactionCommands, connectionCommands, serverCommands, sentinelCommands,
 		pubSubCommands, blockingCommands,
 	)
 	for i := range registry {
-		byName[registry[i].Name] = &registry[i]
+		c := &registry[i]
+		byName[c.Name] = c
+		if c.Type != collection.String {
+			c.Traits |= Decodes
+		}
 	}
 }
 
@@ -64,17 +72,17 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "getset", Arity: 3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onString(getSet),
+		Apply: onString(getSet), Traits: ReturnsValue,
 		Since: "1.0.0", Group: "string", Summary: "Stores a value and returns the previous one",
 	},
 	{
 		Name: "getdel", Arity: 2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onString(getDel),
+		Apply: onString(getDel), Traits: ReturnsValue,
 		Since: "6.2.0", Group: "string", Summary: "Deletes the value and returns it",
 	},
 	{
 		Name: "getex", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onString(getEx),
+		Apply: onString(getEx), Traits: ReturnsValue,
 		Since: "6.2.0", Group: "string", Summary: "Returns the value and changes its TTL",
 	},
 	{
@@ -89,17 +97,17 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "setrange", Arity: 4, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: oneKey,
-		Apply: onString(setRange), Grows: setRangeLength,
+		Apply: onString(setRange), Grows: setRangeLength, Traits: ShortReply,
 		Since: "2.2.0", Group: "string", Summary: "Overwrites part of the value",
 	},
 	{
 		Name: "strlen", Arity: 2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
-		Apply: onString(strlen),
+		Apply: onString(strlen), Traits: ShortReply,
 		Since: "2.2.0", Group: "string", Summary: "Returns the length of the value",
 	},
 	{
 		Name: "append", Arity: 3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onString(appendTo),
+		Apply: onString(appendTo), Traits: ShortReply,
 		Since: "2.0.0", Group: "string", Summary: "Appends to the value",
 	},
 	{
@@ -153,12 +161,12 @@ var stringCommands = []Command{
 var bitCommands = []Command{
 	{
 		Name: "getbit", Arity: 3, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
-		Apply: onString(getBit),
+		Apply: onString(getBit), Traits: ShortReply,
 		Since: "2.2.0", Group: "bitmap", Summary: "Returns a bit",
 	},
 	{
 		Name: "setbit", Arity: 4, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: oneKey,
-		Apply: onString(setBit), Grows: setBitLength,
+		Apply: onString(setBit), Grows: setBitLength, Traits: ShortReply,
 		Since: "2.2.0", Group: "bitmap", Summary: "Sets a bit and returns its previous value",
 	},
 	{
@@ -168,7 +176,7 @@ var bitCommands = []Command{
 	},
 	{
 		Name: "bitop", Arity: -4, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: KeyArgs{2, -1, 1},
-		Plan: planBitOp, AtomicOnly: true,
+		Plan: planBitOp, AtomicOnly: resp.SeveralKeys,
 		Since: "2.6.0", Group: "bitmap", Summary: "Combines values bit by bit and stores the result",
 	},
 	{
@@ -264,7 +272,7 @@ var keyCommands = []Command{
 	},
 	{
 		Name: "object", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: subcommandKey,
-		Apply: object,
+		Apply: object, Traits: Decodes,
 		Since: "2.2.3", Group: "generic", Summary: "Returns the encoding that Redis would use",
 	},
 	{
@@ -274,12 +282,12 @@ var keyCommands = []Command{
 	},
 	{
 		Name: "scan", Arity: -2, Flags: ReadOnly, Role: token.Read,
-		Handle: scan, Barrier: true,
+		Handle: scan, Barrier: true, Traits: VisitsAllKeys,
 		Since: "2.8.0", Group: "generic", Summary: "Iterates over the keys",
 	},
 	{
 		Name: "keys", Arity: 2, Flags: ReadOnly, Role: token.Read,
-		Handle: listKeys, Barrier: true,
+		Handle: listKeys, Barrier: true, Traits: VisitsAllKeys,
 		Since: "1.0.0", Group: "generic", Summary: "Returns all keys that match a pattern",
 	},
 	{
@@ -304,17 +312,17 @@ var keyCommands = []Command{
 	},
 	{
 		Name: "copy", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  planCopy,
+		Plan: planCopy, Traits: Replaces,
 		Since: "6.2.0", Group: "generic", Summary: "Copies a value, without atomicity",
 	},
 	{
 		Name: "flushdb", Arity: -1, Flags: Write, Role: token.Write,
-		Handle: flushDB, Barrier: true,
+		Handle: flushDB, Barrier: true, Traits: VisitsAllKeys,
 		Since: "1.0.0", Group: "server", Summary: "Deletes all keys of the database",
 	},
 	{
 		Name: "flushall", Arity: -1, Flags: Write, Role: token.Write,
-		Handle: flushAll, Barrier: true,
+		Handle: flushAll, Barrier: true, Traits: VisitsAllKeys,
 		Since: "1.0.0", Group: "server", Summary: "Deletes all keys",
 	},
 }
@@ -322,28 +330,28 @@ var keyCommands = []Command{
 var scriptCommands = []Command{
 	{
 		Name: "eval", Arity: -3, Flags: NoScript | MovableKeys, Role: token.Write,
-		Plan:  planScript,
+		Plan: planScript, Traits: RunsScript,
 		Since: "2.6.0", Group: "scripting", Summary: "Runs a script",
 	},
 	{
 		Name: "evalsha", Arity: -3, Flags: NoScript | MovableKeys, Role: token.Write,
-		Plan:  planScript,
+		Plan: planScript, Traits: RunsScript | ByHash,
 		Since: "2.6.0", Group: "scripting", Summary: "Runs a cached script by its SHA-1",
 	},
 	{
 		Name: "eval_ro", Arity: -3, Flags: ReadOnly | NoScript | MovableKeys, Role: token.Read,
-		Plan:  planScript,
+		Plan: planScript, Traits: RunsScript,
 		Since: "7.0.0", Group: "scripting", Summary: "Runs a read-only script",
 	},
 	{
 		Name: "evalsha_ro", Arity: -3, Flags: ReadOnly | NoScript | MovableKeys, Role: token.Read,
-		Plan:  planScript,
+		Plan: planScript, Traits: RunsScript | ByHash,
 		Since: "7.0.0", Group: "scripting", Summary: "Runs a cached read-only script by its SHA-1",
 	},
 	{
 		Name: "script", Arity: -2, Flags: NoScript, Role: token.Read,
-		Handle: manageScripts,
-		Since:  "2.6.0", Group: "scripting", Summary: "Manages the script cache",
+		Handle: manageScripts, Traits: LoadsScripts,
+		Since: "2.6.0", Group: "scripting", Summary: "Manages the script cache",
 	},
 	{
 		Name: "function", Arity: -2, Flags: NoScript, Role: token.Read,
@@ -355,12 +363,12 @@ var scriptCommands = []Command{
 var transactionCommands = []Command{
 	{
 		Name: "multi", Arity: 1, Flags: NoScript | Fast, Role: token.Read,
-		Handle: multi, Immediate: true,
+		Handle: multi, Immediate: true, Traits: KeepsOptIn,
 		Since: "1.2.0", Group: "transactions", Summary: "Starts a transaction",
 	},
 	{
 		Name: "exec", Arity: 1, Flags: NoScript, Role: token.Read,
-		Handle: exec, Barrier: true, Immediate: true,
+		Handle: exec, Barrier: true, Immediate: true, Traits: RunsQueue,
 		Since: "1.2.0", Group: "transactions", Summary: "Executes a transaction",
 	},
 	{
@@ -370,7 +378,7 @@ var transactionCommands = []Command{
 	},
 	{
 		Name: "watch", Arity: -2, Flags: NoScript | Fast, Role: token.Read, KeyArgs: allKeys,
-		Handle: watch, Barrier: true, Immediate: true,
+		Handle: watch, Barrier: true, Immediate: true, Traits: Watches,
 		Since: "2.2.0", Group: "transactions", Summary: "Aborts the next transaction if a key changes",
 	},
 	{
@@ -383,17 +391,19 @@ var transactionCommands = []Command{
 var connectionCommands = []Command{
 	{
 		Name: "auth", Arity: -2, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: auth, Barrier: true,
-		Since: "1.0.0", Group: "connection", Summary: "Authenticates with a token",
+		Handle: auth, Barrier: true, Traits: WhileStopping | ForSentinels, ChangesContext: mayAuthenticate(1),
+		HasSecret: always,
+		Since:     "1.0.0", Group: "connection", Summary: "Authenticates with a token",
 	},
 	{
 		Name: "hello", Arity: -1, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: hello, Barrier: true,
-		Since: "6.0.0", Group: "connection", Summary: "Selects the protocol version",
+		Handle: hello, Barrier: true, Traits: WhileStopping | ForSentinels, ChangesContext: mayAuthenticate(2),
+		HasSecret: always,
+		Since:     "6.0.0", Group: "connection", Summary: "Selects the protocol version",
 	},
 	{
 		Name: "ping", Arity: -1, Flags: Fast, Role: token.None, // health checks have no token
-		Handle: ping, Keyless: pong,
+		Handle: ping, Keyless: pong, Traits: WhileSubscribed | ForSentinels,
 		Since: "1.0.0", Group: "connection", Summary: "Returns PONG",
 	},
 	{
@@ -403,22 +413,22 @@ var connectionCommands = []Command{
 	},
 	{
 		Name: "select", Arity: 2, Flags: Fast, Role: token.Monitor,
-		Handle: selectDatabase,
-		Since:  "1.0.0", Group: "connection", Summary: "Selects a database",
+		Handle: selectDatabase, ChangesContext: selectsOther,
+		Since: "1.0.0", Group: "connection", Summary: "Selects a database",
 	},
 	{
 		Name: "quit", Arity: -1, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: quit, Barrier: true, Immediate: true,
+		Handle: quit, Barrier: true, Immediate: true, Traits: WhileSubscribed | WhileStopping,
 		Since: "1.0.0", Group: "connection", Summary: "Closes the connection",
 	},
 	{
 		Name: "reset", Arity: 1, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: reset, Barrier: true, Immediate: true,
+		Handle: reset, Barrier: true, Immediate: true, Traits: WhileSubscribed,
 		Since: "6.2.0", Group: "connection", Summary: "Resets the connection",
 	},
 	{
 		Name: "client", Arity: -2, Flags: NoScript, Role: token.Monitor,
-		Handle: client, Barrier: true,
+		Handle: client, Barrier: true, Traits: ConfiguresClient | KeepsOptIn | WhileStopping,
 		Since: "2.4.0", Group: "connection", Summary: "Inspects and configures the connection",
 	},
 	{
@@ -433,12 +443,12 @@ var connectionCommands = []Command{
 	},
 	{
 		Name: "wait", Arity: 3, Role: token.Read,
-		Handle: wait, Barrier: true,
+		Handle: wait, Barrier: true, Traits: Waits, InScript: waitInScript,
 		Since: "3.0.0", Group: "generic", Summary: "Waits until other nodes have the last write",
 	},
 	{
 		Name: "waitaof", Arity: 4, Role: token.Read,
-		Handle: waitAOF, Barrier: true,
+		Handle: waitAOF, Barrier: true, Traits: Waits, InScript: waitAOFInScript,
 		Since: "7.2.0", Group: "generic", Summary: "Waits until other nodes have the last write on disk",
 	},
 }
@@ -446,18 +456,18 @@ var connectionCommands = []Command{
 var serverCommands = []Command{
 	{
 		Name: "command", Arity: -1, Role: token.Monitor,
-		Handle: describeCommands,
-		Since:  "2.8.13", Group: "server", Summary: "Describes the commands",
+		Handle: describeCommands, InScript: describeInScript,
+		Since: "2.8.13", Group: "server", Summary: "Describes the commands",
 	},
 	{
 		Name: "info", Arity: -1, Role: token.Monitor,
-		Handle: info, Barrier: true,
+		Handle: info, Barrier: true, Traits: ForSentinels, InScript: infoInScript,
 		Since: "1.0.0", Group: "server", Summary: "Describes the node",
 	},
 	{
 		Name: "config", Arity: -2, Flags: NoScript, Role: token.Monitor,
-		Handle: config,
-		Since:  "2.0.0", Group: "server", Summary: "Returns configuration parameters",
+		Handle: config, HasSecret: setsPassword,
+		Since: "2.0.0", Group: "server", Summary: "Returns configuration parameters",
 	},
 	{
 		Name: "slowlog", Arity: -2, Flags: NoScript, Role: token.Monitor,

@@ -63,12 +63,12 @@ var hashCommands = []Command{
 	},
 	{
 		Name: "hdel", Arity: -3, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onHash(removeMembers),
+		Apply: onHash(removeMembers), Traits: Removes,
 		Since: "2.0.0", Group: "hash", Summary: "Deletes fields",
 	},
 	{
 		Name: "hgetdel", Arity: -5, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onHash(hgetDel),
+		Apply: onHash(hgetDel), Traits: Removes,
 		Since: "9.1.0", Group: "hash", Summary: "Deletes fields and returns their values",
 	},
 	{
@@ -101,12 +101,12 @@ var setCommands = []Command{
 	},
 	{
 		Name: "srem", Arity: -3, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onSet(removeMembers),
+		Apply: onSet(removeMembers), Traits: Removes,
 		Since: "1.0.0", Group: "set", Summary: "Removes members from a set",
 	},
 	{
 		Name: "spop", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onSet(spop),
+		Apply: onSet(spop), Traits: Removes, Undo: undoWith("sadd"),
 		Since: "1.0.0", Group: "set", Summary: "Removes random members and returns them",
 	},
 	{
@@ -141,7 +141,7 @@ var setCommands = []Command{
 	},
 	{
 		Name: "smove", Arity: 4, Flags: Write | Fast, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  planSetMove,
+		Plan: planSetMove, Traits: Removes,
 		Since: "1.0.0", Group: "set",
 		Summary: "Moves a member; several keys need an atomic database",
 	},
@@ -162,17 +162,17 @@ var setCommands = []Command{
 	},
 	{
 		Name: "sunionstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
-		Plan:  planSetStore(union),
+		Plan: planSetStore(union), Traits: Replaces,
 		Since: "1.0.0", Group: "set", Summary: "Stores the union of sets, without atomicity",
 	},
 	{
 		Name: "sinterstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
-		Plan:  planSetStore(intersection),
+		Plan: planSetStore(intersection), Traits: Replaces,
 		Since: "1.0.0", Group: "set", Summary: "Stores the intersection of sets, without atomicity",
 	},
 	{
 		Name: "sdiffstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
-		Plan:  planSetStore(difference),
+		Plan: planSetStore(difference), Traits: Replaces,
 		Since: "1.0.0", Group: "set", Summary: "Stores the difference of sets, without atomicity",
 	},
 	{
@@ -195,7 +195,7 @@ var sortedSetCommands = []Command{
 	},
 	{
 		Name: "zrem", Arity: -3, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onSortedSet(removeMembers),
+		Apply: onSortedSet(removeMembers), Traits: Removes,
 		Since: "1.2.0", Group: "sorted-set", Summary: "Removes members from a sorted set",
 	},
 	{
@@ -265,32 +265,33 @@ var sortedSetCommands = []Command{
 	},
 	{
 		Name: "zremrangebyrank", Arity: 4, Flags: Write, Role: token.Write, KeyArgs: oneKey,
-		Apply: onSortedSet(deleteRange(byRank)),
+		Apply: onSortedSet(deleteRange(byRank)), Traits: Removes,
 		Since: "2.0.0", Group: "sorted-set", Summary: "Removes a range of ranks",
 	},
 	{
 		Name: "zremrangebyscore", Arity: 4, Flags: Write, Role: token.Write, KeyArgs: oneKey,
-		Apply: onSortedSet(deleteRange(byScore)),
+		Apply: onSortedSet(deleteRange(byScore)), Traits: Removes,
 		Since: "1.2.0", Group: "sorted-set", Summary: "Removes a range of scores",
 	},
 	{
 		Name: "zremrangebylex", Arity: 4, Flags: Write, Role: token.Write, KeyArgs: oneKey,
-		Apply: onSortedSet(deleteRange(byLex)),
+		Apply: onSortedSet(deleteRange(byLex)), Traits: Removes,
 		Since: "2.8.9", Group: "sorted-set", Summary: "Removes a lexicographical range",
 	},
 	{
 		Name: "zpopmin", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onSortedSet(popScored(left)),
+		Apply: onSortedSet(popScored(left)), Traits: Removes, Undo: undoWith("zadd", "nx"),
 		Since: "5.0.0", Group: "sorted-set", Summary: "Removes the members with the lowest scores and returns them",
 	},
 	{
 		Name: "zpopmax", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onSortedSet(popScored(right)),
+		Apply: onSortedSet(popScored(right)), Traits: Removes, Undo: undoWith("zadd", "nx"),
 		Since: "5.0.0", Group: "sorted-set", Summary: "Removes the members with the highest scores and returns them",
 	},
 	{
 		Name: "zmpop", Arity: -4, Flags: Write | MovableKeys, Role: token.Write, FindKeys: popKeys,
-		Plan:  planMultiPop(collection.SortedSet, "min", "max", nestedScoresReply),
+		Plan: planMultiPop(collection.SortedSet, "min", "max", nestedScoresReply), Traits: Removes,
+		Undo:  undoWith("zadd", "nx"),
 		Since: "7.0.0", Group: "sorted-set",
 		Summary: "Removes members and returns them; several keys need an atomic database",
 	},
@@ -322,24 +323,24 @@ var sortedSetCommands = []Command{
 	{
 		Name: "zunionstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
 		FindKeys: sortedSetStoreKeys,
-		Plan:     planSortedSetStore(union),
-		Since:    "2.0.0", Group: "sorted-set", Summary: "Stores the union of sorted sets, without atomicity",
+		Plan:     planSortedSetStore(union), Traits: Replaces,
+		Since: "2.0.0", Group: "sorted-set", Summary: "Stores the union of sorted sets, without atomicity",
 	},
 	{
 		Name: "zinterstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
 		FindKeys: sortedSetStoreKeys,
-		Plan:     planSortedSetStore(intersection),
-		Since:    "2.0.0", Group: "sorted-set", Summary: "Stores the intersection of sorted sets, without atomicity",
+		Plan:     planSortedSetStore(intersection), Traits: Replaces,
+		Since: "2.0.0", Group: "sorted-set", Summary: "Stores the intersection of sorted sets, without atomicity",
 	},
 	{
 		Name: "zdiffstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
 		FindKeys: sortedSetStoreKeys,
-		Plan:     planSortedSetStore(difference),
-		Since:    "6.2.0", Group: "sorted-set", Summary: "Stores the difference of sorted sets, without atomicity",
+		Plan:     planSortedSetStore(difference), Traits: Replaces,
+		Since: "6.2.0", Group: "sorted-set", Summary: "Stores the difference of sorted sets, without atomicity",
 	},
 	{
 		Name: "zrangestore", Arity: -5, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  planRangeStore,
+		Plan: planRangeStore, Traits: Replaces,
 		Since: "6.2.0", Group: "sorted-set", Summary: "Stores a range of members, without atomicity",
 	},
 	{
@@ -352,37 +353,38 @@ var sortedSetCommands = []Command{
 var listCommands = []Command{
 	{
 		Name: "lpush", Arity: -3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(push(left)),
+		Apply: onList(push(left)), Traits: Pushes,
 		Since: "1.0.0", Group: "list", Summary: "Prepends elements to a list",
 	},
 	{
 		Name: "rpush", Arity: -3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(push(right)),
+		Apply: onList(push(right)), Traits: Pushes,
 		Since: "1.0.0", Group: "list", Summary: "Appends elements to a list",
 	},
 	{
 		Name: "lpushx", Arity: -3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(pushIfExists(left)),
+		Apply: onList(pushIfExists(left)), Traits: Pushes,
 		Since: "2.2.0", Group: "list", Summary: "Prepends elements if the list exists",
 	},
 	{
 		Name: "rpushx", Arity: -3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(pushIfExists(right)),
+		Apply: onList(pushIfExists(right)), Traits: Pushes,
 		Since: "2.2.0", Group: "list", Summary: "Appends elements if the list exists",
 	},
 	{
 		Name: "lpop", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(popElements(left)),
+		Apply: onList(popElements(left)), Traits: Removes | Pops, Undo: undoWith("lpush"),
 		Since: "1.0.0", Group: "list", Summary: "Removes the first elements and returns them",
 	},
 	{
 		Name: "rpop", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(popElements(right)),
+		Apply: onList(popElements(right)), Traits: Removes | Pops, Undo: undoWith("rpush"),
 		Since: "1.0.0", Group: "list", Summary: "Removes the last elements and returns them",
 	},
 	{
 		Name: "lmpop", Arity: -4, Flags: Write | MovableKeys, Role: token.Write, FindKeys: popKeys,
-		Plan:  planMultiPop(collection.List, "left", "right", elementsReply),
+		Plan: planMultiPop(collection.List, "left", "right", elementsReply), Traits: Removes | Pops,
+		Undo:  undoMultiPop,
 		Since: "7.0.0", Group: "list",
 		Summary: "Removes elements and returns them; several keys need an atomic database",
 	},
@@ -413,28 +415,28 @@ var listCommands = []Command{
 	},
 	{
 		Name: "linsert", Arity: 5, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(linsert),
+		Apply: onList(linsert), Traits: Pushes,
 		Since: "2.2.0", Group: "list", Summary: "Inserts an element before or after another",
 	},
 	{
 		Name: "lrem", Arity: 4, Flags: Write, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(lrem),
+		Apply: onList(lrem), Traits: Removes,
 		Since: "1.0.0", Group: "list", Summary: "Removes matching elements",
 	},
 	{
 		Name: "ltrim", Arity: 4, Flags: Write, Role: token.Write, KeyArgs: oneKey,
-		Apply: onList(ltrim),
+		Apply: onList(ltrim), Traits: Removes | Clears,
 		Since: "1.0.0", Group: "list", Summary: "Removes the elements outside a range",
 	},
 	{
 		Name: "lmove", Arity: 5, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  planListMove,
+		Plan: planListMove, Traits: Pops | Pushes,
 		Since: "6.2.0", Group: "list",
 		Summary: "Moves an element between the ends of a list; several keys need an atomic database",
 	},
 	{
 		Name: "rpoplpush", Arity: 3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  planListMove,
+		Plan: planListMove, Traits: Pops | Pushes,
 		Since: "1.2.0", Group: "list",
 		Summary: "Moves the last element to the front; several keys need an atomic database",
 	},

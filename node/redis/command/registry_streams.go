@@ -1,51 +1,54 @@
 package command
 
-import "github.com/protocol7/snakes/node/token"
+import (
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/token"
+)
 
 var streamCommands = []Command{
 	{
 		Name: "xadd", Arity: -5, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: xadd, AtomicOnly: true,
+		Apply: xadd, AtomicOnly: resp.Streams,
 		Since: "5.0.0", Group: "stream", Summary: "Appends an entry",
 	},
 	{
 		Name: "xdel", Arity: -3, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onStream(xdel), AtomicOnly: true,
+		Apply: onStream(xdel), AtomicOnly: resp.Streams, Traits: Removes,
 		Since: "5.0.0", Group: "stream", Summary: "Removes entries",
 	},
 	{
 		Name: "xtrim", Arity: -4, Flags: Write, Role: token.Write, KeyArgs: oneKey,
-		Apply: onStream(xtrim), AtomicOnly: true,
+		Apply: onStream(xtrim), AtomicOnly: resp.Streams, Traits: Removes,
 		Since: "5.0.0", Group: "stream", Summary: "Removes the oldest entries",
 	},
 	{
 		Name: "xsetid", Arity: -3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: onStream(xsetID), AtomicOnly: true,
+		Apply: onStream(xsetID), AtomicOnly: resp.Streams,
 		Since: "5.0.0", Group: "stream", Summary: "Sets the last ID",
 	},
 	{
 		Name: "xlen", Arity: 2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
-		Apply: onStream(countMembers), AtomicOnly: true,
+		Apply: onStream(countMembers), AtomicOnly: resp.Streams,
 		Since: "5.0.0", Group: "stream", Summary: "Returns the number of entries",
 	},
 	{
 		Name: "xrange", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onStream(xrange(left)), AtomicOnly: true,
+		Apply: onStream(xrange(left)), AtomicOnly: resp.Streams,
 		Since: "5.0.0", Group: "stream", Summary: "Returns a range of entries",
 	},
 	{
 		Name: "xrevrange", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onStream(xrange(right)), AtomicOnly: true,
+		Apply: onStream(xrange(right)), AtomicOnly: resp.Streams,
 		Since: "5.0.0", Group: "stream", Summary: "Returns a range of entries, newest first",
 	},
 	{
 		Name: "xread", Arity: -4, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: streamKeys,
-		Plan: planStreamRead, AtomicOnly: true,
+		Plan: planStreamRead, AtomicOnly: resp.Streams,
 		Since: "5.0.0", Group: "stream", Summary: "Returns or waits for the entries after an ID",
 	},
 	{
 		Name: "xinfo", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: subcommandKey,
-		Apply: xinfo, AtomicOnly: true,
+		Apply: xinfo, AtomicOnly: resp.Streams,
 		Since: "5.0.0", Group: "stream", Summary: "Describes a stream",
 	},
 }

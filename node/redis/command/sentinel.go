@@ -64,26 +64,14 @@ func (p Peer) runID() string { return p.ID + "00000000" }
 var sentinelCommands = []Command{
 	{
 		Name: "sentinel", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: sentinel, Barrier: true,
+		Handle: sentinel, Barrier: true, Traits: WhileStopping | ForSentinels, HasSecret: setsPassword,
 		Since: "2.8.4", Group: "sentinel", Summary: "Returns the node that clients should use",
 	},
 	{
 		Name: "role", Arity: 1, Flags: NoScript | Fast, Role: token.Monitor,
-		Handle: role,
-		Since:  "2.8.12", Group: "server", Summary: "Reports that this node accepts writes",
+		Handle: role, Traits: ForSentinels,
+		Since: "2.8.12", Group: "server", Summary: "Reports that this node accepts writes",
 	},
-}
-
-// AllowedWhileStopping reports whether a node that is shutting down executes the command on a new
-// connection. These are the commands that a client needs to find another node.
-func (c *Command) AllowedWhileStopping() bool {
-	return c.isSubscription() || slices.Contains([]string{"sentinel", "auth", "hello", "client", "quit"}, c.Name)
-}
-
-// IsForSentinel reports whether StackExchange.Redis may send the command to a Sentinel. On its
-// connections to a master, it starts with CLIENT and CONFIG.
-func (c *Command) IsForSentinel() bool {
-	return c.isSubscription() || slices.Contains([]string{"sentinel", "auth", "hello", "ping", "info", "role"}, c.Name)
 }
 
 // serverMode returns redis_mode for INFO. StackExchange.Redis sends SENTINEL MASTERS on every

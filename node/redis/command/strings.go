@@ -101,13 +101,3 @@ func setRange(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	entry.set(value, entry.ExpiresAt)
 	return resp.Number(int64(len(value)))
 }
-
-// HasShortReply reports whether the command works on a string that may be large, but replies only with a
-// number. A pipeline can then apply many such commands to one value without reserving it for each reply.
-func (c *Command) HasShortReply() bool {
-	switch c.Name {
-	case "append", "setrange", "setbit", "getbit", "strlen":
-		return true
-	}
-	return false
-}

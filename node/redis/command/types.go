@@ -41,12 +41,3 @@ func onList(apply collectionFunc) ApplyFunc      { return on(collection.List, ap
 
 // wrongArityOf is WrongArity for a handler that serves several commands.
 func wrongArityOf(args [][]byte) resp.Reply { return WrongArity(string(bytes.ToLower(args[0]))) }
-
-// Decodes reports whether the command works on the members of a collection.
-func (c *Command) Decodes() bool {
-	switch c.Group {
-	case "hash", "set", "sorted-set", "list", "stream":
-		return true
-	}
-	return c.Name == "object"
-}

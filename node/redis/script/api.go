@@ -160,8 +160,8 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	if reply.Kind == resp.Error {
 		return reply
 	}
-	if reply, ok := c.Inspect(s.Inspector, args); ok {
-		return s.repeatable(m, args, reply)
+	if c.InScript != nil {
+		return s.repeatable(m, args, c.InScript(s.Inspector, args))
 	}
 	if reply, ok := c.CheckInScript(args); !ok {
 		return reply
@@ -172,7 +172,7 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	if s.atomic != nil {
 		return s.atomic.call(m, c, args)
 	}
-	if c.AtomicOnly {
+	if c.AtomicOnly != 0 {
 		return c.NeedsAtomic()
 	}
 	if s.nonAtomic != nil {

@@ -49,15 +49,15 @@ type Call struct {
 }
 
 // Parse returns the call for a command, or nil and an error reply. args is the whole command, whose
-// arity the caller has checked.
+// name and arity the caller has checked.
 func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
-	name := strings.ToLower(string(args[0]))
+	cmd, _ := command.Find(args[0])
 	keys, reply := command.CountedKeys(args)
 	if reply.Kind == resp.Error {
 		return nil, reply
 	}
 	c := &Call{Rejection: command.ErrCrossSlot, engine: e, keys: keys, args: args[3+len(keys):], seed: rand.Uint64()}
-	if !strings.HasPrefix(name, "evalsha") {
+	if !cmd.Has(command.ByHash) {
 		c.script, c.program, reply = e.register(ctx, args[1], &e.evaluated)
 	} else if c.script = e.find(strings.ToLower(string(args[1]))); c.script != nil {
 		c.program, reply = e.compile(ctx, c.script)
@@ -67,7 +67,7 @@ func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
 	if c.program == nil {
 		return nil, reply
 	}
-	c.ReadOnly = strings.HasSuffix(name, "_ro") || c.script.readOnly
+	c.ReadOnly = cmd.Flags&command.ReadOnly != 0 || c.script.readOnly
 	return c, resp.Reply{}
 }
 

@@ -13,7 +13,7 @@ import (
 
 // CreditPop lets the client record the job that the last command has popped, even if space has run out.
 func (r *Runner) CreditPop(cmd *command.Command) {
-	if r.changedKey != "" && cmd.PopsList() {
+	if r.changedKey != "" && cmd.Has(command.Pops) {
 		r.Tx.CreditPop()
 	}
 }

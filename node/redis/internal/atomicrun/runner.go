@@ -148,9 +148,9 @@ func (r *Runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 		r.Tx.DropHolds(key)
 	}
 	if d.Changed {
-		if cmd.RemovesMembers() {
+		if cmd.Has(command.Removes) {
 			r.Tx.NoteRemoval(r.Tx.Growth() - growth)
-		} else if cmd.Group == "list" {
+		} else if cmd.Has(command.Pushes) {
 			r.Tx.NotePush()
 		}
 		r.store(key, d, v.Ends)

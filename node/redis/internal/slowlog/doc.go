@@ -8,5 +8,5 @@
 //
 //   - Deciding that a command is not slow takes no lock and allocates nothing.
 //   - An entry holds at most 32 arguments of about 128 bytes each, as in Redis.
-//   - No entry holds a token.
+//   - No entry holds a token, because the caller passes such arguments through [Redact].
 package slowlog

@@ -101,9 +101,6 @@ func (l *Log) Add(e Entry) {
 
 // shorten returns a copy of args that is limited in the same way as in Redis.
 func shorten(args [][]byte) [][]byte {
-	if mayContainToken(args) {
-		args = redact(args)
-	}
 	kept := make([][]byte, min(len(args), maxArgs))
 	for i := range kept {
 		switch arg := args[i]; {
@@ -118,21 +115,8 @@ func shorten(args [][]byte) [][]byte {
 	return kept
 }
 
-// mayContainToken reports whether a command is AUTH, HELLO or an attempt to configure a password as in
-// Redis. snakes rejects the latter, but its argument is likely to be a valid token.
-func mayContainToken(args [][]byte) bool {
-	is := func(arg []byte, names ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return bytes.EqualFold(arg, []byte(name)) })
-	}
-	isPasswordSetting := func(arg []byte) bool {
-		return is(arg, "requirepass", "masterauth", "primaryauth", "auth-pass", "sentinel-pass")
-	}
-	return is(args[0], "auth", "hello") ||
-		is(args[0], "config", "sentinel") && slices.ContainsFunc(args, isPasswordSetting)
-}
-
-// redact returns the name of a command and a placeholder for its arguments.
-func redact(args [][]byte) [][]byte {
+// Redact returns the name of a command and a placeholder for its arguments.
+func Redact(args [][]byte) [][]byte {
 	if len(args) == 1 {
 		return args
 	}
@@ -145,7 +129,7 @@ func (l *Log) Entries(viewer token.Grant) (entries []Entry) {
 	defer l.mu.Unlock()
 	for _, e := range slices.Backward(l.entries) {
 		if viewer.Role == token.Monitor {
-			e.Args = redact(e.Args)
+			e.Args = Redact(e.Args)
 		} else if !viewer.Covers(e.Grant) {
 			continue
 		}
