@@ -42,7 +42,7 @@ func (s *session) account(c *call, reply resp.Reply) {
 		s.server.rejections.record(c.name, reply, &s.client, time.Now())
 	}
 	s.tally.all = s.tally.all.Plus(one)
-	if c.cmd != nil && accessesKeys(c.cmd) || isError && s.CheckAuthenticated() == nil {
+	if c.cmd != nil && c.cmd.AccessesKeys() || isError && s.CheckAuthenticated() == nil {
 		if c.database != s.tally.number {
 			s.flushDatabaseTally()
 			s.tally.number = c.database
@@ -63,26 +63,9 @@ func (s *session) account(c *call, reply resp.Reply) {
 	}
 }
 
-// accessesKeys reports whether a command reads, lists or changes keys.
-func accessesKeys(cmd *command.Command) bool {
-	return cmd.Flags&(command.ReadOnly|command.Write|command.MovableKeys) != 0
-}
-
 // readsKeys reports whether the keys of a command count as keyspace hits or misses.
 func readsKeys(cmd *command.Command) bool {
 	return cmd.Flags&command.ReadOnly != 0 || cmd.Has(command.ReturnsValue)
-}
-
-// handleTimed runs the Handle function of a command. Key commands need no clock here, because the
-// executor times their stages.
-func (s *session) handleTimed(c *call) {
-	if c.cmd.Has(command.Waits) {
-		s.server.blocked.Add(1)
-		defer s.server.blocked.Add(-1)
-	}
-	started := time.Now()
-	c.reply = c.cmd.Handle(&s.env, c.args)
-	c.trace.Took = time.Since(started)
 }
 
 // isTimed reports whether the duration of a command can make it slow. WAIT takes as long as the client

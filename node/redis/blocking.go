@@ -1,18 +1,13 @@
 package redis
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
-	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
-	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -21,40 +16,40 @@ const errRevoked = errreply.Error("NOPERM the command was stopped, because the p
 // blockedCall is a blocking command. It ends its batch, so that the client receives the earlier replies, and
 // runs at the start of the next one.
 type blockedCall struct {
-	*call
-	plan command.Plan
-	keys []string
-	// hasBlocked is set once a confirmed run of the command has found nothing.
-	hasBlocked bool
+	atomicrun.Blocking
+	session *session
+	call    *call
 }
 
 // blockIfNeeded sets a blocking command aside, and reports whether c is one.
-func (s *session) blockIfNeeded(c *call) bool {
+func (d *atomicDatabase) blockIfNeeded(c *call, prepared atomicrun.Call) bool {
 	if c.cmd.AtomicOnly == 0 || c.cmd.Plan == nil {
 		return false
 	}
-	b := &blockedCall{call: c, plan: c.cmd.Plan(nil, c.args)}
-	if b.plan.Wait == nil {
+	s := d.session
+	b := &blockedCall{session: s, call: c}
+	b.Blocking = atomicrun.Blocking{Call: prepared, Names: s.names(), Plan: c.cmd.Plan(nil, c.args)}
+	b.CheckClient = b.checkClient
+	if b.Plan.Wait == nil {
 		return false
 	}
-	for _, name := range b.plan.Wait.Keys {
-		key, err := s.database().Key(name)
+	for _, name := range b.Plan.Wait.Keys {
+		key, err := b.Names.Key(name)
 		if err != nil {
 			c.reply = errreply.ForRead(err)
 			return true
 		}
-		b.keys = append(b.keys, key)
+		b.Keys = append(b.Keys, key)
 	}
 	s.blocked = b
 	return true
 }
 
-// serveBlocked runs the command that the previous batch has set aside.
-func (s *session) serveBlocked() {
-	b := s.blocked
+// serve runs the command that the previous batch has set aside.
+func (b *blockedCall) serve() {
+	s := b.session
 	s.blocked = nil
-	s.executor.Trace = &b.trace
-	err := s.awaitBlocked(b)
+	err := b.await()
 	switch {
 	case err == nil:
 	case errors.Is(err, context.Canceled), err == errClientLeft, atomicdb.IsContended(err),
@@ -63,30 +58,31 @@ func (s *session) serveBlocked() {
 		s.conn.CloseAfterReplies()
 		return
 	default:
-		b.reply = errreply.ForRead(err)
+		b.call.reply = errreply.ForRead(err)
 	}
-	s.deliver(b.call, b.reply)
+	s.deliver(b.call, b.call.reply)
 	s.flushTally()
 }
 
-// awaitBlocked sets the reply of a blocking command, or returns why it has none.
-func (s *session) awaitBlocked(b *blockedCall) error {
-	if len(b.keys) > manyKeys {
+// await sets the reply of the command, or returns why it has none.
+func (b *blockedCall) await() (err error) {
+	s := b.session
+	executor := &s.atomic.executor
+	if len(b.Keys) > manyKeys {
 		memory := s.requests.NewReservation()
-		if err := memory.Grow(int64(len(b.keys)) * watchBytes); err != nil {
+		if err := memory.Grow(int64(len(b.Keys)) * watchBytes); err != nil {
 			return err
 		}
 		defer memory.ShrinkTo(0)
 	}
-	wait := *b.plan.Wait
+	wait := *b.Plan.Wait
 	if wait.Retry != nil {
 		// The position to wait from must come from a run that has been confirmed.
-		if err := s.tryBlocked(b); err != atomicdb.ErrWouldBlock {
+		if err := executor.Try(&b.Blocking); err != atomicdb.ErrWouldBlock {
 			return err
 		}
-		b.hasBlocked = true
-		b.args = wait.Retry()
-		b.plan = b.cmd.Plan(nil, b.args)
+		b.Args = wait.Retry()
+		b.Plan = b.Command.Plan(nil, b.Args)
 	}
 	ctx, cancel := s.untilClientLeaves(s.draining)
 	defer cancel()
@@ -97,62 +93,37 @@ func (s *session) awaitBlocked(b *blockedCall) error {
 		waiting, stop = context.WithTimeout(ctx, wait.Timeout)
 		defer stop()
 	}
-	u := s.newBlockedUnit(b)
-	s.conn.Block(func() { s.executor.AwaitUnit(waiting, b.database, u, b.keys) }, cancel)
-	b.hasBlocked = b.hasBlocked || u.HasBlocked()
+	s.conn.Block(func() { err = executor.Await(waiting, &b.Blocking) }, cancel)
 	switch {
-	case u.Err() != context.Canceled:
-		return u.Err()
-	case s.isRevoked(b):
+	case err != context.Canceled:
+		return err
+	case b.isRevoked():
 		return errRevoked
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
 	// A timeout must not hide an element that this node has not heard of yet.
-	if err := s.tryBlocked(b); err != atomicdb.ErrWouldBlock {
+	if err := executor.Try(&b.Blocking); err != atomicdb.ErrWouldBlock {
 		return err
 	}
-	b.reply = resp.Reply{Kind: resp.NullArray}
+	b.call.reply = resp.Reply{Kind: resp.NullArray}
 	return nil
 }
 
-// tryBlocked runs a blocking command once. It returns atomicdb.ErrWouldBlock if there is nothing to reply.
-func (s *session) tryBlocked(b *blockedCall) error {
-	u := s.newBlockedUnit(b)
-	s.executor.TryUnit(b.database, u)
-	return u.Err()
-}
-
-func (s *session) newBlockedUnit(b *blockedCall) *executor.Unit {
-	u := &executor.Unit{Reply: &b.reply, ReadOnly: b.cmd.Flags&command.ReadOnly != 0}
-	s.bindUnit(u, &atomicCall{call: b.call}, func(r *atomicrun.Runner) (resp.Reply, error) {
-		reply := r.ExecutePlan(b.cmd, b.args, b.plan)
-		b.hasBlocked = b.hasBlocked || u.HasBlocked()
-		switch {
-		case b.mustWait(r, reply):
-			return reply, atomicdb.ErrWouldBlock
-		case s.isRevoked(b):
-			return reply, errRevoked
-		case s.presence.isKilled.Load() || s.conn.HasHungUp():
-			return reply, errClientLeft
-		}
-		return reply, nil
-	})
-	return u
-}
-
-// mustWait reports whether a command that has the given reply stays blocked. As in Redis, a key that is
-// created with another type does not unblock it.
-func (b *blockedCall) mustWait(r *atomicrun.Runner, reply resp.Reply) bool {
-	if b.hasBlocked && reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("WRONGTYPE ")) {
-		hasType := func(key string) bool { return collection.TypeOf(r.Tx.Get(key).ContentType) == b.cmd.Type }
-		return !slices.ContainsFunc(b.keys, hasType)
+// checkClient implements atomicrun.Blocking.CheckClient.
+func (b *blockedCall) checkClient() error {
+	switch {
+	case b.isRevoked():
+		return errRevoked
+	case b.session.presence.isKilled.Load() || b.session.conn.HasHungUp():
+		return errClientLeft
 	}
-	return reply.Kind == resp.Null || reply.Kind == resp.NullArray
+	return nil
 }
 
 // isRevoked reports whether the connection's token no longer allows the command.
-func (s *session) isRevoked(b *blockedCall) bool {
+func (b *blockedCall) isRevoked() bool {
+	s := b.session
 	grant := s.server.grantOf(s.token)
-	return grant.Role < b.cmd.Role || grant.Prefix != s.client.Grant.Prefix
+	return grant.Role < b.Command.Role || grant.Prefix != s.client.Grant.Prefix
 }

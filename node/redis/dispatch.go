@@ -2,12 +2,12 @@ package redis
 
 import (
 	"errors"
-	"slices"
+	"time"
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
-	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -28,7 +28,7 @@ type call struct {
 	// These fields are for accounting. cmd and args are nil unless the command was started.
 	cmd      *command.Command
 	args     [][]byte
-	trace    executor.Trace
+	trace    pipeline.Trace
 	view     *view
 	database int
 	isQueued bool // the reply is QUEUED
@@ -52,12 +52,12 @@ func (c *call) result() resp.Reply {
 func (s *session) ServeBatch() (hasMore bool) {
 	s.isBusy.Store(true)
 	if s.blocked != nil {
-		s.serveBlocked()
+		s.blocked.serve()
 	}
 	s.updateGrant()
 	s.isDebug = s.server.config.Log.IsDebug()
 	s.batchStart = s.writeCount()
-	s.outbox.uncertainBefore = s.executor.UncertainCount()
+	s.outbox.uncertainBefore = s.pipeline.UncertainCount()
 	for !hasMore {
 		if s.presence.isKilled.Load() {
 			s.conn.CloseAfterReplies()
@@ -70,17 +70,17 @@ func (s *session) ServeBatch() (hasMore bool) {
 		} else {
 			break
 		}
-		hasMore = s.executor.IsBatchFull() || s.blocked != nil
+		hasMore = s.pipeline.Replies.IsFull() || s.blocked != nil
 	}
 	s.completeCalls(s.blocked != nil)
 	s.publish()
-	s.conn.SetLargeBatches(s.executor.WantsLargeBatches())
+	s.conn.SetLargeBatches(s.pipeline.WantsLargeBatches)
 	return hasMore
 }
 
 // RepliesSent implements transport.Handler.
 func (s *session) RepliesSent() {
-	s.executor.EndBatch()
+	s.pipeline.EndBatch()
 	s.isBusy.Store(false)
 }
 
@@ -167,7 +167,7 @@ func (s *session) handle(args [][]byte) {
 	if cmd.Barrier {
 		s.completeCalls(true)
 	}
-	if !s.replyFromCache(cmd, args) {
+	if !s.ordinary.replyFromCache(cmd, args) {
 		if c := s.start(cmd, args); s.blocked == nil {
 			s.calls = append(s.calls, c)
 		}
@@ -175,160 +175,55 @@ func (s *session) handle(args [][]byte) {
 	s.client.HasRunCommand = true
 }
 
-// replyFromCache is the fast path for reads after READONLY. It reports whether it has replied.
-func (s *session) replyFromCache(cmd *command.Command, args [][]byte) bool {
-	readsKey := cmd.Apply != nil && cmd.Flags&command.ReadOnly != 0 && len(args) > cmd.KeyArgs.First
-	if !s.client.LocalReads || len(s.calls) > 0 || !readsKey || cmd.AtomicOnly != 0 {
-		return false
-	}
-	key, err := s.database().Key(args[cmd.KeyArgs.First])
-	if err != nil {
-		return false
-	}
-	c := &s.cachedCall
-	*c = call{name: cmd.Name, cmd: cmd, args: args, view: s.view, database: s.client.Database}
-	defer func() { *c = call{} }()
-	s.executor.Trace = &c.trace
-	reply, ok := s.executor.ReadCached(key, cmd.Apply, args, s.conn.Buffered())
-	if ok {
-		s.deliver(c, reply)
-	}
-	return ok
+func (s *session) newCall(cmd *command.Command, args [][]byte) *call {
+	return &call{name: cmd.Name, cmd: cmd, args: args, view: s.view, database: s.client.Database}
 }
 
-// start starts a command. The reply of a key command is available after the executor has run.
+// start starts a command. The reply of a key command is available after the database has run.
 func (s *session) start(cmd *command.Command, args [][]byte) *call {
-	c := &call{name: cmd.Name, cmd: cmd, args: args, view: s.view, database: s.client.Database}
-	s.executor.Trace = &c.trace
+	c := s.newCall(cmd, args)
+	s.pipeline.Trace = &c.trace
 	switch {
-	case s.startIfAtomic(c):
-	case cmd.Apply != nil:
-		s.startOnKey(c, cmd, args)
-	case cmd.Plan != nil:
-		s.startPlan(c, cmd, args)
-	case cmd.Publish != nil:
-		s.startPublish(c)
-	case cmd.Handle != nil:
-		s.handleTimed(c)
-		s.executor.ReadLevel = s.readLevel() // only barriers change it
-		switch {
-		case cmd.Immediate: // EXEC has charged its replies, and the others are tiny
-		case cmd.Flags&command.Write != 0:
-			c.reply = s.executor.ChargeReply(c.reply)
-		default:
-			c.reply = s.executor.ReserveKeyless(c.reply)
+	case cmd.AccessesKeys() && !cmd.Has(command.VisitsAllKeys):
+		if err := s.chooseDatabase(); err != nil {
+			c.reply = errreply.ForRead(err)
+		} else {
+			s.database.Start(c)
 		}
+	case cmd.Publish != nil:
+		s.outbox.start(c)
+	case cmd.Handle != nil:
+		s.runHandler(c)
 	default:
-		c.reply = s.executor.ReserveKeyless(cmd.Keyless(args, s.executor.Clock.Wall()))
+		c.reply = s.pipeline.Replies.ReserveKeyless(cmd.Keyless(args, s.view.ordinary.Clock.Wall()))
 	}
 	return c
 }
 
-// startOnKey passes a single-key command to the executor.
-func (s *session) startOnKey(c *call, cmd *command.Command, args [][]byte) {
-	if len(args) <= cmd.KeyArgs.First {
-		c.reply = s.executor.ApplyWithoutKey(cmd.Apply, args)
-		return
+// runHandler runs the Handle function of a command. Other commands need no clock here, because their stages are
+// timed.
+func (s *session) runHandler(c *call) {
+	if c.cmd.Has(command.Waits) {
+		s.server.blocked.Add(1)
+		defer s.server.blocked.Add(-1)
 	}
-	key, err := s.database().Key(args[cmd.KeyArgs.First])
-	if err != nil {
-		c.reply = errreply.ForRead(err)
-		return
-	}
-	s.executor.Begin(kindOf(cmd, args), key)
-	s.executor.Add(key, stepOf(cmd, cmd.Apply, args, &c.reply))
-}
-
-// startPlan passes the steps of a multi-key command or a script to the executor.
-func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
-	plan := cmd.Plan(&s.env, args)
-	s.expectMessages(c, &plan)
+	started := time.Now()
+	c.reply = c.cmd.Handle(&s.env, c.args)
+	c.trace.Took = time.Since(started)
+	s.ordinary.executor.ReadLevel = s.readLevel() // only barriers change it
 	switch {
-	case plan.Rename != nil && !s.transaction.isOpen():
-		s.rename(c, &plan)
-	case plan.Sequence != nil && s.client.Grant.NonAtomic:
-		s.runSequence(c, &plan)
-	case plan.Apply == nil:
-		c.reply = plan.Reply
+	case c.cmd.Immediate: // EXEC has charged its replies, and the others are tiny
+	case c.cmd.Flags&command.Write != 0:
+		c.reply = s.pipeline.Replies.ChargeReply(c.reply)
 	default:
-		s.startSteps(c, &plan)
+		c.reply = s.pipeline.Replies.ReserveKeyless(c.reply)
 	}
-}
-
-// startSteps passes the steps of a plan that has Apply to the executor.
-func (s *session) startSteps(c *call, plan *command.Plan) {
-	keys, problem := s.resolveKeys(plan)
-	if keys == nil {
-		c.reply = problem
-		return
-	}
-	kind := kindOf(c.cmd, c.args)
-	if plan.ReadOnly {
-		kind = executor.Read
-	}
-	c.parts = make([]resp.Reply, len(keys))
-	c.join = plan.Join
-	s.executor.Begin(kind, keys...)
-	for i, key := range keys {
-		step := stepOf(c.cmd, plan.Apply, plan.StepArgs(c.args[0], i), &c.parts[i])
-		step.IsScript = plan.IsScript
-		step.Grows = max(step.Grows, plan.Grows)
-		s.executor.Add(key, step)
-	}
-}
-
-// rename executes a plan that has Rename.
-func (s *session) rename(c *call, plan *command.Plan) {
-	keys, problem := s.resolveKeys(plan)
-	if keys == nil {
-		c.reply = problem
-		return
-	}
-	if err := s.checkOrdinary(keys); err != nil {
-		c.reply = errreply.ForRead(err)
-		return
-	}
-	s.executor.Rename(keys[0], keys[1], plan.Rename.IfAbsent, &c.reply)
-}
-
-// resolveKeys returns the stored key for each step of a plan. If any key or value is invalid, it returns
-// nil and an error reply, so that no step runs.
-func (s *session) resolveKeys(plan *command.Plan) ([]string, resp.Reply) {
-	if plan.Steps() > manyKeys {
-		if err := s.conn.Reserve(int64(plan.Steps()) * command.ReplyOverhead); err != nil {
-			return nil, errreply.ForRead(err)
-		}
-	}
-	maxValue := s.server.config.MaxValue
-	isTooLarge := func(value []byte) bool { return int64(len(value)) > maxValue }
-	keys := make([]string, 0, plan.Steps())
-	for step := range slices.Chunk(plan.Args, plan.Width) {
-		key, err := s.database().Key(step[0])
-		switch {
-		case err != nil:
-			return nil, errreply.ForRead(err)
-		case slices.ContainsFunc(step[1:], isTooLarge):
-			return nil, command.ValueTooLarge(maxValue)
-		}
-		keys = append(keys, key)
-	}
-	return keys, resp.Reply{}
-}
-
-func kindOf(cmd *command.Command, args [][]byte) executor.Kind {
-	switch {
-	case cmd.Flags&command.ReadOnly != 0:
-		return executor.Read
-	case cmd.Blind != nil && cmd.Blind(args):
-		return executor.BlindWrite
-	}
-	return executor.Update
 }
 
 // completeCalls runs the pending commands and queues their replies. isFollowed is set if another command
 // of the batch comes after them.
 func (s *session) completeCalls(isFollowed bool) {
-	s.sendOutbox()
+	s.outbox.send()
 	// go-redis resends a whole pipeline if its first reply is retryable (pipelineReadCmds in redis.go).
 	// That is safe only if no command of the pipeline has written or is still to come.
 	isRetrySafe := !isFollowed && s.writeCount() == s.batchStart

@@ -6,24 +6,26 @@
 //
 // # Structure
 //
-// Each connection has one goroutine and three parts:
+// Each connection has one goroutine:
 //
-//		transport ──commands──▶ session ──steps──▶ executor ──▶ coordinator
-//		          ◀──replies───         ◀─replies─
+//	                                   ┌─▶ executor ───▶ coordinator
+//	transport ◀──▶ session ──▶ database┤
+//	                                   └─▶ atomicrun ──▶ atomicdb
 //
-//	  - The transport (internal/transport) reads commands, writes replies, pushes messages and handles
-//	    slow clients.
-//	  - The session (this package) looks each command up, authorizes it, queues it after MULTI, and returns
-//	    the replies in order.
-//	  - The executor (internal/executor) decides which key commands may run concurrently, and turns them
-//	    into reads, writes and updates.
+// The transport (internal/transport) reads commands, writes replies, pushes messages and handles slow
+// clients. The session (this package) looks each command up, authorizes it, queues it after MULTI, and
+// returns the replies in order. It passes the commands that access keys to its database (database.go),
+// which has two implementations:
+//
+//   - In an ordinary database, internal/executor decides which commands may run concurrently, and turns
+//     them into reads, writes and updates.
+//   - In an atomic database, internal/atomicrun makes each command, script or MULTI block one transaction
+//     of package node/internal/atomicdb.
+//
+// Both call the same handlers, and admit and time their work through internal/pipeline.
 //
 // Package command is the registry of commands and holds their handlers. Package resp encodes the
 // protocol, script runs Lua, and internal/keyspace maps databases and key names to stored keys.
-//
-// In an atomic database, each command, script or MULTI block is one transaction of package
-// node/internal/atomicdb, in which internal/atomicrun calls the same handlers. See atomic.go,
-// atomicexec.go and blocking.go.
 //
 // Every reply passes through session.account, which feeds the metrics, INFO, the slow log
 // (internal/slowlog) and the node's log. For a key command it reads no clock, takes no lock and allocates

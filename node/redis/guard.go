@@ -32,7 +32,7 @@ func (s *session) updateGrant() {
 	s.useGrant(grant)
 }
 
-// useGrant makes all further commands run with the given grant. No stage of the executor may be open.
+// useGrant makes all further commands run with the given grant. No command may be pending.
 func (s *session) useGrant(grant token.Grant) {
 	s.subscriptions.checkGrant(grant)
 	if s.releaseGrant != nil {
@@ -41,7 +41,9 @@ func (s *session) useGrant(grant token.Grant) {
 	s.releaseGrant = grant.Hold()
 	s.client.Grant = grant
 	s.view = s.server.views.For(grant)
-	s.executor.Configure(&s.view.execution)
+	s.pipeline.Configure(&s.view.pipeline)
+	s.ordinary.executor.Config = &s.view.ordinary
+	s.atomic.executor.Config = &s.view.atomic
 	s.requests.Limit = &s.view.requests
 	s.readAhead.Limit = &s.view.readAhead
 	s.conn.SetAuthenticated(grant.Role != token.None)

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"go/build"
 	"go/parser"
 	"go/token"
 	"io/fs"
@@ -35,5 +36,20 @@ func TestNoPackageImportsTheHTTPServer(t *testing.T) {
 	})
 	if err != nil || checked == 0 {
 		t.Fatalf("checked %d files: %v", checked, err)
+	}
+}
+
+// The ordinary executor and the work that both kinds of database share know nothing about transactions.
+func TestTheExecutorDoesNotImportAtomicDatabases(t *testing.T) {
+	for _, dir := range []string{"internal/executor", "internal/pipeline"} {
+		p, err := build.ImportDir(dir, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, imported := range p.Imports {
+			if strings.HasSuffix(imported, "/atomicdb") || strings.HasSuffix(imported, "/atomicrun") {
+				t.Errorf("%s imports %s", dir, imported)
+			}
+		}
 	}
 }

@@ -13,8 +13,6 @@ type inspector struct {
 	grant token.Grant
 }
 
-func (s *session) newInspector() inspector { return inspector{nodeView{s.server}, s.client.Grant} }
-
 // Stats implements command.Totals.
 func (i inspector) Stats() command.Stats { return i.server.stats() }
 

@@ -16,7 +16,7 @@ func (s *session) EnableKeyEvents(flags keyevents.Flags) error {
 	if err := s.authorize(token.Read); err != nil {
 		return err
 	}
-	ctx, err := s.executor.BeginWrite()
+	ctx, err := s.pipeline.BeginWrite()
 	if err != nil {
 		return err
 	}

@@ -22,11 +22,12 @@ const (
 
 // outbox holds the commands that may publish, until the writes before them have been committed.
 type outbox struct {
+	session *session
 	entries []outgoing // in the order of the commands
 	// scriptBytes is the size of the messages of scripts, which run concurrently.
 	scriptBytes atomic.Int64
 	sent        uint64 // counts the messages that have been sent, see session.writeCount
-	// uncertainBefore is Executor.UncertainCount at the start of the batch.
+	// uncertainBefore is Pipeline.UncertainCount at the start of the batch.
 	uncertainBefore uint64
 }
 
@@ -39,57 +40,54 @@ type outgoing struct {
 	ofScript func(reply resp.Reply) []pubsub.Message
 }
 
-// startPublish starts PUBLISH or SPUBLISH. The messages of a pipeline are in flight together.
-func (s *session) startPublish(c *call) {
-	entry := outgoing{call: c, scope: s.client.Grant.Prefix, message: c.cmd.Publish(c.args)}
-	s.outbox.entries = append(s.outbox.entries, entry)
-	if !s.transaction.isOpen() {
-		s.sendOutbox()
+// start starts PUBLISH or SPUBLISH. The messages of a pipeline are in flight together.
+func (o *outbox) start(c *call) {
+	entry := outgoing{call: c, scope: o.session.client.Grant.Prefix, message: c.cmd.Publish(c.args)}
+	o.entries = append(o.entries, entry)
+	if !o.session.transaction.isOpen() {
+		o.send()
 	}
 }
 
-// expectMessages adds a script to the outbox.
-func (s *session) expectMessages(c *call, plan *command.Plan) {
-	if plan.Messages != nil {
-		entry := outgoing{call: c, scope: s.client.Grant.Prefix, ofScript: plan.Messages}
-		s.outbox.entries = append(s.outbox.entries, entry)
-	}
+// expect adds a script to the outbox.
+func (o *outbox) expect(c *call, messages func(resp.Reply) []pubsub.Message) {
+	o.entries = append(o.entries, outgoing{call: c, scope: o.session.client.Grant.Prefix, ofScript: messages})
 }
 
-// sendOutbox runs the pending commands, and then starts to send the messages. The result of each
+// send runs the pending commands, and then starts to send the messages. The result of each
 // call waits for its messages.
-func (s *session) sendOutbox() {
-	s.executor.Run()
-	for _, entry := range s.outbox.entries {
+func (o *outbox) send() {
+	o.session.database.Run()
+	for _, entry := range o.entries {
 		if entry.ofScript != nil {
-			s.sendForScript(entry)
+			o.sendForScript(entry)
 			continue
 		}
 		c := entry.call
-		if p, err := s.beginPublication(entry.scope, entry.message); err != nil {
+		if p, err := o.beginPublication(entry.scope, entry.message); err != nil {
 			c.reply = errreply.ForRead(err)
 		} else {
 			c.join = func([]resp.Reply) resp.Reply { return awaitPublication(p) }
 		}
 	}
-	s.outbox.reset()
+	o.reset()
 }
 
-// finishOutbox sends the messages of a transaction that has run. If the transaction has failed, only
+// finish sends the messages of a transaction that has run. If the transaction has failed, only
 // the scripts that were committed before the failure publish.
-func (s *session) finishOutbox(outcome executor.Outcome) {
+func (o *outbox) finish(outcome executor.Outcome) {
 	if !outcome.Aborted && outcome.Failure.Kind != resp.Error {
-		s.sendOutbox()
+		o.send()
 		return
 	}
-	for _, entry := range s.outbox.entries {
+	for _, entry := range o.entries {
 		if entry.ofScript == nil {
 			entry.call.reply = executor.ErrSkipped.Reply()
-		} else if !outcome.Aborted && s.transaction.watch == nil {
-			s.sendForScript(entry)
+		} else if !outcome.Aborted && o.session.transaction.watch == nil {
+			o.sendForScript(entry)
 		}
 	}
-	s.outbox.reset()
+	o.reset()
 }
 
 func (o *outbox) reset() {
@@ -97,18 +95,18 @@ func (o *outbox) reset() {
 	o.scriptBytes.Store(0)
 }
 
-func (s *session) beginPublication(scope string, m pubsub.Message) (*pubsub.Publication, error) {
-	if s.executor.UncertainCount() != s.outbox.uncertainBefore {
+func (o *outbox) beginPublication(scope string, m pubsub.Message) (*pubsub.Publication, error) {
+	if o.session.pipeline.UncertainCount() != o.uncertainBefore {
 		return nil, errAfterUncertainWrite
 	}
 	// After a pause, the client may have disconnected and published the message elsewhere.
-	if _, err := s.executor.BeginWrite(); err != nil {
+	if _, err := o.session.pipeline.BeginWrite(); err != nil {
 		return nil, err
 	}
 	m.Scope = scope
-	p, err := s.server.config.PubSub.Begin(m)
+	p, err := o.session.server.config.PubSub.Begin(m)
 	if err == nil {
-		s.outbox.sent++
+		o.sent++
 	}
 	return p, err
 }
@@ -123,7 +121,7 @@ func awaitPublication(p *pubsub.Publication) resp.Reply {
 
 // sendForScript starts to send the messages of a script that has run. If any of them fails, the
 // reply of the script becomes an error, because a success would promise their delivery.
-func (s *session) sendForScript(entry outgoing) {
+func (o *outbox) sendForScript(entry outgoing) {
 	reply := entry.call.result()
 	messages := entry.ofScript(reply)
 	if len(messages) == 0 {
@@ -133,7 +131,7 @@ func (s *session) sendForScript(entry outgoing) {
 	var failure error
 	for _, m := range messages {
 		var p *pubsub.Publication
-		if p, failure = s.beginPublication(entry.scope, m); failure != nil {
+		if p, failure = o.beginPublication(entry.scope, m); failure != nil {
 			break
 		}
 		publications = append(publications, p)
@@ -154,10 +152,10 @@ func (s *session) sendForScript(entry outgoing) {
 
 // checkScriptMessages returns the script.Call.Publish of a script. The number of receivers in the
 // cluster is not known before the message is sent, so the reply counts those on this node.
-func (s *session) checkScriptMessages() script.PublishFunc {
-	denied := s.authorize(token.Write)
-	scope := s.client.Grant.Prefix
-	hub := s.server.config.PubSub
+func (o *outbox) checkScriptMessages() script.PublishFunc {
+	denied := o.session.authorize(token.Write)
+	scope := o.session.client.Grant.Prefix
+	hub := o.session.server.config.PubSub
 	type channel struct {
 		kind pubsub.Kind
 		name string
@@ -173,8 +171,8 @@ func (s *session) checkScriptMessages() script.PublishFunc {
 			return errreply.ForRead(err)
 		}
 		if more := total - charged; more > 0 {
-			if s.outbox.scriptBytes.Add(more) > s.server.maxCommand() {
-				s.outbox.scriptBytes.Add(-more)
+			if o.scriptBytes.Add(more) > o.session.server.maxCommand() {
+				o.scriptBytes.Add(-more)
 				return errTooManyMessages.Reply()
 			}
 			charged = total

@@ -30,10 +30,20 @@ func (s scripts) Script(args [][]byte) resp.Reply {
 	return s.server.scripts.Script(s.view.scriptContext, args)
 }
 
-// Plan implements command.Scripts. It finds the key of the script before the executor sees the command,
-// so that the script is ordered like any other command on that key.
-func (s scripts) Plan(args [][]byte) command.Plan {
+// parse returns the call for EVAL or one of its variants, or nil and an error reply.
+func (s scripts) parse(args [][]byte) (*script.Call, resp.Reply) {
 	call, problem := s.server.scripts.Parse(s.view.scriptContext, args)
+	if call != nil {
+		call.Publish = s.outbox.checkScriptMessages()
+		call.Inspector = inspector{nodeView{s.server}, s.client.Grant}
+	}
+	return call, problem
+}
+
+// Plan implements command.Scripts, for an ordinary database. It finds the key of the script before the executor
+// sees the command, so that the script is ordered like any other command on that key.
+func (s scripts) Plan(args [][]byte) command.Plan {
+	call, problem := s.parse(args)
 	if call == nil {
 		return command.Plan{Reply: problem}
 	}
@@ -45,8 +55,6 @@ func (s scripts) Plan(args [][]byte) command.Plan {
 	default:
 		call.Rejection = ""
 	}
-	call.Publish = s.checkScriptMessages()
-	call.Inspector = s.newInspector()
 	plan := s.bind(call)
 	if s.transaction.isOpen() && s.transaction.watch != nil && call.Key != nil {
 		s.transaction.names = s.transaction.names.With(call.Key)
@@ -57,10 +65,10 @@ func (s scripts) Plan(args [][]byte) command.Plan {
 
 // bind runs a script up to its first key, and returns the plan for the rest.
 func (s scripts) bind(call *script.Call) command.Plan {
-	reply, isDone := call.Bind(s.view.scriptContext, s.executor.MaxValue, s.executor.Clock.Wall())
+	reply, isDone := call.Bind(s.view.scriptContext, s.server.config.MaxValue, s.view.ordinary.Clock.Wall())
 	switch {
 	case isDone:
-		return command.Plan{Reply: s.executor.ReserveKeyless(reply)}
+		return command.Plan{Reply: s.pipeline.Replies.ReserveKeyless(reply)}
 	case call.Rejection != "":
 		return s.atomicPlan(call)
 	}
@@ -85,8 +93,8 @@ func (s scripts) run(r command.Runner, call *script.Call) resp.Reply {
 			return reply
 		}
 	}
-	s.isInScript = true
-	defer func() { s.isInScript = false }()
+	s.ordinary.isInScript = true
+	defer func() { s.ordinary.isInScript = false }()
 	var drainingSince time.Time
 	execute := func(cmd *command.Command, args [][]byte) (resp.Reply, bool) {
 		if drainingSince.IsZero() && s.draining.Err() != nil {
@@ -98,16 +106,16 @@ func (s scripts) run(r command.Runner, call *script.Call) resp.Reply {
 		if err := s.checkScriptMayContinue(cmd); err != nil {
 			return errreply.ForRead(err), true
 		}
-		reply := s.executor.Consume(func() resp.Reply { return s.execute(cmd, args) })
+		reply := s.pipeline.Replies.Consume(func() resp.Reply { return s.ordinary.execute(cmd, args) })
 		// A write with an unknown outcome could still take effect after later calls, and a script that
 		// ignored a failure of the cluster would report success for a part of its work.
 		return reply, r.IsUncertain() || reply.IsFailure || errreply.IsRetryable(reply)
 	}
-	reply := call.RunNonAtomic(s.view.scriptContext, s.executor.MaxValue, execute)
+	reply := call.RunNonAtomic(s.view.scriptContext, s.server.config.MaxValue, execute)
 	if s.writeCount() != writesBefore {
 		reply = errreply.NotRetryable(reply, "the script's earlier writes remain, and its last call failed")
 	}
-	return s.executor.ChargeReply(reply)
+	return s.pipeline.Replies.ChargeReply(reply)
 }
 
 // checkScriptMayContinue returns why a script must stop before it calls cmd, or nil.
@@ -121,6 +129,6 @@ func (s scripts) checkScriptMayContinue(cmd *command.Command) error {
 	}
 	// Every call is a step of the client's request, even a read. After a pause, a script whose client
 	// has disconnected therefore stops.
-	_, err := s.executor.BeginWrite()
+	_, err := s.pipeline.BeginWrite()
 	return err
 }

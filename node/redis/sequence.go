@@ -9,21 +9,22 @@ import (
 )
 
 // runSequence executes a plan that has Sequence, after all earlier commands and before all later ones.
-func (s *session) runSequence(c *call, plan *command.Plan) {
+func (d *ordinaryDatabase) runSequence(c *call, plan *command.Plan) {
+	s := d.session
 	isGuarded := s.transaction.isOpen() && s.transaction.watch != nil
-	if isGuarded || plan.IsForScripts && !s.isInScript {
+	if isGuarded || plan.IsForScripts && !d.isInScript {
 		c.reply = command.ErrCrossSlot.Reply()
 		return
 	}
-	s.executor.Run()
-	defer s.executor.PinClock()()
+	d.executor.Run()
+	defer d.executor.PinClock()()
 	if s.client.LocalReads && !plan.ReadOnly { // A write must not be based on a stale read.
-		s.setLocalReads(false)
-		defer s.setLocalReads(true)
+		d.setLocalReads(false)
+		defer d.setLocalReads(true)
 	}
 	started := time.Now()
 	writesBefore := s.writeCount()
-	c.reply = plan.Sequence(sequence{session: s, call: c, uncertainBefore: s.executor.UncertainCount()})
+	c.reply = plan.Sequence(sequence{session: s, call: c, uncertainBefore: s.pipeline.UncertainCount()})
 	if s.writeCount() != writesBefore {
 		c.reply = errreply.NotRetryable(c.reply, errreply.PartlyWritten)
 	}
@@ -31,15 +32,15 @@ func (s *session) runSequence(c *call, plan *command.Plan) {
 }
 
 // setLocalReads changes the consistency level of reads. No stage of the executor may be open.
-func (s *session) setLocalReads(isLocal bool) {
-	s.client.LocalReads = isLocal
-	s.executor.ReadLevel = s.readLevel()
+func (d *ordinaryDatabase) setLocalReads(isLocal bool) {
+	d.session.client.LocalReads = isLocal
+	d.executor.ReadLevel = d.session.readLevel()
 }
 
 // execute executes a valid command that is part of another one, and returns its reply.
-func (s *session) execute(cmd *command.Command, args [][]byte) resp.Reply {
-	c := s.start(cmd, args)
-	s.executor.Run()
+func (d *ordinaryDatabase) execute(cmd *command.Command, args [][]byte) resp.Reply {
+	c := d.session.start(cmd, args)
+	d.session.database.Run()
 	return c.result()
 }
 
@@ -53,9 +54,9 @@ type sequence struct {
 // Run implements command.Runner.
 func (q sequence) Run(plan command.Plan) resp.Reply {
 	step := &call{cmd: q.call.cmd, args: q.call.args}
-	q.session.executor.Trace = &q.call.trace
-	q.session.startSteps(step, &plan)
-	q.session.executor.Run()
+	q.session.pipeline.Trace = &q.call.trace
+	q.session.ordinary.startSteps(step, &plan)
+	q.session.ordinary.Run()
 	return step.result()
 }
 
@@ -70,7 +71,7 @@ func (q sequence) RunIn(database int, plan command.Plan) resp.Reply {
 // Call implements command.Runner.
 func (q sequence) Call(name string, args ...[]byte) resp.Reply {
 	cmd, _ := command.Find([]byte(name))
-	return q.session.execute(cmd, append([][]byte{[]byte(name)}, args...))
+	return q.session.ordinary.execute(cmd, append([][]byte{[]byte(name)}, args...))
 }
 
 // Database implements command.Runner.
@@ -85,4 +86,4 @@ func (q sequence) CheckKey(database int, name []byte) resp.Reply {
 }
 
 // IsUncertain implements command.Runner.
-func (q sequence) IsUncertain() bool { return q.session.executor.UncertainCount() != q.uncertainBefore }
+func (q sequence) IsUncertain() bool { return q.session.pipeline.UncertainCount() != q.uncertainBefore }

@@ -21,9 +21,11 @@ import (
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/internal/slowlog"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/script"
@@ -150,9 +152,10 @@ func New(config Config) *Server {
 // view is the data as the connections with one grant may use it. A session reaches keys only through
 // its view. Each view has its own scan cursors.
 type view struct {
-	policy    *access.Policy
-	keyspace  keyspace.Keyspace
-	execution executor.Config
+	keyspace keyspace.Keyspace
+	pipeline pipeline.Config
+	ordinary executor.Config
+	atomic   atomicrun.Config
 
 	requests, readAhead admission.Limit
 	scriptContext       context.Context // carries the application; it is never cancelled
@@ -167,24 +170,29 @@ func (s *Server) newView(policy *access.Policy) *view {
 	limit := func(l *backpressure.Limiter) admission.Limit {
 		return admission.Limit{Share: l.For(app), OnOverload: c.OnOverload}
 	}
+	clock := command.Clock{Now: c.Now, ToWall: c.ToWall}
+	scriptContext := backpressure.WithApplication(context.Background(), app)
 	v := &view{
-		policy:   policy,
-		requests: limit(c.Limits.Requests), readAhead: limit(s.readAhead),
-		scriptContext: backpressure.WithApplication(context.Background(), app),
+		requests: limit(c.Limits.Requests), readAhead: limit(s.readAhead), scriptContext: scriptContext,
 		keyspace: keyspace.Keyspace{
 			Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead,
 		},
-		execution: executor.Config{
-			Databases: c.Databases, Quota: policy,
-			Coordinator: coordinator, Store: store, Internal: c.Coordinator, MaxValue: c.MaxValue,
-			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall},
+		pipeline: pipeline.Config{
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
-			IsMemberDown: c.IsMemberDown, Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: limit(s.decoding),
+			Inspect: coordinator.Inspect, Metrics: c.Metrics,
+		},
+		ordinary: executor.Config{
+			Coordinator: coordinator, Store: store, Internal: c.Coordinator, Clock: clock, MaxValue: c.MaxValue,
+			IsMemberDown: c.IsMemberDown, OnPanic: s.logPanic, Decoding: limit(s.decoding),
 			Cache: s.decoded, Groups: new(executor.Groups), OnCollection: c.OnCollection,
+		},
+		atomic: atomicrun.Config{
+			Databases: c.Databases, Policy: policy, Store: store, Clock: clock, MaxValue: c.MaxValue,
+			ScriptContext: scriptContext,
 		},
 	}
 	if c.KeyEvents != nil {
-		v.execution.OnRename = c.KeyEvents.AnnounceRename
+		v.ordinary.OnRename = c.KeyEvents.AnnounceRename
 	}
 	return v
 }

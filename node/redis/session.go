@@ -9,9 +9,11 @@ import (
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/replication"
@@ -28,12 +30,17 @@ type session struct {
 	server   *Server
 	raw      *clientconn.Conn
 	conn     *transport.Conn
-	executor *executor.Executor
+	pipeline *pipeline.Pipeline
 	env      command.Env
+
+	// database points to one of the other two fields. Only that one can have pending commands.
+	database database
+	ordinary ordinaryDatabase
+	atomic   atomicDatabase
 
 	client    command.Client
 	published atomic.Pointer[command.Client] // a copy of client for other connections
-	selected  *keyspace.Database             // cached, see database
+	selected  *keyspace.Database             // cached, see names
 	token     string
 	view      *view // of client.Grant
 
@@ -56,10 +63,8 @@ type session struct {
 
 	blocked *blockedCall // the command that starts the next batch, or nil
 
-	isInScript  bool // a script is running without atomicity
 	transaction transaction
 	calls       []*call // commands whose replies are pending, in order
-	cachedCall  call    // reused by replyFromCache, which allocates nothing
 	flushes     uint64  // FLUSHDB and FLUSHALL calls, see writeCount
 	batchStart  uint64  // writeCount at the start of the batch
 
@@ -73,7 +78,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	grant := server.grantOf("")
 	view := server.views.For(grant)
 	s := &session{
-		server: server, raw: raw, executor: executor.New(&view.execution, raw),
+		server: server, raw: raw, pipeline: pipeline.New(raw, server.config.MaxValue),
 		client: command.Client{
 			ID: id, Addr: raw.RemoteAddr().String(), LocalAddr: raw.LocalAddr().String(), Connected: time.Now(),
 			Settings: defaultSettings,
@@ -82,6 +87,12 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	}
 	s.conn = transport.New(raw, limits, &s.requests, &s.readAhead)
 	s.transaction = transaction{session: s, memory: s.requests.NewReservation()}
+	s.ordinary.session = s
+	s.ordinary.executor = executor.Executor{Pipeline: s.pipeline, ReadLevel: replication.LevelQuorum}
+	s.atomic.session = s
+	s.atomic.executor = atomicrun.Executor{Pipeline: s.pipeline, Env: &s.env, OnDelivered: s.conn.OnDelivered}
+	s.database = &s.ordinary
+	s.outbox.session = s
 	s.sentinel = sentinelSession{session: s}
 	s.subscriptions.session = s
 	s.tracker.session = s
@@ -122,11 +133,11 @@ func (s *session) release() {
 	s.subscriptions.closeMessages()
 	s.tracker.close()
 	s.transaction.reset()
-	s.executor.EndBatch()
+	s.pipeline.EndBatch()
 }
 
-// database returns the selected database at the connection's consistency level.
-func (s *session) database() *keyspace.Database {
+// names returns the key names of the selected database, at the connection's consistency level.
+func (s *session) names() *keyspace.Database {
 	isCurrent := s.selected.Number == s.client.Database && s.selected.Level == s.readLevel()
 	if !isCurrent || s.selected.Keyspace != &s.view.keyspace {
 		s.selected = s.view.keyspace.Database(s.client.Database, s.readLevel())
@@ -142,7 +153,7 @@ func (s *session) readLevel() replication.Level {
 }
 
 // writeCount increases whenever a command of this connection may have written or published.
-func (s *session) writeCount() uint64 { return s.executor.WriteCount() + s.flushes + s.outbox.sent }
+func (s *session) writeCount() uint64 { return s.pipeline.WriteCount() + s.flushes + s.outbox.sent }
 
 // Reset implements command.Session.
 func (s *session) Reset() {
@@ -157,13 +168,10 @@ func (s *session) Reset() {
 func (s *session) Quit() { s.conn.CloseAfterReplies() }
 
 // Database implements command.Session.
-func (s *session) Database() command.Database { return listing{s.database(), s} }
-
-// IsAtomic implements command.Session.
-func (s *session) IsAtomic() (bool, error) { return s.isAtomic() }
+func (s *session) Database() command.Database { return listing{s.names(), s} }
 
 // ReserveReply implements command.Session.
-func (s *session) ReserveReply(n int64) error { return s.executor.ReserveReply(n) }
+func (s *session) ReserveReply(n int64) error { return s.pipeline.Replies.ReserveMore(n) }
 
 // AwaitCopies implements command.Session.
 func (s *session) AwaitCopies(need int, timeout time.Duration) int {
@@ -171,7 +179,7 @@ func (s *session) AwaitCopies(need int, timeout time.Duration) int {
 	defer cancel()
 	ctx, stop := s.untilClientLeaves(ctx)
 	defer stop()
-	if copies := s.executor.AwaitCopies(ctx, need); copies > 0 {
+	if copies := s.pipeline.AwaitCopies(ctx, need); copies > 0 {
 		return copies
 	}
 	return max(1, s.server.config.Members()) // there is no write to wait for
@@ -179,14 +187,14 @@ func (s *session) AwaitCopies(need int, timeout time.Duration) int {
 
 // Flush implements command.Session. A flush can take minutes, so it stops if the connection drains.
 func (s *session) Flush(all bool) error {
-	ctx, err := s.executor.BeginWrite()
+	ctx, err := s.pipeline.BeginWrite()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.draining, func() { time.AfterFunc(flushGrace, cancel) })()
-	flush := s.database().Flush
+	flush := s.names().Flush
 	if all {
 		flush = s.view.keyspace.FlushAll
 	}

@@ -54,7 +54,7 @@ func (t *tracker) noteCommand(cmd *command.Command, args [][]byte) {
 	}
 	names, _ := cmd.Keys(args) // the command reports invalid arguments
 	for _, name := range names {
-		switch key, err := t.session.database().Key(name); {
+		switch key, err := t.session.names().Key(name); {
 		case err != nil: // the command fails too
 		case cmd.Flags&command.Write != 0:
 			// This node may apply the write after the reply, but the client must read its own writes.

@@ -3,11 +3,9 @@ package redis
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
-	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -51,8 +49,6 @@ type queuedCommand struct {
 	*command.Command
 	args [][]byte
 }
-
-func (q queuedCommand) isBarrier() bool { return q.Barrier }
 
 func (t *transaction) isOpen() bool { return t.queue != nil }
 
@@ -103,6 +99,18 @@ func (t *transaction) enqueue(cmd *command.Command, args [][]byte) error {
 	return nil
 }
 
+// keepArgs returns a copy of args that stays valid after the batch.
+func keepArgs(args [][]byte) [][]byte {
+	kept := make([][]byte, len(args))
+	for i, arg := range args {
+		kept[i] = arg
+		if len(arg) <= resp.SmallWord {
+			kept[i] = bytes.Clone(arg) // it points into the read buffer
+		}
+	}
+	return kept
+}
+
 // Multi implements command.Transaction.
 func (t *transaction) Multi() resp.Reply {
 	if t.isOpen() {
@@ -122,9 +130,7 @@ func (t *transaction) Discard() resp.Reply {
 	return resp.OK
 }
 
-// Exec implements command.Transaction. In an ordinary database, commands run in order, and consecutive
-// commands on one key are atomic. After WATCH the client relies on full atomicity, so all commands must then
-// concern the watched key.
+// Exec implements command.Transaction.
 func (t *transaction) Exec() resp.Reply {
 	if !t.isOpen() {
 		return resp.Errorf("ERR EXEC without MULTI")
@@ -142,33 +148,16 @@ func (t *transaction) Exec() resp.Reply {
 }
 
 func (t *transaction) exec(commands []queuedCommand) resp.Reply {
-	barrier := slices.IndexFunc(commands, queuedCommand.isBarrier)
-	switch isAtomic, err := t.session.isAtomic(); {
-	case t.queue.poisoned:
+	if t.queue.poisoned {
 		return resp.Errorf("EXECABORT Transaction discarded because of previous errors.")
-	case t.unguarded != "":
+	}
+	if t.unguarded != "" {
 		return errUnguarded.Reply()
-	case err != nil:
+	}
+	if err := t.session.chooseDatabase(); err != nil {
 		return errreply.ForRead(err)
-	case isAtomic:
-		return t.execAtomic()
-	case t.watches.keys != nil:
-		return atomicrun.ErrOtherDatabase.Reply()
-	case t.watch != nil && barrier >= 0:
-		return resp.Errorf(
-			"%s after WATCH, a transaction may only contain commands on the watched key, which excludes %s.%s",
-			command.CodeCrossSlot, commands[barrier].Name, command.AtomicAdvice)
 	}
-	writesBefore := t.session.writeCount()
-	calls, outcome := t.run(commands)
-	mayHaveWritten := t.session.writeCount() != writesBefore
-	switch {
-	case outcome.Aborted:
-		return resp.Reply{Kind: resp.NullArray}
-	case outcome.Failure.Kind == resp.Error && barrier < 0 && (outcome.Tasks == 1 || !mayHaveWritten):
-		return outcome.Failure // it applies to the whole transaction
-	}
-	return t.collectReplies(calls, mayHaveWritten)
+	return t.session.database.Exec(commands)
 }
 
 // collectReplies returns the reply to EXEC.
@@ -187,28 +176,6 @@ func (t *transaction) collectReplies(calls []*call, mayHaveWritten bool) resp.Re
 	return resp.List(replies...)
 }
 
-// run executes the queued commands.
-func (t *transaction) run(commands []queuedCommand) ([]*call, executor.Outcome) {
-	e := t.session.executor
-	e.BeginTransaction(t.watch)
-	calls := make([]*call, len(commands))
-	for i, q := range commands {
-		if q.Barrier {
-			e.Run()
-		}
-		if q.Barrier && e.HasTransactionFailed() {
-			calls[i] = &call{name: q.Name, database: t.session.client.Database, reply: executor.ErrSkipped.Reply()}
-		} else if err := t.session.authorize(q.Role); err != nil { // an earlier command may have been AUTH
-			calls[i] = &call{name: q.Name, database: t.session.client.Database, reply: errreply.ForRead(err)}
-		} else {
-			calls[i] = t.session.start(q.Command, q.args)
-		}
-	}
-	outcome := e.EndTransaction()
-	t.session.finishOutbox(outcome)
-	return calls, outcome
-}
-
 // Watch implements command.Transaction.
 func (t *transaction) Watch(names [][]byte) resp.Reply {
 	if t.isOpen() {
@@ -216,35 +183,11 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
 	}
 	t.names = t.names.With(names...)
-	if isAtomic, err := t.session.isAtomic(); err != nil {
+	if err := t.session.chooseDatabase(); err != nil {
 		t.unguarded = severalKeys
 		return errreply.ForRead(err)
-	} else if isAtomic {
-		return t.names.AddTo(t.watchAtomic(names))
 	}
-	key, err := t.session.database().Key(names[0])
-	isOther := func(name []byte) bool { return !bytes.Equal(name, names[0]) }
-	switch {
-	case err != nil:
-		key = severalKeys
-	case slices.ContainsFunc(names, isOther), t.watch != nil && t.watch.Key != key:
-		key = severalKeys
-		err = command.ErrCrossSlot
-	case t.watch == nil: // otherwise the first WATCH counts
-		t.watch, err = t.session.executor.Watch(key)
-	}
-	if err == nil {
-		if t.unguarded == key {
-			t.unguarded = "" // the client has retried the WATCH that failed
-		}
-		return resp.OK
-	}
-	// The client may not read this reply before it sends EXEC, which must not run unguarded.
-	if t.unguarded != "" && t.unguarded != key {
-		key = severalKeys
-	}
-	t.unguarded = key
-	return t.names.AddTo(errreply.ForRead(err))
+	return t.names.AddTo(t.session.database.Watch(names))
 }
 
 // Unwatch implements command.Transaction.

@@ -7,6 +7,10 @@
 // therefore needs no checks of its own, and a new one is confined like all others. Unrestricted
 // tokens use the same types, so every operation of a client passes through this package.
 //
+// The Redis commands of an atomic database run as transactions instead of calls of a Coordinator. Each
+// transaction carries the Policy, which atomicdb.Tx consults for every key, for the size limit and for
+// the sampling of keys.
+//
 // # Writes
 //
 // Values are written through three methods: [Coordinator.Write] for one key, [Coordinator.WriteAll]

@@ -28,6 +28,9 @@ const (
 //
 // The zero value is ready to use, and a nil *HotKeys counts nothing. It is safe for concurrent use.
 type HotKeys struct {
+	// SamplesAll makes every operation a sample, so that tests are deterministic. It must be set before the first.
+	SamplesAll bool
+
 	mu      sync.Mutex // guards minutes
 	minutes [hotKeyMinutes]minuteCounts
 }
@@ -46,7 +49,7 @@ type keyCounts struct {
 
 // count counts a read or write of key with a probability of 1/sampleOneIn.
 func (h *HotKeys) count(key string, isWrite bool) {
-	if h != nil && rand.Uint32()%sampleOneIn == 0 {
+	if h != nil && (h.SamplesAll || rand.Uint32()%sampleOneIn == 0) {
 		h.addSample(key, isWrite)
 	}
 }

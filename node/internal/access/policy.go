@@ -113,5 +113,5 @@ func (v *Views[V]) For(grant token.Grant) V {
 	return view
 }
 
-// CountKey counts an operation for the busiest keys. Only the commands of atomic databases need to call it.
+// CountKey counts an operation for the busiest keys. The transactions of atomic databases call it.
 func (p *Policy) CountKey(key string, isWrite bool) { p.hotKeys.count(key, isWrite) }

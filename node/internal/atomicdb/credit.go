@@ -28,7 +28,7 @@ type creditOwner struct {
 
 // CreditPop adds to the credit of the transaction's scope, because the transaction has popped a job.
 func (tx *Tx) CreditPop() {
-	if tx.transaction.Quota != nil {
+	if tx.transaction.Policy != nil {
 		c := tx.credit()
 		c.bytes = min(c.bytes+tx.readBytes+popCredit, tx.round.maxWrite)
 		c.poppedAt = tx.round.began
@@ -41,7 +41,7 @@ func (tx *Tx) NotePush() { tx.isPush = true }
 
 // spendCredit deducts the growth of the transaction from the credit, and reports whether that was possible.
 func (tx *Tx) spendCredit() bool {
-	if tx.isPush || tx.transaction.Quota == nil {
+	if tx.isPush || tx.transaction.Policy == nil {
 		return false
 	}
 	c := tx.credit()
@@ -56,7 +56,7 @@ func (tx *Tx) spendCredit() bool {
 // credit returns the pass's copy of the credit of the transaction's scope.
 func (tx *Tx) credit() *credit {
 	r := tx.round
-	prefix, _ := tx.transaction.Quota.Scope()
+	prefix, _ := tx.transaction.Policy.Scope()
 	for _, c := range r.credits {
 		if c.owner.prefix == prefix {
 			return c

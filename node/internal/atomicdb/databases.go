@@ -129,8 +129,9 @@ type Transaction struct {
 	Run func(tx *Tx) error
 	// ReadOnly is a hint that Run does not write.
 	ReadOnly bool
-	// Quota, unless nil, limits the disk space of the transaction.
-	Quota Quota
+	// Policy confines the transaction of a client. It is nil if the caller has applied it already, as the callers of
+	// Router have.
+	Policy Policy
 
 	// Err is nil if the transaction has taken effect. Otherwise it has not, unless Err is a
 	// *replication.QuorumError with WrittenUnknown.
@@ -148,6 +149,8 @@ type Transaction struct {
 	settles bool
 	// hasWaited is set once it has waited for a value to expire on all members.
 	hasWaited bool
+	// isCounted is set once its keys have been sampled.
+	isCounted bool
 }
 
 // Do runs one transaction, and returns its error.

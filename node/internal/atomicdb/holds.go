@@ -46,6 +46,7 @@ func (l *lane) heldKey(id HoldID) string { return fmt.Sprintf("%s%s%016x", heldP
 // Hold keeps elements that the transaction has popped from key, whose expiry time was ends. Unless the caller
 // releases the hold within HoldTime, some node passes them to Config.Redeliver.
 func (tx *Tx) Hold(key string, elements []byte, ends int64) HoldID {
+	tx.authorize(Policy.CheckWrite, key)
 	r := tx.round
 	if len(r.next.holds) >= maxHolds {
 		tx.Abort(errContended)
@@ -65,6 +66,11 @@ func (tx *Tx) Hold(key string, elements []byte, ends int64) HoldID {
 
 // DropHolds discards the held elements of a key that a client has deleted or replaced.
 func (tx *Tx) DropHolds(key string) {
+	tx.authorize(Policy.CheckWrite, key)
+	tx.dropHolds(key)
+}
+
+func (tx *Tx) dropHolds(key string) {
 	if tx.removeHolds(func(held hold) bool { return held.key == key }) {
 		tx.changesHead = true
 	}
@@ -73,6 +79,7 @@ func (tx *Tx) DropHolds(key string) {
 // DropHoldsWithin discards the held elements of the keys that start with prefix and sort after the key after.
 // A listing does not find the keys that pops have emptied.
 func (tx *Tx) DropHoldsWithin(prefix, after string) {
+	tx.authorize(checkFlush, prefix)
 	if tx.removeHolds(func(held hold) bool { return strings.HasPrefix(held.key, prefix) && held.key > after }) {
 		tx.changesHead = true
 	}

@@ -26,8 +26,8 @@ func (n *backupNode) Confirm(ctx context.Context, known []replication.KeyVersion
 }
 
 // run runs a transaction under quota, which may be nil.
-func (n *backupNode) run(quota Quota, f func(*Tx)) error {
-	return n.d.do(n.t.Context(), 9, &Transaction{Quota: quota, Run: func(tx *Tx) error {
+func (n *backupNode) run(quota Policy, f func(*Tx)) error {
+	return n.d.do(n.t.Context(), 9, &Transaction{Policy: quota, Run: func(tx *Tx) error {
 		f(tx)
 		return nil
 	}})
@@ -93,6 +93,11 @@ type fakeQuota struct {
 	free   int64
 }
 
+func (fakeQuota) CheckRead(string) error                    { return nil }
+func (fakeQuota) CheckWrite(string) error                   { return nil }
+func (fakeQuota) NarrowWrite(prefix string) (string, error) { return prefix, nil }
+func (fakeQuota) CountKey(string, bool)                     {}
+
 func (q fakeQuota) Scope() (string, bool) { return q.prefix, true }
 
 func (q fakeQuota) CheckGrowth(_, unstored int64, isRemoval bool) error {
@@ -113,7 +118,7 @@ func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
 		n.must(n.set("x", "b1", "b2", "b3"))
 		var batch []*Transaction
 		for _, key := range []string{"9/a1", "9/c1", "9/a2", "9/a3"} {
-			batch = append(batch, &Transaction{Quota: fakeQuota{key[:3], 8192}, Run: func(tx *Tx) error {
+			batch = append(batch, &Transaction{Policy: fakeQuota{key[:3], 8192}, Run: func(tx *Tx) error {
 				putBytes(key, 1)(tx)
 				return nil
 			}})

@@ -150,6 +150,7 @@ func (r *round) confirm() (isCurrent bool, _ error) {
 // List returns a page of the keys in span, which must be within the database. The entries have only their
 // keys, and there may be more than span.Limit. Each call takes a round trip.
 func (tx *Tx) List(span replication.Span) replication.Listing {
+	tx.authorize(Policy.CheckRead, span.Prefix)
 	r := tx.round
 	page, err := r.cfg.Coordinator.ListStored(r.attempt.ctx, span, replication.LevelQuorum)
 	if err != nil {

@@ -220,6 +220,7 @@ func (r *round) runTransaction(t *Transaction) error {
 	}
 	tx := r.begin(t)
 	t.Err = tx.Catch(func() error { return t.Run(tx) })
+	tx.countKeys()
 	if t.Err == nil {
 		t.Err = tx.checkSpace()
 	}

@@ -11,12 +11,6 @@ import (
 // also writes a lock, a result and an event.
 const maxRemovalGrowth = 256 << 10
 
-// Quota is the size limit of a token. See access.Policy.
-type Quota interface {
-	CheckGrowth(growth, unstored int64, isRemoval bool) error
-	Scope() (prefix string, isLimited bool)
-}
-
 // NoteRemoval records that the transaction has removed a member of a collection. It may then use a little
 // space even if the disk, the quota or the index is full, so that workers can drain a queue.
 //
@@ -68,10 +62,10 @@ func (tx *Tx) admit(isRemoval bool) error {
 	if err := r.cfg.Coordinator.Writable(); err != nil && !fitsHeadroom && isOutOfSpace(err) {
 		return err
 	}
-	if t.Quota == nil {
+	if t.Policy == nil {
 		return nil
 	}
-	return t.Quota.CheckGrowth(tx.growth, tx.unstoredGrowth(), isRemoval)
+	return t.Policy.CheckGrowth(tx.growth, tx.unstoredGrowth(), isRemoval)
 }
 
 // scopeGrowth is the disk space that the entries and the writes of a pass add to the keys with a prefix.
@@ -89,7 +83,7 @@ func (s *scopeGrowth) count(key string, growth int64) {
 // unstoredGrowth returns the disk space that earlier transactions will add to the scope of the quota.
 func (tx *Tx) unstoredGrowth() int64 {
 	r := tx.round
-	prefix, isLimited := tx.transaction.Quota.Scope()
+	prefix, isLimited := tx.transaction.Policy.Scope()
 	if !isLimited || len(prefix) <= len(r.prefix) {
 		return r.growth
 	}

@@ -40,8 +40,8 @@ func (v *Value) Encode() []byte {
 	return v.Bytes
 }
 
-// Tx is one run of a transaction. Its methods abort the transaction with a panic if it exceeds a limit or a
-// record cannot be read. All keys must belong to the database.
+// Tx is one run of a transaction. Its methods abort the transaction with a panic if it exceeds a limit or the
+// scope of its policy, or if a record cannot be read. All keys must belong to the database.
 type Tx struct {
 	round       *round
 	transaction *Transaction
@@ -71,6 +71,7 @@ func (r *round) begin(t *Transaction) *Tx {
 // Get returns the value of a key. The caller may set Decoded. If it modifies the decoded value, it must call
 // Put.
 func (tx *Tx) Get(key string) *Value {
+	tx.authorize(Policy.CheckRead, key)
 	it := tx.load(key)
 	if it.Ends == 0 {
 		return &it.Value
@@ -80,7 +81,7 @@ func (tx *Tx) Get(key string) *Value {
 	case tx.now.CanExpire(it.Ends):
 		tx.write(it, Value{})
 		it.cause = version.ByExpiry
-		tx.DropHolds(key)
+		tx.dropHolds(key)
 	case tx.now.IsExpired(it.Ends) && !tx.transaction.hasWaited:
 		// The clocks of other members may not have reached the expiry time.
 		tx.Abort(postponement(max(time.Millisecond, tx.now.ExpiryWait(it.Ends))))
@@ -96,6 +97,7 @@ func (tx *Tx) requireTime() {
 
 // Put replaces the value of a key, or deletes the key if v does not exist.
 func (tx *Tx) Put(key string, v Value) {
+	tx.authorize(Policy.CheckWrite, key)
 	if v.Ends != 0 {
 		tx.requireTime()
 	}
@@ -226,11 +228,15 @@ func (tx *Tx) control() *control {
 func (tx *Tx) Settings() Settings { return tx.round.next.Settings }
 
 // Len returns the number of keys. An expired value counts until it has been deleted.
-func (tx *Tx) Len() int64 { return tx.round.next.Keys }
+func (tx *Tx) Len() int64 {
+	tx.authorize(Policy.CheckRead, tx.round.prefix)
+	return tx.round.next.Keys
+}
 
 // Flush deletes all keys in constant time. Their records are removed in the background.
 func (tx *Tx) Flush() {
 	r := tx.round
+	tx.authorize(checkFlush, r.prefix)
 	// Entries get tombstones, because their write-backs could arrive after the records have been listed.
 	for key, e := range r.base.entries {
 		if !e.isDeleted {

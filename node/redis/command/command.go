@@ -161,6 +161,9 @@ func CountedKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return args[3 : 3+n], resp.Reply{}
 }
 
+// AccessesKeys reports whether the command reads, lists or changes keys.
+func (c *Command) AccessesKeys() bool { return c.Flags&(ReadOnly|Write|MovableKeys) != 0 }
+
 // listsKeys reports whether the command reads a whole database, as SCAN does.
 func (c *Command) listsKeys() bool { return c.Handle != nil && c.Flags&ReadOnly != 0 }
 

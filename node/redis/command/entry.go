@@ -2,8 +2,10 @@ package command
 
 import (
 	"time"
+	"unicode/utf8"
 
 	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -17,7 +19,7 @@ type Entry struct {
 	Exists bool
 	// Type is the Redis type that ContentType implies.
 	Type collection.Type
-	// ContentType is empty after a command has written a string. The caller then chooses one.
+	// ContentType is empty after a command has written a string. The caller then uses ContentTypeOf.
 	ContentType string
 	// Value is never modified in place. A command that changes the value assigns a new slice, so the
 	// caller may pass the bytes of a record and replies may share them. After a change to a
@@ -36,6 +38,14 @@ type Entry struct {
 	Pages collection.Pages
 
 	members *members // nil until a command needs them
+}
+
+// ContentTypeOf returns the content type for a string that a command has written.
+func ContentTypeOf(value []byte) string {
+	if utf8.Valid(value) {
+		return wire.PlainText
+	}
+	return "application/octet-stream"
 }
 
 // set stores a string. A zero expiry means no TTL.

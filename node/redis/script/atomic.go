@@ -34,11 +34,12 @@ func (c *Call) RunAtomic(ctx context.Context, maxValue int64, execute ExecuteAto
 	reply, err := s.run(ctx)
 	c.linesLogged = max(c.linesLogged, s.logLines)
 	c.Messages = s.messages
-	switch {
-	case s.atomic.err != nil:
+	if s.atomic.err != nil {
 		return reply, s.atomic.err
-	case err != nil:
-		return reply, errreply.Error(c.engine.abortReply(c.script, err, nothingWritten).Text)
+	}
+	if err != nil {
+		reply = s.finalReply(reply, err)
+		return reply, errreply.Limit{Text: errreply.Error(reply.Text), Lacks: reply.Lacks}
 	}
 	s.noteMissing(reply.Lacks)
 	return reply.Lacking(s.lacks), nil

@@ -15,13 +15,13 @@ import (
 // session is the command.Session for commands on the whole database. It replaces the methods that access keys.
 type session struct {
 	command.Session
-	runner *Runner
+	runner *runner
 	cmd    *command.Command
 }
 
 // Database implements command.Session.
 func (s session) Database() command.Database {
-	return database{s.runner.Names.ListedBy(lister{s.runner}), s.runner}
+	return database{s.runner.names.ListedBy(lister{s.runner}), s.runner}
 }
 
 // ReserveReply implements command.Session. The transaction limits what a listing reads.
@@ -31,7 +31,7 @@ func (session) ReserveReply(int64) error { return nil }
 func (s session) ReadEach(names [][]byte, apply command.ApplyFunc) []resp.Reply {
 	replies := make([]resp.Reply, len(names))
 	for i, name := range names {
-		if key, err := s.runner.Names.Key(name); err != nil {
+		if key, err := s.runner.names.Key(name); err != nil {
 			replies[i] = errreply.ForRead(err)
 		} else {
 			replies[i] = s.runner.apply(s.cmd, key, apply, [][]byte{nil, name})
@@ -43,22 +43,22 @@ func (s session) ReadEach(names [][]byte, apply command.ApplyFunc) []resp.Reply 
 // Flush implements command.Session.
 func (s session) Flush(all bool) error {
 	r := s.runner
-	prefix, err := r.Policy.NarrowWrite(atomicdb.Prefix(r.Names.Number))
+	prefix, err := r.Policy.NarrowWrite(atomicdb.Prefix(r.names.Number))
 	switch {
 	case err != nil:
 		return err
-	case all && r.Policy.Grant.Database() != r.Names.Number:
+	case all && r.Policy.Grant.Database() != r.names.Number:
 		return ErrOtherDatabase
 	case r.reachesAll():
-		r.Tx.Flush()
+		r.tx.Flush()
 		return nil
 	}
-	r.Tx.DropHoldsWithin(prefix, "")
+	r.tx.DropHoldsWithin(prefix, "")
 	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
 	for {
-		page := r.Tx.List(span)
+		page := r.tx.List(span)
 		for _, e := range page.Keys {
-			r.Tx.Delete(e.Key)
+			r.tx.Delete(e.Key)
 		}
 		span.After = page.Next
 		if page.Next == "" {
@@ -67,10 +67,10 @@ func (s session) Flush(all bool) error {
 	}
 }
 
-func (r *Runner) reachesAll() bool { return r.Policy.Grant.Reaches(atomicdb.Prefix(r.Names.Number)) }
+func (r *runner) reachesAll() bool { return r.Policy.Grant.Reaches(atomicdb.Prefix(r.names.Number)) }
 
 // lister implements keyspace.Lister.
-type lister struct{ *Runner }
+type lister struct{ *runner }
 
 // List implements keyspace.Lister.
 func (l lister) List(
@@ -80,7 +80,7 @@ func (l lister) List(
 		err = span.Valid()
 	}
 	if err == nil {
-		page = l.Tx.List(span)
+		page = l.tx.List(span)
 	}
 	return page, replication.Receipt{}, err
 }
@@ -88,21 +88,21 @@ func (l lister) List(
 // database implements command.Database.
 type database struct {
 	*keyspace.Database
-	runner *Runner
+	runner *runner
 }
 
 // Size implements command.Database. For a part of the database, it counts the records of this node.
 func (d database) Size() (int64, error) {
 	if d.runner.reachesAll() {
-		return d.runner.Tx.Len(), nil
+		return d.runner.tx.Len(), nil
 	}
 	return d.Database.Size()
 }
 
 // RandomKey implements command.Database. In a large database, this node's records are a good sample.
 func (d database) RandomKey() ([]byte, error) {
-	if name, _ := d.Database.RandomKey(); name != nil && d.runner.Tx.Len() > replication.MaxSpan {
-		if key, err := d.Key(name); err == nil && d.runner.Tx.Get(key).Exists {
+	if name, _ := d.Database.RandomKey(); name != nil && d.runner.tx.Len() > replication.MaxSpan {
+		if key, err := d.Key(name); err == nil && d.runner.tx.Get(key).Exists {
 			return name, nil
 		}
 	}

@@ -1,4 +1,7 @@
-// Package atomicrun executes Redis commands inside a transaction of an atomic database.
+// Package atomicrun executes Redis commands in an atomic database.
+//
+// An [Executor] makes one atomicdb.Transaction of each command, script or MULTI block, and submits the transactions
+// of a pipeline together. Each carries the policy of its token, so no handler can leave its scope.
 //
 // It uses the same handlers as package executor does for ordinary databases. The steps and sequences into
 // which package command splits a command on several keys are atomic here, because they share one transaction.

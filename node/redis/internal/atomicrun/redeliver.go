@@ -11,28 +11,25 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// CreditPop lets the client record the job that the last command has popped, even if space has run out.
-func (r *Runner) CreditPop(cmd *command.Command) {
-	if r.changedKey != "" && cmd.Has(command.Pops) {
-		r.Tx.CreditPop()
+// finishPop is called after a command that is a transaction of its own. If that has popped a job, it lets the
+// client record the job even if space has run out, and holds the elements if the database redelivers them.
+//
+// A hold is the command that adds the elements again, without its key. Each argument is preceded by its length.
+func (r *runner) finishPop(c *Call, reply resp.Reply) {
+	if r.changedKey == "" {
+		return
 	}
-}
-
-// Hold holds the elements that the last command has popped, if the database redelivers them. It returns 0
-// otherwise. A hold is the command that adds the elements again, without its key. Each argument is preceded
-// by its length.
-func (r *Runner) Hold(cmd *command.Command, args [][]byte, reply resp.Reply) atomicdb.HoldID {
-	if r.changedKey == "" || !r.Tx.Settings().Redeliver {
-		return 0
+	if c.Command.Has(command.Pops) {
+		r.tx.CreditPop()
+	}
+	if c.Command.Undo == nil || !r.tx.Settings().Redeliver {
+		return
 	}
 	var encoded []byte
-	for _, arg := range cmd.UndoPop(args, reply) {
+	for _, arg := range c.Command.UndoPop(c.Args, reply) {
 		encoded = append(binary.AppendUvarint(encoded, uint64(len(arg))), arg...)
 	}
-	if encoded == nil {
-		return 0
-	}
-	return r.Tx.Hold(r.changedKey, encoded, r.changedEnds)
+	r.held = r.tx.Hold(r.changedKey, encoded, r.changedEnds)
 }
 
 var errBadHold = errors.New("the held elements of a pop are invalid")
@@ -56,7 +53,7 @@ func Redeliver(tx *atomicdb.Tx, key string, encoded []byte, ends int64) error {
 		return errBadHold
 	}
 	existed := tx.Get(key).Exists
-	(&Runner{Tx: tx}).apply(cmd, key, cmd.Apply, slices.Insert(args, 1, []byte(key)))
+	(&runner{Config: new(Config), tx: tx}).apply(cmd, key, cmd.Apply, slices.Insert(args, 1, []byte(key)))
 	if v := *tx.Get(key); !existed && v.Exists {
 		v.Ends = ends
 		tx.Put(key, v)

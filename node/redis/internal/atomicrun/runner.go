@@ -2,16 +2,13 @@ package atomicrun
 
 import (
 	"bytes"
-	"unicode/utf8"
 
-	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/collection"
-	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
-	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -19,61 +16,73 @@ import (
 const ErrOtherDatabase = errreply.Error(command.CodeCrossSlot + " a command or transaction in an atomic database " +
 	"cannot use another database; select each database in turn, outside MULTI and WATCH")
 
-// Runner executes the commands of one run of a transaction. Their arguments must never be modified
-// afterwards, because values keep them.
-type Runner struct {
-	Tx       *atomicdb.Tx
-	Names    *keyspace.Database
-	Policy   *access.Policy
-	Env      *command.Env
-	Now      executor.Instant
-	MaxValue int64
+// runner executes the commands of one run of a transaction.
+type runner struct {
+	*Config
+	tx    *atomicdb.Tx
+	names *keyspace.Database
+	env   *command.Env
+	now   command.Instant
 
-	// Found and Missing count the steps whose key existed and did not exist.
-	Found, Missing uint32
-
+	trace *pipeline.Trace // of the running call, or nil
+	held  atomicdb.HoldID
 	// changedKey is the last key that was written, and changedEnds its expiry time before that.
 	changedKey  string
 	changedEnds int64
 }
 
-// Executes reports whether a command accesses keys, and therefore belongs in the transaction.
-func Executes(cmd *command.Command) bool {
-	return cmd.Apply != nil || cmd.Plan != nil || cmd.Handle != nil && cmd.Flags&(command.ReadOnly|command.Write) != 0
+// run runs a command or script. An error aborts the transaction.
+func (c *Call) run(r *runner) (resp.Reply, error) {
+	r.trace = c.Trace
+	r.trace.Found = 0 // an earlier run may have counted
+	r.trace.Missing = 0
+	if c.Script != nil {
+		return c.Script.RunAtomic(r.ScriptContext, r.MaxValue, r.tryExecute)
+	}
+	return r.execute(c.Command, c.Args), nil
 }
 
-// Execute executes a valid command other than a script or PUBLISH. A blocking command does not block.
-func (r *Runner) Execute(cmd *command.Command, args [][]byte) resp.Reply {
+// runAlone is run for a command that is a transaction of its own.
+func (c *Call) runAlone(r *runner) (resp.Reply, error) {
+	reply, err := c.run(r)
+	if err == nil {
+		r.finishPop(c, reply)
+	}
+	return reply, err
+}
+
+// execute executes a valid command other than a script or PUBLISH. A blocking command does not block.
+func (r *runner) execute(cmd *command.Command, args [][]byte) resp.Reply {
 	switch {
 	case cmd.Apply != nil && len(args) <= cmd.KeyArgs.First:
-		return cmd.Apply(&command.Entry{MaxValue: r.MaxValue}, args, r.Now.Wall)
+		return cmd.Apply(&command.Entry{MaxValue: r.MaxValue}, args, r.now.Wall)
 	case cmd.Apply != nil:
-		key, err := r.Names.Key(args[cmd.KeyArgs.First])
+		key, err := r.names.Key(args[cmd.KeyArgs.First])
 		if err != nil {
 			return r.checkLimits(errreply.ForRead(err))
 		}
 		return r.apply(cmd, key, cmd.Apply, args)
 	case cmd.Plan != nil:
-		return r.ExecutePlan(cmd, args, cmd.Plan(nil, args))
+		return r.executePlan(cmd, args, cmd.Plan(nil, args))
 	case cmd.Keyless != nil:
-		return cmd.Keyless(args, r.Now.Wall)
+		return cmd.Keyless(args, r.now.Wall)
 	}
-	env := *r.Env
+	env := *r.env
 	env.Session = session{env.Session, r, cmd}
 	return cmd.Handle(&env, args)
 }
 
-// TryExecute is Execute for a script. It returns the error that has aborted the transaction, if any.
-func (r *Runner) TryExecute(cmd *command.Command, args [][]byte) (reply resp.Reply, err error) {
-	err = r.Tx.Catch(func() error {
-		reply = r.Execute(cmd, args)
+// tryExecute is execute for a script. It returns the error that has aborted the transaction, if any.
+func (r *runner) tryExecute(cmd *command.Command, args [][]byte) (reply resp.Reply, err error) {
+	err = r.tx.Catch(func() error {
+		reply = r.execute(cmd, args)
 		return nil
 	})
 	return reply, err
 }
 
-// ExecutePlan is Execute for a command that has been planned.
-func (r *Runner) ExecutePlan(cmd *command.Command, args [][]byte, plan command.Plan) resp.Reply {
+// executePlan is execute for a command that has been planned.
+func (r *runner) executePlan(cmd *command.Command, args [][]byte, plan command.Plan) resp.Reply {
 	s := sequence{r, cmd, args[0]}
 	if plan.Rename == nil && plan.Sequence == nil {
 		return s.Run(plan)
@@ -90,10 +99,10 @@ func (r *Runner) ExecutePlan(cmd *command.Command, args [][]byte, plan command.P
 }
 
 // resolve returns the key for every step-th name, or nil and an error reply.
-func (r *Runner) resolve(names [][]byte, step int) ([]string, resp.Reply) {
+func (r *runner) resolve(names [][]byte, step int) ([]string, resp.Reply) {
 	keys := make([]string, 0, len(names)/step)
 	for i := 0; i < len(names); i += step {
-		key, err := r.Names.Key(names[i])
+		key, err := r.names.Key(names[i])
 		if err != nil {
 			return nil, r.checkLimits(errreply.ForRead(err))
 		}
@@ -103,9 +112,9 @@ func (r *Runner) resolve(names [][]byte, step int) ([]string, resp.Reply) {
 }
 
 // checkLimits returns reply, or aborts the transaction if the reply says that a limit was exceeded.
-func (r *Runner) checkLimits(reply resp.Reply) resp.Reply {
+func (r *runner) checkLimits(reply resp.Reply) resp.Reply {
 	if reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte(command.CodeTooLarge+" ")) {
-		r.Tx.Abort(errreply.Error(reply.Text))
+		r.tx.Abort(errreply.Error(reply.Text))
 	}
 	return reply
 }
@@ -120,8 +129,8 @@ func (d *decoded) Encode() []byte {
 }
 
 // apply executes one step of cmd on a key.
-func (r *Runner) apply(cmd *command.Command, key string, apply command.ApplyFunc, args [][]byte) resp.Reply {
-	v := r.Tx.Get(key)
+func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc, args [][]byte) resp.Reply {
+	v := r.tx.Get(key)
 	d, isDecoded := v.Decoded.(*decoded)
 	if !isDecoded {
 		d = &decoded{command.Entry{Exists: v.Exists, Value: v.Bytes, ContentType: v.ContentType}}
@@ -129,29 +138,27 @@ func (r *Runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	}
 	if v.Exists {
 		v.Decoded = d
-		r.Found++
-	} else {
-		r.Missing++
 	}
-	d.ExpiresAt = r.Now.ToWall(v.Ends)
+	r.trace.AddLookup(v.Exists)
+	d.ExpiresAt = r.now.ToWall(v.Ends)
 	d.MaxValue = r.MaxValue
-	d.Pages = r.Tx.Pages(key)
+	d.Pages = r.tx.Pages(key)
 	d.Changed = false
 	d.DeletedMissing = false
 	mayDecode := v.Exists && d.MemberBytes() == 0
-	growth := r.Tx.Growth()
-	reply := r.checkLimits(apply(&d.Entry, args, r.Now.Wall))
+	growth := r.tx.Growth()
+	reply := r.checkLimits(apply(&d.Entry, args, r.now.Wall))
 	if mayDecode && d.MemberBytes() > 0 {
-		r.Tx.ChargeMembers(key, d.MemberBytes())
+		r.tx.ChargeMembers(key, d.MemberBytes())
 	}
 	if cmd.HasDiscarded(&d.Entry) {
-		r.Tx.DropHolds(key)
+		r.tx.DropHolds(key)
 	}
 	if d.Changed {
 		if cmd.Has(command.Removes) {
-			r.Tx.NoteRemoval(r.Tx.Growth() - growth)
+			r.tx.NoteRemoval(r.tx.Growth() - growth)
 		} else if cmd.Has(command.Pushes) {
-			r.Tx.NotePush()
+			r.tx.NotePush()
 		}
 		r.store(key, d, v.Ends)
 	}
@@ -159,33 +166,30 @@ func (r *Runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 }
 
 // store writes a changed entry. ends is the expiry time that the key had.
-func (r *Runner) store(key string, d *decoded, ends int64) {
+func (r *runner) store(key string, d *decoded, ends int64) {
 	r.changedKey = key
 	r.changedEnds = ends
 	if !d.Exists {
-		r.Tx.Put(key, atomicdb.Value{})
+		r.tx.Put(key, atomicdb.Value{})
 		return
 	}
-	if !d.ExpiresAt.Equal(r.Now.ToWall(ends)) {
-		ends = r.Now.FromWall(d.ExpiresAt)
+	if !d.ExpiresAt.Equal(r.now.ToWall(ends)) {
+		ends = r.now.FromWall(d.ExpiresAt)
 	}
 	if d.ContentType == "" {
-		d.ContentType = wire.PlainText
-		if !utf8.Valid(d.Value) {
-			d.ContentType = "application/octet-stream"
-		}
+		d.ContentType = command.ContentTypeOf(d.Value)
 	}
-	r.Tx.Put(key, atomicdb.Value{Exists: true, ContentType: d.ContentType, Ends: ends, Decoded: d})
+	r.tx.Put(key, atomicdb.Value{Exists: true, ContentType: d.ContentType, Ends: ends, Decoded: d})
 }
 
-func (r *Runner) rename(source, destination string, ifAbsent bool) resp.Reply {
+func (r *runner) rename(source, destination string, ifAbsent bool) resp.Reply {
 	switch {
-	case !r.Tx.Get(source).Exists:
+	case !r.tx.Get(source).Exists:
 		return resp.Errorf("ERR no such key")
-	case ifAbsent && r.Tx.Get(destination).Exists:
+	case ifAbsent && r.tx.Get(destination).Exists:
 		return resp.Number(0)
 	}
-	r.Tx.Rename(source, destination)
+	r.tx.Rename(source, destination)
 	if ifAbsent {
 		return resp.Number(1)
 	}
@@ -194,7 +198,7 @@ func (r *Runner) rename(source, destination string, ifAbsent bool) resp.Reply {
 
 // sequence implements command.Runner for one command.
 type sequence struct {
-	runner *Runner
+	runner *runner
 	cmd    *command.Command
 	name   []byte
 }
@@ -212,9 +216,9 @@ func (s sequence) Run(plan command.Plan) resp.Reply {
 	size := int64(0)
 	for i, key := range keys {
 		replies[i] = s.runner.apply(s.cmd, key, plan.Apply, plan.StepArgs(s.name, i))
-		size += executor.ReplySize(replies[i])
+		size += pipeline.ReplySize(replies[i])
 		if i > 0 && size > maxStepBytes {
-			s.runner.Tx.Abort(errTooMuchData)
+			s.runner.tx.Abort(errTooMuchData)
 		}
 	}
 	return s.runner.checkLimits(plan.Join(replies))
@@ -238,11 +242,11 @@ func (s sequence) RunIn(database int, plan command.Plan) resp.Reply {
 // Call implements command.Runner.
 func (s sequence) Call(name string, args ...[]byte) resp.Reply {
 	cmd, _ := command.Find([]byte(name))
-	return s.runner.Execute(cmd, append([][]byte{[]byte(name)}, args...))
+	return s.runner.execute(cmd, append([][]byte{[]byte(name)}, args...))
 }
 
 // Database implements command.Runner.
-func (s sequence) Database() int { return s.runner.Names.Number }
+func (s sequence) Database() int { return s.runner.names.Number }
 
 // CheckKey implements command.Runner.
 func (s sequence) CheckKey(database int, name []byte) resp.Reply {

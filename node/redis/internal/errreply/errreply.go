@@ -20,6 +20,24 @@ func (e Error) Error() string { return string(e) }
 // Reply returns e as a reply.
 func (e Error) Reply() resp.Reply { return resp.Errorf("%s", string(e)) }
 
+// rejection is an Error, or a Limit.
+type rejection interface {
+	error
+	Reply() resp.Reply
+}
+
+// Limit is an Error that is attributed to a missing feature, although its code does not show that.
+type Limit struct {
+	Text  Error
+	Lacks resp.Feature
+}
+
+// Error implements error.
+func (l Limit) Error() string { return string(l.Text) }
+
+// Reply returns l as a reply.
+func (l Limit) Reply() resp.Reply { return l.Text.Reply().Lacking(l.Lacks) }
+
 // ForRead returns the reply to a command that failed with err and has not tried to write.
 func ForRead(err error) resp.Reply { return For(err, false) }
 
@@ -28,7 +46,7 @@ func ForWrite(err error) resp.Reply { return For(err, true) }
 
 // For is ForWrite if isWrite is set, and ForRead otherwise.
 func For(err error, isWrite bool) resp.Reply {
-	if e, ok := errors.AsType[Error](err); ok {
+	if e, ok := errors.AsType[rejection](err); ok {
 		return e.Reply()
 	}
 	code := "TRYAGAIN"
@@ -59,7 +77,7 @@ func Describe(err error) string {
 
 // MayHaveTakenEffect is [errkind.MayHaveTakenEffect] extended to [Error].
 func MayHaveTakenEffect(err error) bool {
-	_, isRejection := errors.AsType[Error](err)
+	_, isRejection := errors.AsType[rejection](err)
 	return !isRejection && errkind.MayHaveTakenEffect(err)
 }
 

@@ -3,7 +3,6 @@ package executor
 import (
 	"slices"
 
-	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/command"
 )
@@ -69,14 +68,10 @@ func (e *Executor) estimateReply(t *task, step Step, size int64) int64 {
 // larger than estimated. Reads fail if there is not enough. Writes keep their replies, because they have
 // taken effect.
 func (e *Executor) coverReplies(tasks []*task) {
-	b := &e.replies
-	used := b.used.Load()
-	decodes := func(t *task) bool { return t.decodes }
-	if used <= max(backpressure.SmallBody, b.memory.Held()) || !slices.ContainsFunc(tasks, decodes) {
+	if !slices.ContainsFunc(tasks, func(t *task) bool { return t.decodes }) {
 		return
 	}
-	b.memory.ShrinkTo(0) // the limit admits more than its size only to a connection that holds nothing
-	if err := b.memory.Grow(used); err != nil && !tasks[0].writes && tasks[0].guard == nil {
+	if err := e.Pipeline.Replies.Cover(); err != nil && !tasks[0].writes && tasks[0].guard == nil {
 		failAll(tasks, err)
 	}
 }

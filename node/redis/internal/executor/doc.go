@@ -1,5 +1,5 @@
 // Package executor runs the key commands of one connection on the coordinator, in order and with as few
-// operations as possible.
+// operations as possible. It serves ordinary databases, and package atomicrun serves atomic ones.
 //
 // # Terms
 //

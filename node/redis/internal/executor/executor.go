@@ -6,19 +6,16 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/access"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/backpressure"
-	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
 
 const (
-	// maxStageKeys is the maximum number of tasks in a stage.
-	maxStageKeys = 512
 	// maxTaskCost limits the approximate number of bytes that a task copies, because other updates of
 	// its key wait for it. Further steps of a pipeline go to the next stage. A script counts as
 	// scriptCost.
@@ -36,7 +33,6 @@ type Coordinator interface {
 	WriteAll(ctx context.Context, records []replication.Record, level replication.Level) []replication.Result
 	Update(ctx context.Context, u access.Update) (replication.Receipt, error)
 	BeginUpdate(ctx context.Context, key string, change access.Change) (await func() (replication.Receipt, error))
-	Inspect(ctx context.Context, key string) (replication.Inspection, error)
 }
 
 // Store holds the records of this node.
@@ -48,18 +44,13 @@ type Store interface {
 type Config struct {
 	Coordinator Coordinator
 	Store       Store
-	Clock       Clock
+	Clock       command.Clock
 	// Internal stores the locks of renames.
 	Internal Updater
-	// Databases runs units, and Quota limits their disk space.
-	Databases *atomicdb.Databases
-	Quota     atomicdb.Quota
 	// IsMemberDown reports whether a member is unreachable. It must not block.
 	IsMemberDown func() bool
 	// MaxValue is the maximum value size in bytes.
 	MaxValue int64
-	// Reads and Writes limit the operations in flight, and Responses the memory for replies.
-	Reads, Writes, Responses admission.Limit
 	// Decoding limits the memory for decoded collections.
 	Decoding admission.Limit
 	// Cache belongs to the node, and Groups to the connections that share Coordinator.
@@ -67,7 +58,6 @@ type Config struct {
 	Groups *Groups
 	// OnCollection, unless nil, is called with the size of each collection that commands have used.
 	OnCollection func(key string, size int64)
-	Metrics      *metrics.Commands
 	// OnPanic is called when a command panics. The command fails, and the connection stays open.
 	OnPanic func(value any, stack []byte)
 	// OnRename, unless nil, is called with the key and version of a value before a rename deletes it.
@@ -103,71 +93,27 @@ type Step struct {
 	// HasShortReply is set if the reply is small whatever the size of the value.
 	HasShortReply bool
 
-	trace *Trace
+	trace *pipeline.Trace
 	found bool // the key existed when the step was last applied
 }
 
-// Executor executes the key commands of one connection. It is not safe for concurrent use.
+// Executor executes the key commands of one connection. It is not safe for concurrent use. Config may
+// be replaced while no stage is open.
 type Executor struct {
 	*Config
 	// ReadLevel is the consistency level of reads. It must not change while a stage is open.
 	ReadLevel replication.Level
-	// Trace, if not nil, receives the results of the steps that are added next, and of ReadCached.
-	Trace *Trace
+	Pipeline  *pipeline.Pipeline
 
-	client replication.Client
-	// batch is the context of the first write in the current batch of commands, or nil.
-	batch context.Context
-	// sharesLargeValue is set if several commands of the batch have shared the work on a large value.
-	sharesLargeValue bool
-
-	// units are the pending commands of an atomic database. There are none while the stage has tasks.
-	units        []*Unit
-	unitDatabase int
-
-	stage          stage
-	commandKind    Kind         // of the command whose steps are being added
-	transaction    *transaction // nil outside EXEC
-	pinned         *Instant     // see PinClock
-	replies        replyBudget
-	writeCount     uint64
-	uncertainCount uint64
-	stageCount     uint64
-	lastWrite      lastWrite
-}
-
-// New returns the executor for a new connection.
-func New(config *Config, client replication.Client) *Executor {
-	e := &Executor{Config: config, ReadLevel: replication.LevelQuorum, client: client}
-	e.replies.account.Limit = &config.Responses
-	e.replies.memory = e.replies.account.NewReservation()
-	e.replies.limit = max(minReplyLimit, 2*config.MaxValue)
-	return e
-}
-
-// Configure makes further commands use config. No stage may be open.
-func (e *Executor) Configure(config *Config) {
-	e.Config = config
-	e.replies.account.Limit = &config.Responses
-}
-
-// BeginWrite returns the context for a stage or a command that may write, or an error if the client has
-// abandoned its commands. The context carries the deadline that all steps of that write share, see
-// [replication.StartRequest].
-func (e *Executor) BeginWrite() (ctx context.Context, err error) {
-	if e.batch != nil {
-		return replication.NextStep(e.batch)
-	}
-	e.batch, err = replication.StartRequest(context.Background(), e.client)
-	return e.batch, err
+	stage       stage
+	commandKind Kind             // of the command whose steps are being added
+	transaction *transaction     // nil outside EXEC
+	pinned      *command.Instant // see PinClock
 }
 
 // Begin starts a command on the given keys, for each of which the caller then calls Add. If the command
 // must not run concurrently with the open stage, Begin runs that stage first.
 func (e *Executor) Begin(kind Kind, keys ...string) {
-	if len(e.units) > 0 {
-		e.runUnits()
-	}
 	s := &e.stage
 	isSameKind := e.transaction == nil && s.kind == kind
 	isSameKey := len(s.tasks) == 1 && !slices.ContainsFunc(keys, func(key string) bool { return key != s.tasks[0].key })
@@ -193,7 +139,7 @@ func (e *Executor) Add(key string, step Step) {
 	} else if step.Decodes && step.IsLookup && t != nil && t.decodes {
 		cost /= lookupShare // it shares the decoded members, and touches few of them
 	}
-	isStageFull := t == nil && len(e.stage.tasks) == maxStageKeys
+	isStageFull := t == nil && len(e.stage.tasks) == pipeline.MaxStage
 	isTaskFull := t != nil && t.cost+cost > maxTaskCost && e.transaction == nil
 	if isStageFull || isTaskFull {
 		e.Run()
@@ -204,14 +150,14 @@ func (e *Executor) Add(key string, step Step) {
 		t = e.stage.addTask(key)
 		t.startsBlind = e.commandKind == BlindWrite
 	}
-	step.trace = e.Trace
+	step.trace = e.Pipeline.Trace
 	t.steps = append(t.steps, step)
 	t.writes = t.writes || e.commandKind != Read
 	if e.commandKind != BlindWrite {
-		e.stage.readBytes += e.estimateReply(t, step, size)
+		e.Pipeline.Replies.Expected += e.estimateReply(t, step, size)
 	}
 	if size >= largeValue && len(t.steps) > 1 {
-		e.sharesLargeValue = true
+		e.Pipeline.WantsLargeBatches = true
 	}
 	t.size = max(t.size, size)
 	t.cost += cost
@@ -239,13 +185,6 @@ func (e *Executor) estimateSize(key string, step Step, t *task) int64 {
 	return size
 }
 
-// WriteCount returns how many tasks may have written so far. If it has not changed since a command
-// started, the command can be retried.
-func (e *Executor) WriteCount() uint64 { return e.writeCount }
-
-// UncertainCount returns how many tasks have failed so far although they may have written.
-func (e *Executor) UncertainCount() uint64 { return e.uncertainCount }
-
 // ApplyWithoutKey executes a command that has a key handler but names no key, such as OBJECT HELP.
 func (e *Executor) ApplyWithoutKey(apply command.ApplyFunc, args [][]byte) resp.Reply {
 	return apply(&command.Entry{MaxValue: e.MaxValue}, args, e.Clock.Wall())
@@ -268,13 +207,11 @@ func (e *Executor) ReadCached(
 	}
 	entry := e.entryOf(record, now)
 	reply = apply(&entry, args, now.Wall)
-	if reply.Items != nil && ReplySize(reply) > backpressure.SmallBody { // it can repeat the members of a collection
+	if reply.Items != nil && pipeline.ReplySize(reply) > backpressure.SmallBody { // it can repeat the members of a collection
 		return resp.Reply{}, false
 	}
-	elapsed := time.Since(started)
-	e.Metrics.Observe(false, false, elapsed)
-	e.stageCount++
-	e.Trace.addStage(e.stageCount, elapsed)
-	e.Trace.addLookup(entry.Exists)
+	e.Pipeline.EndStage(time.Since(started))
+	e.Pipeline.RecordStep(e.Pipeline.Trace, false, false)
+	e.Pipeline.Trace.AddLookup(entry.Exists)
 	return reply, true
 }

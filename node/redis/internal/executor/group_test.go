@@ -16,6 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -39,7 +40,7 @@ func newSlowList() *slowList {
 	l.config = Config{
 		Coordinator: l, Cache: &Cache{Limit: 1 << 20}, Groups: new(Groups),
 		Decoding: admission.Limit{Share: backpressure.NewLimiter(1 << 20).For(nil)},
-		Clock: Clock{
+		Clock: command.Clock{
 			Now:    func() (time.Time, bool) { return time.Now(), true },
 			ToWall: func(ms int64) int64 { return ms },
 		},
@@ -68,9 +69,9 @@ func (l *slowList) Update(ctx context.Context, u access.Update) (replication.Rec
 func (l *slowList) push(ctx context.Context, element string) (reply resp.Reply) {
 	args := bytes.Fields([]byte("rpush k " + element))
 	rpush, _ := command.Find(args[0])
-	e := New(&l.config, nil)
+	e := &Executor{Config: &l.config, Pipeline: pipeline.New(nil, 0)}
 	if element == "unanswerable" {
-		e.replies.limit = 0
+		_ = e.Pipeline.Replies.Charge(e.Pipeline.Replies.Available()) // it fits exactly
 	}
 	steps := []Step{{Apply: rpush.Apply, Args: args, Reply: &reply}}
 	e.update(ctx, &task{key: "k", writes: true, decodes: true, size: 3000, steps: steps})
@@ -146,7 +147,7 @@ func TestTheCacheKeepsRecentVersionsWithinItsLimit(t *testing.T) {
 	l := newSlowList()
 	l.push(t.Context(), "a")
 	cache := l.config.Cache
-	entry := l.config.entryOf(l.record, Instant{})
+	entry := l.config.entryOf(l.record, command.Instant{})
 	decoded := cache.reuse("k", &entry)
 	if decoded == nil {
 		t.Fatal("the result of a write is not cached")

@@ -36,7 +36,7 @@ var (
 func (e *Executor) Rename(source, destination string, ifAbsent bool, reply *resp.Reply) {
 	e.Run()
 	t := e.stage.addTask(destination)
-	t.steps = append(t.steps, Step{Reply: reply, trace: e.Trace})
+	t.steps = append(t.steps, Step{Reply: reply, trace: e.Pipeline.Trace})
 	t.writes = true
 	t.rename = &rename{Config: e.Config, task: t, source: source, ifAbsent: ifAbsent}
 	for _, key := range []string{source, destination} {

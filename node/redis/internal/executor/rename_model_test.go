@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -126,7 +127,7 @@ func (c *modelClient) execute(line string) (reply string) {
 		return c.command.reply
 	}
 	var result resp.Reply
-	clock := Clock{Now: func() (time.Time, bool) { return time.Now(), true }}
+	clock := command.Clock{Now: func() (time.Time, bool) { return time.Now(), true }}
 	r := rename{
 		Config: &Config{Coordinator: c, Store: c, Internal: modelLocks{c}, Clock: clock},
 		task:   &task{key: args[2], steps: []Step{{Reply: &result}}}, source: args[1], ifAbsent: args[0] == "renamenx",

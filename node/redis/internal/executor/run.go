@@ -18,14 +18,13 @@ import (
 
 // Run runs the open stage. Afterwards every step that was added has its reply.
 func (e *Executor) Run() {
-	if len(e.units) > 0 {
-		e.runUnits()
-	}
 	if len(e.stage.tasks) == 0 {
 		return
 	}
 	tasks := e.stage.tasks
-	readBytes := e.stage.readBytes
+	replies := &e.Pipeline.Replies
+	readBytes := replies.Expected
+	replies.Expected = 0
 	defer e.stage.reset()
 	if err := e.transaction.skipReason(); err != nil {
 		failAll(tasks, err)
@@ -34,10 +33,10 @@ func (e *Executor) Run() {
 	if e.transaction != nil {
 		// A transaction cannot be split, and its estimate counts the whole value for each command. Only
 		// its actual replies decide whether it exceeds the limit.
-		readBytes = min(readBytes, e.replies.limit-e.replies.used.Load())
+		readBytes = min(readBytes, replies.Available())
 	}
 	started := time.Now()
-	if err := e.replies.reserve(readBytes); err != nil {
+	if err := replies.Reserve(readBytes); err != nil {
 		failAll(tasks, err)
 	} else {
 		e.admitAndRun(tasks)
@@ -46,61 +45,53 @@ func (e *Executor) Run() {
 		}
 		e.coverReplies(tasks)
 	}
-	elapsed := time.Since(started)
-	e.stageCount++
+	e.Pipeline.EndStage(time.Since(started))
 	for _, t := range tasks {
-		failed := t.err != nil && errkind.Of(t.err).Class.IsServerError()
-		for range t.steps {
-			e.Metrics.Observe(t.writes, failed, elapsed)
-		}
-		t.fillTraces(e.stageCount, elapsed)
-		if t.mayHaveWritten() {
-			e.writeCount++
-		}
-		if t.mayHaveWritten() && t.err != nil {
-			e.uncertainCount++
-		}
-		e.lastWrite.record(t)
-		e.transaction.record(t)
+		e.record(t)
 	}
+}
+
+// record accounts for a task that has run.
+func (e *Executor) record(t *task) {
+	hasFailed := t.err != nil && errkind.Of(t.err).Class.IsServerError()
+	for i := range t.steps {
+		s := &t.steps[i]
+		e.Pipeline.RecordStep(s.trace, t.writes, hasFailed)
+		if t.err == nil && !t.guardFailed {
+			s.trace.AddLookup(s.found)
+		}
+	}
+	if t.written {
+		e.Pipeline.RecordWrite(t.key, t.receipt)
+	}
+	if t.err != nil && t.mayHaveWritten() {
+		e.Pipeline.RecordUncertainWrite()
+	}
+	e.transaction.record(t)
 }
 
 // admitAndRun runs the tasks of a stage, of which either all or none write.
 func (e *Executor) admitAndRun(tasks []*task) {
 	isWrite := tasks[0].writes || tasks[0].guard != nil
-	limit := e.Reads
-	ctx := context.Background()
-	if isWrite {
-		limit = e.Writes
-		var err error
-		if ctx, err = e.BeginWrite(); err != nil {
-			failAll(tasks, err)
-			return
+	size := func(i int) int64 { return tasks[i].size }
+	err := e.Pipeline.Admit(isWrite, len(tasks), size, func(ctx context.Context) time.Time {
+		defer e.failOnPanic(tasks...)
+		if !isWrite {
+			e.readAll(tasks)
+			return time.Time{}
 		}
-	}
-	cost := int64(0)
-	for _, t := range tasks {
-		cost += limit.Cost(t.size)
-	}
-	if err := limit.Admit(cost); err != nil {
+		started := time.Now()
+		e.writeAll(ctx, tasks)
+		// Admitting fewer writes would not shorten the wait for a contended key, whose updates share their rounds.
+		keyWait := time.Duration(0)
+		for _, t := range tasks {
+			keyWait = max(keyWait, t.receipt.KeyWait)
+		}
+		return started.Add(keyWait)
+	})
+	if err != nil {
 		failAll(tasks, err)
-		return
 	}
-	defer limit.Release(cost)
-	defer e.failOnPanic(tasks...)
-	if !isWrite {
-		e.readAll(tasks)
-		return
-	}
-	started := time.Now()
-	e.writeAll(ctx, tasks)
-	// The write limit adapts to the speed of the disks. Admitting fewer writes would not shorten the wait
-	// for a contended key, whose updates share their rounds.
-	keyWait := time.Duration(0)
-	for _, t := range tasks {
-		keyWait = max(keyWait, t.receipt.KeyWait)
-	}
-	limit.Observe(cost, started.Add(keyWait))
 }
 
 // separateIfRejected runs the steps of t in smaller groups if they were rejected together. For lack of space
@@ -114,7 +105,7 @@ func (e *Executor) separateIfRejected(t *task) {
 	switch {
 	case t.err == errTooSlow:
 		groupSize = (len(t.steps) + 1) / 2
-	case errkind.Of(t.err).Class != errkind.NoSpace && !errors.Is(t.err, e.replies.errTooLarge()):
+	case errkind.Of(t.err).Class != errkind.NoSpace && !errors.Is(t.err, e.Pipeline.Replies.ErrTooLarge()):
 		return
 	}
 	for steps := range slices.Chunk(t.steps, groupSize) {
@@ -215,7 +206,7 @@ func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
 // applyBlind executes t without reading its key, and returns the record to write. It returns false if
 // the result depends on the current value. That includes a blind write that is rejected, because the
 // steps after it must see the value that it left in place.
-func (e *Executor) applyBlind(t *task, now Instant) (record replication.Record, ok bool) {
+func (e *Executor) applyBlind(t *task, now command.Instant) (record replication.Record, ok bool) {
 	if !t.startsBlind || t.guard != nil {
 		return record, false
 	}

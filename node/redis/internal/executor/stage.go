@@ -7,10 +7,9 @@ const maxUnindexed = 16
 
 // stage holds the tasks that will run concurrently. The zero value is an empty stage.
 type stage struct {
-	kind      Kind
-	tasks     []*task
-	readBytes int64        // estimated size of the values in the replies
-	memory    *stageMemory // nil while the stage is empty
+	kind   Kind
+	tasks  []*task
+	memory *stageMemory // nil while the stage is empty
 }
 
 // stageMemory is what one stage passes on to another, so that a command allocates nothing per key and an

@@ -6,6 +6,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/cputime"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -76,7 +77,7 @@ func (e *Executor) apply(t *task, entry *command.Entry, now time.Time) error {
 // applySteps is apply without the work that the tasks of a group share.
 func (e *Executor) applySteps(t *task, entry *command.Entry, now time.Time) error {
 	refund := func() {
-		e.replies.used.Add(-t.replyBytes)
+		e.Pipeline.Replies.Refund(t.replyBytes)
 		t.replyBytes = 0
 	}
 	refund() // the replies of an earlier call are overwritten
@@ -93,8 +94,8 @@ func (e *Executor) applySteps(t *task, entry *command.Entry, now time.Time) erro
 		}
 		t.steps[i].found = entry.Exists
 		*s.Reply = s.Apply(entry, s.Args, now)
-		size := ReplySize(*s.Reply)
-		if err := e.replies.charge(size); err != nil {
+		size := pipeline.ReplySize(*s.Reply)
+		if err := e.Pipeline.Replies.Charge(size); err != nil {
 			refund()
 			return err
 		}

@@ -1,4 +1,4 @@
-package executor
+package pipeline
 
 import (
 	"context"
@@ -20,19 +20,24 @@ type lastWrite struct {
 	isInBatch bool // the write belongs to the current batch, and WAIT has not waited for it yet
 }
 
-func (w *lastWrite) record(t *task) {
-	if t.written && (!w.isInBatch || t.receipt.Acks < w.copies) {
-		*w = lastWrite{t.key, t.receipt.Version, t.receipt.Acks, true}
+// RecordWrite accounts for an operation that has written a key.
+func (p *Pipeline) RecordWrite(key string, receipt replication.Receipt) {
+	p.writeCount++
+	switch w := &p.lastWrite; {
+	case !w.isInBatch || receipt.Acks < w.copies:
+		*w = lastWrite{key, receipt.Version, receipt.Acks, true}
+	case key == w.key:
+		w.version = receipt.Version
 	}
 }
 
 // AwaitCopies waits until need members have the connection's last write or ctx ends, and returns how
 // many have it. It returns 0 if the connection has not written.
-func (e *Executor) AwaitCopies(ctx context.Context, need int) int {
-	w := &e.lastWrite
+func (p *Pipeline) AwaitCopies(ctx context.Context, need int) int {
+	w := &p.lastWrite
 	w.isInBatch = false
 	for w.copies > 0 && w.copies < need {
-		w.copies = max(w.copies, e.countCopies(w))
+		w.copies = max(w.copies, p.countCopies(w))
 		if w.copies >= need || ctx.Err() != nil {
 			break
 		}
@@ -45,8 +50,8 @@ func (e *Executor) AwaitCopies(ctx context.Context, need int) int {
 }
 
 // countCopies returns how many members have w or a newer version of its key.
-func (e *Executor) countCopies(w *lastWrite) (copies int) {
-	inspection, err := e.Coordinator.Inspect(context.Background(), w.key)
+func (p *Pipeline) countCopies(w *lastWrite) (copies int) {
+	inspection, err := p.config.Inspect(context.Background(), w.key)
 	if err != nil {
 		return 0 // the caller keeps the count that it already has
 	}

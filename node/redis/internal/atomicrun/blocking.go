@@ -1,0 +1,77 @@
+package atomicrun
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// Blocking is a command that waits while its reply is null. It takes no admission slot, and no other command of
+// the connection may be pending.
+type Blocking struct {
+	Call
+	Names *keyspace.Database
+	Plan  command.Plan
+	// Keys are those of Plan.Wait.
+	Keys []string
+	// CheckClient returns why the client must not take an element, or nil. It is called inside the transaction.
+	CheckClient func() error
+
+	// hasBlocked is set once a confirmed run of the command has found nothing.
+	hasBlocked bool
+}
+
+// Try runs b once. It returns atomicdb.ErrWouldBlock if there is nothing to reply.
+func (e *Executor) Try(b *Blocking) error {
+	t := e.newBlockingTransaction(b)
+	e.Databases.Execute(context.Background(), b.Names.Number, []*atomicdb.Transaction{&t.Transaction})
+	if t.Err == atomicdb.ErrWouldBlock {
+		b.hasBlocked = true
+	} else {
+		e.finish(0, t)
+	}
+	return t.Err
+}
+
+// Await runs b until it has a reply. It returns context.Canceled if ctx is done first.
+func (e *Executor) Await(ctx context.Context, b *Blocking) error {
+	t := e.newBlockingTransaction(b)
+	e.Databases.Await(ctx, b.Names.Number, &t.Transaction, b.Keys)
+	b.hasBlocked = b.hasBlocked || t.HasBlocked
+	if t.Err != context.Canceled {
+		e.finish(0, t)
+	}
+	return t.Err
+}
+
+func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
+	t := e.newTransaction(b.Names, b.Reply, b.Call)
+	t.body = func(r *runner) (resp.Reply, error) {
+		reply := r.executePlan(b.Command, b.Args, b.Plan)
+		if b.mustWait(r.tx, reply, b.hasBlocked || t.HasBlocked) {
+			return reply, atomicdb.ErrWouldBlock
+		}
+		if err := b.CheckClient(); err != nil {
+			return reply, err
+		}
+		r.finishPop(&b.Call, reply)
+		return reply, nil
+	}
+	return t
+}
+
+// mustWait reports whether a command that has the given reply stays blocked. As in Redis, a key that is
+// created with another type does not unblock it.
+func (b *Blocking) mustWait(tx *atomicdb.Tx, reply resp.Reply, hasBlocked bool) bool {
+	if hasBlocked && reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("WRONGTYPE ")) {
+		hasType := func(key string) bool { return collection.TypeOf(tx.Get(key).ContentType) == b.Command.Type }
+		return !slices.ContainsFunc(b.Keys, hasType)
+	}
+	return reply.Kind == resp.Null || reply.Kind == resp.NullArray
+}

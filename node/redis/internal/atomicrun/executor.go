@@ -1,0 +1,223 @@
+package atomicrun
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/redis/script"
+)
+
+// expectedRangeBytes is the assumed size of the reply to a read of many members. The record of a large
+// collection does not show it.
+const expectedRangeBytes = 16 << 10
+
+// Config is what the connections with one grant share. All fields are required.
+type Config struct {
+	Databases *atomicdb.Databases
+	// Policy confines every transaction, and Store applies it to the records of this node.
+	Policy *access.Policy
+	Store  *access.Store
+	Clock  command.Clock
+	// MaxValue is the maximum value size in bytes.
+	MaxValue int64
+	// ScriptContext carries the application that scripts are charged to.
+	ScriptContext context.Context
+}
+
+// Executor runs the transactions of one connection, in order. It is not safe for concurrent use. Config may be
+// replaced while no transaction is pending.
+type Executor struct {
+	*Config
+	Pipeline *pipeline.Pipeline
+	// Env is passed to the handlers of commands on the whole database.
+	Env *command.Env
+	// OnDelivered calls notify once the client has received the replies of the current batch.
+	OnDelivered func(notify func())
+
+	pending []*transaction // all in one database
+}
+
+// Call is a valid command. Its arguments must never be modified afterwards, because values keep them.
+type Call struct {
+	Command *command.Command
+	Args    [][]byte
+	// Script is set if the command runs a script. Its messages are discarded unless it has taken effect.
+	Script *script.Call
+	// Reply and Trace receive the results.
+	Reply *resp.Reply
+	Trace *pipeline.Trace
+}
+
+func (c *Call) isRead() bool {
+	return c.Command.Flags&command.ReadOnly != 0 || c.Script != nil && c.Script.ReadOnly
+}
+
+// transaction is a command, a script or a MULTI block.
+type transaction struct {
+	atomicdb.Transaction
+	executor *Executor
+	names    *keyspace.Database
+	calls    []Call
+	// body returns the reply. It has the contract of atomicdb.Transaction.Run.
+	body  func(*runner) (resp.Reply, error)
+	reply *resp.Reply
+
+	requestBytes, replyBytes int64
+	held                     atomicdb.HoldID // of the elements that a pop has taken, or 0
+}
+
+// newTransaction returns a transaction without a body.
+func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, calls ...Call) *transaction {
+	t := &transaction{executor: e, names: names, calls: calls, reply: reply}
+	t.Transaction = atomicdb.Transaction{Run: t.run, ReadOnly: true, Policy: e.Policy}
+	for i := range calls {
+		t.ReadOnly = t.ReadOnly && calls[i].isRead()
+		for _, arg := range calls[i].Args {
+			t.requestBytes += int64(len(arg))
+		}
+	}
+	return t
+}
+
+// run implements atomicdb.Transaction.Run.
+func (t *transaction) run(tx *atomicdb.Tx) (err error) {
+	e := t.executor
+	t.refund()
+	r := &runner{Config: e.Config, tx: tx, names: t.names, env: e.Env, now: e.Clock.Read()}
+	if *t.reply, err = t.body(r); err != nil {
+		return err
+	}
+	t.held = r.held
+	size := pipeline.ReplySize(*t.reply)
+	if err = e.Pipeline.Replies.Charge(size); err == nil {
+		t.replyBytes = size
+	}
+	return err
+}
+
+func (t *transaction) refund() {
+	t.executor.Pipeline.Replies.Refund(t.replyBytes)
+	t.replyBytes = 0
+}
+
+// Add queues a command as a transaction of its own. It has its reply after the next call of Run.
+func (e *Executor) Add(names *keyspace.Database, c Call) {
+	t := e.newTransaction(names, c.Reply, c)
+	t.body = t.calls[0].runAlone
+	e.add(t)
+}
+
+func (e *Executor) add(t *transaction) {
+	if n := len(e.pending); n == pipeline.MaxStage || n > 0 && t.names.Number != e.pending[0].names.Number {
+		e.Run()
+	}
+	e.pending = append(e.pending, t)
+	for i := range t.calls {
+		e.Pipeline.Replies.Expected += e.estimateReply(t.names, &t.calls[i])
+	}
+}
+
+// estimateReply returns the expected size of the reply to a command.
+func (e *Executor) estimateReply(names *keyspace.Database, c *Call) int64 {
+	cmd := c.Command
+	first := cmd.KeyArgs.First
+	switch {
+	case first == 0 || first >= len(c.Args) || !c.isRead() || cmd.Has(command.ShortReply):
+		return 0
+	case cmd.Has(command.Decodes) && cmd.Flags&command.Fast == 0:
+		return expectedRangeBytes
+	case cmd.Has(command.Decodes):
+		return 0
+	}
+	key, _ := names.Key(c.Args[first]) // the command reports an invalid name
+	local, _ := e.Store.Lookup(key)    // zero without a readable record
+	return local.Size
+}
+
+// Run runs the pending transactions as one stage.
+func (e *Executor) Run() {
+	stage := e.pending
+	if len(stage) == 0 {
+		return
+	}
+	e.pending = nil
+	started := time.Now()
+	if err := e.admitAndExecute(stage); err != nil {
+		for _, t := range stage {
+			t.Err = err
+		}
+	}
+	e.finish(time.Since(started), stage...)
+}
+
+func (e *Executor) admitAndExecute(stage []*transaction) error {
+	replies := &e.Pipeline.Replies
+	if err := replies.Reserve(min(replies.Expected, pipeline.MaxBatchBytes)); err != nil {
+		return err
+	}
+	transactions := make([]*atomicdb.Transaction, len(stage))
+	for i, t := range stage {
+		transactions[i] = &t.Transaction
+	}
+	isWrite := slices.ContainsFunc(stage, func(t *transaction) bool { return !t.ReadOnly })
+	size := func(i int) int64 { return stage[i].requestBytes }
+	return e.Pipeline.Admit(isWrite, len(stage), size, func(ctx context.Context) time.Time {
+		began := time.Now()
+		e.Databases.Execute(ctx, stage[0].names.Number, transactions)
+		if time.Since(began) >= backpressure.MaxWait/2 {
+			return time.Time{} // it has usually waited for another client's script, and not for a disk
+		}
+		return began
+	})
+}
+
+// finish turns the outcomes of a stage into replies, and accounts for them.
+func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
+	p := e.Pipeline
+	p.EndStage(elapsed)
+	shortage := p.Replies.Reserve(0)
+	for _, t := range stage {
+		number := t.names.Number
+		if t.Err == nil && t.Stamp == 0 && t.replyBytes > pipeline.SmallReply {
+			t.Err = shortage // the reply to a write is sent even without memory
+		}
+		switch {
+		case t.Err != nil:
+			t.fail()
+		case t.Stamp != 0:
+			p.RecordWrite(atomicdb.HeadKey(number), t.Receipt)
+		}
+		if databases, held := e.Databases, t.held; t.Err == nil && held != 0 {
+			e.OnDelivered(func() { databases.Release(number, held) })
+		}
+		for i := range t.calls {
+			p.RecordStep(t.calls[i].Trace, !t.ReadOnly, t.reply.IsFailure || errkind.IsExpected(t.Err))
+		}
+	}
+}
+
+// fail replaces the results of the last run by the error of t.
+func (t *transaction) fail() {
+	t.refund()
+	*t.reply = errreply.For(t.Err, t.Stamp != 0)
+	if t.Stamp != 0 {
+		t.executor.Pipeline.RecordUncertainWrite()
+	}
+	for _, c := range t.calls {
+		c.Trace.Found = 0
+		c.Trace.Missing = 0
+		if c.Script != nil {
+			c.Script.Messages = nil
+		}
+	}
+}

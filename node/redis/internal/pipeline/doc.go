@@ -1,0 +1,12 @@
+// Package pipeline does the work that the commands of one connection need in both kinds of database:
+// admission, the deadline of writes, the memory for replies, latency metrics, and the record of what may have
+// been written.
+//
+// An executor (package executor or atomicrun) runs its pending commands as a stage:
+//
+//  1. [Replies.Reserve] reserves the memory that the replies are expected to need.
+//  2. [Pipeline.Admit] waits for the node's limit on reads or writes, runs the stage, and adapts the limit.
+//  3. [Pipeline.EndStage] and the Record methods account for the results.
+//
+// A batch is the commands whose replies are sent together. It consists of any number of stages.
+package pipeline

@@ -1,0 +1,139 @@
+package pipeline
+
+import (
+	"context"
+	"time"
+
+	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/replication"
+)
+
+// MaxStage is the maximum number of tasks or transactions in a stage.
+const MaxStage = 512
+
+// Config is what the connections with one grant share. All fields are required.
+type Config struct {
+	// Reads and Writes limit the operations in flight, and Responses the memory for replies.
+	Reads, Writes, Responses admission.Limit
+	// Inspect returns the state of a key on each member.
+	Inspect func(ctx context.Context, key string) (replication.Inspection, error)
+	Metrics *metrics.Commands
+}
+
+// Pipeline accounts for the commands of one connection. It is not safe for concurrent use.
+type Pipeline struct {
+	Replies Replies
+	// Trace, if not nil, belongs to the command that is being started.
+	Trace *Trace
+	// WantsLargeBatches is set if several commands of the batch have shared the work on a large value, which
+	// each batch has to read or rewrite.
+	WantsLargeBatches bool
+
+	config *Config
+	client replication.Client
+	// batch is the context of the first write in the current batch, or nil.
+	batch context.Context
+
+	stage                      uint64        // the number of the last stage
+	elapsed                    time.Duration // its duration
+	writeCount, uncertainCount uint64
+	lastWrite                  lastWrite
+}
+
+// New returns the pipeline of a new connection, on a node whose values have at most maxValue bytes. The caller
+// must call Configure.
+func New(client replication.Client, maxValue int64) *Pipeline {
+	p := &Pipeline{client: client}
+	p.Replies.memory = p.Replies.account.NewReservation()
+	p.Replies.limit = max(minReplyLimit, 2*maxValue)
+	return p
+}
+
+// Configure makes further commands use config. No command may be pending.
+func (p *Pipeline) Configure(config *Config) {
+	p.config = config
+	p.Replies.account.Limit = &config.Responses
+}
+
+// BeginWrite returns the context for a stage or a command that may write, or an error if the client has
+// abandoned its commands. The context carries the deadline that all steps of that write share, see
+// [replication.StartRequest].
+func (p *Pipeline) BeginWrite() (ctx context.Context, err error) {
+	if p.batch != nil {
+		return replication.NextStep(p.batch)
+	}
+	p.batch, err = replication.StartRequest(context.Background(), p.client)
+	return p.batch, err
+}
+
+// Admit calls run within the node's limit on reads or writes, or returns why it cannot. The stage has count
+// operations, and size returns the number of bytes that each of them handles.
+//
+// The write limit starts low, and adapts to the speed of the disks. run returns the time from which its duration
+// reflects that speed, or the zero time if it does not.
+func (p *Pipeline) Admit(
+	isWrite bool, count int, size func(i int) int64, run func(context.Context) time.Time,
+) (err error) {
+	limit := p.config.Reads
+	ctx := context.Background()
+	if isWrite {
+		limit = p.config.Writes
+		if ctx, err = p.BeginWrite(); err != nil {
+			return err
+		}
+	}
+	cost := int64(0)
+	for i := range count {
+		cost += limit.Cost(size(i))
+	}
+	if err := limit.Admit(cost); err != nil {
+		return err
+	}
+	defer limit.Release(cost)
+	if began := run(ctx); isWrite && !began.IsZero() {
+		limit.Observe(cost, began)
+	}
+	return nil
+}
+
+// EndStage must be called when a stage has run, before its results are recorded.
+func (p *Pipeline) EndStage(elapsed time.Duration) {
+	p.stage++
+	p.elapsed = elapsed
+	p.Replies.Expected = 0
+}
+
+// RecordStep accounts for a command of the stage, or for its part on one key. hasFailed means that the node could
+// not execute it. trace may be nil.
+func (p *Pipeline) RecordStep(trace *Trace, isWrite, hasFailed bool) {
+	p.config.Metrics.Observe(isWrite, hasFailed, p.elapsed)
+	if trace != nil && trace.lastStage != p.stage { // the steps of a command share the time of their stage
+		trace.lastStage = p.stage
+		trace.Took += p.elapsed
+	}
+}
+
+// RecordUncertainWrite accounts for an operation that has failed although it may have written.
+func (p *Pipeline) RecordUncertainWrite() {
+	p.writeCount++
+	p.uncertainCount++
+}
+
+// WriteCount increases with each operation that may have written. If it has not changed since a command
+// started, the command can be retried.
+func (p *Pipeline) WriteCount() uint64 { return p.writeCount }
+
+// UncertainCount returns how many operations have failed so far although they may have written.
+func (p *Pipeline) UncertainCount() uint64 { return p.uncertainCount }
+
+// EndBatch releases the memory of the replies, which have been sent.
+func (p *Pipeline) EndBatch() {
+	p.Replies.memory.ShrinkTo(0)
+	p.Replies.used.Store(0)
+	p.Replies.shortage = nil
+	p.WantsLargeBatches = false
+	p.lastWrite.isInBatch = false
+	p.batch = nil
+	p.Trace = nil // it would keep its command in memory
+}
