@@ -19,6 +19,8 @@ import (
 var validArguments = map[string]string{
 	"eval": setScript + " 1 $A", "evalsha": "$SHA 1 $A", "eval_ro": getScript + " 1 $A", "evalsha_ro": "$SHA 1 $A",
 
+	"setex": "$A 3600 1", "psetex": "$A 3600000 1", // the key must not expire during the test
+
 	"bitop": "or $A $B", "object": "encoding $A", "memory": "usage $A", "hgetdel": "$A fields 1 1",
 	"linsert": "$A before 1 1", "lset": "$A 0 1", "lmove": "$A $B left left", "blmove": "$A $B left left 0.01",
 	"blpop": "$A $B 0.01", "brpop": "$A $B 0.01", "bzpopmin": "$A $B 0.01", "bzpopmax": "$A $B 0.01",
