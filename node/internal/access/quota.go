@@ -169,14 +169,14 @@ func (p *Policy) reject(growth int64, shouldWarn bool) error {
 // CheckGrowth admits a transaction of an atomic database that increases the usage of the scope by growth
 // bytes. unstored is the growth of the earlier transactions that the store does not show yet.
 //
-// A removal may use up to twice the limit. Workers can then drain a queue although each job takes more space
+// The reserve is as large as the limit. Workers can then drain a queue although each job takes more space
 // while it runs, and a client cannot evade the limit by removing something in each transaction.
-func (p *Policy) CheckGrowth(growth, unstored int64, isRemoval bool) error {
+func (p *Policy) CheckGrowth(growth, unstored int64, usesReserve bool) error {
 	if p.meter == nil {
 		return nil
 	}
 	limit := p.Grant.MaxSize
-	if isRemoval {
+	if usesReserve {
 		limit = max(limit, 2*limit) // it may overflow
 	}
 	ok, shouldWarn := p.meter.reserve(0, limit-unstored)

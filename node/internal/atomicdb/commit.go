@@ -184,7 +184,7 @@ func (l *lane) adopt(r *round, began context.Context) {
 	}
 	l.writeBacks.noteHead(l.committed)
 	l.noteExamined(r)
-	r.saveCredits()
+	l.allowances.save()
 }
 
 // finish returns the results of a round that has succeeded.

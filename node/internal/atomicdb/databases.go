@@ -73,8 +73,6 @@ type Databases struct {
 	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
 	rangeWrites atomic.Int64 // ordinary writes in flight that may concern any database
 	wallOffset  wallOffset
-	// savedCredits maps each creditOwner to its immutable *credit.
-	savedCredits sync.Map
 
 	mu      sync.Mutex // guards lanes, and orders running.Go before running.Wait
 	lanes   map[int]*lane

@@ -17,7 +17,7 @@
 //   - waiter: a transaction that runs again when one of its keys changes.
 //   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot].
 //   - hold: popped elements that return to their key unless the reply reaches the client.
-//   - credit: disk space that a worker may use to start and after a pop, even if space has run out.
+//   - allowance: disk space that a removal earns, and that may be used even if space has run out.
 //
 // # Protocol
 //

@@ -67,6 +67,7 @@ type lane struct {
 	writeBacks  writeBacks
 	released    map[HoldID]bool      // holds that the next commit removes
 	pinsSeen    map[uint64]time.Time // when each pin of the head was first seen
+	allowances  *allowances
 	waiters     map[string]*waitQueue
 	// hasReadyKeys is set if a key with waiters may have changed. checkedHead is the version of the local head
 	// at the last check.
@@ -86,6 +87,7 @@ func newLane(d *Databases, number int) *lane {
 		writeBacks: writeBacks{stored: make(map[string]int64)},
 		released:   make(map[HoldID]bool),
 		pinsSeen:   make(map[uint64]time.Time),
+		allowances: newAllowances(d.maxWrite),
 		waiters:    make(map[string]*waitQueue),
 	}
 }

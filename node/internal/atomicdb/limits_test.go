@@ -107,7 +107,7 @@ func (q fakeQuota) CheckGrowth(_, unstored int64, isRemoval bool) error {
 	return nil
 }
 
-// disableRedelivery removes the credit for starting a worker.
+// disableRedelivery removes the allowance for starting a worker.
 func (n *backupNode) disableRedelivery(t *testing.T) {
 	n.must(n.d.Configure(t.Context(), 9, Settings{}))
 }
@@ -132,7 +132,7 @@ func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
 	})
 }
 
-func TestTheCreditOfAPopIsLimited(t *testing.T) {
+func TestTheAllowanceOfAPopIsLimited(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		n.disableRedelivery(t)
 		want := func(key string, size int, isAdmitted bool) {
@@ -140,29 +140,67 @@ func TestTheCreditOfAPopIsLimited(t *testing.T) {
 				t.Errorf("%s: got %v, want admitted=%t", key, err, isAdmitted)
 			}
 		}
-		n.must(n.run(fakeQuota{prefix: "9/a"}, (*Tx).CreditPop))
+		n.must(n.run(fakeQuota{prefix: "9/a"}, (*Tx).ShareAllowance))
 		want("9/b-other-scope", 1, false)
-		want("9/a-first", popCredit/2, true)
-		want("9/a-too-much", popCredit/2, false)
+		want("9/a-first", baseAllowance/2, true)
+		want("9/a-too-much", baseAllowance/2, false)
 		want("9/a-rest", 1, true)
-		time.Sleep(creditTime) // the credit expires, on the fake clock
+		time.Sleep(allowanceTime) // the allowance expires, on the fake clock
 		want("9/a-too-late", 1, false)
 	})
 }
 
-func TestOnlyPopsRefillTheCreditForStartingAWorker(t *testing.T) {
+func TestARemovalEarnsAnAllowanceForItsOwnTransaction(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.disableRedelivery(t)
+		const job = 100 << 10
+		n.must(n.run(nil, putBytes("9/queue", job)))
+		quota := fakeQuota{prefix: "9/"}
+		takeJob := func(size int) func(*Tx) {
+			return func(tx *Tx) {
+				tx.Get("9/queue")
+				tx.NoteRemoval(0)
+				putBytes(fmt.Sprint("9/result", size), size)(tx)
+			}
+		}
+		n.must(n.run(quota, takeJob(baseAllowance+job/2)))
+		if err := n.run(quota, takeJob(baseAllowance+2*job)); err == nil {
+			t.Error("a transaction has added more than its allowance")
+		}
+		n.must(n.run(quota, takeJob(1)))
+		if err := n.run(quota, putBytes("9/plain", 1)); err == nil {
+			t.Error("a plain write has used the allowance of another transaction")
+		}
+	})
+}
+
+func TestARolledBackTransactionLeavesNoAllowance(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.disableRedelivery(t)
+		quota := fakeQuota{prefix: "9/"}
+		popErr := n.run(quota, func(tx *Tx) {
+			tx.ShareAllowance()
+			tx.Abort(errContended)
+		})
+		if err := n.run(quota, putBytes("9/plain", 1)); popErr == nil || err == nil {
+			t.Errorf("got %v for the pop and %v for a write after it, want errors", popErr, err)
+		}
+	})
+}
+
+func TestOnlyPopsRefillTheAllowanceForStartingAWorker(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		quota := fakeQuota{prefix: "9/"}
 		want := func(key string, isAdmitted bool) {
-			time.Sleep(creditTime) // credit above startCredit expires, on the fake clock
-			if err := n.run(quota, putBytes(key, startCredit/2)); (err == nil) != isAdmitted {
+			time.Sleep(allowanceTime) // allowance above baseAllowance expires, on the fake clock
+			if err := n.run(quota, putBytes(key, baseAllowance/2)); (err == nil) != isAdmitted {
 				t.Errorf("%s: got %v, want admitted=%t", key, err, isAdmitted)
 			}
 		}
 		want("9/first", true)
 		want("9/too-much", false)
 		for range 20 {
-			n.must(n.run(quota, (*Tx).CreditPop))
+			n.must(n.run(quota, (*Tx).ShareAllowance))
 		}
 		want("9/after-pops", true)
 		want("9/expired", false)
@@ -218,9 +256,9 @@ func TestAFullDiskAdmitsOnlySmallWritesAfterAPop(t *testing.T) {
 		quota := fakeQuota{free: 1 << 30}
 		early := n.run(quota, putBytes("9/job", 1))
 		for range 10 {
-			n.must(n.run(quota, (*Tx).CreditPop))
+			n.must(n.run(quota, (*Tx).ShareAllowance))
 		}
-		if large := n.run(quota, putBytes("9/job", maxRemovalGrowth+1)); early == nil || large == nil {
+		if large := n.run(quota, putBytes("9/job", baseAllowance+1)); early == nil || large == nil {
 			t.Errorf("got %v before the pops and %v for a large write, want errors", early, large)
 		}
 		n.must(n.run(quota, putBytes("9/job", 1)))

@@ -29,7 +29,7 @@ func TestATransactionCannotLeaveItsScope(t *testing.T) {
 		"DropHoldsWithin": func(tx *Tx) { tx.DropHoldsWithin("9/", "") },
 	}
 	// These reveal and change no key. Pages are reached only through the value of their key.
-	harmless := []string{"Abort", "Catch", "ChargeMembers", "CreditPop", "Growth", "NotePush", "NoteRemoval", "Pages", "Settings"}
+	harmless := []string{"Abort", "Catch", "ChargeMembers", "ShareAllowance", "Growth", "NotePush", "NoteRemoval", "Pages", "Settings"}
 	planted := []string{"ForgetHolds", "ForgetTrees", "IgnoreNewerRecords"} // see export_test.go
 	for method := range reflect.TypeFor[*Tx]().Methods() {
 		if confined[method.Name] == nil && !slices.Contains(slices.Concat(harmless, planted), method.Name) {

@@ -62,9 +62,8 @@ type pass struct {
 	writes bool     // next must be committed
 	// headBytes is the size of next, and growth the disk space that its entries will add.
 	headBytes, growth int64
-	// scopes and credits have an element for each token scope whose growth or credit the pass has used.
-	scopes  []scopeGrowth
-	credits []*credit
+	// scopes has an element for each token scope whose growth the pass has used.
+	scopes []scopeGrowth
 
 	steps    int        // the transactions that have run
 	started  int        // the queued requests that have had their turn
@@ -158,6 +157,7 @@ func (r *round) runPass() error {
 	r.isHeadFull = r.headBytes >= maxHeadBytes
 	r.settles = r.isHeadFull
 	r.isStalled = r.expirePins()
+	r.allowances.beginPass(r.began, r.base.Settings)
 	r.removeReleased()
 	if r.hasReadyKeys || r.base != r.committed {
 		r.ready = r.changedKeys(r.base)

@@ -7,19 +7,33 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// maxRemovalGrowth is the disk space that a removal may add when space has run out. A worker that takes a job
-// also writes a lock, a result and an event.
-const maxRemovalGrowth = 256 << 10
+// When the disk, the index or a size limit is exhausted, a transaction can add data only from an allowance. Removing
+// members from a collection earns one, see earned. The transaction spends it itself, except that a pop, which cannot
+// record its job, shares it with its scope. Allowances are paid from reserves, which bound them, see admit.
 
-// NoteRemoval records that the transaction has removed a member of a collection. It may then use a little
-// space even if the disk, the quota or the index is full, so that workers can drain a queue.
+// NoteRemoval records that the transaction has removed members from a collection, and has earned an allowance.
 //
-// growth is the space that the removal itself has added, which is allowed unless the disk is full. A large
-// removal copies the remaining members to a new tree, and the old one is freed later.
+// growth is the space that the removal itself has added, which is not deducted. A large removal copies the
+// remaining members to a new tree, and the old one is freed later.
 func (tx *Tx) NoteRemoval(growth int64) {
 	tx.isRemoval = true
 	tx.removalGrowth += max(0, growth)
 }
+
+// NotePush records that the transaction has added to a list. It then cannot use the shared allowance, which
+// producers would otherwise take from the workers.
+func (tx *Tx) NotePush() { tx.isPush = true }
+
+// ShareAllowance passes the allowance of a transaction that has only popped a job to the clients of its scope.
+func (tx *Tx) ShareAllowance() {
+	if policy := tx.transaction.Policy; policy != nil {
+		scope, _ := policy.Scope()
+		tx.round.allowances.add(scope, tx.earned())
+	}
+}
+
+// earned returns the size of the allowance for a removal.
+func (tx *Tx) earned() int64 { return baseAllowance + tx.readBytes }
 
 // Growth returns the disk space that the writes of the transaction have added so far.
 func (tx *Tx) Growth() int64 { return tx.growth }
@@ -35,22 +49,30 @@ func (tx *Tx) checkSpace() error {
 
 // checkGrowth is checkSpace for any transaction.
 func (tx *Tx) checkGrowth() error {
-	err := tx.admit(tx.isRemoval && tx.growth-tx.removalGrowth <= maxRemovalGrowth)
-	if err != nil && tx.spendCredit() {
+	if tx.isRemoval && tx.growth-tx.removalGrowth <= tx.earned() {
 		return tx.admit(true)
 	}
-	return err
+	err := tx.admit(false)
+	if err == nil || tx.isPush || tx.transaction.Policy == nil {
+		return err
+	}
+	scope, _ := tx.transaction.Policy.Scope()
+	cost := max(tx.growth, itemOverhead*int64(len(tx.created))) // new keys need memory even without growth
+	if !tx.round.allowances.spend(scope, cost) {
+		return err
+	}
+	return tx.admit(true)
 }
 
-// admit checks the writes against the index, the disk and the quota. A removal may use their reserves.
-func (tx *Tx) admit(isRemoval bool) error {
+// admit checks the writes against the index, the disk and the size limit, or against their reserves.
+func (tx *Tx) admit(usesReserve bool) error {
 	r := tx.round
 	t := tx.transaction
 	for _, key := range tx.created {
-		if isRemoval && !replication.IsInternalKey(key) {
+		if usesReserve && !replication.IsInternalKey(key) {
 			key = replication.InternalPrefix + key // internal tombstones may use the reserve of the index
 		}
-		if err := r.cfg.Replica.Admit(key, isRemoval); err != nil {
+		if err := r.cfg.Replica.Admit(key, usesReserve); err != nil {
 			return err
 		}
 	}
@@ -58,14 +80,14 @@ func (tx *Tx) admit(isRemoval bool) error {
 		return nil
 	}
 	// The headroom of a disk is small. Entries that do not fit stay in the head, which must keep space for deletes.
-	fitsHeadroom := isRemoval && tx.growth <= maxRemovalGrowth && (tx.isRemoval || r.headBytes < maxHeadBytes/2)
+	fitsHeadroom := usesReserve && tx.growth <= baseAllowance && (tx.isRemoval || r.headBytes < maxHeadBytes/2)
 	if err := r.cfg.Coordinator.Writable(); err != nil && !fitsHeadroom && isOutOfSpace(err) {
 		return err
 	}
 	if t.Policy == nil {
 		return nil
 	}
-	return t.Policy.CheckGrowth(tx.growth, tx.unstoredGrowth(), isRemoval)
+	return t.Policy.CheckGrowth(tx.growth, tx.unstoredGrowth(), usesReserve)
 }
 
 // scopeGrowth is the disk space that the entries and the writes of a pass add to the keys with a prefix.

@@ -20,7 +20,7 @@ func (r *runner) finishPop(c *Call, reply resp.Reply) {
 		return
 	}
 	if c.Command.Has(command.Pops) {
-		r.tx.CreditPop()
+		r.tx.ShareAllowance()
 	}
 	if c.Command.Undo == nil || !r.tx.Settings().Redeliver {
 		return
