@@ -35,17 +35,22 @@ func (m *Membership) loadAbsences() {
 }
 
 // trackAbsentNodes adds the time since its last call to the downtime of each node that is gone, and
-// occasionally saves the result. A member's downtime grows only while there is a majority.
-// Otherwise, after a power cut, the members that start last would be removed as soon as enough
+// occasionally saves the result. A downtime grows only while there is a majority.
+// Otherwise, after a power cut, the nodes that start last would be removed as soon as enough
 // others were up.
 func (m *Membership) trackAbsentNodes() {
+	if self, _ := m.Snapshot().Member(m.cfg.ID); self.Replica {
+		return // it never removes a node, and nobody requests its downtimes
+	}
 	counts := make(map[string]bool) // for each absent node, whether its downtime grows
 	majority := m.checkCanChange() == nil
 	for _, member := range m.Snapshot().Members {
 		switch {
+		case m.isUnusableReplica(member):
+			counts[member.ID] = majority
 		case !member.Enrolled || !m.isGone(member.ID):
 		case !member.Counted:
-			counts[member.ID] = true
+			counts[member.ID] = majority
 		case m.cfg.ClusterSize > 0:
 			counts[member.ID] = majority && member.State != Suspect
 		case m.cfg.ForgetAfter > 0 && member.State != Stopped:
@@ -105,4 +110,11 @@ func (m *Membership) absentFor(id string) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.absences.times[id]
+}
+
+// resetAbsence restarts the downtime of node id at zero.
+func (m *Membership) resetAbsence(id string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.absences.times, id)
 }

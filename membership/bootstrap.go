@@ -58,6 +58,8 @@ func (m *Membership) joinCandidates(before roster.Roster) (hosts []joinCandidate
 	for id, p := range m.peers {
 		switch {
 		case !p.gossiping || p.info.Stopped:
+		case p.info.Cluster == "" && p.info.Replica:
+			// It is not among the founders.
 		case p.info.Cluster == "":
 			others = append(others, id)
 		case p.info.Cluster == before.Cluster:
@@ -99,9 +101,12 @@ func (m *Membership) yieldsTo(id string, other info) bool {
 	return id < m.cfg.ID
 }
 
-// isSettled reports whether no node has started gossiping within the last Config.SettleFor.
+// isSettled reports whether no node other than a replica has started gossiping within the last
+// Config.SettleFor.
 func (m *Membership) isSettled() bool {
-	return !m.anyPeer(func(_ string, p *peer) bool { return p.gossiping && time.Since(p.metAt) < m.cfg.SettleFor })
+	return !m.anyPeer(func(_ string, p *peer) bool {
+		return p.gossiping && !p.info.Replica && time.Since(p.metAt) < m.cfg.SettleFor
+	})
 }
 
 // loadingFactor multiplies the wait for a seed that accepts connections and then closes them, as a

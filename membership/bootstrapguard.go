@@ -100,15 +100,20 @@ func (m *Membership) pollEmptyNodes(ctx context.Context, result dialResult) erro
 	empty := make(map[string]bool) // by id, because a node may have several addresses
 	size := m.cfg.ClusterSize
 	forAll(slices.Compact(addresses), func(address string) {
-		id, theirSize, err := m.pollEmptyNode(ctx, address)
+		id, a, err := m.pollEmptyNode(ctx, address)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
 			problems.add(address, err.Error())
 			return
 		}
+		if a.Replica {
+			return
+		}
 		empty[id] = true
-		size = max(size, theirSize)
+		if a.Sizing != nil {
+			size = max(size, a.Sizing.Size)
+		}
 	})
 	if err := problems.toError(); err != nil {
 		return fmt.Errorf("not all nodes have confirmed that no cluster exists: %w", err)
@@ -123,13 +128,12 @@ func (m *Membership) pollEmptyNodes(ctx context.Context, result dialResult) erro
 	return nil
 }
 
-// pollEmptyNode returns the id and the Config.ClusterSize of the node at address, or an error
+// pollEmptyNode returns the id and the response of the node at address, or an error
 // unless that node confirms that it knows of no cluster. Releases before 1.3.0 send no vote, so
 // only their roster is checked.
-func (m *Membership) pollEmptyNode(ctx context.Context, address string) (id string, size int, err error) {
+func (m *Membership) pollEmptyNode(ctx context.Context, address string) (id string, a response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
-	var a response
 	id, err = m.cfg.Link.Identify(ctx, address)
 	if err == nil {
 		a, err = m.call(ctx, id, address, message{Update: &rosterUpdate{}, Sizing: true, Vote: true})
@@ -137,15 +141,13 @@ func (m *Membership) pollEmptyNode(ctx context.Context, address string) (id stri
 	switch {
 	case err != nil:
 		m.logger.Debug("no vote on bootstrapping a cluster", "address", address, "error", err)
-		return "", 0, errors.New("no response")
+		return "", a, errors.New("no response")
 	case a.Update == nil || !a.Update.Knowledge.Roster.IsZero():
-		return "", 0, errors.New("it belongs to a cluster")
+		return "", a, errors.New("it belongs to a cluster")
 	case a.Vote != nil && a.Vote.Objection != "":
-		return "", 0, fmt.Errorf("%.300s", a.Vote.Objection)
-	case a.Sizing != nil:
-		size = a.Sizing.Size
+		return "", a, fmt.Errorf("%.300s", a.Vote.Objection)
 	}
-	return id, size, nil
+	return id, a, nil
 }
 
 // gossipingAddresses returns the addresses of the other nodes that are not gone.

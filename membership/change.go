@@ -29,8 +29,8 @@ const canSpareTimeout = 4 * time.Second
 // This is safe only if the missing members are permanently lost, because they would otherwise keep
 // forming quorums in the old roster. A learner that removes the last member takes its place.
 //
-// The error is ErrUnknownMember, ErrMemberAlive, *AmbiguousError, ErrNotSpared, ErrLastMember or
-// ErrNoMajority. The last also wraps ErrMinority if the change was not proposed.
+// The error is ErrUnknownMember, ErrMemberAlive, *AmbiguousError, ErrNotSpared, ErrLastMember,
+// ErrNotMember or ErrNoMajority. The last also wraps ErrMinority if the change was not proposed.
 func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) error {
 	target, err := m.findMember(nameOrID)
 	if err != nil {
@@ -38,6 +38,10 @@ func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) er
 	}
 	if !m.isGone(target.ID) {
 		return fmt.Errorf("%w: %s is %s", ErrMemberAlive, target.Name, target.State)
+	}
+	s := m.Snapshot()
+	if self, _ := s.Member(m.cfg.ID); self.Replica && s.Alive() > s.Known()/2 {
+		return ErrNotMember
 	}
 	// If no change is possible, skip the wait, so that changeRoster returns the reason.
 	if target.Counted && !force && m.checkCanChange() == nil {
@@ -211,7 +215,11 @@ type pendingWork struct {
 // member with the lowest id acts immediately, and each following member waits five more probe
 // intervals for progress. If two members act concurrently, Paxos keeps the result safe.
 func (m *Membership) maintainRoster(ctx context.Context, work *pendingWork) {
-	want := func(r roster.Roster) (roster.Change, bool) { return m.nextChange(ctx, r) }
+	var last roster.Change
+	want := func(r roster.Roster) (_ roster.Change, found bool) {
+		last, found = m.nextChange(ctx, r)
+		return last, found
+	}
 	rank, isMember := m.maintenanceRank()
 	if !isMember {
 		return
@@ -238,6 +246,9 @@ func (m *Membership) maintainRoster(ctx context.Context, work *pendingWork) {
 	}
 	if err := m.changeRoster(ctx, want); err != nil && ctx.Err() == nil {
 		m.logger.Debug("cannot change the roster", "error", err)
+		if member, _ := m.Snapshot().Member(last.Remove); member.Replica && m.ledger.Roster().Equal(r) {
+			m.resetAbsence(member.ID) // the other members can reach it, so do not retry continuously
+		}
 	}
 }
 

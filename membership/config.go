@@ -43,6 +43,9 @@ type Config struct {
 	// Version is the release that this node runs: at most 32 bytes of printable ASCII, without the
 	// five characters that JSON would escape: "&<>\.
 	Version string
+	// Zone names the failure domain of this node, or is ""; see IsValidZone and HasSpaceForZone. It is
+	// only a label.
+	Zone string
 	// Seeds are the HOST:PORT addresses of nodes to join. A host name is resolved on every attempt,
 	// and all its addresses are used. A new node without seeds bootstraps a cluster.
 	Seeds []string
@@ -68,8 +71,11 @@ type Config struct {
 	// must not call the Membership. The default returns 0.
 	Writes func() uint64
 	// HasAtomicDatabase reports whether nodes below AtomicProtocol must be rejected. It must not call the
-	// Membership. It may be nil.
+	// Membership. It may block, and may be nil.
 	HasAtomicDatabase func() bool
+	// BrokenDisks are the words for SetDisk that mean that a node cannot even store tombstones. The
+	// members remove a replica that reports one for LearnerTime.
+	BrokenDisks []string
 	// View derives the caller's own representation from each new Snapshot, and its result becomes
 	// Snapshot.View. before is the View of the previous Snapshot, or nil. View must not call the
 	// Membership. It may be nil.
@@ -104,9 +110,9 @@ type Config struct {
 	// The default is 1 s. Raising it makes it less likely that nodes that start concurrently
 	// bootstrap two clusters.
 	SettleFor time.Duration
-	// LearnerTime is how long a learner may be gone before the members remove it. Only time during
-	// which the removing member was running counts. The default is 24 h. The learner can still
-	// return as a new node.
+	// LearnerTime is how long a learner or replica may be gone before the members remove it. Only
+	// time during which the removing member was running with a majority counts. The default is 10
+	// minutes. The node can still return as a new node.
 	LearnerTime time.Duration
 	// ForgetAfter is how long a member may be failed before the others remove it. Only time during
 	// which the removing member was running with a majority counts. Members that shut down
@@ -114,8 +120,10 @@ type Config struct {
 	ForgetAfter time.Duration
 	// ClusterSize is the intended number of members, at least MinMembers. Once the roster has that
 	// size, a synced learner replaces the member that has been down longest. A member that is down
-	// while the roster is larger is removed. If nodes disagree, the largest size among the live
-	// nodes applies. 0 means that this node proposes no such changes and does not object to them.
+	// while the roster is larger is removed, and so is a learner other than a replica that is down
+	// while the roster has that size. If nodes disagree, the largest size among the live nodes
+	// applies, except those of replicas. 0 means that this node proposes no such changes and does not
+	// object to them.
 	//
 	// A node with a size and seeds bootstraps a cluster only when that many nodes without a cluster
 	// have met, and all their seeds have responded.
@@ -126,6 +134,9 @@ type Config struct {
 	// no effect on a node that is already a member.
 	Replica bool
 }
+
+// maxAddress is the maximum length of an address in bytes.
+const maxAddress = 255
 
 // keyBytes is the length of a key for AES-256.
 const keyBytes = 32
@@ -164,8 +175,13 @@ var (
 	namePattern    = regexp.MustCompile(`^[a-z0-9.-]{1,63}$`)
 	hostPattern    = regexp.MustCompile(`^[0-9A-Za-z.:%_-]+$`)
 	clusterPattern = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
+	zonePattern    = regexp.MustCompile(`^[0-9A-Za-z._-]{0,63}$`)
 	versionPattern = regexp.MustCompile(`^[ !#-%'-;=?-\[\]-~]{0,32}$`)
 )
+
+// IsValidZone reports whether zone has at most 63 characters from [0-9A-Za-z._-], like the value of
+// a Kubernetes label.
+func IsValidZone(zone string) bool { return zonePattern.MatchString(zone) }
 
 // hasSeeds reports whether there are other nodes to join.
 func (c Config) hasSeeds() bool { return len(c.Seeds) > 0 || c.Nearby != nil }
@@ -202,6 +218,9 @@ func (c Config) Validate() error {
 	if !versionPattern.MatchString(c.Version) {
 		addProblem(`version %q must be at most 32 bytes of printable ASCII without "&<>\`, c.Version)
 	}
+	if !IsValidZone(c.Zone) {
+		addProblem("zone %q must be at most 63 characters from [0-9A-Za-z._-]", c.Zone)
+	}
 	if c.ClusterSize != 0 && c.ClusterSize < MinMembers {
 		addProblem("cluster size %d is less than %d", c.ClusterSize, MinMembers)
 	}
@@ -235,7 +254,7 @@ func validAddress(address string) error {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return fmt.Errorf("%q: port must be between 1 and 65535", address)
 	}
-	if !hostPattern.MatchString(host) || len(address) > 255 {
+	if !hostPattern.MatchString(host) || len(address) > maxAddress {
 		return fmt.Errorf("%q: host is missing, too long, or neither a name nor an IP address", address)
 	}
 	return nil
@@ -249,7 +268,7 @@ func (c Config) withDefaults() Config {
 	c.RejoinEvery = cmp.Or(c.RejoinEvery, 5*time.Second)
 	c.BootstrapAfter = cmp.Or(c.BootstrapAfter, 5*time.Second)
 	c.SettleFor = cmp.Or(c.SettleFor, time.Second)
-	c.LearnerTime = cmp.Or(c.LearnerTime, 24*time.Hour)
+	c.LearnerTime = cmp.Or(c.LearnerTime, 10*time.Minute)
 	if c.Now == nil {
 		c.Now = time.Now
 	}

@@ -239,11 +239,12 @@ func (m *Membership) dialAll(ctx context.Context) dialResult {
 	})
 	m.silentSeeds.Store(&silent)
 	alone := m.gossipList().NumMembers() == 1
-	// If all seeds were joined and this node is still alone, they are other addresses of this node.
+	// If all seeds were joined and none of them gossips, they are other addresses of this node.
 	seedFailed := slices.ContainsFunc(targets.seeds, func(seed netip.AddrPort) bool { return silent[seed] > 0 })
+	mayBeSeeds := len(targets.seeds) > 0 && allResolved && !seedFailed && m.cfg.Nearby == nil
 	return dialResult{
 		reached:  !alone,
-		onlySelf: alone && len(targets.seeds) > 0 && allResolved && !seedFailed && m.cfg.Nearby == nil,
+		onlySelf: mayBeSeeds && (alone || m.hasOnlyWaitingReplicas(ctx, targets.seeds)),
 		problem:  problems.toError(),
 		seeds:    targets.seeds,
 	}
@@ -331,11 +332,17 @@ func (m *Membership) dialTargets(ctx context.Context) dialTargets {
 		connected[own] = m.cfg.ID
 	}
 	var targets []netip.AddrPort
+	var goneReplicas []Member
 	for _, member := range m.Snapshot().Members {
 		if member.ID == m.cfg.ID {
 			continue
 		}
-		gossiping := !m.isGone(member.ID) && !m.takeMustDial(member.ID)
+		isGone := m.isGone(member.ID)
+		if isGone && member.Replica {
+			goneReplicas = append(goneReplicas, member)
+			continue
+		}
+		gossiping := !isGone && !m.takeMustDial(member.ID)
 		for _, a := range resolveOrNone(ctx, member.Address) {
 			if gossiping {
 				connected[a] = member.ID
@@ -343,6 +350,9 @@ func (m *Membership) dialTargets(ctx context.Context) dialTargets {
 				targets = append(targets, a)
 			}
 		}
+	}
+	for _, replica := range sampleReplicas(goneReplicas) {
+		targets = append(targets, resolveOrNone(ctx, replica.Address)...)
 	}
 	seeds, unresolved := m.resolveSeeds(ctx)
 	m.recordSeedNodes(connected, seeds)

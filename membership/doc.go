@@ -18,6 +18,7 @@
 //     learners. See [roster.Ledger].
 //   - member: a node in the roster in force. It counts toward N.
 //   - learner: a node that follows the roster but is not in it yet, as in Raft.
+//   - replica: a learner that is never promoted; see [Config.Replica].
 //   - synced: the node has caught up with the members' data. The caller reports this through
 //     [Membership.SetSynced].
 //   - enrolled: durably recorded as a member or a learner. A node stays enrolled until the members
@@ -48,7 +49,8 @@
 //     wiped machine. A member is a ghost if a live member has both its name and its address. A
 //     learner is a ghost if a live member has its name, if a live member has its address and the
 //     learner did not shut down gracefully, if only its id has been known for a long time, or if it
-//     has been gone for a day.
+//     has been gone for [Config.LearnerTime]. A replica is also a ghost if a live replica replaces
+//     it in the same way, if it has asked to leave, or if it has been unusable for that time.
 //
 // # Life of a node
 //
@@ -72,6 +74,8 @@
 //   - A node with seeds and [Config.ClusterSize] bootstraps a cluster only when that many nodes
 //     without a cluster have met and all their seeds have responded. A node with [Config.JoinOnly]
 //     never does. [Snapshot.Waiting] has the reason while a node waits.
+//   - A replica is neither a founder nor counted as one. No member of this release promotes it, and
+//     it announces that it is synced only while all members are of this release or a later one.
 //   - Only enrolled nodes are ever live. A node of this cluster is enrolled when it gossips, and
 //     before [Membership.Admit] accepts a request from it. It is then listed until it is removed,
 //     even while it is away. A snapshot also lists discovering nodes and nodes that are about to be

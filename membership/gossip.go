@@ -219,7 +219,7 @@ func (g gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 		g.warnOnce("rejected a node of an outdated release", err)
 		return err
 	}
-	if err := g.checkAtomicSupport(i.Protocol, i.Address); err != nil {
+	if err := g.checkCachedAtomicSupport(i.Protocol, i.Address); err != nil {
 		return err
 	}
 	g.mu.Lock()
@@ -239,11 +239,14 @@ func (g gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 }
 
 // NotifyMerge implements memberlist.MergeDelegate. It cancels a join if NotifyAlive rejects any
-// live node on the other side.
+// live node on the other side. memberlist calls it without its lock.
 func (g gossipDelegate) NotifyMerge(nodes []*memberlist.Node) error {
 	for _, n := range nodes {
 		if n.State != memberlist.StateAlive {
 			continue
+		}
+		if i, err := g.parseNode(n); err == nil {
+			g.refreshAtomicDatabase(i.Protocol)
 		}
 		if err := g.NotifyAlive(n); err != nil {
 			if errors.Is(err, ErrOutdated) {
@@ -269,18 +272,5 @@ func (g gossipDelegate) NotifyMerge(nodes []*memberlist.Node) error {
 func (m *Membership) warnOnce(message string, err error) {
 	if _, before := m.loggedWarnings.LoadOrStore(err.Error(), true); !before {
 		m.logger.Warn(message, "error", err)
-	}
-}
-
-// AckPayload implements memberlist.PingDelegate.
-func (g gossipDelegate) AckPayload() []byte { return nil }
-
-// NotifyPingComplete implements memberlist.PingDelegate. memberlist calls it when a node has
-// acknowledged a probe over UDP.
-func (g gossipDelegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if p, known := g.peers[n.Name]; known {
-		p.ackedAt = time.Now()
 	}
 }

@@ -15,6 +15,9 @@ type info struct {
 	Name    string `json:"n"`
 	Address string `json:"a"`
 	Version string `json:"v,omitempty"`
+	// Zone is Config.Zone. It shares its space with Address; see HasSpaceForZone. Releases before
+	// 1.5.0 omit it when they relay the info of another node.
+	Zone string `json:"z,omitempty"`
 	// Protocol is Member.Protocol. Releases before 1.2.0 omit it, even when they relay the info of
 	// another node.
 	Protocol uint8 `json:"p,omitempty"`
@@ -45,7 +48,14 @@ type info struct {
 // supersedes reports whether i replaces old, an info of the same node. If their times are equal,
 // old may be a copy of i that lost a field when a node of an earlier release relayed it.
 func (i info) supersedes(old info) bool {
-	return i.At > old.At || i.At == old.At && (i.Protocol > old.Protocol || i.Replica && !old.Replica)
+	isMoreComplete := i.Protocol > old.Protocol || i.Replica && !old.Replica || len(i.Zone) > len(old.Zone)
+	return i.At > old.At || i.At == old.At && isMoreComplete
+}
+
+// HasSpaceForZone reports whether gossip can carry zone together with an advertised address. Every
+// zone fits beside an address of up to 185 bytes.
+func HasSpaceForZone(address, zone string) bool {
+	return zone == "" || len(address)+len(`,"z":""`)+len(zone) <= maxAddress
 }
 
 // equalIgnoringTime reports whether a and b are equal except for At.
@@ -105,6 +115,7 @@ func (i info) validate(now time.Time) error {
 		versionPattern.MatchString(i.Version) &&
 		(i.Cluster == "" || idPattern.MatchString(i.Cluster) && !i.JoinOnly) &&
 		!(i.Counted && i.Replica) &&
+		IsValidZone(i.Zone) && HasSpaceForZone(i.Address, i.Zone) &&
 		diskPattern.MatchString(i.Disk) &&
 		i.Protocol <= maxProtocol
 	if !isValid {

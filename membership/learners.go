@@ -78,7 +78,7 @@ func (m *Membership) nextPromotion(ctx context.Context, r roster.Roster) (roster
 		if gone == "" && !hold {
 			gone, hold = m.displacedMember(ctx, s, r)
 		}
-		if hold || !m.isReachable(ctx, learner) { // gossip may not have noticed that it is dead
+		if hold || !m.mayPromote(ctx, learner) {
 			continue
 		}
 		change := roster.Change{Add: learner.ID, Remove: gone}
@@ -132,12 +132,19 @@ func (m *Membership) isReplaced(ctx context.Context, successor, member Member) b
 func (m *Membership) nextGhostRemoval(ctx context.Context, r roster.Roster) (roster.Change, bool) {
 	s := m.Snapshot()
 	for _, ghost := range s.Members {
-		if !ghost.Enrolled || r.HasRemoved(ghost.ID) || !m.isGone(ghost.ID) {
+		if !ghost.Enrolled || r.HasRemoved(ghost.ID) {
 			continue
 		}
-		isExpired := !ghost.Counted && m.absentFor(ghost.ID) >= m.cfg.LearnerTime
+		if m.isDepartedReplica(ghost) {
+			return roster.Change{Remove: ghost.ID}, true
+		}
+		if !m.isGone(ghost.ID) {
+			continue
+		}
+		isExpired := !ghost.Counted && m.absentFor(ghost.ID) >= m.cfg.LearnerTime || m.isSurplusLearner(ghost, r)
 		hasSuccessor := slices.ContainsFunc(s.Members, func(other Member) bool {
-			return other.ID != ghost.ID && other.Counted && other.Live && replaces(other, ghost, r.Has(ghost.ID))
+			mayReplace := other.Counted || other.Replica && ghost.Replica
+			return other.ID != ghost.ID && mayReplace && other.Live && replaces(other, ghost, r.Has(ghost.ID))
 		})
 		// Two nodes may have the same name by chance. The presumed ghost then responds to a ping,
 		// even if gossip has not found it yet.

@@ -13,12 +13,15 @@ import (
 // the new roster. Fatal then delivers ErrRemoved, and the process must exit. Concurrent calls are
 // serialized.
 //
+// A replica does not count toward N, and asks the members to remove it. It is no longer live from
+// then on, even after an error.
+//
 // Data that only this node has is lost, so the caller must first hand it over to the others.
 //
 // Errors:
 //   - ErrLastMember: there is no other member.
 //   - ErrTooFewStay: no majority of the remaining members is live.
-//   - ErrNotMember: this node is a learner or still joining.
+//   - ErrNotMember: this node is still joining, or is a learner other than a replica.
 //   - ErrNoMajority, with ErrMinority if the change was not proposed. A proposed change may still
 //     take effect later.
 //   - An error that wraps ctx.Err(): the change is in force, but no other member has confirmed it.
@@ -37,7 +40,7 @@ func (m *Membership) Leave(ctx context.Context) error {
 		return err
 	}
 	m.leaving.Store(false)
-	m.reportFatal(ErrRemoved)
+	m.reportFatal(m.removalError(m.ledger.Roster()))
 	return nil
 }
 
@@ -59,6 +62,8 @@ func (m *Membership) agreeToLeave(ctx context.Context) error {
 	switch r := m.ledger.Roster(); {
 	case r.HasRemoved(m.cfg.ID):
 		return nil
+	case !r.Has(m.cfg.ID) && !r.IsZero() && m.cfg.Replica:
+		return m.leaveAsReplica(ctx)
 	case !r.Has(m.cfg.ID):
 		return ErrNotMember
 	case len(r.Members()) == 1:

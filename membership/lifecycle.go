@@ -150,7 +150,11 @@ func (m *Membership) broadcastInfo(timeout time.Duration) error {
 func (m *Membership) leaveGossip(timeout time.Duration) error {
 	m.gossipLock.Lock()
 	defer m.gossipLock.Unlock()
-	return m.gossipList().Leave(timeout)
+	session := m.session.Load()
+	if session.ended.Load() {
+		return nil // restartGossip has left and could not start again, and memberlist would panic
+	}
+	return session.list.Leave(timeout)
 }
 
 // runMaintenance runs the maintenance tasks after every change, and at least twice per probe

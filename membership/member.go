@@ -14,7 +14,7 @@ import (
 type State string
 
 // The states of a node. Joining and Syncing nodes do not count toward N, and neither does a learner
-// that is Failed or Stopped.
+// that is Failed or Stopped. A replica has the states of a member, and never counts.
 const (
 	Joining State = "joining" // not enrolled in this cluster yet
 	Syncing State = "syncing" // a learner that is catching up
@@ -52,6 +52,8 @@ type Member struct {
 	Address string
 	// Version is the release that the node runs.
 	Version string
+	// Zone is the node's Config.Zone.
+	Zone string
 	// Protocol is the revision of the protocol between nodes that the node implements, see
 	// [Protocol]. It is 0 for releases before 1.2.0, and while it is unknown.
 	Protocol uint8
@@ -92,9 +94,9 @@ type Snapshot struct {
 	Self string
 	// Members are all known nodes, including this one, in ascending order of their ids.
 	Members []Member
-	// Rosters holds the roster in force, followed by its proposed successors. Each is a list of
-	// node ids in ascending order, and a quorum needs a majority in each. Rosters is empty while
-	// this node is joining.
+	// Rosters holds the roster in force, followed by those proposed successors that have other members.
+	// Each is a list of node ids in ascending order, and a quorum needs a majority in each. Rosters is
+	// empty while this node is joining.
 	Rosters [][]string
 	// Size is Config.ClusterSize.
 	Size int
@@ -111,6 +113,9 @@ type Snapshot struct {
 	// Awaited is the number of members that a new cluster lacks for a majority of the nodes that
 	// bootstrap it together. While it is positive, the cluster is forming and has no quorum.
 	Awaited int
+	// Promoters has the names of the members below ReplicaProtocol if this node is a replica. They
+	// would promote it, so it does not announce that it is synced while there are any.
+	Promoters []string
 	// Foreign lists the addresses of the nodes of another cluster with the same name with which
 	// this node is in contact, in ascending order. It is normally empty.
 	Foreign []string
@@ -178,7 +183,8 @@ var (
 	// ErrTooFewStay is returned by Leave and MayLeave if no majority of the remaining members would
 	// be live.
 	ErrTooFewStay = errors.New("too few of the remaining members are alive")
-	// ErrNotMember is returned by Leave on a learner or a joining node.
+	// ErrNotMember is returned by Leave on a joining node or a learner other than a replica. Forget
+	// returns it on a replica while a majority of the members is live.
 	ErrNotMember = errors.New("node is not a member yet")
 	// ErrOtherHistory is delivered by Fatal if this node is about to join a cluster, but its data
 	// has writes from a different one. Histories must not mix: a record that a node has seen and no

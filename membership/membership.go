@@ -64,6 +64,7 @@ type Membership struct {
 	resumedAt      time.Time // see detectPause
 	admittedAt     time.Time // see Snapshot.Admitted
 	isAnnouncing   bool      // see Snapshot.Announcing
+	isSyncHidden   bool      // this replica is synced but does not announce it; see Snapshot.Promoters
 	waiting        string    // see Snapshot.Waiting
 	foreign        []string  // see Snapshot.Foreign
 	// foreignContacts has the recent contacts with foreign nodes, by address.
@@ -106,6 +107,10 @@ type Membership struct {
 	// leaving is set while Leave runs. It defers the fatal ErrRemoved until Leave has informed
 	// another member.
 	leaving atomic.Bool
+	// claimsTurn is set while this node has or requests the turn to leave; see AwaitTurnToLeave.
+	claimsTurn atomic.Bool
+	// hasAtomicDatabase is the last result of Config.HasAtomicDatabase.
+	hasAtomicDatabase atomic.Bool
 	// isRemovalKnown is set once another node knows that this node was removed.
 	isRemovalKnown atomic.Bool
 	loggedWarnings sync.Map // see warnOnce
@@ -142,6 +147,8 @@ type peer struct {
 	presumedDead              bool
 	// suspectedAt is when a suspicion about the node was last accepted as new.
 	suspectedAt time.Time
+	// isLeaving reports whether the node is a replica that has stopped and asked to be removed.
+	isLeaving bool
 	// mustDial makes the next round of discovery dial the node even if it is gossiping.
 	mustDial bool
 }
@@ -230,7 +237,10 @@ func New(cfg Config) (*Membership, error) {
 		return nil, err
 	}
 	if r := m.ledger.Roster(); r.HasRemoved(cfg.ID) {
-		return nil, removalError(r, cfg.ID)
+		if isVacated(r, cfg.ID) {
+			return nil, ErrVacated
+		}
+		return nil, m.removalError(r)
 	}
 	if err := m.loadMembers(); err != nil {
 		return nil, err
@@ -332,7 +342,7 @@ func (m *Membership) Rejected(err error) {
 	switch {
 	case errors.Is(err, ErrRemoved):
 		m.isRemovalKnown.Store(true)
-		m.reportFatal(err)
+		m.reportFatal(m.removalError(m.ledger.Roster()))
 	case errors.Is(err, ErrDuplicateID):
 		m.yieldID("", false)
 	}
@@ -360,9 +370,10 @@ func (m *Membership) SetSynced(synced bool) {
 	}
 	// An autoscaler terminates the old machine as soon as this node is ready. By then the other
 	// members must know that this node counts for reads.
-	announces := synced && m.cfg.ClusterSize > 0
+	announces := synced && m.cfg.ClusterSize > 0 && !m.cfg.Replica
 	m.update(func() {
 		m.self.Synced = synced
+		m.isSyncHidden = false
 		m.isAnnouncing = announces
 	})
 	if announces || synced && m.isNeededForMajority() {

@@ -25,6 +25,8 @@ type message struct {
 	// Self is the sender's info, for changes that gossip would spread too slowly. Its JSON name is
 	// kept for compatibility.
 	Self *info `json:"stopping,omitempty"`
+	// Leave comes with Self, from a replica that asks to be removed.
+	Leave bool `json:"leave,omitempty"`
 	// Ping requests only a response.
 	Ping bool `json:"ping,omitempty"`
 	// Duplicate comes with Ping. It is one of the sender's seeds, at which a process has the
@@ -61,6 +63,10 @@ type response struct {
 	Claim *claim `json:"claim,omitempty"`
 	// Origin identifies the responding process.
 	Origin uint64 `json:"origin"`
+	// Replica is Config.Replica of the responding node.
+	Replica bool `json:"replica,omitempty"`
+	// ClaimsTurn reports whether the responding node is about to leave; see AwaitTurnToLeave.
+	ClaimsTurn bool `json:"claims_turn,omitempty"`
 	// Reached reports whether the node in message.Reach is running.
 	Reached bool `json:"reached,omitempty"`
 	// Sizing is the response to message.Sizing.
@@ -206,11 +212,14 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	} else if err := m.checkAtomicSupport(h.Protocol, h.Address); err != nil {
 		return nil, err
 	}
-	a := response{Origin: m.cfg.Origin, Fill: request.Fill}
+	a := response{Origin: m.cfg.Origin, Fill: request.Fill, Replica: m.cfg.Replica, ClaimsTurn: m.claimsTurn.Load()}
 	switch {
 	case request.Agree != nil:
 		if !m.isSynced() {
 			return nil, ErrNotSynced
+		}
+		if err := m.checkPromotion(request.Agree.Want); err != nil {
+			return nil, err
 		}
 		if want := request.Agree.Want; want.Remove != h.ID {
 			if err := m.checkRemoval(ctx, want); err != nil {
@@ -244,7 +253,8 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 		raw := string(request.Self.encode()) // the same form as in gossip
 		m.update(func() {
 			if m.peers[h.ID] != nil {
-				m.mergeInfo(h.ID, *request.Self, raw)
+				p := m.mergeInfo(h.ID, *request.Self, raw)
+				p.isLeaving = (p.isLeaving || request.Leave) && p.info.Stopped
 			}
 		})
 	}
@@ -287,7 +297,7 @@ func (m *Membership) checkRemoval(ctx context.Context, want roster.Change) error
 	}
 	s := m.Snapshot()
 	member, known := s.Member(want.Remove)
-	if !known || m.isGone(member.ID) {
+	if !known || m.isGone(member.ID) || m.isUnusableReplica(member) {
 		return nil
 	}
 	// The proposer has already checked with all other members; see isReplaced.

@@ -59,9 +59,25 @@ func (e atomicSupportError) Error() string {
 // Unwrap returns ErrOutdated.
 func (atomicSupportError) Unwrap() error { return ErrOutdated }
 
-// checkAtomicSupport rejects a node below AtomicProtocol while there is an atomic database.
+// checkAtomicSupport rejects a node below AtomicProtocol while there is an atomic database. It may
+// block.
 func (m *Membership) checkAtomicSupport(protocol uint8, address string) error {
-	if protocol >= AtomicProtocol || m.cfg.HasAtomicDatabase == nil || !m.cfg.HasAtomicDatabase() {
+	m.refreshAtomicDatabase(protocol)
+	return m.checkCachedAtomicSupport(protocol, address)
+}
+
+// refreshAtomicDatabase updates m.hasAtomicDatabase if it matters for a node with this protocol
+// revision. It may block.
+func (m *Membership) refreshAtomicDatabase(protocol uint8) {
+	if protocol < AtomicProtocol && m.cfg.HasAtomicDatabase != nil {
+		m.hasAtomicDatabase.Store(m.cfg.HasAtomicDatabase())
+	}
+}
+
+// checkCachedAtomicSupport is checkAtomicSupport for callers that hold memberlist's lock. Every join
+// and every request of an outdated node refreshes the value that it uses.
+func (m *Membership) checkCachedAtomicSupport(protocol uint8, address string) error {
+	if protocol >= AtomicProtocol || !m.hasAtomicDatabase.Load() {
 		return nil
 	}
 	err := atomicSupportError{address}

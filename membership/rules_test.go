@@ -870,6 +870,7 @@ func TestALearnerOfWhichOnlyTheIDIsKnownIsAGhostAfterAWhile(t *testing.T) {
 // Time during which this node was stopped or suspended does not count as downtime of other nodes.
 func TestAbsenceCountsOnlyWhileThisNodeRuns(t *testing.T) {
 	m, _ := alone(t)
+	m.cfg.LearnerTime = 24 * time.Hour
 	six, began := nodeID("6"), time.Now()
 	gone := map[string]bool{six: true}
 	steps := []struct {

@@ -193,7 +193,7 @@ func (m *Membership) newerInfos(infos map[string]json.RawMessage) map[string]inf
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, raw := range infos {
-		old := info{At: m.lastInfoAt, Protocol: Protocol, Replica: m.cfg.Replica}
+		old := info{At: m.lastInfoAt, Protocol: Protocol, Replica: m.cfg.Replica, Zone: m.cfg.Zone}
 		if id != m.cfg.ID {
 			p, found := m.peers[id]
 			if found && p.raw == string(raw) || !known.HasEnrolled(id) {
@@ -222,6 +222,7 @@ func (m *Membership) mergeInfo(id string, i info, raw string) *peer {
 	if !known || i.supersedes(p.info) {
 		p.info = i
 		p.raw = raw
+		p.isLeaving = p.isLeaving && i.Stopped
 		m.infoChanges++
 	}
 	return p

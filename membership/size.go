@@ -32,8 +32,8 @@ func (m *Membership) ownSizing() *sizing {
 	return &sizing{Size: m.cfg.ClusterSize, Absences: maps.Clone(m.absences.times)}
 }
 
-// surveySizing combines the sizings of all live nodes, including learners. complete is false if a
-// live member did not respond.
+// surveySizing combines the sizings of all live nodes except replicas. complete is false if a live
+// member did not respond.
 //
 // The result has the largest size, so that no member is removed that any node is configured to
 // keep. It has the longest absences, because a node that joined or restarted recently has counted
@@ -43,7 +43,7 @@ func (m *Membership) surveySizing(ctx context.Context, s *Snapshot) (all *sizing
 	complete = true
 	var mu sync.Mutex // guards all and complete
 	forAll(s.Members, func(member Member) {
-		if member.ID == m.cfg.ID || !member.Live {
+		if member.ID == m.cfg.ID || !member.Live || member.Replica {
 			return
 		}
 		a, err := m.call(ctx, member.ID, member.Address, message{Ping: true, Sizing: true})
@@ -63,6 +63,13 @@ func (m *Membership) surveySizing(ctx context.Context, s *Snapshot) (all *sizing
 
 // isAboveSize reports whether a roster of n members is larger than this node's Config.ClusterSize.
 func (m *Membership) isAboveSize(n int) bool { return m.cfg.ClusterSize > 0 && n > m.cfg.ClusterSize }
+
+// isSurplusLearner reports whether member is a learner that is down although r has its intended size
+// without it. Replicas do not count toward the size, so they are never surplus.
+func (m *Membership) isSurplusLearner(member Member, r roster.Roster) bool {
+	isDown := member.State == Failed || member.State == Stopped
+	return isDown && !member.Counted && !member.Replica && m.isAboveSize(len(r.Members())+1)
+}
 
 // longestDown returns the member of r that has been down longest according to all, if there is one.
 // It skips members that respond although gossip has not reported them yet.

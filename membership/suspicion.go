@@ -131,6 +131,9 @@ func (m *Membership) refusingNodes() (ids []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, p := range m.peers {
+		if m.cfg.Replica && p.info.Replica {
+			continue // gossip decides, or all replicas would ask the members about each other
+		}
 		long := p.lastRefusal.Sub(p.firstRefusal) >= refusalPeriod*m.cfg.ProbeInterval
 		if long && !p.isGone() && !p.lastSignOfLife().After(p.firstRefusal) {
 			ids = append(ids, id)
@@ -145,24 +148,25 @@ func (p *peer) lastSignOfLife() time.Time {
 }
 
 // probeIndirectly makes up to limit random live nodes probe node id. reached is true if any of them
-// reached it, and sure is true if all of them responded.
+// reached it, and sure is true if all of them responded. Replicas come last and need not respond,
+// because any number of them may have vanished.
 func (m *Membership) probeIndirectly(ctx context.Context, id string, limit int) (reached, sure bool) {
 	others := slices.DeleteFunc(slices.Clone(m.Snapshot().Members), func(member Member) bool {
 		return member.ID == id || member.ID == m.cfg.ID || !member.Live
 	})
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	others = others[:min(len(others), limit)]
-	var yes, no atomic.Int32
-	forAll(others, func(member Member) {
+	replicas := slices.DeleteFunc(slices.Clone(others), func(member Member) bool { return !member.Replica })
+	others = append(slices.DeleteFunc(others, func(member Member) bool { return member.Replica }), replicas...)
+	var isReached, isUnsure atomic.Bool
+	forAll(others[:min(len(others), limit)], func(member Member) {
 		switch a, err := m.call(ctx, member.ID, member.Address, message{Reach: id}); {
-		case err != nil:
+		case err != nil && !member.Replica:
+			isUnsure.Store(true)
 		case a.Reached:
-			yes.Add(1)
-		default:
-			no.Add(1)
+			isReached.Store(true)
 		}
 	})
-	return yes.Load() > 0, int(yes.Load()+no.Load()) == len(others)
+	return isReached.Load(), !isUnsure.Load()
 }
 
 // canReach performs an indirect probe. It reports whether node id has shown a sign of life within

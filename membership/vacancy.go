@@ -12,12 +12,9 @@ import (
 // this node's seat. No operator asked for that, so the node is expected to rejoin.
 var ErrVacated = fmt.Errorf("%w because it was away for too long", ErrRemoved)
 
-// removalError returns the error for a node whose id r has removed.
-func removalError(r roster.Roster, id string) error {
-	if slices.ContainsFunc(r.Added, func(added string) bool { return roster.IsVacancyOf(added, id) }) {
-		return ErrVacated
-	}
-	return ErrRemoved
+// isVacated reports whether r has replaced node id by a vacancy.
+func isVacated(r roster.Roster, id string) bool {
+	return slices.ContainsFunc(r.Added, func(added string) bool { return roster.IsVacancyOf(added, id) })
 }
 
 // Vacate invalidates the data of a node that is gone, so that the other nodes need not keep

@@ -42,7 +42,7 @@ type cachedSnapshot struct {
 func (m *Membership) invalidateSnapshot() {
 	inForce := m.ledger.Roster()
 	if inForce.HasRemoved(m.cfg.ID) {
-		m.reportFatal(ErrRemoved)
+		m.reportFatal(m.removalError(inForce))
 	}
 	m.applyRoster(inForce, m.cfg.Now())
 	m.stale.Store(true)
@@ -75,7 +75,14 @@ func (m *Membership) snapshotLocked() *Snapshot {
 		s.Waiting = m.waiting
 	}
 	for _, r := range m.ledger.Rosters() {
-		s.Rosters = append(s.Rosters, r.Members())
+		// The removal of a learner changes no quorum.
+		members := r.Members()
+		if !slices.ContainsFunc(s.Rosters, func(other []string) bool { return slices.Equal(other, members) }) {
+			s.Rosters = append(s.Rosters, members)
+		}
+	}
+	if m.self.Replica {
+		s.Promoters = m.membersWithoutReplicas(known.Roster)
 	}
 	maps.DeleteFunc(m.peers, func(id string, p *peer) bool {
 		// Nothing depends on such a node, except that Admit must recognize an outdated one.
@@ -144,6 +151,7 @@ func (m *Membership) applyRoster(inForce roster.Roster, now time.Time) {
 // always increase, even if the clock was set back. The caller holds m.mu.
 func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	self := m.self
+	self.Synced = self.Synced || m.isSyncHidden
 	counted := inForce.Has(m.cfg.ID)
 	if counted != self.Counted {
 		// A promoted learner must catch up once more as a member. Conversely, the data of a
@@ -154,10 +162,17 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	self.Cluster = inForce.Cluster
 	self.Counted = counted
 	self.Replica = m.cfg.Replica && !counted
+	m.isSyncHidden = self.Synced && self.Replica && m.membersWithoutReplicas(inForce) != nil
+	self.Synced = self.Synced && !m.isSyncHidden
+	self.Zone = ""
+	if HasSpaceForZone(self.Address, m.cfg.Zone) {
+		self.Zone = m.cfg.Zone
+	}
 	self.Discovering = m.wantsOtherCluster(inForce)
 	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
 	self.Written = self.Written || m.cfg.Writes() > 0
 	if equalIgnoringTime(self, m.published) && m.published.At == m.lastInfoAt {
+		m.self = m.published // SetSynced may have set a flag that stays hidden
 		return
 	}
 	m.lastInfoAt = max(now.UnixNano(), m.lastInfoAt+1)
@@ -191,9 +206,9 @@ func (m *Membership) selfState(inForce roster.Roster) State {
 	switch {
 	case inForce.IsZero():
 		return Joining
-	case !inForce.Has(m.cfg.ID):
+	case !inForce.Has(m.cfg.ID) && !m.cfg.Replica:
 		return Syncing
-	case m.self.Stopped:
+	case m.self.Stopped && !m.self.Replica: // a replica also announces its shutdown when it starts to leave
 		return Stopped
 	case m.self.Draining:
 		return Draining
@@ -215,7 +230,7 @@ func (p *peer) publicState(id string, known roster.Knowledge) (State, bool) {
 		return Stopped, true
 	case p.isGone():
 		return Failed, true
-	case !counted:
+	case !counted && !p.info.Replica:
 		return Syncing, true
 	case p.unresponsive:
 		return Suspect, true
@@ -291,6 +306,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	if id == m.cfg.ID {
 		member.State = m.selfState(known.Roster)
 		member.Live = true
+		i.Synced = i.Synced || m.isSyncHidden
 	} else {
 		p, found := m.peers[id]
 		if !found {
@@ -314,6 +330,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	member.Name = i.Name
 	member.Address = i.Address
 	member.Version = i.Version
+	member.Zone = i.Zone
 	member.Disk = i.Disk
 	member.Protocol = i.Protocol
 	member.Replica = i.Replica && !member.Counted

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -34,6 +36,10 @@ func (n *Node) mergeArchives(ctx context.Context) {
 		}
 	}
 	for _, archive := range archives {
+		if archive.Reason == reasonDiscarded {
+			n.deleteArchive(archive)
+			continue
+		}
 		for !n.replication.Syncer.Synced() {
 			if sleep.For(ctx, syncCheckInterval) != nil {
 				return
@@ -51,6 +57,13 @@ func (n *Node) mergeArchives(ctx context.Context) {
 		}
 	}
 	n.isMerged.Store(true)
+}
+
+// deleteArchive deletes the old data of a replica. After an error or a crash, the next start retries.
+func (n *Node) deleteArchive(archive disk.Archive) {
+	if err := os.RemoveAll(filepath.Join(n.cfg.Data, filepath.FromSlash(archive.Path))); err != nil {
+		n.logger.Warn("cannot delete the old data of this replica", "path", archive.Path, "error", err)
+	}
 }
 
 // findUnmerged returns the archives that have not been merged yet, and updates isMerged.
@@ -73,7 +86,7 @@ func updateReasons(archives []disk.Archive) []disk.Archive {
 	isRemoved := false
 	for i := range slices.Backward(archives) {
 		isRemoved = isRemoved || archives[i].Reason == reasonRemoved
-		if isRemoved {
+		if isRemoved && archives[i].Reason != reasonDiscarded {
 			archives[i].Reason = reasonRemoved
 		}
 	}

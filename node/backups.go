@@ -96,7 +96,7 @@ func (n *Node) runBackups(ctx context.Context) {
 // backupPeers returns the ids of the other members, including those that are down.
 func (n *Node) backupPeers() (ids []string) {
 	for _, m := range n.membership.Snapshot().Members {
-		if (m.Live || m.Counted && !m.Vacant) && m.ID != n.id {
+		if (m.Live && !m.Replica || m.Counted && !m.Vacant) && m.ID != n.id {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -157,6 +157,13 @@ type Config struct {
 	// a quorum. It requires Join and implies JoinOnly. Without it, the same data directory makes
 	// the node a member.
 	Replica bool
+	// Zone names the failure domain of the node, such as an availability zone or a rack: up to 63
+	// characters from [0-9A-Za-z._-]. It is shown with the members, and the status warns if the loss
+	// of one zone would stop the cluster. Empty means unknown.
+	Zone string
+	// ReplicaTimeout is how long a replica or a learner may be gone before this member removes it.
+	// Zero means 10 minutes.
+	ReplicaTimeout time.Duration
 	// DefaultQuorum makes quorum the consistency level of requests to this node that do not specify
 	// one, over both HTTP and the Redis protocol.
 	DefaultQuorum bool
@@ -276,6 +283,11 @@ func (c Config) Validate() error {
 		c.ClusterSize, membership.MinMembers)
 	addIf(c.JoinOnly && len(c.Join) == 0, "--join-only requires --join with the address of a member")
 	addIf(c.Replica && len(c.Join) == 0, "--replica requires --join with the address of a member")
+	addIf(!membership.IsValidZone(c.Zone),
+		"--zone %q must be at most 63 characters from a-z, A-Z, 0-9, dot, dash and underscore", c.Zone)
+	addIf(!membership.HasSpaceForZone(c.Advertise+":65535", c.Zone),
+		"--zone and --advertise are too long together; shorten one of them")
+	addIf(c.ReplicaTimeout < 0, "replica timeout %v is negative", c.ReplicaTimeout)
 	addIf(c.TombstoneAge < 0, "tombstone age %v is negative", c.TombstoneAge)
 	addIf(c.CheckpointBytes < disk.MinCheckpointBytes,
 		"checkpoint size of %d bytes is less than 1 MiB", c.CheckpointBytes)

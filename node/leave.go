@@ -35,9 +35,9 @@ func (n *Node) Leave() error {
 	switch {
 	case !s.Joined():
 		return errkind.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot leave.")
-	case !self.Counted:
+	case !self.Counted && !self.Replica:
 		return membership.ErrNotMember
-	case s.Known() == 1:
+	case self.Counted && s.Known() == 1:
 		return membership.ErrLastMember
 	case live < majority:
 		missed := &replication.QuorumError{
@@ -50,13 +50,13 @@ func (n *Node) Leave() error {
 		return errkind.Errorf(missed,
 			"%d of %s must agree before this node can leave, but only %s alive. Retry when more members are alive.",
 			majority, verdict.Count(s.Known(), "member", "members"), verdict.Count(live, "is", "are"))
-	case !n.replication.Syncer.Synced():
+	case self.Counted && !n.replication.Syncer.Synced():
 		return errkind.Errorf(replication.ErrNotReady,
 			"This node cannot leave until it has caught up. Retry when it is ready, or stop it and then forget it.")
 	case !n.isMerged.Load():
 		return errkind.Errorf(replication.ErrNotReady,
 			"This node is still replicating its archived data. Retry when it is ready.")
-	case live-1 < replication.Majority(s.Known()-1):
+	case self.Counted && live-1 < replication.Majority(s.Known()-1):
 		return errkind.Errorf(membership.ErrTooFewStay,
 			"Of the %s that would remain, %s alive, which is too few for any write. "+
 				"Start the other members, or forget any that are permanently lost, and then retry.",
@@ -101,6 +101,7 @@ func (n *Node) runLeave(ctx context.Context) {
 			return
 		}
 		n.replication.Replica.Thaw()
+		n.membership.EndTurnToLeave()
 		n.logger.Error("cannot leave the cluster; accepting writes again", "error", err)
 		n.leaveError.Store(new(errkind.Detail(err)))
 		n.cancelLeave()
@@ -121,10 +122,16 @@ func (n *Node) stayReason() string {
 // form a quorum.
 func (n *Node) leaveOrStay(ctx context.Context) error {
 	n.logger.Info("leaving the cluster permanently; waiting until the other members have all data")
+	n.drainToLeave()
+	self, _ := n.membership.Snapshot().Member(n.id)
+	n.isHandedOver.Store(self.Replica) // a replica never has the only copy of an acknowledged write
+	if !self.Replica {
+		if err := n.membership.AwaitTurnToLeave(ctx); err != nil {
+			return err
+		}
+	}
 	// Stop accepting writes, because they might not reach another node before this one leaves.
 	n.replication.Replica.Freeze(fmt.Errorf("%w: this node is leaving the cluster", replication.ErrClosed))
-	n.drainToLeave()
-	n.isHandedOver.Store(false)
 	tooFew := 0 // consecutive attempts that failed with ErrTooFewStay
 	for {
 		err := n.tryToLeave(ctx)

@@ -22,6 +22,8 @@ const (
 	reasonRolledBack = "gone-back" // the data is an old copy, such as a restored snapshot
 	reasonJoined     = "joined"    // the data is from before the node joined its cluster
 	reasonRemoved    = "removed"   // the node was removed from the cluster
+	// reasonDiscarded marks the data of a removed replica, which is deleted instead of merged.
+	reasonDiscarded = "discarded"
 )
 
 // archiveReportDelay is how long archiving may take before the node reports that it is in progress.
@@ -41,8 +43,8 @@ const archiveReportDelay = 2 * time.Second
 //   - The node was removed from its cluster: it left, was forgotten, was replaced, or was away for
 //     so long that the members stopped keeping tombstones for it. It joins as a new node through
 //     the members that it knew and those in [Config].Join. Records that exist only in the old data
-//     become conflicting values. If the node left and [Config].NoRejoin is set, Serve instead logs
-//     instructions for rejoining and returns nil.
+//     become conflicting values. A replica deletes its old data instead. If the node left and
+//     [Config].NoRejoin is set, Serve logs instructions for rejoining and returns nil.
 func Serve(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -197,6 +199,11 @@ func (n *Node) planArchive(cause error) {
 			Keep:   append(replication.LegacyConflictStates(), "members", "cluster"),
 			NewID:  true,
 		}
+	case errors.Is(cause, membership.ErrReplicaRemoved) && n.isMerged.Load():
+		// With an unmerged archive, the next case applies, because updateReasons needs its trace.
+		n.logger.Warn("this replica was removed from its cluster (it left, was forgotten " +
+			"or was away for too long); deleting its data and joining as a new replica")
+		n.archive = &disk.ArchiveOptions{Reason: reasonDiscarded, Keep: []string{"members", "cluster"}, NewID: true}
 	case errors.Is(cause, membership.ErrRemoved):
 		n.logger.Warn("this node was removed from its cluster (it left, was forgotten, " +
 			"was replaced or was away for too long); archiving its data and joining as a new node")

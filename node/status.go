@@ -17,6 +17,7 @@ func (n *Node) createStatus() {
 		Protected:           n.identity != nil,
 		OpenToClients:       n.cfg.isOpenToClients(),
 		OpenConfirmed:       n.cfg.OpenToClients,
+		WantsReplica:        n.cfg.Replica,
 		Unit:                findUnit(),
 		Directory:           n.directory(),
 		Coordinator:         n.replication,

@@ -112,3 +112,17 @@ func idOf(t testing.TB, n *cluster.Node) string {
 	}
 	return me.ID
 }
+
+// startReplicas adds n replicas that join the first node, and waits until they are ready.
+func startReplicas(t *testing.T, c *cluster.Cluster, n int) (replicas []*cluster.Node) {
+	t.Helper()
+	for range n {
+		r := c.AddNode("--join", c.Node(0).Addr(), "--replica")
+		r.Launch()
+		replicas = append(replicas, r)
+	}
+	for _, r := range replicas {
+		awaitReady(t, r, 2*time.Minute)
+	}
+	return replicas
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,64 +14,104 @@ import (
 func (r *remoteCommands) newForgetCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "forget NAME-OR-ID [--force]", Short: "Permanently remove a dead member from the cluster",
+		Use: "forget NAME-OR-ID... [--force]", Short: "Permanently remove dead members from the cluster",
 		Long: `Permanently removes a member that will not return. The member must be failed or stopped; a killed
 node is marked as failed after a few seconds. A majority of the members must be alive and caught up,
 and must agree to the removal. To remove a running node, use 'snakes leave' instead. The command
-asks for confirmation, unless --yes is given.
+asks for confirmation, unless --yes is given. Several nodes are removed in the order given.
 
 --force removes the member without a majority. Use it only if the other members are permanently
 lost, never if they are merely unreachable. If they are still running, the cluster may split into
 two that continue independently.`,
-		Example: "  snakes forget laptop-9002",
-		RunE:    func(cmd *cobra.Command, args []string) error { return r.forgetMember(cmd.Context(), args[0], force) },
+		Example: "  snakes forget laptop-9002\n  snakes forget node-4 node-5",
+		Args: func(cmd *cobra.Command, args []string) error {
+			return checkArguments("NAME-OR-ID")(cmd, args[:min(len(args), 1)])
+		},
+		RunE: func(cmd *cobra.Command, args []string) error { return r.forgetMembers(cmd.Context(), args, force) },
 	}
 	cmd.Flags().BoolVar(&force, "force", false,
 		"remove the member without a majority; only if the other members are permanently lost")
 	return cmd
 }
 
-// forgetMember prompts for confirmation and removes the member with the given name or ID.
-func (r *remoteCommands) forgetMember(ctx context.Context, nameOrID string, force bool) error {
+// forgetMembers prompts for confirmation and removes the nodes with the given names or IDs, in order.
+// It removes none unless it finds all of them down.
+func (r *remoteCommands) forgetMembers(ctx context.Context, namesOrIDs []string, force bool) error {
 	return r.withClient(ctx, func(c *client.Client) error {
 		members, err := r.fetchMembers(ctx, c)
 		if err != nil {
 			return err
 		}
-		member, err := findMemberByNameOrID(members, nameOrID)
+		targets, err := findDownMembers(members, namesOrIDs)
 		if err != nil {
 			return err
 		}
-		if member.State == "alive" || member.State == "draining" {
-			return fmt.Errorf("%s is %s, and only failed or stopped members can be forgotten; "+
-				"to remove a running node: snakes leave --server %s",
-				member.Name, member.State, client.ServerURL(member.Address, members.TLS))
-		}
-		if err := r.confirm(ctx, describeForget(members, member, force)); err != nil {
+		if err := r.confirm(ctx, describeForget(members, targets, force)); err != nil {
 			return err
 		}
-		limited, cancel := r.withTimeout(ctx)
-		defer cancel()
-		// Use the ID, because another member may have taken the name in the meantime.
-		if err := c.Forget(limited, member.ID, force); err != nil {
-			return err
+		for i, target := range targets {
+			limited, cancel := r.withTimeout(ctx)
+			// Use the ID, because another member may have taken the name in the meantime.
+			err := c.Forget(limited, target.ID, force)
+			cancel()
+			if err != nil && len(targets) > 1 {
+				return fmt.Errorf("%w\nNot forgotten: %s", err, strings.Join(namesOfMembers(targets[i:]), " "))
+			}
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(r.stderr, "%s was forgotten\n", target.Name)
 		}
-		fmt.Fprintf(r.stderr, "%s was forgotten\n", member.Name)
 		return nil
 	})
 }
 
-// describeForget describes the removal for the confirmation prompt.
-func describeForget(members client.Members, member client.Member, force bool) string {
-	text := fmt.Sprintf("This permanently removes %s at %s (%s) from cluster %s.\nThe cluster has %s",
-		member.Name, member.Address,
-		member.State, members.Cluster, pluralize(members.Known, "member"))
+// findDownMembers returns the distinct nodes with the given names or IDs. It fails if one is running.
+func findDownMembers(members client.Members, namesOrIDs []string) (targets []client.Member, err error) {
+	for _, nameOrID := range namesOrIDs {
+		member, err := findMemberByNameOrID(members, nameOrID)
+		if err != nil {
+			return nil, err
+		}
+		if member.State == "alive" || member.State == "draining" {
+			return nil, fmt.Errorf("%s is %s, and only failed or stopped members can be forgotten; "+
+				"to remove a running node: snakes leave --server %s",
+				member.Name, member.State, client.ServerURL(member.Address, members.TLS))
+		}
+		if !slices.ContainsFunc(targets, func(m client.Member) bool { return m.ID == member.ID }) {
+			targets = append(targets, member)
+		}
+	}
+	return targets, nil
+}
+
+func namesOfMembers(members []client.Member) (names []string) {
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
+// describeForget describes the removals for the confirmation prompt.
+func describeForget(members client.Members, targets []client.Member, force bool) string {
+	var labels []string
+	remaining := members.Known
+	for _, m := range targets {
+		labels = append(labels, fmt.Sprintf("%s at %s (%s)", m.Name, m.Address, m.State))
+		if !m.Learner {
+			remaining--
+		}
+	}
+	text := fmt.Sprintf("This permanently removes %s from cluster %s.\nThe cluster has %s",
+		strings.Join(labels, ", "), members.Cluster, pluralize(members.Known, "member"))
 	switch {
-	case member.Learner:
+	case remaining == members.Known:
+	case remaining > 0:
+		text += fmt.Sprintf(" and will have %d", remaining)
 	case members.Known == 1:
 		text += ", and " + members.Self + " takes its place"
 	default:
-		text += fmt.Sprintf(" and will have %d", members.Known-1)
+		text += ", and " + members.Self + " takes their place"
 	}
 	text += "."
 	if force {

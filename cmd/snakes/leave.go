@@ -36,7 +36,9 @@ exits. The command asks for confirmation, unless --yes is given.
 
 Ctrl-C only stops this command; the node continues to leave. To abort the leave, send SIGTERM to the
 node, which then remains a member. If you restart a node after it has left, it joins the cluster as
-a new member.`,
+a new member.
+
+Members that leave at the same time take turns. A replica leaves without waiting for its data.`,
 		Example: "  snakes leave --server http://127.0.0.1:9002",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := r.requireSingleServer(cmd); err != nil {
@@ -58,9 +60,13 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 			return fmt.Errorf("%w: %s has not joined a cluster yet, so there is nothing to leave",
 				client.ErrNotReady, members.Self)
 		}
+		remaining := members.Known - 1
+		if findMember(members, members.SelfID).IsReplica() {
+			remaining = members.Known
+		}
 		effect := fmt.Sprintf("This permanently removes %s at %s from cluster %s.\n"+
 			"The cluster has %s and will have %d.",
-			members.Self, node.Servers()[0], members.Cluster, pluralize(members.Known, "member"), members.Known-1)
+			members.Self, node.Servers()[0], members.Cluster, pluralize(members.Known, "member"), remaining)
 		if err := r.confirm(ctx, effect); err != nil {
 			return err
 		}

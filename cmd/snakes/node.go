@@ -85,6 +85,8 @@ func (n *nodeCommand) addNetworkFlags() {
 			"the listen address, or the address at which other nodes reach it)")
 	f.StringVar(&n.cfg.Name, "name", "",
 		"human-readable `NAME` of the node: a-z, 0-9, dot and dash (default HOST-PORT)")
+	f.StringVar(&n.cfg.Zone, "zone", "",
+		"`NAME` of the node's failure domain; 'snakes status' warns if losing one zone would stop the cluster")
 	f.StringVar(&n.cfg.Cluster, "cluster", node.DefaultCluster,
 		"`NAME` of the cluster; nodes with a different cluster name cannot join")
 	f.IntVar(&n.cfg.ClusterSize, "cluster-size", 0,
@@ -148,6 +150,8 @@ func (n *nodeCommand) addProcessFlags() {
 	f.Var((*timeToLive)(&n.cfg.ForgetAfter), "forget-after",
 		"automatically forget a member that has been failed for this long, such as 24h; "+
 			"at least three members are kept (default never)")
+	f.Var((*timeToLive)(&n.cfg.ReplicaTimeout), "replica-timeout",
+		"on members: remove a replica or learner that has been gone for this long (default 10m)")
 	f.BoolVar(&n.cfg.WaitAfterLeave, "wait-after-leave", false,
 		"after 'snakes leave', wait for SIGTERM instead of exiting, for supervisors that always restart the process")
 	f.BoolVar(&n.cfg.NoRejoin, "no-rejoin", false,

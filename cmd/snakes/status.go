@@ -285,7 +285,7 @@ func isPermanent(err error) bool {
 func formatStatus(report statusReport, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  %s\n", report.Word, report.Sentence)
-	problems := report.Problems
+	problems := verdict.Condense(report.Problems)
 	if report.StatesFirstProblem() {
 		writeAdvice(&b, problems[0])
 		problems = problems[1:]
@@ -301,6 +301,9 @@ func formatStatus(report statusReport, now time.Time) string {
 	}
 	fmt.Fprintf(&b, "cluster %s: %s, %d alive, quorum %d",
 		cluster.Cluster, pluralize(cluster.Known, "member"), cluster.Alive, cluster.Quorum)
+	if replicas := verdict.DescribeReplicas(cluster.Members); replicas != "" {
+		b.WriteString(", " + replicas)
+	}
 	switch {
 	case cluster.OpenToClients:
 		b.WriteString(", open to clients")
@@ -372,11 +375,16 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 	}
 	skewOf := measureSkews(views)
 	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-	printRow := func(cells ...string) { fmt.Fprintln(t, strings.Join(cells, "\t")) }
-	printRow("NAME", "ADDRESS", "STATE", "FOR", "READY", "WRITES", "SEES", "KEYS", "BEHIND", "BLOCKS", "SKEW", "DISK",
-		"VERSION")
+	printRow := func(name string, layout []string, cells ...string) {
+		fmt.Fprintln(t, strings.Join(slices.Concat([]string{name}, layout, cells), "\t"))
+	}
 	byName := func(a, b client.Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) }
-	for _, m := range slices.SortedFunc(maps.Values(members), byName) {
+	nodes := slices.SortedFunc(maps.Values(members), byName)
+	layoutNames, layoutOf := verdict.LayoutColumns(nodes)
+	printRow("NAME", layoutNames, "ADDRESS", "STATE", "FOR", "READY", "WRITES", "SEES", "KEYS", "BEHIND", "BLOCKS",
+		"SKEW", "DISK", "VERSION")
+	listed := selectRows(nodes, answers)
+	for _, m := range listed {
 		ready := "-"
 		writes := "-"
 		sees := "-"
@@ -387,11 +395,38 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 			sees = fmt.Sprintf("%d/%d", own.Alive, own.Known)
 			disk = formatDisk(own.Disk)
 		}
-		printRow(m.Name, m.Address, formatState(m), verdict.Ago(now.Sub(m.Since)), ready, writes, sees,
+		printRow(m.Name, layoutOf(m), m.Address, formatState(m), verdict.Ago(now.Sub(m.Since)), ready, writes, sees,
 			fmt.Sprint(m.Keys),
 			fmt.Sprint(m.Behind), fmt.Sprint(m.Blocks), skewOf(m.ID), disk, m.Version)
 	}
 	_ = t.Flush() // writing to a buffer never fails
+	if omitted := len(nodes) - len(listed); omitted > 0 {
+		fmt.Fprintf(b, "and %s; 'snakes members' lists all nodes\n", pluralize(omitted, "more replica"))
+	}
+}
+
+// maxReplicaRows is the number of replicas that the table of 'snakes status' lists.
+const maxReplicaRows = 5
+
+// selectRows returns the nodes for the table: all members and learners, followed by the replicas that
+// are most likely to need attention. answers has the responses of the nodes, by id.
+func selectRows(nodes []client.Member, answers map[string]*client.Members) []client.Member {
+	var rows, unready, ready, down []client.Member
+	for _, m := range nodes {
+		own := answers[m.ID]
+		switch {
+		case !m.IsReplica():
+			rows = append(rows, m)
+		case m.State == "failed" || m.State == "stopped":
+			down = append(down, m)
+		case m.State != "alive" || own != nil && len(own.Unready) > 0:
+			unready = append(unready, m)
+		default:
+			ready = append(ready, m)
+		}
+	}
+	replicas := slices.Concat(unready, down, ready)
+	return append(rows, replicas[:min(len(replicas), maxReplicaRows)]...)
 }
 
 // mergeMember combines two reports about a member. isOwn means that m comes from the member itself,

@@ -41,9 +41,16 @@ type Network struct {
 }
 
 // Traffic is the number and the total size of packets, streams or messages.
-type Traffic struct{ Count, Bytes atomic.Uint64 }
+type Traffic struct {
+	Count, Bytes atomic.Uint64
+	// Largest is the size of the largest packet or message. It is 0 for streams.
+	Largest atomic.Uint64
+}
 
 func (t *Traffic) add(bytes int) {
+	for largest := t.Largest.Load(); uint64(bytes) > largest; largest = t.Largest.Load() {
+		t.Largest.CompareAndSwap(largest, uint64(bytes))
+	}
 	t.Count.Add(1)
 	t.Bytes.Add(uint64(bytes))
 }

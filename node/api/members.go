@@ -72,8 +72,12 @@ func summarize(m client.Members) string {
 	add(m.Protected && m.OpenToClients, "open to clients")
 	add(!m.Protected && m.Exposed, "INSECURE")
 	add(m.Tombstones > 0, verdict.Count(int(m.Tombstones), "tombstone", "tombstones"))
-	learners := len(slices.DeleteFunc(slices.Clone(m.Members), func(m client.Member) bool { return !m.Learner }))
+	learners := len(slices.DeleteFunc(slices.Clone(m.Members), func(m client.Member) bool {
+		return !m.Learner || m.IsReplica()
+	}))
 	add(learners > 0, verdict.Count(learners, "learner", "learners"))
+	replicas := verdict.DescribeReplicas(m.Members)
+	add(replicas != "", replicas)
 	return "cluster " + m.Cluster + ": " + strings.Join(facts, ", ")
 }
 
@@ -82,11 +86,13 @@ func (a *API) formatTable(m client.Members) []byte {
 	var b bytes.Buffer
 	b.WriteString(summarize(m) + "\n")
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	row := func(cells ...any) {
+	layoutNames, layoutOf := verdict.LayoutColumns(m.Members)
+	row := func(name string, layout []string, cells ...any) {
+		fmt.Fprint(t, strings.Join(append([]string{name}, layout...), "\t"), "\t")
 		fmt.Fprintln(t, strings.TrimSuffix(fmt.Sprintf(strings.Repeat("%v\t", len(cells)), cells...), "\t"))
 	}
-	row("NAME", "ADDRESS", "STATE", "SINCE", "RTT", "SKEW", "KEYS", "BEHIND", "BLOCKS", "VERSION", "ID")
-	for _, member := range m.Members {
+	row("NAME", layoutNames, "ADDRESS", "STATE", "SINCE", "RTT", "SKEW", "KEYS", "BEHIND", "BLOCKS", "VERSION", "ID")
+	for _, member := range verdict.MembersFirst(m.Members) {
 		rtt := any("-")
 		skew := any("-")
 		keys := any("-")
@@ -102,7 +108,7 @@ func (a *API) formatTable(m client.Members) []byte {
 			name = name + "*"
 			keys = member.Keys
 		}
-		row(name, member.Address, describeState(member), member.Since.Format(time.RFC3339),
+		row(name, layoutOf(member), member.Address, describeState(member), member.Since.Format(time.RFC3339),
 			rtt, skew, keys, behind, member.Blocks, member.Version, member.ID)
 	}
 	_ = t.Flush() // writing to a buffer does not fail
@@ -130,6 +136,9 @@ func (a *API) Forget(ctx context.Context, nameOrID string, force bool) error {
 	case errors.Is(err, membership.ErrMemberAlive) && a.isSuspect(nameOrID):
 		// ErrMemberAlive tells the operator to stop the member, which may already have happened.
 		return errkind.ErrMaybeAlive
+	case errors.Is(err, membership.ErrNotMember):
+		return errkind.Errorf(err, "This node is a replica, and only members can agree on a removal. "+
+			"Send the request to a member; snakes members lists them.")
 	case errors.Is(err, membership.ErrLastMember):
 		return errkind.Errorf(err,
 			"This is the last member of the cluster, and this node cannot replace it because it has not caught up. "+

@@ -56,8 +56,8 @@ func (l *serverList) awaitDiscovery(ctx context.Context) {
 	}
 }
 
-// update replaces the discovered servers by the members in m, live ones first. A node without a
-// majority may know only some of the members, so its list only adds servers.
+// update replaces the discovered servers by the nodes in m. A node without a majority
+// may know only some of the members, so its list only adds servers.
 func (l *serverList) update(m Members) {
 	old := l.load()
 	next := slices.Clone(l.configured)
@@ -70,12 +70,8 @@ func (l *serverList) update(m Members) {
 			next = append(next, server)
 		}
 	}
-	for _, wantsAlive := range []bool{true, false} {
-		for _, member := range m.Members {
-			if member.Address != "" && (member.State == "alive") == wantsAlive {
-				add(memberURL(member, m.TLS))
-			}
-		}
+	for _, member := range failoverOrder(m.Members) {
+		add(memberURL(member, m.TLS))
 	}
 	if !m.Writable {
 		for _, server := range old {
@@ -83,6 +79,25 @@ func (l *serverList) update(m Members) {
 		}
 	}
 	l.current.Store(&next)
+}
+
+// failoverOrder returns the nodes in the order in which a client tries them: live members, live
+// replicas, and then the other members. Replicas that are not alive are omitted, because most of them
+// never return.
+func failoverOrder(nodes []Member) []Member {
+	var alive, replicas, others []Member
+	for _, node := range nodes {
+		switch {
+		case node.Address == "":
+		case node.State == "alive" && node.IsReplica():
+			replicas = append(replicas, node)
+		case node.State == "alive":
+			alive = append(alive, node)
+		case !node.IsReplica():
+			others = append(others, node)
+		}
+	}
+	return slices.Concat(alive, replicas, others)
 }
 
 // startDiscovery keeps the server list of c current until Close.

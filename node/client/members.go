@@ -37,6 +37,9 @@ type Members struct {
 	// HasSeeds reports whether the responding node was started with --join. It is always false for
 	// releases before 1.2.0.
 	HasSeeds bool `json:"has_seeds,omitempty"`
+	// WantsReplica reports whether the responding node was started with --replica. Its Role is
+	// RoleMember nevertheless if it was a member before, or was promoted by an earlier release.
+	WantsReplica bool `json:"wants_replica,omitempty"`
 	// BootstrapWaiting reports whether the responding node has found no cluster, and --cluster-size or
 	// --join-only prevents it from bootstrapping one. Unready has the reason.
 	BootstrapWaiting bool `json:"bootstrap_waiting,omitempty"`
@@ -87,8 +90,8 @@ type Members struct {
 	Tombstones uint64 `json:"tombstones"`
 	// Conflicts is the number of keys with conflicting values. See Client.Conflicts.
 	Conflicts int `json:"conflicts,omitempty"`
-	// Members is sorted by name. It includes joining nodes and learners, which do not count toward
-	// Known.
+	// Members is sorted by name. It includes joining nodes, learners and replicas, which do not count
+	// toward Known.
 	Members []Member `json:"members"`
 	// Troubles lists the nodes with which the responding node has connectivity problems in either
 	// direction.
@@ -234,6 +237,10 @@ type Member struct {
 	Name string `json:"name"`
 	// Address is the HOST:PORT at which other nodes reach it.
 	Address string `json:"address"`
+	// Role is the node's part in quorums. It is empty if the responding node runs a release before 1.5.0.
+	Role Role `json:"role,omitempty"`
+	// Zone is the node's --zone, or empty.
+	Zone string `json:"zone,omitempty"`
 	// State is joining, syncing, alive, suspect, failed, stopped or draining. Since is the time at
 	// which the node entered that state. Version is the release that the node runs.
 	State   string    `json:"state"`
@@ -262,7 +269,8 @@ type Member struct {
 	// it. It still counts toward Known. When it returns, it copies all data again and gets a new
 	// ID.
 	Vacant bool `json:"vacant,omitempty"`
-	// Learner is set if the node is still fetching data and does not count toward Known yet.
+	// Learner is set if the node does not count toward Known, because it is still fetching data or
+	// is a replica.
 	Learner bool `json:"learner,omitempty"`
 	// Blocks is the number of tombstones that the responding node cannot purge because this member
 	// may not have them yet.
@@ -270,6 +278,19 @@ type Member struct {
 	// Progress is set while the node is catching up.
 	Progress *Progress `json:"progress,omitempty"`
 }
+
+// Role is the part that a node has in quorums. Later releases may add values.
+type Role string
+
+// The roles of a node.
+const (
+	RoleMember  Role = "member"  // counts toward quorums
+	RoleLearner Role = "learner" // becomes a member once it has joined and caught up
+	RoleReplica Role = "replica" // stores every key and serves every request, but never counts
+)
+
+// IsReplica reports whether the node is a replica.
+func (m Member) IsReplica() bool { return m.Role == RoleReplica }
 
 // Progress is a node's catch-up progress: it has fetched Pulled of the Offered keys.
 type Progress struct {

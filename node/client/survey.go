@@ -81,8 +81,8 @@ func (c *Client) Survey(ctx context.Context) ([]View, error) {
 // [Client.Survey]).
 func (c *Client) Others(m Members) *Client {
 	var servers []*url.URL
-	for _, other := range m.Members {
-		if other.ID != m.SelfID && other.Address != "" {
+	for _, other := range failoverOrder(m.Members) {
+		if other.ID != m.SelfID {
 			servers = append(servers, memberURL(other, m.TLS))
 		}
 	}

@@ -216,6 +216,18 @@ snakes_tombstones 9
 snakes_tombstones_collected_total 5
 snakes_tombstones_waiting{peer="c"} 8
 snakes_tombstones_waiting_seconds{peer="c"} 3600`},
+	{"this node and another are replicas", func(f *fake) {
+		f.snapshot.Members = []membership.Member{
+			{ID: idA, Name: "a", State: membership.Alive, Replica: true},
+			{ID: idB, Name: "b", State: membership.Alive},
+			{ID: idC, Name: "c", State: membership.Alive, Replica: true},
+		}
+		f.collect.BlockedFor = map[string]time.Duration{idC: time.Minute}
+	}, `
+snakes_node_replica 1
+snakes_replicas{state="alive"} 2
+snakes_members{state="alive"} 1
+snakes_tombstones_waiting_for_replicas_seconds 60`},
 	{"digests differ", func(f *fake) {
 		f.sync, f.differs = replication.SyncStats{Mismatches: 1, Repaired: 2, Unexplained: 3}, true
 	}, `

@@ -93,7 +93,7 @@ func (p *peers) Collect(ch chan<- prometheus.Metric) {
 	for c, counters := range current {
 		label, member := labels[c.id]
 		if !member {
-			continue // the member was removed since the update
+			continue // the node is a replica, or was removed since the update
 		}
 		named := prometheus.Labels{"peer": label}
 		prometheus.WrapCollectorWith(named, counters.duration).Collect(ch)
@@ -101,7 +101,8 @@ func (p *peers) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// peerLabels returns a unique label value for each member, indexed by node ID.
+// peerLabels returns a unique label value for each member, indexed by node ID. Other nodes that are
+// replicas get none, because the number of series would grow with the square of the fleet.
 func peerLabels(s *membership.Snapshot) map[string]string {
 	named := make(map[string]int)
 	for _, m := range s.Members {
@@ -109,6 +110,9 @@ func peerLabels(s *membership.Snapshot) map[string]string {
 	}
 	labels := make(map[string]string, len(s.Members))
 	for _, m := range s.Members {
+		if m.Replica && m.ID != s.Self {
+			continue
+		}
 		labels[m.ID] = m.Name
 		if named[m.Name] > 1 {
 			labels[m.ID] = m.Name + "/" + m.ID[:8] // names cannot contain a slash

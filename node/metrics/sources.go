@@ -133,6 +133,8 @@ func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	self, _ := snapshot.Member(s.ID)
 	w.writeGauge("node_info", "Always 1, labeled with the id, name and cluster of the node.",
 		1, "id", s.ID, "name", self.Name, "cluster", s.Cluster)
+	w.writeGauge("node_replica", "1 if the node is a replica, which never counts toward a quorum.",
+		fromBool(self.Replica))
 	w.writeGauge("node_ready", "1 if the node is ready, as reported by GET /-/ready.", fromBool(s.Ready()))
 	w.writeGauge("node_synced", "1 if the node has caught up with the other members.", fromBool(self.Synced))
 	w.writeGauge("node_writable", "1 if a PUT at the default consistency level can succeed.",
@@ -154,8 +156,13 @@ func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	w.writeGauge("foreign_nodes", "Nodes of a different cluster with the same name that this node is in contact with.",
 		float64(len(snapshot.Foreign)))
 	states := make(map[membership.State]int)
+	replicaStates := make(map[membership.State]int)
 	for _, m := range snapshot.Members {
-		states[m.State]++
+		if m.Replica {
+			replicaStates[m.State]++
+		} else {
+			states[m.State]++
+		}
 	}
 	for _, state := range []membership.State{
 		membership.Joining, membership.Syncing, membership.Alive, membership.Suspect,
@@ -163,16 +170,18 @@ func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	} {
 		w.writeGauge("members", "Members by state, as this node sees them.",
 			float64(states[state]), "state", string(state))
+		w.writeGauge("replicas", "Replicas by state, as this node sees them.",
+			float64(replicaStates[state]), "state", string(state))
 	}
 }
 
 func (s Sources) writePeers(w metricWriter, snapshot *membership.Snapshot) {
 	labels := peerLabels(snapshot)
 	for _, m := range snapshot.Members {
-		if m.ID == s.ID {
+		label, hasSeries := labels[m.ID]
+		if m.ID == s.ID || !hasSeries {
 			continue
 		}
-		label := labels[m.ID]
 		w.writeGauge("peer_live", "1 if requests are sent to the member, 0 while it is skipped.",
 			fromBool(m.Live), "peer", label)
 		status, known := s.Monitor.Peer(m.ID)
@@ -202,6 +211,14 @@ func (s Sources) writePeers(w metricWriter, snapshot *membership.Snapshot) {
 		w.writeGauge("tombstones_waiting_seconds", "Age of the oldest tombstone that is kept for the member.",
 			stats.BlockedFor[id].Seconds(), "peer", label)
 	}
+	var waiting time.Duration
+	for _, m := range snapshot.Members {
+		if m.Replica && m.ID != s.ID {
+			waiting = max(waiting, stats.BlockedFor[m.ID])
+		}
+	}
+	w.writeGauge("tombstones_waiting_for_replicas_seconds", "Age of the oldest tombstone that is kept for a replica.",
+		waiting.Seconds())
 	w.writeGauge("tombstones", "Tombstones of deleted keys that have not been purged yet.", float64(stats.Tombstones))
 	w.writeCounter("tombstones_collected_total", "Tombstones purged.", stats.Collected)
 }

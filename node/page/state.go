@@ -25,7 +25,8 @@ type state struct {
 	Now            time.Time
 	Verdict        verdict.Verdict
 	Tokens         bool           // the API requires a token, so links to it do not work
-	Rows           []row          // the members, in display order
+	Rows           []row          // the members and learners, in display order
+	Replicas       []row          // in display order; only this node has a View
 	Events         []events.Event // from newest to oldest
 	Traffic        []sample
 	Options        string // flags for the suggested commands, such as --server
@@ -35,11 +36,21 @@ type state struct {
 
 // Own returns the member entry of this node.
 func (s state) Own() client.Member {
-	i := slices.IndexFunc(s.Rows, func(r row) bool { return r.ID == s.SelfID })
+	i := slices.IndexFunc(s.Members.Members, func(m client.Member) bool { return m.ID == s.SelfID })
 	if i < 0 {
 		return client.Member{}
 	}
-	return s.Rows[i].Member
+	return s.Members.Members[i]
+}
+
+// AliveReplicas returns the number of replicas that are alive.
+func (s state) AliveReplicas() (n int) {
+	for _, r := range s.Replicas {
+		if r.State == "alive" {
+			n++
+		}
+	}
+	return n
 }
 
 // row is a member as this node sees it.
@@ -96,7 +107,11 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	}
 	for i, m := range own.Members {
 		status, found := p.api.Status.Monitor.Peer(m.ID)
-		s.Rows = append(s.Rows, row{
+		rows := &s.Rows
+		if m.IsReplica() {
+			rows = &s.Replicas
+		}
+		*rows = append(*rows, row{
 			Member:      m,
 			IsMeasured:  found && m.ID != p.api.Self,
 			IsSkewKnown: status.SkewKnown,
@@ -104,6 +119,7 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 		})
 	}
 	s.Verdict = verdict.Of(views, s.Now)
+	s.Verdict.Problems = verdict.Condense(s.Verdict.Problems)
 	s.LastBackup = verdict.LastBackup(views)
 	if s.Verdict.StatesFirstProblem() {
 		s.Verdict.Problems[0].What = "" // the sentence repeats it
@@ -113,12 +129,12 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 }
 
 // fetchViews returns the view of each member in own, including this node. Only live members are
-// queried.
+// queried, and no replicas, of which there may be hundreds.
 func (p *Page) fetchViews(ctx context.Context, own client.Members) []client.View {
 	snapshot := p.api.Cluster.Snapshot()
 	var ids []string
 	for _, m := range own.Members {
-		if member, _ := snapshot.Member(m.ID); member.Live && m.ID != p.api.Self {
+		if member, _ := snapshot.Member(m.ID); member.Live && !member.Replica && m.ID != p.api.Self {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -14,6 +14,9 @@ type cluster struct {
 	now        time.Time
 	nodes      map[string]*node // by id
 	responding []*node          // sorted by name
+	// fleet is the cluster with all replicas; see withoutReplicas. It is the cluster itself if none was
+	// omitted.
+	fleet *cluster
 	// isolation explains why the best node cannot reach a quorum. It is nil if the node has a
 	// quorum or the cause is unknown.
 	isolation *linkDiagnosis
@@ -35,6 +38,7 @@ type node struct {
 
 func newCluster(views []client.View, now time.Time) *cluster {
 	c := &cluster{now: now, nodes: make(map[string]*node)}
+	c.fleet = c
 	for _, v := range views {
 		if v.Err != nil {
 			if v.ID != "" {

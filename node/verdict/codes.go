@@ -36,6 +36,14 @@ const (
 	CodeDiverged         Code = "diverged"
 )
 
+// Codes for roles and zones.
+const (
+	CodeReplicaDown     Code = "replica-down"
+	CodeReplicaIsMember Code = "replica-is-member"
+	CodeManyMembers     Code = "many-members"
+	CodeZoneMajority    Code = "zone-holds-quorum"
+)
+
 // Codes for memory.
 const (
 	CodeMemoryLow         Code = "memory-low"

@@ -19,6 +19,7 @@
 //   - Every [Problem] has a command that can be pasted into a shell. If the nodes require a token
 //     or use a certificate that the system does not trust, the user adds the corresponding flags or
 //     sets SNAKES_TOKEN and SNAKES_CACERT.
+//   - A replica that is starting, stopping, down or slow never affects the word.
 //   - The order of the views does not matter, unless no node responds.
 //
 // # Conflicting views

@@ -80,7 +80,7 @@ func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 	}
 	switch {
 	case kind.learner:
-		p.LastResort.Do = "If it does not return, the cluster forgets it after a day. To forget it now:"
+		p.LastResort.Do = "If it does not return, the cluster forgets it automatically. To forget it now:"
 	case c.clusterSize() > 0 && c.bestView().Known >= c.clusterSize():
 		p.LastResort.Do = "If a member will never return, start a new node with --join, which replaces it. " +
 			"To remove the member now:"

@@ -5,7 +5,7 @@ package verdict
 func (c *cluster) intentProblems() (problems []Problem) {
 	v := c.bestView()
 	server := c.bestNode().url()
-	if len(c.nodes) == 1 && v.Known == 1 && c.bestNode().self.State != "joining" {
+	if len(c.fleet.nodes) == 1 && v.Known == 1 && c.bestNode().self.State != "joining" {
 		p := Problem{
 			Code: CodeSingleNode, Word: OK, What: "This is a single-node cluster.",
 			Do: "If it should be part of a larger cluster, restart it with --join and a member's address. " +

@@ -77,6 +77,8 @@ func (c *cluster) tolerance(ofAll string) string {
 		what = "Reads"
 	}
 	switch {
+	case v.Known == 1 && len(c.fleet.selectNodes((*node).isReplica)) > 0:
+		return what + " stop if it fails, because replicas do not vote."
 	case v.Known == 1:
 		return "There is no other copy of the data."
 	case spare <= 0 && min(readable, writable) == v.Known:

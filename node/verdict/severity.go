@@ -25,7 +25,10 @@ func compareSeverities(a, b Severity) int {
 
 // noteCodes are the problems that are usually intended or temporary. They are notes if their word
 // is OK. All other problems are at least warnings.
-var noteCodes = []Code{CodeSingleNode, CodeAllKeysDeleted, CodeMixedVersions, CodeMemberNotQueried, CodeCatchingUp}
+var noteCodes = []Code{
+	CodeSingleNode, CodeAllKeysDeleted, CodeMixedVersions, CodeMemberNotQueried, CodeCatchingUp, CodeDraining,
+	CodeReplicaDown, CodeManyMembers,
+}
 
 // severityOf derives the severity of a problem from its word and code.
 func severityOf(p Problem) Severity {

@@ -6,10 +6,16 @@ import (
 	"time"
 )
 
-// joinNames returns "a", "a and b" or "a, b and c".
+// maxNames is the number of names above which joinNames only counts the rest.
+const maxNames = 10
+
+// joinNames returns "a", "a and b", "a, b and c" or, for long lists, "a, b, c and 20 others".
 func joinNames(names []string) string {
 	if len(names) < 2 {
 		return strings.Join(names, "")
+	}
+	if len(names) > maxNames {
+		return fmt.Sprintf("%s and %d others", strings.Join(names[:maxNames-1], ", "), len(names)-maxNames+1)
 	}
 	last := len(names) - 1
 	return strings.Join(names[:last], ", ") + " and " + names[last]

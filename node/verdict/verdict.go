@@ -76,6 +76,7 @@ func Of(views []client.View, now time.Time) Verdict {
 	if len(c.responding) == 0 {
 		return noResponse(views)
 	}
+	c = c.withoutReplicas(views)
 	v := Verdict{Word: OK, Severity: SeverityOK, Serves: c.service(), Problems: []Problem{}}
 	v.Problems = append(v.Problems, c.twoClustersProblems()...)
 	if sides := c.findSides(); len(sides) > 1 {

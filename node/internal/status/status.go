@@ -43,6 +43,8 @@ type Reporter struct {
 	// OpenToClients is set if every client on the network may read and write keys. OpenConfirmed is
 	// set if the operator has confirmed that this is intended.
 	OpenToClients, OpenConfirmed bool
+	// WantsReplica is set if the node was configured as a replica, even if it is a member.
+	WantsReplica bool
 	// Unit is the systemd unit that runs this node, if any, and Directory the data directory.
 	Unit, Directory string
 

@@ -41,6 +41,7 @@ func (r *Reporter) View() client.Members {
 		Differs:       r.Syncer.HasDiverged(),
 	}
 	body.BootstrapWaiting = s.Waiting != ""
+	body.WantsReplica = r.WantsReplica
 	body.ForeignNodes = s.Foreign
 	if r.TokenDigests != nil {
 		body.TokenDigests = r.TokenDigests()
@@ -128,7 +129,13 @@ func newMember(m membership.Member) client.Member {
 	member := client.Member{
 		ID: m.ID, Name: m.Name, Address: m.Address, State: string(state), Version: m.Version,
 		Since: m.Since.UTC().Truncate(time.Second), Synced: m.Synced, Learner: m.Enrolled && !m.Counted,
-		Disk: m.Disk, Protocol: int(m.Protocol), Vacant: m.Vacant,
+		Disk: m.Disk, Protocol: int(m.Protocol), Vacant: m.Vacant, Role: client.RoleLearner, Zone: m.Zone,
+	}
+	switch {
+	case m.Counted:
+		member.Role = client.RoleMember
+	case m.Replica:
+		member.Role = client.RoleReplica
 	}
 	if m.Disk == string(replication.MemoryFull) {
 		member.Disk = ""

@@ -246,7 +246,9 @@ func (s *Syncer) updatePhase() {
 	}
 	hasData := quorum.CaughtUp(view, state.Phase() == replica.Comparing, s.isLossAccepted.Load(), s.isPulled)
 	s.mu.Unlock()
-	if hasData && s.monitor.RollbackChecked() {
+	// A learner that has outlived all members has nobody to check its data against.
+	isLastCopy := s.isLossAccepted.Load() && !view.Counts(view.Self)
+	if hasData && (isLastCopy || s.monitor.RollbackChecked()) {
 		err := state.Sync(view)
 		if err != nil && s.syncError == nil {
 			s.cfg.Logger.Error("cannot mark this node as synced", "error", err)

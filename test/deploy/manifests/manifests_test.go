@@ -200,3 +200,31 @@ func TestComposeStartsThreeNodesThatFindEachOther(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSidecarIsAReplicaThatJoinsTheMembers(t *testing.T) {
+	members := decoded(t)
+	var d apps.Deployment
+	if err := yaml.UnmarshalStrict(read(t, "../../../deploy/kubernetes/replica-sidecar.yaml"), &d); err != nil {
+		t.Fatal(err)
+	}
+	pod := d.Spec.Template
+	c := pod.Spec.InitContainers[0]
+	if c.RestartPolicy == nil || *c.RestartPolicy != core.ContainerRestartPolicyAlways {
+		t.Error("the replica is not a sidecar, so the application would never start")
+	}
+	for _, want := range []string{"--replica", "--join=" + members.set.Spec.ServiceName} {
+		if !slices.Contains(c.Args, want) {
+			t.Errorf("arguments: got %q, want %s", c.Args, want)
+		}
+	}
+	member := members.set.Spec.Template
+	if want := member.Spec.Containers[0].Image; c.Image != want {
+		t.Errorf("image: got %s, want that of the members, %s", c.Image, want)
+	}
+	if got, want := pod.Spec.Volumes[1].Secret.SecretName, member.Spec.Volumes[0].Secret.SecretName; got != want {
+		t.Errorf("secret: got %s, want %s", got, want)
+	}
+	if name := "app.kubernetes.io/name"; pod.Labels[name] == member.Labels[name] {
+		t.Error("the services and the disruption budget of the members select the replicas")
+	}
+}
