@@ -70,7 +70,7 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 	stored := make(map[any]bool)
 	for _, w := range workloads {
 		o := appOutcome{w, make(map[string]*appSample)}
-		lacksAtomic := func(s *system) bool { return w.isAtomic && s.name == "other" }
+		lacksAtomic := func(s *system) bool { return w.isAtomic && s.name == "other" && !s.supportsAtomic(ctx) }
 		able := slices.DeleteFunc(slices.Clone(running), lacksAtomic)
 		for _, s := range able {
 			o.samples[s.name] = new(appSample)

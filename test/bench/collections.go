@@ -105,6 +105,18 @@ func (s *system) createAtomic(ctx context.Context, binary string) error {
 	return nil
 }
 
+// supportsAtomic reports whether a build of snakes has atomic databases. If it cannot be reached, the workload
+// reports that.
+func (s *system) supportsAtomic(ctx context.Context) bool {
+	c, err := dialApp(ctx, s, 0)
+	if err != nil {
+		return true
+	}
+	defer c.conn.Close()
+	r, err := c.add("CONFIG", "GET", "atomic-database").roundTrip()
+	return err != nil || r.values > 0
+}
+
 // dialWorkload connects client number id to its node and database.
 func dialWorkload(ctx context.Context, s *system, w appWorkload, id int) (*appClient, error) {
 	target := *s
