@@ -107,3 +107,14 @@ func TestTheSlowLogHasTheCommandsOfAnAtomicTransaction(t *testing.T) {
 		t.Errorf("got %s, want an entry for INCR", got)
 	}
 }
+
+func TestAPipelineKeepsItsOrderAcrossKindsOfDatabase(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Bind: loopback})
+	n.createAtomic(t, atomicdb.Settings{})
+	c := n.dialAtomic(t)
+	c.send("set k first", "select 0", "get 9/k", "set 9/k second", "select 9", "get k")
+	for _, want := range []string{"OK", "OK", "first", "OK", "OK", "second"} {
+		c.wantNext(want)
+	}
+}

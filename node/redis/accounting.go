@@ -42,23 +42,23 @@ func (s *session) account(c *call, reply resp.Reply) {
 		s.server.rejections.record(c.name, reply, &s.client, time.Now())
 	}
 	s.tally.all = s.tally.all.Plus(one)
-	if c.cmd != nil && c.cmd.AccessesKeys() || isError && s.CheckAuthenticated() == nil {
+	if c.Command != nil && c.Command.AccessesKeys() || isError && s.CheckAuthenticated() == nil {
 		if c.database != s.tally.number {
 			s.flushDatabaseTally()
 			s.tally.number = c.database
 		}
 		s.tally.database = s.tally.database.Plus(one)
 	}
-	if c.cmd != nil {
-		if readsKeys(c.cmd) {
-			s.tally.hits += uint64(c.trace.Found)
-			s.tally.misses += uint64(c.trace.Missing)
+	if c.Command != nil {
+		if readsKeys(c.Command) {
+			s.tally.hits += uint64(c.Trace.Found)
+			s.tally.misses += uint64(c.Trace.Missing)
 		}
-		if s.server.slowLog.IsSlow(c.trace.Took) && isTimed(c.cmd) {
+		if s.server.slowLog.IsSlow(c.Trace.Took) && isTimed(c.Command) {
 			s.addToSlowLog(c)
 		}
 	}
-	if reply.IsFailure || c.trace.Took > requestlog.SlowRequest || s.isDebug {
+	if reply.IsFailure || c.Trace.Took > requestlog.SlowRequest || s.isDebug {
 		s.logCommand(c, reply)
 	}
 }
@@ -98,12 +98,12 @@ func (s *session) addToSlowLog(c *call) {
 	if s.tally.slowEntries > maxSlowPerBatch || c.view != s.view {
 		return
 	}
-	args := c.args
-	if c.cmd.HasSecret != nil && c.cmd.HasSecret(args) {
+	args := c.Args
+	if c.Command.HasSecret != nil && c.Command.HasSecret(args) {
 		args = slowlog.Redact(args)
 	}
 	s.server.slowLog.Add(slowlog.Entry{
-		Finished: time.Now(), Took: c.trace.Took, Args: args,
+		Finished: time.Now(), Took: c.Trace.Took, Args: args,
 		Addr: s.client.Addr, ClientName: s.client.Name, Grant: s.client.Grant,
 	})
 }
@@ -114,18 +114,18 @@ func (s *session) logCommand(c *call, reply resp.Reply) {
 	level := hclog.Debug
 	switch {
 	case reply.IsFailure && s.server.failedLines.Allow(time.Now()),
-		c.trace.Took > requestlog.SlowRequest && isTimed(c.cmd) && s.server.slowLines.Allow(time.Now()):
+		c.Trace.Took > requestlog.SlowRequest && isTimed(c.Command) && s.server.slowLines.Allow(time.Now()):
 		level = hclog.Warn
 	case !s.isDebug:
 		return
 	}
-	fields := []any{"command", c.name, "duration", c.trace.Took, "db", c.database, "client", s.client.Addr}
+	fields := []any{"command", c.name, "duration", c.Trace.Took, "db", c.database, "client", s.client.Addr}
 	fields = requestlog.AppendTokenName(fields, s.client.Grant)
 	if s.client.Name != "" {
 		fields = append(fields, "client_name", s.client.Name)
 	}
-	if s.isDebug && c.cmd != nil {
-		if keys, _ := c.cmd.Keys(c.args); len(keys) > 0 {
+	if s.isDebug && c.Command != nil {
+		if keys, _ := c.Command.Keys(c.Args); len(keys) > 0 {
 			fields = append(fields, "key", hclog.Quote(keys[0][:min(len(keys[0]), replication.MaxKeyBytes)]))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -31,10 +32,10 @@ type atomicWatches struct {
 
 // Start implements database.
 func (d *atomicDatabase) Start(c *call) {
-	c.args = keepArgs(c.args)
-	if prepared, ok := d.prepare(c); ok && !d.blockIfNeeded(c, prepared) {
-		d.executor.Add(d.session.names(), prepared)
-		d.expectMessages(c, prepared)
+	c.Args = keepArgs(c.Args)
+	if d.prepare(c) && !d.blockIfNeeded(c) {
+		d.executor.Add(d.session.names(), &c.Call)
+		d.expectMessages(c)
 	}
 }
 
@@ -43,19 +44,17 @@ func (d *atomicDatabase) Run() { d.executor.Run() }
 
 // prepare compiles the script of a command, so that the other clients of the database need not wait for that. It
 // returns false if the command has failed.
-func (d *atomicDatabase) prepare(c *call) (prepared atomicrun.Call, ok bool) {
-	prepared = atomicrun.Call{Command: c.cmd, Args: c.args, Reply: &c.reply, Trace: &c.trace}
-	if !c.cmd.Has(command.RunsScript) {
-		return prepared, true
+func (d *atomicDatabase) prepare(c *call) bool {
+	if c.Command.Has(command.RunsScript) {
+		c.Script, c.Reply = scripts{d.session}.parse(c.Args)
 	}
-	prepared.Script, c.reply = scripts{d.session}.parse(c.args)
-	return prepared, prepared.Script != nil
+	return c.Reply.Kind != resp.Error
 }
 
 // expectMessages adds a script to the outbox.
-func (d *atomicDatabase) expectMessages(c *call, prepared atomicrun.Call) {
-	if script := prepared.Script; script != nil {
-		d.session.outbox.expect(c, func(resp.Reply) []pubsub.Message { return script.Messages })
+func (d *atomicDatabase) expectMessages(c *call) {
+	if c.Script != nil {
+		d.session.outbox.expect(c, func(resp.Reply) []pubsub.Message { return c.Script.Messages })
 	}
 }
 
@@ -105,14 +104,14 @@ func (d *atomicDatabase) Exec(commands []queuedCommand) resp.Reply {
 		return errreply.ForRead(err)
 	}
 	calls := make([]*call, len(commands))
-	var prepared []atomicrun.Call
+	var prepared []*pipeline.Call
 	for i, q := range commands {
 		if q.Has(command.LoadsScripts) {
 			calls[i] = s.start(q.Command, q.args)
 		} else if q.AccessesKeys() {
-			calls[i] = s.newCall(q.Command, q.args)
-			if c, ok := d.prepare(calls[i]); ok {
-				prepared = append(prepared, c)
+			calls[i] = new(s.newCall(q.Command, q.args))
+			if d.prepare(calls[i]) {
+				prepared = append(prepared, &calls[i].Call)
 			}
 		}
 	}
@@ -122,10 +121,8 @@ func (d *atomicDatabase) Exec(commands []queuedCommand) resp.Reply {
 	for i, q := range commands { // the outbox needs the order of the commands
 		if calls[i] == nil {
 			calls[i] = s.start(q.Command, q.args)
-		} else if len(prepared) > 0 && prepared[0].Reply == &calls[i].reply {
-			d.expectMessages(calls[i], prepared[0])
-			prepared = prepared[1:]
 		}
+		d.expectMessages(calls[i])
 	}
 	s.outbox.send()
 	return s.transaction.collectReplies(calls, true)

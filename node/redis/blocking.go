@@ -22,24 +22,21 @@ type blockedCall struct {
 }
 
 // blockIfNeeded sets a blocking command aside, and reports whether c is one.
-func (d *atomicDatabase) blockIfNeeded(c *call, prepared atomicrun.Call) bool {
-	if c.cmd.AtomicOnly == 0 || c.cmd.Plan == nil {
+func (d *atomicDatabase) blockIfNeeded(c *call) bool {
+	if c.Command.AtomicOnly == 0 || c.Command.Plan == nil {
 		return false
 	}
 	s := d.session
 	b := &blockedCall{session: s, call: c}
-	b.Blocking = atomicrun.Blocking{Call: prepared, Names: s.names(), Plan: c.cmd.Plan(nil, c.args)}
+	b.Blocking = atomicrun.Blocking{Call: &c.Call, Names: s.names(), Plan: c.Command.Plan(nil, c.Args)}
 	b.CheckClient = b.checkClient
 	if b.Plan.Wait == nil {
 		return false
 	}
-	for _, name := range b.Plan.Wait.Keys {
-		key, err := b.Names.Key(name)
-		if err != nil {
-			c.reply = errreply.ForRead(err)
-			return true
-		}
-		b.Keys = append(b.Keys, key)
+	var err error
+	if b.Keys, err = b.Names.KeysOf(b.Plan.Wait.Keys, 1); err != nil {
+		c.Reply = errreply.ForRead(err)
+		return true
 	}
 	s.blocked = b
 	return true
@@ -58,9 +55,9 @@ func (b *blockedCall) serve() {
 		s.conn.CloseAfterReplies()
 		return
 	default:
-		b.call.reply = errreply.ForRead(err)
+		b.Reply = errreply.ForRead(err)
 	}
-	s.deliver(b.call, b.call.reply)
+	s.deliver(b.call, b.Reply)
 	s.flushTally()
 }
 
@@ -106,7 +103,7 @@ func (b *blockedCall) await() (err error) {
 	if err := executor.Try(&b.Blocking); err != atomicdb.ErrWouldBlock {
 		return err
 	}
-	b.call.reply = resp.Reply{Kind: resp.NullArray}
+	b.Reply = resp.Reply{Kind: resp.NullArray}
 	return nil
 }
 

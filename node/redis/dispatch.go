@@ -19,16 +19,14 @@ const maxKeptCalls = 1024
 
 // call is a command whose reply is pending.
 type call struct {
-	name  string // for metrics and logs; empty for an unknown command
-	reply resp.Reply
+	// Call has no Command and no Args unless the command was started.
+	pipeline.Call
 	// A command that was split into steps has one part per step, and join combines them.
 	parts []resp.Reply
 	join  func(parts []resp.Reply) resp.Reply
 
-	// These fields are for accounting. cmd and args are nil unless the command was started.
-	cmd      *command.Command
-	args     [][]byte
-	trace    pipeline.Trace
+	// These fields are for accounting.
+	name     string // empty for an unknown command
 	view     *view
 	database int
 	isQueued bool // the reply is QUEUED
@@ -37,15 +35,15 @@ type call struct {
 // result returns the reply. All steps of the call must have run.
 func (c *call) result() resp.Reply {
 	if c.join != nil {
-		c.reply = c.join(c.parts)
+		c.Reply = c.join(c.parts)
 		c.parts = nil
 		c.join = nil
 	}
-	if c.cmd != nil && command.IsCrossSlot(c.reply) {
-		keys, _ := c.cmd.Keys(c.args) // an invalid key count has another error
-		c.reply = command.KeyNames{}.With(keys...).AddTo(c.reply)
+	if c.Command != nil && command.IsCrossSlot(c.Reply) {
+		keys, _ := c.Command.Keys(c.Args) // an invalid key count has another error
+		c.Reply = command.KeyNames{}.With(keys...).AddTo(c.Reply)
 	}
-	return c.reply
+	return c.Reply
 }
 
 // ServeBatch implements transport.Handler.
@@ -123,7 +121,7 @@ func knownName(name []byte) string {
 // reject replies to a command that is not executed. A transaction that it belongs to will abort.
 func (s *session) reject(name string, reply resp.Reply) {
 	s.transaction.poison()
-	s.calls = append(s.calls, &call{name: name, reply: reply, database: s.client.Database})
+	s.calls = append(s.calls, s.rejectedCall(name, reply))
 }
 
 // handle validates a command, and then queues or starts it.
@@ -160,7 +158,7 @@ func (s *session) handle(args [][]byte) {
 		if err := s.transaction.enqueue(cmd, args); err != nil {
 			s.reject(cmd.Name, errreply.ForRead(err))
 		} else {
-			s.calls = append(s.calls, &call{reply: queued, isQueued: true})
+			s.calls = append(s.calls, &call{Call: pipeline.Call{Reply: queued}, isQueued: true})
 		}
 		return
 	}
@@ -175,18 +173,23 @@ func (s *session) handle(args [][]byte) {
 	s.client.HasRunCommand = true
 }
 
-func (s *session) newCall(cmd *command.Command, args [][]byte) *call {
-	return &call{name: cmd.Name, cmd: cmd, args: args, view: s.view, database: s.client.Database}
+func (s *session) newCall(cmd *command.Command, args [][]byte) call {
+	started := pipeline.Call{Command: cmd, Args: args}
+	return call{Call: started, name: cmd.Name, view: s.view, database: s.client.Database}
+}
+
+func (s *session) rejectedCall(name string, reply resp.Reply) *call {
+	return &call{Call: pipeline.Call{Reply: reply}, name: name, database: s.client.Database}
 }
 
 // start starts a command. The reply of a key command is available after the database has run.
 func (s *session) start(cmd *command.Command, args [][]byte) *call {
-	c := s.newCall(cmd, args)
-	s.pipeline.Trace = &c.trace
+	c := new(s.newCall(cmd, args))
+	s.pipeline.Trace = &c.Trace
 	switch {
 	case cmd.AccessesKeys() && !cmd.Has(command.VisitsAllKeys):
 		if err := s.chooseDatabase(); err != nil {
-			c.reply = errreply.ForRead(err)
+			c.Reply = errreply.ForRead(err)
 		} else {
 			s.database.Start(c)
 		}
@@ -195,7 +198,7 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 	case cmd.Handle != nil:
 		s.runHandler(c)
 	default:
-		c.reply = s.pipeline.Replies.ReserveKeyless(cmd.Keyless(args, s.view.ordinary.Clock.Wall()))
+		c.Reply = s.pipeline.Replies.ReserveKeyless(cmd.Keyless(args, s.view.ordinary.Clock.Wall()))
 	}
 	return c
 }
@@ -203,20 +206,20 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 // runHandler runs the Handle function of a command. Other commands need no clock here, because their stages are
 // timed.
 func (s *session) runHandler(c *call) {
-	if c.cmd.Has(command.Waits) {
+	if c.Command.Has(command.Waits) {
 		s.server.blocked.Add(1)
 		defer s.server.blocked.Add(-1)
 	}
 	started := time.Now()
-	c.reply = c.cmd.Handle(&s.env, c.args)
-	c.trace.Took = time.Since(started)
+	c.Reply = c.Command.Handle(&s.env, c.Args)
+	c.Trace.Took = time.Since(started)
 	s.ordinary.executor.ReadLevel = s.readLevel() // only barriers change it
 	switch {
-	case c.cmd.Immediate: // EXEC has charged its replies, and the others are tiny
-	case c.cmd.Flags&command.Write != 0:
-		c.reply = s.pipeline.Replies.ChargeReply(c.reply)
+	case c.Command.Immediate: // EXEC has charged its replies, and the others are tiny
+	case c.Command.Flags&command.Write != 0:
+		c.Reply = s.pipeline.Replies.ChargeReply(c.Reply)
 	default:
-		c.reply = s.pipeline.Replies.ReserveKeyless(c.reply)
+		c.Reply = s.pipeline.Replies.ReserveKeyless(c.Reply)
 	}
 }
 

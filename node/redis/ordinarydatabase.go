@@ -24,11 +24,11 @@ type ordinaryDatabase struct {
 // Start implements database.
 func (d *ordinaryDatabase) Start(c *call) {
 	switch {
-	case c.cmd.AtomicOnly != 0:
-		c.reply = c.cmd.NeedsAtomic()
-	case c.cmd.Apply != nil:
+	case c.Command.AtomicOnly != 0:
+		c.Reply = c.Command.NeedsAtomic()
+	case c.Command.Apply != nil:
 		d.startOnKey(c)
-	case c.cmd.Plan != nil:
+	case c.Command.Plan != nil:
 		d.startPlan(c)
 	default:
 		d.session.runHandler(c)
@@ -50,9 +50,9 @@ func (d *ordinaryDatabase) replyFromCache(cmd *command.Command, args [][]byte) b
 		return false
 	}
 	c := &d.cachedCall
-	*c = call{name: cmd.Name, cmd: cmd, args: args, view: s.view, database: s.client.Database}
+	*c = s.newCall(cmd, args)
 	defer func() { *c = call{} }()
-	s.pipeline.Trace = &c.trace
+	s.pipeline.Trace = &c.Trace
 	reply, ok := d.executor.ReadCached(key, cmd.Apply, args, s.conn.Buffered())
 	if ok {
 		s.deliver(c, reply)
@@ -62,22 +62,22 @@ func (d *ordinaryDatabase) replyFromCache(cmd *command.Command, args [][]byte) b
 
 // startOnKey passes a single-key command to the executor.
 func (d *ordinaryDatabase) startOnKey(c *call) {
-	if len(c.args) <= c.cmd.KeyArgs.First {
-		c.reply = d.executor.ApplyWithoutKey(c.cmd.Apply, c.args)
+	if len(c.Args) <= c.Command.KeyArgs.First {
+		c.Reply = d.executor.ApplyWithoutKey(c.Command.Apply, c.Args)
 		return
 	}
-	key, err := d.session.names().Key(c.args[c.cmd.KeyArgs.First])
+	key, err := d.session.names().Key(c.Args[c.Command.KeyArgs.First])
 	if err != nil {
-		c.reply = errreply.ForRead(err)
+		c.Reply = errreply.ForRead(err)
 		return
 	}
-	d.executor.Begin(kindOf(c.cmd, c.args), key)
-	d.executor.Add(key, stepOf(c.cmd, c.cmd.Apply, c.args, &c.reply))
+	d.executor.Begin(kindOf(c.Command, c.Args), key)
+	d.executor.Add(key, stepOf(c.Command, c.Command.Apply, c.Args, &c.Reply))
 }
 
 // startPlan passes the steps of a multi-key command or a script to the executor.
 func (d *ordinaryDatabase) startPlan(c *call) {
-	plan := c.cmd.Plan(&d.session.env, c.args)
+	plan := c.Command.Plan(&d.session.env, c.Args)
 	if plan.Messages != nil {
 		d.session.outbox.expect(c, plan.Messages)
 	}
@@ -87,7 +87,7 @@ func (d *ordinaryDatabase) startPlan(c *call) {
 	case plan.Sequence != nil && d.session.client.Grant.NonAtomic:
 		d.runSequence(c, &plan)
 	case plan.Apply == nil:
-		c.reply = plan.Reply
+		c.Reply = plan.Reply
 	default:
 		d.startSteps(c, &plan)
 	}
@@ -97,10 +97,10 @@ func (d *ordinaryDatabase) startPlan(c *call) {
 func (d *ordinaryDatabase) startSteps(c *call, plan *command.Plan) {
 	keys, problem := d.resolveKeys(plan)
 	if keys == nil {
-		c.reply = problem
+		c.Reply = problem
 		return
 	}
-	kind := kindOf(c.cmd, c.args)
+	kind := kindOf(c.Command, c.Args)
 	if plan.ReadOnly {
 		kind = executor.Read
 	}
@@ -108,8 +108,7 @@ func (d *ordinaryDatabase) startSteps(c *call, plan *command.Plan) {
 	c.join = plan.Join
 	d.executor.Begin(kind, keys...)
 	for i, key := range keys {
-		step := stepOf(c.cmd, plan.Apply, plan.StepArgs(c.args[0], i), &c.parts[i])
-		step.IsScript = plan.IsScript
+		step := stepOf(c.Command, plan.Apply, plan.StepArgs(c.Args[0], i), &c.parts[i])
 		step.Grows = max(step.Grows, plan.Grows)
 		d.executor.Add(key, step)
 	}
@@ -119,14 +118,14 @@ func (d *ordinaryDatabase) startSteps(c *call, plan *command.Plan) {
 func (d *ordinaryDatabase) rename(c *call, plan *command.Plan) {
 	keys, problem := d.resolveKeys(plan)
 	if keys == nil {
-		c.reply = problem
+		c.Reply = problem
 		return
 	}
 	if err := d.checkOrdinary(keys); err != nil {
-		c.reply = errreply.ForRead(err)
+		c.Reply = errreply.ForRead(err)
 		return
 	}
-	d.executor.Rename(keys[0], keys[1], plan.Rename.IfAbsent, &c.reply)
+	d.executor.Rename(keys[0], keys[1], plan.Rename.IfAbsent, &c.Reply)
 }
 
 // resolveKeys returns the stored key for each step of a plan. If any key or value is invalid, it returns
@@ -180,14 +179,8 @@ func (d *ordinaryDatabase) checkOrdinary(keys []string) error {
 
 // stepOf returns the step for a command, with the hints from which the executor estimates its memory.
 func stepOf(cmd *command.Command, apply command.ApplyFunc, args [][]byte, reply *resp.Reply) executor.Step {
-	step := executor.Step{
-		Apply:    apply,
-		Args:     args,
-		Reply:    reply,
-		Decodes:  cmd.Has(command.Decodes),
-		IsLookup: cmd.Flags&command.Fast != 0,
-	}
-	step.HasShortReply = cmd.Has(command.ShortReply)
+	step := executor.Step{Apply: apply, Args: args, Reply: reply, Traits: cmd.Traits}
+	step.IsLookup = cmd.Flags&command.Fast != 0
 	if cmd.Grows != nil {
 		step.Grows = cmd.Grows(args)
 	}

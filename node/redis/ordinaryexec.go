@@ -77,9 +77,9 @@ func (d *ordinaryDatabase) runQueued(commands []queuedCommand) ([]*call, executo
 			e.Run()
 		}
 		if q.Barrier && e.HasTransactionFailed() {
-			calls[i] = &call{name: q.Name, database: s.client.Database, reply: executor.ErrSkipped.Reply()}
+			calls[i] = s.rejectedCall(q.Name, executor.ErrSkipped.Reply())
 		} else if err := s.authorize(q.Role); err != nil { // an earlier command may have been AUTH
-			calls[i] = &call{name: q.Name, database: s.client.Database, reply: errreply.ForRead(err)}
+			calls[i] = s.rejectedCall(q.Name, errreply.ForRead(err))
 		} else {
 			calls[i] = s.start(q.Command, q.args)
 		}

@@ -42,7 +42,7 @@ type outgoing struct {
 
 // start starts PUBLISH or SPUBLISH. The messages of a pipeline are in flight together.
 func (o *outbox) start(c *call) {
-	entry := outgoing{call: c, scope: o.session.client.Grant.Prefix, message: c.cmd.Publish(c.args)}
+	entry := outgoing{call: c, scope: o.session.client.Grant.Prefix, message: c.Command.Publish(c.Args)}
 	o.entries = append(o.entries, entry)
 	if !o.session.transaction.isOpen() {
 		o.send()
@@ -65,7 +65,7 @@ func (o *outbox) send() {
 		}
 		c := entry.call
 		if p, err := o.beginPublication(entry.scope, entry.message); err != nil {
-			c.reply = errreply.ForRead(err)
+			c.Reply = errreply.ForRead(err)
 		} else {
 			c.join = func([]resp.Reply) resp.Reply { return awaitPublication(p) }
 		}
@@ -82,7 +82,7 @@ func (o *outbox) finish(outcome executor.Outcome) {
 	}
 	for _, entry := range o.entries {
 		if entry.ofScript == nil {
-			entry.call.reply = executor.ErrSkipped.Reply()
+			entry.call.Reply = executor.ErrSkipped.Reply()
 		} else if !outcome.Aborted && o.session.transaction.watch == nil {
 			o.sendForScript(entry)
 		}

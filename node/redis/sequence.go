@@ -13,7 +13,7 @@ func (d *ordinaryDatabase) runSequence(c *call, plan *command.Plan) {
 	s := d.session
 	isGuarded := s.transaction.isOpen() && s.transaction.watch != nil
 	if isGuarded || plan.IsForScripts && !d.isInScript {
-		c.reply = command.ErrCrossSlot.Reply()
+		c.Reply = command.ErrCrossSlot.Reply()
 		return
 	}
 	d.executor.Run()
@@ -24,11 +24,11 @@ func (d *ordinaryDatabase) runSequence(c *call, plan *command.Plan) {
 	}
 	started := time.Now()
 	writesBefore := s.writeCount()
-	c.reply = plan.Sequence(sequence{session: s, call: c, uncertainBefore: s.pipeline.UncertainCount()})
+	c.Reply = plan.Sequence(sequence{session: s, call: c, uncertainBefore: s.pipeline.UncertainCount()})
 	if s.writeCount() != writesBefore {
-		c.reply = errreply.NotRetryable(c.reply, errreply.PartlyWritten)
+		c.Reply = errreply.NotRetryable(c.Reply, errreply.PartlyWritten)
 	}
-	c.trace.Took = time.Since(started)
+	c.Trace.Took = time.Since(started)
 }
 
 // setLocalReads changes the consistency level of reads. No stage of the executor may be open.
@@ -53,8 +53,8 @@ type sequence struct {
 
 // Run implements command.Runner.
 func (q sequence) Run(plan command.Plan) resp.Reply {
-	step := &call{cmd: q.call.cmd, args: q.call.args}
-	q.session.pipeline.Trace = &q.call.trace
+	step := new(q.session.newCall(q.call.Command, q.call.Args))
+	q.session.pipeline.Trace = &q.call.Trace
 	q.session.ordinary.startSteps(step, &plan)
 	q.session.ordinary.Run()
 	return step.result()

@@ -64,11 +64,7 @@ func (t *transaction) poison() {
 // reset discards the queue and the watch.
 func (t *transaction) reset() {
 	t.queue = nil
-	t.watch = nil
-	t.watches = atomicWatches{}
-	t.names = nil
-	t.unguarded = ""
-	t.memory.ShrinkTo(0)
+	t.Unwatch()
 }
 
 // enqueue keeps a command for EXEC.

@@ -277,9 +277,10 @@ func TestSlowCommandsAreLoggedAtALimitedRate(t *testing.T) {
 	var output lockedBuffer
 	s := newIdleSession(newCluster().start(t, func(c *Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &output}) }))
 	for _, name := range []string{"wait", "get"} {
-		c := &call{name: name, view: s.view, args: [][]byte{[]byte(name), []byte("the-key")}}
-		c.cmd, _ = command.Find(c.args[0])
-		c.trace.Took = 2 * time.Second
+		c := &call{name: name, view: s.view}
+		c.Args = [][]byte{[]byte(name), []byte("the-key")}
+		c.Command, _ = command.Find(c.Args[0])
+		c.Trace.Took = 2 * time.Second
 		for range 1000 {
 			s.account(c, resp.OK)
 		}
@@ -295,10 +296,11 @@ func TestSlowCommandsAreLoggedAtALimitedRate(t *testing.T) {
 
 func TestAccountingAllocatesNothing(t *testing.T) {
 	s := newIdleSession(newCluster().start(t, nil))
-	c := &call{name: "get", args: [][]byte{[]byte("get"), []byte("a")}}
-	c.cmd, _ = command.Find(c.args[0])
+	c := &call{name: "get"}
+	c.Args = [][]byte{[]byte("get"), []byte("a")}
+	c.Command, _ = command.Find(c.Args[0])
 	allocations := testing.AllocsPerRun(1000, func() {
-		s.presence.noteCommand(c.cmd)
+		s.presence.noteCommand(c.Command)
 		s.account(c, resp.OK)
 		s.flushTally()
 		s.publish()

@@ -36,8 +36,6 @@ type Plan struct {
 	Join func(replies []resp.Reply) resp.Reply
 	// ReadOnly is set if no step writes, even if the command may write in general.
 	ReadOnly bool
-	// IsScript is set if a step can use much more CPU time than the size of its value suggests.
-	IsScript bool
 	// Grows is the size of the value that a step writes, if its arguments do not show that.
 	Grows int64
 
@@ -86,7 +84,7 @@ func planStep(key []byte, apply ApplyFunc) Plan {
 
 // ScriptPlan returns the plan for a script that is bound to key.
 func ScriptPlan(run ApplyFunc, readOnly bool, key []byte) Plan {
-	return Plan{Apply: run, Args: [][]byte{key}, Width: 1, Join: joinOne, ReadOnly: readOnly, IsScript: true}
+	return Plan{Apply: run, Args: [][]byte{key}, Width: 1, Join: joinOne, ReadOnly: readOnly}
 }
 
 func planScript(env *Env, args [][]byte) Plan { return env.Scripts.Plan(args) }

@@ -9,13 +9,14 @@ import (
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
 // Blocking is a command that waits while its reply is null. It takes no admission slot, and no other command of
 // the connection may be pending.
 type Blocking struct {
-	Call
+	*pipeline.Call
 	Names *keyspace.Database
 	Plan  command.Plan
 	// Keys are those of Plan.Wait.
@@ -51,7 +52,7 @@ func (e *Executor) Await(ctx context.Context, b *Blocking) error {
 }
 
 func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
-	t := e.newTransaction(b.Names, b.Reply, b.Call)
+	t := e.newTransaction(b.Names, &b.Reply, b.Call)
 	t.body = func(r *runner) (resp.Reply, error) {
 		reply := r.executePlan(b.Command, b.Args, b.Plan)
 		if b.mustWait(r.tx, reply, b.hasBlocked || t.HasBlocked) {
@@ -60,7 +61,7 @@ func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
 		if err := b.CheckClient(); err != nil {
 			return reply, err
 		}
-		r.finishPop(&b.Call, reply)
+		r.finishPop(b.Call, reply)
 		return reply, nil
 	}
 	return t

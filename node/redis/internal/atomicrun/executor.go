@@ -14,7 +14,6 @@ import (
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/redis/script"
 )
 
 // expectedRangeBytes is the assumed size of the reply to a read of many members. The record of a large
@@ -36,6 +35,9 @@ type Config struct {
 
 // Executor runs the transactions of one connection, in order. It is not safe for concurrent use. Config may be
 // replaced while no transaction is pending.
+//
+// The arguments of a call must never be modified afterwards, because values keep them. The messages of a script are
+// discarded unless it has taken effect.
 type Executor struct {
 	*Config
 	Pipeline *pipeline.Pipeline
@@ -47,18 +49,7 @@ type Executor struct {
 	pending []*transaction // all in one database
 }
 
-// Call is a valid command. Its arguments must never be modified afterwards, because values keep them.
-type Call struct {
-	Command *command.Command
-	Args    [][]byte
-	// Script is set if the command runs a script. Its messages are discarded unless it has taken effect.
-	Script *script.Call
-	// Reply and Trace receive the results.
-	Reply *resp.Reply
-	Trace *pipeline.Trace
-}
-
-func (c *Call) isRead() bool {
+func isRead(c *pipeline.Call) bool {
 	return c.Command.Flags&command.ReadOnly != 0 || c.Script != nil && c.Script.ReadOnly
 }
 
@@ -67,7 +58,7 @@ type transaction struct {
 	atomicdb.Transaction
 	executor *Executor
 	names    *keyspace.Database
-	calls    []Call
+	calls    []*pipeline.Call
 	// body returns the reply. It has the contract of atomicdb.Transaction.Run.
 	body  func(*runner) (resp.Reply, error)
 	reply *resp.Reply
@@ -77,12 +68,12 @@ type transaction struct {
 }
 
 // newTransaction returns a transaction without a body.
-func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, calls ...Call) *transaction {
+func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, calls ...*pipeline.Call) *transaction {
 	t := &transaction{executor: e, names: names, calls: calls, reply: reply}
 	t.Transaction = atomicdb.Transaction{Run: t.run, ReadOnly: true, Policy: e.Policy}
-	for i := range calls {
-		t.ReadOnly = t.ReadOnly && calls[i].isRead()
-		for _, arg := range calls[i].Args {
+	for _, c := range calls {
+		t.ReadOnly = t.ReadOnly && isRead(c)
+		for _, arg := range c.Args {
 			t.requestBytes += int64(len(arg))
 		}
 	}
@@ -111,9 +102,9 @@ func (t *transaction) refund() {
 }
 
 // Add queues a command as a transaction of its own. It has its reply after the next call of Run.
-func (e *Executor) Add(names *keyspace.Database, c Call) {
-	t := e.newTransaction(names, c.Reply, c)
-	t.body = t.calls[0].runAlone
+func (e *Executor) Add(names *keyspace.Database, c *pipeline.Call) {
+	t := e.newTransaction(names, &c.Reply, c)
+	t.body = func(r *runner) (resp.Reply, error) { return r.runAlone(c) }
 	e.add(t)
 }
 
@@ -122,17 +113,17 @@ func (e *Executor) add(t *transaction) {
 		e.Run()
 	}
 	e.pending = append(e.pending, t)
-	for i := range t.calls {
-		e.Pipeline.Replies.Expected += e.estimateReply(t.names, &t.calls[i])
+	for _, c := range t.calls {
+		e.Pipeline.Replies.Expected += e.estimateReply(t.names, c)
 	}
 }
 
 // estimateReply returns the expected size of the reply to a command.
-func (e *Executor) estimateReply(names *keyspace.Database, c *Call) int64 {
+func (e *Executor) estimateReply(names *keyspace.Database, c *pipeline.Call) int64 {
 	cmd := c.Command
 	first := cmd.KeyArgs.First
 	switch {
-	case first == 0 || first >= len(c.Args) || !c.isRead() || cmd.Has(command.ShortReply):
+	case first == 0 || first >= len(c.Args) || !isRead(c) || cmd.Has(command.ShortReply):
 		return 0
 	case cmd.Has(command.Decodes) && cmd.Flags&command.Fast == 0:
 		return expectedRangeBytes
@@ -200,8 +191,8 @@ func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 		if databases, held := e.Databases, t.held; t.Err == nil && held != 0 {
 			e.OnDelivered(func() { databases.Release(number, held) })
 		}
-		for i := range t.calls {
-			p.RecordStep(t.calls[i].Trace, !t.ReadOnly, t.reply.IsFailure || errkind.IsExpected(t.Err))
+		for _, c := range t.calls {
+			p.RecordStep(&c.Trace, !t.ReadOnly, t.reply.IsFailure || errkind.IsExpected(t.Err))
 		}
 	}
 }
@@ -214,8 +205,7 @@ func (t *transaction) fail() {
 		t.executor.Pipeline.RecordUncertainWrite()
 	}
 	for _, c := range t.calls {
-		c.Trace.Found = 0
-		c.Trace.Missing = 0
+		c.Trace = pipeline.Trace{}
 		if c.Script != nil {
 			c.Script.Messages = nil
 		}

@@ -42,7 +42,7 @@ func (e *Executor) Watch(names *keyspace.Database, keys []string, watches Watche
 
 // Exec runs calls as one transaction. It returns an array if they have taken effect, a null array if a watched key
 // has changed, and otherwise an error.
-func (e *Executor) Exec(names *keyspace.Database, calls []Call, watches Watches) (reply resp.Reply) {
+func (e *Executor) Exec(names *keyspace.Database, calls []*pipeline.Call, watches Watches) (reply resp.Reply) {
 	t := e.newTransaction(names, &reply, calls...)
 	t.body = func(r *runner) (resp.Reply, error) {
 		for _, state := range watches {
@@ -58,25 +58,24 @@ func (e *Executor) Exec(names *keyspace.Database, calls []Call, watches Watches)
 }
 
 // runAll runs the calls of a MULTI block, and returns their replies.
-func (r *runner) runAll(calls []Call, budget *pipeline.Replies) (_ resp.Reply, err error) {
+func (r *runner) runAll(calls []*pipeline.Call, budget *pipeline.Replies) (_ resp.Reply, err error) {
 	started := time.Now()
 	cpu := cputime.Start()
 	defer cpu.Stop()
 	replies := resp.List()
 	size := int64(0)
-	for i := range calls {
-		c := &calls[i]
+	for _, c := range calls {
 		if time.Since(started) > maxExecTime && cpu.Elapsed() > maxExecTime { // the wall clock is cheaper
 			return replies, errExecTooSlow
 		}
-		if *c.Reply, err = c.run(r); err != nil {
+		if c.Reply, err = r.run(c); err != nil {
 			return replies, err
 		}
-		size += pipeline.ReplySize(*c.Reply)
+		size += pipeline.ReplySize(c.Reply)
 		if err := budget.CheckSize(size); err != nil {
 			return replies, err
 		}
-		replies.Items = append(replies.Items, *c.Reply)
+		replies.Items = append(replies.Items, c.Reply)
 	}
 	return replies, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -15,7 +16,7 @@ import (
 // client record the job even if space has run out, and holds the elements if the database redelivers them.
 //
 // A hold is the command that adds the elements again, without its key. Each argument is preceded by its length.
-func (r *runner) finishPop(c *Call, reply resp.Reply) {
+func (r *runner) finishPop(c *pipeline.Call, reply resp.Reply) {
 	if r.changedKey == "" {
 		return
 	}

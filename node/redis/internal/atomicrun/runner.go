@@ -32,10 +32,9 @@ type runner struct {
 }
 
 // run runs a command or script. An error aborts the transaction.
-func (c *Call) run(r *runner) (resp.Reply, error) {
-	r.trace = c.Trace
-	r.trace.Found = 0 // an earlier run may have counted
-	r.trace.Missing = 0
+func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
+	c.Trace = pipeline.Trace{} // an earlier run may have counted
+	r.trace = &c.Trace
 	if c.Script != nil {
 		return c.Script.RunAtomic(r.ScriptContext, r.MaxValue, r.tryExecute)
 	}
@@ -43,8 +42,8 @@ func (c *Call) run(r *runner) (resp.Reply, error) {
 }
 
 // runAlone is run for a command that is a transaction of its own.
-func (c *Call) runAlone(r *runner) (resp.Reply, error) {
-	reply, err := c.run(r)
+func (r *runner) runAlone(c *pipeline.Call) (resp.Reply, error) {
+	reply, err := r.run(c)
 	if err == nil {
 		r.finishPop(c, reply)
 	}
@@ -100,13 +99,9 @@ func (r *runner) executePlan(cmd *command.Command, args [][]byte, plan command.P
 
 // resolve returns the key for every step-th name, or nil and an error reply.
 func (r *runner) resolve(names [][]byte, step int) ([]string, resp.Reply) {
-	keys := make([]string, 0, len(names)/step)
-	for i := 0; i < len(names); i += step {
-		key, err := r.names.Key(names[i])
-		if err != nil {
-			return nil, r.checkLimits(errreply.ForRead(err))
-		}
-		keys = append(keys, key)
+	keys, err := r.names.KeysOf(names, step)
+	if err != nil {
+		return nil, r.checkLimits(errreply.ForRead(err))
 	}
 	return keys, resp.Reply{}
 }

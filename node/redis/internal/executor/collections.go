@@ -52,9 +52,9 @@ func (e *Executor) withMembers(key string, entry *command.Entry, apply func() er
 // large collection would be split into batches of one command, which would each decode it.
 func (e *Executor) estimateReply(t *task, step Step, size int64) int64 {
 	switch {
-	case step.HasShortReply:
+	case step.has(command.ShortReply):
 		return 0
-	case !step.Decodes || !t.decodes:
+	case !step.has(command.Decodes) || !t.decodes:
 		return size
 	case e.commandKind != Read: // all updates together return each member at most once
 		return 0

@@ -85,17 +85,16 @@ type Step struct {
 	// Reply receives the result when the step's stage runs.
 	Reply *resp.Reply
 	// Grows is the length to which the step may extend the value, if that exceeds its arguments.
-	Grows    int64
-	IsScript bool
-	// Decodes is set if the step works on the members of a collection, and IsLookup if it only reads some
-	// of them by name.
-	Decodes, IsLookup bool
-	// HasShortReply is set if the reply is small whatever the size of the value.
-	HasShortReply bool
+	Grows int64
+	// Traits are those of the command. IsLookup is set if it only reads some members of a collection by name.
+	Traits   command.Traits
+	IsLookup bool
 
 	trace *pipeline.Trace
 	found bool // the key existed when the step was last applied
 }
+
+func (s *Step) has(traits command.Traits) bool { return s.Traits&traits != 0 }
 
 // Executor executes the key commands of one connection. It is not safe for concurrent use. Config may
 // be replaced while no stage is open.
@@ -134,9 +133,9 @@ func (e *Executor) Add(key string, step Step) {
 	t := e.stage.find(key)
 	size := e.estimateSize(key, step, t)
 	cost := size
-	if step.IsScript {
+	if step.has(command.RunsScript) {
 		cost += scriptCost
-	} else if step.Decodes && step.IsLookup && t != nil && t.decodes {
+	} else if step.has(command.Decodes) && step.IsLookup && t != nil && t.decodes {
 		cost /= lookupShare // it shares the decoded members, and touches few of them
 	}
 	isStageFull := t == nil && len(e.stage.tasks) == pipeline.MaxStage
@@ -161,7 +160,7 @@ func (e *Executor) Add(key string, step Step) {
 	}
 	t.size = max(t.size, size)
 	t.cost += cost
-	t.decodes = t.decodes || step.Decodes || step.IsScript
+	t.decodes = t.decodes || step.has(command.Decodes|command.RunsScript)
 }
 
 // estimateSize returns the size of the largest value that a step may handle. t holds the earlier steps
@@ -207,8 +206,8 @@ func (e *Executor) ReadCached(
 	}
 	entry := e.entryOf(record, now)
 	reply = apply(&entry, args, now.Wall)
-	if reply.Items != nil && pipeline.ReplySize(reply) > backpressure.SmallBody { // it can repeat the members of a collection
-		return resp.Reply{}, false
+	if reply.Items != nil && pipeline.ReplySize(reply) > backpressure.SmallBody {
+		return resp.Reply{}, false // it can repeat the members of a collection
 	}
 	e.Pipeline.EndStage(time.Since(started))
 	e.Pipeline.RecordStep(e.Pipeline.Trace, false, false)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/replication"
 )
@@ -59,7 +60,7 @@ type groupMember struct {
 // isGroupable reports whether t should join a group. Scripts can be slow, so they do not.
 func (t *task) isGroupable() bool {
 	return t.decodes && t.size > smallCollection && t.guard == nil &&
-		!slices.ContainsFunc(t.steps, func(s Step) bool { return s.IsScript })
+		!slices.ContainsFunc(t.steps, func(s Step) bool { return s.has(command.RunsScript) })
 }
 
 // updateInGroup runs t as part of a group. It returns false if t has had no effect and must run alone.

@@ -36,11 +36,7 @@ func prefixOf(database int) string {
 }
 
 // isInNumberedDatabase reports whether key belongs to one of the databases 1 to MaxDatabase.
-func isInNumberedDatabase(key string) bool {
-	first, _, found := strings.Cut(key, "/")
-	number, err := strconv.Atoi(first)
-	return found && err == nil && number > 0 && number <= MaxDatabase && strconv.Itoa(number) == first
-}
+func isInNumberedDatabase(key string) bool { return token.Grant{Prefix: key}.Database() != 0 }
 
 // Key returns the key for a name in the database. It fails if the client may not access that key.
 func (d *Database) Key(name []byte) (string, error) {
@@ -49,6 +45,19 @@ func (d *Database) Key(name []byte) (string, error) {
 		err = d.CheckKey(key)
 	}
 	return key, err
+}
+
+// KeysOf returns the key for every step-th name, starting with the first.
+func (d *Database) KeysOf(names [][]byte, step int) ([]string, error) {
+	keys := make([]string, 0, len(names)/step)
+	for i := 0; i < len(names); i += step {
+		key, err := d.Key(names[i])
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
 }
 
 func (d *Database) encode(name []byte) (string, error) {

@@ -1,6 +1,22 @@
 package pipeline
 
-import "time"
+import (
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/redis/script"
+)
+
+// Call is a valid command and its results.
+type Call struct {
+	Command *command.Command
+	Args    [][]byte
+	// Script is set if the command runs a script in an atomic database.
+	Script *script.Call
+	Reply  resp.Reply
+	Trace  Trace
+}
 
 // Trace records how the steps of one command ran.
 type Trace struct {
