@@ -47,8 +47,7 @@ func subscribeHTTP(t *testing.T, c *client.Client, sub client.Subscription) func
 	return want
 }
 
-// awaitRoster waits until each node has a settled roster of all nodes, so that no change of the roster
-// disconnects a subscriber.
+// awaitRoster waits until each node has a settled roster of all nodes.
 func awaitRoster(t *testing.T, nodes ...*running) {
 	for _, n := range nodes {
 		for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {

@@ -75,7 +75,8 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 			n.redis.Close()
 			return n.server.Close()
 		}},
-		{awaited: "writes to other members", deadline: requestsEnd, run: func(context.Context) error {
+		{awaited: "writes to other members", deadline: requestsEnd, run: func(ctx context.Context) error {
+			n.hub.Flush(ctx)
 			n.databases.Close()
 			n.replication.Close()
 			return nil

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// channelPrefix starts the names of all channels of notifications.
-	channelPrefix = "__key"
 	// maxLag is how long after an acknowledged write a node that lacks it keeps its subscribers.
 	maxLag = 4500 * time.Millisecond
 	// checkInterval is the pause between two checks, and minCheckInterval the pause while events wait for one.
@@ -70,13 +68,13 @@ func (n *Notifier) Missed() {
 // because the disk may hang. The caller holds n.held.mu.
 func (n *Notifier) disconnect() {
 	for scope := range n.setting.Load().scopes {
-		n.cfg.Hub.CloseMatching(scope, channelPrefix, pubsub.Behind)
+		n.cfg.Hub.CloseMatching(scope, pubsub.KeyspacePrefix, pubsub.Behind)
 	}
 	n.held.events = nil
 	n.held.bytes = 0
 }
 
-// Run checks that this node receives all writes while it has subscribers, until ctx is done.
+// Run checks that this node receives all writes while it has subscribers of notifications, until ctx is done.
 // awaitObserved is replication.Coordinator.AwaitObserved.
 func (n *Notifier) Run(ctx context.Context, awaitObserved func(context.Context) error) {
 	for previous := time.Now(); sleep.For(ctx, minCheckInterval) == nil; {
@@ -101,7 +99,7 @@ func (n *Notifier) check(ctx context.Context, deadline time.Time, awaitObserved 
 	n.held.mu.Lock()
 	n.held.checks++
 	number := n.held.checks
-	isIdle := len(n.held.events) == 0 && !n.cfg.Hub.HasSubscribers()
+	isIdle := len(n.held.events) == 0 && n.trackers.Load() == 0 && !n.cfg.Hub.HasKeyspaceSubscribers()
 	n.held.mu.Unlock()
 	if isIdle {
 		return true

@@ -6,31 +6,32 @@
 // # Terms
 //
 //   - scope: the key prefix of a client's token. Each scope has separate channels.
-//   - origin: a random number that identifies a process. Each origin numbers its messages from 1.
+//   - origin: a random number that identifies a publishing process. Each origin numbers its messages
+//     from 1. A process takes a new origin after 20 seconds without a message.
 //   - position: the highest number of an origin that a node has processed.
 //   - quorum: a majority in the roster, and in each of its proposed successors.
-//   - survey: a request to every live member for its positions.
+//   - survey: a request to a quorum for their positions.
 //   - lease: the period for which a node may keep its subscribers.
 //
 // # Protocol
 //
 // A publishing node numbers the message, delivers it to its own subscribers, and queues it for
-// every live member. Each queue is sent in order, one batch at a time. The publication succeeds if
+// every live node. Each queue is sent in order, one batch at a time. The publication succeeds if
 // a quorum acknowledges it within four seconds. It waits for the other members too, because their
 // responses contain subscriber counts, but only for a second, and not for a member that is already
-// known to be slow. A batch that fails is not repeated.
+// known to be slow. It never waits for a replica. A batch that fails is not repeated.
 //
 // A receiving node drops numbers that it has processed, and disconnects all subscribers if a number
 // is skipped. That does not reveal a lost last message, so a node with subscribers also runs a
-// survey twice a second. Any two quorums overlap, so a survey reports every message that succeeded
-// before the survey started, even if its publisher has died. Once the node has reached all reported
-// positions, its lease extends to four seconds after the start of that survey. If the lease
-// expires, the node disconnects all subscribers. This one rule covers lost messages, partitions and
-// pauses.
+// survey twice a second, or less often in a large cluster. Any two quorums overlap, so a survey
+// reports every message that succeeded before the survey started, even if its publisher has died.
+// Once the node has reached all reported positions, its lease extends to four seconds after the
+// start of that survey. If the lease expires, the node disconnects all subscribers. This one rule
+// covers lost messages, partitions and pauses.
 //
-// The first subscription of a node waits for a survey and adopts its positions, because earlier
-// messages are not owed to anybody. A node without subscribers runs no goroutine and sends no
-// surveys.
+// The first subscription of a node waits for a survey of all live members and adopts its positions,
+// because earlier messages are not owed to anybody. A node without subscribers runs no goroutine
+// and sends no surveys.
 //
 // # Invariants
 //
@@ -43,7 +44,10 @@
 //   - A member that has restarted has forgotten its acknowledgements. It counts toward the quorum
 //     of a survey only if it started before the lease did, or so long ago that an earlier survey
 //     has covered what it forgot.
-//   - Quorums of different rosters need not overlap, so a change of the roster ends the lease.
+//   - Quorums of different rosters need not overlap. After a change of the roster, a survey counts
+//     only if it also overlaps the quorums of the earlier rosters, until all messages that could
+//     succeed in them are covered; see rosterHistory. A node that becomes a member and leaves
+//     again between two surveys is not noticed.
 //   - No client sees the channels, messages or counts of another scope.
 //   - Each scope has a budget for matching patterns, because matching holds the Hub's lock and
 //     delays writes that cause keyspace notifications. Subscribers that exceed it are closed.

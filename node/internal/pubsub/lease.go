@@ -2,7 +2,6 @@ package pubsub
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/sleep"
@@ -12,8 +11,8 @@ const (
 	// leaseTime is how long after the start of its last verified survey a node keeps its
 	// subscribers.
 	leaseTime = 4 * time.Second
-	// surveyInterval is the pause between two surveys.
-	surveyInterval = 500 * time.Millisecond
+	// renewInterval is how often a node checks whether it has reached the positions of its surveys.
+	renewInterval = 500 * time.Millisecond
 	// restartAge is how long a restarted member does not count for a survey. Every message that it
 	// acknowledged before the restart has by then failed, been verified, or ended the lease.
 	restartAge = publishTimeout + leaseTime
@@ -22,25 +21,36 @@ const (
 	lingerTime = 10 * time.Second
 )
 
-// lease is the permission of a node to have subscribers. Hub.mu guards its fields.
+// lease is the permission of a node to have subscribers. Hub.mu guards usedAt and began.
+// Only the goroutine that runs maintain uses the other mutable fields.
 type lease struct {
 	// ready is closed after the first survey. The lease is then either valid or has ended.
 	ready  chan struct{}
 	cancel context.CancelFunc
 
-	rosters [][]string
+	rosters rosterHistory
 	began   time.Time // when the first survey finished; zero until then
 	// verified is a time before which this node has received all successful messages.
 	verified   time.Time
 	unverified []survey  // the surveys whose positions this node has yet to reach, oldest first
 	usedAt     time.Time // when the node last had a subscriber
+	// lacksFormerMembers is true if the last survey had a quorum, but not enough of an earlier roster.
+	lacksFormerMembers bool
 }
 
-// survey is the result of asking all live members for their positions.
-type survey struct {
-	started   time.Time
-	positions map[uint64]uint64    // the highest position of each origin
-	startedBy map[string]time.Time // for each peer that responded, a time at which it was running
+// witnessesOf returns the peers that count for a survey, because they remember their acknowledgements.
+func (l *lease) witnessesOf(s *survey) []string {
+	since := s.started.Add(-restartAge)
+	if since.Before(l.began) {
+		since = l.began
+	}
+	return s.witnesses(since)
+}
+
+// isEnough reports whether a survey with the given witnesses can renew l.
+func (l *lease) isEnough(view *View, self string, witnesses []string) bool {
+	l.rosters.observe(view)
+	return view.isQuorum(self, witnesses) && l.rosters.isCoveredBy(self, witnesses)
 }
 
 // awaitLease returns once this node has a valid lease, or with an error. The caller holds h.mu,
@@ -86,14 +96,16 @@ func (h *Hub) endLease(reason Reason) {
 // maintain runs the surveys of a lease until it ends.
 func (h *Hub) maintain(ctx context.Context, l *lease) {
 	err := h.prepareLease(ctx)
-	h.beginLease(l, h.survey(ctx, publishTimeout/2), err)
+	h.beginLease(l, h.surveyAll(ctx, publishTimeout/2), err)
+	due := time.Now().Add(surveyPause(h.cfg.View()))
 	for remaining := h.renew(l, nil); remaining > 0; {
-		if sleep.For(ctx, min(surveyInterval, remaining)) != nil {
+		if sleep.For(ctx, min(renewInterval, remaining, time.Until(due))) != nil {
 			return
 		}
-		if remaining = h.renew(l, nil); remaining > 0 {
-			s := h.survey(ctx, min(patience, remaining))
+		if remaining = h.renew(l, nil); remaining > 0 && !time.Now().Before(due) {
+			s := h.surveyQuorum(ctx, l, min(patience, remaining))
 			remaining = h.renew(l, &s)
+			due = time.Now().Add(min(surveyPause(h.cfg.View()), max(minSurveyPause, remaining/2)))
 		}
 	}
 }
@@ -110,29 +122,6 @@ func (h *Hub) prepareLease(ctx context.Context) error {
 		h.cfg.Log.Debug("cannot accept subscribers", "error", err)
 	}
 	return err
-}
-
-// survey asks all live members for their positions.
-func (h *Hub) survey(ctx context.Context, timeout time.Duration) survey {
-	s := survey{started: time.Now(), positions: make(map[uint64]uint64), startedBy: make(map[string]time.Time)}
-	for _, r := range h.askPeers(ctx, query{Subject: askPositions}, timeout) {
-		s.startedBy[r.from] = r.arrived.Add(-r.Uptime)
-		for origin, position := range r.Positions {
-			s.positions[origin] = max(s.positions[origin], position)
-		}
-	}
-	delete(s.positions, h.cfg.Origin)
-	return s
-}
-
-// witnesses returns the peers that have responded and were already running at the given time.
-func (s *survey) witnesses(since time.Time) (ids []string) {
-	for id, startedBy := range s.startedBy {
-		if !startedBy.After(since) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
 }
 
 // beginLease makes l valid, or ends it if prepareLease has failed or the first survey has no quorum.
@@ -154,7 +143,7 @@ func (h *Hub) beginLease(l *lease, first survey, prepareErr error) {
 		s := h.streamOf(origin)
 		s.position = max(s.position, position)
 	}
-	l.rosters = view.Rosters
+	l.rosters.observe(view)
 	l.began = now
 	l.verified = now
 	l.usedAt = now
@@ -176,22 +165,22 @@ func (h *Hub) renew(l *lease, latest *survey) (remaining time.Duration) {
 	switch {
 	case isExpired && len(l.unverified) > 0 && !h.hasReached(l.unverified[0].positions):
 		h.endLease(Missed)
+	case isExpired && l.lacksFormerMembers:
+		h.endLease(RosterChanged)
 	case isExpired:
 		h.endLease(Unverified)
-	case !slices.EqualFunc(view.Rosters, l.rosters, slices.Equal):
-		h.endLease(RosterChanged)
 	case time.Since(l.usedAt) > lingerTime:
 		h.endLease(Closed)
 	}
 	if h.lease != l {
 		return 0
 	}
+	l.rosters.observe(view)
 	if latest != nil {
-		since := latest.started.Add(-restartAge)
-		if since.Before(l.began) {
-			since = l.began
-		}
-		if view.isQuorum(h.cfg.Self, latest.witnesses(since)) {
+		witnesses := l.witnessesOf(latest)
+		isEnough := l.isEnough(view, h.cfg.Self, witnesses)
+		l.lacksFormerMembers = !isEnough && view.isQuorum(h.cfg.Self, witnesses)
+		if isEnough {
 			l.unverified = append(l.unverified, *latest)
 		}
 	}
@@ -199,6 +188,7 @@ func (h *Hub) renew(l *lease, latest *survey) (remaining time.Duration) {
 		l.verified = l.unverified[0].started
 		l.unverified = l.unverified[1:]
 	}
+	l.rosters.forget(l.verified)
 	return max(time.Nanosecond, leaseTime-elapsedSince(l.verified))
 }
 
@@ -206,7 +196,7 @@ func (h *Hub) renew(l *lease, latest *survey) (remaining time.Duration) {
 // caller holds h.mu.
 func (h *Hub) hasReached(positions map[uint64]uint64) bool {
 	for origin, position := range positions {
-		if h.streamOf(origin).position < position {
+		if origin != h.origin && h.streamOf(origin).position < position {
 			return false
 		}
 	}

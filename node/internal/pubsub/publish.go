@@ -3,6 +3,7 @@ package pubsub
 import (
 	"bytes"
 	"context"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"time"
@@ -31,6 +32,7 @@ var errUnconfirmed = errkind.Errorf(errkind.ErrUnconfirmed,
 type Publication struct {
 	hub     *Hub
 	message Message
+	origin  uint64
 	number  uint64
 	started time.Time
 	done    chan struct{} // closed when the result is final
@@ -109,18 +111,36 @@ func (h *Hub) Begin(m Message) (*Publication, error) {
 		return nil, errkind.ErrOverloaded
 	}
 	h.publishingBytes += m.Size()
-	h.number++
-	p.number = h.number
+	h.assignNumber(p)
 	p.receivers = h.deliver(m, false)
 	for _, id := range view.Peers {
+		p.pending = append(p.pending, h.enqueue(id, p, view))
+	}
+	for _, id := range view.Replicas {
 		h.enqueue(id, p, view)
 	}
 	p.settle(view)
 	return p, nil
 }
 
+// assignNumber gives p the next number. After originIdleTime it starts a new origin, because a node that
+// has subscribed since may not know the position of the old one. The caller holds h.mu.
+func (h *Hub) assignNumber(p *Publication) {
+	if h.number > 0 && elapsedSince(h.publishedAt) > originIdleTime {
+		old := h.streamOf(h.origin) // surveys still need it
+		old.position = h.number
+		old.receivedAt = h.publishedAt
+		h.origin = rand.Uint64()
+		h.number = 0
+	}
+	h.number++
+	h.publishedAt = p.started
+	p.origin = h.origin
+	p.number = h.number
+}
+
 // Wait waits for the result, and returns the number of subscriptions that have received the message
-// on the members that responded. After an error, some subscribers may have received it.
+// on this node and the Peers that responded. After an error, some subscribers may have received it.
 func (p *Publication) Wait() (receivers int, err error) {
 	h := p.hub
 	if !p.isDoneAfter(patience) {
@@ -193,12 +213,12 @@ func (p *Publication) finish() {
 	close(p.done)
 }
 
-// enqueue queues p for a peer. The caller holds h.mu.
-func (h *Hub) enqueue(id string, p *Publication, view *View) {
+// enqueue queues p for a peer, and returns its link. The caller holds h.mu.
+func (h *Hub) enqueue(id string, p *Publication, view *View) *link {
 	l := h.links[id]
 	if l == nil {
 		for other, old := range h.links {
-			if !old.isSending && !slices.Contains(view.Peers, other) {
+			if !old.isSending && !slices.Contains(view.Peers, other) && !slices.Contains(view.Replicas, other) {
 				delete(h.links, other)
 			}
 		}
@@ -214,7 +234,6 @@ func (h *Hub) enqueue(id string, p *Publication, view *View) {
 	}
 	l.queue = append(l.queue, p)
 	l.bytes += p.message.Size()
-	p.pending = append(p.pending, l)
 	if l.gathered != nil && len(l.queue) >= l.awaited {
 		close(l.gathered)
 		l.gathered = nil
@@ -223,6 +242,7 @@ func (h *Hub) enqueue(id string, p *Publication, view *View) {
 		l.isSending = true
 		h.running.Go(func() { h.sendAll(l) })
 	}
+	return l
 }
 
 // sendAll sends the queue of l until it is empty.
@@ -294,7 +314,8 @@ func (l *link) takeBatch() []*Publication {
 
 // sendBatch returns the number of receivers of each message on a peer, or nil after an error.
 func (h *Hub) sendBatch(id string, publications []*Publication) []int {
-	b := batch{origin: h.cfg.Origin, first: publications[0].number, messages: make([]Message, len(publications))}
+	first := publications[0]
+	b := batch{origin: first.origin, first: first.number, messages: make([]Message, len(publications))}
 	for i, p := range publications {
 		b.messages[i] = p.message
 	}
@@ -315,10 +336,11 @@ func (h *Hub) sendBatch(id string, publications []*Publication) []int {
 // holds Hub.mu.
 func (l *link) complete(batch []*Publication, counts []int, view *View) {
 	for i, p := range batch {
-		if p.isDone {
+		at := slices.Index(p.pending, l)
+		if p.isDone || at < 0 { // the link of a replica is never pending
 			continue
 		}
-		p.pending = slices.DeleteFunc(p.pending, func(other *link) bool { return other == l })
+		p.pending = slices.Delete(p.pending, at, at+1)
 		if counts != nil {
 			p.acks = append(p.acks, l.id)
 			p.receivers += counts[i]

@@ -81,24 +81,26 @@ func (h *Hub) answer(ctx context.Context, q query) (a answer, err error) {
 	return a, fmt.Errorf("%w: invalid pub/sub query", errkind.ErrBadMessage)
 }
 
-// askPeers sends q to all live peers, and returns the answers that arrive within timeout.
-func (h *Hub) askPeers(ctx context.Context, q query, timeout time.Duration) []answer {
+// ask sends q to a peer. After an error it returns the zero answer.
+func (h *Hub) ask(ctx context.Context, id string, q query) (a answer) {
+	request, _ := json.Marshal(q) // cannot fail: only numbers and strings
+	response, err := h.cfg.SendQuery(ctx, id, request)
+	a.arrived = time.Now()
+	if err != nil || json.Unmarshal(response, &a) != nil || len(a.Counts) != len(q.Names) {
+		return answer{}
+	}
+	a.from = id
+	return a
+}
+
+// askPeers sends q to the given peers, and returns the answers that arrive within timeout.
+func (h *Hub) askPeers(ctx context.Context, peers []string, q query, timeout time.Duration) []answer {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	request, _ := json.Marshal(q) // cannot fail: only numbers and strings
-	peers := h.cfg.View().Peers
 	answers := make([]answer, len(peers))
 	var asking sync.WaitGroup
 	for i, id := range peers {
-		asking.Go(func() {
-			var a answer
-			response, err := h.cfg.SendQuery(ctx, id, request)
-			a.arrived = time.Now()
-			if err == nil && json.Unmarshal(response, &a) == nil && len(a.Counts) == len(q.Names) {
-				a.from = id
-				answers[i] = a
-			}
-		})
+		asking.Go(func() { answers[i] = h.ask(ctx, id, q) })
 	}
 	asking.Wait()
 	return slices.DeleteFunc(answers, func(a answer) bool { return a.from == "" })
@@ -106,7 +108,8 @@ func (h *Hub) askPeers(ctx context.Context, q query, timeout time.Duration) []an
 
 // askAll returns the answers of this node and its peers, or an error if they are not a quorum.
 func (h *Hub) askAll(q query, timeout time.Duration) ([]answer, error) {
-	if err := h.checkAvailable(h.cfg.View()); err != nil {
+	view := h.cfg.View()
+	if err := h.checkAvailable(view); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, timeout)
@@ -115,7 +118,7 @@ func (h *Hub) askAll(q query, timeout time.Duration) ([]answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	answers := h.askPeers(h.ctx, q, timeout)
+	answers := h.askPeers(h.ctx, slices.Concat(view.Peers, view.Replicas), q, timeout)
 	var ids []string
 	for _, a := range answers {
 		ids = append(ids, a.from)
@@ -126,7 +129,7 @@ func (h *Hub) askAll(q query, timeout time.Duration) ([]answer, error) {
 	return append(answers, own), nil
 }
 
-// Count returns the number of subscribers of each channel on all members that respond.
+// Count returns the number of subscribers of each channel on all nodes that respond.
 func (h *Hub) Count(scope string, kind Kind, channels [][]byte) ([]int, error) {
 	if err := checkCounted(kind, channels); err != nil {
 		return nil, err
@@ -144,7 +147,7 @@ func (h *Hub) Count(scope string, kind Kind, channels [][]byte) ([]int, error) {
 	return counts, nil
 }
 
-// List returns the sorted names of a kind that match pattern and have subscribers on any member
+// List returns the sorted names of a kind that match pattern and have subscribers on any node
 // that responds.
 func (h *Hub) List(scope string, kind Kind, pattern []byte) ([]string, error) {
 	if err := CheckName(Pattern, string(pattern)); err != nil {

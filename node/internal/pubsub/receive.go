@@ -10,6 +10,9 @@ const (
 	// reportTime is how long after its last batch a node reports the position of another origin. It
 	// must exceed restartAge.
 	reportTime = 30 * time.Second
+	// originIdleTime is the longest pause between two messages of an origin. It must be less than
+	// reportTime, so that the members report every origin that can continue, even that of a replica.
+	originIdleTime = 20 * time.Second
 	// streamLifetime is how long a node remembers an origin that nobody mentions.
 	streamLifetime = time.Hour
 )
@@ -64,7 +67,10 @@ func (h *Hub) HandleBatch(request []byte) ([]byte, error) {
 func (h *Hub) positions() map[uint64]uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	positions := map[uint64]uint64{h.cfg.Origin: h.number}
+	positions := make(map[uint64]uint64)
+	if time.Since(h.publishedAt) < reportTime {
+		positions[h.origin] = h.number
+	}
 	for origin, s := range h.streams {
 		if time.Since(s.receivedAt) < reportTime {
 			positions[origin] = s.position

@@ -32,6 +32,8 @@ type world struct {
 	mu       sync.Mutex // guards the fields below
 	hubs     map[string]*Hub
 	roster   []string
+	replicas []string
+	isNew    bool   // the next process that starts has no past
 	suspect  string // the node that the others do not consider live
 	origins  uint64
 	requests int
@@ -74,7 +76,7 @@ func (w *world) restart(id string) {
 	old := w.hubs[id]
 	w.origins++
 	w.hubs[id] = New(Config{
-		Self: id, Origin: w.origins, View: func() *View { return w.view(id) },
+		Self: id, Origin: w.origins, IsNew: w.isNew, View: func() *View { return w.view(id) },
 		SendBatch: w.sender(id, true), SendQuery: w.sender(id, false),
 		Compile:    compile,
 		MaxPayload: 1 << 10, Memory: 1 << 20, Log: hclog.NewNullLogger(),
@@ -90,7 +92,8 @@ func (w *world) view(self string) *View {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	peers := slices.DeleteFunc(slices.Clone(w.roster), func(id string) bool { return id == self || id == w.suspect })
-	return &View{Rosters: [][]string{w.roster}, Peers: peers}
+	replicas := slices.DeleteFunc(slices.Clone(w.replicas), func(id string) bool { return id == self })
+	return &View{Rosters: [][]string{w.roster}, Peers: peers, Replicas: replicas}
 }
 
 // awaitResume blocks while a node is paused. It ignores timeouts if the paused node is the caller.
@@ -273,7 +276,7 @@ func TestLostLastMessageDisconnectsAlthoughItsPublisherDied(t *testing.T) {
 func TestRestartedMembersCannotVouchForTheirPast(t *testing.T) {
 	simulate(t, "a b c", func(w *world) {
 		l := w.listen("b")
-		time.Sleep(time.Minute + surveyInterval/2)
+		time.Sleep(time.Minute + minSurveyPause/2)
 		w.setFate(isolate("b"))
 		w.publish("a", "1", 0)
 		w.restart("a")
@@ -348,10 +351,11 @@ func TestPausedNodeDisconnectsWhenItResumes(t *testing.T) {
 	})
 }
 
-func TestRosterChangeDisconnects(t *testing.T) {
+func TestRosterChangeHidesNoLostMessage(t *testing.T) {
 	simulate(t, "a b c", func(w *world) {
 		w.restart("d")
 		w.restart("e")
+		time.Sleep(time.Minute)
 		l := w.listen("b")
 		w.setFate(isolate("b"))
 		w.publish("a", "1", 0)
@@ -397,11 +401,14 @@ type success struct {
 }
 
 // TestPromiseHoldsUnderRandomFaults publishes and subscribes on all nodes while requests are lost,
-// delayed and repeated, and while nodes restart, pause and are partitioned.
+// delayed and repeated, and while members and replicas restart, pause and are partitioned.
 func TestPromiseHoldsUnderRandomFaults(t *testing.T) {
 	var owed, disconnects int
 	for seed := range uint64(6) {
 		simulate(t, []string{"a b c", "a b c d e"}[seed%2], func(w *world) {
+			if seed >= 2 {
+				w.addReplicas("x y")
+			}
 			successes, listeners := w.runFaults(seed)
 			for _, l := range listeners {
 				owed += w.checkPromise(seed, l, successes)
@@ -419,7 +426,8 @@ func TestPromiseHoldsUnderRandomFaults(t *testing.T) {
 func (w *world) runFaults(seed uint64) (successes []success, listeners []*listener) {
 	end := time.Now().Add(90 * time.Second)
 	var clients sync.WaitGroup
-	for i, id := range w.roster {
+	nodes := slices.Concat(w.replicas, w.roster)
+	for i, id := range nodes {
 		clients.Go(func() {
 			random := rand.New(rand.NewPCG(seed, uint64(i)))
 			for n := 0; time.Now().Before(end); n++ {
@@ -447,7 +455,7 @@ func (w *world) runFaults(seed uint64) (successes []success, listeners []*listen
 	random := rand.New(rand.NewPCG(seed, 99))
 	network := rand.New(rand.NewPCG(seed, 100))
 	for time.Now().Before(end) {
-		victim := w.roster[random.IntN(len(w.roster))]
+		victim := nodes[random.IntN(len(nodes))]
 		switch random.IntN(8) {
 		case 0:
 			w.restart(victim)

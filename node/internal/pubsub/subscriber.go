@@ -41,7 +41,7 @@ func (r Reason) Error() string {
 	case Unverified:
 		return "this node was paused or could not reach a majority, and may have missed a message"
 	case RosterChanged:
-		return "a member joined or left, and this node may have missed a message"
+		return "too many members left at once, and this node may have missed a message"
 	case Behind:
 		return "this node fell behind, and may have missed a keyspace notification"
 	case Slow:

@@ -15,6 +15,8 @@ const (
 	subscriptionOverhead = 192
 	// patternExpansion is the memory of a compiled pattern, per byte of its text.
 	patternExpansion = 16
+	// KeyspacePrefix starts the names of all channels of keyspace notifications.
+	KeyspacePrefix = "__key"
 )
 
 // scope holds the subscriptions of the clients that share a key prefix.
@@ -22,6 +24,7 @@ type scope struct {
 	topics   [Pattern + 1]map[string]*topic // by kind and name
 	patterns patternIndex
 	bytes    int64 // the memory of the subscriptions
+	keyspace int   // the number of topics that could receive a channel with KeyspacePrefix
 }
 
 // topic is a channel or a pattern that has subscribers on this node.
@@ -33,6 +36,14 @@ type topic struct {
 	prefix  string
 	matches MatchFunc
 	index   int // in patternIndex.byPrefix
+}
+
+// mayReceive reports whether t could receive a plain channel with the given prefix.
+func (t *topic) mayReceive(prefix string) bool {
+	if t.kind == Pattern && strings.HasPrefix(prefix, t.prefix) {
+		return true
+	}
+	return t.kind != Shard && strings.HasPrefix(t.name, prefix)
 }
 
 func subscriptionSize(kind Kind, name string) int64 {
@@ -68,6 +79,9 @@ func (h *Hub) addTopic(scopeName string, kind Kind, name string) *topic {
 		s.topics[kind] = make(map[string]*topic)
 	}
 	s.topics[kind][name] = t
+	if t.mayReceive(KeyspacePrefix) {
+		s.keyspace++
+	}
 	return t
 }
 
@@ -90,6 +104,9 @@ func (h *Hub) matchTopics(m *Message, visit func(*topic)) (unchecked []*Subscrib
 // removeTopic removes a topic without subscribers.
 func (s *scope) removeTopic(t *topic) {
 	delete(s.topics[t.kind], t.name)
+	if t.mayReceive(KeyspacePrefix) {
+		s.keyspace--
+	}
 	if t.kind == Pattern {
 		s.patterns.remove(t)
 	}
@@ -108,6 +125,19 @@ func (h *Hub) CountLocal(m Message) int {
 	return h.countReceivers(m)
 }
 
+// HasKeyspaceSubscribers reports whether a subscriber on this node could receive a channel with
+// KeyspacePrefix.
+func (h *Hub) HasKeyspaceSubscribers() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range h.scopes {
+		if s.keyspace > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // CloseMatching closes the subscribers of a scope that could receive a plain channel with the given prefix.
 func (h *Hub) CloseMatching(scope, prefix string, reason Reason) {
 	h.mu.Lock()
@@ -118,8 +148,8 @@ func (h *Hub) CloseMatching(scope, prefix string, reason Reason) {
 	}
 	matching := make(map[*Subscriber]bool)
 	for _, kind := range []Kind{Channel, Pattern} {
-		for name, t := range s.topics[kind] {
-			if strings.HasPrefix(name, prefix) || kind == Pattern && strings.HasPrefix(prefix, t.prefix) {
+		for _, t := range s.topics[kind] {
+			if t.mayReceive(prefix) {
 				for _, subscriber := range t.subscribers {
 					matching[subscriber] = true
 				}
