@@ -23,6 +23,7 @@ func (n *Node) createStatus() {
 		Coordinator:         n.replication,
 		Cluster:             n.membership,
 		Monitor:             n.replication.Monitor,
+		OftenLate:           n.replication.OftenLate,
 		Store:               n.store,
 		Syncer:              n.replication.Syncer,
 		Collector:           n.replication.Collector,

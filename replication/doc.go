@@ -21,6 +21,9 @@
 //   - roster, N: the members that should exist, including dead ones, and their number.
 //   - learner: a node outside the rosters, as in Raft. It receives writes, but its replies do not
 //     count toward quorums.
+//   - replica: in this package, any node that stores a key, as in Dynamo. Where it is contrasted with
+//     members, it is a learner that is never promoted (Member.Replica, the flag --replica). The
+//     requests of other nodes call it a bystander.
 //   - vacancy: an id in the roster that belongs to no node. It holds the seat of a member for which
 //     tombstones are no longer kept.
 //   - level, R, W: the consistency level, that is, how many replicas must take part. See [Level].
@@ -113,7 +116,10 @@
 //     rest of the request: immediately if it rejected the call, and after DefaultSilence if it
 //     hangs. A request whose level depends on unresponsive peers waits for them until
 //     DefaultTimeout. A request whose level cannot be met at all fails immediately. A read or a
-//     prepare that has no reply after 50 ms contacts further replicas, if there are any.
+//     prepare that has no reply after 50 ms contacts further replicas, if there are any. The
+//     default level does not wait for a member that is often late; see [Coordinator.OftenLate].
+//   - Replicas that do not vote: no request of another node waits for one, and its disk and its
+//     clock affect no other node's decisions. Tombstones wait for it as for any learner.
 //   - Lost writes: after a network partition, the next exchange reveals the missing writes and the
 //     node catches up immediately. A single lost write is pulled after half a second. An
 //     interrupted pull keeps the records that it has applied. Pulls from peers that fail, or that

@@ -80,7 +80,7 @@ func (n *Node) Await(ctx context.Context, key string, level Level, writes []vers
 	began := time.Now()
 	return wait.Until(ctx, func() (bool, error) {
 		view := n.Replica.Members.View()
-		if !(quorum.Rule{View: view, Level: level, Read: true}).CanAsk(view.SelfIndex) {
+		if !(quorum.Rule{View: view, Level: level, Read: true}).CanReadSelf() {
 			return false, ErrBehind
 		}
 		missing := slices.IndexFunc(writes, func(v version.Version) bool { return !hasArrived(v) })

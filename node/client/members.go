@@ -263,6 +263,9 @@ type Member struct {
 	// "failed" if the node is read-only until it restarts. It is empty otherwise, and always empty
 	// for nodes of the first release. Later releases may add values.
 	Disk string `json:"disk,omitempty"`
+	// Late is set while the member often responds late, so that requests at the default level through
+	// the responding node do not wait for it.
+	Late bool `json:"late,omitempty"`
 	// MemoryFull is set while the node has no memory for new keys, so that all nodes reject them.
 	MemoryFull bool `json:"memory_full,omitempty"`
 	// Vacant is set if the member has been down for so long that tombstones are no longer kept for

@@ -27,6 +27,7 @@ const (
 	CodeMemberStarting   Code = "member-starting"
 	CodeMemberSuspect    Code = "member-suspect"
 	CodeMemberNotQueried Code = "member-not-queried"
+	CodeMemberLate       Code = "member-late"
 	CodeLinkBroken       Code = "link-broken"
 	CodeNotJoined        Code = "not-joined"
 	CodeBootstrapWaiting Code = "bootstrap-waiting"

@@ -30,6 +30,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 	}
 	return slices.Concat(
 		problems,
+		c.lateProblems(),
 		c.memoryProblems(),
 		c.rosterProblems(),
 		c.sizeProblems(),

@@ -27,7 +27,7 @@ func compareSeverities(a, b Severity) int {
 // is OK. All other problems are at least warnings.
 var noteCodes = []Code{
 	CodeSingleNode, CodeAllKeysDeleted, CodeMixedVersions, CodeMemberNotQueried, CodeCatchingUp, CodeDraining,
-	CodeReplicaDown, CodeManyMembers,
+	CodeReplicaDown, CodeManyMembers, CodeMemberLate,
 }
 
 // severityOf derives the severity of a problem from its word and code.

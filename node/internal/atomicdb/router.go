@@ -116,7 +116,7 @@ func (d *Databases) getLocal(number int, key string) (result replication.Result,
 	if !ok || h == nil || h.State != Ready || !view.ServesOne || d.cfg.Replica.MayBeExpired(result.Record.Ends) {
 		return result, false
 	}
-	result.Receipt = receipt{Version: result.Record.Version, Acks: 1, N: 1 + len(view.Others)}
+	result.Receipt = receipt{Version: result.Record.Version, Acks: 1, N: len(view.Indexes[0])}
 	result.Record.Deleted = !h.isVisible(result.Record.Meta())
 	return finishRead(result), true
 }

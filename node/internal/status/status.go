@@ -64,6 +64,8 @@ type Reporter struct {
 	Backups func() client.BackupStatus
 	// LinkProblems returns the connectivity problems between this node and its peers.
 	LinkProblems func() []client.LinkProblem
+	// OftenLate returns the ids of the members that often respond late. It may be nil.
+	OftenLate func() []string
 	// Drained reports whether clients should choose other nodes.
 	Drained func() bool
 	// CheckMerged returns an error while archived data still has to be replicated to the other members.

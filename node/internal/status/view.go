@@ -85,6 +85,7 @@ func (r *Reporter) View() client.Members {
 	for _, m := range s.Members {
 		member := newMember(m)
 		member.Blocks = blocked[m.ID]
+		member.Late = r.OftenLate != nil && slices.Contains(r.OftenLate(), m.ID)
 		r.addMeasurements(&member)
 		body.Members = append(body.Members, member)
 	}

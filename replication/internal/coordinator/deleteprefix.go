@@ -265,7 +265,10 @@ func (c *Coordinator) listEverywhere(ctx context.Context, span kv.Span) (Listing
 	asked := c.replica.Instant()
 	selects := func(e kv.Entry, unanimous bool) bool { return mayBeLive(e, asked) || !unanimous }
 	view := c.replica.Members.View()
-	available := 1
+	available := 0
+	if view.InForce(view.Self) {
+		available++
+	}
 	for _, m := range view.Others {
 		if m.Live && m.Synced && view.InForce(m.ID) {
 			available++

@@ -12,5 +12,6 @@
 //     in each of them (joint consensus in Raft). The two sides of a partition therefore never both
 //     succeed.
 //   - N comes from the roster, never from the set of live members.
-//   - Learners never count.
+//   - Learners never count, and so replicas never do. In a cluster, the only request that
+//     succeeds without a member is a read at level one on a synced replica.
 package quorum

@@ -17,8 +17,8 @@ type Level int
 
 const (
 	// LevelDefault requires three replicas, or fewer if fewer members are available, but always at
-	// least a majority. A member is available if it is live and, for reads, synced.
-	// View.DefaultLevel can override this level.
+	// least a majority. A member is available if it is live, not often late and, for
+	// reads, synced. View.DefaultLevel can override this level.
 	LevelDefault Level = 0
 	// LevelOne requires one replica.
 	LevelOne Level = 1
@@ -132,6 +132,8 @@ type Rule struct {
 	*View
 	Level Level
 	Read  bool
+	// Late lists the ids of the members that are often late. LevelDefault does not count them as available.
+	Late []string
 }
 
 // EffectiveLevel returns the level that the request must meet. For LevelDefault, that is
@@ -144,10 +146,14 @@ func (q Rule) EffectiveLevel() Level {
 }
 
 // CheckReady returns an error that wraps ErrBadLevel if the level is invalid, or ErrNotReady if
-// this node cannot serve it. A node that has not joined a cluster serves only LevelOne.
+// this node cannot serve it. A node that has not joined a cluster serves only LevelOne, and a replica
+// serves nothing, because it must never have the only copy of an acknowledged write.
 func (q Rule) CheckReady() error {
 	if q.Level < LevelAll {
 		return fmt.Errorf("%w: %d", ErrBadLevel, int(q.Level))
+	}
+	if q.Joining() && q.IsReplica() {
+		return fmt.Errorf("%w: it is a replica and has not joined a cluster yet", kv.ErrNotReady)
 	}
 	if (q.Joining() || q.Forming) && q.Level != LevelOne {
 		return fmt.Errorf("%w: it has not joined a cluster yet, and serves only level one from its local data",
@@ -180,8 +186,25 @@ func (q Rule) isUsable(i int) bool {
 	return m.Live && (m.Synced || !q.Read)
 }
 
-// Evaluate returns the result of a request, which is the worst of its results in all rosters.
+// isLate reports whether member i is in q.Late.
+func (q Rule) isLate(i int) bool { return len(q.Late) > 0 && slices.Contains(q.Late, q.Members[i].ID) }
+
+// CanReadSelf reports whether this node's own record can take part in a read. On a synced replica it can,
+// although it counts toward no level.
+func (q Rule) CanReadSelf() bool { return q.CanAsk(q.SelfIndex) || q.IsSyncedReplica }
+
+// Evaluate returns the result of a request, which is the worst of its results in all rosters. A
+// read at LevelOne on a synced replica needs no member, unless the replica's own store fails it.
 func (q Rule) Evaluate(stateOf func(i int) VoteState) VoteResult {
+	if q.IsSyncedReplica && q.Read && q.Level == LevelOne {
+		if own := stateOf(q.SelfIndex).Result(); own >= VotePending {
+			return max(own, q.evaluateRosters(stateOf))
+		}
+	}
+	return q.evaluateRosters(stateOf)
+}
+
+func (q Rule) evaluateRosters(stateOf func(i int) VoteState) VoteResult {
 	worst := VoteWon
 	for _, roster := range q.Indexes {
 		worst = min(worst, q.Tally(roster, stateOf).Result())
@@ -210,7 +233,7 @@ func (q Rule) Tally(roster []int, stateOf func(i int) VoteState) Tally {
 			t.Alive++
 			// A member that became live after a write was sent never receives that write, so it
 			// must not raise the write's default level. A read can still query that member.
-			if state != Failed && state != Silent && (q.Read || state != NotAsked) {
+			if state != Failed && state != Silent && (q.Read || state != NotAsked) && !q.isLate(i) {
 				available++
 			}
 		}

@@ -33,7 +33,7 @@ func picture(level Level, read bool, replicas string, rosters ...string) (Rule, 
 		view.Rosters = [][]string{everybody}
 	}
 	states := map[byte]VoteState{'+': Acked, '?': Pending, '~': Silent, '<': Superseded, '!': Failed}
-	return Rule{NewView(view, nil), level, read}, func(id string) VoteState {
+	return Rule{View: NewView(view, nil), Level: level, Read: read}, func(id string) VoteState {
 		if i := int(id[0] - 'a'); i < len(replicas) {
 			return states[replicas[i]]
 		}
@@ -267,7 +267,7 @@ func TestNoTwoSidesOfASplitBothPass(t *testing.T) {
 			thereView.Members = append(thereView.Members, Member{ID: id})
 		}
 		q.View = NewView(hereView, nil)
-		other := Rule{NewView(thereView, nil), q.Level, q.Read}
+		other := Rule{View: NewView(thereView, nil), Level: q.Level, Read: q.Read}
 		if q.Evaluate(q.byPlace(here)) == VoteWon && other.Evaluate(other.byPlace(there)) == VoteWon {
 			t.Fatalf("%s and the rest both pass %s in %v and %v", left, q.Level, hereView.Rosters, thereView.Rosters)
 		}
@@ -288,7 +288,7 @@ func TestACommittedVersionIsOnAMajorityOfEachRoster(t *testing.T) {
 
 func TestANodeThatHasNotJoinedServesLevelOneFromItself(t *testing.T) {
 	for _, read := range []bool{false, true} {
-		q := Rule{NewView(View{Self: "a", Members: []Member{{ID: "a", Live: true}}}, nil), LevelOne, read}
+		q := Rule{View: NewView(View{Self: "a", Members: []Member{{ID: "a", Live: true}}}, nil), Level: LevelOne, Read: read}
 		if err := q.CheckReady(); err != nil {
 			t.Errorf("level one: got %v, want none", err)
 		}

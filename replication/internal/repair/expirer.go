@@ -49,10 +49,14 @@ type expirer struct {
 	cfg config
 }
 
-// run sweeps for expired values until ctx is done.
+// run sweeps for expired values until ctx is done. Replicas leave that to the members, because all of
+// them would otherwise take over the same values.
 func (e expirer) run(ctx context.Context) {
 	for wait.Sleep(ctx, expiryPause) == nil {
 		if e.cfg.Replica.CheckSynced() != nil || errors.Is(e.cfg.Store.Writable(), kv.ErrReadOnly) {
+			continue
+		}
+		if e.cfg.Members.View().IsReplica() {
 			continue
 		}
 		if wasBehind := e.expireValues(ctx, true); !wasBehind {
@@ -202,9 +206,13 @@ func (e expirer) replicate(ctx context.Context, stored, fenced []kv.Record) {
 	var others sync.WaitGroup
 	view := e.cfg.Members.View()
 	for _, m := range view.Members {
-		if m.Live && m.ID != view.Self && len(all) > 0 && m.Disk.WriteError(true) == nil {
+		// Errors are ignored, because the peer pulls any tombstones that it misses.
+		switch {
+		case !m.Live || m.ID == view.Self || len(all) == 0 || m.Disk.WriteError(true) != nil:
+		case m.Replica:
+			e.cfg.Peers.BeginWrite(m.ID, all, time.Now().Add(kv.DefaultStragglerTimeout), func([]kv.Outcome, error) {})
+		default:
 			others.Go(func() {
-				// Errors are ignored, because the peer pulls any tombstones that it misses.
 				_, _ = kv.Await(ctx, func(answer func([]kv.Outcome, error)) kv.Call {
 					return e.cfg.Peers.BeginWrite(m.ID, all, time.Now().Add(kv.DefaultSilence), answer)
 				})

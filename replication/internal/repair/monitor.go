@@ -98,9 +98,13 @@ func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 			p.lag.update(local, p.seen, now)
 			p.counts = view.Counts(member.ID)
 			p.isSynced = member.Synced
+			p.isReplica = member.Replica
 		}
 	}
-	ids := choosePeers(m.byID, now, isRound)
+	ids := choosePeers(m.byID, now, isRound, view.IsReplica())
+	if isRound {
+		ids = appendStaleClocks(ids, m.byID, now)
+	}
 	for _, id := range ids {
 		m.byID[id].isAsking = true
 		m.byID[id].isUrgent = false
@@ -180,6 +184,7 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	p.update(remote, clock.Wall)
 	p.answeredAt = time.Now()
 	p.status.RTT = rtt
+	p.distance.update(remote.Origin, rtt)
 	m.updateClock(p, remote.Wall, clock, rtt)
 	m.mu.Unlock()
 	m.cfg.Members.Responded(id)

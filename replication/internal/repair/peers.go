@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/protocol7/snakes/replication/internal/quorum"
 	"github.com/protocol7/snakes/replication/seen"
 )
 
@@ -15,11 +16,16 @@ const (
 	// traffic would grow quadratically with the cluster size.
 	maxAnswering = 2
 	maxSilent    = 8
+	// maxSilentReplicas is maxSilent for replicas, which have limits of their own so that any number of
+	// them cannot crowd out the members.
+	maxSilentReplicas = 2
 	// maxUnasked is the number of rounds after which this node starts an exchange with a peer even
 	// if that peer keeps starting its own. Only an outgoing exchange measures the peer's clock and
 	// proves that the peer is reachable. Invariant: even with jitter, it is less than
 	// skewIntervals.
 	maxUnasked = 5
+	// staleClock is the age at which a measurement of a clock is repeated before it becomes invalid.
+	staleClock = (skewIntervals - 3) * Interval
 )
 
 // peers is the table of per-peer state, by node id. The Monitor and the Syncer share it.
@@ -44,10 +50,11 @@ type peer struct {
 
 	// The fields below hold the results of exchanges.
 
-	status PeerStatus
-	seen   *seen.Set // the last reported seen set; replaced, never modified
-	lag    lag
-	clock  peerClock
+	status   PeerStatus
+	seen     *seen.Set // the last reported seen set; replaced, never modified
+	lag      lag
+	clock    peerClock
+	distance distance
 	// isSynced is Member.Synced as of the Monitor's last check.
 	isSynced bool
 }
@@ -58,14 +65,16 @@ type peer struct {
 // An exchange informs both sides. In each round, a node contacts the peer that it has not heard
 // from for the longest time, and a random one. In a cluster of up to five nodes, each node
 // therefore hears from every other once per interval. In a larger cluster it hears from four, and
-// learns of the remaining nodes' writes through them.
+// learns of the remaining nodes' writes through them. Replicas are chosen separately, one per round,
+// and a replica contacts only one member per round.
 //
 // A roster member that was never contacted is contacted immediately, because a node must check its
 // data against all live members before it is synced; see Monitor.RollbackChecked.
 type contact struct {
-	counts   bool // whether the peer is in a roster
-	isAsking bool // whether an outgoing exchange is in flight
-	isUrgent bool // whether to contact the peer before the next round
+	counts    bool // whether the peer is in a roster
+	isReplica bool // whether the peer is a replica
+	isAsking  bool // whether an outgoing exchange is in flight
+	isUrgent  bool // whether to contact the peer before the next round
 	// askedAt is when the last outgoing exchange finished, and answeredAt when the last successful
 	// one did. heardAt is when the peer last reported its status, in an exchange in either
 	// direction. Each is zero until that first happens in this process.
@@ -74,6 +83,9 @@ type contact struct {
 
 // isSilent reports whether the last outgoing exchange failed.
 func (c *contact) isSilent() bool { return c.answeredAt.Before(c.askedAt) }
+
+// mayAsk reports whether another outgoing exchange may start.
+func (c *contact) mayAsk(now time.Time) bool { return !c.isAsking && now.Sub(c.askedAt) >= Interval/2 }
 
 // isCompared reports whether this node has checked its data against its earlier reports to the
 // peer. The first successful exchange performs that check.
@@ -170,28 +182,68 @@ func (l *lag) duration(now time.Time) time.Duration {
 
 // choosePeers returns the ids of the peers to start an exchange with now. Between rounds, it
 // returns only urgent peers and members that were never contacted. It skips peers that were
-// contacted within the last half interval.
-func choosePeers(peers map[string]*peer, now time.Time, isRound bool) []string {
-	var ids, answering, silent []string
+// contacted within the last half interval. isReplica is true if this node is a replica.
+func choosePeers(peers map[string]*peer, now time.Time, isRound, isReplica bool) []string {
+	var ids []string
+	var replicas, others candidates
 	for id, p := range peers {
+		group := &others
+		if p.isReplica {
+			group = &replicas
+		}
 		switch {
-		case p.isAsking || now.Sub(p.askedAt) < Interval/2:
+		case !p.mayAsk(now):
 		case p.isUrgent || p.counts && p.askedAt.IsZero():
 			ids = append(ids, id)
 		case !isRound:
 		case p.isSilent():
-			silent = append(silent, id)
+			group.silent = append(group.silent, id)
 		case now.Sub(p.heardAt) >= Interval/2 || now.Sub(p.askedAt) >= maxUnasked*Interval:
-			answering = append(answering, id)
+			group.answering = append(group.answering, id)
 		}
 	}
-	slices.SortFunc(silent, func(a, b string) int { return peers[a].askedAt.Compare(peers[b].askedAt) })
-	slices.SortFunc(answering, func(a, b string) int { return peers[a].heardAt.Compare(peers[b].heardAt) })
-	if len(answering) > maxAnswering {
+	answering := maxAnswering
+	if isReplica {
+		answering = 1
+	}
+	return slices.Concat(ids, others.choose(peers, answering, maxSilent), replicas.choose(peers, 1, maxSilentReplicas))
+}
+
+// candidates are the peers that are due, by whether they responded to their last exchange.
+type candidates struct{ answering, silent []string }
+
+// choose returns at most the given numbers of candidates, preferring those without recent contact.
+func (c candidates) choose(peers map[string]*peer, answering, silent int) []string {
+	slices.SortFunc(c.silent, func(a, b string) int { return peers[a].askedAt.Compare(peers[b].askedAt) })
+	slices.SortFunc(c.answering, func(a, b string) int { return peers[a].heardAt.Compare(peers[b].heardAt) })
+	if last := answering - 1; last > 0 && len(c.answering) > answering {
 		// Choose the last peer at random. Otherwise, after an event that made all nodes contact the
 		// same peer at the same time, none of them would contact it again for a long time.
-		random := maxAnswering - 1 + rand.IntN(len(answering)-maxAnswering+1)
-		answering = append(answering[:maxAnswering-1], answering[random])
+		c.answering[last] = c.answering[last+rand.IntN(len(c.answering)-last)]
 	}
-	return slices.Concat(ids, answering, silent[:min(maxSilent, len(silent))])
+	return slices.Concat(c.answering[:min(answering, len(c.answering))], c.silent[:min(silent, len(c.silent))])
+}
+
+// appendStaleClocks appends the members that must be contacted so that the clocks of a majority stay
+// measured, without which the expiry margin is at its maximum. It keeps to the same members, because
+// repeated measurements are more precise.
+func appendStaleClocks(ids []string, peers map[string]*peer, now time.Time) []string {
+	var members []string
+	total := 0
+	for id, p := range peers {
+		if p.counts {
+			total++
+			if !p.isSilent() {
+				members = append(members, id)
+			}
+		}
+	}
+	slices.SortFunc(members, func(a, b string) int { return peers[b].answeredAt.Compare(peers[a].answeredAt) })
+	for _, id := range members[:min(len(members), quorum.Majority(total+1))] {
+		p := peers[id]
+		if p.mayAsk(now) && now.Sub(p.answeredAt) >= staleClock && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

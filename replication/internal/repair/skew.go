@@ -38,6 +38,11 @@ func (c *peerClock) now(local replica.Reading) time.Time {
 	return bounds.Earliest.Add(bounds.Latest.Sub(bounds.Earliest) / 2)
 }
 
+// isFresh reports whether the bounds of the clock were measured recently.
+func (c *peerClock) isFresh(local replica.Reading) bool {
+	return !c.bounds.IsZero() && local.Up-c.bounds.Up <= skewIntervals*Interval
+}
+
 // Skew returns an error that describes the difference if this node's wall clock is more than
 // replica.MaxSkew away from the median of all clocks.
 func (m *Monitor) Skew() error {
@@ -67,13 +72,14 @@ func (m *Monitor) wallSkew() (median time.Duration, peers int) {
 // medianSkew returns the median offset of the recently measured clocks, including this node's, and
 // the number of peers among them. skew returns how far a peer's clock is ahead. With an even number
 // of clocks, the earlier of the middle two is used. With fewer than two peers the median is 0,
-// because it is impossible to determine which clock is wrong. The caller holds m.mu.
+// because it is impossible to determine which clock is wrong. The clocks of other replicas never count.
+// The caller holds m.mu.
 func (m *Monitor) medianSkew(
 	local replica.Reading, skew func(*peer) (ahead time.Duration, known bool),
 ) (median time.Duration, peers int) {
 	skews := []time.Duration{0}
 	for _, p := range m.byID {
-		if p.clock.at == (replica.Reading{}) || local.Up-p.clock.at.Up > skewIntervals*Interval {
+		if p.isReplica || p.clock.at == (replica.Reading{}) || local.Up-p.clock.at.Up > skewIntervals*Interval {
 			continue
 		}
 		if ahead, known := skew(p); known {
@@ -104,7 +110,13 @@ func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading
 		// If this node's wall clock was set, the peer's probably was too, and ahead is outdated.
 		p.status.SkewKnown = !local.WallSteppedSince(p.clock.confirmedAt)
 	}
-	m.correctTime(p, local, remote, replica.ExpiryMargin+rtt/2)
+	switch {
+	case p.isReplica:
+	case m.cfg.Members.View().IsReplica():
+		m.followMembers(local)
+	default:
+		m.correctTime(p, local, remote, replica.ExpiryMargin+rtt/2)
+	}
 	m.boundClocks(local)
 }
 
@@ -123,11 +135,14 @@ func (m *Monitor) updateClockBounds() {
 func (m *Monitor) boundClocks(local replica.Reading) {
 	view := m.cfg.Members.View()
 	clock := m.cfg.Replica.Time
+	clock.SetFollower(view.IsReplica())
 	own := clock.Uncorrected(local.Up)
 	clocks := map[string]replica.ClockRange{view.Self: {Earliest: own, Latest: own, Up: local.Up}}
+	if view.IsReplica() {
+		clear(clocks)
+	}
 	for _, member := range view.Others {
-		p := m.byID[member.ID]
-		if p != nil && !p.clock.bounds.IsZero() && local.Up-p.clock.bounds.Up <= skewIntervals*Interval {
+		if p := m.byID[member.ID]; p != nil && p.clock.isFresh(local) {
 			clocks[member.ID] = p.clock.bounds
 		}
 	}
@@ -186,6 +201,28 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 	if peers >= 2 || p.isSynced || agrees && p.counts {
 		clock.SetAgreed()
 	}
+}
+
+// followMembers is correctTime for a replica, whose own clock has no vote. It adopts the median of the
+// members' clocks once it has measured a majority of them. The caller holds m.mu.
+func (m *Monitor) followMembers(local replica.Reading) {
+	view := m.cfg.Members.View()
+	clock := m.cfg.Replica.Time
+	own := clock.Uncorrected(local.Up)
+	var skews []time.Duration
+	for _, member := range view.Others {
+		// A member that is not synced may have just rebooted with a wrong clock.
+		if p := m.byID[member.ID]; p != nil && member.Synced && p.clock.isFresh(local) {
+			skews = append(skews, p.clock.bounds.At(local.Up).Nearest(own).Sub(own))
+		}
+	}
+	if view.Joining() || len(skews) <= len(view.Rosters[0])/2 {
+		return
+	}
+	slices.Sort(skews)
+	// Between the middle two of an even number, the clock stays as it is.
+	clock.Correct(min(max(0, skews[(len(skews)-1)/2]), skews[len(skews)/2]))
+	clock.SetAgreed()
 }
 
 // recordWall uses the wall time in a peer's request to measure how far the peer's wall clock is

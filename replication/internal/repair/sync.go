@@ -1,9 +1,11 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -126,7 +128,7 @@ func (s *Syncer) ObservePeer(id string, remote *seen.Set) {
 	switch {
 	case !member.Synced:
 		// The seen set of a peer that is not synced does not show which records it has.
-	case p.isAway:
+	case p.isAway && !member.Replica:
 		// One of the two nodes is new or has returned. The missing writes are not in flight, so
 		// skip the grace period and any backoff.
 		p.pending = remote
@@ -164,7 +166,8 @@ func (s *Syncer) clearPending(id string, p *peer, local *seen.Set) {
 func (s *Syncer) pause() time.Duration {
 	// A learner that was promoted after updatePhase is still in phase Current, but no longer synced.
 	view := s.cfg.Members.View()
-	if !view.InForce(view.Self) || !view.Synced || s.cfg.Replica.SyncState.Phase() != replica.Current {
+	isSettled := view.InForce(view.Self) && view.Synced || view.IsSyncedReplica
+	if !isSettled || s.cfg.Replica.SyncState.Phase() != replica.Current {
 		return pollPause
 	}
 	s.mu.Lock()
@@ -296,6 +299,11 @@ func (s *Syncer) nextSource() string {
 	defer s.mu.Unlock()
 	phase := s.cfg.Replica.SyncState.Phase()
 	s.updateDamage()
+	// A slow replica would hold up the pulls from members, so it comes last. A node that is not synced
+	// leaves the replicas alone while it has a member to pull from.
+	replicaSource := ""
+	isServing := func(m quorum.Member) bool { return m.Live && m.Synced }
+	usesReplicas := view.Synced || !slices.ContainsFunc(view.Others, isServing)
 	repairSource := ""                            // a peer that may replace lost records
 	start := rand.IntN(max(1, len(view.Members))) // so that not all nodes pull from the same peer
 	for i := range view.Members {
@@ -321,14 +329,17 @@ func (s *Syncer) nextSource() string {
 		// A node that is catching up pulls from each member even if no write appears to be missing,
 		// because the last exchange may be outdated.
 		needsFirstPull := phase == replica.CatchingUp && !p.isPulled && view.Counts(m.ID)
-		if (isOverdue || needsFirstPull) && !now.Before(p.retry.nextAt) {
+		switch isDue := (isOverdue || needsFirstPull) && !now.Before(p.retry.nextAt); {
+		case isDue && !m.Replica:
 			return m.ID
+		case isDue && usesReplicas:
+			replicaSource = m.ID
 		}
 		if view.Synced && s.mayReplaceLost(p) {
 			repairSource = m.ID
 		}
 	}
-	return repairSource
+	return cmp.Or(replicaSource, repairSource)
 }
 
 // pullFrom pulls from one peer and records the result.

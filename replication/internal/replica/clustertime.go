@@ -38,6 +38,8 @@ type ClusterTime struct {
 	skew time.Duration
 	// isAgreed is the result of IsAgreed.
 	isAgreed bool
+	// isFollower is true on a replica; see SetFollower.
+	isFollower bool
 }
 
 // maxReadTime is the maximum time between reading the uptime and the wall clock. A longer gap means
@@ -95,7 +97,29 @@ func (r Reading) WallSteppedSince(before Reading) bool {
 func (t *ClusterTime) Now() time.Time {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.steady.base.Add(t.uptime())
+	return t.at(t.uptime())
+}
+
+// at returns the cluster time at the given uptime. The caller holds t.mu.
+func (t *ClusterTime) at(up time.Duration) time.Time {
+	now := t.steady.base.Add(up)
+	if !t.isFollower {
+		return now
+	}
+	limit := now.Add(MaxSkew)
+	if t.members.IsZero() {
+		return limit
+	}
+	return ClockRange{Earliest: now, Latest: limit}.Nearest(t.members.At(up).Latest)
+}
+
+// SetFollower records whether this node is a replica. No margin covers the clock of a replica, so an expiry
+// time that it computed with a clock that is behind would come early. Its cluster time is therefore the
+// latest time that the clock of a member may show.
+func (t *ClusterTime) SetFollower(isFollower bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.isFollower = isFollower
 }
 
 // Uncorrected returns the value of the local clock at the given uptime. Peers are sent this value instead

@@ -131,6 +131,9 @@ func (t *ClusterTime) SetMemberClocks(self string, clocks map[string]ClockRange)
 	t.clocks = clocks
 	t.members = clocks[self]
 	for _, clock := range clocks {
+		if t.members.IsZero() { // a replica does not report its own clock
+			t.members = clock
+		}
 		t.members = t.members.Union(clock)
 	}
 }
@@ -141,18 +144,24 @@ func (t *ClusterTime) SetMemberClocks(self string, clocks map[string]ClockRange)
 // An old measurement still bounds ahead, so that a partitioned node can serve values until shortly
 // before they expire. It does not bound behind, because deleting a value early cannot be undone.
 func (t *ClusterTime) uncertainty() (behind, ahead time.Duration) {
+	_, behind, ahead = t.nowWithUncertainty()
+	return behind, ahead
+}
+
+// nowWithUncertainty returns the results of Now and uncertainty for the same moment.
+func (t *ClusterTime) nowWithUncertainty() (now time.Time, behind, ahead time.Duration) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if t.members.IsZero() {
-		return ExpiryMargin, ExpiryMargin
-	}
 	up := t.uptime()
-	now := t.steady.base.Add(up)
+	now = t.at(up)
+	if t.members.IsZero() {
+		return now, ExpiryMargin, ExpiryMargin
+	}
 	all := ClockRange{t.steady.floor.Add(up), now, up}.Union(t.members)
 	behind = min(now.Sub(all.Earliest), ExpiryMargin)
 	ahead = min(all.Latest.Sub(now), ExpiryMargin)
 	if up-t.members.Up > maxRangeAge {
 		behind = ExpiryMargin
 	}
-	return behind, ahead
+	return now, behind, ahead
 }

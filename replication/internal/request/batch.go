@@ -65,6 +65,11 @@ func (s *Sender) writeTo(id string, records []kv.Record, until time.Time, t *Tur
 	if until.IsZero() {
 		until = sent.Add(kv.DefaultStragglerTimeout + kv.TransferTime(SizeOf(records)))
 	}
+	view := s.Members().View()
+	isBystander := view.IsOtherReplica(id)
+	if isBystander {
+		t = nil
+	}
 	s.Peers.BeginWrite(id, records, until, func(outcomes []kv.Outcome, err error) {
 		t.countReply()
 		if err == nil && len(outcomes) != len(records) {
@@ -72,10 +77,11 @@ func (s *Sender) writeTo(id string, records []kv.Record, until time.Time, t *Tur
 		}
 		if err != nil {
 			outcomes = nil
-		} else {
+		} else if !isBystander {
 			took := time.Since(sent)
 			s.latencies.observe(id, took)
 			s.observeWrite(id, took)
+			s.lateness.observe(view, id, writeCall, took-min(took, kv.TransferTime(SizeOf(records))))
 		}
 		s.Report(id, sent, cmp.Or(err, findInvalid(records, outcomes)))
 		if errors.Is(err, kv.ErrDiskFull) { // it concerns the whole call, so the records may be stored

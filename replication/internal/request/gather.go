@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/quorum"
@@ -127,7 +128,9 @@ func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 	first := 0
 	members := rule.Members
 	if !r.prefersNearest {
-		first = int(r.sender.roundRobin.Add(1))
+		// Starting at a member of the roster keeps the order fair, however many learners lie between them.
+		roster := rule.Indexes[0]
+		first = max(0, roster[r.sender.roundRobin.Add(1)%uint32(len(roster))])
 	}
 	var best *Vote
 	var bestRank int
@@ -140,7 +143,7 @@ func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 		rank := 0
 		if members[i].Draining || !members[i].Synced {
 			rank = 2
-		} else if r.sender.wasLate(vote.ID) {
+		} else if r.sender.wasLate(vote.ID) || slices.Contains(r.late, vote.ID) {
 			rank = 1
 		}
 		if best == nil || rank < bestRank ||
@@ -152,12 +155,19 @@ func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 	return best
 }
 
-// CanAsk reports whether a member is available, counts towards the level and has not been contacted
-// yet.
+// CanAsk reports whether a member can take part in the request and has not been contacted yet.
 func (r *Request) CanAsk(q quorum.Rule, member int) bool {
-	if !q.CanAsk(member) {
+	if !r.isAskable(q, member) {
 		return false
 	}
 	vote := r.VoteOf(member)
 	return vote != nil && vote.State == quorum.NotAsked
+}
+
+// isAskable is Rule.CanAsk, but includes this node if it is a synced replica whose own record matters.
+func (r *Request) isAskable(q quorum.Rule, member int) bool {
+	if q.IsSyncedReplica && member == q.SelfIndex && r.read {
+		return r.ReadsOwnRecord || r.RequireLocal || r.Level == quorum.LevelOne
+	}
+	return q.CanAsk(member)
 }

@@ -128,7 +128,7 @@ func (s *Sender) WriteAll(records []kv.Record, options WriteOptions) *Multicall 
 		storable := records
 		var positions []int
 		if vote.State == quorum.Failed {
-			isUniform = false
+			isUniform = isUniform && vote.IsBystander
 			storable, positions = tombstonesOf(records)
 			if len(storable) == 0 || s.WriteError(member, m.r.Self, true) != nil {
 				continue
@@ -212,7 +212,7 @@ func (m *Multicall) await(askMore func()) {
 	// If this process was paused, promises may have expired.
 	m.isWon = r.Result() == quorum.VoteWon && r.view == r.began && !r.IsPastDeadline(writePatience)
 	for _, l := range m.legs {
-		if r.voteByID(l.id).State == quorum.Acked {
+		if vote := r.voteByID(l.id); vote.State == quorum.Acked && !vote.IsBystander {
 			m.acked = append(m.acked, l)
 		}
 	}

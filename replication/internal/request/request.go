@@ -42,6 +42,9 @@ type Request struct {
 	RequireLocal bool
 	// SkipsSlow is true while prepare messages are not sent to members with slow disks, see isSlow.
 	SkipsSlow bool
+	// ReadsOwnRecord makes a synced replica query itself too, although its reply does not count.
+	ReadsOwnRecord bool
+	late           []string // see quorum.Rule.Late
 
 	Level quorum.Level
 	Self  string
@@ -113,6 +116,7 @@ func (s *Sender) newRequestIn(view *quorum.View, op string, level quorum.Level) 
 		read:           op == OpGet || op == OpList || op == OpBackup,
 		hedges:         op == OpGet || op == OpList,
 		prefersNearest: op == OpGet && (quorum.Rule{View: view, Level: level}).EffectiveLevel() == quorum.LevelQuorum,
+		late:           s.OftenLate(),
 		Level:          level,
 		Self:           view.Self,
 		view:           view,
@@ -124,6 +128,7 @@ func (s *Sender) newRequestIn(view *quorum.View, op string, level quorum.Level) 
 		m := &view.Members[i]
 		vote.ID = m.ID
 		vote.index = i
+		vote.IsBystander = m.Replica && view.IsOtherReplica(m.ID)
 		if !r.read {
 			if err := s.WriteError(m, r.Self, op == OpDelete || op == OpUpdate); err != nil {
 				vote.SetResult(err)
@@ -145,7 +150,7 @@ func (r *Request) Quorum() quorum.Rule {
 			}
 		}
 	}
-	return quorum.Rule{View: r.view, Level: r.Level, Read: r.read}
+	return quorum.Rule{View: r.view, Level: r.Level, Read: r.read, Late: r.late}
 }
 
 // Local returns the vote of this node. If this node is not a member, the vote is not one of Votes.
@@ -187,7 +192,7 @@ func (r *Request) StateOf(member int) quorum.VoteState {
 // bestCase returns the state of a member's replica, assuming that every available replica has been
 // contacted.
 func (r *Request) bestCase(q quorum.Rule, member int) quorum.VoteState {
-	if state := r.StateOf(member); state != quorum.NotAsked || !q.CanAsk(member) {
+	if state := r.StateOf(member); state != quorum.NotAsked || !r.isAskable(q, member) {
 		return state
 	}
 	return quorum.Pending
@@ -223,9 +228,10 @@ func (r *Request) Newest() (newest *Vote) {
 	return newest
 }
 
-// HasPending reports whether a reply is still expected from some replica.
+// HasPending reports whether a reply is still expected from some node other than a bystander.
 func (r *Request) HasPending() bool {
-	return slices.ContainsFunc(r.Votes, func(vote Vote) bool { return vote.State == quorum.Pending })
+	isAwaited := func(vote Vote) bool { return vote.State == quorum.Pending && !vote.IsBystander }
+	return slices.ContainsFunc(r.Votes, isAwaited)
 }
 
 // IsCommitted reports whether a majority has reported that it has the record at v.
@@ -311,6 +317,9 @@ func (r *Request) Receipt(v version.Version) kv.Receipt {
 			receipt.Missing = append(receipt.Missing, cmp.Or(m.Name, m.ID))
 		}
 	}
+	if q.IsSyncedReplica && r.read && r.Level == quorum.LevelOne && r.Local().State == quorum.Acked {
+		receipt.Acks = max(1, receipt.Acks)
+	}
 	slices.Sort(receipt.Missing)
 	return receipt
 }
@@ -345,7 +354,7 @@ func (r *Request) QuorumError(written kv.Written, err error) *kv.QuorumError {
 		Written: written, Receipt: r.Receipt(version.Version{}), Err: err,
 	}
 	for _, vote := range r.Votes {
-		if vote.Err != nil {
+		if vote.Err != nil && !vote.IsBystander {
 			name := quorum.NameOf(q.View, vote.ID)
 			e.Causes = append(e.Causes, kv.Cause{ID: vote.ID, Name: name, Self: vote.ID == r.Self, Err: vote.Err})
 		}
@@ -378,7 +387,7 @@ func (s *Sender) CanStartWrite(level quorum.Level) bool {
 		return false
 	}
 	for i := range q.Members {
-		if s.WriteError(&q.Members[i], q.Self, false) != nil {
+		if m := &q.Members[i]; s.WriteError(m, q.Self, false) != nil && !q.IsOtherReplica(m.ID) {
 			return false
 		}
 	}

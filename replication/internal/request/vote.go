@@ -22,6 +22,9 @@ type Vote struct {
 	MaybeDuplicated bool
 	// IsArbiter is true if the proposers of the key queue at this replica.
 	IsArbiter bool
+	// IsBystander is true for another node that never votes, see quorum.Member.Replica. It is sent the
+	// records, but the request neither waits for it nor reports its errors.
+	IsBystander bool
 
 	// The fields below describe the most recent call.
 
@@ -53,6 +56,7 @@ func (vote *Vote) SetCurrent(current kv.Meta) {
 // count, because the other members may have agreed on a newer record that it must fetch first. The
 // request therefore contacts it again.
 func (vote *Vote) promote() {
+	vote.IsBystander = false
 	vote.promoted = vote.State == quorum.Pending || vote.State == quorum.Silent
 	if vote.State == quorum.Acked {
 		vote.SetResult(kv.ErrPromoted)

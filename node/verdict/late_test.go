@@ -1,0 +1,16 @@
+package verdict
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestLateMemberIsNamed(t *testing.T) {
+	all := views("a:+++|w", "b:+++|w", "c:+++|w")
+	all[0].Members.Members[2].Late = true
+	v := Of(all, now)
+	if v.Word != OK || len(v.Problems) != 1 || v.Problems[0].Code != CodeMemberLate ||
+		!strings.Contains(v.Problems[0].What, "c often responds late to a") {
+		t.Errorf("got %+v", v)
+	}
+}
