@@ -14,6 +14,8 @@
 //   - seniority: the age of a node's current term, by its own monotonic clock.
 //   - choice: the master, its term and an epoch. Every message carries the sender's choice, and the
 //     higher epoch wins, like the configuration epoch of Redis Sentinel.
+//   - far: much farther from a majority than another ready member, by the shortest round trips in at
+//     least a minute.
 //   - survey: one message to every live member.
 //
 // # Protocol
@@ -26,8 +28,11 @@
 //  2. Otherwise it runs a survey, which a majority must respond to. If the master did not respond in
 //     step 1, each member also tries to reach it.
 //  3. The master stays if any member reached it, its term is unchanged and no member is healthier.
-//  4. Otherwise the node chooses the most senior of the healthiest members, increments the epoch, and
-//     starts again, which announces the choice before any client sees it.
+//  4. Otherwise the node chooses the most senior of the healthiest members that are not far,
+//     increments the epoch, and starts again, which announces the choice before any client sees it.
+//
+// A master that is at least 10 ms from a majority also runs a survey every five seconds. If it is far,
+// it closes the connections of its clients and ends its term.
 //
 // # Invariants
 //

@@ -33,6 +33,9 @@ type node struct {
 	stop             context.CancelFunc // ends Run
 	health           Health
 	isDead, isFrozen bool
+	distance         time.Duration
+	isSettled        bool
+	releases         int   // calls of ReleaseClients
 	suspects         []int // members that this node considers not live
 }
 
@@ -76,6 +79,12 @@ func (c *cluster) start(i int) {
 			defer c.mu.Unlock()
 			return c.nodes[i].health
 		},
+		Distance: func() (time.Duration, bool) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.nodes[i].distance, c.nodes[i].isSettled
+		},
+		ReleaseClients: func(context.Context) { c.change(func() { c.nodes[i].releases++ }) },
 		Send: func(ctx context.Context, id string, message []byte) ([]byte, error) {
 			to, _ := strconv.Atoi(id)
 			return c.send(ctx, i, to, message)
@@ -360,7 +369,8 @@ func FuzzHandleMessage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message []byte) {
 		e := New(Config{
 			Self: "a", Health: func() Health { return Ready }, Log: hclog.NewNullLogger(),
-			Members: func() []Member { return []Member{{ID: "a", Address: "a", Live: true}} },
+			Members:  func() []Member { return []Member{{ID: "a", Address: "a", Live: true}} },
+			Distance: func() (time.Duration, bool) { return 0, false },
 		})
 		if _, err := e.HandleMessage(t.Context(), message); err != nil && !errors.Is(err, ErrBadMessage) {
 			t.Errorf("got %v, want ErrBadMessage", err)
