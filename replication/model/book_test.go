@@ -35,6 +35,8 @@ type book struct {
 	forgotten map[string]bool
 	// vacated are the nodes whose seats a member has tried to vacate.
 	vacated map[string]bool
+	// removedReplicas are the replicas that a roster has removed.
+	removedReplicas map[string]bool
 }
 
 // promise is the guarantee that a response implies: key is at version or a later one. It is
@@ -58,7 +60,7 @@ func newBook() book {
 		due:     make(map[string]time.Time),
 		records: make(map[version.Dot]replication.Record), holders: make(map[version.Dot]map[*disk]bool),
 		dropped: make(map[string]version.Version), rosters: make(map[string]roster.Roster), forgotten: make(map[string]bool),
-		vacated: make(map[string]bool),
+		vacated: make(map[string]bool), removedReplicas: make(map[string]bool),
 	}
 }
 
@@ -119,7 +121,9 @@ func (w *world) holds(d *disk, r replication.Record, current bool) {
 	if w.holders[r.Version.Dot] == nil {
 		w.holders[r.Version.Dot] = make(map[*disk]bool)
 	}
-	w.holders[r.Version.Dot][d] = true
+	if !w.isReplica(d.name) { // no guarantee may depend on the copy of a replica
+		w.holders[r.Version.Dot][d] = true
+	}
 	if gone := w.dropped[r.Key]; current && !d.lost && r.Version.Compare(gone) < 0 {
 		w.broken = append(w.broken, fmt.Sprintf("I5: %s%s took %v of %s after the tombstone %v was collected", d.name, d.id[30:], r.Version, r.Key, gone))
 	}
@@ -181,6 +185,8 @@ func (w *world) inForce(r roster.Roster) {
 		case d == nil:
 			w.broken = append(w.broken, "I8: a node was removed that never was: "+id)
 			continue
+		case w.isReplica(d.name):
+			w.removedReplicas[id] = true
 		case !w.forgotten[id] && !w.vacated[id] && !w.replaced(d):
 			w.broken = append(w.broken, fmt.Sprintf("I8: node %s%s was removed, which nobody asked for", d.name, d.id[30:]))
 		}
@@ -208,7 +214,7 @@ func (w *world) promised(p promise, acks int) {
 	}
 	for _, d := range w.disks {
 		held, err := d.memory.Lookup(p.key)
-		if err == nil && held.Version.Compare(p.version) > 0 && !slices.Contains(p.holders, d) {
+		if err == nil && held.Version.Compare(p.version) > 0 && !slices.Contains(p.holders, d) && !w.isReplica(d.name) {
 			p.holders = append(p.holders, d) // it has a newer version instead
 		}
 	}
@@ -341,13 +347,14 @@ func (w *world) unsettled() error {
 	}
 	for _, p := range all {
 		name := w.called(p.id)
-		if r := p.ledger.Roster(); !r.Equal(force) || p.ledger.Pending() || !r.Has(p.id) || !p.Syncer.Synced() {
+		if r := p.ledger.Roster(); !r.Equal(force) || p.ledger.Pending() || r.Has(p.id) == w.isReplica(p.machine.name) || !p.Syncer.Synced() {
 			errs = append(errs, fmt.Errorf("%s, synced %v, is not settled in %v", name, p.Syncer.Synced(), r))
 		}
 		if !p.volume.Seen().Equal(first.volume.Seen()) {
 			errs = append(errs, fmt.Errorf("%s has seen %v, %s %v", name, p.volume.Seen(), w.called(first.id), first.volume.Seen()))
 		}
-		if l := p.ledger.Knowledge().Learners; len(l) > 0 {
+		isRunningReplica := func(id string) bool { return w.isReplica(w.named(id)) && w.running(id) != nil }
+		if l := slices.DeleteFunc(slices.Clone(p.ledger.Knowledge().Learners), isRunningReplica); len(l) > 0 {
 			errs = append(errs, fmt.Errorf("%s knows learners %v", name, l))
 		}
 		if p.volume.Digest() != first.volume.Digest() {

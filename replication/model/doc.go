@@ -39,14 +39,18 @@
 // minute, and vacate its seat. The same file has scripted absences, which also check that
 // tombstones are purged and that values which only the absent member had are kept.
 //
+// The mixes of replicas_test.go have three members and three replicas, with clients on all of them.
+// Machines also pause, which delays their messages. A replica is removed after 40 s of absence, and
+// returns as a new node. The copies on replicas never count as evidence for a guarantee.
+//
 // # Checked properties
 //
 //   - I1: no disk accepts an older version of a key than it had.
 //   - I3: a write that w nodes acknowledged is durable on w disks. At the end, every node has all
 //     writes that were acknowledged by a member that still has its disk. A node that leaves has no
 //     write that the others lack.
-//   - I4: within two minutes after the last fault, all nodes are synced members and have the same
-//     data.
+//   - I4: within two minutes after the last fault, all nodes are synced members or replicas
+//     and have the same data.
 //   - I5: once any node has collected a tombstone, no node accepts an older version of its key. At
 //     the end, no tombstone is left.
 //   - I6: a read returns a complete value that was written with that version.
@@ -94,6 +98,9 @@
 //	tombstones purged while the absent id stays valid here
 //	vacated seat is given up                          here
 //	vacated node rewrites its own records             TestAbsenceDetectsBrokenMechanisms
+//	replica stands in for a member that is down       here
+//	tombstones do not wait for a replica              here
+//	removed replica returns with its data             here
 //	plain writes, repairs ignore promises             here
 //	conditional writes ignore promises                here
 //	promised without telling the current record       here

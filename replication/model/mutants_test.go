@@ -37,6 +37,10 @@ type mutant struct {
 	vacancy func(roster.Change) roster.Change
 	// rewritesRemoved: a removed node writes the records that only it had, as for an old copy.
 	rewritesRemoved bool
+	// keepsReplicas: no replica is ever removed.
+	keepsReplicas bool
+	// keepsRemovedData: a removed node returns under a new id, but with its data.
+	keepsRemovedData bool
 	// heard is called after a node has merged another node's roster.
 	heard func(p *process, k roster.Knowledge)
 

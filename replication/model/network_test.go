@@ -74,6 +74,9 @@ func call[T any](ctx context.Context, from *process, to string, op func(to *proc
 	if err := sleep(ctx, way.there); err != nil {
 		return none, err
 	}
+	if err := errors.Join(from.machine.awaitResume(ctx), w.machines[w.named(to)].awaitResume(ctx)); err != nil {
+		return none, err
+	}
 	p := w.running(to)
 	if way.lost || p == nil {
 		return none, way.fails(ctx)
@@ -94,6 +97,7 @@ func call[T any](ctx context.Context, from *process, to string, op func(to *proc
 	if err := sleep(ctx, way.back); err != nil {
 		return none, err
 	}
+	_ = from.machine.awaitResume(context.Background()) // a paused process reads the response late
 	switch {
 	case from.hasEnded():
 		return none, errRefused

@@ -109,10 +109,11 @@ func (p *process) hasEnded() bool { return p.ended.Load() }
 // membership is a simplified package membership. It implements replication.Members with a real
 // ledger, and gets liveness from the world's simulated gossip.
 type membership struct {
-	p      *process
-	ledger *roster.Ledger
-	view   atomic.Pointer[replication.View]
-	doomed atomic.Bool
+	p       *process
+	ledger  *roster.Ledger
+	view    atomic.Pointer[replication.View]
+	doomed  atomic.Bool
+	started time.Time
 	// leaving is set while the node leaves the cluster. The process exits permanently afterwards.
 	leaving atomic.Bool
 
@@ -139,7 +140,7 @@ type contact struct {
 }
 
 func newMembership(p *process) *membership {
-	m := &membership{p: p, told: info{name: p.machine.name}, peers: make(map[string]*contact)}
+	m := &membership{p: p, started: time.Now(), told: info{name: p.machine.name}, peers: make(map[string]*contact)}
 	saved, _ := p.volume.LoadState("roster") // nil if there is none
 	m.ledger = must(roster.Open(roster.Config{
 		Self: p.id, Saved: saved,
@@ -169,7 +170,7 @@ func (m *membership) update(change func()) {
 		view.Rosters = append(view.Rosters, r.Members())
 	}
 	view.Members = append(view.Members, replication.Member{
-		ID: m.p.id, Name: m.told.name, Live: true, Synced: m.told.synced,
+		ID: m.p.id, Name: m.told.name, Live: true, Synced: m.told.synced, Replica: m.p.w.isReplica(m.told.name),
 	})
 	for _, id := range slices.Concat(force.Members(), known.Learners) {
 		if id == m.p.id {
@@ -178,6 +179,7 @@ func (m *membership) update(change func()) {
 		member := replication.Member{ID: id, Name: m.p.w.named(id), Vacant: roster.IsVacancy(id)} // names spread with gossip
 		if c := m.peers[id]; c != nil {
 			member.Synced = c.synced && (c.counted || !force.Has(id)) // being synced as a learner does not count for a member
+			member.Replica = m.p.w.isReplica(c.name)
 			member.Live = c.alive() && !c.silent && c.cluster == force.Cluster
 		}
 		view.Members = append(view.Members, member)
@@ -392,6 +394,9 @@ func (m *membership) nextChange(r roster.Roster) (roster.Change, bool) {
 	if change, found := m.nextPromotion(r); found {
 		return change, true
 	}
+	if change, found := m.nextDeparted(r); found {
+		return change, true
+	}
 	return m.nextGhost(r)
 }
 
@@ -404,7 +409,7 @@ func (m *membership) nextGhost(r roster.Roster) (roster.Change, bool) {
 			continue
 		}
 		for _, heir := range view.Members {
-			if heir.ID != ghost.ID && r.Has(heir.ID) && heir.Live && heir.Name == ghost.Name {
+			if heir.ID != ghost.ID && (r.Has(heir.ID) || heir.Replica) && heir.Live && heir.Name == ghost.Name {
 				return roster.Change{Remove: ghost.ID}, true
 			}
 		}
@@ -419,7 +424,7 @@ func (m *membership) nextPromotion(r roster.Roster) (roster.Change, bool) {
 		return roster.Change{}, false
 	}
 	for _, learner := range m.View().Members {
-		if !learner.Synced || !learner.Live || r.Has(learner.ID) || r.HasRemoved(learner.ID) || m.p.w.running(learner.ID) == nil {
+		if learner.Replica || !learner.Synced || !learner.Live || r.Has(learner.ID) || r.HasRemoved(learner.ID) || m.p.w.running(learner.ID) == nil {
 			continue // real nodes ping it, even if gossip considers it alive
 		}
 		change, hold := roster.Change{Add: learner.ID}, false
