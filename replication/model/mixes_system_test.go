@@ -30,3 +30,11 @@ func TestTombstonesAreBoundedWhileMembersAreAway(t *testing.T) {
 		}
 	}
 }
+
+func TestInvariantsHoldWithReplicas(t *testing.T) {
+	for name, of := range map[string]mix{
+		"everything": fleet, "deleting": fleetDeleting, "racing": fleetRacing, "expiring": fleetExpiring, "setting": fleetSetting,
+	} {
+		t.Run(name, func(t *testing.T) { holds(t, of) })
+	}
+}

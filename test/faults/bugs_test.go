@@ -113,6 +113,36 @@ var bugs = []bug{
 		fault:  "node down while keys are deleted", within: 20,
 	},
 	{
+		name: "replicas count toward a quorum",
+		patch: patch{
+			file: "replication/internal/quorum/view.go",
+			old:  "\tfor _, ids := range v.LevelRosters() {\n",
+			new: `rosters := v.LevelRosters()
+				for _, spare := range v.Members {
+					down := slices.IndexFunc(rosters[0], func(id string) bool { m, _ := v.Member(id); return !m.Live })
+					if down >= 0 && spare.Replica && spare.Live {
+						rosters = [][]string{slices.Clone(rosters[0])}
+						rosters[0][down] = spare.ID
+					}
+				}
+				for _, ids := range rosters {
+				`,
+		},
+		// A replica takes the seat of a member that is down, so both sides have a majority.
+		causes: []history.Anomaly{history.ServedByMinority, history.StaleRead, history.LostWrite},
+		fault:  "replicas partitioned with one member", within: 20,
+	},
+	{
+		name: "tombstones do not wait for replicas",
+		patch: patch{
+			file: "replication/internal/repair/stability.go",
+			old:  "&& !member.Vacant {",
+			new:  "&& !member.Vacant && !member.Replica {",
+		},
+		causes: []history.Anomaly{history.RevivedKey, history.DivergedReplicas},
+		fault:  "replica down while keys are deleted", within: 20,
+	},
+	{
 		name: "replica assigns its own timestamp",
 		patch: patch{
 			file: "replication/internal/replica/replica.go",

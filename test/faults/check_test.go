@@ -77,7 +77,7 @@ func (s *testbed) injectFaults(
 		active := f.inject(s, random)
 		time.Sleep(draw(random, f.hold))
 		active.heal()
-		for began := time.Now(); cluster.CheckMembers(s.Running()...) != nil; time.Sleep(20 * time.Millisecond) {
+		for began := time.Now(); s.checkMembers() != nil; time.Sleep(20 * time.Millisecond) {
 			select {
 			case <-ended:
 				return reconnected

@@ -111,6 +111,7 @@ func becomeNode(args []string) error {
 	flags.StringVar(&cfg.Data, "data", "", "")
 	flags.StringVar(&cfg.Cluster, "cluster", "", "")
 	flags.StringVar(&cfg.Name, "name", "", "")
+	flags.BoolVar(&cfg.Replica, "replica", false, "")
 	flags.DurationVar(&cfg.TombstoneAge, "tombstone-age", 0, "")
 	flags.Func("checkpoint-size", "", func(string) error {
 		cfg.CheckpointBytes = 1 << 20

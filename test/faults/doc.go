@@ -20,6 +20,9 @@
 // Most faults start at a random moment. Two kill a process during a rare event, the promotion of a
 // member and the collection of tombstones, at a random moment after the nodes have announced it.
 //
+// The faults of replicas.go run with three members and two replicas, and clients on all five. They
+// partition, kill, freeze and remove replicas, and shift their clocks.
+//
 // Twice as many faults run concurrently as there are CPUs. With -parallel 1 they do not disturb
 // each other's timing.
 //
@@ -76,8 +79,8 @@
 //   - A refused write is never seen.
 //   - Each acknowledged increment counts exactly once, and one with an unknown outcome at most
 //     once.
-//   - While a fault hits at most one node, the others serve every default-level request before its
-//     client times out.
+//   - While a fault hits at most one member, the other nodes serve every default-level request before
+//     its client times out.
 //   - At the default level or quorum, the operations of each key are linearizable. The results count
 //     repeated writes as "twice". Keys for which Porcupine times out are counted as undecided.
 //

@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 }
 
 func allFaults() []fault {
-	return slices.Concat(processFaults, phaseFaults, networkFaults, diskFaults, clockFaults)
+	return slices.Concat(processFaults, phaseFaults, networkFaults, diskFaults, clockFaults, replicaFaults)
 }
 
 // runFaults injects each fault into a cluster under load and checks everything that the clients

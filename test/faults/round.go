@@ -27,7 +27,7 @@ const (
 	settleLimit = 40 * time.Second
 	// linearLimit is the timeout of the linearizability check for one key.
 	linearLimit = 5 * time.Second
-	// members is the number of nodes in a test cluster.
+	// members is the number of members in a test cluster.
 	members = 3
 )
 
@@ -41,6 +41,8 @@ type fault struct {
 	plain, mixed string
 	// clocks is true if the nodes need adjustable clocks.
 	clocks bool
+	// replicas is true if the cluster also has the replicaNodes.
+	replicas bool
 	// args are added to the command lines of all nodes.
 	args []string
 	// needs, unless nil, returns an error if this machine cannot inject the fault.
@@ -212,14 +214,14 @@ func (r *report) checkHistory(c history.Circumstances) {
 }
 
 // checkAvailability measures the default-level requests on the nodes that were not hit. They must
-// all succeed if the fault hit at most one node.
+// all succeed if the fault hit at most one member.
 func (r *report) checkAvailability(victims []int, during history.Period) {
 	plain := slices.DeleteFunc(slices.Clone(r.history.Operations), func(o history.Operation) bool {
 		return o.Setting != "d" || slices.Contains(victims, o.Node)
 	})
 	r.window = errorWindow(plain, during)
 	r.failed = failedRequests(plain)
-	if len(victims) > 1 {
+	if len(slices.DeleteFunc(slices.Clone(victims), func(v int) bool { return v >= members })) > 1 {
 		return
 	}
 	outages := history.FindOutages(r.history.Operations)
@@ -228,7 +230,7 @@ func (r *report) checkAvailability(victims []int, during history.Period) {
 		if slices.ContainsFunc(outages, func(g history.Outage) bool { return g.Covers(o) }) {
 			anomaly = history.DefaultLevelOutage
 		}
-		r.addViolation(anomaly, "%v: not served, although at most one of three nodes had failed", o)
+		r.addViolation(anomaly, "%v: not served, although at most one of three members had failed", o)
 	}
 }
 
@@ -239,8 +241,8 @@ func (s *testbed) watchMembers(active activeFault) (stop func() []string) {
 	end := cluster.Repeat(200*time.Millisecond, func() {
 		for _, i := range s.allBut(active.victims...) {
 			n := s.Node(i)
-			if m, err := n.Members(); err == nil && m.Known != len(s.nodes) {
-				wrong[fmt.Sprintf("%s counts %d members, want %d", n, m.Known, len(s.nodes))] = true
+			if m, err := n.Members(); err == nil && m.Known != members {
+				wrong[fmt.Sprintf("%s counts %d members, want %d", n, m.Known, members)] = true
 			}
 		}
 	})

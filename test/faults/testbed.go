@@ -20,13 +20,14 @@ import (
 // testbed is the cluster under test, and the state that is carried from round to round.
 type testbed struct {
 	*cluster.Cluster
-	t         testing.TB
-	name      string // of the cluster
-	nodes     []history.Endpoint
-	rounds    int                      // the number of faults so far
-	stored    map[string]history.Found // the stored keys after the last round
-	uncertain map[string]bool          // keys that may still change, such as by a write with an unknown outcome
-	asides    int                      // how often a node has set its data aside
+	t           testing.TB
+	name        string // of the cluster
+	nodes       []history.Endpoint
+	hasReplicas bool
+	rounds      int                      // the number of faults so far
+	stored      map[string]history.Found // the stored keys after the last round
+	uncertain   map[string]bool          // keys that may still change, such as by a write with an unknown outcome
+	asides      int                      // how often a node has set its data aside
 
 	plain, mixed string           // the clients' settings, see history.Clients
 	redis        bool             // 'snakes check' also uses Redis commands
@@ -73,6 +74,10 @@ func newTestbed(t testing.TB, f fault, o cluster.Options) *testbed {
 		f.prepare(s, f.mount)
 	}
 	s.Start()
+	if f.replicas {
+		s.hasReplicas = true
+		s.startReplicas()
+	}
 	for _, n := range s.Nodes() {
 		s.nodes = append(s.nodes, contents.EndpointOf(n))
 	}
@@ -110,7 +115,7 @@ func (s *testbed) checkSettled() error {
 	if n := s.load.Pending(); n > 0 {
 		return fmt.Errorf("%d requests are pending", n)
 	}
-	if err := cluster.CheckMembers(s.Nodes()...); err != nil {
+	if err := s.checkMembers(); err != nil {
 		return err
 	}
 	var first cluster.Digest

@@ -47,6 +47,7 @@ func TestOnlyABrokenPromiseCounts(t *testing.T) {
 		{"the one that was asked is cut off", [3]view{sees("a", "b", "c"), sees("b"), sees("c")}, 0},
 		{"others have lost the one that was asked", [3]view{sees("a"), sees("b", "a"), sees("c")}, 0},
 		{"two are gone", [3]view{sees("a", "b"), silent("b"), silent("c")}, 0},
+		{"one member and a replica are gone", [3]view{sees("a", "b"), silent("b"), asLearner(silent("x"))}, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newObserver(make([]*client.Client, 3))
@@ -349,4 +350,9 @@ func TestAClusterWithoutAMajorityIsNotHealthy(t *testing.T) {
 			t.Errorf("all nodes isolated: %t; got healthy: %t", isolated, healthy)
 		}
 	}
+}
+
+func asLearner(v view) view {
+	v.isLearner = true
+	return v
 }
