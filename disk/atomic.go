@@ -9,7 +9,7 @@ import (
 // isAtomicRecord reports whether a record is a live head or write-back. Releases before 1.4.0 would treat it
 // as an ordinary value, and would bypass the head.
 func isAtomicRecord(key string, m replication.Meta) bool {
-	return !m.Deleted && (m.Version.IsWriteBack() || strings.HasPrefix(key, replication.HeadPrefix))
+	return !m.Deleted && (m.Version.IsWriteBack() || replication.IsHeadKey(key))
 }
 
 // markAtomicWrites durably sets the format to atomicFormat if any of the writes needs that. If it cannot,

@@ -126,7 +126,7 @@
 //   - Neither dropping nor archiving lowers the clock floor.
 //   - A promise holds for replication.FenceTime, even across crashes, which may widen it to a
 //     horizon. Replay accepts records regardless of promises, because those records were accepted
-//     before the promises were made.
+//     before the promises were made. A promise for the head of an atomic database never expires.
 //
 // # Damaged files
 //
@@ -220,7 +220,8 @@
 //
 // In dependency order, with few references to earlier files: oldnames, overview, usage, archives,
 // stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
-// backpressure, renewal, headroom, format, promises, promisejournal, journalfs, loss, scrub, snapshot, ballast,
+// backpressure, renewal, headroom, format, promises, headpromises, promisejournal, journalfs,
+// loss, scrub, snapshot, ballast,
 // read, readfailures, dirty, store, entries, path, volume, space, cache, coalescer, keylocks,
 // opening, fs, history, record. Below them are the packages journal and index, which share only the
 // type journal.Position.

@@ -30,7 +30,13 @@ func newHistory() *history { return &history{seen: new(seen.Set), ownOrigins: ma
 func (h *history) contains(v version.Version) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.seen.Has(v.Dot) && !(h.ownOrigins[v.Origin] && v.Timestamp.Compare(h.clockFloor) > 0)
+	return h.seen.Has(v.Dot) && !(h.isFromOwnClock(v) && v.Timestamp.Compare(h.clockFloor) > 0)
+}
+
+// isFromOwnClock reports whether this node has chosen the timestamp of v. That of a write-back belongs
+// to its database, and may come from any node's clock. h.mu is held.
+func (h *history) isFromOwnClock(v version.Version) bool {
+	return h.ownOrigins[v.Origin] && !v.IsWriteBack()
 }
 
 // addVersions adds versions, in any order.
@@ -53,7 +59,7 @@ func (h *history) addVersions(versions []version.Version) {
 // stamped. h.mu is held.
 func (h *history) raiseFloorTo(versions []version.Version) {
 	for _, v := range versions {
-		if h.ownOrigins[v.Origin] {
+		if h.isFromOwnClock(v) {
 			h.raiseFloor(v.Timestamp)
 		}
 	}

@@ -22,6 +22,8 @@ import (
 //     After a crash, the next process enforces the horizon instead, which rejects every record that
 //     those promises rejected.
 //
+// Heads have a second horizon, see headPromises.
+//
 // Releases before 1.2.0 cannot decode a horizon. They treat it as a lost promise, and likewise
 // replace it by a promise for all keys.
 const (
@@ -71,7 +73,7 @@ func (p *promises) promiseBelowHorizon(granted []replication.PromiseRequest) (ne
 	now := time.Now()
 	isFrequent := now.Sub(p.lastPromise) < promiseAhead
 	p.lastPromise = now
-	if highest < p.current.horizon {
+	if highest < p.current.horizon && p.heads.covers(granted) {
 		for _, f := range granted {
 			p.addPromise(f.Key, f.Version)
 		}
@@ -99,11 +101,16 @@ func (p *promises) appendPromises(granted []replication.PromiseRequest, horizon 
 	p.startGeneration(current)
 	p.mu.Unlock()
 	var entries [][]byte
+	headHorizon := int64(0)
 	if horizon != 0 {
 		entries = append(entries, encodeHorizon(horizon))
+		headHorizon = nextHeadHorizon(granted)
+	}
+	if headHorizon != 0 {
+		entries = append(entries, encodePromise(allHeads, horizonVersion(headHorizon)))
 	}
 	for _, f := range granted {
-		if f.Version.Wall >= horizon {
+		if f.Version.Wall >= horizon || replication.IsHeadKey(f.Key) && f.Version.Wall >= headHorizon {
 			entries = append(entries, encodePromise(f.Key, f.Version))
 		}
 	}
@@ -113,15 +120,29 @@ func (p *promises) appendPromises(granted []replication.PromiseRequest, horizon 
 	p.mu.Lock()
 	p.startGeneration(current)
 	p.current.horizon = max(p.current.horizon, horizon)
+	p.heads.horizon = max(p.heads.horizon, headHorizon)
 	for _, f := range granted {
 		p.addPromise(f.Key, f.Version)
 	}
 	needed := min(cmp.Or(p.previous.firstSegment, current), p.current.firstSegment)
 	p.mu.Unlock()
 	if oldest < needed {
-		return p.store.volume.handleError(j.Remove(needed - 1))
+		return p.removeSegments(j, needed-1)
 	}
 	return nil
+}
+
+// removeSegments removes the segments up to last, after it has logged the promises for heads again.
+func (p *promises) removeSegments(j *journal.Journal, last uint64) error {
+	p.mu.Lock()
+	entries := p.heads.encodeWithHorizon()
+	p.mu.Unlock()
+	if len(entries) > 0 {
+		if _, err := j.Append(nil, entries...); err != nil {
+			return p.store.handleJournalError(err)
+		}
+	}
+	return p.store.volume.handleError(j.Remove(last))
 }
 
 // openOnce returns the journal, which it creates for the first promise.
@@ -193,6 +214,7 @@ func (p *promises) replayEntry(at journal.Position, payload []byte, damage error
 		p.store.logger.Error("promise journal is corrupt; writes with an older version temporarily need a second round",
 			"error", err)
 		p.current.floor.Timestamp = version.Timestamp{Wall: time.Now().UnixNano()}
+		p.heads.add(allHeads, horizonVersion(p.current.floor.Wall))
 		return nil
 	}
 	p.addPromise(key, b)
@@ -226,6 +248,7 @@ func (p *promises) encodeAll() (entries [][]byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rotate()
+	entries = p.heads.encode()
 	for _, g := range []promiseGeneration{p.previous, p.current} {
 		if g.floor.Wall != 0 {
 			entries = append(entries, encodeHorizon(g.floor.Wall))

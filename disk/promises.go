@@ -19,8 +19,8 @@ const maxPromises = 1 << 17
 // below which Apply accepts no record. [Store.Promise] makes them.
 //
 // There are two generations. New promises join the current one. After replication.FenceTime it
-// becomes the previous one, and the promises of the previous one are forgotten. promisejournal.go
-// makes them durable.
+// becomes the previous one, and the promises of the previous one are forgotten. Only those for
+// heads stay. promisejournal.go makes all of them durable.
 type promises struct {
 	any atomic.Bool // there may be promises; if not, readers need no lock
 
@@ -30,6 +30,7 @@ type promises struct {
 
 	mu                sync.Mutex // guards the fields below
 	current, previous promiseGeneration
+	heads             headPromises
 	rotated           time.Time // when the current generation began
 	lastPromise       time.Time // when the last promise was made
 	hasHorizon        bool      // the journal may contain a horizon
@@ -121,13 +122,17 @@ func (s *Store) planPromises(
 
 // get returns the promise for key, or zero if there is none.
 func (p *promises) get(key string) version.Version {
-	if !p.any.Load() {
+	isHead := replication.IsHeadKey(key)
+	if !isHead && !p.any.Load() {
 		return version.Version{}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rotate()
 	var promised version.Version
+	if isHead {
+		promised = p.heads.get(key)
+	}
 	candidates := []version.Version{
 		p.current.versions[key], p.previous.versions[key], p.current.floor, p.previous.floor,
 	}
@@ -174,6 +179,10 @@ func (p *promises) startGeneration(segment uint64) {
 // promise for all keys replaces those older than now. Other writes that it rejects succeed in a
 // second round. p.mu is held.
 func (p *promises) addPromise(key string, b version.Version) {
+	if replication.IsHeadKey(key) {
+		p.heads.add(key, b)
+		return
+	}
 	if b.Compare(p.current.versions[key]) > 0 {
 		p.current.versions[key] = b
 	}

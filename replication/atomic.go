@@ -17,6 +17,9 @@ const (
 	PagePrefix = kv.PagePrefix
 )
 
+// IsHeadKey reports whether key is that of the head of an atomic database.
+func IsHeadKey(key string) bool { return kv.IsHeadKey(key) }
+
 // Instant is one reading of the cluster time.
 type Instant = replica.Instant
 

@@ -1,7 +1,5 @@
 package kv
 
-import "strings"
-
 // renewalUnit is the granularity, in bytes, with which the sizes of a value before and after a TTL
 // renewal are compared. A lock counts its renewals in its value, which therefore grows by a digit
 // now and then.
@@ -31,5 +29,5 @@ func (m Meta) AddsData(current Meta) bool {
 // AddsData is Meta.AddsData, except that the records of an atomic database never count as adding data. Even
 // a delete makes its head grow, so the database itself rejects the transactions for which there is no space.
 func (r Record) AddsData(current Meta) bool {
-	return !r.Version.IsWriteBack() && !strings.HasPrefix(r.Key, HeadPrefix) && r.Meta().AddsData(current)
+	return !r.Version.IsWriteBack() && !IsHeadKey(r.Key) && r.Meta().AddsData(current)
 }

@@ -25,6 +25,9 @@ const (
 // IsInternalKey reports whether key is an internal key.
 func IsInternalKey(key string) bool { return strings.HasPrefix(key, InternalPrefix) }
 
+// IsHeadKey reports whether key is that of the head of an atomic database.
+func IsHeadKey(key string) bool { return strings.HasPrefix(key, HeadPrefix) }
+
 // IsAlphanumericKey reports whether key consists of 1 to MaxKeyBytes ASCII letters and digits. The format 1
 // preview accepts no other keys.
 func IsAlphanumericKey(key string) bool {

@@ -46,6 +46,9 @@ type Store interface {
 	// for: after a crash, it may reject all records and ballots up to slightly above its highest
 	// promise, whatever their keys.
 	//
+	// A promise for the head of an atomic database never expires. Otherwise an uncommitted head with
+	// a high version could replace later commits, whose write-backs would stay.
+	//
 	// The error is a *FencedError if the current record or another promise is not below the ballot,
 	// and ErrDamaged if the record is corrupt. Other errors are the same as for Apply. After a disk
 	// error, the promise may still have been made.
