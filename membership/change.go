@@ -25,7 +25,8 @@ const canSpareTimeout = 4 * time.Second
 // Forget first waits up to canSpareTimeout until the removal cannot lose an acknowledged write; see
 // Config.CanSpare. It then waits up to changeTimeout for a majority to accept the change.
 //
-// With force, Forget skips the first wait, and applies the change locally if there is no majority.
+// With force, Forget continues if the first wait fails, and applies the change locally if there is no
+// majority. In both cases it calls Config.BeforeLoss.
 // This is safe only if the missing members are permanently lost, because they would otherwise keep
 // forming quorums in the old roster. A learner that removes the last member takes its place.
 //
@@ -44,8 +45,12 @@ func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) er
 		return ErrNotMember
 	}
 	// If no change is possible, skip the wait, so that changeRoster returns the reason.
-	if target.Counted && !force && m.checkCanChange() == nil {
-		if err := m.awaitCanSpare(ctx); err != nil {
+	if target.Counted && m.checkCanChange() == nil {
+		err := m.awaitCanSpare(ctx)
+		if err != nil && force {
+			err = m.cfg.BeforeLoss()
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -72,6 +77,11 @@ func (m *Membership) forceOut(ctx context.Context, target Member) error {
 			return ErrLastMember
 		}
 		change.Add = m.cfg.ID
+	}
+	if target.Counted {
+		if err := m.cfg.BeforeLoss(); err != nil {
+			return err
+		}
 	}
 	if err := m.ledger.Force(change); err != nil {
 		return err

@@ -86,6 +86,9 @@ type Config struct {
 	// CanSpare blocks until a member that is gone can be removed without any quorum missing an
 	// acknowledged write. It returns an error if ctx is done first. The default returns nil.
 	CanSpare func(ctx context.Context) error
+	// BeforeLoss is called before a forced removal after which quorums may miss acknowledged writes. An
+	// error prevents the removal. It may be nil.
+	BeforeLoss func() error
 	// IsNode reports whether the server at a HOST:PORT is a snakes node of any cluster, and may
 	// send a request to find out. It is called to explain why a responding address cannot be
 	// joined. The default returns true.
@@ -277,6 +280,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.OnSuspicion == nil {
 		c.OnSuspicion = func(string) {}
+	}
+	if c.BeforeLoss == nil {
+		c.BeforeLoss = func() error { return nil }
 	}
 	if c.CanSpare == nil {
 		c.CanSpare = func(context.Context) error { return nil }

@@ -99,7 +99,7 @@ func updateReasons(archives []disk.Archive) []disk.Archive {
 //
 // The records of a removed node may predate deletes whose tombstones have been purged, so they
 // always become conflicting values. So do values from or for an atomic database, which only a transaction
-// may write.
+// may write. Such a database becomes suspect.
 //
 // The archive is marked as settled only after awaitCopies succeeds. A node that restarts before
 // then waits for the copies again.
@@ -107,6 +107,7 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 	var missing, damaged, skipped int
 	var batch []replication.Record
 	batchBytes := 0
+	suspect := make(map[int]bool)
 	seen := n.store.Seen()
 	for record, err := range n.store.Records(archive.Path) {
 		switch {
@@ -117,7 +118,12 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 			return err
 		case seen.Has(record.Version.Dot):
 			continue
-		case isDatabaseStructure(record):
+		}
+		// The cluster has continued without a removed node, so it needs nothing from that data.
+		if number := n.databases.LacksRecord(record); number != 0 && archive.Reason != reasonRemoved {
+			suspect[number] = true
+		}
+		if isDatabaseStructure(record) {
 			skipped++
 			continue
 		}
@@ -134,6 +140,11 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 	}
 	if err := n.writeArchived(archive, batch); err != nil {
 		return err
+	}
+	for number := range suspect {
+		if err := n.databases.MarkSuspect(ctx, number); err != nil {
+			return fmt.Errorf("mark database %d as suspect: %w", number, err)
+		}
 	}
 	if err := n.awaitCopies(ctx); err != nil {
 		return err

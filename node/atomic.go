@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/metrics"
@@ -16,6 +17,7 @@ func (n *Node) createDatabases() {
 	n.databases = atomicdb.New(atomicdb.Config{
 		Coordinator:      n.replication,
 		Replica:          n.replication.Replica,
+		State:            n.store,
 		CacheBytes:       n.budget.AtomicDatabases / 2,
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,
@@ -43,6 +45,33 @@ func (n *Node) requireProtocol(revision uint8, need string) error {
 		"%s or later on all members. Upgrade %s first.", need, strings.Join(names, ", "))
 }
 
+// noteJournalLoss makes the atomic databases suspect if a part of the journal is unreadable, and no other member
+// can have its writes. A member of a larger cluster catches up, or waits until an operator accepts the loss.
+func (n *Node) noteJournalLoss() error {
+	loss := n.store.Loss()
+	if loss.ID == "" || loss.Accepted || !n.replication.Replica.Members.View().IsOnlyMember() {
+		return nil
+	}
+	return n.databases.BeginRecovery()
+}
+
+// describeDatabases adds the atomic databases and their problems to this node's view of the cluster.
+func (n *Node) describeDatabases(view *client.Members) {
+	view.AtomicDatabases = n.atomicNumbers()
+	view.SuspectDatabases = n.databases.RecentSuspects()
+	for _, number := range view.AtomicDatabases {
+		if n.databases.IsRestoring(number) {
+			view.RestoringDatabases = append(view.RestoringDatabases, number)
+		}
+		if n.databases.IsUnreadable(number) {
+			view.UnreadableDatabases = append(view.UnreadableDatabases, number)
+		}
+		if n.databases.HasFailingWriteBacks(number) {
+			view.StalledDatabases = append(view.StalledDatabases, number)
+		}
+	}
+}
+
 // atomicNumbers returns the atomic databases that this node stores, in ascending order.
 func (n *Node) atomicNumbers() []int {
 	if !n.store.HasAtomicDatabase() { // Local would wait until the keys are sorted
@@ -56,7 +85,18 @@ func (n *Node) readAtomicStats() map[int]metrics.AtomicStats {
 	used := n.databases.Stats()
 	all := make(map[int]metrics.AtomicStats)
 	for _, number := range n.atomicNumbers() {
-		all[number] = metrics.AtomicStats(used[number])
+		stats := used[number]
+		all[number] = metrics.AtomicStats{
+			Transactions: stats.Transactions,
+			Commits:      stats.Commits,
+			Redelivered:  stats.Redelivered,
+			Waiters:      stats.Waiters,
+		}
+	}
+	for _, number := range n.databases.RecentSuspects() {
+		stats := all[number]
+		stats.Suspect = 1
+		all[number] = stats
 	}
 	return all
 }

@@ -24,7 +24,7 @@ func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 		}
 	}
 	for _, resolve := range []func(*atomicdb.Restore) error{
-		func(r *atomicdb.Restore) error { return r.Finish(t.Context(), nil) },
+		func(r *atomicdb.Restore) error { return r.Finish(t.Context(), nil, false) },
 		func(*atomicdb.Restore) error { return c.DropDatabase(t.Context(), 9, true) },
 	} {
 		restore, err := a.databases.BeginRestore(t.Context(), 9, false)

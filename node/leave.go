@@ -82,6 +82,9 @@ func (n *Node) AcceptLoss() error {
 		n.logger.Warn("loss accepted: the unreadable part of the journal")
 		return n.store.AcceptLoss()
 	}
+	if err := n.databases.BeginRecovery(); err != nil {
+		return err
+	}
 	n.logger.Warn("loss accepted: data that only unavailable members have")
 	n.replication.Syncer.AcceptLoss()
 	return nil

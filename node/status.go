@@ -44,8 +44,7 @@ func (n *Node) createStatus() {
 		Backups:             n.backups.Status,
 		RedisRejections:     n.rejections.Recent,
 		LargeCollections:    n.largeKeys.List,
-		AtomicDatabases:     n.atomicNumbers,
-		IsRestoring:         n.databases.IsRestoring,
+		Databases:           n.describeDatabases,
 	}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
 )
 
 func (r *remoteCommands) newBackupCommand() *cobra.Command {
@@ -34,7 +36,8 @@ backs up the node at --server alone, and marks the backup as possibly incomplete
 
 The backup is verified as it is written. FILE appears only once it is complete and synced to disk,
 and only its owner can read it. The command asks for confirmation before it overwrites a file,
-unless --yes is given.
+unless --yes is given. If no node can read a key, the command saves all other keys, marks the backup
+as incomplete and exits with 1.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes backup monday.backup\n  snakes backup - | ssh elsewhere 'cat > monday.backup'",
@@ -43,7 +46,7 @@ unless --yes is given.
 			if err != nil {
 				return err
 			}
-			options := client.BackupOptions{Keys: client.KeySelection(scope), Local: isLocal}
+			options := client.BackupOptions{Keys: client.KeySelection(scope), Local: isLocal, AllowIncomplete: true}
 			recipients, err := backupstore.ParseRecipients(publicKeys)
 			if err != nil {
 				return usageErrorf(cmd, "--recipient %v", err)
@@ -70,8 +73,8 @@ func (r *remoteCommands) newVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify FILE|-", Short: "Check that a backup file is complete and intact",
 		Long: `Reads a backup from FILE, or from standard input with "-", and prints a summary. Exits with 1 if the
-backup is truncated or corrupt, or if it is not encrypted although --identity is given. This command
-does not contact the cluster.
+backup is truncated, corrupt or marked as incomplete, or if it is not encrypted although --identity
+is given. This command does not contact the cluster.
 
 FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX selects its newest backup,
 or with --before the newest one from before that time.
@@ -99,7 +102,7 @@ is verified in any case.`,
 			if !r.wantsJSON() {
 				fmt.Fprint(r.stderr, summary.formatGroups())
 			}
-			return err
+			return cmp.Or(err, summary.checkComplete())
 		},
 	}
 	source.addTo(cmd, "count")
@@ -123,7 +126,9 @@ An atomic database is never merged. It is created if necessary and restored as a
 unavailable until the restore has finished. If it has keys, --replace is required and deletes them.
 
 Use --db or --prefix to restore one application and leave all other keys unchanged. --dry-run shows
-what would be written in each Redis database and top-level prefix.
+what would be written in each Redis database and top-level prefix, and how many keys would be
+deleted. --into restores the database that --db selects under another number, as new writes, so that
+you can inspect it before you replace anything.
 
 FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX selects its newest backup,
 or with --before the newest one from before that time.
@@ -135,8 +140,16 @@ already been restored.
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: `  snakes restore monday.backup --dry-run
   snakes restore monday.backup
-  snakes restore s3://my-bucket/snakes --before 2h --db 1 --as-new`,
+  snakes restore s3://my-bucket/snakes --before 2h --db 1 --as-new
+  snakes restore monday.backup --db 9 --into 8`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("into") {
+				if from, _ := backup.DatabaseOf(source.scope.Prefix); from == 0 || !isDatabaseNumber(options.Into) {
+					return usageErrorf(cmd, "--into needs --db, and both must be numbers from 1 to %d",
+						token.MaxDatabase)
+				}
+				options.AsNew = true
+			}
 			in, err := r.openBackup(cmd, args[0], source)
 			if err != nil {
 				return err
@@ -156,7 +169,9 @@ already been restored.
 					printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
-				if options.AsNew && !options.DryRun && !r.yes {
+				// In a script, --replace is its own confirmation.
+				isDestructive := options.AsNew || options.Replace && isTerminal(r.stdin)
+				if isDestructive && !options.DryRun && !r.yes {
 					if err := r.confirmRestore(cmd, c, in, name, options); err != nil {
 						return err
 					}
@@ -173,19 +188,26 @@ already been restored.
 		"count the records that would be restored, without writing them")
 	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "store the values as new writes, overwriting current values")
 	cmd.Flags().BoolVar(&options.Replace, "replace", false, "delete the current keys of the restored atomic databases")
+	cmd.Flags().IntVar(&options.Into, "into", 0, "restore the database that --db selects under this `NUMBER`")
 	source.addTo(cmd, "restore")
 	return cmd
 }
 
-// confirmRestore asks for confirmation of a restore with --as-new. If the backup can be read twice,
-// the prompt includes the result of a dry run.
+// confirmRestore asks for confirmation of a restore with --as-new or --replace. If the backup can be
+// read twice, the prompt includes the result of a dry run.
 func (r *remoteCommands) confirmRestore(
 	cmd *cobra.Command, c *client.Client, file *backupFile, name string, options client.RestoreOptions,
 ) error {
 	warning := "restore --as-new overwrites current values with the values in " + name + "."
-	if scope := backup.Scope(options.Keys); scope.IsAll() {
+	if !options.AsNew {
+		warning = "restore --replace deletes the current keys of the atomic databases in " + name + "."
+	}
+	switch scope := backup.Scope(options.Keys); {
+	case options.Into != 0:
+		warning += fmt.Sprintf("\nThis affects only database %d.", options.Into)
+	case scope.IsAll():
 		warning += "\nThis affects every application in the backup. To select one, pass --db or --prefix."
-	} else {
+	default:
 		warning += "\nThis affects only " + scope.String() + "."
 	}
 	if file.seeker != nil {
@@ -241,6 +263,11 @@ func (r *remoteCommands) printRestored(restored client.Restored) error {
 		fmt.Fprint(r.stderr, formatRestoredGroups(restored))
 	}
 	r.warnOfOmitted(restored.Omitted)
+	r.warnOfSuspect(restored.Suspect)
+	if restored.Unreadable > 0 {
+		fmt.Fprintf(r.stderr, "warning: the backup is incomplete: it lacks %s that no node could read; "+
+			"snakes verify names them\n", pluralize(restored.Unreadable, "record"))
+	}
 	if restored.Incomplete {
 		fmt.Fprintln(r.stderr, "the backup is possibly incomplete, because it was taken from a single node with -r 1")
 	}
@@ -253,7 +280,14 @@ func (r *remoteCommands) warnOfOmitted(databases []int) {
 	}
 }
 
-// backupSummary describes a complete backup.
+func (r *remoteCommands) warnOfSuspect(databases []int) {
+	for _, number := range databases {
+		fmt.Fprintf(r.stderr, "warning: atomic database %d of this backup is suspect: it may lack writes or contain "+
+			"parts of transactions\n", number)
+	}
+}
+
+// backupSummary describes an intact backup file.
 type backupSummary struct {
 	// Location is the path or URL of a backup that was saved in a directory or in S3.
 	Location string `json:"location,omitempty"`
@@ -263,6 +297,10 @@ type backupSummary struct {
 	// Atomic and Omitted list the atomic databases that the backup has and lacks.
 	Atomic  []int `json:"atomic_databases,omitempty"`
 	Omitted []int `json:"omitted,omitempty"`
+	// Suspect lists those of Atomic that may contain parts of transactions.
+	Suspect []int `json:"suspect,omitempty"`
+	// UnreadableKeys names the records that the backup lacks.
+	UnreadableKeys []string `json:"unreadable_keys,omitempty"`
 	backup.Trailer
 
 	selectedKeys uint64 // the values in Groups, excluding internal ones
@@ -278,6 +316,14 @@ func (s *backupSummary) setDatabases(databases []backup.AtomicDatabase) {
 	}
 }
 
+// checkComplete returns an error if the backup lacks unreadable records.
+func (s backupSummary) checkComplete() error {
+	if err := backup.CheckComplete(s.UnreadableKeys); err != nil {
+		return fmt.Errorf("%w\nAll other keys can be restored from it. snakes status shows the corrupt records", err)
+	}
+	return nil
+}
+
 // String returns the summary in one line.
 func (s backupSummary) String() string {
 	remarks := ""
@@ -290,7 +336,9 @@ func (s backupSummary) String() string {
 	if len(s.Omitted) > 0 {
 		remarks += ", without the partly restored " + describeAtomic(s.Omitted)
 	}
-	if s.Incomplete {
+	if len(s.UnreadableKeys) > 0 {
+		remarks += ", incomplete"
+	} else if s.Incomplete {
 		remarks += ", possibly incomplete"
 	}
 	return fmt.Sprintf("cluster %s, from %s, %s%s: %s, %s, %d bytes, digest %s",
@@ -299,7 +347,9 @@ func (s backupSummary) String() string {
 }
 
 func (r *remoteCommands) printSummary(s backupSummary) error {
-	return r.printResult(s, s.String()+"\n")
+	err := r.printResult(s, s.String()+"\n")
+	r.warnOfSuspect(s.Suspect)
+	return err
 }
 
 // saveBackup writes a backup to target and verifies it as it arrives. It fails if the transfer
@@ -332,9 +382,10 @@ func (r *remoteCommands) saveBackup(
 	}
 	if _, isOutput := target.(outputTarget); isOutput {
 		fmt.Fprintln(r.stderr, summary)
-		return nil
+		r.warnOfSuspect(summary.Suspect)
+		return summary.checkComplete()
 	}
-	return r.printSummary(summary)
+	return cmp.Or(r.printSummary(summary), summary.checkComplete())
 }
 
 var errCompressed = errors.New("the file is compressed; pass it as <(gunzip -c FILE)")
@@ -431,13 +482,18 @@ func describeRestored(r client.Restored) string {
 
 // describeReplaced returns the end of the sentence from describeRestored.
 func describeReplaced(r client.Restored) string {
-	switch {
-	case len(r.Replaced) == 0:
+	if len(r.Replaced) == 0 {
 		return ""
-	case r.DryRun:
-		return "; would replace " + describeAtomic(r.Replaced)
 	}
-	return "; replaced " + describeAtomic(r.Replaced)
+	verb := "replaced "
+	if r.DryRun {
+		verb = "would replace "
+	}
+	text := "; " + verb + describeAtomic(r.Replaced)
+	if r.Deleted > 0 {
+		text += ", deleting " + pluralize(r.Deleted, "current key")
+	}
+	return text
 }
 
 // describeAtomic returns a phrase such as "atomic databases 8 and 9".

@@ -26,7 +26,8 @@ func (r *remoteCommands) newBackupsCommand() *cobra.Command {
 in each Redis database. It needs no private key, and does not contact the cluster.
 
 The state is "complete" if a file has the size in its manifest, "truncated" if it has another size,
-and "unchecked" if there is no manifest. To check the content, use snakes verify.`,
+and "unchecked" if there is no manifest. To check the content, use snakes verify.
+"incomplete" means that the backup lacks unreadable keys, and "suspect" that it has a suspect database.`,
 		Example:     "  snakes backups /var/backups/snakes\n  snakes backups s3://my-bucket/snakes",
 		Annotations: localWithStorage,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -70,7 +71,7 @@ func (r *remoteCommands) printBackups(store backupstore.Store, entries []backups
 			Databases: e.Manifest.Databases,
 			Size:      e.Size,
 			Encrypted: e.IsEncrypted,
-			State:     e.State,
+			State:     describeBackupState(e),
 		}
 		var counts []string
 		if !e.IsUncounted {
@@ -82,7 +83,7 @@ func (r *remoteCommands) printBackups(store backupstore.Store, entries []backups
 		}
 		listed = append(listed, item)
 		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\n",
-			e.Time.Format(time.RFC3339), e.Size, e.State, e.Name, strings.Join(counts, " "))
+			e.Time.Format(time.RFC3339), e.Size, item.State, e.Name, strings.Join(counts, " "))
 	}
 	_ = table.Flush() // writing to a strings.Builder does not fail
 	if len(entries) == 0 {
@@ -90,6 +91,17 @@ func (r *remoteCommands) printBackups(store backupstore.Store, entries []backups
 		fmt.Fprintln(r.stderr, "no backups in", store.Location(""))
 	}
 	return r.printResult(map[string]any{"backups": listed}, text.String())
+}
+
+// describeBackupState returns the state of a file, or the flaw of its content if the file is complete.
+func describeBackupState(e backupstore.Entry) backupstore.State {
+	switch {
+	case e.State != backupstore.Complete || !e.Manifest.IsFlawed():
+		return e.State
+	case e.Manifest.Unreadable > 0:
+		return "incomplete"
+	}
+	return "suspect"
 }
 
 // parseBefore parses the value of --before. A time of day needs a zone, because backups are listed
@@ -148,7 +160,7 @@ func (r *remoteCommands) chooseBackup(
 			return "", fmt.Errorf("%s: %w", store.Location(entry.String()), err)
 		}
 		fmt.Fprintf(r.stderr, "using the newest backup%s, %s\n", limit, store.Location(entry.String()))
-		fmt.Fprint(r.stderr, describeLoss(entry, entries[i+1:], scope))
+		fmt.Fprint(r.stderr, describeLoss(entry, entries[i+1:], scope), describeLastGood(entry, entries[i+1:]))
 		return entry.String(), nil
 	}
 	return "", fmt.Errorf("%s has no intact backup%s; list the backups with 'snakes backups'",
@@ -192,9 +204,23 @@ func checkEntry(
 		if err == nil {
 			_, trailer, err = backup.Verify(plaintext)
 		}
+		if errors.Is(err, backup.ErrIncomplete) { // the command reports that
+			err = nil
+		}
 		return trailer, err
 	})
 	return err
+}
+
+// describeLastGood returns a warning that names the newest good backup if chosen is flawed.
+func describeLastGood(chosen backupstore.Entry, older []backupstore.Entry) string {
+	for _, entry := range older {
+		if chosen.Manifest.IsFlawed() && describeBackupState(entry) == backupstore.Complete {
+			return fmt.Sprintf("warning: this backup is %s; --before %s selects the last one that is not\n",
+				describeBackupState(chosen), entry.Time.Add(time.Second).Format(time.RFC3339))
+		}
+	}
+	return ""
 }
 
 // describeLoss returns a warning if an older backup has more than twice the keys of chosen in a

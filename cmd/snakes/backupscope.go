@@ -62,7 +62,7 @@ func suggestLocal(err error) error {
 func explainOldNode(err error) error {
 	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == "bad-parameter" {
 		return fmt.Errorf("%w\nNothing was changed. --db, --prefix and -r require a node of 1.3.0 or later, "+
-			"and --replace one of 1.4.0 or later", err)
+			"--replace one of 1.4.0 or later, and --into one of 1.5.0 or later", err)
 	}
 	return err
 }
@@ -86,6 +86,9 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 	var keys uint64
 	for {
 		record, err := from.Next()
+		if err == nil {
+			_, err = from.IsRestorable(record)
+		}
 		switch {
 		case errors.Is(err, io.EOF):
 			sorted := slices.SortedFunc(maps.Values(groups), func(a, b backupGroup) int {
@@ -93,6 +96,8 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 			})
 			summary := backupSummary{Header: from.Header(), Groups: sorted, Trailer: from.Trailer(), selectedKeys: keys}
 			summary.setDatabases(from.AtomicDatabases())
+			summary.Suspect = from.SuspectDatabases()
+			summary.UnreadableKeys = from.Unreadable()
 			return summary, nil
 		case err != nil:
 			return backupSummary{}, err

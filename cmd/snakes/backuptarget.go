@@ -74,6 +74,8 @@ func (t storeTarget) save(ctx context.Context, source io.Reader, to backupstore.
 	saved, err := backupstore.Save(ctx, t.store, source, backupstore.SaveOptions{File: t.name, Recipients: to})
 	summary := backupSummary{Location: t.store.Location(saved.File), Header: saved.Header, Trailer: saved.Trailer}
 	summary.setDatabases(saved.Atomic)
+	summary.Suspect = saved.Suspect
+	summary.UnreadableKeys = saved.Unreadable
 	return summary, err
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// databaseTimeout is the default timeout of create, which waits for all members, and of drop, which deletes
-// all keys.
+// databaseTimeout is the default timeout of create, which waits for all members, and of drop and check,
+// which visit all keys.
 const databaseTimeout = 10 * time.Minute
 
 // databaseCommand manages atomic databases.
@@ -26,40 +26,50 @@ type databaseCommand struct {
 	number    int
 	atomic    bool
 	redeliver bool
+	repair    bool
 }
 
 func (r *remoteCommands) newDatabaseCommand() *cobra.Command {
 	d := &databaseCommand{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use: "db create|list|drop [NUMBER]", Short: "Manage atomic databases, for job queues and multi-key scripts",
+		Use:   "db create|list|drop|check|accept [NUMBER]",
+		Short: "Manage atomic databases, for job queues and multi-key scripts",
 		Long: `Manages atomic databases: numbered Redis databases in which transactions and scripts may use several
 keys, and which support blocking pops and streams. Ordinary databases exist without being created.
 
   create NUMBER --atomic  makes an empty database from 1 to 9999 atomic; all members must be alive
   list                    shows the atomic databases
   drop NUMBER             deletes an atomic database; if it has keys, it asks for confirmation
+  check NUMBER            checks the key count and the pages, and exits with 1 if a fault remains
+  accept NUMBER           accepts the content of a database that is suspect after a recovery
 
-create and drop need the admin role, and their default --timeout is 10m. While an atomic database
+All but list need the admin role, and their default --timeout is 10m. While an atomic database
 exists, releases before 1.4.0 cannot join the cluster or open its data directories.
+
+Clients can use a database during a check. --repair corrects the key count, deletes unused pages and
+rebuilds an unreadable head. It names the keys that it cannot repair. A check cannot detect a stale
+value, so a suspect database stays suspect until you restore, accept or drop it.
 
 With --redeliver, a popped element returns to its key if the reply does not reach the client. That
 keeps jobs from being lost, but can duplicate the tokens of a list-based semaphore. Repeating create
 changes nothing, except that --redeliver and --redeliver=false switch redelivery on and off.`,
 		Example: `  snakes db create 9 --atomic --redeliver
   snakes db list
+  snakes db check 9 --repair
   snakes db drop 9`,
-		ValidArgs: []string{"create", "list", "drop"},
+		ValidArgs: []string{"create", "list", "drop", "check", "accept"},
 		Args:      d.checkArguments,
 		RunE:      d.run,
 	}
 	cmd.Flags().BoolVar(&d.atomic, "atomic", false, "create an atomic database (required)")
 	cmd.Flags().BoolVar(&d.redeliver, "redeliver", false, "return popped elements to their key if the reply is lost")
+	cmd.Flags().BoolVar(&d.repair, "repair", false, "repair the faults that check finds, where possible")
 	return cmd
 }
 
 func (d *databaseCommand) checkArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || !slices.Contains(cmd.ValidArgs, args[0]) {
-		return usageErrorf(cmd, "the first argument must be create, list or drop")
+		return usageErrorf(cmd, "the first argument must be create, list, drop, check or accept")
 	}
 	action := args[0]
 	for _, flag := range []string{"atomic", "redeliver"} {
@@ -68,6 +78,8 @@ func (d *databaseCommand) checkArguments(cmd *cobra.Command, args []string) erro
 		}
 	}
 	switch {
+	case cmd.Flags().Changed("repair") && action != "check":
+		return usageErrorf(cmd, "--repair only applies to 'snakes db check'")
 	case action == "list" && len(args) > 1:
 		return usageErrorf(cmd, "list takes no arguments")
 	case action == "list":
@@ -80,13 +92,15 @@ func (d *databaseCommand) checkArguments(cmd *cobra.Command, args []string) erro
 		return usageErrorf(cmd, "create needs --atomic; ordinary databases exist without being created")
 	}
 	number, err := strconv.Atoi(args[1])
-	if err != nil || number < 1 || number > token.MaxDatabase {
+	if err != nil || !isDatabaseNumber(number) {
 		return usageErrorf(cmd, "the number of an atomic database must be from 1 to %d, not %q",
 			token.MaxDatabase, args[1])
 	}
 	d.number = number
 	return nil
 }
+
+func isDatabaseNumber(number int) bool { return 1 <= number && number <= token.MaxDatabase }
 
 func (d *databaseCommand) run(cmd *cobra.Command, args []string) error {
 	ctx := cmd.Context()
@@ -103,6 +117,10 @@ func (d *databaseCommand) run(cmd *cobra.Command, args []string) error {
 			return d.create(ctx, c, cmd.Flags().Changed("redeliver"))
 		case "drop":
 			return d.drop(ctx, c, existing)
+		case "check":
+			return d.check(ctx, c, existing)
+		case "accept":
+			return d.accept(ctx, c, existing)
 		}
 		return d.list(existing)
 	})
@@ -144,7 +162,11 @@ func (d *databaseCommand) list(databases []client.Database) error {
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "DATABASE\tSTATE\tREDELIVERY\tKEYS")
 	for _, db := range databases {
-		fmt.Fprintf(table, "%d\t%s\t%s\t%d\n", db.Number, db.State, onOrOff(db.Redeliver), db.Keys)
+		state := db.State
+		if db.Suspect {
+			state += "(suspect)"
+		}
+		fmt.Fprintf(table, "%d\t%s\t%s\t%d\n", db.Number, state, onOrOff(db.Redeliver), db.Keys)
 	}
 	_ = table.Flush() // writing to a buffer does not fail
 	return d.printResult(client.DatabaseList{Databases: databases}, text.String())
@@ -154,10 +176,16 @@ func (d *databaseCommand) list(databases []client.Database) error {
 func (d *databaseCommand) drop(ctx context.Context, c *client.Client, existing []client.Database) error {
 	force := d.yes
 	for _, db := range existing {
-		if db.Number != d.number || db.Keys == 0 && db.Held == 0 {
+		keys := pluralize(int(db.Keys), "key")
+		switch {
+		case db.Number != d.number:
+			continue
+		case db.State == "unreadable":
+			keys = "all its keys"
+		case db.Keys == 0 && db.Held == 0 && !db.Suspect: // the count of a suspect database may be wrong
 			continue
 		}
-		what := fmt.Sprintf("This permanently deletes database %d with %s.", db.Number, pluralize(int(db.Keys), "key"))
+		what := fmt.Sprintf("This permanently deletes database %d with %s.", db.Number, keys)
 		if err := d.confirm(ctx, what); err != nil {
 			return err
 		}

@@ -152,6 +152,12 @@ groups:
         annotations:
           summary: "A backup failed on {{ $labels.instance }} in the last hour."
           action: "The node's events and log show the reason. 'snakes status' shows whether a later backup succeeded."
+      - alert: SnakesDatabaseSuspect
+        expr: max by (db) (snakes_atomic_suspect) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Atomic database {{ $labels.db }} may contain parts of transactions after a recovery."
+          action: "Restore it from an earlier backup, or check its data and run 'snakes db accept {{ $labels.db }}'."
       # Most tools renew a certificate within hours of reaching the last third of its lifetime.
       - alert: SnakesCertificateEnds
         expr: snakes_certificate_left_ratio < 0.3

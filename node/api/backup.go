@@ -7,6 +7,7 @@ import (
 	"mime"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/node/backup"
@@ -64,7 +65,14 @@ func (a *API) getBackup(w *web.Response, r *http.Request, args arguments) error 
 	}
 	out := w.Writer()
 	counted := &countingWriter{Writer: out}
-	trailer, err := source.Write(r.Context(), counted, header, from)
+	// Other clients may not verify the file, and would take an incomplete backup for a complete one.
+	isLenient := slices.Contains(r.Header.Values("Prefer"), "handling=lenient")
+	trailer, err := source.Write(r.Context(), counted, header, from, isLenient)
+	if errors.Is(err, backup.ErrIncomplete) { // the file says so
+		a.recordFailedBackup(w, header, backups.ErrUnreadable)
+		out.ClearDeadline()
+		return nil
+	}
 	if err != nil {
 		a.recordFailedBackup(w, header, err)
 		w.Err = err
@@ -146,6 +154,11 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	if err != nil {
 		return err
 	}
+	renumbering, err := parseRenumbering(args, scope)
+	if err != nil {
+		return err
+	}
+	options.AsNew = options.AsNew || renumbering.To != 0 // a version belongs to one key
 	// Reject only multipart forms, and accept any other content type.
 	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); rejectMultipart(mediaType) != nil {
 		return errkind.Errorf(errkind.ErrUnsupported,
@@ -158,12 +171,13 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	w.Quiet = true
 	in := w.Reader(r)
-	restorer := &restorer{to: restore, scope: scope, body: in, fromWall: a.FromWall}
+	restorer := &restorer{to: restore, scope: scope, renumbering: renumbering, body: in, fromWall: a.FromWall}
 	restorer.atomic = atomicRestorer{
-		databases: a.Databases,
-		scope:     scope,
-		replace:   args.hasAny("replace"),
-		dryRun:    options.DryRun,
+		databases:   a.Databases,
+		scope:       scope,
+		renumbering: renumbering,
+		replace:     args.hasAny("replace"),
+		dryRun:      options.DryRun,
 	}
 	from, err := backup.NewReader(in)
 	if err == nil && !options.AsNew && scope.IsAll() && from.Header().ClusterID == a.Cluster.Snapshot().ClusterID {
@@ -202,7 +216,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		fields = append(fields, "partial", true)
 	}
 	if len(restorer.atomic.replaced) > 0 {
-		fields = append(fields, "atomic_databases", restorer.atomic.replaced)
+		fields = append(fields, "atomic_databases", restorer.atomic.replaced, "deleted", restorer.atomic.deleted)
 	}
 	message := "backup restored"
 	if options.DryRun {
@@ -231,6 +245,9 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		Incomplete: header.Incomplete,
 		Replaced:   restorer.atomic.replaced,
 		Omitted:    restorer.atomic.omitted,
+		Suspect:    restorer.atomic.suspect,
+		Deleted:    restorer.atomic.deleted,
+		Unreadable: restorer.countUnreadable(from),
 	}))
 }
 

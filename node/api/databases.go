@@ -65,6 +65,30 @@ var databaseRoutes = []Route{
 		Errors:      []string{"not-found", "conflict", "quorum", "not-ready"},
 		serve:       (*API).dropDatabase,
 	},
+	{
+		Name:        "checkDatabase",
+		Path:        "/-/check/{number}",
+		Methods:     []string{http.MethodPost},
+		Role:        token.Admin,
+		Summary:     "check the key count and the pages of an atomic database",
+		Description: "See [Damaged atomic databases](emergencies.md#damaged-atomic-databases).",
+		Query: []Parameter{
+			flagParameter("repair", "`1` corrects the count, deletes unused pages and rebuilds an unreadable head"),
+		},
+		Responses: okResponse("the findings", jsonOf(client.DatabaseCheck{})),
+		Errors:    []string{"not-found", "conflict", "quorum", "not-ready"},
+		serve:     (*API).checkDatabase,
+	},
+	{
+		Name:      "acceptDatabase",
+		Path:      "/-/accept/{number}",
+		Methods:   []string{http.MethodPost},
+		Role:      token.Admin,
+		Summary:   "accept the current content of a suspect database",
+		Responses: emptyResponse("the database is not suspect"),
+		Errors:    []string{"not-found", "conflict", "quorum", "not-ready"},
+		serve:     (*API).acceptDatabase,
+	},
 }
 
 func (a *API) listDatabases(w *web.Response, r *http.Request, _ arguments) error {
@@ -96,6 +120,7 @@ func describeDatabase(info atomicdb.Info) client.Database {
 		Redeliver: info.Redeliver,
 		Keys:      info.Keys,
 		Held:      info.Held,
+		Suspect:   info.Suspect,
 	}
 }
 
@@ -154,8 +179,54 @@ func (a *API) dropDatabase(w *web.Response, r *http.Request, args arguments) err
 	return nil
 }
 
+func (a *API) checkDatabase(w *web.Response, r *http.Request, args arguments) error {
+	number, err := a.parseDatabasePath(r)
+	if err != nil {
+		return err
+	}
+	repair := args.hasAny("repair")
+	report, err := a.Databases.Check(r.Context(), number, repair)
+	if err != nil {
+		return fmt.Errorf("check database: %w", err)
+	}
+	result := client.DatabaseCheck{
+		Number:      number,
+		Suspect:     a.Databases.IsSuspect(number),
+		Keys:        report.Keys,
+		CountedKeys: report.CountedKeys,
+		Pages:       report.Pages,
+		UnusedPages: report.UnusedPages,
+		CorruptKeys: report.CorruptKeys,
+		Corrupt:     []client.CorruptKey{},
+		HeadRebuilt: report.IsHeadRebuilt,
+		Repaired:    repair,
+	}
+	for _, key := range report.Corrupt {
+		result.Corrupt = append(result.Corrupt, client.CorruptKey(key))
+	}
+	fields := []any{"database", number, "repair", repair, "corrupt_keys", report.CorruptKeys}
+	a.EventLog.Info("atomic database checked", requestlog.AppendTokenName(fields, w.Grant)...)
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(result))
+}
+
+func (a *API) acceptDatabase(w *web.Response, r *http.Request, _ arguments) error {
+	number, err := a.parseDatabasePath(r)
+	if err != nil {
+		return err
+	}
+	wasSuspect, err := a.Databases.Accept(r.Context(), number)
+	if err != nil {
+		return fmt.Errorf("accept database: %w", err)
+	}
+	if wasSuspect {
+		a.EventLog.Info("suspect database accepted", requestlog.AppendTokenName([]any{"database", number}, w.Grant)...)
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
 func (a *API) parseDatabasePath(r *http.Request) (int, error) {
-	text := strings.TrimPrefix(web.Path(r), "/-/databases/")
+	_, text, _ := strings.Cut(strings.TrimPrefix(web.Path(r), "/-/"), "/")
 	number := atomicdb.NumberOf(text + "/")
 	switch {
 	case number == 0 || strconv.Itoa(number) != text:

@@ -4,15 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -34,16 +36,31 @@ func parseBackupScope(args arguments) (backup.Scope, error) {
 	return scope, nil
 }
 
+// parseRenumbering returns the move that the parameter into requests for the database of scope.
+func parseRenumbering(args arguments, scope backup.Scope) (atomicdb.Renumbering, error) {
+	text, present := args.lookup("into")
+	if !present {
+		return atomicdb.Renumbering{}, nil
+	}
+	n := atomicdb.Renumbering{From: atomicdb.NumberOf(scope.Prefix), To: atomicdb.NumberOf(text + "/")}
+	if n.From == 0 || n.To == 0 || strconv.Itoa(n.To) != text {
+		return n, errkind.Errorf(errkind.ErrBadParameter,
+			"into needs db, and both must be numbers from 1 to %d.", token.MaxDatabase)
+	}
+	return n, nil
+}
+
 // restorer restores the records of a backup that are within a scope, and counts them by group.
 type restorer struct {
-	to       *replication.Restore
-	atomic   atomicRestorer
-	scope    backup.Scope
-	body     *web.BodyReader
-	fromWall func(ends int64) int64
+	to          *replication.Restore
+	atomic      atomicRestorer
+	scope       backup.Scope
+	renumbering atomicdb.Renumbering
+	body        *web.BodyReader
+	fromWall    func(ends int64) int64
 
 	selected backup.Trailer // the totals of the records in the scope
-	skipped  uint64         // the tombstones of keys that are now in atomic databases
+	skipped  uint64         // the tombstones from and for atomic databases
 	groups   map[string]client.RestoredGroup
 
 	// The records that have been read but not yet written. They all belong to one group and database.
@@ -60,7 +77,7 @@ func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
 	}
 	r.body.ResetDeadline()
 	r.groups = make(map[string]client.RestoredGroup)
-	grouper := backup.Grouper{Within: cmp.Or(r.scope.Prefix, from.Header().Scope.Prefix)}
+	grouper := backup.Grouper{Within: r.renumbering.Key(cmp.Or(r.scope.Prefix, from.Header().Scope.Prefix))}
 	for {
 		record, err := from.Next()
 		switch {
@@ -70,8 +87,18 @@ func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
 			return err
 		case !r.scope.Contains(record.Key):
 			continue
-		case r.atomic.isStray(record):
-			return fmt.Errorf("%w: key %s belongs to no atomic database of the backup", backup.ErrDamaged, record.Key)
+		}
+		isRestorable, err := from.IsRestorable(record)
+		if err != nil {
+			return err
+		}
+		r.count(record)
+		if !isRestorable {
+			r.skipped++
+			continue
+		}
+		if record, err = r.renumbering.Record(record); err != nil {
+			return err
 		}
 		group := grouper.GroupOf(record.Key)
 		size := len(record.Key) + len(record.ContentType) + len(record.Value)
@@ -80,7 +107,6 @@ func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
 				return err
 			}
 		}
-		r.count(record)
 		record.Ends = r.fromWall(record.Ends)
 		r.batch = append(r.batch, record)
 		r.batchBytes += size
@@ -93,15 +119,25 @@ func (r *restorer) finish(ctx context.Context, from *backup.Reader) error {
 	if err := r.flush(ctx); err != nil {
 		return err
 	}
-	if err := r.atomic.finish(ctx); err != nil {
+	if err := r.atomic.finish(ctx, from); err != nil {
 		return err
 	}
-	// The seen set of the backup also covers the records outside the scope. A node that merged it
-	// would treat those keys as deleted, and would neither pull nor restore them.
-	if !r.scope.IsAll() {
+	// The seen set of the backup also covers the records outside the scope and the unreadable ones. A
+	// node that merged it would treat those keys as deleted, and would neither pull nor restore them.
+	if !r.scope.IsAll() || len(from.Unreadable()) > 0 {
 		return nil
 	}
 	return r.to.Finish(from.Seen(), from.Collected())
+}
+
+// countUnreadable returns the number of selected records that the backup lacks.
+func (r *restorer) countUnreadable(from *backup.Reader) (count uint64) {
+	for _, key := range from.Unreadable() {
+		if r.scope.Contains(key) {
+			count++
+		}
+	}
+	return count
 }
 
 // counts returns the outcomes of the records so far.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
@@ -16,14 +15,16 @@ import (
 type atomicRestorer struct {
 	databases       *atomicdb.Databases // nil only in tests of ordinary backups
 	scope           backup.Scope
+	renumbering     atomicdb.Renumbering
 	replace, dryRun bool
 
 	savedScope backup.Scope // of the backup
 	// unfinished has the databases that are closed to clients, or would be without dryRun.
 	unfinished map[int]*atomicRestore
-	// replaced and omitted list databases, and written counts their client keys.
-	replaced, omitted []int
-	written           uint64
+	// replaced, omitted and suspect list databases. written counts the client keys of the backup, and deleted
+	// those that the databases had before.
+	replaced, omitted, suspect []int
+	written, deleted           uint64
 }
 
 type atomicRestore struct {
@@ -48,11 +49,15 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 			r.omitted = append(r.omitted, saved.Number)
 			continue
 		}
-		isNew, err := r.databases.CheckRestore(ctx, saved.Number, r.replace)
+		saved, err := r.renumbering.Database(saved)
 		if err != nil {
 			return err
 		}
-		if isNew && !r.dryRun {
+		current, err := r.databases.CheckRestore(ctx, saved.Number, r.replace)
+		if err != nil {
+			return err
+		}
+		if current.State == atomicdb.Ordinary && !r.dryRun {
 			missing = append(missing, saved.Number)
 		}
 		selected = append(selected, saved)
@@ -70,26 +75,21 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 	return nil
 }
 
-func (r *atomicRestorer) beginDatabase(ctx context.Context, number int, saved *backup.AtomicDatabase) (err error) {
-	restore := &atomicRestore{saved: saved}
+func (r *atomicRestorer) beginDatabase(ctx context.Context, number int, saved *backup.AtomicDatabase) error {
 	if r.dryRun {
-		_, err = r.databases.CheckRestore(ctx, number, r.replace)
-	} else {
-		restore.Restore, err = r.databases.BeginRestore(ctx, number, r.replace)
+		current, err := r.databases.CheckRestore(ctx, number, r.replace)
+		if err == nil {
+			r.unfinished[number] = &atomicRestore{saved: saved}
+			r.deleted += uint64(max(0, current.Keys))
+		}
+		return err
 	}
+	restore, err := r.databases.BeginRestore(ctx, number, r.replace)
 	if err == nil {
-		r.unfinished[number] = restore
+		r.unfinished[number] = &atomicRestore{restore, saved}
+		r.deleted += uint64(max(0, restore.Deleted))
 	}
 	return err
-}
-
-// isStray reports whether a record would bypass the head of an atomic database. Nodes write no such
-// backup, but a program that copies only the records of a backup does.
-func (r *atomicRestorer) isStray(record replication.Record) bool {
-	if restore := r.unfinished[backup.OwnerOf(record.Key)]; restore != nil && restore.saved != nil {
-		return false
-	}
-	return record.Version.IsWriteBack() || strings.HasPrefix(record.Key, replication.HeadPrefix)
 }
 
 // route writes a batch of one database through its head, or passes it to ordinary. It returns the
@@ -120,6 +120,7 @@ func (r *atomicRestorer) route(
 func (r *atomicRestorer) write(ctx context.Context, number int, values []replication.Record) error {
 	if r.unfinished[number] == nil { // it has become atomic since the backup
 		for _, scope := range []backup.Scope{r.scope, r.savedScope} {
+			scope.Prefix = r.renumbering.Key(scope.Prefix)
 			if _, err := atomicdb.Selects(scope, number); err != nil {
 				return err
 			}
@@ -142,15 +143,24 @@ func (r *atomicRestorer) write(ctx context.Context, number int, values []replica
 }
 
 // finish opens the databases. The whole backup must have been verified.
-func (r *atomicRestorer) finish(ctx context.Context) error {
+func (r *atomicRestorer) finish(ctx context.Context, from *backup.Reader) error {
+	isSuspect := make(map[int]bool)
+	for _, number := range from.SuspectDatabases() {
+		if r.scope.Contains(atomicdb.Prefix(number)) {
+			isSuspect[atomicdb.NumberOf(r.renumbering.Key(atomicdb.Prefix(number)))] = true
+		}
+	}
 	for _, number := range slices.Sorted(maps.Keys(r.unfinished)) {
 		if restore := r.unfinished[number]; !r.dryRun {
-			if err := restore.Finish(ctx, restore.saved); err != nil {
+			if err := restore.Finish(ctx, restore.saved, isSuspect[number]); err != nil {
 				return err
 			}
 		}
 		delete(r.unfinished, number)
 		r.replaced = append(r.replaced, number)
+		if isSuspect[number] {
+			r.suspect = append(r.suspect, number)
+		}
 	}
 	return nil
 }

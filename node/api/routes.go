@@ -589,6 +589,7 @@ var operatorRoutes = []Route{
 		Summary: "download a backup of all keys",
 		Description: "The backup contains values and tombstones. Writes continue while it runs. " +
 			"The token must not have a scope. Without tokens, only local administrators can take a backup. " +
+			"An unreadable key aborts the response, unless the request has `Prefer: handling=lenient`. " +
 			"See [Backups](backups.md).",
 		Query: []Parameter{backupDatabase, backupPrefix, enumParameter("r",
 			"`1` backs up this node alone, which needs no majority but may miss writes", "1", "one", "quorum")},
@@ -607,6 +608,11 @@ var operatorRoutes = []Route{
 			flagParameter("dry-run", "`1` counts the records without writing them"),
 			flagParameter("as-new", "`1` writes the values with new versions, so that they replace newer values"),
 			flagParameter("replace", "`1` allows deleting the current keys of atomic databases"),
+			{
+				Name:        "into",
+				Description: "the number under which to restore the database that `db` selects; implies `as-new`",
+				Schema:      schema{"type": "integer"},
+			},
 			backupDatabase,
 			backupPrefix,
 		},

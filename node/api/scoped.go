@@ -63,6 +63,9 @@ func RestrictView(view client.Members, viewer token.Grant) client.Members {
 	}
 	view.AtomicDatabases = visibleDatabases(viewer, view.AtomicDatabases)
 	view.RestoringDatabases = visibleDatabases(viewer, view.RestoringDatabases)
+	view.SuspectDatabases = visibleDatabases(viewer, view.SuspectDatabases)
+	view.UnreadableDatabases = visibleDatabases(viewer, view.UnreadableDatabases)
+	view.StalledDatabases = visibleDatabases(viewer, view.StalledDatabases)
 	var throttled []client.Throttled
 	for _, t := range view.Throttled {
 		if slices.Contains(t.Tokens, viewer.Name) {

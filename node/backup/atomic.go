@@ -3,6 +3,7 @@ package backup
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/replication"
@@ -15,7 +16,9 @@ type AtomicDatabase struct {
 	// Redeliver is the setting of that name.
 	Redeliver bool `json:"redeliver,omitempty"`
 	// Omitted is set if the backup lacks the database, because a restore of it had not finished.
-	Omitted bool   `json:"omitted,omitempty"`
+	Omitted bool `json:"omitted,omitempty"`
+	// Suspect is set if a recovery may have left parts of transactions in the database.
+	Suspect bool   `json:"suspect,omitempty"`
 	Holds   []Hold `json:"holds,omitempty"`
 }
 
@@ -34,6 +37,40 @@ type Hold struct {
 func OwnerOf(key string) int {
 	number, _ := DatabaseOf(withoutPartPrefix(key))
 	return number
+}
+
+// IsRestorable reports whether a restore uses a record of the backup. It skips the tombstones of a dropped
+// atomic database, which the backups of release 1.3.0 can contain. Any other record that would bypass
+// the head of an atomic database is an error that matches [ErrDamaged]. Nodes write no such backup, but a
+// program that copies only the records of a backup does.
+func (b *Reader) IsRestorable(r replication.Record) (bool, error) {
+	if !r.Version.IsWriteBack() && !replication.IsHeadKey(r.Key) {
+		return true, nil
+	}
+	if r.Deleted {
+		return false, nil
+	}
+	databases := b.AtomicDatabases()
+	byNumber := func(d AtomicDatabase, number int) int { return d.Number - number }
+	if i, found := slices.BinarySearchFunc(databases, OwnerOf(r.Key), byNumber); !found || databases[i].Omitted {
+		return false, fmt.Errorf("%w: key %s belongs to no atomic database of the backup", ErrDamaged, r.Key)
+	}
+	return true, nil
+}
+
+// SuspectDatabases returns the atomic databases that may contain parts of transactions: those that were
+// suspect, lack a record, or come from a single node. It is valid once [Reader.Next] has returned [io.EOF].
+func (b *Reader) SuspectDatabases() (numbers []int) {
+	lacksRecord := make(map[int]bool)
+	for _, key := range b.Unreadable() {
+		lacksRecord[OwnerOf(key)] = true
+	}
+	for _, d := range b.AtomicDatabases() {
+		if !d.Omitted && (d.Suspect || lacksRecord[d.Number] || b.header.Incomplete) {
+			numbers = append(numbers, d.Number)
+		}
+	}
+	return numbers
 }
 
 // withoutPartPrefix turns the key of an internal record of an atomic database, such as "-/page/9/x",

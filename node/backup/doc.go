@@ -15,11 +15,13 @@
 //	          a: a list of AtomicDatabase, JSON; only in format 3
 //	          r: a record: key length (1), key, version (28), flags (1), expiry (8) if its flag
 //	             is set, content type length (2), content type, and the value in the remainder
+//	          u: the key of a record that no node could read
 //	          c: the collected set: writes that may have been deletes whose tombstones are gone
 //	          t: Trailer, JSON
 //
 // The frames are, in order: one h, one s, one a in format 3, any number of r in ascending key order,
-// one c and one t. Nothing may follow them.
+// one c and one t. Nothing may follow them. Frames of kind u can be anywhere among the records. They
+// make the backup incomplete, see [ErrIncomplete].
 //
 // Each checksum is the CRC32C of the previous checksum, the kind, the length and the body, so
 // frames cannot be reordered or omitted. The first frame uses the checksum of the first line as its

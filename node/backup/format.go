@@ -42,12 +42,13 @@ const (
 type kind byte
 
 const (
-	kindHeader    kind = 'h'
-	kindSeen      kind = 's'
-	kindAtomic    kind = 'a'
-	kindRecord    kind = 'r'
-	kindCollected kind = 'c'
-	kindTrailer   kind = 't'
+	kindHeader     kind = 'h'
+	kindSeen       kind = 's'
+	kindAtomic     kind = 'a'
+	kindRecord     kind = 'r'
+	kindUnreadable kind = 'u'
+	kindCollected  kind = 'c'
+	kindTrailer    kind = 't'
 )
 
 var (
@@ -55,6 +56,9 @@ var (
 	ErrDamaged = errors.New("backup is incomplete or corrupt")
 	// ErrFormat means that the backup has a newer format than this release supports.
 	ErrFormat = errors.New("unsupported backup format")
+	// ErrIncomplete means that the file is intact, but lacks records of which the cluster had no
+	// readable copy.
+	ErrIncomplete = errors.New("backup is incomplete")
 )
 
 // Header describes the origin of a backup.
@@ -95,6 +99,8 @@ type Trailer struct {
 	// tombstones.
 	Keys      uint64 `json:"keys"`
 	Deletions uint64 `json:"deletions"`
+	// Unreadable is the number of records that the backup lacks, because no node could read them.
+	Unreadable uint64 `json:"unreadable,omitempty"`
 	// Bytes is the total size of the values.
 	Bytes uint64 `json:"bytes"`
 	// Digest is the result of GET /-/digest in a cluster that has exactly these keys and versions,
@@ -140,6 +146,12 @@ func (t *tally) add(r replication.Record) error {
 	t.total.Bytes += uint64(len(r.Value))
 	t.digest ^= replication.DigestOf(r.Key, r.Version)
 	return nil
+}
+
+// addUnreadable validates and counts the key of an unreadable record.
+func (t *tally) addUnreadable(key string) error {
+	t.total.Unreadable++
+	return replication.ValidKey(key)
 }
 
 // newTrailer returns the trailer of a file with this SHA-256.

@@ -25,23 +25,24 @@ const (
 
 // Reader reads a backup sequentially. It is not safe for concurrent use.
 type Reader struct {
-	r         *bufio.Reader
-	sha       hash.Hash
-	checksum  uint32 // of the last frame
-	offset    int64
-	tally     tally
-	header    Header
-	seen      *seen.Set
-	atomic    *[]AtomicDatabase // a pointer keeps Reader comparable
-	collected *seen.Set
-	trailer   Trailer
-	err       error // sticky: all later calls return it
+	r          *bufio.Reader
+	sha        hash.Hash
+	checksum   uint32 // of the last frame
+	offset     int64
+	tally      tally
+	header     Header
+	seen       *seen.Set
+	atomic     *[]AtomicDatabase // a pointer keeps Reader comparable
+	unreadable *[]string         // likewise
+	collected  *seen.Set
+	trailer    Trailer
+	err        error // sticky: all later calls return it
 }
 
 // NewReader reads the header of the backup in r and returns a Reader for the rest. It may read
 // ahead in r. The error matches [ErrDamaged] or [ErrFormat], or comes from r.
 func NewReader(r io.Reader) (*Reader, error) {
-	b := &Reader{r: bufio.NewReaderSize(r, readBuffer), sha: sha256.New()}
+	b := &Reader{r: bufio.NewReaderSize(r, readBuffer), sha: sha256.New(), unreadable: new([]string)}
 	if err := b.readMagic(); err != nil {
 		return nil, err
 	}
@@ -82,6 +83,10 @@ func (b *Reader) Seen() *seen.Set { return b.seen }
 // valid once [Reader.Next] has returned [io.EOF]. The caller must not modify the set.
 func (b *Reader) Collected() *seen.Set { return b.collected }
 
+// Unreadable returns the keys of the records that the backup lacks, because no node could read them.
+// It is valid once [Reader.Next] has returned [io.EOF]. The caller must not modify the keys.
+func (b *Reader) Unreadable() []string { return *b.unreadable }
+
 // Trailer returns the trailer. It is valid once [Reader.Next] has returned [io.EOF].
 func (b *Reader) Trailer() Trailer { return b.trailer }
 
@@ -98,24 +103,49 @@ func (b *Reader) Next() (replication.Record, error) {
 }
 
 // Verify reads and checks an entire backup. It returns the same errors as [NewReader] and
-// [Reader.Next]. The Header is valid even if the error comes from Next.
+// [Reader.Next], or one that matches [ErrIncomplete], with which the Trailer is valid. The Header is
+// valid unless the error comes from NewReader.
 func Verify(r io.Reader) (Header, Trailer, error) {
 	b, err := NewReader(r)
 	if err != nil {
 		return Header{}, Trailer{}, err
 	}
 	for err == nil {
-		_, err = b.Next()
+		var r replication.Record
+		if r, err = b.Next(); err == nil {
+			_, err = b.IsRestorable(r)
+		}
 	}
 	if errors.Is(err, io.EOF) {
-		err = nil
+		err = CheckComplete(b.Unreadable())
 	}
 	return b.header, b.trailer, err
+}
+
+// CheckComplete returns an error that matches [ErrIncomplete] and names the first of the unreadable
+// keys, or nil if there are none.
+func CheckComplete(unreadable []string) error {
+	const maxNamed = 10
+	if len(unreadable) == 0 {
+		return nil
+	}
+	names := strings.Join(unreadable[:min(len(unreadable), maxNamed)], ", ")
+	if len(unreadable) > maxNamed {
+		names += fmt.Sprintf(" and %d more", len(unreadable)-maxNamed)
+	}
+	return fmt.Errorf("%w: no node could read %s", ErrIncomplete, names)
 }
 
 func (b *Reader) readRecord() (replication.Record, error) {
 	offset := b.offset
 	k, body, err := b.readFrame()
+	for ; err == nil && k == kindUnreadable; k, body, err = b.readFrame() {
+		if err := b.tally.addUnreadable(string(body)); err != nil {
+			return replication.Record{}, damaged(offset, "%v", err)
+		}
+		*b.unreadable = append(*b.unreadable, string(body))
+		offset = b.offset
+	}
 	switch {
 	case err != nil:
 		return replication.Record{}, err

@@ -65,6 +65,16 @@ func (b *Writer) Write(r replication.Record) error {
 	return b.err
 }
 
+// WriteUnreadable notes that the backup lacks the record of key, which makes it incomplete. Releases
+// before 1.5.0 reject such a backup when they reach the note.
+func (b *Writer) WriteUnreadable(key string) error {
+	if b.err == nil {
+		b.err = b.tally.addUnreadable(key)
+	}
+	b.writeFrame(kindUnreadable, append(b.buffer[:0], key...), nil)
+	return b.err
+}
+
 // Close writes the trailer, without which the backup is incomplete. collected is the set of writes
 // that may have been deletes whose tombstones have been purged. Close does not close the underlying
 // writer.

@@ -25,9 +25,36 @@ func NextSequence(ctx context.Context, store Store, owner Owner) (uint64, error)
 	return last + 1, err
 }
 
-// selectExpired divides the backups that follow the first keep regular ones into expired and
-// protected ones. entries must be sorted newest first. Only complete backups displace older ones.
+// selectExpired returns the expired backups, and those that are kept only because they precede a loss of
+// keys. entries must be sorted newest first.
+//
+// A flawed backup never displaces a good one. Backups of both kinds displace a flawed one, so that a
+// database that stays suspect does not fill the destination.
 func selectExpired(entries []Entry, keep int) (expired, protected []Name) {
+	var good, all []Entry
+	isGood := make(map[Name]bool)
+	for _, entry := range entries {
+		if entry.Manifest.IsFlawed() {
+			entry.Manifest.IsExtra = false
+		} else {
+			good = append(good, entry)
+			isGood[entry.Name] = true
+		}
+		all = append(all, entry)
+	}
+	expired, protected = selectOld(good, keep)
+	expiredAmongAll, _ := selectOld(all, keep)
+	for _, name := range expiredAmongAll {
+		if !isGood[name] {
+			expired = append(expired, name)
+		}
+	}
+	return expired, protected
+}
+
+// selectOld divides the backups that follow the first keep regular ones into expired and protected
+// ones. Only complete backups displace older ones.
+func selectOld(entries []Entry, keep int) (expired, protected []Name) {
 	var newest map[int]uint64
 	most := make(map[int]uint64) // among the later backups
 	kept := 0

@@ -35,6 +35,9 @@ type Saved struct {
 	Header  backup.Header
 	Atomic  []backup.AtomicDatabase
 	Trailer backup.Trailer
+	// Unreadable and Suspect are the results of the methods of backup.Reader.
+	Unreadable []string
+	Suspect    []int
 }
 
 // Save verifies, encrypts and stores the backup in source, and then reads it back.
@@ -59,34 +62,48 @@ func Save(ctx context.Context, store Store, source io.Reader, options SaveOption
 		return Saved{}, err
 	}
 	defer u.file.abort()
-	trailer, databases, err := copyBackup(u, io.MultiReader(&start, source), options.Recipients)
-	if err == nil && options.File == "" {
-		err = saveManifest(ctx, store, file, Manifest{Size: u.size, Databases: databases, IsExtra: options.IsExtra})
+	copied, databases, err := copyBackup(u, io.MultiReader(&start, source), options.Recipients)
+	if err != nil {
+		return Saved{}, err
 	}
-	if err == nil {
-		err = u.publish(ctx)
+	saved := Saved{
+		File:       file,
+		Size:       u.size,
+		Header:     header,
+		Atomic:     copied.AtomicDatabases(),
+		Trailer:    copied.Trailer(),
+		Unreadable: copied.Unreadable(),
+		Suspect:    copied.SuspectDatabases(),
 	}
-	return Saved{File: file, Size: u.size, Header: header, Atomic: peeked.AtomicDatabases(), Trailer: trailer}, err
+	if options.File == "" {
+		m := Manifest{Size: u.size, Databases: databases, Unreadable: saved.Trailer.Unreadable, Suspect: saved.Suspect}
+		m.IsExtra = options.IsExtra || m.IsFlawed()
+		if err := saveManifest(ctx, store, file, m); err != nil {
+			return saved, err
+		}
+	}
+	return saved, u.publish(ctx)
 }
 
-// copyBackup verifies and encrypts a backup, and counts the keys of each database.
-func copyBackup(to io.Writer, source io.Reader, recipients Recipients) (backup.Trailer, map[int]uint64, error) {
+// copyBackup verifies and encrypts a backup, and counts the keys of each database. It returns the reader,
+// which is at the end of the backup.
+func copyBackup(to io.Writer, source io.Reader, recipients Recipients) (*backup.Reader, map[int]uint64, error) {
 	encrypted, err := recipients.Encrypt(to)
 	if err != nil {
-		return backup.Trailer{}, nil, err
+		return nil, nil, err
 	}
 	from, err := backup.NewReader(io.TeeReader(source, encrypted))
 	if err != nil {
-		return backup.Trailer{}, nil, err
+		return nil, nil, err
 	}
 	databases := make(map[int]uint64)
 	for {
 		record, err := from.Next()
 		switch {
 		case err == io.EOF:
-			return from.Trailer(), databases, encrypted.Close()
+			return from, databases, encrypted.Close()
 		case err != nil:
-			return backup.Trailer{}, nil, err
+			return nil, nil, err
 		}
 		if number, ok := backup.DatabaseOf(record.Key); ok && !record.Deleted {
 			databases[number]++

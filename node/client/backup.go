@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,6 +53,9 @@ type BackupOptions struct {
 	// Local backs up the responding node alone. That needs no majority, but the backup may lack
 	// acknowledged writes, and is marked accordingly. It requires release 1.3.0.
 	Local bool
+	// AllowIncomplete lets the backup omit the keys that no node can read, instead of failing. Only the
+	// file shows whether it has done so, so the caller must verify it.
+	AllowIncomplete bool
 }
 
 // BackupWith is like [Client.Backup], with options.
@@ -60,6 +64,9 @@ func (c *Client) BackupWith(ctx context.Context, options BackupOptions) (io.Read
 	q.query = options.Keys.query()
 	if options.Local {
 		q.query.Set("r", "1")
+	}
+	if options.AllowIncomplete {
+		q.header = http.Header{"Prefer": {"handling=lenient"}}
 	}
 	r, err := c.open(ctx, q)
 	if err != nil {
@@ -90,6 +97,9 @@ type RestoreOptions struct {
 	Replace bool
 	// Keys selects the records of the backup to restore. All other keys are left unchanged.
 	Keys KeySelection
+	// Into, unless it is 0, is the number under which the database that Keys selects is restored. It
+	// implies AsNew, and requires release 1.5.0.
+	Into int
 }
 
 // RestoredGroup is the outcome of a restore for one Redis database or top-level prefix. The counts
@@ -121,6 +131,12 @@ type Restored struct {
 	// backup lacks, because they were being restored when it was taken.
 	Replaced []int `json:"replaced,omitempty"`
 	Omitted  []int `json:"omitted,omitempty"`
+	// Suspect lists those of Replaced that may contain parts of transactions.
+	Suspect []int `json:"suspect,omitempty"`
+	// Deleted is the number of keys that the databases in Replaced had before the restore.
+	Deleted uint64 `json:"deleted,omitempty"`
+	// Unreadable is the number of selected records that the backup lacks, because no node could read them.
+	Unreadable uint64 `json:"unreadable,omitempty"`
 	// Keys is the number of selected values in the backup, Bytes is their total size, and Deletions
 	// is the number of selected tombstones.
 	Keys      uint64 `json:"keys"`
@@ -137,7 +153,7 @@ type Restored struct {
 	// purged.
 	Forgotten uint64 `json:"forgotten"`
 	// Skipped counts the tombstones, expired values and internal records that AsNew omits, and the
-	// tombstones of keys that are now in an atomic database.
+	// tombstones of keys that are or were in an atomic database.
 	Skipped uint64 `json:"skipped"`
 	DryRun  bool   `json:"dry_run"`
 	AsNew   bool   `json:"as_new"`
@@ -168,7 +184,10 @@ func (c *Client) Restore(ctx context.Context, body io.Reader, options RestoreOpt
 	if options.Replace {
 		query.Set("replace", "1")
 	}
-	if (options.AsNew || options.Replace) && !options.DryRun {
+	if options.Into != 0 {
+		query.Set("into", strconv.Itoa(options.Into))
+	}
+	if (options.AsNew || options.Replace || options.Into != 0) && !options.DryRun {
 		body = struct{ io.Reader }{body} // hides Seek
 	}
 	var restored Restored

@@ -11,14 +11,43 @@ import (
 // use several keys.
 type Database struct {
 	Number int `json:"number"`
-	// State is "ready" if clients can use the database. Otherwise it is "creating", "cancelled", "restoring"
-	// or "dropping".
+	// State is "ready" if clients can use the database. Otherwise it is "creating", "cancelled", "restoring",
+	// "dropping" or "unreadable". It is "lost" if a recovery has left only the mark of a suspect database.
 	State string `json:"state"`
 	// Redeliver is set if popped elements return to their key when the reply does not reach the client.
 	Redeliver bool  `json:"redeliver"`
 	Keys      int64 `json:"keys"`
 	// Held is the number of pops whose replies are not yet known to be delivered.
 	Held int `json:"held"`
+	// Suspect is set if a recovery may have left parts of transactions in the database.
+	Suspect bool `json:"suspect,omitempty"`
+}
+
+// DatabaseCheck is the result of [Client.CheckDatabase]. It describes the database before any repair.
+type DatabaseCheck struct {
+	Number int `json:"number"`
+	// Suspect is as in [Database]. A check does not change it.
+	Suspect bool `json:"suspect"`
+	// Keys is the number of keys, and CountedKeys the number that DBSIZE returns.
+	Keys        int64 `json:"keys"`
+	CountedKeys int64 `json:"counted_keys"`
+	// Pages is the number of pages that collections use. UnusedPages belong to no key, and are counted only
+	// if no key is corrupt.
+	Pages       int64 `json:"pages"`
+	UnusedPages int64 `json:"unused_pages"`
+	// CorruptKeys is the number of keys that no repair can fix. Corrupt names the first 1,000.
+	CorruptKeys int64        `json:"corrupt_keys"`
+	Corrupt     []CorruptKey `json:"corrupt"`
+	// Repaired is set if the count is now correct and the unused pages are deleted. HeadRebuilt is set if the
+	// repair has also replaced an unreadable head.
+	Repaired    bool `json:"repaired"`
+	HeadRebuilt bool `json:"head_rebuilt"`
+}
+
+// CorruptKey is a key whose value cannot be used.
+type CorruptKey struct {
+	Key    string `json:"key"`
+	Reason string `json:"reason"`
 }
 
 // DatabaseList lists the atomic databases in ascending order.
@@ -84,5 +113,36 @@ func (c *Client) DropDatabase(ctx context.Context, number int, force bool) error
 		q.query = url.Values{"force": {"1"}}
 	}
 	_, err := c.do(ctx, q)
+	return err
+}
+
+// CheckDatabase compares the key count of an atomic database with its records, and verifies the pages of its
+// collections, while clients continue to use it. With repair, it also corrects the count, deletes unused
+// pages and rebuilds an unreadable head. It requires the admin role, and a node of release 1.5.0.
+func (c *Client) CheckDatabase(ctx context.Context, number int, repair bool) (result DatabaseCheck, err error) {
+	q := request{
+		verb:     "check database " + strconv.Itoa(number),
+		method:   http.MethodPost,
+		path:     "/-/check/" + strconv.Itoa(number),
+		want:     http.StatusOK,
+		result:   &result,
+		onlyOnce: true,
+	}
+	if repair {
+		q.query = url.Values{"repair": {"1"}}
+	}
+	_, err = c.do(ctx, q)
+	return result, err
+}
+
+// AcceptDatabase accepts the current content of a suspect database, and removes that mark. It requires the
+// admin role, and a node of release 1.5.0.
+func (c *Client) AcceptDatabase(ctx context.Context, number int) error {
+	_, err := c.do(ctx, request{
+		verb:   "accept database " + strconv.Itoa(number),
+		method: http.MethodPost,
+		path:   "/-/accept/" + strconv.Itoa(number),
+		want:   http.StatusNoContent,
+	})
 	return err
 }

@@ -64,6 +64,12 @@ type Members struct {
 	AtomicDatabases []int `json:"atomic_databases,omitempty"`
 	// RestoringDatabases has the atomic databases that a running or interrupted restore has closed.
 	RestoringDatabases []int `json:"restoring_databases,omitempty"`
+	// SuspectDatabases has the databases that may contain parts of transactions after a recovery.
+	SuspectDatabases []int `json:"suspect_databases,omitempty"`
+	// UnreadableDatabases has the atomic databases whose head too few members can read.
+	UnreadableDatabases []int `json:"unreadable_databases,omitempty"`
+	// StalledDatabases has the atomic databases in which the write-backs of the responding node keep failing.
+	StalledDatabases []int `json:"stalled_databases,omitempty"`
 	// Backups describes the backups that the responding node knows of.
 	Backups BackupStatus `json:"backups,omitzero"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node

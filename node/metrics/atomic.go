@@ -11,6 +11,8 @@ type AtomicStats struct {
 	Transactions, Commits uint64
 	Redelivered           uint64
 	Waiters               int64
+	// Suspect is 1 if the database is suspect after a recovery.
+	Suspect int
 }
 
 // AddAtomicDatabases enables the metrics of atomic databases. stats returns them by number. It must be called
@@ -38,6 +40,7 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		sum.Commits += all[number].Commits
 		sum.Redelivered += all[number].Redelivered
 		sum.Waiters += all[number].Waiters
+		sum.Suspect += all[number].Suspect
 		byLabel[label] = sum
 	}
 	for label, s := range byLabel {
@@ -49,5 +52,7 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 			s.Redelivered, "db", label)
 		w.writeGauge("atomic_blocked_clients", "Clients of this node that wait in a blocking command.",
 			float64(s.Waiters), "db", label)
+		w.writeGauge("atomic_suspect", "1 if a recovery may have left parts of transactions in the database.",
+			float64(s.Suspect), "db", label)
 	}
 }

@@ -89,6 +89,13 @@ const (
 	CodeRestoring       Code = "database-restoring"
 )
 
+// Codes for atomic databases.
+const (
+	CodeDatabaseSuspect    Code = "database-suspect"
+	CodeDatabaseUnreadable Code = "database-unreadable"
+	CodeDatabaseStalled    Code = "database-stalled"
+)
+
 // diskCode returns the code for a disk that accepts no values. See [Disks.Add] for the states.
 func diskCode(state string) Code {
 	switch state {

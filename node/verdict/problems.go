@@ -45,6 +45,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.releaseProblems(),
 		c.intentProblems(),
 		c.restoreProblems(),
+		c.databaseProblems(),
 		c.fleet.rejectionProblems(),
 		c.fleet.collectionProblems(),
 		c.backupProblems(),

@@ -2,18 +2,14 @@ package verdict
 
 import (
 	"fmt"
-	"slices"
+
+	"github.com/protocol7/snakes/node/client"
 )
 
 // restoreProblems returns a warning for each atomic database that a restore has closed. Its state does
 // not show whether that restore is still running.
 func (c *cluster) restoreProblems() (problems []Problem) {
-	var numbers []int
-	for _, n := range c.responding {
-		numbers = append(numbers, n.view.RestoringDatabases...)
-	}
-	slices.Sort(numbers)
-	for _, number := range slices.Compact(numbers) {
+	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.RestoringDatabases }) {
 		problems = append(problems, Problem{
 			Code: CodeRestoring,
 			Word: OK,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -25,7 +26,7 @@ type Memory struct {
 	mu         sync.Mutex // guards the fields below
 	records    map[string]kv.Record
 	damaged    map[string]bool
-	promises   map[string]version.Version // they never expire
+	promises   map[string]version.Version // only ExpirePromises removes them
 	horizon    version.Version            // a promise for all keys; see LosePromises
 	seen       seen.Set
 	fault      error
@@ -182,14 +183,23 @@ func (m *Memory) promiseFor(key string) version.Version {
 
 // LosePromises simulates the crash of a store that does not sync each promise. The promises are
 // replaced by one for all keys, which lies ahead of the highest by the given time and never
-// expires. If ahead is not positive, the store breaks its promises.
+// expires. Those for heads stay. If ahead is not positive, the store breaks its promises.
 func (m *Memory) LosePromises(ahead time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, b := range m.promises {
 		m.horizon.Wall = max(m.horizon.Wall, b.Wall+int64(ahead))
 	}
-	clear(m.promises)
+	maps.DeleteFunc(m.promises, func(key string, _ version.Version) bool { return !kv.IsHeadKey(key) })
+}
+
+// ExpirePromises simulates the passing of kv.FenceTime: it forgets the promises for which expires
+// returns true, and the result of LosePromises.
+func (m *Memory) ExpirePromises(expires func(key string) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.promises, func(key string, _ version.Version) bool { return expires(key) })
+	m.horizon = version.Version{}
 }
 
 // PromiseAll implements kv.Store.

@@ -22,6 +22,9 @@ type item struct {
 	cause version.Cause
 	// isHidden is set if the key has a live record that counts as missing.
 	isHidden bool
+	// isUnreadable is set if the key exists, but Value lacks its content because the record is corrupt. Such
+	// an item is never reused, because the record may be repaired at any time.
+	isUnreadable bool
 	// epoch is the cache's epoch in which the item was current.
 	epoch uint64
 	// size is that of the value at its last write, and tree is its tree at the start of the round.

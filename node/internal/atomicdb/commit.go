@@ -27,7 +27,7 @@ type attempt struct {
 // runRound runs queued requests and ready waiters. It returns the number of clients to expect for the next
 // round.
 func (l *lane) runRound() (clients int) {
-	l.awaitLargeWriteBack()
+	l.writeBacks.awaitLarge()
 	began := replication.EnsureDeadline(context.Background())
 	a := &attempt{lane: l, ctx: began}
 	defer a.releaseMemory()
@@ -46,7 +46,7 @@ func (l *lane) runRound() (clients int) {
 	l.adopt(r, began)
 	var settleErr error
 	if r.settles || r.writes && l.cfg.HasNotifications(l.prefix) {
-		settleErr = withoutEffect(l.settle())
+		settleErr = withoutEffect(l.writeBacks.settle())
 	}
 	clients = l.arrived() + len(r.progress)
 	l.finish(r, result, settleErr)
@@ -165,7 +165,6 @@ func (a *attempt) releaseMemory() {
 // adopt makes a round that has succeeded the state of the lane.
 func (l *lane) adopt(r *round, began context.Context) {
 	l.committed = r.base
-	l.confirmedAt = began
 	if r.writes {
 		l.committed = r.next
 		l.committedAt = time.Now()
@@ -182,7 +181,7 @@ func (l *lane) adopt(r *round, began context.Context) {
 	if r.writes || !r.hasReleased {
 		clear(l.released)
 	}
-	l.writeBacks.noteHead(l.committed)
+	l.writeBacks.noteHead(l.committed, began)
 	l.noteExamined(r)
 	l.allowances.save()
 }
@@ -210,7 +209,7 @@ func (l *lane) finish(r *round, result receipt, settleErr error) {
 	case r.isHeadFull && settleErr != nil:
 		l.failAll(settleErr)
 	case l.committed.State != Ready:
-		l.releaseWaiters(l.errNotReady(l.committed.State))
+		l.releaseWaiters(errNotReady(l.number, l.committed.State))
 	}
 }
 

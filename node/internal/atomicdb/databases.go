@@ -25,8 +25,10 @@ type Coordinator interface {
 	Get(ctx context.Context, key string, l level) (record, receipt, error)
 	UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error)
 	Confirm(ctx context.Context, known []replication.KeyVersion) ([]record, error)
-	WriteBack(ctx context.Context, records []record, l level) (receipt, error)
+	WriteBack(ctx context.Context, records []record, l level) (receipt, []replication.KeyVersion, error)
 	ListStored(ctx context.Context, span replication.Span, l level) (replication.Listing, error)
+	Write(ctx context.Context, w replication.Write) (receipt, error)
+	Backup(ctx context.Context) (*replication.Backup, receipt, error)
 	Writable() error
 }
 
@@ -35,6 +37,8 @@ type Config struct {
 	Coordinator Coordinator
 	// Replica provides the local records, the members and the clocks.
 	Replica *replication.Replica
+	// State stores a pending recovery.
+	State replication.State
 	// CacheBytes limits the values and pages that all lanes keep between rounds. WorkBytes is the memory for
 	// large transactions.
 	CacheBytes, WorkBytes int64
@@ -72,7 +76,7 @@ type Databases struct {
 	cached      atomic.Int64 // bytes in all caches
 	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
 	rangeWrites atomic.Int64 // ordinary writes in flight that may concern any database
-	wallOffset  wallOffset
+	recovery    recovery
 
 	mu      sync.Mutex // guards lanes, and orders running.Go before running.Wait
 	lanes   map[int]*lane
@@ -84,7 +88,7 @@ type Databases struct {
 func New(cfg Config) *Databases {
 	maxWrite := min(max(minWriteLimit, 2*cfg.MaxValue), maxWriteLimit)
 	cfg.CacheBytes = min(cfg.CacheBytes, maxCacheBytes)
-	return &Databases{
+	d := &Databases{
 		cfg:         cfg,
 		maxWrite:    maxWrite,
 		maxRead:     max(maxWrite, min(readLimit, cfg.WorkBytes)),
@@ -92,6 +96,8 @@ func New(cfg Config) *Databases {
 		lanes:       make(map[int]*lane),
 		closing:     make(chan struct{}),
 	}
+	d.recovery.load(cfg.State)
+	return d
 }
 
 // Close fails all queued transactions and stops the lanes. It needs the coordinator, to release the holds of
@@ -143,6 +149,8 @@ type Transaction struct {
 
 	// isInternal lets the transaction run in any state, on a full disk, and without size limits.
 	isInternal bool
+	// isUrgent puts it at the front of the queue.
+	isUrgent bool
 	// settles delays the result until all entries have been written back.
 	settles bool
 	// hasWaited is set once it has waited for a value to expire on all members.
@@ -214,4 +222,15 @@ func (d *Databases) Stats() map[int]Stats {
 		}
 	}
 	return all
+}
+
+// IsUnreadable reports whether too few members can read the head of a database, as of a recent attempt.
+func (d *Databases) IsUnreadable(number int) bool { return d.mode(number).isUnreadable.Load() }
+
+// HasFailingWriteBacks reports whether this node's write-backs in a database keep failing.
+func (d *Databases) HasFailingWriteBacks(number int) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	l := d.lanes[number]
+	return l != nil && l.writeBacks.isFailing()
 }

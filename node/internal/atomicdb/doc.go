@@ -16,6 +16,7 @@
 //   - tree: the pages of one large collection. They are records with a common key prefix.
 //   - waiter: a transaction that runs again when one of its keys changes.
 //   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot].
+//   - suspect: the mark of a database that a forced recovery may have left with parts of transactions.
 //   - hold: popped elements that return to their key unless the reply reaches the client.
 //   - allowance: disk space that a removal earns, and that may be used even if space has run out.
 //
@@ -35,7 +36,7 @@
 // # Invariants
 //
 //   - A1: the heads form one chain, because each replaces its predecessor by consensus. All writes of a
-//     transaction are in one head.
+//     transaction are in one head. The promises for a head never expire, so this does not depend on clocks.
 //   - A2: only entries of a committed head are written back, within a deadline. A late write-back loses,
 //     because its version is lower than that of any later write.
 //   - A3: an entry leaves the head only when a majority has its write-back, so step 2 finds it.
@@ -47,11 +48,20 @@
 //     ordinary writes to the database. From then on, no member starts another one.
 //   - A8: every tree belongs to a key or has a garbage marker, which is committed with the change that
 //     has dropped the tree.
+//   - A9: a write-back loses only against a later write of its database. A creation starts above the records
+//     of all members, and an entry that still loses gets a higher stamp before it may leave the head.
 //
-// The model in model_test.go checks these invariants under faults, and finds a planted bug for A2 to A8.
+// The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
+//
+// # Damage
+//
+// The invariants need the records of a majority. A recovery without them makes the database suspect, until an
+// operator restores, accepts or drops it. [Databases.Check] finds the faults that are visible in its structure.
+// A key without a readable copy fails only the transactions that read it, and such a head can be rebuilt.
 //
 // # Goroutines
 //
-// [Databases.Run] starts one goroutine for the maintenance of each database. A lane starts with its first
-// transaction, and has one more goroutine during a write-back. [Databases.Close] stops the lanes.
+// [Databases.Run] starts one goroutine for the maintenance of each database, and one for recoveries. A lane
+// starts with its first transaction, and has one more goroutine during a write-back. [Databases.Close] stops
+// the lanes.
 package atomicdb

@@ -1,5 +1,7 @@
 package atomicdb
 
+import "context"
+
 // These methods let the model plant bugs in a round.
 
 // IgnoreNewerRecords lets the round reply without a commit, although it has read a record of a later head.
@@ -14,3 +16,12 @@ func (tx *Tx) ForgetTrees() {
 
 // ForgetHolds drops all holds.
 func (tx *Tx) ForgetHolds() { tx.round.next.holds = nil }
+
+// RaiseStamp makes a database continue from the given stamp.
+func (d *Databases) RaiseStamp(ctx context.Context, number int, stamp int64) error {
+	return d.Do(ctx, number, func(tx *Tx) error {
+		tx.changesHead = true
+		tx.round.newest = stamp
+		return nil
+	})
+}

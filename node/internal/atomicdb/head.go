@@ -27,6 +27,10 @@ const (
 	Ready     State = "ready"
 	Restoring State = "restoring"
 	Dropping  State = "dropping"
+	// No head has the remaining states. Unreadable stands for a corrupt head, and Lost for a suspect
+	// database without a head, which clients use as an ordinary one.
+	Unreadable State = "unreadable"
+	Lost       State = "lost"
 )
 
 // Settings are the options of an atomic database.

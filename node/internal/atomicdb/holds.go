@@ -41,7 +41,9 @@ func (h *head) heldBytes() (bytes int64) {
 	return bytes
 }
 
-func (l *lane) heldKey(id HoldID) string { return fmt.Sprintf("%s%s%016x", heldPrefix, l.prefix, id) }
+func heldKey(prefix string, id HoldID) string {
+	return fmt.Sprintf("%s%s%016x", heldPrefix, prefix, id)
+}
 
 // Hold keeps elements that the transaction has popped from key, whose expiry time was ends. Unless the caller
 // releases the hold within HoldTime, some node passes them to Config.Redeliver.
@@ -57,7 +59,7 @@ func (tx *Tx) Hold(key string, elements []byte, ends int64) HoldID {
 	if len(elements) <= entryOverhead || r.next.heldBytes()+int64(len(elements)) <= maxInlineBytes {
 		held.elements = elements
 	} else {
-		tx.overwrite(r.heldKey(held.id), Value{Exists: true, ContentType: binaryType, Bytes: elements})
+		tx.overwrite(heldKey(r.prefix, held.id), Value{Exists: true, ContentType: binaryType, Bytes: elements})
 	}
 	r.next.holds = append(r.next.holds, held)
 	tx.changesHead = true
@@ -92,7 +94,7 @@ func (tx *Tx) removeHolds(selects func(hold) bool) (found bool) {
 			return false
 		}
 		if len(held.elements) == 0 {
-			tx.overwrite(r.heldKey(held.id), Value{})
+			tx.overwrite(heldKey(r.prefix, held.id), Value{})
 		}
 		found = true
 		return true
@@ -187,7 +189,7 @@ func (tx *Tx) returnHold(held hold) error {
 		return nil
 	}
 	if len(held.elements) == 0 {
-		held.elements = tx.Get(r.heldKey(held.id)).Bytes
+		held.elements = tx.Get(heldKey(r.prefix, held.id)).Bytes
 	}
 	return r.cfg.Redeliver(tx, held.key, held.elements, held.ends)
 }

@@ -59,12 +59,10 @@ type lane struct {
 	queue []*request
 	cache cache
 	tx    *Tx // the running transaction
-	// committed is the last head that a round has committed or confirmed, and confirmedAt is a context whose
-	// deadline counts from the start of that round.
+	// committed is the last head that a round has committed or confirmed.
 	committed   *head
-	confirmedAt context.Context
 	committedAt time.Time
-	writeBacks  writeBacks
+	writeBacks  *writeBacks
 	released    map[HoldID]bool      // holds that the next commit removes
 	pinsSeen    map[uint64]time.Time // when each pin of the head was first seen
 	allowances  *allowances
@@ -76,7 +74,7 @@ type lane struct {
 }
 
 func newLane(d *Databases, number int) *lane {
-	return &lane{
+	l := &lane{
 		Databases:  d,
 		number:     number,
 		prefix:     Prefix(number),
@@ -84,12 +82,16 @@ func newLane(d *Databases, number int) *lane {
 		wake:       make(chan struct{}, 1),
 		cache:      cache{items: make(map[string]*item), total: &d.cached},
 		committed:  new(head),
-		writeBacks: writeBacks{stored: make(map[string]int64)},
 		released:   make(map[HoldID]bool),
 		pinsSeen:   make(map[uint64]time.Time),
-		allowances: newAllowances(d.maxWrite),
 		waiters:    make(map[string]*waitQueue),
+		allowances: newAllowances(d.maxWrite),
 	}
+	store := func(ctx context.Context, records []record) (blockers, error) {
+		return d.storeEntries(ctx, number, records)
+	}
+	l.writeBacks = newWriteBacks(d.cfg.Replica.Origin(), store, l.signal)
+	return l
 }
 
 func (l *lane) signal() {
@@ -144,7 +146,7 @@ func (l *lane) run() {
 	if len(l.released) > 0 {
 		l.runRound()
 	}
-	l.awaitWriteBack()
+	l.writeBacks.await()
 }
 
 // awaitWork returns true when a round is needed, and false when the lane must stop.
@@ -156,7 +158,7 @@ func (l *lane) awaitWork() bool {
 		}
 		isTicked := l.readInbox()
 		l.checkWaitedKeys(isTicked)
-		due := l.continueWriteBack()
+		due := l.writeBacks.poll()
 		if isTicked {
 			l.cache.evict(l.cfg.CacheBytes)
 		}
@@ -188,8 +190,12 @@ func (l *lane) readInbox() (isTicked bool) {
 	defer in.Unlock()
 	for _, r := range in.requests {
 		l.addWaiter(r)
+		if r.transactions[0].isUrgent {
+			l.queue = slices.Insert(l.queue, 0, r)
+		} else {
+			l.queue = append(l.queue, r)
+		}
 	}
-	l.queue = append(l.queue, in.requests...)
 	for _, r := range in.cancelled {
 		l.complete(r, context.Canceled)
 	}
@@ -217,7 +223,7 @@ func (l *lane) gather(clients int, limit time.Duration) {
 	if clients <= 1 || len(l.queue) > 0 {
 		return
 	}
-	l.continueWriteBack()
+	l.writeBacks.poll()
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	for {
@@ -243,9 +249,11 @@ func (l *lane) arrived() int {
 	return len(l.inbox.requests)
 }
 
-func (r *request) isDone() bool {
+func (r *request) isDone() bool { return isClosed(r.done) }
+
+func isClosed(done <-chan struct{}) bool {
 	select {
-	case <-r.done:
+	case <-done:
 		return true
 	default:
 		return false

@@ -28,15 +28,22 @@ type Info struct {
 	// Keys is the number of keys, and Held the number of pops whose replies are not known to be delivered.
 	Keys int64
 	Held int
+	// Suspect is the result of IsSuspect.
+	Suspect bool
 }
 
 // Info returns the committed state of a database.
 func (d *Databases) Info(ctx context.Context, number int) (Info, error) {
-	h, err := d.readHead(ctx, number)
+	h, err := d.readHeadOrDamage(ctx, number)
 	if err != nil {
 		return Info{}, err
 	}
-	return Info{Number: number, State: h.State, Settings: h.Settings, Keys: h.Keys, Held: len(h.holds)}, nil
+	info := Info{Number: number, State: h.State, Settings: h.Settings, Keys: h.Keys, Held: len(h.holds)}
+	info.Suspect = d.IsSuspect(number)
+	if info.Suspect && info.State == Ordinary {
+		info.State = Lost
+	}
+	return info, nil
 }
 
 func (d *Databases) readHead(ctx context.Context, number int) (*head, error) {
@@ -47,29 +54,31 @@ func (d *Databases) readHead(ctx context.Context, number int) (*head, error) {
 	return decodeHead(current, nil)
 }
 
-// List returns the atomic databases in ascending order.
+// List returns the atomic and the suspect databases in ascending order.
 func (d *Databases) List(ctx context.Context) (all []Info, _ error) {
+	numbers := d.Suspects()
 	span := replication.Span{Prefix: replication.HeadPrefix, Limit: replication.MaxSpan}
-	for {
+	for more := true; more; more = span.After != "" {
 		page, err := d.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range page.Keys {
-			info, err := d.Info(ctx, numberOfHead(e.Key))
-			if err != nil {
-				return nil, err
-			}
-			if info.State != Ordinary {
-				all = append(all, info)
-			}
+			numbers = append(numbers, numberOfHead(e.Key))
 		}
 		span.After = page.Next
-		if page.Next == "" {
-			slices.SortFunc(all, func(a, b Info) int { return a.Number - b.Number })
-			return all, nil
+	}
+	slices.Sort(numbers)
+	for _, number := range slices.Compact(numbers) {
+		info, err := d.Info(ctx, number)
+		if err != nil {
+			return nil, err
+		}
+		if info.State != Ordinary {
+			all = append(all, info)
 		}
 	}
+	return all, nil
 }
 
 // Create makes an empty database from 1 to token.MaxDatabase atomic. If it is atomic already, Create changes
@@ -205,14 +214,16 @@ func (d *Databases) changeCreation(ctx context.Context, number int, h *head, cha
 }
 
 // continueCreation is this node's part in the creation in its local head h. Its confirmation also raises the
-// stamp above the versions of all its ordinary writes.
+// stamp above all its records in the database, which include its own ordinary writes.
 func (l *lane) continueCreation(ctx context.Context, h *head, idle time.Duration) (err error) {
 	self := l.cfg.Replica.Members.View().Self
 	switch {
 	case idle > creationTimeout+takeoverTime: // the node that started it has failed
 		_, err = l.changeCreation(ctx, l.number, h, func(next *head) { next.State = Cancelled })
 	case !slices.Contains(h.Confirmed, self) && l.mode(l.number).writes.Load() == 0 && l.rangeWrites.Load() == 0:
+		highest := l.highestLocalWall(l.number)
 		_, err = l.changeCreation(ctx, l.number, h, func(next *head) {
+			next.stamp = max(next.stamp, highest)
 			if !slices.Contains(next.Confirmed, self) {
 				next.Confirmed = append(next.Confirmed, self)
 			}
@@ -235,10 +246,45 @@ func (d *Databases) Configure(ctx context.Context, number int, settings Settings
 // fails with errkind.ErrDatabaseState if there are keys. It fails with errkind.ErrNoResource if the database
 // is not atomic. If it is interrupted, the members finish it in the background.
 func (d *Databases) Drop(ctx context.Context, number int, force bool) error {
-	err := d.administer(ctx, number, func(tx *Tx) error {
+	err := d.beginDrop(ctx, number, force)
+	if d.isLostHead(err) {
+		err = errUnreadableHead(number)
+		if force {
+			_, err = d.ensureHead(ctx, number)
+		}
+		if err == nil {
+			err = d.beginDrop(ctx, number, force)
+		}
+	}
+	if err != nil && !errors.Is(err, errkind.ErrNoResource) {
+		return err
+	}
+	wasSuspect, clearErr := d.clearSuspect(ctx, number)
+	if clearErr != nil || err != nil && wasSuspect { // nothing else is left of a lost database
+		return clearErr
+	}
+	if err == nil {
+		err = d.awaitSweep(ctx, number)
+	}
+	if err == nil {
+		ctx, err = replication.NextStep(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return d.removeHead(ctx, number)
+}
+
+// beginDrop deletes all keys of a database and closes it.
+func (d *Databases) beginDrop(ctx context.Context, number int, force bool) error {
+	ctx, err := replication.NextStep(ctx)
+	if err != nil {
+		return err
+	}
+	return d.administer(ctx, number, func(tx *Tx) error {
 		switch h := tx.round.next; {
 		case h.State == Ordinary:
-			return errkind.Errorf(errkind.ErrNoResource, "Database %d is not an atomic database.", number)
+			return errNotAtomic(number)
 		case h.State == Creating || h.State == Cancelled:
 			tx.control().State = Cancelled
 		case h.State == Dropping:
@@ -251,16 +297,6 @@ func (d *Databases) Drop(ctx context.Context, number int, force bool) error {
 		}
 		return nil
 	})
-	if err == nil {
-		err = d.awaitSweep(ctx, number)
-	}
-	if err == nil {
-		ctx, err = replication.NextStep(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	return d.removeHead(ctx, number)
 }
 
 // removeHead deletes the head of a database that was cancelled, or was dropped and has been swept.

@@ -13,9 +13,6 @@ import (
 
 func (n *backupNode) Confirm(ctx context.Context, known []replication.KeyVersion) (stale []record, _ error) {
 	for _, k := range known {
-		if k.Key == "9/unreadable" {
-			return nil, replication.ErrDamaged
-		}
 		stale = append(stale, record{Key: k.Key})
 	}
 	if !n.isBehind.Load() {
@@ -39,6 +36,9 @@ func putBytes(key string, size int) func(*Tx) {
 
 func TestRedeliverySurvivesLargeAndUnreadableHolds(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.set("value", "unreadable"))
+		n.rest()
+		n.memory().Damage("9/unreadable")
 		n.must(n.run(nil, putBytes("9/large", 9<<20)))
 		n.must(n.run(nil, func(tx *Tx) {
 			tx.Hold("9/small", []byte("job"), 0)

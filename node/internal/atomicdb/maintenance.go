@@ -3,6 +3,7 @@ package atomicdb
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,10 +28,13 @@ const (
 func (d *Databases) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
+	running.Go(func() { d.runRecoveries(ctx) })
 	var maintained sync.Map
 	for sleep.For(ctx, tickInterval) == nil {
-		d.wallOffset.update(d.cfg.Replica)
-		for _, number := range d.Local() {
+		d.cfg.Replica.UpdateWallOffset()
+		local := d.Local()
+		d.recovery.candidates.Store(new(slices.Concat(local, d.Suspects())))
+		for _, number := range local {
 			l := d.lane(number)
 			if _, isRunning := maintained.LoadOrStore(number, true); !isRunning && l != nil {
 				running.Go(func() {
@@ -63,6 +67,7 @@ type maintainer struct {
 func (m *maintainer) run(ctx context.Context) {
 	l := m.lane
 	defer l.mode(l.number).isRestoring.Store(false)
+	defer l.mode(l.number).isUnreadable.Store(false)
 	for l.HasHead(l.number) {
 		began := time.Now()
 		hasMore, err := m.step(ctx)
@@ -85,9 +90,12 @@ func (m *maintainer) run(ctx context.Context) {
 func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	l := m.lane
 	h := l.localHead(l.number, m.head)
-	if h == nil {
-		return false, nil // until the record has been repaired
+	if h == nil { // until the record has been repaired or rebuilt
+		_, err := l.readHead(ctx, l.number)
+		l.mode(l.number).isUnreadable.Store(l.isLostHead(err))
+		return false, errContended
 	}
+	l.mode(l.number).isUnreadable.Store(false)
 	if h != m.head {
 		m.head = h
 		m.changedAt = time.Now()
@@ -152,7 +160,7 @@ func (m *maintainer) expire(ctx context.Context, now replication.Instant) (hasMo
 	}
 	return hasMore, l.do(ctx, l.number, &Transaction{hasWaited: true, Run: func(tx *Tx) error {
 		for _, key := range keys {
-			tx.Get(key)
+			tx.GetToReplace(key) // deletes the value if it has expired
 		}
 		return nil
 	}})
@@ -188,7 +196,7 @@ func (m *maintainer) findSweep(ctx context.Context) (*sweep, error) {
 		if m.head.isVisible(meta) && m.head.entries[key] == nil {
 			markers = append(markers, key)
 		}
-		if len(markers) == sweepBatch {
+		if len(markers) == maxSweptTrees {
 			break
 		}
 	}

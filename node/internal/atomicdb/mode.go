@@ -20,6 +20,8 @@ type mode struct {
 	writes atomic.Int64
 	// isRestoring is set if the maintainer last saw the local head in the state Restoring.
 	isRestoring atomic.Bool
+	// isUnreadable is set if the maintainer last found that too few members can read the head.
+	isUnreadable atomic.Bool
 }
 
 func (d *Databases) mode(number int) *mode {
@@ -35,8 +37,11 @@ func (m *mode) isKnown(view *replication.View) bool {
 }
 
 // HasHead reports whether this node stores the head of a database. A corrupt head counts.
-func (d *Databases) HasHead(number int) bool {
-	meta, err := d.cfg.Replica.Store.Lookup(d.mode(number).headKey)
+func (d *Databases) HasHead(number int) bool { return d.isStored(d.mode(number).headKey) }
+
+// isStored reports whether this node has a value of key, even a corrupt one.
+func (d *Databases) isStored(key string) bool {
+	meta, err := d.cfg.Replica.Store.Lookup(key)
 	return !errors.Is(err, replication.ErrNotFound) && (err != nil || !meta.Deleted)
 }
 

@@ -25,6 +25,10 @@ var plantedBugs = []struct {
 	{expiryOutsideHead, runExpiry, wrongExpiry},
 	{uncountedWrite, runLifecycle, lostWrite},
 	{noGarbageMarker, runTransactions, leftover},
+	{loserCountsAsStored, runLowCreation, lostRestore},
+	{lowCreation, runHiddenTombstone, lostRestore},
+	{expiringPromises, runStaleHead, notSerializable},
+	{stampFromClock, runCorrectedClock, wrongStamp},
 	{noHold, runQueue, lostJob},
 }
 
@@ -34,7 +38,8 @@ func TestModelFindsPlantedBugs(t *testing.T) {
 			run := 0
 			for n := range seed.Series(300) {
 				run++
-				if detail := simulate(t, n, planted.scenario, planted.bug, map[string]int{})[planted.causes]; detail != "" {
+				found, _ := simulate(t, n, planted.scenario, planted.bug, map[string]int{})
+				if detail := found[planted.causes]; detail != "" {
 					t.Logf("run %d: %.200s", run, detail)
 					return
 				}

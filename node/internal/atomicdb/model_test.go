@@ -3,10 +3,15 @@ package atomicdb_test
 // The model runs this package and package replication on three to five nodes, in memory and on simulated time.
 // Messages are lost, repeated and delayed. Nodes crash, pause between the steps of the protocol, are
 // partitioned, have wrong clocks, join and are replaced. A seed selects the faults but not the schedule of the
-// goroutines, so reproducing a violation can take many runs.
+// goroutines, so reproducing a violation can take many runs. A failed run therefore keeps its history.
 
 import (
+	"errors"
 	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -15,14 +20,33 @@ import (
 
 var runs = flag.Int("runs", 1, "number of runs of each scenario of the model")
 
-func simulate(t *testing.T, seed uint64, scenario func(*world), b bug, counts map[string]int) (found map[anomaly]string) {
+// simulate returns the violations of one run, and its history.
+func simulate(
+	t *testing.T, seed uint64, scenario func(*world), b bug, counts map[string]int,
+) (found map[anomaly]string, history []string) {
 	synctest.Test(t, func(*testing.T) {
 		w := newWorld(seed, b, counts)
 		scenario(w)
 		w.close()
 		found = w.violations
+		history = w.history
 	})
-	return found
+	return found, history
+}
+
+// saveHistory keeps the history of a failed run in a file that outlasts the test, and logs its name.
+func saveHistory(t *testing.T, seed uint64, history []string) {
+	file, err := os.CreateTemp("", fmt.Sprintf("snakes-model-seed-%d-*.txt", seed))
+	if err == nil {
+		_, err = fmt.Fprintln(file, strings.Join(history, "\n"))
+		err = errors.Join(err, file.Close())
+	}
+	if err != nil {
+		t.Fatalf("cannot save the history: %v\n%s", err, strings.Join(history, "\n"))
+	}
+	// CI discards its temporary files, so the log has the events that led to the violation.
+	end := 1 + slices.IndexFunc(history, func(event string) bool { return strings.Contains(event, "VIOLATION") })
+	t.Logf("the history is in %s, and includes:\n%s", file.Name(), strings.Join(history[max(0, end-300):end], "\n"))
 }
 
 func TestModel(t *testing.T) { runModel(t, *runs) }
@@ -40,14 +64,23 @@ func runModel(t *testing.T, runs int) {
 		{"lifecycle", runLifecycle, "drops"},
 		{"late write-back", runLateWriteBack, "collected tombstones"},
 		{"fast clocks", runFastClocks, "transactions"},
+		{"restores", runRestores, "audits"},
+		{"low creation", runLowCreation, "audits"},
+		{"hidden tombstone", runHiddenTombstone, "audits"},
+		{"stale head", runStaleHead, "audits"},
+		{"corrected clock", runCorrectedClock, "collected tombstones"},
 		{"hidden learner", runHiddenLearner, "creations"},
 		{"unknown learner", runUnknownLearner, "writes"},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			counts := make(map[string]int)
 			for n := range seed.Series(runs + 20) {
-				for a, detail := range simulate(t, n, s.scenario, "", counts) {
+				found, history := simulate(t, n, s.scenario, "", counts)
+				for a, detail := range found {
 					t.Errorf("seed %d: %s: %s", n, a, detail)
+				}
+				if len(found) > 0 {
+					saveHistory(t, n, history)
 				}
 				counts["runs"]++
 				if counts["runs"] >= runs && counts[s.needs] > 0 {

@@ -1,6 +1,7 @@
 package atomicdb_test
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"time"
@@ -23,6 +24,10 @@ const (
 	expiryOutsideHead    bug = "A6 records expire without a transaction"
 	uncountedWrite       bug = "A7 a creation does not wait for ordinary writes"
 	noGarbageMarker      bug = "A8 a dropped tree gets no marker"
+	loserCountsAsStored  bug = "A9 a write-back that loses counts as stored"
+	lowCreation          bug = "A9 a creation ignores the tombstones of the past"
+	expiringPromises     bug = "A1 the promises for a head expire"
+	stampFromClock       bug = "a creation takes its stamp from the logical clocks"
 	noHold               bug = "a pop is not held"
 )
 
@@ -67,7 +72,14 @@ func (c coordinator) UpdateUnbatched(
 	ctx context.Context, key string, l replication.Level, change func(replication.Record) (replication.Record, bool),
 ) (replication.Receipt, error) {
 	defer c.pause()
-	result, err := c.Node.UpdateUnbatched(ctx, key, l, change)
+	var head []byte
+	result, err := c.Node.UpdateUnbatched(ctx, key, l, func(current replication.Record) (replication.Record, bool) {
+		next, writes := change(current)
+		head = next.Value
+		return next, writes
+	})
+	state, _, _ := bytes.Cut(head, []byte("}")) // a head starts with its JSON
+	c.w.note("%s: commit %q at %v: %v", c.process, state, result.Version, err)
 	switch {
 	case isUnknown(err) && c.w.bug == uncommittedWriteBack:
 		return result, nil
@@ -85,7 +97,9 @@ func (c coordinator) Confirm(ctx context.Context, known []replication.KeyVersion
 	return c.Node.Confirm(ctx, known)
 }
 
-func (c coordinator) WriteBack(ctx context.Context, records []replication.Record, l replication.Level) (replication.Receipt, error) {
+func (c coordinator) WriteBack(
+	ctx context.Context, records []replication.Record, l replication.Level,
+) (replication.Receipt, []replication.KeyVersion, error) {
 	c.pause()
 	time.Sleep(time.Duration(c.writeBackPause.Swap(0)))
 	switch c.w.bug {
@@ -97,9 +111,12 @@ func (c coordinator) WriteBack(ctx context.Context, records []replication.Record
 			records[i].Version.Wall = max(records[i].Version.Wall, c.clock.Next().Wall)
 		}
 	}
-	result, err := c.Node.WriteBack(ctx, records, l)
-	if c.w.bug == trimsTooEarly {
+	result, newer, err := c.Node.WriteBack(ctx, records, l)
+	switch c.w.bug {
+	case trimsTooEarly:
 		err = nil
+	case loserCountsAsStored:
+		newer = nil
 	}
-	return result, err
+	return result, newer, err
 }

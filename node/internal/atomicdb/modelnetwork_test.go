@@ -88,7 +88,12 @@ type outcomes = []replication.Outcome
 type peers struct{ from *process }
 
 func (n peers) BeginWrite(id string, records []replication.Record, until time.Time, done func(outcomes, error)) replication.Call {
-	return begin(n.from, id, until, done, func(to *process) (outcomes, error) { return to.Replica.Write(records), nil })
+	return begin(n.from, id, until, done, func(to *process) (outcomes, error) {
+		if n.from.losesWrites.Load() {
+			return nil, errRefused
+		}
+		return to.Replica.Write(records), nil
+	})
 }
 
 func (n peers) BeginLookup(id, key string, done func(replication.Meta, error)) replication.Call {
@@ -116,6 +121,9 @@ func (n peers) BeginPromises(id string, all []replication.PromiseRequest, done f
 func (n peers) Silent(string, time.Time) bool { return true }
 
 func (n peers) OpenPull(ctx context.Context, id string, mine *seen.Set) (replication.Pull, error) {
+	if n.from.w.losesPulls.Load() {
+		return replication.Pull{}, errRefused
+	}
 	news := n.from.ledger.Knowledge()
 	return call(ctx, n.from, id, func(to *process) (replication.Pull, error) {
 		if err := to.ledger.Merge(news); err != nil {

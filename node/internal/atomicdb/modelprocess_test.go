@@ -3,7 +3,9 @@ package atomicdb_test
 import (
 	"context"
 	"io/fs"
+	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +47,8 @@ type process struct {
 	router    atomicdb.Router
 	// writeBackPause delays the next write-back.
 	writeBackPause atomic.Int64
+	// losesWrites keeps the records of this process from reaching other nodes.
+	losesWrites atomic.Bool
 
 	life   context.Context
 	cancel context.CancelFunc
@@ -73,7 +77,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 		OnRollback: func(err error) { w.report(stuck, "a node suspects an old copy of its data: %v", err) },
 	}))
 	p.databases = atomicdb.New(atomicdb.Config{
-		Coordinator: coordinator{p}, Replica: p.Replica, CacheBytes: int64(w.draw(3)) << 12, MaxValue: 1 << 20,
+		Coordinator: coordinator{p}, Replica: p.Replica, State: v, CacheBytes: int64(w.draw(3)) << 12, MaxValue: 1 << 20,
 		CheckMembers:     func() error { return nil },
 		HasNotifications: func(string) bool { return false },
 		Redeliver:        push,
@@ -81,6 +85,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 	})
 	p.router = atomicdb.Router{Backend: coordinator{p}, Databases: p.databases}
 	w.locked(func() { w.processes[m.id] = p })
+	w.note("%s: start", p)
 	w.background.Go(func() {
 		var loops sync.WaitGroup
 		loops.Go(func() { p.Run(p.life) })
@@ -92,7 +97,10 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 	return p
 }
 
+func (p *process) String() string { return "node " + strings.TrimLeft(p.id, "0") }
+
 func (p *process) crash() {
+	p.w.note("%s: crash", p)
 	p.w.locked(func() { delete(p.w.processes, p.id) })
 	p.power.Lock()
 	defer p.power.Unlock()
@@ -110,6 +118,8 @@ func (p *process) pause() {
 		_ = sleep.For(p.life, w.upTo(3*tombstoneAge))
 	case w.strikes(8):
 		time.Sleep(w.upTo(time.Second))
+	case w.strikes(2):
+		runtime.Gosched() // varies the schedule
 	}
 }
 
@@ -141,7 +151,22 @@ func (v volume) writeAll(count int, f func() outcomes) (all outcomes) {
 }
 
 func (v volume) Apply(records []replication.Record) outcomes {
-	return v.writeAll(len(records), func() outcomes { return v.Memory.Apply(records) })
+	return v.writeAll(len(records), func() outcomes {
+		all := v.Memory.Apply(records)
+		for i, r := range records {
+			v.p.w.note("%s: apply %s at %v, deleted %t: %v, now at %v",
+				v.p, r.Key, r.Version, r.Deleted, all[i].Err, all[i].Current.Version)
+		}
+		return all
+	})
+}
+
+func (v volume) Range(span replication.Span) (replication.RangeResult, error) {
+	page, err := v.Memory.Range(span)
+	if v.p.w.hidesTombstones.Load() {
+		page.Entries = slices.DeleteFunc(page.Entries, func(e replication.Entry) bool { return e.Deleted })
+	}
+	return page, err
 }
 
 func (v volume) Adopt(r replication.Record) replication.Outcome {
@@ -158,6 +183,7 @@ func (v volume) Unite(s *seen.Set) error {
 
 func (v volume) Drop(key string, at version.Version) (isDropped bool, err error) {
 	v.p.w.count("collected tombstones")
+	v.p.w.note("%s: purge %s at %v", v.p, key, at)
 	err = v.write(func() error {
 		isDropped, err = v.Memory.Drop(key, at)
 		return err

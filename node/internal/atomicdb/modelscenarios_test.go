@@ -135,7 +135,9 @@ func runLifecycle(w *world) {
 	administrator := func() {
 		d := w.pick().databases
 		if created.Load() {
-			if d.Drop(ctx, database, false) == nil {
+			err := d.Drop(ctx, database, false)
+			w.note("drop: %v", err)
+			if err == nil {
 				w.count("drops")
 			}
 			created.Store(false)
@@ -154,12 +156,13 @@ func runLifecycle(w *world) {
 			write = p.router.Backend.Write
 		}
 		_, err := write(ctx, replication.Write{Key: key, Value: []byte(key), Level: replication.LevelQuorum})
+		w.note("%s: write %s: %v", p, key, err)
 		if err == nil && !p.hasCrashed() {
 			w.await(stuck, func() error {
 				p := w.pick()
 				r, _, err := p.router.Get(ctx, key, replication.LevelQuorum)
 				if errors.Is(err, replication.ErrNotFound) || err == nil && !slices.Equal(r.Value, []byte(key)) {
-					w.report(lostWrite, "%s was acknowledged, but a read returns %q, %v", key, r.Value, err)
+					w.report(lostWrite, "%s was acknowledged, but %s returns %q, %v", key, p, r.Value, err)
 					return nil
 				}
 				return err

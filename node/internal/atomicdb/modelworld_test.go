@@ -34,6 +34,7 @@ const (
 	wrongStamp      anomaly = "wrong stamp"
 	lostJob         anomaly = "lost job"
 	lostWrite       anomaly = "lost ordinary write"
+	lostRestore     anomaly = "lost restored value"
 	stuck           anomaly = "no recovery"
 )
 
@@ -44,6 +45,8 @@ type world struct {
 	serial     atomic.Uint64 // for unique numbers, and for the order of events
 	isFaulty   atomic.Bool
 	background sync.WaitGroup
+	// These faults are for scripted scenarios.
+	losesPulls, hidesTombstones atomic.Bool
 
 	mu         sync.Mutex // guards the fields below
 	random     *rand.Rand
@@ -51,6 +54,7 @@ type world struct {
 	cut        [2]string // the nodes that cannot reach each other; "" as the second means all
 	violations map[anomaly]string
 	counts     map[string]int
+	history    []string
 }
 
 func must[T any](v T, err error) T {
@@ -95,8 +99,15 @@ func (w *world) locked(f func()) {
 	f()
 }
 
+// note adds an event to the history, which is printed after a violation.
+func (w *world) note(format string, args ...any) {
+	event := fmt.Sprintf("%9.3f ", time.Since(w.began).Seconds()) + fmt.Sprintf(format, args...)
+	w.locked(func() { w.history = append(w.history, event) })
+}
+
 // report records the first violation of each class.
 func (w *world) report(a anomaly, format string, args ...any) {
+	w.note("VIOLATION: "+format, args...)
 	w.locked(func() {
 		if w.violations[a] == "" {
 			w.violations[a] = fmt.Sprintf(format, args...)
@@ -194,7 +205,9 @@ func (w *world) underFaults(clients ...func()) {
 func (w *world) injectFault() {
 	p := w.pick()
 	lasts := w.upTo(4 * time.Second)
-	switch kind := w.draw(12); kind {
+	kind := w.draw(12)
+	w.note("%s: fault %d for %v", p, kind, lasts)
+	switch kind {
 	case 0, 1, 2:
 		victims := []*process{p}
 		if kind == 0 {
@@ -211,6 +224,7 @@ func (w *world) injectFault() {
 			cut[1] = w.pick().id
 		}
 		w.count("partitions")
+		w.note("partition %q", cut)
 		w.locked(func() { w.cut = cut })
 		defer w.locked(func() { w.cut = [2]string{} })
 	case 7:
@@ -248,6 +262,7 @@ func (w *world) changeRoster(old *process) {
 		})
 	})
 	w.count("roster changes")
+	w.note("roster change %+v", change)
 }
 
 func (w *world) create() {

@@ -47,17 +47,25 @@ func (p pages) Load(tree string, n uint64, decode func([]byte) (collection.Page,
 	if it.Decoded != nil {
 		return it.Decoded
 	}
+	if it.isUnreadable {
+		p.tx.Abort(errUnreadableKey(it.key))
+	}
 	var page collection.Page
 	err := replication.ErrNotFound
 	if it.Exists {
 		page, err = decode(it.Bytes)
 	}
 	if err != nil {
-		p.tx.Abort(errkind.Errorf(replication.ErrDamaged,
-			"Page %d of the collection is unreadable (%v). Delete the key, or restore the database.", n, err))
+		p.tx.Abort(errBrokenCollection(NumberOf(p.owner), fmt.Errorf("page %d: %w", n, err)))
 	}
 	it.Decoded = page
 	return page
+}
+
+func errBrokenCollection(number int, cause error) error {
+	return errkind.Errorf(replication.ErrDamaged,
+		"The collection is corrupt (%v). Nothing was written. Delete the key, or restore the database. "+
+			"To find all affected keys, run: snakes db check %d", cause, number)
 }
 
 // Store implements collection.Pages.

@@ -17,6 +17,7 @@ func TestATransactionCannotLeaveItsScope(t *testing.T) {
 	confined := map[string]func(*Tx){
 		"Get":             func(tx *Tx) { tx.Get(foreign) },
 		"Put":             putBytes(foreign, 1),
+		"GetToReplace":    func(tx *Tx) { tx.GetToReplace(foreign) },
 		"Delete":          func(tx *Tx) { tx.Delete(foreign) },
 		"Rename":          func(tx *Tx) { tx.Rename("9/own:key", foreign) },
 		"Watch":           func(tx *Tx) { tx.Watch(foreign) },

@@ -24,7 +24,7 @@ const (
 func (tx *Tx) load(key string) *item {
 	r := tx.round
 	it := r.cache.items[key]
-	if it == nil || it.epoch != r.cache.epoch {
+	if it == nil || it.epoch != r.cache.epoch || it.isUnreadable {
 		it = r.newItem(tx.readRecord(key), it)
 		r.cache.add(it)
 		r.loadedBytes += it.size
@@ -77,7 +77,8 @@ func (r *round) newItem(stored record, stale *item) *item {
 		it.isHidden = !stored.Deleted && !stored.Version.IsZero()
 		return it
 	}
-	if stale != nil && stale.ContentType == stored.ContentType && bytes.Equal(stale.Bytes, stored.Value) {
+	it.isUnreadable = r.unreadable[it.key]
+	if stale != nil && !stale.isUnreadable && stale.ContentType == stored.ContentType && bytes.Equal(stale.Bytes, stored.Value) {
 		it.Value = stale.Value
 	} else if r.base.entries[it.key] != nil {
 		it.Bytes = bytes.Clone(stored.Value) // it would keep the whole head in memory
@@ -115,6 +116,9 @@ func (tx *Tx) readRecord(key string) record {
 	}
 	began := time.Now()
 	differing, err := r.cfg.Coordinator.Confirm(r.attempt.ctx, []replication.KeyVersion{known})
+	if isDamage(err) {
+		err = r.noteUnreadable(key)
+	}
 	tx.confirmTime += time.Since(began)
 	if err != nil {
 		tx.Abort(roundFailure{err})
@@ -138,8 +142,17 @@ func (r *round) confirm() (isCurrent bool, _ error) {
 	if len(r.unconfirmed) == 0 {
 		return true, nil
 	}
-	differing, err := r.cfg.Coordinator.Confirm(r.attempt.ctx, r.unconfirmed)
+	unconfirmed := r.unconfirmed
 	r.unconfirmed = nil
+	differing, err := r.cfg.Coordinator.Confirm(r.attempt.ctx, unconfirmed)
+	if isDamage(err) { // the next pass confirms each key separately, to find the corrupt ones
+		for _, known := range unconfirmed {
+			delete(r.records, known.Key)
+			r.cache.remove(known.Key)
+		}
+		r.stalePasses = maxStalePasses
+		return false, nil
+	}
 	for _, stored := range differing {
 		r.noteRecord(stored)
 		r.cache.remove(stored.Key)

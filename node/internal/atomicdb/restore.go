@@ -30,6 +30,9 @@ type restoreProgress struct {
 // until Finish, however the restore ends. A later restore takes over and makes this one fail. A Restore is not
 // safe for concurrent use.
 type Restore struct {
+	// Deleted is the number of keys that the database had before.
+	Deleted int64
+
 	databases *Databases
 	number    int
 	progress  restoreProgress
@@ -39,19 +42,19 @@ type Restore struct {
 // recent copy of its head on this node. It does not block.
 func (d *Databases) IsRestoring(number int) bool { return d.mode(number).isRestoring.Load() }
 
-// CheckRestore returns the error that the state of a database would cause in a restore, without changing
-// anything. isNew reports whether the database has to be created first.
-func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) (isNew bool, _ error) {
+// CheckRestore returns the current state of a database, or the error that this state would cause in a
+// restore. It changes nothing. The state is Ordinary if the database has to be created first.
+func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) (Info, error) {
 	ctx, err := replication.NextStep(ctx)
 	if err != nil {
-		return false, err
+		return Info{}, err
 	}
-	h, err := d.readHead(ctx, number)
+	h, err := d.readHeadOrDamage(ctx, number)
 	if err != nil {
-		return false, err
+		return Info{}, err
 	}
 	if h.State != Ordinary && h.State != Creating && h.State != Cancelled {
-		return false, h.checkReplace(number, replace)
+		return Info{Number: number, State: h.State, Keys: h.Keys}, h.checkReplace(number, replace)
 	}
 	err = d.checkEmpty(ctx, number, replication.LevelQuorum)
 	if errors.Is(err, errkind.ErrDatabaseState) {
@@ -60,21 +63,24 @@ func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) 
 				"Empty it with FLUSHDB, or restore other databases one by one.", number)
 	}
 	if err != nil {
-		return false, err
+		return Info{}, err
 	}
-	return true, d.cfg.CheckMembers()
+	return Info{Number: number}, d.cfg.CheckMembers()
 }
 
 func (h *head) checkReplace(number int, replace bool) error {
 	switch {
 	case h.State == Restoring: // it has only the remains of another restore
+	case h.State == Unreadable && !replace:
+		return errUnreadableHead(number)
+	case h.State == Unreadable:
 	case h.State != Ready:
 		return errkind.Errorf(errkind.ErrDatabaseState,
 			"Database %d is being created or dropped. Repeat the restore when that has finished.", number)
 	case (h.Keys > 0 || len(h.holds) > 0) && !replace:
 		return errkind.Errorf(errkind.ErrDatabaseState,
-			"Atomic database %d is not empty, and a restore would delete all its current keys. "+
-				"Confirm that with ?replace=1, or restore other databases one by one.", number)
+			"Atomic database %d is not empty, and a restore would delete all its current keys (%d). "+
+				"Confirm that with ?replace=1, or restore other databases one by one.", number, h.Keys)
 	}
 	return nil
 }
@@ -82,11 +88,17 @@ func (h *head) checkReplace(number int, replace bool) error {
 // BeginRestore empties an atomic database and closes it to clients. Unless replace is set, it fails with
 // errkind.ErrDatabaseState if the database has keys.
 func (d *Databases) BeginRestore(ctx context.Context, number int, replace bool) (*Restore, error) {
+	if replace {
+		if _, err := d.ensureHead(ctx, number); err != nil {
+			return nil, err
+		}
+	}
 	r := &Restore{databases: d, number: number, progress: restoreProgress{ID: 1 + rand.Uint64N(math.MaxUint64)}}
 	return r, r.step(ctx, func(tx *Tx) error {
 		if err := tx.round.next.checkReplace(number, replace); err != nil {
 			return err
 		}
+		r.Deleted = tx.Len()
 		tx.Flush()
 		tx.control().State = Restoring
 		tx.control().Pins = nil
@@ -107,8 +119,22 @@ func (r *Restore) Write(ctx context.Context, records []record) error {
 }
 
 // Finish opens the database with the settings in saved, or with its current ones if saved is nil. The held
-// elements return to their keys, because the backup does not show whether they were delivered.
-func (r *Restore) Finish(ctx context.Context, saved *backup.AtomicDatabase) error {
+// elements return to their keys, because the backup does not show whether they were delivered. Afterwards
+// the database is suspect if and only if isSuspect is set.
+func (r *Restore) Finish(ctx context.Context, saved *backup.AtomicDatabase, isSuspect bool) error {
+	if isSuspect {
+		if err := r.databases.MarkSuspect(ctx, r.number); err != nil {
+			return err
+		}
+	}
+	if err := r.open(ctx, saved); err != nil || isSuspect {
+		return err
+	}
+	_, err := r.databases.clearSuspect(ctx, r.number)
+	return err
+}
+
+func (r *Restore) open(ctx context.Context, saved *backup.AtomicDatabase) error {
 	return r.step(ctx, func(tx *Tx) error {
 		h := tx.round.next
 		h.State = Ready

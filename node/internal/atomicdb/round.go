@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 )
@@ -40,6 +41,8 @@ type round struct {
 	// records holds the records that were read, and unconfirmed those that come from this node alone.
 	records     map[string]record
 	unconfirmed []replication.KeyVersion
+	// unreadable holds the keys whose records have only their metadata.
+	unreadable  map[string]bool
 	stalePasses int
 	loadedBytes int64
 	// newest is the highest wall time among those records, and hasSeenNewer is set if a write-back is newer
@@ -158,6 +161,7 @@ func (r *round) runPass() error {
 	r.settles = r.isHeadFull
 	r.isStalled = r.expirePins()
 	r.allowances.beginPass(r.began, r.base.Settings)
+	r.restampBlocked()
 	r.removeReleased()
 	if r.hasReadyKeys || r.base != r.committed {
 		r.ready = r.changedKeys(r.base)
@@ -213,7 +217,7 @@ func (r *round) runTransaction(t *Transaction) error {
 	t.Stamp = 0
 	t.Err = r.rejected[t]
 	if t.Err == nil && r.next.State != Ready && !t.isInternal {
-		t.Err = r.errNotReady(r.next.State)
+		t.Err = errNotReady(r.number, r.next.State)
 	}
 	if t.Err != nil {
 		return nil
@@ -265,6 +269,9 @@ func (tx *Tx) Catch(f func() error) (err error) {
 			err = value.err
 		default:
 			err = &replication.PanicError{Value: value, Stack: debug.Stack()}
+			if cause, ok := value.(error); ok && errors.Is(cause, collection.ErrInconsistent) {
+				err = errBrokenCollection(tx.round.number, cause)
+			}
 		}
 	}()
 	return f()
@@ -309,8 +316,8 @@ func (r *round) buildHead() {
 }
 
 // errNotReady returns the error for a client of a database in another state than Ready.
-func (l *lane) errNotReady(s State) error {
+func errNotReady(number int, s State) error {
 	return errkind.Errorf(errkind.ErrDatabaseBusy,
 		"Database %d is being created, restored or dropped (state %q). Nothing was written. "+
-			"Retry, or check it with: snakes db list", l.number, s)
+			"Retry, or check it with: snakes db list", number, s)
 }

@@ -123,8 +123,9 @@ func (d *Databases) getLocal(number int, key string) (result replication.Result,
 
 // record returns the value of key as a record. Its version has a placeholder for the dot, and is equal to that
 // of the write-back according to version.Version.IsSameWrite.
-func (tx *Tx) record(key string) record {
-	v := tx.Get(key)
+func (tx *Tx) record(key string) record { return tx.recordOf(key, tx.Get(key)) }
+
+func (tx *Tx) recordOf(key string, v *Value) record {
 	r := record{Key: key, Deleted: !v.Exists, ContentType: v.ContentType, Value: v.Encode(), Ends: v.Ends}
 	if it := tx.load(key); it.stamp != 0 {
 		r.Version.Timestamp = version.WriteBackAt(it.stamp, it.cause)
@@ -138,7 +139,7 @@ func (tx *Tx) record(key string) record {
 func (d *Databases) writeThrough(ctx context.Context, committed record, l level) (receipt, error) {
 	committed.Version.Dot = version.Dot{}
 	records := []record{committed}
-	result, err := d.cfg.Coordinator.WriteBack(ctx, records, l)
+	result, _, err := d.cfg.Coordinator.WriteBack(ctx, records, l) // the lane handles a newer record
 	result.Version = records[0].Version
 	result.ExpiresAt = committed.Ends
 	return result, err

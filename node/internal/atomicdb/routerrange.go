@@ -27,7 +27,9 @@ func (d *Databases) within(ctx context.Context, prefix string, l level) ([]int, 
 		}
 		numbers = nil
 		for _, info := range all {
-			numbers = append(numbers, info.Number)
+			if info.State != Lost {
+				numbers = append(numbers, info.Number)
+			}
 		}
 	}
 	return slices.DeleteFunc(numbers, func(number int) bool { return !strings.HasPrefix(Prefix(number), prefix) }), nil
@@ -44,6 +46,10 @@ func (d *Databases) settleWithin(ctx context.Context, prefix string, l level) (m
 		}
 		if heads[number] == nil && err == nil {
 			heads[number], err = d.settle(ctx, number)
+			if d.isLostHead(err) && number != NumberOf(prefix) { // the other databases remain usable
+				heads[number] = unreadableHead()
+				err = nil
+			}
 		}
 	}
 	return heads, err
@@ -214,13 +220,22 @@ func (r Router) flushAtomic(ctx context.Context, number int, prefix string) (del
 	if len(prefix) > len(Prefix(number)) {
 		return r.flushPart(ctx, number, prefix)
 	}
-	step, err := replication.NextStep(ctx)
-	if err == nil {
-		err = r.Databases.Do(step, number, func(tx *Tx) error {
+	flush := func() error {
+		step, err := replication.NextStep(ctx)
+		if err != nil {
+			return err
+		}
+		return r.Databases.Do(step, number, func(tx *Tx) error {
 			deleted = int(tx.Len())
 			tx.Flush()
 			return nil
 		})
+	}
+	err := flush()
+	if r.Databases.isLostHead(err) {
+		if _, err = r.Databases.ensureHead(ctx, number); err == nil {
+			err = flush()
+		}
 	}
 	if err != nil {
 		return 0, err

@@ -169,7 +169,11 @@ func (d *Databases) update(
 	var current, next record
 	var writes bool
 	t := &Transaction{Run: func(tx *Tx) error {
-		current = tx.record(key)
+		if kind == replacing {
+			current = tx.recordOf(key, tx.GetToReplace(key))
+		} else {
+			current = tx.record(key)
+		}
 		next, writes = c(current)
 		if !writes {
 			return nil

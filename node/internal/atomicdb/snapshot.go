@@ -39,6 +39,7 @@ type Snapshot struct {
 	// heads has the selected databases, and entries their live entries in key order.
 	heads   map[int]*head
 	entries []record
+	suspect map[int]bool
 	isLocal bool
 }
 
@@ -53,11 +54,11 @@ func (d *Databases) Snapshot(
 			return nil, err
 		}
 		id := rand.Uint64()
-		begin := d.readHead
-		end := d.readHead
+		begin := d.readHeadOrDamage
+		end := d.readHeadOrDamage
 		if attempt > 0 {
-			begin = func(ctx context.Context, number int) (*head, error) { return d.pin(ctx, number, id) }
-			end = func(ctx context.Context, number int) (*head, error) { return d.unpin(ctx, number, id) }
+			begin = d.unlessUnreadable(func(ctx context.Context, n int) (*head, error) { return d.pin(ctx, n, id) })
+			end = d.unlessUnreadable(func(ctx context.Context, n int) (*head, error) { return d.unpin(ctx, n, id) })
 		}
 		before, beginErr := forEachHead(ctx, numbers, begin)
 		records, err := start()
@@ -72,11 +73,25 @@ func (d *Databases) Snapshot(
 				before.State == after.State && after.State != Ready
 		}
 		if failure == nil && slices.Equal(numbers, now) && maps.EqualFunc(before, after, isIntact) {
-			return newSnapshot(records, scope, after), nil
+			return d.newSnapshot(records, scope, after), nil
 		}
 		records.Close()
 	}
 	return nil, cmp.Or(asRead(failure), error(errNoSnapshot))
+}
+
+// headFunc returns the head of a database.
+type headFunc = func(ctx context.Context, number int) (*head, error)
+
+// unlessUnreadable makes change return a head in the state Unreadable instead of failing because of one.
+func (d *Databases) unlessUnreadable(change headFunc) headFunc {
+	return func(ctx context.Context, number int) (*head, error) {
+		h, err := change(ctx, number)
+		if d.isLostHead(err) {
+			return unreadableHead(), nil
+		}
+		return h, err
+	}
 }
 
 // LocalSnapshot is like Snapshot for the records of this node alone. If the node has missed writes, the result
@@ -89,12 +104,16 @@ func (d *Databases) LocalSnapshot(scope backup.Scope, records *replication.Backu
 		if stored, err = records.Get(HeadKey(numbers[i])); err == nil {
 			heads[numbers[i]], err = decodeHead(stored, nil)
 		}
+		if isDamage(err) {
+			heads[numbers[i]] = unreadableHead()
+			err = nil
+		}
 	}
 	if err != nil {
 		records.Close()
 		return nil, err
 	}
-	s := newSnapshot(records, scope, heads)
+	s := d.newSnapshot(records, scope, heads)
 	s.isLocal = true
 	return s, nil
 }
@@ -125,9 +144,7 @@ func Selects(scope backup.Scope, number int) (bool, error) {
 }
 
 // forEachHead calls read concurrently for all databases, as one step of a request.
-func forEachHead(
-	ctx context.Context, numbers []int, read func(context.Context, int) (*head, error),
-) (map[int]*head, error) {
+func forEachHead(ctx context.Context, numbers []int, read headFunc) (map[int]*head, error) {
 	ctx, err := replication.NextStep(ctx)
 	if err != nil {
 		return nil, err
@@ -148,11 +165,12 @@ func forEachHead(
 	return heads, err
 }
 
-func newSnapshot(records *replication.Backup, scope backup.Scope, heads map[int]*head) *Snapshot {
+func (d *Databases) newSnapshot(records *replication.Backup, scope backup.Scope, heads map[int]*head) *Snapshot {
 	// In the other states, a database has at most ordinary keys.
-	maps.DeleteFunc(heads, func(_ int, h *head) bool { return h.State != Ready && h.State != Restoring })
-	s := &Snapshot{Backup: records, heads: heads}
-	for _, h := range heads {
+	maps.DeleteFunc(heads, func(_ int, h *head) bool { return !h.hasContent() && h.State != Restoring })
+	s := &Snapshot{Backup: records, heads: heads, suspect: make(map[int]bool)}
+	for number, h := range heads {
+		s.suspect[number] = h.State == Unreadable || d.IsSuspect(number)
 		for key, e := range h.entries {
 			if r := e.record(key); h.State == Ready && h.isVisible(r.Meta()) {
 				r.Version.Dot = version.Dot{Origin: 1, Counter: 1} // a restore does not use the version
@@ -172,19 +190,24 @@ func newSnapshot(records *replication.Backup, scope backup.Scope, heads map[int]
 	return s
 }
 
+// hasContent reports whether a snapshot has the records of the database. Without a head, they are all that is
+// left of it.
+func (h *head) hasContent() bool { return h.State == Ready || h.State == Unreadable }
+
 // includes reports whether a stored record belongs to the snapshot.
 func (s *Snapshot) includes(e replication.Entry) bool {
 	if h := s.heads[backup.OwnerOf(e.Key)]; h != nil {
-		return h.State == Ready && h.isVisible(e.Meta) && h.entries[e.Key] == nil
+		return h.hasContent() && h.isVisible(e.Meta) && h.entries[e.Key] == nil
 	}
-	return !e.Version.IsWriteBack() && !strings.HasPrefix(e.Key, replication.HeadPrefix)
+	return !e.Version.IsWriteBack() && !replication.IsHeadKey(e.Key) && !strings.HasPrefix(e.Key, suspectPrefix)
 }
 
 // Databases describes the atomic databases in ascending order. toWall converts expiry times.
 func (s *Snapshot) Databases(toWall func(ends int64) int64) (all []backup.AtomicDatabase) {
 	for _, number := range slices.Sorted(maps.Keys(s.heads)) {
 		h := s.heads[number]
-		database := backup.AtomicDatabase{Number: number, Redeliver: h.Redeliver, Omitted: h.State != Ready}
+		database := backup.AtomicDatabase{Number: number, Redeliver: h.Redeliver, Omitted: !h.hasContent()}
+		database.Suspect = s.suspect[number] && h.hasContent()
 		for _, held := range h.holds {
 			database.Holds = append(database.Holds,
 				backup.Hold{ID: uint64(held.id), Key: held.key, Ends: toWall(held.ends), Elements: held.elements})
@@ -205,22 +228,28 @@ func (s *Snapshot) CountKeys() (uint64, error) {
 	return count, err
 }
 
-// Records is like replication.Backup.Records. It yields no heads, and no tombstones of atomic databases.
+// Records is like replication.Backup.Records. It yields no tombstones of atomic databases, and heads only as
+// unreadable records.
 func (s *Snapshot) Records(ctx context.Context) iter.Seq2[record, error] {
 	return func(yield func(record, error) bool) {
+		for _, number := range slices.Sorted(maps.Keys(s.heads)) {
+			if s.heads[number].State == Unreadable && !yield(record{Key: HeadKey(number)}, errBadHead) {
+				return
+			}
+		}
 		entries := s.entries
 		for stored, err := range s.Backup.Records(ctx) {
-			// A corrupt record is replaced by the current one of another member.
-			if h := s.heads[backup.OwnerOf(stored.Key)]; h != nil && stored.Version.Wall > h.stamp && !s.isLocal {
+			if s.isReplacement(stored) {
 				err = fmt.Errorf("%w: key %s was unreadable and has changed since the backup started",
 					replication.ErrDamaged, stored.Key)
+				stored = record{Key: stored.Key}
 			}
 			for ; len(entries) > 0 && entries[0].Key < stored.Key; entries = entries[1:] {
 				if !yield(entries[0], nil) {
 					return
 				}
 			}
-			if !yield(stored, err) || err != nil {
+			if !yield(stored, err) || stored.Key == "" {
 				return
 			}
 		}
@@ -230,4 +259,12 @@ func (s *Snapshot) Records(ctx context.Context) iter.Seq2[record, error] {
 			}
 		}
 	}
+}
+
+// isReplacement reports whether a record is newer than the snapshot, because another member's current record
+// has replaced a corrupt one. After a loss of heads, any record can be newer than its head.
+func (s *Snapshot) isReplacement(stored record) bool {
+	number := backup.OwnerOf(stored.Key)
+	h := s.heads[number]
+	return h != nil && stored.Version.Wall > h.stamp && !s.isLocal && !s.suspect[number]
 }

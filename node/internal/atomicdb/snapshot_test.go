@@ -46,12 +46,16 @@ type backupNode struct {
 	// If hidesCommit is set, the next commit succeeds but reports an unknown outcome.
 	hidesCommit atomic.Bool
 	// If isBehind is set, Confirm is slow and reports every record as stale.
-	isBehind atomic.Bool
-	isFull   atomic.Bool
+	isBehind        atomic.Bool
+	isFull          atomic.Bool
+	failsWriteBacks atomic.Bool
+	// commitTime is how long each commit takes, on the fake clock.
+	commitTime atomic.Int64
 }
 
 func (n *backupNode) UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error) {
 	result, err := n.Node.UpdateUnbatched(ctx, key, l, c)
+	time.Sleep(time.Duration(n.commitTime.Load()))
 	if err == nil && n.hidesCommit.Swap(false) {
 		err = &replication.QuorumError{Need: 1, Written: replication.WrittenUnknown}
 	}
@@ -68,7 +72,7 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 		n.must(err)
 		node.Replica.Time.SetAgreed()
 		n.d = New(Config{
-			Coordinator: n, Replica: node.Replica, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
+			Coordinator: n, Replica: node.Replica, State: soleMember{}, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
 			CheckMembers:     func() error { return nil },
 			HasNotifications: func(string) bool { return false },
 			Redeliver: func(tx *Tx, key string, elements []byte, _ int64) error {
@@ -225,13 +229,13 @@ func TestRestoreReplacesADatabaseAndExposesNothingPartial(t *testing.T) {
 
 		second, err := n.d.BeginRestore(ctx, 9, false)
 		n.must(err)
-		if err := first.Finish(ctx, nil); !errors.Is(err, errkind.ErrDatabaseState) {
+		if err := first.Finish(ctx, nil, false); !errors.Is(err, errkind.ErrDatabaseState) {
 			t.Errorf("a superseded restore: got %v", err)
 		}
 		time.Sleep(time.Minute)
 		n.hidesCommit.Store(true)
 		n.must(second.Write(ctx, records))
-		n.must(second.Finish(ctx, &databases[0]))
+		n.must(second.Finish(ctx, &databases[0], false))
 		time.Sleep(time.Minute)
 		n.wantSnapshot("a=old b=old queue=job queue2=jjjjjjjjjj", nil)
 		if info, err := n.d.Info(ctx, 9); err != nil || info.Keys != 4 || !info.Redeliver || info.State != Ready {

@@ -1,56 +1,45 @@
 package atomicdb
 
-import (
-	"sync/atomic"
-	"time"
+import "github.com/protocol7/snakes/replication/version"
 
-	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
-)
-
-// These are the times that a node has to find out that only its own wall clock is fast. That takes longer
-// after the clock was set, because the measurements of the peers' clocks must be confirmed again.
-const (
-	startProbation = 3 * time.Second
-	stepProbation  = time.Minute
-)
-
-// wallOffset is how far the wall clocks of most members are ahead of the cluster time.
-type wallOffset struct {
-	trusted atomic.Int64 // in nanoseconds
-	// risesAt is when a higher offset becomes trusted, or zero before the first update. Only update uses it.
-	risesAt time.Time
-}
-
-// update follows the offset, but a step forward only after a probation.
-func (o *wallOffset) update(r *replication.Replica) {
-	now, isKnown := r.ClusterTime()
-	if !isKnown {
-		return
-	}
-	if o.risesAt.IsZero() {
-		o.risesAt = time.Now().Add(startProbation)
-	}
-	offset := (r.Time.ToWall(now.UnixMilli()) - now.UnixMilli()) * int64(time.Millisecond)
-	if offset <= o.trusted.Load()+int64(version.MaxAhead) || time.Now().After(o.risesAt) {
-		o.trusted.Store(offset)
-		o.risesAt = time.Now().Add(stepProbation)
-	}
-}
+// This file keeps the stamps of a database above the versions of its records (A9). Otherwise a write-back
+// would lose against a record of the past, such as a tombstone that a node with a fast clock has written
+// before the database was created.
 
 // firstStamp returns the stamp from which a round on base counts.
-//
-// Stamps never decrease, and no node collects a tombstone from the future. One commit with a fast clock would
-// thus block all later tombstones of the database, so the time of the other members limits the stamp. A
-// creation is exempt, because its stamp must exceed the versions of this node's ordinary writes.
 func (d *Databases) firstStamp(base *head) int64 {
-	clock := d.cfg.Replica.Clock.Next().Wall
-	if base.State == Ordinary || base.State == Creating {
-		return max(base.stamp, clock)
+	return max(base.stamp, d.cfg.Replica.BoundedTimestamp().Wall)
+}
+
+// highestLocalWall returns the highest wall time among this node's values and tombstones in a database.
+func (d *Databases) highestLocalWall(number int) (wall int64) {
+	for _, prefix := range Prefixes(number) {
+		for _, meta := range d.localRecords(prefix) {
+			wall = max(wall, meta.Version.Wall)
+		}
 	}
-	now, isKnown := d.cfg.Replica.ClusterTime()
-	if !isKnown {
-		return base.stamp
+	return wall
+}
+
+// isBelow reports whether the write-back of e loses against a record with the given timestamp.
+func (e *entry) isBelow(t version.Timestamp) bool {
+	return version.WriteBackAt(e.stamp, e.cause).Compare(t) < 0
+}
+
+// restampBlocked writes the entries whose write-backs have lost once more, with a stamp above the winners.
+func (r *round) restampBlocked() {
+	var tx *Tx
+	for key, winner := range r.writeBacks.blockedIn(r.base) {
+		if tx == nil {
+			tx = r.begin(&Transaction{isInternal: true})
+		}
+		it := tx.load(key)
+		cause := it.cause
+		tx.write(it, it.Value)
+		it.cause = cause
+		r.newest = max(r.newest, winner.Wall)
 	}
-	return max(base.stamp, min(clock, now.Add(version.MaxAhead).UnixNano()+d.wallOffset.trusted.Load()))
+	if tx != nil {
+		tx.finish()
+	}
 }

@@ -2,8 +2,20 @@ package atomicdb
 
 import (
 	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/protocol7/snakes/replication"
+)
+
+// Clients can drop trees in every round, so their sweep must remove more pages per turn than a round can write.
+// Its steps therefore go to the front of the queue, and grow with the number of trees.
+const (
+	// sweptInParallel is the number of trees that are listed concurrently. A step has up to sweepBatch pages of each.
+	sweptInParallel = 16
+	// maxSweptTrees limits the trees of one sweep.
+	maxSweptTrees = 4000
 )
 
 // sweep deletes the records that have become unreachable, in batches. It ends early after another flush,
@@ -12,10 +24,9 @@ type sweep struct {
 	databases *Databases
 	number    int
 	floor     int64
-	// prefixes are those that are still to be listed, the first of them from after.
-	prefixes []string
-	after    string
-	// markers are the garbage markers of the prefixes. Without any, the sweep deletes flushed records.
+	// remaining has the ranges of keys that are still to be listed.
+	remaining []replication.Span
+	// markers are the garbage markers of the trees. Without any, the sweep deletes flushed records.
 	markers []string
 }
 
@@ -25,7 +36,15 @@ func (d *Databases) sweepFlushed(ctx context.Context, number int) (*sweep, error
 	if err != nil || h.Swept == h.Floor {
 		return nil, err
 	}
-	return &sweep{databases: d, number: number, floor: h.Floor, prefixes: Prefixes(number)}, nil
+	s := &sweep{databases: d, number: number, floor: h.Floor}
+	for _, prefix := range Prefixes(number) {
+		s.add(prefix)
+	}
+	return s, nil
+}
+
+func (s *sweep) add(prefix string) {
+	s.remaining = append(s.remaining, replication.Span{Prefix: prefix, Limit: sweepBatch})
 }
 
 // sweepTrees returns the sweep of the trees with the given garbage markers, or nil if none of them exists.
@@ -35,12 +54,15 @@ func (d *Databases) sweepTrees(ctx context.Context, number int, markers []string
 	}
 	var s *sweep
 	// The listings find only the pages that have been written back.
-	err := d.do(ctx, number, &Transaction{ReadOnly: true, settles: true, Run: func(tx *Tx) error {
+	err := d.do(ctx, number, &Transaction{ReadOnly: true, isUrgent: true, settles: true, Run: func(tx *Tx) error {
 		s = &sweep{databases: d, number: number, floor: tx.round.next.Floor}
 		for _, key := range markers {
-			if marker := tx.Get(key); marker.Exists {
+			marker := tx.GetToReplace(key)
+			if marker.Exists {
 				s.markers = append(s.markers, key)
-				s.prefixes = append(s.prefixes, string(marker.Bytes))
+			}
+			if len(marker.Bytes) > 0 { // the pages of a corrupt marker are left to Databases.Check
+				s.add(string(marker.Bytes))
 			}
 		}
 		return nil
@@ -54,11 +76,16 @@ func (d *Databases) sweepTrees(ctx context.Context, number int, markers []string
 // step deletes one batch. After an error it can be called again.
 func (s *sweep) step(ctx context.Context) (isDone bool, _ error) {
 	rest := *s
-	keys, err := rest.list(ctx)
+	list := rest.listTrees
+	if s.markers == nil {
+		list = rest.listFlushed
+	}
+	keys, err := list(ctx)
 	if err != nil {
 		return false, err
 	}
-	err = s.databases.administer(ctx, s.number, func(tx *Tx) error {
+	t := &Transaction{isInternal: true, isUrgent: s.markers != nil, hasWaited: true}
+	t.Run = func(tx *Tx) error {
 		h := tx.round.next
 		isDone = h.Floor != s.floor || s.markers == nil && h.Swept == h.Floor
 		if isDone {
@@ -69,13 +96,13 @@ func (s *sweep) step(ctx context.Context) (isDone bool, _ error) {
 				tx.overwrite(key, Value{})
 			}
 		}
-		isDone = len(rest.prefixes) == 0
+		isDone = len(rest.remaining) == 0
 		if isDone {
 			s.finish(tx)
 		}
 		return nil
-	})
-	if err != nil {
+	}
+	if err := s.databases.do(ctx, s.number, t); err != nil {
 		return false, err
 	}
 	*s = rest
@@ -91,29 +118,63 @@ func (s *sweep) finish(tx *Tx) {
 	}
 }
 
-// list returns the keys of the next batch, and advances past them.
-func (s *sweep) list(ctx context.Context) (keys []string, _ error) {
+// listTrees returns the pages of the next batch, and advances past them.
+func (s *sweep) listTrees(ctx context.Context) (keys []string, _ error) {
+	for len(s.remaining) > 0 && len(keys) < sweptInParallel*sweepBatch/2 {
+		spans := s.remaining[:min(len(s.remaining), sweptInParallel)]
+		pages := make([]replication.Listing, len(spans))
+		var listings errgroup.Group
+		for i, span := range spans {
+			listings.Go(func() (err error) {
+				pages[i], err = s.databases.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
+				return err
+			})
+		}
+		if err := listings.Wait(); err != nil {
+			return nil, err
+		}
+		var unfinished []replication.Span
+		for i, span := range spans {
+			for _, e := range pages[i].Keys {
+				keys = append(keys, e.Key)
+			}
+			if span.After = pages[i].Next; span.After != "" {
+				unfinished = append(unfinished, span)
+			}
+		}
+		s.remaining = slices.Concat(unfinished, s.remaining[len(spans):])
+		if len(unfinished) > 0 { // a large tree takes several steps, so that clients get their turns
+			break
+		}
+	}
+	return keys, nil
+}
+
+// listFlushed returns the flushed records of the next batch, and advances past them.
+func (s *sweep) listFlushed(ctx context.Context) (keys []string, _ error) {
+	s.remaining = slices.Clone(s.remaining)
 	size := int64(0)
-	for listed := 0; len(s.prefixes) > 0 && listed < sweepBatch; {
-		span := replication.Span{Prefix: s.prefixes[0], After: s.after, Limit: sweepBatch - listed}
-		page, err := s.databases.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
+	for listed := 0; len(s.remaining) > 0 && listed < sweepBatch; {
+		span := &s.remaining[0]
+		span.Limit = sweepBatch - listed
+		page, err := s.databases.cfg.Coordinator.ListStored(ctx, *span, replication.LevelQuorum)
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range page.Keys {
-			if s.markers != nil || !e.Version.IsWriteBack() || e.Version.Wall <= s.floor {
+			if !e.Version.IsWriteBack() || e.Version.Wall <= s.floor {
 				keys = append(keys, e.Key)
 				size += e.Size
 			}
-			if size > largeRound {
-				s.after = e.Key
+			if size > largeRound { // the step reads these records
+				span.After = e.Key
 				return keys, nil
 			}
 		}
 		listed += max(1, len(page.Keys))
-		s.after = page.Next
+		span.After = page.Next
 		if page.Next == "" {
-			s.prefixes = s.prefixes[1:]
+			s.remaining = s.remaining[1:]
 		}
 	}
 	return keys, nil

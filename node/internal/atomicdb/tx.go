@@ -71,10 +71,23 @@ func (r *round) begin(t *Transaction) *Tx {
 // Get returns the value of a key. The caller may set Decoded. If it modifies the decoded value, it must call
 // Put.
 func (tx *Tx) Get(key string) *Value {
+	it := tx.get(key)
+	if it.isUnreadable {
+		tx.Abort(errUnreadableKey(key))
+	}
+	return &it.Value
+}
+
+// GetToReplace is Get for a caller that replaces or deletes the key whatever its content is. If the record is
+// corrupt, the result is an empty value.
+func (tx *Tx) GetToReplace(key string) *Value { return &tx.get(key).Value }
+
+// get returns the item of a key, which it deletes if it has expired.
+func (tx *Tx) get(key string) *item {
 	tx.authorize(Policy.CheckRead, key)
 	it := tx.load(key)
 	if it.Ends == 0 {
-		return &it.Value
+		return it
 	}
 	tx.requireTime()
 	switch {
@@ -86,7 +99,7 @@ func (tx *Tx) Get(key string) *Value {
 		// The clocks of other members may not have reached the expiry time.
 		tx.Abort(postponement(max(time.Millisecond, tx.now.ExpiryWait(it.Ends))))
 	}
-	return &it.Value
+	return it
 }
 
 func (tx *Tx) requireTime() {
@@ -109,7 +122,7 @@ func (tx *Tx) Put(key string, v Value) {
 
 // Delete deletes a key together with its holds, and reports whether it existed.
 func (tx *Tx) Delete(key string) (existed bool) {
-	existed = tx.Get(key).Exists
+	existed = tx.GetToReplace(key).Exists
 	tx.Put(key, Value{})
 	tx.DropHolds(key)
 	return existed
@@ -164,6 +177,7 @@ func (tx *Tx) write(it *item, v Value) {
 	it.size = size
 	it.cause = version.ByClient
 	it.isHidden = false
+	it.isUnreadable = false
 	if tx.writeBytes > r.maxWrite && !tx.transaction.isInternal {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
 			"A command, transaction or script may write at most %d bytes. Nothing was written. "+

@@ -2,10 +2,14 @@ package atomicdb
 
 import (
 	"context"
+	"iter"
 	"maps"
+	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 const (
@@ -18,68 +22,118 @@ const (
 	// orphanAge is the number of commits after which any node writes an entry back. Until then, that is left
 	// to its writer.
 	orphanAge = 64
+	// failureTime is how long write-backs must fail before the status reports that.
+	failureTime = 10 * time.Second
 )
 
-// writeBacks is the state of a lane's write-backs, of which one is in flight at a time.
+var errBlocked = errkind.Errorf(errkind.ErrDatabaseBusy,
+	"The atomic database is replacing records that were written with a wrong clock. Retry the request.")
+
+// blockers maps keys to the timestamps of records that their write-backs have lost against, although the
+// database has no later write of those keys.
+type blockers map[string]version.Timestamp
+
+// writeBacks copies the entries of committed heads to their records. One write-back is in flight at a time.
+// Only the goroutine of the lane may call its methods, except for isFailing.
 type writeBacks struct {
+	origin uint64
+	// store makes one write-back, and wake is called when its result is available.
+	store func(context.Context, []record) (blockers, error)
+	wake  func()
+
+	// head is the last committed head, and confirmedAt is a context whose deadline counts from a time at which
+	// it was current.
+	head        *head
+	confirmedAt context.Context
 	// stored maps the keys of entries to the stamps that a majority has.
-	stored map[string]int64
-	// due is when all entries are written back, or zero. isNewHead is set until the size of the committed head
-	// has been checked.
+	stored  map[string]int64
+	blocked blockers
+	// due is when all entries are written back, or zero. isNewHead is set until the size of head has been
+	// checked.
 	due       time.Time
 	isNewHead bool
 
-	// These fields describe the write-back in flight. result is nil if there is none.
+	inFlight *flight                  // or nil
+	failures atomic.Pointer[failures] // nil after a success
+}
+
+// flight is a write-back in flight.
+type flight struct {
 	records []record
 	bytes   int64
-	result  chan error
+	done    chan struct{} // closed once the fields below are set
+	blocked blockers
+	err     error
+}
+
+// failures describes consecutive failed write-backs.
+type failures struct{ first, last time.Time }
+
+func newWriteBacks(origin uint64, store func(context.Context, []record) (blockers, error), wake func()) *writeBacks {
+	return &writeBacks{
+		origin:  origin,
+		store:   store,
+		wake:    wake,
+		head:    new(head),
+		stored:  make(map[string]int64),
+		blocked: make(blockers),
+	}
 }
 
 func (w *writeBacks) isStored(key string, e *entry) bool { return w.stored[key] == e.stamp }
 
+// blockedIn yields the entries of h that need a higher stamp, with the timestamp to exceed.
+func (w *writeBacks) blockedIn(h *head) iter.Seq2[string, version.Timestamp] {
+	return func(yield func(string, version.Timestamp) bool) {
+		for key, winner := range w.blocked {
+			if e := h.entries[key]; e != nil && e.isBelow(winner) && !yield(key, winner) {
+				return
+			}
+		}
+	}
+}
+
 // noteHead is called with each head that is known to be committed.
-func (w *writeBacks) noteHead(h *head) {
+func (w *writeBacks) noteHead(h *head, confirmedAt context.Context) {
+	w.head = h
+	w.confirmedAt = confirmedAt
 	maps.DeleteFunc(w.stored, func(key string, stamp int64) bool {
 		return h.entries[key] == nil || h.entries[key].stamp != stamp
 	})
+	clear(w.blocked) // the round has given those entries a higher stamp
 	w.isNewHead = len(h.entries) > len(w.stored)
 	if w.isNewHead && w.due.IsZero() {
 		w.due = time.Now().Add(writeBackDelay)
 	}
 }
 
-// continueWriteBack collects the result of a write-back and starts the next one, without waiting. It returns
-// when to call it again, or 0 if that can wait for the next signal.
-func (l *lane) continueWriteBack() (after time.Duration) {
-	w := &l.writeBacks
-	if len(w.result) > 0 {
-		l.awaitWriteBack()
+// poll collects the result of a write-back and starts the next one, without waiting. It returns when to call
+// it again, or 0 if that can wait for the next call of wake.
+func (w *writeBacks) poll() (after time.Duration) {
+	if w.inFlight != nil && isClosed(w.inFlight.done) {
+		w.await()
 	}
-	if w.result != nil || w.due.IsZero() {
+	if w.inFlight != nil || w.due.IsZero() {
 		return 0
 	}
-	isOwn := func(e *entry) bool {
-		return e.writer == l.cfg.Replica.Origin() || l.committed.sequence-e.sequence >= orphanAge
-	}
+	isOwn := func(e *entry) bool { return e.writer == w.origin || w.head.sequence-e.sequence >= orphanAge }
 	after = time.Until(w.due)
 	switch {
 	case after <= 0:
 		w.due = time.Time{}
-		l.startWriteBack(l.confirmedAt, 1, isOwn)
+		w.start(1, isOwn)
 	case w.isNewHead:
-		l.startWriteBack(l.confirmedAt, earlyBytes, func(e *entry) bool { return !e.isHot && isOwn(e) })
+		w.start(earlyBytes, func(e *entry) bool { return !e.isHot && isOwn(e) })
 	}
 	w.isNewHead = false
 	return max(0, after)
 }
 
-// startWriteBack starts to write the selected entries of the committed head back, if they have at least
-// minBytes.
-func (l *lane) startWriteBack(ctx context.Context, minBytes int64, selects func(*entry) bool) {
-	w := &l.writeBacks
+// start starts to write the selected entries of the head back, if they have at least minBytes.
+func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
 	var keys []string
 	bytes := int64(0)
-	for key, e := range l.committed.entries {
+	for key, e := range w.head.entries {
 		if selects(e) && !w.isStored(key, e) {
 			keys = append(keys, key)
 			bytes += e.size(key)
@@ -88,51 +142,95 @@ func (l *lane) startWriteBack(ctx context.Context, minBytes int64, selects func(
 	if bytes < minBytes {
 		return
 	}
-	records := make([]record, len(keys))
+	f := &flight{records: make([]record, len(keys)), bytes: bytes, done: make(chan struct{})}
 	for i, key := range keys {
-		records[i] = l.committed.entries[key].record(key)
+		f.records[i] = w.head.entries[key].record(key)
 	}
-	result := make(chan error, 1)
-	w.records = records
-	w.bytes = bytes
-	w.result = result
+	w.inFlight = f
+	ctx := w.confirmedAt
 	go func() { // the lane waits for it
-		_, err := l.cfg.Coordinator.WriteBack(ctx, records, replication.LevelQuorum)
-		result <- err
-		l.signal()
+		f.blocked, f.err = w.store(ctx, f.records)
+		close(f.done)
+		w.wake()
 	}()
 }
 
-// awaitWriteBack waits for the write-back in flight, if any. After an error, the entries stay in the head for
-// a later one.
-func (l *lane) awaitWriteBack() error {
-	w := &l.writeBacks
-	if w.result == nil {
+// await waits for the write-back in flight, if any. After an error, the entries stay in the head for a later
+// one.
+func (w *writeBacks) await() error {
+	f := w.inFlight
+	if f == nil {
 		return nil
 	}
-	err := <-w.result
-	if err == nil {
-		for i := range w.records {
-			w.stored[w.records[i].Key] = w.records[i].Version.Wall
+	<-f.done
+	w.inFlight = nil
+	err := f.err
+	for i := 0; f.err == nil && i < len(f.records); i++ {
+		key := f.records[i].Key
+		if winner, isBlocked := f.blocked[key]; isBlocked {
+			w.blocked[key] = winner
+			err = errBlocked
+		} else {
+			w.stored[key] = f.records[i].Version.Wall
 		}
 	}
-	w.records = nil
-	w.bytes = 0
-	w.result = nil
+	w.noteResult(err)
 	return err
 }
 
-func (l *lane) awaitLargeWriteBack() {
-	if l.writeBacks.bytes >= largeWriteBack {
-		l.awaitWriteBack()
+// awaitLarge waits for the write-back in flight if the next commit would otherwise repeat many bytes.
+func (w *writeBacks) awaitLarge() {
+	if w.inFlight != nil && w.inFlight.bytes >= largeWriteBack {
+		w.await()
 	}
 }
 
-// settle writes all entries of the committed head back.
-func (l *lane) settle() error {
-	l.awaitWriteBack()
-	l.startWriteBack(l.confirmedAt, 1, func(*entry) bool { return true })
-	return l.awaitWriteBack()
+// settle writes all entries of the head back.
+func (w *writeBacks) settle() error {
+	w.await()
+	w.start(1, func(*entry) bool { return true })
+	return w.await()
+}
+
+func (w *writeBacks) noteResult(err error) {
+	if err == nil {
+		w.failures.Store(nil)
+		return
+	}
+	now := time.Now()
+	next := &failures{first: now, last: now}
+	if before := w.failures.Load(); before != nil && now.Sub(before.last) < failureTime {
+		next.first = before.first
+	}
+	w.failures.Store(next)
+}
+
+// isFailing reports whether write-backs keep failing. They are retried while the head has entries, so no
+// recent failure means that another node has stored those.
+func (w *writeBacks) isFailing() bool {
+	f := w.failures.Load()
+	return f != nil && f.last.Sub(f.first) >= failureTime && time.Since(f.last) < failureTime
+}
+
+// storeEntries writes entries of a database back to a majority. A newer record is usually a later write of the
+// database. It is not if the current head still has an entry below it.
+func (d *Databases) storeEntries(ctx context.Context, number int, records []record) (blockers, error) {
+	_, newer, err := d.cfg.Coordinator.WriteBack(ctx, records, replication.LevelQuorum)
+	if err != nil || len(newer) == 0 {
+		return nil, err
+	}
+	current, err := d.readHead(ctx, number)
+	if err != nil {
+		return nil, err
+	}
+	blocked := make(blockers)
+	for _, winner := range newer {
+		t := winner.Version.Timestamp
+		if e := current.entries[winner.Key]; e != nil && e.isBelow(t) && t.Compare(blocked[winner.Key]) > 0 {
+			blocked[winner.Key] = t
+		}
+	}
+	return blocked, nil
 }
 
 // settle returns the current head of a database, once a majority has all its entries as records.

@@ -28,6 +28,10 @@ const (
 	maxRetry = 30 * time.Minute
 )
 
+// ErrUnreadable is the recorded failure of an incomplete backup. It names no keys, because tokens without
+// access to them can read events.
+var ErrUnreadable = errors.New("the backup was saved, but lacks unreadable records; snakes verify names them")
+
 var errStalled = fmt.Errorf("the backup made no progress for %v; check the destination and the disk", stallTimeout)
 
 // Scheduler takes this node's share of the scheduled backups. All fields except Recipients are
@@ -206,6 +210,10 @@ func (s *Scheduler) take(ctx context.Context, onProgress func()) error {
 		Offset:          offset.Seconds(),
 		RetentionFailed: !isPruned,
 	}, "name", saved.File)
+	// An immediate retry would lack the same records, so the backup counts for the schedule.
+	if len(saved.Unreadable) > 0 {
+		s.Tracker.RecordFailure(true, ErrUnreadable, "name", saved.File, "unreadable", len(saved.Unreadable))
+	}
 	return nil
 }
 

@@ -2,7 +2,9 @@ package backups
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -63,9 +65,10 @@ func (s Source) Open(ctx context.Context, header backup.Header) (*atomicdb.Snaps
 	return snapshot, receipt, err
 }
 
-// Write writes a snapshot as a backup.
+// Write writes a snapshot as a backup. It stops at an unreadable record, unless isLenient is set. It then writes
+// an intact file without that record, and returns an error that matches backup.ErrIncomplete.
 func (s Source) Write(
-	ctx context.Context, to io.Writer, header backup.Header, from *atomicdb.Snapshot,
+	ctx context.Context, to io.Writer, header backup.Header, from *atomicdb.Snapshot, isLenient bool,
 ) (backup.Trailer, error) {
 	keys, err := from.CountKeys()
 	if err != nil {
@@ -77,10 +80,14 @@ func (s Source) Write(
 	if err != nil {
 		return backup.Trailer{}, err
 	}
+	var unreadable []string
 	for record, err := range from.Records(ctx) {
 		if err == nil {
 			record.Ends = s.ToWall(record.Ends)
 			err = out.Write(record)
+		} else if isLenient && record.Key != "" {
+			unreadable = append(unreadable, record.Key)
+			err = out.WriteUnreadable(record.Key)
 		}
 		if err != nil {
 			return backup.Trailer{}, err
@@ -90,10 +97,10 @@ func (s Source) Write(
 	if err == nil {
 		err = buffered.Flush()
 	}
-	return trailer, err
+	return trailer, cmp.Or(err, backup.CheckComplete(unreadable))
 }
 
-// WriteAll writes a backup of all keys.
+// WriteAll writes a backup of all keys. Only the file shows whether it is incomplete.
 func (s Source) WriteAll(ctx context.Context, to io.Writer) error {
 	header := s.NewHeader()
 	from, _, err := s.Open(ctx, header)
@@ -101,6 +108,8 @@ func (s Source) WriteAll(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	defer from.Close()
-	_, err = s.Write(ctx, to, header, from)
-	return err
+	if _, err := s.Write(ctx, to, header, from, true); !errors.Is(err, backup.ErrIncomplete) {
+		return err
+	}
+	return nil
 }

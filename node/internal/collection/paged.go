@@ -2,7 +2,6 @@ package collection
 
 import (
 	"bytes"
-	"fmt"
 	"iter"
 	"slices"
 )
@@ -105,7 +104,7 @@ func (p *Paged) Find(name []byte) int {
 func mustFind(t *tree, m Member) int {
 	at, _, found := t.find(m)
 	if !found {
-		panic(fmt.Errorf("the two trees of the sorted set %s do not match", t.name))
+		panic(inconsistent("a member is missing from one tree of the sorted set"))
 	}
 	return at
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -135,7 +136,7 @@ func TestAPageThatRefersToItselfIsDetected(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() {
-		if got := fmt.Sprint(recover()); got != "page 0 of the collection t does not match its parent" {
+		if got := fmt.Sprint(recover()); !strings.HasSuffix(got, "page 0 of the collection t does not match its parent") {
 			t.Errorf("got the panic %q", got)
 		}
 	}()

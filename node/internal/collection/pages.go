@@ -2,7 +2,6 @@ package collection
 
 import (
 	"bytes"
-	"fmt"
 	"strings"
 )
 
@@ -41,6 +40,12 @@ func TreeOf(contentType string, value []byte) string {
 	}
 	name, _, _ := bytes.Cut(value, []byte("\n"))
 	return string(name)
+}
+
+// WithTree returns the value of a root record that refers to another name for its pages.
+func WithTree(root []byte, tree string) []byte {
+	_, rest, _ := bytes.Cut(root, []byte("\n"))
+	return append([]byte(tree+"\n"), rest...)
 }
 
 // defaultPageSize lets a page and the header of its record fit in one disk block of 4 KiB.
@@ -105,7 +110,7 @@ func (p *pager) load(parent *node, i int) *node {
 	c := &parent.children[i]
 	n := p.pages.Load(p.name, c.page, decodePage).(*node)
 	if n.level != parent.level-1 || !n.reconcile(c.count) {
-		panic(fmt.Errorf("page %d of the collection %s does not match its parent", c.page, p.name))
+		panic(inconsistent("page %d of the collection %s does not match its parent", c.page, p.name))
 	}
 	return n
 }

@@ -86,10 +86,8 @@ type Reporter struct {
 	RedisRejections func() []client.RedisRejection
 	// LargeCollections returns the collections that are close to their size limit. It may be nil.
 	LargeCollections func() []client.LargeCollection
-	// AtomicDatabases returns the numbers of the atomic databases. It may be nil.
-	AtomicDatabases func() []int
-	// IsRestoring reports whether a restore has closed one of AtomicDatabases.
-	IsRestoring func(number int) bool
+	// Databases adds the atomic databases and their problems to a view. It may be nil.
+	Databases func(*client.Members)
 	// ClockUnsynchronised reports whether this node stores values with a TTL while its clock is not
 	// synchronised.
 	ClockUnsynchronised func() bool

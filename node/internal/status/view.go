@@ -62,13 +62,8 @@ func (r *Reporter) View() client.Members {
 	if r.Backups != nil {
 		body.Backups = r.Backups()
 	}
-	if r.AtomicDatabases != nil {
-		body.AtomicDatabases = r.AtomicDatabases()
-	}
-	for _, number := range body.AtomicDatabases {
-		if r.IsRestoring(number) {
-			body.RestoringDatabases = append(body.RestoringDatabases, number)
-		}
+	if r.Databases != nil {
+		r.Databases(&body)
 	}
 	if r.LargeCollections != nil {
 		body.LargeCollections = r.LargeCollections()

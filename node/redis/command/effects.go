@@ -26,6 +26,8 @@ const (
 	// leave no member. Both discard the elements that await redelivery.
 	Replaces
 	Clears
+	// Deletes marks commands that delete their keys without using the values.
+	Deletes
 	// ReturnsValue marks writes that also count as keyspace hits or misses.
 	ReturnsValue
 	// ShortReply marks commands on a string that may be large, which reply only with a number. A pipeline can

@@ -247,12 +247,12 @@ var expiryCommands = []Command{
 var keyCommands = []Command{
 	{
 		Name: "del", Arity: -2, Flags: Write, Role: token.Write, KeyArgs: allKeys,
-		Plan:  eachKey(del, joinSum),
+		Plan: eachKey(del, joinSum), Traits: Deletes,
 		Since: "1.0.0", Group: "generic", Summary: "Deletes keys",
 	},
 	{
 		Name: "unlink", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: allKeys,
-		Plan:  eachKey(del, joinSum),
+		Plan: eachKey(del, joinSum), Traits: Deletes,
 		Since: "4.0.0", Group: "generic", Summary: "Alias of DEL",
 	},
 	{

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -185,15 +186,44 @@ func (b *Backup) Close() { b.snapshot.Close() }
 // CountKeys returns the number of values that Records will yield, excluding internal keys. It reads
 // only the index. Writes that were in flight when the backup started can still change the number.
 func (b *Backup) CountKeys() (count uint64, err error) {
-	for e, err := range b.snapshot.Entries() {
+	for e, err := range b.Entries() {
 		if err != nil {
-			return 0, fmt.Errorf("%s: %w", request.OpBackup, err)
+			return 0, err
 		}
-		if !e.Deleted && !kv.IsInternalKey(e.Key) && (b.keep == nil || b.keep(e)) {
+		if !e.Deleted && !kv.IsInternalKey(e.Key) {
 			count++
 		}
 	}
 	return count, nil
+}
+
+// Entries yields the keys and metadata of the records that Records will yield. It reads only the index,
+// and can be repeated until Records has been called. An error ends the iteration.
+func (b *Backup) Entries() iter.Seq2[kv.Entry, error] {
+	return func(yield func(kv.Entry, error) bool) {
+		for e, err := range b.snapshot.Entries() {
+			if err != nil {
+				yield(kv.Entry{}, fmt.Errorf("%s: %w", request.OpBackup, err))
+				return
+			}
+			if (b.keep == nil || b.keep(e)) && !yield(e, nil) {
+				return
+			}
+		}
+	}
+}
+
+// Fetch is like Get, but fetches a locally corrupt record from another member. It ignores Filter.
+func (b *Backup) Fetch(ctx context.Context, key string) (kv.Record, error) {
+	record, err := b.snapshot.Get(key)
+	if !errors.Is(err, kv.ErrDamaged) {
+		return record, err
+	}
+	found, _ := b.c.replica.Store.Range(kv.Span{Prefix: key, Limit: 1}) // only Range has the version
+	if len(found.Entries) == 0 || found.Entries[0].Key != key {
+		return record, err
+	}
+	return b.fetchCopy(ctx, found.Entries[0], err)
 }
 
 // Seen returns this node's seen set from before any record was read. For each write in the set,
@@ -209,50 +239,60 @@ func (b *Backup) Seen() *seen.Set {
 // Records yields the records once, including tombstones, in ascending key order. It holds only a
 // few records in memory at a time, and fetches a locally corrupt record from another member.
 //
-// An error ends the iteration and invalidates the backup. It comes from ctx or the disk, or wraps
-// ErrDamaged if no other member has a corrupt record.
+// If no member has a readable copy, Records yields a record that has only its key, with an error that
+// wraps ErrDamaged, and continues. Any other error comes from ctx or the disk, has no key, ends the
+// iteration and invalidates the backup.
 func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 	return func(yield func(kv.Record, error) bool) {
-		for e, err := range b.snapshot.Entries() {
+		for e, err := range b.Entries() {
 			if err != nil {
-				yield(kv.Record{}, fmt.Errorf("%s: %w", request.OpBackup, err))
+				yield(kv.Record{}, err)
 				return
 			}
-			if b.keep != nil && !b.keep(e) {
-				continue
+			record, err := b.take(ctx, e)
+			if err != nil {
+				err = fmt.Errorf("%s: key %s: %w", request.OpBackup, e.Key, err)
 			}
-			record, err := b.fetch(ctx, e)
 			switch {
 			case errors.Is(err, kv.ErrNotFound): // a tombstone that has just been collected
-			case err != nil:
-				yield(kv.Record{}, fmt.Errorf("%s: key %s: %w", request.OpBackup, e.Key, err))
-				return
-			case !yield(record, nil):
+			case errors.Is(err, kv.ErrDamaged):
+				if !yield(kv.Record{Key: e.Key}, err) {
+					return
+				}
+			case !yield(record, err) || err != nil:
 				return
 			}
 		}
 	}
 }
 
-// fetch returns the record for an entry of the local index. If the local copy is corrupt, it tries
+// take returns the record for an entry of the local index. If the local copy is corrupt, it tries
 // the other members.
-func (b *Backup) fetch(ctx context.Context, e kv.Entry) (kv.Record, error) {
+func (b *Backup) take(ctx context.Context, e kv.Entry) (kv.Record, error) {
 	if err := ctx.Err(); err != nil {
 		return kv.Record{}, err
 	}
 	record, err := b.snapshot.Take(e.Key)
-	if !errors.Is(err, kv.ErrDamaged) {
-		return record, err
+	if errors.Is(err, kv.ErrDamaged) {
+		return b.fetchCopy(ctx, e, err)
 	}
+	if err != nil {
+		return kv.Record{}, err
+	}
+	return record, nil
+}
+
+// fetchCopy returns another member's copy of a corrupt record, or else damage.
+func (b *Backup) fetchCopy(ctx context.Context, e kv.Entry, damage error) (kv.Record, error) {
 	for _, m := range b.c.sender.Members().View().Members {
 		if m.Live && m.Synced && !b.c.sender.IsSelf(m.ID) {
 			other, failed := b.c.fetchFrom(ctx, m.ID, e.Key)
-			if failed == nil && other.Version.Compare(e.Version) >= 0 {
+			if failed == nil && (other.Version.Compare(e.Version) >= 0 || other.Version.IsSameWrite(e.Version)) {
 				return other, nil
 			}
 		}
 	}
-	return kv.Record{}, err
+	return kv.Record{}, cmp.Or(ctx.Err(), damage)
 }
 
 // Collected returns the set of writes whose tombstones this node may have dropped. Call it after

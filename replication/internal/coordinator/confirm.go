@@ -31,6 +31,9 @@ func (c *Coordinator) Confirm(ctx context.Context, known []kv.KeyVersion) (diffe
 			return nil, err
 		}
 		records, err := q.fetchDiffering(ctx, batch)
+		if errors.Is(err, kv.ErrDamaged) {
+			return nil, q.QuorumError("", err)
+		}
 		if err != nil {
 			return nil, q.QuorumError("", nil)
 		}

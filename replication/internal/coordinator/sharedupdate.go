@@ -82,7 +82,7 @@ func (c *Coordinator) newSharedUpdate(t target) (s *sharedUpdate) {
 	if u.trial.base.Ends != 0 {
 		asked = c.replica.Instant()
 	}
-	ballot := c.newBallot(follows, version.Timestamp{})
+	ballot := c.newBallot(t.key, follows, version.Timestamp{})
 	if checkVersion(ballot) != nil {
 		return nil // the proposer reports it
 	}

@@ -17,14 +17,19 @@ const (
 )
 
 // WriteBack stores records that an atomic database has committed, and waits until as many replicas as level
-// needs have them or later write-backs. Each version must have a timestamp from version.WriteBackAt.
+// needs have them or newer records. Each version must have a timestamp from version.WriteBackAt.
 // WriteBack sets the dots, and the caller must not modify records afterwards.
+//
+// newer has the newer records that the replicas reported, and may repeat a key. Only the head of the database
+// can tell whether those are its own later writes.
 //
 // The Deadline of ctx must count from a time at which the records were current. A much later write-back
 // could resurrect a key whose tombstone has been collected. The errors are those of Put.
-func (c *Coordinator) WriteBack(ctx context.Context, records []kv.Record, level quorum.Level) (kv.Receipt, error) {
+func (c *Coordinator) WriteBack(
+	ctx context.Context, records []kv.Record, level quorum.Level,
+) (_ kv.Receipt, newer []kv.KeyVersion, _ error) {
 	if err := c.enterFor(request.OpPut, nil); err != nil {
-		return kv.Receipt{}, err
+		return kv.Receipt{}, nil, err
 	}
 	defer c.leave()
 	var retries transientRetry
@@ -34,18 +39,25 @@ func (c *Coordinator) WriteBack(ctx context.Context, records []kv.Record, level 
 			size += len(records[n].Value)
 		}
 		began := time.Now()
-		receipt, err := c.writeBackBatch(ctx, records[:n], level)
+		receipt, err := c.writeBackBatch(ctx, records[:n], level, func(vote *request.Vote, got request.Reply) {
+			if got.Err == nil {
+				newer = appendNewer(newer, records[:n], got.Outcomes)
+			}
+			vote.SetResult(got.Err)
+		})
 		if err != nil && retries.shouldRetry(ctx, c, began, err) {
 			continue
 		}
 		records = records[n:]
 		if err != nil || len(records) == 0 {
-			return receipt, err
+			return receipt, newer, err
 		}
 	}
 }
 
-func (c *Coordinator) writeBackBatch(ctx context.Context, records []kv.Record, level quorum.Level) (kv.Receipt, error) {
+func (c *Coordinator) writeBackBatch(
+	ctx context.Context, records []kv.Record, level quorum.Level, handleReply func(*request.Vote, request.Reply),
+) (kv.Receipt, error) {
 	// Full disks are asked to use their headroom only if the write-back needs them.
 	r := c.sender.NewRequest(opFor(c.Writable() != nil), level)
 	r.Op = request.OpPut
@@ -71,7 +83,7 @@ func (c *Coordinator) writeBackBatch(ctx context.Context, records []kv.Record, l
 		case quorum.VoteLost:
 			return r.Receipt(version.Version{}), r.QuorumError(kv.WrittenUnknown, nil)
 		}
-		if err := r.AwaitLevel(ctx, handleWriteBackReply); err != nil {
+		if err := r.AwaitLevel(ctx, handleReply); err != nil {
 			return r.Receipt(version.Version{}), r.QuorumError(kv.WrittenUnknown, err)
 		}
 	}
@@ -93,12 +105,12 @@ func (c *Coordinator) assignDots(records []kv.Record) {
 	}
 }
 
-// handleWriteBackReply does not count a replica on which any other kind of record has won.
-func handleWriteBackReply(vote *request.Vote, got request.Reply) {
-	for i := 0; got.Err == nil && i < len(got.Outcomes); i++ {
-		if current := got.Outcomes[i].Current.Version; !current.IsWriteBack() {
-			got.Err = &kv.FencedError{Highest: current}
+// appendNewer appends the records that have won against the write-backs on one replica.
+func appendNewer(newer []kv.KeyVersion, records []kv.Record, outcomes []kv.Outcome) []kv.KeyVersion {
+	for i := range outcomes {
+		if current := outcomes[i].Current.Version; !current.IsSameWrite(records[i].Version) {
+			newer = append(newer, kv.KeyVersion{Key: records[i].Key, Version: current})
 		}
 	}
-	vote.SetResult(got.Err)
+	return newer
 }

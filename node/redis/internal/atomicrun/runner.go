@@ -125,7 +125,12 @@ func (d *decoded) Encode() []byte {
 
 // apply executes one step of cmd on a key.
 func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc, args [][]byte) resp.Reply {
-	v := r.tx.Get(key)
+	var v *atomicdb.Value
+	if cmd.Has(command.Deletes) || cmd.Blind != nil && cmd.Blind(args) {
+		v = r.tx.GetToReplace(key)
+	} else {
+		v = r.tx.Get(key)
+	}
 	d, isDecoded := v.Decoded.(*decoded)
 	if !isDecoded {
 		d = &decoded{command.Entry{Exists: v.Exists, Value: v.Bytes, ContentType: v.ContentType}}

@@ -1,0 +1,53 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// databasesIn returns the databases that any view has in a list, in ascending order.
+func (c *cluster) databasesIn(list func(*client.Members) []int) (numbers []int) {
+	for _, n := range c.responding {
+		numbers = append(numbers, list(n.view)...)
+	}
+	slices.Sort(numbers)
+	return slices.Compact(numbers)
+}
+
+// databaseProblems reports the atomic databases that are damaged or may be.
+func (c *cluster) databaseProblems() (problems []Problem) {
+	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.UnreadableDatabases }) {
+		problems = append(problems, Problem{
+			Code: CodeDatabaseUnreadable,
+			Word: Degraded,
+			What: fmt.Sprintf("The head of atomic database %d is corrupt, so clients cannot use the database.", number),
+			Do: "Restore the database with --replace, or drop it. To continue without its last writes, " +
+				"rebuild the head:",
+			Command: snakesCommand(fmt.Sprintf("db check %d --repair", number), c.bestNode().url()),
+		})
+	}
+	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.SuspectDatabases }) {
+		problems = append(problems, Problem{
+			Code: CodeDatabaseSuspect,
+			Word: Degraded,
+			What: fmt.Sprintf("Atomic database %d is suspect: after a recovery, it may lack writes or contain "+
+				"parts of transactions.", number),
+			Do: fmt.Sprintf("Restore it from an earlier backup. Or check it, verify the data of its application, "+
+				"and then run 'snakes db accept %d':", number),
+			Command: snakesCommand(fmt.Sprintf("db check %d", number), c.bestNode().url()),
+		})
+	}
+	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.StalledDatabases }) {
+		problems = append(problems, Problem{
+			Code: CodeDatabaseStalled,
+			Word: Degraded,
+			What: fmt.Sprintf("The write-backs of atomic database %d keep failing. Its commits are safe, but it "+
+				"rejects writes once 2 MiB of them are waiting.", number),
+			Do: "Write-backs need a majority of members with free disk space. They resume automatically " +
+				"once the cause is fixed.",
+		})
+	}
+	return problems
+}
