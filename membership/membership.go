@@ -461,7 +461,9 @@ func (m *Membership) Failed(id string, sent time.Time, err error) {
 			}
 		}
 	})
-	if member.Live {
+	// A suspicion makes every node probe the suspect. No request waits for a replica, and an overloaded
+	// replica must not send the whole fleet to a member.
+	if self, _ := m.Snapshot().Member(m.cfg.ID); member.Live && !member.Replica && !self.Replica {
 		m.broadcastSuspicion(id)
 	}
 }
@@ -486,7 +488,7 @@ func (m *Membership) Responded(id string) {
 	}
 	m.update(func() {
 		if p, known := m.peers[id]; known {
-			p.mustDial = p.mustDial || p.unresponsive
+			p.mustDial = p.mustDial || p.unresponsive && !m.areReplicas(p)
 			p.markRecovered()
 		}
 	})

@@ -11,13 +11,16 @@ type Neighbour struct {
 	ID, Name, Address string
 	// Live is Member.Live.
 	Live bool
+	// Replica is Member.Replica.
+	Replica bool
 	// UDPBlocked reports that the node responds to requests, but not to gossip probes.
 	UDPBlocked bool
 }
 
 // Neighbours returns all nodes that this node should be able to reach, in no particular order.
 // These are the enrolled and the gossiping nodes, except those that have announced their shutdown
-// or were removed. A joining node therefore has neighbours before its snapshot lists any.
+// or were removed. A joining node therefore has neighbours before its snapshot lists any. Replicas
+// are not neighbours of each other, so the number of links grows linearly with the fleet.
 //
 // A node that is not enrolled is omitted if a node with a newer info has the same address, because
 // a node gets a new id when it archives its data in order to join.
@@ -31,7 +34,7 @@ func (m *Membership) Neighbours() (all []Neighbour) {
 		last[p.info.Address] = max(last[p.info.Address], p.info.At)
 	}
 	for id, p := range m.peers {
-		if p.info.Address == "" || p.info.Stopped || known.Roster.HasRemoved(id) {
+		if p.info.Address == "" || p.info.Stopped || m.areReplicas(p) || known.Roster.HasRemoved(id) {
 			continue
 		}
 		if !known.HasEnrolled(id) && (!p.gossiping || p.info.At < last[p.info.Address]) {
@@ -43,6 +46,7 @@ func (m *Membership) Neighbours() (all []Neighbour) {
 			Name:       p.info.Name,
 			Address:    p.info.Address,
 			Live:       member.Live,
+			Replica:    member.Replica,
 			UDPBlocked: p.isUDPBlocked(len(m.peers)+1, m.cfg.ProbeInterval, m.resumedAt),
 		})
 	}

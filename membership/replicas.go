@@ -54,6 +54,10 @@ func (m *Membership) membersWithoutReplicas(r roster.Roster) (names []string) {
 	return names
 }
 
+// areReplicas reports whether both this node and p are replicas. Neither depends on the other, so they
+// skip the work that speeds up the detection and diagnosis of failures. The caller holds m.mu.
+func (m *Membership) areReplicas(p *peer) bool { return m.self.Replica && p.info.Replica }
+
 // isUnusableReplica reports whether member is a replica that cannot receive or store tombstones. It
 // blocks purging like a node that is gone, even if it still gossips.
 func (m *Membership) isUnusableReplica(member Member) bool {

@@ -1,8 +1,10 @@
 package membership_test
 
 import (
+	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -279,4 +281,21 @@ func TestZonesReachAllNodes(t *testing.T) {
 			t.Errorf("got the zone %q, want %q", m.Zone, zone)
 		}
 	}, func(n *node) { n.config.Zone = zone })
+}
+
+func TestReplicasCauseNoWorkAcrossTheFleet(t *testing.T) {
+	var suspicions atomic.Int32
+	simulateWithReplica(t, func(t *testing.T, net *network, a, b, _, r *node) {
+		other := net.start(t, named("s"), seedsOf(a), asReplica)
+		await(t, "3: a=alive b=alive c=alive r=alive s=alive", a, r, other)
+		if got := len(r.Neighbours()); got != 3 {
+			t.Errorf("a replica has %d neighbours, want the 3 members", got)
+		}
+		a.Failed(r.id, time.Now(), context.DeadlineExceeded)
+		other.Failed(b.id, time.Now(), context.DeadlineExceeded)
+		time.Sleep(5 * pace)
+		if got := suspicions.Load(); got != 0 {
+			t.Errorf("%d nodes were asked to probe another", got)
+		}
+	}, func(n *node) { n.config.OnSuspicion = func(string) { suspicions.Add(1) } })
 }

@@ -131,7 +131,7 @@ func (m *Membership) refusingNodes() (ids []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, p := range m.peers {
-		if m.cfg.Replica && p.info.Replica {
+		if m.areReplicas(p) {
 			continue // gossip decides, or all replicas would ask the members about each other
 		}
 		long := p.lastRefusal.Sub(p.firstRefusal) >= refusalPeriod*m.cfg.ProbeInterval

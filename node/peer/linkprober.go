@@ -29,6 +29,8 @@ const (
 	idleProbeInterval = 5 * time.Second
 	// maxProbes is the maximum number of suspect links whose probes start in one interval.
 	maxProbes = 8
+	// maxReplicaProbes is maxProbes for links to replicas, any number of which may have vanished.
+	maxReplicaProbes = 2
 	// headerTrouble is a response header with the reason why the server cannot reach the client.
 	headerTrouble = "Snakes-Trouble"
 )
@@ -118,14 +120,17 @@ func (p *LinkProber) chooseTargets(now time.Time) (all []membership.Neighbour) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := make(map[string]bool, len(neighbours))
-	var suspect, healthy []*linkState
+	var suspect, suspectReplicas, healthy []*linkState
 	for _, to := range neighbours {
 		known[to.ID] = true
 		state := p.linkTo(to.ID)
 		state.to = to
+		isSuspect := !to.Live || to.UDPBlocked || state.probed.Address != to.Address || state.lastCause != ""
 		switch {
 		case state.probing:
-		case !to.Live || to.UDPBlocked || state.probed.Address != to.Address || state.lastCause != "":
+		case isSuspect && to.Replica:
+			suspectReplicas = append(suspectReplicas, state)
+		case isSuspect:
 			suspect = append(suspect, state)
 		default:
 			healthy = append(healthy, state)
@@ -134,7 +139,9 @@ func (p *LinkProber) chooseTargets(now time.Time) (all []membership.Neighbour) {
 	maps.DeleteFunc(p.links, func(id string, state *linkState) bool { return !known[id] && !state.probing })
 	byProbeTime := func(a, b *linkState) int { return a.probedAt.Compare(b.probedAt) }
 	slices.SortFunc(suspect, byProbeTime)
-	chosen := suspect[:min(len(suspect), maxProbes)]
+	slices.SortFunc(suspectReplicas, byProbeTime)
+	chosen := slices.Concat(
+		suspect[:min(len(suspect), maxProbes)], suspectReplicas[:min(len(suspectReplicas), maxReplicaProbes)])
 	if len(healthy) > 0 && now.Sub(p.probedIdle) >= idleProbeInterval {
 		p.probedIdle = now
 		chosen = append(chosen, slices.MinFunc(healthy, byProbeTime))
