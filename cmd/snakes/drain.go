@@ -91,7 +91,7 @@ func awaitStateChange(ctx context.Context, c *client.Client, id, before string) 
 		}
 		unaware = nil
 		for _, v := range views {
-			if m := findMember(v.Members, id); m.ID == id && m.State == before {
+			if m := findMember(v.Members, id); m.ID == id && m.State == before && !isReplica(v.Members) {
 				unaware = append(unaware, v.Members.Self)
 			}
 		}

@@ -61,7 +61,7 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 				client.ErrNotReady, members.Self)
 		}
 		remaining := members.Known - 1
-		if findMember(members, members.SelfID).IsReplica() {
+		if isReplica(members) {
 			remaining = members.Known
 		}
 		effect := fmt.Sprintf("This permanently removes %s at %s from cluster %s.\n"+
@@ -94,6 +94,9 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 func isJoining(members client.Members) bool {
 	return findMember(members, members.SelfID).State == "joining"
 }
+
+// isReplica reports whether the responding node is a replica.
+func isReplica(members client.Members) bool { return findMember(members, members.SelfID).IsReplica() }
 
 // departure tracks a node that has accepted a leave request.
 type departure struct {

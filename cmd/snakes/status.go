@@ -49,8 +49,9 @@ The exit code is 0 for OK and INSECURE, 1 for DEGRADED and SPLIT, 4 for NO WRITE
 server responds.
 
 With --wait, the command polls until a condition holds. "ready" waits until every member is alive
-and ready, and "alive=3" waits until every responding node sees at least 3 members alive. The exit
-code is then 0, or 4 if --timeout (default 1m) expires first.
+and ready, and "alive=3" waits until every responding node sees at least 3 members alive. Both
+ignore replicas, except one at --server. The exit code is then 0, or 4 if --timeout (default 1m)
+expires first.
 
 With -q, the command is a readiness check for the node at --server. It prints nothing and exits with
 0 if the node is ready, 4 if it is not, and 5 if it does not respond. A node can be ready while
@@ -223,10 +224,11 @@ func allReady(views []client.View) bool {
 }
 
 // everyResponse reports whether at least one node responded and condition holds for all responses.
+// It skips replicas other than the first server, because in a large fleet some are always starting.
 func everyResponse(views []client.View, condition func(m *client.Members) bool) bool {
 	answered := false
-	for _, v := range views {
-		if v.Err != nil {
+	for i, v := range views {
+		if v.Err != nil || i > 0 && isReplica(v.Members) {
 			continue
 		}
 		if !condition(&v.Members) {

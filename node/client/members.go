@@ -272,7 +272,8 @@ type Member struct {
 	// Late is set while the member often responds late, so that requests at the default level through
 	// the responding node do not wait for it.
 	Late bool `json:"late,omitempty"`
-	// MemoryFull is set while the node has no memory for new keys, so that all nodes reject them.
+	// MemoryFull is set while the node has no memory for new keys. Unless it is a replica, all
+	// nodes then reject them.
 	MemoryFull bool `json:"memory_full,omitempty"`
 	// Vacant is set if the member has been down for so long that tombstones are no longer kept for
 	// it. It still counts toward Known. When it returns, it copies all data again and gets a new

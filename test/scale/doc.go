@@ -45,6 +45,10 @@
 // the second, all nodes but the first remain learners, because each promotion involves every
 // member, which is too much work for hundreds of members in one process.
 //
+// A fleet is three members and many replicas in the same simulation. This command converges 500 nodes:
+//
+//	go test -tags system ./test/scale -run TestAFleetConverges -fleet 500 -v -timeout 1h
+//
 // # Interpreting the results
 //
 // For processes:
