@@ -51,6 +51,7 @@ type cache struct {
 	epoch    uint64
 	validFor uint64
 	serial   uint64 // of the last transaction
+	tx       *Tx    // the running transaction, through which cached collections reach their pages
 }
 
 // begin prepares the cache for a round on base. The round must set validFor if it succeeds.

@@ -288,7 +288,7 @@ func (c *checker) correctCount() error {
 		return nil
 	}
 	return c.repair(func(tx *Tx) error {
-		if tx.round.next.Restore != c.head.Restore {
+		if tx.round.pass.next.Restore != c.head.Restore {
 			return errkind.Errorf(errkind.ErrDatabaseBusy,
 				"Another repair has changed database %d meanwhile. Repeat the check.", c.number)
 		}
@@ -308,7 +308,7 @@ func (c *checker) repair(run func(*Tx) error) error {
 		return err
 	}
 	return c.databases.administer(ctx, c.number, func(tx *Tx) error {
-		if h := tx.round.next; h.State != Ready || h.Created != c.head.Created || h.Floor != c.head.Floor {
+		if h := tx.round.pass.next; h.State != Ready || h.Created != c.head.Created || h.Floor != c.head.Floor {
 			return nil
 		}
 		return run(tx)

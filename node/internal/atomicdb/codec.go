@@ -44,7 +44,7 @@ func (h *head) record() replication.Record {
 	for key, e := range h.entries {
 		size += e.size(key)
 	}
-	b := appendField(make([]byte, 0, size+h.heldBytes()), text)
+	b := appendField(make([]byte, 0, size+h.holds.size()), text)
 	b = appendNumbers(b, h.sequence, uint64(h.stamp), h.writer, uint64(len(h.lineage)))
 	b = appendNumbers(b, h.lineage...)
 	b = appendNumbers(b, uint64(len(h.entries)))

@@ -16,12 +16,11 @@ const maxWaiterAge = 100 * time.Millisecond
 // attempt is one call of the coordinator for the queued requests. It has a round for each head that the
 // coordinator proposes as the current one.
 type attempt struct {
-	lane  *lane
-	ctx   context.Context // carries the earliest deadline
-	round *round          // the last one, or nil
-	err   error           // why the last round could not run
-	// isLarge is set while the attempt holds a slot of Databases.largeRounds.
-	isLarge bool
+	lane   *lane
+	ctx    context.Context // carries the earliest deadline
+	round  *round          // the last one, or nil
+	err    error           // why the last round could not run
+	memory roundMemory
 }
 
 // runRound runs queued requests and ready waiters. It returns the number of clients to expect for the next
@@ -29,15 +28,15 @@ type attempt struct {
 func (l *lane) runRound() (clients int) {
 	l.writeBacks.awaitLarge()
 	began := replication.EnsureDeadline(context.Background())
-	a := &attempt{lane: l, ctx: began}
-	defer a.releaseMemory()
+	a := &attempt{lane: l, ctx: began, memory: roundMemory{slots: l.largeRounds}}
+	defer a.memory.release()
 	for _, r := range l.queue {
 		if replication.IsEarlier(r.ctx, a.ctx) {
 			a.ctx = r.ctx
 		}
 	}
 	result, err := a.commit()
-	l.hasReadyKeys = false
+	l.waiters.hasReadyKeys = false
 	if err != nil {
 		l.fail(a.round, err)
 		return 0
@@ -45,10 +44,10 @@ func (l *lane) runRound() (clients int) {
 	r := a.round
 	l.adopt(r, began)
 	var settleErr error
-	if r.settles || r.writes && l.cfg.HasNotifications(l.prefix) {
+	if r.pass.settles || r.pass.writes && l.cfg.HasNotifications(l.prefix) {
 		settleErr = withoutEffect(l.writeBacks.settle())
 	}
-	clients = l.arrived() + len(r.progress)
+	clients = l.arrived() + len(r.pass.progress)
 	l.finish(r, result, settleErr)
 	return clients
 }
@@ -105,12 +104,12 @@ func (a *attempt) change(current record) (next record, write bool) {
 		return next, false
 	}
 	r := a.round
-	if r == nil || base != r.base || r.hasServed && time.Since(r.finishedAt) > maxWaiterAge {
+	if r == nil || base != r.base || r.pass.serving.hasServed() && time.Since(r.finishedAt) > maxWaiterAge {
 		r.discard()
-		a.round = newRound(a, base)
+		a.round = a.newRound(base)
 		a.err = a.round.execute()
 	}
-	return a.round.record, a.err == nil && a.round.writes
+	return a.round.record, a.err == nil && a.round.pass.writes
 }
 
 // resolve finds out whether a commit that another node has overtaken is part of the chain of heads. It
@@ -123,7 +122,7 @@ func (a *attempt) resolve(unknown error) (receipt, error) {
 	}
 	switch h, err := decodeHead(current, nil); {
 	case err != nil:
-	case slices.Contains(h.lineage, a.round.next.id()):
+	case slices.Contains(h.lineage, a.round.pass.next.id()):
 		return result, nil
 	case slices.Index(h.lineage, a.round.base.id()) > 0: // the base has another successor
 		return result, errOvertaken
@@ -133,62 +132,65 @@ func (a *attempt) resolve(unknown error) (receipt, error) {
 
 var errOvertaken = errors.New("another node has committed first")
 
+// roundMemory is the right of an attempt to use more than largeRound bytes.
+type roundMemory struct {
+	slots   chan struct{} // Databases.largeRounds
+	hasSlot bool
+}
+
 // reserveMemory waits until the node has memory for a large round. It aborts the transaction while the other
 // queued requests still have time for a round.
 func (tx *Tx) reserveMemory() {
-	a := tx.round.attempt
-	if a.isLarge {
+	m := tx.round.memory
+	if m.hasSlot {
 		return
 	}
 	select {
-	case a.lane.largeRounds <- struct{}{}:
-		a.isLarge = true
+	case m.slots <- struct{}{}:
+		m.hasSlot = true
 		return
 	default:
 	}
 	select {
-	case a.lane.largeRounds <- struct{}{}:
-		a.isLarge = true
-	case <-time.After(replication.TimeLeft(a.ctx) - minTimeLeft - finishTime):
+	case m.slots <- struct{}{}:
+		m.hasSlot = true
+	case <-time.After(replication.TimeLeft(tx.round.ctx) - minTimeLeft - finishTime):
 		if tx.transaction.Run != nil { // the round's own bookkeeping cannot be rolled back
 			tx.Abort(errContended)
 		}
 	}
 }
 
-func (a *attempt) releaseMemory() {
-	if a.isLarge {
-		<-a.lane.largeRounds
+func (m *roundMemory) release() {
+	if m.hasSlot {
+		<-m.slots
 	}
 }
 
 // adopt makes a round that has succeeded the state of the lane.
 func (l *lane) adopt(r *round, began context.Context) {
 	l.committed = r.base
-	if r.writes {
-		l.committed = r.next
-		l.committedAt = time.Now()
+	if r.pass.writes {
+		l.committed = r.pass.next
 		l.commits.Add(1)
 	}
-	for _, it := range r.dirty {
+	for _, it := range r.pass.dirty {
 		it.isDirty = false
 		it.growth = 0
 		l.cache.measure(it)
 	}
-	if r.next.Floor == r.base.Floor {
+	if r.pass.next.Floor == r.base.Floor {
 		l.cache.validFor = l.committed.id()
 	}
-	if r.writes || !r.hasReleased {
-		clear(l.released)
-	}
+	l.releases.adopt(r.pass.writes, r.pass.hasReleased)
 	l.writeBacks.noteHead(l.committed, began)
-	l.noteExamined(r)
+	l.waiters.adopt(&r.pass.serving)
 	l.allowances.save()
 }
 
 // finish returns the results of a round that has succeeded.
 func (l *lane) finish(r *round, result receipt, settleErr error) {
-	for _, p := range r.progress {
+	for _, p := range r.pass.progress {
 		for _, t := range p.request.transactions[:p.finished] {
 			t.Receipt = result
 			if t.settles && t.Err == nil {
@@ -204,9 +206,9 @@ func (l *lane) finish(r *round, result receipt, settleErr error) {
 		l.complete(p.request, nil)
 	}
 	// The started requests are either complete or parked as waiters.
-	l.queue = slices.DeleteFunc(slices.Delete(l.queue, 0, r.started), (*request).isDone)
+	l.queue = slices.DeleteFunc(slices.Delete(l.queue, 0, r.pass.started), (*request).isDone)
 	switch {
-	case r.isHeadFull && settleErr != nil:
+	case r.pass.isHeadFull && settleErr != nil:
 		l.failAll(settleErr)
 	case l.committed.State != Ready:
 		l.releaseWaiters(errNotReady(l.number, l.committed.State))
@@ -217,7 +219,7 @@ func (l *lane) finish(r *round, result receipt, settleErr error) {
 func (l *lane) fail(r *round, err error) {
 	r.discard()
 	if errors.Is(err, errOvertaken) {
-		l.hasReadyKeys = len(l.waiters) > 0
+		l.waiters.hasReadyKeys = !l.waiters.isEmpty()
 		return // the requests run again, within their deadlines
 	}
 	if p, ok := errors.AsType[*replication.PanicError](err); ok {
@@ -225,7 +227,7 @@ func (l *lane) fail(r *round, err error) {
 	}
 	rejection := withoutEffect(err)
 	if r != nil && isUnknownOutcome(err) {
-		for _, p := range r.progress {
+		for _, p := range r.pass.progress {
 			for _, t := range p.request.transactions[:p.finished] {
 				t.Err = rejection
 				if t.Stamp != 0 {

@@ -217,8 +217,8 @@ func (d *Databases) Stats() map[int]Stats {
 		all[number] = Stats{
 			Transactions: l.transactions.Load(),
 			Commits:      l.commits.Load(),
-			Redelivered:  l.redelivered.Load(),
-			Waiters:      l.waiting.Load(),
+			Redelivered:  l.redeliverer.count.Load(),
+			Waiters:      l.waiters.count.Load(),
 		}
 	}
 	return all

@@ -33,6 +33,19 @@
 // A round without writes confirms the head with a quorum read instead of committing. There is no recovery
 // procedure: the next node reads the head and continues.
 //
+// # Structure
+//
+// The state that outlasts a round is divided between types that do not know the lane:
+//
+//   - cache: the values and pages that the lane has used.
+//   - writeBacks: the entries that are being stored, and those that a majority has.
+//   - waiters: the blocked requests. A waiterPass serves them through the three methods of waiterHost.
+//   - releases and redeliverer: the two ends of a hold. The holds themselves are part of the head.
+//   - allowances: the space that each scope may use when space has run out.
+//
+// A round gets pointers to them, but not to its lane, and keeps what a rollback discards in its pass. The
+// effects of a pass on waiters, releases and allowances last only if its round succeeds, see lane.adopt.
+//
 // # Invariants
 //
 //   - A1: the heads form one chain, because each replaces its predecessor by consensus. All writes of a

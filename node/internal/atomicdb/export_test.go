@@ -9,13 +9,13 @@ func (tx *Tx) IgnoreNewerRecords() { tx.round.hasSeenNewer = false }
 
 // ForgetTrees prevents the garbage markers for the values that the round has replaced.
 func (tx *Tx) ForgetTrees() {
-	for _, it := range tx.round.dirty {
+	for _, it := range tx.round.pass.dirty {
 		it.tree = ""
 	}
 }
 
 // ForgetHolds drops all holds.
-func (tx *Tx) ForgetHolds() { tx.round.next.holds = nil }
+func (tx *Tx) ForgetHolds() { tx.round.pass.next.holds = nil }
 
 // RaiseStamp makes a database continue from the given stamp.
 func (d *Databases) RaiseStamp(ctx context.Context, number int, stamp int64) error {

@@ -75,7 +75,7 @@ type head struct {
 	// lineage has the random ids of this head and its recent predecessors, newest first.
 	lineage []uint64
 	entries map[string]*entry
-	holds   []hold // oldest first
+	holds   holds
 }
 
 // entry is a write in a head. It is immutable.

@@ -1,7 +1,6 @@
 package atomicdb
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -17,8 +16,6 @@ const (
 	maxInlineBytes = 256 << 10
 	// maxHolds limits the holds of a database. Only clients that do not read their replies can reach it.
 	maxHolds = 10_000
-	// warnInterval is the minimum time between two warnings about failed redeliveries.
-	warnInterval = time.Minute
 )
 
 // HoldID identifies a hold. It is never 0.
@@ -34,13 +31,30 @@ type hold struct {
 	elements  []byte // empty if they are in a record of their own
 }
 
-func (h *head) heldBytes() (bytes int64) {
-	for i := range h.holds {
-		bytes += int64(len(h.holds[i].key)+len(h.holds[i].elements)) + entryOverhead
+// holds is the holds of a head, oldest first.
+type holds []hold
+
+// size returns the approximate number of bytes that the holds add to their head.
+func (h holds) size() (bytes int64) {
+	for i := range h {
+		bytes += int64(len(h[i].key)+len(h[i].elements)) + entryOverhead
 	}
 	return bytes
 }
 
+func (h holds) contains(id HoldID) bool {
+	return slices.ContainsFunc(h, func(held hold) bool { return held.id == id })
+}
+
+func (h holds) rename(from, to string) {
+	for i := range h {
+		if h[i].key == from {
+			h[i].key = to
+		}
+	}
+}
+
+// heldKey returns the key of the record for the elements of a hold, in the database with the given prefix.
 func heldKey(prefix string, id HoldID) string {
 	return fmt.Sprintf("%s%s%016x", heldPrefix, prefix, id)
 }
@@ -50,18 +64,18 @@ func heldKey(prefix string, id HoldID) string {
 func (tx *Tx) Hold(key string, elements []byte, ends int64) HoldID {
 	tx.authorize(Policy.CheckWrite, key)
 	r := tx.round
-	if len(r.next.holds) >= maxHolds {
+	if len(r.pass.next.holds) >= maxHolds {
 		tx.Abort(errContended)
 	}
 	tx.requireTime()
 	now, _ := r.cfg.Replica.ClusterTime()
 	held := hold{id: HoldID(1 + rand.Uint64N(math.MaxUint64)), key: key, due: now.Add(HoldTime).UnixMilli(), ends: ends}
-	if len(elements) <= entryOverhead || r.next.heldBytes()+int64(len(elements)) <= maxInlineBytes {
+	if len(elements) <= entryOverhead || r.pass.next.holds.size()+int64(len(elements)) <= maxInlineBytes {
 		held.elements = elements
 	} else {
 		tx.overwrite(heldKey(r.prefix, held.id), Value{Exists: true, ContentType: binaryType, Bytes: elements})
 	}
-	r.next.holds = append(r.next.holds, held)
+	r.pass.next.holds = append(r.pass.next.holds, held)
 	tx.changesHead = true
 	return held.id
 }
@@ -89,7 +103,7 @@ func (tx *Tx) DropHoldsWithin(prefix, after string) {
 
 func (tx *Tx) removeHolds(selects func(hold) bool) (found bool) {
 	r := tx.round
-	r.next.holds = slices.DeleteFunc(r.next.holds, func(held hold) bool {
+	r.pass.next.holds = slices.DeleteFunc(r.pass.next.holds, func(held hold) bool {
 		if !selects(held) {
 			return false
 		}
@@ -111,85 +125,32 @@ func (d *Databases) Release(number int, id HoldID) {
 	}
 }
 
-// mustRelease reports whether released holds need a commit of their own, because no other is expected.
-func (l *lane) mustRelease() bool {
-	return len(l.released) > 0 && time.Since(l.committedAt) >= tickInterval
+// releases holds the ids of the holds that a lane removes with its next commit. The zero value has none.
+type releases struct {
+	ids         map[HoldID]bool
+	committedAt time.Time // of the lane's last commit
 }
 
-func (r *round) removeReleased() {
-	if len(r.released) > 0 {
-		tx := r.begin(&Transaction{isInternal: true})
-		r.hasReleased = tx.removeHolds(func(held hold) bool { return r.released[held.id] })
-		tx.finish()
+func (r *releases) add(id HoldID) {
+	if r.ids == nil {
+		r.ids = make(map[HoldID]bool)
 	}
+	r.ids[id] = true
 }
 
-// redeliver returns the overdue holds. Each key has a round of its own, because an unreadable record fails the
-// whole round.
-func (m *maintainer) redeliver(ctx context.Context) {
-	l := m.lane
-	if time.Since(m.redeliveryFailedAt) < takeoverTime/2 {
-		return
-	}
-	now := l.cfg.Replica.Instant()
-	overdue := make(map[string]bool)
-	for _, held := range m.head.holds {
-		if now.IsExpired(held.due) {
-			overdue[held.key] = true
-		}
-	}
-	began := time.Now()
-	for key := range overdue { // the order is random, so a slow key cannot starve the others
-		if ctx.Err() != nil || time.Since(began) > takeoverTime {
-			return
-		}
-		err := l.redeliverKey(ctx, key)
-		if err == nil {
-			continue
-		}
-		m.redeliveryFailedAt = time.Now()
-		if time.Since(m.warnedAt) >= warnInterval {
-			m.warnedAt = time.Now()
-			l.cfg.Logger.Warn("cannot redeliver popped elements", "db", l.number, "key", key, "error", err)
-		}
-	}
-}
+func (r *releases) isEmpty() bool { return len(r.ids) == 0 }
 
-// redeliverKey returns the overdue holds of a key. It starts with the newest, so that the elements of a list
-// regain their order.
-func (l *lane) redeliverKey(ctx context.Context, key string) error {
-	var returned map[HoldID]bool
-	t := &Transaction{isInternal: true}
-	t.Run = func(tx *Tx) error {
-		returned = make(map[HoldID]bool)
-		for _, held := range slices.Backward(slices.Clone(tx.round.next.holds)) {
-			if held.key != key || !tx.now.IsExpired(held.due) || tx.writeBytes > maxHeadBytes {
-				continue
-			}
-			returned[held.id] = true
-			if err := tx.returnHold(held); err != nil {
-				return err
-			}
-		}
-		tx.changesHead = tx.removeHolds(func(held hold) bool { return returned[held.id] })
-		return nil
-	}
-	err := l.do(ctx, l.number, t)
-	if err == nil {
-		l.redelivered.Add(uint64(len(returned)))
-	}
-	return err
-}
+func (r *releases) contains(held hold) bool { return r.ids[held.id] }
 
-func (tx *Tx) returnHold(held hold) error {
-	r := tx.round
-	exists := tx.Get(held.key).Exists // this drops the holds of an expired key
-	isHeld := slices.ContainsFunc(r.next.holds, func(other hold) bool { return other.id == held.id })
-	if !isHeld || !exists && tx.now.IsExpired(held.ends) {
-		return nil
+// isDue reports whether the releases need a commit of their own, because no other is expected.
+func (r *releases) isDue() bool { return !r.isEmpty() && time.Since(r.committedAt) >= tickInterval }
+
+// adopt is called after a round that has succeeded. hasFound is set if its head had any of the holds.
+func (r *releases) adopt(hasCommitted, hasFound bool) {
+	if hasCommitted {
+		r.committedAt = time.Now()
 	}
-	if len(held.elements) == 0 {
-		held.elements = tx.Get(heldKey(r.prefix, held.id)).Bytes
+	if hasCommitted || !hasFound {
+		clear(r.ids)
 	}
-	return r.cfg.Redeliver(tx, held.key, held.elements, held.ends)
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
 )
 
 const (
@@ -40,8 +39,8 @@ type lane struct {
 	prefix  string
 	headKey string
 
-	transactions, commits, redelivered atomic.Uint64
-	waiting                            atomic.Int64
+	transactions, commits atomic.Uint64
+	redeliverer           *redeliverer
 
 	wake  chan struct{} // has a buffer of one
 	inbox struct {
@@ -58,34 +57,28 @@ type lane struct {
 
 	queue []*request
 	cache cache
-	tx    *Tx // the running transaction
 	// committed is the last head that a round has committed or confirmed.
-	committed   *head
-	committedAt time.Time
-	writeBacks  *writeBacks
-	released    map[HoldID]bool      // holds that the next commit removes
-	pinsSeen    map[uint64]time.Time // when each pin of the head was first seen
-	allowances  *allowances
-	waiters     map[string]*waitQueue
-	// hasReadyKeys is set if a key with waiters may have changed. checkedHead is the version of the local head
-	// at the last check.
-	hasReadyKeys bool
-	checkedHead  version.Version
+	committed  *head
+	writeBacks *writeBacks
+	releases   releases
+	pinsSeen   map[uint64]time.Time // when each pin of the head was first seen
+	allowances *allowances
+	waiters    *waiters
 }
 
 func newLane(d *Databases, number int) *lane {
 	l := &lane{
-		Databases:  d,
-		number:     number,
-		prefix:     Prefix(number),
-		headKey:    HeadKey(number),
-		wake:       make(chan struct{}, 1),
-		cache:      cache{items: make(map[string]*item), total: &d.cached},
-		committed:  new(head),
-		released:   make(map[HoldID]bool),
-		pinsSeen:   make(map[uint64]time.Time),
-		waiters:    make(map[string]*waitQueue),
-		allowances: newAllowances(d.maxWrite),
+		Databases:   d,
+		number:      number,
+		prefix:      Prefix(number),
+		headKey:     HeadKey(number),
+		wake:        make(chan struct{}, 1),
+		cache:       cache{items: make(map[string]*item), total: &d.cached},
+		committed:   new(head),
+		pinsSeen:    make(map[uint64]time.Time),
+		waiters:     newWaiters(d.cfg.Replica.Store.Lookup),
+		redeliverer: &redeliverer{number: number, run: d.do, putBack: d.cfg.Redeliver, logger: d.cfg.Logger},
+		allowances:  newAllowances(d.maxWrite),
 	}
 	store := func(ctx context.Context, records []record) (blockers, error) {
 		return d.storeEntries(ctx, number, records)
@@ -115,7 +108,7 @@ func (l *lane) submit(r *request) {
 	}
 	l.inbox.requests = append(l.inbox.requests, r)
 	if r.waiter != nil {
-		l.waiting.Add(1)
+		l.waiters.count.Add(1)
 	}
 	if len(l.inbox.requests) >= l.inbox.expected {
 		l.signal()
@@ -134,7 +127,7 @@ func (l *lane) run() {
 	for l.awaitWork() {
 		began := time.Now()
 		clients := l.runRound()
-		l.tx = nil
+		l.cache.tx = nil
 		l.cache.evict(l.cfg.CacheBytes)
 		l.gather(clients, min(time.Since(began)/2, maxGather))
 	}
@@ -143,7 +136,7 @@ func (l *lane) run() {
 	l.inbox.Unlock()
 	l.readInbox()
 	l.failAll(replication.ErrClosed)
-	if len(l.released) > 0 {
+	if !l.releases.isEmpty() {
 		l.runRound()
 	}
 	l.writeBacks.await()
@@ -153,7 +146,7 @@ func (l *lane) run() {
 func (l *lane) awaitWork() bool {
 	for {
 		var changed <-chan struct{}
-		if len(l.waiters) > 0 {
+		if !l.waiters.isEmpty() {
 			changed = l.cfg.Replica.Changed.Wait() // before the head is checked, so that no commit is missed
 		}
 		isTicked := l.readInbox()
@@ -167,7 +160,7 @@ func (l *lane) awaitWork() bool {
 			return false
 		default:
 		}
-		if len(l.queue) > 0 || l.hasReadyKeys || isTicked && l.mustRelease() {
+		if len(l.queue) > 0 || l.waiters.hasReadyKeys || isTicked && l.releases.isDue() {
 			return true
 		}
 		var timer <-chan time.Time
@@ -189,7 +182,7 @@ func (l *lane) readInbox() (isTicked bool) {
 	in.Lock()
 	defer in.Unlock()
 	for _, r := range in.requests {
-		l.addWaiter(r)
+		l.waiters.add(r)
 		if r.transactions[0].isUrgent {
 			l.queue = slices.Insert(l.queue, 0, r)
 		} else {
@@ -200,7 +193,7 @@ func (l *lane) readInbox() (isTicked bool) {
 		l.complete(r, context.Canceled)
 	}
 	for _, id := range in.released {
-		l.released[id] = true
+		l.releases.add(id)
 	}
 	for _, r := range l.queue {
 		if replication.TimeLeft(r.ctx) < minTimeLeft {
@@ -263,7 +256,7 @@ func isClosed(done <-chan struct{}) bool {
 // complete returns a request to its client, unless that has happened already.
 func (l *lane) complete(r *request, err error) {
 	if !r.isDone() {
-		l.removeWaiter(r)
+		l.waiters.remove(r)
 		r.err = err
 		close(r.done)
 	}

@@ -130,7 +130,7 @@ func (d *Databases) beginCreation(ctx context.Context, number int, settings Sett
 		return err
 	}
 	return d.administer(ctx, number, func(tx *Tx) error {
-		if h := tx.round.next; h.State == Ordinary {
+		if h := tx.round.pass.next; h.State == Ordinary {
 			*tx.control() = control{State: Creating, Settings: settings, Created: rand.Int64()}
 		}
 		return nil
@@ -202,7 +202,7 @@ func (d *Databases) finishCreation(ctx context.Context, number int, h *head, isO
 func (d *Databases) changeCreation(ctx context.Context, number int, h *head, change func(*head)) (bool, error) {
 	isSame := false
 	err := d.administer(ctx, number, func(tx *Tx) error {
-		next := tx.round.next
+		next := tx.round.pass.next
 		isSame = next.State == Creating && next.Created == h.Created
 		if isSame {
 			tx.changesHead = true
@@ -282,7 +282,7 @@ func (d *Databases) beginDrop(ctx context.Context, number int, force bool) error
 		return err
 	}
 	return d.administer(ctx, number, func(tx *Tx) error {
-		switch h := tx.round.next; {
+		switch h := tx.round.pass.next; {
 		case h.State == Ordinary:
 			return errNotAtomic(number)
 		case h.State == Creating || h.State == Cancelled:
@@ -306,7 +306,7 @@ func (d *Databases) removeHead(ctx context.Context, number int) error {
 		return err
 	}
 	return d.administer(ctx, number, func(tx *Tx) error {
-		if h := tx.round.next; h.Created == settled.Created && h.State == settled.State {
+		if h := tx.round.pass.next; h.Created == settled.Created && h.State == settled.State {
 			tx.control().State = Ordinary
 		}
 		return nil

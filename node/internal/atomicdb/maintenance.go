@@ -60,8 +60,6 @@ type maintainer struct {
 
 	sweep      *sweep // in progress, or nil
 	searchedAt time.Time
-
-	redeliveryFailedAt, warnedAt time.Time
 }
 
 func (m *maintainer) run(ctx context.Context) {
@@ -111,7 +109,7 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	if h.State == Cancelled || h.State == Dropping && h.Swept == h.Floor {
 		return false, l.removeHead(ctx, l.number)
 	}
-	m.redeliver(ctx)
+	m.lane.redeliverer.redeliver(ctx, m.head.holds, m.lane.cfg.Replica.Instant())
 	var trimErr error
 	if len(h.entries) > 0 && idle >= tickInterval {
 		trimErr = l.trim(ctx, l.number)

@@ -18,15 +18,15 @@ const (
 	maxOwnerBytes = 200
 )
 
-// pages implements collection.Pages for the value of one key. Cached values keep it, so it refers to the lane
+// pages implements collection.Pages for the value of one key. Cached values keep it, so it refers to the cache
 // instead of a transaction, which would keep its whole round in memory.
 type pages struct {
-	*lane
+	cache *cache
 	owner string
 }
 
 // Pages returns the storage for a large collection under key.
-func (tx *Tx) Pages(key string) collection.Pages { return pages{tx.round.lane, key} }
+func (tx *Tx) Pages(key string) collection.Pages { return pages{tx.round.cache, key} }
 
 // NewTree implements collection.Pages.
 func (p pages) NewTree() string {
@@ -35,7 +35,7 @@ func (p pages) NewTree() string {
 		owner = owner[:escape]
 	}
 	tree := fmt.Sprintf("%s%s~%016x.", replication.PagePrefix, owner, rand.Uint64())
-	p.tx.round.trees = append(p.tx.round.trees, tree)
+	p.cache.tx.round.pass.trees = append(p.cache.tx.round.pass.trees, tree)
 	return tree
 }
 
@@ -43,12 +43,12 @@ func pageKey(tree string, n uint64) string { return tree + strconv.FormatUint(n,
 
 // Load implements collection.Pages.
 func (p pages) Load(tree string, n uint64, decode func([]byte) (collection.Page, error)) collection.Page {
-	it := p.tx.load(pageKey(tree, n))
+	it := p.cache.tx.load(pageKey(tree, n))
 	if it.Decoded != nil {
 		return it.Decoded
 	}
 	if it.isUnreadable {
-		p.tx.Abort(errUnreadableKey(it.key))
+		p.cache.tx.Abort(errUnreadableKey(it.key))
 	}
 	var page collection.Page
 	err := replication.ErrNotFound
@@ -56,7 +56,7 @@ func (p pages) Load(tree string, n uint64, decode func([]byte) (collection.Page,
 		page, err = decode(it.Bytes)
 	}
 	if err != nil {
-		p.tx.Abort(errBrokenCollection(NumberOf(p.owner), fmt.Errorf("page %d: %w", n, err)))
+		p.cache.tx.Abort(errBrokenCollection(NumberOf(p.owner), fmt.Errorf("page %d: %w", n, err)))
 	}
 	it.Decoded = page
 	return page
@@ -70,25 +70,25 @@ func errBrokenCollection(number int, cause error) error {
 
 // Store implements collection.Pages.
 func (p pages) Store(tree string, n uint64, page collection.Page) {
-	p.tx.overwrite(pageKey(tree, n), Value{Exists: true, ContentType: binaryType, Decoded: page})
+	p.cache.tx.overwrite(pageKey(tree, n), Value{Exists: true, ContentType: binaryType, Decoded: page})
 }
 
 // Free implements collection.Pages.
-func (p pages) Free(tree string, n uint64) { p.tx.overwrite(pageKey(tree, n), Value{}) }
+func (p pages) Free(tree string, n uint64) { p.cache.tx.overwrite(pageKey(tree, n), Value{}) }
 
 // markGarbage adds a garbage marker for each tree that the round has left without a key. The dirty values
 // must have been encoded.
 func (r *round) markGarbage() {
 	unused := make(map[string]bool)
-	for _, tree := range r.trees {
+	for _, tree := range r.pass.trees {
 		unused[tree] = true
 	}
-	for _, it := range r.dirty {
+	for _, it := range r.pass.dirty {
 		if it.tree != "" {
 			unused[it.tree] = true
 		}
 	}
-	for _, it := range r.dirty {
+	for _, it := range r.pass.dirty {
 		it.tree = collection.TreeOf(it.ContentType, it.Bytes)
 		delete(unused, it.tree)
 	}

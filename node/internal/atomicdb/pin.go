@@ -31,17 +31,17 @@ func (r *round) expirePins() (mustWait bool) {
 		size += e.size(key)
 	}
 	isFull := size >= maxPinnedBytes
-	r.next.Pins = nil
+	r.pass.next.Pins = nil
 	for _, id := range r.base.Pins {
 		if r.pinsSeen[id].IsZero() {
 			r.pinsSeen[id] = time.Now()
 		}
 		age := time.Since(r.pinsSeen[id])
 		if age < maxPinStall && size < pinLimit || age < maxPinTime && !isFull {
-			r.next.Pins = append(r.next.Pins, id)
+			r.pass.next.Pins = append(r.pass.next.Pins, id)
 		}
 	}
-	return isFull && len(r.next.Pins) > 0
+	return isFull && len(r.pass.next.Pins) > 0
 }
 
 // pin adds a pin to a database if it is ready, and returns the head that it has found. Overlapping pins
@@ -49,11 +49,11 @@ func (r *round) expirePins() (mustWait bool) {
 func (d *Databases) pin(ctx context.Context, number int, id uint64) (h *head, err error) {
 	err = d.administer(ctx, number, func(tx *Tx) error {
 		h = tx.round.base
-		if tx.round.isStalled {
+		if tx.round.pass.isStalled {
 			return postponement(pinPause)
 		}
 		if h.State == Ready {
-			tx.control().Pins = append(tx.round.next.Pins, id)
+			tx.control().Pins = append(tx.round.pass.next.Pins, id)
 		}
 		return nil
 	})
@@ -64,8 +64,8 @@ func (d *Databases) pin(ctx context.Context, number int, id uint64) (h *head, er
 func (d *Databases) unpin(ctx context.Context, number int, id uint64) (h *head, err error) {
 	err = d.administer(ctx, number, func(tx *Tx) error {
 		h = tx.round.base
-		if i := slices.Index(tx.round.next.Pins, id); i >= 0 {
-			tx.control().Pins = slices.Delete(tx.round.next.Pins, i, i+1)
+		if i := slices.Index(tx.round.pass.next.Pins, id); i >= 0 {
+			tx.control().Pins = slices.Delete(tx.round.pass.next.Pins, i, i+1)
 		}
 		return nil
 	})

@@ -73,12 +73,13 @@ func (r *round) newItem(stored record, stale *item) *item {
 		it.stamp = stored.Version.Wall
 		it.cause = stored.Version.Cause()
 	}
-	if !r.next.isVisible(stored.Meta()) {
+	if !r.pass.next.isVisible(stored.Meta()) {
 		it.isHidden = !stored.Deleted && !stored.Version.IsZero()
 		return it
 	}
 	it.isUnreadable = r.unreadable[it.key]
-	if stale != nil && !stale.isUnreadable && stale.ContentType == stored.ContentType && bytes.Equal(stale.Bytes, stored.Value) {
+	if stale != nil && !stale.isUnreadable && stale.ContentType == stored.ContentType &&
+		bytes.Equal(stale.Bytes, stored.Value) {
 		it.Value = stale.Value
 	} else if r.base.entries[it.key] != nil {
 		it.Bytes = bytes.Clone(stored.Value) // it would keep the whole head in memory
@@ -110,12 +111,12 @@ func (tx *Tx) readRecord(key string) record {
 		r.unconfirmed = append(r.unconfirmed, known)
 		return local
 	}
-	if replication.TimeLeft(r.attempt.ctx) < finishTime ||
+	if replication.TimeLeft(r.ctx) < finishTime ||
 		tx.confirmTime > maxConfirmTime && !tx.transaction.isInternal {
 		tx.Abort(errContended)
 	}
 	began := time.Now()
-	differing, err := r.cfg.Coordinator.Confirm(r.attempt.ctx, []replication.KeyVersion{known})
+	differing, err := r.cfg.Coordinator.Confirm(r.ctx, []replication.KeyVersion{known})
 	if isDamage(err) {
 		err = r.noteUnreadable(key)
 	}
@@ -144,7 +145,7 @@ func (r *round) confirm() (isCurrent bool, _ error) {
 	}
 	unconfirmed := r.unconfirmed
 	r.unconfirmed = nil
-	differing, err := r.cfg.Coordinator.Confirm(r.attempt.ctx, unconfirmed)
+	differing, err := r.cfg.Coordinator.Confirm(r.ctx, unconfirmed)
 	if isDamage(err) { // the next pass confirms each key separately, to find the corrupt ones
 		for _, known := range unconfirmed {
 			delete(r.records, known.Key)
@@ -165,11 +166,11 @@ func (r *round) confirm() (isCurrent bool, _ error) {
 func (tx *Tx) List(span replication.Span) replication.Listing {
 	tx.authorize(Policy.CheckRead, span.Prefix)
 	r := tx.round
-	page, err := r.cfg.Coordinator.ListStored(r.attempt.ctx, span, replication.LevelQuorum)
+	page, err := r.cfg.Coordinator.ListStored(r.ctx, span, replication.LevelQuorum)
 	if err != nil {
 		tx.Abort(roundFailure{err})
 	}
-	r.writes = true // a listing has no tombstones, so only a commit shows that no newer head has affected it
+	r.pass.writes = true // a listing has no tombstones, so only a commit shows that no newer head has affected it
 	exists := make(map[string]bool)
 	note := func(key string, isLive bool, ends int64) {
 		if strings.HasPrefix(key, span.Prefix) && key > span.After && (page.Next == "" || key <= page.Next) {
@@ -177,12 +178,12 @@ func (tx *Tx) List(span replication.Span) replication.Listing {
 		}
 	}
 	for _, e := range page.Keys {
-		note(e.Key, r.next.isVisible(e.Meta), e.Ends)
+		note(e.Key, r.pass.next.isVisible(e.Meta), e.Ends)
 	}
 	for key, e := range r.base.entries {
 		note(key, !e.isDeleted, e.ends)
 	}
-	for _, it := range r.dirty {
+	for _, it := range r.pass.dirty {
 		note(it.key, it.Exists, it.Ends)
 	}
 	page.Keys = nil

@@ -95,7 +95,7 @@ func (d *Databases) BeginRestore(ctx context.Context, number int, replace bool) 
 	}
 	r := &Restore{databases: d, number: number, progress: restoreProgress{ID: 1 + rand.Uint64N(math.MaxUint64)}}
 	return r, r.step(ctx, func(tx *Tx) error {
-		if err := tx.round.next.checkReplace(number, replace); err != nil {
+		if err := tx.round.pass.next.checkReplace(number, replace); err != nil {
 			return err
 		}
 		r.Deleted = tx.Len()
@@ -136,7 +136,7 @@ func (r *Restore) Finish(ctx context.Context, saved *backup.AtomicDatabase, isSu
 
 func (r *Restore) open(ctx context.Context, saved *backup.AtomicDatabase) error {
 	return r.step(ctx, func(tx *Tx) error {
-		h := tx.round.next
+		h := tx.round.pass.next
 		h.State = Ready
 		if saved == nil {
 			return nil
@@ -156,7 +156,7 @@ func (r *Restore) step(ctx context.Context, run func(tx *Tx) error) error {
 	previous := r.progress
 	r.progress.Steps++
 	once := func(tx *Tx) error {
-		switch h := tx.round.next; {
+		switch h := tx.round.pass.next; {
 		case h.Restore == r.progress:
 			return nil
 		case previous.Steps > 0 && (h.State != Restoring || h.Restore != previous):

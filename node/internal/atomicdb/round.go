@@ -1,6 +1,7 @@
 package atomicdb
 
 import (
+	"context"
 	"errors"
 	"math"
 	"math/rand/v2"
@@ -31,9 +32,26 @@ const (
 // Transactions modify cached values in place, so there is no undo log. To roll one back, the round drops the
 // affected values from the cache and starts another pass, in which that transaction fails without running.
 type round struct {
-	*lane
-	attempt    *attempt
+	// A round does not know its lane. It reaches the node through the first group of fields, and the state that
+	// outlasts it through the second.
+	cfg               *Config
+	number            int
+	prefix            string
+	maxRead, maxWrite int64
+	readLocal         func(key string) (record, bool)
+	ctx               context.Context // carries the earliest deadline of the requests
+	memory            *roundMemory
+
+	cache      *cache
+	writeBacks *writeBacks
+	waiters    *waiters
+	releases   *releases
+	allowances *allowances
+	pinsSeen   map[uint64]time.Time
+
+	queue      []*request
 	base       *head
+	isNewHead  bool // the lane's last round has ended with another head than base
 	began      time.Time
 	finishedAt time.Time
 	record     record // the next head
@@ -54,7 +72,7 @@ type round struct {
 	rejected map[*Transaction]error
 	minSteps int
 
-	pass
+	pass pass
 }
 
 // pass is the part of a round that a rollback discards.
@@ -71,14 +89,7 @@ type pass struct {
 	steps    int        // the transactions that have run
 	started  int        // the queued requests that have had their turn
 	progress []progress // of the requests that return to their clients
-	// examined holds what the pass has found out about keys with waiters, and served the waiters that have
-	// their result.
-	examined  map[string]examination
-	served    map[*request]bool
-	ready     []string // the keys whose waiters are still to be served
-	hasServed bool
-	// blocked holds the waiters that have found nothing.
-	blocked []*Transaction
+	serving  waiterPass
 
 	settles, isHeadFull, hasReleased bool
 	isStalled                        bool // writers wait for a snapshot
@@ -94,9 +105,17 @@ type progress struct {
 // errRolledBack ends a pass.
 var errRolledBack = errors.New("a transaction was rolled back")
 
-func newRound(a *attempt, base *head) *round {
-	a.lane.cache.begin(base)
-	return &round{lane: a.lane, attempt: a, base: base, began: time.Now(), records: make(map[string]record)}
+func (a *attempt) newRound(base *head) *round {
+	l := a.lane
+	l.cache.begin(base)
+	return &round{
+		cfg: &l.cfg, number: l.number, prefix: l.prefix, maxRead: l.maxRead, maxWrite: l.maxWrite,
+		readLocal: l.readLocal, ctx: a.ctx, memory: &a.memory,
+		cache: &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
+		allowances: l.allowances, pinsSeen: l.pinsSeen,
+		queue: l.queue, base: base, isNewHead: base != l.committed,
+		began: time.Now(), records: make(map[string]record),
+	}
 }
 
 // execute runs passes until one has used only current records.
@@ -118,15 +137,16 @@ func (r *round) execute() error {
 		}
 		r.stalePasses++
 		r.rejected = nil
-		r.minSteps = r.steps
+		r.minSteps = r.pass.steps
 	}
 	for _, err := range r.rejected {
 		if p, ok := errors.AsType[*replication.PanicError](err); ok && !r.hasSeenNewer {
 			r.cfg.Logger.Error("panic in a transaction", "db", r.number, "panic", p.Value, "stack", string(p.Stack))
 		}
 	}
-	r.writes = r.writes || r.hasSeenNewer || r.hasReleased && (r.steps == 0 || r.mustRelease())
-	if r.writes {
+	r.pass.writes = r.pass.writes || r.hasSeenNewer || r.pass.serving.hasClaimed ||
+		r.pass.hasReleased && (r.pass.steps == 0 || r.releases.isDue())
+	if r.pass.writes {
 		r.buildHead()
 	}
 	r.finishedAt = time.Now()
@@ -138,11 +158,11 @@ func (r *round) discard() {
 	if r == nil {
 		return
 	}
-	for _, it := range r.dirty {
+	for _, it := range r.pass.dirty {
 		r.cache.remove(it.key)
 	}
-	r.dirty = nil
-	if r.next != nil && r.next.Floor != r.base.Floor {
+	r.pass.dirty = nil
+	if r.pass.next != nil && r.pass.next.Floor != r.base.Floor {
 		r.cache.epoch++
 	}
 }
@@ -150,48 +170,50 @@ func (r *round) discard() {
 func (r *round) runPass() error {
 	r.discard()
 	r.pass = pass{next: r.base.successor(1+rand.Uint64N(math.MaxUint64), r.cfg.Replica.Origin())}
-	r.next.stamp = r.firstStamp(r.base)
+	r.pass.next.stamp = firstStamp(r.base, r.cfg.Replica)
 	for key, e := range r.base.entries {
 		if !r.writeBacks.isStored(key, e) {
-			r.headBytes += e.size(key)
-			r.growth += e.growth
+			r.pass.headBytes += e.size(key)
+			r.pass.growth += e.growth
 		}
 	}
-	r.isHeadFull = r.headBytes >= maxHeadBytes
-	r.settles = r.isHeadFull
-	r.isStalled = r.expirePins()
+	r.pass.isHeadFull = r.pass.headBytes >= maxHeadBytes
+	r.pass.settles = r.pass.isHeadFull
+	r.pass.isStalled = r.expirePins()
 	r.allowances.beginPass(r.began, r.base.Settings)
+	r.pass.serving = r.waiters.beginPass(r, r.base, r.pass.next, r.isNewHead)
 	r.restampBlocked()
-	r.removeReleased()
-	if r.hasReadyKeys || r.base != r.committed {
-		r.ready = r.changedKeys(r.base)
+	if !r.releases.isEmpty() {
+		tx := r.begin(&Transaction{isInternal: true})
+		r.pass.hasReleased = tx.removeHolds(r.releases.contains)
+		tx.finish()
 	}
-	err := r.serveWaiters()
-	for err == nil && r.started < len(r.queue) && r.hasRoomFor(r.queue[r.started].transactions[0]) {
-		r.started++
-		err = r.runRequest(r.queue[r.started-1])
+	err := r.pass.serving.serve()
+	for err == nil && r.pass.started < len(r.queue) && r.hasRoomFor(r.queue[r.pass.started].transactions[0]) {
+		r.pass.started++
+		err = r.runRequest(r.queue[r.pass.started-1])
 	}
 	return err
 }
 
 // hasRoomFor reports whether the pass may start a transaction.
 func (r *round) hasRoomFor(t *Transaction) bool {
-	if r.headBytes >= maxHeadBytes && !t.ReadOnly {
+	if r.hasFullHead() && !t.ReadOnly {
 		return false
 	}
-	return r.steps < max(1, r.minSteps) || r.loadedBytes < largeRound && time.Since(r.began) < maxRoundTime
+	return r.pass.steps < max(1, r.minSteps) || r.loadedBytes < largeRound && time.Since(r.began) < maxRoundTime
 }
 
 func (r *round) runRequest(q *request) error {
 	if q.waiter != nil {
-		return r.runNewWaiter(q)
+		return r.pass.serving.runNew(q)
 	}
 	p := progress{request: q}
 	for _, t := range q.transactions {
 		if p.finished > 0 && !r.hasRoomFor(t) {
 			break
 		}
-		if r.isStalled && !t.ReadOnly && !t.isInternal {
+		if r.pass.isStalled && !t.ReadOnly && !t.isInternal {
 			p.delay = pinPause
 			break
 		}
@@ -203,21 +225,21 @@ func (r *round) runRequest(q *request) error {
 			break
 		}
 		p.finished++
-		if err := r.serveWaiters(); err != nil {
+		if err := r.pass.serving.serve(); err != nil {
 			return err
 		}
 	}
-	r.progress = append(r.progress, p)
+	r.pass.progress = append(r.pass.progress, p)
 	return nil
 }
 
 // runTransaction sets the outcome that t has if the round succeeds. An error ends the pass.
 func (r *round) runTransaction(t *Transaction) error {
-	r.steps++
+	r.pass.steps++
 	t.Stamp = 0
 	t.Err = r.rejected[t]
-	if t.Err == nil && r.next.State != Ready && !t.isInternal {
-		t.Err = errNotReady(r.number, r.next.State)
+	if t.Err == nil && r.pass.next.State != Ready && !t.isInternal {
+		t.Err = errNotReady(r.number, r.pass.next.State)
 	}
 	if t.Err != nil {
 		return nil
@@ -230,7 +252,7 @@ func (r *round) runTransaction(t *Transaction) error {
 	}
 	if t.Err == nil || t.Err == ErrWouldBlock {
 		tx.finish()
-		r.settles = r.settles || t.settles
+		r.pass.settles = r.pass.settles || t.settles
 		return nil
 	}
 	for _, it := range tx.read {
@@ -243,7 +265,7 @@ func (r *round) runTransaction(t *Transaction) error {
 		r.rejected = make(map[*Transaction]error)
 	}
 	r.rejected[t] = t.Err
-	r.minSteps = max(r.minSteps, r.steps)
+	r.minSteps = max(r.minSteps, r.pass.steps)
 	return errRolledBack
 }
 
@@ -282,19 +304,19 @@ func (tx *Tx) Abort(err error) { panic(abortion{err}) }
 
 // buildHead adds the entries to the next head, and encodes it.
 func (r *round) buildHead() {
-	for _, it := range r.dirty {
+	for _, it := range r.pass.dirty {
 		it.Bytes = it.Encode()
 	}
 	r.markGarbage()
-	next := r.next
+	next := r.pass.next
 	next.stamp = max(next.stamp, r.newest)
-	next.entries = make(map[string]*entry, len(r.base.entries)+len(r.dirty))
+	next.entries = make(map[string]*entry, len(r.base.entries)+len(r.pass.dirty))
 	for key, e := range r.base.entries {
 		if !r.writeBacks.isStored(key, e) || len(next.Pins) > 0 {
 			next.entries[key] = e
 		}
 	}
-	for _, it := range r.dirty {
+	for _, it := range r.pass.dirty {
 		e := &entry{
 			stamp:       it.stamp,
 			sequence:    next.sequence,

@@ -80,7 +80,7 @@ func (tx *Tx) admit(usesReserve bool) error {
 		return nil
 	}
 	// The headroom of a disk is small. Entries that do not fit stay in the head, which must keep space for deletes.
-	fitsHeadroom := usesReserve && tx.growth <= baseAllowance && (tx.isRemoval || r.headBytes < maxHeadBytes/2)
+	fitsHeadroom := usesReserve && tx.growth <= baseAllowance && (tx.isRemoval || r.pass.headBytes < maxHeadBytes/2)
 	if err := r.cfg.Coordinator.Writable(); err != nil && !fitsHeadroom && isOutOfSpace(err) {
 		return err
 	}
@@ -107,9 +107,9 @@ func (tx *Tx) unstoredGrowth() int64 {
 	r := tx.round
 	prefix, isLimited := tx.transaction.Policy.Scope()
 	if !isLimited || len(prefix) <= len(r.prefix) {
-		return r.growth
+		return r.pass.growth
 	}
-	for _, s := range r.scopes {
+	for _, s := range r.pass.scopes {
 		if s.prefix == prefix {
 			return s.bytes - tx.growth
 		}
@@ -120,10 +120,10 @@ func (tx *Tx) unstoredGrowth() int64 {
 			s.count(key, e.growth)
 		}
 	}
-	for _, it := range r.dirty {
+	for _, it := range r.pass.dirty {
 		s.count(it.key, it.growth)
 	}
-	r.scopes = append(r.scopes, s)
+	r.pass.scopes = append(r.pass.scopes, s)
 	return s.bytes - tx.growth
 }
 

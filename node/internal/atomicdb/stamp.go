@@ -1,14 +1,17 @@
 package atomicdb
 
-import "github.com/protocol7/snakes/replication/version"
+import (
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
 
 // This file keeps the stamps of a database above the versions of its records (A9). Otherwise a write-back
 // would lose against a record of the past, such as a tombstone that a node with a fast clock has written
 // before the database was created.
 
 // firstStamp returns the stamp from which a round on base counts.
-func (d *Databases) firstStamp(base *head) int64 {
-	return max(base.stamp, d.cfg.Replica.BoundedTimestamp().Wall)
+func firstStamp(base *head, replica *replication.Replica) int64 {
+	return max(base.stamp, replica.BoundedTimestamp().Wall)
 }
 
 // highestLocalWall returns the highest wall time among this node's values and tombstones in a database.

@@ -149,8 +149,8 @@ func (d *Databases) Accept(ctx context.Context, number int) (wasSuspect bool, _ 
 	}
 	if highest := d.highestLocalWall(number); h.State == Ready && highest > h.stamp { // later heads were lost
 		err := d.administer(ctx, number, func(tx *Tx) error {
-			tx.changesHead = tx.round.next.State == Ready
-			tx.round.next.stamp = max(tx.round.next.stamp, highest)
+			tx.changesHead = tx.round.pass.next.State == Ready
+			tx.round.pass.next.stamp = max(tx.round.pass.next.stamp, highest)
 			return nil
 		})
 		if err != nil {

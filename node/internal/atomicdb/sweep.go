@@ -55,7 +55,7 @@ func (d *Databases) sweepTrees(ctx context.Context, number int, markers []string
 	var s *sweep
 	// The listings find only the pages that have been written back.
 	err := d.do(ctx, number, &Transaction{ReadOnly: true, isUrgent: true, settles: true, Run: func(tx *Tx) error {
-		s = &sweep{databases: d, number: number, floor: tx.round.next.Floor}
+		s = &sweep{databases: d, number: number, floor: tx.round.pass.next.Floor}
 		for _, key := range markers {
 			marker := tx.GetToReplace(key)
 			if marker.Exists {
@@ -86,7 +86,7 @@ func (s *sweep) step(ctx context.Context) (isDone bool, _ error) {
 	}
 	t := &Transaction{isInternal: true, isUrgent: s.markers != nil, hasWaited: true}
 	t.Run = func(tx *Tx) error {
-		h := tx.round.next
+		h := tx.round.pass.next
 		isDone = h.Floor != s.floor || s.markers == nil && h.Swept == h.Floor
 		if isDone {
 			return nil

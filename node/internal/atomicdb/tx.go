@@ -64,8 +64,8 @@ type Tx struct {
 
 func (r *round) begin(t *Transaction) *Tx {
 	r.cache.serial++
-	r.tx = &Tx{round: r, transaction: t, serial: r.cache.serial, now: r.cfg.Replica.Instant()}
-	return r.tx
+	r.cache.tx = &Tx{round: r, transaction: t, serial: r.cache.serial, now: r.cfg.Replica.Instant()}
+	return r.cache.tx
 }
 
 // Get returns the value of a key. The caller may set Decoded. If it modifies the decoded value, it must call
@@ -135,16 +135,12 @@ func (tx *Tx) Rename(from, to string) {
 	tx.Put(from, Value{})
 	tx.load(from).cause = version.ByRename
 	tx.Put(to, v)
-	for i, held := range tx.round.next.holds {
-		if held.key == from {
-			tx.round.next.holds[i].key = to
-		}
-	}
+	tx.round.pass.next.holds.rename(from, to)
 }
 
 // overwrite writes an internal key without reading it.
 func (tx *Tx) overwrite(key string, v Value) {
-	c := &tx.round.cache
+	c := tx.round.cache
 	it := c.items[key]
 	if it == nil || it.epoch != c.epoch {
 		it = &item{key: key}
@@ -162,15 +158,15 @@ func (tx *Tx) write(it *item, v Value) {
 	overhead := int64(len(it.key)) + entryOverhead
 	if !it.isDirty {
 		it.isDirty = true
-		r.dirty = append(r.dirty, it)
-		r.headBytes += it.size + overhead
+		r.pass.dirty = append(r.pass.dirty, it)
+		r.pass.headBytes += it.size + overhead
 	}
 	if it.writtenBy != tx.serial {
 		it.writtenBy = tx.serial
 		tx.written = append(tx.written, it)
 		tx.writeBytes += it.size + overhead
 	}
-	r.headBytes += size - it.size
+	r.pass.headBytes += size - it.size
 	tx.writeBytes += size - it.size
 	tx.countUsage(it, v.Exists, size)
 	it.Value = v
@@ -203,12 +199,12 @@ func (tx *Tx) countUsage(it *item, exists bool, size int64) {
 		tx.created = append(tx.created, it.key)
 	}
 	if !replication.IsInternalKey(it.key) {
-		tx.round.next.Keys += keys
+		tx.round.pass.next.Keys += keys
 	}
 	it.growth += growth
 	tx.growth += growth
-	for i := range tx.round.scopes {
-		tx.round.scopes[i].count(it.key, growth)
+	for i := range tx.round.pass.scopes {
+		tx.round.pass.scopes[i].count(it.key, growth)
 	}
 }
 
@@ -218,33 +214,31 @@ func (tx *Tx) finish() {
 	if len(tx.written) == 0 && !tx.changesHead {
 		return
 	}
-	r.writes = true
-	r.growth += tx.growth
-	r.next.stamp = max(r.next.stamp, r.newest) + 1
+	r.pass.writes = true
+	r.pass.growth += tx.growth
+	r.pass.next.stamp = max(r.pass.next.stamp, r.newest) + 1
 	if tx.changesHead {
-		tx.transaction.Stamp = r.next.stamp
+		tx.transaction.Stamp = r.pass.next.stamp
 	}
 	for _, it := range tx.written {
-		it.stamp = r.next.stamp
-		if r.waiters[it.key] != nil {
-			r.ready = append(r.ready, it.key)
-		}
+		it.stamp = r.pass.next.stamp
+		r.pass.serving.noteWrite(it.key)
 	}
 }
 
 // control returns the state of the database for a transaction that changes it.
 func (tx *Tx) control() *control {
 	tx.changesHead = true
-	return &tx.round.next.control
+	return &tx.round.pass.next.control
 }
 
 // Settings returns the settings of the database.
-func (tx *Tx) Settings() Settings { return tx.round.next.Settings }
+func (tx *Tx) Settings() Settings { return tx.round.pass.next.Settings }
 
 // Len returns the number of keys. An expired value counts until it has been deleted.
 func (tx *Tx) Len() int64 {
 	tx.authorize(Policy.CheckRead, tx.round.prefix)
-	return tx.round.next.Keys
+	return tx.round.pass.next.Keys
 }
 
 // Flush deletes all keys in constant time. Their records are removed in the background.
@@ -258,15 +252,15 @@ func (tx *Tx) Flush() {
 		}
 	}
 	r.cache.epoch++
-	for _, it := range slices.Clone(r.dirty) {
+	for _, it := range slices.Clone(r.pass.dirty) {
 		it.epoch = r.cache.epoch
 		it.tree = ""
 		tx.write(it, Value{})
 	}
-	r.trees = nil
-	r.next.holds = nil
+	r.pass.trees = nil
+	r.pass.next.holds = nil
 	c := tx.control()
-	c.Floor = r.next.stamp
+	c.Floor = r.pass.next.stamp
 	c.Keys = 0
 }
 

@@ -35,7 +35,7 @@ func errUnreadableKey(key string) error {
 // noteUnreadable adds the metadata of a key whose confirmation has failed with damage to the round.
 func (r *round) noteUnreadable(key string) error {
 	span := replication.Span{Prefix: key, Limit: 1}
-	page, err := r.cfg.Coordinator.ListStored(r.attempt.ctx, span, replication.LevelQuorum)
+	page, err := r.cfg.Coordinator.ListStored(r.ctx, span, replication.LevelQuorum)
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (d *Databases) ensureHead(ctx context.Context, number int) (isRebuilt bool,
 func (d *Databases) rebuildHead(ctx context.Context, number int) error {
 	h := new(head).successor(1+rand.Uint64N(math.MaxUint64), d.cfg.Replica.Origin())
 	h.control = control{State: Ready, Created: rand.Int64()}
-	h.stamp = max(d.firstStamp(h), d.highestLocalWall(number))
+	h.stamp = max(firstStamp(h, d.cfg.Replica), d.highestLocalWall(number))
 	span := replication.Span{Prefix: Prefix(number), Limit: replication.MaxSpan}
 	for more := true; more; more = span.After != "" {
 		page, err := d.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)

@@ -1,16 +1,13 @@
 package atomicdb
 
 import (
-	"context"
-	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
-
-// ErrWouldBlock is returned by the transaction of a waiter that has found nothing and has not written.
-var ErrWouldBlock = errors.New("the transaction has to wait for a key")
 
 // A node serves its waiters in the round that pushes an element, so the waiters of other nodes would never get
 // one. A node whose waiters have missed an element therefore claims the next turn in the head.
@@ -38,122 +35,68 @@ type waitQueue struct {
 	deferredAt time.Time
 }
 
-// examination is the state of a key after its waiters have had their turn.
-type examination struct {
-	stamp      int64
-	isDeferred bool
+// waiters holds the requests of a lane that may block. Only the lane's goroutine uses it, except for count.
+type waiters struct {
+	count  atomic.Int64
+	queues map[string]*waitQueue
+	// lookup returns this node's record of a key.
+	lookup func(key string) (replication.Meta, error)
+	// hasReadyKeys is set if a key with waiters may have changed. checkedHead is the version of the local head
+	// at the last check.
+	hasReadyKeys bool
+	checkedHead  version.Version
 }
 
-// Await runs t, and runs it again after each change of keys until it no longer returns ErrWouldBlock. The
-// waiters of a key take their turns in the order of their arrival. Unless t is read-only, it is assumed to
-// take elements that other waiters compete for.
-//
-// If ctx is done first, t.Err is context.Canceled. A waiter also fails if this node loses the majority.
-func (d *Databases) Await(ctx context.Context, number int, t *Transaction, keys []string) {
-	t.hasWaited = true // a postponed waiter would lose its place
-	r := &request{
-		ctx:          replication.EnsureDeadline(context.WithoutCancel(ctx)),
-		transactions: []*Transaction{t},
-		waiter:       &waiter{keys: slices.Compact(slices.Sorted(slices.Values(keys))), since: time.Now()},
-	}
-	l := d.lane(number)
-	l.submit(r)
-	if l != nil {
-		defer context.AfterFunc(ctx, func() { l.cancel(r) })()
-	}
-	<-r.done
-	if r.finished == 0 {
-		t.Err = r.err
-		t.Stamp = 0
-	}
+func newWaiters(lookup func(key string) (replication.Meta, error)) *waiters {
+	return &waiters{queues: make(map[string]*waitQueue), lookup: lookup}
 }
 
-func (l *lane) cancel(r *request) {
-	l.inbox.Lock()
-	defer l.inbox.Unlock()
-	l.inbox.cancelled = append(l.inbox.cancelled, r)
-	l.signal()
-}
+func (w *waiters) isEmpty() bool { return len(w.queues) == 0 }
 
-func (l *lane) addWaiter(r *request) {
+// add queues a request on its keys, if it may block. The caller has counted it.
+func (w *waiters) add(r *request) {
 	if r.waiter == nil {
 		return
 	}
 	for _, key := range r.waiter.keys {
-		if l.waiters[key] == nil {
-			l.waiters[key] = &waitQueue{stamp: -1}
+		if w.queues[key] == nil {
+			w.queues[key] = &waitQueue{stamp: -1}
 		}
-		l.waiters[key].requests = append(l.waiters[key].requests, r)
+		w.queues[key].requests = append(w.queues[key].requests, r)
 	}
 }
 
-func (l *lane) removeWaiter(r *request) {
+func (w *waiters) remove(r *request) {
 	if r.waiter == nil {
 		return
 	}
-	l.waiting.Add(-1)
+	w.count.Add(-1)
 	for _, key := range r.waiter.keys {
-		q := l.waiters[key]
+		q := w.queues[key]
 		at := slices.Index(q.requests, r)
 		q.requests = slices.Delete(q.requests, at, at+1)
 		if len(q.requests) == 0 {
-			delete(l.waiters, key)
+			delete(w.queues, key)
 		}
 	}
 }
 
-// releaseWaiters fails all waiters.
-func (l *lane) releaseWaiters(err error) {
-	for _, q := range l.waiters {
-		for _, r := range slices.Clone(q.requests) {
-			l.complete(r, err)
-		}
+// all returns each request once for each of its keys.
+func (w *waiters) all() (requests []*request) {
+	for _, q := range w.queues {
+		requests = append(requests, q.requests...)
 	}
-	l.queue = slices.DeleteFunc(l.queue, (*request).isDone)
-}
-
-// checkWaitedKeys looks in the local store for changes that other nodes have made to keys with waiters. It
-// does so whenever a head arrives. The ticks cover the records that this node pulls after it has missed a head.
-func (l *lane) checkWaitedKeys(isTicked bool) {
-	if len(l.waiters) == 0 {
-		return
-	}
-	if isTicked {
-		if err := l.checkReceivesCommits(); err != nil {
-			l.releaseWaiters(err)
-			return
-		}
-	}
-	meta, _ := l.cfg.Replica.Store.Lookup(l.headKey) // zero without a readable record
-	if !isTicked && (meta.Version == l.checkedHead || meta.Version.Origin == l.cfg.Replica.Origin()) {
-		return
-	}
-	l.checkedHead = meta.Version
-	h := l.localHead(l.number, l.committed)
-	if h == nil || h.State != Ready || len(l.changedKeys(h)) > 0 {
-		l.hasReadyKeys = true
-	}
-}
-
-// checkReceivesCommits returns why this node would not notice the commits of other nodes, or nil.
-func (l *lane) checkReceivesCommits() error {
-	if err := l.cfg.Coordinator.Writable(); err != nil && !isOutOfSpace(err) {
-		return err
-	}
-	if err := l.cfg.Replica.Store.Writable(); err != nil && !isOutOfSpace(err) {
-		return replication.ErrReadOnly
-	}
-	return nil
+	return requests
 }
 
 // changedKeys returns the keys that have changed since their waiters last ran, according to h and the local
 // records.
-func (l *lane) changedKeys(h *head) (keys []string) {
-	for key, q := range l.waiters {
+func (w *waiters) changedKeys(h *head) (keys []string) {
+	for key, q := range w.queues {
 		stamp := int64(0)
 		if e := h.entries[key]; e != nil {
 			stamp = e.stamp
-		} else if meta, _ := l.cfg.Replica.Store.Lookup(key); meta.Version.IsWriteBack() {
+		} else if meta, _ := w.lookup(key); meta.Version.IsWriteBack() {
 			stamp = meta.Version.Wall
 		}
 		if stamp > q.stamp {
@@ -163,127 +106,54 @@ func (l *lane) changedKeys(h *head) (keys []string) {
 	return keys
 }
 
-// runNewWaiter gives a waiter its first turn, unless it would overtake older ones that are deferred.
-func (r *round) runNewWaiter(w *request) error {
-	isDeferred := func(key string) bool {
-		if e, isExamined := r.examined[key]; isExamined {
-			return e.isDeferred
-		}
-		return !r.waiters[key].deferredAt.IsZero()
-	}
-	if w.transactions[0].ReadOnly || !slices.ContainsFunc(w.waiter.keys, isDeferred) {
-		if err := r.runWaiter(w); err != nil {
-			return err
-		}
-	}
-	for _, key := range w.waiter.keys {
-		if r.waiters[key].stamp < 0 && !r.served[w] {
-			r.ready = append(r.ready, key)
-		}
-	}
-	return r.serveWaiters()
+// waiterHost is what the waiters need from a round. An error ends the pass.
+type waiterHost interface {
+	// runWaiter runs the transaction of a request, which is finished unless that returns ErrWouldBlock.
+	runWaiter(*request) error
+	// peek returns the current state of a key.
+	peek(key string) (*item, error)
+	// hasFullHead reports whether the next head has no room for further writes.
+	hasFullHead() bool
 }
 
-func (r *round) runWaiter(w *request) error {
-	if r.served[w] {
-		return nil
-	}
-	t := w.transactions[0]
-	if err := r.runTransaction(t); err != nil {
-		return err
-	}
-	if t.Err == ErrWouldBlock {
-		r.blocked = append(r.blocked, t)
-		return nil
-	}
-	if r.served == nil {
-		r.served = make(map[*request]bool)
-	}
-	r.served[w] = true
-	r.hasServed = true
-	r.progress = append(r.progress, progress{request: w, finished: 1})
-	return nil
+// waiterPass gives the waiters their turns during one pass. It changes nothing in the lane until adopt.
+type waiterPass struct {
+	queues map[string]*waitQueue
+	host   waiterHost
+	next   *head
+
+	ready []string // the keys whose waiters are still to be served
+	// examined holds what the pass has found out about keys. served holds the waiters that have their result, and
+	// blocked those that have found nothing.
+	examined map[string]examination
+	served   map[*request]bool
+	blocked  []*Transaction
+	// hasClaimed is set if next has a new claim, and must therefore be committed.
+	hasClaimed bool
 }
 
-// serveWaiters runs the waiters of the keys that are ready. They may make further keys ready.
-func (r *round) serveWaiters() error {
-	for len(r.ready) > 0 && r.next.State == Ready && r.headBytes < maxHeadBytes {
-		key := r.ready[0]
-		r.ready = r.ready[1:]
-		if err := r.serveKey(key); err != nil {
-			return err
-		}
-	}
-	return nil
+// examination is the state of a key after its waiters have had their turn.
+type examination struct {
+	stamp      int64
+	isDeferred bool
 }
 
-func (r *round) serveKey(key string) error {
-	tx := r.begin(&Transaction{isInternal: true})
-	var it *item
-	err := tx.Catch(func() error {
-		it = tx.load(key)
-		return nil
-	})
-	if failure, ok := err.(roundFailure); ok {
-		return failure.error
-	} else if err != nil {
-		return err
+// beginPass starts a pass that builds next on base. isNewHead is set if the last round has ended with another head.
+func (w *waiters) beginPass(host waiterHost, base, next *head, isNewHead bool) waiterPass {
+	p := waiterPass{queues: w.queues, host: host, next: next}
+	if w.hasReadyKeys || isNewHead {
+		p.ready = w.changedKeys(base)
 	}
-	q := r.waiters[key]
-	isDeferred := r.takeTurn(it, q)
-	for _, w := range q.requests {
-		if !it.Exists {
-			break
-		}
-		if r.headBytes >= maxHeadBytes {
-			r.ready = append(r.ready, key)
-			return nil
-		}
-		if isDeferred && !w.transactions[0].ReadOnly {
-			continue
-		}
-		if err := r.runWaiter(w); err != nil {
-			return err
-		}
-	}
-	r.ready = slices.DeleteFunc(r.ready, func(other string) bool { return other == key })
-	if r.examined == nil {
-		r.examined = make(map[string]examination)
-	}
-	r.examined[key] = examination{it.stamp, isDeferred}
-	return nil
+	return p
 }
 
-// takeTurn updates the claim on a key, and reports whether its elements are left to another node for now.
-func (r *round) takeTurn(it *item, q *waitQueue) (isDeferred bool) {
-	self := r.next.writer
-	claimant := r.next.Turns[it.key]
-	if it.Exists {
-		if claimant != 0 && claimant != self && (q.deferredAt.IsZero() || time.Since(q.deferredAt) < turnTime) {
-			return true
-		}
-		delete(r.next.Turns, it.key)
-		return false
-	}
-	oldest := q.requests[0]
-	hasMissed := !it.isDirty && q.stamp >= 0 && it.stamp > q.stamp && !oldest.transactions[0].ReadOnly
-	if hasMissed && claimant == 0 && time.Since(oldest.waiter.since) >= starvationTime {
-		if r.next.Turns == nil || len(r.next.Turns) >= maxTurns {
-			r.next.Turns = make(map[string]uint64)
-		}
-		r.next.Turns[it.key] = self
-		r.writes = true
-	}
-	return false
-}
-
-// noteExamined records what a round that has succeeded has found out about the keys with waiters.
-func (l *lane) noteExamined(r *round) {
-	for _, t := range r.blocked {
+// adopt records what the pass of a round that has succeeded has found out.
+func (w *waiters) adopt(p *waiterPass) {
+	for _, t := range p.blocked {
 		t.HasBlocked = true
 	}
-	for key, e := range r.examined {
-		switch q := l.waiters[key]; {
+	for key, e := range p.examined {
+		switch q := w.queues[key]; {
 		case !e.isDeferred:
 			q.stamp = e.stamp
 			q.deferredAt = time.Time{}
@@ -291,5 +161,118 @@ func (l *lane) noteExamined(r *round) {
 			q.deferredAt = time.Now()
 		}
 	}
-	l.hasReadyKeys = len(r.ready) > 0
+	w.hasReadyKeys = len(p.ready) > 0
+}
+
+func (p *waiterPass) hasServed() bool { return len(p.served) > 0 }
+
+// noteWrite makes a key ready if it has waiters.
+func (p *waiterPass) noteWrite(key string) {
+	if p.queues[key] != nil {
+		p.ready = append(p.ready, key)
+	}
+}
+
+// runNew gives a waiter its first turn, unless it would overtake older ones that are deferred.
+func (p *waiterPass) runNew(w *request) error {
+	isDeferred := func(key string) bool {
+		if e, isExamined := p.examined[key]; isExamined {
+			return e.isDeferred
+		}
+		return !p.queues[key].deferredAt.IsZero()
+	}
+	if w.transactions[0].ReadOnly || !slices.ContainsFunc(w.waiter.keys, isDeferred) {
+		if err := p.run(w); err != nil {
+			return err
+		}
+	}
+	for _, key := range w.waiter.keys {
+		if p.queues[key].stamp < 0 && !p.served[w] {
+			p.ready = append(p.ready, key)
+		}
+	}
+	return p.serve()
+}
+
+func (p *waiterPass) run(w *request) error {
+	if p.served[w] {
+		return nil
+	}
+	if err := p.host.runWaiter(w); err != nil {
+		return err
+	}
+	if t := w.transactions[0]; t.Err == ErrWouldBlock {
+		p.blocked = append(p.blocked, t)
+		return nil
+	}
+	if p.served == nil {
+		p.served = make(map[*request]bool)
+	}
+	p.served[w] = true
+	return nil
+}
+
+// serve runs the waiters of the keys that are ready. They may make further keys ready.
+func (p *waiterPass) serve() error {
+	for len(p.ready) > 0 && p.next.State == Ready && !p.host.hasFullHead() {
+		key := p.ready[0]
+		p.ready = p.ready[1:]
+		if err := p.serveKey(key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *waiterPass) serveKey(key string) error {
+	it, err := p.host.peek(key)
+	if err != nil {
+		return err
+	}
+	q := p.queues[key]
+	isDeferred := p.takeTurn(it, q)
+	for _, w := range q.requests {
+		if !it.Exists {
+			break
+		}
+		if p.host.hasFullHead() {
+			p.ready = append(p.ready, key)
+			return nil
+		}
+		if isDeferred && !w.transactions[0].ReadOnly {
+			continue
+		}
+		if err := p.run(w); err != nil {
+			return err
+		}
+	}
+	p.ready = slices.DeleteFunc(p.ready, func(other string) bool { return other == key })
+	if p.examined == nil {
+		p.examined = make(map[string]examination)
+	}
+	p.examined[key] = examination{it.stamp, isDeferred}
+	return nil
+}
+
+// takeTurn updates the claim on a key, and reports whether its elements are left to another node for now.
+func (p *waiterPass) takeTurn(it *item, q *waitQueue) (isDeferred bool) {
+	self := p.next.writer
+	claimant := p.next.Turns[it.key]
+	if it.Exists {
+		if claimant != 0 && claimant != self && (q.deferredAt.IsZero() || time.Since(q.deferredAt) < turnTime) {
+			return true
+		}
+		delete(p.next.Turns, it.key)
+		return false
+	}
+	oldest := q.requests[0]
+	hasMissed := !it.isDirty && q.stamp >= 0 && it.stamp > q.stamp && !oldest.transactions[0].ReadOnly
+	if hasMissed && claimant == 0 && time.Since(oldest.waiter.since) >= starvationTime {
+		if p.next.Turns == nil || len(p.next.Turns) >= maxTurns {
+			p.next.Turns = make(map[string]uint64)
+		}
+		p.next.Turns[it.key] = self
+		p.hasClaimed = true
+	}
+	return false
 }

@@ -237,7 +237,7 @@ func (d *Databases) storeEntries(ctx context.Context, number int, records []reco
 func (d *Databases) settle(ctx context.Context, number int) (h *head, _ error) {
 	t := &Transaction{ReadOnly: true, isInternal: true, settles: true}
 	t.Run = func(tx *Tx) error {
-		h = tx.round.next
+		h = tx.round.pass.next
 		return nil
 	}
 	err := d.do(ctx, number, t)
