@@ -47,8 +47,8 @@ func TestDefaultLevelSkipsAMemberThatIsOftenLate(t *testing.T) {
 			cl.measureClocks(t)
 			a.mustPut(t, "foo", "v", replication.LevelAll)
 			a.peers.set("c", losesEvery(5))
-			if got := countDelayed(200, func(int) { request(t, a, replication.LevelDefault) }); got > 3 {
-				t.Errorf("%d requests at the default level were delayed, want at most 3", got)
+			if got := countDelayed(200, func(int) { request(t, a, replication.LevelDefault) }); got > 2 {
+				t.Errorf("%d requests at the default level were delayed, want at most 2", got)
 			}
 			if got := a.OftenLate(); !slices.Equal(got, []string{"c"}) {
 				t.Errorf("got the late members %v, want c", got)

@@ -20,6 +20,10 @@ const (
 	lateScore  = 2.5
 	// skipFor is how long after its last late reply a member counts as often late.
 	skipFor = 30 * time.Second
+	// A member with suspectScore, which two late replies reach, is skipped for suspectFor. The writes in that
+	// time show whether it is often late, without delaying their clients.
+	suspectScore = 1.8
+	suspectFor   = 2 * time.Second
 	// maxLateInRow is the number of consecutive late replies after which their latency is the usual one.
 	maxLateInRow = 2
 )
@@ -78,6 +82,17 @@ func (p *punctuality) add(kind callKind, took time.Duration, now time.Time) (isL
 	return false
 }
 
+// skipTime returns how long the member is skipped after a late reply of the given kind.
+func (p *punctuality) skipTime(kind callKind) time.Duration {
+	switch {
+	case p.score >= lateScore:
+		return skipFor
+	case p.score >= suspectScore && p.usual[kind].lateInRow == 1: // otherwise it may have become slow
+		return suspectFor
+	}
+	return 0
+}
+
 // observe records the latency of a call to a peer that has just succeeded.
 func (l *lateness) observe(view *quorum.View, id string, kind callKind, took time.Duration) {
 	now := time.Now()
@@ -92,8 +107,10 @@ func (l *lateness) observe(view *quorum.View, id string, kind callKind, took tim
 		l.byID[id] = p
 	}
 	ids := l.ids()
-	if p.add(kind, took, now) && l.standsOut(view, p) {
-		p.skipUntil = now.Add(skipFor)
+	if p.add(kind, took, now) && p.skipTime(kind) > 0 && l.standsOut(view, p) {
+		if until := now.Add(p.skipTime(kind)); until.After(p.skipUntil) {
+			p.skipUntil = until
+		}
 		if !slices.Contains(ids, id) {
 			l.often.Store(new(append(slices.Clone(ids), id)))
 		}
@@ -105,10 +122,10 @@ func (l *lateness) observe(view *quorum.View, id string, kind callKind, took tim
 	}
 }
 
-// standsOut reports whether p is late often, and much more often than a majority. If all peers are late,
+// standsOut reports whether p is late much more often than a majority. If all peers are late,
 // this node or its own link is the cause. The caller holds l.mu.
 func (l *lateness) standsOut(view *quorum.View, p *punctuality) bool {
-	return p.score >= lateScore && view.HasMajority(func(i int) bool {
+	return view.HasMajority(func(i int) bool {
 		other := l.byID[view.Members[i].ID]
 		return view.Members[i].Live && (other == nil || slowFactor*other.score <= p.score)
 	})
