@@ -197,6 +197,9 @@ func TestReplicasCannotOutvoteTheClocksOfMembers(t *testing.T) {
 					t.Errorf("members %s: the cluster time of %s is off by %v, and known is %v",
 						members, id, time.Since(now), known)
 				}
+				if now := time.Now().UnixMilli(); n.Replica.Time.ToWall(now) != now {
+					t.Errorf("members %s: %s reports expiry times by its own wall clock", members, id)
+				}
 			}
 			if err := cl["a"].Monitor.Skew(); err != nil {
 				t.Error(err)

@@ -60,7 +60,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			running.Go(func() { m.exchangeWith(ctx, id) })
 		}
 		m.updateClockBounds()
-		if skew, peers := m.wallSkew(); peers >= 2 {
+		if skew, peers := m.wallSkew(); peers >= 2 || peers > 0 && m.cfg.Members.View().IsReplica() {
 			m.cfg.Replica.Time.SetSkew(skew)
 		}
 		if err := m.Skew(); (err != nil) != isSkewed {

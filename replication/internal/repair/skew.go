@@ -72,8 +72,8 @@ func (m *Monitor) wallSkew() (median time.Duration, peers int) {
 // medianSkew returns the median offset of the recently measured clocks, including this node's, and
 // the number of peers among them. skew returns how far a peer's clock is ahead. With an even number
 // of clocks, the earlier of the middle two is used. With fewer than two peers the median is 0,
-// because it is impossible to determine which clock is wrong. The clocks of other replicas never count.
-// The caller holds m.mu.
+// because it is impossible to determine which clock is wrong. The clock of a replica never counts, not
+// even on that replica, for which one member is therefore enough. The caller holds m.mu.
 func (m *Monitor) medianSkew(
 	local replica.Reading, skew func(*peer) (ahead time.Duration, known bool),
 ) (median time.Duration, peers int) {
@@ -87,11 +87,13 @@ func (m *Monitor) medianSkew(
 		}
 	}
 	peers = len(skews) - 1
-	if peers < 2 {
+	if peers > 0 && m.cfg.Members.View().IsReplica() {
+		skews = skews[1:]
+	} else if peers < 2 {
 		return 0, peers
 	}
 	slices.Sort(skews)
-	return skews[peers/2], peers
+	return skews[(len(skews)-1)/2], peers
 }
 
 // updateClock records the cluster time from a peer's response, and corrects this node's cluster
