@@ -10,6 +10,35 @@ import (
 
 func TestModelAtLength(t *testing.T) { runModel(t, 10) }
 
+// TestModelWithAReplica runs clients and faults on a replica too.
+func TestModelWithAReplica(t *testing.T) {
+	for name, scenario := range map[string]func(*world){
+		"transactions": runTransactions, "expiry": runExpiry, "queue": runQueue, "lifecycle": runLifecycle,
+	} {
+		t.Run(name, func(t *testing.T) {
+			counts := make(map[string]int)
+			for n := range seed.Series(max(*runs, 10)) {
+				found, history := simulate(t, n, withReplica(scenario), "", counts)
+				if len(found) > 0 {
+					saveHistory(t, n, history)
+					t.Fatalf("seed %d: %v", n, found)
+				}
+			}
+			t.Log(counts)
+		})
+	}
+}
+
+func withReplica(scenario func(*world)) func(*world) {
+	return func(w *world) {
+		m := w.newMachine()
+		m.isReplica = true
+		w.start(m, w.pick().ledger.Roster())
+		w.await(stuck, w.checkSynced)
+		scenario(w)
+	}
+}
+
 var plantedBugs = []struct {
 	bug      bug
 	scenario func(*world)

@@ -26,11 +26,12 @@ const tombstoneAge = 20 * time.Second
 
 // machine is what survives a crash.
 type machine struct {
-	id     string
-	memory storetest.Memory
-	state  sync.Map
-	floor  version.Timestamp
-	skew   atomic.Int64
+	id        string
+	memory    storetest.Memory
+	state     sync.Map
+	floor     version.Timestamp
+	skew      atomic.Int64
+	isReplica bool
 }
 
 func (m *machine) now() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
@@ -213,7 +214,7 @@ func (v volume) RemoveState(name string) error {
 }
 
 // status is what gossip reports about a node.
-type status struct{ isLive, isSynced, isMember bool }
+type status struct{ isLive, isSynced, isMember, isReplica bool }
 
 // members implements replication.Members with a real roster and simulated gossip.
 type members struct {
@@ -234,6 +235,7 @@ func (m *members) update(change func()) {
 	isMember := known.Roster.Has(m.p.id)
 	// A promoted learner must catch up again.
 	m.self = status{isLive: true, isSynced: m.self.isSynced && isMember == m.self.isMember, isMember: isMember}
+	m.self.isReplica = m.p.isReplica
 	m.peers[m.p.id] = m.self
 	view := replication.View{Self: m.p.id, Cluster: known.Roster.Cluster}
 	for _, r := range m.p.ledger.Rosters() {
@@ -244,7 +246,7 @@ func (m *members) update(change func()) {
 	for _, id := range slices.Compact(ids) {
 		s := m.peers[id]
 		view.Members = append(view.Members, replication.Member{
-			ID: id, Name: id, Live: s.isLive, Synced: s.isSynced && (s.isMember || !known.Roster.Has(id)),
+			ID: id, Name: id, Live: s.isLive, Synced: s.isSynced && (s.isMember || !known.Roster.Has(id)), Replica: s.isReplica,
 		})
 	}
 	m.view.Store(replication.NewView(view, m.view.Load()))

@@ -179,8 +179,8 @@ func (w *world) await(a anomaly, check func() error) bool {
 
 func (w *world) checkSynced() error {
 	for _, p := range w.all() {
-		if s := p.members.status(); !s.isSynced || !s.isMember {
-			return fmt.Errorf("node %s is not a synced member: %+v", p.id, s)
+		if s := p.members.status(); !s.isSynced || s.isMember == p.isReplica {
+			return fmt.Errorf("node %s is not a synced member or replica: %+v", p.id, s)
 		}
 	}
 	return nil
@@ -240,7 +240,7 @@ func (w *world) injectFault() {
 
 // changeRoster adds a member with an empty disk, which usually replaces old.
 func (w *world) changeRoster(old *process) {
-	if w.checkSynced() != nil {
+	if w.checkSynced() != nil || old.isReplica {
 		return
 	}
 	var change roster.Change
@@ -252,7 +252,7 @@ func (w *world) changeRoster(old *process) {
 	change.Add = learner.id
 	w.await(stuck, func() error {
 		p := w.pick()
-		if p == learner || !learner.members.status().isSynced || !p.members.status().isSynced {
+		if p == learner || p.isReplica || !learner.members.status().isSynced || !p.members.status().isSynced {
 			return errors.New("the learner has not caught up")
 		}
 		ctx, cancel := context.WithTimeout(p.life, 5*time.Second)
