@@ -93,6 +93,7 @@ system_wait='
   test/deploy/upgrade:OlderReleases     all
   test/deploy/upgrade:Skip              all
   test/deploy/upgrade                   cluster redis
+  test/recovery                         cluster server
   test/fulldisk                         storage
   test/disks                            storage
   test/redis                            all
@@ -106,6 +107,7 @@ system_wait='
 '
 
 system_alone='
+  test/recovery:Million                 all
   test/faults:OnSlowDisks               all
   test                                  all
   test/overload:MixedPressure           all

@@ -47,12 +47,11 @@ func (n *Node) requireProtocol(revision uint8, need string) error {
 
 // noteJournalLoss makes the atomic databases suspect if a part of the journal is unreadable, and no other member
 // can have its writes. A member of a larger cluster catches up, or waits until an operator accepts the loss.
-func (n *Node) noteJournalLoss() error {
+func (n *Node) noteJournalLoss() {
 	loss := n.store.Loss()
-	if loss.ID == "" || loss.Accepted || !n.replication.Replica.Members.View().IsOnlyMember() {
-		return nil
+	if loss.ID != "" && !loss.Accepted && n.replication.Replica.Members.View().IsOnlyMember() {
+		_ = n.databases.BeginRecovery() // a node with a full disk must start, and the next start finds the loss again
 	}
-	return n.databases.BeginRecovery()
 }
 
 // describeDatabases adds the atomic databases and their problems to this node's view of the cluster.

@@ -41,16 +41,14 @@ func (r *recovery) load(state replication.State) {
 	r.isPending.Store(!errors.Is(err, fs.ErrNotExist))
 }
 
-// BeginRecovery makes all atomic databases suspect. It must succeed before this node continues without data
-// that it may need. It needs no majority, and also covers the databases that this node has yet to receive.
+// BeginRecovery makes all atomic databases suspect. It must be called before this node continues without data
+// that it may need. It needs no majority, and also covers the databases that this node has yet to receive. After
+// an error, a restart may forget the recovery.
 func (d *Databases) BeginRecovery() error {
 	d.recovery.mu.Lock()
 	defer d.recovery.mu.Unlock()
-	if err := d.cfg.State.SaveState(recoveryState, []byte("pending\n")); err != nil {
-		return err
-	}
 	d.recovery.isPending.Store(true)
-	return nil
+	return d.cfg.State.SaveState(recoveryState, []byte("pending\n"))
 }
 
 // finishRecovery stores the marks of a pending recovery, and returns their databases. It does nothing until
