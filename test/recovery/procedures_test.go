@@ -91,7 +91,7 @@ func TestRestoringTheSnapshotsOfAllNodes(t *testing.T) {
 	for _, n := range b.Nodes() {
 		n.Launch()
 	}
-	b.awaitUnready(b.Node(0), "accept-loss")
+	b.awaitUnready(b.Node(0), "snakes recover")
 	b.run(b.Node(0), "recover", "--accept-loss", "--yes")
 	b.wantSuspect(b.Node(1))
 }
