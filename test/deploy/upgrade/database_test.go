@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -43,7 +44,7 @@ func TestAnAtomicDatabaseAndItsBackupSurviveAnUpgradeAndADowngrade(t *testing.T)
 	run := func(n *cluster.Node, want string, args ...string) {
 		t.Helper()
 		c.Await(patience, "snakes "+args[0], func() error {
-			output, err := n.Exec(n.Binary, args...)
+			output, err := n.Exec(cmp.Or(n.Binary, old), args...)
 			if err == nil && !strings.Contains(output, want) {
 				err = fmt.Errorf("got %q, want %q", output, want)
 			}
