@@ -43,6 +43,14 @@ var seeds = map[collection.Type]string{
 	collection.SortedSet: "zadd %s 1 1", collection.List: "rpush %s 1 1", collection.Stream: "xadd %s 1 f v",
 }
 
+// seedOf returns the command that creates a key on which cmd works.
+func seedOf(cmd *command.Command) string {
+	if cmd.Group == "hyperloglog" {
+		return "pfadd %s 1"
+	}
+	return seeds[cmd.Type]
+}
+
 // exampleOf returns a command line, in which $A and $B stand for keys.
 func exampleOf(cmd *command.Command) string {
 	if arguments, found := validArguments[cmd.Name]; found {
@@ -161,7 +169,7 @@ func (c *commandTable) seed(cmd *command.Command, scope string, keys []string, m
 	example := "del $A $B"
 	for _, key := range keys {
 		if key != missing {
-			example += ";" + fmt.Sprintf(seeds[cmd.Type], key)
+			example += ";" + fmt.Sprintf(seedOf(cmd), key)
 		}
 	}
 	runExample(c.admin, example, "$A", scope+"a", "$B", scope+"b")

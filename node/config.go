@@ -121,7 +121,7 @@ type Config struct {
 	// PlainKeys restricts Redis clients to keys of letters and digits, like HTTP clients without
 	// AnyKeys. Otherwise Redis keys can contain any bytes.
 	PlainKeys bool
-	// NonAtomic lets Redis scripts, COPY and the commands that end in STORE use several keys, without
+	// NonAtomic lets Redis scripts, COPY, PFMERGE and the STORE commands use several keys, without
 	// atomicity. It is for nodes without a TokenFile, in which each token has its own setting.
 	NonAtomic bool
 	// NoPacing has no effect.

@@ -45,9 +45,9 @@
 //   - A connection's commands take effect in order. The only exceptions are the keys of one multi-key
 //     command and, outside MULTI, consecutive commands of the same kind on different keys.
 //   - Consecutive commands on one key in a transaction are atomic, and so is a script that uses one key.
-//   - Scripts on several keys, COPY and the commands that end in STORE run only if the grant allows
-//     non-atomic commands. They are sequences of operations (sequence.go), which no other command of the
-//     connection overlaps.
+//   - Scripts on several keys, COPY, PFMERGE and the commands that end in STORE run only if the grant
+//     allows non-atomic commands. They are sequences of operations (sequence.go), which no other command
+//     of the connection overlaps.
 //   - TRYAGAIN and LOADING mean that nothing was written, either by the command or by the rest of its
 //     batch, because client libraries retry the command or the whole pipeline. An unknown outcome is ERR.
 //     The connection stays open, because libraries also retry after a disconnect. Only a node that is

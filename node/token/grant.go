@@ -43,7 +43,7 @@ type Grant struct {
 	// MaxSize is the disk space in bytes that the scope may use on each node before the token can
 	// no longer add data. Zero means no limit.
 	MaxSize int64
-	// NonAtomic lets Redis scripts, COPY and the commands that end in STORE use several keys, without
+	// NonAtomic lets Redis scripts, COPY, PFMERGE and the STORE commands use several keys, without
 	// atomicity.
 	NonAtomic bool
 	// DenyBulkDelete forbids FLUSHDB, FLUSHALL and deleting by prefix.

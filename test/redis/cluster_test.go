@@ -62,14 +62,14 @@ func TestOperatorLearnsOfRejectedCommands(t *testing.T) {
 	n := cluster.Start(t, 1).Node(0)
 	application := connectTo(t, n)
 	for range 3 {
-		if _, err := application.Do("pfadd", "log", "a", "b"); !strings.HasPrefix(fmt.Sprint(err), "UNSUPPORTED") {
+		if _, err := application.Do("geoadd", "places", "13", "52", "a"); !strings.HasPrefix(fmt.Sprint(err), "UNSUPPORTED") {
 			t.Fatalf("got %v, want UNSUPPORTED", err)
 		}
 	}
 	address := application.LocalAddr().String()
 	status, err := n.Exec(cluster.Binary(t), "status", "--server", n.Addr())
-	if err != nil || !strings.Contains(status, "PFADD") || !strings.Contains(status, address) {
-		t.Errorf("want a successful status that names PFADD and %s, got %v:\n%s", address, err, status)
+	if err != nil || !strings.Contains(status, "GEOADD") || !strings.Contains(status, address) {
+		t.Errorf("want a successful status that names GEOADD and %s, got %v:\n%s", address, err, status)
 	}
 	if log := n.Log(); strings.Count(log, "redis command rejected") != 1 || !strings.Contains(log, address) {
 		t.Errorf("want one warning that names %s, got\n%s", address, log)

@@ -18,7 +18,7 @@ var (
 // initialization cycle.
 func init() {
 	registry = slices.Concat(
-		stringCommands, bitCommands, expiryCommands, keyCommands,
+		stringCommands, bitCommands, hyperLogLogCommands, expiryCommands, keyCommands,
 		ofType(collection.Hash, hashCommands), ofType(collection.Set, setCommands),
 		ofType(collection.SortedSet, sortedSetCommands), ofType(collection.List, listCommands),
 		ofType(collection.Stream, streamCommands),

@@ -62,7 +62,6 @@ var unsupported = byCommand(map[resp.Feature]string{
 	resp.ConsumerGroups: "xack xackdel xautoclaim xclaim xdelex xgroup xpending xreadgroup",
 	resp.Geospatial: `geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
 		georadiusbymember_ro geosearch geosearchstore`,
-	resp.HyperLogLogs:  "pfadd pfcount pfmerge",
 	resp.Functions:     "fcall fcall_ro",
 	resp.Serialization: "dump migrate restore",
 	resp.OtherCommand:  "delex digest lcs move msetex sort sort_ro swapdb",
@@ -76,8 +75,8 @@ var unsupported = byCommand(map[resp.Feature]string{
 // out, so that they are not reported: ACL, ASKING, CLUSTER, COMMANDLOG, LASTSAVE, MODULE and REPLCONF.
 var absent = byCommand(map[resp.Feature]string{
 	resp.Modules: "bf. cf. cl. cms. ft. graph. json. tdigest. topk. ts.",
-	resp.OtherCommand: `bgrewriteaof bgsave debug failover hgetdel lolwut monitor psync replicaof save shutdown
-		slaveof sync vadd vrem vsim`,
+	resp.OtherCommand: `bgrewriteaof bgsave debug failover hgetdel lolwut monitor pfdebug pfselftest psync
+		replicaof save shutdown slaveof sync vadd vrem vsim`,
 })
 
 // absentSubcommands is like absent for subcommands. It leaves out the probes CLIENT CAPA and

@@ -16,7 +16,6 @@ const (
 	Streams
 	ConsumerGroups
 	Geospatial
-	HyperLogLogs
 	Functions
 	Serialization
 	Modules
@@ -37,7 +36,6 @@ var featureNames = [...]string{
 	Streams:         "streams in an ordinary database",
 	ConsumerGroups:  "consumer groups",
 	Geospatial:      "geospatial indexes",
-	HyperLogLogs:    "HyperLogLogs",
 	Functions:       "functions",
 	Serialization:   "the serialization format",
 	Modules:         "modules",
