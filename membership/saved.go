@@ -97,8 +97,9 @@ func SavedAddresses(load func(name string) ([]byte, error)) ([]string, error) {
 }
 
 // saveDelay is the number of probe intervals for which changes to other nodes' infos may remain
-// unsaved, except for names, addresses and clusters. During a mass join, each node changes its info
-// several times, and every other node would otherwise write to disk each time.
+// unsaved, except for the names, addresses and clusters of nodes other than replicas. During a mass
+// join, each node changes its info several times, and every other node would otherwise write to disk
+// each time.
 const saveDelay = 5
 
 // savedInfos are the infos of members and learners that were saved last.
@@ -131,7 +132,7 @@ func (m *Membership) saveMembers(last *savedInfos, isLast bool) {
 	m.mu.Unlock()
 	canWait := !isLast &&
 		time.Since(last.at) < saveDelay*m.cfg.ProbeInterval &&
-		maps.EqualFunc(infos, last.infos, sameIdentity) &&
+		maps.EqualFunc(withoutReplicas(infos), withoutReplicas(last.infos), sameIdentity) &&
 		infos[m.cfg.ID] == last.infos[m.cfg.ID]
 	if canWait || maps.Equal(infos, last.infos) {
 		return
@@ -145,6 +146,16 @@ func (m *Membership) saveMembers(last *savedInfos, isLast bool) {
 		return
 	}
 	*last = savedInfos{infos, time.Now()}
+}
+
+func withoutReplicas(infos map[string]info) map[string]info {
+	others := make(map[string]info)
+	for id, i := range infos {
+		if !i.Replica {
+			others[id] = i
+		}
+	}
+	return others
 }
 
 // sameIdentity reports whether a and b have the same name, address and cluster.

@@ -43,7 +43,11 @@ func (n *Node) printBanner() {
 	url := client.ServerURL(net.JoinHostPort(host, port), n.certificate != nil)
 	wait := n.describeWait()
 	example := url + "/foo"
-	if wait != "" {
+	switch {
+	case wait == "":
+	case n.cfg.Replica:
+		wait += "\n"
+	default:
 		wait += "; until then only ?w=1 and ?r=1 are served\n"
 		example = fmt.Sprintf(`"%s/foo?w=1"`, url)
 	}
@@ -91,6 +95,7 @@ func (c Config) sharedFlags() (flags string) {
 	addIf(c.TLSCert != "", "--tls-cert "+c.TLSCert+" --tls-key "+c.TLSKey)
 	addIf(c.isExposed(), "--insecure")
 	addIf(c.OpenToClients, "--open-to-clients")
+	addIf(c.Replica, "--replica")
 	addIf(c.Cluster != DefaultCluster, "--cluster "+c.Cluster)
 	return flags
 }

@@ -95,6 +95,7 @@ func TestRecoveryFromAReplica(t *testing.T) {
 			c := cluster.Start(t, 3)
 			members := c.Nodes()
 			must(t, c.Node(0).Put("key?w=all", "value").Expect(http.StatusCreated))
+			mustSnakes(t, c.Node(0), "db", "create", "9", "--atomic")
 			replicas := startReplicas(t, c, 2)
 			r := replicas[0]
 			for _, n := range members {
@@ -114,9 +115,13 @@ func TestRecoveryFromAReplica(t *testing.T) {
 				must(t, n.Retry(http.MethodPut, "/after", n.Name).Expect(http.StatusCreated))
 			}
 			must(t, seesKnown(1, replicas...))
-			if out, _, _ := execSnakes(t, r, "status"); !strings.Contains(out, "runs with --replica, but is a member") {
-				t.Errorf("the status does not report the new role:\n%s", out)
-			}
+			c.Await(time.Minute, "the status reports the new role and the suspect database", func() error {
+				out, _, _ := execSnakes(t, r, "status")
+				if !strings.Contains(out, "runs with --replica, but is a member") || !strings.Contains(out, "suspect") {
+					return errors.New(out)
+				}
+				return nil
+			})
 		})
 	}
 }
