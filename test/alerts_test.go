@@ -142,6 +142,15 @@ func TestASecondClusterPagesOnlyIfTheContactLasts(t *testing.T) {
 	}, true, firing{"SnakesTwoClusters", "lasting"})
 }
 
+func TestASuspectDatabaseFiresOneAlertForAllNodes(t *testing.T) {
+	t.Parallel()
+	checkAlerts(t, map[string]string{
+		`snakes_atomic_suspect{instance="a",db="8"}`: "0+0x1800",
+		`snakes_atomic_suspect{instance="a",db="9"}`: "0+0x60 1+0x1740",
+		`snakes_atomic_suspect{instance="b",db="9"}`: "0+0x60 1+0x1740",
+	}, true, firing{"SnakesDatabaseSuspect", ""})
+}
+
 func TestBackupAlertsUseTheNewestBackupOfAnyNode(t *testing.T) {
 	t.Parallel()
 	const ageA, ageB = `snakes_backup_age_seconds{instance="a"}`, `snakes_backup_age_seconds{instance="b"}`

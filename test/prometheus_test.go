@@ -69,6 +69,9 @@ func TestDashboardAndAlertsAskForMetricsThatThereAre(t *testing.T) {
 		t.Fatalf("backup: got %d, %v; want 200", status, err)
 	}
 	applications := scrapeAsMonitor(t, startApplications(t)) // these metrics need tokens and Redis clients
+	withDatabase := cluster.Start(t, 1).Node(0)
+	must(t, withDatabase.Retry(http.MethodPut, "/-/databases/9?atomic=true", "").Expect(http.StatusOK))
+	applications += withDatabase.Get("-/metrics").Body
 	asked := allExpressions(t)
 	if len(asked) < 40 {
 		t.Fatalf("got %d expressions: they are not found", len(asked))
