@@ -77,7 +77,8 @@ func (d *databaseCommand) accept(ctx context.Context, c *client.Client, existing
 // explainMissingRoute recognizes an old node by its reply that a listed database does not exist.
 func (d *databaseCommand) explainMissingRoute(err error, existing []client.Database) error {
 	isReady := func(db client.Database) bool { return db.Number == d.number && db.State == "ready" }
-	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == "not-found" && slices.ContainsFunc(existing, isReady) {
+	rejection, ok := errors.AsType[*client.Error](err)
+	if ok && rejection.Code == "not-found" && slices.ContainsFunc(existing, isReady) {
 		return errors.New("db check and db accept need a node of release 1.5.0 or later; select one with --server")
 	}
 	return err
