@@ -22,6 +22,7 @@ func (n *Node) createDatabases() {
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,
 		CheckMembers:     n.checkUpgraded,
+		CheckGroups:      n.checkGroups,
 		HasNotifications: n.keyEvents.IsEnabledWithin,
 		Redeliver:        redis.Redeliver,
 		Logger:           n.logger.Named("databases"),
@@ -32,6 +33,11 @@ func (n *Node) createDatabases() {
 // checkUpgraded returns an error if a member runs a release without atomic databases.
 func (n *Node) checkUpgraded() error {
 	return n.requireProtocol(membership.AtomicProtocol, "Atomic databases need release 1.4.0")
+}
+
+// checkGroups returns an error if a member runs a release without consumer groups.
+func (n *Node) checkGroups() error {
+	return n.requireProtocol(membership.ReplicaProtocol, "Consumer groups need release 1.5.0")
 }
 
 // requireProtocol returns an error that names the nodes below a protocol revision, if there are any.

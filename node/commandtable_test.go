@@ -30,6 +30,7 @@ var validArguments = map[string]string{
 	"zunionstore": "$A 1 $B", "zinterstore": "$A 1 $B", "zdiffstore": "$A 1 $B",
 	"zlexcount": "$A - +", "zrangebylex": "$A - +", "zrevrangebylex": "$A + -", "zremrangebylex": "$A - +",
 	"xadd": "$A * f v", "xtrim": "$A maxlen 0", "xread": "streams $A $B 0 0", "xinfo": "stream $A",
+	"xgroup": "create $A 2 0 mkstream", "xreadgroup": "group 1 1 streams $A $B > >",
 }
 
 const (
@@ -40,7 +41,8 @@ const (
 // seeds has the command that creates a key of each type.
 var seeds = map[collection.Type]string{
 	collection.String: "set %s 1", collection.Hash: "hset %s 1 1", collection.Set: "sadd %s 1",
-	collection.SortedSet: "zadd %s 1 1", collection.List: "rpush %s 1 1", collection.Stream: "xadd %s 1 f v",
+	collection.SortedSet: "zadd %s 1 1", collection.List: "rpush %s 1 1",
+	collection.Stream: "xadd %[1]s 1 f v;xgroup create %[1]s 1 0",
 }
 
 // seedOf returns the command that creates a key on which cmd works.

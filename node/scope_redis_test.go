@@ -93,6 +93,7 @@ var commandExamples = map[string][]string{
 	"blmove":      {"blmove $KEY $OWN left left 1", "blmove $OWN $KEY left left 1"},
 	"bitop":       {"bitop or $KEY $OWN", "bitop or $OWN $KEY"},
 	"xread":       {"xread streams $KEY 0", "xread block 1 streams $OWN $KEY 0 0"},
+	"xreadgroup":  {"xreadgroup group g c streams $KEY >", "xreadgroup group g c block 1 streams $KEY >"},
 	"sintercard":  {"sintercard 1 $KEY", "sintercard 2 $OWN $KEY"},
 	"zintercard":  {"zintercard 1 $KEY", "zintercard 2 $OWN $KEY"},
 	"zunion":      {"zunion 1 $KEY", "zunion 2 $OWN $KEY"},

@@ -58,6 +58,7 @@ func (i *importer) addLoader(ctx context.Context, c *client.Client, database int
 	}
 	i.loaders[database], err = redisimport.NewLoader(ctx, redisimport.Config{
 		Targets: i.redisEndpoints(c, database), IfAbsent: i.ifAbsent, Timeout: i.timeout,
+		OnNote: func(note string) { fmt.Fprintln(i.stderr, note) },
 	})
 	return err
 }

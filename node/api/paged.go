@@ -46,9 +46,7 @@ func (a *API) readPart(
 	w *web.Response, r *http.Request, key string, from int, buffer []byte,
 ) (result replication.Result, next int) {
 	result = a.ReadCollection(w, r, key, func(p *collection.Paged) {
-		if buffer, next = p.AppendJSON(buffer[:0], from, partBytes); next == p.Len() {
-			next = 0
-		}
+		buffer, next = p.AppendJSON(buffer[:0], from, partBytes)
 	})
 	if result.Err != nil || !collection.IsPaged(result.Record.ContentType) {
 		return result, 0

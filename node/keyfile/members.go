@@ -30,7 +30,8 @@ func (e Entry) CollectionType() string {
 
 // ReadMembers calls add for each member of a collection, without holding the collection in memory. A
 // member is an element, a field and its value, an element and its score, or a stream entry's ID followed
-// by its fields and values. ReadMembers stops at invalid JSON or at the first error of add.
+// by its fields and values. The entries of a stream are followed by the rows of its consumer groups, which
+// start with "group", "consumer" or "pending". ReadMembers stops at invalid JSON or at the first error of add.
 func (e Entry) ReadMembers(add func(member []string) error) (StreamState, error) {
 	if collection.IsStreamJSON(e.Type) {
 		s := &streamReader{in: json.NewDecoder(e.open()), add: add}
@@ -104,6 +105,7 @@ type streamReader struct {
 	state  StreamState
 	last   collection.ID // of the entries so far
 	length uint64
+	rows   *collection.GroupRows // nil until the groups start
 }
 
 func (s *streamReader) read() error {
@@ -152,9 +154,27 @@ func (s *streamReader) readField() error {
 	case "entries_added":
 		return s.in.Decode(&s.state.Added)
 	case "entries":
+		if s.rows != nil {
+			return errors.New("the entries must come before the groups")
+		}
 		return s.readEnclosed('[', ']', s.readEntry)
+	case "groups":
+		s.rows = cmp.Or(s.rows, new(collection.GroupRows))
+		return s.readEnclosed('[', ']', s.readGroupRow)
 	}
 	return cmp.Or(err, fmt.Errorf("unknown field %.80q", name))
+}
+
+func (s *streamReader) readGroupRow() error {
+	var text json.RawMessage
+	if err := s.in.Decode(&text); err != nil {
+		return err
+	}
+	row, err := s.rows.Decode(text)
+	if err != nil {
+		return err
+	}
+	return s.add(row)
 }
 
 func (s *streamReader) readEntry() error {

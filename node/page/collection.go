@@ -26,6 +26,9 @@ type table struct {
 	// rows are the members that are shown, from the position offset on.
 	rows   [][]cell
 	offset int
+	// Groups are the first consumer groups of a stream, and GroupCount is the number of all.
+	Groups     [][]cell
+	GroupCount int
 }
 
 // parseTable returns the table of a collection with the rows from offset on. That of a paged collection
@@ -54,6 +57,7 @@ func (p *Page) readTable(w *web.Response, r *http.Request, key string, offset in
 	result := p.api.ReadCollection(w, r, key, func(paged *collection.Paged) {
 		t = &table{of: paged.Type(), length: paged.Len(), size: paged.Bytes()}
 		from, to := t.seek(offset)
+		t.addGroups(paged)
 		size := 0
 		for _, m := range paged.Walk(from, to, false) {
 			t.addRow(m)
@@ -93,6 +97,27 @@ func (t *table) addRow(m collection.Member) {
 		row = []cell{newCell(m.ID().Append(nil)), newCell(collection.Encode(collection.Hash, fields))}
 	}
 	t.rows = append(t.rows, row)
+}
+
+// addGroups adds a row for each consumer group, up to tableRows.
+func (t *table) addGroups(stream *collection.Paged) {
+	t.GroupCount = stream.GroupCount()
+	for g := range stream.Groups() {
+		if len(t.Groups) == tableRows {
+			break
+		}
+		lag := "unknown"
+		if count, isKnown := g.Lag(); isKnown {
+			lag = formatCount(int(count))
+		}
+		t.Groups = append(t.Groups, []cell{
+			newCell(g.Name),
+			{Text: formatCount(g.ConsumerCount())},
+			{Text: formatCount(g.PendingCount(nil))},
+			{Text: lag},
+			newCell(g.LastID.Append(nil)),
+		})
+	}
 }
 
 // Summary returns the number of elements, such as "3 fields".

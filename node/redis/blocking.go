@@ -78,8 +78,7 @@ func (b *blockedCall) await() (err error) {
 		if err := executor.Try(&b.Blocking); err != atomicdb.ErrWouldBlock {
 			return err
 		}
-		b.Args = wait.Retry()
-		b.Plan = b.Command.Plan(nil, b.Args)
+		b.Plan = wait.Retry()
 	}
 	ctx, cancel := s.untilClientLeaves(s.draining)
 	defer cancel()

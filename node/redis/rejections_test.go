@@ -18,9 +18,9 @@ func TestIncompatibilitiesHaveOwnCodesAndAreReported(t *testing.T) {
 	n := newCluster().start(t, func(c *Config) { c.MaxValue = 100 << 10 })
 	client := n.dial()
 	client.want(
-		"xack tag a", "-UNSUPPORTED...",
-		"XACK tag b", "-UNSUPPORTED...",
-		`eval "return redis.call('xack', KEYS[1])" 1 a`, "-UNSUPPORTED...",
+		"xdelex tag a", "-UNSUPPORTED...",
+		"XDELEX tag b", "-UNSUPPORTED...",
+		`eval "return redis.call('xdelex', KEYS[1])" 1 a`, "-UNSUPPORTED...",
 		`eval "return redis.call('del', 'a', 'b')" 0`, "-CROSSSLOT...",
 		"multi", "OK", "setrange a 200000 x", "QUEUED", "exec", "[-TOOLARGE...",
 		"cluster slots", "-ERR unknown command...",
@@ -37,7 +37,7 @@ func TestIncompatibilitiesHaveOwnCodesAndAreReported(t *testing.T) {
 		}
 	}
 	slices.Sort(got)
-	if want := []string{"eval CROSSSLOT 1", "eval UNSUPPORTED 1", "set TOOLARGE 1", "setrange TOOLARGE 1", "xack UNSUPPORTED 2"}; !slices.Equal(got, want) {
+	if want := []string{"eval CROSSSLOT 1", "eval UNSUPPORTED 1", "set TOOLARGE 1", "setrange TOOLARGE 1", "xdelex UNSUPPORTED 2"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -48,7 +48,7 @@ func TestEveryMissingFeatureIsReported(t *testing.T) {
 		`eval "return pcall(function() return _G.coroutine end)" 0`: "eval UNSUPPORTED Lua coroutines",
 		`eval "cjson.encode_sparse_array(true)" 0`:                  "eval UNSUPPORTED the settings of cjson",
 		`eval "local dump = string.dump return dump(type)" 0`:       "eval UNSUPPORTED a function of the Lua library",
-		`eval "redis.pcall('xack', KEYS[1]) return 1" 1 a`:          "eval UNSUPPORTED consumer groups",
+		`eval "redis.pcall('xdelex', KEYS[1]) return 1" 1 a`:        "eval UNSUPPORTED this command",
 		`eval "redis.pcall('json.get', KEYS[1]) return 1" 1 a`:      "eval UNSUPPORTED modules",
 		`eval "redis.call('get', 'a') redis.pcall('get', 'b')" 1 a`: "eval CROSSSLOT atomicity across keys",
 		`eval "redis.pcall('setrange', KEYS[1], 2e6, 'x')" 1 a`:     "eval TOOLARGE data above the size limits",

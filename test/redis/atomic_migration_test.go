@@ -43,7 +43,7 @@ func TestStreamsAndLargeCollectionsMoveBothWays(t *testing.T) {
 	for _, database := range []string{"1", "2", "3"} {
 		expectCommand(t, n, []string{"db", "create", database, "--atomic"}, 0)
 	}
-	expectImport(t, n, []string{"redis://" + valkey + "/1"}, 0, `the consumer groups of the stream "unused" are not copied`)
+	expectImport(t, n, []string{"redis://" + valkey + "/1"}, 0)
 	expectCopy(n.Addr(), "1")
 	expectImport(t, n, []string{saveDump(source), "--database", "2"}, 0)
 	expectCopy(n.Addr(), "2")

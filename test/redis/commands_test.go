@@ -238,7 +238,8 @@ func (g *generator) scriptOn(keys ...string) request {
 		if len(keys) > 1 && g.oneIn(10) {
 			r = g.expand("RENAME|RENAMENX <key> <key>", keys)
 		}
-		if strings.EqualFold(r[0], "HGETALL") && strings.Contains(source, "setresp") {
+		isMap := slices.Contains([]string{"HGETALL", "XINFO", "XREAD", "XREADGROUP"}, strings.ToUpper(r[0]))
+		if isMap && strings.Contains(source, "setresp") {
 			continue // the reply would be a table, whose order Lua does not specify
 		}
 		for _, arg := range r {

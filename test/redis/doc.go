@@ -31,7 +31,7 @@
 //
 // Valkey's tests of collections run with testdata/encodings.tcl. Its files list-2.tcl and list-3.tcl are left
 // out, because they only stress the internals of its list encodings. The files with blocking pops,
-// commands on several keys and pub/sub run in an atomic database, with testdata/harness.tcl.
+// streams, commands on several keys and pub/sub run in an atomic database, with testdata/harness.tcl.
 //
 // The skipped-*.txt files in testdata list the excluded tests, each with its reason. To run the rest:
 //

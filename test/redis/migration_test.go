@@ -81,7 +81,7 @@ func TestImportReadsAnRDBFile(t *testing.T) {
 	expectKeyCount(t, connect(t, n.Addr()), 0)
 
 	expectImport(t, n, []string{path}, 1, `skipped "events": streams need an atomic database`,
-		`skipped "huge": the list (members: 2)`, "(groups: 1)", "1 key could not be imported")
+		`skipped "huge": the list (members: 2)`, "1 key could not be imported")
 	expectSameKeys(t, first, openDatabase(t, n.Addr(), "1"), small...)
 	expectSameKeys(t, second, openDatabase(t, n.Addr(), "2"), large...)
 

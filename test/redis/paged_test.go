@@ -26,7 +26,7 @@ var streamSyntax = []string{
 	"XADD <key> NOMKSTREAM|_|_ <trim>|_|_ <id>|0-*|2-*|5-* <member> <value>", "XLEN|TYPE <key>", "DEL|XLEN <key>",
 	"XADD <key> 2-*|5-* <member> <longMember> <member> <longMember>", "XADD <key> 5-* <member> <longMember>",
 	"XRANGE <key> -|<idBound> +|<idBound> <popCount>", "XREVRANGE <key> +|<idBound> -|<idBound> <popCount>",
-	"XTRIM <key> <trim>", "XDEL <key> <id> <id>|_", "XREAD <popCount> STREAMS <key> <key> <id>|$|> <id>|0",
+	"XTRIM <key> <trim>", "XDEL <key> <id> <id>|_", "XREAD <popCount> STREAMS <key> <key> <id>|$|>|+ <id>|0",
 	"XSETID <key> <id> <streamState>", "XINFO GROUPS <key>",
 }
 

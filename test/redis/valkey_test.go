@@ -30,6 +30,7 @@ var collectionUnits = map[string]int{"type/hash": 60, "type/set": 80, "type/zset
 // atomicUnits are the same for the test files with commands that need an atomic database, and for pub/sub.
 var atomicUnits = map[string]int{
 	"type/set": 105, "type/zset": 270, "type/list": 230, "keyspace": 40, "multi": 20, "bitops": 35, "pubsub": 20,
+	"type/stream": 60, "type/stream-cgroups": 50,
 }
 
 // failure matches a test that failed, with the line that says why. Errors outside of tests are

@@ -9,7 +9,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// ErrWouldBlock is returned by the transaction of a waiter that has found nothing and has not written.
+// ErrWouldBlock is returned by the transaction of a waiter that has found nothing. Its writes take effect, so
+// it must not repeat them in each run.
 var ErrWouldBlock = errors.New("the transaction has to wait for a key")
 
 // Await runs t, and runs it again after each change of keys until it no longer returns ErrWouldBlock. The

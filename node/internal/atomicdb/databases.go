@@ -46,6 +46,8 @@ type Config struct {
 	MaxValue int64
 	// CheckMembers returns why the members cannot create an atomic database, or nil.
 	CheckMembers func() error
+	// CheckGroups returns why the members cannot create a consumer group, or nil.
+	CheckGroups func() error
 	// HasNotifications reports whether keyspace notifications are enabled for any key with the given prefix.
 	// They are derived from records, so each commit is then written back before the next one.
 	HasNotifications func(prefix string) bool
@@ -136,6 +138,9 @@ type Transaction struct {
 	// Policy confines the transaction of a client. It is nil if the caller has applied it already, as the callers of
 	// Router have.
 	Policy Policy
+	// Group is set for a waiter that reads through a consumer group. Waiters with the same Group wait for the same
+	// entries. They also run when a key is deleted.
+	Group string
 
 	// Err is nil if the transaction has taken effect. Otherwise it has not, unless Err is a
 	// *replication.QuorumError with WrittenUnknown.

@@ -76,6 +76,13 @@ func (p pages) Store(tree string, n uint64, page collection.Page) {
 // Free implements collection.Pages.
 func (p pages) Free(tree string, n uint64) { p.cache.tx.overwrite(pageKey(tree, n), Value{}) }
 
+// RequireGroups implements collection.Pages.
+func (p pages) RequireGroups() {
+	if err := p.cache.tx.round.cfg.CheckGroups(); err != nil {
+		p.cache.tx.Abort(err)
+	}
+}
+
 // markGarbage adds a garbage marker for each tree that the round has left without a key. The dirty values
 // must have been encoded.
 func (r *round) markGarbage() {

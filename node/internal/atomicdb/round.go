@@ -1,6 +1,7 @@
 package atomicdb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -247,8 +248,8 @@ func (r *round) runTransaction(t *Transaction) error {
 	tx := r.begin(t)
 	t.Err = tx.Catch(func() error { return t.Run(tx) })
 	tx.countKeys()
-	if t.Err == nil {
-		t.Err = tx.checkSpace()
+	if t.Err == nil || t.Err == ErrWouldBlock {
+		t.Err = cmp.Or(tx.checkSpace(), t.Err)
 	}
 	if t.Err == nil || t.Err == ErrWouldBlock {
 		tx.finish()

@@ -262,6 +262,7 @@ func (tx *Tx) Flush() {
 	c := tx.control()
 	c.Floor = r.pass.next.stamp
 	c.Keys = 0
+	r.pass.serving.noteFlush()
 }
 
 // Watch is the state of a key at some time.

@@ -1,6 +1,7 @@
 package atomicdb
 
 import (
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -29,8 +30,8 @@ type waiter struct {
 // waitQueue holds the waiters of one key, oldest first.
 type waitQueue struct {
 	requests []*request
-	// stamp is that of the key when the waiters last found nothing, or -1.
-	stamp int64
+	// stamp is that of the key when the waiters last found nothing, or -1. floor is that of the database then.
+	stamp, floor int64
 	// deferredAt is when the lane started to leave an element to another node, or zero.
 	deferredAt time.Time
 }
@@ -99,7 +100,7 @@ func (w *waiters) changedKeys(h *head) (keys []string) {
 		} else if meta, _ := w.lookup(key); meta.Version.IsWriteBack() {
 			stamp = meta.Version.Wall
 		}
-		if stamp > q.stamp {
+		if stamp > q.stamp || h.Floor > q.floor {
 			keys = append(keys, key)
 		}
 	}
@@ -134,8 +135,8 @@ type waiterPass struct {
 
 // examination is the state of a key after its waiters have had their turn.
 type examination struct {
-	stamp      int64
-	isDeferred bool
+	stamp, floor int64
+	isDeferred   bool
 }
 
 // beginPass starts a pass that builds next on base. isNewHead is set if the last round has ended with another head.
@@ -156,6 +157,7 @@ func (w *waiters) adopt(p *waiterPass) {
 		switch q := w.queues[key]; {
 		case !e.isDeferred:
 			q.stamp = e.stamp
+			q.floor = e.floor
 			q.deferredAt = time.Time{}
 		case q.deferredAt.IsZero():
 			q.deferredAt = time.Now()
@@ -172,6 +174,9 @@ func (p *waiterPass) noteWrite(key string) {
 		p.ready = append(p.ready, key)
 	}
 }
+
+// noteFlush makes all keys with waiters ready.
+func (p *waiterPass) noteFlush() { p.ready = slices.AppendSeq(p.ready, maps.Keys(p.queues)) }
 
 // runNew gives a waiter its first turn, unless it would overtake older ones that are deferred.
 func (p *waiterPass) runNew(w *request) error {
@@ -230,49 +235,57 @@ func (p *waiterPass) serveKey(key string) error {
 		return err
 	}
 	q := p.queues[key]
-	isDeferred := p.takeTurn(it, q)
+	hadTurn := p.next.Turns[key] == p.next.writer
+	isDeferred := it.Exists && p.takeTurn(key, q)
+	var exhausted []string // the groups in which a waiter has found nothing
 	for _, w := range q.requests {
-		if !it.Exists {
-			break
+		t := w.transactions[0]
+		if !it.Exists && t.Group == "" || isDeferred && !t.ReadOnly || slices.Contains(exhausted, t.Group) {
+			continue
 		}
 		if p.host.hasFullHead() {
 			p.ready = append(p.ready, key)
 			return nil
 		}
-		if isDeferred && !w.transactions[0].ReadOnly {
-			continue
-		}
 		if err := p.run(w); err != nil {
 			return err
 		}
+		if t.Group != "" && !p.served[w] {
+			exhausted = append(exhausted, t.Group)
+		}
+	}
+	if oldest := q.requests[0]; !isDeferred && !p.served[oldest] && (!it.Exists || oldest.transactions[0].Group != "") {
+		p.claimTurn(it, q, hadTurn)
 	}
 	p.ready = slices.DeleteFunc(p.ready, func(other string) bool { return other == key })
 	if p.examined == nil {
 		p.examined = make(map[string]examination)
 	}
-	p.examined[key] = examination{it.stamp, isDeferred}
+	p.examined[key] = examination{it.stamp, p.next.Floor, isDeferred}
 	return nil
 }
 
-// takeTurn updates the claim on a key, and reports whether its elements are left to another node for now.
-func (p *waiterPass) takeTurn(it *item, q *waitQueue) (isDeferred bool) {
-	self := p.next.writer
-	claimant := p.next.Turns[it.key]
-	if it.Exists {
-		if claimant != 0 && claimant != self && (q.deferredAt.IsZero() || time.Since(q.deferredAt) < turnTime) {
-			return true
-		}
-		delete(p.next.Turns, it.key)
-		return false
+// takeTurn ends the claim on an existing key, or reports that its elements are left to another node for now.
+func (p *waiterPass) takeTurn(key string, q *waitQueue) (isDeferred bool) {
+	claimant := p.next.Turns[key]
+	if claimant != 0 && claimant != p.next.writer && (q.deferredAt.IsZero() || time.Since(q.deferredAt) < turnTime) {
+		return true
 	}
+	delete(p.next.Turns, key)
+	return false
+}
+
+// claimTurn claims a key that has nothing for its oldest waiter, if another node has changed it. A stream also
+// changes without new entries, so a node that had the turn keeps it.
+func (p *waiterPass) claimTurn(it *item, q *waitQueue, hadTurn bool) {
 	oldest := q.requests[0]
 	hasMissed := !it.isDirty && q.stamp >= 0 && it.stamp > q.stamp && !oldest.transactions[0].ReadOnly
-	if hasMissed && claimant == 0 && time.Since(oldest.waiter.since) >= starvationTime {
-		if p.next.Turns == nil || len(p.next.Turns) >= maxTurns {
-			p.next.Turns = make(map[string]uint64)
-		}
-		p.next.Turns[it.key] = self
-		p.hasClaimed = true
+	if p.next.Turns[it.key] != 0 || !hadTurn && !hasMissed || time.Since(oldest.waiter.since) < starvationTime {
+		return
 	}
-	return false
+	if p.next.Turns == nil || len(p.next.Turns) >= maxTurns {
+		p.next.Turns = make(map[string]uint64)
+	}
+	p.next.Turns[it.key] = p.next.writer
+	p.hasClaimed = p.hasClaimed || !hadTurn
 }

@@ -20,8 +20,8 @@
 //
 // In an atomic database, a stream or a large collection is a [Paged]: a counted B+tree whose root
 // is in the key's record, and whose other nodes are pages. A sorted set has a second tree to find
-// members by name. format.go describes the records. [Pages] provides caching and transactions, and
-// reclaims a tree to which no root refers.
+// members by name, and a stream one for its consumer groups. format.go and groups.go describe the
+// records. [Pages] provides caching and transactions, and reclaims a tree to which no root refers.
 //
 // # Invariants
 //
@@ -34,5 +34,6 @@
 //   - Every stored page of a tree is reachable from its root. A page exceeds the page size only if
 //     it holds a single member.
 //   - Pages from different points in time can cause a panic or a wrong result, but no endless loop.
+//   - A stream without consumer groups has the format that release 1.4.0 reads.
 //   - Both formats are stored on disk, so later releases must keep reading them.
 package collection

@@ -13,7 +13,8 @@ import (
 // reverse order, which is short for zero and for small integers.
 //
 //	root   = tree name, "\n", format, next page number, count, free page numbers,
-//	         tree, [tree by name, of a sorted set], [last ID, highest deleted ID, entries added],
+//	         tree, [tree by name, of a sorted set], [tree of groups, in format 2],
+//	         [last ID, highest deleted ID, entries added], [last group or consumer number, in format 2],
 //	         [revision, unless it is 0]
 //	tree   = total size of the members, node
 //	page   = format, node
@@ -23,8 +24,11 @@ import (
 
 const (
 	pageFormat = 1
-	maxLevel   = 64
-	maxCount   = math.MaxInt >> 1
+	// groupsFormat is that of the root of a stream while it has consumer groups. Release 1.4.0 rejects it.
+	groupsFormat = 2
+
+	maxLevel = 64
+	maxCount = math.MaxInt >> 1
 )
 
 var errInvalidPage = errors.New("a record of a paged collection is corrupt or from a newer release")
@@ -90,13 +94,20 @@ func decodePage(data []byte) (Page, error) {
 // Encode returns the value of the root record.
 func (p *Paged) Encode() []byte {
 	out := append(make([]byte, 0, p.Size()), p.pager.name...)
-	out = appendNumbers(append(out, '\n'), pageFormat, p.pager.next, uint64(len(p.pager.free)))
+	format := uint64(pageFormat)
+	if p.groups != nil {
+		format = groupsFormat
+	}
+	out = appendNumbers(append(out, '\n'), format, p.pager.next, uint64(len(p.pager.free)))
 	out = appendNumbers(out, p.pager.free...)
 	for _, t := range p.trees() {
 		out = appendNode(appendNumbers(out, uint64(t.bytes)), t.root)
 	}
 	if s := p.Stream; p.kind == Stream {
 		out = appendNumbers(out, s.LastID.Time, s.LastID.Sequence, s.MaxDeleted.Time, s.MaxDeleted.Sequence, s.Added)
+	}
+	if p.groups != nil {
+		out = appendNumbers(out, p.lastNumber)
 	}
 	if p.pager.revision > 0 {
 		out = appendNumbers(out, p.pager.revision)
@@ -110,7 +121,11 @@ func Open(t Type, root []byte, pages Pages) (*Paged, error) {
 	name, rest, _ := bytes.Cut(root, []byte("\n"))
 	p.pager.name = string(name)
 	r := reader{data: rest}
-	r.require(r.number() == pageFormat)
+	if format := r.number(); format == groupsFormat && t == Stream {
+		p.groups = p.newGroupTree()
+	} else {
+		r.require(format == pageFormat)
+	}
 	p.pager.next = r.number()
 	for range r.upTo(len(r.data)) {
 		p.pager.free = append(p.pager.free, r.number())
@@ -123,6 +138,10 @@ func Open(t Type, root []byte, pages Pages) (*Paged, error) {
 		p.Stream.LastID = ID{r.number(), r.number()}
 		p.Stream.MaxDeleted = ID{r.number(), r.number()}
 		p.Stream.Added = r.number()
+	}
+	if p.groups != nil {
+		p.lastNumber = r.number()
+		r.require(p.groups.root.count > 0)
 	}
 	if len(r.data) > 0 {
 		p.pager.revision = r.number()

@@ -21,6 +21,10 @@ type Paged struct {
 	members *tree
 	// names finds members by name. It is a second tree in a sorted set, and otherwise members.
 	names *tree
+	// groups holds the consumer groups of a stream, and is nil if there are none. lastNumber is the highest
+	// number that a group or consumer has had.
+	groups     *tree
+	lastNumber uint64
 }
 
 // NewPaged returns an empty collection of type t.
@@ -49,6 +53,9 @@ func (p *Paged) Use(pages Pages) {
 func (p *Paged) trees() []*tree {
 	if p.kind == SortedSet {
 		return []*tree{p.members, p.names}
+	}
+	if p.groups != nil {
+		return []*tree{p.members, p.groups}
 	}
 	return []*tree{p.members}
 }
@@ -240,11 +247,19 @@ func (p *Paged) Keep(from, to int) {
 // page store then reclaims the old tree in the background, however large it is.
 func (p *Paged) isCheaperToRebuild(removed int) bool {
 	const fewPages = 16
-	cost := p.Len() - removed
+	cost := p.Len() - removed + p.groupRecords()
 	if p.kind != SortedSet { // freeing whole pages is cheaper than rewriting those of the second tree
 		cost *= 4
 	}
 	return cost < removed && p.Bytes() > int64(fewPages*p.pager.pageSize)
+}
+
+// groupRecords returns the number of members in the tree of groups.
+func (p *Paged) groupRecords() int {
+	if p.groups == nil {
+		return 0
+	}
+	return p.groups.root.count
 }
 
 func (p *Paged) remove(from, to int) {
@@ -270,6 +285,14 @@ func (p *Paged) copyOf(pages Pages, parts ...iter.Seq2[int, Member]) *Paged {
 		for _, m := range part {
 			copied.Put(m)
 		}
+	}
+	if p.groups != nil {
+		copied.groups = copied.newGroupTree()
+		copied.lastNumber = p.lastNumber
+		p.groups.walk(0, p.groupRecords(), false, func(at int, m Member) bool {
+			copied.groups.insert(at, m)
+			return true
+		})
 	}
 	return copied
 }

@@ -188,7 +188,7 @@ func TestThePartsOfTheJSONFormTheWhole(t *testing.T) {
 	for kind := collection.Hash; kind <= collection.List; kind++ {
 		p, _ := filled(kind, 64, 50)
 		var got []byte
-		for from := 0; from < p.Len(); {
+		for from := 0; from > 0 || got == nil; {
 			got, from = p.AppendJSON(got, from, len(got)+30)
 		}
 		if want := collection.Encode(kind, p.Slice(0, 50)); !bytes.Equal(got, want) {
@@ -200,6 +200,7 @@ func TestThePartsOfTheJSONFormTheWhole(t *testing.T) {
 func FuzzDecodeStream(f *testing.F) {
 	f.Add(`{"last_id":"9-1","max_deleted_id":"2-0","entries_added":7,"entries":[["1-0","a","base64:/w=="],[3,"b",1]]}`)
 	f.Add(`{}`)
+	f.Add(`{"groups":[["group","g","1-0",-1],["consumer","g","c",5,-1],["pending","g","c","1-0",4,2]]}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := collection.DecodeStream([]byte(text), pagetest.New(64))
 		if err != nil {
@@ -207,7 +208,7 @@ func FuzzDecodeStream(f *testing.F) {
 		}
 		encoded, _ := p.AppendJSON(nil, 0, 1<<30)
 		again, err := collection.DecodeStream(encoded, pagetest.New(64))
-		if err != nil || !bytes.Equal(again.Encode(), p.Encode()) {
+		if err != nil || !bytes.Equal(jsonOf(again, 1<<30), encoded) {
 			t.Fatalf("%s changes when it is decoded again: %v", encoded, err)
 		}
 	})

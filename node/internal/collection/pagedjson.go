@@ -8,8 +8,9 @@ import (
 	"mime"
 )
 
-// AppendJSON appends a part of the JSON of the collection, starting with the member at from, until
-// out exceeds limit. It returns the position for the next part, which is Len after the last one.
+// AppendJSON appends a part of the JSON of the collection, starting at the position from, until out exceeds
+// limit. It returns the position for the next part, which is 0 after the last one. The consumer groups of a
+// stream have the positions after its entries.
 func (p *Paged) AppendJSON(out []byte, from, limit int) (_ []byte, next int) {
 	opening, closing := p.kind.brackets()
 	if from == 0 && p.kind == Stream {
@@ -27,11 +28,19 @@ func (p *Paged) AppendJSON(out []byte, from, limit int) (_ []byte, next int) {
 			return out, at + 1
 		}
 	}
+	if from = max(0, from-p.Len()); from < p.groupRecords() {
+		if from == 0 {
+			out = append(out, `],"groups":[`...)
+		}
+		if out, next = p.appendGroupRows(out, from, limit); next < p.groupRecords() {
+			return out, p.Len() + next
+		}
+	}
 	out = append(out, closing)
 	if p.kind == Stream {
 		out = append(out, '}')
 	}
-	return out, p.Len()
+	return out, 0
 }
 
 // appendJSONEntry appends an entry of a stream as an array of its ID, fields and values.
@@ -57,6 +66,7 @@ func DecodeStream(data []byte, pages Pages) (*Paged, error) {
 		MaxDeleted ID                `json:"max_deleted_id"`
 		Added      uint64            `json:"entries_added"`
 		Entries    []json.RawMessage `json:"entries"`
+		Groups     []json.RawMessage `json:"groups"`
 	}
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	decoder := json.NewDecoder(bytes.NewReader(data))
@@ -82,6 +92,14 @@ func DecodeStream(data []byte, pages Pages) (*Paged, error) {
 		last = stream.LastID
 	}
 	p.Stream = StreamState{LastID: last, MaxDeleted: stream.MaxDeleted, Added: max(stream.Added, uint64(p.Len()))}
+	var rows GroupRows
+	for _, text := range stream.Groups {
+		row, err := rows.Decode(text)
+		if err != nil {
+			return nil, err
+		}
+		p.applyRow(row)
+	}
 	return p, nil
 }
 

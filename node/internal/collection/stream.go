@@ -51,6 +51,22 @@ func (id ID) Compare(other ID) int {
 	return cmp.Or(cmp.Compare(id.Time, other.Time), cmp.Compare(id.Sequence, other.Sequence))
 }
 
+// Next returns the lowest ID above id, or false if there is none.
+func (id ID) Next() (ID, bool) {
+	if id.Sequence == math.MaxUint64 {
+		return ID{Time: id.Time + 1}, id != MaxID
+	}
+	return ID{id.Time, id.Sequence + 1}, true
+}
+
+// Previous returns the highest ID below id, or false if there is none.
+func (id ID) Previous() (ID, bool) {
+	if id.Sequence == 0 {
+		return ID{id.Time - 1, math.MaxUint64}, id.Time > 0
+	}
+	return ID{id.Time, id.Sequence - 1}, true
+}
+
 // Append appends the ID in the form "1700000000000-0".
 func (id ID) Append(out []byte) []byte {
 	return strconv.AppendUint(append(strconv.AppendUint(out, id.Time, 10), '-'), id.Sequence, 10)

@@ -21,14 +21,17 @@ func (p *Paged) Verify() {
 	seed := maphash.MakeSeed()
 	var sums []uint64
 	for _, t := range p.trees() {
-		v := verifier{tree: t, seed: seed}
+		v := verifier{tree: t, seed: seed, hasGroups: t == p.groups}
 		v.visit(t.root)
 		if v.size != t.bytes {
 			panic(inconsistent("the members have %d bytes instead of %d", v.size, t.bytes))
 		}
+		if v.unowned != 0 {
+			panic(inconsistent("the consumers and their groups have different pending entries"))
+		}
 		sums = append(sums, v.sum)
 	}
-	if len(slices.Compact(sums)) > 1 {
+	if p.kind == SortedSet && sums[0] != sums[1] {
 		panic(inconsistent("the two trees of the sorted set have different members"))
 	}
 }
@@ -36,11 +39,14 @@ func (p *Paged) Verify() {
 // verifier visits the members of one tree in order.
 type verifier struct {
 	*tree
-	seed maphash.Seed
+	seed      maphash.Seed
+	hasGroups bool
 
 	// size and sum are the total length and the sum of the hashes of the encoded members.
 	size int64
 	sum  uint64
+	// unowned is the sum of the hashes of the pending entries of groups, minus that of consumers.
+	unowned uint64
 	// last is the last sort key, of a member or of a separator.
 	last        *Member
 	isSeparator bool
@@ -52,6 +58,9 @@ func (v *verifier) visit(n *node) {
 		v.size += int64(len(encoded))
 		v.sum += maphash.Bytes(v.seed, encoded)
 		v.advance(v.keyOf(n.member(i)), false)
+		if v.hasGroups {
+			v.balance(n.member(i))
+		}
 	}
 	for i, c := range n.children {
 		if c.page >= v.next || slices.Contains(v.free, c.page) {
@@ -61,6 +70,21 @@ func (v *verifier) visit(n *node) {
 			v.advance(Member{Name: c.low.name, Score: c.low.score}, true)
 		}
 		v.visit(v.load(n, i))
+	}
+}
+
+// balance adds a member of the tree of groups to unowned.
+func (v *verifier) balance(m Member) {
+	type assignment struct {
+		group, consumer uint64
+		id              ID
+	}
+	switch group, tag, rest := splitName(m.Name); tag {
+	case pendingTag:
+		v.unowned += maphash.Comparable(v.seed, assignment{group, decodePending(m).owner, trailingID(m)})
+	case ownerTag:
+		r := reader{data: rest}
+		v.unowned -= maphash.Comparable(v.seed, assignment{group, r.number(), trailingID(m)})
 	}
 }
 

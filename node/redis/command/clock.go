@@ -44,6 +44,9 @@ func (c Clock) ReadLike(earlier Instant) Instant {
 	return newInstant(now, known, earlier.offset)
 }
 
+// Cluster returns the cluster time in milliseconds.
+func (t Instant) Cluster() int64 { return t.Wall.UnixMilli() - t.offset }
+
 // ToWall converts Record.Ends to Entry.ExpiresAt. Zero means no TTL in both.
 func (t Instant) ToWall(ends int64) time.Time {
 	if ends == 0 {

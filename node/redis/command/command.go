@@ -22,6 +22,8 @@ type Command struct {
 	Name string
 	// Arity is the number of arguments including the name. A negative arity is a minimum.
 	Arity int
+	// Subcommands has the arity of each subcommand, by its name in lower case. It may be nil.
+	Subcommands map[string]int
 	// Flags are reported by COMMAND.
 	Flags Flags
 	// Traits declares the effects of the command, and the states of a connection that allow it.
@@ -122,10 +124,20 @@ func Find(name []byte) (*Command, bool) {
 
 // Check returns an error reply and false if args, which includes the name, has the wrong length.
 func (c *Command) Check(args [][]byte) (resp.Reply, bool) {
-	if c.Arity >= 0 && len(args) != c.Arity || len(args) < -c.Arity {
+	if !hasArity(args, c.Arity) {
 		return WrongArity(c.Name), false
 	}
+	if c.Subcommands != nil {
+		name := lowerName(args[1])
+		if arity, found := c.Subcommands[name]; found && !hasArity(args, arity) {
+			return WrongArity(c.Name + "|" + name), false
+		}
+	}
 	return resp.Reply{}, true
+}
+
+func hasArity(args [][]byte, arity int) bool {
+	return len(args) == arity || arity < 0 && len(args) >= -arity
 }
 
 // Keys returns the keys that the command names, or an error reply if its key count is invalid.

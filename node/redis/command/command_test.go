@@ -161,7 +161,7 @@ func TestDescriptionsComeFromTheRegistry(t *testing.T) {
 		"command getkeys ping":                    "ERR The command has no key arguments",
 		"command getkeys eval return 4 x":         "ERR Invalid arguments specified for command",
 		"command getkeys get":                     "ERR Invalid number of arguments specified for command",
-		"command getkeys xack a b":                "ERR Invalid command specified",
+		"command getkeys xdelex a b":              "ERR Invalid command specified",
 	} {
 		reply := ask(line)
 		got := string(reply.Text)
@@ -181,10 +181,10 @@ func TestDescriptionsComeFromTheRegistry(t *testing.T) {
 func TestUnknownCommandErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"nosuch a b\x01 " + strings.Repeat("x", 1000) + " y": "ERR unknown command 'nosuch', with args beginning with: 'a' 'b",
-		"cluster slots": "ERR unknown command 'cluster'",
-		"module list":   "ERR unknown command 'module'",
-		"xack log g 1":  "UNSUPPORTED unknown command 'xack': snakes does not support consumer groups",
-		"move a 1":      "UNSUPPORTED unknown command 'move'",
+		"cluster slots":  "ERR unknown command 'cluster'",
+		"module list":    "ERR unknown command 'module'",
+		"xdelex log g 1": "UNSUPPORTED unknown command 'xdelex': snakes does not support this command",
+		"move a 1":       "UNSUPPORTED unknown command 'move'",
 	} {
 		if got := string(Unknown(bytes.Fields([]byte(line))).Text); !strings.HasPrefix(got, want) || len(got) > 400 {
 			t.Errorf("%.20s: got %q, want %q", line, got, want)

@@ -15,8 +15,8 @@ type Traits uint32
 const (
 	// Decodes marks commands that work on the members of a collection. A Type other than String implies it.
 	Decodes Traits = 1 << iota
-	// Removes marks commands whose only change is to take members out of a collection. They work when space has
-	// run out.
+	// Removes marks commands whose only change is to take members out of a collection, or to deliver or
+	// acknowledge entries of a stream. They work when space has run out.
 	Removes
 	// Pops marks commands that take elements from an end of a list, as a worker does to fetch a job.
 	Pops
@@ -36,6 +36,8 @@ const (
 	// VisitsAllKeys marks commands that visit every key of a database, or are one step of doing so. Outside MULTI
 	// and scripts they are not transactions, so that they do not delay other clients.
 	VisitsAllKeys
+	// Timed marks commands that store or compare cluster times. They fail while the cluster time is unknown.
+	Timed
 
 	// RunsScript marks EVAL and its variants, and ByHash those that name a cached script.
 	RunsScript

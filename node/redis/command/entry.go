@@ -36,6 +36,8 @@ type Entry struct {
 	MaxValue int64
 	// Pages stores the pages of large collections. It is nil outside atomic databases.
 	Pages collection.Pages
+	// Now is the time of a command in an atomic database. It is valid until the command changes the entry.
+	Now Instant
 
 	members *members // nil until a command needs them
 }

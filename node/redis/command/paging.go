@@ -58,7 +58,7 @@ const maxListed = 500_000
 // tooMany is the panic with which checkListed leaves a handler.
 type tooMany struct{}
 
-// checkListed fails the running command, which must not have changed anything, if count exceeds maxListed.
+// checkListed fails the running command if count exceeds maxListed. That aborts its transaction.
 func (c *members) checkListed(count int) {
 	if count > maxListed && c.paged() != nil {
 		panic(tooMany{})

@@ -228,8 +228,8 @@ func TestABlockedReadWaitsAfterTheLastID(t *testing.T) {
 	args := bytes.Fields([]byte("xread block 1500 streams k k $ 9"))
 	plan := planStreamRead(nil, args)
 	reply := plan.applyToOne(pagedEntry("xadd k 5-%d a b", 3), args[0], time.Now())
-	retry := string(bytes.Join(plan.Wait.Retry(), []byte(" ")))
-	if reply.Kind != resp.NullArray || retry != "xread block 1500 streams k k 5-2 9-0" || plan.Wait.Timeout != 1500*time.Millisecond {
+	retry := string(bytes.Join(plan.Wait.Retry().Args, []byte(" ")))
+	if reply.Kind != resp.NullArray || retry != "k 5-2 k 9-0" || plan.Wait.Timeout != 1500*time.Millisecond {
 		t.Errorf("got %s, then %q for %v", valkeytest.Show(reply), retry, plan.Wait.Timeout)
 	}
 }

@@ -49,9 +49,12 @@ type Wait struct {
 	Keys [][]byte
 	// Timeout is zero if the command waits indefinitely.
 	Timeout time.Duration
-	// Retry, unless nil, returns the command for later attempts. XREAD uses it to replace "$" by the
-	// ID that its latest run found.
-	Retry func() [][]byte
+	// Retry, unless nil, returns the plan for the attempts after the first. XREAD uses it to replace "$" by
+	// the ID that its latest run found.
+	Retry func() Plan
+	// Group is set by XREADGROUP, and is equal for commands that wait for the same entries. Such a command also
+	// stops waiting if a key is deleted or gets another type.
+	Group string
 }
 
 // Steps returns the number of steps.

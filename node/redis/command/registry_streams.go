@@ -48,7 +48,37 @@ var streamCommands = []Command{
 	},
 	{
 		Name: "xinfo", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: subcommandKey,
-		Apply: xinfo, AtomicOnly: resp.Streams,
-		Since: "5.0.0", Group: "stream", Summary: "Describes a stream",
+		Apply: xinfo, Subcommands: xinfoArities, AtomicOnly: resp.Streams,
+		Since: "5.0.0", Group: "stream", Summary: "Describes a stream, its groups or their consumers",
+	},
+	{
+		Name: "xgroup", Arity: -2, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: subcommandKey,
+		Apply: xgroup, Subcommands: xgroupArities, AtomicOnly: resp.ConsumerGroups, Traits: Timed,
+		Since: "5.0.0", Group: "stream", Summary: "Manages consumer groups and their consumers",
+	},
+	{
+		Name: "xreadgroup", Arity: -7, Flags: Write | MovableKeys, Role: token.Write, FindKeys: groupReadKeys,
+		Plan: planGroupRead, AtomicOnly: resp.ConsumerGroups, Traits: Removes | Timed,
+		Since: "5.0.0", Group: "stream", Summary: "Delivers entries to a consumer, or waits for them",
+	},
+	{
+		Name: "xack", Arity: -4, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
+		Apply: onStream(xack), AtomicOnly: resp.ConsumerGroups, Traits: Removes,
+		Since: "5.0.0", Group: "stream", Summary: "Acknowledges pending entries",
+	},
+	{
+		Name: "xpending", Arity: -3, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
+		Apply: onStream(xpending), AtomicOnly: resp.ConsumerGroups, Traits: Timed,
+		Since: "5.0.0", Group: "stream", Summary: "Returns the pending entries of a consumer group",
+	},
+	{
+		Name: "xclaim", Arity: -6, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
+		Apply: onStream(xclaim), AtomicOnly: resp.ConsumerGroups, Traits: Removes | Timed,
+		Since: "5.0.0", Group: "stream", Summary: "Moves pending entries to a consumer",
+	},
+	{
+		Name: "xautoclaim", Arity: -6, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
+		Apply: onStream(xautoclaim), AtomicOnly: resp.ConsumerGroups, Traits: Removes | Timed,
+		Since: "6.2.0", Group: "stream", Summary: "Finds idle pending entries and moves them to a consumer",
 	},
 }

@@ -4,26 +4,30 @@ import (
 	"bytes"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// entriesReply returns up to count entries from one end of a range, each as its ID and its fields.
+// entryReply returns the ID and the fields of an entry. listed counts the members that the command holds.
+func (c *members) entryReply(m member, listed *int) resp.Reply {
+	fields := m.Fields()
+	*listed += 1 + len(fields)/2
+	c.checkListed(*listed)
+	items := make([]resp.Reply, len(fields))
+	for i, field := range fields {
+		items[i] = resp.Value(field)
+	}
+	return resp.List(idReply(m.ID()), resp.List(items...))
+}
+
+// entriesReply returns up to count entries from one end of a range.
 func (c *members) entriesReply(from, to int, count int64, end side) resp.Reply {
 	var entries []resp.Reply
 	listed := 0
 	for _, m := range c.Walk(from, to, end == right) {
-		fields := m.Fields()
-		listed += 1 + len(fields)/2
-		c.checkListed(listed)
-		items := make([]resp.Reply, len(fields))
-		for i, field := range fields {
-			items[i] = resp.Value(field)
-		}
-		entries = append(entries, resp.List(idReply(m.ID()), resp.List(items...)))
+		entries = append(entries, c.entryReply(m, &listed))
 		if int64(len(entries)) == count {
 			break
 		}
@@ -31,9 +35,8 @@ func (c *members) entriesReply(from, to int, count int64, end side) resp.Reply {
 	return resp.List(entries...)
 }
 
-// parseIDBound returns the position at which a range starts or ends. text is "-", "+", or an ID, which is
-// exclusive after "(".
-func (c *members) parseIDBound(text []byte, end side) (int, resp.Reply) {
+// parseIDBound returns the first or last ID of a range. text is "-", "+", or an ID, which is exclusive after "(".
+func parseIDBound(text []byte, end side) (streamID, resp.Reply) {
 	sequence := uint64(0)
 	if end == right {
 		sequence = math.MaxUint64
@@ -42,17 +45,21 @@ func (c *members) parseIDBound(text []byte, end side) (int, resp.Reply) {
 	id, ok := collection.ParseID(rest, sequence)
 	switch {
 	case string(text) == "-":
-		return 0, resp.Reply{}
+		id = streamID{}
 	case string(text) == "+":
 		id = collection.MaxID
 	case !ok:
-		return 0, errInvalidID
-	case isExclusive && end == left && id == collection.MaxID:
-		return 0, resp.Errorf("ERR invalid start ID for the interval")
-	case isExclusive && end == right && id == streamID{}:
-		return 0, resp.Errorf("ERR invalid end ID for the interval")
+		return id, errInvalidID
+	case isExclusive && end == left:
+		if id, ok = id.Next(); !ok {
+			return id, resp.Errorf("ERR invalid start ID for the interval")
+		}
+	case isExclusive:
+		if id, ok = id.Previous(); !ok {
+			return id, resp.Errorf("ERR invalid end ID for the interval")
+		}
 	}
-	return c.countBelow(id, isExclusive == (end == left)), resp.Reply{}
+	return id, resp.Reply{}
 }
 
 // xrange returns the handler of XRANGE key start end [COUNT count] or XREVRANGE key end start [COUNT count].
@@ -63,11 +70,11 @@ func xrange(start side) collectionFunc {
 		if start == right {
 			low, high = high, low
 		}
-		from, problem := c.parseIDBound(low, left)
+		first, problem := parseIDBound(low, left)
 		if problem.Kind == resp.Error {
 			return problem
 		}
-		to, problem := c.parseIDBound(high, right)
+		last, problem := parseIDBound(high, right)
 		if problem.Kind == resp.Error {
 			return problem
 		}
@@ -84,82 +91,143 @@ func xrange(start side) collectionFunc {
 		if count <= 0 && c.entry.Exists {
 			return nullArray
 		}
-		return c.entriesReply(from, max(from, to), count, start)
+		from := c.countBelow(first, false)
+		return c.entriesReply(from, max(from, c.countBelow(last, true)), count, start)
 	}
 }
 
-// streamRead is a parsed XREAD.
+// streamRead is a parsed XREAD or XREADGROUP.
 type streamRead struct {
 	keys, ids [][]byte
 	count     int64 // no limit unless it is positive
 	wait      *Wait
+
+	group, consumer []byte
+	hasGroup        bool
+	skipsPending    bool // NOACK
+	// isWaiting is set once XREADGROUP has found nothing and blocks.
+	isWaiting bool
 }
 
-func parseStreamRead(args [][]byte) (r streamRead, problem resp.Reply) {
-	for args = args[1:]; len(args) > 1; args = args[2:] {
-		n, isNumber := parseInteger(args[1])
+func parseStreamRead(args [][]byte, needsGroup bool) (r streamRead, problem resp.Reply) {
+	onlyForGroups := func(option string) resp.Reply {
+		return resp.Errorf("ERR The %s option is only supported by XREADGROUP. You called XREAD instead.", option)
+	}
+	for args = args[1:]; len(args) > 0 && problem.Kind != resp.Error; {
 		switch {
-		case isOption(args[0], "streams") && len(args)%2 == 0:
-			return r, resp.Errorf("ERR Unbalanced 'xread' list of streams: " +
-				"for each stream key an ID or '$' must be specified.")
-		case isOption(args[0], "streams"):
-			r.keys = args[1 : 1+len(args)/2]
-			r.ids = args[1+len(args)/2:]
-			return r, resp.Reply{}
-		case isOption(args[0], "count") && !isNumber:
-			return r, errNotInteger
-		case isOption(args[0], "count"):
-			r.count = n
-		case !isOption(args[0], "block"):
+		case isOption(args[0], "noack") && !needsGroup:
+			return r, onlyForGroups("NOACK")
+		case isOption(args[0], "noack"):
+			r.skipsPending = true
+			args = args[1:]
+		case len(args) == 1:
 			return r, errSyntax
-		case !isNumber:
-			return r, resp.Errorf("ERR timeout is not an integer or out of range")
-		case n < 0:
-			return r, resp.Errorf("ERR timeout is negative")
+		case isOption(args[0], "streams"):
+			problem = r.parseStreams(args[1:], needsGroup)
+			return r, problem
+		case isOption(args[0], "group") && len(args) > 2 && !needsGroup:
+			return r, onlyForGroups("GROUP")
+		case isOption(args[0], "group") && len(args) > 2:
+			r.group = args[1]
+			r.consumer = args[2]
+			r.hasGroup = true
+			args = args[3:]
 		default:
-			r.wait = &Wait{Timeout: time.Duration(min(n, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond}
+			problem = r.parseNumber(args[0], args[1])
+			args = args[2:]
 		}
 	}
-	return r, errSyntax
+	if problem.Kind != resp.Error {
+		problem = errSyntax
+	}
+	return r, problem
+}
+
+// parseNumber parses COUNT or BLOCK.
+func (r *streamRead) parseNumber(option, text []byte) resp.Reply {
+	switch n, isNumber := parseInteger(text); {
+	case isOption(option, "count") && !isNumber:
+		return errNotInteger
+	case isOption(option, "count"):
+		r.count = n
+	case !isOption(option, "block"):
+		return errSyntax
+	case !isNumber:
+		return resp.Errorf("ERR timeout is not an integer or out of range")
+	case n < 0:
+		return resp.Errorf("ERR timeout is negative")
+	default:
+		r.wait = &Wait{Timeout: time.Duration(min(n, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond}
+	}
+	return resp.Reply{}
+}
+
+// parseStreams parses the arguments after STREAMS.
+func (r *streamRead) parseStreams(args [][]byte, needsGroup bool) resp.Reply {
+	const unbalanced = "ERR Unbalanced '%s' list of streams: for each stream key an ID or '%s' must be specified."
+	switch {
+	case len(args)%2 != 0 && needsGroup:
+		return resp.Errorf(unbalanced, "xreadgroup", ">")
+	case len(args)%2 != 0:
+		return resp.Errorf(unbalanced, "xread", "$")
+	case needsGroup && !r.hasGroup:
+		return resp.Errorf("ERR Missing GROUP option for XREADGROUP")
+	}
+	r.keys = args[:len(args)/2]
+	r.ids = args[len(args)/2:]
+	return resp.Reply{}
+}
+
+// stepArgs returns each key followed by its ID.
+func (r *streamRead) stepArgs() (args [][]byte) {
+	for i, key := range r.keys {
+		args = append(args, key, r.ids[i])
+	}
+	return args
+}
+
+// join combines the replies for the streams. Those that are not arrays are left out.
+func (r *streamRead) join(parts []resp.Reply) resp.Reply {
+	var streams []resp.Reply
+	for i, part := range parts {
+		switch part.Kind {
+		case resp.Error:
+			return part
+		case resp.Array:
+			streams = append(streams, resp.Value(r.keys[i]), part)
+		}
+	}
+	if streams == nil {
+		return nullArray
+	}
+	return resp.Reply{Kind: resp.NestedMap, Items: streams}
 }
 
 // streamKeys returns the keys of XREAD.
 func streamKeys(args [][]byte) ([][]byte, resp.Reply) {
-	r, problem := parseStreamRead(args)
+	r, problem := parseStreamRead(args, false)
 	return r.keys, problem
 }
 
 // planStreamRead plans XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...].
 func planStreamRead(_ *Env, args [][]byte) Plan {
-	r, problem := parseStreamRead(args)
+	r, problem := parseStreamRead(args, false)
 	if problem.Kind == resp.Error {
 		return Plan{Reply: problem}
 	}
-	plan := Plan{Apply: onStream(r.readOne), Width: 2, ReadOnly: true, Wait: r.wait}
-	for i, key := range r.keys {
-		plan.Args = append(plan.Args, key, r.ids[i])
-	}
+	plan := Plan{Apply: onStream(r.readOne), Args: r.stepArgs(), Width: 2, ReadOnly: true, Wait: r.wait}
 	resolved := slices.Clone(args)
 	plan.Join = func(parts []resp.Reply) resp.Reply {
-		var streams []resp.Reply
 		for i, part := range parts {
-			switch part.Kind {
-			case resp.Error:
-				return part
-			case resp.Bulk:
+			if part.Kind == resp.Bulk {
 				resolved[len(args)-len(parts)+i] = part.Text
-			default:
-				streams = append(streams, resp.Value(r.keys[i]), part)
 			}
 		}
-		if streams == nil {
-			return nullArray
-		}
-		return resp.Reply{Kind: resp.NestedMap, Items: streams}
+		return r.join(parts)
 	}
 	if r.wait != nil {
 		r.wait.Keys = r.keys
-		r.wait.Retry = func() [][]byte { return resolved }
+		r.wait.Retry = func() Plan { return planStreamRead(nil, resolved) }
 	}
 	return plan
 }
@@ -168,7 +236,7 @@ func planStreamRead(_ *Env, args [][]byte) Plan {
 func (r *streamRead) readOne(c *members, args [][]byte) resp.Reply {
 	id, ok := collection.ParseID(args[2], 0)
 	switch text := string(args[2]); {
-	case text == "+" && c.Len() > 0:
+	case text == "+" && c.Get(c.stream().LastID.Name()) != nil:
 		return c.entriesReply(0, c.Len(), 1, right)
 	case text == "$" || text == "+":
 		return idReply(c.stream().LastID)
@@ -184,33 +252,33 @@ func (r *streamRead) readOne(c *members, args [][]byte) resp.Reply {
 	return idReply(id)
 }
 
-// xinfo executes XINFO STREAM key [FULL [COUNT count]] and XINFO GROUPS key.
+var xinfoArities = map[string]int{"stream": -3, "groups": 3, "consumers": 4, "help": 2}
+
+// xinfo executes XINFO and its subcommands.
 func xinfo(entry *Entry, args [][]byte, now time.Time) resp.Reply {
-	switch subcommand := strings.ToLower(string(args[1])); {
-	case subcommand == "help":
-		return Help("XINFO", "GROUPS <key>", "STREAM <key> [FULL [COUNT <count>]]")
-	case subcommand == "consumers":
-		return resp.Errorf("%s snakes does not support consumer groups", CodeUnsupported).Lacking(resp.ConsumerGroups)
-	case subcommand != "stream" && subcommand != "groups":
+	switch subcommand := lowerName(args[1]); {
+	case xinfoArities[subcommand] == 0:
 		return UnknownSubcommand(args)
-	case len(args) < 3 || subcommand == "groups" && len(args) > 3:
-		return WrongArity("xinfo|" + subcommand)
+	case subcommand == "help":
+		return Help("XINFO", "CONSUMERS <key> <group>", "GROUPS <key>", "STREAM <key> [FULL [COUNT <count>]]")
 	case !entry.Exists:
 		return errNoSuchKey
 	case entry.Type != collection.Stream:
 		return errWrongType
 	case subcommand == "groups":
-		return resp.List()
+		return onStream(describeGroups)(entry, args, now)
+	case subcommand == "consumers":
+		return onStream(describeConsumers)(entry, args, now)
 	}
-	return onStream(describeStream)(entry, args[3:], now)
+	return onStream(describeStream)(entry, args, now)
 }
 
-func describeStream(c *members, options [][]byte) resp.Reply {
-	var firstID streamID
+// describeStream executes XINFO STREAM key [FULL [COUNT count]].
+func describeStream(c *members, args [][]byte) resp.Reply {
+	options := args[3:]
 	first := null
 	last := null
 	if c.Len() > 0 {
-		firstID = c.memberAt(0).ID()
 		first = c.entriesReply(0, c.Len(), 1, left).Items[0]
 		last = c.entriesReply(0, c.Len(), 1, right).Items[0]
 	}
@@ -223,15 +291,15 @@ func describeStream(c *members, options [][]byte) resp.Reply {
 		bulk("last-generated-id"), idReply(c.stream().LastID),
 		bulk("max-deleted-entry-id"), idReply(c.stream().MaxDeleted),
 		bulk("entries-added"), resp.Number(int64(c.stream().Added)),
-		bulk("recorded-first-entry-id"), idReply(firstID),
+		bulk("recorded-first-entry-id"), idReply(c.paged().FirstID()),
 	}
 	count := int64(10)
 	switch {
 	case len(options) == 0:
-		items = append(items, bulk("groups"), number(0), bulk("first-entry"), first, bulk("last-entry"), last)
-		return resp.Reply{Kind: resp.Map, Items: items}
+		items = append(items, bulk("groups"), number(c.paged().GroupCount()))
+		return mapReply(append(items, bulk("first-entry"), first, bulk("last-entry"), last)...)
 	case !isOption(options[0], "full"), len(options) > 1 && (len(options) != 3 || !isOption(options[1], "count")):
-		return errSyntax
+		return errSubcommandSyntax(args)
 	case len(options) == 3:
 		n, ok := parseInteger(options[2])
 		if !ok {
@@ -241,6 +309,7 @@ func describeStream(c *members, options [][]byte) resp.Reply {
 			count = n
 		}
 	}
-	items = append(items, bulk("entries"), c.entriesReply(0, c.Len(), count, left), bulk("groups"), resp.List())
-	return resp.Reply{Kind: resp.Map, Items: items}
+	report := fullReport{members: c, count: count}
+	items = append(items, bulk("entries"), c.entriesReply(0, c.Len(), count, left))
+	return mapReply(append(items, bulk("groups"), report.groups())...)
 }

@@ -59,12 +59,11 @@ func CodeOf(f resp.Feature) string {
 var unsupported = byCommand(map[resp.Feature]string{
 	resp.FieldTTLs: `hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime
 		hpttl hsetex httl`,
-	resp.ConsumerGroups: "xack xackdel xautoclaim xclaim xdelex xgroup xpending xreadgroup",
 	resp.Geospatial: `geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
 		georadiusbymember_ro geosearch geosearchstore`,
 	resp.Functions:     "fcall fcall_ro",
 	resp.Serialization: "dump migrate restore",
-	resp.OtherCommand:  "delex digest lcs move msetex sort sort_ro swapdb",
+	resp.OtherCommand:  "delex digest lcs move msetex sort sort_ro swapdb xackdel xdelex",
 })
 
 // absent holds further commands that snakes lacks. Clients expect "ERR unknown command" for them, but

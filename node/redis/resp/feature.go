@@ -34,7 +34,7 @@ var featureNames = [...]string{
 	FieldTTLs:       "TTLs on hash fields",
 	BlockingPops:    "blocking pops in an ordinary database",
 	Streams:         "streams in an ordinary database",
-	ConsumerGroups:  "consumer groups",
+	ConsumerGroups:  "consumer groups in an ordinary database",
 	Geospatial:      "geospatial indexes",
 	Functions:       "functions",
 	Serialization:   "the serialization format",

@@ -103,7 +103,7 @@ func TestOnlyASecondKeyIsRejected(t *testing.T) {
 		`eval "return 1" 2 k other`:                                                        "(integer) 1",
 		`eval "return #KEYS" 2 k k`:                                                        "(integer) 2",
 		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`:                          "(integer) 0",
-		`eval "return redis.call('xack', KEYS[1], 1)" 1 k`:                                 "UNSUPPORTED unknown command 'xack'",
+		`eval "return redis.call('xdelex', KEYS[1], 1)" 1 k`:                               "UNSUPPORTED unknown command 'xdelex'",
 		`eval "return redis.call('scan', 0)" 1 k`:                                          "(error) CROSSSLOT",
 		`eval "return redis.call('flushdb')" 0`:                                            "UNSUPPORTED FLUSHDB cannot be called from a script",
 	} {

@@ -61,10 +61,10 @@ type Key struct {
 
 // Omitted counts the data that a Reader has passed without returning it.
 type Omitted struct {
-	Functions      int // libraries
-	ModuleRecords  int // outside of keys, such as the definitions of search indexes
-	FieldTTLs      int // hashes with TTLs on fields
-	ConsumerGroups int
+	Functions       int // libraries
+	ModuleRecords   int // outside of keys, such as the definitions of search indexes
+	FieldTTLs       int // hashes with TTLs on fields
+	ReleasedEntries int // pending entries of consumer groups that have no consumer
 }
 
 // Reader reads the keys of a file in order. It is not safe for concurrent use.
@@ -72,6 +72,8 @@ type Reader struct {
 	Omitted Omitted
 	// LastID is the last generated ID of the stream that was read most recently.
 	LastID string
+	// EntriesAdded and MaxDeletedID belong to the same stream. They are empty in files before Redis 7.0.
+	EntriesAdded, MaxDeletedID string
 
 	input
 	isValkey bool
@@ -128,6 +130,7 @@ func (r *Reader) Next() (Key, error) {
 //   - a field that has not expired, and its value
 //   - an element of a sorted set, and its score
 //   - the ID of a stream entry, followed by its fields and values
+//   - after those entries, a row of a consumer group, which starts with "group", "consumer" or "pending"
 func (r *Reader) ReadValue(visit func(member []string) error) error {
 	r.visit = visit
 	if r.unread != nil {

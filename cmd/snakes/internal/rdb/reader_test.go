@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -17,9 +18,9 @@ import (
 
 // samples are the files that testdata/generate.py has saved from real servers.
 var samples = map[string]Omitted{
-	"redis-6.2":  {ConsumerGroups: 1},
-	"redis-8.8":  {ConsumerGroups: 1, Functions: 1, FieldTTLs: 2},
-	"valkey-9.1": {ConsumerGroups: 1, Functions: 1, FieldTTLs: 2},
+	"redis-6.2":  {},
+	"redis-8.8":  {ReleasedEntries: 1, Functions: 1, FieldTTLs: 2},
+	"valkey-9.1": {Functions: 1, FieldTTLs: 2},
 }
 
 type value struct {
@@ -46,7 +47,10 @@ func readAll(file []byte) (map[string]value, Omitted, error) {
 		}
 		v := value{Type: key.Type, Expires: max(key.Expires.UnixMilli(), 0)}
 		_ = r.ReadValue(func(m []string) error { // Next repeats the error
-			v.Members = append(v.Members, m)
+			isGroupRow := key.Type == "stream" && !strings.Contains(m[0], "-")
+			if !isGroupRow {
+				v.Members = append(v.Members, m)
+			}
 			return nil
 		})
 		if key.Type == "stream" {
@@ -92,6 +96,29 @@ func TestKeysEqualThoseOfTheServerThatWroteTheFile(t *testing.T) {
 			t.Errorf("%s: got %+v, %v, want %+v", name, omitted, err, wantOmitted)
 		} else if diff := cmp.Diff(normalize(t, want), normalize(t, got)); diff != "" {
 			t.Errorf("%s: %.2000s", name, diff)
+		}
+	}
+}
+
+func TestConsumerGroupsAreRead(t *testing.T) {
+	const rest = "pending group worker 3-18; pending group worker 4-17; "
+	for name, want := range map[string]string{
+		"redis-6.2":  "group group 4-17 -1; consumer group worker; pending group worker 1-20; " + rest,
+		"redis-8.8":  "group group 4-17 -1; consumer group worker; " + rest,
+		"valkey-9.1": "group group 4-17 -1; consumer group worker; pending group worker 1-20; " + rest,
+	} {
+		got := ""
+		r := NewReader(bytes.NewReader(readSample(t, name+".rdb")))
+		for key, err := r.Next(); err == nil; key, err = r.Next() {
+			_ = r.ReadValue(func(m []string) error { // Next repeats the error
+				if width := map[string]int{"group": 4, "consumer": 3, "pending": 4}[m[0]]; key.Name == "stream" && width > 0 {
+					got += strings.Join(m[:width], " ") + "; "
+				}
+				return nil
+			})
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
 }

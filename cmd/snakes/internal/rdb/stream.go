@@ -3,6 +3,8 @@ package rdb
 import (
 	"encoding/binary"
 	"fmt"
+	"math/bits"
+	"strconv"
 )
 
 const (
@@ -24,12 +26,15 @@ func (r *Reader) readStream(encoding uint64) {
 	}
 	r.readLength() // the number of entries
 	r.LastID = formatID(r.readLength(), r.readLength())
+	r.MaxDeletedID = ""
+	r.EntriesAdded = ""
 	if encoding >= stream2 {
-		r.skipLengths(5) // the first ID, the highest deleted ID and the number of additions
+		r.skipLengths(2) // the first ID
+		r.MaxDeletedID = formatID(r.readLength(), r.readLength())
+		r.EntriesAdded = strconv.FormatUint(r.readLength(), 10)
 	}
 	for range r.counted() {
-		r.Omitted.ConsumerGroups++
-		r.skipConsumerGroup(encoding)
+		r.readConsumerGroup(encoding)
 	}
 	if encoding >= stream4 {
 		r.skipProducers()
@@ -75,33 +80,55 @@ func (p *packed) appendItems(items []string, count uint64) []string {
 	return items
 }
 
-func (r *Reader) skipConsumerGroup(encoding uint64) {
-	r.readString()   // the name
-	r.skipLengths(2) // the last delivered ID
+// readConsumerGroup emits the members of one group, in the form of the JSON of a stream:
+//
+//	"group", group, last delivered ID, entries read or -1
+//	"consumer", group, consumer, seen time, active time
+//	"pending", group, consumer, ID, delivery time, deliveries
+func (r *Reader) readConsumerGroup(encoding uint64) {
+	group := r.readString()
+	lastID := formatID(r.readLength(), r.readLength())
+	read := "-1"
 	if encoding >= stream2 {
-		r.readLength() // the number of delivered entries
+		read = formatSigned(r.readLength(), 64)
 	}
-	for range r.counted() { // pending entries, with the time and number of their deliveries
-		r.readBytes(idBytes + 8)
-		r.readLength()
+	r.emit("group", group, lastID, read)
+	type delivery struct{ time, count uint64 }
+	pending := make(map[[2]uint64]delivery)
+	for range r.counted() {
+		id := r.readID()
+		pending[id] = delivery{r.readFixed(8), r.readLength()}
 	}
-	for range r.counted() { // consumers, with the times of their activity and their pending entries
-		r.readString()
-		r.readFixed(8)
+	for range r.counted() {
+		consumer := r.readString()
+		seen := formatSigned(r.readFixed(8), 64)
+		active := seen
 		if encoding >= stream3 {
-			r.readFixed(8)
+			active = formatSigned(r.readFixed(8), 64)
 		}
-		r.skipIDs()
+		r.emit("consumer", group, consumer, seen, active)
+		for range r.counted() {
+			id := r.readID()
+			d, found := pending[id]
+			if !found {
+				r.failCorrupt("a consumer has an entry that is not pending in its group")
+			}
+			delete(pending, id)
+			r.emit("pending", group, consumer, formatID(id[0], id[1]),
+				formatSigned(d.time, 64), formatSigned(d.count, 64))
+		}
 	}
+	r.Omitted.ReleasedEntries += len(pending)
 	if encoding >= stream5 {
-		r.skipIDs() // released by XNACK
+		for range r.counted() { // those entries again
+			r.readID()
+		}
 	}
 }
 
-func (r *Reader) skipIDs() {
-	for range r.counted() {
-		r.readBytes(idBytes)
-	}
+// readID reads the time and the sequence number of an entry, which are big-endian.
+func (r *Reader) readID() [2]uint64 {
+	return [2]uint64{bits.ReverseBytes64(r.readFixed(8)), bits.ReverseBytes64(r.readFixed(8))}
 }
 
 // skipProducers skips the short-lived state with which Redis detects a repeated XADD.

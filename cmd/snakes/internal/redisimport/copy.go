@@ -50,7 +50,7 @@ type Config struct {
 	Timeout time.Duration
 	// OnSkip is called for each key that is unsupported or has failed, from several goroutines.
 	OnSkip func(name, reason string)
-	// OnNote is called if a part of a key is not copied.
+	// OnNote is called if a part of a key is not copied, from several goroutines.
 	OnNote func(note string)
 }
 
@@ -69,6 +69,7 @@ type Copier struct {
 	node       int // the index of the target that responded
 	maxValue   int64
 	takesLarge bool // the target stores streams, and collections of any size
+	isBefore7  bool // the target is a Redis server that cannot set the counters of streams and groups
 
 	skipsNumbered  bool // the source is database 0 of a node, without the other databases in it
 	losesLongNames bool // the source is a node, and its shortened keys are invalid in the target
@@ -152,6 +153,7 @@ func (c *Copier) checkExportTarget(ctx context.Context) (isSnakes bool, err erro
 	}
 	c.maxValue = maxRedisValue
 	c.takesLarge = true
+	c.isBefore7 = info.isBefore(7)
 	c.skipsNumbered = c.config.Source.Database == 0
 	c.losesLongNames = true
 	return false, nil

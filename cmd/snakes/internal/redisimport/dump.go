@@ -42,7 +42,7 @@ func CheckDump(ctx context.Context, file io.ReadSeeker) (*Dump, error) {
 		}
 	}
 	addNote(omitted.FieldTTLs, fieldTTLNote)
-	addNote(omitted.ConsumerGroups, "the consumer groups of streams are not copied (groups: %d)")
+	addNote(omitted.ReleasedEntries, "pending entries without a consumer, after XNACK, are not copied (entries: %d)")
 	addNote(omitted.Functions, "functions are not copied (libraries: %d)")
 	addNote(omitted.ModuleRecords, "module data, such as search indexes, is not copied (records: %d)")
 	return d, nil
@@ -94,6 +94,9 @@ func readDumped(in *rdb.Reader, r *record) valueReader {
 			return rejected
 		})
 		r.lastID = in.LastID
+		if r.isStream() && in.EntriesAdded != "" {
+			r.setCounters(in.EntriesAdded, in.MaxDeletedID)
+		}
 		return cmp.Or(err, rejected)
 	}
 }

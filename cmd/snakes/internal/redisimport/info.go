@@ -38,6 +38,13 @@ func readInfo(c *conn) (serverInfo, error) {
 
 func (i serverInfo) isSnakes() bool { return i["snakes_version"] != "" }
 
+// isBefore reports whether the server is known to have a lower major version of Redis.
+func (i serverInfo) isBefore(major int) bool {
+	text, _, _ := strings.Cut(i["redis_version"], ".")
+	version, err := strconv.Atoi(text)
+	return err == nil && version < major
+}
+
 // isSentinel also reads the name that the field has in Valkey.
 func (i serverInfo) isSentinel() bool { return cmp.Or(i["redis_mode"], i["server_mode"]) == "sentinel" }
 

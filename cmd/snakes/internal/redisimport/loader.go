@@ -12,7 +12,7 @@ import (
 // Loader writes single collections from a key file to an atomic database, in the same way as a Copier.
 type Loader struct{ copier *Copier }
 
-// NewLoader checks the target. It uses only Targets, IfAbsent and Timeout of config.
+// NewLoader checks the target. It uses only Targets, IfAbsent, Timeout and OnNote of config.
 func NewLoader(ctx context.Context, config Config) (*Loader, error) {
 	c := &Copier{config: config}
 	if err := c.checkTarget(ctx); err != nil {
@@ -50,10 +50,7 @@ func readEntry(e keyfile.Entry, r *record) valueReader {
 	return func(add func(member) error) error {
 		stream, err := e.ReadMembers(add)
 		r.lastID = string(stream.LastID.Append(nil))
-		r.idOptions = []string{
-			"ENTRIESADDED", strconv.FormatUint(stream.Added, 10),
-			"MAXDELETEDID", string(stream.MaxDeleted.Append(nil)),
-		}
+		r.setCounters(strconv.FormatUint(stream.Added, 10), string(stream.MaxDeleted.Append(nil)))
 		return err
 	}
 }

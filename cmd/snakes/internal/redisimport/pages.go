@@ -2,7 +2,6 @@ package redisimport
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -23,12 +22,11 @@ type pager struct {
 	conn   *conn
 	record *record
 	count  int // members per page
-	onNote func(string)
 }
 
-func newPager(c *conn, r *record, onNote func(string)) *pager {
+func newPager(c *conn, r *record) *pager {
 	count := min(fetchBytes/(r.size/max(r.length, 1)+1), pageMembers)
-	return &pager{conn: c, record: r, count: max(int(count), 2), onNote: onNote} // pages can overlap by one
+	return &pager{conn: c, record: r, count: max(int(count), 2)} // pages can overlap by one
 }
 
 // read is a valueReader.
@@ -102,11 +100,19 @@ func addItems(r *record, items []string, add func(member) error) error {
 	return nil
 }
 
-// readStream reads the entries up to the last ID that the stream has at the start.
+// readStream reads the entries up to the last ID that the stream has at the start, and then its groups.
 func (p *pager) readStream(add func(member) error) error {
-	if err := p.readStreamInfo(); err != nil {
+	hasGroups, err := p.readStreamInfo()
+	if err == nil {
+		err = p.readEntries(add)
+	}
+	if err != nil || !hasGroups {
 		return err
 	}
+	return p.readGroups(add)
+}
+
+func (p *pager) readEntries(add func(member) error) error {
 	for start := "-"; ; { // an exclusive start would need Redis 6.2
 		p.conn.send("XRANGE", p.record.name, start, p.record.lastID, "COUNT", strconv.Itoa(p.count))
 		entries, err := p.conn.receiveEntries()
@@ -128,30 +134,25 @@ func (p *pager) readStream(add func(member) error) error {
 	}
 }
 
-func (p *pager) readStreamInfo() error {
+func (p *pager) readStreamInfo() (hasGroups bool, _ error) {
 	p.conn.send("XINFO", "STREAM", p.record.name)
 	info, err := p.conn.receive(pageLimit)
 	if rejection, _ := errors.AsType[redis.ServerError](err); rejection.Contains("no such key") {
-		return outcome{result: resultExpired}
+		return false, outcome{result: resultExpired}
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
-	for pair := range slices.Chunk(info, 2) {
-		if len(pair) < 2 || pair[0] == "first-entry" {
-			break
-		}
-		switch {
-		case pair[0] == "last-generated-id":
-			p.record.lastID = pair[1]
-		case pair[0] == "groups" && pair[1] != "0":
-			p.onNote(fmt.Sprintf("the consumer groups of the stream %.200q are not copied", p.record.name))
-		}
+	if end := slices.Index(info, "first-entry"); end >= 0 {
+		info = info[:end]
 	}
-	if p.record.lastID == "" {
-		return failed("the source does not report the stream's last ID")
+	if p.record.lastID = fieldOf(info, "last-generated-id"); p.record.lastID == unknown {
+		return false, failed("the source does not report the stream's last ID")
 	}
-	return nil
+	if added := fieldOf(info, "entries-added"); added != unknown { // since Redis 7.0
+		p.record.setCounters(added, fieldOf(info, "max-deleted-entry-id"))
+	}
+	return fieldOf(info, "groups") != "0", nil
 }
 
 // receiveEntries returns the reply to XRANGE, in which an entry has the form [ID, [FIELD, VALUE...]].

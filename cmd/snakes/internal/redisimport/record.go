@@ -27,6 +27,7 @@ var dataTypes = map[string]dataType{
 
 // member is a part of a value, in the order of a reply: a string's value, an element, a field and
 // its value, an element and its score, or a stream entry's ID followed by its fields and values.
+// groups.go describes the other members of a stream.
 type member = []string
 
 // memoryOf estimates the memory usage of m.
@@ -54,9 +55,24 @@ func (r *record) isString() bool { return r.kind == "string" }
 
 func (r *record) isStream() bool { return r.kind == "stream" }
 
+// setCounters sets the number of entries that a stream has ever had, and its highest deleted ID.
+func (r *record) setCounters(added, maxDeleted string) {
+	r.idOptions = []string{"ENTRIESADDED", added, "MAXDELETEDID", maxDeleted}
+}
+
+// lengthOf returns how much members add to the length of the collection, if all of them are new.
+func (r *record) lengthOf(members ...member) (length int64) {
+	for _, m := range members {
+		if !r.isStream() || !isGroupRow(m) {
+			length++
+		}
+	}
+	return length
+}
+
 // measure adds m to the length and the stored size.
 func (r *record) measure(m member) error {
-	r.length++
+	r.length += r.lengthOf(m)
 	if r.isStream() {
 		r.size += memoryOf(m) - int64(len(m))*(itemOverhead-minMemberSize)
 		return nil
@@ -76,10 +92,12 @@ func (r *record) measure(m member) error {
 func (r *record) addCommands(name string, members []member) (commands [][]string) {
 	command := []string{dataTypes[r.kind].write, name}
 	for _, m := range members {
-		switch r.kind {
-		case "stream":
+		switch {
+		case r.isStream() && isGroupRow(m):
+			commands = append(commands, groupCommands(name, m)...)
+		case r.isStream():
 			commands = append(commands, slices.Concat(command, m))
-		case "zset":
+		case r.kind == "zset":
 			command = append(command, m[1], m[0])
 		default:
 			command = append(command, m...)
@@ -88,8 +106,8 @@ func (r *record) addCommands(name string, members []member) (commands [][]string
 	switch {
 	case !r.isStream():
 		return [][]string{command}
-	case len(members) == 0: // unlike other collections, a stream can be empty
-		return [][]string{{"XADD", name, "MAXLEN", "0", "0-1", "", ""}}
+	case r.length == 0: // unlike other collections, a stream can be empty
+		return slices.Insert(commands, 0, []string{"XADD", name, "MAXLEN", "0", "*", "", ""})
 	}
 	return commands
 }

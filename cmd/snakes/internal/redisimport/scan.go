@@ -101,7 +101,7 @@ func (s *scanner) readPage(ctx context.Context, names []string) (err error) {
 			continue
 		}
 		own := *r // the page must not keep the value in memory
-		err := s.copyValue(ctx, &own, newPager(s.conn, &own, s.config.OnNote).read)
+		err := s.copyValue(ctx, &own, newPager(s.conn, &own).read)
 		if err := s.tally.settle(r, explainKey(err)); err != nil {
 			return err
 		}

@@ -57,6 +57,13 @@ func (s *sink) copyValue(ctx context.Context, r *record, read valueReader) error
 	r.length = 0
 	r.size = 0
 	err := read(func(m member) error {
+		if s.isBefore7 && r.isStream() && isGroupRow(m) {
+			if m[0] == "group" {
+				s.config.OnNote(fmt.Sprintf("the consumer group %.200q of the stream %.200q is not copied, because "+
+					"the target is older than Redis 7.0", m[1], r.name))
+			}
+			return nil
+		}
 		if err := r.measure(m); err != nil {
 			return failed("the source has an invalid value: %v", err)
 		}
@@ -72,6 +79,9 @@ func (s *sink) copyValue(ctx context.Context, r *record, read valueReader) error
 	})
 	if err = cmp.Or(err, s.checkValue(r)); err != nil {
 		return err
+	}
+	if s.isBefore7 {
+		r.idOptions = nil
 	}
 	switch {
 	case s.config.Predict != nil:

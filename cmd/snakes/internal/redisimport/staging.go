@@ -117,10 +117,10 @@ func (s *staging) watchLength() (int64, error) {
 
 func (s *staging) writeChunk(members []member) error {
 	length, err := s.watchLength()
-	switch {
+	switch added := s.record.lengthOf(members...); {
 	case err != nil:
 		return err
-	case s.isOrdered() && length == s.length+int64(len(members)): // an earlier attempt was applied
+	case s.isOrdered() && added > 0 && length == s.length+added: // an earlier attempt was applied
 		s.length = length
 		return nil
 	case length < s.length || s.isOrdered() && length != s.length:
@@ -128,8 +128,10 @@ func (s *staging) writeChunk(members []member) error {
 	}
 	commands := s.record.addCommands(s.name, members)
 	commands = append(commands, []string{"EXPIRE", s.name, stagingTTL}, s.lengthCommand(s.name))
-	if length, err = lastInteger(s.writer.transact(commands)); err == nil {
+	replies, err := s.writer.transact(commands)
+	if length, err = lastInteger(replies, err); err == nil {
 		s.length = length
+		s.writer.noteLostPending(s.record, commands, replies)
 	}
 	return err
 }
@@ -143,7 +145,7 @@ func (s *staging) finish(ctx context.Context) error {
 	wasSent := false
 	err := s.writer.retry(ctx, func() error {
 		length, err := s.watchLength()
-		isRenamed := err == nil && length == 0 && wasSent
+		isRenamed := err == nil && length == 0 && wasSent && s.length > 0
 		if isRenamed {
 			length, err = lastInteger(s.writer.doAll(s.lengthCommand(name)))
 		}

@@ -190,7 +190,11 @@ func (w *writer) writeCollection(r *record) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.transact(slices.Concat([][]string{{"DEL", name}}, r.addCommands(name, r.members), final))
+	commands := slices.Concat([][]string{{"DEL", name}}, r.addCommands(name, r.members), final)
+	replies, err := w.transact(commands)
+	if err == nil {
+		w.noteLostPending(r, commands, replies)
+	}
 	return err
 }
 
@@ -244,7 +248,8 @@ func outcomeOf(err error) (outcome, bool) {
 		return outcome{result: resultCopied}, true
 	}
 	rejection, _ := errors.AsType[redis.ServerError](err)
-	if rejection.Code() == "TOOLARGE" || rejection.Contains("--keys plain") {
+	lacksGroups := rejection.Contains("not support consumer groups") || rejection.Contains("Consumer groups need")
+	if rejection.Code() == "TOOLARGE" || rejection.Contains("--keys plain") || lacksGroups {
 		return failed("the node replied: %v", rejection), true
 	}
 	return errors.AsType[outcome](err)

@@ -101,3 +101,6 @@ func (p *Pages) Count(tree string) (count int) {
 	}
 	return count
 }
+
+// RequireGroups implements [collection.Pages]. It allows consumer groups.
+func (p *Pages) RequireGroups() {}

@@ -53,6 +53,7 @@ func (e *Executor) Await(ctx context.Context, b *Blocking) error {
 
 func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
 	t := e.newTransaction(b.Names, &b.Reply, b.Call)
+	t.Group = b.Plan.Wait.Group
 	t.body = func(r *runner) (resp.Reply, error) {
 		reply := r.executePlan(b.Command, b.Args, b.Plan)
 		if b.mustWait(r.tx, reply, b.hasBlocked || t.HasBlocked) {
@@ -68,9 +69,10 @@ func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
 }
 
 // mustWait reports whether a command that has the given reply stays blocked. As in Redis, a key that is
-// created with another type does not unblock it.
+// created with another type does not unblock it, unless it reads through a consumer group.
 func (b *Blocking) mustWait(tx *atomicdb.Tx, reply resp.Reply, hasBlocked bool) bool {
-	if hasBlocked && reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("WRONGTYPE ")) {
+	isWrongType := reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("WRONGTYPE "))
+	if hasBlocked && isWrongType && b.Plan.Wait.Group == "" {
 		hasType := func(key string) bool { return collection.TypeOf(tx.Get(key).ContentType) == b.Command.Type }
 		return !slices.ContainsFunc(b.Keys, hasType)
 	}

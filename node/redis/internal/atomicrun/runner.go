@@ -10,6 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/replication"
 )
 
 // ErrOtherDatabase rejects a command or transaction that involves an atomic database and another one.
@@ -125,6 +126,9 @@ func (d *decoded) Encode() []byte {
 
 // apply executes one step of cmd on a key.
 func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc, args [][]byte) resp.Reply {
+	if cmd.Has(command.Timed) && !r.now.Known {
+		r.tx.Abort(replication.ErrClusterTimeUnknown)
+	}
 	var v *atomicdb.Value
 	if cmd.Has(command.Deletes) || cmd.Blind != nil && cmd.Blind(args) {
 		v = r.tx.GetToReplace(key)
@@ -143,6 +147,7 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	d.ExpiresAt = r.now.ToWall(v.Ends)
 	d.MaxValue = r.MaxValue
 	d.Pages = r.tx.Pages(key)
+	d.Now = r.now
 	d.Changed = false
 	d.DeletedMissing = false
 	mayDecode := v.Exists && d.MemberBytes() == 0
