@@ -24,7 +24,9 @@ func (m *Membership) awaitChange(ctx context.Context, signal chan struct{}) bool
 	select {
 	case <-ctx.Done():
 	case <-signal:
-		pause(ctx, m.cfg.ProbeInterval/50) // lets a burst of changes accumulate
+		// Let a burst of changes accumulate, for longer if there are more nodes to process each time.
+		nodes := min(max(m.knownNodeCount(), 20), 500)
+		pause(ctx, m.cfg.ProbeInterval*time.Duration(nodes)/1000)
 	case <-time.After(m.cfg.ProbeInterval / 2):
 	}
 	return ctx.Err() == nil

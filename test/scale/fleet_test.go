@@ -103,6 +103,9 @@ func (f *fleet) awaitConverged(limit time.Duration) time.Duration {
 		if lagging == 0 {
 			return time.Since(began)
 		}
+		if waited := time.Since(began); len(nodes) > 100 && waited%(2*time.Second) == 0 {
+			f.t.Logf("after %v, %d of %d nodes have not converged", waited, lagging, len(nodes))
+		}
 		if time.Since(began) > limit {
 			f.t.Fatalf("after %v, %d of %d nodes have not converged", limit, lagging, len(nodes))
 		}
