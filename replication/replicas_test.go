@@ -249,3 +249,16 @@ func TestExpiryMarginStaysShortWithFiftyNodes(t *testing.T) {
 func delaysResponses(d time.Duration) func(ctx context.Context, what, id string) error {
 	return func(ctx context.Context, _, _ string) error { return takes(d)(ctx) }
 }
+
+// A replica asks a member less often if that member starts exchanges itself.
+func TestExpiryMarginOfAReplicaStaysShortBetweenMeasurements(t *testing.T) {
+	withReplicas(t, "abcx", "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl.measureClocks(t)
+		for range 200 {
+			time.Sleep(100 * time.Millisecond)
+			if wait := cl["x"].Replica.Instant().ExpiryWait(time.Now().UnixMilli()); wait > 10*soon {
+				t.Fatalf("the margin is %v", wait)
+			}
+		}
+	})
+}

@@ -132,7 +132,7 @@ func (t *ClusterTime) SetMemberClocks(self string, clocks map[string]ClockRange)
 	t.members = clocks[self]
 	for _, clock := range clocks {
 		if t.members.IsZero() { // a replica does not report its own clock
-			t.members = clock
+			t.members = clock.At(t.uptime()) // the age of the report counts from now
 		}
 		t.members = t.members.Union(clock)
 	}
