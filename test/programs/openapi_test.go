@@ -61,6 +61,8 @@ func TestTheOpenAPIDocumentIsValidAndTrue(t *testing.T) {
 		{"DELETE /-/members/nobody", "", "", 404},
 		{"PUT /-/databases/9?atomic=true&redeliver=true", "", "", 200},
 		{"GET /-/databases", "", "", 200},
+		{"POST /-/check/9?repair=1", "", "", 200},
+		{"POST /-/accept/9", "", "", 204},
 		{"DELETE /-/databases/9", "", "", 204},
 		{"GET /-/hot-keys", "", "", 200},
 		{"GET /-/digest", "", "", 200},
