@@ -50,12 +50,13 @@ func TestRecordThatIsMissingWithoutATraceIsNotCopied(t *testing.T) {
 	})
 }
 
-// If each of fifty nodes contacted every other, there would be 2,450 exchanges per round.
+// If each of fifty nodes contacted every other, there would be 2,450 exchanges per round. Only the clock
+// measurements grow with the cluster: expiry needs those of a majority, about every seven seconds.
 func TestExchangesOfANodeDoNotGrowWithTheCluster(t *testing.T) {
 	for _, row := range []struct{ nodes, most, heard int }{
 		// most is the maximum number of exchanges that a node starts per minute, and heard the
 		// number of seconds within which it hears from all peers.
-		{2, 45, 3}, {3, 75, 3}, {5, 130, 4}, {10, 135, 6}, {50, 135, 25},
+		{2, 45, 3}, {3, 75, 3}, {5, 130, 4}, {10, 135, 6}, {50, 250, 25},
 	} {
 		runInCluster(t, fmt.Sprint(row.nodes), fifty[:row.nodes], setup{}, func(t *testing.T, cl cluster) {
 			cl.run(t)
