@@ -44,6 +44,8 @@ e2e_cpu='
 
 e2e_wait='
   test
+  test/redis
+  test/machines
   cmd/snakes
   node/client/check
   node/client/load
@@ -51,9 +53,7 @@ e2e_wait='
   test/cluster
   test/deploy/systemd
   test/faults
-  test/machines
   test/readme
-  test/redis
   test/scale
 '
 
@@ -68,6 +68,8 @@ system_cpu='
   test/faults:Planted                   all
   test/power:OutlivesItsBase            all
   test/power:EachMissingSync            all
+  test/power:BehindFUSE                 all
+  test/power:AbortedExt4                all
   test/deploy/release                   all
   test/release:Older                    all
   test/clock                            all
@@ -103,7 +105,7 @@ system_wait='
   test/deploy/systemd                   packaging
   test/deploy/machine                   all
   test/volume                           all
-  test:Clock                            cluster
+  test:Clock                            all
 '
 
 system_alone='
