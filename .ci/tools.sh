@@ -37,7 +37,7 @@ install_tools_for_all() {
   install_debian npm:npm tclsh:tcl lintian:lintian buildah:buildah adduser:adduser dbus-daemon:dbus || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
     php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore php-illuminate-queue \
-    php-illuminate-events ruby-sidekiq || status=1
+    php-illuminate-events php-symfony-messenger ruby-sidekiq || status=1
   command -v haproxy >/dev/null || install_haproxy || status=1
   install_conda celery celery=5.6 rq=2.4 redis-py=7.4 || status=1
   install_conda rclone rclone=1.73 || status=1

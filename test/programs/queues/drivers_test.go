@@ -25,6 +25,8 @@ func TestMain(m *testing.M) {
 	switch os.Getenv("QUEUE_DRIVER") {
 	case asynqLibrary.name:
 		driveAsynq()
+	case watermillLibrary.name:
+		driveWatermill()
 	case brpop.name:
 		driveList(connection(9, token))
 	case brpopWithoutRedelivery.name:

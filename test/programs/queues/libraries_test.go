@@ -35,6 +35,11 @@ var (
 	rq           = library{name: "RQ", driver: "rq_app.py", kinds: allKinds, burst: 6}
 	brpop        = library{name: "BRPOP", kinds: onlyImmediate, safe: onlyImmediate, burst: 200}
 
+	messenger = library{
+		name: "Symfony Messenger", driver: "messenger_app.php",
+		kinds: []string{"immediate", "delayed"}, safe: onlyImmediate, burst: 20,
+	}
+
 	// The losses without redelivery show whether the faults hit any pops.
 	brpopWithoutRedelivery = library{name: "BRPOP without redelivery", kinds: onlyImmediate, burst: 200}
 )

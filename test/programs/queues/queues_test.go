@@ -33,6 +33,17 @@ func TestLibrariesFailOverFromAKilledNode(t *testing.T) {
 	}
 }
 
+func TestConsumerGroupLibrariesFailOverFromAKilledNode(t *testing.T) {
+	t.Parallel()
+	b := startSnakes(t)
+	b.startHAProxy()
+	w := b.startWorkload(watermillLibrary, messenger)
+	b.servers[b.awaitMaster()].Kill()
+	w.awaitProgress()
+	w.stop()
+	w.awaitSafeJobs()
+}
+
 func TestTwentyFaultsLoseNoJob(t *testing.T) {
 	t.Parallel()
 	b := startSnakes(t)
