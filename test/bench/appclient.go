@@ -38,6 +38,7 @@ type appClient struct {
 // replies summarizes the replies of one round trip.
 type replies struct {
 	first  string // the first short value, such as the cursor of SCAN
+	second string // the second one, such as the ID of the entry that XREADGROUP delivers
 	values int    // the number of values, including those in arrays
 }
 
@@ -84,8 +85,11 @@ func (r *replies) add(e redis.Element) error {
 		return errors.New("a reply has no value")
 	case redis.Value:
 		r.values++
-		if r.values == 1 {
+		switch r.values {
+		case 1:
 			r.first = string(e.Text)
+		case 2:
+			r.second = string(e.Text)
 		}
 	}
 	return nil

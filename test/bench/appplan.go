@@ -39,6 +39,8 @@ type appWorkload struct {
 	run        func(c *appClient) error
 	// members is a collection that the workload needs. The zero value means none.
 	members appCollection
+	// groupKey is a stream with a consumer group that the workload needs. Empty means none.
+	groupKey string
 	// isAtomic selects the atomic database, and usesAllNodes spreads the clients over the nodes of snakes.
 	isAtomic, usesAllNodes bool
 }

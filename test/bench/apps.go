@@ -49,9 +49,8 @@ type appOutcome struct {
 // measureApps runs the chosen application workloads on snakes, Valkey and the other build, in
 // turns.
 func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) ([]appOutcome, error) {
-	workloads := slices.DeleteFunc(slices.Concat(planAppWorkloads(), planCollections()), func(w appWorkload) bool {
-		return !b.chosen.MatchString(w.name)
-	})
+	workloads := slices.Concat(planAppWorkloads(), planCollections(), planStreams())
+	workloads = slices.DeleteFunc(workloads, func(w appWorkload) bool { return !b.chosen.MatchString(w.name) })
 	if len(workloads) == 0 && !slices.Contains(b.parts, "work") {
 		return nil, fmt.Errorf("-work %s matches no workload", b.only)
 	} else if len(workloads) == 0 {
@@ -70,12 +69,14 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 	stored := make(map[any]bool)
 	for _, w := range workloads {
 		o := appOutcome{w, make(map[string]*appSample)}
-		lacksAtomic := func(s *system) bool { return w.isAtomic && s.name == "other" && !s.supportsAtomic(ctx) }
-		able := slices.DeleteFunc(slices.Clone(running), lacksAtomic)
+		able := slices.DeleteFunc(slices.Clone(running), func(s *system) bool { return s.isTooOldFor(ctx, w) })
 		for _, s := range able {
 			o.samples[s.name] = new(appSample)
 			if w.isAtomic {
 				err = errors.Join(err, s.createAtomic(ctx, binary))
+			}
+			if w.groupKey != "" {
+				err = errors.Join(err, createGroup(ctx, s, w))
 			}
 			if !stored[w.data] {
 				err = errors.Join(err, storeAppData(ctx, s, w.data))
@@ -99,6 +100,14 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 		outcomes = append(outcomes, o)
 	}
 	return outcomes, nil
+}
+
+// isTooOldFor reports whether s is another build of snakes that lacks a feature of the workload.
+func (s *system) isTooOldFor(ctx context.Context, w appWorkload) bool {
+	if s.name != "other" {
+		return false
+	}
+	return w.isAtomic && !s.supportsAtomic(ctx) || w.groupKey != "" && !s.supportsGroups(ctx)
 }
 
 // startRedisSystems is startSystems for snakes and the rivals that speak the Redis protocol.

@@ -25,7 +25,7 @@ func TestWorkloadsRunOnRealProcesses(t *testing.T) {
 	}
 	var stdout, stderr bytes.Buffer
 	err := run(t.Context(), []string{
-		"-parts", "floor,work,apps,pubsub", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down|^atomic: HGET, 1,000 m|^MGET|^SET NX|64 publishers|^SET, no", "-connections", "1", "-keys", "20",
+		"-parts", "floor,work,apps,pubsub", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down|^atomic: HGET, 1,000 m|XACK|^MGET|^SET NX|64 publishers|^SET, no", "-connections", "1", "-keys", "20",
 		"-duration", "100ms", "-warmup", "100ms", "-rounds", "1", "-valkey", "", "-etcd", "", "-dir", t.TempDir(), "-out", out, "-binary", binary, "-other", binary,
 	}, &stdout, &stderr)
 	if err != nil {
@@ -33,6 +33,7 @@ func TestWorkloadsRunOnRealProcesses(t *testing.T) {
 	}
 	for _, want := range []string{
 		"\n| GET r=1, 256 B, 1 conn ", "\n| PUT w=3, 256 B, 1 conn ", "\n| PUT w=quorum, 256 B, 64 conn, one of three down ", "| bare ", "| other ", "| snakes / other |",
+		"\n| atomic: XADD, XREADGROUP and XACK ",
 		"\n| MGET of 100 keys ", "\n| atomic: HGET, 1,000 members ", "\n| SET NX, then release by script | other ",
 		"\n| PUBLISH, 64 publishers, 1 subscriber | snakes ", "\n| SET, notifications enabled, a subscriber on each node | snakes ",
 	} {
