@@ -95,6 +95,7 @@ system_wait='
   test/deploy/upgrade:OlderReleases     all
   test/deploy/upgrade:Skip              all
   test/deploy/upgrade                   cluster redis
+  test/recovery:Resynchronizing         all
   test/recovery                         cluster server
   test/fulldisk                         storage
   test/disks                            storage

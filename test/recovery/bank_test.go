@@ -47,8 +47,11 @@ type bank struct {
 	transfers int
 }
 
-func newBank(t *testing.T, nodes int) *bank {
-	b := &bank{Cluster: cluster.Start(t, nodes), t: t, backup: filepath.Join(t.TempDir(), "backup")}
+func newBank(t *testing.T, nodes int) *bank { return newBankOn(t, cluster.Start(t, nodes)) }
+
+// newBankOn opens the bank through the first node of a running cluster.
+func newBankOn(t *testing.T, c *cluster.Cluster) *bank {
+	b := &bank{Cluster: c, t: t, backup: filepath.Join(t.TempDir(), "backup")}
 	first := b.Node(0)
 	b.run(first, "db", "create", "9", "--atomic")
 	b.do(first, "eval", openBank, "0")
