@@ -53,7 +53,7 @@ var pseudoVersion = regexp.MustCompile(`[.-][0-9]{14}-([0-9a-f]{12})$`)
 // versionOfModule returns the version of a build that is not a release build, given the version that
 // Go has recorded for the main module. An unmodified tag, as in "go install MODULE@v1.5.0", is that
 // release. Anything else is marked as a source build: 1.5.0+source, or 1.5.0+source.e7419cd if the
-// revision is known, so that members that run different commits can be told apart.
+// revision is known, so that members that run different commits report different versions.
 func (b build) versionOfModule(module string) string {
 	tag, isTag := strings.CutPrefix(module, "v")
 	revision := b.Revision

@@ -33,7 +33,7 @@ func useConfig(t *testing.T, config string) (home string) {
 
 func writeScript(t *testing.T, path, script string) {
 	if runtime.GOOS == "windows" {
-		t.Skip("needs /bin/sh")
+		t.Skip("the credential process is a shell script, and Windows has no /bin/sh")
 	}
 	must(t, os.WriteFile(path, []byte("#!/bin/sh\n"+script+"\n"), 0o700))
 }
@@ -123,7 +123,7 @@ func TestCredentialErrorsNameTheCauseAndNoSecret(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if runtime.GOOS == "windows" && test.config == process {
-				t.Skip("needs /bin/sh")
+				t.Skip("the credential process is a shell script, and Windows has no /bin/sh")
 			}
 			home := useConfig(t, test.config)
 			must(t, os.WriteFile(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), []byte(test.credentials), 0o600))

@@ -37,7 +37,7 @@
 //     equally. The main workloads and those selected by -work run three rounds and report the
 //     median throughput. The others run one round.
 //   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks,
-//     session renewals and collections, and those of an atomic database.
+//     session renewals and collections, and those of an atomic database, including streams and consumer groups.
 //     One client drives snakes, Valkey and the other build, in turns. -work
 //     selects among these workloads too.
 //   - pubsub: the rate and latency of messages on snakes and Valkey, the memory of 10,000 idle
