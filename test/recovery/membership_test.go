@@ -35,7 +35,7 @@ func TestLosingSeveralDisks(t *testing.T) {
 	restored := b.Node(2)
 	snapshot := b.snapshot(restored)
 	b.work(restored)
-	b.AwaitConverged(patience)
+	b.awaitReported(restored)
 	restored.Stop()
 	restored.RestoreData(snapshot)
 	lost.Kill()

@@ -29,6 +29,24 @@ func (b *bank) snapshot(n *cluster.Node) string {
 	return dir
 }
 
+// awaitReported waits until a node has told the other members that it has all their writes. Only then can they
+// tell that an earlier snapshot of it is out of date.
+func (b *bank) awaitReported(n *cluster.Node) {
+	b.AwaitConverged(patience)
+	b.Await(patience, "the report of "+n.Name, func() error {
+		for _, observer := range b.Running() {
+			members, err := observer.Members()
+			if err != nil {
+				return err
+			}
+			if got, found := members.Find(n); !found || got.Behind > 0 {
+				return fmt.Errorf("%s sees %s", observer, members)
+			}
+		}
+		return nil
+	})
+}
+
 // awaitUnready waits until a node gives the reason why it is not ready.
 func (b *bank) awaitUnready(n *cluster.Node, reason string) {
 	b.Await(patience, "the reason "+reason, func() error {
@@ -82,7 +100,7 @@ func TestRestoringTheSnapshotsOfAllNodes(t *testing.T) {
 	for _, n := range b.Nodes() {
 		snapshots = append(snapshots, b.snapshot(n))
 		b.work(n)
-		b.AwaitConverged(patience)
+		b.awaitReported(n)
 	}
 	for i, n := range b.Nodes() {
 		n.Kill()
@@ -102,7 +120,7 @@ func TestRestoringTheSnapshotOfOneNode(t *testing.T) {
 	n := b.Node(2)
 	snapshot := b.snapshot(n)
 	b.work(n)
-	b.AwaitConverged(patience)
+	b.awaitReported(n)
 	n.Stop()
 	n.RestoreData(snapshot)
 	b.work(b.Node(0))

@@ -17,6 +17,10 @@ import (
 	"github.com/protocol7/snakes/node/client/history"
 )
 
+// searchTimeout limits a run that must find a violation, and that ends as soon as it has. A fault shows only
+// when operations overlap in a particular way, which takes long on a machine that completes few of them.
+const searchTimeout = 5 * time.Minute
+
 // TestRunFindsWhatIsWrongWithCommands has two servers that lead to one node. Each case says what
 // they make of a command.
 func TestRunFindsWhatIsWrongWithCommands(t *testing.T) {
@@ -78,7 +82,7 @@ func TestRunFindsWhatIsWrongWithCommands(t *testing.T) {
 			for range 2 {
 				cfg.Servers = append(cfg.Servers, between(t, node, change))
 			}
-			lasts := 30 * time.Second
+			lasts := searchTimeout
 			if c.want == "" {
 				lasts = 6 * time.Second
 			}
@@ -151,7 +155,7 @@ func TestRunFindsWhatServersDoWrong(t *testing.T) {
 				t.Cleanup(s.Close)
 				cfg.Servers = append(cfg.Servers, s.URL)
 			}
-			lasts := 20 * time.Second
+			lasts := searchTimeout
 			if c.want == "" {
 				lasts = time.Second
 			}
