@@ -33,6 +33,7 @@
 //   - One each for mergeArchives, runLeave, logAdvice, checkDisk, publishDiskState and reloadFiles.
 //   - One that samples request counters for the web UI's charts, and one that responds to mDNS
 //     queries.
+//   - Applications.Run of package metrics, which measures the current request rates.
 //   - The LinkProber of package peer, with one goroutine per link being tested.
 //   - The Elector of package sentinel, which tracks how long this node has been healthy.
 //   - Databases.Run of package atomicdb, with one goroutine for the maintenance of each database.

@@ -52,7 +52,11 @@ func (t Traffic) Plus(u Traffic) Traffic {
 }
 
 // trafficCounter is a Traffic that is safe for concurrent use.
-type trafficCounter struct{ requests, errors atomic.Uint64 }
+type trafficCounter struct {
+	requests, errors atomic.Uint64
+	rate             atomic.Uint64 // the bits of a float64, in requests per second
+	measured         uint64        // requests at the last measurement; only Applications.Run uses it
+}
 
 func (c *trafficCounter) add(t Traffic) {
 	c.requests.Add(t.Requests)
@@ -251,6 +255,8 @@ type DatabaseReport struct {
 	// Redis counts the commands on keys and the rejected commands. It is nil if they are not
 	// counted separately or there were none.
 	Redis *Traffic
+	// Rate is the current number of those commands per second.
+	Rate float64
 	// Usage is nil if the database is not among the MaxDatabases largest or has no keys.
 	Usage *disk.Usage
 }
@@ -266,7 +272,9 @@ func (a *Applications) Databases(viewer token.Grant) (reports []DatabaseReport) 
 	for number, counter := range a.databases.all() {
 		if seesAll(viewer) || number > 0 && viewer.Reaches(strconv.Itoa(number)+"/") {
 			traffic := counter.load()
-			byNumber[number] = DatabaseReport{Number: number, Redis: &traffic, Usage: byNumber[number].Usage}
+			byNumber[number] = DatabaseReport{
+				Number: number, Redis: &traffic, Rate: counter.loadRate(), Usage: byNumber[number].Usage,
+			}
 		}
 	}
 	return slices.SortedFunc(maps.Values(byNumber), func(a, b DatabaseReport) int {

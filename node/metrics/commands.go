@@ -13,14 +13,10 @@ type Commands struct {
 	Applications *Applications
 
 	hits, misses  atomic.Uint64
-	completed     *prometheus.CounterVec
-	byName        map[string]*commandCounters // by command name; read-only after NewCommands
-	other         *commandCounters
+	byName        map[string]*commandCounters    // by command name; read-only after NewCommands
+	errors        table[string, *trafficCounter] // by error code
 	reads, writes commandKind
 }
-
-// commandCounters holds the counters of one command.
-type commandCounters struct{ done, failed prometheus.Counter }
 
 // commandKind holds the metrics of all read commands or all write commands.
 type commandKind struct {
@@ -38,21 +34,15 @@ func (m *Metrics) NewCommands(names []string) *Commands {
 	}, []string{"kind"})
 	c := &Commands{
 		Applications: m.Applications,
-		completed: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "snakes_redis_commands_total", Help: "Redis commands processed, by whether the reply was an error.",
-		}, []string{"command", "result"}),
-		byName: make(map[string]*commandCounters, len(names)),
-		reads:  commandKind{durations: durations.WithLabelValues("read")},
-		writes: commandKind{durations: durations.WithLabelValues("write")},
-	}
-	newCounters := func(name string) *commandCounters {
-		return &commandCounters{c.completed.WithLabelValues(name, "ok"), c.completed.WithLabelValues(name, "error")}
+		byName:       make(map[string]*commandCounters, len(names)),
+		reads:        commandKind{durations: durations.WithLabelValues("read")},
+		writes:       commandKind{durations: durations.WithLabelValues("write")},
 	}
 	for _, name := range names {
-		c.byName[name] = newCounters(name)
+		c.byName[name] = new(commandCounters)
 	}
-	c.other = newCounters(other)
-	m.registry.MustRegister(c.completed, durations)
+	c.byName[other] = new(commandCounters)
+	m.registry.MustRegister(commandSource{c}, durations)
 	for result, count := range map[string]*atomic.Uint64{"hit": &c.hits, "miss": &c.misses} {
 		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "snakes_redis_lookups_total", Help: "Keys that Redis commands read, by whether they existed.",
@@ -60,19 +50,6 @@ func (m *Metrics) NewCommands(names []string) *Commands {
 		}, func() float64 { return float64(count.Load()) }))
 	}
 	return c
-}
-
-// Count counts a completed command. Unknown names are counted as "other".
-func (c *Commands) Count(name string, isError bool) {
-	counters, isKnown := c.byName[name]
-	if !isKnown {
-		counters = c.other
-	}
-	if isError {
-		counters.failed.Inc()
-	} else {
-		counters.done.Inc()
-	}
 }
 
 // CountLookups counts the keys that read commands found and did not find.

@@ -34,10 +34,16 @@ func (s *session) account(c *call, reply resp.Reply) {
 	}
 	isError := reply.Kind == resp.Error
 	one := metrics.Traffic{Requests: 1}
-	s.server.Metrics.Count(c.name, isError)
+	outcome := metrics.Succeeded
 	if isError {
 		one.Errors = 1
+		outcome = metrics.Failed
+		if c.Command == nil {
+			outcome = metrics.Rejected
+		}
+		s.server.Metrics.CountError(reply.Text)
 	}
+	s.server.Metrics.Count(c.name, outcome, c.Trace.Ran)
 	if isError || reply.Lacks != 0 {
 		s.server.rejections.record(c.name, reply, &s.client, time.Now())
 	}
@@ -54,7 +60,7 @@ func (s *session) account(c *call, reply resp.Reply) {
 			s.tally.hits += uint64(c.Trace.Found)
 			s.tally.misses += uint64(c.Trace.Missing)
 		}
-		if s.server.slowLog.IsSlow(c.Trace.Took) && isTimed(c.Command) {
+		if s.server.slowLog.IsSlow(c.Trace.Ran) && (c.Trace.Ran > 0 || isTimed(c.Command)) {
 			s.addToSlowLog(c)
 		}
 	}
@@ -98,12 +104,8 @@ func (s *session) addToSlowLog(c *call) {
 	if s.tally.slowEntries > maxSlowPerBatch || c.view != s.view {
 		return
 	}
-	args := c.Args
-	if c.Command.HasSecret != nil && c.Command.HasSecret(args) {
-		args = slowlog.Redact(args)
-	}
 	s.server.slowLog.Add(slowlog.Entry{
-		Finished: time.Now(), Took: c.Trace.Took, Args: args,
+		Finished: time.Now(), Took: c.Trace.Ran, Args: withoutSecrets(c.Command, c.Args),
 		Addr: s.client.Addr, ClientName: s.client.Name, Grant: s.client.Grant,
 	})
 }
@@ -120,6 +122,9 @@ func (s *session) logCommand(c *call, reply resp.Reply) {
 		return
 	}
 	fields := []any{"command", c.name, "duration", c.Trace.Took, "db", c.database, "client", s.client.Addr}
+	if c.Trace.Ran < c.Trace.Took/2 && isTimed(c.Command) { // it has mostly waited
+		fields = append(fields, "execution", c.Trace.Ran)
+	}
 	fields = requestlog.AppendTokenName(fields, s.client.Grant)
 	if s.client.Name != "" {
 		fields = append(fields, "client_name", s.client.Name)

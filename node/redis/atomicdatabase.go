@@ -103,6 +103,7 @@ func (d *atomicDatabase) Exec(commands []queuedCommand) resp.Reply {
 	if err := d.checkExec(commands); err != nil {
 		return errreply.ForRead(err)
 	}
+	trace := s.pipeline.Trace // of EXEC
 	calls := make([]*call, len(commands))
 	var prepared []*pipeline.Call
 	for i, q := range commands {
@@ -110,12 +111,17 @@ func (d *atomicDatabase) Exec(commands []queuedCommand) resp.Reply {
 			calls[i] = s.start(q.Command, q.args)
 		} else if q.AccessesKeys() {
 			calls[i] = new(s.newCall(q.Command, q.args))
+			s.showToMonitors(q.Command, q.args)
 			if d.prepare(calls[i]) {
 				prepared = append(prepared, &calls[i].Call)
 			}
 		}
 	}
-	if reply := d.executor.Exec(s.names(), prepared, s.transaction.watches.keys); reply.Kind != resp.Array {
+	reply := d.executor.Exec(s.names(), prepared, s.transaction.watches.keys)
+	for _, c := range prepared { // many fast commands can also delay all other clients
+		trace.Ran += c.Trace.Ran
+	}
+	if reply.Kind != resp.Array {
 		return reply
 	}
 	for i, q := range commands { // the outbox needs the order of the commands

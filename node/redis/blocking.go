@@ -89,7 +89,9 @@ func (b *blockedCall) await() (err error) {
 		waiting, stop = context.WithTimeout(ctx, wait.Timeout)
 		defer stop()
 	}
+	unblock := s.presence.noteBlocked()
 	s.conn.Block(func() { err = executor.Await(waiting, &b.Blocking) }, cancel)
+	unblock()
 	switch {
 	case err != context.Canceled:
 		return err

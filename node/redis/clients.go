@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/internal/clientconn"
@@ -22,6 +23,14 @@ type presence struct {
 	queued atomic.Int64
 	// isKilled is set by CLIENT KILL. The session then executes no further command.
 	isKilled atomic.Bool
+	// blockedSince is nil unless the session is in a blocking command.
+	blockedSince atomic.Pointer[time.Time]
+}
+
+// noteBlocked marks the session as blocked until unblock is called.
+func (p *presence) noteBlocked() (unblock func()) {
+	p.blockedSince.Store(new(time.Now()))
+	return func() { p.blockedSince.Store(nil) }
 }
 
 // noteCommand records the latest command. It avoids the store if the command repeats.
@@ -49,6 +58,11 @@ func (s *session) describe() command.Connection {
 	if last := s.presence.lastCommand.Load(); last != nil {
 		c.LastCommand = last.Name
 	}
+	if since := s.presence.blockedSince.Load(); since != nil {
+		c.IsBlocked = true
+		c.Idle = time.Since(*since)
+	}
+	c.IsMonitor = s.monitor.Load() != nil
 	c.Channels = s.subscriptions.count(pubsub.Channel)
 	c.Patterns = s.subscriptions.count(pubsub.Pattern)
 	c.Shards = s.subscriptions.count(pubsub.Shard)
@@ -73,7 +87,7 @@ func (s *Server) Clients(viewer token.Grant) (clients []clientconn.RedisClient) 
 		clients = append(clients, clientconn.RedisClient{
 			ID: c.ID, Addr: c.Addr, Connected: c.Connected, User: c.User, Name: c.Name,
 			Library: c.Library, LibraryVersion: c.LibraryVersion,
-			Database: c.Database, Idle: c.Idle, LastCommand: c.LastCommand,
+			Database: c.Database, Idle: c.Idle, LastCommand: c.LastCommand, IsBlocked: c.IsBlocked,
 		})
 	}
 	return clients
@@ -157,10 +171,13 @@ func (s *Server) blockedClients() int64 {
 func (s *Server) stats() command.Stats {
 	traffic := s.Metrics.Applications.Total(metrics.ProtocolRedis)
 	stats := command.Stats{
-		Commands: traffic.Requests,
-		Errors:   traffic.Errors,
-		Blocked:  s.blockedClients(),
-		Expired:  s.Metrics.Applications.Expired(),
+		Commands:  traffic.Requests,
+		Errors:    traffic.Errors,
+		Blocked:   s.blockedClients(),
+		Expired:   s.Metrics.Applications.Expired(),
+		Rate:      s.Metrics.Applications.Rate(metrics.ProtocolRedis),
+		ByCommand: s.Metrics.ByCommand(),
+		ByError:   s.Metrics.ByError(),
 	}
 	stats.Hits, stats.Misses = s.Metrics.Lookups()
 	s.mu.Lock()
@@ -168,5 +185,11 @@ func (s *Server) stats() command.Stats {
 	stats.Clients = int64(len(s.sessions))
 	stats.Accepted = uint64(s.lastID)
 	stats.Rejected = s.rejected
+	stats.Received = s.received
+	stats.Sent = s.sent
+	for session := range s.sessions {
+		stats.Received += session.raw.Received.Load()
+		stats.Sent += session.raw.Sent.Load()
+	}
 	return stats
 }

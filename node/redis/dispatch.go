@@ -184,6 +184,16 @@ func (s *session) rejectedCall(name string, reply resp.Reply) *call {
 
 // start starts a command. The reply of a key command is available after the database has run.
 func (s *session) start(cmd *command.Command, args [][]byte) *call {
+	if cmd.Has(command.RunsQueue) {
+		defer s.showToMonitors(cmd, args) // after the commands that it executes
+	} else {
+		s.showToMonitors(cmd, args)
+	}
+	return s.startCall(cmd, args)
+}
+
+// startCall is start for a command that the client has not necessarily sent itself.
+func (s *session) startCall(cmd *command.Command, args [][]byte) *call {
 	c := new(s.newCall(cmd, args))
 	s.pipeline.Trace = &c.Trace
 	switch {
@@ -209,10 +219,14 @@ func (s *session) runHandler(c *call) {
 	if c.Command.Has(command.Waits) {
 		s.server.blocked.Add(1)
 		defer s.server.blocked.Add(-1)
+		defer s.presence.noteBlocked()()
 	}
 	started := time.Now()
 	c.Reply = c.Command.Handle(&s.env, c.Args)
 	c.Trace.Took = time.Since(started)
+	if isTimed(c.Command) {
+		c.Trace.Ran = c.Trace.Took
+	}
 	s.ordinary.executor.ReadLevel = s.readLevel() // only barriers change it
 	switch {
 	case c.Command.Immediate: // EXEC has charged its replies, and the others are tiny

@@ -29,7 +29,8 @@
 //
 // Every reply passes through session.account, which feeds the metrics, INFO, the slow log
 // (internal/slowlog) and the node's log. For a key command it reads no clock, takes no lock and allocates
-// nothing, unless the command has failed or was slow.
+// nothing, unless the command has failed or was slow. Every command that starts is passed to the connections
+// that have sent MONITOR (monitor.go), which costs one atomic load if there are none.
 //
 // Every node also acts as a Redis Sentinel. Package node/internal/sentinel elects the master. While a
 // node has subscribers, one goroutine checks the master and publishes its changes.

@@ -298,7 +298,7 @@ func (c *cluster) newServer(t testing.TB, change func(*Config)) *Server {
 		Limits: backpressure.Limits{
 			Reads: backpressure.NewRequestLimiter(512, 64<<20), Writes: backpressure.NewRequestLimiter(512, 64<<20), Requests: backpressure.NewLimiter(64 << 20), Responses: backpressure.NewLimiter(64 << 20),
 		},
-		OnOverload: func() {}, Metrics: m.NewCommands([]string{"get", "set"}), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
+		OnOverload: func() {}, Metrics: m.NewCommands([]string{"get", "set", "incr"}), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
 	}
 	config.PubSub = newLoneHub(t)
 	config.KeyEvents = keyevents.New(keyevents.Config{Hub: config.PubSub, Store: config.Store, Coordinator: c})

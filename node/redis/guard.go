@@ -35,6 +35,7 @@ func (s *session) updateGrant() {
 // useGrant makes all further commands run with the given grant. No command may be pending.
 func (s *session) useGrant(grant token.Grant) {
 	s.subscriptions.checkGrant(grant)
+	s.checkMonitor(grant)
 	if s.releaseGrant != nil {
 		s.releaseGrant()
 	}

@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -55,6 +56,7 @@ func (d *ordinaryDatabase) replyFromCache(cmd *command.Command, args [][]byte) b
 	s.pipeline.Trace = &c.Trace
 	reply, ok := d.executor.ReadCached(key, cmd.Apply, args, s.conn.Buffered())
 	if ok {
+		s.showToMonitors(cmd, args)
 		s.deliver(c, reply)
 	}
 	return ok
@@ -77,7 +79,7 @@ func (d *ordinaryDatabase) startOnKey(c *call) {
 
 // startPlan passes the steps of a multi-key command or a script to the executor.
 func (d *ordinaryDatabase) startPlan(c *call) {
-	plan := c.Command.Plan(&d.session.env, c.Args)
+	plan := d.plan(c)
 	if plan.Messages != nil {
 		d.session.outbox.expect(c, plan.Messages)
 	}
@@ -91,6 +93,14 @@ func (d *ordinaryDatabase) startPlan(c *call) {
 	default:
 		d.startSteps(c, &plan)
 	}
+}
+
+// plan returns the plan of a command. Planning a script runs it up to its first key, which may take long.
+func (d *ordinaryDatabase) plan(c *call) command.Plan {
+	if c.Command.Has(command.RunsScript) {
+		defer func(started time.Time) { c.Trace.Ran += time.Since(started) }(time.Now())
+	}
+	return c.Command.Plan(&d.session.env, c.Args)
 }
 
 // startSteps passes the steps of a plan that has Apply to the executor.

@@ -39,7 +39,7 @@ func (d *ordinaryDatabase) setLocalReads(isLocal bool) {
 
 // execute executes a valid command that is part of another one, and returns its reply.
 func (d *ordinaryDatabase) execute(cmd *command.Command, args [][]byte) resp.Reply {
-	c := d.session.start(cmd, args)
+	c := d.session.startCall(cmd, args)
 	d.session.database.Run()
 	return c.result()
 }

@@ -114,16 +114,18 @@ type Server struct {
 	feeder     transport.Feeder
 	started    time.Time
 	slowLog    *slowlog.Log
+	monitors   monitors
 	blocked    atomic.Int64 // sessions in WAIT or WAITAOF
 
 	failedLines, slowLines requestlog.LineLimiter
 
-	mu       sync.Mutex // guards the fields below
-	lastID   int64
-	rejected uint64 // connections above the limit
-	sessions map[*session]struct{}
-	stopping bool
-	running  sync.WaitGroup
+	mu             sync.Mutex // guards the fields below
+	lastID         int64
+	rejected       uint64 // connections above the limit
+	sessions       map[*session]struct{}
+	received, sent uint64 // bytes of the closed connections
+	stopping       bool
+	running        sync.WaitGroup
 }
 
 // New returns a Server without connections.
@@ -245,6 +247,8 @@ func (s *Server) run(session *session) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.sessions, session)
+		s.received += session.raw.Received.Load()
+		s.sent += session.raw.Sent.Load()
 	}()
 	session.conn.Serve(session)
 }

@@ -55,6 +55,7 @@ type session struct {
 	subscriptions subscriptions
 	outbox        outbox
 	tracker       tracker
+	monitor       atomic.Pointer[monitor] // nil without MONITOR; any goroutine may read it
 
 	sentinel sentinelSession
 	isLate   bool // opened while the node shuts down
@@ -96,7 +97,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	s.sentinel = sentinelSession{session: s}
 	s.subscriptions.session = s
 	s.tracker.session = s
-	s.conn.Feed = s.subscriptions.feed
+	s.conn.Feed = s.feed
 	s.conn.FeedFew = s.subscriptions.feedFew
 	s.env = command.Env{
 		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scripts{s},
@@ -132,6 +133,7 @@ func (s *session) release() {
 	s.server.watcher.remove(s)
 	s.subscriptions.closeMessages()
 	s.tracker.close()
+	s.stopMonitor()
 	s.transaction.reset()
 	s.pipeline.EndBatch()
 }
@@ -157,6 +159,7 @@ func (s *session) writeCount() uint64 { return s.pipeline.WriteCount() + s.flush
 
 // Reset implements command.Session.
 func (s *session) Reset() {
+	s.stopMonitor()
 	s.subscriptions.reset()
 	s.client.Settings = defaultSettings
 	s.token = ""
@@ -201,7 +204,11 @@ func (s *session) Flush(all bool) error {
 	deleted, err := flush(ctx)
 	if deleted > 0 {
 		grant := s.client.Grant
-		requestlog.LogDeletion(s.server.config.EventLog, deleted, all && grant.ReachesAll(), grant, s.client.Addr)
+		var where []any
+		if !all || !grant.ReachesAll() {
+			where = []any{"db", s.client.Database}
+		}
+		requestlog.LogDeletion(s.server.config.EventLog, deleted, where == nil, grant, s.client.Addr, where...)
 	}
 	if err != nil && deleted == 0 && !errreply.MayHaveTakenEffect(err) {
 		return err

@@ -256,7 +256,7 @@ func TestFailedCommandsAreLoggedWithoutKeysOrValues(t *testing.T) {
 	shop.want("set the-key the-value", "OK", "incr the-key", "-ERR...")
 	wantLog("!command=incr")
 	shop.want("flushdb", "OK")
-	wantLog("many keys deleted", "token=shop")
+	wantLog("many keys deleted", "db=1", "token=shop")
 
 	c.setFails(func(string, string) error { return replication.ErrNotReady })
 	shop.want("set the-key the-value", "-TRYAGAIN...")
@@ -281,6 +281,9 @@ func TestSlowCommandsAreLoggedAtALimitedRate(t *testing.T) {
 		c.Args = [][]byte{[]byte(name), []byte("the-key")}
 		c.Command, _ = command.Find(c.Args[0])
 		c.Trace.Took = 2 * time.Second
+		if isTimed(c.Command) {
+			c.Trace.Ran = c.Trace.Took
+		}
 		for range 1000 {
 			s.account(c, resp.OK)
 		}

@@ -15,4 +15,6 @@ type RedisClient struct {
 	// Idle is the time since the last command, whose name is LastCommand.
 	Idle        time.Duration
 	LastCommand string
+	// IsBlocked is set while that command waits.
+	IsBlocked bool
 }

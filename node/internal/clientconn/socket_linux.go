@@ -7,7 +7,10 @@ import (
 
 // Socket provides non-blocking reads and writes. It is valid only during a callback of
 // [Conn.ServeSocket].
-type Socket struct{ fd uintptr }
+type Socket struct {
+	conn *Conn
+	fd   uintptr
+}
 
 // ServeSocket calls serve immediately, and again whenever data arrives, until serve returns true.
 // serve must read all available data. No other goroutine can read from c in the meantime.
@@ -22,7 +25,7 @@ type Socket struct{ fd uintptr }
 // internal/poll/fd_unix.go, and netpollblock and poll_runtime_pollReset in runtime/netpoll.go.
 func (c *Conn) ServeSocket(serve func(*Socket) (isDone bool)) {
 	if raw := c.rawConn(); raw != nil && len(c.buffered) == 0 {
-		socket := new(Socket)
+		socket := &Socket{conn: c}
 		_ = raw.Read(func(fd uintptr) bool { // the next Read of c returns the same error
 			socket.fd = fd
 			return serve(socket)
@@ -34,7 +37,7 @@ func (c *Conn) ServeSocket(serve func(*Socket) (isDone bool)) {
 // is closed or is not a plain TCP connection. No other write may be in progress.
 func (c *Conn) TryWrite(p []byte) (n int) {
 	if raw := c.rawConn(); raw != nil && len(p) > 0 {
-		_ = raw.Control(func(fd uintptr) { n = (&Socket{fd}).Write(p) }) // the next Write reports the error
+		_ = raw.Control(func(fd uintptr) { n = (&Socket{c, fd}).Write(p) }) // the next Write reports the error
 	}
 	return n
 }
@@ -64,6 +67,7 @@ func (s *Socket) Read(p []byte) (int, error) {
 	case n == 0:
 		return 0, io.EOF
 	}
+	s.conn.Received.Add(uint64(n))
 	return n, nil
 }
 
@@ -71,5 +75,7 @@ func (s *Socket) Read(p []byte) (int, error) {
 // writes the rest to the connection, which then blocks or reports the error.
 func (s *Socket) Write(p []byte) int {
 	n, _ := callSocket(syscall.SYS_WRITE, s.fd, p[:min(len(p), WriteChunk)])
-	return max(0, n)
+	n = max(0, n)
+	s.conn.Sent.Add(uint64(n))
+	return n
 }

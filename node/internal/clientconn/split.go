@@ -16,6 +16,8 @@ type Conn struct {
 	net.Conn
 	// HasTLS is set if the connection is encrypted.
 	HasTLS bool
+	// Received and Sent count the bytes that were read and written.
+	Received, Sent atomic.Uint64
 
 	tracked  *Tracked // nil if no Limiter tracks the connection
 	buffered []byte   // bytes that SplitHTTP has consumed and Read has yet to return
@@ -57,16 +59,24 @@ func (c *Conn) CloseWrite() error {
 }
 
 // Read implements net.Conn.
-func (c *Conn) Read(p []byte) (int, error) {
+func (c *Conn) Read(p []byte) (n int, err error) {
+	defer func() { c.Received.Add(uint64(n)) }()
 	if len(c.buffered) == 0 {
 		return c.Conn.Read(p)
 	}
-	n := copy(p, c.buffered)
+	n = copy(p, c.buffered)
 	c.buffered = c.buffered[n:]
 	if len(c.buffered) == 0 {
 		c.buffered = nil
 	}
 	return n, nil
+}
+
+// Write implements net.Conn.
+func (c *Conn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.Sent.Add(uint64(n))
+	return n, err
 }
 
 // ErrNothingArrived is returned by [Socket.Read] if a read would block.

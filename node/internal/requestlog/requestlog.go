@@ -39,8 +39,8 @@ func (l *LineLimiter) Allow(now time.Time) bool {
 }
 
 // LogDeletion logs that a client has deleted all keys, or those with a prefix. log should be the
-// event log. grant and address identify the client.
-func LogDeletion(log hclog.Logger, keys int, all bool, grant token.Grant, address string) {
+// event log. grant and address identify the client. where has further fields, such as the database.
+func LogDeletion(log hclog.Logger, keys int, all bool, grant token.Grant, address string, where ...any) {
 	fields := []any{"keys", keys, "all", all, "role", grant.Role.String(), "address", address}
-	log.Info("many keys deleted", AppendTokenName(fields, grant)...)
+	log.Info("many keys deleted", AppendTokenName(append(fields, where...), grant)...)
 }

@@ -17,8 +17,10 @@ type Connection struct {
 	Client
 	// User is the name of the connection's token; see metrics.Applications.NameOf.
 	User string
-	// Idle is the time since the last command. It is zero while a command runs.
+	// Idle is the time since the last command. It is zero while a command runs, unless that command is blocked.
 	Idle time.Duration
+	// IsBlocked is set during a blocking command, and IsMonitor after MONITOR.
+	IsBlocked, IsMonitor bool
 	// LastCommand is the name of the latest known command, or empty if there was none.
 	LastCommand string
 	// Queued is the number of commands after MULTI, or -1 outside a transaction.
@@ -30,11 +32,17 @@ type Connection struct {
 func (c *Connection) isSubscriber() bool { return c.Channels+c.Patterns+c.Shards > 0 }
 
 func (c *Connection) flags() (flags string) {
+	if c.IsMonitor {
+		flags += "O"
+	}
 	if c.isSubscriber() {
 		flags += "P"
 	}
 	if c.Queued >= 0 {
 		flags += "x"
+	}
+	if c.IsBlocked {
+		flags += "b"
 	}
 	if c.LocalReads {
 		flags += "r"
@@ -112,6 +120,12 @@ func clientKill(env *Env, args [][]byte) resp.Reply {
 	case killed == 0:
 		return resp.Errorf("ERR No such client")
 	}
+	return resp.OK
+}
+
+// monitor executes MONITOR.
+func monitor(env *Env, _ [][]byte) resp.Reply {
+	env.Activity.Monitor()
 	return resp.OK
 }
 

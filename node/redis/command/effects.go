@@ -55,6 +55,8 @@ const (
 	ConfiguresClient
 	// KeepsOptIn marks commands that do not use up CLIENT CACHING.
 	KeepsOptIn
+	// Monitors marks MONITOR, which is not shown to monitors itself.
+	Monitors
 
 	// WhileSubscribed marks commands that a RESP2 connection with subscriptions may send. Such a client cannot
 	// distinguish other replies from messages.

@@ -104,7 +104,7 @@ func memory(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	}
 	size := entry.Size()
 	if collection.IsPaged(entry.ContentType) {
-		c, problem := entry.decode(entry.Type)
+		c, problem := entry.decodeRoot()
 		if c == nil {
 			return problem
 		}

@@ -105,6 +105,34 @@ func (e *Entry) decode(kind collection.Type) (*members, resp.Reply) {
 	return e.members, resp.Reply{}
 }
 
+// decodeRoot is decode for an existing collection whose members are not needed. It also works in an ordinary
+// database 0, which sees the keys of atomic databases but not their pages.
+func (e *Entry) decodeRoot() (*members, resp.Reply) {
+	if e.Pages != nil {
+		return e.decode(e.Type)
+	}
+	paged, err := collection.Open(e.Type, e.Value, nil)
+	if err != nil {
+		return nil, resp.Errorf("WRONGTYPE %v. Replace or delete the key.", err)
+	}
+	return &members{paged, e, e.Type}, resp.Reply{}
+}
+
+// lengthOf returns the handler of LLEN or its equivalent for another type. redis-cli --bigkeys relies on them.
+func lengthOf(kind collection.Type) ApplyFunc {
+	count := on(kind, countMembers)
+	return func(entry *Entry, args [][]byte, now time.Time) resp.Reply {
+		if entry.Type != kind || !collection.IsPaged(entry.ContentType) {
+			return count(entry, args, now)
+		}
+		c, problem := entry.decodeRoot()
+		if c == nil {
+			return problem
+		}
+		return countMembers(c, args)
+	}
+}
+
 // DecodedSize returns the approximate memory that commands need to decode a collection.
 func (e *Entry) DecodedSize() int64 {
 	var count int

@@ -185,7 +185,8 @@ func TestLimitsOfPagedCollections(t *testing.T) {
 	expectReply(t, entry, "lpop k 999999", "(error) TOOLARGE the command selects more than")
 	expectReply(t, entry, "rpush k a "+strings.Repeat("x", 1001), "(error) TOOLARGE")
 	expectReply(t, entry, "rpush k "+strings.Repeat("x", 1000), "(integer) 501001")
-	expectReply(t, stored(entry), "llen k", "(error) UNSUPPORTED this list can be used only in an atomic database; SELECT")
+	expectReply(t, stored(entry), "llen k", "(integer) 501001")
+	expectReply(t, stored(entry), "lindex k 0", "(error) UNSUPPORTED this list can be used only in an atomic database; SELECT")
 	if usage := applyLine(entry, "memory usage k").Integer; usage < 3*maxListed {
 		t.Errorf("MEMORY USAGE is %d, which omits pages", usage)
 	}

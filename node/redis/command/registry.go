@@ -475,6 +475,11 @@ var serverCommands = []Command{
 		Since: "2.2.12", Group: "server", Summary: "Returns the slow commands of the node",
 	},
 	{
+		Name: "monitor", Arity: 1, Flags: NoScript | NoMulti, Role: token.Read,
+		Handle: monitor, Barrier: true, Traits: Monitors,
+		Since: "1.0.0", Group: "server", Summary: "Streams the commands of the node's clients",
+	},
+	{
 		Name: "latency", Arity: -2, Flags: NoScript, Role: token.Monitor,
 		Handle: latency,
 		Since:  "2.8.13", Group: "server", Summary: "Reports no latency events",

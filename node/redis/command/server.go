@@ -17,6 +17,19 @@ type infoSection struct {
 	fields []infoField
 }
 
+// commandStats is the section that INFO omits by default, as in Redis.
+const commandStats = "Commandstats"
+
+// isSelected reports whether the arguments of INFO select a section.
+func isSelected(section string, args [][]byte) bool {
+	isDefault := section != commandStats
+	selects := func(name []byte) bool {
+		return isOption(name, section) || isOption(name, "all") || isOption(name, "everything") ||
+			isDefault && isOption(name, "default")
+	}
+	return isDefault && len(args) == 1 || slices.ContainsFunc(args[1:], selects)
+}
+
 type infoField struct {
 	name  string
 	value any
@@ -30,11 +43,7 @@ func info(env *Env, args [][]byte) resp.Reply {
 func formatInfo(sections []infoSection, args [][]byte) resp.Reply {
 	var text []byte
 	for _, s := range sections {
-		selects := func(name []byte) bool {
-			return isOption(name, s.name) ||
-				isOption(name, "all") || isOption(name, "default") || isOption(name, "everything")
-		}
-		if len(args) > 1 && !slices.ContainsFunc(args[1:], selects) {
+		if !isSelected(s.name, args) {
 			continue
 		}
 		if len(text) > 0 {
@@ -72,6 +81,8 @@ func infoSections(node Node, totals Totals, mode string) []infoSection {
 		{"Persistence", []infoField{{"loading", 0}, {"aof_enabled", 1}}},
 		{"Stats", statsFields(stats)},
 		{"Replication", []infoField{{"role", "master"}, {"connected_slaves", max(0, status.LiveMembers-1)}}},
+		{commandStats, commandFields(stats.ByCommand)},
+		{"Errorstats", errorFields(stats.ByError)},
 		{"Cluster", []infoField{{"cluster_enabled", 0}}},
 		{"Keyspace", keyspaceFields(totals.Keyspace())},
 	}

@@ -3,12 +3,15 @@ package command
 import (
 	"fmt"
 	"maps"
+	"math"
 	"runtime/metrics"
 	"slices"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/procfs"
 
 	"github.com/protocol7/snakes/disk"
+	nodemetrics "github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/internal/slowlog"
 )
 
@@ -22,6 +25,8 @@ type Activity interface {
 	Kill(ids []int64) int
 	// SlowLog returns the slow log of the node.
 	SlowLog() *slowlog.Log
+	// Monitor makes the connection receive the commands of the connections that it may see, until RESET.
+	Monitor()
 	Totals
 }
 
@@ -44,6 +49,13 @@ type Stats struct {
 	Hits, Misses uint64
 	// Expired counts the expired values that were removed from this node.
 	Expired uint64
+	// Rate is the current number of commands per second.
+	Rate float64
+	// Received and Sent count bytes, without the overhead of TLS.
+	Received, Sent uint64
+	// ByCommand has the totals of each command, and ByError counts the errors by their code.
+	ByCommand map[string]nodemetrics.CommandStats
+	ByError   map[string]uint64
 }
 
 func clientFields(s Stats) []infoField {
@@ -54,6 +66,9 @@ func statsFields(s Stats) []infoField {
 	return []infoField{
 		{"total_connections_received", s.Accepted},
 		{"total_commands_processed", s.Commands},
+		{"instantaneous_ops_per_sec", int64(math.Round(s.Rate))},
+		{"total_net_input_bytes", s.Received},
+		{"total_net_output_bytes", s.Sent},
 		{"rejected_connections", s.Rejected},
 		{"expired_keys", s.Expired},
 		{"evicted_keys", 0}, // snakes never evicts
@@ -61,6 +76,24 @@ func statsFields(s Stats) []infoField {
 		{"keyspace_misses", s.Misses},
 		{"total_error_replies", s.Errors},
 	}
+}
+
+func commandFields(commands map[string]nodemetrics.CommandStats) (fields []infoField) {
+	for _, name := range slices.Sorted(maps.Keys(commands)) {
+		s := commands[name]
+		micros := s.Took.Microseconds()
+		counts := fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
+			s.Calls, micros, float64(micros)/float64(max(1, s.Calls)), s.Rejected, s.Failed)
+		fields = append(fields, infoField{"cmdstat_" + name, counts})
+	}
+	return fields
+}
+
+func errorFields(counts map[string]uint64) (fields []infoField) {
+	for _, code := range slices.Sorted(maps.Keys(counts)) {
+		fields = append(fields, infoField{"errorstat_" + code, fmt.Sprint("count=", counts[code])})
+	}
+	return fields
 }
 
 // keyspaceFields omits avg_ttl, which the index does not track.
@@ -93,7 +126,7 @@ func readHeap() (used, peak uint64) {
 	return classes[0].Value.Uint64(), peak
 }
 
-// memoryFields omits the resident set size on systems without /proc.
+// memoryFields omits the sizes that the operating system does not report.
 func memoryFields() []infoField {
 	used, peak := readHeap()
 	fields := []infoField{{"used_memory", used}, {"used_memory_human", humanBytes(used)}}
@@ -101,6 +134,13 @@ func memoryFields() []infoField {
 		fields = append(fields,
 			infoField{"used_memory_rss", resident},
 			infoField{"used_memory_rss_human", humanBytes(resident)},
+			infoField{"mem_fragmentation_ratio", fmt.Sprintf("%.2f", float64(resident)/float64(used))},
+		)
+	}
+	if total, err := memlimit.FromSystem(); err == nil {
+		fields = append(fields,
+			infoField{"total_system_memory", total},
+			infoField{"total_system_memory_human", humanBytes(total)},
 		)
 	}
 	return append(fields,

@@ -74,7 +74,7 @@ var unsupported = byCommand(map[resp.Feature]string{
 // out, so that they are not reported: ACL, ASKING, CLUSTER, COMMANDLOG, LASTSAVE, MODULE and REPLCONF.
 var absent = byCommand(map[resp.Feature]string{
 	resp.Modules: "bf. cf. cl. cms. ft. graph. json. tdigest. topk. ts.",
-	resp.OtherCommand: `bgrewriteaof bgsave debug failover hgetdel lolwut monitor pfdebug pfselftest psync
+	resp.OtherCommand: `bgrewriteaof bgsave debug failover hgetdel lolwut pfdebug pfselftest psync
 		replicaof save shutdown slaveof sync vadd vrem vsim`,
 })
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -55,6 +56,7 @@ func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
 	t := e.newTransaction(b.Names, &b.Reply, b.Call)
 	t.Group = b.Plan.Wait.Group
 	t.body = func(r *runner) (resp.Reply, error) {
+		defer noteRun(&b.Trace, time.Now())
 		reply := r.executePlan(b.Command, b.Args, b.Plan)
 		if b.mustWait(r.tx, reply, b.hasBlocked || t.HasBlocked) {
 			return reply, atomicdb.ErrWouldBlock

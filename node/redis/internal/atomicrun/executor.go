@@ -192,7 +192,7 @@ func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 			e.OnDelivered(func() { databases.Release(number, held) })
 		}
 		for _, c := range t.calls {
-			p.RecordStep(&c.Trace, !t.ReadOnly, t.reply.IsFailure || errkind.IsExpected(t.Err))
+			p.RecordStep(&c.Trace, !t.ReadOnly, t.reply.IsFailure || errkind.IsExpected(t.Err), elapsed)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (t *transaction) fail() {
 		t.executor.Pipeline.RecordUncertainWrite()
 	}
 	for _, c := range t.calls {
-		c.Trace = pipeline.Trace{}
+		c.Trace = pipeline.Trace{Ran: c.Trace.Ran}
 		if c.Script != nil {
 			c.Script.Messages = nil
 		}

@@ -2,6 +2,7 @@ package atomicrun
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -34,12 +35,18 @@ type runner struct {
 
 // run runs a command or script. An error aborts the transaction.
 func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
-	c.Trace = pipeline.Trace{} // an earlier run may have counted
+	c.Trace = pipeline.Trace{Ran: c.Trace.Ran} // an earlier run may have counted
+	defer noteRun(&c.Trace, time.Now())
 	r.trace = &c.Trace
 	if c.Script != nil {
 		return c.Script.RunAtomic(r.ScriptContext, r.MaxValue, r.tryExecute)
 	}
 	return r.execute(c.Command, c.Args), nil
+}
+
+// noteRun records the duration of a run, unless an earlier run of the call took longer.
+func noteRun(trace *pipeline.Trace, started time.Time) {
+	trace.Ran = max(trace.Ran, time.Since(started))
 }
 
 // runAlone is run for a command that is a transaction of its own.

@@ -210,7 +210,7 @@ func (e *Executor) ReadCached(
 		return resp.Reply{}, false // it can repeat the members of a collection
 	}
 	e.Pipeline.EndStage(time.Since(started))
-	e.Pipeline.RecordStep(e.Pipeline.Trace, false, false)
+	e.Pipeline.RecordStep(e.Pipeline.Trace, false, false, 0)
 	e.Pipeline.Trace.AddLookup(entry.Exists)
 	return reply, true
 }

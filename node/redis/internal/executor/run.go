@@ -56,7 +56,7 @@ func (e *Executor) record(t *task) {
 	hasFailed := t.err != nil && errkind.Of(t.err).Class.IsServerError()
 	for i := range t.steps {
 		s := &t.steps[i]
-		e.Pipeline.RecordStep(s.trace, t.writes, hasFailed)
+		e.Pipeline.RecordStep(s.trace, t.writes, hasFailed, max(0, t.receipt.KeyWait-t.ran))
 		if t.err == nil && !t.guardFailed {
 			s.trace.AddLookup(s.found)
 		}
@@ -264,7 +264,10 @@ func (e *Executor) applyTo(t *task, current replication.Record) (next replicatio
 	}
 	now := e.readClock() // the update may have waited seconds for its key
 	entry := e.entryOf(current, now)
-	if err := e.apply(t, &entry, now.Wall); err != nil {
+	started := time.Now()
+	err = e.apply(t, &entry, now.Wall)
+	t.ran += time.Since(started)
+	if err != nil {
 		return current, false, err
 	}
 	if !entry.Changed {

@@ -34,6 +34,7 @@ type task struct {
 	// await waits for an update that has begun. rejected is why its last attempt left the key unchanged.
 	await    func() (replication.Receipt, error)
 	rejected error
+	ran      time.Duration // the part of receipt.KeyWait that its own steps took
 
 	guardFailed, written bool
 	hasPartlyWritten     bool // a rename has stopped halfway

@@ -22,6 +22,9 @@ type Call struct {
 type Trace struct {
 	// Took is the total duration of the stages that contained the steps.
 	Took time.Duration
+	// Ran excludes the time that the command waited for those of other clients. In an atomic database it is only
+	// the execution time, because commands share their commit.
+	Ran time.Duration
 	// Found and Missing count the steps whose key existed and did not exist. Failed steps are in neither.
 	Found, Missing uint32
 

@@ -105,12 +105,13 @@ func (p *Pipeline) EndStage(elapsed time.Duration) {
 }
 
 // RecordStep accounts for a command of the stage, or for its part on one key. hasFailed means that the node could
-// not execute it. trace may be nil.
-func (p *Pipeline) RecordStep(trace *Trace, isWrite, hasFailed bool) {
+// not execute it, and waited is the part of the stage that does not count for Trace.Ran. trace may be nil.
+func (p *Pipeline) RecordStep(trace *Trace, isWrite, hasFailed bool, waited time.Duration) {
 	p.config.Metrics.Observe(isWrite, hasFailed, p.elapsed)
 	if trace != nil && trace.lastStage != p.stage { // the steps of a command share the time of their stage
 		trace.lastStage = p.stage
 		trace.Took += p.elapsed
+		trace.Ran += max(0, p.elapsed-waited)
 	}
 }
 
