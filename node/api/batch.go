@@ -54,6 +54,7 @@ type operation struct {
 	R           *textOrNumber `json:"r"`
 	W           *textOrNumber `json:"w"`
 	TTL         *textOrNumber `json:"ttl"`
+	Ends        *textOrNumber `json:"ends"`
 	Seen        *string       `json:"seen"`
 	IfMatch     *string       `json:"if-match"`
 	IfNoneMatch *string       `json:"if-none-match"`
@@ -214,7 +215,9 @@ func (o *operation) targetKey() string { return *cmp.Or(o.Get, o.Put, o.Delete) 
 func (o *operation) toRequest(batch *http.Request) (r *http.Request, body []byte) {
 	query := make(url.Values)
 	header := make(http.Header)
-	parameters := map[string]*textOrNumber{"r": o.R, "w": o.W, "ttl": o.TTL, "seen": (*textOrNumber)(o.Seen)}
+	parameters := map[string]*textOrNumber{
+		"r": o.R, "w": o.W, "ttl": o.TTL, "ends": o.Ends, "seen": (*textOrNumber)(o.Seen),
+	}
 	for name, value := range parameters {
 		if value != nil {
 			query.Set(name, string(*value))

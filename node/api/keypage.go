@@ -68,6 +68,12 @@ func (p *pageWriter) addKey(e replication.Entry, value *client.Value) {
 	*p = append(b, '}')
 }
 
+// addLongKey adds the field long_key to the last key.
+func (p *pageWriter) addLongKey(longKey string) {
+	b := append((*p)[:len(*p)-1], `,"long_key":"`...)
+	*p = append(append(b, longKey...), `"}`...)
+}
+
 // appendTime appends t in RFC 3339 format with millisecond precision, and the closing quote.
 func appendTime(b []byte, t time.Time) []byte {
 	return append(t.UTC().Truncate(time.Millisecond).AppendFormat(b, time.RFC3339Nano), '"')

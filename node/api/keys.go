@@ -31,6 +31,10 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	if err != nil {
 		return err
 	}
+	ends, err := a.parseEnds(args)
+	if err != nil {
+		return err
+	}
 	if err := checkContentHeaders(r.Header); err != nil {
 		return err
 	}
@@ -58,7 +62,7 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	if renews {
 		receipt, err = a.renewValue(w, r, condition, ttl, args.key, args.level)
 	} else {
-		record := replication.Record{Key: args.key, Value: value, ContentType: contentType}
+		record := replication.Record{Key: args.key, Value: value, ContentType: contentType, Ends: ends}
 		receipt, err = a.writeValue(w, r, condition, ttl, record, args.level)
 	}
 	w.SetAcks(receipt)
@@ -80,6 +84,7 @@ func (a *API) writeValue(
 ) (receipt replication.Receipt, err error) {
 	return a.limitWrite(w, r, int64(len(v.Value)), func(ctx context.Context) (replication.Receipt, error) {
 		write := access.Write{Key: v.Key, Value: v.Value, ContentType: v.ContentType, TTL: ttl, Level: level}
+		write.Ends = v.Ends
 		return condition.write(ctx, a.Coordinator, write)
 	})
 }

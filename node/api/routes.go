@@ -219,6 +219,7 @@ var keyRoutes = []Route{
 				Description: "time to live, such as `90s`, `30m` or `7d`; `keep` preserves the current expiry time. " +
 					"A request without a body stores an empty value unless it has `value=keep`",
 			},
+			{Name: "ends", Description: "alternative to `ttl`: the expiry time in RFC 3339 format"},
 			enumParameter("value", "`keep` changes only the TTL of the existing value; send no body", keep),
 			{
 				Name: "ID",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
@@ -43,6 +44,28 @@ func parseTTL(args arguments, condition precondition) (ttl time.Duration, renews
 				"Set ttl to a duration.")
 	}
 	return replication.KeepTTL, false, nil
+}
+
+// parseEnds returns the expiry time of a PUT with the parameter "ends" in cluster time, or else 0.
+func (a *API) parseEnds(args arguments) (int64, error) {
+	text, hasEnds := args.lookup("ends")
+	if !hasEnds {
+		return 0, nil
+	}
+	_, hasTTL := args.lookup("ttl")
+	if _, renews := args.lookup("value"); hasTTL || renews {
+		return 0, errkind.Errorf(errkind.ErrBadParameter, "ends cannot be combined with ttl or value=keep.")
+	}
+	latest, err := a.Coordinator.ExpiryAfter(client.MaxTTL)
+	if err != nil {
+		return 0, err
+	}
+	at, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "+", 1)) // an unescaped + arrives as a space
+	if ends := a.FromWall(max(1, at.UnixMilli())); err == nil && ends <= latest {
+		return ends, nil
+	}
+	return 0, errkind.Errorf(errkind.ErrBadParameter,
+		"ends must be a time such as 2030-01-31T12:00:00Z, at most 3650 days from now, not %q.", web.Truncate(text))
 }
 
 // renewValue changes the TTL of key and keeps its value.

@@ -47,17 +47,25 @@ func (a *API) addValues(
 		}
 		left := int64(maxValueBytes)
 		for i, e := range found.Keys {
-			if e.Size > maxValueBytes {
-				p.addKey(e, nil)
-				continue
+			longKey, err := a.longKeyOf(r.Context(), e.Key, q.level)
+			if err != nil {
+				return err
 			}
-			record, err := a.getListed(r.Context(), e, q)
+			if left -= int64(len(longKey)); left < 0 && i > 0 {
+				next = found.Keys[i-1].Key
+				return nil
+			}
+			var record replication.Record
+			if e.Size <= maxValueBytes {
+				record, err = a.getListed(r.Context(), e, q)
+			}
 			size := int64(len(record.Value))
 			switch {
 			case r.Context().Err() != nil:
 				return r.Context().Err()
 			case errors.Is(err, replication.ErrNotFound): // deleted since it was listed
-			case err != nil: // omit the value; the client gets the error when it reads the key
+				continue
+			case err != nil, e.Size > maxValueBytes: // the client gets the value or the error when it reads the key
 				p.addKey(e, nil)
 			case size > maxValueBytes, collection.IsPaged(record.ContentType): // larger than it was listed
 				p.addKey(replication.Entry{Key: e.Key, Meta: record.Meta()}, nil)
@@ -69,10 +77,25 @@ func (a *API) addValues(
 				p.addKey(replication.Entry{Key: e.Key, Meta: record.Meta()}, value)
 				left -= size
 			}
+			if longKey != "" {
+				p.addLongKey(longKey)
+			}
 		}
 		return nil
 	})
 	return next, err
+}
+
+// longKeyOf returns the encoded whole name of a shortened key, or "" if it is unknown.
+func (a *API) longKeyOf(ctx context.Context, key string, level replication.Level) (string, error) {
+	if _, _, isShortened := client.CutShortened(key); !isShortened {
+		return "", nil
+	}
+	name, err := a.Databases.Name(ctx, key, level)
+	if longKey := client.EncodeLongName(name); err == nil && longKey != key {
+		return longKey, nil
+	}
+	return "", err
 }
 
 // getListed returns the record of a listed key. It reads from the other replicas only if the local

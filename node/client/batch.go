@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/wire"
 )
@@ -28,6 +29,8 @@ type Operation struct {
 	Key    string
 	// Value is the value to store with a PUT.
 	Value Value
+	// Ends is the expiry time for a PUT whose value has no TTL. It needs release 1.5.0 or later.
+	Ends time.Time
 	// Condition is the precondition of a PUT or DELETE.
 	Condition Condition
 	Level     Level
@@ -74,13 +77,23 @@ func (c *Client) Batch(ctx context.Context, operations []Operation) ([]Result, e
 
 func (o Operation) isRead() bool { return cmp.Or(o.Method, http.MethodGet) == http.MethodGet }
 
+func (o Operation) formatEnds() string {
+	if o.Ends.IsZero() {
+		return ""
+	}
+	return o.Ends.UTC().Format(time.RFC3339Nano)
+}
+
 // doOperation executes o as a separate request.
 func (c *Client) doOperation(ctx context.Context, o Operation) (r Result) {
 	switch cmp.Or(o.Method, http.MethodGet) {
 	case http.MethodGet:
 		r.Value, r.Receipt, r.Err = c.Get(ctx, o.Key, o.Level)
 	case http.MethodPut:
-		r.Receipt, r.Err = c.PutIf(ctx, o.Key, o.Value, o.Condition, o.Level)
+		q := newPut(o.Value)
+		setNonEmpty(q.query, "ends", o.formatEnds())
+		o.Condition.applyTo(&q)
+		r.Receipt, r.Err = c.writeKey(ctx, "put", o.Key, o.Level, q)
 	case http.MethodDelete:
 		r.Receipt, r.Err = c.DeleteIf(ctx, o.Key, o.Condition, o.Level)
 	default:
@@ -149,6 +162,7 @@ func (c *Client) encodeOperation(o Operation) []byte {
 		if o.Value.TTL != 0 {
 			set("ttl", formatTTL(o.Value.TTL))
 		}
+		set("ends", o.formatEnds())
 	case http.MethodDelete:
 		set("delete", o.Key)
 		set("w", string(o.Level))

@@ -50,6 +50,9 @@ type Page struct {
 // Key is one entry of a key listing.
 type Key struct {
 	Key string `json:"key"`
+	// LongKey is the whole name of a shortened key, encoded by [EncodeLongName]. It is set only if
+	// Span.Values is true and an atomic database has kept that name.
+	LongKey string `json:"long_key,omitempty"`
 	// ETag identifies the version of the value, as in Receipt.
 	ETag string `json:"etag"`
 	// Size is the size of the value in bytes.

@@ -33,17 +33,21 @@ func encodeMarked(name string, isComplete bool) (key string, err error) {
 		return "", fmt.Errorf("%w: this name has %d bytes, but a key has at most %d characters",
 			ErrBadRequest, len(name), maxKey)
 	}
+	if key = markAndEncode(name, isComplete); len(key) > maxKey {
+		return "", fmt.Errorf("%w: this name has %d characters when URL-encoded, but a key has at most %d",
+			ErrBadRequest, len(key), maxKey)
+	}
+	return key, nil
+}
+
+func markAndEncode(name string, isComplete bool) string {
 	parts := strings.Split(name, "/")
 	for i, part := range parts {
 		if needsMark(part, i == 0) && (isComplete || i < len(parts)-1) {
 			parts[i] = mark + part
 		}
 	}
-	if key = EncodeKey(strings.Join(parts, "/")); len(key) > maxKey {
-		return "", fmt.Errorf("%w: this name has %d characters when URL-encoded, but a key has at most %d",
-			ErrBadRequest, len(key), maxKey)
-	}
-	return key, nil
+	return EncodeKey(strings.Join(parts, "/"))
 }
 
 // DecodeName is the inverse of [EncodeName]. It returns an invalid key unchanged.

@@ -106,7 +106,7 @@ func hasOnlyBase64Values(array jsonValue) (found bool) {
 // returned unchanged.
 func unescapeKey(key string) string {
 	name := client.DecodeName(key)
-	if spelled, err := client.EncodeName(name); err == nil && spelled == key {
+	if client.EncodeLongName(name) == key {
 		return name
 	}
 	return key
@@ -114,10 +114,7 @@ func unescapeKey(key string) string {
 
 // formatLine returns the line for an entry.
 func formatLine(e Entry) (string, error) {
-	key, err := client.EncodeName(e.Key)
-	if err != nil {
-		return "", err
-	}
+	key := client.EncodeLongName(e.Key)
 	line, err := json.Marshal(struct {
 		Key       string    `json:"key"`
 		KeepSlash bool      `json:"keep_slash,omitempty"`

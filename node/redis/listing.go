@@ -56,3 +56,14 @@ func (l listing) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 		}
 	}
 }
+
+// storedNames implements keyspace.LongNames for a listing outside a transaction.
+type storedNames struct{ session *session }
+
+// Note implements keyspace.LongNames. A listing writes nothing.
+func (storedNames) Note(_, _ string) {}
+
+// Name implements keyspace.LongNames.
+func (n storedNames) Name(key string) (string, error) {
+	return n.session.server.config.Databases.Name(context.Background(), key, n.session.readLevel())
+}

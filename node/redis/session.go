@@ -171,7 +171,9 @@ func (s *session) Reset() {
 func (s *session) Quit() { s.conn.CloseAfterReplies() }
 
 // Database implements command.Session.
-func (s *session) Database() command.Database { return listing{s.names(), s} }
+func (s *session) Database() command.Database {
+	return listing{new(s.names().WithLongNames(storedNames{s})), s}
+}
 
 // ReserveReply implements command.Session.
 func (s *session) ReserveReply(n int64) error { return s.pipeline.Replies.ReserveMore(n) }

@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/longname"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -259,6 +260,9 @@ func (c *checker) findUnusedPages() error {
 func (c *checker) isUnusedPage(key string) bool {
 	if !strings.HasPrefix(key, replication.PagePrefix) {
 		return false
+	}
+	if longname.IsRecordKey(key) {
+		return c.isUnusedName(key)
 	}
 	end := strings.LastIndexByte(key, '.') + 1
 	reached, isKnown := c.trees[key[:end]]

@@ -14,6 +14,7 @@
 //   - floor: the stamp of the last flush. Records at or below it count as missing.
 //   - lane: the goroutine that runs this node's transactions of one database.
 //   - tree: the pages of one large collection. They are records with a common key prefix.
+//   - name record: the whole name of a shortened key. It is stored like a page, see package longname.
 //   - waiter: a transaction that runs again when one of its keys changes.
 //   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot].
 //   - suspect: the mark of a database that a forced recovery may have left with parts of transactions.

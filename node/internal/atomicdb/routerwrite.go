@@ -34,7 +34,9 @@ func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err 
 		next := record{Deleted: w.Delete, Value: w.Value, ContentType: w.ContentType}
 		holds := w.If == nil || w.If(current.Meta())
 		switch {
-		case w.Delete || w.TTL == 0:
+		case w.Delete:
+		case w.TTL == 0:
+			next.Ends = w.Ends
 		case w.TTL == replication.KeepTTL:
 			next.Ends = current.Ends
 			holds = holds && !current.Deleted

@@ -150,6 +150,9 @@ func (tx *Tx) overwrite(key string, v Value) {
 }
 
 func (tx *Tx) write(it *item, v Value) {
+	if it.Exists && !v.Exists {
+		tx.dropName(it.key)
+	}
 	r := tx.round
 	size := int64(len(v.Bytes))
 	if v.Decoded != nil {

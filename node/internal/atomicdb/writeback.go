@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -142,6 +143,7 @@ func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
 	if bytes < minBytes {
 		return
 	}
+	slices.Sort(keys) // keyspace events need the name record of a key to arrive no later than the key
 	f := &flight{records: make([]record, len(keys)), bytes: bytes, done: make(chan struct{})}
 	for i, key := range keys {
 		f.records[i] = w.head.entries[key].record(key)

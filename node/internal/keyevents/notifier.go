@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/token"
@@ -47,6 +46,7 @@ type Notifier struct {
 	cfg     Config
 	setting atomic.Pointer[setting]
 	held    heldEvents
+	dropped droppedNames
 	wake    chan struct{} // requests a check from Run
 
 	trackers atomic.Int64 // see StartTracking
@@ -187,7 +187,7 @@ func (n *Notifier) Observe(t replication.Transition) {
 	}
 	number := token.Grant{Prefix: key}.Database()
 	database := strconv.Itoa(number)
-	name := client.DecodeName(key)
+	name := n.nameOf(key)
 	if number != 0 {
 		name = strings.TrimPrefix(name, database+"/")
 	}

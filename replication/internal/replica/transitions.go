@@ -35,6 +35,9 @@ type Observer interface {
 	Missed()
 }
 
+// preparer is an Observer that needs to read stored values before records replace them.
+type preparer interface{ Prepare(records []kv.Record) }
+
 // transitions derives transitions from the records that are applied.
 type transitions struct {
 	observer Observer
@@ -85,6 +88,9 @@ func (r *Replica) applyObserved(records []kv.Record, source *seen.Set, apply app
 		onlyTTL[i] = r.changesOnlyTTL(&records[i])
 	}
 
+	if p, ok := t.observer.(preparer); ok {
+		p.Prepare(records)
+	}
 	outcomes := apply(records)
 	r.resolveConflicts(records, outcomes, source, apply)
 

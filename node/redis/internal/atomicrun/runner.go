@@ -31,6 +31,9 @@ type runner struct {
 	// changedKey is the last key that was written, and changedEnds its expiry time before that.
 	changedKey  string
 	changedEnds int64
+
+	longNames map[string]string // by their shortened keys
+	ownNames  keyspace.Database // what names points to, which saves an allocation
 }
 
 // run runs a command or script. An error aborts the transaction.

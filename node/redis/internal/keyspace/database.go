@@ -55,6 +55,8 @@ type Database struct {
 	Level  replication.Level
 	prefix string
 	lister Lister
+
+	longNames LongNames // nil unless the database keeps whole names
 }
 
 // Database returns the database with the given number.
@@ -95,8 +97,8 @@ func (d *Database) RandomKey() ([]byte, error) {
 	if !found {
 		return nil, nil
 	}
-	name, _ := d.match(key, nil)
-	return name, nil
+	name, err := d.nameOf(key)
+	return []byte(strings.TrimPrefix(name, d.prefix)), err
 }
 
 // Scan returns about count names and the next cursor. Cursor 0 is both the start and the end. A scan
@@ -145,12 +147,12 @@ func (d *Database) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 	}
 }
 
-// compile returns nil for a nil pattern. No name is longer than the key that stores it.
+// compile returns nil for a nil pattern.
 func compile(pattern []byte) *glob.Pattern {
 	if pattern == nil {
 		return nil
 	}
-	return glob.Compile(pattern, replication.MaxKeyBytes)
+	return glob.Compile(pattern, MaxName)
 }
 
 // list returns the matching names in span, and the key to continue after. That key is empty at the end
@@ -163,17 +165,26 @@ func (d *Database) list(span replication.Span, pattern *glob.Pattern) (names [][
 	if err != nil {
 		return nil, "", err
 	}
+	steps := int64(matchSteps)
 	for _, e := range listing.Keys {
-		if name, ok := d.match(e.Key, pattern); ok {
+		full, err := d.nameOf(e.Key)
+		if err != nil {
+			return nil, "", err
+		}
+		text, ok := strings.CutPrefix(full, d.prefix)
+		if name := []byte(text); ok && (pattern == nil || pattern.MatchWithin(name, &steps)) {
 			names = append(names, name)
 		}
+	}
+	if steps < 0 {
+		return nil, "", errSlowPattern
 	}
 	return names, listing.Next, nil
 }
 
 // keyPrefix returns a prefix of all keys whose names match pattern.
 func (d *Database) keyPrefix(pattern []byte) string {
-	name := d.prefix + glob.LiteralPrefix(pattern)
+	name := keptPrefix(d.prefix + glob.LiteralPrefix(pattern))
 	// EncodeName escapes a segment such as "." only if it is complete, so such a last segment is dropped.
 	if last := strings.LastIndexByte(name, '/') + 1; strings.Trim(name[last:], "\x01.-") == "" {
 		name = name[:last]
@@ -183,11 +194,4 @@ func (d *Database) keyPrefix(pattern []byte) string {
 		return strings.Repeat("0", replication.MaxKeyBytes-1)
 	}
 	return strings.TrimSuffix(key, "0")
-}
-
-// match returns the name of a key in the database, and whether it matches pattern.
-func (d *Database) match(key string, pattern *glob.Pattern) (name []byte, ok bool) {
-	text, ok := strings.CutPrefix(client.DecodeName(key), d.prefix)
-	name = []byte(text)
-	return name, ok && (pattern == nil || pattern.Match(name))
 }

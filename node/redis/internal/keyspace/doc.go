@@ -9,6 +9,7 @@
 // A key has at most 255 characters. A name that needs more is shortened to as much of its beginning
 // as fits, followed by "~sha256:" and the hexadecimal SHA-256 of the database prefix and the name. The
 // shortened name is an ordinary name for the same key, so listings and exports can return it.
+// An atomic database also stores the whole name, and lists that instead; see [LongNames].
 //
 // Stored data depends on this mapping. It must never change.
 package keyspace

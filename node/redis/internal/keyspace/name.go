@@ -1,13 +1,9 @@
 package keyspace
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"sort"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
@@ -20,8 +16,6 @@ const (
 	MaxDatabase = token.MaxDatabase
 	// MaxName is the length of the longest key name in bytes.
 	MaxName = 64 << 10
-	// hashMarker separates the beginning of a shortened name from its hash.
-	hashMarker = "~sha256:"
 )
 
 const errNotPlain = errreply.Error("ERR keys must consist of 1 to 255 letters and digits, " +
@@ -76,20 +70,9 @@ func (d *Database) encode(name []byte) (string, error) {
 	if key, err := client.EncodeName(full); err == nil { // it fails only for a long name
 		return key, nil
 	}
-	return client.EncodeName(shorten(full))
-}
-
-// shorten returns the shortened form of a name that is too long for a key.
-func shorten(name string) string {
-	sum := sha256.Sum256([]byte(name))
-	suffix := hashMarker + hex.EncodeToString(sum[:])
-	kept := sort.Search(min(len(name), replication.MaxKeyBytes), func(n int) bool {
-		_, err := client.EncodeName(name[:n+1] + suffix)
-		return err != nil
-	})
-	// Cut between characters, because clients may decode listed names as UTF-8.
-	for i := 1; i < utf8.UTFMax && !utf8.RuneStart(name[kept]); i++ {
-		kept--
+	key, err := client.EncodeName(client.ShortenName(full))
+	if err == nil && d.longNames != nil {
+		d.longNames.Note(key, full)
 	}
-	return name[:kept] + suffix
+	return key, err
 }

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -43,7 +44,8 @@ func FuzzKey(f *testing.F) {
 		if other, _ := d.Key([]byte(name + "x")); other == key {
 			t.Errorf("two names have the key %s", key)
 		}
-		listed, isInDatabase := d.match(key, nil)
+		full, _ := d.nameOf(key)
+		listed, isInDatabase := bytes.CutPrefix([]byte(full), []byte(d.prefix))
 		if again, _ := d.Key(listed); again != key || !isInDatabase {
 			t.Errorf("%s is listed as %q, whose key is %s", key, listed, again)
 		}

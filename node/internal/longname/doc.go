@@ -1,0 +1,13 @@
+// Package longname defines the records in which an atomic database keeps the whole names of shortened keys.
+//
+// The value of a name record is the name, with the prefix of its database. Its key is below the prefix of
+// pages, so all releases with atomic databases back it up, restore it, flush it and count it towards size
+// limits.
+//
+// # Invariants
+//
+//   - A name is used only if it maps to its key. A record can therefore be read from any replica, and one
+//     that is missing, corrupt or restored into another database only yields the shortened name.
+//   - The record is written and deleted in the same transaction as its key. Release 1.4.0 does neither, so
+//     a key can lack the record, and a record can outlive its key until the next flush or repair.
+package longname

@@ -1,0 +1,86 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/longname"
+	"github.com/protocol7/snakes/replication"
+)
+
+var longName = "cart:" + strings.Repeat("товар", 30) + ":end"
+
+func TestAnAtomicDatabaseListsWholeNames(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	c, other := a.dialAtomic(t), b.dialAtomic(t)
+	listed := "[" + longName + "]"
+	c.want("rpush "+longName+" job", "1")
+	for _, pattern := range []string{"*", "*:end", longName, longName[:250] + "*"} {
+		other.want("keys "+pattern, listed)
+	}
+	other.want("keys *sha256*", "[]")
+	other.want("scan 0", "[0 "+listed+"]")
+	other.want("randomkey", longName)
+	other.wantExec("["+listed+" 1]", "keys *:end", "dbsize")
+
+	page, err := b.newClient(t, "").Keys(t.Context(), client.Span{Prefix: "9/", Values: true}, client.Default)
+	if err != nil || len(page.Keys) != 1 || client.DecodeName(page.Keys[0].LongKey) != "9/"+longName {
+		t.Errorf("the listing has %+v, %v, want the whole name", page.Keys, err)
+	}
+	if report, err := a.databases.Check(t.Context(), 9, true); err != nil || report.UnusedPages != 0 {
+		t.Errorf("the check found %+v, %v, want no unused page", report, err)
+	}
+
+	c.want("rename "+longName+" "+longName+"2", "OK")
+	c.want("eval \"return redis.call('set', ARGV[1], 1)\" 0 "+longName+"3", "OK")
+	other.want("keys *2", "["+longName+"2]")
+	other.want("keys *3", "["+longName+"3]")
+	c.want("lpop "+longName+"2", "job")
+	c.want("pexpire "+longName+"3 1", "1")
+	awaitTrue(t, "the deletion of all names", func() bool { return a.countRecords(replication.PagePrefix) == 0 })
+
+	c.wantExec("[OK OK OK]", "set "+longName+" 1", "flushdb", "set "+longName+"4 1")
+	other.want("keys *", "["+longName+"4]")
+}
+
+// Release 1.4.0 creates and deletes long keys without their name records.
+func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	c := a.dialAtomic(t)
+	shortened := strings.TrimPrefix(client.ShortenName("9/"+longName), "9/")
+	c.want("set "+shortened+" 1", "OK")
+	unused, _ := longname.RecordKey(longname.KeyOf("9/" + longName + "2"))
+	a.transact(t, func(tx *atomicdb.Tx) {
+		tx.Put(unused, atomicdb.Value{Exists: true, ContentType: "text/plain", Bytes: []byte("9/" + longName + "2")})
+	})
+	c.want("keys *", "["+shortened+"]")
+	c.want("renamenx "+longName+" "+longName, "0")
+	for _, want := range []int64{1, 0} {
+		if report, err := a.databases.Check(t.Context(), 9, true); err != nil || report.UnusedPages != want {
+			t.Errorf("the check found %+v, %v, want %d unused pages", report, err, want)
+		}
+	}
+	c.want("keys *", "["+longName+"]")
+}
+
+func TestKeyspaceEventsHaveWholeNames(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	c := a.dialAtomic(t)
+	c.want("config set notify-keyspace-events KA", "OK")
+	subscriber := b.dialAtomic(t)
+	subscriber.want("psubscribe __key*", "...")
+	for _, step := range [][3]string{{"set", " 1", "OK"}, {"del", "", "1"}, {"set", " 2", "OK"}} {
+		c.want(step[0]+" "+longName+step[1], step[2])
+		if got, want := subscriber.next(), "[pmessage __key* __keyspace@9__:"+longName+" "+step[0]+"]"; got != want {
+			t.Fatalf("got %s, want %s", got, want)
+		}
+	}
+}
