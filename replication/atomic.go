@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/protocol7/snakes/replication/internal/coordinator"
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/replica"
 )
@@ -19,6 +20,9 @@ const (
 
 // IsHeadKey reports whether key is that of the head of an atomic database.
 func IsHeadKey(key string) bool { return kv.IsHeadKey(key) }
+
+// Series lets consecutive updates of a head share their prepare phase.
+type Series = coordinator.Series
 
 // Instant is one reading of the cluster time.
 type Instant = replica.Instant

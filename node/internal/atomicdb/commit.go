@@ -64,11 +64,11 @@ func (a *attempt) commit() (receipt, error) {
 			return result, a.checkRead()
 		}
 	}
-	result, err := l.cfg.Coordinator.UpdateUnbatched(a.ctx, l.headKey, replication.LevelDefault, a.change)
+	result, err := l.cfg.Coordinator.UpdateHead(a.ctx, l.headKey, &l.series, a.change)
 	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp {
 		return result, a.checkRead()
 	}
-	if missed, _ := errors.AsType[*replication.QuorumError](err); isUnknownOutcome(err) && missed.Acks >= missed.Need {
+	if isOvertaken(err) {
 		return a.resolve(err)
 	}
 	return result, err
@@ -111,26 +111,6 @@ func (a *attempt) change(current record) (next record, write bool) {
 	}
 	return a.round.record, a.err == nil && a.round.pass.writes
 }
-
-// resolve finds out whether a commit that another node has overtaken is part of the chain of heads. It
-// returns unknown if that is impossible.
-func (a *attempt) resolve(unknown error) (receipt, error) {
-	l := a.lane
-	current, result, err := l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
-	if err != nil {
-		return result, unknown
-	}
-	switch h, err := decodeHead(current, nil); {
-	case err != nil:
-	case slices.Contains(h.lineage, a.round.pass.next.id()):
-		return result, nil
-	case slices.Index(h.lineage, a.round.base.id()) > 0: // the base has another successor
-		return result, errOvertaken
-	}
-	return result, unknown
-}
-
-var errOvertaken = errors.New("another node has committed first")
 
 // roundMemory is the right of an attempt to use more than largeRound bytes.
 type roundMemory struct {

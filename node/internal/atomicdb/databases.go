@@ -23,7 +23,7 @@ type (
 // Coordinator reads and writes records across the cluster. Package replication documents its methods.
 type Coordinator interface {
 	Get(ctx context.Context, key string, l level) (record, receipt, error)
-	UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error)
+	UpdateHead(ctx context.Context, key string, s *replication.Series, c change) (receipt, error)
 	Confirm(ctx context.Context, known []replication.KeyVersion) ([]record, error)
 	WriteBack(ctx context.Context, records []record, l level) (receipt, []replication.KeyVersion, error)
 	ListStored(ctx context.Context, span replication.Span, l level) (replication.Listing, error)

@@ -8,6 +8,7 @@
 //
 //   - head: the record that holds the state of a database and its latest writes, which are called entries.
 //     The value of a key is its entry, or else its own record.
+//   - lineage: the ids of the recent heads. A handover keeps the last id of a writer for longer.
 //   - stamp: the position of a transaction in its database. Stamps increase, and stay close to the wall
 //     time in nanoseconds.
 //   - write-back: the copy of an entry in the record of its key. Its version contains the stamp.
@@ -27,7 +28,7 @@
 //
 //  1. Execute them on the head and the local records.
 //  2. Confirm the records that were read with a majority. If any differs, execute again.
-//  3. Commit the next head with the new entries, and reply.
+//  3. Commit the next head with the new entries, and reply. Consecutive commits of a node share one ballot.
 //  4. Write the entries of a committed head back, in the background.
 //  5. Trim the entries that a majority has stored from a later head.
 //

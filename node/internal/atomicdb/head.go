@@ -57,10 +57,12 @@ type control struct {
 	// Pins identifies the snapshots for which trimming is suspended.
 	Pins    []uint64        `json:"pins,omitempty"`
 	Restore restoreProgress `json:"restore,omitzero"`
+	// Handovers has at most one element for each recent writer, newest first.
+	Handovers []handover `json:"handovers,omitempty"`
 }
 
 const (
-	// recentHeads is the number of commits for which a node can still find out whether its own succeeded.
+	// recentHeads is the length of the lineage.
 	recentHeads = 32
 	// entryOverhead is the approximate size of an entry without its key and value.
 	entryOverhead = 64

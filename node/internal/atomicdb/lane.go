@@ -59,6 +59,7 @@ type lane struct {
 	cache cache
 	// committed is the last head that a round has committed or confirmed.
 	committed  *head
+	series     replication.Series
 	writeBacks *writeBacks
 	releases   releases
 	pinsSeen   map[uint64]time.Time // when each pin of the head was first seen

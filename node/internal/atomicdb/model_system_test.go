@@ -10,6 +10,13 @@ import (
 
 func TestModelAtLength(t *testing.T) { runModel(t, 10) }
 
+func TestModelWithResidentClients(t *testing.T) {
+	runScenarios(t, max(*runs, 10), []modelScenario{
+		{"faults", runResidentClients, "kept ballots"},
+		{"visitors", runVisitors, "kept ballots"},
+	})
+}
+
 // TestModelWithAReplica runs clients and faults on a replica too.
 func TestModelWithAReplica(t *testing.T) {
 	for name, scenario := range map[string]func(*world){
@@ -57,6 +64,7 @@ var plantedBugs = []struct {
 	{loserCountsAsStored, runLowCreation, lostRestore},
 	{lowCreation, runHiddenTombstone, lostRestore},
 	{expiringPromises, runStaleHead, notSerializable},
+	{keptBallotWins, runVisitors, notSerializable},
 	{stampFromClock, runCorrectedClock, wrongStamp},
 	{noHold, runQueue, lostJob},
 }

@@ -51,13 +51,15 @@ func saveHistory(t *testing.T, seed uint64, history []string) {
 
 func TestModel(t *testing.T) { runModel(t, *runs) }
 
+type modelScenario struct {
+	name     string
+	scenario func(*world)
+	// needs is an event without which the runs would prove nothing.
+	needs string
+}
+
 func runModel(t *testing.T, runs int) {
-	for _, s := range []struct {
-		name     string
-		scenario func(*world)
-		// needs is an event without which the runs would prove nothing.
-		needs string
-	}{
+	runScenarios(t, runs, []modelScenario{
 		{"transactions", runTransactions, "unknown outcomes"},
 		{"expiry", runExpiry, "expired reads"},
 		{"queue", runQueue, "delivered jobs"},
@@ -71,7 +73,11 @@ func runModel(t *testing.T, runs int) {
 		{"corrected clock", runCorrectedClock, "collected tombstones"},
 		{"hidden learner", runHiddenLearner, "creations"},
 		{"unknown learner", runUnknownLearner, "writes"},
-	} {
+	})
+}
+
+func runScenarios(t *testing.T, runs int, scenarios []modelScenario) {
+	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			counts := make(map[string]int)
 			for n := range seed.Series(runs + 20) {

@@ -27,6 +27,7 @@ const (
 	loserCountsAsStored  bug = "A9 a write-back that loses counts as stored"
 	lowCreation          bug = "A9 a creation ignores the tombstones of the past"
 	expiringPromises     bug = "A1 the promises for a head expire"
+	keptBallotWins       bug = "A1 a head with a kept ballot ignores later promises"
 	stampFromClock       bug = "a creation takes its stamp from the logical clocks"
 	noHold               bug = "a pop is not held"
 )
@@ -68,12 +69,12 @@ func (c coordinator) Write(ctx context.Context, w replication.Write) (replicatio
 	return c.Node.Write(ctx, w)
 }
 
-func (c coordinator) UpdateUnbatched(
-	ctx context.Context, key string, l replication.Level, change func(replication.Record) (replication.Record, bool),
+func (c coordinator) UpdateHead(
+	ctx context.Context, key string, s *replication.Series, change func(replication.Record) (replication.Record, bool),
 ) (replication.Receipt, error) {
 	defer c.pause()
 	var head []byte
-	result, err := c.Node.UpdateUnbatched(ctx, key, l, func(current replication.Record) (replication.Record, bool) {
+	result, err := c.Node.UpdateHead(ctx, key, s, func(current replication.Record) (replication.Record, bool) {
 		next, writes := change(current)
 		head = next.Value
 		return next, writes
@@ -84,7 +85,7 @@ func (c coordinator) UpdateUnbatched(
 	case isUnknown(err) && c.w.bug == uncommittedWriteBack:
 		return result, nil
 	case isUnknown(err) && c.w.bug == repeatedCommit:
-		return c.Node.UpdateUnbatched(ctx, key, l, change)
+		return c.Node.UpdateHead(ctx, key, s, change)
 	}
 	return result, err
 }

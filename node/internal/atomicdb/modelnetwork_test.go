@@ -115,6 +115,7 @@ func (n peers) BeginFetch(id, key string, done func(replication.Record, error)) 
 }
 
 func (n peers) BeginPromises(id string, all []replication.PromiseRequest, done func(outcomes, error)) replication.Call {
+	n.from.w.count("promise calls")
 	return begin(n.from, id, time.Time{}, done, func(to *process) (outcomes, error) { return to.Replica.PromiseAll(all), nil })
 }
 

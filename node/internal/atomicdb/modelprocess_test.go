@@ -153,7 +153,7 @@ func (v volume) writeAll(count int, f func() outcomes) (all outcomes) {
 
 func (v volume) Apply(records []replication.Record) outcomes {
 	return v.writeAll(len(records), func() outcomes {
-		all := v.Memory.Apply(records)
+		all := v.applyWithBug(records)
 		for i, r := range records {
 			v.p.w.note("%s: apply %s at %v, deleted %t: %v, now at %v",
 				v.p, r.Key, r.Version, r.Deleted, all[i].Err, all[i].Current.Version)
@@ -237,7 +237,7 @@ func (m *members) update(change func()) {
 	m.self = status{isLive: true, isSynced: m.self.isSynced && isMember == m.self.isMember, isMember: isMember}
 	m.self.isReplica = m.p.isReplica
 	m.peers[m.p.id] = m.self
-	view := replication.View{Self: m.p.id, Cluster: known.Roster.Cluster}
+	view := replication.View{Self: m.p.id, Cluster: known.Roster.Cluster, Upgraded: true}
 	for _, r := range m.p.ledger.Rosters() {
 		view.Rosters = append(view.Rosters, r.Members())
 	}

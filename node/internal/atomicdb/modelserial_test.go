@@ -137,10 +137,10 @@ func (o *operation) replay(state map[string]string) []string {
 }
 
 // perform runs an operation. If it writes, perform returns the log including its id.
-func (w *world) perform(o *operation) (log string) {
+func (w *world) perform(p *process, o *operation) (log string) {
 	o.start = w.serial.Add(1)
 	o.id = fmt.Sprint(o.start)
-	o.err = w.do(o.isReadOnly, func(_ *process, tx *atomicdb.Tx) error {
+	o.err = w.doOn(p, o.isReadOnly, func(_ *process, tx *atomicdb.Tx) error {
 		o.results = nil
 		for _, s := range o.steps {
 			o.results = append(o.results, s.execute(tx, o.id))
@@ -160,6 +160,17 @@ func (w *world) perform(o *operation) (log string) {
 
 // runTransactions checks random transactions with pages, flushes and rollbacks.
 func runTransactions(w *world) {
+	checkTransactions(w, func(transact transactFunc) {
+		client := func() { transact(w.pick()) }
+		w.underFaults(client, client, client, client, client)
+	})
+}
+
+// transactFunc runs a random transaction on a node, and returns its error.
+type transactFunc func(*process) error
+
+// checkTransactions checks the history of the transactions that runClients performs.
+func checkTransactions(w *world, runClients func(transactFunc)) {
 	w.create()
 	var history []*operation
 	var log string
@@ -169,12 +180,12 @@ func runTransactions(w *world) {
 			o.steps = append(o.steps, step{verb: "get", key: fmt.Sprint(dataPrefix, i)})
 		}
 		history = append(history, o)
-		log = w.perform(o)
+		log = w.perform(w.pick(), o)
 		return o.err
 	}
 	w.await(stuck, readAll)
 	anyKey := func() string { return fmt.Sprint(dataPrefix, w.draw(dataKeys)) }
-	client := func() {
+	runClients(func(p *process) error {
 		o := &operation{isReadOnly: w.draw(2) == 0}
 		verbs := writeVerbs
 		if o.isReadOnly {
@@ -183,10 +194,10 @@ func runTransactions(w *world) {
 		for range 2 + w.draw(5) {
 			o.steps = append(o.steps, step{verbs[w.draw(len(verbs))], anyKey(), anyKey()})
 		}
-		w.perform(o)
+		w.perform(p, o)
 		w.locked(func() { history = append(history, o) })
-	}
-	w.underFaults(client, client, client, client, client)
+		return o.err
+	})
 	if !w.await(stuck, readAll) {
 		return
 	}

@@ -35,6 +35,7 @@ const (
 	lostJob         anomaly = "lost job"
 	lostWrite       anomaly = "lost ordinary write"
 	lostRestore     anomaly = "lost restored value"
+	needlessError   anomaly = "error without a fault"
 	stuck           anomaly = "no recovery"
 )
 
@@ -282,7 +283,10 @@ func isUnknown(err error) bool {
 
 // do runs a transaction on a random node.
 func (w *world) do(isReadOnly bool, run func(*process, *atomicdb.Tx) error) error {
-	p := w.pick()
+	return w.doOn(w.pick(), isReadOnly, run)
+}
+
+func (w *world) doOn(p *process, isReadOnly bool, run func(*process, *atomicdb.Tx) error) error {
 	t := &atomicdb.Transaction{ReadOnly: isReadOnly, Run: func(tx *atomicdb.Tx) error {
 		defer w.bug.afterRun(tx)
 		return run(p, tx)

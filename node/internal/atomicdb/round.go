@@ -311,6 +311,7 @@ func (r *round) buildHead() {
 	r.markGarbage()
 	next := r.pass.next
 	next.stamp = max(next.stamp, r.newest)
+	next.noteHandover(r.base)
 	next.entries = make(map[string]*entry, len(r.base.entries)+len(r.pass.dirty))
 	for key, e := range r.base.entries {
 		if !r.writeBacks.isStored(key, e) || len(next.Pins) > 0 {

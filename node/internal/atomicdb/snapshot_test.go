@@ -53,8 +53,8 @@ type backupNode struct {
 	commitTime atomic.Int64
 }
 
-func (n *backupNode) UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error) {
-	result, err := n.Node.UpdateUnbatched(ctx, key, l, c)
+func (n *backupNode) UpdateHead(ctx context.Context, key string, s *replication.Series, c change) (receipt, error) {
+	result, err := n.Node.UpdateHead(ctx, key, s, c)
 	time.Sleep(time.Duration(n.commitTime.Load()))
 	if err == nil && n.hidesCommit.Swap(false) {
 		err = &replication.QuorumError{Need: 1, Written: replication.WrittenUnknown}

@@ -27,7 +27,8 @@
 //   - No write that a majority acknowledged is ordered between the record that an update read and
 //     the record that the update wrote.
 //   - An update takes effect at most once. It only joins a round whose prepare messages have not
-//     been sent, so it sees every write that a majority had acknowledged before it started.
+//     been sent, so it sees every write that a majority had acknowledged before it started. A kept
+//     ballot is the exception: its record is rejected if there was such a write, see Series.
 //   - A write gets no version or ballot after the deadline of its request, see kv.Deadline. Long
 //     operations extend the deadline only through kv.NextStep, which stops them if the client has left.
 //   - A probed write takes effect at most once. An optimistic write can take effect twice, and so can

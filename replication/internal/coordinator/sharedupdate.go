@@ -50,7 +50,11 @@ func (c *Coordinator) joinUpdateRound(t target) bool {
 		return false
 	}
 	c.sender.Running.Add(1)
-	c.sharedUpdates.Enqueue(s)
+	if s.promises != nil {
+		c.runKeptRound(s)
+	} else {
+		c.sharedUpdates.Enqueue(s)
+	}
 	return true
 }
 
@@ -76,6 +80,9 @@ func (c *Coordinator) newSharedUpdate(t target) (s *sharedUpdate) {
 	follows := c.currentVersion(t.key)
 	if !c.ensureTrial(u, follows) {
 		return nil
+	}
+	if s = c.newKeptRound(u, unlock); s != nil {
+		return s
 	}
 	deadline := c.sender.DeadlineIn(kv.DefaultTimeout)
 	var asked replica.Instant
@@ -123,6 +130,7 @@ func (c *Coordinator) finishUpdate(s *sharedUpdate) {
 		c.markSeen(t.key, []version.Version{s.record.Version})
 	}
 	c.replica.Conflicts.RecordMajority(s.record.Version)
+	s.update.series.keep(s)
 	s.unlock()
 	done := s.decision()
 	done.receipt = s.sent.Receipt(s.record.Version)

@@ -235,6 +235,14 @@ func (m *Multicall) IsPromised(i int, current kv.Meta) bool {
 	return isFound
 }
 
+// IsFresh reports whether the View is still that of the Multicall, and at least the given time is left until
+// deadline by both clocks.
+func (m *Multicall) IsFresh(deadline Deadline, left time.Duration) bool {
+	limit := m.r.sender.DeadlineIn(left)
+	return limit.At.Before(deadline.At) && limit.Wall.Round(0).Before(deadline.Wall.Round(0)) &&
+		m.r.sender.Replica.Members.View() == m.r.began
+}
+
 // IsStored reports whether record i has met the level, and no replica that counted has a newer record.
 func (m *Multicall) IsStored(i int) bool {
 	if !m.isWon {

@@ -1,0 +1,65 @@
+package atomicdb_test
+
+import (
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/replication"
+)
+
+// The clients of these scenarios stay on a node, so that it keeps its ballot.
+
+// applyWithBug stores records, and counts the heads that have a kept ballot.
+func (v volume) applyWithBug(records []replication.Record) (all outcomes) {
+	for _, r := range records {
+		old, _ := v.Lookup(r.Key) // zero without a record
+		isKept := replication.IsHeadKey(r.Key) && old.Version != r.Version && old.Version.Timestamp == r.Version.Timestamp
+		if isKept {
+			v.p.w.count("kept ballots")
+		}
+		if isKept && v.p.w.bug == keptBallotWins {
+			all = append(all, v.Memory.Adopt(r))
+		} else {
+			all = append(all, v.Memory.Apply([]replication.Record{r})...)
+		}
+	}
+	return all
+}
+
+func TestALoneClientNeedsOneRoundTripForEachCommit(t *testing.T) {
+	const commits = 100
+	counts := make(map[string]int)
+	found, _ := simulate(t, 1, func(w *world) {
+		w.create()
+		p := w.pick()
+		set := func(_ *process, tx *atomicdb.Tx) error { return push(tx, queueKey, nil, 0) }
+		w.withoutFaults(3*time.Second, func() error { return w.doOn(p, false, set) })
+		w.locked(func() { clear(counts) })
+		for range commits {
+			must(0, w.doOn(p, false, set))
+		}
+	}, "", counts)
+	// Each ballot has a prepare message and a release for one or two peers.
+	if len(found) > 0 || counts["promise calls"] > commits/4 {
+		t.Errorf("%d commits made %d calls for promises, with the violations %v", commits, counts["promise calls"], found)
+	}
+}
+
+// withoutFaults calls each client repeatedly and concurrently for the given time. No transaction may fail.
+func (w *world) withoutFaults(d time.Duration, clients ...func() error) {
+	began := time.Now()
+	var running sync.WaitGroup
+	for _, client := range clients {
+		running.Go(func() {
+			for time.Since(began) < d {
+				if err := client(); err != nil && !errors.Is(err, errAborted) {
+					w.report(needlessError, "%v", err)
+				}
+			}
+		})
+	}
+	running.Wait()
+}

@@ -1,0 +1,107 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/request"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+const (
+	// maxBallotAge is how long a ballot is kept. All its rounds have the deadline of the first, so no record is in
+	// flight for longer after its promises than with any other update.
+	maxBallotAge = time.Second
+	// rivalPause is how long a Series prepares every round after it has met another proposer.
+	rivalPause = time.Second
+)
+
+// Series lets consecutive updates of a head share their prepare phase, as in Multi-Paxos. Each record gets the
+// timestamp and origin of its committed predecessor, and a higher counter. No other node has a version between
+// the two, so every ballot that is above the predecessor is above the new record too, and its promises reject it.
+//
+// A ballot is kept only in the View that has promised it, and ends with its first failure. The zero value is
+// ready to use, for one update at a time.
+type Series struct {
+	kept    keptBallot // zero if there is none
+	rivalAt time.Time
+}
+
+// keptBallot is the prepare phase of a record that has been committed.
+type keptBallot struct {
+	committed version.Version
+	ballot    version.Version
+	promises  *request.Multicall
+	deadline  request.Deadline
+}
+
+// UpdateHead is UpdateUnbatched at the default level for the head of an atomic database. It takes one round trip
+// instead of two if it directly follows the last update of series. Cancelling ctx has no effect.
+//
+// Such a round has no lease, so another node can overtake it without any fault. The caller must be able to resolve
+// an unknown outcome from the content of later heads.
+func (c *Coordinator) UpdateHead(
+	ctx context.Context, key string, series *Series, change func(current kv.Record) (next kv.Record, write bool),
+) (kv.Receipt, error) {
+	u := newValueUpdate(key, quorum.LevelDefault, change)
+	u.ownsVersion = true
+	if kv.IsHeadKey(key) { // only heads have neither an expiry time nor concurrent plain writes
+		u.series = series
+	}
+	return c.serveUpdate(context.WithoutCancel(ctx), &c.stats.puts, u)
+}
+
+// keep records a round that has committed its record. s may be nil.
+func (s *Series) keep(round *sharedUpdate) {
+	if s != nil && !round.record.Version.Early() {
+		s.kept = keptBallot{round.record.Version, round.ballot, round.promises, round.deadline}
+	}
+}
+
+// takeBallot removes the kept ballot from s, which may be nil. It reports whether the successor of the record at
+// follows can use it.
+func (c *Coordinator) takeBallot(s *Series, follows version.Version) (kept keptBallot, isUsable bool) {
+	if s == nil {
+		return kept, false
+	}
+	kept = s.kept
+	s.kept = keptBallot{}
+	if c.hasRival(follows) {
+		s.rivalAt = time.Now()
+	}
+	// The heads of release 1.4.0 do not show for long enough which node was overtaken.
+	return kept, kept.promises != nil && kept.committed == follows && time.Since(s.rivalAt) >= rivalPause &&
+		c.replica.Members.View().Upgraded && kept.promises.IsFresh(kept.deadline, kv.DefaultTimeout-maxBallotAge)
+}
+
+// newKeptRound returns a round for the trial of u that needs no prepare phase, or nil.
+func (c *Coordinator) newKeptRound(u *update, unlock func()) *sharedUpdate {
+	kept, isUsable := c.takeBallot(u.series, u.trial.base.Version)
+	if !isUsable || !u.confirmTrial() {
+		return nil
+	}
+	s := &sharedUpdate{
+		share:    share{record: u.trial.next, level: u.level},
+		update:   u,
+		base:     u.trial.base,
+		ballot:   kept.ballot,
+		deadline: kept.deadline,
+		unlock:   unlock,
+		promises: kept.promises,
+		decided:  time.Now(),
+	}
+	s.record.Version = version.Version{Timestamp: kept.committed.Timestamp, Dot: c.replica.NewDot()}
+	if c.sender.HasSlowMember() {
+		s.level = quorum.LevelQuorum // slow members still get the record
+	}
+	return s
+}
+
+// runKeptRound sends the record of a round from newKeptRound.
+func (c *Coordinator) runKeptRound(s *sharedUpdate) {
+	sent := c.sendShares([]*share{&s.share}, request.WriteOptions{Until: s.deadline.At})
+	s.isStored = s.isStored && sent.HasSameView(s.promises)
+	c.finishUpdate(s)
+}
