@@ -36,6 +36,7 @@ func (l *lane) runRound() (clients int) {
 		}
 	}
 	result, err := a.commit()
+	l.writeBacks.noteStored(l.series.TakeStoredRiders())
 	l.waiters.hasReadyKeys = false
 	if err != nil {
 		l.fail(a.round, err)
@@ -108,6 +109,8 @@ func (a *attempt) change(current record) (next record, write bool) {
 		r.discard()
 		a.round = a.newRound(base)
 		a.err = a.round.execute()
+		w := a.lane.writeBacks
+		a.lane.series.SetRiders(w.confirmedAt, w.riders(base, a.round.pass.next))
 	}
 	return a.round.record, a.err == nil && a.round.pass.writes
 }

@@ -12,6 +12,7 @@
 //   - stamp: the position of a transaction in its database. Stamps increase, and stay close to the wall
 //     time in nanoseconds.
 //   - write-back: the copy of an entry in the record of its key. Its version contains the stamp.
+//   - rider: a write-back that shares the messages and the sync of a later head.
 //   - floor: the stamp of the last flush. Records at or below it count as missing.
 //   - lane: the goroutine that runs this node's transactions of one database.
 //   - tree: the pages of one large collection. They are records with a common key prefix.
@@ -29,7 +30,7 @@
 //  1. Execute them on the head and the local records.
 //  2. Confirm the records that were read with a majority. If any differs, execute again.
 //  3. Commit the next head with the new entries, and reply. Consecutive commits of a node share one ballot.
-//  4. Write the entries of a committed head back, in the background.
+//  4. Write the entries of a committed head back, as riders of the next commit or in the background.
 //  5. Trim the entries that a majority has stored from a later head.
 //
 // A round without writes confirms the head with a quorum read instead of committing. There is no recovery

@@ -12,7 +12,7 @@ func TestModelAtLength(t *testing.T) { runModel(t, 10) }
 
 func TestModelWithResidentClients(t *testing.T) {
 	runScenarios(t, max(*runs, 10), []modelScenario{
-		{"faults", runResidentClients, "kept ballots"},
+		{"faults", runResidentClients, "riders"},
 		{"visitors", runVisitors, "kept ballots"},
 	})
 }
@@ -55,6 +55,7 @@ var plantedBugs = []struct {
 	{lateWriteBackWins, runTransactions, notSerializable},
 	{noDeadline, runLateWriteBack, notSerializable},
 	{trimsTooEarly, runTransactions, notSerializable},
+	{lostRiders, runVisitors, notSerializable},
 	{unconfirmedRead, runTransactions, notSerializable},
 	{mixedRead, runTransactions, notSerializable},
 	{repeatedCommit, runTransactions, notSerializable},

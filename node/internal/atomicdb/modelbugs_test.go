@@ -18,6 +18,7 @@ const (
 	lateWriteBackWins    bug = "A2 a write-back takes the current time as its version"
 	noDeadline           bug = "A2 a write-back has no deadline"
 	trimsTooEarly        bug = "A3 a failed write-back is trimmed"
+	lostRiders           bug = "A3 riders are acknowledged without being stored"
 	unconfirmedRead      bug = "A3 local records are not confirmed"
 	mixedRead            bug = "A4 a newer record forces no commit"
 	repeatedCommit       bug = "A5 an unknown outcome is retried"

@@ -12,7 +12,7 @@ import (
 
 // The clients of these scenarios stay on a node, so that it keeps its ballot.
 
-// applyWithBug stores records, and counts the heads that have a kept ballot.
+// applyWithBug stores records, and counts the heads that have a kept ballot and their riders.
 func (v volume) applyWithBug(records []replication.Record) (all outcomes) {
 	for _, r := range records {
 		old, _ := v.Lookup(r.Key) // zero without a record
@@ -20,9 +20,16 @@ func (v volume) applyWithBug(records []replication.Record) (all outcomes) {
 		if isKept {
 			v.p.w.count("kept ballots")
 		}
-		if isKept && v.p.w.bug == keptBallotWins {
+		isRider := r.Version.IsWriteBack() && replication.IsHeadKey(records[0].Key)
+		if isRider {
+			v.p.w.count("riders")
+		}
+		switch {
+		case isKept && v.p.w.bug == keptBallotWins:
 			all = append(all, v.Memory.Adopt(r))
-		} else {
+		case isRider && v.p.w.bug == lostRiders:
+			all = append(all, replication.Outcome{Current: r.Meta()})
+		default:
 			all = append(all, v.Memory.Apply([]replication.Record{r})...)
 		}
 	}

@@ -16,9 +16,10 @@ import (
 const (
 	// writeBackDelay is how long entries may wait for their write-back, so that a hot key needs few of them.
 	writeBackDelay = 25 * time.Millisecond
-	// earlyBytes is the size of the other entries from which they do not wait, because each commit repeats them.
+	// earlyBytes is the size of the other entries from which they do not wait while nodes compete, because each
+	// commit repeats them. Otherwise they are riders of the next commit.
 	earlyBytes = 16 << 10
-	// largeWriteBack is the size from which the next round waits for a write-back, for the same reason.
+	// largeWriteBack is the size from which entries are written back before the next round, for the same reason.
 	largeWriteBack = 128 << 10
 	// orphanAge is the number of commits after which any node writes an entry back. Until then, that is left
 	// to its writer.
@@ -53,6 +54,8 @@ type writeBacks struct {
 	// checked.
 	due       time.Time
 	isNewHead bool
+	// followsRival is set if another node has committed since the previous head that noteHead has received.
+	followsRival bool
 
 	inFlight *flight                  // or nil
 	failures atomic.Pointer[failures] // nil after a success
@@ -72,12 +75,13 @@ type failures struct{ first, last time.Time }
 
 func newWriteBacks(origin uint64, store func(context.Context, []record) (blockers, error), wake func()) *writeBacks {
 	return &writeBacks{
-		origin:  origin,
-		store:   store,
-		wake:    wake,
-		head:    new(head),
-		stored:  make(map[string]int64),
-		blocked: make(blockers),
+		origin:      origin,
+		store:       store,
+		wake:        wake,
+		head:        new(head),
+		confirmedAt: context.Background(),
+		stored:      make(map[string]int64),
+		blocked:     make(blockers),
 	}
 }
 
@@ -96,6 +100,7 @@ func (w *writeBacks) blockedIn(h *head) iter.Seq2[string, version.Timestamp] {
 
 // noteHead is called with each head that is known to be committed.
 func (w *writeBacks) noteHead(h *head, confirmedAt context.Context) {
+	w.followsRival = h.sequence > w.head.sequence+1
 	w.head = h
 	w.confirmedAt = confirmedAt
 	maps.DeleteFunc(w.stored, func(key string, stamp int64) bool {
@@ -105,6 +110,32 @@ func (w *writeBacks) noteHead(h *head, confirmedAt context.Context) {
 	w.isNewHead = len(h.entries) > len(w.stored)
 	if w.isNewHead && w.due.IsZero() {
 		w.due = time.Now().Add(writeBackDelay)
+	}
+}
+
+// riders returns the write-backs of this node's entries that next only repeats. They stay in next even though they
+// travel with it, because read repair can spread a head without its riders.
+func (w *writeBacks) riders(base, next *head) (records []record) {
+	if base != w.head || w.inFlight != nil {
+		return nil
+	}
+	bytes := int64(0)
+	for key, e := range base.entries {
+		if e.writer == w.origin && next.entries[key] == e && !w.isStored(key, e) && bytes+e.size(key) <= largeWriteBack {
+			records = append(records, e.record(key))
+			bytes += e.size(key)
+		}
+	}
+	return records
+}
+
+// noteStored is called with write-backs that a majority has.
+func (w *writeBacks) noteStored(records []record) {
+	for i := range records {
+		w.stored[records[i].Key] = records[i].Version.Wall
+	}
+	if len(records) > 0 {
+		w.noteResult(nil)
 	}
 }
 
@@ -118,13 +149,16 @@ func (w *writeBacks) poll() (after time.Duration) {
 		return 0
 	}
 	isOwn := func(e *entry) bool { return e.writer == w.origin || w.head.sequence-e.sequence >= orphanAge }
+	isCold := func(e *entry) bool { return !e.isHot && isOwn(e) }
 	after = time.Until(w.due)
 	switch {
 	case after <= 0:
 		w.due = time.Time{}
 		w.start(1, isOwn)
+	case w.isNewHead && w.followsRival:
+		w.start(earlyBytes, isCold)
 	case w.isNewHead:
-		w.start(earlyBytes, func(e *entry) bool { return !e.isHot && isOwn(e) })
+		w.start(largeWriteBack, isCold)
 	}
 	w.isNewHead = false
 	return max(0, after)

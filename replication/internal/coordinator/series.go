@@ -27,6 +27,10 @@ const (
 type Series struct {
 	kept    keptBallot // zero if there is none
 	rivalAt time.Time
+
+	// riders are sent with the next record, until ridersDeadline. storedRiders are those that a majority has.
+	riders, storedRiders []kv.Record
+	ridersDeadline       kv.Deadline
 }
 
 // keptBallot is the prepare phase of a record that has been committed.
@@ -53,10 +57,49 @@ func (c *Coordinator) UpdateHead(
 	return c.serveUpdate(context.WithoutCancel(ctx), &c.stats.puts, u)
 }
 
+// SetRiders offers write-backs that share the messages and the sync of the next record, if that is sent in a shared
+// round. ctx and records are as for WriteBack. The function of an update may call it.
+func (s *Series) SetRiders(ctx context.Context, records []kv.Record) {
+	s.riders = records
+	s.ridersDeadline = kv.DeadlineOf(ctx)
+}
+
+// TakeStoredRiders returns the riders that a majority has stored without reporting a newer record, and forgets all
+// riders. The others are not retried.
+func (s *Series) TakeStoredRiders() []kv.Record {
+	stored := s.storedRiders
+	s.riders = nil
+	s.storedRiders = nil
+	return stored
+}
+
+// appendShares appends the record of a round and its riders to shares.
+func (c *Coordinator) appendShares(shares []*share, round *sharedUpdate) []*share {
+	shares = append(shares, &round.share)
+	s := round.update.series
+	if s == nil || len(s.riders) == 0 || s.ridersDeadline.HasPassed() || c.Writable() != nil {
+		return shares
+	}
+	c.completeWriteBacks(s.riders)
+	round.riders = make([]share, len(s.riders))
+	for i := range round.riders {
+		round.riders[i] = share{record: s.riders[i], level: round.level}
+		shares = append(shares, &round.riders[i])
+	}
+	return shares
+}
+
 // keep records a round that has committed its record. s may be nil.
 func (s *Series) keep(round *sharedUpdate) {
-	if s != nil && !round.record.Version.Early() {
-		s.kept = keptBallot{round.record.Version, round.ballot, round.promises, round.deadline}
+	if s == nil || round.record.Version.Early() {
+		return
+	}
+	s.kept = keptBallot{round.record.Version, round.ballot, round.promises, round.deadline}
+	s.storedRiders = make([]kv.Record, 0, len(round.riders))
+	for i := range round.riders {
+		if rider := &round.riders[i]; rider.isStored {
+			s.storedRiders = append(s.storedRiders, rider.record)
+		}
 	}
 }
 
@@ -101,7 +144,7 @@ func (c *Coordinator) newKeptRound(u *update, unlock func()) *sharedUpdate {
 
 // runKeptRound sends the record of a round from newKeptRound.
 func (c *Coordinator) runKeptRound(s *sharedUpdate) {
-	sent := c.sendShares([]*share{&s.share}, request.WriteOptions{Until: s.deadline.At})
+	sent := c.sendShares(c.appendShares(nil, s), request.WriteOptions{Until: s.deadline.At})
 	s.isStored = s.isStored && sent.HasSameView(s.promises)
 	c.finishUpdate(s)
 }

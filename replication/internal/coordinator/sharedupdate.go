@@ -25,6 +25,7 @@ type sharedUpdate struct {
 	ballot   version.Version
 	deadline request.Deadline
 	unlock   func()
+	riders   []share // see Series.SetRiders
 
 	// promises is the call that has carried the prepare message, which is its message number promiseIndex.
 	promises     *request.Multicall
@@ -202,7 +203,7 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 			s.level = quorum.LevelQuorum // slow members still get the record
 		}
 		confirmed = append(confirmed, s)
-		shares = append(shares, &s.share)
+		shares = c.appendShares(shares, s)
 	}
 	sent := c.sendShares(shares, options)
 	releases := make([]kv.PromiseRequest, 0, len(confirmed))

@@ -68,7 +68,7 @@ func (c *Coordinator) writeBackBatch(
 	if kv.DeadlineOf(ctx).HasPassed() {
 		return r.Receipt(version.Version{}), r.QuorumError(kv.WrittenNo, kv.ErrDeadline)
 	}
-	c.assignDots(records)
+	c.completeWriteBacks(records)
 	r.Start()
 	defer r.Stop()
 	for i, m := range r.Quorum().View.Members {
@@ -89,9 +89,9 @@ func (c *Coordinator) writeBackBatch(
 	}
 }
 
-// assignDots completes the versions of records. A record that this node already has keeps its version, so
-// that repeating a write-back changes no ETag and wakes no watch.
-func (c *Coordinator) assignDots(records []kv.Record) {
+// completeWriteBacks sets the dots of records, and marks the renewals. A record that this node already has keeps
+// its version, so that repeating a write-back changes no ETag and wakes no watch.
+func (c *Coordinator) completeWriteBacks(records []kv.Record) {
 	for i := range records {
 		v := &records[i].Version
 		if v.Origin != 0 {
@@ -101,6 +101,13 @@ func (c *Coordinator) assignDots(records []kv.Record) {
 			v.Dot = current.Dot
 		} else {
 			v.Dot = c.replica.NextDot()
+		}
+		if len(records[i].Value) < kv.MinRenewalBytes {
+			continue
+		}
+		base, _, _ := c.replica.Store.Cached(records[i].Key) // zero unless it is in memory
+		if base.Version.Compare(*v) < 0 {
+			records[i] = records[i].WithBase(base)
 		}
 	}
 }
