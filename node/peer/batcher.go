@@ -75,6 +75,9 @@ type batcher[Q, A any] struct {
 	send func(ctx context.Context, batch []Q) ([]A, error)
 	// size returns the size of a call in bytes.
 	size func(call Q) int
+	// isNotice, if not nil, selects the idempotent calls whose responses nobody waits for. A batch of notices does
+	// not block other calls. The next batch repeats them first, so that it cannot overtake them.
+	isNotice func(call Q) bool
 	batchLimits
 	// newContext returns the context for a batch of the given size that is about to be sent.
 	newContext func(bytes int) (context.Context, context.CancelFunc)
@@ -112,6 +115,9 @@ type batch[Q, A any] struct {
 	callers int       // number of calls that are not done
 	due     time.Time // when the batch becomes late
 	late    bool
+	// hasOnlyNotices is set if isNotice selects all calls. repeated has the notices that are sent before calls.
+	hasOnlyNotices bool
+	repeated       []Q
 }
 
 // start queues a call without blocking. The callback is called exactly once with the result, from
@@ -153,10 +159,14 @@ func (b *batcher[Q, A]) hasRoom(size int) bool {
 func (b *batcher[Q, A]) sendBatches() {
 	for len(b.queue) > 0 {
 		blocking := 0
+		var notices []*queuedCall[Q, A]
 		for _, f := range b.batches {
-			// An oversized batch holds a single large call. It is expected to be slow, so it does
-			// not block the queue.
-			if !f.late && f.bytes <= b.bytes {
+			switch {
+			case f.late:
+			case f.bytes > b.bytes: // a single large call is expected to be slow
+			case f.hasOnlyNotices && f.bytes <= b.bytes/2 && len(notices) == 0 && !b.areNotices(b.queue):
+				notices = append(notices, f.calls...)
+			default:
 				blocking++
 			}
 		}
@@ -169,11 +179,19 @@ func (b *batcher[Q, A]) sendBatches() {
 			b.running.Go(b.check)
 			return
 		}
+		next.hasOnlyNotices = len(notices) == 0 && b.areNotices(next.calls)
+		for _, c := range notices {
+			next.repeated = append(next.repeated, c.req)
+		}
 		ctx, cancel := b.newContext(next.bytes)
 		next.cancel = cancel
 		b.batches = append(b.batches, next)
 		b.running.Go(func() { b.sendBatch(ctx, next) })
 	}
+}
+
+func (b *batcher[Q, A]) areNotices(calls []*queuedCall[Q, A]) bool {
+	return b.isNotice != nil && !slices.ContainsFunc(calls, func(c *queuedCall[Q, A]) bool { return !b.isNotice(c.req) })
 }
 
 // takeBatch moves the oldest calls from the queue to a new batch. Expired calls stay in the queue
@@ -200,9 +218,9 @@ func (b *batcher[Q, A]) takeBatch(now time.Time) *batch[Q, A] {
 // sendBatch sends a batch and passes the results to the callbacks.
 func (b *batcher[Q, A]) sendBatch(ctx context.Context, f *batch[Q, A]) {
 	defer f.cancel()
-	requests := make([]Q, len(f.calls))
-	for i, c := range f.calls {
-		requests[i] = c.req
+	requests := append(make([]Q, 0, len(f.repeated)+len(f.calls)), f.repeated...)
+	for _, c := range f.calls {
+		requests = append(requests, c.req)
 	}
 	responses, err := b.send(ctx, requests)
 	for i, c := range b.finishBatch(f, err) {
@@ -211,7 +229,7 @@ func (b *batcher[Q, A]) sendBatch(ctx context.Context, f *batch[Q, A]) {
 		case err != nil:
 			c.callback(*new(A), err)
 		default:
-			c.callback(responses[i], nil)
+			c.callback(responses[len(f.repeated)+i], nil)
 		}
 	}
 }

@@ -288,6 +288,25 @@ func TestABatchWithoutAnswerHoldsUpNoOther(t *testing.T) {
 	})
 }
 
+func TestNoticesDelayNoOtherCallAndAreNotOvertaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoad(t, defaultLimits(64<<20))
+		r.isNotice = func(call string) bool { return strings.HasPrefix(call, "release") }
+		r.begin("release1")
+		r.begin("release2")
+		r.want(t, "a notice waits for the previous one", "release1")
+		first := r.begin("prepare1")
+		second := r.begin("prepare2")
+		r.want(t, "a call passes the notices", "release1", "release1,release2,prepare1")
+		r.arrive(1, nil)
+		first.want(t, "PREPARE1", 0)
+		r.want(t, "the notice is still in flight", "release1", "release1,release2,prepare1", "release1,prepare2")
+		r.arrive(2, nil)
+		second.want(t, "PREPARE2", 0)
+		r.arrive(0, nil)
+	})
+}
+
 func TestFewBatchesAreOnTheirWayToASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoad(t, defaultLimits(64<<20))

@@ -76,6 +76,10 @@ func (p *Client) newLink(id string) *link {
 		promises:     newBatcher(p, batched, promisesSize, promise),
 		fetches:      newBatcher(p, single, keySize, fetch),
 	}
+	// An update that directly follows another one must not wait for the release of its lease.
+	l.promises.isNotice = func(requests []replication.PromiseRequest) bool {
+		return !slices.ContainsFunc(requests, func(r replication.PromiseRequest) bool { return !r.Releases })
+	}
 	// The size of a fetched record is not known here, so allow time for the largest one. The caller
 	// knows the size and abandons the call earlier.
 	l.fetches.newContext = func(int) (context.Context, context.CancelFunc) {
