@@ -13,6 +13,7 @@ import (
 // KeepName stores the whole name of a shortened key, if the key exists and the transaction may write it. A
 // removal stores nothing, because it must succeed without disk space.
 func (tx *Tx) KeepName(key, name string) {
+	tx.authorize(Policy.CheckRead, key)
 	policy := tx.transaction.Policy
 	if tx.isRemoval && len(tx.created) == 0 || policy != nil && policy.CheckWrite(key) != nil || !tx.load(key).Exists {
 		return
@@ -32,9 +33,9 @@ func (tx *Tx) dropName(key string) {
 
 // Name returns the decoded form of a key, or its whole name if it is shortened and that is known.
 func (tx *Tx) Name(key string) string {
+	tx.authorize(Policy.CheckRead, key)
 	var stored []byte
 	if recordKey, isShortened := longname.RecordKey(key); isShortened {
-		tx.authorize(Policy.CheckRead, key)
 		stored = tx.load(recordKey).Bytes
 	}
 	return longname.Name(key, stored)

@@ -23,6 +23,8 @@ func TestATransactionCannotLeaveItsScope(t *testing.T) {
 		"Watch":           func(tx *Tx) { tx.Watch(foreign) },
 		"HasChanged":      func(tx *Tx) { tx.HasChanged(Watch{key: foreign}) },
 		"List":            func(tx *Tx) { tx.List(replication.Span{Prefix: "9/", Limit: 1}) },
+		"Name":            func(tx *Tx) { tx.Name(foreign) },
+		"KeepName":        func(tx *Tx) { tx.KeepName(foreign, foreign) },
 		"Len":             func(tx *Tx) { tx.Len() },
 		"Flush":           func(tx *Tx) { tx.Flush() },
 		"Hold":            func(tx *Tx) { tx.Hold(foreign, []byte("job"), 0) },
