@@ -12,28 +12,59 @@ func isAtomicRecord(key string, m replication.Meta) bool {
 	return !m.Deleted && (m.Version.IsWriteBack() || replication.IsHeadKey(key))
 }
 
-// markAtomicWrites durably sets the format to atomicFormat if any of the writes needs that. If it cannot,
-// it fails those writes.
+// zeroPrefix is the prefix of the keys of an atomic database 0.
+const zeroPrefix = "0/"
+
+// markAtomicWrites durably sets the format to atomicFormat or zeroFormat if any of the writes needs that. If it
+// cannot, it fails those writes.
 func (s *Store) markAtomicWrites(writes []*pendingWrite) {
-	if s.formatMark.isAtomicSynced.Load() {
+	m := &s.formatMark
+	if m.isZeroSynced.Load() {
 		return
 	}
 	for _, w := range writes {
-		if w.err == nil && isAtomicRecord(w.record.Key, w.record.Meta()) {
-			w.err = s.markAtomic()
+		isZero := w.record.Key == replication.ZeroHeadKey || strings.HasPrefix(w.record.Key, zeroPrefix)
+		if w.err == nil && (isZero || !m.isAtomicSynced.Load()) && isAtomicRecord(w.record.Key, w.record.Meta()) {
+			w.err = s.markAtomic(isZero)
 		}
 	}
 }
 
-func (s *Store) markAtomic() error {
+func (s *Store) markAtomic(isZero bool) error {
 	m := &s.formatMark
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.isAtomicSynced.Load() {
+	if m.isZeroSynced.Load() || m.isAtomicSynced.Load() && !isZero {
 		return nil
 	}
 	m.isAtomic.Store(true)
+	if isZero {
+		m.isZero.Store(true)
+	}
 	return s.writeMark()
+}
+
+// HasAtomicZero reports whether the store has the head of Redis database 0, which then has the prefix "0/".
+// It does no I/O and does not block.
+func (s *Store) HasAtomicZero() bool { return s.formatMark.isZero.Load() && s.index.HasAtomicZero() }
+
+// unmarkZero restores atomicFormat if database 0 has been dropped. The caller has exclusive access to the store.
+func (s *Store) unmarkZero() {
+	if !s.formatMark.isZero.Load() || s.HasAtomicZero() {
+		return
+	}
+	for e := range s.index.Scan(zeroPrefix) {
+		if !strings.HasPrefix(e.Key, zeroPrefix) {
+			break
+		}
+		if isAtomicRecord(e.Key, e.Meta) {
+			return
+		}
+	}
+	if err := s.volume.retryWithBallast(func() error { return s.volume.overwriteFormat(atomicFormat) }); err != nil {
+		s.logger.Warn("cannot lower the data format; release 1.4.0 will reject the data directory "+
+			"until this release has been started and stopped again", "error", err)
+	}
 }
 
 // hasAtomicRecords reports whether the directory still needs atomicFormat. It may read the whole index.

@@ -463,6 +463,7 @@ func (s *Store) checkpointAtClose() error {
 	}
 	if s.hasAtomicRecords() {
 		s.formatMark.hasWarned.Store(true) // the format is meant to stay
+		s.unmarkZero()
 	} else if s.formatMark.isSet.Load() {
 		return s.removeRenewals()
 	}

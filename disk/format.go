@@ -2,6 +2,7 @@ package disk
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/replication"
@@ -17,6 +18,8 @@ const (
 	renewalFormat = "snakes data format 3"
 	// atomicFormat is renewalFormat with the records of atomic databases.
 	atomicFormat = "snakes data format 4"
+	// zeroFormat is atomicFormat with the records of an atomic database 0.
+	zeroFormat = "snakes data format 5"
 )
 
 // FormatError is returned by Open if this release does not support the format of the data
@@ -30,7 +33,7 @@ type FormatError struct {
 func (e *FormatError) Error() string {
 	return fmt.Sprintf("data directory %s has format %.80q, but this release reads only %q to %q; "+
 		"use the release that wrote it",
-		e.Dir, e.Found, Format, atomicFormat)
+		e.Dir, e.Found, Format, zeroFormat)
 }
 
 // readFormat returns the format of a data directory, or "" if the directory is empty or new. It
@@ -50,7 +53,7 @@ func readFormat(files fileSystem, dir string) (string, error) {
 				return "", err
 			}
 			line, _, _ := strings.Cut(string(found), "\n")
-			if line != Format && line != currentFormat && line != renewalFormat && line != atomicFormat {
+			if !slices.Contains([]string{Format, currentFormat, renewalFormat, atomicFormat, zeroFormat}, line) {
 				return "", &FormatError{Dir: dir, Found: line}
 			}
 			return line, nil

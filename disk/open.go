@@ -276,8 +276,9 @@ func (s *Store) prepareDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	s.formatMark.isSet.Store(format == renewalFormat || format == atomicFormat)
-	s.formatMark.isAtomic.Store(format == atomicFormat)
+	s.formatMark.isSet.Store(format >= renewalFormat)
+	s.formatMark.isAtomic.Store(format >= atomicFormat)
+	s.formatMark.isZero.Store(format >= zeroFormat)
 	v.findBallast()
 	// The format is written first: with any other file alone, the directory would be foreign.
 	if err := v.retryWithBallast(func() error { return v.writeFormat(format) }); err != nil {

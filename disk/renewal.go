@@ -90,15 +90,17 @@ func (s *Store) readJournal(key string, want replication.Meta, at journal.Positi
 
 // formatMark tracks whether the format file says renewalFormat. Releases before 1.3.0 would discard
 // renewal entries as corrupt, so they must reject the directory while the journal has any. Likewise,
-// atomicFormat keeps releases before 1.4.0 away from atomic databases. Only Close lowers the format.
+// atomicFormat keeps releases before 1.4.0 away from atomic databases, and zeroFormat keeps those before
+// 1.5.0 away from an atomic database 0. Only Close lowers the format.
 type formatMark struct {
 	mu    sync.Mutex  // held while the format file is written
-	isSet atomic.Bool // the format file may say renewalFormat or atomicFormat
+	isSet atomic.Bool // the format file may say renewalFormat or a later format
 	// isSynced means that this process has synced the mark. A killed process may not have done so.
 	isSynced  atomic.Bool
 	hasWarned atomic.Bool // see WarnIfRenewalsRemain
-	// isAtomic and isAtomicSynced are isSet and isSynced for atomicFormat alone.
+	// isAtomic and isAtomicSynced are isSet and isSynced for atomicFormat, and the others for zeroFormat.
 	isAtomic, isAtomicSynced atomic.Bool
+	isZero, isZeroSynced     atomic.Bool
 }
 
 // markRenewals durably sets the format to at least renewalFormat.
@@ -122,10 +124,14 @@ func (s *Store) writeMark() error {
 	if m.isAtomic.Load() {
 		format = atomicFormat
 	}
+	if m.isZero.Load() {
+		format = zeroFormat
+	}
 	m.isSet.Store(true)
 	err := s.volume.overwriteFormat(format)
 	m.isSynced.Store(err == nil)
-	m.isAtomicSynced.Store(err == nil && format == atomicFormat)
+	m.isAtomicSynced.Store(err == nil && format >= atomicFormat)
+	m.isZeroSynced.Store(err == nil && format >= zeroFormat)
 	return err
 }
 

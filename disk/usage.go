@@ -21,8 +21,9 @@ func FileBytes(key string, valueBytes int64) int64 { return index.FileBytes(len(
 // take one addition per 200 keys, and block after Open until the keys are sorted.
 func (s *Store) Usage(prefix string) Usage { return s.index.Usage(prefix) }
 
-// Databases returns the usage of each Redis database that has keys. Database N, from 1 to 9999, has
-// the keys that start with "N/", and database 0 has all others. The caller owns the map.
+// Databases returns the usage of each Redis database that has keys. Database N, from 0 to 9999, has
+// the keys that start with "N/". Unless database 0 is atomic, it also has all other keys. The caller owns
+// the map.
 func (s *Store) Databases() map[int]Usage { return s.index.Databases() }
 
 // RandomKey returns one of the keys that Usage(prefix) counts, each with the same probability, or

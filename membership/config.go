@@ -73,6 +73,9 @@ type Config struct {
 	// HasAtomicDatabase reports whether nodes below AtomicProtocol must be rejected. It must not call the
 	// Membership. It may block, and may be nil.
 	HasAtomicDatabase func() bool
+	// HasAtomicZero reports whether nodes below ReplicaProtocol must be rejected, because Redis database 0
+	// is atomic. It must neither block nor call the Membership, and may be nil.
+	HasAtomicZero func() bool
 	// BrokenDisks are the words for SetDisk that mean that a node cannot even store tombstones. The
 	// members remove a replica that reports one for LearnerTime.
 	BrokenDisks []string

@@ -48,19 +48,19 @@ func (i info) checkRelease() error {
 }
 
 // atomicSupportError is the ErrOutdated for a node that would bypass the heads of atomic databases.
-type atomicSupportError struct{ address string }
+type atomicSupportError struct{ database, address, release string }
 
 // Error implements error.
 func (e atomicSupportError) Error() string {
-	return "the cluster has an atomic database, which the node at " + e.address +
-		" does not support; upgrade it to 1.4.0 or later"
+	return "the cluster has " + e.database + ", which the node at " + e.address +
+		" does not support; upgrade it to " + e.release + " or later"
 }
 
 // Unwrap returns ErrOutdated.
 func (atomicSupportError) Unwrap() error { return ErrOutdated }
 
-// checkAtomicSupport rejects a node below AtomicProtocol while there is an atomic database. It may
-// block.
+// checkAtomicSupport rejects a node below AtomicProtocol while there is an atomic database, and
+// one below ReplicaProtocol while database 0 is atomic. It may block.
 func (m *Membership) checkAtomicSupport(protocol uint8, address string) error {
 	m.refreshAtomicDatabase(protocol)
 	return m.checkCachedAtomicSupport(protocol, address)
@@ -77,10 +77,15 @@ func (m *Membership) refreshAtomicDatabase(protocol uint8) {
 // checkCachedAtomicSupport is checkAtomicSupport for callers that hold memberlist's lock. Every join
 // and every request of an outdated node refreshes the value that it uses.
 func (m *Membership) checkCachedAtomicSupport(protocol uint8, address string) error {
-	if protocol >= AtomicProtocol || !m.hasAtomicDatabase.Load() {
+	var err error
+	switch {
+	case protocol < ReplicaProtocol && m.cfg.HasAtomicZero != nil && m.cfg.HasAtomicZero():
+		err = atomicSupportError{"an atomic database 0", address, "1.5.0"}
+	case protocol < AtomicProtocol && m.hasAtomicDatabase.Load():
+		err = atomicSupportError{"an atomic database", address, "1.4.0"}
+	default:
 		return nil
 	}
-	err := atomicSupportError{address}
 	m.warnOnce("rejected a node of an outdated release", err)
 	return err
 }

@@ -116,11 +116,11 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 			continue
 		case err != nil:
 			return err
-		case seen.Has(record.Version.Dot):
+		case seen.Has(record.Version.Dot), n.databases.IsEmptyListed(record):
 			continue
 		}
 		// The cluster has continued without a removed node, so it needs nothing from that data.
-		if number := n.databases.LacksRecord(record); number != 0 && archive.Reason != reasonRemoved {
+		if number := n.databases.LacksRecord(record); number != atomicdb.None && archive.Reason != reasonRemoved {
 			suspect[number] = true
 		}
 		if isDatabaseStructure(record) {
@@ -184,7 +184,8 @@ func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) e
 	var conflicting, merged []replication.Record
 	for _, r := range batch {
 		number := atomicdb.NumberOf(r.Key)
-		if archive.Reason == reasonRemoved || r.Version.IsWriteBack() || number != 0 && n.databases.HasHead(number) {
+		isAtomic := number != atomicdb.None && n.databases.HasHead(number)
+		if archive.Reason == reasonRemoved || r.Version.IsWriteBack() || isAtomic {
 			conflicting = append(conflicting, r)
 		} else {
 			merged = append(merged, r)

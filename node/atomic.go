@@ -10,10 +10,12 @@ import (
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
+	"github.com/protocol7/snakes/replication/seen"
 )
 
 // createDatabases creates the atomic databases, and the router through which clients reach all keys.
-func (n *Node) createDatabases() {
+func (n *Node) createDatabases() error {
+	listed, _ := atomicdb.ParseList(n.cfg.AtomicDatabases) // Validate has checked it
 	n.databases = atomicdb.New(atomicdb.Config{
 		Coordinator:      n.replication,
 		Replica:          n.replication.Replica,
@@ -22,17 +24,27 @@ func (n *Node) createDatabases() {
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,
 		CheckMembers:     n.checkUpgraded,
+		CheckZero:        n.checkZero,
+		OnZeroSwitch:     func(isAtomic bool) { n.redis.SwitchZero(isAtomic) }, // n.redis does not exist yet
+		Listed:           listed,
+		HasSeeds:         len(n.cfg.Join) > 0,
 		CheckGroups:      n.checkGroups,
 		HasNotifications: n.keyEvents.IsEnabledWithin,
 		Redeliver:        redis.Redeliver,
 		Logger:           n.logger.Named("databases"),
 	})
 	n.router = atomicdb.Router{Backend: n.replication, Databases: n.databases}
+	return n.databases.LoadPristine(n.store.Seen().Missing(new(seen.Set)) == 0)
 }
 
 // checkUpgraded returns an error if a member runs a release without atomic databases.
 func (n *Node) checkUpgraded() error {
 	return n.requireProtocol(membership.AtomicProtocol, "Atomic databases need release 1.4.0")
+}
+
+// checkZero returns an error if a member runs a release that would ignore an atomic database 0.
+func (n *Node) checkZero() error {
+	return n.requireProtocol(membership.ReplicaProtocol, "An atomic database 0 needs release 1.5.0")
 }
 
 // checkGroups returns an error if a member runs a release without consumer groups.
@@ -64,6 +76,9 @@ func (n *Node) noteJournalLoss() {
 func (n *Node) describeDatabases(view *client.Members) {
 	view.AtomicDatabases = n.atomicNumbers()
 	view.SuspectDatabases = n.databases.RecentSuspects()
+	for _, missing := range n.databases.Missing() {
+		view.MissingDatabases = append(view.MissingDatabases, client.MissingDatabase(missing))
+	}
 	for _, number := range view.AtomicDatabases {
 		if n.databases.IsRestoring(number) {
 			view.RestoringDatabases = append(view.RestoringDatabases, number)

@@ -22,6 +22,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -124,6 +125,10 @@ type Config struct {
 	// NonAtomic lets Redis scripts, COPY, PFMERGE and the STORE commands use several keys, without
 	// atomicity. It is for nodes without a TokenFile, in which each token has its own setting.
 	NonAtomic bool
+	// AtomicDatabases lists the Redis databases that the node makes atomic once its cluster has formed. Each
+	// element is a comma-separated list of numbers and ranges, each of which may end with ":redeliver", as
+	// in "0-8,9:redeliver". A database that has ordinary keys stays ordinary.
+	AtomicDatabases []string
 	// NoPacing has no effect.
 	//
 	// Deprecated: A node never delays a request while it has spare capacity.
@@ -267,6 +272,8 @@ func (c Config) Validate() error {
 	addIf((c.TLSCert == "") != (c.TLSKey == ""), "--tls-cert and --tls-key must be used together")
 	addIf(c.TLSCert != "" && c.TLSKey != "" && !c.hasSecret(),
 		"--tls-cert requires --secret-file: without a secret, other nodes connect to the same port without TLS")
+	_, err := atomicdb.ParseList(c.AtomicDatabases)
+	addIf(err != nil, "--atomic-db: %v", err)
 	origins, err := api.ParseOrigins(c.AllowOrigins)
 	addIf(err != nil, "--allow-origin: %v", err)
 	addIf(err == nil && origins.All() && c.TokenFile == "",

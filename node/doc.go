@@ -36,7 +36,8 @@
 //   - Applications.Run of package metrics, which measures the current request rates.
 //   - The LinkProber of package peer, with one goroutine per link being tested.
 //   - The Elector of package sentinel, which tracks how long this node has been healthy.
-//   - Databases.Run of package atomicdb, with one goroutine for the maintenance of each database.
+//   - Databases.Run of package atomicdb, with one goroutine for the maintenance of each database, and
+//     one that creates the databases of Config.AtomicDatabases.
 //   - Interruptions.Watch of package clientconn, which detects pauses and the loss of the majority.
 //   - The Notifier of package keyevents, which verifies that this node receives all writes.
 //   - The Tracker of package backups, and its Scheduler if scheduled backups are configured.

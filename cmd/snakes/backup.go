@@ -144,10 +144,11 @@ already been restored.
   snakes restore monday.backup --db 9 --into 8`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("into") {
-				if from, _ := backup.DatabaseOf(source.scope.Prefix); from == 0 || !isDatabaseNumber(options.Into) {
-					return usageErrorf(cmd, "--into needs --db, and both must be numbers from 1 to %d",
-						token.MaxDatabase)
+				hasSource := source.scope.DatabaseZero || token.DatabaseOf(source.scope.Prefix) != token.NoDatabase
+				if !hasSource || !isDatabaseNumber(options.Into) {
+					return usageErrorf(cmd, "--into needs --db, and must be a number from 0 to %d", token.MaxDatabase)
 				}
+				options.IntoZero = options.Into == 0
 				options.AsNew = true
 			}
 			in, err := r.openBackup(cmd, args[0], source)
@@ -203,7 +204,7 @@ func (r *remoteCommands) confirmRestore(
 		warning = "restore --replace deletes the current keys of the atomic databases in " + name + "."
 	}
 	switch scope := backup.Scope(options.Keys); {
-	case options.Into != 0:
+	case options.Into != 0 || options.IntoZero:
 		warning += fmt.Sprintf("\nThis affects only database %d.", options.Into)
 	case scope.IsAll():
 		warning += "\nThis affects every application in the backup. To select one, pass --db or --prefix."
@@ -264,6 +265,10 @@ func (r *remoteCommands) printRestored(restored client.Restored) error {
 	}
 	r.warnOfOmitted(restored.Omitted)
 	r.warnOfSuspect(restored.Suspect)
+	if restored.HTTPOnly > 0 {
+		fmt.Fprintf(r.stderr, "warning: database 0 is atomic here but not in the backup, so only HTTP clients see %s; "+
+			"if Redis clients need them, restore again with --db 0 --into 0\n", pluralize(restored.HTTPOnly, "key"))
+	}
 	if restored.Unreadable > 0 {
 		fmt.Fprintf(r.stderr, "warning: the backup is incomplete: it lacks %s that no node could read; "+
 			"snakes verify names them\n", pluralize(restored.Unreadable, "record"))

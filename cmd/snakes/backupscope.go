@@ -20,7 +20,8 @@ import (
 // addScopeFlags adds --db and --prefix to a command, and stores their value in scope before the
 // command runs. verb is what the command does with the keys.
 func addScopeFlags(cmd *cobra.Command, scope *backup.Scope, verb string) {
-	database := cmd.Flags().String("db", "", verb+" only the Redis database with this `NUMBER`")
+	database := cmd.Flags().String("db", "",
+		verb+" only the Redis database with this `NUMBER`, or with none the keys without a number")
 	prefix := cmd.Flags().String("prefix", "", verb+" only the keys that start with `TEXT`, within --db if it is given")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
 		*scope, err = backup.ParseScope(*database, encodeKey(*prefix))
@@ -81,6 +82,7 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 	if err != nil {
 		return backupSummary{}, err
 	}
+	scope = scope.Resolve(from.HasAtomicZero())
 	grouper := backup.Grouper{Within: cmp.Or(scope.Prefix, from.Header().Scope.Prefix)}
 	groups := make(map[string]backupGroup)
 	var keys uint64

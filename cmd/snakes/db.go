@@ -14,6 +14,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 // databaseTimeout is the default timeout of create, which waits for all members, and of drop and check,
@@ -37,7 +38,7 @@ func (r *remoteCommands) newDatabaseCommand() *cobra.Command {
 		Long: `Manages atomic databases: numbered Redis databases in which transactions and scripts may use several
 keys, and which support blocking pops and streams. Ordinary databases exist without being created.
 
-  create NUMBER --atomic  makes an empty database from 1 to 9999 atomic; all members must be alive
+  create NUMBER --atomic  makes an empty database from 0 to 9999 atomic; all members must be alive
   list                    shows the atomic databases
   drop NUMBER             deletes an atomic database; if it has keys, it asks for confirmation
   check NUMBER            checks the key count and the pages, and exits with 1 if a fault remains
@@ -45,6 +46,10 @@ keys, and which support blocking pops and streams. Ordinary databases exist with
 
 All but list need the admin role, and their default --timeout is 10m. While an atomic database
 exists, releases before 1.4.0 cannot join the cluster or open its data directories.
+
+An atomic database 0 has the prefix 0/ like the others, and needs release 1.5.0. Existing keys without
+a number stay where they are for HTTP clients, but Redis clients stop seeing them, so create asks for
+confirmation. Nodes that are started with --atomic-db create their databases automatically.
 
 Clients can use a database during a check. --repair corrects the key count, deletes unused pages and
 rebuilds an unreadable head. It names the keys that it cannot repair. A check cannot detect a stale
@@ -93,14 +98,14 @@ func (d *databaseCommand) checkArguments(cmd *cobra.Command, args []string) erro
 	}
 	number, err := strconv.Atoi(args[1])
 	if err != nil || !isDatabaseNumber(number) {
-		return usageErrorf(cmd, "the number of an atomic database must be from 1 to %d, not %q",
+		return usageErrorf(cmd, "the number of an atomic database must be from 0 to %d, not %q",
 			token.MaxDatabase, args[1])
 	}
 	d.number = number
 	return nil
 }
 
-func isDatabaseNumber(number int) bool { return 1 <= number && number <= token.MaxDatabase }
+func isDatabaseNumber(number int) bool { return 0 <= number && number <= token.MaxDatabase }
 
 func (d *databaseCommand) run(cmd *cobra.Command, args []string) error {
 	ctx := cmd.Context()
@@ -142,9 +147,24 @@ func (d *databaseCommand) create(ctx context.Context, c *client.Client, setsRede
 	if setsRedelivery {
 		options.Redeliver = &d.redeliver
 	}
-	ctx, cancel := d.withTimeout(ctx)
-	defer cancel()
-	database, err := c.CreateAtomicDatabase(ctx, d.number, options)
+	request := func() (client.Database, error) {
+		ctx, cancel := d.withTimeout(ctx)
+		defer cancel()
+		return c.CreateAtomicDatabase(ctx, d.number, options)
+	}
+	database, err := request()
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == "shared-keys" {
+		const what = "Database 0 has keys. They stay where they are for HTTP clients, but Redis clients stop " +
+			"seeing them, and their connections to database 0 are closed."
+		if err := d.confirm(ctx, what); err != nil {
+			return err
+		}
+		if d.yes {
+			fmt.Fprintln(d.stderr, "warning:", what)
+		}
+		options.Force = true
+		database, err = request()
+	}
 	if err != nil {
 		return err
 	}
@@ -212,9 +232,5 @@ func describeAtomicDatabases(numbers []int) string {
 	if len(numbers) == 0 {
 		return ""
 	}
-	var texts []string
-	for _, number := range numbers {
-		texts = append(texts, strconv.Itoa(number))
-	}
-	return "atomic databases: " + strings.Join(texts, ", ") + "\n"
+	return "atomic databases: " + verdict.FormatRanges(numbers) + "\n"
 }

@@ -30,10 +30,11 @@ const (
 // demo holds the state of one run of 'snakes demo', which runs several nodes in this process.
 type demo struct {
 	program
-	nodes    int
-	port     int // of the first node; 0: free ports for all
-	logLevel choice
-	keys     choice
+	nodes           int
+	port            int // of the first node; 0: free ports for all
+	logLevel        choice
+	keys            choice
+	atomicDatabases []string
 }
 
 func newDemo(p program) *demo {
@@ -48,7 +49,7 @@ use, it picks free ports instead. Every node serves the HTTP API, the Redis prot
 on its port.
 
 The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTERM.`,
-		Example:     "  snakes demo\n  snakes demo --nodes 5 -p 9100",
+		Example:     "  snakes demo\n  snakes demo --atomic-db 0-15\n  snakes demo --nodes 5 -p 9100",
 		Annotations: localCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if d.nodes < 1 || d.nodes > maxDemoNodes {
@@ -58,6 +59,9 @@ The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTE
 				return usageErrorf(cmd,
 					"--port %d is out of range: the ports of all %d nodes must be between 1 and 65535", d.port, d.nodes)
 			}
+			if err := (node.Config{AtomicDatabases: d.atomicDatabases}).Validate(); err != nil {
+				return usageErrorf(cmd, "%v", err)
+			}
 			return d.runDemo(cmd.Context(), cmd.Flags())
 		},
 	}
@@ -65,6 +69,7 @@ The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTE
 	cmd.Flags().IntVarP(&d.port, "port", "p", node.DefaultPort,
 		"`PORT` of the first node; 0 picks free ports for all nodes")
 	cmd.Flags().Var(&d.keys, "keys", keysUsage)
+	cmd.Flags().StringArrayVar(&d.atomicDatabases, "atomic-db", nil, atomicDatabasesUsage)
 	cmd.Flags().Var(&d.logLevel, "log-level", "minimum level of log messages")
 	return cmd
 }
@@ -99,6 +104,7 @@ func (d *demo) runDemo(ctx context.Context, flags *pflag.FlagSet) (err error) {
 		cfg := node.Config{
 			Port: port, Data: filepath.Join(dir, fmt.Sprintf("data%d", i+1)), Join: addresses[max(i-1, 0):],
 			Version: releaseName(), Logger: logger.Named(fmt.Sprintf("node%d", i+1)),
+			AtomicDatabases: d.atomicDatabases,
 		}
 		setKeys(&cfg, flags, nil)
 		n, err := node.Open(cfg)
@@ -156,7 +162,7 @@ func checkPort(port int) error {
 	return errors.Join(tcp.Close(), udp.Close())
 }
 
-// awaitCluster waits until each node sees all nodes alive and synced.
+// awaitCluster waits until each node sees all nodes alive and synced, and has its atomic databases.
 func awaitCluster(ctx context.Context, addresses []string) error {
 	c, err := client.New(client.Config{Servers: addresses})
 	if err != nil {
@@ -167,7 +173,8 @@ func awaitCluster(ctx context.Context, addresses []string) error {
 	defer cancel()
 	isBehind := func(v client.View) bool {
 		unsynced := slices.ContainsFunc(v.Members.Members, func(m client.Member) bool { return !m.Synced })
-		return unsynced || v.Members.Known != len(addresses) || v.Members.Alive != len(addresses)
+		return unsynced || v.Members.Known != len(addresses) || v.Members.Alive != len(addresses) ||
+			len(v.Members.MissingDatabases) > 0
 	}
 	var behind client.View
 	for range every(ctx, 20*time.Millisecond) {
@@ -203,19 +210,26 @@ func (d *demo) formatGuide(dir string, addresses []string) string {
 		if d.keys.value == anyKeys {
 			b.WriteString(" --keys any")
 		}
+		for _, list := range d.atomicDatabases {
+			b.WriteString(" --atomic-db " + strings.Join(strings.Fields(list), ","))
+		}
 		b.WriteString("\n")
 	}
 	_, lastPort, _ := net.SplitHostPort(addresses[last])
+	redisCommand := "get foo"
+	if len(d.atomicDatabases) > 0 { // an atomic database 0 does not see the keys of HTTP clients
+		redisCommand = "incr visits"
+	}
 	fmt.Fprintf(&b, `
 Try these commands in another terminal:
 
   curl -X PUT -d "some value" http://%s/foo
   curl "http://%s/foo?r=2"
   curl "http://%s/-/members?format=text"
-  redis-cli -p %s get foo
+  redis-cli -p %s %s
   snakes get foo --server http://%s
 
 The web UI is at http://%s/-/ui/
-`, addresses[0], addresses[last], addresses[last/2], lastPort, addresses[last], addresses[0])
+`, addresses[0], addresses[last], addresses[last/2], lastPort, redisCommand, addresses[last], addresses[0])
 	return b.String()
 }

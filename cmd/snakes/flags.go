@@ -48,6 +48,9 @@ const (
 		"user/ann@example.com (default: plain for HTTP clients, any for Redis clients)"
 )
 
+const atomicDatabasesUsage = "`NUMBERS` of the Redis databases to make atomic, such as 0-15, or 0-8,9:redeliver to " +
+	"also switch on redelivery; recommended for Redis applications"
+
 const multiKeyUsage = "non-atomic lets Redis scripts, COPY and the STORE commands use several keys, without " +
 	"atomicity or rollback; this is unsafe for locks, semaphores and queues, so prefer an atomic database"
 

@@ -115,6 +115,7 @@ func (n *nodeCommand) addStorageFlags() {
 	f.StringVarP(&n.cfg.Data, "data", "d", node.DefaultData, "data `DIRECTORY`; each node needs its own")
 	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value", "maximum size of a value, up to 64MiB")
 	f.Var(&n.keys, "keys", keysUsage)
+	f.StringArrayVar(&n.cfg.AtomicDatabases, "atomic-db", nil, atomicDatabasesUsage)
 	f.Var(&n.multiKey, "multi-key", multiKeyUsage)
 	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size",
 		"size of the value cache (default: up to 1/16 of the available memory)")

@@ -63,7 +63,7 @@ shows that the old one is idle, remove it with --line.`,
 		RunE:      t.run,
 	}
 	cmd.Flags().StringVar(&t.role, "role", "write", "the `ROLE` of the new token: monitor, read, write or admin")
-	cmd.Flags().String("db", "", "restrict the new token to the Redis database with this `NUMBER`, from 1 to 9999")
+	cmd.Flags().String("db", "", "restrict the new token to the Redis database with this `NUMBER`, from 0 to 9999")
 	cmd.Flags().String("prefix", "", "restrict the new token to keys that start with this `TEXT`")
 	cmd.Flags().String("max-size", "",
 		"reject writes that add data once the token's keys use this `SIZE` on disk, such as 2GiB")

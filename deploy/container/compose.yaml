@@ -21,6 +21,8 @@ x-environment: &environment
   SNAKES_JOIN: node1,node2,node3
   # Keeps nodes with empty volumes from bootstrapping a second cluster. It must equal the number of services.
   SNAKES_CLUSTER_SIZE: "3"
+  # Enable this for Redis applications: it makes the databases 0 to 15 atomic. It rules out a downgrade to 1.4.0.
+  #SNAKES_ATOMIC_DB: 0-15
 services:
   node1:
     <<: *node

@@ -91,6 +91,8 @@ spec:
             - --join=snakes-nodes
             # Keeps pods with empty volumes from bootstrapping a second cluster. It must equal replicas.
             - --cluster-size=3
+            # Enable this for Redis applications: it makes the databases 0 to 15 atomic. It rules out a downgrade to 1.4.0.
+            #- --atomic-db=0-15
             - --secret-file=/etc/snakes/secret.txt
             - --log-format=json
           ports:

@@ -17,6 +17,8 @@ const (
 	headerBytes = 150
 	// maxDatabaseDigits is the length of the highest Redis database number, 9999.
 	maxDatabaseDigits = 4
+	// unnumbered stands for the keys that start with no database number.
+	unnumbered = -1
 )
 
 // Usage is the total of a set of values. It excludes tombstones, damaged records and the store's
@@ -64,19 +66,19 @@ func (x *Index) usageOf(r cellRef) Usage {
 	return u
 }
 
-// databaseOf returns N if key starts with "N/" for an N from 1 to 9999 without leading zeros, and 0
-// otherwise.
+// databaseOf returns N if key starts with "N/" for an N from 0 to 9999 without leading zeros, and
+// unnumbered otherwise.
 func databaseOf(key string) (number int) {
-	for i := 0; i < len(key) && i <= maxDatabaseDigits && key[0] != '0'; i++ {
-		if key[i] == '/' {
+	for i := 0; i < len(key) && i <= maxDatabaseDigits; i++ {
+		if key[i] == '/' && i > 0 {
 			return number
 		}
-		if key[i] < '0' || key[i] > '9' {
+		if key[i] < '0' || key[i] > '9' || i > 0 && number == 0 {
 			break
 		}
 		number = 10*number + int(key[i]-'0')
 	}
-	return 0
+	return unnumbered
 }
 
 // addToTotals adds a change in the usage of key to the totals. x is locked.
@@ -90,12 +92,24 @@ func (x *Index) addToTotals(key string, change Usage) {
 	}
 }
 
-// Databases returns the usage of each Redis database that has keys. Database N, from 1 to 9999, has
-// the keys that start with "N/", and database 0 has all others. The caller owns the map.
+// HasAtomicZero reports whether the index has the head of Redis database 0. A corrupt head counts.
+func (x *Index) HasAtomicZero() bool {
+	e, found := x.Find(replication.ZeroHeadKey)
+	return found && (e.Damaged || !e.Meta.Deleted)
+}
+
+// Databases returns the usage of each Redis database that has keys. Database N, from 0 to 9999, has
+// the keys that start with "N/". Unless database 0 is atomic, it also has all other keys. The caller owns
+// the map.
 func (x *Index) Databases() map[int]Usage {
+	isZeroAtomic := x.HasAtomicZero()
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	databases := maps.Clone(x.databases)
+	if !isZeroAtomic {
+		databases[0] = databases[0].Plus(databases[unnumbered])
+	}
+	delete(databases, unnumbered)
 	maps.DeleteFunc(databases, func(_ int, u Usage) bool { return u.Keys == 0 }) // its pages are being deleted
 	return databases
 }
@@ -105,7 +119,7 @@ func (x *Index) Databases() map[int]Usage {
 // order, and reads the cells of the first and the last block.
 func (x *Index) Usage(prefix string) (sum Usage) {
 	number := databaseOf(prefix)
-	isDatabase := number > 0 && databaseOf(prefix[:len(prefix)-1]) == 0
+	isDatabase := number != unnumbered && databaseOf(prefix[:len(prefix)-1]) == unnumbered
 	if prefix != "" && !isDatabase {
 		<-x.sorted
 	}

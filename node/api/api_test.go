@@ -414,3 +414,5 @@ func (f *fakeCoordinator) ConflictStats() replication.ConflictStats {
 }
 
 func (f *fakeCoordinator) WriterName(version.Version) string { return "" }
+
+func (f *fakeStore) HasAtomicZero() bool { return false }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/backups"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/errkind"
@@ -42,7 +43,7 @@ func (a *API) getBackup(w *web.Response, r *http.Request, args arguments) error 
 	started := time.Now()
 	source := a.backupSource()
 	header := source.NewHeader()
-	header.Scope = scope
+	header.Scope = scope.Resolve(a.Store.HasAtomicZero())
 	if header.Incomplete, err = parseBackupLevel(args); err != nil {
 		return err
 	}
@@ -154,11 +155,11 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	if err != nil {
 		return err
 	}
-	renumbering, err := parseRenumbering(args, scope)
+	into, err := parseInto(args, scope)
 	if err != nil {
 		return err
 	}
-	options.AsNew = options.AsNew || renumbering.To != 0 // a version belongs to one key
+	options.AsNew = options.AsNew || into != atomicdb.None // a version belongs to one key
 	// Reject only multipart forms, and accept any other content type.
 	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); rejectMultipart(mediaType) != nil {
 		return errkind.Errorf(errkind.ErrUnsupported,
@@ -171,15 +172,12 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	w.Quiet = true
 	in := w.Reader(r)
-	restorer := &restorer{to: restore, scope: scope, renumbering: renumbering, body: in, fromWall: a.FromWall}
-	restorer.atomic = atomicRestorer{
-		databases:   a.Databases,
-		scope:       scope,
-		renumbering: renumbering,
-		replace:     args.hasAny("replace"),
-		dryRun:      options.DryRun,
-	}
+	restorer := &restorer{to: restore, body: in, fromWall: a.FromWall}
+	restorer.atomic = atomicRestorer{databases: a.Databases, replace: args.hasAny("replace"), dryRun: options.DryRun}
 	from, err := backup.NewReader(in)
+	if err == nil {
+		err = restorer.selectKeys(r.Context(), from, scope, into)
+	}
 	if err == nil && !options.AsNew && scope.IsAll() && from.Header().ClusterID == a.Cluster.Snapshot().ClusterID {
 		err = restore.CatchUp(r.Context(), from.Seen())
 	}
@@ -247,6 +245,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		Omitted:    restorer.atomic.omitted,
 		Suspect:    restorer.atomic.suspect,
 		Deleted:    restorer.atomic.deleted,
+		HTTPOnly:   restorer.httpOnly,
 		Unreadable: restorer.countUnreadable(from),
 	}))
 }

@@ -186,7 +186,7 @@ func TestRestoreRefusesWhatIsNoWholeBackup(t *testing.T) {
 		"cut early":      {whole[:300], "Nothing was written.", false},
 		"cut":            {whole[:len(whole)-1], "nothing needs to be undone", true},
 		"flipped":        {string(flipped), "Before the error, 1000 records were written", true},
-		"later format":   {"snakes-backup 4" + whole[15:], "use a later release of snakes to read it", false},
+		"later format":   {"snakes-backup 5" + whole[15:], "use a later release of snakes to read it", false},
 	} {
 		store := new(storetest.Memory)
 		a := keeping(t, store, nil).Request("POST", "/-/restore", row.body)

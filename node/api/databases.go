@@ -32,9 +32,9 @@ var databaseRoutes = []Route{
 		Path:    "/-/databases/{number}",
 		Methods: []string{http.MethodPut},
 		Role:    token.Admin,
-		Summary: "make an empty database from 1 to 9999 atomic",
+		Summary: "make an empty database from 0 to 9999 atomic",
 		Description: "Succeeds if it is atomic already. " +
-			"Otherwise fails with 409 if it has keys, or if a member is down or older than 1.4.0.",
+			"Otherwise fails with 409 if it has keys, or if a member is down or older than 1.4.0 (1.5.0 for database 0).",
 		Query: []Parameter{
 			{
 				Name:        "atomic",
@@ -48,9 +48,10 @@ var databaseRoutes = []Route{
 					"of a list-based semaphore; if omitted, an existing database keeps its setting",
 				Schema: schema{"type": "boolean"},
 			},
+			flagParameter("force", "`1` creates database 0 even if that hides existing keys from Redis clients"),
 		},
 		Responses: okResponse("the database", jsonOf(client.Database{})),
-		Errors:    []string{"conflict", "quorum", "not-ready"},
+		Errors:    []string{"conflict", "shared-keys", "quorum", "not-ready"},
 		serve:     (*API).createDatabase,
 	},
 	{
@@ -94,7 +95,12 @@ var databaseRoutes = []Route{
 func (a *API) listDatabases(w *web.Response, r *http.Request, _ arguments) error {
 	list := client.DatabaseList{Databases: []client.Database{}}
 	if a.Databases != nil {
-		all, err := a.Databases.List(r.Context())
+		a.Databases.AwaitListed(r.Context())
+		ctx, err := replication.NextStep(r.Context())
+		if err != nil {
+			return err
+		}
+		all, err := a.Databases.List(ctx)
 		if err != nil {
 			return fmt.Errorf("list databases: %w", err)
 		}
@@ -139,7 +145,12 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	}
 	settings := atomicdb.Settings{Redeliver: redeliver}
 	fields := requestlog.AppendTokenName([]any{"database", number, "redeliver", redeliver}, w.Grant)
-	isNew, err := a.Databases.Create(r.Context(), number, settings)
+	var isNew bool
+	if number == 0 && args.hasAny("force") {
+		isNew, err = a.Databases.ForceZero(r.Context(), settings)
+	} else {
+		isNew, err = a.Databases.Create(r.Context(), number, settings)
+	}
 	if err != nil {
 		return fmt.Errorf("create database: %w", err)
 	}
@@ -227,11 +238,11 @@ func (a *API) acceptDatabase(w *web.Response, r *http.Request, _ arguments) erro
 
 func (a *API) parseDatabasePath(r *http.Request) (int, error) {
 	_, text, _ := strings.Cut(strings.TrimPrefix(web.Path(r), "/-/"), "/")
-	number := atomicdb.NumberOf(text + "/")
+	number, isValid := token.ParseDatabase(text)
 	switch {
-	case number == 0 || strconv.Itoa(number) != text:
+	case !isValid:
 		return 0, errkind.Errorf(errkind.ErrBadParameter,
-			"The number of an atomic database must be from 1 to %d, not %q.", token.MaxDatabase, web.Truncate(text))
+			"The number of an atomic database must be from 0 to %d, not %q.", token.MaxDatabase, web.Truncate(text))
 	case a.Databases == nil:
 		return 0, errkind.Errorf(errkind.ErrDatabaseState, "This node does not provide atomic databases.")
 	}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/protocol7/snakes/node/backup"
@@ -36,18 +35,39 @@ func parseBackupScope(args arguments) (backup.Scope, error) {
 	return scope, nil
 }
 
-// parseRenumbering returns the move that the parameter into requests for the database of scope.
-func parseRenumbering(args arguments, scope backup.Scope) (atomicdb.Renumbering, error) {
+// parseInto returns the number under which the database of scope is restored, or atomicdb.None.
+func parseInto(args arguments, scope backup.Scope) (int, error) {
 	text, present := args.lookup("into")
 	if !present {
-		return atomicdb.Renumbering{}, nil
+		return atomicdb.None, nil
 	}
-	n := atomicdb.Renumbering{From: atomicdb.NumberOf(scope.Prefix), To: atomicdb.NumberOf(text + "/")}
-	if n.From == 0 || n.To == 0 || strconv.Itoa(n.To) != text {
-		return n, errkind.Errorf(errkind.ErrBadParameter,
-			"into needs db, and both must be numbers from 1 to %d.", token.MaxDatabase)
+	into, isValid := token.ParseDatabase(text)
+	if !isValid || !scope.DatabaseZero && atomicdb.NumberOf(scope.Prefix) == atomicdb.None {
+		return 0, errkind.Errorf(errkind.ErrBadParameter,
+			"into needs db, and must be a number from 0 to %d.", token.MaxDatabase)
 	}
-	return n, nil
+	return into, nil
+}
+
+// selectKeys sets the scope and the renumbering, whose meaning depends on the kind of database 0 in the backup and
+// in the cluster.
+func (r *restorer) selectKeys(ctx context.Context, from *backup.Reader, scope backup.Scope, into int) error {
+	r.scope = scope.Resolve(from.HasAtomicZero())
+	isZeroAtomic, _ := r.atomic.databases.Resolve(ctx, 0, replication.LevelQuorum, false) // false unless it is known
+	if into != atomicdb.None {
+		r.renumbering = atomicdb.Renumbering{From: atomicdb.NumberOf(r.scope.Prefix), To: into}
+	}
+	if r.scope.DatabaseZero && into != atomicdb.None {
+		r.renumbering.From = atomicdb.None
+	}
+	if into == 0 && !isZeroAtomic {
+		return errkind.Errorf(errkind.ErrDatabaseState,
+			"Only an atomic database 0 can receive another database. First run: snakes db create 0 --atomic")
+	}
+	r.hidesUnnumbered = isZeroAtomic && !from.HasAtomicZero() && !scope.Unnumbered && !from.Header().Scope.Unnumbered
+	r.atomic.scope = r.scope
+	r.atomic.renumbering = r.renumbering
+	return nil
 }
 
 // restorer restores the records of a backup that are within a scope, and counts them by group.
@@ -62,6 +82,9 @@ type restorer struct {
 	selected backup.Trailer // the totals of the records in the scope
 	skipped  uint64         // the tombstones from and for atomic databases
 	groups   map[string]client.RestoredGroup
+	// httpOnly counts the keys that Redis clients saw in database 0 and do not see now, if hidesUnnumbered is set.
+	httpOnly        uint64
+	hidesUnnumbered bool
 
 	// The records that have been read but not yet written. They all belong to one group and database.
 	batch      []replication.Record
@@ -99,6 +122,10 @@ func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
 		}
 		if record, err = r.renumbering.Record(record); err != nil {
 			return err
+		}
+		isUnnumbered := atomicdb.NumberOf(record.Key) == atomicdb.None && !replication.IsInternalKey(record.Key)
+		if r.hidesUnnumbered && isUnnumbered && !record.Deleted {
+			r.httpOnly++
 		}
 		group := grouper.GroupOf(record.Key)
 		size := len(record.Key) + len(record.ContentType) + len(record.Value)

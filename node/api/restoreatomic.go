@@ -98,11 +98,12 @@ func (r *atomicRestorer) route(
 	ctx context.Context, batch []replication.Record, ordinary func() error,
 ) (skipped uint64, err error) {
 	number := backup.OwnerOf(batch[0].Key)
-	if r.databases == nil || number == 0 {
+	if r.databases == nil || number == atomicdb.None {
 		return 0, ordinary()
 	}
 	if r.unfinished[number] == nil {
-		end := r.databases.BeginRangeWrite() // a concurrent creation waits for the batch
+		_, _ = r.databases.Resolve(ctx, number, replication.LevelQuorum, false) // the head decides below
+		end := r.databases.BeginRangeWrite()                                    // a concurrent creation waits for the batch
 		if !r.databases.HasHead(number) {
 			err = ordinary()
 			end(err)

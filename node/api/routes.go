@@ -94,8 +94,8 @@ var (
 	}
 	backupDatabase = Parameter{
 		Name:        "db",
-		Description: "only the keys of this Redis database",
-		Schema:      schema{"type": "integer", "minimum": 0, "maximum": token.MaxDatabase},
+		Description: "only the keys of the Redis database with this number, or with `none` those without a number",
+		Schema:      schema{"type": "string", "pattern": "^(0|[1-9][0-9]{0,3}|none)$"},
 	}
 	backupPrefix = keyParameter("prefix", "only the keys with this prefix, within `db` if that is given")
 	acceptedLoss = Parameter{

@@ -66,6 +66,8 @@ func RestrictView(view client.Members, viewer token.Grant) client.Members {
 	view.SuspectDatabases = visibleDatabases(viewer, view.SuspectDatabases)
 	view.UnreadableDatabases = visibleDatabases(viewer, view.UnreadableDatabases)
 	view.StalledDatabases = visibleDatabases(viewer, view.StalledDatabases)
+	view.MissingDatabases = slices.DeleteFunc(slices.Clone(view.MissingDatabases),
+		func(m client.MissingDatabase) bool { return !seesDatabase(viewer, m.Number) })
 	var throttled []client.Throttled
 	for _, t := range view.Throttled {
 		if slices.Contains(t.Tokens, viewer.Name) {

@@ -33,11 +33,19 @@ type Hold struct {
 }
 
 // OwnerOf returns the number of the Redis database to which a client key or an internal record of an
-// atomic database belongs. It returns 0 for all other internal keys.
+// atomic database belongs. It returns -1 for all other internal keys, and for keys that do not start with a
+// database number.
 func OwnerOf(key string) int {
-	number, _ := DatabaseOf(withoutPartPrefix(key))
+	key = withoutPartPrefix(key)
+	if !isNumbered(key) {
+		return -1
+	}
+	number, _ := DatabaseOf(key)
 	return number
 }
+
+// isNumbered reports whether key starts with the number of a database, including 0, and a slash.
+func isNumbered(key string) bool { return strings.HasPrefix(key, "0/") || databaseOf(key) != "" }
 
 // IsRestorable reports whether a restore uses a record of the backup. It skips the tombstones of a dropped
 // atomic database, which the backups of release 1.3.0 can contain. Any other record that would bypass
@@ -78,7 +86,7 @@ func (b *Reader) SuspectDatabases() (numbers []int) {
 func withoutPartPrefix(key string) string {
 	if internal, ok := strings.CutPrefix(key, replication.InternalPrefix); ok {
 		kind, rest, _ := strings.Cut(internal, "/")
-		if (kind == "page" || kind == "garbage" || kind == "held") && databaseOf(rest) != "" {
+		if (kind == "page" || kind == "garbage" || kind == "held") && isNumbered(rest) {
 			return rest
 		}
 	}
@@ -90,18 +98,24 @@ func parseAtomicDatabases(body []byte) (databases []AtomicDatabase, _ error) {
 	if err := json.Unmarshal(body, &databases); err != nil {
 		return nil, err
 	}
-	previous := 0
+	previous := -1
 	for _, database := range databases {
 		if database.Number <= previous || database.Number > maxDatabase {
 			return nil, fmt.Errorf("database %d is out of order or range", database.Number)
 		}
 		previous = database.Number
 		for _, held := range database.Holds {
-			number, _ := DatabaseOf(held.Key)
-			if number != database.Number || held.ID == 0 || replication.ValidKey(held.Key) != nil {
+			if !strings.HasPrefix(held.Key, fmt.Sprint(database.Number, "/")) || held.ID == 0 ||
+				replication.ValidKey(held.Key) != nil {
 				return nil, fmt.Errorf("database %d has an invalid hold", database.Number)
 			}
 		}
 	}
 	return databases, nil
+}
+
+// HasAtomicZero reports whether database 0 was atomic, and is among the selected keys of the backup.
+func (b *Reader) HasAtomicZero() bool {
+	databases := b.AtomicDatabases()
+	return len(databases) > 0 && databases[0].Number == 0
 }

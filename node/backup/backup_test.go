@@ -283,7 +283,7 @@ func TestTrailerMustFitWhatWasRead(t *testing.T) {
 }
 
 func TestLaterFormatIsNamed(t *testing.T) {
-	file := bytes.Replace(written(t), []byte("snakes-backup 2"), []byte("snakes-backup 4"), 1)
+	file := bytes.Replace(written(t), []byte("snakes-backup 2"), []byte("snakes-backup 5"), 1)
 	if err := verify(file); !errors.Is(err, backup.ErrFormat) || !strings.Contains(err.Error(), "later release") {
 		t.Errorf("got %v, want ErrFormat", err)
 	}

@@ -8,18 +8,19 @@
 // A file consists of one line of text followed by frames. Numbers are big-endian, and sizes in
 // parentheses are in bytes:
 //
-//	file      "snakes-backup 2\n" (3 with atomic databases, 1 for the preview), then frames
+//	file      "snakes-backup 2\n" (3 with atomic databases, 4 with an atomic database 0, 1 for the
+//	          preview), then frames
 //	frame     kind (1), body length (4), body, checksum (4)
 //	kinds     h: Header, JSON
 //	          s: the seen set of the backup
-//	          a: a list of AtomicDatabase, JSON; only in format 3
+//	          a: a list of AtomicDatabase, JSON; only in formats 3 and 4
 //	          r: a record: key length (1), key, version (28), flags (1), expiry (8) if its flag
 //	             is set, content type length (2), content type, and the value in the remainder
 //	          u: the key of a record that no node could read
 //	          c: the collected set: writes that may have been deletes whose tombstones are gone
 //	          t: Trailer, JSON
 //
-// The frames are, in order: one h, one s, one a in format 3, any number of r in ascending key order,
+// The frames are, in order: one h, one s, one a from format 3, any number of r in ascending key order,
 // one c and one t. Nothing may follow them. Frames of kind u can be anywhere among the records. They
 // make the backup incomplete, see [ErrIncomplete].
 //

@@ -19,6 +19,7 @@ const (
 	magic       = magicPrefix + "2\n"
 	magic1      = magicPrefix + "1\n" // the header of the format 1 preview
 	magic3      = magicPrefix + "3\n" // for backups with atomic databases, which earlier releases must reject
+	magic4      = magicPrefix + "4\n" // likewise with an atomic database 0
 
 	headSize     = 1 + 4 // kind and length of a frame
 	checksumSize = 4
@@ -80,8 +81,8 @@ type Header struct {
 	Incomplete bool `json:"possibly_incomplete,omitempty"`
 	// Snapshot is zero in the backups of releases before 1.4.0.
 	Snapshot Snapshot `json:"snapshot,omitzero"`
-	// Format is the format of a backup that was read. It is 2, 3 if it has atomic databases, or 0 for
-	// a backup from the format 1 preview. Writers ignore it.
+	// Format is the format of a backup that was read. It is 2, 3 if it has atomic databases, 4 if one of
+	// them is database 0, or 0 for a backup from the format 1 preview. Writers ignore it.
 	Format int `json:"-"`
 }
 

@@ -53,7 +53,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	if err == nil {
 		b.seen, err = b.readSet(kindSeen)
 	}
-	if err == nil && b.header.Format == 3 {
+	if err == nil && b.header.Format >= 3 {
 		err = b.readAtomicDatabases()
 	}
 	if err != nil {
@@ -197,13 +197,13 @@ func (b *Reader) readMagic() error {
 	line := make([]byte, len(magic))
 	n, err := b.readFull(line)
 	switch {
-	case string(line) == magic, string(line) == magic1, string(line) == magic3:
-		b.header.Format = map[string]int{magic: 2, magic3: 3}[string(line)]
+	case string(line) == magic, string(line) == magic1, string(line) == magic3, string(line) == magic4:
+		b.header.Format = map[string]int{magic: 2, magic3: 3, magic4: 4}[string(line)]
 		b.checksum = crc32.Checksum(line, castagnoli)
 		return nil
 	case err != nil && !errors.Is(err, ErrDamaged):
 		return err
-	case strings.HasPrefix(string(line[:n]), magicPrefix) && line[len(magicPrefix)] >= '4' &&
+	case strings.HasPrefix(string(line[:n]), magicPrefix) && line[len(magicPrefix)] >= '5' &&
 		line[len(magicPrefix)] <= '9':
 		return fmt.Errorf("%w: %q; use a later release of snakes to read it", ErrFormat, bytes.TrimSpace(line[:n]))
 	}

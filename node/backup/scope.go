@@ -25,15 +25,17 @@ type Scope struct {
 	Prefix string `json:"prefix,omitempty"`
 	// DatabaseZero excludes the keys of the Redis databases 1 to 9999.
 	DatabaseZero bool `json:"database_zero,omitempty"`
+	// Unnumbered is set in addition to DatabaseZero to exclude the keys that start with "0/" too.
+	Unnumbered bool `json:"unnumbered,omitempty"`
 }
 
 // ParseScope returns the scope of the keys in a Redis database that start with a URL-encoded prefix.
-// Either argument may be empty.
+// Either argument may be empty. The database "none" has the keys without a number. See also [Scope.Resolve].
 func ParseScope(database, prefix string) (Scope, error) {
-	s := Scope{Prefix: prefix, DatabaseZero: database == "0"}
+	s := Scope{Prefix: prefix, DatabaseZero: database == "0" || database == "none", Unnumbered: database == "none"}
 	if database != "" && !s.DatabaseZero {
 		if !isDatabase(database) {
-			return Scope{}, fmt.Errorf("db must be a number from 0 to %d", maxDatabase)
+			return Scope{}, fmt.Errorf("db must be a number from 0 to %d, or none", maxDatabase)
 		}
 		s.Prefix = database + "/" + prefix
 	}
@@ -42,9 +44,18 @@ func ParseScope(database, prefix string) (Scope, error) {
 			"not starting with / or -/, and without an empty, . or .. segment", replication.MaxKeyBytes)
 	}
 	if s.DatabaseZero && databaseOf(prefix) != "" {
-		return Scope{}, errors.New("prefix selects another database than db 0")
+		return Scope{}, errors.New("prefix selects another database than db " + database)
 	}
 	return s, nil
+}
+
+// Resolve returns the scope that s stands for in a cluster or a backup. Database 0 is the prefix "0/" if it is
+// atomic there.
+func (s Scope) Resolve(isZeroAtomic bool) Scope {
+	if isZeroAtomic && s.DatabaseZero && !s.Unnumbered {
+		return Scope{Prefix: "0/" + s.Prefix}
+	}
+	return s
 }
 
 // IsAll reports whether s selects all records.
@@ -56,7 +67,7 @@ func (s Scope) Contains(key string) bool {
 	switch {
 	case s.IsAll():
 		return true
-	case replication.IsInternalKey(key), s.DatabaseZero && databaseOf(key) != "":
+	case replication.IsInternalKey(key), s.DatabaseZero && databaseOf(key) != "", s.Unnumbered && isNumbered(key):
 		return false
 	}
 	return strings.HasPrefix(key, s.Prefix)
@@ -65,6 +76,9 @@ func (s Scope) Contains(key string) bool {
 // String describes s, for example as "database 1" or "prefix shop/".
 func (s Scope) String() string {
 	database := databaseOf(s.Prefix)
+	if !s.DatabaseZero && strings.HasPrefix(s.Prefix, "0/") {
+		database = "0"
+	}
 	rest := strings.TrimPrefix(s.Prefix, database+"/")
 	if s.DatabaseZero {
 		database = "0"
@@ -72,7 +86,9 @@ func (s Scope) String() string {
 	switch {
 	case s.IsAll():
 		return "all keys"
-	case database == "":
+	case s.Unnumbered && s.Prefix == "":
+		return "the keys without a database number"
+	case database == "" || s.Unnumbered:
 		return "prefix " + s.Prefix
 	case rest == "":
 		return "database " + database
@@ -130,7 +146,7 @@ func (g *Grouper) GroupOf(key string) string {
 		return g.Within
 	case strings.HasPrefix(key, SettingsGroup):
 		return SettingsGroup
-	case databaseOf(key) != "", replication.IsInternalKey(key), prefix == g.last:
+	case isNumbered(key), replication.IsInternalKey(key), prefix == g.last:
 		return prefix
 	case g.prefixes == maxPrefixGroups:
 		return g.Within

@@ -32,11 +32,15 @@ func NewWriter(w io.Writer, header Header, seen *seen.Set) (*Writer, error) {
 }
 
 // NewAtomicWriter is like [NewWriter] for a backup that may have atomic databases, which must be in
-// ascending order. If there are any, releases before 1.4.0 reject the backup.
+// ascending order. If there are any, releases before 1.4.0 reject the backup. With database 0, so does
+// release 1.4.0.
 func NewAtomicWriter(w io.Writer, header Header, seen *seen.Set, databases []AtomicDatabase) (*Writer, error) {
 	line := []byte(magic)
 	if len(databases) > 0 {
 		line = []byte(magic3)
+		if databases[0].Number == 0 {
+			line = []byte(magic4)
+		}
 	}
 	b := &Writer{w: w, sha: sha256.New(), checksum: crc32.Checksum(line, castagnoli)}
 	b.writeBytes(line)

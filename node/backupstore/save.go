@@ -105,7 +105,8 @@ func copyBackup(to io.Writer, source io.Reader, recipients Recipients) (*backup.
 		case err != nil:
 			return nil, nil, err
 		}
-		if number, ok := backup.DatabaseOf(record.Key); ok && !record.Deleted {
+		isInNoDatabase := from.HasAtomicZero() && backup.OwnerOf(record.Key) < 0
+		if number, ok := backup.DatabaseOf(record.Key); ok && !record.Deleted && !isInNoDatabase {
 			databases[number]++
 		}
 	}

@@ -30,8 +30,11 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, Receipt, error) {
 type KeySelection struct {
 	// Prefix selects the keys that start with it. The prefix of Redis database N is "N/".
 	Prefix string
-	// DatabaseZero excludes the keys of all Redis databases other than 0.
+	// DatabaseZero excludes the keys of all Redis databases other than 0. If database 0 is atomic in the
+	// cluster that is backed up, or in the backup that is restored, it selects only that database.
 	DatabaseZero bool
+	// Unnumbered selects the keys that start with no database number. It requires release 1.5.0.
+	Unnumbered bool
 }
 
 // query returns the parameters for s.
@@ -42,6 +45,9 @@ func (s KeySelection) query() url.Values {
 	}
 	if s.DatabaseZero {
 		query.Set("db", "0")
+	}
+	if s.Unnumbered {
+		query.Set("db", "none")
 	}
 	return query
 }
@@ -100,6 +106,8 @@ type RestoreOptions struct {
 	// Into, unless it is 0, is the number under which the database that Keys selects is restored. It
 	// implies AsNew, and requires release 1.5.0.
 	Into int
+	// IntoZero is like Into, for an atomic database 0.
+	IntoZero bool
 }
 
 // RestoredGroup is the outcome of a restore for one Redis database or top-level prefix. The counts
@@ -135,6 +143,9 @@ type Restored struct {
 	Suspect []int `json:"suspect,omitempty"`
 	// Deleted is the number of keys that the databases in Replaced had before the restore.
 	Deleted uint64 `json:"deleted,omitempty"`
+	// HTTPOnly is the number of restored keys without a database number, if database 0 is atomic in the cluster
+	// but not in the backup. Redis clients do not see them.
+	HTTPOnly uint64 `json:"http_only,omitempty"`
 	// Unreadable is the number of selected records that the backup lacks, because no node could read them.
 	Unreadable uint64 `json:"unreadable,omitempty"`
 	// Keys is the number of selected values in the backup, Bytes is their total size, and Deletions
@@ -184,10 +195,11 @@ func (c *Client) Restore(ctx context.Context, body io.Reader, options RestoreOpt
 	if options.Replace {
 		query.Set("replace", "1")
 	}
-	if options.Into != 0 {
+	isMoved := options.Into != 0 || options.IntoZero
+	if isMoved {
 		query.Set("into", strconv.Itoa(options.Into))
 	}
-	if (options.AsNew || options.Replace || options.Into != 0) && !options.DryRun {
+	if (options.AsNew || options.Replace || isMoved) && !options.DryRun {
 		body = struct{ io.Reader }{body} // hides Seek
 	}
 	var restored Restored

@@ -23,6 +23,14 @@ type Database struct {
 	Suspect bool `json:"suspect,omitempty"`
 }
 
+// MissingDatabase is a database that a node is configured to make atomic, and that is not atomic.
+type MissingDatabase struct {
+	Number int `json:"number"`
+	// WaitsFor describes what its creation is waiting for. It is empty if the database stays ordinary, because it
+	// has keys.
+	WaitsFor string `json:"waits_for,omitempty"`
+}
+
 // DatabaseCheck is the result of [Client.CheckDatabase]. It describes the database before any repair.
 type DatabaseCheck struct {
 	Number int `json:"number"`
@@ -60,6 +68,9 @@ type DatabaseOptions struct {
 	// Redeliver switches redelivery on or off. If it is nil, an existing database keeps its setting, and a
 	// new one has no redelivery. Redelivery can duplicate the tokens of a list-based semaphore.
 	Redeliver *bool
+	// Force makes database 0 atomic even if Redis clients then stop seeing the existing keys without a database
+	// number. It has no effect on other databases.
+	Force bool
 }
 
 // Databases returns the atomic databases in ascending order. A scoped token sees only its own.
@@ -75,15 +86,18 @@ func (c *Client) Databases(ctx context.Context) ([]Database, error) {
 	return list.Databases, err
 }
 
-// CreateAtomicDatabase makes an empty database from 1 to 9999 atomic. If it is atomic already, only the
+// CreateAtomicDatabase makes an empty database from 0 to 9999 atomic. If it is atomic already, only the
 // options that are set are applied. It requires the admin role.
 //
 // The error is an [*Error] with the code "conflict" if the database has keys, or if a member is down or runs
-// a release without atomic databases.
+// a release without atomic databases. If database 0 needs Force, the code is "shared-keys".
 func (c *Client) CreateAtomicDatabase(ctx context.Context, number int, o DatabaseOptions) (d Database, err error) {
 	query := url.Values{"atomic": {"true"}}
 	if o.Redeliver != nil {
 		query.Set("redeliver", strconv.FormatBool(*o.Redeliver))
+	}
+	if o.Force {
+		query.Set("force", "1")
 	}
 	_, err = c.do(ctx, request{
 		verb:   "create database " + strconv.Itoa(number),

@@ -70,6 +70,8 @@ type Members struct {
 	UnreadableDatabases []int `json:"unreadable_databases,omitempty"`
 	// StalledDatabases has the atomic databases in which the write-backs of the responding node keep failing.
 	StalledDatabases []int `json:"stalled_databases,omitempty"`
+	// MissingDatabases has the databases in the responding node's --atomic-db that are not atomic.
+	MissingDatabases []MissingDatabase `json:"missing_databases,omitempty"`
 	// Backups describes the backups that the responding node knows of.
 	Backups BackupStatus `json:"backups,omitzero"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node

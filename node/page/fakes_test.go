@@ -193,3 +193,5 @@ func start(t *testing.T, p *Page) *webtest.Node {
 func someVersion(n uint64) version.Version {
 	return version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 0xabc, Counter: n}}
 }
+
+func (store) HasAtomicZero() bool { return false }

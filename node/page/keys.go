@@ -64,14 +64,15 @@ func (at position) FirstPage(flat bool) position { return position{Prefix: at.Pr
 
 // parsePosition returns the position that the parameters describe. If they include a database, the
 // prefix is relative to it.
-func parsePosition(parameters map[string]string) (position, error) {
-	database, err := strconv.Atoi(cmp.Or(parameters["db"], "0"))
-	if err != nil || database < 0 || database > maxDatabase {
+func parsePosition(parameters map[string]string, isZeroAtomic bool) (position, error) {
+	database, err := strconv.Atoi(cmp.Or(parameters["db"], strconv.Itoa(allKeys)))
+	if err != nil || database < allKeys || database > maxDatabase {
 		return position{}, errkind.Errorf(errkind.ErrBadParameter, "db must be a number from 0 to %d, not %q.",
 			maxDatabase, web.Truncate(parameters["db"]))
 	}
 	typed := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
-	return position{parsePrefix(databasePrefix(database) + typed), parameters["after"], parameters["flat"] != ""}, nil
+	prefix := parsePrefix(optionPrefix(database, isZeroAtomic) + typed)
+	return position{prefix, parameters["after"], parameters["flat"] != ""}, nil
 }
 
 // keyList is a page of the key browser.
@@ -100,6 +101,27 @@ type databaseOption struct {
 	Number   int
 	Keys     int64
 	Selected bool
+	// HasAll is set if the option shows the keys of all databases.
+	HasAll bool
+}
+
+// allKeys is the number of the option that shows all keys while database 0 is atomic, and therefore does not.
+const allKeys = token.NoDatabase
+
+// optionOf returns the number of the option that contains prefix.
+func optionOf(prefix string, isZeroAtomic bool) int {
+	if isZeroAtomic {
+		return token.DatabaseOf(prefix)
+	}
+	return databaseOf(prefix)
+}
+
+// optionPrefix returns the prefix of the keys of an option.
+func optionPrefix(number int, isZeroAtomic bool) string {
+	if number == 0 && isZeroAtomic {
+		return "0/"
+	}
+	return databasePrefix(max(0, number))
 }
 
 // folder is a row of the list that represents all keys with a prefix.
@@ -123,7 +145,7 @@ func (p *Page) showKeys(w *web.Response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	at, err := parsePosition(parameters)
+	at, err := parsePosition(parameters, p.api.Store.HasAtomicZero())
 	if err != nil {
 		return err
 	}
@@ -139,7 +161,8 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 	if strings.HasPrefix(root, at.Prefix) {
 		at.Prefix = root
 	}
-	database := databaseOf(at.Prefix)
+	isZeroAtomic := store.HasAtomicZero()
+	database := optionOf(at.Prefix, isZeroAtomic)
 	list = keyList{
 		dialog:    p.newDialog(w, sectionKeys, "Keys"),
 		position:  at,
@@ -147,7 +170,7 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 		MayWrite:  mayWrite(w),
 		IsScoped:  root != "",
 		Databases: p.listDatabases(w.Grant, database),
-		Search:    displayName(at.Prefix[len(databasePrefix(database)):]),
+		Search:    displayName(at.Prefix[len(optionPrefix(database, isZeroAtomic)):]),
 	}
 	page, status, err := p.fetchKeys(w, r, at)
 	if err != nil {
@@ -221,19 +244,23 @@ func (p *Page) describeListed(w *web.Response, r *http.Request, listed client.Ke
 	return k, excerpt
 }
 
-// listDatabases returns the entries of the database selector: database 0, which includes all keys,
+// listDatabases returns the entries of the database selector: one for all keys, database 0,
 // the databases that have keys, and the selected one. A scoped token gets only its own database.
 func (p *Page) listDatabases(grant token.Grant, selected int) (options []databaseOption) {
 	store := p.api.For(grant).Store
 	if grant.Prefix != "" {
-		return []databaseOption{{databaseOf(grant.Prefix), store.Usage(grant.Prefix).Keys, true}}
+		return []databaseOption{{Number: selected, Keys: store.Usage(grant.Prefix).Keys, Selected: true}}
 	}
 	usage := store.Databases()
 	numbers := append(slices.Collect(maps.Keys(usage)), 0, selected)
+	if store.HasAtomicZero() {
+		numbers = append(numbers, allKeys)
+	}
 	slices.Sort(numbers)
 	for _, number := range slices.Compact(numbers) {
-		options = append(options, databaseOption{number, usage[number].Keys, number == selected})
+		options = append(options, databaseOption{Number: number, Keys: usage[number].Keys, Selected: number == selected})
 	}
 	options[0].Keys = store.Usage("").Keys
+	options[0].HasAll = true
 	return options
 }

@@ -25,8 +25,8 @@ type database interface {
 
 // chooseDatabase sets s.database to the kind of the selected database. It precedes every command that accesses
 // keys, because an operator can create or drop a database at any time.
-func (s *session) chooseDatabase() error {
-	isAtomic, err := s.IsAtomic()
+func (s *session) chooseDatabase(isWrite bool) error {
+	isAtomic, err := s.enter(s.client.Database, isWrite)
 	var next database = &s.ordinary
 	if isAtomic {
 		next = &s.atomic
@@ -43,6 +43,14 @@ func (s *session) chooseDatabase() error {
 }
 
 // IsAtomic implements command.Session.
-func (s *session) IsAtomic() (bool, error) {
-	return s.server.config.Databases.IsAtomic(context.Background(), s.client.Database, s.readLevel())
+func (s *session) IsAtomic() (bool, error) { return s.enter(s.client.Database, false) }
+
+// enter reports whether a database is atomic, or returns why a command cannot use it now. isWrite is set for every
+// command except a read that works in both kinds of database.
+func (s *session) enter(number int, isWrite bool) (isAtomic bool, _ error) {
+	if number == 0 {
+		return s.zero.enter(isWrite)
+	}
+	s.zero.forget()
+	return s.server.config.Databases.Resolve(context.Background(), number, s.readLevel(), isWrite)
 }

@@ -43,6 +43,9 @@ func (c *call) result() resp.Reply {
 		keys, _ := c.Command.Keys(c.Args) // an invalid key count has another error
 		c.Reply = command.KeyNames{}.With(keys...).AddTo(c.Reply)
 	}
+	if c.Reply.Kind == resp.Error && c.view != nil {
+		c.Reply = command.AdviseFor(c.Reply, c.database, c.view.hasOrdinaryKeys)
+	}
 	return c.Reply
 }
 
@@ -196,9 +199,16 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 func (s *session) startCall(cmd *command.Command, args [][]byte) *call {
 	c := new(s.newCall(cmd, args))
 	s.pipeline.Trace = &c.Trace
+	isWrite := cmd.Flags&command.ReadOnly == 0 || cmd.AtomicOnly != 0
+	if cmd.Has(command.VisitsAllKeys) && s.client.Database == 0 {
+		if _, err := s.zero.enter(isWrite); err != nil {
+			c.Reply = errreply.ForRead(err)
+			return c
+		}
+	}
 	switch {
 	case cmd.AccessesKeys() && !cmd.Has(command.VisitsAllKeys):
-		if err := s.chooseDatabase(); err != nil {
+		if err := s.chooseDatabase(isWrite); err != nil {
 			c.Reply = errreply.ForRead(err)
 		} else {
 			s.database.Start(c)
@@ -241,6 +251,7 @@ func (s *session) runHandler(c *call) {
 // of the batch comes after them.
 func (s *session) completeCalls(isFollowed bool) {
 	s.outbox.send()
+	s.zero.leave()
 	// go-redis resends a whole pipeline if its first reply is retryable (pipelineReadCmds in redis.go).
 	// That is safe only if no command of the pipeline has written or is still to come.
 	isRetrySafe := !isFollowed && s.writeCount() == s.batchStart

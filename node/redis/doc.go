@@ -22,7 +22,9 @@
 //   - In an atomic database, internal/atomicrun makes each command, script or MULTI block one transaction
 //     of package node/internal/atomicdb.
 //
-// Both call the same handlers, and admit and time their work through internal/pipeline.
+// Database 0 has other keys once it is atomic. zero.go keeps a connection from continuing across that switch.
+//
+// Both kinds call the same handlers, and admit and time their work through internal/pipeline.
 //
 // Package command is the registry of commands and holds their handlers. Package resp encodes the
 // protocol, script runs Lua, and internal/keyspace maps databases and key names to stored keys.

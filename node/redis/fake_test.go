@@ -470,3 +470,5 @@ func (c *cluster) UpdateUnbatched(
 ) (replication.Receipt, error) {
 	return c.Update(ctx, key, level, change)
 }
+
+func (c *cluster) HasAtomicZero() bool { return false }

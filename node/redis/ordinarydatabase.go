@@ -46,6 +46,11 @@ func (d *ordinaryDatabase) replyFromCache(cmd *command.Command, args [][]byte) b
 	if !s.client.LocalReads || len(s.calls) > 0 || !readsKey || cmd.AtomicOnly != 0 {
 		return false
 	}
+	if s.client.Database == 0 {
+		if isAtomic, err := s.zero.enter(false); isAtomic || err != nil {
+			return false
+		}
+	}
 	key, err := s.names().Key(args[cmd.KeyArgs.First])
 	if err != nil {
 		return false

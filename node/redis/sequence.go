@@ -79,7 +79,11 @@ func (q sequence) Database() int { return q.session.client.Database }
 
 // CheckKey implements command.Runner.
 func (q sequence) CheckKey(database int, name []byte) resp.Reply {
-	if _, err := q.session.view.keyspace.Database(database, q.session.readLevel()).Key(name); err != nil {
+	_, err := q.session.enter(database, true)
+	if err == nil {
+		_, err = q.session.namesOf(database).Key(name)
+	}
+	if err != nil {
 		return errreply.ForRead(err)
 	}
 	return resp.Reply{}

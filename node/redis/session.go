@@ -37,6 +37,7 @@ type session struct {
 	database database
 	ordinary ordinaryDatabase
 	atomic   atomicDatabase
+	zero     zeroDatabase
 
 	client    command.Client
 	published atomic.Pointer[command.Client] // a copy of client for other connections
@@ -93,6 +94,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	s.atomic.session = s
 	s.atomic.executor = atomicrun.Executor{Pipeline: s.pipeline, Env: &s.env, OnDelivered: s.conn.OnDelivered}
 	s.database = &s.ordinary
+	s.zero.open(s)
 	s.outbox.session = s
 	s.sentinel = sentinelSession{session: s}
 	s.subscriptions.session = s
@@ -129,6 +131,7 @@ func (s *session) drain() {
 // release frees what the session holds after its connection has closed.
 func (s *session) release() {
 	s.cancel()
+	s.zero.leave()
 	s.releaseGrant()
 	s.server.watcher.remove(s)
 	s.subscriptions.closeMessages()
@@ -140,11 +143,20 @@ func (s *session) release() {
 
 // names returns the key names of the selected database, at the connection's consistency level.
 func (s *session) names() *keyspace.Database {
-	isCurrent := s.selected.Number == s.client.Database && s.selected.Level == s.readLevel()
+	isCurrent := s.selected.Number == s.client.Database && s.selected.Level == s.readLevel() &&
+		(s.client.Database != 0 || s.zero.isAtomic() == (s.selected.Prefix() != ""))
 	if !isCurrent || s.selected.Keyspace != &s.view.keyspace {
-		s.selected = s.view.keyspace.Database(s.client.Database, s.readLevel())
+		s.selected = s.namesOf(s.client.Database)
 	}
 	return s.selected
+}
+
+// namesOf returns the key names of a database that the session has entered.
+func (s *session) namesOf(number int) *keyspace.Database {
+	if number == 0 && s.zero.isAtomic() {
+		return s.view.keyspace.AtomicZero(s.readLevel())
+	}
+	return s.view.keyspace.Database(number, s.readLevel())
 }
 
 func (s *session) readLevel() replication.Level {
@@ -192,6 +204,11 @@ func (s *session) AwaitCopies(need int, timeout time.Duration) int {
 
 // Flush implements command.Session. A flush can take minutes, so it stops if the connection drains.
 func (s *session) Flush(all bool) error {
+	if all && s.client.Grant.Database() == 0 { // which keys it deletes depends on the kind of database 0
+		if _, err := s.zero.enter(true); err != nil {
+			return err
+		}
+	}
 	ctx, err := s.pipeline.BeginWrite()
 	if err != nil {
 		return err
@@ -201,7 +218,7 @@ func (s *session) Flush(all bool) error {
 	defer context.AfterFunc(s.draining, func() { time.AfterFunc(flushGrace, cancel) })()
 	flush := s.names().Flush
 	if all {
-		flush = s.view.keyspace.FlushAll
+		flush = func(ctx context.Context) (int, error) { return s.view.keyspace.FlushAll(ctx, s.zero.isAtomic()) }
 	}
 	deleted, err := flush(ctx)
 	if deleted > 0 {

@@ -150,7 +150,7 @@ func (t *transaction) exec(commands []queuedCommand) resp.Reply {
 	if t.unguarded != "" {
 		return errUnguarded.Reply()
 	}
-	if err := t.session.chooseDatabase(); err != nil {
+	if err := t.session.chooseDatabase(true); err != nil {
 		return errreply.ForRead(err)
 	}
 	return t.session.database.Exec(commands)
@@ -179,7 +179,7 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
 	}
 	t.names = t.names.With(names...)
-	if err := t.session.chooseDatabase(); err != nil {
+	if err := t.session.chooseDatabase(true); err != nil {
 		t.unguarded = severalKeys
 		return errreply.ForRead(err)
 	}

@@ -26,7 +26,7 @@ func (g Grant) Attributes() (words []string) {
 		words = append(words, "name="+g.Name)
 	}
 	prefix := g.Prefix
-	if database := g.Database(); database != 0 {
+	if database := g.Database(); database != 0 || g.namesZero {
 		words = append(words, "db="+strconv.Itoa(database))
 		_, prefix, _ = strings.Cut(prefix, "/")
 	}

@@ -27,8 +27,12 @@ var roleNames = []string{"nothing", "monitor", "read", "write", "admin"}
 // String returns the name of r in a token file.
 func (r Role) String() string { return roleNames[r] }
 
-// MaxDatabase is the highest Redis database number.
-const MaxDatabase = 9999
+const (
+	// MaxDatabase is the highest Redis database number.
+	MaxDatabase = 9999
+	// NoDatabase is the result of [DatabaseOf] for a key without a database number.
+	NoDatabase = -1
+)
 
 // Grant describes the permissions of a token. It does not contain the token, so it is safe to log.
 // The zero Grant permits nothing. Grants are comparable.
@@ -49,6 +53,7 @@ type Grant struct {
 	// DenyBulkDelete forbids FLUSHDB, FLUSHALL and deleting by prefix.
 	DenyBulkDelete bool
 
+	namesZero   bool      // the scope was configured as db=0, and not as prefix=0/
 	maxSizeText string    // MaxSize in its configured unit; empty if that is the unit of textfile.FormatSize
 	validity    *validity // nil if the grant is not from a Set
 }
@@ -79,19 +84,31 @@ func (g Grant) Covers(other Grant) bool {
 	return g.ReachesAll() || other.Role >= Read && g.Reaches(other.Prefix)
 }
 
-// Database returns the Redis database that contains the scope. Database 0 contains all keys.
-func (g Grant) Database() int {
-	first, _, found := strings.Cut(g.Prefix, "/")
-	if number, ok := parseDatabase(first); found && ok {
-		return number
+// Database returns the Redis database that contains the scope. That is 0 for a scope without a number.
+func (g Grant) Database() int { return max(0, DatabaseOf(g.Prefix)) }
+
+// DatabaseOf returns N if a key or a prefix starts with "N/" for an N from 0 to [MaxDatabase] without leading
+// zeros, and [NoDatabase] otherwise. Redis database 0 has the prefix "0/" only while it is atomic. Otherwise it
+// has no prefix, and sees all keys.
+func DatabaseOf(key string) int {
+	number := 0
+	for i := 0; i < len(key) && number <= MaxDatabase; i++ {
+		switch c := key[i]; {
+		case c == '/' && i > 0:
+			return number
+		case c < '0' || c > '9' || i > 0 && number == 0:
+			return NoDatabase
+		default:
+			number = 10*number + int(c-'0')
+		}
 	}
-	return 0
+	return NoDatabase
 }
 
-// parseDatabase parses the canonical form of a database number from 1 to MaxDatabase.
-func parseDatabase(text string) (number int, ok bool) {
-	number, err := strconv.Atoi(text)
-	return number, err == nil && 1 <= number && number <= MaxDatabase && strconv.Itoa(number) == text
+// ParseDatabase parses the canonical form of a database number from 0 to [MaxDatabase].
+func ParseDatabase(text string) (number int, ok bool) {
+	number = DatabaseOf(text + "/")
+	return number, number != NoDatabase && strconv.Itoa(number) == text
 }
 
 // OnRevoke calls f in a new goroutine when the token is removed from the token file, or when its

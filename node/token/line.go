@@ -79,7 +79,7 @@ func cutAttribute(word string) (name, value string, ok bool) {
 // "db", "prefix", "max-size", "multi-key" and "bulk-delete". The error names the invalid attribute
 // but not its value.
 func NewGrant(role Role, attributes map[string]string) (Grant, error) {
-	g := Grant{Role: role}
+	g := Grant{Role: role, namesZero: attributes["db"] == "0"}
 	name, hasName := attributes["name"]
 	g.Name = name
 	if hasName && !validName.MatchString(name) {
@@ -125,9 +125,8 @@ func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 // prefix is relative to the database.
 func parseScope(attributes map[string]string) (scope string, err error) {
 	if text, found := attributes["db"]; found {
-		if _, ok := parseDatabase(text); !ok {
-			return "", fmt.Errorf("db must be a number from 1 to %d; "+
-				"database 0 contains the keys of all databases, so it cannot be a scope", MaxDatabase)
+		if _, ok := ParseDatabase(text); !ok {
+			return "", fmt.Errorf("db must be a number from 0 to %d", MaxDatabase)
 		}
 		scope = text + "/"
 	}

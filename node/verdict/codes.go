@@ -94,6 +94,8 @@ const (
 	CodeDatabaseSuspect    Code = "database-suspect"
 	CodeDatabaseUnreadable Code = "database-unreadable"
 	CodeDatabaseStalled    Code = "database-stalled"
+	CodeDatabasePending    Code = "database-pending"
+	CodeDatabaseOrdinary   Code = "database-ordinary"
 )
 
 // diskCode returns the code for a disk that accepts no values. See [Disks.Add] for the states.

@@ -49,5 +49,5 @@ func (c *cluster) databaseProblems() (problems []Problem) {
 				"once the cause is fixed.",
 		})
 	}
-	return problems
+	return append(problems, c.missingDatabaseProblems()...)
 }

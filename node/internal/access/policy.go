@@ -65,6 +65,10 @@ func (p *Policy) Forbidden() error {
 	case g.Role < token.Read:
 		return errkind.Errorf(errkind.ErrForbidden,
 			"%s cannot access keys, because it has the %s role.", p.subject(), g.Role)
+	case token.DatabaseOf(g.Prefix) == 0:
+		return errkind.Errorf(errkind.ErrForbidden,
+			"%s can access only keys that start with %s, which Redis clients use as database 0 if that is atomic.",
+			p.subject(), g.Prefix)
 	case database != 0:
 		return errkind.Errorf(errkind.ErrForbidden,
 			"%s can access only keys that start with %s, which are in Redis database %d.",

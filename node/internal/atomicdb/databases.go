@@ -32,7 +32,7 @@ type Coordinator interface {
 	Writable() error
 }
 
-// Config configures the atomic databases of a node. All fields are required.
+// Config configures the atomic databases of a node. Fields are required unless noted otherwise.
 type Config struct {
 	Coordinator Coordinator
 	// Replica provides the local records, the members and the clocks.
@@ -44,8 +44,16 @@ type Config struct {
 	CacheBytes, WorkBytes int64
 	// MaxValue is the maximum size of a value.
 	MaxValue int64
-	// CheckMembers returns why the members cannot create an atomic database, or nil.
-	CheckMembers func() error
+	// CheckMembers returns why the members cannot create an atomic database, or nil. CheckZero is the further
+	// condition for database 0. It may be nil.
+	CheckMembers, CheckZero func() error
+	// OnZeroSwitch is called soon after database 0 has become atomic or ordinary on this node. It must not
+	// block, and may be nil.
+	OnZeroSwitch func(isAtomic bool)
+	// Listed has the databases that this node creates if they are missing. It may be nil.
+	Listed map[int]Settings
+	// HasSeeds is set if this node may abandon a cluster of its own for another one.
+	HasSeeds bool
 	// CheckGroups returns why the members cannot create a consumer group, or nil.
 	CheckGroups func() error
 	// HasNotifications reports whether keyspace notifications are enabled for any key with the given prefix.
@@ -79,6 +87,9 @@ type Databases struct {
 	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
 	rangeWrites atomic.Int64 // ordinary writes in flight that may concern any database
 	recovery    recovery
+	listed      map[int]*listedDatabase // the map never changes
+	// isPristine is set while no Redis client can have written to a shared database 0 through this node.
+	isPristine atomic.Bool
 
 	mu      sync.Mutex // guards lanes, and orders running.Go before running.Wait
 	lanes   map[int]*lane
@@ -86,11 +97,15 @@ type Databases struct {
 	running sync.WaitGroup
 }
 
-// New returns the atomic databases of a node. The caller must call Run and then Close.
+// New returns the atomic databases of a node. The caller must call LoadPristine, Run and Close.
 func New(cfg Config) *Databases {
 	maxWrite := min(max(minWriteLimit, 2*cfg.MaxValue), maxWriteLimit)
 	cfg.CacheBytes = min(cfg.CacheBytes, maxCacheBytes)
+	if cfg.OnZeroSwitch == nil {
+		cfg.OnZeroSwitch = func(bool) {}
+	}
 	d := &Databases{
+		listed:      newListed(cfg.Listed),
 		cfg:         cfg,
 		maxWrite:    maxWrite,
 		maxRead:     max(maxWrite, min(readLimit, cfg.WorkBytes)),

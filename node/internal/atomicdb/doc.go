@@ -21,6 +21,10 @@
 //   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot].
 //   - suspect: the mark of a database that a forced recovery may have left with parts of transactions.
 //   - hold: popped elements that return to their key unless the reply reaches the client.
+//   - listed: a database that this node creates if it is missing. It is reserved, and rejects writes, until it is
+//     atomic or is found to have ordinary keys.
+//   - shared: database 0 while it has no head. Redis clients then use the keys of HTTP clients, without a prefix.
+//   - pristine: a node that has had database 0 reserved since its data directory was empty.
 //   - allowance: disk space that a removal earns, and that may be used even if space has run out.
 //
 // # Protocol
@@ -61,7 +65,8 @@
 //   - A5: a transaction whose commit may have succeeded never runs again.
 //   - A6: a value expires only through a transaction that commits its deletion.
 //   - A7: a database accepts transactions only after every member has stored the head and finished its
-//     ordinary writes to the database. From then on, no member starts another one.
+//     ordinary writes to the database. From then on, no member starts another one. For database 0, that
+//     includes the writes of Redis clients to the shared database.
 //   - A8: every tree belongs to a key or has a garbage marker, which is committed with the change that
 //     has dropped the tree.
 //   - A9: a write-back loses only against a later write of its database. A creation starts above the records
@@ -77,7 +82,7 @@
 //
 // # Goroutines
 //
-// [Databases.Run] starts one goroutine for the maintenance of each database, and one for recoveries. A lane
-// starts with its first transaction, and has one more goroutine during a write-back. [Databases.Close] stops
-// the lanes.
+// [Databases.Run] starts one goroutine for the maintenance of each database, one for recoveries and one
+// for the listed databases. A lane starts with its first transaction, and has one more goroutine during a
+// write-back. [Databases.Close] stops the lanes.
 package atomicdb

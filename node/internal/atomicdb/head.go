@@ -47,6 +47,8 @@ type control struct {
 	// lists the members that have stopped their ordinary writes since.
 	Created   int64    `json:"created"`
 	Confirmed []string `json:"confirmed,omitempty"`
+	// Hides matters only while database 0 is being created.
+	Hides hiding `json:"hides,omitempty"`
 	// Floor is the stamp of the last flush, and Swept is the floor up to which records have been deleted.
 	Floor int64 `json:"floor"`
 	Swept int64 `json:"swept"`

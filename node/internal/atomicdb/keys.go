@@ -26,13 +26,11 @@ func Prefixes(number int) []string {
 	return []string{prefix, replication.PagePrefix + prefix, garbagePrefix + prefix, heldPrefix + prefix}
 }
 
-// NumberOf returns the database that contains a client key or a prefix, or 0 if no numbered one does.
-func NumberOf(key string) int {
-	if key == "" || key[0] < '1' || key[0] > '9' {
-		return 0
-	}
-	return token.Grant{Prefix: key}.Database()
-}
+// None stands for no database.
+const None = token.NoDatabase
+
+// NumberOf returns the number with which a client key or a prefix starts, or None.
+func NumberOf(key string) int { return token.DatabaseOf(key) }
 
 // numberOfHead is the inverse of HeadKey.
 func numberOfHead(key string) int {

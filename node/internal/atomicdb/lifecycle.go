@@ -1,8 +1,10 @@
 package atomicdb
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -81,10 +83,15 @@ func (d *Databases) List(ctx context.Context) (all []Info, _ error) {
 	return all, nil
 }
 
-// Create makes an empty database from 1 to token.MaxDatabase atomic. If it is atomic already, Create changes
+// Create makes an empty database from 0 to token.MaxDatabase atomic. If it is atomic already, Create changes
 // nothing and returns false. Otherwise all members must be live. The error wraps errkind.ErrDatabaseState if
-// the database has keys or a member does not confirm.
+// the database has keys or a member does not confirm. It wraps errkind.ErrSharedKeys if database 0 would hide
+// keys from Redis clients.
 func (d *Databases) Create(ctx context.Context, number int, settings Settings) (isNew bool, _ error) {
+	return d.create(ctx, number, settings, hideNothing)
+}
+
+func (d *Databases) create(ctx context.Context, number int, settings Settings, hides hiding) (isNew bool, _ error) {
 	began := time.Now()
 	for {
 		step, err := replication.NextStep(ctx)
@@ -98,9 +105,12 @@ func (d *Databases) Create(ctx context.Context, number int, settings Settings) (
 			return isNew, nil
 		case h.State == Ordinary:
 			isNew = true
-			err = d.beginCreation(step, number, settings)
+			err = d.beginCreation(step, number, settings, hides)
 		case h.State == Creating:
 			err = d.finishCreation(step, number, h, time.Since(began) >= creationTimeout)
+			if hides == hideAll && errors.Is(err, errkind.ErrSharedKeys) { // that was the creation of another node
+				err = nil
+			}
 		case h.State == Cancelled:
 			err = d.removeHead(step, number)
 		default:
@@ -118,23 +128,32 @@ func (d *Databases) Create(ctx context.Context, number int, settings Settings) (
 
 // beginCreation writes the head. It checks the conditions first, because the head interrupts the clients of
 // an ordinary database.
-func (d *Databases) beginCreation(ctx context.Context, number int, settings Settings) error {
+func (d *Databases) beginCreation(ctx context.Context, number int, settings Settings, hides hiding) error {
+	emptyErr := d.checkEmpty(ctx, number, replication.LevelQuorum, hides)
+	if hasKeys(emptyErr) {
+		return emptyErr
+	}
 	if down := d.memberNames(func(m replication.Member) bool { return !m.Live }); down != "" {
 		return errkind.Errorf(errkind.ErrDatabaseState,
 			"Creating an atomic database needs all members, and these are down: %s. Start or forget them.", down)
 	}
-	if err := d.cfg.CheckMembers(); err != nil {
-		return err
-	}
-	if err := d.checkEmpty(ctx, number, replication.LevelQuorum); err != nil {
+	if err := cmp.Or(d.checkMembers(number), emptyErr); err != nil {
 		return err
 	}
 	return d.administer(ctx, number, func(tx *Tx) error {
 		if h := tx.round.pass.next; h.State == Ordinary {
-			*tx.control() = control{State: Creating, Settings: settings, Created: rand.Int64()}
+			*tx.control() = control{State: Creating, Settings: settings, Created: rand.Int64(), Hides: hides}
 		}
 		return nil
 	})
+}
+
+// checkMembers returns why the release of a member does not support a database, or nil.
+func (d *Databases) checkMembers(number int) error {
+	if number == 0 && d.cfg.CheckZero != nil {
+		return d.cfg.CheckZero()
+	}
+	return d.cfg.CheckMembers()
 }
 
 func (d *Databases) memberNames(selects func(replication.Member) bool) string {
@@ -147,20 +166,48 @@ func (d *Databases) memberNames(selects func(replication.Member) bool) string {
 	return strings.Join(names, ", ")
 }
 
-func (d *Databases) checkEmpty(ctx context.Context, number int, l level) error {
+// errNotEmpty is wrapped by the error for a database that has ordinary keys under its prefix.
+var errNotEmpty = fmt.Errorf("%w: it has keys", errkind.ErrDatabaseState)
+
+// hasKeys reports whether checkEmpty has found a key.
+func hasKeys(err error) bool {
+	return errors.Is(err, errNotEmpty) || errors.Is(err, errkind.ErrSharedKeys)
+}
+
+// checkEmpty returns an error if a database has keys that a creation must not hide.
+func (d *Databases) checkEmpty(ctx context.Context, number int, l level, hides hiding) error {
+	switch found, err := d.findKey(ctx, Prefix(number), l); {
+	case found && number == 0:
+		return errkind.Errorf(errNotEmpty, "There are keys that start with 0/, which an atomic database 0 uses as "+
+			"its prefix. Move or delete them first. To see them, run: snakes keys 0/")
+	case found:
+		return errkind.Errorf(errNotEmpty, "Database %d has keys, and only an empty database can become atomic. "+
+			"Empty it with FLUSHDB, or choose another number and copy the keys there with snakes import.", number)
+	case err != nil || number != 0 || hides != hideNothing:
+		return err
+	}
+	found, err := d.findKey(ctx, "", l)
+	if found {
+		return errSharedKeys
+	}
+	return err
+}
+
+// findKey reports whether a database has an unexpired key. The empty prefix selects the keys without a number.
+func (d *Databases) findKey(ctx context.Context, prefix string, l level) (found bool, _ error) {
 	now := d.cfg.Replica.Instant()
-	span := replication.Span{Prefix: Prefix(number), Limit: replication.MaxSpan}
+	number := NumberOf(prefix)
+	counts := func(e replication.Entry) bool { return NumberOf(e.Key) == number && !now.CanExpire(e.Ends) }
+	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
 	for {
 		page, err := d.cfg.Coordinator.ListStored(ctx, span, l)
-		if slices.ContainsFunc(page.Keys, func(e replication.Entry) bool { return !now.CanExpire(e.Ends) }) {
-			return errkind.Errorf(errkind.ErrDatabaseState,
-				"Database %d has keys, and only an empty database can become atomic. "+
-					"Choose another number, and copy the keys there with snakes import.", number)
-		}
-		if err != nil || page.Next == "" {
-			return err
+		if found = slices.ContainsFunc(page.Keys, counts); found || err != nil || page.Next == "" {
+			return found, err
 		}
 		span.After = page.Next
+		if other := NumberOf(page.Next); other != number { // skips to the last possible key of that database
+			span.After = (Prefix(other) + strings.Repeat("~", replication.MaxKeyBytes))[:replication.MaxKeyBytes]
+		}
 	}
 }
 
@@ -171,7 +218,7 @@ func (d *Databases) finishCreation(ctx context.Context, number int, h *head, isO
 	isMissing := func(m replication.Member) bool { return !slices.Contains(h.Confirmed, m.ID) }
 	switch {
 	case !slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing):
-		rejection = d.checkEmpty(ctx, number, replication.LevelAll)
+		rejection = cmp.Or(d.checkMembers(number), d.checkEmpty(ctx, number, replication.LevelAll, h.Hides))
 		if rejection == nil && slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing) {
 			return nil // the replies have revealed a learner that only another member had enrolled
 		}
@@ -187,6 +234,7 @@ func (d *Databases) finishCreation(ctx context.Context, number int, h *head, isO
 		if rejection == nil {
 			next.State = Ready
 			next.Confirmed = nil
+			next.Hides = hideNothing
 			next.Floor = next.stamp
 			next.Swept = next.stamp
 		}
@@ -224,6 +272,9 @@ func (l *lane) continueCreation(ctx context.Context, h *head, idle time.Duration
 		highest := l.highestLocalWall(l.number)
 		_, err = l.changeCreation(ctx, l.number, h, func(next *head) {
 			next.stamp = max(next.stamp, highest)
+			if next.Hides == hideIfPristine && !l.isPristine.Load() {
+				next.Hides = hideNothing
+			}
 			if !slices.Contains(next.Confirmed, self) {
 				next.Confirmed = append(next.Confirmed, self)
 			}

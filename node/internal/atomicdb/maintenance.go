@@ -29,11 +29,17 @@ func (d *Databases) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { d.runRecoveries(ctx) })
+	running.Go(func() { d.createListed(ctx) })
 	var maintained sync.Map
+	hadZero := false
 	for sleep.For(ctx, tickInterval) == nil {
 		d.cfg.Replica.UpdateWallOffset()
 		local := d.Local()
 		d.recovery.candidates.Store(new(slices.Concat(local, d.Suspects())))
+		if hasZero := slices.Contains(local, 0) && !d.isBeingCreated(0); hasZero != hadZero {
+			hadZero = hasZero
+			d.cfg.OnZeroSwitch(hasZero)
+		}
 		for _, number := range local {
 			l := d.lane(number)
 			if _, isRunning := maintained.LoadOrStore(number, true); !isRunning && l != nil {
@@ -64,6 +70,7 @@ type maintainer struct {
 
 func (m *maintainer) run(ctx context.Context) {
 	l := m.lane
+	defer l.mode(l.number).isCreated.Store(false)
 	defer l.mode(l.number).isRestoring.Store(false)
 	defer l.mode(l.number).isUnreadable.Store(false)
 	for l.HasHead(l.number) {
@@ -98,6 +105,7 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 		m.head = h
 		m.changedAt = time.Now()
 		l.mode(l.number).isRestoring.Store(h.State == Restoring)
+		l.mode(l.number).isCreated.Store(h.isCreated())
 	}
 	idle := time.Since(m.changedAt)
 	if h.State == Creating {

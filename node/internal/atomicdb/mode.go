@@ -18,6 +18,10 @@ type mode struct {
 	knownIn atomic.Pointer[string]
 	// writes counts the ordinary writes in flight.
 	writes atomic.Int64
+	// isCreated is set if the maintainer last saw a local head whose creation had succeeded.
+	isCreated atomic.Bool
+	// awaitedSince is when a client first had to wait for the current creation, or nil.
+	awaitedSince atomic.Pointer[time.Time]
 	// isRestoring is set if the maintainer last saw the local head in the state Restoring.
 	isRestoring atomic.Bool
 	// isUnreadable is set if the maintainer last found that too few members can read the head.
@@ -48,7 +52,7 @@ func (d *Databases) isStored(key string) bool {
 // IsAtomic reports whether a database is atomic, for a request at level l. A node that is catching up may
 // not have the head yet, so it asks a majority, unless it can serve the request alone. d may be nil.
 func (d *Databases) IsAtomic(ctx context.Context, number int, l level) (bool, error) {
-	if d == nil || number == 0 {
+	if d == nil || number == None {
 		return false, nil
 	}
 	m := d.mode(number)
@@ -74,10 +78,20 @@ func (d *Databases) IsAtomic(ctx context.Context, number int, l level) (bool, er
 }
 
 // beginWrite decides how a write of key is executed. If the key is in an atomic database, it returns its
-// number. Otherwise the caller makes an ordinary write, and must then call end on the result.
+// number. Otherwise it returns None, and the caller makes an ordinary write and then calls end on the result.
 func (d *Databases) beginWrite(ctx context.Context, key string, l level) (atomicNumber int, w ordinaryWrite, _ error) {
 	number := NumberOf(key)
-	if number == 0 || d.HasHead(number) {
+	if d.listed[number] != nil {
+		if isAtomic, err := d.Resolve(ctx, number, l, true); isAtomic || err != nil {
+			return number, w, withoutEffect(err)
+		}
+	}
+	return d.beginWriteIn(ctx, number, l)
+}
+
+// beginWriteIn is beginWrite for any key of a database that is not reserved.
+func (d *Databases) beginWriteIn(ctx context.Context, number int, l level) (_ int, w ordinaryWrite, _ error) {
+	if number == None || d.HasHead(number) {
 		return number, w, nil
 	}
 	// The write is counted before the mode is read, and a creation stores the head before it reads the count.
@@ -96,7 +110,7 @@ func (d *Databases) beginWrite(ctx context.Context, key string, l level) (atomic
 		writes.Add(-1)
 		return number, w, withoutEffect(err)
 	}
-	return 0, ordinaryWrite{writes}, nil
+	return None, ordinaryWrite{writes}, nil
 }
 
 // ordinaryWrite is a write in flight that the creation of a database has to wait for.
@@ -105,9 +119,16 @@ type ordinaryWrite struct{ count *atomic.Int64 }
 // end is called with the result of the write. A write with an unknown outcome continues in the background,
 // where it can get its version until its deadline.
 func (w ordinaryWrite) end(err error) {
+	if w.count != nil {
+		w.End(isUnknownOutcome(err))
+	}
+}
+
+// End is end for a caller that knows only whether an outcome is unknown.
+func (w ordinaryWrite) End(isUnknown bool) {
 	switch {
 	case w.count == nil:
-	case isUnknownOutcome(err):
+	case isUnknown:
 		time.AfterFunc(replication.RequestTimeout, func() { w.count.Add(-1) })
 	default:
 		w.count.Add(-1)
@@ -157,7 +178,7 @@ func IsContended(err error) bool { return errors.Is(err, errContended) }
 // Local returns the numbers of the databases whose heads this node stores.
 func (d *Databases) Local() (numbers []int) {
 	for key, meta := range d.localRecords(replication.HeadPrefix) {
-		if number := numberOfHead(key); number != 0 && !meta.Deleted {
+		if number := numberOfHead(key); number != None && !meta.Deleted {
 			numbers = append(numbers, number)
 		}
 	}

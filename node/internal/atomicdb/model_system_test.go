@@ -61,6 +61,8 @@ var plantedBugs = []struct {
 	{repeatedCommit, runTransactions, notSerializable},
 	{expiryOutsideHead, runExpiry, wrongExpiry},
 	{uncountedWrite, runLifecycle, lostWrite},
+	{uncountedSharedWrite, runSwitchOfZero, lostWrite},
+	{uncountedSharedWrite, runPausedSharedWrite, lostWrite},
 	{noGarbageMarker, runTransactions, leftover},
 	{loserCountsAsStored, runLowCreation, lostRestore},
 	{lowCreation, runHiddenTombstone, lostRestore},

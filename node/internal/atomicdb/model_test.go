@@ -64,6 +64,8 @@ func runModel(t *testing.T, runs int) {
 		{"expiry", runExpiry, "expired reads"},
 		{"queue", runQueue, "delivered jobs"},
 		{"lifecycle", runLifecycle, "drops"},
+		{"switch of database 0", runSwitchOfZero, "drops"},
+		{"paused shared write", runPausedSharedWrite, "creations"},
 		{"late write-back", runLateWriteBack, "collected tombstones"},
 		{"fast clocks", runFastClocks, "transactions"},
 		{"restores", runRestores, "audits"},

@@ -24,6 +24,7 @@ const (
 	repeatedCommit       bug = "A5 an unknown outcome is retried"
 	expiryOutsideHead    bug = "A6 records expire without a transaction"
 	uncountedWrite       bug = "A7 a creation does not wait for ordinary writes"
+	uncountedSharedWrite bug = "A7 a creation does not wait for writes to the shared database 0"
 	noGarbageMarker      bug = "A8 a dropped tree gets no marker"
 	loserCountsAsStored  bug = "A9 a write-back that loses counts as stored"
 	lowCreation          bug = "A9 a creation ignores the tombstones of the past"

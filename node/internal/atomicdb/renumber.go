@@ -10,14 +10,17 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Renumbering moves the records of a backup from one numbered database, of either kind, to another one. The
-// zero value changes nothing.
+// Renumbering moves the records of a backup from one numbered database, of either kind, to another one. From
+// may be None, for the keys of a shared database 0. The zero value changes nothing.
 type Renumbering struct{ From, To int }
 
 // Key returns the new form of a key of the database, or of the name of a tree.
 func (n Renumbering) Key(key string) string {
 	if n.From == n.To {
 		return key
+	}
+	if n.From == None {
+		return Prefix(n.To) + key
 	}
 	to := Prefixes(n.To)
 	for i, prefix := range Prefixes(n.From) {
@@ -60,8 +63,7 @@ func (n Renumbering) validKey(key string) (string, error) {
 	moved := n.Key(key)
 	if len(moved) > replication.MaxKeyBytes {
 		return "", errkind.Errorf(errkind.ErrDatabaseState,
-			"The key %s would be too long in database %d. Choose a number with no more digits than %d.",
-			key, n.To, n.From)
+			"The key %s would be too long in database %d. Copy the database with snakes import instead.", key, n.To)
 	}
 	return moved, nil
 }

@@ -49,6 +49,7 @@ func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) 
 	if err != nil {
 		return Info{}, err
 	}
+	_, _ = d.Resolve(ctx, number, replication.LevelQuorum, true) // the head shows whether a creation has finished
 	h, err := d.readHeadOrDamage(ctx, number)
 	if err != nil {
 		return Info{}, err
@@ -56,8 +57,12 @@ func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) 
 	if h.State != Ordinary && h.State != Creating && h.State != Cancelled {
 		return Info{Number: number, State: h.State, Keys: h.Keys}, h.checkReplace(number, replace)
 	}
-	err = d.checkEmpty(ctx, number, replication.LevelQuorum)
-	if errors.Is(err, errkind.ErrDatabaseState) {
+	err = d.checkEmpty(ctx, number, replication.LevelQuorum, hideNothing)
+	if number == 0 && hasKeys(err) {
+		err = errkind.Errorf(errkind.ErrDatabaseState,
+			"Database 0 is atomic in the backup, but has ordinary keys in this cluster. "+
+				"First run 'snakes db create 0 --atomic', or restore other databases one by one.")
+	} else if hasKeys(err) {
 		err = errkind.Errorf(errkind.ErrDatabaseState,
 			"Database %d is atomic in the backup, but is an ordinary database with keys in this cluster. "+
 				"Empty it with FLUSHDB, or restore other databases one by one.", number)
@@ -65,7 +70,7 @@ func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) 
 	if err != nil {
 		return Info{}, err
 	}
-	return Info{Number: number}, d.cfg.CheckMembers()
+	return Info{Number: number}, d.checkMembers(number)
 }
 
 func (h *head) checkReplace(number int, replace bool) error {

@@ -20,7 +20,7 @@ type Router struct {
 
 // GetCached implements access.Backend. It declines the keys of atomic databases.
 func (r Router) GetCached(key string) (_ record, known bool) {
-	if number := NumberOf(key); number != 0 && r.Databases.HasHead(number) {
+	if number := NumberOf(key); number != None && r.Databases.HasHead(number) {
 		return record{}, false
 	}
 	return r.Backend.GetCached(key)

@@ -10,7 +10,7 @@ import (
 
 // within returns the atomic databases that can have keys with prefix.
 func (d *Databases) within(ctx context.Context, prefix string, l level) ([]int, error) {
-	if number := NumberOf(prefix); number != 0 {
+	if number := NumberOf(prefix); number != None {
 		if isAtomic, err := d.IsAtomic(ctx, number, l); !isAtomic {
 			return nil, err
 		}

@@ -26,7 +26,7 @@ func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err 
 	if err != nil {
 		return receipt{}, err
 	}
-	if number == 0 {
+	if number == None {
 		defer func() { ordinary.end(err) }()
 		return r.Backend.Write(ctx, w)
 	}
@@ -63,7 +63,7 @@ func (r Router) WriteAll(ctx context.Context, records []record, l level) []repli
 		if w.count != nil {
 			begun = append(begun, w)
 		}
-		if number != 0 || err != nil || collection.IsPaged(records[i].ContentType) {
+		if number != None || err != nil || collection.IsPaged(records[i].ContentType) {
 			return concurrently(records, func(next record) replication.Result { return r.writeOne(ctx, next, l) })
 		}
 	}
@@ -84,7 +84,7 @@ func (r Router) writeOne(ctx context.Context, next record, l level) (result repl
 		result.Err = err
 	case collection.IsPaged(next.ContentType):
 		result.Err = errRootRecord
-	case number == 0:
+	case number == None:
 		result = r.Backend.WriteAll(ctx, []record{next}, l)[0]
 	default:
 		replace := func(record) (record, bool) { return next, true }
@@ -122,7 +122,7 @@ func (r Router) routeUpdate(
 	switch {
 	case err != nil:
 		return receipt{}, err
-	case number != 0:
+	case number != None:
 		return r.Databases.update(ctx, number, key, l, editing, c)
 	}
 	defer func() { ordinary.end(err) }()
@@ -135,7 +135,7 @@ func (r Router) BeginUpdate(ctx context.Context, key string, l level, c change) 
 	if err != nil {
 		return func() (receipt, error) { return receipt{}, err }
 	}
-	if number != 0 {
+	if number != None {
 		update := sync.OnceValues(func() (receipt, error) {
 			return r.Databases.update(ctx, number, key, l, editing, c)
 		})

@@ -89,22 +89,22 @@ func (d *Databases) runRecoveries(ctx context.Context) {
 }
 
 // LacksRecord returns the number of an atomic database if a record from this node's archived data shows that
-// the database has lost committed writes. Otherwise it returns 0. This node must be synced.
+// the database has lost committed writes. Otherwise it returns None. This node must be synced.
 func (d *Databases) LacksRecord(archived record) int {
 	if archived.Deleted {
-		return 0
+		return None
 	}
 	if replication.IsHeadKey(archived.Key) { // a head that only this node had may never have been committed
 		if number := numberOfHead(archived.Key); !d.HasHead(number) {
 			return number
 		}
-		return 0
+		return None
 	}
 	stored, _ := d.cfg.Replica.Store.Lookup(archived.Key) // zero without a readable record
 	if archived.Version.IsWriteBack() && stored.Version.Timestamp.Compare(archived.Version.Timestamp) < 0 {
 		return backup.OwnerOf(archived.Key)
 	}
-	return 0
+	return None
 }
 
 // MarkSuspect marks one database as suspect, even if it has no head.
@@ -174,7 +174,7 @@ func (d *Databases) IsSuspect(number int) bool {
 // Suspects returns the databases for which IsSuspect is true, in ascending order.
 func (d *Databases) Suspects() (numbers []int) {
 	for key, meta := range d.localRecords(suspectPrefix) {
-		if number := NumberOf(strings.TrimPrefix(key, suspectPrefix) + "/"); number != 0 && !meta.Deleted {
+		if number := NumberOf(strings.TrimPrefix(key, suspectPrefix) + "/"); number != None && !meta.Deleted {
 			numbers = append(numbers, number)
 		}
 	}

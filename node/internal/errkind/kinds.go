@@ -60,6 +60,8 @@ var (
 	ErrDatabaseBusy = errors.New("database is busy")
 	// ErrDatabaseState means that the contents or the mode of the database do not allow the request.
 	ErrDatabaseState = errors.New("not possible in this database")
+	// ErrSharedKeys means that an atomic database 0 would hide existing keys from Redis clients.
+	ErrSharedKeys = errors.New("database 0 has keys")
 	// ErrTransactionSize means that a transaction was rolled back because it exceeded a limit.
 	ErrTransactionSize = fmt.Errorf("transaction is %w", ErrTooLarge)
 )
@@ -170,6 +172,7 @@ var kinds = []Kind{
 
 	newKind(ErrDatabaseBusy, "database-busy", Unavailable, "not-ready", "Database is busy", ""),
 	newKind(ErrDatabaseState, "database-state", Conflict, "conflict", "Not possible in this database", ""),
+	newKind(ErrSharedKeys, "shared-keys", Conflict, "shared-keys", "Database 0 has keys", ""),
 	newKind(ErrNoQuorum, "no-quorum", Unavailable, "not-ready", "No majority of members", ""),
 	newKind(ErrUnconfirmed, "unconfirmed", Unavailable, "quorum", "Message not acknowledged", ""),
 	newKind(ErrBadParameter, "bad-parameter", Invalid, "bad-parameter", "Bad parameter", ""),

@@ -2,6 +2,7 @@ package keyevents
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 	"sync"
@@ -174,6 +175,12 @@ func (n *Notifier) eventsOf(t *replication.Transition) (events []event) {
 	return events
 }
 
+// hasAtomicZero reports whether this node stores the head of database 0. A corrupt head counts.
+func (n *Notifier) hasAtomicZero() bool {
+	head, err := n.cfg.Store.Lookup(replication.ZeroHeadKey)
+	return !errors.Is(err, replication.ErrNotFound) && !head.Deleted
+}
+
 // Observe implements replication.Observer.
 func (n *Notifier) Observe(t replication.Transition) {
 	key := t.After.Key
@@ -185,11 +192,14 @@ func (n *Notifier) Observe(t replication.Transition) {
 	if len(events) == 0 {
 		return
 	}
-	number := token.Grant{Prefix: key}.Database()
-	database := strconv.Itoa(number)
+	number := token.DatabaseOf(key)
+	database := strconv.Itoa(max(0, number))
 	name := n.nameOf(key)
-	if number != 0 {
+	switch {
+	case number > 0 || number == 0 && t.After.Version.IsWriteBack():
 		name = strings.TrimPrefix(name, database+"/")
+	case n.hasAtomicZero(): // the key is in no database
+		return
 	}
 	for scope, flags := range n.current() {
 		if !strings.HasPrefix(key, scope) {

@@ -8,8 +8,27 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// AtomicAdvice follows the reason in the error for a request that works in an atomic database.
-const AtomicAdvice = " Use an atomic database, which 'snakes db create NUMBER --atomic' creates."
+const (
+	// createCommand stands for the command that makes the client's database atomic, until AdviseFor replaces it.
+	createCommand = "'snakes db create NUMBER --atomic'"
+	// AtomicAdvice follows the reason in the error for a request that works in an atomic database.
+	AtomicAdvice = " Use an atomic database: run " + createCommand + "."
+)
+
+// AdviseFor completes the advice in an error reply for a client of the given database. hasKeys reports whether a
+// database has keys that would make its creation fail. Other replies are returned unchanged.
+func AdviseFor(reply resp.Reply, database int, hasKeys func(database int) bool) resp.Reply {
+	before, after, found := bytes.Cut(reply.Text, []byte(createCommand))
+	if !found {
+		return reply
+	}
+	advice := "'snakes db create " + strconv.Itoa(database) + " --atomic'"
+	if hasKeys(database) {
+		advice += " once this database is empty (save its keys with 'snakes export', then send FLUSHDB)"
+	}
+	reply.Text = slices.Concat(before, []byte(advice), after)
+	return reply
+}
 
 const (
 	// keysLabel precedes the keys in a CROSSSLOT error.

@@ -85,8 +85,8 @@ func ofType(kind collection.Type, commands []Command) []Command {
 
 // NeedsAtomic returns the error for a command with AtomicOnly in an ordinary database.
 func (c *Command) NeedsAtomic() resp.Reply {
-	return resp.Errorf("%s '%s' needs an atomic database. Create one with `snakes db create 9 --atomic`, "+
-		"and select it, for example with /9 in the URL.", CodeUnsupported, c.Name).Lacking(c.AtomicOnly)
+	return resp.Errorf("%s '%s' needs an atomic database: run %s.",
+		CodeUnsupported, c.Name, createCommand).Lacking(c.AtomicOnly)
 }
 
 // HasDiscarded reports whether a step of the command, which has just been applied to entry, has deleted or

@@ -220,8 +220,8 @@ func (c *members) admit(added []member, replaced func(name []byte) *member) (res
 	}
 	if growth > free {
 		return resp.Errorf("%s the %s would exceed the maximum value size of %d bytes and was not changed; "+
-			"remove members or raise --max-value, or use an atomic database (snakes db create NUMBER --atomic), "+
-			"where collections have no size limit", CodeTooLarge, c.kind, limit), false
+			"remove members or raise --max-value, or use an atomic database, where collections have no size limit: "+
+			"run %s", CodeTooLarge, c.kind, limit, createCommand), false
 	}
 	return resp.Reply{}, true
 }

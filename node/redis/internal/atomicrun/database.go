@@ -47,7 +47,7 @@ func (s session) Flush(all bool) error {
 	switch {
 	case err != nil:
 		return err
-	case all && r.Policy.Grant.Database() != r.names.Number:
+	case all && atomicdb.NumberOf(r.Policy.Grant.Prefix) != r.names.Number:
 		return ErrOtherDatabase
 	case r.reachesAll():
 		r.tx.Flush()

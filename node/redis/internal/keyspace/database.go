@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"strconv"
 	"strings"
 
 	"github.com/protocol7/snakes/disk"
@@ -59,10 +60,22 @@ type Database struct {
 	longNames LongNames // nil unless the database keeps whole names
 }
 
-// Database returns the database with the given number.
+// Database returns the database with the given number. Database 0 is the shared one, without a prefix.
 func (k *Keyspace) Database(number int, level replication.Level) *Database {
-	return &Database{Keyspace: k, Number: number, Level: level, prefix: prefixOf(number), lister: k.Coordinator}
+	d := &Database{Keyspace: k, Number: number, Level: level, lister: k.Coordinator}
+	if number != 0 {
+		d.prefix = strconv.Itoa(number) + "/"
+	}
+	return d
 }
+
+// AtomicZero returns database 0 as it is while it is atomic.
+func (k *Keyspace) AtomicZero(level replication.Level) *Database {
+	return &Database{Keyspace: k, Level: level, prefix: "0/", lister: k.Coordinator}
+}
+
+// Prefix returns the prefix of the keys in the database.
+func (d *Database) Prefix() string { return d.prefix }
 
 // ListedBy returns a copy of d that gets its keys from lister.
 func (d *Database) ListedBy(lister Lister) *Database {
@@ -71,18 +84,23 @@ func (d *Database) ListedBy(lister Lister) *Database {
 	return &listed
 }
 
-// FlushAll deletes the keys of all databases. It returns their number, even with an error.
-func (k *Keyspace) FlushAll(ctx context.Context) (deleted int, err error) {
-	return k.Coordinator.Flush(ctx, "", nil, replication.LevelDefault)
+// FlushAll deletes the keys of all databases. It returns their number, even with an error. While database 0
+// is atomic, the keys without a number belong to no database.
+func (k *Keyspace) FlushAll(ctx context.Context, isZeroAtomic bool) (deleted int, err error) {
+	var skip func(key string) bool
+	if isZeroAtomic {
+		skip = isUnnumbered
+	}
+	return k.Coordinator.Flush(ctx, "", skip, replication.LevelDefault)
 }
 
 // Flush deletes the keys of the database. It returns their number, even with an error.
 //
-// Database 0 sees the keys of all databases, but does not delete them. A URL without a number selects
+// A shared database 0 sees the keys of all databases, but does not delete them. A URL without a number selects
 // database 0, so one application that clears its cache would otherwise wipe all others.
 func (d *Database) Flush(ctx context.Context) (deleted int, err error) {
 	var skip func(key string) bool
-	if d.Number == 0 {
+	if d.prefix == "" {
 		skip = isInNumberedDatabase
 	}
 	return d.Coordinator.Flush(ctx, d.prefix, skip, replication.LevelDefault)

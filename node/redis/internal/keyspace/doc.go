@@ -1,8 +1,8 @@
 // Package keyspace maps Redis databases and key names to the keys of the store, and lists them.
 //
 // A name is the arbitrary byte string that a Redis client uses as a key. A key is its escaped form,
-// which the store and HTTP use. Database N keeps its keys under the prefix "N/". Database 0 has no
-// prefix, so it sees all keys.
+// which the store and HTTP use. Database N keeps its keys under the prefix "N/". Unless database 0 is
+// atomic, it is shared: it has no prefix, so it sees all keys.
 //
 // # Long names
 //

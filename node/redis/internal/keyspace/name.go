@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
@@ -21,16 +20,11 @@ const (
 const errNotPlain = errreply.Error("ERR keys must consist of 1 to 255 letters and digits, " +
 	"because this node runs with --keys plain")
 
-// prefixOf returns the prefix of the keys in a database.
-func prefixOf(database int) string {
-	if database == 0 {
-		return ""
-	}
-	return strconv.Itoa(database) + "/"
-}
-
 // isInNumberedDatabase reports whether key belongs to one of the databases 1 to MaxDatabase.
-func isInNumberedDatabase(key string) bool { return token.Grant{Prefix: key}.Database() != 0 }
+func isInNumberedDatabase(key string) bool { return token.DatabaseOf(key) > 0 }
+
+// isUnnumbered reports whether key starts with no database number.
+func isUnnumbered(key string) bool { return token.DatabaseOf(key) == token.NoDatabase }
 
 // Key returns the key for a name in the database. It fails if the client may not access that key.
 func (d *Database) Key(name []byte) (string, error) {

@@ -1,0 +1,79 @@
+package verdict
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// missingDatabaseProblems reports the databases of --atomic-db that are not atomic, grouped by the cause.
+func (c *cluster) missingDatabaseProblems() (problems []Problem) {
+	byCause := make(map[string][]int)
+	isReported := make(map[int]bool)
+	for _, n := range c.responding {
+		for _, missing := range n.view.MissingDatabases {
+			if !isReported[missing.Number] {
+				isReported[missing.Number] = true
+				byCause[missing.WaitsFor] = append(byCause[missing.WaitsFor], missing.Number)
+			}
+		}
+	}
+	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
+		numbers := slices.Sorted(slices.Values(byCause[cause]))
+		if cause == "" {
+			for _, number := range numbers {
+				problems = append(problems, c.ordinaryDatabaseProblem(number))
+			}
+			continue
+		}
+		what := fmt.Sprintf("Databases %s are not atomic yet and reject writes: %s.", FormatRanges(numbers), cause)
+		if len(numbers) == 1 {
+			what = fmt.Sprintf("Database %d is not atomic yet and rejects writes: %s.", numbers[0], cause)
+		}
+		problems = append(problems, Problem{
+			Code: CodeDatabasePending,
+			Word: OK,
+			What: what,
+			Do:   "The nodes create the databases of --atomic-db as soon as all members are up and upgraded.",
+		})
+	}
+	return problems
+}
+
+// ordinaryDatabaseProblem explains how to make a database with ordinary keys atomic.
+func (c *cluster) ordinaryDatabaseProblem(number int) Problem {
+	step := "empty the database with FLUSHDB, wait until 'snakes db list' shows it, " +
+		fmt.Sprintf("and run 'snakes restore db%d.backup --as-new'", number)
+	if number == 0 {
+		step = "run 'snakes db create 0 --atomic' and 'snakes restore db0.backup --db 0 --into 0'"
+	}
+	return Problem{
+		Code:    CodeDatabaseOrdinary,
+		Word:    OK,
+		What:    fmt.Sprintf("Database %d is listed in --atomic-db, but stays ordinary because it has keys.", number),
+		Do:      "To move them, stop its applications and save the keys with the command below. Then " + step + ":",
+		Command: snakesCommand(fmt.Sprintf("backup db%d.backup --db %[1]d", number), c.bestNode().url()),
+	}
+}
+
+// FormatRanges formats ascending numbers, for example as "0-8, 10, 11".
+func FormatRanges(numbers []int) string {
+	var ranges []string
+	for len(numbers) > 0 {
+		n := 1
+		for n < len(numbers) && numbers[n] == numbers[0]+n {
+			n++
+		}
+		text := strconv.Itoa(numbers[0])
+		if n > 2 {
+			text += "-" + strconv.Itoa(numbers[n-1])
+		} else {
+			n = 1
+		}
+		ranges = append(ranges, text)
+		numbers = numbers[n:]
+	}
+	return strings.Join(ranges, ", ")
+}

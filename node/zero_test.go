@@ -1,0 +1,258 @@
+package node
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// dialZero returns a connection to database 0.
+func (r *running) dialZero(t testing.TB) atomicClient {
+	t.Helper()
+	c := atomicClient{r.dialRedis(t)}
+	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
+	return c
+}
+
+// retry repeats a command for as long as it fails with TRYAGAIN, and checks its reply.
+func (c atomicClient) retry(line, want string) {
+	c.t.Helper()
+	var got string
+	cluster.Await(c.t, time.Minute, line, func() error {
+		c.send(line)
+		if got = c.next(); strings.HasPrefix(got, "-TRYAGAIN") {
+			return errors.New(got)
+		}
+		return nil
+	})
+	if got != want {
+		c.t.Errorf("%s: got %s, want %s", line, got, want)
+	}
+}
+
+// awaitResponse repeats a request until its status and body contain want.
+func (r *running) awaitResponse(t *testing.T, method, path, body, want string) {
+	t.Helper()
+	cluster.Await(t, time.Minute, method+" "+path, func() error {
+		if got := r.ask(t, method, path, body); !strings.Contains(got, want) {
+			return fmt.Errorf("got %s, want %s", got, want)
+		}
+		return nil
+	})
+}
+
+// awaitProblem waits until the verdict on the node's view has a problem whose description contains want.
+func (r *running) awaitProblem(t *testing.T, code verdict.Code, want string) {
+	t.Helper()
+	cluster.Await(t, time.Minute, string(code), func() error {
+		view := client.View{Server: "http://" + r.Address()}
+		body := strings.TrimPrefix(r.ask(t, http.MethodGet, "/-/members", ""), "200 ")
+		if err := json.Unmarshal([]byte(body), &view.Members); err != nil {
+			return err
+		}
+		problems := verdict.Of([]client.View{view}, time.Now()).Problems
+		matches := func(p verdict.Problem) bool { return p.Code == code && strings.Contains(p.What, want) }
+		if !slices.ContainsFunc(problems, matches) {
+			return fmt.Errorf("the problems are %+v", problems)
+		}
+		return nil
+	})
+}
+
+func TestAtomicDatabaseZeroHasItsOwnKeys(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{AnyKeys: true})
+	const create = "/-/databases/0?atomic=true"
+	old := b.dialZero(t)
+	old.retry("mset shared old 1/profile one", "OK")
+	old.retry("set 0/taken x", "OK")
+	other := b.dialZero(t)
+	other.want("select 1", "OK")
+	other.want("brpop jobs 1", "-UNSUPPORTED ...db create 1 --atomic' once this database is empty "+
+		"(save its keys with 'snakes export', then send FLUSHDB).")
+	a.awaitResponse(t, http.MethodPut, create+"&force=1", "", "keys that start with 0/")
+	old.retry("del 0/taken", "1")
+	a.awaitResponse(t, http.MethodPut, create, "", "error:shared-keys")
+	old.retry("get shared", "old")
+
+	a.awaitResponse(t, http.MethodPut, create+"&force=1", "", `"state":"ready"`)
+	old.wantNext("closed")
+	other.retry("get profile", "one")
+	other.want("select 0", "OK")
+	other.retry("get shared", "nil")
+
+	c := a.dialZero(t)
+	c.retry("msetnx shared new 1/profile zero", "1")
+	c.retry("dbsize", "2")
+	c.retry("keys *", "[1/profile shared]")
+	c.wantExec("[1 [jobs x]]", "lpush jobs x", "brpop jobs 1")
+	b.awaitResponse(t, http.MethodGet, "/0/shared", "", "200 new")
+	other.want("select 1", "OK")
+	other.retry("get profile", "one")
+	c.retry("flushdb", "OK")
+	c.retry("dbsize", "0")
+	other.retry("get profile", "one")
+	c.retry("set again 1", "OK")
+	other.retry("flushall", "OK")
+	other.retry("get profile", "nil")
+	c.retry("get again", "nil")
+	b.awaitResponse(t, http.MethodGet, "/shared", "", "200 old")
+
+	a.awaitResponse(t, http.MethodDelete, "/-/databases/0", "", "204")
+	c.wantNext("closed")
+	a.dialZero(t).retry("get shared", "old")
+}
+
+// A connection that has just left database 0 escapes the closing, so only the check of each command protects it.
+func TestAConnectionDoesNotContinueInTheOtherDatabaseZero(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	c := a.dialZero(t)
+	c.retry("set key old", "OK")
+	c.want("select 1", "OK")
+	witness := a.dialZero(t)
+	witness.retry("get key", "old")
+	a.awaitResponse(t, http.MethodPut, "/-/databases/0?atomic=true&force=1", "", `"state":"ready"`)
+	witness.wantNext("closed")
+	c.want("select 0", "OK")
+	c.want("set key new", "-TRYAGAIN database 0 has been made atomic...")
+	c.wantNext("closed")
+	a.dialZero(t).retry("get key", "nil")
+}
+
+func TestKeyspaceNotificationsOfAnAtomicDatabaseZero(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{AtomicDatabases: []string{"0"}})
+	c := a.dialZero(t)
+	c.retry("set first 1", "OK")
+	a.awaitResponse(t, http.MethodGet, "/0/first", "", "200 1") // writes it back
+	c.retry("config set notify-keyspace-events E$", "OK")
+	subscriber := a.dialZero(t)
+	subscriber.retry("subscribe __keyevent@0__:set", "[subscribe __keyevent@0__:set 1]")
+	a.awaitResponse(t, http.MethodPut, "/http", "x", "201")
+	c.retry("set redis 1", "OK")
+	subscriber.wantNext("[message __keyevent@0__:set redis]")
+}
+
+func TestListedDatabasesWaitForAllMembersAndHideNoData(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Name: "a", Data: t.TempDir(), AnyKeys: true}
+	a := run(t, cfg)
+	cfg.Join = []string{a.Address()}
+	configs := []Config{cfg, cfg}
+	var others []*running
+	for i, name := range []string{"b", "c"} {
+		configs[i].Name = name
+		configs[i].Data = t.TempDir()
+		others = append(others, run(t, configs[i]))
+	}
+	awaitStates(t, "3: alive alive alive", a, others[0], others[1])
+	a.dialZero(t).retry("mset session 1 1/session 2", "OK")
+	others[1].stop(t)()
+	others[0].stop(t)()
+	configs[0].AtomicDatabases = []string{"0-2", "3:redeliver"}
+	b := run(t, configs[0])
+
+	b.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 0 is listed")
+	b.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 1 is listed")
+	b.awaitProblem(t, verdict.CodeDatabasePending, "Databases 2, 3 are not atomic yet and reject writes: "+
+		"the creation needs all members, and these are down: c")
+	c := b.dialZero(t)
+	c.retry("incr session", "2")
+	c.retry("incr 1/session", "3")
+	c.want("set 2/first 1", "-TRYAGAIN ...")
+	c.want("select 2", "OK")
+	c.want("set first 1", "-TRYAGAIN ...")
+	c.want("brpop jobs 1", "-TRYAGAIN ...")
+	c.retry("get first", "nil")
+	b.awaitResponse(t, http.MethodPut, "/2/first", "1", "Database 2 is not atomic yet")
+
+	restarted := run(t, configs[1])
+	c.retry("msetnx first 1 second 2", "1")
+	a.awaitResponse(t, http.MethodGet, "/-/databases", "", `{"number":3,"state":"ready","redeliver":true`)
+
+	// A new node has never served a Redis client, but the others have.
+	cfg = Config{Name: "d", Join: cfg.Join, AtomicDatabases: []string{"0"}}
+	d := run(t, cfg)
+	awaitStates(t, "4: alive alive alive alive", a, b, restarted, d)
+	d.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 0 is listed")
+	d.dialZero(t).retry("incr session", "3")
+
+	c.want("select 1", "OK")
+	c.retry("flushdb", "OK")
+	a.awaitResponse(t, http.MethodGet, "/-/databases", "", `{"number":1,"state":"ready"`)
+}
+
+func TestHTTPKeysDoNotBlockAListedDatabaseZero(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Data: t.TempDir(), AtomicDatabases: []string{"0"}}
+	a := run(t, cfg)
+	a.awaitResponse(t, http.MethodPut, "/config", "http", "201")
+	a.dialZero(t).retry("lpush jobs x", "1")
+
+	// The drop makes sure that the key precedes a creation. The node has served no shared database in between.
+	a.stop(t)()
+	a = run(t, cfg)
+	a.awaitResponse(t, http.MethodDelete, "/-/databases/0?force=1", "", "204")
+	a.awaitResponse(t, http.MethodGet, "/-/databases", "", `{"number":0,"state":"ready","redeliver":false,"keys":0`)
+
+	// Without the flag it stays atomic. After a drop, Redis clients may have written the key.
+	a.stop(t)()
+	a = run(t, Config{Data: cfg.Data})
+	a.dialZero(t).retry("get config", "nil")
+	a.awaitResponse(t, http.MethodDelete, "/-/databases/0", "", "204")
+	a.stop(t)()
+	a = run(t, cfg)
+	a.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 0 is listed")
+	a.dialZero(t).retry("get config", "http")
+}
+
+func TestListedDatabasesSurviveARestartWithoutAMember(t *testing.T) {
+	t.Parallel()
+	cfg := Config{AtomicDatabases: []string{"0-3"}}
+	a, b := runTwo(t, cfg)
+	cfg = Config{Name: "c", Data: t.TempDir(), Join: []string{a.Address()}, AtomicDatabases: cfg.AtomicDatabases}
+	c := run(t, cfg)
+	awaitStates(t, "3: alive alive alive", a, b, c)
+	awaitTrue(t, "all databases", func() bool {
+		all, err := c.databases.List(t.Context())
+		isPending := func(info atomicdb.Info) bool { return info.State != atomicdb.Ready }
+		return err == nil && len(all) == 4 && !slices.ContainsFunc(all, isPending)
+	})
+	b.stop(t)()
+	c.stop(t)()
+	c = run(t, cfg)
+	awaitTrue(t, "a ready node", func() bool { return c.status.Ready() == nil })
+	c.dialZero(t).retry("msetnx a 1 b 2", "1")
+}
+
+func TestScopesInAnAtomicDatabaseZero(t *testing.T) {
+	t.Parallel()
+	const zero, shop = "token-of-database-zero", "token-of-the-shop-prefix"
+	dir := t.TempDir()
+	cfg := Config{AtomicDatabases: []string{"0"}, SecretFile: dir + "/secret", TokenFile: dir + "/tokens"}
+	cluster.Must(t, os.WriteFile(cfg.SecretFile, []byte("Kq3vZ8xN1mB7cT5yH2wL9pR4sD6fG0jA+eUoIiXbVnM=\n"), 0o600))
+	cluster.Must(t, os.WriteFile(cfg.TokenFile, []byte("write "+zero+" db=0\nwrite "+shop+" prefix=shop/\n"), 0o600))
+	cfg.Bind = "127.0.0.1"
+	a := run(t, cfg)
+	c := a.dialZero(t)
+	c.want("auth "+zero, "OK")
+	c.retry("msetnx a 1 1/b 2", "1")
+	c.retry("keys *", "[1/b a]")
+	c.want("select 1", "-NOPERM ...")
+	c.wantExec("[OK 0]", "flushall", "dbsize")
+	c = a.dialZero(t)
+	c.want("auth "+shop, "OK")
+	c.want("set shop/a 1", "-NOPERM ...add db=0 to the token")
+}
