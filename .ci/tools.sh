@@ -39,6 +39,7 @@ install_tools_for_all() {
     php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore php-illuminate-queue \
     php-illuminate-events php-symfony-messenger ruby-sidekiq || status=1
   command -v haproxy >/dev/null || install_haproxy || status=1
+  unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
   install_conda celery celery=5.6 rq=2.4 redis-py=7.4 || status=1
   install_conda rclone rclone=1.73 || status=1
   fetch_valkey_source || status=1

@@ -106,12 +106,19 @@ func (n *Node) readAtomicStats() map[int]metrics.AtomicStats {
 	all := make(map[int]metrics.AtomicStats)
 	for _, number := range n.atomicNumbers() {
 		stats := used[number]
-		all[number] = metrics.AtomicStats{
+		reported := metrics.AtomicStats{
 			Transactions: stats.Transactions,
 			Commits:      stats.Commits,
 			Redelivered:  stats.Redelivered,
 			Waiters:      stats.Waiters,
 		}
+		if n.databases.IsRestoring(number) || n.databases.IsUnreadable(number) {
+			reported.Unavailable = 1
+		}
+		if n.databases.HasFailingWriteBacks(number) {
+			reported.Stalled = 1
+		}
+		all[number] = reported
 	}
 	for _, number := range n.databases.RecentSuspects() {
 		stats := all[number]

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/node/api"
@@ -32,6 +33,9 @@ func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		awaitTrue(t, "the report of the restore", reports(9))
+		if metrics := b.ask(t, "GET", "/-/metrics", ""); !strings.Contains(metrics, `snakes_atomic_unavailable{db="9"} 1`) {
+			t.Error("the metrics do not report that the database is unavailable")
+		}
 		if got := api.RestrictView(view, token.Grant{Role: token.Write, Prefix: "2/"}).RestoringDatabases; got != nil {
 			t.Errorf("a token for database 2 sees %v", got)
 		}

@@ -156,7 +156,7 @@ func TestLinesOfAllPartsBecomeEventsWhateverTheLevelOfTheLog(t *testing.T) {
 		got = append(got, fmt.Sprint(e.Level, " ", e.Component, ": ", e.Message, " ", e.Fields))
 	}
 	want := []string{
-		"info node: began map[]", "warn membership: member changed state map[cluster:c node:b]", "info replication: pull is complete map[records:7]",
+		"info node: began map[]", "warn membership: member changed state map[cluster:c node:b]",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got events %q, want %q", got, want)

@@ -39,7 +39,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		Changes:          n.replication.Replica,
 		PubSub:           n.hub,
 		Metrics:          n.metrics,
-		Events:           n.events,
+		Events:           namedEvents{n.events, n.membership.Snapshot},
 		Origin:           n.origin,
 		Log:              log,
 		EventLog:         n.logger.Named("http"),

@@ -140,7 +140,7 @@ var commandExamples = map[string][]string{
 }
 
 // commandsWithoutInput take no arguments, so they are sent as they are.
-var commandsWithoutInput = strings.Fields("discard unwatch ping quit readwrite time role unsubscribe punsubscribe sunsubscribe")
+var commandsWithoutInput = strings.Fields("discard unwatch ping quit readwrite time role monitor unsubscribe punsubscribe sunsubscribe")
 
 // keyExamples derives examples from the positions of a command's keys. Each has a foreign key in one
 // position and a key of the scope in the others.

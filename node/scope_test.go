@@ -223,7 +223,7 @@ var routeExamples = map[string][]string{
 
 // routesWithoutInput take no key or prefix, so they are requested as they are.
 var routesWithoutInput = strings.Fields(`/ /-/ /-/openapi.json /-/healthy /-/ready /-/metrics /-/digest /-/hot-keys /-/log-level
-	/-/publish /-/subscribe /-/ui/live /-/ui/events /-/ui/clients /-/ui/drain /-/ui/undrain /-/ui/leave /-/ui/forget /-/ui/recover`)
+	/-/publish /-/subscribe /-/ui/live /-/ui/events /-/ui/databases /-/ui/clients /-/ui/drain /-/ui/undrain /-/ui/leave /-/ui/forget /-/ui/recover`)
 
 // examplesFor returns the requests that exercise a route, or nil if the route is unknown.
 func examplesFor(method, path string, role token.Role) []string {

@@ -101,3 +101,22 @@ func TestSlowLogChargesASlowScriptOnlyToItself(t *testing.T) {
 		t.Errorf("want the time of its commands for EXEC: %s", log)
 	}
 }
+
+func TestEventsNameMembersAndTheDatabaseOfAFlush(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.logger.Warn("cannot pull", "node", b.id, "error", "no reply from "+b.id)
+	a.logger.Info("member changed state", "node", "former", "id", "0123456789abcdef")
+	a.logger.Info("tombstones wait", "node", "0123456789abcdef")
+	client := a.dialAtomic(t) // database 9 is ordinary here
+	client.want("set k v", "OK")
+	client.want("flushdb", "OK")
+	events := a.ask(t, "GET", "/-/events?follow=0", "")
+	for _, want := range []string{
+		`{"error":"no reply from b","node":"b"}`, `{"node":"former"}`, `"db":"9","keys":"1"`,
+	} {
+		if !strings.Contains(events, want) {
+			t.Errorf("want %s in %s", want, events)
+		}
+	}
+}

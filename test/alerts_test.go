@@ -151,6 +151,37 @@ func TestASuspectDatabaseFiresOneAlertForAllNodes(t *testing.T) {
 	}, true, firing{"SnakesDatabaseSuspect", ""})
 }
 
+func TestAnUnusableDatabasePagesUnlessItRecoversSoon(t *testing.T) {
+	t.Parallel()
+	checkAlerts(t, map[string]string{`snakes_atomic_unavailable{instance="a",db="8"}`: "0+0x60 1 0+0x1739"}, true)
+	checkAlerts(t, map[string]string{
+		`snakes_atomic_unavailable{instance="a",db="9"}`: "0+0x60 1+0x1740",
+		`snakes_atomic_stalled{instance="b",db="9"}`:     "0+0x60 1+0x1740",
+	}, true, firing{"SnakesDatabaseUnavailable", ""}, firing{"SnakesDatabaseStalled", ""})
+}
+
+func TestRedisAlertsIgnoreOccasionalErrorsAndSlowCommands(t *testing.T) {
+	t.Parallel()
+	// Of 1,000 commands per minute, the given number fail, get an error and take more than a second.
+	series := func(bad int) map[string]string {
+		all, some, rest := "0+1000x1800", fmt.Sprintf("0+%dx1800", bad), fmt.Sprintf("0+%dx1800", 1000-bad)
+		return map[string]string{
+			`snakes_redis_failures_total{instance="a"}`:                            some,
+			`snakes_redis_command_duration_seconds_count{instance="a"}`:            all,
+			`snakes_redis_command_duration_seconds_bucket{instance="a",le="0.1"}`:  rest,
+			`snakes_redis_command_duration_seconds_bucket{instance="a",le="1"}`:    rest,
+			`snakes_redis_command_duration_seconds_bucket{instance="a",le="+Inf"}`: all,
+			`snakes_database_errors_total{instance="a",db="9"}`:                    some,
+			`snakes_database_commands_total{instance="a",db="9"}`:                  all,
+			`snakes_database_errors_total{instance="a",db="0"}`:                    "0+1x1800",
+			`snakes_database_commands_total{instance="a",db="0"}`:                  "0+1x1800",
+		}
+	}
+	checkAlerts(t, series(5), true)
+	checkAlerts(t, series(100), true,
+		firing{"SnakesRedisFailures", "a"}, firing{"SnakesRedisSlow", "a"}, firing{"SnakesRedisErrors", ""})
+}
+
 func TestBackupAlertsUseTheNewestBackupOfAnyNode(t *testing.T) {
 	t.Parallel()
 	const ageA, ageB = `snakes_backup_age_seconds{instance="a"}`, `snakes_backup_age_seconds{instance="b"}`

@@ -326,8 +326,16 @@ func formatStatus(report statusReport, now time.Time) string {
 	return b.String()
 }
 
-// writeAdvice writes what to do about a problem.
+// writeAdvice writes the details of a problem, and what to do about it.
 func writeAdvice(w io.Writer, p verdict.Problem) {
+	if p.Table != nil {
+		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+		fmt.Fprintf(t, "  %s\n", strings.ToUpper(strings.Join(p.Table.Columns, "\t")))
+		for _, row := range p.Table.Rows {
+			fmt.Fprintf(t, "  %s\n", strings.Join(row, "\t"))
+		}
+		_ = t.Flush() // writing to a buffer never fails
+	}
 	fmt.Fprintf(w, "  %s\n", p.Do)
 	if p.Command != "" {
 		fmt.Fprintf(w, "  $ %s\n", p.Command)

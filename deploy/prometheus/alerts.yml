@@ -158,6 +158,43 @@ groups:
         annotations:
           summary: "Atomic database {{ $labels.db }} may contain parts of transactions after a recovery."
           action: "Restore it from an earlier backup, or check its data and run 'snakes db accept {{ $labels.db }}'."
+      # A restore also closes its database while it runs. Silence this alert for a planned restore that takes longer.
+      - alert: SnakesDatabaseUnavailable
+        expr: max by (db) (snakes_atomic_unavailable) > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Atomic database {{ $labels.db }} rejects all commands."
+          action: "'snakes status' shows the reason. Repeat an interrupted restore, or drop the database."
+      - alert: SnakesDatabaseStalled
+        expr: max by (db) (snakes_atomic_stalled) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The write-backs of atomic database {{ $labels.db }} keep failing, so it will soon reject writes."
+          action: "Write-backs need a majority of members with free disk space. 'snakes status' shows what is missing."
+      - alert: SnakesRedisFailures
+        expr: sum by (instance) (rate(snakes_redis_failures_total[5m])) / sum by (instance) (rate(snakes_redis_command_duration_seconds_count[5m])) > 0.01
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot execute {{ $value | humanizePercentage }} of its Redis commands."
+          action: "The node's log has the errors. 'snakes status' shows members that are down and databases that are unavailable."
+      # Healthy clients cause a few errors, such as NOSCRIPT. The second condition ignores idle databases.
+      - alert: SnakesRedisErrors
+        expr: sum by (db) (rate(snakes_database_errors_total[5m])) / sum by (db) (rate(snakes_database_commands_total[5m])) > 0.05 and sum by (db) (rate(snakes_database_errors_total[5m])) > 0.1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the commands in database {{ $labels.db }} get an error."
+          action: "'INFO errorstats' and 'INFO commandstats' show the errors and the commands. 'snakes status' lists unsupported commands and size limits."
+      - alert: SnakesRedisSlow
+        expr: histogram_quantile(0.99, sum by (instance, le) (rate(snakes_redis_command_duration_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The p99 latency of Redis commands on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          action: "'SLOWLOG GET' on each node shows slow scripts. Otherwise check the journal sync latency and the latency between nodes."
       # Most tools renew a certificate within hours of reaching the last third of its lifetime.
       - alert: SnakesCertificateEnds
         expr: snakes_certificate_left_ratio < 0.3

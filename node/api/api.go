@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/pubsub"
+	"github.com/protocol7/snakes/node/internal/sizes"
 	"github.com/protocol7/snakes/node/internal/status"
 	"github.com/protocol7/snakes/node/marker"
 	"github.com/protocol7/snakes/node/metrics"
@@ -123,6 +124,7 @@ type shared struct {
 	views        access.Views[*API]
 
 	markers marker.Cache
+	sizes   sizes.Finder
 	// openDeletion is the most recent bulk deletion that the client has yet to continue.
 	openDeletion atomic.Pointer[openDeletion]
 }
@@ -133,6 +135,7 @@ func New(config Config) *API {
 	a := &API{Config: config, shared: new(shared)}
 	a.applyPolicy(config.Quotas.Policy(token.Grant{Role: token.Admin}))
 	a.unrestricted = a
+	a.sizes.Store = config.Store
 	a.views.Quotas = config.Quotas
 	a.views.New = a.newView
 	return a

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/web"
@@ -73,7 +74,11 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		}
 		grant := w.Grant
 		grant.Role = a.roleOf(r) // also recognises a local operator
-		requestlog.LogDeletion(a.EventLog, keys, all, grant, address)
+		var where []any
+		if prefix, err := parseKeyPrefix(args); err == nil && atomicdb.NumberOf(prefix) > 0 {
+			where = []any{"db", atomicdb.NumberOf(prefix)}
+		}
+		requestlog.LogDeletion(a.EventLog, keys, all, grant, address, where...)
 	}
 }
 

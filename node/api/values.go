@@ -67,7 +67,9 @@ func (a *API) addValues(
 				continue
 			case err != nil, e.Size > maxValueBytes: // the client gets the value or the error when it reads the key
 				p.addKey(e, nil)
-			case size > maxValueBytes, collection.IsPaged(record.ContentType): // larger than it was listed
+			case collection.IsPaged(record.ContentType): // the record is only its root
+				p.addKey(e, nil)
+			case size > maxValueBytes: // larger than it was listed
 				p.addKey(replication.Entry{Key: e.Key, Meta: record.Meta()}, nil)
 			case size > left && i > 0:
 				next = found.Keys[i-1].Key

@@ -55,7 +55,8 @@ type Key struct {
 	LongKey string `json:"long_key,omitempty"`
 	// ETag identifies the version of the value, as in Receipt.
 	ETag string `json:"etag"`
-	// Size is the size of the value in bytes.
+	// Size is the size of the value in bytes. For a large collection in an atomic database, it is the size of
+	// the members.
 	Size int64 `json:"size"`
 	// Written is the time at which the value was written, with a precision of one millisecond.
 	Written time.Time `json:"written,omitzero"`

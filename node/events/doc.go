@@ -1,9 +1,9 @@
 // Package events keeps a node's recent events in memory so that clients can query them.
 //
 // An event is a line that a component of the node logs at level info or above, such as a member
-// changing state, a finished catch-up, a repair or a failed disk. A completed pull is also an
-// event. All events come from the log, so the two always agree. A [Log] holds the last [MaxEvents]
-// events regardless of the logger's level, and is lost when the process exits.
+// changing state, a finished catch-up, a repair or a failed disk. All events come from the log,
+// so the two always agree. A [Log] holds the last [MaxEvents] events regardless of the logger's
+// level, and is lost when the process exits.
 //
 // The components decide which occurrences to log. Package api sends the events to clients.
 //

@@ -55,16 +55,10 @@ func (l *Log) After(number uint64) (events []Event, changed <-chan struct{}) {
 // hiddenFields are omitted from events, because they may reveal details of the machine.
 var hiddenFields = []string{"file", "path", "directory", "stack", "seeds"}
 
-// debugEvents are the debug messages that are recorded as info events.
-var debugEvents = []string{"pull is complete"}
-
 // Add records a log line as an event, dropping the oldest event if the Log is full. Lines below
-// level info are ignored, except for debugEvents. Each element of fields is a list of alternating
-// keys and values, as in hclog.
+// level info are ignored. Each element of fields is a list of alternating keys and values, as in
+// hclog.
 func (l *Log) Add(part string, level hclog.Level, message string, fields ...[]any) {
-	if level == hclog.Debug && slices.Contains(debugEvents, message) {
-		level = hclog.Info
-	}
 	if level < hclog.Info || level > hclog.Error {
 		return
 	}

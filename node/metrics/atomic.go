@@ -13,6 +13,8 @@ type AtomicStats struct {
 	Waiters               int64
 	// Suspect is 1 if the database is suspect after a recovery.
 	Suspect int
+	// Unavailable is 1 if the database rejects all commands, and Stalled if its write-backs keep failing.
+	Unavailable, Stalled int
 }
 
 // AddAtomicDatabases enables the metrics of atomic databases. stats returns them by number. It must be called
@@ -41,6 +43,8 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		sum.Redelivered += all[number].Redelivered
 		sum.Waiters += all[number].Waiters
 		sum.Suspect += all[number].Suspect
+		sum.Unavailable += all[number].Unavailable
+		sum.Stalled += all[number].Stalled
 		byLabel[label] = sum
 	}
 	for label, s := range byLabel {
@@ -54,5 +58,10 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 			float64(s.Waiters), "db", label)
 		w.writeGauge("atomic_suspect", "1 if a recovery may have left parts of transactions in the database.",
 			float64(s.Suspect), "db", label)
+		w.writeGauge("atomic_unavailable",
+			"1 if the database rejects all commands, because a restore has not finished or its head is corrupt.",
+			float64(s.Unavailable), "db", label)
+		w.writeGauge("atomic_stalled", "1 if this node's write-backs in the database keep failing.",
+			float64(s.Stalled), "db", label)
 	}
 }

@@ -35,6 +35,7 @@ func TestTheClientsPageShowsEachApplication(t *testing.T) {
 	node.RedisConnections = func(viewer token.Grant) (all []api.RedisConnection) {
 		for range maxConnections + 1 {
 			c := api.RedisConnection{User: "shop", Idle: 3 * time.Minute, LastCommand: "get"}
+			c.IsBlocked = true
 			c.Addr, c.Name, c.Library, c.Connected = "192.0.2.1:4000", "<b>worker</b>", "redis-py", time.Now()
 			if viewer.Name != "blog" {
 				all = append(all, c)
@@ -46,14 +47,17 @@ func TestTheClientsPageShowsEachApplication(t *testing.T) {
 
 	page := n.Request("GET", "/-/ui/clients", "", password("the-token-of-prometheus")...).Text
 	expectText(t, page, ">shop</th>", ">blog</th>", ">201<", ">54,321<", "<em>17</em>", ">1,234<", "<em>full:</em> 5 MiB <small>of 4 MiB",
-		">Database 1</th>", ">43,210<", "<em>16</em>", ">1,200<", "&lt;b&gt;worker", "redis-py", ">3 min<", "Only the oldest 200")
+		"&lt;b&gt;worker", "redis-py", ">3 min<", "get <small>blocked", "Only the oldest 200")
 	if got := strings.Count(page, "192.0.2.1:4000"); got != maxConnections {
 		t.Errorf("got %d connections, want %d", got, maxConnections)
 	}
 
+	page = n.Request("GET", "/-/ui/databases", "", password("the-token-of-prometheus")...).Text
+	expectText(t, page, ">Database 1</th>", ">43,210<", "<em>16</em>", ">1,200<")
+
 	page = n.Request("GET", "/-/ui/clients", "", password("the-token-of-the-blog")...).Text
-	expectText(t, page, ">blog</th>", `<a href="/-/ui/keys?prefix=10%2F">Database 10</a>`, ">77<", "No Redis client is connected")
-	if strings.Contains(page, "shop") || strings.Contains(page, "Database 1<") {
+	expectText(t, page, ">blog</th>", ">77<", "No Redis client is connected")
+	if strings.Contains(page, "shop") {
 		t.Errorf("a scoped token sees another application: %s", page)
 	}
 }

@@ -229,11 +229,13 @@ func (p *Page) fetchKeys(w *web.Response, r *http.Request, at position) (page ap
 // replica, and returns nothing if that is not the listed version or cannot be read. The key's own
 // page then shows the value or the error.
 func (p *Page) describeListed(w *web.Response, r *http.Request, listed client.Key) (k kind, excerpt string) {
-	if listed.Size > maxListedValue {
+	store := p.api.For(w.Grant).Store
+	local, err := store.Lookup(listed.Key) // the record of a paged collection is smaller than its listed size
+	if err != nil || local.Size > maxListedValue {
 		return "", ""
 	}
-	_ = w.WithLimit(r.Context(), p.api.Limits.Reads, listed.Size, func() error {
-		record, err := p.api.For(w.Grant).Store.Get(listed.Key)
+	_ = w.WithLimit(r.Context(), p.api.Limits.Reads, local.Size, func() error {
+		record, err := store.Get(listed.Key)
 		if err == nil && record.Version.String() == strings.Trim(listed.ETag, `"`) {
 			v := parseValue(record.Value, record.ContentType, 0)
 			k = v.Kind

@@ -10,10 +10,11 @@ import (
 
 // The sections of the UI, each identified by its path.
 const (
-	sectionOverview = api.PagePath
-	sectionKeys     = keysPath
-	sectionClients  = api.PagePath + "clients"
-	sectionEvents   = api.PagePath + "events"
+	sectionOverview  = api.PagePath
+	sectionKeys      = keysPath
+	sectionDatabases = api.PagePath + "databases"
+	sectionClients   = api.PagePath + "clients"
+	sectionEvents    = api.PagePath + "events"
 )
 
 // link is a link in the navigation or the breadcrumbs.
@@ -41,7 +42,8 @@ func (b banner) Links() []link {
 	if b.MayRead {
 		links = append(links, link{"Keys", sectionKeys})
 	}
-	return append(links, link{"Clients", sectionClients}, link{"Events", sectionEvents})
+	return append(links,
+		link{"Databases", sectionDatabases}, link{"Clients", sectionClients}, link{"Events", sectionEvents})
 }
 
 // dialog is a page with a confirmation prompt or a result. All pages except the overview embed one.

@@ -48,7 +48,7 @@ func TestThePageIsWholeWithoutAScript(t *testing.T) {
 		`<a href="http://127.0.0.1:9001/-/ui/">node-b</a>`, `<a class="act" href="/-/ui/forget?member=`+idC+`"`, `<i class="s suspect"`,
 		"0.31 ms", "syncing <small>3/17</small>", "no response: failed", "snakes forget node-c --server http://127.0.0.1:9000",
 		"<b>member changed state</b>", `<a class="unscripted" href="/-/ui/">Reload</a>`,
-		`<a href="/-/ui/" aria-current="page">Overview</a><a href="/-/ui/keys">Keys</a><a href="/-/ui/clients">Clients</a><a href="/-/ui/events">Events</a>`,
+		`<a href="/-/ui/" aria-current="page">Overview</a><a href="/-/ui/keys">Keys</a><a href="/-/ui/databases">Databases</a><a href="/-/ui/clients">Clients</a><a href="/-/ui/events">Events</a>`,
 	)
 	for name, want := range map[string]string{
 		"Content-Type": "text/html; charset=utf-8", "Content-Security-Policy": policy, "X-Content-Type-Options": "nosniff",

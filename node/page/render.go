@@ -29,6 +29,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"name":       displayName,
 	"plots":      drawPlots,
 	"quantity":   formatQuantity,
+	"rate":       formatRate,
 	"scarce":     isNearlyFull,
 	"shortNames": shortNames,
 	"signed":     formatSignedMillis,

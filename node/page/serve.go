@@ -23,6 +23,7 @@ func (p *Page) Routes(route web.HandleFunc) {
 	get(token.Monitor, strings.TrimSuffix(api.PagePath, "/"), p.showPage)
 	get(token.Monitor, sectionOverview, p.showPage)
 	get(token.Monitor, api.PagePath+"live", p.streamUpdates)
+	get(token.Monitor, sectionDatabases, p.showDatabases)
 	get(token.Monitor, sectionClients, p.showClients)
 	get(token.Monitor, sectionEvents, p.showEvents)
 	get(token.Read, keysPath, p.showKeys)

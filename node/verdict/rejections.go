@@ -1,37 +1,80 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/protocol7/snakes/node/client"
 )
 
-// rejectionProblems returns a warning for each node that has recently rejected Redis commands. The
-// cluster is healthy, but an application may be ignoring the errors.
-func (c *cluster) rejectionProblems() (problems []Problem) {
-	for _, n := range c.responding {
-		var kinds []string
-		for _, r := range n.view.RedisRejections {
-			cause := r.Code
-			if r.Feature != "" {
-				cause += " (" + r.Feature + ")"
-			}
-			kinds = append(kinds, fmt.Sprintf("%s %s with %s, last from %s at %s",
-				strings.ToUpper(r.Command), Count(int(r.Count), "time", "times"), cause, r.Client,
-				c.formatTime(r.Last)))
-		}
-		if len(kinds) == 0 {
-			continue
-		}
-		problems = append(problems, Problem{
-			Code: CodeRedisRejected,
-			Word: OK,
-			Node: n.name(),
-			What: fmt.Sprintf("%s has rejected Redis commands: %s.", c.label(n), strings.Join(kinds, "; ")),
-			Do: "Applications often ignore such errors. UNSUPPORTED is a command that snakes lacks, " +
-				"CROSSSLOT, blocking pops and streams need an atomic database (see snakes db --help), " +
-				"and TOOLARGE exceeds --max-value or another limit. Identify the application among the node's clients:",
-			Command: "redis-cli -u " + Quote(strings.Replace(n.url(), "http", "redis", 1)) + " client list",
+// maxRejectionRows is the number of kinds of rejection that the warning lists.
+const maxRejectionRows = 10
+
+// rejection is a kind of rejection in the whole cluster, and the node that had the latest one.
+type rejection struct {
+	client.RedisRejection
+	node *node
+}
+
+// needsAtomic reports whether the command would have worked in an atomic database.
+func (r rejection) needsAtomic() bool {
+	return r.Code == "CROSSSLOT" || strings.HasSuffix(r.Feature, " in an ordinary database")
+}
+
+// rejectionProblems returns one warning if nodes have recently rejected Redis commands. The cluster is
+// healthy, but an application may be ignoring the errors.
+func (c *cluster) rejectionProblems() []Problem {
+	rejections := c.mergeRejections()
+	if len(rejections) == 0 {
+		return nil
+	}
+	table := &Table{Columns: []string{"Command", "Error", "Cause", "Count", "Last client", "When"}}
+	for _, r := range rejections[:min(len(rejections), maxRejectionRows)] {
+		table.Rows = append(table.Rows, []string{
+			strings.ToUpper(r.Command), r.Code, cmp.Or(r.Feature, "-"), strconv.FormatUint(r.Count, 10),
+			r.Client + " on " + r.node.name(), Ago(c.now.Sub(r.Last)) + " ago",
 		})
 	}
-	return problems
+	names := c.namesWhere(func(v *client.Members) bool { return len(v.RedisRejections) > 0 })
+	p := Problem{
+		Code: CodeRedisRejected,
+		Word: OK,
+		What: fmt.Sprintf("%s %s rejected Redis commands in the last hour. Applications often ignore such errors.",
+			joinNames(names), plural(len(names), "has", "have")),
+		Table: table,
+		Do:    "Identify the application among the clients:",
+		Command: "redis-cli -u " + Quote(strings.Replace(rejections[0].node.url(), "http", "redis", 1)) +
+			" client list",
+	}
+	if slices.ContainsFunc(rejections, rejection.needsAtomic) {
+		p.Do = "An atomic database avoids CROSSSLOT, and supports blocking pops and streams; see snakes db --help. " +
+			p.Do
+	}
+	if len(names) == 1 {
+		p.Node = names[0]
+	}
+	return []Problem{p}
+}
+
+// mergeRejections returns the rejections of all nodes, newest first.
+func (c *cluster) mergeRejections() (merged []rejection) {
+	var all []rejection
+	for _, n := range c.responding {
+		for _, r := range n.view.RedisRejections {
+			all = append(all, rejection{r, n})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b rejection) int { return b.Last.Compare(a.Last) })
+	for _, r := range all {
+		isSame := func(m rejection) bool { return m.Command == r.Command && m.Code == r.Code && m.Feature == r.Feature }
+		if i := slices.IndexFunc(merged, isSame); i >= 0 {
+			merged[i].Count += r.Count
+		} else {
+			merged = append(merged, r)
+		}
+	}
+	return merged
 }

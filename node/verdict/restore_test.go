@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-func TestAnUnfinishedRestoreIsOneWarning(t *testing.T) {
+func TestAnUnfinishedRestoreDegradesTheCluster(t *testing.T) {
 	all := views("a:+++|w", "b:+++|w", "c:+++|w")
 	all[1].Members.RestoringDatabases = []int{9}
 	all[2].Members.RestoringDatabases = []int{9}
 	v := Of(all, now)
-	if len(v.Problems) != 1 || v.Problems[0].Code != CodeRestoring || v.Severity != SeverityWarning ||
+	if len(v.Problems) != 1 || v.Problems[0].Code != CodeRestoring || v.Word != Degraded ||
 		!strings.Contains(v.Problems[0].Do, "snakes db drop 9") {
-		t.Errorf("got %+v, want one warning about database 9", v)
+		t.Errorf("got %+v, want one problem about database 9", v)
 	}
 }

@@ -58,9 +58,17 @@ type Problem struct {
 	What    string `json:"what"`
 	Do      string `json:"do"`
 	Command string `json:"command"`
+	// Table lists the details of What, or is nil.
+	Table *Table `json:"table,omitempty"`
 	// LastResort is the fallback if Command does not help, or nil. Irreversible commands appear
 	// only here, so that nobody runs one by pasting the first suggestion.
 	LastResort *Step `json:"last_resort,omitempty"`
+}
+
+// Table has one cell per column in each of its rows.
+type Table struct {
+	Columns []string   `json:"columns"`
+	Rows    [][]string `json:"rows"`
 }
 
 // Step is an action for an operator. Do explains when to run Command.

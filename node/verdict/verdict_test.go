@@ -292,7 +292,7 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 			"rejected Redis commands", func(m *client.Members) {
 				m.RedisRejections = []client.RedisRejection{{Command: "xadd", Code: "UNSUPPORTED", Feature: "streams", Count: 3, Client: "10.0.0.7:4000", Last: now}}
 			},
-			OK, "b has rejected Redis commands: XADD 3 times with UNSUPPORTED (streams), last from 10.0.0.7:4000 at " + now.Format(time.RFC3339) + " (0s ago).",
+			OK, "b has rejected Redis commands in the last hour. Applications often ignore such errors.",
 			"redis-cli -u redis://10.0.0.2:9000 client list",
 		},
 		{"another release", func(m *client.Members) { m.Members[1].Version = "1.1.0" }, OK, "Members run different versions: 1.0.0 on a and c, 1.1.0 on b.", "snakes members --server http://10.0.0.1:9000"},

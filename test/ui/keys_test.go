@@ -168,7 +168,7 @@ func TestEveryKindOfValueIsShownAsText(t *testing.T) {
 		page.visit(n, "/-/ui/value?key="+strings.Repeat("long", 63))
 		check("long", "h2", "longlong")
 		page.follow("Clients")
-		check("clients", "main", "default", "Database 0", "<b>worker</b>")
+		check("clients", "main", "default", "<b>worker</b>")
 		page.follow("Events")
 		check("events", "h2", "Events")
 	}

@@ -48,17 +48,29 @@ func TestManualScreenshots(t *testing.T) {
 	page := open(t, n, "/-/ui/", look{width: 1200})
 	page.await("#link", "live")
 	page.await("#verdict h3", "OK")
-	page.saveForManual("web-ui.png")
+	page.saveForManual("web-ui.png", 680)
 
 	// These keys come second because some have a TTL, which causes a warning on a machine without NTP.
 	storeExampleKeys(t, n)
 	page.visit(n, "/-/ui/keys?db=1")
-	page.saveForManual("web-ui-keys.png")
+	page.saveForManual("web-ui-keys.png", 680)
+
+	storeExampleQueues(t, n)
+	worker := dialRedis(t, n)
+	worker("SELECT", "9")
+	for until := time.Now().Add(5 * time.Second); time.Now().Before(until); time.Sleep(2 * time.Millisecond) {
+		do("GET", "orders")
+		if rand.IntN(4) == 0 {
+			worker("RPUSH", "queue:mail", `{"class":"OrderMailer","args":[42],"retry":true}`)
+		}
+	}
+	page.visit(n, "/-/ui/databases")
+	page.saveForManual("web-ui-databases.png", 400)
 }
 
 // saveForManual saves the top of the page in node/docs.
-func (b *tab) saveForManual(file string) {
-	b.do(chromedp.EmulateViewport(b.look.width, 680, chromedp.EmulateScale(1.5)))
+func (b *tab) saveForManual(file string, height int64) {
+	b.do(chromedp.EmulateViewport(b.look.width, height, chromedp.EmulateScale(1.5)))
 	must(b.t, os.WriteFile(filepath.Join("..", "..", "node", "docs", file), value(b, chromedp.CaptureScreenshot()), 0o644))
 }
 

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+)
+
+// listedSizes returns the size of each key in the response to a listing.
+func listedSizes(t *testing.T, response string) map[string]int64 {
+	t.Helper()
+	var page api.KeyPage
+	if err := json.Unmarshal([]byte(strings.TrimPrefix(response, "200 ")), &page); err != nil {
+		t.Fatalf("got %.200s: %v", response, err)
+	}
+	sizes := make(map[string]int64)
+	for _, k := range page.Keys {
+		sizes[k.Key.Key] = k.Size
+	}
+	return sizes
+}
+
+func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	n.createAtomic(t, atomicdb.Settings{})
+	c, zero := n.dialDatabase(t, adminToken, 9), n.dialDatabase(t, adminToken, 0)
+	c.want("set small abc", "OK")
+	c.fill("big", 1000) // of 200 bytes each
+	check := func(name string) {
+		t.Helper()
+		for _, query := range []string{"", "prefix=9/&values=1", "prefix=9/&delimiter=:", "limit=1&prefix=9/" + name[:2]} {
+			got := listedSizes(t, n.askAs(t, adminToken, "GET", "/-/keys?"+query, ""))
+			if size := got["9/"+name]; size < 200_000 || size > 220_000 || got["9/small"] > 3 {
+				t.Errorf("%s, listed with %q: got %v, want about 200,000 bytes", name, query, got)
+			}
+		}
+		n.wantResponse(t, adminToken, "GET /-/ui/keys?db=9", `200 class="n size">20`)
+		own := c.do("memory", "usage", name)
+		size, _ := strconv.Atoi(own)
+		zero.want("memory usage 9/"+name, fmt.Sprint(size+len("9/")))
+		zero.want("hlen 9/"+name, "1000")
+		zero.want("llen 9/"+name, "-WRONGTYPE...")
+	}
+	check("big")
+	c.want("rename big renamed", "OK")
+	c.want("set big x", "OK")
+	check("renamed")
+	long := strings.Repeat("long", 60) // the keys of its pages repeat only a part of it
+	c.want("del renamed", "1")
+	c.fill(long, 1000)
+	check(long)
+}
+
+// dialDatabase returns a connection with a token to a database.
+func (n *sharedNode) dialDatabase(t *testing.T, token string, database int) atomicClient {
+	t.Helper()
+	c := atomicClient{n.dialRedis(t)}
+	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
+	c.want("auth "+token, "OK")
+	c.want(fmt.Sprint("select ", database), "OK")
+	return c
+}
+
+var markup = regexp.MustCompile(`(\s|<[^>]*>)+`)
+
+func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	n.createAtomic(t, atomicdb.Settings{})
+	for _, number := range []int{2, 3, 4, 7} {
+		if _, err := n.databases.Create(t.Context(), number, atomicdb.Settings{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	queue, shop, zero := n.dialDatabase(t, adminToken, 9), n.dialDatabase(t, shopToken, 1), n.dialDatabase(t, adminToken, 0)
+	for name, fields := range map[string]int{"smallest": 100, "<third>": 200, "staged": 400, "first": 800} {
+		queue.fill(name, fields)
+	}
+	queue.want("rename staged second", "OK")
+	shop.fill("carts", 50)
+	shop.want("set text "+strings.Repeat("x", 20_000), "OK")
+	zero.fill("config/web/pages", 20)
+	if _, err := n.databases.BeginRestore(t.Context(), 7, false); err != nil {
+		t.Fatal(err)
+	}
+	textAs := func(token string) string {
+		return markup.ReplaceAllString(n.askAs(t, token, "GET", "/-/ui/databases", ""), " ")
+	}
+	largest := regexp.MustCompile(`Database 9 atomic ready 4 .* first 800 fields, 1\d\d kB second 400 fields, \S+ kB ` +
+		`&lt;third&gt; 200 fields, \S+ kB Empty and unused atomic databases: 2–4 `)
+	awaitTrue(t, "the page lists the written collections", func() bool { return largest.MatchString(textAs(adminToken)) })
+	n.wantResponse(t, adminToken, "GET /-/ui/databases", `200 href="/-/ui/value?key=9%2Ffirst"`)
+
+	for token, parts := range map[string][]string{
+		adminToken:   {"Database 1 ordinary ready 2 ", "carts 50 fields", "config/web/pages 20 fields", "Database 7 atomic restoring", "!1/carts", "!text"},
+		shopToken:    {"carts 50 fields", "!Database 9", "!Database 7", "!first", "!config/", "!2–4"},
+		webToken:     {"config/web/pages 20 fields", "!carts", "!Database 9"},
+		monitorToken: {"Database 9 atomic ready 4 ", "!first", "!carts", "!config/"},
+	} {
+		page := textAs(token)
+		for _, part := range parts {
+			if text, isUnwanted := strings.CutPrefix(part, "!"); strings.Contains(page, text) == isUnwanted {
+				t.Errorf("as %s, want %q in: %s", token, part, page)
+			}
+		}
+	}
+}
