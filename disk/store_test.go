@@ -265,14 +265,14 @@ func TestForeignDirectoriesAreLeftAlone(t *testing.T) {
 		}
 		return names
 	}
-	for name, content := range map[string]string{"format": "snakes data format 5\n", "letter.txt": "Dear Sir"} {
+	for name, content := range map[string]string{"format": "snakes data format 6\n", "letter.txt": "Dear Sir"} {
 		dir := t.TempDir()
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 		before := listing(dir)
 		_, err := Open(Config{Dir: dir})
 		var format *FormatError
 		switch {
-		case name == "format" && (!errors.As(err, &format) || format.Found != "snakes data format 5"):
+		case name == "format" && (!errors.As(err, &format) || format.Found != "snakes data format 6"):
 			t.Errorf("open another format: got %v, want a FormatError", err)
 		case name != "format" && !errors.Is(err, ErrNotDataDirectory):
 			t.Errorf("open a directory of letters: got %v, want ErrNotDataDirectory", err)
