@@ -46,6 +46,8 @@ type Config struct {
 	// Zone names the failure domain of this node, or is ""; see IsValidZone and HasSpaceForZone. It is
 	// only a label.
 	Zone string
+	// Memory is the number of bytes that this node may use. It is only announced.
+	Memory int64
 	// Seeds are the HOST:PORT addresses of nodes to join. A host name is resolved on every attempt,
 	// and all its addresses are used. A new node without seeds bootstraps a cluster.
 	Seeds []string

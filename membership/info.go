@@ -3,6 +3,7 @@ package membership
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"regexp"
 	"time"
 
@@ -18,6 +19,9 @@ type info struct {
 	// Zone is Config.Zone. It shares its space with Address; see HasSpaceForZone. Releases before
 	// 1.5.0 omit it when they relay the info of another node.
 	Zone string `json:"z,omitempty"`
+	// Memory is Config.Memory in memoryUnits. It is 0 unless Address and Zone leave space for it. Releases
+	// before 1.5.0 omit it when they relay the info of another node.
+	Memory uint8 `json:"g,omitempty"`
 	// Protocol is Member.Protocol. Releases before 1.2.0 omit it, even when they relay the info of
 	// another node.
 	Protocol uint8 `json:"p,omitempty"`
@@ -48,7 +52,8 @@ type info struct {
 // supersedes reports whether i replaces old, an info of the same node. If their times are equal,
 // old may be a copy of i that lost a field when a node of an earlier release relayed it.
 func (i info) supersedes(old info) bool {
-	isMoreComplete := i.Protocol > old.Protocol || i.Replica && !old.Replica || len(i.Zone) > len(old.Zone)
+	isMoreComplete := i.Protocol > old.Protocol || i.Replica && !old.Replica ||
+		len(i.Zone) > len(old.Zone) || i.Memory > old.Memory
 	return i.At > old.At || i.At == old.At && isMoreComplete
 }
 
@@ -56,6 +61,21 @@ func (i info) supersedes(old info) bool {
 // zone fits beside an address of up to 185 bytes.
 func HasSpaceForZone(address, zone string) bool {
 	return zone == "" || len(address)+len(`,"z":""`)+len(zone) <= maxAddress
+}
+
+// memoryUnit is the precision with which a node announces its memory.
+const memoryUnit = 100_000_000
+
+// announcedMemory returns info.Memory for a node with the given number of bytes.
+func announcedMemory(bytes int64) uint8 { return uint8(min(bytes/memoryUnit, math.MaxUint8)) }
+
+// hasSpaceForMemory reports whether gossip can carry Memory beside the address and the zone of i.
+func (i info) hasSpaceForMemory() bool {
+	used := len(i.Address) + len(`,"g":255`)
+	if i.Zone != "" {
+		used += len(`,"z":""`) + len(i.Zone)
+	}
+	return used <= maxAddress
 }
 
 // equalIgnoringTime reports whether a and b are equal except for At.
@@ -116,6 +136,7 @@ func (i info) validate(now time.Time) error {
 		(i.Cluster == "" || idPattern.MatchString(i.Cluster) && !i.JoinOnly) &&
 		!(i.Counted && i.Replica) &&
 		IsValidZone(i.Zone) && HasSpaceForZone(i.Address, i.Zone) &&
+		(i.Memory == 0 || i.hasSpaceForMemory()) &&
 		diskPattern.MatchString(i.Disk) &&
 		i.Protocol <= maxProtocol
 	if !isValid {

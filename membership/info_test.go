@@ -24,6 +24,22 @@ func TestInfoFitsIntoGossip(t *testing.T) {
 	}
 }
 
+func TestMemoryIsAnnouncedOnlyIfItFitsIntoGossip(t *testing.T) {
+	for length := 180; length <= 249; length++ {
+		largest := info{
+			Name: strings.Repeat("n", 63), Address: strings.Repeat("a", length) + ":65535", Version: strings.Repeat("v", 32),
+			Cluster: strings.Repeat("c", 32), Counted: true, Discovering: true, Written: true, Synced: true,
+			Draining: true, Stopped: true, Disk: "whatever", Protocol: maxProtocol, At: -1 << 63,
+			Zone: "zone", Memory: announcedMemory(1 << 40),
+		}
+		if err := largest.validate(time.Now()); (err == nil) != largest.hasSpaceForMemory() {
+			t.Fatalf("got %v for an address of %d bytes", err, length)
+		} else if err == nil {
+			largest.encode() // it panics above the limit
+		}
+	}
+}
+
 func TestInvalidInfoIsRefused(t *testing.T) {
 	for _, b := range []string{
 		``, `{}`, `[]`, `{"n":"a","a":"127.0.0.1:0"}`, `{"n":"A b","a":"127.0.0.1:1"}`, `{"n":"a","a":"127.0.0.1:1","c":"x"}`, `{"n":"a","a":"127.0.0.1:1","f":"<"}`,

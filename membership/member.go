@@ -54,6 +54,9 @@ type Member struct {
 	Version string
 	// Zone is the node's Config.Zone.
 	Zone string
+	// Memory is the node's Config.Memory, rounded down to 100 MB and at most 25.5 GB. It is 0 for releases
+	// before 1.5.0, and while it is unknown.
+	Memory int64
 	// Protocol is the revision of the protocol between nodes that the node implements, see
 	// [Protocol]. It is 0 for releases before 1.2.0, and while it is unknown.
 	Protocol uint8

@@ -26,10 +26,20 @@ func (m Member) CheckRelease() error {
 // NotUpgraded returns the names of the nodes that keep the cluster from using the features of a
 // protocol revision, or nil. A node that is down counts with the revision that it last reported,
 // because it may return. A member whose info has not arrived yet counts as not upgraded.
-func (s *Snapshot) NotUpgraded(revision uint8) (names []string) {
+func (s *Snapshot) NotUpgraded(revision uint8) []string {
+	return s.namesOf(func(m *Member) bool { return m.Protocol < revision })
+}
+
+// WithLessMemory is like NotUpgraded, for the nodes that have reported less memory than bytes, or none.
+func (s *Snapshot) WithLessMemory(bytes int64) []string {
+	return s.namesOf(func(m *Member) bool { return m.Memory < bytes })
+}
+
+// namesOf returns the names of the selected nodes among those that store data.
+func (s *Snapshot) namesOf(selects func(*Member) bool) (names []string) {
 	for i := range s.Members {
 		m := &s.Members[i]
-		if m.Protocol < revision && m.Enrolled && !m.Vacant && (m.Counted || m.Address != "") {
+		if selects(m) && m.Enrolled && !m.Vacant && (m.Counted || m.Address != "") {
 			names = append(names, m.Name)
 		}
 	}

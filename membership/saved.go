@@ -205,6 +205,7 @@ func (m *Membership) newerInfos(infos map[string]json.RawMessage) map[string]inf
 	defer m.mu.Unlock()
 	for id, raw := range infos {
 		old := info{At: m.lastInfoAt, Protocol: Protocol, Replica: m.cfg.Replica, Zone: m.cfg.Zone}
+		old.Memory = announcedMemory(m.cfg.Memory)
 		if id != m.cfg.ID {
 			p, found := m.peers[id]
 			if found && p.raw == string(raw) || !known.HasEnrolled(id) {

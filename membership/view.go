@@ -168,6 +168,10 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	if HasSpaceForZone(self.Address, m.cfg.Zone) {
 		self.Zone = m.cfg.Zone
 	}
+	self.Memory = 0
+	if self.hasSpaceForMemory() {
+		self.Memory = announcedMemory(m.cfg.Memory)
+	}
 	self.Discovering = m.wantsOtherCluster(inForce)
 	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
 	self.Written = self.Written || m.cfg.Writes() > 0
@@ -331,6 +335,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	member.Address = i.Address
 	member.Version = i.Version
 	member.Zone = i.Zone
+	member.Memory = int64(i.Memory) * memoryUnit
 	member.Disk = i.Disk
 	member.Protocol = i.Protocol
 	member.Replica = i.Replica && !member.Counted

@@ -23,6 +23,8 @@ func (n *Node) createDatabases() error {
 		CacheBytes:       n.budget.AtomicDatabases / 2,
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,
+		HasLargeValues:   n.largeLimits.hasLargeValues,
+		CheckExclusive:   n.largeLimits.checkExclusive,
 		CheckMembers:     n.checkUpgraded,
 		CheckZero:        n.checkZero,
 		OnZeroSwitch:     func(isAtomic bool) { n.redis.SwitchZero(isAtomic) }, // n.redis does not exist yet

@@ -166,7 +166,7 @@ func TestAtomicCommandsOnSeveralKeys(t *testing.T) {
 
 func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
 	t.Parallel()
-	a := run(t, Config{})
+	a := run(t, Config{Memory: smallNode})
 	a.createAtomic(t, atomicdb.Settings{})
 	c := a.dialAtomic(t)
 	c.wantExec("[OK -WRONGTYPE ... 2]", "set a 1", "lpush a x", "incr a")
@@ -180,7 +180,7 @@ func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
 		"hset hash after 1")
 	c.wantNext("1")
 	c.wantNext("-TOOLARGE ...")
-	c.wantNext("-ERR ...nothing was written")
+	c.wantNext("-ERR the script exceeded its memory limit...")
 	c.wantNext("1")
 	c.wantExec("-TOOLARGE ...", "flushdb", "setrange big 2000000 x")
 	c.want("hmget hash before lost after", "[1 nil 1]")
@@ -310,7 +310,7 @@ func TestCreatingAndDroppingAnAtomicDatabase(t *testing.T) {
 
 func TestAtomicMessagesAndNotificationsFollowTheCommit(t *testing.T) {
 	t.Parallel()
-	a, b := runTwo(t, Config{})
+	a, b := runTwo(t, Config{Memory: smallNode})
 	a.createAtomic(t, atomicdb.Settings{})
 	c := a.dialAtomic(t)
 	c.want("config set notify-keyspace-events KA", "OK")

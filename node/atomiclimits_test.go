@@ -33,7 +33,7 @@ func TestLookupsInPagedSetsAreLimited(t *testing.T) {
 
 func TestDecodedMembersAreLimited(t *testing.T) {
 	t.Parallel()
-	a := run(t, Config{})
+	a := run(t, Config{Memory: mediumNode})
 	a.createAtomic(t, atomicdb.Settings{})
 	list := atomicdb.Value{Exists: true, ContentType: collection.List.ContentType()}
 	list.Bytes = []byte("[1" + strings.Repeat(",1", 199_999) + "]")

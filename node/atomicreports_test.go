@@ -45,11 +45,11 @@ func TestScriptsAboveTheLimitsAreReportedInAnAtomicDatabase(t *testing.T) {
 	n.createAtomic(t, atomicdb.Settings{})
 	c := n.dialAtomic(t)
 	const script = `eval "local n = 0 for i = 1, 200 do n = n + #string.rep('r', 500000 + i) end" 0`
-	c.want(script, "-ERR ...nothing was written")
-	c.wantExec("-ERR ...nothing was written", script)
+	c.want(script, "-ERR the script exceeded its memory limit...")
+	c.wantExec("-ERR the script exceeded its memory limit...", script)
 	for _, name := range []string{"eval", "exec"} {
 		isReported := func(r client.RedisRejection) bool {
-			return r.Command == name && r.Feature == resp.LargeScripts.String()
+			return r.Command == name && r.Feature == resp.LargeTransactions.String()
 		}
 		if got := n.rejections.Recent(); !slices.ContainsFunc(got, isReported) {
 			t.Errorf("got the rejections %+v, want one for %s", got, name)

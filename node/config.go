@@ -113,8 +113,11 @@ type Config struct {
 	// token. It affects only the node's warnings and status, not access control.
 	OpenToClients bool
 	// MaxValue is the maximum size in bytes of a value that clients can put, up to 64 MiB. Zero
-	// means DefaultMaxValue.
+	// means DefaultMaxValue, and 10 MiB in atomic databases while all nodes have 1 GB of memory.
 	MaxValue int64
+	// Memory is the number of bytes from which the node derives its limits. Zero means all that the process may
+	// use. Set it if the node shares its process with other work.
+	Memory int64
 	// AnyKeys lets clients of this node put values under any key that a URL path can contain.
 	// Otherwise new keys must consist of letters and digits. Every node serves existing keys
 	// regardless of this setting.
@@ -263,6 +266,7 @@ func (c Config) Validate() error {
 		"name %q must be 1 to 253 characters from a-z, 0-9, dot and dash", c.Name)
 	addIf(!clusterPattern.MatchString(c.Cluster), "cluster name %q must be 1 to 63 characters from a-z, 0-9 and dash",
 		c.Cluster)
+	addIf(c.Memory < 0, "memory of %d bytes must not be negative", c.Memory)
 	addIf(c.MaxValue < 1 || c.MaxValue > backup.MaxValue,
 		"maximum value size of %d bytes must be between 1 byte and %d MiB", c.MaxValue, backup.MaxValue>>20)
 	addIf(c.TokenFile != "" && !c.hasSecret(),

@@ -24,6 +24,8 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		Name:             n.membership.Name,
 		Guard:            n.newGuard(),
 		MaxValue:         n.cfg.MaxValue,
+		LargestValue:     n.largestValue(),
+		MaxValueOf:       n.maxValueOf,
 		AnyKeys:          n.cfg.AnyKeys,
 		PlainKeys:        n.cfg.PlainKeys,
 		Limits:           n.limits,

@@ -39,6 +39,22 @@ func TestWhatWaitsForTheOwnDiskIsBounded(t *testing.T) {
 	})
 }
 
+func TestOneHugeWriteAndSmallOnesDoNotRejectEachOther(t *testing.T) {
+	inCluster(t, "a", setup{ownBytes: 2 << 20}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		a.store.BeforeApply = func([]replication.Record) { time.Sleep(time.Hour) }
+		put := func(size int, want replication.Written) {
+			t.Helper()
+			_, err := a.Put(t.Context(), "foo", make([]byte, size), "", replication.LevelDefault)
+			wantWritten(t, err, want)
+		}
+		put(1, replication.WrittenUnknown) // it waits for the disk
+		put(5<<20, replication.WrittenUnknown)
+		put(1, replication.WrittenUnknown)
+		put(5<<20, replication.WrittenNo)
+	})
+}
+
 func TestAWriteThatNoDiskWasGivenHasWrittenNothing(t *testing.T) {
 	inCluster(t, "a", setup{ownBytes: 2 << 20}, func(t *testing.T, cl cluster) {
 		a := cl["a"]

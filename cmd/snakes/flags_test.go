@@ -76,7 +76,7 @@ func configOf(t *testing.T, env map[string]string, args ...string) (node.Config,
 func TestFlagBeatsEnvironmentBeatsDefault(t *testing.T) {
 	defaults := node.Config{
 		Port: node.DefaultPort, Data: node.DefaultData, Cluster: node.DefaultCluster,
-		MaxValue: node.DefaultMaxValue, DrainTimeout: node.DefaultDrainTimeout, TombstoneAge: node.DefaultTombstoneAge,
+		DrainTimeout: node.DefaultDrainTimeout, TombstoneAge: node.DefaultTombstoneAge,
 		CheckpointBytes: node.DefaultCheckpointBytes,
 	}
 	env := map[string]string{

@@ -33,7 +33,7 @@ type nodeCommand struct {
 
 func newNodeCommand(p program) *nodeCommand {
 	return &nodeCommand{
-		program: p, cfg: node.Config{MaxValue: node.DefaultMaxValue, CheckpointBytes: node.DefaultCheckpointBytes},
+		program: p, cfg: node.Config{CheckpointBytes: node.DefaultCheckpointBytes},
 		logLevel: newLogLevelFlag("info"), logFormat: choice{"text", []string{"text", "json"}}, keys: newKeysFlag(),
 		level: choice{"", []string{"default", "quorum"}}, multiKey: newMultiKeyFlag(),
 		flags: pflag.NewFlagSet("snakes", pflag.ContinueOnError),
@@ -113,7 +113,8 @@ func (n *nodeCommand) addNetworkFlags() {
 func (n *nodeCommand) addStorageFlags() {
 	f := n.flags
 	f.StringVarP(&n.cfg.Data, "data", "d", node.DefaultData, "data `DIRECTORY`; each node needs its own")
-	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value", "maximum size of a value, up to 64MiB")
+	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value",
+		"maximum size of a value, up to 64MiB (default 1MiB, and 10MiB in atomic databases)")
 	f.Var(&n.keys, "keys", keysUsage)
 	f.StringArrayVar(&n.cfg.AtomicDatabases, "atomic-db", nil, atomicDatabasesUsage)
 	f.Var(&n.multiKey, "multi-key", multiKeyUsage)

@@ -62,6 +62,9 @@ type Config struct {
 	Guard
 	// MaxValue is the largest value that clients may put, in bytes.
 	MaxValue int64
+	// MaxValueOf, unless nil, replaces MaxValue for keys. It returns at most LargestValue.
+	MaxValueOf   func(key string) int64
+	LargestValue int64
 	// AnyKeys lets clients create keys that contain characters other than letters and digits.
 	AnyKeys bool
 	// PlainKeys forbids changing or deleting such keys even if they exist.

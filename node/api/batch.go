@@ -84,7 +84,7 @@ type result struct {
 // in order, and all others run concurrently. A batch is not a transaction.
 func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 	// The limit leaves room for a value of the maximum size in base64.
-	body, err := w.Body(r, max(client.MaxBatchBytes, 2*a.MaxValue), a.Limits.Requests)
+	body, err := w.Body(r, max(client.MaxBatchBytes, 2*a.MaxValue, 2*a.LargestValue), a.Limits.Requests)
 	if err != nil {
 		return err
 	}

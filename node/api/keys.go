@@ -44,7 +44,11 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	var value []byte
 	if !renews {
-		value, err = w.Body(r, a.MaxValue, a.Limits.Requests)
+		limit := a.MaxValue
+		if a.MaxValueOf != nil {
+			limit = a.MaxValueOf(args.key)
+		}
+		value, err = w.Body(r, limit, a.Limits.Requests)
 		if err != nil {
 			return err
 		}

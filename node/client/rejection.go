@@ -11,6 +11,9 @@ type RedisRejection struct {
 	Code string `json:"code"`
 	// Feature describes what snakes lacks, such as "streams". It is empty for nodes before 1.3.0.
 	Feature string `json:"feature,omitempty"`
+	// Detail is the last error for a transaction above the limits of an atomic database. It names the limit, the
+	// script and the database, and says what helps.
+	Detail string `json:"detail,omitempty"`
 	// Count is the number of rejections. It restarts after an hour without any.
 	Count uint64 `json:"count"`
 	// Client is the address of the client that was rejected last, and Last is when.

@@ -29,6 +29,9 @@ const (
 	// are sent while another is in flight, so that the transfer of one overlaps with the fsync of
 	// the previous one.
 	maxBatches = 4
+	// hugeCall is the size above which one call does not count towards batchLimits.maxBytes, so that it and the
+	// small ones do not reject each other.
+	hugeCall = maxBatches * batchBytes
 	// queueCalls is the maximum number of queued calls per batcher, not counting those in flight.
 	// At this length, the calls themselves use about as much memory as their values are allowed to.
 	queueCalls = 16384
@@ -152,7 +155,18 @@ func (b *batcher[Q, A]) hasRoom(size int) bool {
 		sent += f.bytes
 	}
 	alone := len(b.queue) == 0 && sent <= b.maxBytes
-	return len(b.queue) < b.queueCalls && (alone || b.queuedBytes+sent+size <= b.maxBytes)
+	excess := b.queuedBytes + sent + size - b.maxBytes
+	return len(b.queue) < b.queueCalls && (alone || excess <= 0 || b.hasHugeCall(size, excess))
+}
+
+// hasHugeCall reports whether a new call of the given size, or one that the batcher has, exceeds hugeCall and has
+// at least atLeast bytes. The caller must hold b.mu.
+func (b *batcher[Q, A]) hasHugeCall(size, atLeast int) bool {
+	atLeast = max(atLeast, hugeCall+1)
+	isSent := func(f *batch[Q, A]) bool { return f.bytes >= atLeast }
+	isQueued := func(c *queuedCall[Q, A]) bool { return c.size >= atLeast }
+	return size >= atLeast || slices.ContainsFunc(b.batches, isSent) ||
+		b.queuedBytes >= atLeast && slices.ContainsFunc(b.queue, isQueued)
 }
 
 // sendBatches sends as many batches as the limits allow. The caller must hold b.mu.

@@ -265,6 +265,19 @@ func TestWhatIsTooMuchToWaitIsRefusedAtOnce(t *testing.T) {
 	})
 }
 
+func TestOneHugeCallAndSmallOnesDoNotRejectEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoad(t, batchLimits{calls: 10, bytes: 10, width: 1, queueCalls: 100, maxBytes: 10})
+		huge := strings.Repeat("h", hugeCall+1)
+		for i, call := range []string{"a", "b", huge, "c"} {
+			if c := r.begin(call); c.done {
+				t.Errorf("call %d failed with %v", i, c.err)
+			}
+		}
+		r.begin(huge).wantError(t, errTooManyCalls, 0)
+	})
+}
+
 // A peer may freeze or be partitioned without closing its connections. Later calls must not wait
 // for the lost batches.
 func TestABatchWithoutAnswerHoldsUpNoOther(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
-	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -102,9 +101,13 @@ func (s *session) rejectInput(err error) {
 	name := knownName([]byte(refusal.Command))
 	reply := errreply.ForRead(refusal.Err)
 	if errors.Is(err, resp.ErrTooLong) {
-		reply = resp.Errorf("%s %v; keys are limited to %d bytes, and values to %d by --max-value",
-			command.CodeTooLarge, refusal.Err, keyspace.MaxName, s.server.config.MaxValue)
+		reply = s.tooLong(refusal.Err)
 	}
+	s.rejectUnseen(name, reply)
+}
+
+// rejectUnseen is reject for a command whose arguments were refused.
+func (s *session) rejectUnseen(name string, reply resp.Reply) {
 	if cmd, found := command.Find([]byte(name)); found && cmd.Has(command.Watches) { // its handler never sees it
 		s.transaction.unguarded = severalKeys
 	}
@@ -129,6 +132,10 @@ func (s *session) reject(name string, reply resp.Reply) {
 
 // handle validates a command, and then queues or starts it.
 func (s *session) handle(args [][]byte) {
+	if err := s.checkSizes(args); err != nil {
+		s.rejectUnseen(knownName(args[0]), s.tooLong(err))
+		return
+	}
 	cmd, found := command.Find(args[0])
 	if s.isLate && !(found && cmd.Has(command.WhileStopping)) {
 		s.refuseLate()

@@ -3,6 +3,7 @@ package redis
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,19 +50,25 @@ func (l *RejectionLog) record(name string, reply resp.Reply, from *command.Clien
 	if feature == 0 || name == "" {
 		return
 	}
-	if count, shouldWarn := l.add(rejectionKind{name, feature}, from.Addr, now); shouldWarn {
-		// The error text is left out, because it may contain a key.
+	detail := "" // other errors may contain a key
+	if feature == resp.LargeTransactions {
+		_, detail, _ = strings.Cut(string(reply.Text), " ")
+	}
+	if count, shouldWarn := l.add(rejectionKind{name, feature}, from.Addr, detail, now); shouldWarn {
 		fields := []any{
 			"command", name, "code", command.CodeOf(feature), "count", count,
 			"client", from.Addr, "client_name", from.Name, "library", from.Library, "db", from.Database,
 			"feature", feature.String(),
+		}
+		if detail != "" {
+			fields = append(fields, "error", detail)
 		}
 		l.Log.Warn("redis command rejected", requestlog.AppendTokenName(fields, from.Grant)...)
 	}
 }
 
 // add counts a rejection, and reports whether a warning is due.
-func (l *RejectionLog) add(kind rejectionKind, address string, now time.Time) (count uint64, shouldWarn bool) {
+func (l *RejectionLog) add(kind rejectionKind, address, detail string, now time.Time) (count uint64, shouldWarn bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.entries[kind]
@@ -76,6 +83,7 @@ func (l *RejectionLog) add(kind rejectionKind, address string, now time.Time) (c
 	}
 	r.Count++
 	r.Client = address
+	r.Detail = detail
 	r.Last = now
 	if shouldWarn = now.Sub(r.warned) >= warnInterval; shouldWarn {
 		r.warned = now

@@ -79,6 +79,8 @@ type Config struct {
 	Quotas *access.Quotas
 	// MaxValue is the maximum value size in bytes.
 	MaxValue int64
+	// LargestValue is the highest size that Databases may allow instead, or zero.
+	LargestValue int64
 	// PlainKeys restricts keys to letters and digits.
 	PlainKeys bool
 	// Rejections records the commands that snakes does not support. It may be nil.
@@ -194,7 +196,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Cache: s.decoded, Groups: new(executor.Groups), OnCollection: c.OnCollection,
 		},
 		atomic: atomicrun.Config{
-			Databases: c.Databases, Policy: policy, Store: store, Clock: clock, MaxValue: c.MaxValue,
+			Databases: c.Databases, Policy: policy, Store: store, Clock: clock,
 			ScriptContext: scriptContext,
 		},
 	}
@@ -324,8 +326,9 @@ func (n nodeView) Settings() command.NodeSettings {
 		Version:   c.Version,
 		Port:      c.Port,
 		Started:   n.server.started,
-		MaxValue:  c.MaxValue,
 		HasTokens: c.LookupToken != nil,
+
+		MaxAtomicValue: n.server.maxAtomicValue(),
 	}
 }
 

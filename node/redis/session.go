@@ -76,7 +76,8 @@ type session struct {
 }
 
 func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
-	limits := resp.Limits{Value: max(server.config.MaxValue, keyspace.MaxName), Command: server.maxCommand()}
+	limits := resp.Limits{Command: server.maxCommand()}
+	limits.Value = max(server.config.MaxValue, server.config.LargestValue, keyspace.MaxName) // see checkSizes
 	grant := server.grantOf("")
 	view := server.views.For(grant)
 	s := &session{

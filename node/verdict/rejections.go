@@ -56,7 +56,19 @@ func (c *cluster) rejectionProblems() []Problem {
 	if len(names) == 1 {
 		p.Node = names[0]
 	}
-	return []Problem{p}
+	problems := []Problem{p}
+	for _, r := range rejections {
+		if r.Detail != "" {
+			problems = append(problems, Problem{
+				Code: CodeRedisRejected,
+				Word: OK,
+				Node: r.node.name(),
+				What: fmt.Sprintf("%s has undone a transaction that exceeded a limit.", c.label(r.node)),
+				Do:   "The error was: " + r.Detail,
+			})
+		}
+	}
+	return problems
 }
 
 // mergeRejections returns the rejections of all nodes, newest first.

@@ -33,3 +33,13 @@ func TestRejectionsOfAllNodesFormOneTable(t *testing.T) {
 		t.Errorf("got %q, want %q", problems[0].Command, want)
 	}
 }
+
+func TestATransactionAboveTheLimitsIsReportedWithItsError(t *testing.T) {
+	all := views("a:+++|w", "b:+++|w", "c:+++|w")
+	const detail = "the script exceeded its memory limit. This concerns script 7c7c in database 9."
+	all[1].Members.RedisRejections = []client.RedisRejection{{Command: "eval", Code: "TOOLARGE", Detail: detail, Last: now}}
+	problems := Of(all, now).Problems
+	if len(problems) != 2 || problems[1].Node != "b" || !strings.Contains(problems[1].Do, detail) {
+		t.Errorf("got %+v, want a problem of b with the error", problems)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -20,10 +21,27 @@ var ErrWouldBlock = errors.New("the transaction has to wait for a key")
 // If ctx is done first, t.Err is context.Canceled. A waiter also fails if this node loses the majority.
 func (d *Databases) Await(ctx context.Context, number int, t *Transaction, keys []string) {
 	t.hasWaited = true // a postponed waiter would lose its place
+	w := &waiter{keys: slices.Compact(slices.Sorted(slices.Values(keys))), since: time.Now()}
+	r := d.awaitOnce(ctx, number, t, w)
+	for r.isTurnedAway {
+		if sleep.For(ctx, reservedPause) != nil {
+			r.err = context.Canceled
+			break
+		}
+		r = d.awaitOnce(ctx, number, t, w)
+	}
+	if r.finished == 0 {
+		t.Err = r.err
+		t.Stamp = 0
+	}
+}
+
+// awaitOnce submits a waiter, and returns its request once that is done.
+func (d *Databases) awaitOnce(ctx context.Context, number int, t *Transaction, w *waiter) *request {
 	r := &request{
 		ctx:          replication.EnsureDeadline(context.WithoutCancel(ctx)),
 		transactions: []*Transaction{t},
-		waiter:       &waiter{keys: slices.Compact(slices.Sorted(slices.Values(keys))), since: time.Now()},
+		waiter:       w,
 	}
 	l := d.lane(number)
 	l.submit(r)
@@ -31,10 +49,7 @@ func (d *Databases) Await(ctx context.Context, number int, t *Transaction, keys 
 		defer context.AfterFunc(ctx, func() { l.cancel(r) })()
 	}
 	<-r.done
-	if r.finished == 0 {
-		t.Err = r.err
-		t.Stamp = 0
-	}
+	return r
 }
 
 func (l *lane) cancel(r *request) {

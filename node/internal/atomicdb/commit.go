@@ -27,14 +27,20 @@ type attempt struct {
 // round.
 func (l *lane) runRound() (clients int) {
 	l.writeBacks.awaitLarge()
-	began := replication.EnsureDeadline(context.Background())
-	a := &attempt{lane: l, ctx: began, memory: roundMemory{slots: l.largeRounds}}
+	a := &attempt{lane: l, memory: roundMemory{slots: l.largeRounds}}
+	a.ctx = replication.EnsureDeadline(context.Background())
 	defer a.memory.release()
 	for _, r := range l.queue {
 		if replication.IsEarlier(r.ctx, a.ctx) {
 			a.ctx = r.ctx
 		}
 	}
+	return l.commitRound(a)
+}
+
+// commitRound makes an attempt, and returns the outcomes to the requests.
+func (l *lane) commitRound(a *attempt) (clients int) {
+	began := replication.EnsureDeadline(context.Background())
 	result, err := a.commit()
 	l.writeBacks.noteStored(l.series.TakeStoredRiders())
 	l.waiters.hasReadyKeys = false
@@ -105,7 +111,12 @@ func (a *attempt) change(current record) (next record, write bool) {
 		return next, false
 	}
 	r := a.round
-	if r == nil || base != r.base || r.pass.serving.hasServed() && time.Since(r.finishedAt) > maxWaiterAge {
+	if r != nil && r.isExclusive {
+		a.err = nil
+		if base != r.base {
+			a.err = errContended
+		}
+	} else if r == nil || base != r.base || r.pass.serving.hasServed() && time.Since(r.finishedAt) > maxWaiterAge {
 		r.discard()
 		a.round = a.newRound(base)
 		a.err = a.round.execute()
@@ -204,6 +215,11 @@ func (l *lane) fail(r *round, err error) {
 	if errors.Is(err, errOvertaken) {
 		l.waiters.hasReadyKeys = !l.waiters.isEmpty()
 		return // the requests run again, within their deadlines
+	}
+	if errors.Is(err, errReserved) {
+		l.waiters.hasReadyKeys = !l.waiters.isEmpty()
+		l.turnQueuedAway()
+		return
 	}
 	if p, ok := errors.AsType[*replication.PanicError](err); ok {
 		l.cfg.Logger.Error("panic in a round", "db", l.number, "panic", p.Value, "stack", string(p.Stack))

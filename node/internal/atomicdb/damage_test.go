@@ -330,6 +330,7 @@ func (n *backupNode) WriteBack(ctx context.Context, records []record, l level) (
 	if n.failsWriteBacks.Load() {
 		return receipt{}, nil, &replication.QuorumError{Need: 1}
 	}
+	time.Sleep(time.Duration(n.recordTime.Load()) * time.Duration(len(records)))
 	return n.Node.WriteBack(ctx, records, l)
 }
 

@@ -44,6 +44,10 @@ type Config struct {
 	CacheBytes, WorkBytes int64
 	// MaxValue is the maximum size of a value.
 	MaxValue int64
+	// HasLargeValues reports whether values may currently have LargeValue bytes instead.
+	HasLargeValues func() bool
+	// CheckExclusive returns why the members cannot handle an exclusive run, or nil.
+	CheckExclusive func() error
 	// CheckMembers returns why the members cannot create an atomic database, or nil. CheckZero is the further
 	// condition for database 0. It may be nil.
 	CheckMembers, CheckZero func() error
@@ -66,6 +70,10 @@ type Config struct {
 }
 
 const (
+	// LargeValue is the maximum size of a value while Config.HasLargeValues holds. largeWriteLimit is then what a
+	// transaction may write, because job queues store a payload and a result, and copy them to their events.
+	LargeValue      = 10 << 20
+	largeWriteLimit = 4 * LargeValue
 	// minWriteLimit is what a transaction may write, unless values may be larger. maxWriteLimit keeps the head
 	// within the size of a record.
 	minWriteLimit = 16 << 20
@@ -82,12 +90,13 @@ type Databases struct {
 	cfg               Config
 	maxWrite, maxRead int64
 	// largeRounds is a semaphore for the rounds that use more than largeRound bytes.
-	largeRounds chan struct{}
-	cached      atomic.Int64 // bytes in all caches
-	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
-	rangeWrites atomic.Int64 // ordinary writes in flight that may concern any database
-	recovery    recovery
-	listed      map[int]*listedDatabase // the map never changes
+	largeRounds   chan struct{}
+	exclusiveRuns exclusiveRuns
+	cached        atomic.Int64 // bytes in all caches
+	modes         [token.MaxDatabase + 1]atomic.Pointer[mode]
+	rangeWrites   atomic.Int64 // ordinary writes in flight that may concern any database
+	recovery      recovery
+	listed        map[int]*listedDatabase // the map never changes
 	// isPristine is set while no Redis client can have written to a shared database 0 through this node.
 	isPristine atomic.Bool
 
@@ -113,8 +122,26 @@ func New(cfg Config) *Databases {
 		lanes:       make(map[int]*lane),
 		closing:     make(chan struct{}),
 	}
+	d.exclusiveRuns.slot = make(chan struct{}, 1)
+	d.exclusiveRuns.rejected = make(map[runName]rejectedRun)
 	d.recovery.load(cfg.State)
 	return d
+}
+
+// MaxValue returns the current maximum size of a value.
+func (d *Databases) MaxValue() int64 {
+	if d.cfg.HasLargeValues() {
+		return LargeValue
+	}
+	return d.cfg.MaxValue
+}
+
+// writeLimit returns what a transaction may currently write in a round.
+func (d *Databases) writeLimit() int64 {
+	if d.cfg.HasLargeValues() {
+		return largeWriteLimit
+	}
+	return d.maxWrite
 }
 
 // Close fails all queued transactions and stops the lanes. It needs the coordinator, to release the holds of
@@ -153,6 +180,8 @@ type Transaction struct {
 	// Policy confines the transaction of a client. It is nil if the caller has applied it already, as the callers of
 	// Router have.
 	Policy Policy
+	// Sender is nil for a waiter, and if the client expects its result within the deadline of a request.
+	Sender Sender
 	// Group is set for a waiter that reads through a consumer group. Waiters with the same Group wait for the same
 	// entries. They also run when a key is deleted.
 	Group string
@@ -193,20 +222,26 @@ func (d *Databases) do(ctx context.Context, number int, t *Transaction) error {
 // ones fail without running. ctx carries the deadline of the client's request, which each round renews.
 // Cancelling it has no effect, because the lane may be using the caller's memory.
 func (d *Databases) Execute(ctx context.Context, number int, transactions []*Transaction) {
-	first := context.WithoutCancel(ctx)
-	ctx = replication.EnsureDeadline(first)
-	for {
-		r := &request{ctx: ctx, transactions: transactions}
-		d.lane(number).submit(r)
+	step := replication.EnsureDeadline(context.WithoutCancel(ctx))
+	for isExclusive := false; ; {
+		r := &request{ctx: step, transactions: transactions}
+		if isExclusive {
+			d.submitExclusive(number, r)
+		} else {
+			d.lane(number).submit(r)
+		}
 		<-r.done
 		transactions = transactions[r.finished:]
 		if len(transactions) == 0 {
 			return
 		}
 		err := r.err
-		if err == nil {
+		isExclusive = err == nil && transactions[0].Err == errNeedsExclusive
+		if r.isTurnedAway {
+			step, err = awaitTurn(ctx, step, transactions[0])
+		} else if err == nil {
 			time.Sleep(r.delay)
-			ctx, err = replication.NextStep(first)
+			step, err = replication.NextStep(step)
 		}
 		if err != nil {
 			for _, t := range transactions {

@@ -25,6 +25,8 @@
 //     atomic or is found to have ordinary keys.
 //   - shared: database 0 while it has no head. Redis clients then use the keys of HTTP clients, without a prefix.
 //   - pristine: a node that has had database 0 reserved since its data directory was empty.
+//   - exclusive run: a round for one large transaction, with higher limits and without a deadline. A reservation in
+//     the head makes all other transactions of the database wait for it.
 //   - allowance: disk space that a removal earns, and that may be used even if space has run out.
 //
 // # Protocol

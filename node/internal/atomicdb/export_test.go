@@ -25,3 +25,6 @@ func (d *Databases) RaiseStamp(ctx context.Context, number int, stamp int64) err
 		return nil
 	})
 }
+
+// ExceedLimit aborts the transaction as if it had read too much.
+func (tx *Tx) ExceedLimit() { tx.chargeRead(tx.round.maxRead + 1) }

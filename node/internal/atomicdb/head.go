@@ -61,6 +61,8 @@ type control struct {
 	Restore restoreProgress `json:"restore,omitzero"`
 	// Handovers has at most one element for each recent writer, newest first.
 	Handovers []handover `json:"handovers,omitempty"`
+	// Reserved makes other nodes wait for an exclusive run.
+	Reserved reservation `json:"reserved,omitzero"`
 }
 
 const (

@@ -1,6 +1,7 @@
 package atomicdb
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -22,7 +23,8 @@ const (
 type request struct {
 	ctx          context.Context // carries the deadline
 	transactions []*Transaction
-	waiter       *waiter // nil unless the only transaction may block
+	waiter       *waiter  // nil unless the only transaction may block
+	exclusive    *runName // nil unless the only transaction gets an exclusive run
 
 	done chan struct{} // closed once the fields below are set
 	// finished is the number of transactions that have their outcome. The others fail with err or, if that is
@@ -30,6 +32,8 @@ type request struct {
 	finished int
 	err      error
 	delay    time.Duration
+	// isTurnedAway is set if no transaction has run, because the database is reserved.
+	isTurnedAway bool
 }
 
 // lane runs the transactions of one database on this node, in rounds.
@@ -46,17 +50,20 @@ type lane struct {
 	inbox struct {
 		sync.Mutex // guards the fields below
 		requests   []*request
+		exclusive  *request // or nil
 		cancelled  []*request
 		released   []HoldID
 		expected   int // the number of requests below which submit need not wake the lane
 		isTicked   bool
+		isOccupied bool // by an exclusive run
 		isClosed   bool
 	}
 
 	// Only the lane's goroutine uses the remaining fields.
 
-	queue []*request
-	cache cache
+	queue     []*request
+	exclusive *request // waits for its exclusive run, or nil
+	cache     cache
 	// committed is the last head that a round has committed or confirmed.
 	committed  *head
 	series     replication.Series
@@ -65,6 +72,9 @@ type lane struct {
 	pinsSeen   map[uint64]time.Time // when each pin of the head was first seen
 	allowances *allowances
 	waiters    *waiters
+	// ownReservation is set during an exclusive run, and sighting during that of another node.
+	ownReservation reservation
+	sighting       sighting
 }
 
 func newLane(d *Databases, number int) *lane {
@@ -107,6 +117,16 @@ func (l *lane) submit(r *request) {
 		close(r.done)
 		return
 	}
+	if r.exclusive != nil {
+		l.inbox.exclusive = r
+		l.signal()
+		return
+	}
+	if l.inbox.isOccupied {
+		r.isTurnedAway = true
+		close(r.done)
+		return
+	}
 	l.inbox.requests = append(l.inbox.requests, r)
 	if r.waiter != nil {
 		l.waiters.count.Add(1)
@@ -127,7 +147,12 @@ func (l *lane) tick() {
 func (l *lane) run() {
 	for l.awaitWork() {
 		began := time.Now()
-		clients := l.runRound()
+		clients := 0
+		if r := l.takeExclusive(); r != nil {
+			l.runExclusive(r)
+		} else {
+			clients = l.runRound()
+		}
 		l.cache.tx = nil
 		l.cache.evict(l.cfg.CacheBytes)
 		l.gather(clients, min(time.Since(began)/2, maxGather))
@@ -136,6 +161,9 @@ func (l *lane) run() {
 	l.inbox.isClosed = true
 	l.inbox.Unlock()
 	l.readInbox()
+	if r := l.takeExclusive(); r != nil {
+		l.complete(r, replication.ErrClosed)
+	}
 	l.failAll(replication.ErrClosed)
 	if !l.releases.isEmpty() {
 		l.runRound()
@@ -161,7 +189,12 @@ func (l *lane) awaitWork() bool {
 			return false
 		default:
 		}
-		if len(l.queue) > 0 || l.waiters.hasReadyKeys || isTicked && l.releases.isDue() {
+		if l.exclusive != nil {
+			return true
+		}
+		if l.isReservedElsewhere() {
+			l.turnQueuedAway()
+		} else if len(l.queue) > 0 || l.waiters.hasReadyKeys || isTicked && l.releases.isDue() {
 			return true
 		}
 		var timer <-chan time.Time
@@ -202,13 +235,21 @@ func (l *lane) readInbox() (isTicked bool) {
 		}
 	}
 	l.queue = slices.DeleteFunc(l.queue, (*request).isDone)
+	l.exclusive = cmp.Or(in.exclusive, l.exclusive)
 	isTicked = in.isTicked
+	in.exclusive = nil
 	in.requests = nil
 	in.cancelled = nil
 	in.released = nil
 	in.expected = 0
 	in.isTicked = false
 	return isTicked
+}
+
+func (l *lane) takeExclusive() *request {
+	r := l.exclusive
+	l.exclusive = nil
+	return r
 }
 
 // gather waits at most limit for the clients of the last round. Without the pause, each round would serve

@@ -87,6 +87,22 @@ func TestATransactionWithoutMemoryFailsAlone(t *testing.T) {
 	})
 }
 
+func TestEntriesThatOutlastADeadlineAreWrittenBackInParts(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		const keys = 3 * maxFlightRecords
+		n.recordTime.Store(int64(replication.RequestTimeout / keys * 2))
+		n.must(n.run(nil, func(tx *Tx) {
+			for i := range keys {
+				putBytes(fmt.Sprint("9/", i), 1)(tx)
+			}
+		}))
+		time.Sleep(time.Minute)
+		if left := len(n.d.localHead(9, nil).entries); left > 0 {
+			t.Errorf("%d entries are still in the head", left)
+		}
+	})
+}
+
 // fakeQuota admits removals, and other growth while the unstored growth is below free.
 type fakeQuota struct {
 	prefix string

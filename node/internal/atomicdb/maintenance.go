@@ -119,7 +119,7 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	}
 	m.lane.redeliverer.redeliver(ctx, m.head.holds, m.lane.cfg.Replica.Instant())
 	var trimErr error
-	if len(h.entries) > 0 && idle >= tickInterval {
+	if len(h.entries) > 0 && idle >= tickInterval || h.Reserved != (reservation{}) {
 		trimErr = l.trim(ctx, l.number)
 	}
 	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())

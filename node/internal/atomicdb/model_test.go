@@ -61,6 +61,7 @@ type modelScenario struct {
 func runModel(t *testing.T, runs int) {
 	runScenarios(t, runs, []modelScenario{
 		{"transactions", runTransactions, "unknown outcomes"},
+		{"exclusive runs", runExclusiveTransactions, "exclusive runs"},
 		{"expiry", runExpiry, "expired reads"},
 		{"queue", runQueue, "delivered jobs"},
 		{"lifecycle", runLifecycle, "drops"},

@@ -46,6 +46,8 @@ type world struct {
 	serial     atomic.Uint64 // for unique numbers, and for the order of events
 	isFaulty   atomic.Bool
 	background sync.WaitGroup
+	// hasExclusiveRuns is set before the clients start.
+	hasExclusiveRuns bool
 	// These faults are for scripted scenarios.
 	losesPulls, hidesTombstones atomic.Bool
 
@@ -291,6 +293,7 @@ func (w *world) doOn(p *process, isReadOnly bool, run func(*process, *atomicdb.T
 		defer w.bug.afterRun(tx)
 		return run(p, tx)
 	}}
+	w.enlarge(p, t)
 	p.databases.Execute(context.Background(), database, []*atomicdb.Transaction{t})
 	if _, ok := errors.AsType[*replication.PanicError](t.Err); ok || errors.Is(t.Err, replication.ErrDamaged) {
 		w.report(notSerializable, "a transaction failed with: %v", t.Err)

@@ -22,6 +22,7 @@ const (
 
 // load returns the item of a key, whether or not its value has expired.
 func (tx *Tx) load(key string) *item {
+	tx.checkPace()
 	r := tx.round
 	it := r.cache.items[key]
 	if it == nil || it.epoch != r.cache.epoch || it.isUnreadable {
@@ -36,6 +37,10 @@ func (tx *Tx) load(key string) *item {
 	it.isRecent = true
 	tx.read = append(tx.read, it)
 	tx.chargeRead(it.size + entryOverhead)
+	if len(tx.read) > exclusiveKeyLimit && r.isExclusive {
+		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
+			"A command, transaction or script may use at most %d keys and pages. Nothing was written.", exclusiveKeyLimit))
+	}
 	return it
 }
 
@@ -105,7 +110,9 @@ func (tx *Tx) readRecord(key string) record {
 		return stored
 	}
 	local, isReadable := r.readLocal(key)
-	r.noteRecord(local)
+	if !local.Version.IsZero() { // a script can name very many missing keys, and those are cheap to look up again
+		r.noteRecord(local)
+	}
 	known := replication.KeyVersion{Key: key, Version: local.Version}
 	if isReadable && r.stalePasses < maxStalePasses {
 		r.unconfirmed = append(r.unconfirmed, known)
@@ -115,6 +122,7 @@ func (tx *Tx) readRecord(key string) record {
 		tx.confirmTime > maxConfirmTime && !tx.transaction.isInternal {
 		tx.Abort(errContended)
 	}
+	r.noteRecord(local)
 	began := time.Now()
 	differing, err := r.cfg.Coordinator.Confirm(r.ctx, []replication.KeyVersion{known})
 	if isDamage(err) {

@@ -39,9 +39,11 @@ type round struct {
 	number            int
 	prefix            string
 	maxRead, maxWrite int64
+	maxValue          int64
 	readLocal         func(key string) (record, bool)
 	ctx               context.Context // carries the earliest deadline of the requests
 	memory            *roundMemory
+	exclusiveSlot     chan struct{}
 
 	cache      *cache
 	writeBacks *writeBacks
@@ -49,6 +51,10 @@ type round struct {
 	releases   *releases
 	allowances *allowances
 	pinsSeen   map[uint64]time.Time
+	sighting   *sighting
+	// ownReservation is that of the lane. isExclusive is set for the round that it was made for.
+	ownReservation reservation
+	isExclusive    bool
 
 	queue      []*request
 	base       *head
@@ -109,11 +115,13 @@ var errRolledBack = errors.New("a transaction was rolled back")
 func (a *attempt) newRound(base *head) *round {
 	l := a.lane
 	l.cache.begin(base)
+	maxWrite := l.writeLimit()
 	return &round{
-		cfg: &l.cfg, number: l.number, prefix: l.prefix, maxRead: l.maxRead, maxWrite: l.maxWrite,
-		readLocal: l.readLocal, ctx: a.ctx, memory: &a.memory,
-		cache: &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
-		allowances: l.allowances, pinsSeen: l.pinsSeen,
+		cfg: &l.cfg, number: l.number, prefix: l.prefix, maxRead: max(l.maxRead, maxWrite), maxWrite: maxWrite,
+		maxValue: l.MaxValue(), readLocal: l.readLocal, ctx: a.ctx, memory: &a.memory,
+		exclusiveSlot: l.exclusiveRuns.slot,
+		cache:         &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
+		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
 		queue: l.queue, base: base, isNewHead: base != l.committed,
 		began: time.Now(), records: make(map[string]record),
 	}
@@ -145,7 +153,7 @@ func (r *round) execute() error {
 			r.cfg.Logger.Error("panic in a transaction", "db", r.number, "panic", p.Value, "stack", string(p.Stack))
 		}
 	}
-	r.pass.writes = r.pass.writes || r.hasSeenNewer || r.pass.serving.hasClaimed ||
+	r.pass.writes = r.pass.writes || r.isExclusive || r.hasSeenNewer || r.pass.serving.hasClaimed ||
 		r.pass.hasReleased && (r.pass.steps == 0 || r.releases.isDue())
 	if r.pass.writes {
 		r.buildHead()
@@ -180,6 +188,9 @@ func (r *round) runPass() error {
 	}
 	r.pass.isHeadFull = r.pass.headBytes >= maxHeadBytes
 	r.pass.settles = r.pass.isHeadFull
+	if err := r.checkReservation(); err != nil {
+		return err
+	}
 	r.pass.isStalled = r.expirePins()
 	r.allowances.beginPass(r.began, r.base.Settings)
 	r.pass.serving = r.waiters.beginPass(r, r.base, r.pass.next, r.isNewHead)
@@ -221,6 +232,9 @@ func (r *round) runRequest(q *request) error {
 		if err := r.runTransaction(t); err != nil {
 			return err
 		}
+		if t.Err == errNeedsExclusive {
+			break
+		}
 		if delay, ok := t.Err.(postponement); ok {
 			p.delay = time.Duration(delay)
 			break
@@ -246,7 +260,7 @@ func (r *round) runTransaction(t *Transaction) error {
 		return nil
 	}
 	tx := r.begin(t)
-	t.Err = tx.Catch(func() error { return t.Run(tx) })
+	t.Err = tx.escalate(tx.Catch(func() error { return t.Run(tx) }))
 	tx.countKeys()
 	if t.Err == nil || t.Err == ErrWouldBlock {
 		t.Err = cmp.Or(tx.checkSpace(), t.Err)

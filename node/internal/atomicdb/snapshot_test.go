@@ -51,6 +51,8 @@ type backupNode struct {
 	failsWriteBacks atomic.Bool
 	// commitTime is how long each commit takes, on the fake clock.
 	commitTime atomic.Int64
+	// recordTime is how long the write-back of each record takes.
+	recordTime atomic.Int64
 }
 
 func (n *backupNode) UpdateHead(ctx context.Context, key string, s *replication.Series, c change) (receipt, error) {
@@ -72,6 +74,7 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 		n.must(err)
 		node.Replica.Time.SetAgreed()
 		n.d = New(Config{
+			CheckExclusive: func() error { return nil }, HasLargeValues: func() bool { return false },
 			Coordinator: n, Replica: node.Replica, State: soleMember{}, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
 			CheckMembers:     func() error { return nil },
 			HasNotifications: func(string) bool { return false },

@@ -52,6 +52,7 @@ type Tx struct {
 	readBytes, writeBytes int64
 	memberBytes           int64         // see ChargeMembers
 	confirmTime           time.Duration // see maxConfirmTime
+	uses                  int           // see checkPace
 	// growth is the disk space that the writes add, and created holds their new keys.
 	growth  int64
 	created []string
@@ -234,6 +235,9 @@ func (tx *Tx) control() *control {
 	tx.changesHead = true
 	return &tx.round.pass.next.control
 }
+
+// MaxValue returns the maximum size of a value.
+func (tx *Tx) MaxValue() int64 { return tx.round.maxValue }
 
 // Settings returns the settings of the database.
 func (tx *Tx) Settings() Settings { return tx.round.pass.next.Settings }

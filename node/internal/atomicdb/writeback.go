@@ -21,6 +21,10 @@ const (
 	earlyBytes = 16 << 10
 	// largeWriteBack is the size from which entries are written back before the next round, for the same reason.
 	largeWriteBack = 128 << 10
+	// One write-back takes no further entry beyond these limits, so that the entries of an exclusive run are
+	// stored over several deadlines.
+	maxFlightBytes   = 8 << 20
+	maxFlightRecords = 5000
 	// orphanAge is the number of commits after which any node writes an entry back. Until then, that is left
 	// to its writer.
 	orphanAge = 64
@@ -178,9 +182,12 @@ func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
 		return
 	}
 	slices.Sort(keys) // keyspace events need the name record of a key to arrive no later than the key
-	f := &flight{records: make([]record, len(keys)), bytes: bytes, done: make(chan struct{})}
-	for i, key := range keys {
-		f.records[i] = w.head.entries[key].record(key)
+	keys = keys[:min(len(keys), maxFlightRecords)]
+	f := &flight{records: make([]record, 0, len(keys)), done: make(chan struct{})}
+	for i := 0; i < len(keys) && f.bytes < maxFlightBytes; i++ {
+		e := w.head.entries[keys[i]]
+		f.records = append(f.records, e.record(keys[i]))
+		f.bytes += e.size(keys[i])
 	}
 	w.inFlight = f
 	ctx := w.confirmedAt
@@ -224,8 +231,15 @@ func (w *writeBacks) awaitLarge() {
 // settle writes all entries of the head back.
 func (w *writeBacks) settle() error {
 	w.await()
-	w.start(1, func(*entry) bool { return true })
-	return w.await()
+	for {
+		w.start(1, func(*entry) bool { return true })
+		if w.inFlight == nil {
+			return nil
+		}
+		if err := w.await(); err != nil {
+			return err
+		}
+	}
 }
 
 func (w *writeBacks) noteResult(err error) {

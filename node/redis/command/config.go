@@ -25,6 +25,7 @@ const (
 	slowLengthSetting    = "slowlog-max-len"
 	keyEventsSetting     = "notify-keyspace-events"
 	atomicSetting        = "atomic-database"
+	atomicLimitSetting   = "atomic-max-bulk-len"
 )
 
 var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG SET for %s, %s and %s; "+
@@ -36,6 +37,9 @@ func config(env *Env, args [][]byte) resp.Reply {
 	switch {
 	case isOption(args[1], "get") && len(args) == 3 && isOption(args[2], atomicSetting):
 		return getAtomic(env)
+	case isOption(args[1], "get") && len(args) == 3 && isOption(args[2], atomicLimitSetting): // for 'snakes import'
+		limit := strconv.FormatInt(env.Node.Settings().MaxAtomicValue, 10)
+		return resp.Reply{Kind: resp.Map, Items: []resp.Reply{bulk(atomicLimitSetting), bulk(limit)}}
 	case isOption(args[1], "get") && len(args) > 2:
 		return getConfig(env, args[2:])
 	case isOption(args[1], "set") && len(args) == 4 && isOption(args[2], keyEventsSetting):
@@ -57,7 +61,7 @@ func getConfig(env *Env, patterns [][]byte) resp.Reply {
 		{"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"},
 		{keyEventsSetting, env.Session.KeyEvents().String()},
-		{"proto-max-bulk-len", strconv.FormatInt(env.Node.Settings().MaxValue, 10)},
+		{"proto-max-bulk-len", strconv.FormatInt(env.Session.MaxValue(), 10)},
 		{"save", ""},
 		{slowThresholdSetting, strconv.FormatInt(log.Threshold().Microseconds(), 10)},
 		{slowLengthSetting, strconv.Itoa(log.Length())},

@@ -67,6 +67,8 @@ type Session interface {
 	Database() Database
 	// IsAtomic reports whether the selected database is atomic.
 	IsAtomic() (bool, error)
+	// MaxValue returns the maximum size of a value in the selected database.
+	MaxValue() int64
 	// Flush deletes the keys of the selected database, or of all databases.
 	Flush(all bool) error
 	// ReadEach applies a read to each of the named keys, and returns the replies. Only a barrier may call it.
@@ -118,8 +120,9 @@ type NodeSettings struct {
 	Version   string
 	Port      int
 	Started   time.Time
-	MaxValue  int64
 	HasTokens bool
+	// MaxAtomicValue is the maximum size of a value in an atomic database.
+	MaxAtomicValue int64
 }
 
 // NodeStatus is the current state of a node.

@@ -49,7 +49,7 @@ func CodeOf(f resp.Feature) string {
 	switch f {
 	case resp.SeveralKeys:
 		return CodeCrossSlot
-	case resp.LargeValues, resp.LargeScripts:
+	case resp.LargeValues, resp.LargeScripts, resp.LargeTransactions:
 		return CodeTooLarge
 	}
 	return CodeUnsupported

@@ -24,6 +24,8 @@ const (
 	LuaCoroutines
 	LuaJSONSettings
 	LuaFunctions
+	// LargeTransactions is used only for errors that contain no input of a client.
+	LargeTransactions
 )
 
 var featureNames = [...]string{
@@ -44,6 +46,8 @@ var featureNames = [...]string{
 	LuaCoroutines:   "Lua coroutines",
 	LuaJSONSettings: "the settings of cjson",
 	LuaFunctions:    "a function of the Lua library",
+
+	LargeTransactions: "transactions above the limits of an atomic database",
 }
 
 // String returns a phrase that completes "snakes does not support", or "" for the zero Feature.

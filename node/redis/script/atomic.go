@@ -14,23 +14,35 @@ import (
 // thousands of jobs at a time.
 const atomicTimeFactor = 10
 
+// These are the limits of a script that has its atomic database to itself.
+const (
+	ExclusiveTime   = 20 * time.Second
+	exclusiveMemory = 384 << 20
+)
+
 // ExecuteAtomic executes one valid command in the transaction of a script. An error aborts the transaction, and
 // the script cannot catch it.
 type ExecuteAtomic func(cmd *command.Command, args [][]byte) (resp.Reply, error)
 
 // atomicRun is the part of a session that only RunAtomic uses.
 type atomicRun struct {
-	execute ExecuteAtomic
-	started time.Time
-	err     error
+	execute     ExecuteAtomic
+	started     time.Time
+	isExclusive bool
+	err         error
 }
 
 // RunAtomic runs a script in a transaction of an atomic database, and may be called again. It needs no Bind.
 // An error means that the script has exceeded a limit or was aborted, and that the caller must roll it back.
 // After an error reply, the earlier writes and messages of the script remain.
-func (c *Call) RunAtomic(ctx context.Context, maxValue int64, execute ExecuteAtomic) (resp.Reply, error) {
+//
+// isExclusive selects the higher limits. The script then uses none of the engine's CPU slots and shared memory, so
+// the caller must run only one such script at a time.
+func (c *Call) RunAtomic(
+	ctx context.Context, maxValue int64, isExclusive bool, execute ExecuteAtomic,
+) (resp.Reply, error) {
 	s := &session{Call: c, entry: command.Entry{MaxValue: maxValue}, linesToSkip: c.linesLogged}
-	s.atomic = &atomicRun{execute: execute, started: time.Now()}
+	s.atomic = &atomicRun{execute: execute, started: time.Now(), isExclusive: isExclusive}
 	reply, err := s.run(ctx)
 	c.linesLogged = max(c.linesLogged, s.logLines)
 	c.Messages = s.messages

@@ -71,13 +71,21 @@ func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
 	return c, resp.Reply{}
 }
 
+// Hash returns the SHA-1 of the script.
+func (c *Call) Hash() string { return c.script.hash }
+
 // run runs the script once. It returns an error instead of a reply if the script was stopped.
 func (s *session) run(ctx context.Context) (reply resp.Reply, err error) {
 	limit := s.engine.config.Time
 	if s.atomic != nil {
 		limit *= atomicTimeFactor
 	}
-	err = s.engine.withMachine(ctx, limit, func(m *lua.Machine, t *turn) error {
+	withMachine := s.engine.withMachine
+	if s.atomic != nil && s.atomic.isExclusive {
+		limit = ExclusiveTime
+		withMachine = s.engine.withExclusiveMachine
+	}
+	err = withMachine(ctx, limit, func(m *lua.Machine, t *turn) error {
 		s.turn = t
 		m.Host = s
 		m.OnUndefined = s.noteUndefined

@@ -39,6 +39,16 @@ func (e *Engine) withMachine(ctx context.Context, limit time.Duration, f func(*l
 	return f(lua.NewMachine(ctx, e.globals, limits), t)
 }
 
+// withExclusiveMachine is withMachine for a script that may run for long. Other scripts must not wait for it, so it
+// takes no slot and no shared memory.
+func (e *Engine) withExclusiveMachine(
+	ctx context.Context, limit time.Duration, f func(*lua.Machine, *turn) error,
+) error {
+	t := &turn{engine: e, ctx: ctx, stopwatch: cputime.Start()}
+	defer t.stopwatch.Stop()
+	return f(lua.NewMachine(ctx, e.globals, lua.Limits{Time: limit, Clock: t.clock, Memory: exclusiveMemory}), t)
+}
+
 // acquire waits for a slot, for at most maxQueueWait.
 func (t *turn) acquire() bool {
 	if t.engine.active.For(t.app).AcquireWithin(t.ctx, 1, maxQueueWait) != nil {

@@ -77,7 +77,7 @@ type Config struct {
 	// LocalQueueBytes limits the writes that are queued for the local Store, in bytes of values plus an
 	// overhead per write. The default is 64 MiB. It bounds the memory that is used while the store
 	// hangs. Further writes fail locally, as on an overloaded peer, and this node pulls them later.
-	// A write of any size is accepted if the queue is empty.
+	// A write of any size is accepted if the queue is empty, and one above 4 MiB does not count.
 	LocalQueueBytes int64
 	// Loss identifies the last event in which Store lost acknowledged writes, and is empty if there
 	// was none. After a new loss, this node does not count for reads until it has caught up, like a

@@ -10,7 +10,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/command"
-	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -27,8 +26,6 @@ type Config struct {
 	Policy *access.Policy
 	Store  *access.Store
 	Clock  command.Clock
-	// MaxValue is the maximum value size in bytes.
-	MaxValue int64
 	// ScriptContext carries the application that scripts are charged to.
 	ScriptContext context.Context
 }
@@ -84,7 +81,7 @@ func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, c
 func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 	e := t.executor
 	t.refund()
-	r := &runner{Config: e.Config, tx: tx, env: e.Env, now: e.Clock.Read()}
+	r := &runner{Config: e.Config, tx: tx, env: e.Env, now: e.Clock.Read(), MaxValue: tx.MaxValue()}
 	r.ownNames = t.names.WithLongNames(r)
 	r.names = &r.ownNames
 	if *t.reply, err = t.body(r); err != nil {
@@ -163,6 +160,7 @@ func (e *Executor) admitAndExecute(stage []*transaction) error {
 	}
 	transactions := make([]*atomicdb.Transaction, len(stage))
 	for i, t := range stage {
+		t.Sender = t
 		transactions[i] = &t.Transaction
 	}
 	isWrite := slices.ContainsFunc(stage, func(t *transaction) bool { return !t.ReadOnly })
@@ -205,7 +203,7 @@ func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 // fail replaces the results of the last run by the error of t.
 func (t *transaction) fail() {
 	t.refund()
-	*t.reply = errreply.For(t.Err, t.Stamp != 0)
+	*t.reply = t.errorReply()
 	if t.Stamp != 0 {
 		t.executor.Pipeline.RecordUncertainWrite()
 	}

@@ -1,23 +1,20 @@
 package atomicrun
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/internal/cputime"
-	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/redis/script"
 )
 
-// maxExecTime limits the CPU time of a MULTI block, for which all other clients of its database wait.
+// maxExecTime limits the CPU time of a MULTI block outside an exclusive run, because all other clients of its
+// database wait for it.
 const maxExecTime = 2 * time.Second
-
-var errExecTooSlow = errreply.Error(fmt.Sprintf("%s the transaction exceeded its limit of %v of CPU time; "+
-	"nothing was written", command.CodeTooLarge, maxExecTime))
 
 // Watches holds the state of watched keys. A key whose WATCH has failed has nil.
 type Watches map[string]*atomicdb.Watch
@@ -62,11 +59,16 @@ func (r *runner) runAll(calls []*pipeline.Call, budget *pipeline.Replies) (_ res
 	started := time.Now()
 	cpu := cputime.Start()
 	defer cpu.Stop()
+	limit := maxExecTime
+	if r.tx.IsExclusive() {
+		limit = script.ExclusiveTime
+	}
 	replies := resp.List()
 	size := int64(0)
 	for _, c := range calls {
-		if time.Since(started) > maxExecTime && cpu.Elapsed() > maxExecTime { // the wall clock is cheaper
-			return replies, errExecTooSlow
+		if time.Since(started) > limit && cpu.Elapsed() > limit { // the wall clock is cheaper
+			return replies, errkind.Errorf(errkind.ErrTransactionSize,
+				"the transaction exceeded its limit of %v of CPU time; nothing was written", limit)
 		}
 		if c.Reply, err = r.run(c); err != nil {
 			return replies, err

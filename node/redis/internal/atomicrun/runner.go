@@ -25,6 +25,8 @@ type runner struct {
 	names *keyspace.Database
 	env   *command.Env
 	now   command.Instant
+	// MaxValue is the maximum value size in bytes.
+	MaxValue int64
 
 	trace *pipeline.Trace // of the running call, or nil
 	held  atomicdb.HoldID
@@ -42,7 +44,7 @@ func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
 	defer noteRun(&c.Trace, time.Now())
 	r.trace = &c.Trace
 	if c.Script != nil {
-		return c.Script.RunAtomic(r.ScriptContext, r.MaxValue, r.tryExecute)
+		return c.Script.RunAtomic(r.ScriptContext, r.MaxValue, r.tx.IsExclusive(), r.tryExecute)
 	}
 	return r.execute(c.Command, c.Args), nil
 }

@@ -38,6 +38,11 @@ func (l Limit) Error() string { return string(l.Text) }
 // Reply returns l as a reply.
 func (l Limit) Reply() resp.Reply { return l.Text.Reply().Lacking(l.Lacks) }
 
+// Is makes a script that has run out of time or memory an errkind.ErrTransactionSize.
+func (l Limit) Is(target error) bool {
+	return target == errkind.ErrTransactionSize && l.Lacks == resp.LargeScripts
+}
+
 // ForRead returns the reply to a command that failed with err and has not tried to write.
 func ForRead(err error) resp.Reply { return For(err, false) }
 

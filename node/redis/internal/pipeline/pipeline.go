@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
 	"github.com/protocol7/snakes/replication"
@@ -34,6 +35,9 @@ type Pipeline struct {
 	client replication.Client
 	// batch is the context of the first write in the current batch, or nil.
 	batch context.Context
+	// admitted is what the running stage holds of admittedBy.
+	admitted   int64
+	admittedBy backpressure.Share
 
 	stage                      uint64        // the number of the last stage
 	elapsed                    time.Duration // its duration
@@ -90,11 +94,21 @@ func (p *Pipeline) Admit(
 	if err := limit.Admit(cost); err != nil {
 		return err
 	}
-	defer limit.Release(cost)
-	if began := run(ctx); isWrite && !began.IsZero() {
+	p.admittedBy = limit.Share
+	p.admitted = cost
+	defer p.EndAdmission()
+	if began := run(ctx); isWrite && !began.IsZero() && p.admitted > 0 {
 		limit.Observe(cost, began)
 	}
 	return nil
+}
+
+// EndAdmission lets other connections use the capacity of the running stage, which has begun a long wait.
+func (p *Pipeline) EndAdmission() {
+	if p.admitted > 0 {
+		p.admittedBy.Release(p.admitted)
+		p.admitted = 0
+	}
 }
 
 // EndStage must be called when a stage has run, before its results are recorded.

@@ -1,0 +1,216 @@
+package atomicdb
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+// Job queues repeat a script until it succeeds, so rejecting one that has a backlog to handle would stop the queue
+// for good. A transaction that is too large or too slow for a round gets an exclusive run, with higher limits:
+//
+//  1. Its lane commits a reservation, which makes all other transactions of the database wait.
+//  2. It runs on that head, outside of an update and without a deadline.
+//  3. The lane commits it like any round, unless the head has changed.
+//  4. The lane writes the entries back, and ends the reservation.
+//
+// A node has one exclusive run at a time, which bounds their memory.
+const (
+	// These are the limits of an exclusive run. Each key or page that is read takes memory even if it is missing.
+	exclusiveReadLimit = 256 << 20
+	exclusiveKeyLimit  = 1_000_000
+	// minExclusiveBytes is the data that a transaction must have used to get an exclusive run. One that reaches a
+	// limit with less is an endless loop rather than a backlog.
+	minExclusiveBytes = 64 << 10
+	// slowRound is the time after which other nodes overtake a round.
+	slowRound    = 250 * time.Millisecond
+	usesPerCheck = 256
+	// exclusiveBackoff is how long a transaction gets no further exclusive run after it has exceeded the limits of
+	// one. Its repetitions would otherwise keep the database reserved.
+	exclusiveBackoff = 30 * time.Second
+)
+
+// Sender is the client of a transaction that may wait for longer than the deadline of a request, and that may
+// get an exclusive run. Its methods are called by the goroutine that has called [Databases.Execute].
+type Sender interface {
+	// BeginWait is called before each such wait. The sender must then not hold anything that the clients of other
+	// databases need.
+	BeginWait()
+	// Name returns the same text for each repetition of the transaction.
+	Name() string
+}
+
+// errNeedsExclusive aborts a transaction that must be repeated in an exclusive run.
+var errNeedsExclusive = errors.New("the transaction needs an exclusive run")
+
+// IsExclusive reports whether the transaction has the database to itself. The caller should then raise its own
+// limits on time and memory, and need not share them with other transactions.
+func (tx *Tx) IsExclusive() bool { return tx.round.isExclusive }
+
+// CheckExclusive returns why the cluster allows no exclusive runs, or nil.
+func (d *Databases) CheckExclusive() error { return d.cfg.CheckExclusive() }
+
+// mayBecomeExclusive reports whether the transaction could get an exclusive run.
+func (tx *Tx) mayBecomeExclusive() bool {
+	return tx.readBytes+tx.writeBytes >= minExclusiveBytes && tx.transaction.Sender != nil &&
+		!tx.round.isExclusive && tx.round.cfg.CheckExclusive() == nil
+}
+
+// escalate returns the outcome of a run, or errNeedsExclusive if higher limits may help.
+func (tx *Tx) escalate(err error) error {
+	if err != nil && errors.Is(err, errkind.ErrTransactionSize) && tx.mayBecomeExclusive() {
+		return errNeedsExclusive
+	}
+	return err
+}
+
+// checkPace is called for each use of a key or page. It moves a slow transaction to an exclusive run, unless that
+// would have to wait for another database.
+func (tx *Tx) checkPace() {
+	tx.uses++
+	r := tx.round
+	if tx.uses%usesPerCheck == 0 && time.Since(r.began) > slowRound && len(r.exclusiveSlot) == 0 &&
+		tx.mayBecomeExclusive() {
+		tx.Abort(errNeedsExclusive)
+	}
+}
+
+// exclusiveRuns admits the exclusive runs of a node.
+type exclusiveRuns struct {
+	slot chan struct{} // is full during a run
+
+	mu       sync.Mutex // guards rejected
+	rejected map[runName]rejectedRun
+}
+
+type runName struct {
+	number int
+	name   string
+}
+
+type rejectedRun struct {
+	err error
+	at  time.Time
+}
+
+// recentError returns the error of a recent run that has exceeded the limits, or nil.
+func (e *exclusiveRuns) recentError(name runName) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	maps.DeleteFunc(e.rejected, func(_ runName, r rejectedRun) bool { return time.Since(r.at) > exclusiveBackoff })
+	return e.rejected[name].err
+}
+
+func (e *exclusiveRuns) noteResult(name runName, err error) {
+	if errors.Is(err, errkind.ErrTransactionSize) {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.rejected[name] = rejectedRun{err, time.Now()}
+	}
+}
+
+// submitExclusive waits for this node's turn, and then submits the first transaction of r for an exclusive run.
+func (d *Databases) submitExclusive(number int, r *request) {
+	t := r.transactions[0]
+	t.Sender.BeginWait()
+	r.transactions = r.transactions[:1]
+	r.exclusive = &runName{number, t.Sender.Name()}
+	select {
+	case d.exclusiveRuns.slot <- struct{}{}: // the lane frees it
+	case <-d.closing:
+	}
+	d.lane(number).submit(r)
+}
+
+// runExclusive serves a request of submitExclusive.
+func (l *lane) runExclusive(r *request) {
+	defer func() { <-l.exclusiveRuns.slot }()
+	t := r.transactions[0]
+	if err := l.exclusiveRuns.recentError(*r.exclusive); err != nil {
+		t.Err = err
+		r.finished = 1
+		l.complete(r, nil)
+		return
+	}
+	l.setOccupied(true)
+	defer l.setOccupied(false)
+	switch err := l.reserve(); {
+	case err == nil:
+		l.runReserved(r)
+		l.endOwnReservation()
+	case errors.Is(err, errReserved), errors.Is(err, errPinned):
+		l.turnAway(r)
+	default:
+		l.complete(r, withoutEffect(err))
+	}
+}
+
+// runReserved runs the transaction of r on the head with this lane's reservation, and commits it.
+func (l *lane) runReserved(r *request) {
+	a := &attempt{lane: l, ctx: context.Background(), memory: roundMemory{hasSlot: true}}
+	a.round = a.newRound(l.committed)
+	a.round.isExclusive = true
+	a.round.maxRead = max(exclusiveReadLimit, l.maxRead)
+	a.round.maxWrite = maxWriteLimit
+	a.round.queue = []*request{r}
+	a.round.waiters = newWaiters(l.waiters.lookup) // their clients may be gone by the time of the commit
+	defer func() { l.cache.tx = nil }()
+
+	err := a.round.execute()
+	l.exclusiveRuns.noteResult(*r.exclusive, r.transactions[0].Err)
+	a.ctx = r.ctx
+	if err == nil && replication.TimeLeft(r.ctx) < minTimeLeft {
+		a.ctx, err = replication.NextStep(r.ctx)
+	}
+	if err != nil {
+		a.round.discard()
+		l.complete(r, withoutEffect(err))
+		return
+	}
+	l.queue = a.round.queue
+	l.series.SetRiders(a.ctx, nil)
+	l.commitRound(a)
+	l.failQueued(errContended) // another node has ended the reservation
+	l.waiters.hasReadyKeys = !l.waiters.isEmpty()
+}
+
+// setOccupied makes the lane turn all requests away, or accept them again.
+func (l *lane) setOccupied(isOccupied bool) {
+	l.inbox.Lock()
+	l.inbox.isOccupied = isOccupied
+	l.inbox.Unlock()
+	if isOccupied {
+		l.readInbox()
+		l.turnQueuedAway()
+	}
+}
+
+// runInternal runs a transaction of the lane itself, while no request is queued.
+func (l *lane) runInternal(t *Transaction) error {
+	t.isInternal = true
+	r := &request{
+		ctx:          replication.EnsureDeadline(context.Background()),
+		transactions: []*Transaction{t},
+		done:         make(chan struct{}),
+	}
+	l.queue = []*request{r}
+	for !r.isDone() {
+		if replication.TimeLeft(r.ctx) < minTimeLeft {
+			l.failQueued(errContended)
+		} else {
+			l.runRound()
+		}
+	}
+	switch {
+	case r.isTurnedAway:
+		return errReserved
+	case r.err != nil:
+		return r.err
+	}
+	return t.Err
+}

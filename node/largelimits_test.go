@@ -1,0 +1,155 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+const (
+	smallNode  = 500_000_000
+	mediumNode = 900_000_000
+	largeNode  = 1_800_000_000
+)
+
+func TestHigherLimitsNeedEveryNode(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		other       membership.Member
+		wantsValues bool
+		want        string // part of the error, or empty for none
+	}{
+		"large":    {membership.Member{Protocol: membership.Protocol, Memory: largeNode}, true, ""},
+		"medium":   {membership.Member{Protocol: membership.Protocol, Memory: mediumNode}, true, "Give more to b"},
+		"small":    {membership.Member{Protocol: membership.Protocol, Memory: smallNode}, false, "Give more to b"},
+		"replica":  {membership.Member{Protocol: membership.Protocol, Memory: smallNode, Replica: true}, false, "Give more to b"},
+		"outdated": {membership.Member{Protocol: membership.AtomicProtocol}, false, "Upgrade b"},
+	} {
+		self := membership.Member{Name: "a", Enrolled: true, Counted: true, Protocol: membership.Protocol, Memory: largeNode}
+		other := test.other
+		other.Name = "b"
+		other.Address = "127.0.0.1:1"
+		other.Enrolled = true
+		other.Counted = !other.Replica
+		snapshot := &membership.Snapshot{Members: []membership.Member{self, other}}
+		limits := &largeLimits{allowsValues: true, snapshot: func() *membership.Snapshot { return snapshot }}
+		err := limits.checkExclusive()
+		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s: got the error %v, want %q", name, err, test.want)
+		}
+		if got := limits.hasLargeValues(); got != test.wantsValues {
+			t.Errorf("%s: large values are %t", name, got)
+		}
+	}
+}
+
+func TestAtomicDatabasesAcceptLargeValuesByDefault(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{Memory: mediumNode, AnyKeys: true})
+	a.createAtomic(t, atomicdb.Settings{})
+	c := a.dialAtomic(t)
+	value := strings.Repeat("v", DefaultMaxValue+1)
+	for _, command := range [][]string{
+		{"set", "string", value},
+		{"hset", "job", "data", value},
+		{"hset", "job", "result", value},
+		{"rpush", "list", value},
+		{"zadd", "delayed", "1", value},
+		{"eval", "redis.call('hset', 'job', 'result', ARGV[1]) redis.call('xadd', 'events', '*', 'result', ARGV[1])", "0", value},
+		{"publish", "results", value},
+	} {
+		if got := c.do(command...); strings.HasPrefix(got, "-") {
+			t.Errorf("%s: got %.300s", command[0], got)
+		}
+	}
+	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", atomicdb.LargeValue))
+	c.want(fmt.Sprintf("setrange string %d v", atomicdb.LargeValue), "-TOOLARGE ...")
+	if got := a.ask(t, "PUT", "/9/http", value); !strings.HasPrefix(got, "20") {
+		t.Errorf("got %.300s for a PUT", got)
+	}
+	other := b.dialAtomic(t)
+	for _, read := range []string{"get string", "get http", "hget job data", "lpop list"} {
+		if got := other.do(strings.Fields(read)...); got != value {
+			t.Errorf("%s: got %d bytes: %.100s", read, len(got), got)
+		}
+	}
+
+	c.want("select 8", "OK")
+	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", DefaultMaxValue))
+	c.want("config get atomic-max-bulk-len", fmt.Sprintf("[atomic-max-bulk-len %d]", atomicdb.LargeValue))
+	if got := c.do("set", "string", value); !strings.HasPrefix(got, "-TOOLARGE") {
+		t.Errorf("got %.300s in an ordinary database", got)
+	}
+	if got := a.ask(t, "PUT", "/8/http", value); !strings.HasPrefix(got, "413") {
+		t.Errorf("got %.300s for a PUT in an ordinary database", got)
+	}
+}
+
+func TestASmallNodeOrTheFlagKeepsTheLimitOnValues(t *testing.T) {
+	t.Parallel()
+	for _, cfg := range []Config{{Memory: smallNode}, {Memory: largeNode, MaxValue: DefaultMaxValue}} {
+		n := run(t, cfg)
+		n.createAtomic(t, atomicdb.Settings{})
+		if got := n.dialAtomic(t).do("set", "k", strings.Repeat("v", DefaultMaxValue+1)); !strings.HasPrefix(got, "-TOOLARGE") {
+			t.Errorf("got %.300s with %d bytes of memory", got, cfg.Memory)
+		}
+	}
+}
+
+// readMuch allocates 100 MB for the replies of its commands, which exceeds the usual limit of a script.
+const readMuch = `eval "for i = 1, 100 do redis.call('get', KEYS[1]) end return redis.call('incr', KEYS[2])" 2 value runs`
+
+func TestAScriptAboveTheUsualLimitsRunsOnceAndInOrder(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Memory: largeNode})
+	n.createAtomic(t, atomicdb.Settings{})
+	c := n.dialAtomic(t)
+	c.want("setrange value 999999 v", "1000000")
+	c.send("incr runs", readMuch, "incr runs")
+	for _, want := range []string{"1", "2", "3"} {
+		c.wantNext(want)
+	}
+	c.wantExec("[4 5]", "incr runs", readMuch)
+}
+
+func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
+	t.Parallel()
+	for memory, want := range map[int64][]string{
+		mediumNode: {"memory limit of 50331648 bytes", "Give more to a."},
+		largeNode:  {"memory limit of 402653184 bytes"},
+	} {
+		n := run(t, Config{Name: "a", Memory: memory})
+		n.createAtomic(t, atomicdb.Settings{})
+		c := n.dialAtomic(t)
+		c.want("setrange value 999999 v", "1000000")
+		hash := c.do("script", "load", "redis.call('incr', 'runs') while true do redis.call('get', 'value') end")
+		reply := c.do("evalsha", hash, "0")
+		reported := n.rejections.Recent()
+		if len(reported) != 1 || reported[0].Feature != resp.LargeTransactions.String() {
+			t.Fatalf("got the rejections %+v", reported)
+		}
+		for _, part := range append(want, "script "+hash, "database 9", "queues.md") {
+			if !strings.Contains(reply, part) || !strings.Contains(reported[0].Detail, part) {
+				t.Errorf("got the reply %q and the report %q, want %q in both", reply, reported[0].Detail, part)
+			}
+		}
+		if strings.Contains(strings.ToLower(reply), "retry") {
+			t.Errorf("the reply advises a retry: %s", reply)
+		}
+		c.want("get runs", "nil")
+	}
+}
+
+func TestAnEndlessLoopGetsNoHigherLimits(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Memory: largeNode})
+	n.createAtomic(t, atomicdb.Settings{})
+	got := n.dialAtomic(t).do("eval", "while true do string.rep('v', 1e6) end", "0")
+	if !strings.Contains(got, "memory limit of 50331648 bytes") {
+		t.Errorf("got %s", got)
+	}
+}

@@ -1,0 +1,44 @@
+package redis
+
+import (
+	"fmt"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// MaxValue implements command.Session.
+func (s *session) MaxValue() int64 {
+	c := &s.server.config
+	if c.LargestValue > c.MaxValue && c.Databases.HasHead(s.client.Database) {
+		return s.server.maxAtomicValue()
+	}
+	return c.MaxValue
+}
+
+// maxAtomicValue returns the current maximum size of a value in an atomic database.
+func (s *Server) maxAtomicValue() int64 {
+	if s.config.LargestValue > s.config.MaxValue {
+		return s.config.Databases.MaxValue()
+	}
+	return s.config.MaxValue
+}
+
+// checkSizes returns an error if an argument exceeds the limit of the selected database. The transport applies only
+// the highest limit of any database.
+func (s *session) checkSizes(args [][]byte) error {
+	usual := max(s.server.config.MaxValue, keyspace.MaxName)
+	for _, arg := range args {
+		if size := int64(len(arg)); size > usual && size > s.MaxValue() {
+			return fmt.Errorf("%w: an argument has %d bytes", resp.ErrTooLong, size)
+		}
+	}
+	return nil
+}
+
+// tooLong returns the reply to a command with an argument that is too long.
+func (s *session) tooLong(err error) resp.Reply {
+	return resp.Errorf("%s %v; keys are limited to %d bytes, and values to %d by --max-value",
+		command.CodeTooLarge, err, keyspace.MaxName, s.MaxValue())
+}
