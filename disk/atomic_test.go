@@ -45,6 +45,33 @@ func TestFormat4LastsUntilNoAtomicRecordIsLeft(t *testing.T) {
 	}
 }
 
+func TestFormat5LastsUntilDatabaseZeroIsDropped(t *testing.T) {
+	for _, r := range []replication.Record{put(replication.ZeroHeadKey, 1, "head"), writeBack("0/a", 1, "value")} {
+		files, s := openNew(t)
+		apply(t, s, put(headKey, 1, "head"))
+		apply(t, s, put("0/ordinary", 1, "value"))
+		apply(t, s, put("unnumbered", 1, "value"))
+		wantFormat(t, files, atomicFormat)
+		apply(t, s, r)
+		for seed := range uint64(10) {
+			wantFormat(t, files.clone().cut(seed), zeroFormat)
+		}
+		must(t, s.Close())
+
+		s = mustOpen(t, Config{fs: files})
+		must(t, s.markRenewals())
+		wantFormat(t, files, zeroFormat)
+		isAtomic := r.Key == replication.ZeroHeadKey
+		wantKeys := map[bool]int64{true: 1, false: 3}[isAtomic]
+		if got := s.Databases()[0].Keys; s.HasAtomicZero() != isAtomic || got != wantKeys {
+			t.Errorf("with %s: HasAtomicZero returned %t, and database 0 has %d keys", r.Key, s.HasAtomicZero(), got)
+		}
+		apply(t, s, replication.Record{Key: r.Key, Version: writeBack(r.Key, 2, "").Version, Deleted: true})
+		must(t, s.Close())
+		wantFormat(t, files, atomicFormat)
+	}
+}
+
 func TestAHeadIsNotLoggedBeforeFormat4(t *testing.T) {
 	files := newMemFS()
 	s := mustOpen(t, Config{fs: files, noGoroutines: true})

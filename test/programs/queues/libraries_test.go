@@ -3,6 +3,7 @@
 package queues
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +25,8 @@ type library struct {
 	kinds  []string // the kinds of jobs that it has
 	safe   []string // the kinds of jobs that no failure of a node may lose
 	burst  int      // the number of jobs that keep it busy during a fault
+	// settings replaces the example from the manual, unless it is empty.
+	settings string
 }
 
 var (
@@ -57,7 +60,7 @@ func (l library) install(t *testing.T) []string {
 		t.Fatalf("the manual has no settings for %s", l.name)
 	}
 	source := readFile(t, filepath.Join("testdata", l.driver))
-	source = regexp.MustCompile(`(?m)^(#|//) SETTINGS$`).ReplaceAllLiteralString(source, localize(example[1]))
+	source = regexp.MustCompile(`(?m)^(#|//) SETTINGS$`).ReplaceAllLiteralString(source, cmp.Or(l.settings, localize(example[1])))
 	path := writeFile(t, l.driver, source)
 
 	var interpreter string
