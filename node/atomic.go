@@ -80,6 +80,7 @@ func (n *Node) describeDatabases(view *client.Members) {
 	view.SuspectDatabases = n.databases.RecentSuspects()
 	for _, missing := range n.databases.Missing() {
 		view.MissingDatabases = append(view.MissingDatabases, client.MissingDatabase(missing))
+		view.AtomicDatabases = slices.DeleteFunc(view.AtomicDatabases, func(n int) bool { return n == missing.Number })
 	}
 	for _, number := range view.AtomicDatabases {
 		if n.databases.IsRestoring(number) {

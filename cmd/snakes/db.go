@@ -156,7 +156,9 @@ func (d *databaseCommand) create(ctx context.Context, c *client.Client, setsRede
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == "shared-keys" {
 		const what = "Database 0 has keys. They stay where they are for HTTP clients, but Redis clients stop " +
 			"seeing them, and their connections to database 0 are closed."
-		if err := d.confirm(ctx, what); err != nil {
+		const alternative = " To leave database 0 as it is, give the application a token whose db is another " +
+			"atomic database."
+		if err := d.confirm(ctx, what+alternative); err != nil {
 			return err
 		}
 		if d.yes {

@@ -21,10 +21,10 @@
 //   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot].
 //   - suspect: the mark of a database that a forced recovery may have left with parts of transactions.
 //   - hold: popped elements that return to their key unless the reply reaches the client.
-//   - listed: a database that this node creates if it is missing. It is reserved, and rejects writes, until it is
+//   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it is
 //     atomic or is found to have ordinary keys.
 //   - shared: database 0 while it has no head. Redis clients then use the keys of HTTP clients, without a prefix.
-//   - pristine: a node that has had database 0 reserved since its data directory was empty.
+//   - pristine: a node that has had database 0 pending or atomic since its data directory was empty.
 //   - exclusive run: a round for one large transaction, with higher limits and without a deadline. A reservation in
 //     the head makes all other transactions of the database wait for it.
 //   - allowance: disk space that a removal earns, and that may be used even if space has run out.

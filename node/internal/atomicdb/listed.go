@@ -23,11 +23,13 @@ const (
 	// between two checks whether a database with ordinary keys has become empty.
 	retryPause    = 500 * time.Millisecond
 	ordinaryPause = 2 * time.Second
+	// growthPatience is how long a creation waits for joining members, which would reject its requests.
+	growthPatience = time.Second
 	// maxCreations limits the creations that a node runs concurrently.
 	maxCreations = 32
 )
 
-// listedDatabase is a database that this node creates if it is missing. Until then it is reserved: this node
+// listedDatabase is a database that this node creates if it is missing. Until then it is pending: this node
 // rejects writes, which would make it an ordinary database.
 type listedDatabase struct {
 	Settings
@@ -49,8 +51,8 @@ func newListed(all map[int]Settings) map[int]*listedDatabase {
 	return listed
 }
 
-// isReserved reports whether a database accepts no writes unless it is atomic.
-func (d *Databases) isReserved(number int) bool {
+// isPending reports whether a database accepts no writes unless it is atomic.
+func (d *Databases) isPending(number int) bool {
 	listed := d.listed[number]
 	return listed != nil && !listed.isOrdinary.Load()
 }
@@ -71,8 +73,14 @@ func (d *Databases) isBeingCreated(number int) bool {
 // hasFormed reports whether this node is in a cluster that can commit a head.
 func hasFormed(view *replication.View) bool { return !view.Joining() && !view.Forming }
 
-// Resolve is like IsAtomic, but briefly waits for a database that is reserved or being created. If that does not
-// finish, it fails with errkind.ErrDatabaseBusy, except that a reserved database can be read. d may be nil.
+// isGrowing reports whether a node is about to become a member, or has only just become one.
+func isGrowing(view *replication.View) bool {
+	isJoining := func(m replication.Member) bool { return m.Live && !m.Replica && !(m.Synced && view.InForce(m.ID)) }
+	return time.Since(view.Since) < tickInterval || slices.ContainsFunc(view.Members, isJoining)
+}
+
+// Resolve is like IsAtomic, but briefly waits for a database that is pending or being created. If that does not
+// finish, it fails with errkind.ErrDatabaseBusy, except that a pending database can be read. d may be nil.
 func (d *Databases) Resolve(ctx context.Context, number int, l level, isWrite bool) (isAtomic bool, err error) {
 	if d == nil {
 		return false, nil
@@ -84,7 +92,7 @@ func (d *Databases) Resolve(ctx context.Context, number int, l level, isWrite bo
 			return false, err
 		}
 		if isAtomic && !d.isBeingCreated(number) && (m.isCreated.Load() || d.isStillAtomic(number)) ||
-			!isAtomic && !d.isReserved(number) {
+			!isAtomic && !d.isPending(number) {
 			if m.awaitedSince.Load() != nil {
 				m.awaitedSince.Store(nil)
 			}
@@ -155,7 +163,7 @@ func (d *Databases) Missing() (all []Missing) {
 	for _, number := range slices.Sorted(maps.Keys(d.listed)) {
 		switch {
 		case d.HasHead(number) && !d.isBeingCreated(number):
-		case d.isReserved(number):
+		case d.isPending(number):
 			all = append(all, Missing{number, d.describeWait(number)})
 		default:
 			all = append(all, Missing{Number: number})
@@ -192,8 +200,13 @@ func (d *Databases) isCreationDeferred() bool {
 // createListed creates the listed databases whenever they are missing, until ctx is done.
 func (d *Databases) createListed(ctx context.Context) {
 	slots := make(chan struct{}, maxCreations)
+	settledAt := time.Now()
 	for len(d.listed) > 0 && sleep.For(ctx, tickInterval) == nil {
-		if !hasFormed(d.cfg.Replica.Members.View()) || d.isCreationDeferred() {
+		view := d.cfg.Replica.Members.View()
+		if !hasFormed(view) || !isGrowing(view) {
+			settledAt = time.Now()
+		}
+		if !hasFormed(view) || isGrowing(view) && time.Since(settledAt) < growthPatience || d.isCreationDeferred() {
 			continue
 		}
 		var attempts sync.WaitGroup

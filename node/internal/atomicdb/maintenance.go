@@ -51,7 +51,9 @@ func (d *Databases) Run(ctx context.Context) {
 		}
 		d.mu.Lock()
 		for _, l := range d.lanes {
-			l.tick()
+			if l.needsTick() {
+				l.tick()
+			}
 		}
 		d.mu.Unlock()
 	}
@@ -75,6 +77,7 @@ func (m *maintainer) run(ctx context.Context) {
 	defer l.mode(l.number).isUnreadable.Store(false)
 	for l.HasHead(l.number) {
 		began := time.Now()
+		seen, _ := l.cfg.Replica.Store.Lookup(l.headKey) // before the step, so that no change is missed
 		hasMore, err := m.step(ctx)
 		pause := tickInterval
 		switch {
@@ -85,6 +88,10 @@ func (m *maintainer) run(ctx context.Context) {
 			pause = takeoverTime / 2
 		case hasMore:
 			pause = min(time.Since(began), tickInterval) // leaves half of the time to clients
+		case m.canSleep():
+			m.sleepUntilChange(ctx, seen.Version)
+			l.tick()
+			pause = 0
 		}
 		if sleep.For(ctx, pause) != nil {
 			return

@@ -22,6 +22,8 @@ type mode struct {
 	isCreated atomic.Bool
 	// awaitedSince is when a client first had to wait for the current creation, or nil.
 	awaitedSince atomic.Pointer[time.Time]
+	// dormancy is set while the maintainer sleeps.
+	dormancy atomic.Pointer[dormancy]
 	// isRestoring is set if the maintainer last saw the local head in the state Restoring.
 	isRestoring atomic.Bool
 	// isUnreadable is set if the maintainer last found that too few members can read the head.
@@ -89,7 +91,7 @@ func (d *Databases) beginWrite(ctx context.Context, key string, l level) (atomic
 	return d.beginWriteIn(ctx, number, l)
 }
 
-// beginWriteIn is beginWrite for any key of a database that is not reserved.
+// beginWriteIn is beginWrite for any key of a database that is not pending.
 func (d *Databases) beginWriteIn(ctx context.Context, number int, l level) (_ int, w ordinaryWrite, _ error) {
 	if number == None || d.HasHead(number) {
 		return number, w, nil

@@ -67,6 +67,7 @@ func runModel(t *testing.T, runs int) {
 		{"lifecycle", runLifecycle, "drops"},
 		{"switch of database 0", runSwitchOfZero, "drops"},
 		{"paused shared write", runPausedSharedWrite, "creations"},
+		{"dormant database", runDormantDatabase, "transactions"},
 		{"late write-back", runLateWriteBack, "collected tombstones"},
 		{"fast clocks", runFastClocks, "transactions"},
 		{"restores", runRestores, "audits"},

@@ -105,6 +105,23 @@ func runSwitchOfZero(w *world) {
 	w.underFaults(administrator, administrator, client, client)
 }
 
+// runDormantDatabase checks that the maintenance of a database that has been empty resumes without delay.
+func runDormantDatabase(w *world) {
+	w.create()
+	for range 4 {
+		time.Sleep(10*time.Second + w.upTo(5*time.Second))
+		must(0, w.do(false, func(p *process, tx *atomicdb.Tx) error {
+			now, _ := p.Replica.ClusterTime()
+			tx.Put("9/lease", atomicdb.Value{Exists: true, Ends: now.Add(100 * time.Millisecond).UnixMilli()})
+			return nil
+		}))
+		time.Sleep(2 * time.Second)
+		if info := must(w.pick().databases.Info(context.Background(), database)); info.Keys != 0 {
+			w.report(wrongExpiry, "an expired key of a dormant database has not been deleted")
+		}
+	}
+}
+
 // runPausedSharedWrite pauses a node after it has chosen the shared database 0 for a write. A creation must not
 // finish meanwhile, even if it is forced, and must notice the key unless it is.
 func runPausedSharedWrite(w *world) {

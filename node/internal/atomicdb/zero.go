@@ -50,7 +50,7 @@ func (d *Databases) BeginSharedWrite(ctx context.Context) (end func(isUnknown bo
 // IsZeroShared reports whether this node knows that database 0 is ordinary and is not about to be created. d may
 // be nil.
 func (d *Databases) IsZeroShared() bool {
-	return d == nil || d.cfg.Replica.Members.View().Synced && !d.isReserved(0) && !d.HasHead(0)
+	return d == nil || d.cfg.Replica.Members.View().Synced && !d.isPending(0) && !d.HasHead(0)
 }
 
 // LoadPristine determines whether this node has had database 0 listed since its data directory was empty. It
@@ -63,8 +63,8 @@ func (d *Databases) LoadPristine(isEmpty bool) error {
 	case d.listed[0] == nil:
 		return d.endPristine()
 	case isEmpty && !isSaved:
-		if err := d.cfg.State.SaveState(pristineState, []byte("database 0 is reserved\n")); err != nil {
-			return fmt.Errorf("reserve database 0: %w", err)
+		if err := d.cfg.State.SaveState(pristineState, []byte("no Redis client has written to database 0\n")); err != nil {
+			return fmt.Errorf("save the state of database 0: %w", err)
 		}
 		d.isPristine.Store(true)
 	}
@@ -77,7 +77,7 @@ func (d *Databases) endPristine() error {
 		return nil
 	}
 	if err := d.cfg.State.RemoveState(pristineState); err != nil {
-		return fmt.Errorf("release database 0: %w", err)
+		return fmt.Errorf("remove the state of database 0: %w", err)
 	}
 	d.isPristine.Store(false)
 	return nil
