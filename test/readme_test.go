@@ -51,7 +51,7 @@ func runPage(t *testing.T, page string, network cluster.PrivateNetwork) {
 	must(t, err)
 	blocks, err := readme.Parse(string(text))
 	must(t, err)
-	for _, program := range []string{"python3", "redis-cli"} {
+	for _, program := range []string{"python3", "redis-cli", "valkey-server"} {
 		if strings.Contains(string(text), "$ "+program+" ") {
 			cluster.NeedPrograms(t, program)
 		}

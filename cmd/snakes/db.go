@@ -68,6 +68,7 @@ changes nothing, except that --redeliver and --redeliver=false switch redelivery
 	}
 	cmd.Flags().BoolVar(&d.atomic, "atomic", false, "create an atomic database (required)")
 	cmd.Flags().BoolVar(&d.redeliver, "redeliver", false, "return popped elements to their key if the reply is lost")
+	cmd.Flags().String("db", "", "alternative to the argument `NUMBER`")
 	cmd.Flags().BoolVar(&d.repair, "repair", false, "repair the faults that check finds, where possible")
 	return cmd
 }
@@ -77,6 +78,9 @@ func (d *databaseCommand) checkArguments(cmd *cobra.Command, args []string) erro
 		return usageErrorf(cmd, "the first argument must be create, list, drop, check or accept")
 	}
 	action := args[0]
+	if flag := cmd.Flag("db"); flag.Changed {
+		args = append(slices.Clip(args), flag.Value.String())
+	}
 	for _, flag := range []string{"atomic", "redeliver"} {
 		if cmd.Flags().Changed(flag) && action != "create" {
 			return usageErrorf(cmd, "--%s only applies to 'snakes db create'", flag)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 )
@@ -37,14 +39,15 @@ If the cluster has lost its majority, -r 1 exports what the node at --server has
 incomplete. A token with a scope exports only the keys in that scope. Both cause a warning.
 
 With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the
-command instead copies one database to a Redis or Valkey server, with all types and TTLs. It replaces
-keys of the same name. The password can also be in REDISCLI_AUTH.
+command instead copies one database to a Redis or Valkey server, with all types and expiry times. It
+replaces keys of the same name, and reports how many keys only that server has. --delete-stale deletes
+those after a confirmation and a complete copy. The password can also be in REDISCLI_AUTH.
 
 An export is not a snapshot: keys written while it runs may or may not be included. To back up a
 cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes export > keys.json\n  snakes export config/ --format consul | consul kv import -\n" +
 			"  snakes export redis://redis.example.com:6379/1",
-		Args: func(cmd *cobra.Command, args []string) error { return checkExportArguments(cmd, args, toRedis.redis) },
+		Args: func(cmd *cobra.Command, args []string) error { return checkExportArguments(cmd, args, toRedis) },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isRedisTarget(cmd, args) {
 				return r.exportRedis(cmd, args[0], toRedis)
@@ -59,6 +62,8 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 			}
 			buffered := bufio.NewWriterSize(r.stdout, 64<<10)
 			e := &exporter{remoteCommands: r, out: keyfile.NewWriter(buffered, keyfile.Format(format.value))}
+			e.patterns = redisimport.CompilePatterns(toRedis.match)
+			prefix := r.selection.prefixIn(args)
 			if isLocal {
 				e.level = client.One
 			}
@@ -66,14 +71,14 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 				e.keyPrefix = "/"
 			}
 			if f := keyfile.Format(format.value); f == keyfile.Tree || f == keyfile.Env {
-				e.trimPrefix = client.DecodeName(encodeKey(strings.Join(args, "")))
+				e.trimPrefix = client.DecodeName(encodeKey(prefix))
 			}
 			e.isConsul = keyfile.Format(format.value) == keyfile.Consul
 			err = r.withClient(cmd.Context(), func(c *client.Client) error {
-				if err := e.findScope(cmd.Context(), c, strings.Join(args, "")); err != nil {
+				if err := e.findScope(cmd.Context(), c, prefix); err != nil {
 					return err
 				}
-				return e.exportKeys(cmd.Context(), c, strings.Join(args, ""), r.idleTimeout(cmd))
+				return e.exportKeys(cmd.Context(), c, prefix, r.idleTimeout(cmd))
 			})
 			if err == nil {
 				err = e.out.Close()
@@ -96,6 +101,9 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 	addSavedLevelFlag(cmd, &level)
 	cmd.Flags().BoolVar(&toRedis.ifAbsent, "if-absent", false, "skip keys that already exist at URL")
 	cmd.Flags().BoolVar(&toRedis.skipInvalid, "skip-invalid", false, "succeed even if keys cannot be copied to URL")
+	cmd.Flags().String("db", "", "export only the Redis database with this `NUMBER` (default: all keys, "+
+		"or the number in URL); none selects the keys without a number")
+	toRedis.addCopyFlags(cmd.Flags())
 	toRedis.redis.addFlags(cmd.Flags(), "target")
 	return cmd
 }
@@ -108,6 +116,7 @@ type exporter struct {
 	trimPrefix string // removed from the start of each key
 	isConsul   bool
 	level      client.Level
+	patterns   redisimport.Patterns
 
 	scope   string   // the token's scope if it hides some of the requested keys, or else empty
 	large   []string // keys whose values exceed Consul's limit
@@ -143,6 +152,9 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 		}
 		timer.restart()
 		for _, key := range page.Keys {
+			if !x.selects(key) {
+				continue
+			}
 			if key.Value == nil { // too large for a list
 				err = x.exportLarge(c, key, timer)
 			} else {
@@ -156,6 +168,14 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 	return nil
 }
 
+// selects applies --db and --match. Patterns are relative to the database, if one is selected.
+func (x *exporter) selects(key client.Key) bool {
+	name := strings.TrimPrefix(wholeName(key), x.selection.prefix)
+	return !x.selection.excludes(key.Key) && x.patterns.MayMatch(name)
+}
+
+func wholeName(key client.Key) string { return client.DecodeName(cmp.Or(key.LongKey, key.Key)) }
+
 func (x *exporter) writeKey(key client.Key) error {
 	if x.isConsul && len(key.Value.Data) > maxConsulValue {
 		x.large = append(x.large, key.Key)
@@ -165,7 +185,7 @@ func (x *exporter) writeKey(key client.Key) error {
 
 func (x *exporter) entryOf(key client.Key) keyfile.Entry {
 	return keyfile.Entry{
-		Key:       x.keyPrefix + trimName(client.DecodeName(key.Key), x.trimPrefix),
+		Key:       x.keyPrefix + trimName(wholeName(key), x.trimPrefix),
 		KeepSlash: x.keyPrefix == "",
 		Value:     key.Value.Data,
 		Type:      key.Value.ContentType,
@@ -189,16 +209,13 @@ func trimName(name, prefix string) string {
 // (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general).
 const maxConsulValue = 512 << 10
 
-func (x *exporter) warnOfScope() {
-	if x.scope != "" {
-		fmt.Fprintf(x.stderr, "the export has only the keys that start with %s, because the token cannot read others\n",
-			printable(x.scope))
-	}
-}
+const scopeWarning = "the export has only the keys that start with %s, because the token cannot read others"
 
 // warnOfLosses warns about data that the export may lack, or that its format cannot represent.
 func (x *exporter) warnOfLosses() {
-	x.warnOfScope()
+	if x.scope != "" {
+		fmt.Fprintf(x.stderr, scopeWarning+"\n", printable(x.scope))
+	}
 	if x.level == client.One {
 		fmt.Fprintln(x.stderr, "the export is possibly incomplete, because it was read from a single node with -r 1")
 	}

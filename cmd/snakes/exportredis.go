@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +22,10 @@ func isRedisTarget(cmd *cobra.Command, args []string) bool {
 
 // checkExportArguments checks the argument, and that the flags apply to it. Its errors do not quote
 // a URL, which may contain a password.
-func checkExportArguments(cmd *cobra.Command, args []string, o redisOptions) error {
+func checkExportArguments(cmd *cobra.Command, args []string, o importOptions) error {
+	if err := o.checkPatterns(cmd); err != nil {
+		return err
+	}
 	if isRedisTarget(cmd, args) {
 		if len(args) > 1 {
 			return usageErrorf(cmd, "export takes either a PREFIX or a URL")
@@ -29,7 +33,7 @@ func checkExportArguments(cmd *cobra.Command, args []string, o redisOptions) err
 		return rejectUnusedFlags(cmd, "an export to standard output",
 			"format", "slash", cmd.Flags().ShorthandLookup("r").Name)
 	}
-	unused := append(o.tlsFlags(), "database", "if-absent", "skip-invalid")
+	unused := append(o.redis.tlsFlags(), "if-absent", "skip-invalid", "dry-run", "delete-stale")
 	if err := rejectUnusedFlags(cmd, "an export to a Redis URL", unused...); err != nil {
 		return err
 	}
@@ -42,32 +46,54 @@ func (r *remoteCommands) exportRedis(cmd *cobra.Command, rawURL string, options 
 	if err != nil {
 		return usageErrorf(cmd, "%v", err)
 	}
-	database, err := options.redis.databaseFor(cmd, target.Database)
+	database, err := databaseFor(cmd, target.Database)
 	if err != nil {
 		return err
 	}
-	return r.withClient(cmd.Context(), func(c *client.Client) error {
-		x := &exporter{remoteCommands: r}
-		if err := x.findScope(cmd.Context(), c, databasePrefix(database)); err != nil {
+	ctx := cmd.Context()
+	out := r.newRedisReport("export", options)
+	err = r.withClient(ctx, func(c *client.Client) error {
+		members, err := r.requestMembers(ctx) // also explains a missing node or token
+		if err != nil {
 			return err
 		}
-		limited, cancel := r.withTimeout(cmd.Context())
-		defer cancel()
-		if _, err := c.Members(limited); err != nil { // explains a missing node or token
+		if err := checkExportScope(members, database, out); err != nil {
 			return err
 		}
-		config := redisimport.Config{
-			Source:   redisimport.FirstResponding(cmd.Context(), r.redisEndpoints(c, database)),
+		d := &databaseCopy{name: fmt.Sprintf("database %d", database), config: redisimport.Config{
+			Source:   redisimport.FirstResponding(ctx, r.redisEndpoints(c, database)),
 			Targets:  []redisimport.Endpoint{target},
 			IsExport: true,
 			Timeout:  r.idleTimeout(cmd),
-		}
-		out := r.newRedisReport("export", options)
-		title := fmt.Sprintf("exporting database %d to %s", database, target)
-		if err := out.run(cmd.Context(), config, title); err != nil {
+		}}
+		d.title = fmt.Sprintf("exporting %s to %s", d.name, target)
+		if err := out.open(ctx, d); err != nil {
 			return err
 		}
-		x.warnOfScope()
-		return out.checkFailures()
+		defer d.Close()
+		if d.survey, err = d.Survey(ctx); err != nil {
+			return err
+		}
+		if err := r.confirmDeletion(ctx, options, d); err != nil {
+			return err
+		}
+		return out.runAll(ctx, d)
 	})
+	return r.finishCopy(&out.result, err)
+}
+
+// checkExportScope reports a token that hides keys of the database. Their copies would look stale.
+func checkExportScope(members client.Members, database int, out *redisReport) error {
+	prefix := fmt.Sprintf("%d/", database)
+	if database == 0 && !slices.Contains(members.AtomicDatabases, 0) {
+		prefix = ""
+	}
+	switch {
+	case members.Access == nil || strings.HasPrefix(prefix, members.Access.Prefix):
+	case out.options.deleteStale:
+		return fmt.Errorf("--delete-stale needs a token that can read all of database %d", database)
+	default:
+		out.note(fmt.Sprintf(scopeWarning, printable(members.Access.Prefix)))
+	}
+	return nil
 }

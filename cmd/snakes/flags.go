@@ -295,3 +295,18 @@ func splitLists(lists []string) []string {
 	}
 	return parts
 }
+
+// once is a flag that must not be repeated, because the last value would silently replace the others.
+type once struct {
+	pflag.Value
+	isSet bool
+}
+
+// Set implements pflag.Value.
+func (o *once) Set(text string) error {
+	if o.isSet {
+		return fmt.Errorf("repeats the flag, which already has the value %q; pass it only once", o.String())
+	}
+	o.isSet = true
+	return o.Value.Set(text)
+}

@@ -7,12 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
 	"github.com/protocol7/snakes/node"
@@ -31,6 +32,10 @@ type importOptions struct {
 	skipInvalid  bool
 	keepSlash    bool
 	dryRun       bool
+	atomic       bool
+	deleteStale  bool
+	force        bool
+	match        []string
 	redis        redisOptions
 	dumpDatabase int // the only database to import from an RDB file
 }
@@ -60,17 +65,21 @@ with --keys any.
 
 With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the
 command copies the strings, hashes, sets, sorted sets and lists of a Redis, Valkey or snakes
-database, with their TTLs. The password can also be in REDISCLI_AUTH. If FILE is an RDB file, such
-as dump.rdb or dump.rdb.gz, the command copies all its databases in the same way. Neither requires
---keys any, but streams and large collections require an atomic database. Each key that is skipped
-is listed, and the exit code is 1 if a key of a supported type could not be copied.
+database, with their expiry times. The password can also be in REDISCLI_AUTH. If FILE is an RDB file,
+such as dump.rdb or dump.rdb.gz, the command copies all its databases in the same way. Neither
+requires --keys any, but streams and large collections require an atomic database, which --atomic
+creates. If a key of a supported type cannot be copied, the exit code is 1. The other keys of a server
+are still copied, but nothing is written from a file unless you pass --skip-invalid.
+
+The command reports how many keys only the target database has. --delete-stale deletes them after a
+confirmation and a complete copy. --match restricts both the copy and the deletion.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes import settings.yaml --prefix app/\n" +
 			"  etcdctl get --prefix \"\" -w json > keys.json\n" +
 			"  snakes import keys.json\n" +
 			"  consul kv export | snakes import - --if-absent\n" +
-			"  snakes import dump.rdb\n" +
+			"  snakes import dump.rdb --atomic\n" +
 			"  snakes import redis://redis.example.com:6379/1",
 		Args: options.checkArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -86,11 +95,30 @@ is listed, and the exit code is 1 if a key of a supported type could not be copi
 	cmd.Flags().StringVar(&options.prefix, "prefix", "", "`TEXT` to prepend to each key, such as app/")
 	cmd.Flags().BoolVar(&options.skipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
 	cmd.Flags().BoolVar(&options.keepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
-	cmd.Flags().BoolVar(&options.dryRun, "dry-run", false, "predict the result without writing anything")
-	cmd.Flags().IntVar(&options.dumpDatabase, "source-database", 0,
+	cmd.Flags().BoolVar(&options.atomic, "atomic", false, "make the target databases atomic, unless they already are")
+	cmd.Flags().BoolVar(&options.force, "force", false,
+		"import the base of an append-only file without its later writes")
+	options.addCopyFlags(cmd.Flags())
+	cmd.Flags().String("db", "", "`NUMBER` of the database in snakes (default: the same as in Redis)")
+	cmd.Flags().IntVar(&options.dumpDatabase, "source-db", 0,
 		"`NUMBER` of the database to import from an RDB file (default: all)")
 	options.redis.addFlags(cmd.Flags(), "source")
 	return cmd
+}
+
+// addCopyFlags adds the flags that import and export have in common.
+func (o *importOptions) addCopyFlags(f *pflag.FlagSet) {
+	f.BoolVar(&o.dryRun, "dry-run", false, "predict the result without writing anything")
+	f.BoolVar(&o.deleteStale, "delete-stale", false, "delete the keys that only the target database has")
+	f.StringArrayVar(&o.match, "match", nil, "copy only the keys that match `PATTERN`, such as 'cache:*'; repeatable")
+}
+
+// checkPatterns rejects an empty pattern, which usually comes from an unset shell variable.
+func (o *importOptions) checkPatterns(cmd *cobra.Command) error {
+	if slices.Contains(o.match, "") {
+		return usageErrorf(cmd, "--match is empty; check for an unset shell variable")
+	}
+	return nil
 }
 
 // checkArguments checks the argument, and that the flags apply to it. Its errors do not quote
@@ -99,13 +127,13 @@ func (o *importOptions) checkArguments(cmd *cobra.Command, args []string) error 
 	if len(args) > 1 && slices.ContainsFunc(args, redisimport.LooksLikeURL) {
 		return usageErrorf(cmd, "import takes one FILE or URL; put quotes around a URL that contains spaces")
 	}
-	if err := checkArguments("FILE|URL|-")(cmd, args); err != nil {
+	if err := cmp.Or(checkArguments("FILE|URL|-")(cmd, args), o.checkPatterns(cmd)); err != nil {
 		return err
 	}
 	if !isRedisSource(args[0]) {
 		return rejectUnusedFlags(cmd, "an import from a Redis URL", o.redis.tlsFlags()...)
 	}
-	return rejectUnusedFlags(cmd, "an import from a file", "format", "keep-slash", "source-database")
+	return rejectUnusedFlags(cmd, "an import from a file", "format", "keep-slash", "source-db", "force")
 }
 
 // rejectUnusedFlags returns an error if one of the flags is set.
@@ -127,6 +155,9 @@ func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options imp
 	in := r.stdin
 	name := "standard input"
 	if path != "-" {
+		if err := rejectDirectory(path); err != nil {
+			return err
+		}
 		file, err := os.Open(path)
 		if err != nil {
 			return err
@@ -141,13 +172,19 @@ func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options imp
 	case err != nil:
 		return err
 	case kind != noDump:
-		return r.importDump(cmd, dumpInput{name, kind, in, buffered}, options)
+		return r.importDump(cmd, dumpInput{path, name, kind, in, buffered}, options)
+	case options.format.value == "auto" && isAppendOnlyFile(path, buffered):
+		return fmt.Errorf("%s is part of an append-only file, which snakes cannot replay; %s", name, adviseReplay(path))
 	case strings.HasSuffix(path, ".rdb") && options.format.value == "auto":
 		return fmt.Errorf("%s is not an RDB file, because it lacks the header of Redis or Valkey; "+
 			"download it again, or pass --format if it is a text file", name)
 	}
-	if err := cmp.Or(rejectUnusedFlags(cmd, "an import from a Redis URL or an RDB file", "database"),
-		rejectUnusedFlags(cmd, "an import from an RDB file", "source-database")); err != nil {
+	if cmd.Flags().Changed("db") {
+		return usageErrorf(cmd, "--db only applies to an import from a Redis URL or an RDB file; "+
+			"a text file has full key names, to which --prefix NUMBER/ adds a database")
+	}
+	if err := cmp.Or(rejectUnusedFlags(cmd, "an import from a Redis URL or an RDB file", "delete-stale"),
+		rejectUnusedFlags(cmd, "an import from an RDB file", "source-db", "force")); err != nil {
 		return err
 	}
 	format := keyfile.Format(options.format.value)
@@ -173,24 +210,33 @@ func (r *remoteCommands) importText(
 		return fmt.Errorf("read %s: %w", name, err)
 	}
 	i := &importer{remoteCommands: r, importOptions: options, file: file, fileName: name}
+	i.patterns = redisimport.CompilePatterns(options.match)
+	i.cluster = sync.OnceValues(func() (client.Members, error) { return r.requestMembers(ctx) })
+	i.result.DryRun = options.dryRun
+	return r.finishCopy(&i.result, i.run(ctx))
+}
+
+// run validates the file, and writes its keys or predicts the result.
+func (i *importer) run(ctx context.Context) error {
+	r := i.remoteCommands
 	if err := i.checkFile(); err != nil {
 		return err
 	}
-	if !options.dryRun {
+	if !i.dryRun {
 		return r.withClient(ctx, func(c *client.Client) error { return i.putKeys(ctx, c) })
 	}
-	err = r.withClient(ctx, func(c *client.Client) error { return i.predict(ctx, c) })
+	err := r.withClient(ctx, func(c *client.Client) error { return i.predict(ctx, c) })
 	// A file can also be validated on a machine without a cluster.
 	if servers, _ := r.serversFlag(); len(servers) > 0 || !errors.Is(err, client.ErrUnreachable) {
 		return err
 	}
-	fmt.Fprintf(r.stderr,
-		"only the file was checked, because no node responded at %s; pass --server to check a cluster\n",
+	i.note("only the file was checked, because no node responded at %s; pass --server to check a cluster",
 		client.DefaultServer)
+	i.result.Copied = i.keys
 	fmt.Fprintf(r.stderr, "would import %s\n", pluralize(i.keys, "key"))
-	for _, database := range slices.Sorted(maps.Keys(i.largest)) {
-		if e := i.largest[database]; e.Size() > node.DefaultMaxValue {
-			fmt.Fprintf(r.stderr, "the value of %s has %d bytes, which exceeds the default --max-value of the nodes\n",
+	for _, e := range i.largestEntries() {
+		if e.Size() > node.DefaultMaxValue {
+			i.note("the value of %s has %d bytes, which exceeds the default --max-value of the nodes",
 				printable(e.key), e.Size())
 		}
 	}

@@ -44,6 +44,7 @@ func detectDump(in *bufio.Reader) dumpKind {
 
 // dumpInput is an RDB file that has been opened.
 type dumpInput struct {
+	path     string
 	name     string // for messages
 	kind     dumpKind
 	file     io.Reader
@@ -52,8 +53,8 @@ type dumpInput struct {
 
 // seekable returns the dump in a form that can be read repeatedly. That needs a temporary file for
 // a pipe or a compressed file.
-func (d dumpInput) seekable(ctx context.Context) (_ io.ReadSeeker, cleanup func(), err error) {
-	if file, ok := d.file.(io.ReadSeeker); ok && d.kind == plainDump {
+func (d dumpInput) seekable(ctx context.Context) (_ io.ReaderAt, cleanup func(), err error) {
+	if file, ok := d.file.(*os.File); ok && d.kind == plainDump {
 		if _, err := file.Seek(0, io.SeekCurrent); err == nil {
 			return file, func() {}, nil
 		}
@@ -96,37 +97,38 @@ func (r *remoteCommands) importDump(cmd *cobra.Command, in dumpInput, options im
 	if cmd.Context().Err() != nil {
 		return errInterrupted
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", in.name, err)
+	if err == nil && !options.force {
+		err = checkAOFBase(in.path, dump.IsAOFBase)
 	}
-	databases, err := r.selectDatabases(cmd, in.name, dump, options)
+	if err != nil {
+		return fmt.Errorf("%s: %w", in.name, explainDump(in.path, err))
+	}
+	out := r.newRedisReport("import", options)
+	databases, err := selectDatabases(cmd, in.name, dump, out)
 	if err != nil {
 		return err
 	}
-	out := r.newRedisReport("import", options)
 	for _, note := range dump.Notes {
-		out.printLine(note)
+		out.note(note)
 	}
+	var copies []*databaseCopy
 	for _, number := range databases {
 		config := redisimport.Config{Dump: dump, Source: redisimport.Endpoint{Database: number}}
-		if err := r.importDatabase(cmd, fmt.Sprintf("database %d of %s", number, in.name), config, out); err != nil {
-			return err
-		}
+		copies = append(copies, &databaseCopy{name: fmt.Sprintf("database %d of %s", number, in.name), config: config})
 	}
-	return out.checkFailures()
+	return r.importDatabases(cmd, copies, out)
 }
 
 // selectDatabases returns the databases of a dump that the flags select, and reports the others.
-func (r *remoteCommands) selectDatabases(
-	cmd *cobra.Command, name string, dump *redisimport.Dump, options importOptions,
-) ([]int, error) {
+func selectDatabases(cmd *cobra.Command, name string, dump *redisimport.Dump, out *redisReport) ([]int, error) {
+	options := out.options
 	all := slices.Sorted(maps.Keys(dump.Keys))
-	switch isSelected := cmd.Flags().Changed("source-database"); {
+	switch isSelected := cmd.Flags().Changed("source-db"); {
 	case len(all) == 0:
-		fmt.Fprintf(r.stderr, "%s has no keys\n", name)
+		out.note(name + " has no keys")
 		return nil, nil
-	case !isSelected && len(all) > 1 && cmd.Flags().Changed("database"):
-		return nil, usageErrorf(cmd, "%s has the databases %v, so --database requires --source-database", name, all)
+	case !isSelected && len(all) > 1 && cmd.Flags().Changed("db"):
+		return nil, usageErrorf(cmd, "%s has the databases %v, so --db requires --source-db", name, all)
 	case !isSelected:
 		return all, nil
 	case !slices.Contains(all, options.dumpDatabase):
@@ -134,7 +136,7 @@ func (r *remoteCommands) selectDatabases(
 	}
 	for _, number := range all {
 		if number != options.dumpDatabase {
-			fmt.Fprintf(r.stderr, "database %d is not copied (keys: %d)\n", number, dump.Keys[number])
+			out.note(fmt.Sprintf("database %d is not copied (keys: %d)", number, dump.Keys[number]))
 		}
 	}
 	return []int{options.dumpDatabase}, nil

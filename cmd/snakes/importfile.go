@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
+	"github.com/protocol7/snakes/node/token"
 )
 
 // importer imports one file.
@@ -21,41 +22,53 @@ type importer struct {
 	importOptions
 	file     *keyfile.Reader
 	fileName string // for messages
+	patterns redisimport.Patterns
+	// cluster is requested only if the result depends on it.
+	cluster func() (client.Members, error)
 
-	keys         uint64 // in the file, without the skipped keys
-	special      string // a key that requires --keys any, or empty
-	commonPrefix string // of all keys
-	put, skipped uint64
+	rejected     map[int]error    // the entries whose values checkFile has rejected, by their index
+	databases    map[int]bool     // in which the file has keys
+	longNames    map[int][]string // by their database
+	keys         uint64           // in the file, without the skipped keys
+	special      string           // a key that requires --keys any, or empty
+	commonPrefix string           // of all keys
+	result       copyResult
 	progress     *progress
 	started      time.Time
 
-	// largest has the largest collection of each numbered database, and at 0 the largest other value.
-	largest map[int]importEntry
+	largest map[sizeClass]importEntry
 	loaders map[int]*redisimport.Loader // for the atomic databases with large collections
 }
 
 // entries yields the entries of the file with their final names. It stops after an error in the
 // file.
 func (i *importer) entries(yield func(importEntry, error) bool) {
+	index := 0
 	for e, err := range i.file.Entries() {
 		if err != nil {
 			yield(importEntry{}, fmt.Errorf("%s: %w", i.fileName, err))
 			return
 		}
 		e.KeepSlash = e.KeepSlash || i.keepSlash
+		if !i.patterns.MayMatch(e.Name()) {
+			continue
+		}
 		if i.prefix != "" {
 			e.Key = i.prefix + e.Name()
 			e.KeepSlash = i.keepSlash
 		}
-		s := importEntry{Entry: e, line: i.file.Line()}
+		index++
+		s := importEntry{Entry: e, line: i.file.Line(), index: index}
 		switch {
+		case i.rejected[index] != nil:
+			s.invalid = i.rejected[index]
 		case e.Tag != "":
 			s.invalid = fmt.Errorf("the YAML tag %s is not supported; remove the tag to import the text after it",
 				printable(e.Tag))
 		case i.skipInvalid && time.Until(e.ExpiresAt) > client.MaxTTL: // checkFile rejects it otherwise
 			s.invalid = fmt.Errorf("it expires in more than %d days", client.MaxTTL/(24*time.Hour))
 		case !e.Folder:
-			s.key, s.invalid = e.StoredKey()
+			s.key, s.invalid = i.storedKey(e)
 		}
 		if !yield(s, nil) {
 			return
@@ -68,6 +81,7 @@ type importEntry struct {
 	keyfile.Entry
 	key     string
 	line    int
+	index   int
 	invalid error // why the entry cannot be imported, or nil
 }
 
@@ -82,12 +96,21 @@ func (i *importer) checkFile() error {
 	lost := make([]int, len(importLosses))
 	var invalid []string
 	hasValues := false
-	i.largest = make(map[int]importEntry)
+	i.largest = make(map[sizeClass]importEntry)
+	i.rejected = make(map[int]error)
+	i.databases = make(map[int]bool)
+	i.longNames = make(map[int][]string)
 	for e, err := range i.entries {
 		if err != nil {
 			return err
 		}
+		if e.invalid == nil && !e.Folder && !hasExpired(e.Entry) {
+			e.invalid = i.checkValue(e)
+		}
 		if e.invalid != nil {
+			i.rejected[e.index] = e.invalid
+			i.result.Failed++
+			i.result.Skipped = append(i.result.Skipped, listedKey{nil, client.EncodeKey(e.Key), e.invalid.Error()})
 			invalid = append(invalid, fmt.Sprintf("%s: line %d: %.80q: %v", i.fileName, e.line, e.Key, e.invalid))
 			continue
 		}
@@ -123,15 +146,21 @@ func (i *importer) rejectAt(line int, format string, args ...any) error {
 	return fmt.Errorf("%s: line %d: nothing was written: %s", i.fileName, line, fmt.Sprintf(format, args...))
 }
 
+// note prints a line, and adds it to the result.
+func (i *importer) note(format string, args ...any) {
+	i.result.Notes = append(i.result.Notes, fmt.Sprintf(format, args...))
+	fmt.Fprintf(i.stderr, format+"\n", args...)
+}
+
 // reportLosses prints the notes of the file. lost has the number of entries for each of
 // importLosses.
 func (i *importer) reportLosses(lost []int) {
 	for _, note := range i.file.Notes() {
-		fmt.Fprintf(i.stderr, "%s: %s\n", i.fileName, note)
+		i.note("%s: %s", i.fileName, note)
 	}
 	for n, loss := range importLosses {
 		if lost[n] > 0 {
-			fmt.Fprintf(i.stderr, "%d of the keys %s\n", lost[n], loss.text)
+			i.note("%d of the keys %s", lost[n], loss.text)
 		}
 	}
 }
@@ -139,7 +168,14 @@ func (i *importer) reportLosses(lost []int) {
 // count adds an entry to the statistics of the import, unless it has expired.
 func (i *importer) count(e importEntry) {
 	if hasExpired(e.Entry) {
+		i.result.Expired++
 		return
+	}
+	if number := token.DatabaseOf(e.key); number != token.NoDatabase {
+		i.databases[number] = true
+		if client.DecodeName(e.key) != e.Name() {
+			i.longNames[number] = append(i.longNames[number], nameInDatabase(e.Name()))
+		}
 	}
 	if i.keys == 0 {
 		i.commonPrefix = e.key
@@ -149,9 +185,9 @@ func (i *importer) count(e importEntry) {
 	if strings.ContainsAny(e.key, "-._~:@/%") { // the characters of a key other than letters and digits
 		i.special = e.key
 	}
-	database := e.collectionDatabase()
-	if other, exists := i.largest[database]; !exists || e.Size() > other.Size() {
-		i.largest[database] = e
+	class := sizeClass{token.DatabaseOf(e.key), e.CollectionType() != ""}
+	if other, exists := i.largest[class]; !exists || e.Size() > other.Size() {
+		i.largest[class] = e
 	}
 }
 
@@ -209,6 +245,9 @@ func hasExpired(e keyfile.Entry) bool {
 func (i *importer) checkNode(ctx context.Context, c *client.Client) (err error) {
 	if i.special != "" {
 		err = i.probe(ctx, c, unusedKeyLike(i.special), 0)
+	}
+	if err == nil {
+		err = i.createDatabases(ctx, c)
 	}
 	if err == nil {
 		err = i.checkSizes(ctx, c)
@@ -271,23 +310,15 @@ func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		value := client.Value{ContentType: e.Type, TTL: e.TTL}
-		if !e.ExpiresAt.IsZero() {
-			value.TTL = time.Until(e.ExpiresAt).Truncate(time.Millisecond)
-		}
-		if e.invalid != nil || e.Folder || i.loaderFor(e) != nil || !e.ExpiresAt.IsZero() && value.TTL < client.MinTTL {
+		if e.invalid != nil || e.Folder || i.loaderFor(e) != nil || hasExpired(e.Entry) {
 			continue
 		}
-		if value.Data, err = e.ReadValue(); err != nil {
+		put, err := i.newPut(e)
+		if err != nil {
 			return err
 		}
-		batch = append(batch, client.Operation{
-			Method:    http.MethodPut,
-			Key:       e.key,
-			Value:     value,
-			Condition: client.Condition{Absent: i.ifAbsent},
-		})
-		size += len(value.Data)
+		batch = append(batch, put)
+		size += len(put.Value.Data)
 		if len(batch) == client.MaxBatch || size > client.MaxBatchBytes {
 			if err := i.putBatch(ctx, c, batch); err != nil {
 				return err
@@ -299,15 +330,35 @@ func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 	if err := i.putBatch(ctx, c, batch); err != nil {
 		return err
 	}
-	i.progress.clear()
-	fmt.Fprintf(i.stderr, "imported %s\n", pluralize(i.put, "key"))
-	if i.skipped > 0 {
-		fmt.Fprintf(i.stderr, "skipped %s that already existed\n", pluralize(i.skipped, "key"))
+	if err := i.keepLongNames(ctx, c); err != nil {
+		return err
 	}
-	if done := i.put + i.skipped; done < i.keys {
+	i.progress.clear()
+	fmt.Fprintf(i.stderr, "imported %s\n", pluralize(i.result.Copied, "key"))
+	if i.result.Existing > 0 {
+		fmt.Fprintf(i.stderr, "skipped %s that already existed\n", pluralize(i.result.Existing, "key"))
+	}
+	if done := i.result.Copied + i.result.Existing; done < i.keys {
+		i.result.Expired += i.keys - done
 		fmt.Fprintf(i.stderr, "skipped %s that expired during the import\n", pluralize(i.keys-done, "key"))
 	}
 	return nil
+}
+
+// newPut returns the write of an entry. Releases before 1.5.0 take only a TTL, which starts when they write.
+func (i *importer) newPut(e importEntry) (put client.Operation, err error) {
+	put = client.Operation{Method: http.MethodPut, Key: e.key, Condition: client.Condition{Absent: i.ifAbsent}}
+	put.Value = client.Value{ContentType: e.Type, TTL: e.TTL}
+	if put.Value.Data, err = e.ReadValue(); err != nil || e.ExpiresAt.IsZero() {
+		return put, err
+	}
+	members, err := i.cluster()
+	if isUpgraded(members) {
+		put.Ends = e.ExpiresAt
+	} else {
+		put.Value.TTL = max(client.MinTTL, time.Until(e.ExpiresAt).Truncate(time.Millisecond))
+	}
+	return put, err
 }
 
 func (i *importer) putBatch(ctx context.Context, c *client.Client, batch []client.Operation) error {
@@ -318,9 +369,9 @@ func (i *importer) putBatch(ctx context.Context, c *client.Client, batch []clien
 	for _, result := range results {
 		switch {
 		case result.Err == nil:
-			i.put++
+			i.result.Copied++
 		case i.ifAbsent && errors.Is(result.Err, client.ErrPrecondition):
-			i.skipped++
+			i.result.Existing++
 		case failure == nil:
 			failure = result.Err
 		}
@@ -333,7 +384,7 @@ func (i *importer) putBatch(ctx context.Context, c *client.Client, batch []clien
 }
 
 func (i *importer) showProgress() {
-	done := float64(i.put + i.skipped)
+	done := float64(i.result.Copied + i.result.Existing)
 	i.progress.showShare(done/float64(max(i.keys, 1)), done/max(time.Since(i.started).Seconds(), 0.001))
 }
 
@@ -343,5 +394,5 @@ func (i *importer) explainFailure(ctx context.Context, failure error) error {
 		failure = errInterrupted
 	}
 	return fmt.Errorf("at least %d of %s were imported; repeat the import for the rest: %w",
-		i.put, pluralize(i.keys, "key"), failure)
+		i.result.Copied, pluralize(i.keys, "key"), failure)
 }

@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -16,6 +18,23 @@ type importForecast struct {
 	ifAbsent bool
 	sizes    map[string]int64 // of the existing values; empty if the outcome does not depend on them
 	admitted uint64
+
+	isUpgraded bool
+}
+
+func (r *remoteCommands) requestMembers(ctx context.Context) (members client.Members, err error) {
+	err = r.sendRequest(ctx, func(ctx context.Context, c *client.Client) error {
+		members, err = c.Members(ctx)
+		return err
+	})
+	return members, err
+}
+
+// isUpgraded reports whether all members run release 1.5.0 or later.
+func isUpgraded(members client.Members) bool {
+	return !slices.ContainsFunc(members.Members, func(m client.Member) bool {
+		return m.Protocol != 0 && m.Protocol < membership.ReplicaProtocol
+	})
 }
 
 // newImportForecast returns the forecast for an import of keys that all start with prefix.
@@ -35,6 +54,7 @@ func (r *remoteCommands) newImportForecast(
 		fmt.Fprintln(r.stderr,
 			"the token's scope and size limit were not checked, because the node is older than 1.3.0")
 	}
+	f.isUpgraded = isUpgraded(members)
 	if f.access.Role != "write" && f.access.Role != "admin" {
 		return nil, fmt.Errorf("the import would fail, because the token has the %s role; use a write token",
 			printable(f.access.Role))
@@ -89,14 +109,9 @@ func (f *importForecast) write(key string, size int64) (isWritten bool, err erro
 	return true, nil
 }
 
-// writeName is like write for the name of a Redis key. Nodes store a name that is too long for a
-// key under a hash, so such a name is assumed to be new.
+// writeName is like write for the name of a Redis key.
 func (f *importForecast) writeName(name string, size int64) (isWritten bool, err error) {
-	key, err := client.EncodeName(name)
-	if err != nil {
-		key = client.EncodeKey(name)
-	}
-	return f.write(key, size)
+	return f.write(client.EncodeLongName(client.ShortenName(name)), size)
 }
 
 // commonPrefix returns the longest prefix of two keys that does not split an escape sequence.
@@ -129,15 +144,16 @@ func (i *importer) predict(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		if !isWritten {
-			i.skipped++
+			i.result.Existing++
 		}
 	}
 	if err := i.checkNode(ctx, c); err != nil {
 		return err
 	}
+	i.result.Copied = forecast.admitted
 	fmt.Fprintf(i.stderr, "would import %s\n", pluralize(forecast.admitted, "key"))
-	if i.skipped > 0 {
-		fmt.Fprintf(i.stderr, "would skip %s that already existed\n", pluralize(i.skipped, "key"))
+	if i.result.Existing > 0 {
+		fmt.Fprintf(i.stderr, "would skip %s that already existed\n", pluralize(i.result.Existing, "key"))
 	}
 	return nil
 }

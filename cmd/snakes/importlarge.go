@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
 	"github.com/protocol7/snakes/node/client"
@@ -16,51 +15,68 @@ import (
 // This file imports the collections that are too large for an HTTP request. They are written with the
 // Redis protocol, which an import otherwise avoids so that it works through an HTTP proxy.
 
-// collectionDatabase returns the numbered database of a collection, or 0 for any other entry.
+// collectionDatabase returns the numbered database of a collection, or token.NoDatabase for any other entry.
 func (e importEntry) collectionDatabase() int {
-	if number := (token.Grant{Prefix: e.key}).Database(); number != 0 && e.CollectionType() != "" {
-		return number
+	if e.CollectionType() == "" {
+		return token.NoDatabase
 	}
-	return 0
+	return token.DatabaseOf(e.key)
+}
+
+// sizeClass is a group of values that have the same size limit.
+type sizeClass struct {
+	database     int
+	isCollection bool
+}
+
+// largestEntries returns the largest entry of each class, in the order of the file.
+func (i *importer) largestEntries() []importEntry {
+	return slices.SortedFunc(maps.Values(i.largest), func(a, b importEntry) int { return a.index - b.index })
 }
 
 // checkSizes checks that the cluster accepts the largest values, and creates the loaders that they need.
 func (i *importer) checkSizes(ctx context.Context, c *client.Client) error {
 	i.loaders = make(map[int]*redisimport.Loader)
-	for _, database := range slices.Sorted(maps.Keys(i.largest)) {
-		e := i.largest[database]
+	for _, e := range i.largestEntries() {
 		err := i.probe(ctx, c, e.key, e.Size())
 		isTooLarge := errors.Is(err, client.ErrTooLarge)
 		if err != nil && !isTooLarge {
 			return err
 		}
 		advice := "start the nodes with a larger --max-value"
-		if database != 0 && (isTooLarge || e.Spooled != nil) {
+		database := token.DatabaseOf(e.key)
+		if isTooLarge || e.Spooled != nil {
 			if err := i.addLoader(ctx, c, database); err != nil {
 				return err
 			}
-			advice = fmt.Sprintf("run 'snakes db create %d --atomic' first, or %s", database, advice)
 		}
-		if isTooLarge && i.loaders[database] == nil {
-			return fmt.Errorf("the value of %s has %d bytes; %s: %w", e.key, e.Size(), advice, err)
+		switch loader := i.loaders[database]; {
+		case !isTooLarge || loader != nil && (e.CollectionType() != "" || e.Size() <= loader.MaxValue()):
+			continue
+		case loader == nil && database != token.NoDatabase:
+			advice = fmt.Sprintf("pass --atomic or run 'snakes db create %d --atomic' first, or %s", database, advice)
 		}
+		return fmt.Errorf("the value of %s has %d bytes; %s: %w", e.key, e.Size(), advice, err)
 	}
 	return i.checkLargeCollections(ctx)
 }
 
-// addLoader creates the loader for a database if the database is atomic.
-func (i *importer) addLoader(ctx context.Context, c *client.Client, database int) error {
-	limited, cancel := i.withTimeout(ctx)
-	defer cancel()
-	members, err := c.Members(limited)
-	if err != nil || !slices.Contains(members.AtomicDatabases, database) {
+// addLoader creates the loader for a database if the database is atomic, or would be after a dry run.
+func (i *importer) addLoader(ctx context.Context, c *client.Client, database int) (err error) {
+	if !i.isAtomic(database) {
+		return nil
+	}
+	if i.loaders[database], err = i.newLoader(ctx, c, database); err != nil || !i.atomic || !i.dryRun {
 		return err
 	}
-	i.loaders[database], err = redisimport.NewLoader(ctx, redisimport.Config{
+	return i.loaders[database].AssumeAtomic(ctx)
+}
+
+func (i *importer) newLoader(ctx context.Context, c *client.Client, database int) (*redisimport.Loader, error) {
+	return redisimport.NewLoader(ctx, redisimport.Config{
 		Targets: i.redisEndpoints(c, database), IfAbsent: i.ifAbsent, Timeout: i.timeout,
-		OnNote: func(note string) { fmt.Fprintln(i.stderr, note) },
+		OnNote: func(note string) { i.note("%s", note) },
 	})
-	return err
 }
 
 // loaderFor returns the loader that must write e, or nil if e belongs in a batch.
@@ -110,9 +126,9 @@ func (i *importer) checkLargeCollections(ctx context.Context) error {
 // putLargeCollections writes the entries that have a loader.
 func (i *importer) putLargeCollections(ctx context.Context) error {
 	return i.forEachLarge(func(e importEntry, loader *redisimport.Loader) error {
-		counts, err := loader.Store(ctx, strings.TrimPrefix(e.Name(), databasePrefix(e.collectionDatabase())), e.Entry)
-		i.put += counts.Copied
-		i.skipped += counts.Existing
+		counts, err := loader.Store(ctx, nameInDatabase(e.Name()), e.Entry)
+		i.result.Copied += counts.Copied
+		i.result.Existing += counts.Existing
 		if err != nil {
 			return i.explainFailure(ctx, fmt.Errorf("%s: %w", e.key, err))
 		}

@@ -4,7 +4,6 @@ package main
 
 import (
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -49,8 +48,10 @@ func TestAnExportWithLargeCollectionsCanBeImported(t *testing.T) {
 	file := run("", "export", true, "")
 	cluster.Must(t, db.FlushDB(ctx).Err())
 
-	run(strings.ReplaceAll(file, `"key":"9/`, `"key":"8/`), "import -", false, "snakes db create 8 --atomic")
-	run(strings.Replace(file, `[\"99-0`, `[\"1-0`, 1), "import -", false, "the stream 9/stream: entry 99")
+	run(strings.ReplaceAll(file, `"key":"9/`, `"key":"8/`), "import -", false, "a stream needs an atomic database")
+	run(strings.ReplaceAll(file, `"key":"9/`, `"key":"8/`), "import - --skip-invalid", false, "snakes db create 8 --atomic")
+	run(strings.ReplaceAll(file, `"key":"9/`, `"key":"8/`), "import - --atomic --dry-run", true, "would make database 8 atomic")
+	run(strings.Replace(file, `[\"99-0`, `[\"1-0`, 1), "import -", false, `"9/stream": invalid stream: entry 99`)
 	run(file, "import - --dry-run", true, "would import 6 keys")
 	if got := run("", "export", true, ""); got != "" {
 		t.Fatalf("rejected imports and a dry run have written %.100s", got)
@@ -59,8 +60,7 @@ func TestAnExportWithLargeCollectionsCanBeImported(t *testing.T) {
 	cluster.Must(t, db.RPush(ctx, "list", "old").Err())
 	run(file, "import - --if-absent", true, "imported 5 keys\nskipped 1 key that already existed")
 	run(file, "import -", true, "imported 6 keys")
-	expiry := regexp.MustCompile(`"ends":"[^"]*"`)
-	if got := run("", "export", true, ""); expiry.ReplaceAllString(got, "TTL") != expiry.ReplaceAllString(file, "TTL") {
+	if got := run("", "export", true, ""); got != file {
 		t.Errorf("the second export (%d bytes) differs from the first (%d bytes)", len(got), len(file))
 	}
 	if got := db.TTL(ctx, "list").Val(); got < 45*time.Minute || got > 61*time.Minute {

@@ -5,11 +5,12 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"os"
-	"time"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -17,18 +18,11 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/textfile"
-)
-
-const (
-	// maxRedisDatabase is the highest database number of a node.
-	maxRedisDatabase = 9999
-	// progressLogInterval is how often an import from Redis prints its progress without a terminal.
-	progressLogInterval = 5 * time.Second
+	"github.com/protocol7/snakes/node/token"
 )
 
 // redisOptions are the flags of import and export that only apply to Redis data.
 type redisOptions struct {
-	database                  int    // in the cluster
 	side                      string // of the Redis server: "source" or "target"
 	caFile, certFile, keyFile string
 }
@@ -39,7 +33,6 @@ func (o *redisOptions) tlsFlags() []string {
 
 func (o *redisOptions) addFlags(f *pflag.FlagSet, side string) {
 	o.side = side
-	f.IntVar(&o.database, "database", 0, "`NUMBER` of the database in snakes (default: the same as in Redis)")
 	f.StringVar(&o.caFile, side+"-cacert", "",
 		"`FILE` with additional CA certificates to trust for a rediss URL (default --cacert)")
 	f.StringVar(&o.certFile, side+"-cert", "", "`FILE` with a client certificate for a rediss URL")
@@ -48,13 +41,14 @@ func (o *redisOptions) addFlags(f *pflag.FlagSet, side string) {
 }
 
 // databaseFor returns the database in the cluster that corresponds to one in Redis.
-func (o *redisOptions) databaseFor(cmd *cobra.Command, database int) (int, error) {
-	if cmd.Flags().Changed("database") {
-		database = o.database
+func databaseFor(cmd *cobra.Command, database int) (_ int, err error) {
+	text := strconv.Itoa(database)
+	if cmd.Flags().Changed("db") {
+		text = cmd.Flag("db").Value.String()
 	}
-	if database < 0 || database > maxRedisDatabase {
-		return 0, usageErrorf(cmd, "snakes has no database %d; pass --database with a number from 0 to %d",
-			database, maxRedisDatabase)
+	if database, err = strconv.Atoi(text); err != nil || database < 0 || database > token.MaxDatabase {
+		return 0, usageErrorf(cmd, "snakes has no database %s; pass --db with a number from 0 to %d",
+			printable(text), token.MaxDatabase)
 	}
 	return database, nil
 }
@@ -65,56 +59,129 @@ func (r *remoteCommands) importRedis(cmd *cobra.Command, rawURL string, options 
 	if err != nil {
 		return usageErrorf(cmd, "%v", err)
 	}
-	out := r.newRedisReport("import", options)
-	if err := r.importDatabase(cmd, source.String(), redisimport.Config{Source: source}, out); err != nil {
-		return err
-	}
-	return out.checkFailures()
+	copies := []*databaseCopy{{name: source.String(), config: redisimport.Config{Source: source}}}
+	return r.importDatabases(cmd, copies, r.newRedisReport("import", options))
 }
 
-// importDatabase copies the source of config, which messages call name, into the cluster.
-func (r *remoteCommands) importDatabase(
-	cmd *cobra.Command, name string, config redisimport.Config, out *redisReport,
-) error {
-	database, err := out.options.redis.databaseFor(cmd, config.Source.Database)
-	if err != nil {
-		return err
+// importDatabases copies databases into the cluster. It checks all of them before it changes anything.
+func (r *remoteCommands) importDatabases(cmd *cobra.Command, copies []*databaseCopy, out *redisReport) (err error) {
+	ctx := cmd.Context()
+	for _, d := range copies {
+		if d.database, err = databaseFor(cmd, d.config.Source.Database); err != nil {
+			return err
+		}
 	}
-	return r.withClient(cmd.Context(), func(c *client.Client) error {
-		config.Targets = r.redisEndpoints(c, database)
-		config.Timeout = r.timeout
-		if out.options.dryRun {
-			config.Predict, err = r.predictRedisWrites(cmd.Context(), c, database, out.options)
-			if err != nil {
+	err = r.withClient(ctx, func(c *client.Client) error {
+		for _, d := range copies {
+			d.title = fmt.Sprintf("importing %s into database %d", d.name, d.database)
+			d.config.Targets = r.redisEndpoints(c, d.database)
+			d.config.Timeout = r.timeout
+			if err := out.open(ctx, d); err != nil {
+				return err
+			}
+			defer d.Close()
+			if err := r.prepareImport(ctx, c, d, out); err != nil {
 				return err
 			}
 		}
-		return out.run(cmd.Context(), config, fmt.Sprintf("importing %s into database %d", name, database))
+		if err := out.checkValidation(); err != nil {
+			return err
+		}
+		if err := r.confirmDeletion(ctx, out.options, copies...); err != nil {
+			return err
+		}
+		for _, d := range copies {
+			if d.mustCreate {
+				if err := r.createForImport(ctx, c, d.database, out.options.dryRun); err != nil {
+					return err
+				}
+			}
+		}
+		return out.runAll(ctx, copies...)
 	})
+	return r.finishCopy(&out.result, err)
 }
 
-// databasePrefix returns the start of the keys in a database.
-func databasePrefix(database int) string {
-	if database == 0 {
-		return ""
+// prepareImport decides whether the target becomes atomic, and validates the keys of a file.
+func (r *remoteCommands) prepareImport(ctx context.Context, c *client.Client, d *databaseCopy, out *redisReport) error {
+	if err := r.surveyImport(ctx, d, out); err != nil {
+		return err
 	}
-	return fmt.Sprintf("%d/", database)
-}
-
-// predictRedisWrites returns the value of redisimport.Config.Predict for a dry run.
-func (r *remoteCommands) predictRedisWrites(
-	ctx context.Context, c *client.Client, database int, options importOptions,
-) (func(name string, size int64) (bool, error), error) {
-	start := databasePrefix(database) + options.prefix
+	isFile := d.config.Dump != nil
+	if !out.options.dryRun && (!isFile || out.options.skipInvalid) {
+		return nil
+	}
+	start := d.KeyPrefix() + out.options.prefix
 	prefix, err := client.EncodePrefix(start)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	forecast, err := r.newImportForecast(ctx, c, prefix, options.ifAbsent)
+	forecast, err := r.newImportForecast(ctx, c, prefix, out.options.ifAbsent)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return func(name string, size int64) (bool, error) { return forecast.writeName(start+name, size) }, nil
+	d.Forecast.LacksGroups = !forecast.isUpgraded
+	d.Forecast.Write = func(name string, size int64) (bool, error) { return forecast.writeName(start+name, size) }
+	if out.options.dryRun {
+		return nil
+	}
+	return out.validate(ctx, d)
+}
+
+// surveyImport sets d.survey and d.mustCreate.
+func (r *remoteCommands) surveyImport(ctx context.Context, d *databaseCopy, out *redisReport) (err error) {
+	d.mustCreate = out.options.atomic && !d.IsAtomic()
+	if d.mustCreate {
+		// The keys of an ordinary database 0 are not those of the atomic one, so they do not prevent it.
+		if d.database != 0 {
+			if err := d.CheckEmpty(ctx); err != nil {
+				return err
+			}
+		}
+		return d.AssumeAtomic(ctx)
+	}
+	if d.survey, err = d.Survey(ctx); err != nil || d.survey.NeedAtomic == 0 {
+		return err
+	}
+	problem := fmt.Sprintf("%s has streams or large collections (keys: %d), which only an atomic database can store. "+
+		"Database %d is ordinary, and can become atomic only while it is empty",
+		d.name, d.survey.NeedAtomic, d.database)
+	if !isTerminal(r.stdin) || r.yes || out.options.dryRun {
+		out.note(problem + "; pass --atomic to copy those keys")
+		return nil
+	}
+	fmt.Fprintf(r.stderr, "%s.\nMake it atomic? [y/N] ", problem)
+	if d.mustCreate, err = readYes(ctx, r.stdin); !d.mustCreate {
+		return err
+	}
+	return d.AssumeAtomic(ctx)
+}
+
+// createForImport makes a database atomic, or predicts that in a dry run.
+func (r *remoteCommands) createForImport(ctx context.Context, c *client.Client, number int, dryRun bool) error {
+	if !dryRun {
+		own := *r // the result of the import is all that belongs on standard output
+		own.stdout = r.stderr
+		own.output.value = "table"
+		own.timeout = databaseTimeout
+		return (&databaseCommand{remoteCommands: &own, number: number}).create(ctx, c, false)
+	}
+	members, err := r.requestMembers(ctx)
+	switch {
+	case err != nil:
+		return err
+	case members.Access != nil && r.token != "" && members.Access.Role != "admin":
+		return errors.New("the import would fail, because --atomic needs a token with the admin role")
+	case members.Alive < members.Known:
+		return errors.New("the import would fail, because --atomic needs all members to be alive")
+	case number == 0 && !isUpgraded(members):
+		return errors.New("the import would fail, because an atomic database 0 needs release 1.5.0 on all members")
+	}
+	fmt.Fprintf(r.stderr, "would make database %d atomic\n", number)
+	if number == 0 {
+		fmt.Fprintln(r.stderr, "Redis clients would stop seeing the keys that have no database number")
+	}
+	return nil
 }
 
 // parseRedisURL returns the server for a URL, with its password and TLS settings.

@@ -25,7 +25,9 @@ With -l, each line also shows the write time, the size and any expiry time. With
 is one line of JSON with the version, size and write time of each value.
 
 With --delimiter /, it lists one level of a hierarchy. Keys that have another slash after PREFIX are
-grouped into folders.`,
+grouped into folders.
+
+With --db, it lists one Redis database, and prints the keys without the number.`,
 		Example: "  snakes keys user\n" +
 			"  snakes keys -l | sort\n" +
 			"  snakes keys | wc -l\n" +
@@ -38,7 +40,7 @@ grouped into folders.`,
 				return usageErrorf(cmd, "--values requires -o json")
 			}
 			span := client.Span{
-				Prefix:    strings.Join(args, ""),
+				Prefix:    r.selection.prefixIn(args),
 				Limit:     client.MaxPage,
 				Values:    values,
 				Delimiter: delimiter,
@@ -71,7 +73,12 @@ func (r *remoteCommands) listKeys(
 		if err != nil {
 			return err
 		}
-		if err := r.printResult(page.Body, formatKeys(page, long)); err != nil {
+		if r.selection.isUnnumbered {
+			if page, err = r.selection.filter(page); err != nil {
+				return err
+			}
+		}
+		if err := r.printResult(page.Body, formatKeys(page, long, r.selection.prefix)); err != nil {
 			return err
 		}
 		listed += len(page.Keys) + len(page.Folders)
@@ -95,12 +102,12 @@ func (r *remoteCommands) fetchPage(
 	return c.Keys(limited, span, level)
 }
 
-// formatKeys returns the keys and folders of a page, sorted by name, one per line.
-func formatKeys(page client.Page, long bool) string {
+// formatKeys returns the keys and folders of a page, sorted by name, one per line, and without trim.
+func formatKeys(page client.Page, long bool, trim string) string {
 	type line struct{ name, text string }
 	var lines []line
 	for _, key := range page.Keys {
-		text := key.Key
+		text := strings.TrimPrefix(key.Key, trim)
 		if long {
 			text = fmt.Sprintf("%s %9d %s", key.Written.Format(time.RFC3339), key.Size, text)
 		}
@@ -110,9 +117,9 @@ func formatKeys(page client.Page, long bool) string {
 		lines = append(lines, line{key.Key, text})
 	}
 	for _, folder := range page.Folders {
-		text := folder
+		text := strings.TrimPrefix(folder, trim)
 		if long {
-			text = fmt.Sprintf("%*s %s", len(time.RFC3339)+5, "", folder) // aligned with the keys
+			text = fmt.Sprintf("%*s %s", len(time.RFC3339)+5, "", text) // aligned with the keys
 		}
 		lines = append(lines, line{folder, text})
 	}

@@ -105,7 +105,9 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 			cmd.Args = checkArguments(usage)
 		}
 		addNameFlag(cmd)
+		remote.addDatabaseFlag(cmd)
 	}
+	root.SetGlobalNormalizationFunc(normalizeFlagName)
 	root.CompletionOptions.DisableDefaultCmd = true // replaced by newCompletionCommand
 	addVersionFlag(root, version)
 	parseIntsAsDecimal(root)

@@ -4,56 +4,188 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/verdict"
+)
+
+const (
+	// progressLogInterval is how often a copy prints its progress without a terminal.
+	progressLogInterval = 5 * time.Second
+	// maxShortenedNotes limits the long keys that a copy names. A dry run names all.
+	maxShortenedNotes = 10
 )
 
 // redisReport runs copies of Redis databases, and prints their progress and results.
 type redisReport struct {
-	verb    string // "import" or "export"
-	options importOptions
-	failed  uint64 // keys in all copies
+	verb      string // "import" or "export"
+	options   importOptions
+	listsKeys bool // in result
 
-	mu       sync.Mutex // guards out and progress while the copy runs
+	mu       sync.Mutex // guards the fields below while a copy runs
 	out      io.Writer
 	progress *progress
+	result   copyResult
+}
+
+// databaseCopy is the copy of one database.
+type databaseCopy struct {
+	*redisimport.Copier // nil until it is open
+	config              redisimport.Config
+	name                string // of the source, for messages
+	title               string
+	database            int // in the cluster
+
+	survey     redisimport.Survey
+	mustCreate bool // the target is yet to become atomic
+	shortened  int
 }
 
 func (r *remoteCommands) newRedisReport(verb string, options importOptions) *redisReport {
-	return &redisReport{verb: verb, options: options, out: r.stderr, progress: newProgress(r.stderr, verb)}
+	return &redisReport{
+		verb: verb, options: options, listsKeys: r.wantsJSON(), out: r.stderr, progress: newProgress(r.stderr, verb),
+		result: copyResult{DryRun: options.dryRun},
+	}
 }
 
-// run copies one database. It prints title once the source and the target have been checked.
-func (p *redisReport) run(ctx context.Context, config redisimport.Config, title string) error {
-	config.Prefix = p.options.prefix
-	config.IfAbsent = p.options.ifAbsent
-	config.OnNote = p.printLine
-	config.OnSkip = func(name, reason string) {
+// open connects to the source and checks the target. After a success, the caller must close d.
+func (p *redisReport) open(ctx context.Context, d *databaseCopy) (err error) {
+	d.config.Prefix = p.options.prefix
+	d.config.Patterns = redisimport.CompilePatterns(p.options.match)
+	d.config.IfAbsent = p.options.ifAbsent
+	d.config.DryRun = p.options.dryRun
+	d.config.DeletesStale = p.options.deleteStale
+	d.config.OnNote = p.note
+	d.config.OnSkip = func(name, reason string) {
 		p.printLine(fmt.Sprintf("skipped %.200q: %s", name, printable(reason)))
+		p.list(&p.result.Skipped, d, name, reason)
 	}
-	copier, err := redisimport.Open(ctx, config)
-	if err != nil {
-		return err
+	d.config.OnShorten = func(name string) {
+		if d.shortened++; p.options.dryRun || d.shortened <= maxShortenedNotes {
+			p.printLine(fmt.Sprintf("the long key %.200q is stored under a hash of its name", name))
+		}
+		p.list(&p.result.Shortened, d, name, "")
 	}
-	defer copier.Close()
-	p.printLine(title)
-	for _, note := range copier.Notes {
-		p.printLine(note)
+	d.Copier, err = redisimport.Open(ctx, d.config)
+	return err
+}
+
+func (p *redisReport) list(keys *[]listedKey, d *databaseCopy, name, reason string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.listsKeys {
+		*keys = append(*keys, listedKey{&d.config.Source.Database, client.EncodeKey(name), reason})
 	}
-	err = p.runWithProgress(ctx, copier)
-	counts := copier.Counts()
-	p.failed += counts.Failed
+}
+
+// validate lists the keys of a file that cannot be copied. checkValidation returns the error for them.
+func (p *redisReport) validate(ctx context.Context, d *databaseCopy) error {
+	failed, err := d.Validate(ctx, func(name, reason string) {
+		p.printLine(fmt.Sprintf("cannot import %.200q from %s: %s", name, d.name, printable(reason)))
+		p.list(&p.result.Skipped, d, name, reason)
+	})
+	p.result.Failed += failed
+	return err
+}
+
+func (p *redisReport) checkValidation() error {
+	if p.result.Failed == 0 {
+		return nil
+	}
+	return fmt.Errorf("nothing was written, because %s cannot be imported; fix the causes above, "+
+		"or pass --skip-invalid to import the others", pluralize(p.result.Failed, "key"))
+}
+
+// confirmDeletion asks before the copies start, so that they can finish unattended.
+func (r *remoteCommands) confirmDeletion(ctx context.Context, options importOptions, copies ...*databaseCopy) error {
+	var lines []string
+	for _, d := range copies {
+		if d.survey.Stale > 0 {
+			lines = append(lines, fmt.Sprintf("After the copy, this permanently deletes %s in %s that %s lacks.",
+				pluralize(d.survey.Stale, "key"), d.config.Targets[0], d.name))
+		}
+	}
+	if len(lines) == 0 || options.dryRun {
+		return nil
+	}
+	return r.confirm(ctx, strings.Join(lines, "\n"))
+}
+
+// runAll runs the copies, and then reports or deletes their stale keys.
+func (p *redisReport) runAll(ctx context.Context, copies ...*databaseCopy) error {
+	for _, d := range copies {
+		if err := p.run(ctx, d); err != nil {
+			return err
+		}
+	}
+	for i, d := range copies {
+		result := &p.result.Databases[i]
+		err := p.handleStale(ctx, d, result)
+		p.result.add(copyCounts{Stale: result.Stale, Deleted: result.Deleted})
+		if err != nil {
+			return err
+		}
+	}
+	return p.checkFailures(len(copies) > 0 && copies[0].config.Dump != nil)
+}
+
+func (p *redisReport) run(ctx context.Context, d *databaseCopy) error {
+	p.printLine(d.title)
+	for _, note := range d.Notes {
+		p.note(note)
+	}
+	err := p.runWithProgress(ctx, d.Copier)
+	counts := copyCounts{Counts: d.Counts()}
+	p.result.add(counts)
+	p.result.Databases = append(p.result.Databases,
+		databaseResult{d.config.Source.Database, d.config.Targets[0].Database, counts})
+	if d.shortened > 0 {
+		p.note(fmt.Sprintf("%d of the keys lose their long names: commands still find them, but KEYS and SCAN "+
+			"return a hash, and they cannot be exported to Redis; an atomic database keeps such names", d.shortened))
+	}
 	switch {
 	case err == nil:
-		p.printSummary(counts, config.Dump != nil)
+		p.printSummary(counts.Counts, d.config.Dump != nil)
 	case counts.Copied > 0 && !p.options.dryRun:
 		err = fmt.Errorf("at least %s %sed; it is safe to repeat the %s: %w",
 			verdict.Count(int(counts.Copied), "key was", "keys were"), p.verb, p.verb, err)
 	}
 	return err
+}
+
+// handleStale reports or deletes the keys that only the target of a finished copy has.
+func (p *redisReport) handleStale(ctx context.Context, d *databaseCopy, result *databaseResult) (err error) {
+	result.Stale = d.Stale()
+	found := fmt.Sprintf("database %d of the target already had %s that the source lacks",
+		result.Target, pluralize(result.Stale, "key"))
+	switch {
+	case result.Stale == 0:
+	case !d.CanDelete():
+		p.note(found)
+	case !p.options.deleteStale:
+		p.note(found + "; to delete such keys, pass --delete-stale")
+	case p.result.Failed > 0: // the target may have the only usable copy of a key that has failed
+		p.note(found + "; nothing is deleted, because the copy is incomplete")
+	case p.options.dryRun:
+		result.Deleted = result.Stale
+		p.printLine(fmt.Sprintf("would delete %s in database %d", pluralize(result.Stale, "stale key"), result.Target))
+	default:
+		result.Deleted, err = d.DeleteStale(ctx)
+		p.printLine(fmt.Sprintf("deleted %s in database %d", pluralize(result.Deleted, "stale key"), result.Target))
+	}
+	return err
+}
+
+// note prints a line, and adds it to the result.
+func (p *redisReport) note(text string) {
+	p.printLine(text)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.result.Notes = append(p.result.Notes, text)
 }
 
 func (p *redisReport) printLine(text string) {
@@ -130,10 +262,15 @@ func (p *redisReport) printSummary(counts redisimport.Counts, isDump bool) {
 
 // checkFailures returns an error if any key of a supported type could not be copied, unless
 // --skip-invalid accepts that.
-func (p *redisReport) checkFailures() error {
-	if p.failed == 0 || p.options.skipInvalid {
+func (p *redisReport) checkFailures(isFile bool) error {
+	keys := pluralize(p.result.Failed, "key")
+	switch {
+	case p.result.Failed == 0 || p.options.skipInvalid:
 		return nil
+	case isFile && p.options.dryRun:
+		return fmt.Errorf("the import would write nothing, because %s cannot be imported; fix the causes above, "+
+			"or pass --skip-invalid to import the others", keys)
 	}
 	return fmt.Errorf("%s could not be %sed; fix the causes above and repeat the %s, "+
-		"or pass --skip-invalid to accept this", pluralize(p.failed, "key"), p.verb, p.verb)
+		"or pass --skip-invalid to accept this", keys, p.verb, p.verb)
 }

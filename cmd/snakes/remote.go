@@ -33,6 +33,8 @@ type remoteCommands struct {
 	timeout time.Duration
 	yes     bool
 
+	selection keySelection // see addDatabaseFlag
+
 	tokenFile string
 	caFile    string
 

@@ -71,6 +71,11 @@ shows that the old one is idle, remove it with --line.`,
 	cmd.Flags().Var(&choice{"allow", []string{"allow", "deny"}}, "bulk-delete",
 		"whether the new token may run FLUSHDB and FLUSHALL, and delete by prefix")
 	cmd.Flags().IntVar(&t.line, "line", 0, "remove the token on the line with this `NUMBER`, as shown by list")
+	for _, flag := range tokenFlags {
+		if flag[1] == "add" {
+			cmd.Flag(flag[0]).Value = &once{Value: cmd.Flag(flag[0]).Value}
+		}
+	}
 	return cmd
 }
 

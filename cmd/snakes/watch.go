@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os/signal"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -101,10 +100,12 @@ func (w *watcher) runWatch(cmd *cobra.Command, args []string) error {
 	}
 	what := client.Watch{
 		Key:      w.key,
-		Prefix:   strings.Join(prefix, ""),
 		Marker:   w.marker,
 		Values:   w.values,
 		Complete: true,
+	}
+	if w.key == "" {
+		what.Prefix = w.selection.prefixIn(prefix)
 	}
 	switch timeoutGiven := cmd.Flags().Changed("timeout"); {
 	case w.timeout == 0 || len(command) > 0 && !timeoutGiven:

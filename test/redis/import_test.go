@@ -92,7 +92,7 @@ func expectSameKeys(t *testing.T, source, target *connection, keys ...string) {
 	for _, key := range keys {
 		want, wantExpiry := describeKey(source, key)
 		got, gotExpiry := describeKey(target, key)
-		if got != want || gotExpiry.Sub(wantExpiry).Abs() > time.Minute {
+		if got != want || !gotExpiry.Equal(wantExpiry) {
 			t.Errorf("%.80q: got %.200s until %v, want %.200s until %v", key, got, gotExpiry, want, wantExpiry)
 		}
 	}

@@ -76,12 +76,14 @@ func TestImportReadsAnRDBFile(t *testing.T) {
 		cluster.Must(t, os.WriteFile(path+".rdb", []byte(content), 0o600))
 		expectImport(t, n, []string{path + ".rdb"}, 1, want)
 	}
-	expectImport(t, n, []string{path, "--database", "5"}, 2, "requires --source-database")
+	expectImport(t, n, []string{path, "--database", "5"}, 2, "requires --source-db")
 	expectImport(t, n, []string{path, "--dry-run", "--skip-invalid"}, 0, "would import 5 keys")
+	expectImport(t, n, []string{path, "--dry-run"}, 1, `skipped "huge": the list (members: 2)`, "would write nothing")
+	expectImport(t, n, []string{path}, 1, `cannot import "huge"`, "nothing was written", "(keys: 2), which only an atomic")
 	expectKeyCount(t, connect(t, n.Addr()), 0)
 
-	expectImport(t, n, []string{path}, 1, `skipped "events": streams need an atomic database`,
-		`skipped "huge": the list (members: 2)`, "1 key could not be imported")
+	expectImport(t, n, []string{path, "--skip-invalid"}, 0, `skipped "events": streams need an atomic database`,
+		`skipped "huge": the list (members: 2)`, "1 key that could not be imported")
 	expectSameKeys(t, first, openDatabase(t, n.Addr(), "1"), small...)
 	expectSameKeys(t, second, openDatabase(t, n.Addr(), "2"), large...)
 

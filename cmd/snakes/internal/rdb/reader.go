@@ -17,10 +17,16 @@ var (
 	ErrCorrupt = errors.New("the RDB file is corrupt")
 	// ErrUnsupported means that a file has an unknown version or kind of record.
 	ErrUnsupported = errors.New("snakes cannot read this RDB file")
+	// ErrAppendOnly is an ErrUnsupported for a snapshot that commands follow.
+	ErrAppendOnly = fmt.Errorf("%w, because commands follow the snapshot, as in an append-only file", ErrUnsupported)
+	// ErrSlotImport is an ErrUnsupported for a file that has only a part of the keys of some slots.
+	ErrSlotImport = fmt.Errorf("%w, because Valkey wrote it while it imported slots from another node", ErrUnsupported)
 )
 
 // HeaderBytes is the length of a file's header.
 const HeaderBytes = 9
+
+const bufferBytes = 64 << 10
 
 // The supported versions of the format.
 const (
@@ -30,7 +36,8 @@ const (
 )
 
 const (
-	opSlotInfo = 244 + iota
+	opSlotImport = 243 + iota // only in Valkey
+	opSlotInfo
 	opFunction
 	_ // only written by release candidates
 	opModuleData
@@ -74,6 +81,9 @@ type Reader struct {
 	LastID string
 	// EntriesAdded and MaxDeletedID belong to the same stream. They are empty in files before Redis 7.0.
 	EntriesAdded, MaxDeletedID string
+	// IsAOFBase is set once the metadata has shown that the file is the start of an append-only file, and
+	// IsShard once it has shown that the file is from one node of a cluster.
+	IsAOFBase, IsShard bool
 
 	input
 	isValkey bool
@@ -84,7 +94,7 @@ type Reader struct {
 
 // NewReader returns a Reader for in. The first call of Next reports an invalid header.
 func NewReader(in io.Reader) *Reader {
-	r := &Reader{input: input{in: bufio.NewReaderSize(in, 64<<10)}}
+	r := &Reader{input: input{in: bufio.NewReaderSize(in, bufferBytes)}}
 	start := r.readBytes(HeaderBytes)
 	if !HasHeader(start) {
 		r.failCorrupt("invalid header")
@@ -96,6 +106,26 @@ func NewReader(in io.Reader) *Reader {
 		r.fail(fmt.Errorf("%w, because it has the format version %d", ErrUnsupported, version))
 	}
 	return r
+}
+
+// Position is the start of the records of a key.
+type Position struct {
+	offset   int64
+	isValkey bool
+	database int
+}
+
+// Position skips the rest of the current value, and returns the position of the next key.
+func (r *Reader) Position() Position {
+	_ = r.ReadValue(nil) // the error stays in r.err
+	return Position{r.offset, r.isValkey, r.database}
+}
+
+// Resume returns a Reader that starts at a position in file. It cannot verify the checksum, so the caller
+// must stop at the last key.
+func Resume(file io.ReaderAt, at Position) *Reader {
+	in := bufio.NewReaderSize(io.NewSectionReader(file, at.offset, math.MaxInt64-at.offset), bufferBytes)
+	return &Reader{input: input{in: in, offset: at.offset}, isValkey: at.isValkey, database: at.database}
 }
 
 // Next advances to the next key. It returns io.EOF at the end of the file.
@@ -149,7 +179,13 @@ func (r *Reader) emit(member ...string) {
 // skipMetadata skips a record that does not affect the keys, and returns false for any other.
 func (r *Reader) skipMetadata(code uint64) bool {
 	switch code {
+	case opSlotImport:
+		if r.isValkey {
+			r.fail(ErrSlotImport)
+		}
+		return r.isValkey
 	case opSlotInfo:
+		r.IsShard = true
 		r.skipLengths(3)
 	case opTableSizes:
 		r.skipLengths(2)
@@ -158,8 +194,10 @@ func (r *Reader) skipMetadata(code uint64) bool {
 	case opFrequency:
 		r.readFixed(1)
 	case opAuxiliary:
-		r.readString()
-		r.readString()
+		name := r.readString()
+		value := r.readString()
+		r.IsAOFBase = r.IsAOFBase || name == "aof-base" && value == "1"
+		r.IsShard = r.IsShard || name == "slot-info"
 	case opFunction:
 		r.Omitted.Functions++
 		r.readString()
@@ -192,7 +230,7 @@ func (r *Reader) readEnd() {
 	case err != nil:
 		r.fail(err) // normally io.EOF
 	case next[0] == '*' || next[0] == '#':
-		r.fail(fmt.Errorf("%w, because commands follow the snapshot, as in an append-only file", ErrUnsupported))
+		r.fail(ErrAppendOnly)
 	default:
 		r.failCorrupt("unexpected data after the end")
 	}

@@ -142,17 +142,44 @@ func TestTruncatedAndChangedFilesAreRejected(t *testing.T) {
 func TestUnknownContentIsNeverSkipped(t *testing.T) {
 	const end = "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // without a checksum
 	for file, want := range map[string]error{
-		"REDIS0011" + end:                   io.EOF,
-		"REDIS0099" + end:                   ErrUnsupported,
-		"VALKEY099" + end:                   ErrUnsupported,
-		"REDIS0012\x16\x01k\x00" + end:      ErrUnsupported, // an encoding of Valkey
-		"REDIS0014\x1c\x01k\x00" + end:      ErrUnsupported,
-		"REDIS0009" + end + "*1\r\n":        ErrUnsupported,
-		"REDIS0009" + end + "REDIS0009":     ErrCorrupt,
-		"REDIS0009\x00\x80\x3f\xff\xff\xff": ErrCorrupt,
+		"REDIS0011" + end:                      io.EOF,
+		"REDIS0099" + end:                      ErrUnsupported,
+		"VALKEY099" + end:                      ErrUnsupported,
+		"REDIS0012\x16\x01k\x00" + end:         ErrUnsupported, // an encoding of Valkey
+		"REDIS0014\x1c\x01k\x00" + end:         ErrUnsupported,
+		"REDIS0009" + end + "*1\r\n":           ErrAppendOnly,
+		"VALKEY080\xf3\x01j\x01\x00\x09" + end: ErrSlotImport,
+		"REDIS0013\xf3\x00" + end:              ErrUnsupported,
+		"REDIS0009" + end + "REDIS0009":        ErrCorrupt,
+		"REDIS0009\x00\x80\x3f\xff\xff\xff":    ErrCorrupt,
 	} {
 		if _, _, err := readAll([]byte(file)); !errors.Is(err, want) {
 			t.Errorf("%q: got %v, want %v", file, err, want)
+		}
+	}
+}
+
+func TestAStreamThatCommandsCannotRecreateIsRejected(t *testing.T) {
+	// file returns a stream with the entries 0-1 and 0-second, the last ID 0-last and the given count of added entries.
+	file := func(second, last, added byte) []byte {
+		listpack := make([]byte, 6)
+		for _, item := range []byte{2, 0, 1, 7, 0, hasSameFields, 0, 1, 8, 4, hasSameFields, 0, second, 9, 4} {
+			listpack = append(listpack, item, 1)
+		}
+		return slices.Concat([]byte("REDIS0010\x13\x01k\x01\x10"), make([]byte, idBytes), []byte{byte(len(listpack) + 1)},
+			listpack, []byte{0xff, 2, 0, last, 0, 1, 0, 0, added, 0, opEnd}, make([]byte, 8))
+	}
+	for name, row := range map[string]struct {
+		file []byte
+		want error
+	}{
+		"valid":                  {file(2, 2, 2), io.EOF},
+		"a repeated ID":          {file(1, 2, 2), ErrCorrupt},
+		"an entry above the end": {file(3, 2, 2), ErrCorrupt},
+		"too few added entries":  {file(2, 2, 1), ErrCorrupt},
+	} {
+		if _, _, err := readAll(row.file); !errors.Is(err, row.want) {
+			t.Errorf("%s: got %v, want %v", name, err, row.want)
 		}
 	}
 }

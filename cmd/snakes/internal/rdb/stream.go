@@ -3,7 +3,9 @@ package rdb
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/bits"
+	"slices"
 	"strconv"
 )
 
@@ -16,22 +18,41 @@ const (
 	hasSameFields = 2
 )
 
-func formatID(milliseconds, sequence uint64) string {
-	return fmt.Sprintf("%d-%d", milliseconds, sequence)
+// streamID has the time and the sequence number of an entry.
+type streamID [2]uint64
+
+func (id streamID) String() string { return fmt.Sprintf("%d-%d", id[0], id[1]) }
+
+func (id streamID) isAbove(other streamID) bool { return slices.Compare(id[:], other[:]) > 0 }
+
+// streamEnd describes the entries of a stream that have been read.
+type streamEnd struct {
+	last   streamID
+	length uint64
 }
 
 func (r *Reader) readStream(encoding uint64) {
+	var end streamEnd
 	for range r.counted() {
-		r.readStreamNode()
+		r.readStreamNode(&end)
 	}
 	r.readLength() // the number of entries
-	r.LastID = formatID(r.readLength(), r.readLength())
+	lastID := streamID{r.readLength(), r.readLength()}
+	if end.last.isAbove(lastID) {
+		r.failCorrupt("an entry is above the last ID of its stream")
+	}
+	r.LastID = lastID.String()
 	r.MaxDeletedID = ""
 	r.EntriesAdded = ""
 	if encoding >= stream2 {
 		r.skipLengths(2) // the first ID
-		r.MaxDeletedID = formatID(r.readLength(), r.readLength())
-		r.EntriesAdded = strconv.FormatUint(r.readLength(), 10)
+		maxDeleted := streamID{r.readLength(), r.readLength()}
+		added := r.readLength()
+		if maxDeleted.isAbove(lastID) || added < end.length || added > math.MaxInt64 {
+			r.failCorrupt("the counters of a stream contradict its entries")
+		}
+		r.MaxDeletedID = maxDeleted.String()
+		r.EntriesAdded = strconv.FormatUint(added, 10)
 	}
 	for range r.counted() {
 		r.readConsumerGroup(encoding)
@@ -43,7 +64,7 @@ func (r *Reader) readStream(encoding uint64) {
 
 // readStreamNode reads a listpack of entries. Their IDs are relative to that of the node, and they
 // can share the node's field names.
-func (r *Reader) readStreamNode() {
+func (r *Reader) readStreamNode(end *streamEnd) {
 	base := []byte(r.readString())
 	if len(base) != idBytes {
 		r.failCorrupt("invalid stream ID")
@@ -58,7 +79,8 @@ func (r *Reader) readStreamNode() {
 		flags := p.nextInteger()
 		milliseconds := binary.BigEndian.Uint64(base) + p.nextInteger()
 		sequence := binary.BigEndian.Uint64(base[8:]) + p.nextInteger()
-		entry := []string{formatID(milliseconds, sequence)}
+		id := streamID{milliseconds, sequence}
+		entry := []string{id.String()}
 		if flags&hasSameFields != 0 {
 			for _, field := range fields {
 				entry = append(entry, field, p.next())
@@ -67,9 +89,14 @@ func (r *Reader) readStreamNode() {
 			entry = p.appendItems(entry, 2*p.nextInteger())
 		}
 		p.next() // the number of items in the entry
-		if flags&isDeleted == 0 {
-			r.emit(entry...)
+		if flags&isDeleted != 0 {
+			continue
 		}
+		if !id.isAbove(end.last) || len(entry) == 1 {
+			r.failCorrupt("a stream entry is out of order or has no fields")
+		}
+		*end = streamEnd{id, end.length + 1}
+		r.emit(entry...)
 	}
 }
 
@@ -87,14 +114,17 @@ func (p *packed) appendItems(items []string, count uint64) []string {
 //	"pending", group, consumer, ID, delivery time, deliveries
 func (r *Reader) readConsumerGroup(encoding uint64) {
 	group := r.readString()
-	lastID := formatID(r.readLength(), r.readLength())
+	lastID := streamID{r.readLength(), r.readLength()}.String()
 	read := "-1"
 	if encoding >= stream2 {
 		read = formatSigned(r.readLength(), 64)
 	}
+	if read[0] == '-' && read != "-1" {
+		r.failCorrupt("a consumer group has read a negative number of entries")
+	}
 	r.emit("group", group, lastID, read)
 	type delivery struct{ time, count uint64 }
-	pending := make(map[[2]uint64]delivery)
+	pending := make(map[streamID]delivery)
 	for range r.counted() {
 		id := r.readID()
 		pending[id] = delivery{r.readFixed(8), r.readLength()}
@@ -114,8 +144,7 @@ func (r *Reader) readConsumerGroup(encoding uint64) {
 				r.failCorrupt("a consumer has an entry that is not pending in its group")
 			}
 			delete(pending, id)
-			r.emit("pending", group, consumer, formatID(id[0], id[1]),
-				formatSigned(d.time, 64), formatSigned(d.count, 64))
+			r.emit("pending", group, consumer, id.String(), formatSigned(d.time, 64), formatSigned(d.count, 64))
 		}
 	}
 	r.Omitted.ReleasedEntries += len(pending)
@@ -127,8 +156,8 @@ func (r *Reader) readConsumerGroup(encoding uint64) {
 }
 
 // readID reads the time and the sequence number of an entry, which are big-endian.
-func (r *Reader) readID() [2]uint64 {
-	return [2]uint64{bits.ReverseBytes64(r.readFixed(8)), bits.ReverseBytes64(r.readFixed(8))}
+func (r *Reader) readID() streamID {
+	return streamID{bits.ReverseBytes64(r.readFixed(8)), bits.ReverseBytes64(r.readFixed(8))}
 }
 
 // skipProducers skips the short-lived state with which Redis detects a repeated XADD.

@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/client/redis"
 )
 
 const (
@@ -41,17 +45,31 @@ type Config struct {
 	Targets []Endpoint
 	// Prefix is prepended to each key.
 	Prefix string
+	// Patterns selects keys by their names in the source.
+	Patterns Patterns
+	// DeletesStale means that the caller intends to call DeleteStale.
+	DeletesStale bool
 	// IfAbsent keeps the keys that exist in the cluster.
 	IfAbsent bool
-	// Predict, if not nil, is called instead of writing a key, with its name in the source and the
-	// size of its stored value. It reports whether the key would be written. An error stops the copy.
-	Predict func(name string, size int64) (isWritten bool, err error)
+	// DryRun reads and checks all values, and writes nothing.
+	DryRun bool
 	// Timeout limits the wait for a reply, and the retries of a write. Zero means no limit.
 	Timeout time.Duration
 	// OnSkip is called for each key that is unsupported or has failed, from several goroutines.
 	OnSkip func(name, reason string)
 	// OnNote is called if a part of a key is not copied, from several goroutines.
 	OnNote func(note string)
+	// OnShorten is called for each key whose name the target stores only in shortened form.
+	OnShorten func(name string)
+}
+
+// Forecast has what a dry run cannot learn through the Redis protocol.
+type Forecast struct {
+	// Write, if not nil, is called with the name of a key in the source and the size of its stored value. It
+	// reports whether the key would be written. An error stops the copy.
+	Write func(name string, size int64) (isWritten bool, err error)
+	// LacksGroups is set if the target rejects consumer groups.
+	LacksGroups bool
 }
 
 // Copier is a copy that is ready to run.
@@ -60,25 +78,63 @@ type Copier struct {
 	Keys int64
 	// Notes describe data in the source that is not copied, apart from individual keys.
 	Notes []string
+	// Forecast may be set before a dry run or Validate.
+	Forecast Forecast
 
 	config     Config
 	source     *conn // nil for a dump
 	sourceInfo serverInfo
 	tally      *tally
+	stale      *staleKeys
 
 	node       int // the index of the target that responded
 	maxValue   int64
+	isToNode   bool // the target is snakes
 	takesLarge bool // the target stores streams, and collections of any size
+	isPlain    bool // the target runs with --keys plain
+	isOldNode  bool // the target is a node that keeps no long names
 	isBefore7  bool // the target is a Redis server that cannot set the counters of streams and groups
+	lacksPXAT  bool // the target is a Redis server whose SET takes no expiry time
 
-	skipsNumbered  bool // the source is database 0 of a node, without the other databases in it
-	losesLongNames bool // the source is a node, and its shortened keys are invalid in the target
+	skipsNumbered bool // the source is an ordinary database 0 of a node, which lists the other databases too
+
+	isSurvey, seeksLarge bool // see Survey
+}
+
+// isShared reports whether the target is an ordinary database 0, which has no prefix of its own.
+func (c *Copier) isShared() bool {
+	return c.isToNode && !c.takesLarge && c.config.Targets[0].Database == 0
+}
+
+// KeyPrefix returns the start of the keys of the target database, if it is in snakes.
+func (c *Copier) KeyPrefix() string {
+	if c.isShared() {
+		return ""
+	}
+	return strconv.Itoa(c.config.Targets[0].Database) + "/"
+}
+
+// losesLongNames reports whether the source is a node, and its shortened keys are invalid in the target. Their
+// hash covers the prefix of the database.
+func (c *Copier) losesLongNames() bool {
+	isSame := c.config.Source.Database == c.config.Targets[0].Database && c.skipsNumbered == c.isShared()
+	return c.sourceInfo.isSnakes() && (!c.isToNode || !isSame || c.config.Prefix != "")
+}
+
+// shortens reports whether the target would store only the shortened form of a name in the source.
+func (c *Copier) shortens(name string) bool {
+	if !c.isToNode || c.takesLarge && !c.isOldNode {
+		return false
+	}
+	full := c.KeyPrefix() + c.config.Prefix + name
+	return client.ShortenName(full) != full
 }
 
 // Open connects to the source and checks the target. The caller must call Close. Cancelling ctx
 // closes the connection.
 func Open(ctx context.Context, config Config) (_ *Copier, err error) {
-	c := &Copier{config: config, tally: &tally{onSkip: config.OnSkip}}
+	c := &Copier{config: config, tally: &tally{onSkip: config.OnSkip}, stale: newStaleKeys()}
+	c.tally.onFound = c.keep
 	if config.Dump != nil {
 		c.Keys = config.Dump.Keys[config.Source.Database]
 	} else {
@@ -104,27 +160,40 @@ func (c *Copier) checkTarget(ctx context.Context) error {
 	defer w.close()
 	err := w.connect(ctx)
 	if err == nil {
-		c.maxValue, c.takesLarge, err = w.readLimits()
+		err = c.readLimits(w)
 	}
 	if err != nil {
 		return w.explain(err)
 	}
 	c.node = w.node
-	if c.source == nil {
-		return nil
-	}
-	from := c.config.Source.Database
-	to := c.config.Targets[w.node].Database
-	if c.sourceInfo.isSnakes() {
-		c.skipsNumbered = from == 0 && (c.takesLarge || c.config.IsExport)
-		c.losesLongNames = from != to || c.config.Prefix != ""
-	}
-	// Database 0 of a node contains all other databases, so the scan would find its own copies.
-	overlaps := from == to || from == 0 && !c.skipsNumbered
-	if overlaps && w.conn.socket.RemoteAddr().String() == c.source.socket.RemoteAddr().String() {
+	if c.source != nil && c.config.Source.Database == c.config.Targets[0].Database &&
+		w.conn.socket.RemoteAddr().String() == c.source.socket.RemoteAddr().String() {
 		return errors.New("the source is the node at --server, and contains the target database; " +
 			"pass the URL of the Redis server")
 	}
+	return nil
+}
+
+// readLimits finds out what the connected node accepts in its database.
+func (c *Copier) readLimits(w *writer) (err error) {
+	c.isToNode = true
+	if c.maxValue, err = lastInteger(w.conn.do("CONFIG", "GET", "proto-max-bulk-len")); err != nil {
+		return err
+	}
+	if c.takesLarge, err = w.conn.isAtomic(); err != nil {
+		return err
+	}
+	info, err := readInfo(w.conn)
+	if err != nil {
+		return err
+	}
+	c.isOldNode = strings.HasPrefix(info["snakes_version"], "1.4.")
+	_, err = w.conn.do("TYPE", w.Prefix+":")
+	if isBroken(err) {
+		return err
+	}
+	rejection, _ := errors.AsType[redis.ServerError](err) // any other rejection is left to the writes
+	c.isPlain = rejection.Contains("--keys plain")
 	return nil
 }
 
@@ -153,13 +222,14 @@ func (c *Copier) checkExportTarget(ctx context.Context) (isSnakes bool, err erro
 	}
 	c.maxValue = maxRedisValue
 	c.takesLarge = true
-	c.isBefore7 = info.isBefore(7)
-	c.skipsNumbered = c.config.Source.Database == 0
-	c.losesLongNames = true
+	c.isBefore7 = info.isBefore(7, 0)
+	c.lacksPXAT = info.isBefore(6, 2)
 	return false, nil
 }
 
-func (c *Copier) newWriter() *writer { return &writer{Config: &c.config, tally: c.tally, node: c.node} }
+func (c *Copier) newWriter() *writer {
+	return &writer{Config: &c.config, tally: c.tally, node: c.node, lacksPXAT: c.lacksPXAT}
+}
 
 // Close closes the connection to the source.
 func (c *Copier) Close() {
@@ -236,6 +306,9 @@ func (c *Copier) read(ctx context.Context, submit func(batch) error) (err error)
 	}
 	if err != nil {
 		return err
+	}
+	if s.geoIndexes > 0 {
+		c.config.OnNote(fmt.Sprintf(geoNote, s.geoIndexes, s.geoExample))
 	}
 	return s.flush()
 }

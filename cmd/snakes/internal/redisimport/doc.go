@@ -11,11 +11,14 @@
 //
 //   - Every key that the scan returns is counted in [Counts]. A key that is neither copied, expired nor
 //     kept because it exists is also passed to [Config].OnSkip.
-//   - A key is written atomically, with its TTL, and replaces the previous value. A copy can therefore
-//     be interrupted and repeated, and a write with an unknown outcome can be retried.
+//   - A copy writes only keys of its target database. A dry run applies the same checks as the real one.
+//   - A stale key is deleted only if the target had it before the copy, and the source did not show it.
+//   - A key is written atomically, with its expiry time, and replaces the previous value. A copy can
+//     therefore be interrupted and repeated, and a write with an unknown outcome can be retried.
 //   - The source only receives commands that read. Except for streams and large collections, each
 //     value is read with a single command, so it is consistent. The copy as a whole is not a snapshot.
 //   - Memory usage depends on the size of single strings and members, not on that of collections.
+//     It also grows by a digest for each key that the target has at the start.
 //     Common client libraries cannot limit the size of a reply, so it uses node/client/redis.
 //   - No error or note contains the password.
 //

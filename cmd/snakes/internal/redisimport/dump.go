@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/rdb"
 )
@@ -16,26 +18,36 @@ type Dump struct {
 	Keys map[int]int64
 	// Notes describe data in the file that is not copied, apart from individual keys.
 	Notes []string
+	// IsAOFBase is set if the file is the start of an append-only file.
+	IsAOFBase bool
 
-	file io.ReadSeeker
+	file    io.ReaderAt
+	starts  map[int]rdb.Position // of the first key of each database
+	isShard bool
 }
 
 // CheckDump reads a whole RDB file, so that nothing is copied from an invalid one. The file must
 // stay open while the Dump is in use.
-func CheckDump(ctx context.Context, file io.ReadSeeker) (*Dump, error) {
-	d := &Dump{Keys: make(map[int]int64), file: file}
-	omitted, err := d.walk(ctx, func(_ *rdb.Reader, key rdb.Key) error {
+func CheckDump(ctx context.Context, file io.ReaderAt) (*Dump, error) {
+	d := &Dump{Keys: make(map[int]int64), file: file, starts: make(map[int]rdb.Position)}
+	in := rdb.NewReader(io.NewSectionReader(file, 0, math.MaxInt64))
+	for {
+		start := in.Position()
+		key, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+			return nil, err
+		}
+		if d.Keys[key.Database] == 0 {
+			d.starts[key.Database] = start
+		}
 		d.Keys[key.Database]++
-		return nil
-	})
-	if errors.Is(err, rdb.ErrUnsupported) {
-		err = fmt.Errorf("%w; load it into a temporary Redis or Valkey server of the release that wrote it, as in "+
-			"'redis-server --port 6380 --dir DIRECTORY --dbfilename FILE', "+
-			"and run 'snakes import redis://localhost:6380/0' for each database", err)
 	}
-	if err != nil {
-		return nil, err
-	}
+	d.IsAOFBase = in.IsAOFBase
+	d.isShard = in.IsShard
+	omitted := in.Omitted
 	addNote := func(count int, format string) {
 		if count > 0 {
 			d.Notes = append(d.Notes, fmt.Sprintf(format, count))
@@ -48,37 +60,32 @@ func CheckDump(ctx context.Context, file io.ReadSeeker) (*Dump, error) {
 	return d, nil
 }
 
-// walk calls visit for each key in the file.
-func (d *Dump) walk(ctx context.Context, visit func(*rdb.Reader, rdb.Key) error) (rdb.Omitted, error) {
-	_, err := d.file.Seek(0, io.SeekStart)
-	in := rdb.NewReader(d.file)
-	for err == nil {
-		var key rdb.Key
-		key, err = in.Next()
-		if errors.Is(err, io.EOF) {
-			return in.Omitted, nil
-		}
-		if err = cmp.Or(err, context.Cause(ctx)); err == nil {
-			err = visit(in, key)
-		}
-	}
-	return rdb.Omitted{}, err
-}
-
-// copyTo passes the keys of one database to s.
+// copyTo passes the selected keys of one database to s.
 func (d *Dump) copyTo(ctx context.Context, s *sink, database int) error {
-	_, err := d.walk(ctx, func(in *rdb.Reader, key rdb.Key) error {
+	in := rdb.Resume(d.file, d.starts[database])
+	for left := d.Keys[database]; left > 0; {
+		key, err := in.Next()
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
 		if key.Database != database {
-			return nil
+			continue
+		}
+		left--
+		if !s.config.Patterns.Match(key.Name) {
+			continue
 		}
 		r := &record{name: key.Name, kind: key.Type, expires: key.Expires}
-		_, err := remainingTTL(r)
-		if err = cmp.Or(err, s.checkKey(r)); err == nil {
+		if !r.expires.IsZero() && r.expires.Before(time.Now()) {
+			err = outcome{result: resultExpired}
+		} else if err = s.checkKey(r); err == nil {
 			err = s.copyValue(ctx, r, readDumped(in, r))
 		}
-		return s.tally.settle(r, err)
-	})
-	return err
+		if err := s.tally.settle(r, err); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readDumped returns the reader of the current value of in.

@@ -48,8 +48,7 @@ func (w *writer) noteLostPending(r *record, commands [][]string, replies []strin
 		}
 	}
 	if lost > 0 {
-		w.OnNote(fmt.Sprintf("pending entries that the stream %.200q no longer contains are not copied (entries: %d)",
-			r.name, lost))
+		w.OnNote(fmt.Sprintf(lostPendingNote, r.name, lost))
 	}
 }
 

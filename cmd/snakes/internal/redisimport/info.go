@@ -38,11 +38,20 @@ func readInfo(c *conn) (serverInfo, error) {
 
 func (i serverInfo) isSnakes() bool { return i["snakes_version"] != "" }
 
-// isBefore reports whether the server is known to have a lower major version of Redis.
-func (i serverInfo) isBefore(major int) bool {
-	text, _, _ := strings.Cut(i["redis_version"], ".")
-	version, err := strconv.Atoi(text)
-	return err == nil && version < major
+// isBefore reports whether the server is known to have a lower version of Redis.
+func (i serverInfo) isBefore(major, minor int) bool {
+	version := make([]int, 2)
+	_, err := fmt.Sscanf(i["redis_version"], "%d.%d", &version[0], &version[1])
+	return err == nil && slices.Compare(version, []int{major, minor}) < 0
+}
+
+// hasExpiryTimes reports whether the server is known to have PEXPIRETIME.
+func (i serverInfo) hasExpiryTimes() bool { return i["redis_version"] != "" && !i.isBefore(7, 0) }
+
+// isAtomic reports whether the selected database of a node is atomic.
+func (c *conn) isAtomic() (bool, error) {
+	reply, err := c.do("CONFIG", "GET", "atomic-database")
+	return slices.Contains(reply, "yes"), err
 }
 
 // isSentinel also reads the name that the field has in Valkey.

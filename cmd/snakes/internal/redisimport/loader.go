@@ -3,9 +3,11 @@ package redisimport
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/node/keyfile"
 )
 
@@ -14,7 +16,8 @@ type Loader struct{ copier *Copier }
 
 // NewLoader checks the target. It uses only Targets, IfAbsent, Timeout and OnNote of config.
 func NewLoader(ctx context.Context, config Config) (*Loader, error) {
-	c := &Copier{config: config}
+	config.OnShorten = func(string) {} // the caller has reported that
+	c := &Copier{config: config, stale: newStaleKeys()}
 	if err := c.checkTarget(ctx); err != nil {
 		return nil, err
 	}
@@ -23,6 +26,9 @@ func NewLoader(ctx context.Context, config Config) (*Loader, error) {
 
 // MaxValue returns the --max-value of the target.
 func (l *Loader) MaxValue() int64 { return l.copier.maxValue }
+
+// AssumeAtomic is like [Copier.AssumeAtomic].
+func (l *Loader) AssumeAtomic(ctx context.Context) error { return l.copier.AssumeAtomic(ctx) }
 
 // Store atomically replaces the key name with the collection in e. Unless it fails, the result counts
 // the key as copied, existing or expired.
@@ -43,6 +49,32 @@ func (l *Loader) Store(ctx context.Context, name string, e keyfile.Entry) (Count
 		err = cause.error
 	}
 	return w.tally.snapshot(), errors.Join(err, rejection)
+}
+
+// KeepNames stores the whole names of long keys that were written over HTTP in their shortened form. Any write
+// command does that, and this one changes nothing else.
+func (l *Loader) KeepNames(ctx context.Context, names []string) error {
+	w := l.copier.newWriter()
+	defer w.close()
+	for part := range slices.Chunk(names, batchKeys) {
+		err := w.retry(ctx, func() error {
+			for _, name := range part {
+				w.conn.send("RENAMENX", name, name)
+			}
+			for range part {
+				_, err := w.conn.receive(smallReply)
+				rejection, _ := errors.AsType[redis.ServerError](err)
+				if err != nil && !rejection.Contains("no such key") { // it may have expired
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readEntry returns the reader of the collection in e.

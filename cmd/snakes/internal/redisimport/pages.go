@@ -19,14 +19,14 @@ var errShifted = failed("the list changed while it was read; stop the applicatio
 
 // pager reads a stream or a large collection with several commands.
 type pager struct {
-	conn   *conn
+	*scanner
 	record *record
 	count  int // members per page
 }
 
-func newPager(c *conn, r *record) *pager {
+func newPager(s *scanner, r *record) *pager {
 	count := min(fetchBytes/(r.size/max(r.length, 1)+1), pageMembers)
-	return &pager{conn: c, record: r, count: max(int(count), 2)} // pages can overlap by one
+	return &pager{scanner: s, record: r, count: max(int(count), 2)} // pages can overlap by one
 }
 
 // read is a valueReader.
@@ -47,8 +47,8 @@ func (p *pager) read(add func(member) error) (err error) {
 	if err != nil {
 		return err
 	}
-	p.conn.send("PTTL", p.record.name)
-	return receiveTTL(p.conn, p.record, time.Now())
+	p.sendExpiry(p.record)
+	return p.receiveExpiry(p.record, time.Now())
 }
 
 func (p *pager) scan(add func(member) error) error {

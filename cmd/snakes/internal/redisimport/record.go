@@ -2,6 +2,7 @@ package redisimport
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/protocol7/snakes/node/keyfile"
@@ -113,14 +114,16 @@ func (r *record) addCommands(name string, members []member) (commands [][]string
 }
 
 // finalCommands returns the commands that set the TTL and the last ID of the collection at name.
-// The error is an outcome if it has expired.
-func (r *record) finalCommands(name string) (commands [][]string, err error) {
+func (r *record) finalCommands(name string) (commands [][]string) {
 	if r.isStream() {
 		commands = append(commands, append([]string{"XSETID", name, r.lastID}, r.idOptions...))
 	}
-	ttl, err := remainingTTL(r)
-	if ttl != "" {
-		commands = append(commands, []string{"PEXPIRE", name, ttl})
+	if !r.expires.IsZero() {
+		commands = append(commands, []string{"PEXPIREAT", name, r.expiryTime()})
 	}
-	return commands, err
+	return commands
 }
+
+// expiryTime returns the expiry time in Unix milliseconds. Unlike a TTL, it does not depend on how long a write
+// waits.
+func (r *record) expiryTime() string { return strconv.FormatInt(r.expires.UnixMilli(), 10) }

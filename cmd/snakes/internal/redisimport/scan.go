@@ -8,26 +8,29 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/redis"
 )
 
 const (
 	// scanCount is the number of keys to request per SCAN.
 	scanCount = "1000"
-	// maxName is the length of the longest key that nodes accept.
-	maxName = 64 << 10
+	// MaxName is the length of the longest key that nodes accept.
+	MaxName = 64 << 10
 	// fetchBytes limits the estimated size of the values in one pipeline, which the source has to
 	// buffer.
 	fetchBytes = 4 << 20
 	// minMemberSize is the stored size of an empty member: its quotes and a comma.
 	minMemberSize = 3
+	// maxExpansion bounds the stored size of a collection as a multiple of its memory usage in the source.
+	maxExpansion = 16
 	// maxTTL keeps expiry times within the range of time.Duration and of the nodes.
 	maxTTL = 200 * year
 	year   = 365 * 24 * time.Hour
 )
 
 // scanLimit keeps one byte more of a name than nodes accept, to reveal that it is too long.
-var scanLimit = redis.Limit{Item: maxName + 1, Total: 256 << 20}
+var scanLimit = redis.Limit{Item: MaxName + 1, Total: 256 << 20}
 
 // keyErrorCodes are the errors from the source that affect only one key.
 var keyErrorCodes = []string{"NOPERM", "WRONGTYPE", "MOVED", "ASK", "TOOLARGE"}
@@ -35,10 +38,8 @@ var keyErrorCodes = []string{"NOPERM", "WRONGTYPE", "MOVED", "ASK", "TOOLARGE"}
 var (
 	// numberedName matches a key of another database, as database 0 of a node lists it.
 	numberedName = regexp.MustCompile(`^[1-9]\d{0,3}/`)
-	// shortenedName matches the form in which a node lists a long key. The hash covers the database.
-	shortenedName = regexp.MustCompile(`~sha256:[0-9a-f]{64}$`)
 
-	errLongName  = failed("the key is longer than %d bytes", maxName)
+	errLongName  = failed("the key is longer than %d bytes", MaxName)
 	errLongTTL   = failed("its TTL exceeds %d years", maxTTL/year)
 	errShortened = failed("snakes stores only a hash of this long key, so applications would not find the copy")
 )
@@ -74,11 +75,13 @@ func (s *scanner) run(ctx context.Context) error {
 func (s *scanner) readPage(ctx context.Context, names []string) (err error) {
 	var records []*record
 	for _, name := range names {
+		_, _, isShortened := client.CutShortened(name)
 		switch r := (&record{name: name}); {
 		case s.skipsNumbered && numberedName.MatchString(name):
-		case len(name) > maxName:
+		case !s.config.Patterns.Match(name) && !(s.sourceInfo.isSnakes() && s.config.Patterns.MayMatch(name)):
+		case len(name) > MaxName:
 			s.tally.add(r, errLongName)
-		case s.losesLongNames && shortenedName.MatchString(name):
+		case isShortened && s.losesLongNames():
 			s.tally.add(r, errShortened)
 		default:
 			records = append(records, r)
@@ -101,7 +104,7 @@ func (s *scanner) readPage(ctx context.Context, names []string) (err error) {
 			continue
 		}
 		own := *r // the page must not keep the value in memory
-		err := s.copyValue(ctx, &own, newPager(s.conn, &own).read)
+		err := s.copyValue(ctx, &own, newPager(s, &own).read)
 		if err := s.tally.settle(r, explainKey(err)); err != nil {
 			return err
 		}
@@ -221,13 +224,16 @@ func (s *scanner) receiveUsage(r *record) error {
 	if s.isLimited(r) && usage > 4*s.maxValue+256*r.length+1<<20 {
 		return s.tooLarge(r)
 	}
+	if s.isSurvey && usage > 0 && usage < s.maxValue/maxExpansion {
+		return outcome{result: resultCopied}
+	}
 	return nil
 }
 
 func (s *scanner) sendRead(r *record) {
 	t := dataTypes[r.kind]
 	s.conn.send(append([]string{t.read, r.name}, t.readArgs...)...)
-	s.conn.send("PTTL", r.name)
+	s.sendExpiry(r)
 }
 
 // receiveValue emits a copy of a record with its value, so that the page does not keep the value in
@@ -244,7 +250,7 @@ func (s *scanner) receiveValue(ctx context.Context, r record, requested time.Tim
 	if isBroken(err) && !errors.Is(err, redis.ErrTooLarge) {
 		return err
 	}
-	switch ttlErr := receiveTTL(s.conn, &r, requested); {
+	switch ttlErr := s.receiveExpiry(&r, requested); {
 	case ttlErr != nil:
 		return ttlErr
 	case errors.Is(err, redis.ErrTooLarge) && s.isLimited(&r):
@@ -257,17 +263,30 @@ func (s *scanner) receiveValue(ctx context.Context, r record, requested time.Tim
 	return s.copyValue(ctx, &r, func(add func(member) error) error { return addItems(&r, items, add) })
 }
 
-// receiveTTL sets the expiry time of r from the reply to PTTL.
-func receiveTTL(c *conn, r *record, requested time.Time) error {
-	switch ttl, err := c.receiveInt(); {
+func (s *scanner) sendExpiry(r *record) {
+	if s.sourceInfo.hasExpiryTimes() {
+		s.conn.send("PEXPIRETIME", r.name)
+	} else {
+		s.conn.send("PTTL", r.name)
+	}
+}
+
+// receiveExpiry sets the expiry time of r. A TTL counts from requested.
+func (s *scanner) receiveExpiry(r *record, requested time.Time) error {
+	reply, err := s.conn.receiveInt()
+	start := requested.UnixMilli()
+	if s.sourceInfo.hasExpiryTimes() {
+		start = 0
+	}
+	switch {
 	case err != nil:
 		return err
-	case ttl == -2:
+	case reply == -2:
 		return outcome{result: resultExpired}
-	case ttl > maxTTL.Milliseconds():
+	case reply > requested.Add(maxTTL).UnixMilli()-start:
 		return errLongTTL
-	case ttl >= 0:
-		r.expires = requested.Add(time.Duration(ttl) * time.Millisecond)
+	case reply >= 0:
+		r.expires = time.UnixMilli(start + reply)
 	}
 	return nil
 }

@@ -6,6 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+var (
+	errOtherDatabase = failed("in an ordinary database 0, this name is a key of another database; " +
+		"pass --atomic to give database 0 keys of its own, or --db with another number")
+	errNotPlain = failed("the nodes run with --keys plain, which allows only letters and digits in database 0")
 )
 
 // valueReader calls add for each member of a value, and stops at its first error. By the time it
@@ -23,17 +31,27 @@ type sink struct {
 	submit  func(batch) error
 	strings batch   // not yet submitted
 	writer  *writer // for staged collections
+
+	geoIndexes int
+	geoExample string
 }
 
 // checkKey returns an outcome if the target cannot store a key with this name and type.
 func (s *sink) checkKey(r *record) error {
+	name := s.config.Prefix + r.name
 	switch _, isSupported := dataTypes[r.kind]; {
-	case len(r.name) > maxName:
+	case len(name) > MaxName:
 		return errLongName
 	case !isSupported:
-		return outcome{resultUnsupported, fmt.Sprintf("snakes does not support the type %s", r.kind)}
+		return outcome{result: resultUnsupported, reason: fmt.Sprintf("snakes does not support the type %s", r.kind)}
 	case r.isStream() && !s.takesLarge:
-		return outcome{resultUnsupported, "streams need an atomic database; see 'snakes db create --help'"}
+		return outcome{resultUnsupported, "streams need an atomic database; see --atomic", true}
+	case s.isShared() && numberedName.MatchString(name):
+		return errOtherDatabase
+	case s.isPlain && !replication.IsAlphanumericKey(s.KeyPrefix()+name):
+		return errNotPlain
+	case s.isSurvey && (r.isString() || !s.seeksLarge):
+		return outcome{result: resultCopied}
 	}
 	return nil
 }
@@ -46,7 +64,9 @@ func (s *sink) tooLarge(r *record) outcome {
 	if r.isString() {
 		return failed(format, r.kind, "bytes", r.length, s.maxValue)
 	}
-	return failed(format+"; an atomic database can store it", r.kind, "members", r.length, s.maxValue)
+	o := failed(format+"; an atomic database can store it", r.kind, "members", r.length, s.maxValue)
+	o.needsAtomic = true
+	return o
 }
 
 // copyValue reads a value and writes it. It returns nil if a writer will count the key later, and
@@ -54,6 +74,7 @@ func (s *sink) tooLarge(r *record) outcome {
 func (s *sink) copyValue(ctx context.Context, r *record, read valueReader) error {
 	staged := &staging{writer: s.writer, record: r}
 	defer staged.discard(ctx)
+	inspected := &inspection{sink: s, record: r}
 	r.length = 0
 	r.size = 0
 	err := read(func(m member) error {
@@ -67,7 +88,10 @@ func (s *sink) copyValue(ctx context.Context, r *record, read valueReader) error
 		if err := r.measure(m); err != nil {
 			return failed("the source has an invalid value: %v", err)
 		}
-		if s.config.Predict != nil || s.isLimited(r) && r.size > s.maxValue {
+		if err := inspected.check(m); err != nil {
+			return err
+		}
+		if s.config.DryRun || s.isLimited(r) && r.size > s.maxValue {
 			return nil
 		}
 		r.members = append(r.members, m)
@@ -83,8 +107,9 @@ func (s *sink) copyValue(ctx context.Context, r *record, read valueReader) error
 	if s.isBefore7 {
 		r.idOptions = nil
 	}
+	inspected.report()
 	switch {
-	case s.config.Predict != nil:
+	case s.config.DryRun:
 		err = s.predict(r)
 	case staged.name != "" || !s.isLimited(r) && r.memory > chunkBytes:
 		err = staged.finish(ctx)
@@ -115,7 +140,11 @@ func (s *sink) checkValue(r *record) error {
 }
 
 func (s *sink) predict(r *record) error {
-	isWritten, err := s.config.Predict(r.name, r.size)
+	var err error
+	isWritten := !s.config.IfAbsent || !s.isStale(s.config.Prefix+r.name)
+	if s.Forecast.Write != nil {
+		isWritten, err = s.Forecast.Write(r.name, r.size)
+	}
 	if isWritten {
 		return outcome{result: resultCopied}
 	}

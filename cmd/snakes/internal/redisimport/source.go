@@ -39,6 +39,13 @@ func (c *Copier) openSource(ctx context.Context) (err error) {
 				"allow that command, or import from its primary at %s", e, err, info.primary())
 		}
 	}
+	if info.isSnakes() && e.Database == 0 {
+		isAtomic, err := c.source.isAtomic()
+		if err != nil {
+			return explainConnection(e, err, "source")
+		}
+		c.skipsNumbered = !isAtomic
+	}
 	c.Keys, c.Notes = info.describe(e.Database)
 	return nil
 }

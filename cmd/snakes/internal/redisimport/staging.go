@@ -99,7 +99,7 @@ func (s *staging) start(ctx context.Context) error {
 			return asOutcome(err)
 		}
 	}
-	s.name = name[:min(len(name), maxName/2)] + "SnakesCopy" + rand.Text()
+	s.name = name[:min(len(name), MaxName/2)] + "SnakesCopy" + rand.Text()
 	return nil
 }
 
@@ -165,13 +165,13 @@ func (s *staging) finish(ctx context.Context) error {
 }
 
 func (s *staging) rename(name string) error {
-	final, err := s.record.finalCommands(name)
-	if err == nil && s.writer.IfAbsent {
-		err = checkAbsent(s.writer.doAll([]string{"WATCH", name}, []string{"EXISTS", name}))
+	if s.writer.IfAbsent {
+		if err := checkAbsent(s.writer.doAll([]string{"WATCH", name}, []string{"EXISTS", name})); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		_, err = s.writer.transact(append([][]string{{"RENAME", s.name, name}, {"PERSIST", name}}, final...))
-	}
+	commands := [][]string{{"RENAME", s.name, name}, {"PERSIST", name}}
+	_, err := s.writer.transact(append(commands, s.record.finalCommands(name)...))
 	return err
 }
 

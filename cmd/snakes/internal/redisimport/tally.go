@@ -9,11 +9,11 @@ import (
 // Counts is the number of keys for each result. SCAN can return a key twice, which then counts
 // twice.
 type Counts struct {
-	Copied      uint64
-	Existing    uint64 // kept because of Config.IfAbsent
-	Expired     uint64 // expired or were deleted during the copy
-	Unsupported uint64 // have a type that the target lacks
-	Failed      uint64 // are too large or unreadable, or were rejected
+	Copied      uint64 `json:"copied"`
+	Existing    uint64 `json:"existing"`    // kept because of Config.IfAbsent
+	Expired     uint64 `json:"expired"`     // expired or were deleted during the copy
+	Unsupported uint64 `json:"unsupported"` // have a type that the target lacks
+	Failed      uint64 `json:"failed"`      // are too large or unreadable, or were rejected
 }
 
 // Total returns the number of keys that have been processed.
@@ -34,28 +34,39 @@ const (
 type outcome struct {
 	result result
 	reason string // set if the key is reported individually
+	// needsAtomic is set if an atomic database would accept the key.
+	needsAtomic bool
 }
 
 // Error implements error.
 func (o outcome) Error() string { return o.reason }
 
 func failed(format string, args ...any) outcome {
-	return outcome{resultFailed, fmt.Sprintf(format, args...)}
+	return outcome{result: resultFailed, reason: fmt.Sprintf(format, args...)}
 }
 
 // tally counts outcomes. It is safe for concurrent use.
 type tally struct {
-	onSkip func(name, reason string)
+	onSkip  func(name, reason string)
+	onFound func(name string) // called for each key that the source has; may be nil
+	isQuiet bool              // onSkip is called only for failures
 
-	mu     sync.Mutex // guards counts
-	counts [resultFailed + 1]uint64
+	mu         sync.Mutex // guards the fields below
+	counts     [resultFailed + 1]uint64
+	needAtomic uint64
 }
 
 func (t *tally) add(r *record, o outcome) {
 	t.mu.Lock()
 	t.counts[o.result]++
+	if o.needsAtomic {
+		t.needAtomic++
+	}
 	t.mu.Unlock()
-	if o.reason != "" {
+	if o.result != resultExpired && t.onFound != nil {
+		t.onFound(r.name)
+	}
+	if o.reason != "" && (o.result == resultFailed || !t.isQuiet) {
 		t.onSkip(r.name, o.reason)
 	}
 }

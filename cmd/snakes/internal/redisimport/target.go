@@ -26,6 +26,8 @@ type writer struct {
 	tally *tally
 	node  int   // the index of the current target
 	conn  *conn // nil while there is no connection
+
+	lacksPXAT bool
 }
 
 // connect connects to the first node that responds, starting with the current one.
@@ -59,16 +61,6 @@ func (w *writer) close() {
 		w.conn.close()
 		w.conn = nil
 	}
-}
-
-// readLimits returns the --max-value of the connected node, and whether its database is atomic.
-func (w *writer) readLimits() (maxValue int64, isAtomic bool, err error) {
-	maxValue, err = lastInteger(w.conn.do("CONFIG", "GET", "proto-max-bulk-len"))
-	if err != nil {
-		return 0, false, err
-	}
-	reply, err := w.conn.do("CONFIG", "GET", "atomic-database")
-	return maxValue, slices.Contains(reply, "yes"), err
 }
 
 // store writes a batch, which has either strings or one collection, and counts the outcomes.
@@ -132,31 +124,17 @@ func (w *writer) attempt(batch []*record) []error {
 	return []error{w.writeCollection(batch[0])}
 }
 
-// remainingTTL returns the TTL of r in milliseconds, or "" if it has none. The error is an outcome
-// if r has expired.
-func remainingTTL(r *record) (string, error) {
-	if r.expires.IsZero() {
-		return "", nil
-	}
-	left := time.Until(r.expires).Milliseconds()
-	if left <= 0 {
-		return "", outcome{result: resultExpired}
-	}
-	return strconv.FormatInt(left, 10), nil
-}
-
 // writeStrings writes strings in one pipeline.
 func (w *writer) writeStrings(batch []*record) []error {
 	errs := make([]error, len(batch))
-	for i, r := range batch {
-		var ttl string
-		ttl, errs[i] = remainingTTL(r)
-		if errs[i] != nil {
-			continue
-		}
+	for _, r := range batch {
 		args := []string{"SET", w.Prefix + r.name, r.members[0][0]}
-		if ttl != "" {
-			args = append(args, "PX", ttl)
+		switch {
+		case r.expires.IsZero():
+		case w.lacksPXAT:
+			args = append(args, "PX", strconv.FormatInt(max(1, time.Until(r.expires).Milliseconds()), 10))
+		default:
+			args = append(args, "PXAT", r.expiryTime())
 		}
 		if w.IfAbsent {
 			args = append(args, "NX")
@@ -165,8 +143,8 @@ func (w *writer) writeStrings(batch []*record) []error {
 	}
 	var broken error
 	for i := range batch {
-		errs[i] = cmp.Or(errs[i], broken)
-		if errs[i] != nil {
+		if broken != nil {
+			errs[i] = broken
 			continue
 		}
 		reply, err := w.conn.receive(smallReply)
@@ -183,14 +161,12 @@ func (w *writer) writeStrings(batch []*record) []error {
 // writeCollection replaces a key with a collection. A transaction on one key is atomic.
 func (w *writer) writeCollection(r *record) error {
 	name := w.Prefix + r.name
-	final, err := r.finalCommands(name)
-	if err == nil && w.IfAbsent {
-		err = w.watchAbsent(name)
+	if w.IfAbsent {
+		if err := w.watchAbsent(name); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return err
-	}
-	commands := slices.Concat([][]string{{"DEL", name}}, r.addCommands(name, r.members), final)
+	commands := slices.Concat([][]string{{"DEL", name}}, r.addCommands(name, r.members), r.finalCommands(name))
 	replies, err := w.transact(commands)
 	if err == nil {
 		w.noteLostPending(r, commands, replies)
@@ -287,7 +263,7 @@ func explainTarget(err error) error {
 		return fmt.Errorf("the node requires a valid token; pass it with --token-file FILE or in SNAKES_TOKEN: %w", err)
 	case code == "NOPERM":
 		return fmt.Errorf("the token does not allow the import; use a write token, "+
-			"and --database or --prefix to stay in its scope: %w", err)
+			"and --db or --prefix to stay in its scope: %w", err)
 	}
 	return fmt.Errorf("write to the cluster: %w", err)
 }

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"cmp"
+
+	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+)
+
+// copyResult is what import and export print with -o json. Its keys are URL-encoded.
+type copyResult struct {
+	DryRun bool `json:"dry_run"`
+	copyCounts
+	Databases []databaseResult `json:"databases,omitempty"`
+	Skipped   []listedKey      `json:"skipped,omitempty"`
+	Shortened []listedKey      `json:"shortened,omitempty"`
+	Notes     []string         `json:"notes,omitempty"`
+	Error     string           `json:"error,omitempty"`
+}
+
+type copyCounts struct {
+	redisimport.Counts
+	Stale   uint64 `json:"stale"`
+	Deleted uint64 `json:"deleted"`
+}
+
+func (c *copyCounts) add(other copyCounts) {
+	c.Copied += other.Copied
+	c.Existing += other.Existing
+	c.Expired += other.Expired
+	c.Unsupported += other.Unsupported
+	c.Failed += other.Failed
+	c.Stale += other.Stale
+	c.Deleted += other.Deleted
+}
+
+type databaseResult struct {
+	Source int `json:"source"`
+	Target int `json:"target"`
+	copyCounts
+}
+
+type listedKey struct {
+	Database *int   `json:"database,omitempty"` // in the source; nil for a text file
+	Key      string `json:"key"`
+	Reason   string `json:"reason,omitempty"`
+}
+
+// finishCopy prints the result with -o json, even after an error, and returns that error.
+func (r *remoteCommands) finishCopy(result *copyResult, err error) error {
+	if !r.wantsJSON() {
+		return err
+	}
+	if err != nil {
+		result.Error = errorText(err)
+	}
+	return cmp.Or(err, r.printJSON(result))
+}

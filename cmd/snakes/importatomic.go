@@ -1,0 +1,114 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/keyfile"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// This file handles the entries of a text file that need an atomic database, apart from large collections.
+
+// isAtomic reports whether a database is atomic or will be. If no node responds, it assumes so, and the import
+// fails later.
+func (i *importer) isAtomic(database int) bool {
+	if database == token.NoDatabase || i.atomic {
+		return database != token.NoDatabase
+	}
+	members, err := i.cluster()
+	return err != nil || slices.Contains(members.AtomicDatabases, database)
+}
+
+// nameInDatabase removes the number from the name of a key in a numbered database.
+func nameInDatabase(name string) string {
+	_, rest, _ := strings.Cut(name, "/")
+	return rest
+}
+
+// storedKey returns the key for an entry, which is shortened if an atomic database can keep its long name.
+func (i *importer) storedKey(e keyfile.Entry) (string, error) {
+	key, err := e.StoredKey()
+	database := token.DatabaseOf(e.Name())
+	switch {
+	case err == nil || database == token.NoDatabase || len(nameInDatabase(e.Name())) > redisimport.MaxName:
+		return key, err
+	case !i.isAtomic(database):
+		return "", fmt.Errorf("%w; pass --atomic to store it in an atomic database", err)
+	}
+	return client.EncodeName(client.ShortenName(e.Name()))
+}
+
+// checkValue returns why the cluster would reject the value of an entry, or could not use it.
+func (i *importer) checkValue(e importEntry) error {
+	hasGroups, err := e.Check()
+	if err != nil || e.CollectionType() != "stream" {
+		return err
+	}
+	if !i.isAtomic(token.DatabaseOf(e.key)) {
+		return errors.New("a stream needs an atomic database; give the key a number such as 9/, and pass --atomic")
+	}
+	if members, _ := i.cluster(); hasGroups && !isUpgraded(members) { // the writes report an error
+		return errors.New("consumer groups need release 1.5.0 on all members")
+	}
+	return nil
+}
+
+// createDatabases applies --atomic to the numbered databases that the file has keys in.
+func (i *importer) createDatabases(ctx context.Context, c *client.Client) error {
+	if !i.atomic {
+		return nil
+	}
+	members, err := i.cluster()
+	if err != nil {
+		return err
+	}
+	for _, number := range members.AtomicDatabases {
+		delete(i.databases, number)
+	}
+	missing := slices.Sorted(maps.Keys(i.databases))
+	for _, number := range missing {
+		if err := i.checkEmpty(ctx, c, number); err != nil {
+			return err
+		}
+	}
+	for _, number := range missing {
+		if err := i.createForImport(ctx, c, number, i.dryRun); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (i *importer) checkEmpty(ctx context.Context, c *client.Client, number int) error {
+	for span := (client.Span{Prefix: fmt.Sprintf("%d/", number)}); ; {
+		page, err := i.fetchPage(ctx, c, span, client.Default)
+		if len(page.Keys) > 0 {
+			return fmt.Errorf("database %d cannot become atomic, because it has keys; empty it, or omit --atomic",
+				number)
+		}
+		if span.After = page.Next; err != nil || page.Next == "" {
+			return err
+		}
+	}
+}
+
+// keepLongNames stores the whole names of the keys that have been written in their shortened form.
+func (i *importer) keepLongNames(ctx context.Context, c *client.Client) error {
+	for database, names := range i.longNames {
+		loader, err := i.newLoader(ctx, c, database)
+		if err == nil {
+			err = loader.KeepNames(ctx, names)
+		}
+		if err != nil {
+			return fmt.Errorf("the keys were imported, but not their long names; repeat the import: %w", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package redisimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/protocol7/snakes/node/client/redis"
+)
+
+// This file has the passes over the source that precede a copy, and write nothing.
+
+// Survey describes a copy before it starts.
+type Survey struct {
+	// IsEmpty reports whether the target database is known to have no keys.
+	IsEmpty bool
+	// NeedAtomic is the number of streams and large collections. They are counted only if the target is an
+	// empty ordinary database.
+	NeedAtomic uint64
+	// Stale is the number of keys that DeleteStale would delete. They are counted only with Config.DeletesStale.
+	Stale uint64
+}
+
+// Survey lists the target, and reads as little of the source as the result needs. It must precede Run.
+func (c *Copier) Survey(ctx context.Context) (s Survey, err error) {
+	if err := c.checkDeletion(); err != nil {
+		return s, err
+	}
+	s.IsEmpty, err = c.listTarget(ctx)
+	if rejection, isRejected := errors.AsType[redis.ServerError](err); isRejected && !c.config.DeletesStale {
+		c.Notes = append(c.Notes, fmt.Sprintf("the target may have other keys, because SCAN failed: %v", rejection))
+		err = nil
+	}
+	if err != nil {
+		return s, err
+	}
+	seeksLarge := s.IsEmpty && !c.takesLarge && !c.config.IsExport
+	if !seeksLarge && (!c.config.DeletesStale || c.Stale() == 0) {
+		return s, nil
+	}
+	pass := c.newPass(func(string, string) {})
+	pass.isSurvey = true
+	pass.seeksLarge = seeksLarge
+	pass.stale = &staleKeys{seed: c.stale.seed, digests: maps.Clone(c.stale.digests)}
+	pass.tally.onFound = pass.keep
+	err = pass.read(ctx, nil)
+	s.NeedAtomic = pass.tally.needAtomic
+	s.Stale = pass.Stale()
+	return s, err
+}
+
+// Validate reads all values as a dry run does, calls onFailure for each key that Run would fail on, and returns
+// their number.
+func (c *Copier) Validate(ctx context.Context, onFailure func(name, reason string)) (uint64, error) {
+	pass := c.newPass(onFailure)
+	pass.tally.isQuiet = true
+	err := pass.read(ctx, nil)
+	return pass.Counts().Failed, err
+}
+
+// newPass returns a dry run of c with counts of its own. It shares the connection to the source.
+func (c *Copier) newPass(onSkip func(name, reason string)) *Copier {
+	pass := *c
+	pass.tally = &tally{onSkip: onSkip}
+	pass.config.DryRun = true
+	pass.config.OnNote = func(string) {}
+	pass.config.OnShorten = func(string) {}
+	return &pass
+}
+
+// CheckEmpty returns an error if the target has keys, which prevent it from becoming atomic.
+func (c *Copier) CheckEmpty(ctx context.Context) error {
+	isEmpty, err := c.listTarget(ctx)
+	if err == nil && !isEmpty {
+		return fmt.Errorf("database %d cannot become atomic, because it has keys; empty it with FLUSHDB, "+
+			"pass --db with another number, or omit --atomic", c.config.Targets[0].Database)
+	}
+	return err
+}
+
+// IsAtomic reports whether the target stores streams and large collections, or is assumed to.
+func (c *Copier) IsAtomic() bool { return c.takesLarge }
+
+// AssumeAtomic continues as if the target were a new atomic database. Unless the copy is a dry run, the caller
+// must create that database before Run.
+func (c *Copier) AssumeAtomic(ctx context.Context) error {
+	w := c.newWriter()
+	defer w.close()
+	c.takesLarge = true
+	c.stale = newStaleKeys()
+	return w.retry(ctx, func() error {
+		reply, err := w.conn.do("CONFIG", "GET", "atomic-max-bulk-len")
+		if len(reply) > 0 { // release 1.4.0 has the same limit in both kinds of database
+			c.maxValue, err = lastInteger(reply, err)
+		}
+		return err
+	})
+}
