@@ -123,6 +123,11 @@ func (n *Node) readAtomicStats() map[int]metrics.AtomicStats {
 		}
 		all[number] = reported
 	}
+	for _, missing := range n.databases.Missing() {
+		if missing.WaitsFor != "" {
+			all[missing.Number] = metrics.AtomicStats{Unavailable: 1}
+		}
+	}
 	for _, number := range n.databases.RecentSuspects() {
 		stats := all[number]
 		stats.Suspect = 1

@@ -11,6 +11,8 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/sizes"
+	"github.com/protocol7/snakes/replication"
 )
 
 // listedSizes returns the size of each key in the response to a listing.
@@ -59,6 +61,69 @@ func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
 	check(long)
 }
 
+// readCounter counts the records that are read from a store.
+type readCounter struct {
+	sizes.Store
+	reads int
+}
+
+func (c *readCounter) Get(key string) (replication.Record, error) {
+	c.reads++
+	return c.Store.Get(key)
+}
+
+func TestMeasuringCollectionsDoesNotReadOtherRecords(t *testing.T) {
+	t.Parallel()
+	r := runWithAtomic(t)
+	c := r.dialAtomic(t)
+	c.want(`eval "for i = 1, 300 do redis.call('set', 'job' .. i, i) end" 0`, "nil")
+	c.fill("queue", 100)
+	store := &readCounter{Store: r.store}
+	finder := sizes.Finder{Store: store}
+	countReads := func() int {
+		t.Helper()
+		page, _, err := r.router.List(t.Context(), replication.Span{Prefix: "9/", Limit: 1000}, replication.LevelQuorum)
+		store.reads = 0
+		finder.Correct(page.Keys)
+		if err != nil || len(page.Keys) != 301 || page.Keys[300].Size < 20_000 {
+			t.Fatalf("got %d keys and %v, want 301 that end with the large collection", len(page.Keys), err)
+		}
+		return store.reads
+	}
+	if got := countReads(); got != 1 {
+		t.Errorf("got %d reads, want only that of the root", got)
+	}
+	c.want("rename queue renamed", "OK")
+	countReads()
+	if got := countReads(); got != 1 {
+		t.Errorf("got %d reads after the renamed root was found, want 1", got)
+	}
+
+	search := sizes.Search{Prefix: "9/", Skip: func(string) string { return "" }, Count: 3, MaxKeys: 100}
+	unaware := sizes.Finder{Store: store}
+	if got, _ := unaware.Largest(search); len(got) != 1 || !got[0].IsMoved || got[0].Key != "9/queue" {
+		t.Errorf("got %+v, want the pages under their first key, because the search is too short", got)
+	}
+	search.Hints = []string{"9/renamed"}
+	if got, _ := unaware.Largest(search); len(got) != 1 || got[0].Key != "9/renamed" || got[0].Len != 100 {
+		t.Errorf("with a hint: got %+v, want the renamed collection", got)
+	}
+}
+
+func TestTheDatabasesPageKnowsAnAtomicDatabaseZero(t *testing.T) {
+	t.Parallel()
+	r := run(t, Config{AtomicDatabases: []string{"0-15"}})
+	awaitTrue(t, "the databases", func() bool { return len(r.databases.Missing()) == 0 && len(r.databases.Local()) == 16 })
+	c := r.dialAtomic(t)
+	c.want("select 0", "OK")
+	awaitTrue(t, "a write", func() bool { return c.do("set", "k", "v") == "OK" })
+	c.fill("queue", 100)
+	want := regexp.MustCompile(`collections Database 0 atomic ready 2 .* queue 100 fields, \S+ kB Empty .*: 1-15 `)
+	awaitTrue(t, "the row of database 0", func() bool {
+		return want.MatchString(markup.ReplaceAllString(r.ask(t, "GET", "/-/ui/databases", ""), " "))
+	})
+}
+
 // dialDatabase returns a connection with a token to a database.
 func (n *sharedNode) dialDatabase(t *testing.T, token string, database int) atomicClient {
 	t.Helper()
@@ -95,13 +160,13 @@ func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 		return markup.ReplaceAllString(n.askAs(t, token, "GET", "/-/ui/databases", ""), " ")
 	}
 	largest := regexp.MustCompile(`Database 9 atomic ready 4 .* first 800 fields, 1\d\d kB second 400 fields, \S+ kB ` +
-		`&lt;third&gt; 200 fields, \S+ kB Empty and unused atomic databases: 2–4 `)
+		`&lt;third&gt; 200 fields, \S+ kB Empty and unused atomic databases: 2-4 `)
 	awaitTrue(t, "the page lists the written collections", func() bool { return largest.MatchString(textAs(adminToken)) })
 	n.wantResponse(t, adminToken, "GET /-/ui/databases", `200 href="/-/ui/value?key=9%2Ffirst"`)
 
 	for token, parts := range map[string][]string{
 		adminToken:   {"Database 1 ordinary ready 2 ", "carts 50 fields", "config/web/pages 20 fields", "Database 7 atomic restoring", "!1/carts", "!text"},
-		shopToken:    {"carts 50 fields", "!Database 9", "!Database 7", "!first", "!config/", "!2–4"},
+		shopToken:    {"carts 50 fields", "!Database 9", "!Database 7", "!first", "!config/", "!2-4"},
 		webToken:     {"config/web/pages 20 fields", "!carts", "!Database 9"},
 		monitorToken: {"Database 9 atomic ready 4 ", "!first", "!carts", "!config/"},
 	} {

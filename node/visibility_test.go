@@ -85,7 +85,7 @@ func TestSlowLogChargesASlowScriptOnlyToItself(t *testing.T) {
 	r := runWithAtomic(t)
 	client := r.dialAtomic(t)
 	client.want("config set slowlog-log-slower-than 0", "OK")
-	const script = `eval "for i = 1, 3e6 do end" 1 k`
+	const script = `eval "for i = 1, 5e5 do end" 1 k`
 	// A pause of the process can prolong a fast command, so one clean attempt suffices.
 	awaitTrue(t, "the script stands out", func() bool {
 		client.send("incr before", script, "incr after")

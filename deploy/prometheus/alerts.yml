@@ -164,8 +164,8 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "Atomic database {{ $labels.db }} rejects all commands."
-          action: "'snakes status' shows the reason. Repeat an interrupted restore, or drop the database."
+          summary: "Atomic database {{ $labels.db }} is unavailable to clients."
+          action: "'snakes status' shows the reason. Repeat an interrupted restore, or start the member that its creation waits for."
       - alert: SnakesDatabaseStalled
         expr: max by (db) (snakes_atomic_stalled) > 0
         for: 1m
@@ -173,13 +173,14 @@ groups:
         annotations:
           summary: "The write-backs of atomic database {{ $labels.db }} keep failing, so it will soon reject writes."
           action: "Write-backs need a majority of members with free disk space. 'snakes status' shows what is missing."
+      # This includes an application at its size limit. Other alerts page for the causes that affect everyone.
       - alert: SnakesRedisFailures
         expr: sum by (instance) (rate(snakes_redis_failures_total[5m])) / sum by (instance) (rate(snakes_redis_command_duration_seconds_count[5m])) > 0.01
         for: 10m
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} cannot execute {{ $value | humanizePercentage }} of its Redis commands."
-          action: "The node's log has the errors. 'snakes status' shows members that are down and databases that are unavailable."
+          action: "'INFO errorstats' shows the errors. 'snakes status' shows members that are down, unavailable databases and reached limits."
       # Healthy clients cause a few errors, such as NOSCRIPT. The second condition ignores idle databases.
       - alert: SnakesRedisErrors
         expr: sum by (db) (rate(snakes_database_errors_total[5m])) / sum by (db) (rate(snakes_database_commands_total[5m])) > 0.05 and sum by (db) (rate(snakes_database_errors_total[5m])) > 0.1

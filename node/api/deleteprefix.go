@@ -75,7 +75,7 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		grant := w.Grant
 		grant.Role = a.roleOf(r) // also recognises a local operator
 		var where []any
-		if prefix, err := parseKeyPrefix(args); err == nil && atomicdb.NumberOf(prefix) > 0 {
+		if prefix, err := parseKeyPrefix(args); err == nil && atomicdb.NumberOf(prefix) != atomicdb.None {
 			where = []any{"db", atomicdb.NumberOf(prefix)}
 		}
 		requestlog.LogDeletion(a.EventLog, keys, all, grant, address, where...)

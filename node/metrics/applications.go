@@ -270,7 +270,7 @@ func (a *Applications) Databases(viewer token.Grant) (reports []DatabaseReport) 
 		byNumber[number] = DatabaseReport{Number: number, Usage: &usage}
 	}
 	for number, counter := range a.databases.all() {
-		if seesAll(viewer) || number > 0 && viewer.Reaches(strconv.Itoa(number)+"/") {
+		if seesAll(viewer) || number >= 0 && viewer.Reaches(strconv.Itoa(number)+"/") {
 			traffic := counter.load()
 			byNumber[number] = DatabaseReport{
 				Number: number, Redis: &traffic, Rate: counter.loadRate(), Usage: byNumber[number].Usage,

@@ -13,7 +13,7 @@ type AtomicStats struct {
 	Waiters               int64
 	// Suspect is 1 if the database is suspect after a recovery.
 	Suspect int
-	// Unavailable is 1 if the database rejects all commands, and Stalled if its write-backs keep failing.
+	// Unavailable is 1 if the database rejects all writes, and Stalled if its write-backs keep failing.
 	Unavailable, Stalled int
 }
 
@@ -59,7 +59,7 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		w.writeGauge("atomic_suspect", "1 if a recovery may have left parts of transactions in the database.",
 			float64(s.Suspect), "db", label)
 		w.writeGauge("atomic_unavailable",
-			"1 if the database rejects all commands, because a restore has not finished or its head is corrupt.",
+			"1 if clients cannot use the database: it awaits its creation or a restore, or its head is corrupt.",
 			float64(s.Unavailable), "db", label)
 		w.writeGauge("atomic_stalled", "1 if this node's write-backs in the database keep failing.",
 			float64(s.Stalled), "db", label)

@@ -114,7 +114,7 @@ func (c commandSource) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(commandsDesc, prometheus.CounterValue,
 			float64(s.Failed+s.Rejected), name, "error")
 	}
-	const help = "Reads and writes of keys that failed because of the node or the cluster, and not the client."
+	const help = "Reads and writes of keys that lacked a quorum, space or capacity, or hit an internal error."
 	metricWriter(ch).writeCounter("redis_failures_total", help, c.reads.failed.Load(), "kind", "read")
 	metricWriter(ch).writeCounter("redis_failures_total", help, c.writes.failed.Load(), "kind", "write")
 }

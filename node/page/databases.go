@@ -2,7 +2,6 @@ package page
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/sizes"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -27,7 +27,7 @@ const (
 type databaseList struct {
 	dialog
 	Rows []databaseRow
-	// Unused lists the atomic databases that have no row, such as "0–8, 10".
+	// Unused lists the atomic databases that have no row, such as "0-8, 10".
 	Unused string
 	// IsPartial is set if the search for the largest collections has not examined all keys.
 	IsPartial bool
@@ -68,7 +68,7 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 	reports := p.api.Metrics.Applications.Databases(w.Grant)
 	inUse := p.api.Metrics.Applications.Keyspace(w.Grant)
 	var unused []int
-	for _, number := range slices.Concat(view.AtomicDatabases, view.SuspectDatabases) {
+	for _, number := range slices.Concat(view.AtomicDatabases, view.SuspectDatabases, pendingDatabases(view)) {
 		_, hasKeys := inUse[number]
 		switch {
 		case slices.ContainsFunc(reports, func(r metrics.DatabaseReport) bool { return r.Number == number }):
@@ -78,7 +78,7 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 			unused = append(unused, number)
 		}
 	}
-	list.Unused = formatRanges(unused)
+	list.Unused = verdict.FormatRanges(unused)
 	for _, report := range reports {
 		list.Rows = append(list.Rows, databaseRow{DatabaseReport: report})
 	}
@@ -114,8 +114,20 @@ func (p *Page) stateOf(number int, view client.Members) string {
 		return "suspect"
 	case slices.Contains(view.StalledDatabases, number):
 		return "stalled"
+	case slices.Contains(pendingDatabases(view), number):
+		return "pending"
 	}
 	return string(atomicdb.Ready)
+}
+
+// pendingDatabases returns the databases of --atomic-db that reject writes until they have been created.
+func pendingDatabases(view client.Members) (numbers []int) {
+	for _, missing := range view.MissingDatabases {
+		if missing.WaitsFor != "" {
+			numbers = append(numbers, missing.Number)
+		}
+	}
+	return numbers
 }
 
 // addKeys adds the link to the keys and the largest collections to each row. It visits at most maxKeys index
@@ -131,7 +143,7 @@ func (p *Page) addKeys(list *databaseList, grant token.Grant, maxKeys int) {
 		if row.IsOther() {
 			continue
 		}
-		prefix := databasePrefix(row.Number)
+		prefix := optionPrefix(row.Number, row.IsAtomic)
 		row.Path = position{Prefix: prefix}.Path()
 		if row.Usage == nil {
 			continue
@@ -149,20 +161,4 @@ func (p *Page) addKeys(list *databaseList, grant token.Grant, maxKeys int) {
 			row.Largest = append(row.Largest, largeCollection{c, displayName(strings.TrimPrefix(c.Key, prefix))})
 		}
 	}
-}
-
-// formatRanges formats ascending numbers, such as "0–8, 10".
-func formatRanges(numbers []int) string {
-	var ranges []string
-	for start, end := 0, 1; start < len(numbers); start, end = end, end+1 {
-		for end < len(numbers) && numbers[end] == numbers[end-1]+1 {
-			end++
-		}
-		text := fmt.Sprint(numbers[start])
-		if end-start > 1 {
-			text += fmt.Sprint("–", numbers[end-1])
-		}
-		ranges = append(ranges, text)
-	}
-	return strings.Join(ranges, ", ")
 }

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
 )
 
 var monitorPrefix = regexp.MustCompile(`^\d{10}\.\d{6} \[(\d+) 127\.0\.0\.1:\d+\]`)
@@ -170,4 +172,22 @@ func TestClientListFlagsAWaitingClient(t *testing.T) {
 	waiter.send("wait 9 0")
 	operator.awaitText("client list id 1", "flags=b ")
 	operator.want("client kill id 1", "1")
+}
+
+// contendedKeys reports that each update has spent all its time behind those of other clients.
+type contendedKeys struct{ *cluster }
+
+func (c contendedKeys) Update(
+	ctx context.Context, key string, level replication.Level, change func(replication.Record) (replication.Record, bool),
+) (replication.Receipt, error) {
+	receipt, err := c.cluster.Update(ctx, key, level, change)
+	receipt.KeyWait = time.Hour
+	return receipt, err
+}
+
+func TestSlowLogOmitsTheWaitForABusyKey(t *testing.T) {
+	c := newCluster()
+	client := c.start(t, func(config *Config) { config.Coordinator = contendedKeys{c} }).dial()
+	client.want("config set slowlog-log-slower-than 0", "OK", "incr busy", "1")
+	client.wantText("slowlog get 1", ` 0 ["incr" "busy"]`)
 }

@@ -51,7 +51,7 @@ func TestAQueueIsOneClickFromTheListOfDatabases(t *testing.T) {
 		page.await("#verdict table", "EVAL", "UNSUPPORTED")
 		page.examine("rejections")
 		page.follow("Databases")
-		page.await("#databases", "ordinary", "atomic", "ready", "4,866 elements", "8, 10–15")
+		page.await("#databases", "ordinary", "atomic", "ready", "4,866 elements", "8, 10-15")
 		page.examine("databases")
 		page.follow("queue:mail")
 		page.await("#view", "OrderMailer")
