@@ -218,7 +218,7 @@ func (d *Databases) finishCreation(ctx context.Context, number int, h *head, isO
 	isMissing := func(m replication.Member) bool { return !slices.Contains(h.Confirmed, m.ID) }
 	switch {
 	case !slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing):
-		rejection = cmp.Or(d.checkMembers(number), d.checkEmpty(ctx, number, replication.LevelAll, h.Hides))
+		rejection = d.checkEmpty(ctx, number, replication.LevelAll, h.Hides)
 		if rejection == nil && slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing) {
 			return nil // the replies have revealed a learner that only another member had enrolled
 		}
