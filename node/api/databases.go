@@ -34,7 +34,8 @@ var databaseRoutes = []Route{
 		Role:    token.Admin,
 		Summary: "make an empty database from 0 to 9999 atomic",
 		Description: "Succeeds if it is atomic already. " +
-			"Otherwise fails with 409 if it has keys, or if a member is down or older than 1.4.0 (1.5.0 for database 0).",
+			"Otherwise fails with 409 if it has keys, or if a member is down or older than 1.4.0 " +
+			"(1.5.0 for database 0).",
 		Query: []Parameter{
 			{
 				Name:        "atomic",

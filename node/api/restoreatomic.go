@@ -102,8 +102,9 @@ func (r *atomicRestorer) route(
 		return 0, ordinary()
 	}
 	if r.unfinished[number] == nil {
-		_, _ = r.databases.Resolve(ctx, number, replication.LevelQuorum, false) // the head decides below
-		end := r.databases.BeginRangeWrite()                                    // a concurrent creation waits for the batch
+		// A listed database may be about to become atomic. Its head decides below.
+		_, _ = r.databases.Resolve(ctx, number, replication.LevelQuorum, false)
+		end := r.databases.BeginRangeWrite() // a concurrent creation waits for the batch
 		if !r.databases.HasHead(number) {
 			err = ordinary()
 			end(err)

@@ -260,7 +260,8 @@ func (p *Page) listDatabases(grant token.Grant, selected int) (options []databas
 	}
 	slices.Sort(numbers)
 	for _, number := range slices.Compact(numbers) {
-		options = append(options, databaseOption{Number: number, Keys: usage[number].Keys, Selected: number == selected})
+		option := databaseOption{Number: number, Keys: usage[number].Keys, Selected: number == selected}
+		options = append(options, option)
 	}
 	options[0].Keys = store.Usage("").Keys
 	options[0].HasAll = true

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -73,4 +74,17 @@ func (r *run) judgeTransactions(ctx context.Context, load *history.Transactions)
 		}
 	}
 	return errUnavailable
+}
+
+// checkSharedKeys returns an error if database 0 is atomic, because the clients of Config.Redis expect to see the
+// keys of HTTP clients there.
+func checkSharedKeys(endpoints []history.Endpoint) error {
+	for _, e := range endpoints {
+		reply, _ := e.Do("CONFIG", "GET", "atomic-database") // checkRedis reports a server that fails
+		if string(reply) == "atomic-database yes " {
+			return errors.New("--redis mixes HTTP and Redis requests on the same keys, which needs an ordinary " +
+				"database 0; to check the atomic one, use --atomic-db 0")
+		}
+	}
+	return nil
 }

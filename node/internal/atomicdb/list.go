@@ -33,7 +33,7 @@ func ParseList(values []string) (map[int]Settings, error) {
 			listed[number] = Settings{Redeliver: redeliver || listed[number].Redeliver}
 		}
 		if len(listed) > maxListed {
-			return nil, fmt.Errorf("it lists more than %d databases; create the others with snakes db create", maxListed)
+			return nil, fmt.Errorf("more than %d databases are listed; use snakes db create for others", maxListed)
 		}
 	}
 	return listed, nil

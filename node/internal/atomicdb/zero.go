@@ -63,7 +63,7 @@ func (d *Databases) LoadPristine(isEmpty bool) error {
 	case d.listed[0] == nil:
 		return d.endPristine()
 	case isEmpty && !isSaved:
-		if err := d.cfg.State.SaveState(pristineState, []byte("no Redis client has written to database 0\n")); err != nil {
+		if err := d.cfg.State.SaveState(pristineState, []byte("pristine\n")); err != nil {
 			return fmt.Errorf("save the state of database 0: %w", err)
 		}
 		d.isPristine.Store(true)
