@@ -113,6 +113,7 @@ system_alone='
   test/recovery:Million                 all
   test/faults:OnSlowDisks               all
   test                                  all
+  test/overload:Cache                   all
   test/overload:MixedPressure           all
   test/overload                         all
   test/fairness                         all

@@ -102,7 +102,7 @@ func TestPagesCountAsBytesOfTheirKey(t *testing.T) {
 	}
 	apply(t, s, replication.Record{Key: page, Version: writeBack(page, 4, "").Version, Deleted: true})
 	for prefix, want := range map[string]int64{"": 1, "9/": 1, "8/": 0} {
-		if got, _ := s.index.TombstoneMemory(prefix); got != want {
+		if got, _ := s.TombstoneMemory(prefix); got != want {
 			t.Errorf("tombstones of %q: got %d, want %d", prefix, got, want)
 		}
 	}

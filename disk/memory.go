@@ -37,11 +37,18 @@ func (s *Store) needsNoRemoval(key string) bool {
 // I/O, and its cost does not depend on the number of keys.
 func (s *Store) IndexMemory() index.Memory { return s.index.Memory() }
 
-// TombstoneMemory returns the number of tombstones whose keys start with prefix, and their part of
-// [Store.IndexMemory]. It does no I/O and takes one addition per 200 tombstones. After Open, it
-// returns zero until the keys are sorted.
+// Footprint returns the part of [Store.IndexMemory] that belongs to the keys that start with prefix. It does
+// no I/O and takes one addition per 200 keys. After Open, it returns zero until the keys are sorted.
+func (s *Store) Footprint(prefix string) index.Footprint { return s.index.Footprint(prefix) }
+
+// DatabaseFootprints returns the [Store.Footprint] of each database from 0 to 9999 that has keys or
+// tombstones. The caller owns the map.
+func (s *Store) DatabaseFootprints() map[int]index.Footprint { return s.index.DatabaseFootprints() }
+
+// TombstoneMemory returns the number and the memory of the tombstones in a [Store.Footprint].
 func (s *Store) TombstoneMemory(prefix string) (count, bytes int64) {
-	return s.index.TombstoneMemory(prefix)
+	f := s.Footprint(prefix)
+	return f.Tombstones, f.TombstoneBytes
 }
 
 // IndexGrowth reports whether a record of key, which must be valid, would add an entry to the

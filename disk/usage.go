@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/replication"
 )
 
 // Usage is the total of a set of values on this node: Keys is their number, Expiring is how many of
@@ -30,6 +31,13 @@ func (s *Store) Databases() map[int]Usage { return s.index.Databases() }
 // false if there is none. It does no I/O, and takes two additions per 200 keys.
 func (s *Store) RandomKey(prefix string) (key string, found bool) {
 	return s.index.PickKey(prefix, rand.Int64N)
+}
+
+// Sample returns about size of the keys that Usage(prefix) counts, each with the same probability, except for
+// those that start with one of the sorted prefixes in except. isComplete is set if it has returned all of them.
+// It does no I/O.
+func (s *Store) Sample(prefix string, except []string, size int) (entries []replication.Entry, isComplete bool) {
+	return s.index.Sample(prefix, except, size, rand.IntN)
 }
 
 // Expired returns how many expired values were removed or overwritten on this node since Open.

@@ -9,12 +9,15 @@ import (
 // createAccess creates the state about tokens that all protocols share.
 func (n *Node) createAccess() {
 	n.quotas = access.NewQuotas(n.store, n.logger.Named("http"))
+	n.evictor = n.newEvictor()
+	n.quotas.Cache = func(prefix string) access.Cache { return n.evictor.Cache(prefix) }
 	var grants func() []token.Grant
 	if n.cfg.TokenFile != "" {
 		grants = func() []token.Grant { return n.tokens.Load().Grants() }
 		n.applications = new(backpressure.Applications)
 	}
 	n.metrics.AddApplications(n.store, grants)
+	n.metrics.AddEvictions(n.evictor.Stats)
 }
 
 // tokenLookup returns the function that finds the grant of a token, or nil if clients need no token.

@@ -4,6 +4,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/status"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
+	"github.com/protocol7/snakes/node/token"
 )
 
 // createStatus creates the components that report the state of this node to all protocols.
@@ -41,6 +42,7 @@ func (n *Node) createStatus() {
 		Exposed:             n.cfg.isExposed(),
 		Index:               n.index.Usage,
 		Throttled:           n.index.Throttled,
+		SizeLimit:           func(g token.Grant) int64 { return n.quotas.Policy(g).Limit() },
 		Backups:             n.backups.Status,
 		RedisRejections:     n.rejections.Recent,
 		LargeCollections:    n.largeKeys.List,

@@ -293,6 +293,9 @@ func (r *recording) extrapolateAll() map[string]string {
 var sickMetrics = map[string]string{
 	`snakes_token_bytes{instance="sick",token="shop"}`:                       "95+0x1800",
 	`snakes_token_max_bytes{instance="sick",token="shop"}`:                   "100+0x1800",
+	`snakes_token_bytes{instance="cache",token="pages"}`:                     "95+0x1800",
+	`snakes_token_max_bytes{instance="cache",token="pages"}`:                 "100+0x1800",
+	`snakes_token_evicted_keys_total{instance="cache",token="pages"}`:        "0+1x1800",
 	`snakes_certificate_left_ratio{instance="sick"}`:                         "0.29+0x1500",
 	`snakes_certificate_left_ratio{instance="renewed"}`:                      "0.32+0x1500",
 	`snakes_node_files_refused{instance="sick"}`:                             "1+0x1500",

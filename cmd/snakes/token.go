@@ -22,6 +22,7 @@ var tokenFlags = [][2]string{
 	{"db", "add"},
 	{"prefix", "add"},
 	{"max-size", "add"},
+	{"evict", "add"},
 	{"multi-key", "add"},
 	{"bulk-delete", "add"},
 	{"line", "remove"},
@@ -48,12 +49,14 @@ copy it to all nodes, which reload it without a restart.
   usage [NAME] asks the running members when each token was last used; only this action uses --server
 
 --db and --prefix restrict a token to a Redis database or to the keys with a prefix. --max-size
-limits the disk space that those keys may use. --bulk-delete deny forbids FLUSHDB, FLUSHALL and
-deleting by prefix. A monitor token can read metrics and status, but no keys.
+limits the disk space that those keys may use. With --evict, they are a cache: old keys are deleted
+when space or memory runs out, so keep no locks or queues there. --bulk-delete deny forbids FLUSHDB,
+FLUSHALL and deleting by prefix. A monitor token can read metrics and status, but no keys.
 
 To rotate a token, add another one with the same name, and switch the application to it. Once usage
 shows that the old one is idle, remove it with --line.`,
 		Example: `  snakes token add shop --db 1 --max-size 2GiB --token-file tokens.txt
+  snakes token add cache --db 2 --max-size 2GiB --evict --token-file tokens.txt
   snakes token add web --role read --prefix config/web/ --token-file tokens.txt
   snakes token add prometheus --role monitor --token-file tokens.txt
   snakes token list --token-file tokens.txt
@@ -67,6 +70,8 @@ shows that the old one is idle, remove it with --line.`,
 	cmd.Flags().String("prefix", "", "restrict the new token to keys that start with this `TEXT`")
 	cmd.Flags().String("max-size", "",
 		"reject writes that add data once the token's keys use this `SIZE` on disk, such as 2GiB")
+	cmd.Flags().Bool("evict", false,
+		"delete old keys of the new token's scope, instead of rejecting writes, at --max-size or when memory is short")
 	cmd.Flags().Var(new(newMultiKeyFlag()), "multi-key", multiKeyUsage)
 	cmd.Flags().Var(&choice{"allow", []string{"allow", "deny"}}, "bulk-delete",
 		"whether the new token may run FLUSHDB and FLUSHALL, and delete by prefix")
@@ -133,7 +138,7 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 		return usageErrorf(cmd, "--role must be monitor, read, write or admin, not %q", t.role)
 	}
 	attributes := map[string]string{"name": name}
-	for _, attribute := range []string{"db", "prefix", "max-size", "multi-key", "bulk-delete"} {
+	for _, attribute := range []string{"db", "prefix", "max-size", "evict", "multi-key", "bulk-delete"} {
 		if flag := cmd.Flag(attribute); flag.Changed {
 			attributes[attribute] = flag.Value.String()
 		}
@@ -154,7 +159,20 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 		next = "the file is new, so copy it to all nodes and start each with --token-file " + path
 	}
 	fmt.Fprintf(t.stderr, "added %s (role %s, %s) to %s; %s\n", name, role, describeScope(grant), path, next)
-	return nil
+	return t.warnOfEviction(path, grant)
+}
+
+// warnOfEviction prints a warning if the new token shares its scope with a write token that has the
+// opposite setting of --evict.
+func (t *tokenCommand) warnOfEviction(path string, added token.Grant) error {
+	entries, err := token.List(path)
+	for _, e := range entries {
+		if added.Role == token.Write && e.Role == token.Write && e.Prefix == added.Prefix && e.Evict != added.Evict {
+			fmt.Fprintf(t.stderr, "warning: %s (line %d) has the same scope, and only one of the two has --evict; "+
+				"the keys of both can be evicted\n", e.Label(), e.Line)
+		}
+	}
+	return err
 }
 
 func (t *tokenCommand) remove(path, name string) error {
@@ -203,7 +221,9 @@ func (t *tokenCommand) list(path string) error {
 
 // describeScope describes the keys that a token can access, and its other restrictions except the size limit.
 func describeScope(g token.Grant) string {
-	words := token.Grant{Prefix: g.Prefix, NonAtomic: g.NonAtomic, DenyBulkDelete: g.DenyBulkDelete}.Attributes()
+	words := token.Grant{
+		Prefix: g.Prefix, Evict: g.Evict, NonAtomic: g.NonAtomic, DenyBulkDelete: g.DenyBulkDelete,
+	}.Attributes()
 	switch {
 	case g.Role < token.Read:
 		return "no keys"

@@ -133,7 +133,7 @@ groups:
           summary: "{{ $labels.instance }} has been unable to purge tombstones because of {{ $labels.peer }} for {{ $value | humanizeDuration }}."
           action: "Bring {{ $labels.peer }} back, or remove it with 'snakes forget'."
       - alert: SnakesTokenNearSizeLimit
-        expr: snakes_token_bytes / snakes_token_max_bytes >= 0.9
+        expr: snakes_token_bytes / snakes_token_max_bytes >= 0.9 unless snakes_token_evicted_keys_total
         for: 5m
         labels: {severity: ticket}
         annotations:

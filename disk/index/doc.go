@@ -23,8 +23,8 @@
 // tombstone order if the old or the new record is a tombstone. Cells are referenced by number, so
 // the garbage collector has almost no pointers to follow. DESIGN.md in package disk has the reasons.
 //
-// Each block of the key order has a subtotal of its cells, so [Index.Usage] adds up blocks instead
-// of keys. A write updates the subtotal only if it changes the usage of its key.
+// Each block of the key order has a subtotal of its cells, so [Index.Usage] and [Index.Footprint]
+// add up blocks instead of keys. A write updates the subtotal only if it changes the usage of its key.
 //
 // # Invariants
 //
@@ -41,6 +41,6 @@
 //
 // # Files
 //
-// In dependency order: order, memory, damage, views, snapshot, index, usage, expiries, table, dots,
+// In dependency order: order, sample, memory, damage, views, snapshot, index, usage, expiries, table, dots,
 // sorted, slabs, cell.
 package index

@@ -7,6 +7,9 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
+// clockTolerance is how far this node's clock may be behind that of the node that has expired a value.
+const clockTolerance = time.Second
+
 // expiries has the times at which records expire. They are not in the cells, because most records
 // never expire.
 type expiries struct {
@@ -97,14 +100,15 @@ func (x *Index) Expired() uint64 {
 }
 
 // countExpiry counts the value in cell c, at r, if it had expired when the record next replaced it.
-// The tombstone of an expired value has the timestamp that directly follows that of the value. x is
-// locked.
+// The tombstone of an expired value has the timestamp that directly follows that of the value. So does
+// that of an evicted value, which only the clock can tell apart. x is locked.
 func (x *Index) countExpiry(r cellRef, c *cell, next replication.Meta) {
 	if c.kind != kindExpiring || next.Version == c.version {
 		return
 	}
-	isExpiry := next.Deleted && next.Version.Timestamp == c.version.Timestamp.Next()
-	if isExpiry || next.Version.Wall/int64(time.Millisecond) > x.expiries.times[r] {
+	follows := next.Deleted && next.Version.Timestamp == c.version.Timestamp.Next()
+	if follows && time.Now().Add(clockTolerance).UnixMilli() > x.expiries.times[r] ||
+		next.Version.Wall/int64(time.Millisecond) > x.expiries.times[r] {
 		x.expired++
 	}
 }

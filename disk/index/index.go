@@ -21,9 +21,10 @@ type Index struct {
 	snapshots  map[*Snapshot]struct{}
 	removed    []cellRef // removed cells that open snapshots may still read, in order of removal
 	freed      int       // number of cells that were removed before those and released for reuse
-	total      Usage
-	databases  map[int]Usage // Invariant: adds up to total, and has no zero entry
-	expired    uint64        // see Expired
+	total      subtotal
+	databases  map[int]Usage     // Invariant: adds up to total.Usage, and has no zero entry
+	footprints map[int]Footprint // of the numbered databases; has no zero entry
+	expired    uint64            // see Expired
 	damage     damage
 	digest     uint64 // XOR of replication.DigestOf over all undamaged values
 	// unreadable has the files from which not even a key could be read. The key of such a file has
@@ -50,6 +51,7 @@ func New(n int, fileOf func(key string) string) *Index {
 		expiries:   expiries{cells: cells},
 		snapshots:  make(map[*Snapshot]struct{}),
 		databases:  make(map[int]Usage),
+		footprints: make(map[int]Footprint),
 		damage:     damage{cells: make(map[cellRef]bool)},
 		unreadable: make(map[string]bool),
 		unsorted:   make([]cellRef, 0, n),
@@ -90,7 +92,7 @@ func (x *Index) Set(e Entry) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	var old cell
-	var oldUsage Usage
+	var oldUsage subtotal
 	r := x.table.find(e.Key)
 	isNew := r == 0
 	if !isNew {
@@ -110,14 +112,14 @@ func (x *Index) Set(e Entry) {
 
 	// Most overwrites change neither the number of blocks nor the kind, and skip the key order.
 	change := x.usageOf(r).Minus(oldUsage)
-	if change != (Usage{}) {
+	if change != (subtotal{}) {
 		x.addToTotals(e.Key, change)
 	}
 	switch {
 	case x.unsorted != nil:
 	case isNew:
 		x.byKey.add(r, x.cells.sortsBefore(e.Key))
-	case change != Usage{}:
+	case change != subtotal{}:
 		x.byKey.adjust(r, x.cells.sortsBefore(e.Key), change)
 	}
 }
@@ -206,7 +208,7 @@ func (x *Index) Remove(key string) {
 		x.saveForSnapshots(r)
 	}
 	x.removeRecord(r, key, &c)
-	x.addToTotals(key, Usage{}.Minus(x.usageOf(r)))
+	x.addToTotals(key, subtotal{}.Minus(x.usageOf(r)))
 	x.table.remove(r)
 	if x.unsorted == nil {
 		x.byKey.remove(r, x.cells.sortsBefore(key))

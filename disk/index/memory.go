@@ -1,5 +1,11 @@
 package index
 
+import (
+	"maps"
+
+	"github.com/protocol7/snakes/replication"
+)
+
 // The overhead of an entry besides its cell, in bytes, including the unused parts of the hash table
 // and of sorted blocks. TestMemoryMatchesTheHeap compares the sum with the heap.
 const (
@@ -38,31 +44,75 @@ func (x *Index) CanReuse(key string) bool {
 	return x.cells.freeLists[unitsFor(len(key))] != 0
 }
 
-// TombstoneMemory returns the number of tombstones whose keys start with prefix, and their part of
-// Memory.Used. It adds one subtotal per block of tombstones. It does not wait for the keys to be
-// sorted, and returns zero until they are. The tombstones of pages count for the key of their collection.
-func (x *Index) TombstoneMemory(prefix string) (count, bytes int64) {
+// Footprint is the part of Memory.Used that belongs to a set of entries.
+type Footprint struct {
+	// ValueBytes is the memory of the entries with a value, and TombstoneBytes that of the others.
+	ValueBytes, TombstoneBytes int64
+	Tombstones                 int64
+}
+
+// Bytes returns the memory of all entries.
+func (f Footprint) Bytes() int64 { return f.ValueBytes + f.TombstoneBytes }
+
+// Plus returns the sum of f and g.
+func (f Footprint) Plus(g Footprint) Footprint {
+	return Footprint{f.ValueBytes + g.ValueBytes, f.TombstoneBytes + g.TombstoneBytes, f.Tombstones + g.Tombstones}
+}
+
+// Minus returns f without g.
+func (f Footprint) Minus(g Footprint) Footprint {
+	return Footprint{f.ValueBytes - g.ValueBytes, f.TombstoneBytes - g.TombstoneBytes, f.Tombstones - g.Tombstones}
+}
+
+// EntryBytes returns the memory that the entry of a record takes.
+func EntryBytes(key string, m replication.Meta) int64 {
+	return footprintOf(kindOfMeta(m), len(key)).Bytes()
+}
+
+func footprintOf(k kind, keyBytes int) Footprint {
+	bytes := int64(unitsFor(keyBytes))*unit + entryOverhead
+	switch k {
+	case kindTombstone:
+		return Footprint{TombstoneBytes: bytes + tombstoneOverhead, Tombstones: 1}
+	case kindExpiring:
+		bytes += expiryOverhead
+	}
+	return Footprint{ValueBytes: bytes}
+}
+
+// Footprint returns the memory of the keys that start with prefix, and of their pages. It adds one subtotal
+// per block of the key order, unless prefix is empty or that of a database. It does not wait for the keys to
+// be sorted, and returns zero until they are.
+func (x *Index) Footprint(prefix string) Footprint {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	if x.unsorted != nil {
-		return 0, 0
+	switch {
+	case x.unsorted != nil:
+		return Footprint{}
+	case prefix == "":
+		return x.total.memory
+	case isDatabasePrefix(prefix):
+		return x.footprints[databaseOf(prefix)]
 	}
-	sum := sumWithPages(prefix, x.sumTombstones)
-	return sum.Keys, sum.Bytes
+	return x.sumWithPages(prefix).memory
 }
 
-// sumTombstones returns the total of the tombstones whose keys start with prefix. The caller holds x.mu.
-func (x *Index) sumTombstones(prefix string) (sum Usage) {
-	end := prefix + "\xff" // keys are ASCII
-	for _, run := range x.tombstones.runsBetween(x.cells.sortsBefore(prefix), x.cells.sortsBefore(end)) {
-		sum = sum.Plus(run)
-	}
-	return sum
+// DatabaseFootprints returns the memory of each database from 0 to 9999 that has entries. The caller owns
+// the map.
+func (x *Index) DatabaseFootprints() map[int]Footprint {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return maps.Clone(x.footprints)
 }
 
-// tombstoneMemoryOf returns what a tombstone adds to the subtotals of x.tombstones. In these, Bytes
-// is memory instead of disk space. The caller holds x.mu.
-func (x *Index) tombstoneMemoryOf(r cellRef) Usage {
-	cellBytes := int64(unitsFor(len(x.cells.key(r)))) * unit
-	return Usage{Keys: 1, Bytes: cellBytes + entryOverhead + tombstoneOverhead}
+// addFootprint adds a change to the memory of a database. x is locked.
+func (x *Index) addFootprint(number int, change Footprint) {
+	if number == unnumbered {
+		return
+	}
+	if sum := x.footprints[number].Plus(change); sum != (Footprint{}) {
+		x.footprints[number] = sum
+	} else {
+		delete(x.footprints, number)
+	}
 }

@@ -90,7 +90,6 @@ func (x *Index) applyChanges(began *Snapshot, byTime *sortedList[expiry]) {
 		}
 	}
 	x.byKey.keepSubtotals(x.usageOf)
-	x.tombstones.keepSubtotals(x.tombstoneMemoryOf)
 	delete(x.snapshots, began)
 	x.expiries.byTime = byTime
 	x.unsorted = nil

@@ -14,13 +14,13 @@ type sortedList[E comparable] struct {
 	blocks []block[E] // Invariant: none is empty
 	len    int
 	// usageOf, if set, makes each block keep a subtotal. See keepSubtotals.
-	usageOf func(E) Usage
+	usageOf func(E) subtotal
 }
 
 type block[E comparable] struct {
 	elements []E
-	shared   bool  // a caller of shareFrom has the elements, so a change has to copy them first
-	subtotal Usage // Invariant: the sum of usageOf over the elements, if the list has usageOf
+	shared   bool     // a caller of shareFrom has the elements, so a change has to copy them first
+	subtotal subtotal // Invariant: the sum of usageOf over the elements, if the list has usageOf
 }
 
 // blockLength is the maximal length of a block. Moving half as many elements costs less than
@@ -155,7 +155,7 @@ func (l *sortedList[E]) shareFrom(before func(E) bool) [][]E {
 
 // keepSubtotals makes each block keep the sum of usageOf over its elements. From then on, the
 // caller must call adjust whenever the usage of an element in the list changes.
-func (l *sortedList[E]) keepSubtotals(usageOf func(E) Usage) {
+func (l *sortedList[E]) keepSubtotals(usageOf func(E) subtotal) {
 	l.usageOf = usageOf
 	for b := range l.blocks {
 		l.blocks[b].subtotal = l.sum(l.blocks[b].elements...)
@@ -163,14 +163,14 @@ func (l *sortedList[E]) keepSubtotals(usageOf func(E) Usage) {
 }
 
 // adjust adds a change in the usage of e to the subtotal of its block.
-func (l *sortedList[E]) adjust(e E, before func(E) bool, change Usage) {
+func (l *sortedList[E]) adjust(e E, before func(E) bool, change subtotal) {
 	if b, _, found := l.find(e, before); found {
 		l.blocks[b].subtotal = l.blocks[b].subtotal.Plus(change)
 	}
 }
 
 // sum returns the usage of elements, which is zero if the list keeps no subtotals.
-func (l *sortedList[E]) sum(elements ...E) (total Usage) {
+func (l *sortedList[E]) sum(elements ...E) (total subtotal) {
 	if l.usageOf != nil {
 		for _, e := range elements {
 			total = total.Plus(l.usageOf(e))
@@ -181,8 +181,8 @@ func (l *sortedList[E]) sum(elements ...E) (total Usage) {
 
 // runsBetween yields the elements from one position up to another, in one run per block, each with
 // its usage.
-func (l *sortedList[E]) runsBetween(beforeStart, beforeEnd func(E) bool) iter.Seq2[[]E, Usage] {
-	return func(yield func([]E, Usage) bool) {
+func (l *sortedList[E]) runsBetween(beforeStart, beforeEnd func(E) bool) iter.Seq2[[]E, subtotal] {
+	return func(yield func([]E, subtotal) bool) {
 		b, start := l.search(beforeStart)
 		last, end := l.search(beforeEnd)
 		for ; b <= last && b < len(l.blocks); b++ {

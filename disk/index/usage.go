@@ -47,10 +47,28 @@ func FileBytes(keyBytes int, valueBytes int64) int64 {
 	return (headerBytes + int64(keyBytes) + valueBytes + fileBlockBytes - 1) / fileBlockBytes * fileBlockBytes
 }
 
-// usageOf returns the usage of the record in a cell. The caller holds x.mu.
-func (x *Index) usageOf(r cellRef) Usage {
+// subtotal is what the index adds up for a set of cells.
+type subtotal struct {
+	Usage
+	memory Footprint
+}
+
+func (s subtotal) Plus(t subtotal) subtotal {
+	return subtotal{s.Usage.Plus(t.Usage), s.memory.Plus(t.memory)}
+}
+
+func (s subtotal) Minus(t subtotal) subtotal {
+	return subtotal{s.Usage.Minus(t.Usage), s.memory.Minus(t.memory)}
+}
+
+// usageOf returns the disk space and the memory of the record in a cell. The caller holds x.mu.
+func (x *Index) usageOf(r cellRef) subtotal {
 	c := x.cells.load(r)
 	key := x.cells.key(r)
+	return subtotal{diskUsageOf(&c, key), footprintOf(c.kind, len(key))}
+}
+
+func diskUsageOf(c *cell, key []byte) Usage {
 	switch {
 	case c.damaged || c.kind == kindTombstone:
 		return Usage{}
@@ -81,11 +99,17 @@ func databaseOf(key string) (number int) {
 	return unnumbered
 }
 
+// isDatabasePrefix reports whether prefix is exactly that of a database, such as "1/".
+func isDatabasePrefix(prefix string) bool {
+	return databaseOf(prefix) != unnumbered && databaseOf(prefix[:len(prefix)-1]) == unnumbered
+}
+
 // addToTotals adds a change in the usage of key to the totals. x is locked.
-func (x *Index) addToTotals(key string, change Usage) {
+func (x *Index) addToTotals(key string, change subtotal) {
 	x.total = x.total.Plus(change)
 	number := databaseOf(strings.TrimPrefix(key, replication.PagePrefix))
-	if sum := x.databases[number].Plus(change); sum.Bytes > 0 {
+	x.addFootprint(number, change.memory)
+	if sum := x.databases[number].Plus(change.Usage); sum.Bytes > 0 {
 		x.databases[number] = sum
 	} else {
 		delete(x.databases, number)
@@ -119,7 +143,7 @@ func (x *Index) Databases() map[int]Usage {
 // order, and reads the cells of the first and the last block.
 func (x *Index) Usage(prefix string) (sum Usage) {
 	number := databaseOf(prefix)
-	isDatabase := number != unnumbered && databaseOf(prefix[:len(prefix)-1]) == unnumbered
+	isDatabase := isDatabasePrefix(prefix)
 	if prefix != "" && !isDatabase {
 		<-x.sorted
 	}
@@ -127,25 +151,24 @@ func (x *Index) Usage(prefix string) (sum Usage) {
 	defer x.mu.RUnlock()
 	switch {
 	case prefix == "":
-		return x.total
+		return x.total.Usage
 	case isDatabase:
 		return x.databases[number]
 	}
-	return sumWithPages(prefix, x.sumPrefix)
+	return x.sumWithPages(prefix).Usage
 }
 
-// sumWithPages returns the total of the keys that start with prefix and of their pages. sum returns the total
-// of all records with a prefix.
-func sumWithPages(prefix string, sum func(prefix string) Usage) Usage {
-	total := sum(prefix).Plus(sum(replication.PagePrefix + prefix))
+// sumWithPages returns the total of the keys that start with prefix and of their pages. The caller holds x.mu.
+func (x *Index) sumWithPages(prefix string) subtotal {
+	total := x.sumPrefix(prefix).Plus(x.sumPrefix(replication.PagePrefix + prefix))
 	if strings.HasPrefix(replication.PagePrefix, prefix) { // the first sum has included all pages
-		total = total.Minus(sum(replication.PagePrefix))
+		total = total.Minus(x.sumPrefix(replication.PagePrefix))
 	}
 	return total
 }
 
-// sumPrefix returns the usage of the keys that start with prefix. The caller holds x.mu.
-func (x *Index) sumPrefix(prefix string) (sum Usage) {
+// sumPrefix returns the total of the keys that start with prefix. The caller holds x.mu.
+func (x *Index) sumPrefix(prefix string) (sum subtotal) {
 	for _, usage := range x.runsOf(prefix) {
 		sum = sum.Plus(usage)
 	}
@@ -154,7 +177,7 @@ func (x *Index) sumPrefix(prefix string) (sum Usage) {
 
 // runsOf yields the cells of the keys that start with prefix, in runs of at most one block, each
 // with its usage. The caller holds x.mu.
-func (x *Index) runsOf(prefix string) iter.Seq2[[]cellRef, Usage] {
+func (x *Index) runsOf(prefix string) iter.Seq2[[]cellRef, subtotal] {
 	return x.byKey.runsBetween(x.cells.sortsBefore(prefix), x.cells.sortsBefore(prefix+"\xff")) // keys are ASCII
 }
 

@@ -71,16 +71,23 @@ func checkUsage(t *rapid.T, x *Index, entries map[string]Entry, prefixes []strin
 		t.Fatalf("databases: got %v, want %v", got, databases)
 	}
 	for _, prefix := range prefixes {
-		var wantCount, wantBytes int64
+		var want Footprint
 		for key, e := range entries {
-			if e.Meta.Deleted && strings.HasPrefix(key, prefix) {
-				wantCount++
-				wantBytes += int64(unitsFor(len(key)))*unit + entryOverhead + tombstoneOverhead
+			if strings.HasPrefix(key, prefix) {
+				want = want.Plus(footprintOf(kindOfMeta(e.Meta), len(key)))
 			}
 		}
-		if count, bytes := x.TombstoneMemory(prefix); count != wantCount || bytes != wantBytes {
-			t.Fatalf("%q: got %d tombstones in %d bytes, want %d in %d", prefix, count, bytes, wantCount, wantBytes)
+		if got := x.Footprint(prefix); got != want {
+			t.Fatalf("footprint of %q: got %+v, want %+v", prefix, got, want)
 		}
+		if number := databaseOf(prefix); number > 0 && prefix == fmt.Sprint(number, "/") {
+			if got := x.DatabaseFootprints()[number]; got != want {
+				t.Fatalf("footprint of database %d: got %+v, want %+v", number, got, want)
+			}
+		}
+	}
+	if all, used := x.Footprint("").Bytes(), x.Memory().Used; used-all < 0 || used-all > lineUnits*unit {
+		t.Fatalf("all footprints are %d bytes, but the index takes %d", all, used)
 	}
 	sorted := slices.Sorted(maps.Keys(usage))
 	for _, prefix := range prefixes {
@@ -102,9 +109,36 @@ func checkUsage(t *rapid.T, x *Index, entries map[string]Entry, prefixes []strin
 	}
 }
 
+func TestSampleIsSpreadOverTheLiveKeysOutsideTheExceptions(t *testing.T) {
+	x := filled(20_000)
+	for e := range x.Scan("") {
+		if strings.HasSuffix(e.Key, "0") {
+			x.Set(Entry{Key: e.Key, Meta: replication.Meta{Version: e.Meta.Version, Deleted: true}})
+		}
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	except := []string{"key000", "key005"}
+	if all, isComplete := x.Sample("key00", except, 10_000, random.IntN); len(all) != 7200 || !isComplete {
+		t.Errorf("got %d of 7200 keys, complete: %t", len(all), isComplete)
+	}
+	sample, isComplete := x.Sample("key00", except, 1000, random.IntN)
+	thousands := make(map[string]int)
+	for _, e := range sample {
+		thousands[e.Key[:len("key000")]]++
+	}
+	if isComplete || len(thousands) != 8 || thousands["key000"]+thousands["key005"] > 0 {
+		t.Errorf("got %v, complete: %t", thousands, isComplete)
+	}
+	for prefix, count := range thousands {
+		if count < 100 || count > 160 {
+			t.Errorf("%s has %d keys of the sample, want about 125", prefix, count)
+		}
+	}
+}
+
 func TestUsageReadsOnlyTheCellsOfTwoBlocks(t *testing.T) {
 	x, reads := filled(20_000), 0
-	x.byKey.usageOf = func(r cellRef) Usage { reads++; return x.usageOf(r) }
+	x.byKey.usageOf = func(r cellRef) subtotal { reads++; return x.usageOf(r) }
 	if got := x.Usage("key00"); got.Keys != 10_000 || reads > 2*blockLength {
 		t.Errorf("counted %d keys by reading %d cells, want 10000 and at most %d", got.Keys, reads, 2*blockLength)
 	}

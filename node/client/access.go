@@ -21,10 +21,12 @@ type Quota struct {
 	MaxBytes int64  `json:"max_bytes"`
 	// Bytes is the disk space that the keys in the scope use.
 	Bytes int64 `json:"bytes"`
+	// IsEvicting is set while the node makes space for new data by evicting keys.
+	IsEvicting bool `json:"is_evicting,omitempty"`
 }
 
 // IsReached reports whether the node rejects writes that add data.
-func (q Quota) IsReached() bool { return q.Bytes >= q.MaxBytes }
+func (q Quota) IsReached() bool { return q.Bytes >= q.MaxBytes && !q.IsEvicting }
 
 // TokenUsage describes how the clients of one node use a token.
 type TokenUsage struct {

@@ -1,11 +1,14 @@
 package client
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // Index is the memory that a node uses for its index of keys and tombstones, in bytes.
 type Index struct {
-	// Used is an estimate for the current keys and tombstones. New keys are rejected when it
-	// reaches Limit.
+	// Used is an estimate for the current keys and tombstones. New keys of the largest application
+	// are rejected when it reaches Limit.
 	Used  uint64 `json:"used"`
 	Limit uint64 `json:"limit"`
 	// Reusable is the memory of removed keys. Only keys of about the same length can reuse it, and
@@ -16,18 +19,29 @@ type Index struct {
 	Rejecting bool `json:"rejecting,omitempty"`
 }
 
-// Throttled is an application that may not create keys on a node, because the tombstones of its
-// deleted and expired keys take too much memory.
+// Throttled is an application that may not create keys on a node, because its keys and the tombstones of
+// its deleted and expired keys take too much memory.
 type Throttled struct {
 	// Tokens has the names of the write tokens for the application's scope. A token without a name
 	// appears as its role. It is empty for keys that are outside the scopes of all write tokens.
 	Tokens []string `json:"tokens"`
+	// Database is set if the application is a Redis database instead of the scope of a token.
+	Database *int `json:"db,omitempty"`
+	// Evicts is set if the scope has eviction, which cannot free memory fast enough.
+	Evicts bool `json:"evicts,omitempty"`
 	// Tombstones is the number of tombstones in the scope.
 	Tombstones uint64 `json:"tombstones"`
+	// Bytes is the memory of the keys and tombstones, and TombstoneBytes that of the tombstones alone. Both
+	// are zero before release 1.5.0.
+	Bytes          uint64 `json:"bytes"`
+	TombstoneBytes uint64 `json:"tombstone_bytes"`
 }
 
 // Label names the application for use in a sentence, as in "the application with the token shop".
 func (t Throttled) Label() string {
+	if t.Database != nil {
+		return "database " + strconv.Itoa(*t.Database)
+	}
 	switch len(t.Tokens) {
 	case 0:
 		return "an application without a write token"

@@ -82,8 +82,8 @@ type Members struct {
 	// Index is the memory that the responding node uses for keys and tombstones. It is zero for
 	// releases before 1.2.0.
 	Index Index `json:"index,omitzero"`
-	// Throttled lists the applications whose new keys the responding node rejects because they have
-	// too many tombstones. A token with a scope receives only the entries with its own name.
+	// Throttled lists the applications whose new keys the responding node rejects because they use
+	// too much memory. A token with a scope receives only the entries with its own name.
 	Throttled []Throttled `json:"throttled,omitempty"`
 	// ExpiryLag is how many seconds ago the oldest key expired that the responding node has not
 	// removed yet. Up to three seconds are normal.

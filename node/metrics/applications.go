@@ -86,6 +86,8 @@ type Applications struct {
 	store  UsageStore
 	grants func() []token.Grant // nil if the node has no tokens
 	atomic func() map[int]AtomicStats
+	// evictions is nil if the node evicts nothing; see AddEvictions.
+	evictions func(prefix string) (isCache bool, evicted uint64)
 
 	tokens    table[tokenKey, *trafficCounter]
 	databases table[int, *trafficCounter]
@@ -309,6 +311,7 @@ func (a applicationSource) Collect(ch chan<- prometheus.Metric) {
 	w := metricWriter(ch)
 	viewer := a.viewer
 	a.collectAtomic(w)
+	a.collectEvictions(w)
 	w.writeCounter("keys_expired_total", "Expired values that were removed from this node.", a.Expired())
 	for _, r := range a.Tokens(viewer) {
 		for protocol, t := range map[Protocol]Traffic{ProtocolHTTP: r.HTTP, ProtocolRedis: r.Redis} {

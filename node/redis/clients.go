@@ -154,7 +154,7 @@ func (a activity) Keyspace() map[int]disk.Usage {
 }
 
 // Stats implements command.Activity.
-func (a activity) Stats() command.Stats { return a.session.server.stats() }
+func (a activity) Stats() command.Stats { return a.session.server.statsFor(a.session.client.Grant) }
 
 // blockedClients returns the number of sessions in a blocking command. The databases count their own waiters,
 // so that a client is reported only once no later client can overtake it.
@@ -166,6 +166,14 @@ func (s *Server) blockedClients() int64 {
 		}
 	}
 	return count
+}
+
+// statsFor returns the totals of the node, and the size limit and evictions of the viewer's scope.
+func (s *Server) statsFor(viewer token.Grant) command.Stats {
+	stats := s.stats()
+	stats.MaxSize = viewer.MaxSize
+	stats.IsCache, stats.Evicted = s.Metrics.Applications.Evictions(viewer.Prefix)
+	return stats
 }
 
 func (s *Server) stats() command.Stats {

@@ -14,7 +14,7 @@ type inspector struct {
 }
 
 // Stats implements command.Totals.
-func (i inspector) Stats() command.Stats { return i.server.stats() }
+func (i inspector) Stats() command.Stats { return i.server.statsFor(i.grant) }
 
 // Keyspace implements command.Totals.
 func (i inspector) Keyspace() map[int]disk.Usage {

@@ -21,6 +21,7 @@ func TestDigestDependsOnTokensGrantsAndKeyButNotOnLayout(t *testing.T) {
 		"token":       digest(first+"write "+reader+"x db=1 max-size=1GiB", "key"),
 		"scope":       digest(first+"write "+reader+" db=2 max-size=1GiB", "key"),
 		"limit":       digest(first+"write "+reader+" db=1 max-size=1GB", "key"),
+		"evict":       digest(first+"write "+reader+" db=1 max-size=1GiB evict=true", "key"),
 		"bulk-delete": digest(first+"write "+reader+" db=1 max-size=1GiB bulk-delete=deny", "key"),
 		"removed":     digest(first, "key"),
 	} {

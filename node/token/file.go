@@ -36,6 +36,9 @@ func (g Grant) Attributes() (words []string) {
 	if g.MaxSize != 0 {
 		words = append(words, "max-size="+g.MaxSizeText())
 	}
+	if g.Evict {
+		words = append(words, "evict=true")
+	}
 	if g.NonAtomic {
 		words = append(words, "multi-key=non-atomic")
 	}

@@ -52,6 +52,9 @@ type Grant struct {
 	NonAtomic bool
 	// DenyBulkDelete forbids FLUSHDB, FLUSHALL and deleting by prefix.
 	DenyBulkDelete bool
+	// Evict makes the scope a cache, which loses old keys when it reaches MaxSize or its share of the
+	// memory.
+	Evict bool
 
 	namesZero   bool      // the scope was configured as db=0, and not as prefix=0/
 	maxSizeText string    // MaxSize in its configured unit; empty if that is the unit of textfile.FormatSize

@@ -22,6 +22,8 @@ func mustParse(t *testing.T, text string) *Set {
 func TestAttributesDescribeTheGrant(t *testing.T) {
 	for line, want := range map[string]Grant{
 		"write T":                                {Role: Write},
+		"write T db=1 evict=true":                {Role: Write, Prefix: "1/", Evict: true},
+		"write T evict=false":                    {Role: Write},
 		"write T bulk-delete=deny":               {Role: Write, DenyBulkDelete: true},
 		"write T max-size=1024mib":               {Role: Write, MaxSize: 1 << 30, maxSizeText: "1024MiB"},
 		"read T multi-key=non-atomic":            {Role: Read, NonAtomic: true},
@@ -53,6 +55,9 @@ func TestInvalidAttributesAreRejectedWithoutQuotingThem(t *testing.T) {
 		"write name=shop T":                 "followed by a token",
 		"write name=the-shop-frontend db=1": "followed by a token",
 		"write T multi-key=yes":             "non-atomic or reject",
+		"write T evict=lru":                 "must be true or false",
+		"write T db=1 evict":                "evict=true",
+		"read T evict=true":                 "applies only to the write role",
 		"write T bulk-delete=no":            "must be deny or allow",
 		"admin T bulk-delete=deny":          "applies only to the write role",
 		"monitor T multi-key=non-atomic":    "does not apply to the monitor role",

@@ -14,12 +14,13 @@ import (
 )
 
 // attributeNames are the attributes that may follow a token.
-var attributeNames = []string{"name", "db", "prefix", "max-size", "multi-key", "bulk-delete"}
+var attributeNames = []string{"name", "db", "prefix", "max-size", "evict", "multi-key", "bulk-delete"}
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 var errLayout = errors.New("must be a role (monitor, read, write or admin) followed by a token, " +
-	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX, max-size=SIZE, multi-key=non-atomic and bulk-delete=deny")
+	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX, max-size=SIZE, evict=true, " +
+	"multi-key=non-atomic and bulk-delete=deny")
 
 // ParseRole returns the role with the given name, ignoring case. It returns None for other names.
 func ParseRole(name string) Role {
@@ -76,8 +77,8 @@ func cutAttribute(word string) (name, value string, ok bool) {
 }
 
 // NewGrant returns the grant of a token with the given role and attributes, whose keys are "name",
-// "db", "prefix", "max-size", "multi-key" and "bulk-delete". The error names the invalid attribute
-// but not its value.
+// "db", "prefix", "max-size", "evict", "multi-key" and "bulk-delete". The error names the invalid
+// attribute but not its value.
 func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 	g := Grant{Role: role, namesZero: attributes["db"] == "0"}
 	name, hasName := attributes["name"]
@@ -104,7 +105,13 @@ func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 	g.NonAtomic = multiKey == "non-atomic"
 	bulkDelete, hasBulkDelete := attributes["bulk-delete"]
 	g.DenyBulkDelete = bulkDelete == "deny"
+	evict, hasEvict := attributes["evict"]
+	g.Evict = evict == "true"
 	switch {
+	case hasEvict && !g.Evict && evict != "false":
+		return Grant{}, errors.New("evict must be true or false")
+	case g.Evict && role != Write:
+		return Grant{}, fmt.Errorf("evict applies only to the write role, not to %s", role)
 	case hasBulkDelete && !g.DenyBulkDelete && bulkDelete != "allow":
 		return Grant{}, errors.New("bulk-delete must be deny or allow")
 	case hasBulkDelete && role != Write:

@@ -23,7 +23,10 @@ const (
 )
 
 // Set holds the tokens of a file. Except for Replace, its methods are safe for concurrent use.
-type Set struct{ tokens []hashedToken }
+type Set struct {
+	tokens []hashedToken
+	scopes []Scope
+}
 
 // hashedToken is a token with its grant. Only its hash is kept.
 type hashedToken struct {
@@ -75,6 +78,7 @@ func Parse(text []byte) (*Set, error) {
 	case len(set.tokens) > MaxTokens:
 		return nil, fmt.Errorf("it has %d tokens, but the limit is %d", len(set.tokens), MaxTokens)
 	}
+	set.scopes = scopesOf(set.Grants())
 	return set, nil
 }
 

@@ -49,6 +49,8 @@ const (
 const (
 	CodeMemoryLow         Code = "memory-low"
 	CodeMemoryFull        Code = "memory-full"
+	CodeTooManyKeys       Code = "too-many-keys"
+	CodeEvictionBehind    Code = "eviction-behind"
 	CodeTooManyTombstones Code = "too-many-tombstones"
 	CodeExpiryBehind      Code = "expiry-behind"
 )

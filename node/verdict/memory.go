@@ -3,6 +3,9 @@ package verdict
 import (
 	"fmt"
 	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 const (
@@ -34,8 +37,8 @@ func (c *cluster) memoryProblems() (problems []Problem) {
 	return problems
 }
 
-// throttledProblems returns one warning for each application that has too many tombstones. All
-// nodes have about the same tombstones, so it names only the first node that reports it.
+// throttledProblems returns one warning for each application that uses too much memory. All
+// nodes have about the same keys, so it names only the first node that reports it.
 func (c *cluster) throttledProblems() (problems []Problem) {
 	reported := make(map[string]bool)
 	for _, n := range c.responding {
@@ -44,19 +47,40 @@ func (c *cluster) throttledProblems() (problems []Problem) {
 				continue
 			}
 			reported[t.Label()] = true
-			problems = append(problems, Problem{
-				Code: CodeTooManyTombstones,
-				Word: OK,
-				Node: n.name(),
-				What: fmt.Sprintf("%s rejects new keys of %s, whose deleted and expired keys have left %s. "+
-					"The remaining memory is reserved for other applications.",
-					c.label(n), t.Label(), Count(int(t.Tombstones), "tombstone", "tombstones")),
-				Do: "Make the application reuse key names or create fewer keys, or restart the nodes with more " +
-					"memory. The tombstones are purged within minutes, unless a member is down.",
-			})
+			problems = append(problems, c.throttledProblem(n, t))
 		}
 	}
 	return problems
+}
+
+func (c *cluster) throttledProblem(n *node, t client.Throttled) Problem {
+	describe := func(cause string) string {
+		return fmt.Sprintf("%s rejects new keys of %s, whose %s. ", c.label(n), t.Label(), cause) +
+			"The remaining memory is reserved for other applications."
+	}
+	tombstones := Count(int(t.Tombstones), "tombstone", "tombstones")
+	switch {
+	case t.Evicts:
+		return Problem{
+			Code: CodeEvictionBehind, Word: OK, Node: n.name(),
+			What: describe("keys and " + tombstones + " fill its share of the memory"),
+			Do: "Make the application create fewer keys, or restart the nodes with more memory. " +
+				"Evicted keys free their memory within minutes, unless a member is down.",
+		}
+	case 2*t.TombstoneBytes < t.Bytes:
+		return Problem{
+			Code: CodeTooManyKeys, Word: OK, Node: n.name(),
+			What: describe("keys take " + textfile.FormatSizeLike(int64(t.Bytes), "MiB") + " of memory"),
+			Do: "Delete some of its keys, or restart the nodes with more memory. " +
+				"If it is a cache, give it a token with --evict.",
+		}
+	}
+	return Problem{
+		Code: CodeTooManyTombstones, Word: OK, Node: n.name(),
+		What: describe("deleted and expired keys have left " + tombstones),
+		Do: "Make the application reuse key names or create fewer keys, or restart the nodes with more " +
+			"memory. The tombstones are purged within minutes, unless a member is down.",
+	}
 }
 
 // indexProblems returns the problems with the index of a responding node.

@@ -68,3 +68,18 @@ func TestEachApplicationWithTooManyTombstonesIsNamedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestARejectedApplicationGetsTheAdviceForItsCause(t *testing.T) {
+	for code, throttled := range map[Code]client.Throttled{
+		CodeTooManyKeys:       {Database: new(2), Bytes: 100, TombstoneBytes: 10},
+		CodeTooManyTombstones: {Database: new(2), Bytes: 100, TombstoneBytes: 90},
+		CodeEvictionBehind:    {Database: new(2), Bytes: 100, Evicts: true},
+	} {
+		all := views("a:+++|w", "b:+++|w", "c:+++|w")
+		all[0].Members.Throttled = []client.Throttled{throttled}
+		problems := Of(all, now).Problems
+		if len(problems) != 1 || problems[0].Code != code || !strings.Contains(problems[0].What, "new keys of database 2,") {
+			t.Errorf("got %+v, want %s", problems, code)
+		}
+	}
+}

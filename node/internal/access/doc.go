@@ -40,4 +40,7 @@
 // own store, plus the writes that it is coordinating. It accepts a write as long as that sum is
 // below the limit. Each node can therefore exceed the limit by one value, and by the writes that it
 // has not yet received from other members.
+//
+// A write of a token with eviction first waits briefly for its [Cache] to make space, and may then exceed
+// the limit; see [Policy.Limit].
 package access

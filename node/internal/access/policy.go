@@ -14,12 +14,15 @@ type Policy struct {
 
 	isUnrestricted bool     // if set, all checks pass, because the guards have checked the role
 	meter          *meter   // nil without a size limit
+	cache          Cache    // nil without eviction
 	hotKeys        *HotKeys // may be nil
 }
 
-// IsUnrestricted reports whether a grant has no scope, size limit or ban on bulk deletes, so that its
-// role is all there is to check.
-func IsUnrestricted(g token.Grant) bool { return g.ReachesAll() && g.MaxSize == 0 && !g.DenyBulkDelete }
+// IsUnrestricted reports whether a grant has no scope, size limit, eviction or ban on bulk deletes, so
+// that its role is all there is to check.
+func IsUnrestricted(g token.Grant) bool {
+	return g.ReachesAll() && g.MaxSize == 0 && !g.Evict && !g.DenyBulkDelete
+}
 
 // CheckRead returns an error that wraps [errkind.ErrForbidden] unless the token may read key.
 func (p *Policy) CheckRead(key string) error {

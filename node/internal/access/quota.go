@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -24,6 +25,8 @@ const (
 type Quotas struct {
 	// HotKeys counts the operations of all policies that are created from now on.
 	HotKeys *HotKeys
+	// Cache returns the cache with a prefix. It is required if a token has eviction.
+	Cache func(prefix string) Cache
 
 	store LocalStore
 	log   hclog.Logger
@@ -37,11 +40,14 @@ func NewQuotas(store LocalStore, log hclog.Logger) *Quotas {
 	return &Quotas{HotKeys: new(HotKeys), store: store, log: log, meters: make(map[string]*meter)}
 }
 
-// Policy returns the policy for a grant. q may be nil if the grant has no size limit.
+// Policy returns the policy for a grant. q may be nil if the grant has no size limit or eviction.
 func (q *Quotas) Policy(grant token.Grant) *Policy {
 	p := &Policy{Grant: grant, isUnrestricted: IsUnrestricted(grant)}
 	if q != nil {
 		p.hotKeys = q.HotKeys
+	}
+	if grant.Evict {
+		p.cache = q.Cache(grant.Prefix)
 	}
 	if grant.MaxSize == 0 {
 		return p
@@ -74,12 +80,8 @@ type meter struct {
 func (m *meter) reserve(bytes, limit int64) (ok, shouldWarn bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := time.Now()
-	if m.stored+m.pending >= limit || now.Sub(m.measured) > measureInterval {
-		m.stored = m.store.Usage(m.prefix).Bytes
-		m.measured = now
-	}
-	if m.stored+m.pending < limit && bytes <= limit {
+	now := m.measure(limit)
+	if m.stored+m.pending < limit {
 		m.pending += bytes
 		return true, false
 	}
@@ -88,6 +90,25 @@ func (m *meter) reserve(bytes, limit int64) (ok, shouldWarn bool) {
 		m.warned = now
 	}
 	return false, shouldWarn
+}
+
+// measure updates m.stored if it is outdated or the scope seems to have reached limit. It returns the
+// current time. m.mu is held.
+func (m *meter) measure(limit int64) (now time.Time) {
+	now = time.Now()
+	if m.stored+m.pending >= limit || now.Sub(m.measured) > measureInterval {
+		m.stored = m.store.Usage(m.prefix).Bytes
+		m.measured = now
+	}
+	return now
+}
+
+// hasReached reports whether the stored keys of the scope have reached limit.
+func (m *meter) hasReached(limit int64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.measure(limit)
+	return m.stored >= limit
 }
 
 // reservation is the disk space of a write in flight. The zero value holds none.
@@ -142,7 +163,10 @@ func (p *Policy) reserve(growth int64) (reservation, error) {
 	if growth <= 0 {
 		return reservation{}, nil
 	}
-	ok, shouldWarn := p.meter.reserve(growth, p.Grant.MaxSize)
+	if growth > p.Grant.MaxSize {
+		return reservation{}, p.reject(growth, false)
+	}
+	ok, shouldWarn := p.meter.reserve(growth, p.Limit())
 	if ok {
 		return reservation{p.meter, growth}, nil
 	}
@@ -161,6 +185,10 @@ func (p *Policy) reject(growth int64, shouldWarn bool) error {
 			"%s is limited to max-size=%s, and this value alone needs more disk space. "+
 				"Raise the limit in the token file.", p.subject(), limit)
 	}
+	if p.cache != nil {
+		return errkind.Errorf(errkind.ErrQuota, "%s has reached its limit of max-size=%s, so it cannot add data. %s",
+			p.subject(), limit, cmp.Or(p.cache.Obstacle(), "Eviction cannot keep up. Retry, or write more slowly."))
+	}
 	return errkind.Errorf(errkind.ErrQuota,
 		"%s has reached its limit of max-size=%s, so it cannot add data. "+
 			"Delete keys, or raise the limit in the token file.", p.subject(), limit)
@@ -175,12 +203,12 @@ func (p *Policy) CheckGrowth(growth, unstored int64, usesReserve bool) error {
 	if p.meter == nil {
 		return nil
 	}
-	limit := p.Grant.MaxSize
+	largest := p.Grant.MaxSize
 	if usesReserve {
-		limit = max(limit, 2*limit) // it may overflow
+		largest = max(largest, 2*largest) // it may overflow
 	}
-	ok, shouldWarn := p.meter.reserve(0, limit-unstored)
-	if !ok || growth > limit {
+	ok, shouldWarn := p.meter.reserve(0, max(largest, p.Limit())-unstored)
+	if !ok || growth > largest {
 		return p.reject(growth, shouldWarn)
 	}
 	// The measurement is reused for a while, during which a write-back can take the growth out of unstored.

@@ -22,6 +22,7 @@ type Write = replication.Write
 // Write stores or deletes one key. It fails with [errkind.ErrQuota] if the value exceeds the size
 // limit.
 func (c *Coordinator) Write(ctx context.Context, w Write) (receipt, error) {
+	c.policy.AwaitEviction(ctx)
 	reserved, err := c.policy.admit(w.Key, len(w.Value), w.Delete)
 	if err != nil {
 		return receipt{}, err
@@ -40,6 +41,7 @@ func (c *Coordinator) WriteAll(ctx context.Context, records []record, l level) [
 		}
 		return c.backend.WriteAll(ctx, records, l)
 	}
+	c.policy.AwaitEviction(ctx)
 	var reserved reservation
 	defer func() { reserved.release() }()
 	admit := func(r record) error {
@@ -76,6 +78,7 @@ func (c *Coordinator) Update(ctx context.Context, u Update) (receipt, error) {
 	for range u.Others {
 		c.policy.hotKeys.count(u.Key, true)
 	}
+	c.policy.AwaitEviction(ctx)
 	change, limited := c.limit(u)
 	defer limited.release()
 	update := c.backend.Update
@@ -92,6 +95,7 @@ func (c *Coordinator) BeginUpdate(ctx context.Context, key string, change Change
 	if err := c.policy.admitWrite(key); err != nil {
 		return func() (receipt, error) { return receipt{}, err }
 	}
+	c.policy.AwaitEviction(ctx)
 	change, limited := c.limit(Update{Key: key, Change: change})
 	result := c.backend.BeginUpdate(ctx, key, replication.LevelDefault, change)
 	if limited == nil {

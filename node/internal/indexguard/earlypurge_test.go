@@ -25,7 +25,7 @@ func TestEarlyPurgingNeedsAnUninterruptedHealthyPeriod(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := new(Guard)
+				n := New(1000, nil, nil, nil)
 				want := func(allowed bool, when string) {
 					t.Helper()
 					if got := n.PurgeEarly(age); got != allowed {
@@ -34,7 +34,7 @@ func TestEarlyPurgingNeedsAnUninterruptedHealthyPeriod(t *testing.T) {
 				}
 				observeFor(n, age, membership.Member{Enrolled: true, Vacant: true})
 				want(false, "with enough memory")
-				n.tombstones.isShort.Store(true)
+				n.decision.Store(&decision{isShort: true})
 				want(true, "with a vacant seat")
 				interrupt(n)
 				want(false, "during the interruption")

@@ -76,9 +76,12 @@ type Reporter struct {
 	Certificate func() *client.Lifetime
 	// FileProblems returns the errors of configuration files that could not be reloaded.
 	FileProblems func() []string
-	// Throttled returns the applications whose new keys are rejected because of their tombstones.
+	// Throttled returns the applications whose new keys are rejected because they use too much memory.
 	// It may be nil.
 	Throttled func() []client.Throttled
+	// SizeLimit returns the disk usage at which a token with eviction can no longer add data. It is required
+	// if there is such a token.
+	SizeLimit func(token.Grant) int64
 	// Tokens returns the loaded tokens, and TokenDigests their fingerprints. Either may be nil.
 	Tokens       func() []token.Entry
 	TokenDigests func() []string

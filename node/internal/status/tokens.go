@@ -35,10 +35,15 @@ func (r *Reporter) AddTokens(view *client.Members, viewer token.Grant) {
 
 // measureQuota returns the size limit of a grant and the usage of its scope.
 func (r *Reporter) measureQuota(grant token.Grant) client.Quota {
-	return client.Quota{
+	quota := client.Quota{
 		Name:     grant.Label(),
 		MaxSize:  grant.MaxSizeText(),
 		MaxBytes: grant.MaxSize,
 		Bytes:    r.Store.Usage(grant.Prefix).Bytes,
 	}
+	if grant.Evict {
+		limit := r.SizeLimit(grant)
+		quota.IsEvicting = limit > grant.MaxSize && quota.Bytes < limit
+	}
+	return quota
 }

@@ -54,12 +54,13 @@ func config(env *Env, args [][]byte) resp.Reply {
 func getConfig(env *Env, patterns [][]byte) resp.Reply {
 	reply := resp.Reply{Kind: resp.Map}
 	log := env.Activity.SlowLog()
+	stats := env.Activity.Stats()
 	for _, setting := range [][2]string{
 		{"appendfsync", "always"},
 		{"appendonly", "yes"},
 		{"databases", strconv.Itoa(max(advertisedDatabases, env.Client.Database+1))},
-		{"maxmemory", "0"},
-		{"maxmemory-policy", "noeviction"},
+		{"maxmemory", strconv.FormatInt(stats.MaxSize, 10)},
+		{"maxmemory-policy", stats.evictionPolicy()},
 		{keyEventsSetting, env.Session.KeyEvents().String()},
 		{"proto-max-bulk-len", strconv.FormatInt(env.Session.MaxValue(), 10)},
 		{"save", ""},

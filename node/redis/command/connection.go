@@ -192,7 +192,7 @@ func client(env *Env, args [][]byte) resp.Reply {
 		return clientKill(env, rest)
 	case subcommand == "reply" && len(rest) == 1:
 		return c.setReplyMode(strings.ToLower(string(rest[0])))
-	case subcommand == "no-evict" && len(rest) == 1, subcommand == "no-touch" && len(rest) == 1: // snakes never evicts
+	case subcommand == "no-evict" && len(rest) == 1, subcommand == "no-touch" && len(rest) == 1: // these have no effect
 	case subcommand == "tracking" && len(rest) > 0:
 		return c.setTracking(rest[0], rest[1:])
 	case subcommand == "caching" && len(rest) == 1:

@@ -77,7 +77,7 @@ func infoSections(node Node, totals Totals, mode string) []infoSection {
 			{"uptime_in_days", uptime / 86400},
 		}},
 		{"Clients", clientFields(stats)},
-		{"Memory", memoryFields()},
+		{"Memory", memoryFields(stats)},
 		{"Persistence", []infoField{{"loading", 0}, {"aof_enabled", 1}}},
 		{"Stats", statsFields(stats)},
 		{"Replication", []infoField{{"role", "master"}, {"connected_slaves", max(0, status.LiveMembers-1)}}},

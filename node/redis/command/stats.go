@@ -56,6 +56,11 @@ type Stats struct {
 	// ByCommand has the totals of each command, and ByError counts the errors by their code.
 	ByCommand map[string]nodemetrics.CommandStats
 	ByError   map[string]uint64
+	// MaxSize is the size limit of the connection's token, or 0. IsCache is set if its scope has eviction, and
+	// Evicted counts the keys that this node has evicted within that scope.
+	MaxSize int64
+	IsCache bool
+	Evicted uint64
 }
 
 func clientFields(s Stats) []infoField {
@@ -71,7 +76,7 @@ func statsFields(s Stats) []infoField {
 		{"total_net_output_bytes", s.Sent},
 		{"rejected_connections", s.Rejected},
 		{"expired_keys", s.Expired},
-		{"evicted_keys", 0}, // snakes never evicts
+		{"evicted_keys", s.Evicted},
 		{"keyspace_hits", s.Hits},
 		{"keyspace_misses", s.Misses},
 		{"total_error_replies", s.Errors},
@@ -127,7 +132,7 @@ func readHeap() (used, peak uint64) {
 }
 
 // memoryFields omits the sizes that the operating system does not report.
-func memoryFields() []infoField {
+func memoryFields(s Stats) []infoField {
 	used, peak := readHeap()
 	fields := []infoField{{"used_memory", used}, {"used_memory_human", humanBytes(used)}}
 	if resident, err := residentBytes(); err == nil {
@@ -147,10 +152,18 @@ func memoryFields() []infoField {
 		infoField{"used_memory_peak", peak},
 		infoField{"used_memory_peak_human", humanBytes(peak)},
 		infoField{"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(used)/float64(peak))},
-		infoField{"maxmemory", 0},
-		infoField{"maxmemory_human", "0B"},
-		infoField{"maxmemory_policy", "noeviction"},
+		infoField{"maxmemory", s.MaxSize},
+		infoField{"maxmemory_human", humanBytes(uint64(s.MaxSize))},
+		infoField{"maxmemory_policy", s.evictionPolicy()},
 	)
+}
+
+// evictionPolicy returns the closest policy of Redis. volatile-ttl would claim that keys without a TTL are safe.
+func (s Stats) evictionPolicy() string {
+	if s.IsCache {
+		return "allkeys-lru"
+	}
+	return "noeviction"
 }
 
 func residentBytes() (uint64, error) {

@@ -166,6 +166,9 @@ func (e *Executor) admitAndExecute(stage []*transaction) error {
 	isWrite := slices.ContainsFunc(stage, func(t *transaction) bool { return !t.ReadOnly })
 	size := func(i int) int64 { return stage[i].requestBytes }
 	return e.Pipeline.Admit(isWrite, len(stage), size, func(ctx context.Context) time.Time {
+		if isWrite {
+			e.Policy.AwaitEviction(ctx)
+		}
 		began := time.Now()
 		e.Databases.Execute(ctx, stage[0].names.Number, transactions)
 		if time.Since(began) >= backpressure.MaxWait/2 {

@@ -5,13 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/protocol7/snakes/disk/index"
 	"github.com/protocol7/snakes/replication"
 )
 
-// fakeIndex has the key "known", and a removed key whose cell the key "fits" can reuse.
+// fakeIndex has the key "known", and a removed key whose cell the key "fits" can reuse. Its keys are
+// not sorted yet, so the guard cannot tell applications apart.
 type fakeIndex index.Memory
 
 func (f fakeIndex) IndexMemory() index.Memory { return index.Memory(f) }
@@ -19,6 +18,12 @@ func (f fakeIndex) IndexMemory() index.Memory { return index.Memory(f) }
 func (fakeIndex) IndexGrowth(key string) (isNew, allocates bool) {
 	return key != "known", key != "known" && key != "fits"
 }
+
+func (fakeIndex) Footprint(string) index.Footprint { return index.Footprint{} }
+
+func (fakeIndex) HasAtomicZero() bool { return false }
+
+func (fakeIndex) DatabaseFootprints() map[int]index.Footprint { return nil }
 
 func TestWhichWritesTheIndexGuardRejects(t *testing.T) {
 	for _, row := range []struct {
@@ -34,14 +39,14 @@ func TestWhichWritesTheIndexGuardRejects(t *testing.T) {
 		{"a peer is full", fakeIndex{}, replication.Member{Live: true, Disk: replication.MemoryFull}, "put fits, put new"},
 		{"a full peer is down", fakeIndex{}, replication.Member{Disk: replication.MemoryFull}, ""},
 	} {
-		g := &keyGuard{limit: 1000, store: row.memory, logger: hclog.NewNullLogger()}
-		if isFull := g.update(&replication.View{Others: []replication.Member{row.peer}}); isFull != (row.memory.Used >= 1000) {
+		g := newGuard(t, 1000, row.memory)
+		if isFull := g.Update(nil, &replication.View{Others: []replication.Member{row.peer}}); isFull != (row.memory.Used >= 1000) {
 			t.Errorf("%s: publishes full = %v", row.name, isFull)
 		}
 		var rejected []string
 		for _, op := range []string{"put", "delete"} {
 			for _, key := range []string{"known", "fits", "new"} {
-				if errors.Is(g.admit(key, op == "delete"), replication.ErrMemoryFull) {
+				if errors.Is(g.Admit(key, op == "delete"), replication.ErrMemoryFull) {
 					rejected = append(rejected, op+" "+key)
 				}
 			}
@@ -50,7 +55,7 @@ func TestWhichWritesTheIndexGuardRejects(t *testing.T) {
 			t.Errorf("%s: rejected %q, want %q", row.name, got, row.rejected)
 		}
 		g.store = fakeIndex{}
-		if g.update(new(replication.View)); g.admit("new", false) != nil || g.status().Rejecting {
+		if g.Update(nil, new(replication.View)); g.Admit("new", false) != nil || g.Usage().Rejecting {
 			t.Errorf("%s: still rejects after memory was freed", row.name)
 		}
 	}
@@ -58,8 +63,8 @@ func TestWhichWritesTheIndexGuardRejects(t *testing.T) {
 
 func TestTombstonesForAnAbsentMemberGetAShareOfWhatKeysLeave(t *testing.T) {
 	for keys, want := range map[int]uint64{0: 1600, 3200: 800, 6400: 100, 7000: 100} {
-		g := &keyGuard{limit: 640_000, store: fakeIndex{Used: int64(keys+50) * 100, Entries: keys + 50, Tombstones: 50}}
-		if got := g.tombstoneLimit(); got != want {
+		g := &Guard{limit: 640_000, store: fakeIndex{Used: int64(keys+50) * 100, Entries: keys + 50, Tombstones: 50}}
+		if got := g.TombstoneLimit(); got != want {
 			t.Errorf("%d of 6400 keys: got %d tombstones, want %d", keys, got, want)
 		}
 	}

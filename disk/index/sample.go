@@ -1,0 +1,58 @@
+package index
+
+import (
+	"iter"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// Sample returns about size of the keys that Usage(prefix) counts, except for those that start with one of
+// except. These prefixes must be sorted, start with prefix, and not contain each other. isComplete is set if
+// the sample has all such keys. pick returns a random number below n.
+//
+// The sample is spread evenly over the key order, because neighbouring keys often have the same age.
+func (x *Index) Sample(
+	prefix string, except []string, size int, pick func(n int) int,
+) (entries []replication.Entry, isComplete bool) {
+	<-x.sorted
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	keys := 0
+	for _, sum := range x.runsExcept(prefix, except) {
+		keys += int(sum.Keys)
+	}
+	stride := max(1, keys/size)
+	next := pick(stride) // the position of the next cell in the current run
+	for cells, sum := range x.runsExcept(prefix, except) {
+		if sum.Keys == 0 {
+			continue
+		}
+		for ; next < len(cells); next += stride {
+			if r := cells[next]; x.usageOf(r).Keys > 0 {
+				e := x.entry(r)
+				entries = append(entries, replication.Entry{Key: e.Key, Meta: e.Meta})
+			}
+		}
+		next -= len(cells)
+	}
+	return entries, stride == 1
+}
+
+// runsExcept is runsOf without the keys that start with one of except. The caller holds x.mu.
+func (x *Index) runsExcept(prefix string, except []string) iter.Seq2[[]cellRef, subtotal] {
+	return func(yield func([]cellRef, subtotal) bool) {
+		from := prefix
+		for i := range len(except) + 1 {
+			to := prefix + "\xff" // keys are ASCII
+			if i < len(except) {
+				to = except[i]
+			}
+			for cells, sum := range x.byKey.runsBetween(x.cells.sortsBefore(from), x.cells.sortsBefore(to)) {
+				if !yield(cells, sum) {
+					return
+				}
+			}
+			from = to + "\xff"
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package node
+
+import (
+	"context"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/eviction"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+)
+
+// newEvictor returns the evictor for the scopes of tokens with eviction.
+func (n *Node) newEvictor() *eviction.Evictor {
+	return eviction.New(eviction.Config{
+		Store:  n.store,
+		Pages:  n.databases,
+		Scopes: func() []token.Scope { return n.tokens.Load().Scopes() },
+		Delete: func(ctx context.Context, entries []replication.Entry) (int, error) {
+			return n.databases.DeleteVersions(ctx, entries, n.replication)
+		},
+		MemoryTarget: n.index.CacheTarget,
+		IsSynced:     func() bool { return n.replication.Replica.CheckSynced() == nil },
+		CheckMembers: func() error {
+			return n.requireProtocol(membership.ReplicaProtocol, "Eviction needs release 1.5.0")
+		},
+		Logger: n.logger.Named("eviction"),
+	})
+}

@@ -1,0 +1,21 @@
+// Package eviction deletes old keys of caches, which are the scopes of tokens with evict=true.
+//
+// An [Evictor] keeps each [Cache] just below its size limit, and its live keys within the memory that package
+// indexguard grants. It works in steps. A step measures the excess in this node's index, samples the keys,
+// and deletes those that are closest to expiry, and then those that were written longest ago.
+//
+// No node is responsible for a cache, so there is no failover. A node evicts while its own clients write to
+// the cache. The other nodes join in only if the cache stays clearly above a limit. Concurrent steps choose
+// from the same oldest sixteenth of the keys, which bounds what they delete beyond the excess.
+//
+// # Invariants
+//
+//   - A key is evicted only if the innermost scope that contains it has eviction.
+//   - An eviction deletes the version that was sampled, and no later one.
+//   - Tombstones never count as excess, because evicting more would not reduce them.
+//   - A node evicts only while it is synced and all members are upgraded.
+//
+// # Goroutines
+//
+// [Evictor.Run] starts one goroutine for each cache.
+package eviction
