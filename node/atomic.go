@@ -33,10 +33,18 @@ func (n *Node) createDatabases() error {
 		CheckGroups:      n.checkGroups,
 		HasNotifications: n.keyEvents.IsEnabledWithin,
 		Redeliver:        redis.Redeliver,
+		Forward:          n.peers.Forward,
+		Decode:           n.decodeForwarded,
+		Distance:         n.replication.Monitor.Distance,
 		Logger:           n.logger.Named("databases"),
 	})
 	n.router = atomicdb.Router{Backend: n.replication, Databases: n.databases}
 	return n.databases.LoadPristine(n.store.Seen().Missing(new(seen.Set)) == 0)
+}
+
+// decodeForwarded implements atomicdb.Config.Decode. The Redis server is created after the databases.
+func (n *Node) decodeForwarded(number int, request []byte) (atomicdb.Remote, error) {
+	return n.redis.DecodeForwarded(number, request)
 }
 
 // checkUpgraded returns an error if a member runs a release without atomic databases.
@@ -112,6 +120,7 @@ func (n *Node) readAtomicStats() map[int]metrics.AtomicStats {
 		reported := metrics.AtomicStats{
 			Transactions: stats.Transactions,
 			Commits:      stats.Commits,
+			Forwarded:    stats.Forwarded,
 			Redelivered:  stats.Redelivered,
 			Waiters:      stats.Waiters,
 		}

@@ -58,6 +58,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		Clock:      clock,
 		Sentinel:   n.handleSentinelMessage,
 		PubSub:     n.hub,
+		Forwarded:  n.databases.HandleForwarded,
 		View:       n.status.View,
 		BodyMemory: n.peerBodies,
 		Links:      n.links,

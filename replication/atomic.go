@@ -33,6 +33,11 @@ type Instant = replica.Instant
 // now.
 func EnsureDeadline(ctx context.Context) context.Context { return kv.EnsureDeadline(ctx) }
 
+// LimitDeadline returns a context with the deadline of ctx, or with one that is left from now if that is earlier.
+func LimitDeadline(ctx context.Context, left time.Duration) context.Context {
+	return kv.LimitDeadline(ctx, left)
+}
+
 // TimeLeft returns the time until the deadline of the request that ctx belongs to.
 func TimeLeft(ctx context.Context) time.Duration { return kv.DeadlineOf(ctx).Left() }
 

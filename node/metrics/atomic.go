@@ -9,6 +9,7 @@ import (
 // AtomicStats are the counters of one atomic database on this node.
 type AtomicStats struct {
 	Transactions, Commits uint64
+	Forwarded             uint64
 	Redelivered           uint64
 	Waiters               int64
 	// Suspect is 1 if the database is suspect after a recovery.
@@ -39,6 +40,7 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		}
 		sum := byLabel[label]
 		sum.Transactions += all[number].Transactions
+		sum.Forwarded += all[number].Forwarded
 		sum.Commits += all[number].Commits
 		sum.Redelivered += all[number].Redelivered
 		sum.Waiters += all[number].Waiters
@@ -48,8 +50,10 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		byLabel[label] = sum
 	}
 	for label, s := range byLabel {
-		w.writeCounter("atomic_transactions_total", "Transactions that this node ran in an atomic database.",
+		w.writeCounter("atomic_transactions_total", "Transactions of this node in an atomic database.",
 			s.Transactions, "db", label)
+		w.writeCounter("atomic_forwarded_total", "Transactions of this node that the owner of the database ran.",
+			s.Forwarded, "db", label)
 		w.writeCounter("atomic_commits_total", "Commits by this node, each with one or more transactions.",
 			s.Commits, "db", label)
 		w.writeCounter("atomic_redeliveries_total", "Pops whose elements this node returned to their key.",

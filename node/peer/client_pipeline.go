@@ -28,9 +28,9 @@ import (
 //	response   length of the rest (4), tag of the request (8), status (2), body
 //
 // Integers are big-endian, and op and stamp are length-prefixed strings. The bodies and the status
-// are the same as over HTTP. Only writes, lookups, promises and published messages use pipelines;
-// see slotFor. A request falls back to HTTP if the request or its response is too large for a
-// frame, or if the pipeline fails.
+// are the same as over HTTP. Only writes, lookups, promises, published messages and forwarded
+// transactions use pipelines; see slotFor. A request falls back to HTTP if the request or its
+// response is too large for a frame, or if the pipeline fails.
 const (
 	pipelineOp   = "pipeline"
 	pipelineName = "snakes-pipeline" // the value of the Upgrade header

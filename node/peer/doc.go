@@ -88,7 +88,7 @@
 //     or deadline bounds the wait.
 //   - A closed idle connection causes no error. Every request is idempotent, so the transport
 //     retries it. A request can therefore arrive twice, which Outcome.Twice reports to the
-//     coordinator.
+//     coordinator. Client.Forward fails instead.
 //   - If the peer fails to prove its identity, this is logged once, with the likely reason. Failed
 //     handshakes on the accepting side are logged at debug level, because anyone can cause them.
 //   - If the peer is unresponsive, a batch blocks later batches for 950 ms and times out after 10

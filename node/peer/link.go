@@ -25,8 +25,8 @@ type link struct {
 	promises     batcher[[]replication.PromiseRequest, []replication.Outcome]
 
 	// Lookups and promises use a separate pipeline, so that they do not queue behind large values.
-	// So do published messages.
-	writeSlot, lookupSlot, publishSlot pipelineSlot
+	// So do published messages and forwarded transactions.
+	writeSlot, lookupSlot, publishSlot, forwardSlot pipelineSlot
 
 	headerCache headerCache // guarded by Client.mu
 }

@@ -300,7 +300,8 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 	}
 	h, known := p.handlers[q.op]
 	// Only these ops may use a pipeline. The responses of the others need a memory reservation.
-	known = known && slices.Contains([]string{opWrite.op, opRenew.op, opLookup.op, opPromise.op, opPublish.op}, q.op)
+	piped := []string{opWrite.op, opRenew.op, opLookup.op, opPromise.op, opPublish.op, opForward.op}
+	known = known && slices.Contains(piped, q.op)
 	err = q.err
 	if err == nil && !known {
 		err = errkind.Errorf(errkind.ErrBadMessage, "unknown operation %.16q", q.op)

@@ -105,19 +105,20 @@ type Server struct {
 	// Metrics counts and times the commands.
 	Metrics *metrics.Commands
 
-	config     Config
-	views      access.Views[*view]
-	decoding   *backpressure.Limiter // the memory for decoded collections
-	decoded    *executor.Cache
-	readAhead  *backpressure.Limiter // the memory for pipelines whose clients are not reading yet
-	scripts    *script.Engine
-	rejections *RejectionLog
-	watcher    masterWatcher
-	feeder     transport.Feeder
-	started    time.Time
-	slowLog    *slowlog.Log
-	monitors   monitors
-	blocked    atomic.Int64 // sessions in WAIT or WAITAOF
+	config      Config
+	views       access.Views[*view]
+	remoteViews remoteViews
+	decoding    *backpressure.Limiter // the memory for decoded collections
+	decoded     *executor.Cache
+	readAhead   *backpressure.Limiter // the memory for pipelines whose clients are not reading yet
+	scripts     *script.Engine
+	rejections  *RejectionLog
+	watcher     masterWatcher
+	feeder      transport.Feeder
+	started     time.Time
+	slowLog     *slowlog.Log
+	monitors    monitors
+	blocked     atomic.Int64 // sessions in WAIT or WAITAOF
 
 	failedLines, slowLines requestlog.LineLimiter
 
@@ -197,7 +198,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 		},
 		atomic: atomicrun.Config{
 			Databases: c.Databases, Policy: policy, Store: store, Clock: clock,
-			ScriptContext: scriptContext,
+			ScriptContext: scriptContext, Identity: s.encodeIdentity(policy.Grant),
 		},
 	}
 	if c.KeyEvents != nil {

@@ -119,6 +119,7 @@ func (a *attempt) change(current record) (next record, write bool) {
 	} else if r == nil || base != r.base || r.pass.serving.hasServed() && time.Since(r.finishedAt) > maxWaiterAge {
 		r.discard()
 		a.round = a.newRound(base)
+		a.round.hasCollided = r != nil && base != r.base
 		a.err = a.round.execute()
 		w := a.lane.writeBacks
 		a.lane.series.SetRiders(w.confirmedAt, w.riders(base, a.round.pass.next))
@@ -180,6 +181,7 @@ func (l *lane) adopt(r *round, began context.Context) {
 	l.writeBacks.noteHead(l.committed, began)
 	l.waiters.adopt(&r.pass.serving)
 	l.allowances.save()
+	l.noteOwnership(r)
 }
 
 // finish returns the results of a round that has succeeded.
@@ -190,6 +192,9 @@ func (l *lane) finish(r *round, result receipt, settleErr error) {
 			if t.settles && t.Err == nil {
 				t.Err = settleErr
 			}
+		}
+		if b := p.request.batch; b != nil {
+			b.response.receipt = result
 		}
 		if p.delay > 0 {
 			p.request.transactions[p.finished].hasWaited = true

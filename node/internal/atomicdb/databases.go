@@ -66,7 +66,14 @@ type Config struct {
 	// Redeliver adds the elements that were passed to Tx.Hold to their key again. If it creates the key, it
 	// uses the expiry time ends.
 	Redeliver func(tx *Tx, key string, elements []byte, ends int64) error
-	Logger    hclog.Logger
+	// Forward passes a message to HandleForwarded on another node, and returns the response. It must fail if the
+	// message may have arrived twice.
+	Forward func(ctx context.Context, id string, message []byte) ([]byte, error)
+	// Decode returns the transaction for the request of a Portable. After an error, that runs on its own node.
+	Decode func(number int, request []byte) (Remote, error)
+	// Distance returns the shortest round trip to another node, or for this node to a majority. It is 0 if unknown.
+	Distance func(id string) time.Duration
+	Logger   hclog.Logger
 }
 
 const (
@@ -175,8 +182,10 @@ type Transaction struct {
 	// must not wait. It may run several times, even on an inconsistent state. The last call counts, so every
 	// call must set all of the caller's results.
 	Run func(tx *Tx) error
-	// ReadOnly is a hint that Run does not write.
+	// ReadOnly is a hint that Run does not write. For a Portable, it means that repeating Run is harmless.
 	ReadOnly bool
+	// Portable is nil unless the owner of the database may run the transaction instead of this node.
+	Portable Portable
 	// Policy confines the transaction of a client. It is nil if the caller has applied it already, as the callers of
 	// Router have.
 	Policy Policy
@@ -206,6 +215,9 @@ type Transaction struct {
 	hasWaited bool
 	// isCounted is set once its keys have been sampled.
 	isCounted bool
+	// isRemote is set if another node has forwarded it. earned is then the allowance that it takes back.
+	isRemote bool
+	earned   int64
 }
 
 // Do runs one transaction, and returns its error.
@@ -257,6 +269,8 @@ func (d *Databases) Execute(ctx context.Context, number int, transactions []*Tra
 type Stats struct {
 	// Transactions counts the finished transactions, and Commits the heads that this node has written.
 	Transactions, Commits uint64
+	// Forwarded counts those of the transactions that another node has run.
+	Forwarded uint64
 	// Redelivered counts the holds that this node has returned to their keys.
 	Redelivered uint64
 	// Waiters is the number of blocked clients. Each of them is ahead of all clients that block later.
@@ -272,6 +286,7 @@ func (d *Databases) Stats() map[int]Stats {
 		all[number] = Stats{
 			Transactions: l.transactions.Load(),
 			Commits:      l.commits.Load(),
+			Forwarded:    l.forwarded.Load(),
 			Redelivered:  l.redeliverer.count.Load(),
 			Waiters:      l.waiters.count.Load(),
 		}

@@ -15,6 +15,8 @@
 //   - rider: a write-back that shares the messages and the sync of a later head.
 //   - floor: the stamp of the last flush. Records at or below it count as missing.
 //   - lane: the goroutine that runs this node's transactions of one database.
+//   - owner: the member that runs the transactions of other nodes while they compete. It is appointed for a term.
+//   - batch: the requests that a lane forwards to the owner. Its mark in the head shows that it has written.
 //   - tree: the pages of one large collection. They are records with a common key prefix.
 //   - name record: the whole name of a shortened key. It is stored like a page, see package longname.
 //   - waiter: a transaction that runs again when one of its keys changes.
@@ -42,6 +44,9 @@
 // A round without writes confirms the head with a quorum read instead of committing. There is no recovery
 // procedure: the next node reads the head and continues.
 //
+// While nodes compete, a lane forwards its queue to the owner instead of running a round, see forward.go. Any node
+// can still commit at any time, so safety does not depend on who the owner is.
+//
 // # Structure
 //
 // The state that outlasts a round is divided between types that do not know the lane:
@@ -51,6 +56,7 @@
 //   - waiters: the blocked requests. A waiterPass serves them through the three methods of waiterHost.
 //   - releases and redeliverer: the two ends of a hold. The holds themselves are part of the head.
 //   - allowances: the space that each scope may use when space has run out.
+//   - competition: what the lane has seen of the clients of other nodes.
 //
 // A round gets pointers to them, but not to its lane, and keeps what a rollback discards in its pass. The
 // effects of a pass on waiters, releases and allowances last only if its round succeeds, see lane.adopt.
@@ -73,6 +79,8 @@
 //     has dropped the tree.
 //   - A9: a write-back loses only against a later write of its database. A creation starts above the records
 //     of all members, and an entry that still loses gets a higher stamp before it may leave the head.
+//   - A10: a batch runs only in the term that it names, and its writes are committed with its mark. Its sender runs
+//     it again only if the owner has reported no effect, or if the term has ended without that mark.
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //
@@ -86,5 +94,5 @@
 //
 // [Databases.Run] starts one goroutine for the maintenance of each database, one for recoveries and one
 // for the listed databases. A lane starts with its first transaction, and has one more goroutine during a
-// write-back. [Databases.Close] stops the lanes.
+// write-back or a batch. [Databases.Close] stops the lanes.
 package atomicdb

@@ -17,6 +17,12 @@ func (tx *Tx) ForgetTrees() {
 // ForgetHolds drops all holds.
 func (tx *Tx) ForgetHolds() { tx.round.pass.next.holds = nil }
 
+// ForgetMarks drops the marks of forwarded batches.
+func (tx *Tx) ForgetMarks() { tx.round.pass.next.Ownership.Marks = nil }
+
+// Owner returns the id of the owner in this node's copy of a head, or "".
+func (d *Databases) Owner(number int) string { return d.localHead(number, nil).Ownership.Owner }
+
 // RaiseStamp makes a database continue from the given stamp.
 func (d *Databases) RaiseStamp(ctx context.Context, number int, stamp int64) error {
 	return d.Do(ctx, number, func(tx *Tx) error {

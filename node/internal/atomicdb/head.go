@@ -61,6 +61,7 @@ type control struct {
 	Restore restoreProgress `json:"restore,omitzero"`
 	// Handovers has at most one element for each recent writer, newest first.
 	Handovers []handover `json:"handovers,omitempty"`
+	Ownership ownership  `json:"ownership,omitzero"`
 	// Reserved makes other nodes wait for an exclusive run.
 	Reserved reservation `json:"reserved,omitzero"`
 }

@@ -23,8 +23,9 @@ const (
 type request struct {
 	ctx          context.Context // carries the deadline
 	transactions []*Transaction
-	waiter       *waiter  // nil unless the only transaction may block
-	exclusive    *runName // nil unless the only transaction gets an exclusive run
+	waiter       *waiter        // nil unless the only transaction may block
+	exclusive    *runName       // nil unless the only transaction gets an exclusive run
+	batch        *receivedBatch // nil unless another node has forwarded the transactions
 
 	done chan struct{} // closed once the fields below are set
 	// finished is the number of transactions that have their outcome. The others fail with err or, if that is
@@ -43,8 +44,8 @@ type lane struct {
 	prefix  string
 	headKey string
 
-	transactions, commits atomic.Uint64
-	redeliverer           *redeliverer
+	transactions, forwarded, commits atomic.Uint64
+	redeliverer                      *redeliverer
 
 	wake  chan struct{} // has a buffer of one
 	inbox struct {
@@ -65,13 +66,15 @@ type lane struct {
 	exclusive *request // waits for its exclusive run, or nil
 	cache     cache
 	// committed is the last head that a round has committed or confirmed.
-	committed  *head
-	series     replication.Series
-	writeBacks *writeBacks
-	releases   releases
-	pinsSeen   map[uint64]time.Time // when each pin of the head was first seen
-	allowances *allowances
-	waiters    *waiters
+	committed   *head
+	competition competition
+	forwarding  forwarding
+	series      replication.Series
+	writeBacks  *writeBacks
+	releases    releases
+	pinsSeen    map[uint64]time.Time // when each pin of the head was first seen
+	allowances  *allowances
+	waiters     *waiters
 	// ownReservation is set during an exclusive run, and sighting during that of another node.
 	ownReservation reservation
 	sighting       sighting
@@ -147,9 +150,12 @@ func (l *lane) tick() {
 func (l *lane) run() {
 	for l.awaitWork() {
 		began := time.Now()
+		l.competition.beginRound()
 		clients := 0
 		if r := l.takeExclusive(); r != nil {
 			l.runExclusive(r)
+		} else if l.canForward() {
+			clients = l.forwardRound()
 		} else {
 			clients = l.runRound()
 		}

@@ -14,6 +14,12 @@ func TestModelWithResidentClients(t *testing.T) {
 	runScenarios(t, max(*runs, 10), []modelScenario{
 		{"faults", runResidentClients, "riders"},
 		{"visitors", runVisitors, "kept ballots"},
+		{"forwarding without faults", runCompetingNodes, "forwarded runs"},
+		{"forwarding from a replica", withReplica(runCompetingNodes), "forwarded runs"},
+		{"late batches", runLateBatches, "late batches"},
+		{"failing owners", runFailingOwners, "failed owners"},
+		{"failing owners with a replica", withReplica(runFailingOwners), "failed owners"},
+		{"forwarding under faults", runCompetingUnderFaults, "forwarded runs"},
 	})
 }
 
@@ -68,6 +74,8 @@ var plantedBugs = []struct {
 	{lowCreation, runHiddenTombstone, lostRestore},
 	{expiringPromises, runStaleHead, notSerializable},
 	{keptBallotWins, runVisitors, notSerializable},
+	{lostMarks, runFailingOwners, notSerializable},
+	{hiddenRepetition, runRepeatedBatch, notSerializable},
 	{stampFromClock, runCorrectedClock, wrongStamp},
 	{noHold, runQueue, lostJob},
 }

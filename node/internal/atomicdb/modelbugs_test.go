@@ -30,6 +30,8 @@ const (
 	lowCreation          bug = "A9 a creation ignores the tombstones of the past"
 	expiringPromises     bug = "A1 the promises for a head expire"
 	keptBallotWins       bug = "A1 a head with a kept ballot ignores later promises"
+	lostMarks            bug = "A10 a commit drops the marks of earlier batches"
+	hiddenRepetition     bug = "A10 the sender does not learn that a batch has arrived twice"
 	stampFromClock       bug = "a creation takes its stamp from the logical clocks"
 	noHold               bug = "a pop is not held"
 )
@@ -40,6 +42,8 @@ func (b bug) afterRun(tx *atomicdb.Tx) {
 		tx.IgnoreNewerRecords()
 	case noGarbageMarker:
 		tx.ForgetTrees()
+	case lostMarks:
+		tx.ForgetMarks()
 	case noHold:
 		tx.ForgetHolds()
 	}

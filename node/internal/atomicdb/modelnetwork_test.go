@@ -30,7 +30,14 @@ func (w *world) travel(ctx context.Context, from, to string) error {
 }
 
 // call executes op on another node. As in package peer, the response carries the roster and the clock.
-func call[T any](ctx context.Context, from *process, id string, op func(*process) (T, error)) (none T, _ error) {
+func call[T any](ctx context.Context, from *process, id string, op func(*process) (T, error)) (T, error) {
+	return callAndRepeat(ctx, from, id, from.w.strikes(20), op)
+}
+
+// callAndRepeat is call, and delivers the request once more after a delay if repeats is set.
+func callAndRepeat[T any](
+	ctx context.Context, from *process, id string, repeats bool, op func(*process) (T, error),
+) (none T, _ error) {
 	w := from.w
 	if from.hasCrashed() {
 		return none, errRefused
@@ -43,7 +50,7 @@ func call[T any](ctx context.Context, from *process, id string, op func(*process
 		return none, errRefused
 	}
 	result, err := op(to)
-	if w.strikes(20) {
+	if repeats {
 		w.background.Go(func() {
 			time.Sleep(w.upTo(2 * time.Second))
 			if to := w.running(id); to != nil {

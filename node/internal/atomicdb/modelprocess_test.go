@@ -32,6 +32,7 @@ type machine struct {
 	floor     version.Timestamp
 	skew      atomic.Int64
 	isReplica bool
+	distance  atomic.Int64 // from a majority
 }
 
 func (m *machine) now() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
@@ -46,8 +47,10 @@ type process struct {
 	members   *members
 	databases *atomicdb.Databases
 	router    atomicdb.Router
-	// writeBackPause delays the next write-back.
-	writeBackPause atomic.Int64
+	// writeBackPause delays the next write-back, and nextPause is the length of the next pause.
+	writeBackPause, nextPause atomic.Int64
+	// interceptBatch, if set, is called with each batch that the process forwards, instead of delivering it.
+	interceptBatch atomic.Pointer[func(deliver func() ([]byte, error)) ([]byte, error)]
 	// losesWrites keeps the records of this process from reaching other nodes.
 	losesWrites atomic.Bool
 
@@ -84,7 +87,8 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 		HasLargeValues:   func() bool { return false },
 		HasNotifications: func(string) bool { return false },
 		Redeliver:        push,
-		Logger:           hclog.NewNullLogger(),
+		Forward:          p.forward, Decode: p.decode, Distance: p.distanceTo,
+		Logger: hclog.NewNullLogger(),
 	})
 	p.router = atomicdb.Router{Backend: coordinator{p}, Databases: p.databases}
 	w.locked(func() { w.processes[m.id] = p })
@@ -116,6 +120,7 @@ func (p *process) hasCrashed() bool { return p.life.Err() != nil }
 
 // pause sometimes suspends the caller, for up to the time in which a tombstone is written and collected.
 func (p *process) pause() {
+	time.Sleep(time.Duration(p.nextPause.Swap(0)))
 	switch w := p.w; {
 	case w.strikes(300):
 		_ = sleep.For(p.life, w.upTo(3*tombstoneAge))

@@ -2,7 +2,12 @@
 
 package atomicdb_test
 
-import "time"
+import (
+	"sync"
+	"time"
+
+	"github.com/protocol7/snakes/membership/roster"
+)
 
 // home returns the node of the resident clients, which changes every 10 seconds.
 func (w *world) home() *process {
@@ -36,4 +41,94 @@ func runVisitors(w *world) {
 		}
 		w.withoutFaults(15*time.Second, func() error { return transact(all[0]) }, visitor)
 	})
+}
+
+// clientsOnEachNode returns a client for each node. After a restart of its node, a client uses the new process.
+func (w *world) clientsOnEachNode(transact transactFunc) (clients []func() error) {
+	for _, p := range w.all() {
+		clients = append(clients, func() error {
+			time.Sleep(w.upTo(50 * time.Millisecond))
+			if current := w.running(p.id); current != nil {
+				return transact(current)
+			}
+			return nil
+		})
+	}
+	return clients
+}
+
+// runCompetingNodes runs clients on all nodes, without faults.
+func runCompetingNodes(w *world) {
+	checkTransactions(w, func(transact transactFunc) {
+		clients := w.clientsOnEachNode(transact)
+		w.withoutFaults(6*time.Second, append(clients, clients...)...)
+	})
+}
+
+// runLateBatches delays and repeats batches, so that they race with the ends of their terms. No client may notice.
+func runLateBatches(w *world) {
+	w.disturbsBatches.Store(true)
+	checkTransactions(w, func(transact transactFunc) {
+		clients := w.clientsOnEachNode(transact)
+		w.withoutFaults(20*time.Second, append(clients, clients...)...)
+	})
+}
+
+// runCompetingUnderFaults runs bursts of transactions on all nodes under random faults.
+func runCompetingUnderFaults(w *world) {
+	checkTransactions(w, func(transact transactFunc) {
+		burst := func() {
+			for p, n := w.pick(), 0; n < 20 && !p.hasCrashed(); n++ {
+				_ = transact(p) // the history has the error
+			}
+		}
+		w.underFaults(burst, burst, burst, burst, burst, burst, burst, burst)
+	})
+}
+
+// runFailingOwners crashes, partitions or pauses each owner. The clients of the other nodes must get their results.
+func runFailingOwners(w *world) {
+	checkTransactions(w, func(transact transactFunc) {
+		var victims sync.Map // the times of their faults, by id
+		tolerant := func(p *process) error {
+			began := time.Now()
+			err := transact(p)
+			if at, found := victims.Load(p.id); found && began.Sub(at.(time.Time)) < 4*time.Second {
+				return nil
+			}
+			return err
+		}
+		saboteur := func() error {
+			time.Sleep(2*time.Second + w.upTo(time.Second))
+			if owner := w.running(w.pick().databases.Owner(database)); owner != nil {
+				victims.Store(owner.id, time.Now())
+				w.failOwner(owner)
+			}
+			return nil
+		}
+		clients := w.clientsOnEachNode(tolerant)
+		w.withoutFaults(20*time.Second, append(append(clients, clients...), saboteur)...)
+	})
+}
+
+// failOwner makes a node fail for two seconds, and waits until it has recovered.
+func (w *world) failOwner(owner *process) {
+	const duration = 2 * time.Second
+	w.count("failed owners")
+	kind := w.draw(3)
+	w.note("%s: the owner has fault %d", owner, kind)
+	switch kind {
+	case 0:
+		owner.crash()
+		time.Sleep(duration)
+		w.start(owner.machine, roster.Roster{})
+	case 1:
+		w.locked(func() { w.cut = [2]string{owner.id} })
+		time.Sleep(duration)
+		w.locked(func() { w.cut = [2]string{} })
+	case 2:
+		owner.nextPause.Store(int64(duration))
+		time.Sleep(duration)
+	}
+	w.await(stuck, w.checkSynced)
 }

@@ -136,26 +136,23 @@ func (o *operation) replay(state map[string]string) []string {
 	return results
 }
 
-// perform runs an operation. If it writes, perform returns the log including its id.
-func (w *world) perform(p *process, o *operation) (log string) {
+// perform runs an operation on a node, which may forward it.
+func (w *world) perform(p *process, o *operation) {
 	o.start = w.serial.Add(1)
 	o.id = fmt.Sprint(o.start)
-	o.err = w.doOn(p, o.isReadOnly, func(_ *process, tx *atomicdb.Tx) error {
-		o.results = nil
+	o.results, o.err = w.doPortable(p, o.isReadOnly, func(tx *atomicdb.Tx) (results []string) {
 		for _, s := range o.steps {
-			o.results = append(o.results, s.execute(tx, o.id))
+			results = append(results, s.execute(tx, o.id))
 		}
 		if !o.isReadOnly {
-			log = string(tx.Get(logKey).Bytes) + " " + o.id
-			tx.Put(logKey, text(log))
+			tx.Put(logKey, text(string(tx.Get(logKey).Bytes)+" "+o.id))
 		}
-		return nil
+		return results
 	})
 	o.end = w.serial.Add(1)
 	if isUnknown(o.err) {
 		o.end = math.MaxUint64
 	}
-	return log
 }
 
 // runTransactions checks random transactions with pages, flushes and rollbacks.
@@ -180,8 +177,13 @@ func checkTransactions(w *world, runClients func(transactFunc)) {
 			o.steps = append(o.steps, step{verb: "get", key: fmt.Sprint(dataPrefix, i)})
 		}
 		history = append(history, o)
-		log = w.perform(w.pick(), o)
-		return o.err
+		if w.perform(w.pick(), o); o.err != nil {
+			return o.err
+		}
+		return w.do(false, func(_ *process, tx *atomicdb.Tx) error {
+			log = string(tx.Get(logKey).Bytes)
+			return nil
+		})
 	}
 	w.await(stuck, readAll)
 	anyKey := func() string { return fmt.Sprint(dataPrefix, w.draw(dataKeys)) }

@@ -46,10 +46,11 @@ type world struct {
 	serial     atomic.Uint64 // for unique numbers, and for the order of events
 	isFaulty   atomic.Bool
 	background sync.WaitGroup
+	portables  sync.Map // of *portable, by their requests
 	// hasExclusiveRuns is set before the clients start.
 	hasExclusiveRuns bool
 	// These faults are for scripted scenarios.
-	losesPulls, hidesTombstones atomic.Bool
+	losesPulls, hidesTombstones, disturbsBatches atomic.Bool
 
 	mu         sync.Mutex // guards the fields below
 	random     *rand.Rand
@@ -294,6 +295,10 @@ func (w *world) doOn(p *process, isReadOnly bool, run func(*process, *atomicdb.T
 		return run(p, tx)
 	}}
 	w.enlarge(p, t)
+	return w.execute(p, t)
+}
+
+func (w *world) execute(p *process, t *atomicdb.Transaction) error {
 	p.databases.Execute(context.Background(), database, []*atomicdb.Transaction{t})
 	if _, ok := errors.AsType[*replication.PanicError](t.Err); ok || errors.Is(t.Err, replication.ErrDamaged) {
 		w.report(notSerializable, "a transaction failed with: %v", t.Err)

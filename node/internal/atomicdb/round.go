@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math"
-	"math/rand/v2"
 	"runtime/debug"
 	"time"
 
@@ -45,23 +43,25 @@ type round struct {
 	memory            *roundMemory
 	exclusiveSlot     chan struct{}
 
-	cache      *cache
-	writeBacks *writeBacks
-	waiters    *waiters
-	releases   *releases
-	allowances *allowances
-	pinsSeen   map[uint64]time.Time
-	sighting   *sighting
+	cache       *cache
+	writeBacks  *writeBacks
+	waiters     *waiters
+	releases    *releases
+	allowances  *allowances
+	competition *competition
+	pinsSeen    map[uint64]time.Time
+	sighting    *sighting
 	// ownReservation is that of the lane. isExclusive is set for the round that it was made for.
 	ownReservation reservation
 	isExclusive    bool
 
-	queue      []*request
-	base       *head
-	isNewHead  bool // the lane's last round has ended with another head than base
-	began      time.Time
-	finishedAt time.Time
-	record     record // the next head
+	queue       []*request
+	base        *head
+	isNewHead   bool // the lane's last round has ended with another head than base
+	hasCollided bool // another node has committed since the previous round of the attempt
+	began       time.Time
+	finishedAt  time.Time
+	record      record // the next head
 
 	// records holds the records that were read, and unconfirmed those that come from this node alone.
 	records     map[string]record
@@ -99,6 +99,7 @@ type pass struct {
 	serving  waiterPass
 
 	settles, isHeadFull, hasReleased bool
+	hasAppointed                     bool // next has a new owner
 	isStalled                        bool // writers wait for a snapshot
 }
 
@@ -122,7 +123,7 @@ func (a *attempt) newRound(base *head) *round {
 		exclusiveSlot: l.exclusiveRuns.slot,
 		cache:         &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
-		queue: l.queue, base: base, isNewHead: base != l.committed,
+		competition: &l.competition, queue: l.queue, base: base, isNewHead: base != l.committed,
 		began: time.Now(), records: make(map[string]record),
 	}
 }
@@ -178,7 +179,7 @@ func (r *round) discard() {
 
 func (r *round) runPass() error {
 	r.discard()
-	r.pass = pass{next: r.base.successor(1+rand.Uint64N(math.MaxUint64), r.cfg.Replica.Origin())}
+	r.pass = pass{next: r.base.successor(randomID(), r.cfg.Replica.Origin())}
 	r.pass.next.stamp = firstStamp(r.base, r.cfg.Replica)
 	for key, e := range r.base.entries {
 		if !r.writeBacks.isStored(key, e) {
@@ -219,6 +220,9 @@ func (r *round) hasRoomFor(t *Transaction) bool {
 func (r *round) runRequest(q *request) error {
 	if q.waiter != nil {
 		return r.pass.serving.runNew(q)
+	}
+	if q.batch != nil {
+		return r.runBatch(q)
 	}
 	p := progress{request: q}
 	for _, t := range q.transactions {
@@ -326,6 +330,7 @@ func (r *round) buildHead() {
 	next := r.pass.next
 	next.stamp = max(next.stamp, r.newest)
 	next.noteHandover(r.base)
+	r.updateOwnership()
 	next.entries = make(map[string]*entry, len(r.base.entries)+len(r.pass.dirty))
 	for key, e := range r.base.entries {
 		if !r.writeBacks.isStored(key, e) || len(next.Pins) > 0 {

@@ -26,8 +26,11 @@ func (tx *Tx) NotePush() { tx.isPush = true }
 
 // ShareAllowance passes the allowance of a transaction that has only popped a job to the clients of its scope.
 func (tx *Tx) ShareAllowance() {
-	if policy := tx.transaction.Policy; policy != nil {
-		scope, _ := policy.Scope()
+	switch t := tx.transaction; {
+	case t.isRemote: // a write that lacks space here is handed back to the node of the client
+		t.earned += tx.earned()
+	case t.Policy != nil:
+		scope, _ := t.Policy.Scope()
 		tx.round.allowances.add(scope, tx.earned())
 	}
 }

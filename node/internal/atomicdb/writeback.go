@@ -117,15 +117,15 @@ func (w *writeBacks) noteHead(h *head, confirmedAt context.Context) {
 	}
 }
 
-// riders returns the write-backs of this node's entries that next only repeats. They stay in next even though they
+// riders returns the write-backs of the entries that next only repeats. They stay in next even though they
 // travel with it, because read repair can spread a head without its riders.
 func (w *writeBacks) riders(base, next *head) (records []record) {
-	if base != w.head || w.inFlight != nil {
+	if base != w.head || base.writer != w.origin || w.inFlight != nil {
 		return nil
 	}
 	bytes := int64(0)
 	for key, e := range base.entries {
-		if e.writer == w.origin && next.entries[key] == e && !w.isStored(key, e) && bytes+e.size(key) <= largeWriteBack {
+		if next.entries[key] == e && !w.isStored(key, e) && bytes+e.size(key) <= largeWriteBack {
 			records = append(records, e.record(key))
 			bytes += e.size(key)
 		}

@@ -160,6 +160,9 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	if reply.Kind == resp.Error {
 		return reply
 	}
+	if s.isForwarded && (c.InScript != nil || c.Publish != nil) {
+		s.atomic.abort(m, errNeedsNode)
+	}
 	if c.InScript != nil {
 		return s.repeatable(m, args, c.InScript(s.Inspector, args))
 	}

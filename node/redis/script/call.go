@@ -45,6 +45,7 @@ type Call struct {
 	boundAt time.Time
 	// linesLogged is the number of lines that the script logged during Bind. Later runs skip them.
 	linesLogged int
+	isForwarded bool        // by another node
 	suspended   *suspension // of the latest run, or nil
 }
 
@@ -56,7 +57,7 @@ func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
 	if reply.Kind == resp.Error {
 		return nil, reply
 	}
-	c := &Call{Rejection: command.ErrCrossSlot, engine: e, keys: keys, args: args[3+len(keys):], seed: rand.Uint64()}
+	c := e.newCall(args, keys)
 	if !cmd.Has(command.ByHash) {
 		c.script, c.program, reply = e.register(ctx, args[1], &e.evaluated)
 	} else if c.script = e.find(strings.ToLower(string(args[1]))); c.script != nil {
@@ -73,6 +74,10 @@ func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
 
 // Hash returns the SHA-1 of the script.
 func (c *Call) Hash() string { return c.script.hash }
+
+func (e *Engine) newCall(args, keys [][]byte) *Call {
+	return &Call{Rejection: command.ErrCrossSlot, engine: e, keys: keys, args: args[3+len(keys):], seed: rand.Uint64()}
+}
 
 // run runs the script once. It returns an error instead of a reply if the script was stopped.
 func (s *session) run(ctx context.Context) (reply resp.Reply, err error) {

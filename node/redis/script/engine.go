@@ -44,6 +44,8 @@ const (
 	// the loaded scripts.
 	maxLoadedBytes    = 32 << 20
 	maxEvaluatedBytes = 4 << 20
+	// The scripts that only the clients of other nodes know have a cache of their own.
+	maxForwardedBytes = 2 << 20
 	// Compiled code is much larger than its source, and is recompiled if it has been evicted.
 	maxCompiledBytes = 16 << 20
 	maxCacheBytes    = maxLoadedBytes + maxEvaluatedBytes + maxCompiledBytes
@@ -60,7 +62,9 @@ type Engine struct {
 	reserved          atomic.Int64
 	overflow          *backpressure.Limiter
 	loaded, evaluated cache[*script]
+	forwarded         cache[*script]
 	compiled          cache[*lua.Program]
+	started           time.Time
 	// elapsed reads the CPU time of a script. Tests replace it to observe every clock check.
 	elapsed func(cputime.Stopwatch) time.Duration
 }
@@ -80,6 +84,8 @@ func New(config Config) *Engine {
 		active:    backpressure.NewRequestLimiter(int64(runtime.GOMAXPROCS(0)), 0),
 		loaded:    cache[*script]{maxBytes: scale(maxLoadedBytes)},
 		evaluated: cache[*script]{maxBytes: scale(maxEvaluatedBytes)},
+		forwarded: cache[*script]{maxBytes: scale(maxForwardedBytes)},
+		started:   time.Now(),
 		compiled:  cache[*lua.Program]{maxBytes: scale(maxCompiledBytes)},
 		elapsed:   cputime.Stopwatch.Elapsed,
 	}

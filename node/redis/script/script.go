@@ -4,6 +4,7 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"strings"
+	"sync/atomic"
 
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -18,6 +19,8 @@ type script struct {
 	body string
 	// readOnly is set by the no-writes flag.
 	readOnly bool
+	// forwardedAt is when the source was last forwarded, see Call.SourceToForward.
+	forwardedAt atomic.Int64
 }
 
 func hashOf(source []byte) string {

@@ -141,3 +141,13 @@ func EnsureDeadline(ctx context.Context) context.Context {
 	}
 	return ctx
 }
+
+// LimitDeadline returns a context whose Deadline is that of ctx, or left from now if that is earlier. It has no client.
+func LimitDeadline(ctx context.Context, left time.Duration) context.Context {
+	now := time.Now()
+	step := &requestContext{Context: ctx, received: now, deadline: DeadlineOf(ctx)}
+	if limit := (Deadline{now.Add(left)}); limit.Before(step.deadline) {
+		step.deadline = limit
+	}
+	return step
+}

@@ -54,3 +54,18 @@ func (m *Monitor) MajorityDistance() (rtt time.Duration, isSettled bool) {
 	slices.Sort(rtts)
 	return rtts[majority-1], isSettled
 }
+
+// Distance returns the shortest round trip to a peer, or the result of MajorityDistance for this node. It returns 0
+// if that is unknown.
+func (m *Monitor) Distance(id string) (rtt time.Duration) {
+	if id == m.cfg.Members.View().Self {
+		rtt, _ = m.MajorityDistance()
+		return rtt
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.byID[id]; p != nil {
+		return p.distance.shortest
+	}
+	return 0
+}

@@ -3,6 +3,9 @@
 // An [Executor] makes one atomicdb.Transaction of each command, script or MULTI block, and submits the transactions
 // of a pipeline together. Each carries the policy of its token, so no handler can leave its scope.
 //
+// While nodes compete, package atomicdb may forward a transaction to the owner of its database, where a [Decoder]
+// builds it again. One that fails there, or needs its connection or its node, runs on its own node instead.
+//
 // It uses the same handlers as package executor does for ordinary databases. The steps and sequences into
 // which package command splits a command on several keys are atomic here, because they share one transaction.
 //

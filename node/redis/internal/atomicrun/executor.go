@@ -28,6 +28,8 @@ type Config struct {
 	Clock  command.Clock
 	// ScriptContext carries the application that scripts are charged to.
 	ScriptContext context.Context
+	// Identity lets another node build the same configuration, see Decoder.Open.
+	Identity []byte
 }
 
 // Executor runs the transactions of one connection, in order. It is not safe for concurrent use. Config may be
@@ -38,7 +40,7 @@ type Config struct {
 type Executor struct {
 	*Config
 	Pipeline *pipeline.Pipeline
-	// Env is passed to the handlers of commands on the whole database.
+	// Env is passed to the handlers of commands on the whole database. It is nil for forwarded transactions.
 	Env *command.Env
 	// OnDelivered calls notify once the client has received the replies of the current batch.
 	OnDelivered func(notify func())
@@ -59,6 +61,12 @@ type transaction struct {
 	// body returns the reply. It has the contract of atomicdb.Transaction.Run.
 	body  func(*runner) (resp.Reply, error)
 	reply *resp.Reply
+
+	// kind is 0 for a blocking command. WATCH reads the states of keysToWatch, and a block checks watches.
+	kind        kind
+	keysToWatch []string
+	states      []atomicdb.Watch
+	watches     Watches
 
 	requestBytes, replyBytes int64
 	held                     atomicdb.HoldID // of the elements that a pop has taken, or 0
@@ -91,8 +99,13 @@ func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 		r.keepNames()
 	}
 	t.held = r.held
+	return t.chargeReply()
+}
+
+func (t *transaction) chargeReply() error {
 	size := pipeline.ReplySize(*t.reply)
-	if err = e.Pipeline.Replies.Charge(size); err == nil {
+	err := t.executor.Pipeline.Replies.Charge(size)
+	if err == nil {
 		t.replyBytes = size
 	}
 	return err
@@ -104,10 +117,13 @@ func (t *transaction) refund() {
 }
 
 // Add queues a command as a transaction of its own. It has its reply after the next call of Run.
-func (e *Executor) Add(names *keyspace.Database, c *pipeline.Call) {
+func (e *Executor) Add(names *keyspace.Database, c *pipeline.Call) { e.add(e.newCommand(names, c)) }
+
+func (e *Executor) newCommand(names *keyspace.Database, c *pipeline.Call) *transaction {
 	t := e.newTransaction(names, &c.Reply, c)
 	t.body = func(r *runner) (resp.Reply, error) { return r.runAlone(c) }
-	e.add(t)
+	t.makePortable(kindCommand)
+	return t
 }
 
 func (e *Executor) add(t *transaction) {

@@ -20,27 +20,42 @@ const maxExecTime = 2 * time.Second
 type Watches map[string]*atomicdb.Watch
 
 // Watch reads the state of keys into watches, and returns the reply to WATCH.
-func (e *Executor) Watch(names *keyspace.Database, keys []string, watches Watches) (reply resp.Reply) {
-	states := make([]atomicdb.Watch, len(keys))
-	t := e.newTransaction(names, &reply)
-	t.body = func(r *runner) (resp.Reply, error) {
-		for i, key := range keys {
-			states[i] = r.tx.Watch(key)
-		}
-		return resp.OK, nil
-	}
+func (e *Executor) Watch(names *keyspace.Database, keys []string, watches Watches) resp.Reply {
+	t := e.newWatch(names, keys)
 	e.add(t)
 	e.Run()
 	for i := 0; i < len(keys) && t.Err == nil; i++ {
-		watches[keys[i]] = &states[i]
+		watches[keys[i]] = &t.states[i]
 	}
-	return reply
+	return *t.reply
+}
+
+func (e *Executor) newWatch(names *keyspace.Database, keys []string) *transaction {
+	t := e.newTransaction(names, new(resp.Reply))
+	t.keysToWatch = keys
+	t.states = make([]atomicdb.Watch, len(keys))
+	t.body = func(r *runner) (resp.Reply, error) {
+		for i, key := range keys {
+			t.states[i] = r.tx.Watch(key)
+		}
+		return resp.OK, nil
+	}
+	t.makePortable(kindWatch)
+	return t
 }
 
 // Exec runs calls as one transaction. It returns an array if they have taken effect, a null array if a watched key
 // has changed, and otherwise an error.
-func (e *Executor) Exec(names *keyspace.Database, calls []*pipeline.Call, watches Watches) (reply resp.Reply) {
-	t := e.newTransaction(names, &reply, calls...)
+func (e *Executor) Exec(names *keyspace.Database, calls []*pipeline.Call, watches Watches) resp.Reply {
+	t := e.newBlock(names, calls, watches)
+	e.add(t)
+	e.Run()
+	return *t.reply
+}
+
+func (e *Executor) newBlock(names *keyspace.Database, calls []*pipeline.Call, watches Watches) *transaction {
+	t := e.newTransaction(names, new(resp.Reply), calls...)
+	t.watches = watches
 	t.body = func(r *runner) (resp.Reply, error) {
 		for _, state := range watches {
 			if r.tx.HasChanged(*state) {
@@ -49,9 +64,8 @@ func (e *Executor) Exec(names *keyspace.Database, calls []*pipeline.Call, watche
 		}
 		return r.runAll(calls, &e.Pipeline.Replies)
 	}
-	e.add(t)
-	e.Run()
-	return reply
+	t.makePortable(kindBlock)
+	return t
 }
 
 // runAll runs the calls of a MULTI block, and returns their replies.

@@ -78,6 +78,8 @@ func (r *runner) execute(cmd *command.Command, args [][]byte) resp.Reply {
 		return r.executePlan(cmd, args, cmd.Plan(nil, args))
 	case cmd.Keyless != nil:
 		return cmd.Keyless(args, r.now.Wall)
+	case r.env == nil:
+		r.tx.Abort(errNeedsEnv)
 	}
 	env := *r.env
 	env.Session = session{env.Session, r, cmd}

@@ -1,0 +1,275 @@
+package atomicdb
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/fields"
+	"github.com/protocol7/snakes/replication"
+)
+
+// While nodes compete for a database, a lane sends its queue to the owner as one batch, instead of running a round:
+//
+//	batch ──▶ outcomes ──▶ clients
+//	  │           └──▶ handed back, or the term has ended ──▶ local round
+//	  └──▶ no outcomes ──▶ end the term ──▶ mark in the head ──▶ clients
+//	                             └──▶ no mark ──▶ local round
+//
+// The owner runs a batch only in the term that it names, and commits a mark with its writes. Once the term has
+// ended, the mark therefore shows whether the batch has taken effect (A10). A lane has one batch in flight.
+
+const (
+	// maxBatchBytes is the size of the requests from which a batch takes no further transaction.
+	maxBatchBytes = 512 << 10
+	// MaxPortableBytes limits the result of a forwarded transaction. With maxResultBytes, it keeps a response within
+	// one frame between nodes. A request may have twice that size.
+	MaxPortableBytes = 256 << 10
+	// ownerPatience is how long a lane waits for the owner before it ends the term.
+	ownerPatience = replication.DefaultSilence
+	// handBackPause is how long a lane runs its own rounds after the owner has handed a transaction back, so that
+	// few transactions run twice if that is common.
+	handBackPause = 20 * time.Millisecond
+)
+
+// Portable is a transaction that another node can run. The lane calls its methods instead of Transaction.Run.
+type Portable interface {
+	// CanForward reports whether the client has memory for the results of a batch.
+	CanForward() bool
+	// AppendRequest appends the argument of Config.Decode to b.
+	AppendRequest(b []byte) []byte
+	// SetResult receives the result of Remote.Run, and may keep it.
+	SetResult(result []byte) error
+}
+
+// forwarding is the state of a lane as a sender of batches.
+type forwarding struct {
+	// ownership is that of the last head that the lane has committed or confirmed. It is zero if the next round must
+	// be local.
+	ownership ownership
+	resumesAt time.Time
+	serial    uint64 // of the last batch
+}
+
+// sentBatch is a batch in flight.
+type sentBatch struct {
+	ticket
+	ownershipID uint64
+	requests    []*request
+	counts      []int // of the transactions that were sent, for each request
+
+	done chan struct{} // closed once response is set
+	// response is nil if the owner may have run the batch without reporting the outcomes.
+	response *batchResponse
+}
+
+func (r *request) isPortable() bool {
+	return r.waiter == nil &&
+		!slices.ContainsFunc(r.transactions, func(t *Transaction) bool { return t.Portable == nil })
+}
+
+// canForward reports whether the owner can take the place of the next round.
+func (l *lane) canForward() bool {
+	f := &l.forwarding
+	if f.ownership.Term == 0 || len(l.queue) == 0 || l.waiters.hasReadyKeys || !l.competition.isCompeting() {
+		return false
+	}
+	view := l.cfg.Replica.Members.View()
+	_, hasTime := l.cfg.Replica.ClusterTime()
+	isLocal := func(r *request) bool { return !r.isPortable() || !r.transactions[0].Portable.CanForward() }
+	return f.ownership.Owner != view.Self && canOwn(view, f.ownership.Owner) && hasTime &&
+		!time.Now().Before(f.resumesAt) && !slices.ContainsFunc(l.queue, isLocal)
+}
+
+// forwardRound sends queued requests to the owner, and waits for their outcomes. Its result is that of runRound.
+func (l *lane) forwardRound() (clients int) {
+	b, message := l.newBatch()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*replication.RequestTimeout)
+	defer cancel()
+	owner := l.forwarding.ownership.Owner
+	go func() { // ends with ctx
+		defer close(b.done)
+		if response, err := l.cfg.Forward(ctx, owner, message); err == nil {
+			b.response = decodeResponse(response, b.counts)
+		}
+	}()
+	if b.awaitResponse() {
+		clients = l.arrived() + l.applyResponse(b)
+	} else {
+		l.takeOver(b)
+	}
+	l.queue = slices.DeleteFunc(l.queue, (*request).isDone)
+	return clients
+}
+
+// awaitResponse reports whether the outcomes have arrived within ownerPatience.
+func (b *sentBatch) awaitResponse() bool {
+	timer := time.NewTimer(ownerPatience)
+	defer timer.Stop()
+	select {
+	case <-b.done:
+		return b.response != nil
+	case <-timer.C:
+		return false
+	}
+}
+
+// newBatch returns a batch of the oldest requests, and its message.
+func (l *lane) newBatch() (*sentBatch, []byte) {
+	f := &l.forwarding
+	f.serial++
+	b := &sentBatch{ownershipID: f.ownership.ID, done: make(chan struct{})}
+	b.ticket = ticket{number: l.number, term: f.ownership.Term, origin: l.cfg.Replica.Origin(), serial: f.serial}
+	now, _ := l.cfg.Replica.ClusterTime() // read first, so that a pause cannot extend the deadline
+	timeLeft := replication.RequestTimeout
+	var body, payload []byte
+	for _, r := range l.queue {
+		count := 0
+		for _, t := range r.transactions {
+			if len(body) >= maxBatchBytes || count > 0 && !t.Portable.CanForward() {
+				break
+			}
+			payload = t.Portable.AppendRequest(payload[:0])
+			body = fields.Append(fields.AppendFlags(body, count == 0, t.hasWaited), payload)
+			count++
+		}
+		if count == 0 {
+			break
+		}
+		b.requests = append(b.requests, r)
+		b.counts = append(b.counts, count)
+		timeLeft = min(timeLeft, replication.TimeLeft(r.ctx))
+	}
+	b.deadline = now.Add(timeLeft).UnixMilli()
+	return b, encodeBatch(b.ticket, slices.Collect(maps.Keys(l.releases.ids)), b.counts, body)
+}
+
+// applyResponse returns the outcomes from the owner to the clients, and returns the number of those.
+func (l *lane) applyResponse(b *sentBatch) (clients int) {
+	f := &l.forwarding
+	response := b.response
+	if !response.hasRun {
+		f.ownership = ownership{}
+		return 0
+	}
+	l.releases.adopt(true, true) // the owner commits them
+	l.competition.noteResponse(response.isShared)
+	if l.isFar(response.distance) {
+		l.competition.farTerm = b.term
+		f.ownership = ownership{}
+	}
+	if slices.ContainsFunc(response.outcomes, func(o outcome) bool { return o.isHandedBack }) {
+		f.ownership = ownership{}
+		f.resumesAt = time.Now().Add(handBackPause)
+	}
+	return l.applyOutcomes(b, response.outcomes, response.receipt)
+}
+
+// applyOutcomes completes the requests that have made progress, and returns their number. The others stay queued.
+func (l *lane) applyOutcomes(b *sentBatch, outcomes []outcome, receipt receipt) (clients int) {
+	l.allowances.beginPass(time.Now(), l.committed.Settings)
+	defer l.allowances.save()
+	for i, o := range outcomes {
+		r := b.requests[i]
+		if len(o.results) == 0 && o.delay == 0 {
+			continue
+		}
+		for j, result := range o.results {
+			l.applyResult(r.transactions[j], result, receipt)
+		}
+		r.finished = len(o.results)
+		r.delay = o.delay
+		if o.delay > 0 && r.finished < len(r.transactions) {
+			r.transactions[r.finished].hasWaited = true
+		}
+		l.transactions.Add(uint64(r.finished))
+		l.forwarded.Add(uint64(r.finished))
+		l.complete(r, nil)
+		clients++
+	}
+	return clients
+}
+
+func (l *lane) applyResult(t *Transaction, r result, receipt receipt) {
+	t.Stamp = r.stamp
+	t.Receipt = receipt
+	t.Err = nil
+	if len(r.encoded) == 0 || t.Portable.SetResult(r.encoded) != nil {
+		t.Err = errContended
+		if t.Stamp != 0 && !t.ReadOnly {
+			t.Err = unknownOutcome(nil)
+		}
+	}
+	if r.allowance > 0 && t.Policy != nil {
+		scope, _ := t.Policy.Scope()
+		l.allowances.add(scope, r.allowance)
+	}
+}
+
+// takeOver determines the outcomes of a batch without its owner. The requests that have had no effect stay queued.
+func (l *lane) takeOver(b *sentBatch) {
+	var found ownership
+	t := &Transaction{Run: func(tx *Tx) error {
+		o := &tx.control().Ownership
+		found = *o
+		if o.Term == b.term {
+			o.Term = 0
+			o.Owner = ""
+		}
+		return nil
+	}}
+	queue := l.queue
+	err := l.runInternal(t)
+	l.queue = queue
+	l.forwarding.ownership = ownership{}
+
+	m := found.markOf(b.origin)
+	isKnown := err == nil && found.ID == b.ownershipID
+	if isKnown && m.Serial != b.serial {
+		return
+	}
+	var outcomes []outcome
+	if isKnown {
+		outcomes = decodeOutcomes(m.Results, b.counts)
+	}
+	switch {
+	case (outcomes == nil || lacksResults(outcomes)) && b.awaitResponse(): // the owner was only slow
+		l.applyResponse(b)
+	case outcomes != nil:
+		l.applyOutcomes(b, outcomes, t.Receipt)
+	default:
+		l.failUnresolved(b, err)
+	}
+}
+
+// failUnresolved fails the requests of a batch that may have written. cause may be nil.
+func (l *lane) failUnresolved(b *sentBatch, cause error) {
+	for i, r := range b.requests {
+		sent := r.transactions[:b.counts[i]]
+		if !slices.ContainsFunc(sent, func(t *Transaction) bool { return !t.ReadOnly }) {
+			continue
+		}
+		for _, t := range sent {
+			t.Err = errContended
+			t.Stamp = 0
+			if !t.ReadOnly {
+				t.Err = unknownOutcome(cause)
+				t.Stamp = l.committed.stamp + 1 // the lowest one that is possible
+			}
+		}
+		r.finished = len(sent)
+		l.complete(r, errContended)
+	}
+}
+
+// unknownOutcome returns the error of a forwarded write without a result. cause may be nil.
+func unknownOutcome(cause error) error {
+	unknown := replication.QuorumError{Op: "update", Conditional: true}
+	if missed, ok := errors.AsType[*replication.QuorumError](cause); ok {
+		unknown = *missed
+	}
+	unknown.Written = replication.WrittenUnknown
+	return &unknown
+}

@@ -1,0 +1,37 @@
+package atomicdb
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/protocol7/snakes/node/internal/fields"
+)
+
+func FuzzDecodeBatch(f *testing.F) {
+	body := fields.Append(fields.AppendFlags(nil, true, false), "request")
+	f.Add(encodeBatch(ticket{number: 9, term: 1, origin: 2, serial: 3, deadline: 4}, []HoldID{5}, []int{1}, body))
+	f.Fuzz(func(t *testing.T, message []byte) {
+		_, _, stages, err := decodeBatch(message)
+		if err == nil && (len(stages) == 0 || len(stages[0]) == 0) {
+			t.Error("a batch without transactions was accepted")
+		}
+	})
+}
+
+func FuzzDecodeResponse(f *testing.F) {
+	counts := []int{2, 1}
+	outcomes := []outcome{{results: []result{{1, 2, []byte("result")}}, isHandedBack: true}, {delay: 3}}
+	f.Add((&batchResponse{hasRun: true, distance: 4, receipt: receipt{Acks: 3}, outcomes: outcomes}).encode())
+	f.Fuzz(func(t *testing.T, message []byte) {
+		want := decodeResponse(message, counts)
+		if want == nil {
+			return
+		}
+		options := cmp.Options{cmp.AllowUnexported(batchResponse{}, outcome{}, result{}), cmpopts.EquateEmpty()}
+		if diff := cmp.Diff(want, decodeResponse(want.encode(), counts), options); diff != "" {
+			t.Errorf("the response differs after a round trip:\n%s", diff)
+		}
+	})
+}

@@ -1,0 +1,238 @@
+package atomicdb
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// This file decides whether nodes compete for a database, and which of them becomes its owner.
+
+const (
+	// competitionTime is how long a node competes after it has last seen the clients of another node.
+	competitionTime = time.Second
+	// A node appoints itself after minRivalRounds on the heads of other nodes, once those have served minRivalClients
+	// or have taken minRivalTime. The busiest node therefore usually comes first.
+	minRivalRounds  = 4
+	minRivalClients = 32
+	minRivalTime    = 250 * time.Millisecond
+	// minCrowd is the number of recent writers from which one collision is enough, because each turn takes long.
+	minCrowd = 3
+	// ownershipTime is how long an ownership stays in the head after the last batch, and resultTime how long the
+	// results in a mark do.
+	ownershipTime = 2 * replication.RequestTimeout
+	resultTime    = replication.RequestTimeout
+	// maxMarks limits the marks of an ownership, which gets a new one with each restart of a node.
+	maxMarks = 128
+	// An owner is far if its round trip to a majority exceeds that of another member by at least minFar, and by a
+	// factor of farFactor.
+	minFar    = 2 * time.Millisecond
+	farFactor = 2
+)
+
+// ownership is the part of a head that controls forwarding. It is zero unless nodes have recently competed.
+type ownership struct {
+	// ID is random. As long as it stays the same, Marks has the last batch of each process that has written (A10).
+	// Release 1.4.0 drops the whole ownership.
+	ID uint64 `json:"id"`
+	// Term is the random id of the appointment of the node Owner, or 0 if it has ended.
+	Term  uint64 `json:"term,omitempty"`
+	Owner string `json:"owner,omitempty"`
+	// Stamp is that of the last head with an appointment or a batch.
+	Stamp int64 `json:"stamp"`
+	// Marks is shared between heads, so it is copied before each change.
+	Marks []mark `json:"marks,omitempty"`
+}
+
+// mark shows that a batch has taken effect.
+type mark struct {
+	Origin uint64 `json:"origin"`
+	Serial uint64 `json:"serial"`
+	Stamp  int64  `json:"stamp"`
+	// Results has the encoded outcomes of the batch, or is empty after resultTime.
+	Results []byte `json:"results,omitempty"`
+}
+
+func randomID() uint64 { return 1 + rand.Uint64N(math.MaxUint64) }
+
+// markOf returns the mark of a process, or the zero mark.
+func (o *ownership) markOf(origin uint64) mark {
+	if i := slices.IndexFunc(o.Marks, func(m mark) bool { return m.Origin == origin }); i >= 0 {
+		return o.Marks[i]
+	}
+	return mark{}
+}
+
+func (o *ownership) setMark(m mark) {
+	others := slices.DeleteFunc(slices.Clone(o.Marks), func(old mark) bool { return old.Origin == m.Origin })
+	o.Marks = append(others, m)
+}
+
+// expire removes what no node can need any more at the given stamp. With a wrong clock that happens too early,
+// which can only leave an outcome unknown.
+func (o *ownership) expire(stamp int64) {
+	if time.Duration(stamp-o.Stamp) > ownershipTime {
+		*o = ownership{}
+	}
+	for _, m := range o.Marks {
+		if m.Results != nil && time.Duration(stamp-m.Stamp) > resultTime {
+			m.Results = nil
+			o.setMark(m)
+		}
+	}
+}
+
+// canOwn reports whether a node may be the owner, as far as this node knows.
+func canOwn(view *replication.View, id string) bool {
+	m, _ := view.Member(id)
+	return view.Upgraded && view.InForce(id) && m.Live && m.Synced && !m.Draining
+}
+
+// competition is what a lane knows about the clients of other nodes.
+type competition struct {
+	// since and rivalAt are when the lane first and last had evidence of such clients. rounds and clients count its
+	// own work on the heads of other nodes meanwhile.
+	since, rivalAt  time.Time
+	rounds, clients int
+	appointedAt     time.Time
+	// hasForwarded is set until the next round, whose base may have only this node's transactions.
+	hasForwarded bool
+	// farTerm is the term of an owner that this node should replace, because it is nearer to a majority.
+	farTerm uint64
+	// latest and previous are the last two processes whose clients the lane has served.
+	latest, previous source
+}
+
+type source struct {
+	origin uint64
+	at     time.Time
+}
+
+// beginRound ends a competition without recent evidence. The time that a round waits for its turn does not count.
+func (c *competition) beginRound() {
+	if time.Since(c.rivalAt) >= competitionTime {
+		c.rounds = 0
+		c.clients = 0
+	}
+}
+
+func (c *competition) isCompeting() bool { return c.rounds > 0 }
+
+// mayAppoint reports whether the competition has reached a multiple of the thresholds for an appointment.
+func (r *round) mayAppoint(multiple int) bool {
+	c := r.competition
+	isCrowded := r.hasCollided && len(r.base.Handovers) >= minCrowd
+	if isCrowded && c.rounds >= multiple-1 && slices.ContainsFunc(r.queue, (*request).isPortable) {
+		return true
+	}
+	return c.rounds >= minRivalRounds &&
+		(c.clients >= multiple*minRivalClients || c.rivalAt.Sub(c.since) >= time.Duration(multiple)*minRivalTime)
+}
+
+// noteRival records a round that has served clients on the head of another node.
+func (c *competition) noteRival(clients int) {
+	c.rivalAt = time.Now()
+	if c.rounds == 0 {
+		c.since = c.rivalAt
+	}
+	c.rounds++
+	c.clients += clients
+}
+
+// noteResponse records a batch that the owner has run. isShared is set if it has other clients.
+func (c *competition) noteResponse(isShared bool) {
+	c.hasForwarded = true
+	c.rivalAt = time.Time{}
+	if isShared {
+		c.rivalAt = time.Now()
+	}
+}
+
+// noteSource records that the lane serves the clients of a process, and reports whether it has recently served those
+// of another one.
+func (c *competition) noteSource(origin uint64) (isShared bool) {
+	if c.latest.origin != origin {
+		c.previous = c.latest
+	}
+	c.latest = source{origin, time.Now()}
+	return time.Since(c.previous.at) < competitionTime
+}
+
+// noteOwnership updates the competition and the owner after a round that has succeeded.
+func (l *lane) noteOwnership(r *round) {
+	l.forwarding.ownership = l.committed.Ownership
+	if r.pass.hasAppointed {
+		l.competition.appointedAt = time.Now()
+	}
+	isRivalHead := r.isNewHead && r.base.writer != l.cfg.Replica.Origin() && !l.competition.hasForwarded
+	l.competition.hasForwarded = false
+	clients := 0
+	for _, p := range r.pass.progress {
+		if p.request.isPortable() {
+			clients++
+		}
+	}
+	if clients == 0 {
+		return
+	}
+	l.competition.noteSource(l.cfg.Replica.Origin())
+	if isRivalHead {
+		l.competition.noteRival(clients)
+	}
+}
+
+// updateOwnership maintains the ownership in the next head, and appoints an owner if one is needed.
+func (r *round) updateOwnership() {
+	next := r.pass.next
+	o := &next.Ownership
+	o.expire(next.stamp)
+	owner := r.chooseOwner(o)
+	if owner == "" {
+		return
+	}
+	if o.ID == 0 || len(o.Marks) >= maxMarks {
+		*o = ownership{ID: randomID()}
+	}
+	o.Term = randomID()
+	o.Owner = owner
+	o.Stamp = next.stamp
+	r.pass.hasAppointed = true
+}
+
+// chooseOwner returns the node to appoint, or "".
+func (r *round) chooseOwner(o *ownership) string {
+	c := r.competition
+	isOwnerFar := o.Term != 0 && o.Term == c.farTerm
+	if !isOwnerFar && !r.mayAppoint(1) {
+		return ""
+	}
+	view := r.cfg.Replica.Members.View()
+	// Two nodes that cannot reach each other must not replace each other with every commit.
+	if o.Term != 0 && (canOwn(view, o.Owner) && !isOwnerFar || time.Since(c.appointedAt) < competitionTime) {
+		return ""
+	}
+	if canOwn(view, view.Self) {
+		return view.Self
+	}
+	nearest := ""
+	for _, m := range view.Others { // a replica chooses only if no member with clients has been faster
+		isCandidate := r.mayAppoint(2) && canOwn(view, m.ID)
+		if isCandidate && (nearest == "" || r.cfg.Distance(m.ID) < r.cfg.Distance(nearest)) {
+			nearest = m.ID
+		}
+	}
+	return nearest
+}
+
+// isFar reports whether a member with the given distance from a majority should leave the ownership to this node.
+func (l *lane) isFar(distance time.Duration) bool {
+	if distance < minFar {
+		return false
+	}
+	view := l.cfg.Replica.Members.View()
+	own := l.cfg.Distance(view.Self)
+	return own > 0 && distance >= max(own+minFar, farFactor*own) && canOwn(view, view.Self)
+}

@@ -1,0 +1,33 @@
+package peer
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+func TestForwardFailsIfItsMessageMayHaveArrivedTwice(t *testing.T) {
+	var p *piping
+	var breaksPipeline atomic.Bool
+	p = newPiping(t, func(config *ServerConfig) {
+		config.Forwarded = func(message []byte) ([]byte, error) {
+			if breaksPipeline.Swap(false) {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				for _, c := range p.conns {
+					_ = c.Close()
+				}
+			}
+			return message, nil
+		}
+	})
+	if got, err := p.asking.Forward(t.Context(), idB, []byte("batch")); string(got) != "batch" || err != nil {
+		t.Fatalf("got %q, %v, want the response", got, err)
+	}
+	breaksPipeline.Store(true)
+	if _, err := p.asking.Forward(t.Context(), idB, []byte("batch")); !errors.Is(err, replication.ErrResponseLost) {
+		t.Errorf("after a retry, got %v, want ErrResponseLost", err)
+	}
+}

@@ -1,0 +1,74 @@
+package redis
+
+import (
+	"encoding/json"
+	"errors"
+	"sync"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+)
+
+var errOtherSettings = errors.New("the transaction comes from a node with other limits")
+
+// identity is what decides the result of a forwarded transaction, apart from its commands. The grant travels instead
+// of the token, so the token file of the client's node applies.
+type identity struct {
+	Grant     token.Grant
+	MaxValue  int64
+	PlainKeys bool
+}
+
+func (s *Server) encodeIdentity(grant token.Grant) []byte {
+	encoded, _ := json.Marshal(identity{grant, s.config.MaxValue, s.config.PlainKeys}) // cannot fail
+	return encoded
+}
+
+// remoteViews caches the views for the clients of other nodes, by their encoded identity.
+type remoteViews struct {
+	mu    sync.Mutex // guards views
+	views map[string]*view
+}
+
+// DecodeForwarded implements atomicdb.Config.Decode.
+func (s *Server) DecodeForwarded(number int, request []byte) (atomicdb.Remote, error) {
+	return atomicrun.Decoder{Open: s.openForwarded, Scripts: s.scripts}.Decode(number, request)
+}
+
+// openForwarded implements atomicrun.Decoder.Open.
+func (s *Server) openForwarded(encoded []byte, number int) (*atomicrun.Config, *keyspace.Database, error) {
+	v, err := s.remoteView(encoded)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case number == 0:
+		return &v.atomic, v.keyspace.AtomicZero(replication.LevelQuorum), nil
+	}
+	return &v.atomic, v.keyspace.Database(number, replication.LevelQuorum), nil
+}
+
+func (s *Server) remoteView(encoded []byte) (*view, error) {
+	c := &s.remoteViews
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if v := c.views[string(encoded)]; v != nil {
+		return v, nil
+	}
+	var theirs identity
+	if err := json.Unmarshal(encoded, &theirs); err != nil {
+		return nil, err
+	}
+	// The encoding also differs if a later release has added a restriction to grants.
+	if string(s.encodeIdentity(theirs.Grant)) != string(encoded) {
+		return nil, errOtherSettings
+	}
+	if c.views == nil || len(c.views) >= token.MaxTokens {
+		c.views = make(map[string]*view)
+	}
+	v := s.views.For(theirs.Grant)
+	c.views[string(encoded)] = v
+	return v, nil
+}

@@ -1,0 +1,45 @@
+package atomicrun
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/fields"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/redis/script"
+)
+
+func FuzzReadReply(f *testing.F) {
+	f.Add(appendReply(nil, resp.List(resp.OK, resp.Number(-1), resp.List(resp.Errorf("ERR no").Lacking(resp.LargeValues)))))
+	f.Fuzz(func(t *testing.T, input []byte) {
+		encoded := appendReply(nil, readReply(fields.NewReader(input)))
+		r := fields.NewReader(encoded)
+		if again := appendReply(nil, readReply(r)); !r.IsComplete() || !bytes.Equal(again, encoded) {
+			t.Errorf("%x became %x in a round trip", encoded, again)
+		}
+	})
+}
+
+func FuzzDecode(f *testing.F) {
+	config := &Config{ScriptContext: f.Context()}
+	d := Decoder{Scripts: script.New(script.Config{})}
+	d.Open = func([]byte, int) (*Config, *keyspace.Database, error) { return config, new(keyspace.Database), nil }
+	e := &Executor{Config: config}
+	for _, line := range []string{"get key", "eval return 1 key"} {
+		args := bytes.Fields([]byte(line))
+		cmd, _ := command.Find(args[0])
+		request := e.newCommand(nil, &pipeline.Call{Command: cmd, Args: args}).AppendRequest(nil)
+		if _, err := d.Decode(9, request); err != nil {
+			f.Errorf("%s: %v", line, err)
+		}
+		f.Add(request)
+	}
+	f.Fuzz(func(t *testing.T, request []byte) {
+		if remote, err := d.Decode(9, request); err == nil && remote.Run == nil {
+			t.Error("the transaction cannot run")
+		}
+	})
+}
