@@ -10,6 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
+	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 )
 
@@ -25,6 +26,7 @@ func (n *Node) createDatabases() error {
 		MaxValue:         n.cfg.MaxValue,
 		HasLargeValues:   n.largeLimits.hasLargeValues,
 		CheckExclusive:   n.largeLimits.checkExclusive,
+		MayOmit:          mayOmitValue,
 		CheckMembers:     n.checkUpgraded,
 		CheckZero:        n.checkZero,
 		OnZeroSwitch:     func(isAtomic bool) { n.redis.SwitchZero(isAtomic) }, // n.redis does not exist yet
@@ -41,6 +43,10 @@ func (n *Node) createDatabases() error {
 	n.router = atomicdb.Router{Backend: n.replication, Databases: n.databases}
 	return n.databases.LoadPristine(n.store.Seen().Missing(new(seen.Set)) == 0)
 }
+
+// mayOmitValue implements atomicdb.Config.MayOmit. An atomic database 0 already prevents a downgrade, whereas the
+// other databases may outlast it.
+func mayOmitValue(number, size int) bool { return number == 0 && size >= replication.MinRenewalBytes }
 
 // decodeForwarded implements atomicdb.Config.Decode. The Redis server is created after the databases.
 func (n *Node) decodeForwarded(number int, request []byte) (atomicdb.Remote, error) {

@@ -18,6 +18,8 @@ const (
 	ZeroHeadKey = HeadPrefix + "0"
 	// PagePrefix and the start of a client key form the start of the keys of its pages.
 	PagePrefix = kv.PagePrefix
+	// MinRenewalBytes is the size from which a write-back of an unchanged value is sent and logged without it.
+	MinRenewalBytes = kv.MinRenewalBytes
 )
 
 // IsHeadKey reports whether key is that of the head of an atomic database.

@@ -32,8 +32,9 @@ type item struct {
 	tree string
 
 	// These fields describe the uncommitted writes of the round.
-	isDirty bool
-	growth  int64
+	isDirty  bool
+	growth   int64
+	recorded recordedValue // the value before them
 
 	// readBy and writtenBy are the serial numbers of the last transactions that did so.
 	readBy, writtenBy uint64

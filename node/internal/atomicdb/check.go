@@ -118,7 +118,7 @@ type corruption struct{ error }
 // read returns the value of a record that must exist.
 func (c *checker) read(key string) (stored record, err error) {
 	if e := c.head.entries[key]; e != nil {
-		stored = e.record(key)
+		stored, err = c.snapshot.readEntry(c.ctx, e.record(key))
 	} else {
 		stored, err = c.snapshot.Fetch(c.ctx, key)
 	}

@@ -19,8 +19,15 @@ import (
 //	count, holds:   id, key, due time, expiry, elements
 const headType = "application/vnd.snakes.head; format=1"
 
-// flagDeleted is added to the cause of an entry to give its flags.
-const flagDeleted = 4
+// omittingHeadType is the content type of a head in which an entry has flagOmitted. In place of its value, that entry
+// has the age in stamps of the record with the value, and the size. Release 1.4.0 cannot read such a head.
+const omittingHeadType = "application/vnd.snakes.head; format=2"
+
+// These are added to the cause of an entry to give its flags.
+const (
+	flagDeleted = 4
+	flagOmitted = 8
+)
 
 var errBadHead = fmt.Errorf("%w: the head of an atomic database is invalid", replication.ErrDamaged)
 
@@ -32,22 +39,31 @@ func (h *head) record() replication.Record {
 	text, _ := json.Marshal(&h.control) // cannot fail: only strings and numbers
 	size := int64(len(text) + (len(h.lineage)+8)*binary.MaxVarintLen64)
 	for key, e := range h.entries {
-		size += e.size(key)
+		size += e.storedSize(key)
 	}
 	b := fields.Append(make([]byte, 0, size+h.holds.size()), text)
 	b = fields.AppendNumbers(b, h.sequence, uint64(h.stamp), h.writer, uint64(len(h.lineage)))
 	b = fields.AppendNumbers(b, h.lineage...)
 	b = fields.AppendNumbers(b, uint64(len(h.entries)))
+	contentType := headType
 	for key, e := range h.entries {
 		flags := uint64(e.cause)
 		if e.isDeleted {
 			flags |= flagDeleted
 		}
+		if e.omitted.since != 0 {
+			flags |= flagOmitted
+			contentType = omittingHeadType
+		}
 		b = fields.Append(b, key)
 		b = fields.AppendNumbers(b, uint64(h.stamp-e.stamp), h.sequence-e.sequence, e.writer^h.writer)
 		b = fields.AppendNumbers(b, flags, uint64(e.ends))
 		b = fields.Append(b, e.contentType)
-		b = fields.Append(b, e.value)
+		if e.omitted.since != 0 {
+			b = fields.AppendNumbers(b, uint64(e.stamp-e.omitted.since), uint64(e.omitted.size))
+		} else {
+			b = fields.Append(b, e.value)
+		}
 	}
 	b = fields.AppendNumbers(b, uint64(len(h.holds)))
 	for _, held := range h.holds {
@@ -56,7 +72,7 @@ func (h *head) record() replication.Record {
 		b = fields.AppendNumbers(b, uint64(held.due), uint64(held.ends))
 		b = fields.Append(b, held.elements)
 	}
-	return replication.Record{Value: b, ContentType: headType}
+	return replication.Record{Value: b, ContentType: contentType}
 }
 
 // decodeHead returns the head in a record, whose value it shares. known may be nil, and is returned if it is
@@ -87,7 +103,8 @@ func decodeHead(r replication.Record, known *head) (*head, error) {
 		h.holds = append(h.holds, readHold(d))
 	}
 	isComplete := d.IsComplete() && json.Unmarshal(text, &h.control) == nil
-	if r.ContentType != headType || !isComplete || h.id() == 0 || h.State == Ordinary {
+	isKnown := r.ContentType == headType || r.ContentType == omittingHeadType
+	if !isKnown || !isComplete || h.id() == 0 || h.State == Ordinary {
 		return nil, errBadHead
 	}
 	return h, nil
@@ -103,7 +120,14 @@ func readEntry(d *fields.Reader, h *head) *entry {
 	e.cause = version.Cause(flags % flagDeleted)
 	e.ends = int64(d.Number())
 	e.contentType = string(d.Bytes())
-	e.value = d.Bytes()
+	if flags&flagOmitted == 0 {
+		e.value = d.Bytes()
+		return e
+	}
+	e.omitted = omission{since: e.stamp - int64(d.Number()), size: int64(d.Number())}
+	if e.omitted.since == 0 {
+		d.Fail()
+	}
 	return e
 }
 

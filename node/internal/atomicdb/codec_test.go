@@ -14,7 +14,7 @@ import (
 )
 
 var anyEntry = rapid.Custom(func(t *rapid.T) *entry {
-	return &entry{
+	e := &entry{
 		stamp:       rapid.Int64().Draw(t, "stamp"),
 		sequence:    rapid.Uint64().Draw(t, "sequence"),
 		writer:      rapid.Uint64().Draw(t, "writer"),
@@ -24,6 +24,11 @@ var anyEntry = rapid.Custom(func(t *rapid.T) *entry {
 		value:       rapid.SliceOf(rapid.Byte()).Draw(t, "value"),
 		ends:        rapid.Int64().Draw(t, "ends"),
 	}
+	if rapid.Bool().Draw(t, "isOmitted") {
+		e.value = nil
+		e.omitted = omission{rapid.Int64Min(1).Draw(t, "since"), rapid.Int64().Draw(t, "size")}
+	}
+	return e
 })
 
 var anyHold = rapid.Custom(func(t *rapid.T) hold {
@@ -55,7 +60,7 @@ func checkRoundTrip(t rapid.TB, h *head) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(h, got, cmp.AllowUnexported(head{}, entry{}, hold{}), cmpopts.EquateEmpty()); diff != "" {
+	if diff := cmp.Diff(h, got, cmp.AllowUnexported(head{}, entry{}, omission{}, hold{}), cmpopts.EquateEmpty()); diff != "" {
 		t.Fatalf("the decoded head differs:\n%s", diff)
 	}
 }

@@ -48,6 +48,9 @@ type Config struct {
 	HasLargeValues func() bool
 	// CheckExclusive returns why the members cannot handle an exclusive run, or nil.
 	CheckExclusive func() error
+	// MayOmit reports whether the head of a database may omit an unchanged value of the given size. It must be false
+	// wherever release 1.4.0 could still read that head.
+	MayOmit func(number, size int) bool
 	// CheckMembers returns why the members cannot create an atomic database, or nil. CheckZero is the further
 	// condition for database 0. It may be nil.
 	CheckMembers, CheckZero func() error

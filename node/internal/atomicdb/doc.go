@@ -81,6 +81,8 @@
 //     of all members, and an entry that still loses gets a higher stamp before it may leave the head.
 //   - A10: a batch runs only in the term that it names, and its writes are committed with its mark. Its sender runs
 //     it again only if the owner has reported no effect, or if the term has ended without that mark.
+//   - A11: an entry omits its value only if a majority has a write-back with that value, and all later write-backs
+//     up to the entry have it too.
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //

@@ -17,6 +17,13 @@ func (tx *Tx) ForgetTrees() {
 // ForgetHolds drops all holds.
 func (tx *Tx) ForgetHolds() { tx.round.pass.next.holds = nil }
 
+// OmitUnstoredValues lets the entries omit unchanged values that no record has.
+func (tx *Tx) OmitUnstoredValues() {
+	for _, it := range tx.round.pass.dirty {
+		it.recorded.since = max(it.recorded.since, 1)
+	}
+}
+
 // ForgetMarks drops the marks of forwarded batches.
 func (tx *Tx) ForgetMarks() { tx.round.pass.next.Ownership.Marks = nil }
 

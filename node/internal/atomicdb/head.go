@@ -96,6 +96,7 @@ type entry struct {
 	contentType string
 	value       []byte
 	ends        int64
+	omitted     omission
 
 	// These fields are not stored. isHot is set if the entry has replaced another one, and growth is the
 	// disk space that its write-back adds.
@@ -103,7 +104,16 @@ type entry struct {
 	growth int64
 }
 
-func (e *entry) size(key string) int64 { return int64(len(key) + len(e.value) + entryOverhead) }
+// size returns the approximate size of e with its value.
+func (e *entry) size(key string) int64 { return e.storedSize(key) + e.omitted.size }
+
+// storedSize returns the approximate number of bytes that e adds to a stored head, or to a write-back.
+func (e *entry) storedSize(key string) int64 {
+	if e.omitted.since != 0 {
+		return int64(len(key) + entryOverhead)
+	}
+	return int64(len(key) + len(e.value) + entryOverhead)
+}
 
 // record returns the write-back of e, without a dot.
 func (e *entry) record(key string) replication.Record {

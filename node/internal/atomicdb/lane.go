@@ -97,7 +97,7 @@ func newLane(d *Databases, number int) *lane {
 	store := func(ctx context.Context, records []record) (blockers, error) {
 		return d.storeEntries(ctx, number, records)
 	}
-	l.writeBacks = newWriteBacks(d.cfg.Replica.Origin(), store, l.signal)
+	l.writeBacks = newWriteBacks(d.cfg.Replica.Origin(), store, d.fetchOmitted, l.signal)
 	return l
 }
 

@@ -76,6 +76,7 @@ var plantedBugs = []struct {
 	{keptBallotWins, runVisitors, notSerializable},
 	{lostMarks, runFailingOwners, notSerializable},
 	{hiddenRepetition, runRepeatedBatch, notSerializable},
+	{omitsUnstored, runRenewals, notSerializable},
 	{stampFromClock, runCorrectedClock, wrongStamp},
 	{noHold, runQueue, lostJob},
 }

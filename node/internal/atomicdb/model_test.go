@@ -69,6 +69,7 @@ func runModel(t *testing.T, runs int) {
 		{"paused shared write", runPausedSharedWrite, "creations"},
 		{"dormant database", runDormantDatabase, "transactions"},
 		{"late write-back", runLateWriteBack, "collected tombstones"},
+		{"renewals", runRenewals, "audits"},
 		{"fast clocks", runFastClocks, "transactions"},
 		{"restores", runRestores, "audits"},
 		{"low creation", runLowCreation, "audits"},

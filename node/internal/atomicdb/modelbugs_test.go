@@ -32,6 +32,7 @@ const (
 	keptBallotWins       bug = "A1 a head with a kept ballot ignores later promises"
 	lostMarks            bug = "A10 a commit drops the marks of earlier batches"
 	hiddenRepetition     bug = "A10 the sender does not learn that a batch has arrived twice"
+	omitsUnstored        bug = "A11 an entry omits a value that is only in an earlier entry"
 	stampFromClock       bug = "a creation takes its stamp from the logical clocks"
 	noHold               bug = "a pop is not held"
 )
@@ -44,6 +45,8 @@ func (b bug) afterRun(tx *atomicdb.Tx) {
 		tx.ForgetTrees()
 	case lostMarks:
 		tx.ForgetMarks()
+	case omitsUnstored:
+		tx.OmitUnstoredValues()
 	case noHold:
 		tx.ForgetHolds()
 	}

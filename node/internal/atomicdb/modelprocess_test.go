@@ -82,6 +82,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 	}))
 	p.databases = atomicdb.New(atomicdb.Config{
 		Coordinator: coordinator{p}, Replica: p.Replica, State: v, CacheBytes: int64(w.draw(3)) << 12, MaxValue: 1 << 20,
+		MayOmit:          func(int, int) bool { return true },
 		CheckMembers:     func() error { return nil },
 		CheckExclusive:   func() error { return nil },
 		HasLargeValues:   func() bool { return false },

@@ -2,6 +2,7 @@ package atomicdb_test
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +20,9 @@ func (v volume) applyWithBug(records []replication.Record) (all outcomes) {
 		isKept := replication.IsHeadKey(r.Key) && old.Version != r.Version && old.Version.Timestamp == r.Version.Timestamp
 		if isKept {
 			v.p.w.count("kept ballots")
+		}
+		if strings.HasSuffix(r.ContentType, "format=2") {
+			v.p.w.count("heads with omitted values")
 		}
 		isRider := r.Version.IsWriteBack() && replication.IsHeadKey(records[0].Key)
 		if isRider {
@@ -69,4 +73,30 @@ func (w *world) withoutFaults(d time.Duration, clients ...func() error) {
 		})
 	}
 	running.Wait()
+}
+
+// runRenewals crashes a node directly after it has renewed a value that is a record, and one that is only an entry.
+func runRenewals(w *world) {
+	w.create()
+	all := w.all()
+	set := func(value string, keys ...string) {
+		must(0, w.doOn(all[0], false, func(_ *process, tx *atomicdb.Tx) error {
+			for _, key := range keys {
+				tx.Put(key, text(value))
+			}
+			return nil
+		}))
+	}
+	set("old", restoredKeys...)
+	time.Sleep(time.Second)
+	all[0].writeBackPause.Store(int64(time.Second))
+	set("new", "9/a")
+	must(0, w.doOn(all[0], false, func(_ *process, tx *atomicdb.Tx) error {
+		for _, key := range restoredKeys {
+			tx.Put(key, *tx.Get(key))
+		}
+		return nil
+	}))
+	all[0].crash()
+	w.wantValues(notSerializable, "new", "old", "old")
 }

@@ -27,7 +27,7 @@ type step struct{ verb, key, other string }
 
 var (
 	readVerbs  = append(slices.Repeat([]string{"get"}, 30), "count", "list")
-	writeVerbs = append(slices.Repeat([]string{"get", "get", "set", "set", "page", "page", "delete", "rename"}, 8),
+	writeVerbs = append(slices.Repeat([]string{"get", "get", "set", "set", "page", "page", "delete", "rename", "touch", "touch"}, 8),
 		"count", "list", "flush", "abort")
 	errAborted = errors.New("aborted by the client")
 )
@@ -70,6 +70,8 @@ func (s step) execute(tx *atomicdb.Tx, id string) (result string) {
 		}
 	case "set":
 		tx.Put(s.key, text(id))
+	case "touch":
+		tx.Put(s.key, *tx.Get(s.key))
 	case "page":
 		tree := treeOf(tx.Get(s.key))
 		isNew := tree == ""

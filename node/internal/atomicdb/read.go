@@ -102,10 +102,19 @@ func (r *round) newItem(stored record, stale *item) *item {
 // readRecord returns the entry of a key in the base, or else its record. That is normally the local one,
 // which the round confirms after the pass.
 func (tx *Tx) readRecord(key string) record {
-	r := tx.round
-	if e := r.base.entries[key]; e != nil {
+	switch e := tx.round.base.entries[key]; {
+	case e == nil:
+		return tx.readStored(key)
+	case e.lacksValue():
+		return tx.readOmitted(key, e)
+	default:
 		return e.record(key)
 	}
+}
+
+// readStored is readRecord without the entries.
+func (tx *Tx) readStored(key string) record {
+	r := tx.round
 	if stored, found := r.records[key]; found {
 		return stored
 	}

@@ -347,6 +347,7 @@ func (r *round) buildHead() {
 			contentType: it.ContentType,
 			value:       it.Bytes,
 			ends:        it.Ends,
+			omitted:     r.takeOmission(it),
 			isHot:       r.base.entries[it.key] != nil,
 			growth:      it.growth,
 		}

@@ -245,7 +245,7 @@ func (s *Snapshot) Records(ctx context.Context) iter.Seq2[record, error] {
 				stored = record{Key: stored.Key}
 			}
 			for ; len(entries) > 0 && entries[0].Key < stored.Key; entries = entries[1:] {
-				if !yield(entries[0], nil) {
+				if r, err := s.readEntry(ctx, entries[0]); !yield(r, err) || r.Key == "" {
 					return
 				}
 			}
@@ -254,7 +254,7 @@ func (s *Snapshot) Records(ctx context.Context) iter.Seq2[record, error] {
 			}
 		}
 		for _, r := range entries {
-			if !yield(r, nil) {
+			if r, err := s.readEntry(ctx, r); !yield(r, err) || r.Key == "" {
 				return
 			}
 		}

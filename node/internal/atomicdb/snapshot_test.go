@@ -76,6 +76,7 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 		n.d = New(Config{
 			CheckExclusive: func() error { return nil }, HasLargeValues: func() bool { return false },
 			Coordinator: n, Replica: node.Replica, State: soleMember{}, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
+			MayOmit:          func(_, size int) bool { return size >= 8 },
 			CheckMembers:     func() error { return nil },
 			HasNotifications: func(string) bool { return false },
 			Redeliver: func(tx *Tx, key string, elements []byte, _ int64) error {

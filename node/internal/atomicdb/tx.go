@@ -162,6 +162,7 @@ func (tx *Tx) write(it *item, v Value) {
 	overhead := int64(len(it.key)) + entryOverhead
 	if !it.isDirty {
 		it.isDirty = true
+		it.recorded = tx.findRecorded(it)
 		r.pass.dirty = append(r.pass.dirty, it)
 		r.pass.headBytes += it.size + overhead
 	}

@@ -45,11 +45,15 @@ func (r *round) noteUnreadable(key string) error {
 		return nil
 	}
 	r.noteRecord(record{Key: key, Version: page.Keys[0].Version, Ends: page.Keys[0].Ends})
+	r.setUnreadable(key, true)
+	return nil
+}
+
+func (r *round) setUnreadable(key string, isUnreadable bool) {
 	if r.unreadable == nil {
 		r.unreadable = make(map[string]bool)
 	}
-	r.unreadable[key] = true
-	return nil
+	r.unreadable[key] = isUnreadable
 }
 
 // readHeadOrDamage is like readHead, but returns a head in the state Unreadable instead of failing if all

@@ -46,6 +46,7 @@ type writeBacks struct {
 	// store makes one write-back, and wake is called when its result is available.
 	store func(context.Context, []record) (blockers, error)
 	wake  func()
+	fetch fetchFunc // returns a value that an entry lacks
 
 	// head is the last committed head, and confirmedAt is a context whose deadline counts from a time at which
 	// it was current.
@@ -67,20 +68,24 @@ type writeBacks struct {
 
 // flight is a write-back in flight.
 type flight struct {
-	records []record
-	bytes   int64
-	done    chan struct{} // closed once the fields below are set
-	blocked blockers
-	err     error
+	records    []record
+	bytes      int64
+	done       chan struct{} // closed once the fields below are set
+	blocked    blockers
+	unreadable map[string]error // the keys that were left out, because their omitted values are unavailable
+	err        error
 }
 
 // failures describes consecutive failed write-backs.
 type failures struct{ first, last time.Time }
 
-func newWriteBacks(origin uint64, store func(context.Context, []record) (blockers, error), wake func()) *writeBacks {
+func newWriteBacks(
+	origin uint64, store func(context.Context, []record) (blockers, error), fetch fetchFunc, wake func(),
+) *writeBacks {
 	return &writeBacks{
 		origin:      origin,
 		store:       store,
+		fetch:       fetch,
 		wake:        wake,
 		head:        new(head),
 		confirmedAt: context.Background(),
@@ -95,7 +100,7 @@ func (w *writeBacks) isStored(key string, e *entry) bool { return w.stored[key] 
 func (w *writeBacks) blockedIn(h *head) iter.Seq2[string, version.Timestamp] {
 	return func(yield func(string, version.Timestamp) bool) {
 		for key, winner := range w.blocked {
-			if e := h.entries[key]; e != nil && e.isBelow(winner) && !yield(key, winner) {
+			if e := h.entries[key]; e != nil && e.isBelow(winner) && !e.lacksValue() && !yield(key, winner) {
 				return
 			}
 		}
@@ -125,9 +130,10 @@ func (w *writeBacks) riders(base, next *head) (records []record) {
 	}
 	bytes := int64(0)
 	for key, e := range base.entries {
-		if next.entries[key] == e && !w.isStored(key, e) && bytes+e.size(key) <= largeWriteBack {
+		isRider := next.entries[key] == e && !w.isStored(key, e) && !e.lacksValue()
+		if isRider && bytes+e.storedSize(key) <= largeWriteBack {
 			records = append(records, e.record(key))
-			bytes += e.size(key)
+			bytes += e.storedSize(key)
 		}
 	}
 	return records
@@ -175,7 +181,7 @@ func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
 	for key, e := range w.head.entries {
 		if selects(e) && !w.isStored(key, e) {
 			keys = append(keys, key)
-			bytes += e.size(key)
+			bytes += e.storedSize(key)
 		}
 	}
 	if bytes < minBytes {
@@ -191,8 +197,11 @@ func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
 	}
 	w.inFlight = f
 	ctx := w.confirmedAt
+	h := w.head
 	go func() { // the lane waits for it
-		f.blocked, f.err = w.store(ctx, f.records)
+		if complete := f.addValues(ctx, h, w.fetch); len(complete) > 0 {
+			f.blocked, f.err = w.store(ctx, complete)
+		}
 		close(f.done)
 		w.wake()
 	}()
@@ -213,6 +222,8 @@ func (w *writeBacks) await() error {
 		if winner, isBlocked := f.blocked[key]; isBlocked {
 			w.blocked[key] = winner
 			err = errBlocked
+		} else if f.unreadable[key] != nil {
+			err = f.unreadable[key]
 		} else {
 			w.stored[key] = f.records[i].Version.Wall
 		}

@@ -39,12 +39,15 @@ func NewReader(b []byte) *Reader { return &Reader{rest: b} }
 func (r *Reader) Number() uint64 {
 	value, n := binary.Uvarint(r.rest)
 	if n <= 0 {
-		*r = Reader{hasFailed: true}
+		r.Fail()
 		return 0
 	}
 	r.rest = r.rest[n:]
 	return value
 }
+
+// Fail makes the input invalid.
+func (r *Reader) Fail() { *r = Reader{hasFailed: true} }
 
 // Flag reads a flag.
 func (r *Reader) Flag() bool { return r.Number() != 0 }
@@ -53,7 +56,7 @@ func (r *Reader) Flag() bool { return r.Number() != 0 }
 func (r *Reader) Count() int {
 	n := r.Number()
 	if n > uint64(len(r.rest)) {
-		*r = Reader{hasFailed: true}
+		r.Fail()
 		return 0
 	}
 	return int(n)

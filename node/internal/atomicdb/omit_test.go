@@ -1,0 +1,94 @@
+package atomicdb
+
+import (
+	"testing"
+	"time"
+)
+
+// touch writes a key with its current value, and returns the content type of the head that has the entry.
+func (n *backupNode) touch(key string) string {
+	n.t.Helper()
+	n.must(n.d.Do(n.t.Context(), 9, func(tx *Tx) error {
+		tx.Put("9/"+key, *tx.Get("9/" + key))
+		return nil
+	}))
+	stored, _ := n.d.readLocal(HeadKey(9))
+	return stored.ContentType
+}
+
+func TestAHeadOmitsOnlyValuesThatAreRecords(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.set("long value", "long"))
+		if got := n.touch("long"); got != headType {
+			t.Errorf("before the write-back, the head has the type %s", got)
+		}
+		n.must(n.set("short", "short"))
+		time.Sleep(time.Second)
+		if got := n.touch("short"); got != headType {
+			t.Errorf("with a value that MayOmit excludes, the head has the type %s", got)
+		}
+		if got := n.touch("long"); got != omittingHeadType {
+			t.Errorf("with an unchanged value, the head has the type %s", got)
+		}
+		time.Sleep(time.Second)
+		if stored, _ := n.d.readLocal(HeadKey(9)); stored.ContentType != headType {
+			t.Errorf("the head of an idle database has the type %s", stored.ContentType)
+		}
+	})
+}
+
+func TestSnapshotHasOmittedValues(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.must(n.set("old value", "a"))
+		time.Sleep(time.Second)
+		n.touch("a")
+		n.wantSnapshot("a=old value", nil)
+		n.touch("a")
+		if report, err := n.d.Check(t.Context(), 9, false); err != nil || len(report.Corrupt) > 0 {
+			t.Errorf("the check returned %+v, %v", report, err)
+		}
+	})
+}
+
+func TestAPinnedHeadDoesNotOmitAValueThatItsBackupLacks(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		values := []string{"1st value", "2nd value"}
+		n.wantSnapshot("a=2nd value", func() {
+			n.must(n.set(values[0], "a"))
+			values = values[1:]
+			time.Sleep(time.Second) // for the write-back
+			n.touch("a")
+		})
+	})
+}
+
+func TestAnEntryWhoseValueIsLostAffectsOnlyItsKey(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		ctx := t.Context()
+		_, err := n.UpdateHead(ctx, HeadKey(9), nil, func(current record) (record, bool) {
+			base, _ := decodeHead(current, nil)
+			h := base.successor(randomID(), 1)
+			h.stamp++
+			h.Keys = 2
+			h.entries = map[string]*entry{
+				"9/lost":  {stamp: h.stamp, writer: 1, omitted: omission{since: 1, size: 9}},
+				"9/other": {stamp: h.stamp, writer: 1, value: []byte("other")},
+			}
+			return h.record(), true
+		})
+		n.must(err)
+		time.Sleep(5 * time.Second)
+		if n.d.isStored("9/lost") || !n.d.isStored("9/other") {
+			t.Error("want a write-back of only the entry with a value")
+		}
+		err = n.d.Do(ctx, 9, func(tx *Tx) error {
+			tx.Get("9/lost")
+			return nil
+		})
+		if err == nil {
+			t.Error("the key without a value can be read")
+		}
+		n.must(n.set("new", "lost"))
+		n.wantSnapshot("lost=new other=other", nil)
+	})
+}
