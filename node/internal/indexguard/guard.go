@@ -139,7 +139,8 @@ func (g *Guard) logChanges(before, now *decision) {
 		isSame := func(old *application) bool { return old.prefix == a.prefix }
 		if !slices.ContainsFunc(wereRejected, isSame) {
 			g.logger.Warn("rejecting new keys of an application that uses too much memory",
-				"token", strings.Join(a.tokens, ","), "db", token.Grant{Prefix: a.prefix}.Database(), "tombstones", a.memory.Tombstones)
+				"token", strings.Join(a.tokens, ","), "db", token.Grant{Prefix: a.prefix}.Database(),
+				"tombstones", a.memory.Tombstones)
 		}
 	}
 	switch {
