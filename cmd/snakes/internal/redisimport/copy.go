@@ -18,10 +18,9 @@ import (
 const (
 	// writers is the number of connections to the cluster. A connection has one transaction in
 	// flight at a time, so throughput for collections is this number divided by the write latency.
-	// More writes in flight also make the nodes' batches larger, which saves CPU time.
 	writers = 256
 	// batchKeys and batchBytes limit a pipeline of strings.
-	batchKeys  = 64
+	batchKeys  = 512
 	batchBytes = 256 << 10
 	// bufferBytes limits the values that have been read and not yet written. A larger value is
 	// buffered alone.
@@ -86,6 +85,7 @@ type Copier struct {
 	sourceInfo serverInfo
 	tally      *tally
 	stale      *staleKeys
+	window     *window
 
 	node       int // the index of the target that responded
 	maxValue   int64
@@ -133,7 +133,7 @@ func (c *Copier) shortens(name string) bool {
 // Open connects to the source and checks the target. The caller must call Close. Cancelling ctx
 // closes the connection.
 func Open(ctx context.Context, config Config) (_ *Copier, err error) {
-	c := &Copier{config: config, tally: &tally{onSkip: config.OnSkip}, stale: newStaleKeys()}
+	c := &Copier{config: config, tally: &tally{onSkip: config.OnSkip}, stale: newStaleKeys(), window: newWindow()}
 	c.tally.onFound = c.keep
 	if config.Dump != nil {
 		c.Keys = config.Dump.Keys[config.Source.Database]
@@ -267,9 +267,11 @@ func (c *Copier) Run(ctx context.Context) error {
 			w := c.newWriter()
 			defer w.close()
 			for b := range batches {
+				began := time.Now()
 				if err := w.store(ctx, b.records); err != nil {
 					return err
 				}
+				c.window.release(len(b.records), began)
 				buffer.Release(b.bytes)
 			}
 			return nil
@@ -279,6 +281,9 @@ func (c *Copier) Run(ctx context.Context) error {
 		defer close(batches)
 		return c.read(ctx, func(b batch) error {
 			if err := buffer.Acquire(ctx, b.bytes); err != nil {
+				return err
+			}
+			if err := c.window.acquire(ctx, len(b.records)); err != nil {
 				return err
 			}
 			select {

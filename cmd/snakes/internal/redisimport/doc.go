@@ -2,7 +2,8 @@
 // cluster, from a cluster to such a server, or between databases of snakes.
 //
 // One connection scans the source and reads the values in pipelines. Many connections write them to
-// the cluster concurrently, so that the nodes can sync them in groups. The writes use the Redis
+// the cluster concurrently, so that the nodes can sync them in groups. A window limits the
+// keys in flight, so that they do not crowd out other clients. The writes use the Redis
 // protocol too, because it accepts any key name with the default node flags. A collection that is too
 // large for one transaction is written in chunks to a temporary key, which is then renamed. A
 // [Loader] does the same for the large collections in a key file.

@@ -56,7 +56,7 @@ func (l *Loader) Store(ctx context.Context, name string, e keyfile.Entry) (Count
 func (l *Loader) KeepNames(ctx context.Context, names []string) error {
 	w := l.copier.newWriter()
 	defer w.close()
-	for part := range slices.Chunk(names, batchKeys) {
+	for part := range slices.Chunk(names, minWindow) {
 		err := w.retry(ctx, func() error {
 			for _, name := range part {
 				w.conn.send("RENAMENX", name, name)

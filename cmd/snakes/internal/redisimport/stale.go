@@ -134,7 +134,7 @@ func (c *Copier) CanDelete() bool {
 func (c *Copier) DeleteStale(ctx context.Context) (deleted uint64, _ error) {
 	err := c.scanTarget(ctx, func(w *writer, names []string) error {
 		names = slices.DeleteFunc(names, func(name string) bool { return !c.isStale(name) })
-		for part := range slices.Chunk(names, batchKeys) {
+		for part := range slices.Chunk(names, minWindow) {
 			count, err := lastInteger(w.conn.do(append([]string{"UNLINK"}, part...)...))
 			if err != nil {
 				return err
