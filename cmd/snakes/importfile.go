@@ -247,10 +247,10 @@ func (i *importer) checkNode(ctx context.Context, c *client.Client) (err error) 
 		err = i.probe(ctx, c, unusedKeyLike(i.special), 0)
 	}
 	if err == nil {
-		err = i.createDatabases(ctx, c)
+		err = i.checkSizes(ctx, c)
 	}
 	if err == nil {
-		err = i.checkSizes(ctx, c)
+		err = i.createDatabases(ctx, c)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was written: %w", err)

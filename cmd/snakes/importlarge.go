@@ -61,15 +61,15 @@ func (i *importer) checkSizes(ctx context.Context, c *client.Client) error {
 	return i.checkLargeCollections(ctx)
 }
 
-// addLoader creates the loader for a database if the database is atomic, or would be after a dry run.
+// addLoader creates the loader for a database if the database is atomic, or is going to be.
 func (i *importer) addLoader(ctx context.Context, c *client.Client, database int) (err error) {
 	if !i.isAtomic(database) {
 		return nil
 	}
-	if i.loaders[database], err = i.newLoader(ctx, c, database); err != nil || !i.atomic || !i.dryRun {
-		return err
+	if i.loaders[database], err = i.newLoader(ctx, c, database); err == nil && i.atomic {
+		i.loaders[database].AssumeAtomic()
 	}
-	return i.loaders[database].AssumeAtomic(ctx)
+	return err
 }
 
 func (i *importer) newLoader(ctx context.Context, c *client.Client, database int) (*redisimport.Loader, error) {

@@ -138,7 +138,8 @@ func (r *remoteCommands) surveyImport(ctx context.Context, d *databaseCopy, out 
 				return err
 			}
 		}
-		return d.AssumeAtomic(ctx)
+		d.AssumeAtomic()
+		return nil
 	}
 	if d.survey, err = d.Survey(ctx); err != nil || d.survey.NeedAtomic == 0 {
 		return err
@@ -151,10 +152,10 @@ func (r *remoteCommands) surveyImport(ctx context.Context, d *databaseCopy, out 
 		return nil
 	}
 	fmt.Fprintf(r.stderr, "%s.\nMake it atomic? [y/N] ", problem)
-	if d.mustCreate, err = readYes(ctx, r.stdin); !d.mustCreate {
-		return err
+	if d.mustCreate, err = readYes(ctx, r.stdin); d.mustCreate {
+		d.AssumeAtomic()
 	}
-	return d.AssumeAtomic(ctx)
+	return err
 }
 
 // createForImport makes a database atomic, or predicts that in a dry run.

@@ -33,7 +33,7 @@ func (p *pass) readAttributes(line int, e *Entry, field func(name string) string
 		p.notes.add(line, "the type %.80q is not a content type such as text/plain, and is ignored", contentType)
 	}
 	if text := field(fieldEnds); text != "" {
-		e.ExpiresAt, err = time.Parse(time.RFC3339, text)
+		e.ExpiresAt, err = parseTime(text)
 		if err != nil {
 			return errorAt(line, "expected a time such as 2030-01-02T15:04:05Z for ends, not %.80q", text)
 		}
@@ -61,6 +61,16 @@ func (p *pass) readAttributes(line int, e *Entry, field func(name string) string
 func isMediaType(text string) bool {
 	mediaType, _, err := mime.ParseMediaType(text)
 	return (err == nil || errors.Is(err, mime.ErrInvalidMediaParameter)) && strings.Contains(mediaType, "/")
+}
+
+// parseTime parses RFC 3339, also with a space before the time or an offset such as +0100, as databases and
+// spreadsheets write it.
+func parseTime(text string) (time.Time, error) {
+	text = strings.Replace(text, " ", "T", 1)
+	if t, err := time.Parse("2006-01-02T15:04:05Z0700", text); err == nil {
+		return t, nil
+	}
+	return time.Parse(time.RFC3339, text)
 }
 
 // decodeBase64 decodes a field. what names the field for the error.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -98,6 +97,8 @@ type Copier struct {
 
 	skipsNumbered bool // the source is an ordinary database 0 of a node, which lists the other databases too
 
+	maxAtomicValue int64 // maxValue if the target were atomic
+
 	isSurvey, seeksLarge bool // see Survey
 }
 
@@ -183,11 +184,14 @@ func (c *Copier) readLimits(w *writer) (err error) {
 	if c.takesLarge, err = w.conn.isAtomic(); err != nil {
 		return err
 	}
-	info, err := readInfo(w.conn)
+	reply, err := w.conn.do("CONFIG", "GET", "atomic-max-bulk-len")
+	c.maxAtomicValue = c.maxValue
+	if c.isOldNode = len(reply) == 0; !c.isOldNode { // the setting is as new as the whole names of long keys
+		c.maxAtomicValue, err = lastInteger(reply, err)
+	}
 	if err != nil {
 		return err
 	}
-	c.isOldNode = strings.HasPrefix(info["snakes_version"], "1.4.")
 	_, err = w.conn.do("TYPE", w.Prefix+":")
 	if isBroken(err) {
 		return err

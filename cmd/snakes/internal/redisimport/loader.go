@@ -28,7 +28,7 @@ func NewLoader(ctx context.Context, config Config) (*Loader, error) {
 func (l *Loader) MaxValue() int64 { return l.copier.maxValue }
 
 // AssumeAtomic is like [Copier.AssumeAtomic].
-func (l *Loader) AssumeAtomic(ctx context.Context) error { return l.copier.AssumeAtomic(ctx) }
+func (l *Loader) AssumeAtomic() { l.copier.AssumeAtomic() }
 
 // Store atomically replaces the key name with the collection in e. Unless it fails, the result counts
 // the key as copied, existing or expired.

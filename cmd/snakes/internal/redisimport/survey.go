@@ -84,16 +84,8 @@ func (c *Copier) IsAtomic() bool { return c.takesLarge }
 
 // AssumeAtomic continues as if the target were a new atomic database. Unless the copy is a dry run, the caller
 // must create that database before Run.
-func (c *Copier) AssumeAtomic(ctx context.Context) error {
-	w := c.newWriter()
-	defer w.close()
+func (c *Copier) AssumeAtomic() {
 	c.takesLarge = true
+	c.maxValue = c.maxAtomicValue
 	c.stale = newStaleKeys()
-	return w.retry(ctx, func() error {
-		reply, err := w.conn.do("CONFIG", "GET", "atomic-max-bulk-len")
-		if len(reply) > 0 { // release 1.4.0 has the same limit in both kinds of database
-			c.maxValue, err = lastInteger(reply, err)
-		}
-		return err
-	})
 }
