@@ -31,7 +31,7 @@ const (
 func startApplications(t *testing.T) *cluster.Node {
 	t.Helper()
 	tokens := filepath.Join(t.TempDir(), "tokens.txt")
-	must(t, os.WriteFile(tokens, fmt.Appendf(nil, "write %s name=shop db=1 max-size=1MiB\nwrite %s name=blog db=10\nmonitor %s name=prometheus\n",
+	must(t, os.WriteFile(tokens, fmt.Appendf(nil, "write %s name=shop db=1 max-size=1MiB\nwrite %s name=blog db=10 evict=true\nmonitor %s name=prometheus\n",
 		shopToken, blogToken, monitorToken), 0o600))
 	c := cluster.New(t, cluster.Options{Nodes: 1})
 	n := c.Node(0)

@@ -62,12 +62,16 @@ func TestDashboardAndAlertsAskForMetricsThatThereAre(t *testing.T) {
 	a := newAuthority(t)
 	c, _, _ := startTLS(t, a, 2) // some metrics exist only with TLS
 	n, client := c.Node(0), a.client()
-	if status, text, err := overTLS(client, n, http.MethodPut, "/foo", "x"); err != nil || status != http.StatusCreated {
-		t.Fatalf("PUT: got %d %s, %v; want 201", status, text, err)
-	}
-	if status, _, err := overTLS(client, n, http.MethodGet, "/-/backup", ""); err != nil || status != http.StatusOK {
-		t.Fatalf("backup: got %d, %v; want 200", status, err)
-	}
+	// The second node catches up once more after it has become a member, and requests need both.
+	c.Await(time.Minute, "a write and a backup", func() error {
+		if status, text, err := overTLS(client, n, http.MethodPut, "/foo", "x"); err != nil || status != http.StatusCreated {
+			return fmt.Errorf("PUT: got %d %s, %v; want 201", status, text, err)
+		}
+		if status, _, err := overTLS(client, n, http.MethodGet, "/-/backup", ""); err != nil || status != http.StatusOK {
+			return fmt.Errorf("backup: got %d, %v; want 200", status, err)
+		}
+		return nil
+	})
 	applications := scrapeAsMonitor(t, startApplications(t)) // these metrics need tokens and Redis clients
 	withDatabase := cluster.Start(t, 1).Node(0)
 	must(t, withDatabase.Retry(http.MethodPut, "/-/databases/9?atomic=true", "").Expect(http.StatusOK))
