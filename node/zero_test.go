@@ -85,9 +85,12 @@ func TestAtomicDatabaseZeroHasItsOwnKeys(t *testing.T) {
 	old.retry("del 0/taken", "1")
 	a.awaitResponse(t, http.MethodPut, create, "", "error:shared-keys")
 	old.retry("get shared", "old")
+	idle := a.dialZero(t)
+	idle.retry("get shared", "old")
 
 	a.awaitResponse(t, http.MethodPut, create+"&force=1", "", `"state":"ready"`)
 	old.wantNext("closed")
+	idle.wantNext("closed")
 	other.retry("get profile", "one")
 	other.want("select 0", "OK")
 	other.retry("get shared", "nil")
