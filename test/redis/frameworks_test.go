@@ -29,27 +29,39 @@ const (
 // of the example. For each line of its input, the driver stores the line and prints what it reads back.
 type framework struct{ heading, interpreter, driver string }
 
+var (
+	frameworksWithTokens = []framework{
+		{"Django", "/usr/bin/python3", "django_cache.py"}, // Debian's Python, which has its packages
+		{"Rails", "ruby", "rails_cache.rb"},
+		{"Express", "node", "express_session.mjs"},
+		{"ioredis", "node", "ioredis_client.mjs"},
+	}
+	frameworksWithoutTokens = []framework{{"Laravel", "php", "laravel_cache.php"}}
+)
+
 func TestSentinelSettingsOfTheManualSurviveAKill(t *testing.T) {
 	t.Parallel()
-	cluster.NeedPrograms(t, "/usr/bin/python3", "ruby", "php", "node", "npm")
+	dir := installFrameworks(t)
 	t.Run("with tokens", func(t *testing.T) {
 		t.Parallel()
-		dir := t.TempDir()
-		install := exec.Command("npm", "install", "--prefix", dir, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
-			"express-session@1.19.0", "connect-redis@9.0.0", "redis@5.12.5", "ioredis@6.2.0")
-		if output, err := install.CombinedOutput(); err != nil {
-			cluster.SkipMissing(t, "npm install: %v: %s", err, output)
-		}
-		testFrameworks(t, dir, frameworkAuth,
-			framework{"Django", "/usr/bin/python3", "django_cache.py"}, // Debian's Python, which has its packages
-			framework{"Rails", "ruby", "rails_cache.rb"},
-			framework{"Express", "node", "express_session.mjs"},
-			framework{"ioredis", "node", "ioredis_client.mjs"})
+		testFrameworks(t, dir, frameworkAuth, frameworksWithTokens...)
 	})
 	t.Run("without tokens", func(t *testing.T) {
 		t.Parallel()
-		testFrameworks(t, t.TempDir(), "", framework{"Laravel", "php", "laravel_cache.php"})
+		testFrameworks(t, t.TempDir(), "", frameworksWithoutTokens...)
 	})
+}
+
+// installFrameworks returns a directory in which the drivers find their packages.
+func installFrameworks(t *testing.T) string {
+	cluster.NeedPrograms(t, "/usr/bin/python3", "ruby", "php", "node", "npm")
+	dir := t.TempDir()
+	install := exec.Command("npm", "install", "--prefix", dir, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
+		"express-session@1.19.0", "connect-redis@9.0.0", "redis@5.12.5", "ioredis@6.2.0")
+	if output, err := install.CombinedOutput(); err != nil {
+		cluster.SkipMissing(t, "npm install: %v: %s", err, output)
+	}
+	return dir
 }
 
 func testFrameworks(t *testing.T, dir, password string, frameworks ...framework) {
@@ -76,7 +88,7 @@ func testFrameworks(t *testing.T, dir, password string, frameworks ...framework)
 	nodes := masterFirst(t, c, password)
 	var applications []func() error
 	for _, f := range frameworks {
-		applications = append(applications, f.start(t, dir, nodes))
+		applications = append(applications, f.start(t, dir, nodes, (*exec.Cmd).Start))
 	}
 	for _, fault := range []func(){func() {}, nodes[0].Kill} {
 		fault()
@@ -134,20 +146,22 @@ func (f framework) settings(t *testing.T, nodes []*cluster.Node) string {
 }
 
 // start starts the driver, and returns a function that makes it write and read a new value.
-func (f framework) start(t *testing.T, dir string, nodes []*cluster.Node) (roundTrip func() error) {
+func (f framework) start(
+	t *testing.T, dir string, nodes []*cluster.Node, spawn func(*exec.Cmd) error,
+) (roundTrip func() error) {
 	driver, err := os.ReadFile(filepath.Join("testdata/frameworks", f.driver))
 	cluster.Must(t, err)
 	driver = regexp.MustCompile(`(?m)^(#|//) SETTINGS$`).ReplaceAllLiteral(driver, []byte(f.settings(t, nodes)))
 	cluster.Must(t, os.WriteFile(filepath.Join(dir, f.driver), driver, 0o600))
 
-	cmd := exec.Command(f.interpreter, filepath.Join(dir, f.driver))
+	cmd := exec.CommandContext(t.Context(), f.interpreter, filepath.Join(dir, f.driver))
 	stdin, err := cmd.StdinPipe()
 	cluster.Must(t, err)
 	stdout, err := cmd.StdoutPipe()
 	cluster.Must(t, err)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
-	cluster.Must(t, cmd.Start())
+	cluster.Must(t, spawn(cmd))
 	stop := func() { _ = cmd.Process.Kill() } // it may have exited
 	t.Cleanup(func() {
 		stop()
@@ -161,7 +175,7 @@ func (f framework) start(t *testing.T, dir string, nodes []*cluster.Node) (round
 		count++
 		value := fmt.Sprint("value", count)
 		if _, err := io.WriteString(stdin, value+"\n"); err != nil || !output.Scan() {
-			t.Fatalf("%s has exited or hangs", f.driver)
+			return fmt.Errorf("%s has exited or hangs", f.driver)
 		}
 		if output.Text() != value {
 			return fmt.Errorf("got %q, want %q", output.Text(), value)
