@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 func (r *remoteCommands) newBackupCommand() *cobra.Command {
@@ -503,8 +503,11 @@ func describeReplaced(r client.Restored) string {
 
 // describeAtomic returns a phrase such as "atomic databases 8 and 9".
 func describeAtomic(numbers []int) string {
-	if len(numbers) == 1 {
+	switch len(numbers) {
+	case 1:
 		return fmt.Sprint("atomic database ", numbers[0])
+	case 2:
+		return fmt.Sprintf("atomic databases %d and %d", numbers[0], numbers[1])
 	}
-	return "atomic databases " + strings.ReplaceAll(strings.Trim(fmt.Sprint(numbers), "[]"), " ", " and ")
+	return "atomic databases " + verdict.FormatRanges(numbers)
 }
