@@ -56,8 +56,10 @@ func (tx *Tx) IsExclusive() bool { return tx.round.isExclusive }
 func (d *Databases) CheckExclusive() error { return d.cfg.CheckExclusive() }
 
 // mayBecomeExclusive reports whether the transaction could get an exclusive run.
+// That of another node is handed back for it.
 func (tx *Tx) mayBecomeExclusive() bool {
-	return tx.readBytes+tx.writeBytes >= minExclusiveBytes && tx.transaction.Sender != nil &&
+	t := tx.transaction
+	return tx.readBytes+tx.writeBytes >= minExclusiveBytes && (t.Sender != nil || t.isRemote) &&
 		!tx.round.isExclusive && tx.round.cfg.CheckExclusive() == nil
 }
 

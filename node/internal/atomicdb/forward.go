@@ -225,6 +225,9 @@ func (l *lane) takeOver(b *sentBatch) {
 	l.queue = queue
 	l.forwarding.ownership = ownership{}
 
+	if errors.Is(err, errReserved) {
+		<-b.done // no term can end during an exclusive run, so only the owner knows the outcomes
+	}
 	m := found.markOf(b.origin)
 	isKnown := err == nil && found.ID == b.ownershipID
 	if isKnown && m.Serial != b.serial {
