@@ -122,7 +122,7 @@ func (c *Cache) step(ctx context.Context, scope token.Scope) (hasExcess, isBehin
 	} else {
 		c.obstacle.Store(nil)
 	}
-	if !c.isThisNodesTurn(e) || !e.exists() || !c.cfg.IsSynced() {
+	if !c.isThisNodesTurn(e) || !e.isDue || !c.cfg.IsSynced() {
 		return false, false
 	}
 	victims, rest := c.cfg.choose(scope, e)

@@ -28,6 +28,9 @@ type excess struct {
 	diskBytes, memoryBytes int64
 	// keys estimates the number of keys that have this size.
 	keys int64
+	// isDue is set if the excess fills half of a batch, or half of the headroom. Smaller steps would cost as much,
+	// and in an atomic database each is a commit that competes with those of other nodes.
+	isDue bool
 	// isAboveLimit is set if the excess is larger than the headroom.
 	isAboveLimit bool
 	// isUnevictable is set if the keys of narrower scopes alone fill the size limit. Evicting the others would
@@ -74,6 +77,7 @@ func (cfg *Config) addExcess(e excess, scope token.Scope) excess {
 	if own.Keys > 0 {
 		e.keys = 1 + max(e.diskBytes/max(1, own.Bytes/own.Keys), e.memoryBytes/max(1, memory/own.Keys))
 	}
+	e.isDue = e.keys > maxBatch/2 || e.diskBytes > headroom/2 || e.memoryBytes > memoryTarget/headroomFraction/2
 	return e
 }
 

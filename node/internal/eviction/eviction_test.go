@@ -160,7 +160,7 @@ func TestSamplingKeepsTheNewestKeysAndConcurrentNodesEvictLittleMore(t *testing.
 			configs[i] = s.config(t, fmt.Sprint("db=1 evict=true max-size=", 10_000*block))
 		}
 		runFor(t, time.Second, true, configs...)
-		if left := len(s.keys("1/")); left > target || left < target-(nodes-1)*target/32 {
+		if left := len(s.keys("1/")); left > target+maxBatch/2 || left < target-(nodes-1)*target/32 {
 			t.Errorf("%d nodes have left %d keys, want about %d", nodes, left, target)
 		}
 		if newest := len(s.keys("1/15")) + len(s.keys("1/19")); newest != 2000 {
@@ -225,6 +225,16 @@ func TestANodeWithoutWritersTakesOverOnlyAboveTheLimit(t *testing.T) {
 		s.fill("1/", step.keys)
 		if runFor(t, step.time, false, cfg); len(s.keys("1/")) != step.want {
 			t.Errorf("%d keys after %v: %d are left, want %d", step.keys, step.time, len(s.keys("1/")), step.want)
+		}
+	}
+}
+
+func TestASmallExcessWaitsForAFullerBatch(t *testing.T) {
+	s := newTestStore()
+	for _, step := range []struct{ keys, want int }{{97, 97}, {98, 95}} {
+		s.fill("1/", step.keys)
+		if runFor(t, time.Second, true, s.config(t, "db=1 evict=true max-size=400KiB")); len(s.keys("1/")) != step.want {
+			t.Errorf("of %d keys, %d are left, want %d", step.keys, len(s.keys("1/")), step.want)
 		}
 	}
 }
