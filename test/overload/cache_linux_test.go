@@ -134,11 +134,14 @@ func (c *sharedCluster) writeCache(count, length, rate int, nodes ...int) (err e
 	for _, node := range nodes {
 		conns = append(conns, c.dial(node, "pages"))
 	}
-	pipeline := min(rate/10, 250)
 	began := time.Now()
-	for sent := 0; sent < count && err == nil; sent += pipeline {
-		time.Sleep(time.Until(began.Add(time.Duration(sent) * time.Second / time.Duration(rate))))
-		conn := conns[sent/pipeline%len(conns)]
+	for sent, turn := 0, 0; sent < count && err == nil; turn++ {
+		time.Sleep(100 * time.Millisecond)
+		// The pipeline has all keys that are due, so that slow replies do not lower the rate.
+		due := int(time.Since(began) * time.Duration(rate) / time.Second)
+		pipeline := min(due-sent, count-sent, 2000)
+		sent += pipeline
+		conn := conns[turn%len(conns)]
 		var commands []byte
 		for range pipeline {
 			c.written++
