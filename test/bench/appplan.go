@@ -66,9 +66,16 @@ func planAppWorkloads() []appWorkload {
 			return get(c)
 		}},
 		{name: "SET with EX", goal: 1.3, data: small, run: pipelineSets(small, 1, "EX", longTTL)},
+		{name: "SET, 1 client", data: small, connections: 1, run: set},
 		{name: "SET, pipeline of 16", goal: 0.6, data: small, operations: 16, run: pipelineSets(small, 16)},
 		{name: "INCR over many keys", goal: 0.7, run: func(c *appClient) error {
 			return check(c.add("INCR", counters.randomKey()).write())
+		}},
+		{name: "INCR, pipeline of 100", connections: 4, operations: 100, run: func(c *appClient) error {
+			for range 100 {
+				c.add("INCR", counters.randomKey())
+			}
+			return check(c.write())
 		}},
 		{name: "INCR of one key", run: func(c *appClient) error { return check(c.add("INCR", "hot").write()) }},
 		{name: "rate limiter script", goal: 0.7, run: func(c *appClient) error {

@@ -65,6 +65,11 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 	if err != nil {
 		return nil, err
 	}
+	for i := 0; b.atomic && i < len(running); i++ {
+		if err := running[i].createAtomic(ctx, binary, "0"); err != nil {
+			return nil, err
+		}
+	}
 	var outcomes []appOutcome
 	stored := make(map[any]bool)
 	for _, w := range workloads {
@@ -73,7 +78,7 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 		for _, s := range able {
 			o.samples[s.name] = new(appSample)
 			if w.isAtomic {
-				err = errors.Join(err, s.createAtomic(ctx, binary))
+				err = errors.Join(err, s.createAtomic(ctx, binary, atomicDatabase))
 			}
 			if w.groupKey != "" {
 				err = errors.Join(err, createGroup(ctx, s, w))

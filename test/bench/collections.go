@@ -48,7 +48,7 @@ func planCollections() []appWorkload {
 	all := append(collectionWorkloads(10_000, false),
 		appWorkload{name: "atomic: two-key script", goal: 0.5, isAtomic: true, run: transfer},
 		appWorkload{name: "atomic: two-key script, 1 client", isAtomic: true, connections: 1, run: transfer},
-		appWorkload{name: "atomic: two-key script, 3 nodes", isAtomic: true, usesAllNodes: true, run: transfer},
+		appWorkload{name: "atomic: two-key script, 3 nodes", goal: 0.6, isAtomic: true, usesAllNodes: true, run: transfer},
 	)
 	for _, count := range []int{1000, 1_000_000} {
 		for _, w := range collectionWorkloads(count, true) {
@@ -93,12 +93,12 @@ func collectionWorkloads(count int, isAtomic bool) []appWorkload {
 	}
 }
 
-// createAtomic creates the atomic database, unless s is Valkey.
-func (s *system) createAtomic(ctx context.Context, binary string) error {
+// createAtomic creates an atomic database, unless s is Valkey.
+func (s *system) createAtomic(ctx context.Context, binary, database string) error {
 	if s.onePrimary {
 		return nil
 	}
-	create := exec.CommandContext(ctx, binary, "db", "create", atomicDatabase, "--atomic", "--server", s.servers[0])
+	create := exec.CommandContext(ctx, binary, "db", "create", database, "--atomic", "--server", s.servers[0])
 	if output, err := create.CombinedOutput(); err != nil {
 		return fmt.Errorf("create an atomic database: %w: %s", err, output)
 	}

@@ -39,7 +39,7 @@
 //   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks,
 //     session renewals and collections, and those of an atomic database, including streams and consumer groups.
 //     One client drives snakes, Valkey and the other build, in turns. -work
-//     selects among these workloads too.
+//     selects among these workloads too. With -atomic, all of them run in an atomic database.
 //   - pubsub: the rate and latency of messages on snakes and Valkey, the memory of 10,000 idle
 //     subscribers, and the effect of keyspace notifications on writes. -work selects among these
 //     too. It needs a limit of more than 10,000 open files.

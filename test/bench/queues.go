@@ -48,7 +48,7 @@ type bullMQ struct {
 
 // startBullMQ fills a queue on s. The program runs until ctx is done.
 func (b *bench) startBullMQ(ctx context.Context, s *system, binary string) (*bullMQ, error) {
-	if err := s.createAtomic(ctx, binary); err != nil {
+	if err := s.createAtomic(ctx, binary, atomicDatabase); err != nil {
 		return nil, err
 	}
 	port := s.servers[0][strings.LastIndexByte(s.servers[0], ':')+1:]
