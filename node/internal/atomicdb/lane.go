@@ -161,7 +161,11 @@ func (l *lane) run() {
 		}
 		l.cache.tx = nil
 		l.cache.evict(l.cfg.CacheBytes)
-		l.gather(clients, min(time.Since(began)/2, maxGather))
+		limit := time.Since(began)
+		if !l.competition.isServingOthers() { // the clients of other nodes need longer to return
+			limit /= 2
+		}
+		l.gather(clients, min(limit, maxGather))
 	}
 	l.inbox.Lock()
 	l.inbox.isClosed = true

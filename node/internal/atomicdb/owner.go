@@ -158,8 +158,11 @@ func (c *competition) noteSource(origin uint64) (isShared bool) {
 		c.previous = c.latest
 	}
 	c.latest = source{origin, time.Now()}
-	return time.Since(c.previous.at) < competitionTime
+	return c.isServingOthers()
 }
+
+// isServingOthers reports whether the lane has recently served the clients of several processes.
+func (c *competition) isServingOthers() bool { return time.Since(c.previous.at) < competitionTime }
 
 // noteOwnership updates the competition and the owner after a round that has succeeded.
 func (l *lane) noteOwnership(r *round) {
