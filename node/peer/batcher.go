@@ -205,7 +205,8 @@ func (b *batcher[Q, A]) sendBatches() {
 }
 
 func (b *batcher[Q, A]) areNotices(calls []*queuedCall[Q, A]) bool {
-	return b.isNotice != nil && !slices.ContainsFunc(calls, func(c *queuedCall[Q, A]) bool { return !b.isNotice(c.req) })
+	isOther := func(c *queuedCall[Q, A]) bool { return !b.isNotice(c.req) }
+	return b.isNotice != nil && !slices.ContainsFunc(calls, isOther)
 }
 
 // takeBatch moves the oldest calls from the queue to a new batch. Expired calls stay in the queue

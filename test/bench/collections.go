@@ -48,7 +48,9 @@ func planCollections() []appWorkload {
 	all := append(collectionWorkloads(10_000, false),
 		appWorkload{name: "atomic: two-key script", goal: 0.5, isAtomic: true, run: transfer},
 		appWorkload{name: "atomic: two-key script, 1 client", isAtomic: true, connections: 1, run: transfer},
-		appWorkload{name: "atomic: two-key script, 3 nodes", goal: 0.6, isAtomic: true, usesAllNodes: true, run: transfer},
+		appWorkload{
+			name: "atomic: two-key script, 3 nodes", goal: 0.6, isAtomic: true, usesAllNodes: true, run: transfer,
+		},
 	)
 	for _, count := range []int{1000, 1_000_000} {
 		for _, w := range collectionWorkloads(count, true) {

@@ -27,8 +27,11 @@ const (
 	// MaxPortableBytes limits the result of a forwarded transaction. With maxResultBytes, it keeps a response within
 	// one frame between nodes. A request may have twice that size.
 	MaxPortableBytes = 256 << 10
-	// ownerPatience is how long a lane waits for the owner before it ends the term.
-	ownerPatience = replication.DefaultSilence
+	// A lane waits for the owner for roundsOfPatience times as long as its last round took, within these limits.
+	// It then ends the term.
+	roundsOfPatience = 4
+	minPatience      = replication.DefaultSilence
+	maxPatience      = 3 * time.Second
 	// handBackPause is how long a lane runs its own rounds after the owner has handed a transaction back, so that
 	// few transactions run twice if that is common.
 	handBackPause = 20 * time.Millisecond
@@ -50,7 +53,8 @@ type forwarding struct {
 	// be local.
 	ownership ownership
 	resumesAt time.Time
-	serial    uint64 // of the last batch
+	serial    uint64        // of the last batch
+	lastRound time.Duration // of the last round or batch
 }
 
 // sentBatch is a batch in flight.
@@ -58,6 +62,7 @@ type sentBatch struct {
 	ticket
 	ownershipID uint64
 	requests    []*request
+	patience    time.Duration
 	counts      []int // of the transactions that were sent, for each request
 
 	done chan struct{} // closed once response is set
@@ -104,9 +109,9 @@ func (l *lane) forwardRound() (clients int) {
 	return clients
 }
 
-// awaitResponse reports whether the outcomes have arrived within ownerPatience.
+// awaitResponse reports whether the outcomes have arrived within b.patience.
 func (b *sentBatch) awaitResponse() bool {
-	timer := time.NewTimer(ownerPatience)
+	timer := time.NewTimer(b.patience)
 	defer timer.Stop()
 	select {
 	case <-b.done:
@@ -121,6 +126,7 @@ func (l *lane) newBatch() (*sentBatch, []byte) {
 	f := &l.forwarding
 	f.serial++
 	b := &sentBatch{ownershipID: f.ownership.ID, done: make(chan struct{})}
+	b.patience = min(max(minPatience, roundsOfPatience*f.lastRound), maxPatience)
 	b.ticket = ticket{number: l.number, term: f.ownership.Term, origin: l.cfg.Replica.Origin(), serial: f.serial}
 	now, _ := l.cfg.Replica.ClusterTime() // read first, so that a pause cannot extend the deadline
 	timeLeft := replication.RequestTimeout

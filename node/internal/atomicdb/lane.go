@@ -162,6 +162,7 @@ func (l *lane) run() {
 		l.cache.tx = nil
 		l.cache.evict(l.cfg.CacheBytes)
 		limit := time.Since(began)
+		l.forwarding.lastRound = limit
 		if !l.competition.isServingOthers() { // the clients of other nodes need longer to return
 			limit /= 2
 		}

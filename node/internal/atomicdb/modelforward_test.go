@@ -248,6 +248,19 @@ func runRepeatedBatch(w *world) {
 
 func TestARepeatedBatchHasNoEffect(t *testing.T) { check(t, runRepeatedBatch) }
 
+func TestForwardingContinuesOnSlowDisks(t *testing.T) {
+	check(t, func(w *world) {
+		owner, sender := w.startForwarding()
+		for _, syncTime := range []time.Duration{200 * time.Millisecond, 600 * time.Millisecond} {
+			w.syncTime.Store(int64(syncTime))
+			before := sender.forwarded()
+			if got := w.compete(func() bool { return sender.forwarded() > before+10 }, owner, sender); got != owner {
+				w.report(stuck, "with syncs of %v, the owner is %v, want %s", syncTime, got, owner)
+			}
+		}
+	})
+}
+
 func TestALoneClientIsNotForwarded(t *testing.T) {
 	check(t, func(w *world) {
 		_, sender := w.startForwarding()

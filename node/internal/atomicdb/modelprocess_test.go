@@ -160,6 +160,7 @@ func (v volume) writeAll(count int, f func() outcomes) (all outcomes) {
 }
 
 func (v volume) Apply(records []replication.Record) outcomes {
+	time.Sleep(time.Duration(v.p.w.syncTime.Load()))
 	return v.writeAll(len(records), func() outcomes {
 		all := v.applyWithBug(records)
 		for i, r := range records {

@@ -45,6 +45,7 @@ type world struct {
 	began      time.Time
 	serial     atomic.Uint64 // for unique numbers, and for the order of events
 	isFaulty   atomic.Bool
+	syncTime   atomic.Int64 // is added to each write of records
 	background sync.WaitGroup
 	portables  sync.Map // of *portable, by their requests
 	// hasExclusiveRuns is set before the clients start.
