@@ -39,7 +39,8 @@ func (tx *Tx) load(key string) *item {
 	tx.chargeRead(it.size + entryOverhead)
 	if len(tx.read) > exclusiveKeyLimit && r.isExclusive {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
-			"A command, transaction or script may use at most %d keys and pages. Nothing was written.", exclusiveKeyLimit))
+			"A command, transaction or script may use at most %d keys and pages. Nothing was written.",
+			exclusiveKeyLimit))
 	}
 	return it
 }
