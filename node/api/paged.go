@@ -61,7 +61,8 @@ func (a *API) readPart(
 func (a *API) readFirstPart(w *web.Response, r *http.Request, root replication.Record) (replication.Result, int) {
 	p, err := collection.Open(collection.TypeOf(root.ContentType), root.Value, nil)
 	if err == nil {
-		err = w.ReserveMemory(r.Context(), a.Limits.Responses, 2*min(p.Bytes(), partBytes+max(a.MaxValue, a.LargestValue)))
+		largestPart := partBytes + max(a.MaxValue, a.LargestValue)
+		err = w.ReserveMemory(r.Context(), a.Limits.Responses, 2*min(p.Bytes(), largestPart))
 	}
 	if err != nil {
 		return replication.Result{Err: err}, 0
