@@ -231,8 +231,27 @@ func (c *Copier) checkExportTarget(ctx context.Context) (isSnakes bool, err erro
 	return false, nil
 }
 
+// transacts reports whether a batch of strings is one transaction, which an atomic database commits in one round.
+// With IfAbsent, each key needs a reply of its own.
+func (c *Copier) transacts() bool { return c.isToNode && c.takesLarge && !c.config.IfAbsent }
+
+// keysPerSlot returns how many strings take one place in the window. A node admits a transaction as one request, so
+// it delays other databases much less than the same commands in a pipeline.
+func (c *Copier) keysPerSlot() int {
+	if c.transacts() {
+		return 16
+	}
+	return 1
+}
+
+func (c *Copier) slotsFor(b batch) int {
+	return (len(b.records) + c.keysPerSlot() - 1) / c.keysPerSlot()
+}
+
 func (c *Copier) newWriter() *writer {
-	return &writer{Config: &c.config, tally: c.tally, node: c.node, lacksPXAT: c.lacksPXAT}
+	return &writer{
+		Config: &c.config, tally: c.tally, node: c.node, lacksPXAT: c.lacksPXAT, transacts: c.transacts(),
+	}
 }
 
 // Close closes the connection to the source.
@@ -275,7 +294,7 @@ func (c *Copier) Run(ctx context.Context) error {
 				if err := w.store(ctx, b.records); err != nil {
 					return err
 				}
-				c.window.release(len(b.records), began)
+				c.window.release(c.slotsFor(b), began)
 				buffer.Release(b.bytes)
 			}
 			return nil
@@ -287,7 +306,7 @@ func (c *Copier) Run(ctx context.Context) error {
 			if err := buffer.Acquire(ctx, b.bytes); err != nil {
 				return err
 			}
-			if err := c.window.acquire(ctx, len(b.records)); err != nil {
+			if err := c.window.acquire(ctx, c.slotsFor(b)); err != nil {
 				return err
 			}
 			select {

@@ -159,7 +159,7 @@ func (s *sink) enqueue(r *record) error {
 		return s.submit(b)
 	}
 	s.strings.add(r)
-	if len(s.strings.records) < s.window.batchSize() && s.strings.bytes < batchBytes {
+	if len(s.strings.records) < s.window.batchSize()*s.keysPerSlot() && s.strings.bytes < batchBytes {
 		return nil
 	}
 	return s.flush()

@@ -27,7 +27,7 @@ type writer struct {
 	node  int   // the index of the current target
 	conn  *conn // nil while there is no connection
 
-	lacksPXAT bool
+	lacksPXAT, transacts bool // see Copier
 }
 
 // connect connects to the first node that responds, starting with the current one.
@@ -124,23 +124,38 @@ func (w *writer) attempt(batch []*record) []error {
 	return []error{w.writeCollection(batch[0])}
 }
 
-// writeStrings writes strings in one pipeline.
+func (w *writer) setCommand(r *record) []string {
+	args := []string{"SET", w.Prefix + r.name, r.members[0][0]}
+	switch {
+	case r.expires.IsZero():
+	case w.lacksPXAT:
+		args = append(args, "PX", strconv.FormatInt(max(1, time.Until(r.expires).Milliseconds()), 10))
+	default:
+		args = append(args, "PXAT", r.expiryTime())
+	}
+	if w.IfAbsent {
+		args = append(args, "NX")
+	}
+	return args
+}
+
+// writeStrings writes strings in one transaction or pipeline. If the target rejects the transaction because of a
+// key, the pipeline finds that key.
 func (w *writer) writeStrings(batch []*record) []error {
-	errs := make([]error, len(batch))
-	for _, r := range batch {
-		args := []string{"SET", w.Prefix + r.name, r.members[0][0]}
-		switch {
-		case r.expires.IsZero():
-		case w.lacksPXAT:
-			args = append(args, "PX", strconv.FormatInt(max(1, time.Until(r.expires).Milliseconds()), 10))
-		default:
-			args = append(args, "PXAT", r.expiryTime())
+	commands := make([][]string, len(batch))
+	for i, r := range batch {
+		commands[i] = w.setCommand(r)
+	}
+	if w.transacts {
+		_, err := w.transact(commands)
+		if _, isOutcome := outcomeOf(err); err == nil || !isOutcome {
+			return slices.Repeat([]error{err}, len(batch))
 		}
-		if w.IfAbsent {
-			args = append(args, "NX")
-		}
+	}
+	for _, args := range commands {
 		w.conn.send(args...)
 	}
+	errs := make([]error, len(batch))
 	var broken error
 	for i := range batch {
 		if broken != nil {
