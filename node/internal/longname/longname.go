@@ -26,7 +26,8 @@ func RecordKey(key string) (string, bool) {
 
 // IsRecordKey reports whether key is that of a name record.
 func IsRecordKey(key string) bool {
-	return strings.HasPrefix(key, replication.PagePrefix) && strings.HasSuffix(key[:max(0, len(key)-hashDigits)], marker)
+	return strings.HasPrefix(key, replication.PagePrefix) &&
+		strings.HasSuffix(key[:max(0, len(key)-hashDigits)], marker)
 }
 
 // KeyOf returns the key for a name of any length.
