@@ -16,7 +16,7 @@ var errRefused = errors.New("connection refused")
 
 // travel simulates one message between two nodes.
 func (w *world) travel(ctx context.Context, from, to string) error {
-	delay := w.upTo(10 * time.Millisecond)
+	delay := time.Duration(w.latency.Load()) + w.upTo(10*time.Millisecond)
 	if w.strikes(40) {
 		delay = w.upTo(time.Second)
 	}
@@ -95,6 +95,7 @@ type outcomes = []replication.Outcome
 type peers struct{ from *process }
 
 func (n peers) BeginWrite(id string, records []replication.Record, until time.Time, done func(outcomes, error)) replication.Call {
+	n.from.w.count("write calls")
 	return begin(n.from, id, until, done, func(to *process) (outcomes, error) {
 		if n.from.losesWrites.Load() {
 			return nil, errRefused

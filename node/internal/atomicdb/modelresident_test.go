@@ -57,6 +57,30 @@ func TestALoneClientNeedsOneRoundTripForEachCommit(t *testing.T) {
 	if len(found) > 0 || counts["promise calls"] > commits/4 {
 		t.Errorf("%d commits made %d calls for promises, with the violations %v", commits, counts["promise calls"], found)
 	}
+	// The key is written back every few commits, together with a head.
+	if calls := counts["write calls"]; calls > 2*commits+commits/5 || counts["riders"] < commits/2 {
+		t.Errorf("%d commits made %d calls with records to two peers, and had %d riders", commits, calls, counts["riders"])
+	}
+}
+
+func TestABallotIsKeptOverSlowLinks(t *testing.T) {
+	const commits, roundTrip = 40, 100 * time.Millisecond
+	check(t, func(w *world) {
+		w.create()
+		w.latency.Store(int64(roundTrip / 2))
+		p := w.pick()
+		set := func() error {
+			return w.doOn(p, false, func(_ *process, tx *atomicdb.Tx) error { return push(tx, queueKey, nil, 0) })
+		}
+		w.withoutFaults(3*time.Second, set)
+		began := time.Now()
+		for range commits {
+			must(0, set())
+		}
+		if each := time.Since(began) / commits; each > roundTrip*17/10 {
+			w.report(stuck, "a commit takes %v, with round trips of %v", each, roundTrip)
+		}
+	})
 }
 
 // withoutFaults calls each client repeatedly and concurrently for the given time. No transaction may fail.

@@ -46,6 +46,7 @@ type world struct {
 	serial     atomic.Uint64 // for unique numbers, and for the order of events
 	isFaulty   atomic.Bool
 	syncTime   atomic.Int64 // is added to each write of records
+	latency    atomic.Int64 // is added to each message
 	background sync.WaitGroup
 	portables  sync.Map // of *portable, by their requests
 	// hasExclusiveRuns is set before the clients start.

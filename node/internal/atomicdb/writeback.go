@@ -16,6 +16,9 @@ import (
 const (
 	// writeBackDelay is how long entries may wait for their write-back, so that a hot key needs few of them.
 	writeBackDelay = 25 * time.Millisecond
+	// riderDelay is how much longer they wait once, to become riders of the next commit. A write-back of their own
+	// would delay that commit by a round trip, because each peer has one batch in flight.
+	riderDelay = 5 * time.Millisecond
 	// earlyBytes is the size of the other entries from which they do not wait while nodes compete, because each
 	// commit repeats them. Otherwise they are riders of the next commit.
 	earlyBytes = 16 << 10
@@ -59,6 +62,8 @@ type writeBacks struct {
 	// checked.
 	due       time.Time
 	isNewHead bool
+	// awaitsRide is set if due has been postponed by riderDelay.
+	awaitsRide bool
 	// followsRival is set if another node has committed since the previous head that noteHead has received.
 	followsRival bool
 
@@ -117,20 +122,26 @@ func (w *writeBacks) noteHead(h *head, confirmedAt context.Context) {
 	})
 	clear(w.blocked) // the round has given those entries a higher stamp
 	w.isNewHead = len(h.entries) > len(w.stored)
-	if w.isNewHead && w.due.IsZero() {
+	switch {
+	case !w.isNewHead:
+	case w.due.IsZero():
 		w.due = time.Now().Add(writeBackDelay)
+		w.awaitsRide = false
+	case !w.awaitsRide && !w.followsRival && time.Until(w.due) < riderDelay:
+		w.due = time.Now().Add(riderDelay)
+		w.awaitsRide = true
 	}
 }
 
-// riders returns the write-backs of the entries that next only repeats. They stay in next even though they
-// travel with it, because read repair can spread a head without its riders.
+// riders returns the write-backs of the entries that next only repeats, and of the replaced ones if they are due.
+// They stay in next even though they travel with it, because read repair can spread a head without its riders.
 func (w *writeBacks) riders(base, next *head) (records []record) {
 	if base != w.head || base.writer != w.origin || w.inFlight != nil {
 		return nil
 	}
 	bytes := int64(0)
 	for key, e := range base.entries {
-		isRider := next.entries[key] == e && !w.isStored(key, e) && !e.lacksValue()
+		isRider := (next.entries[key] == e || w.awaitsRide) && !w.isStored(key, e) && !e.lacksValue()
 		if isRider && bytes+e.storedSize(key) <= largeWriteBack {
 			records = append(records, e.record(key))
 			bytes += e.storedSize(key)
@@ -141,11 +152,15 @@ func (w *writeBacks) riders(base, next *head) (records []record) {
 
 // noteStored is called with write-backs that a majority has.
 func (w *writeBacks) noteStored(records []record) {
+	if len(records) == 0 {
+		return
+	}
 	for i := range records {
 		w.stored[records[i].Key] = records[i].Version.Wall
 	}
-	if len(records) > 0 {
-		w.noteResult(nil)
+	w.noteResult(nil)
+	if len(w.stored) == len(w.head.entries) {
+		w.due = time.Time{}
 	}
 }
 

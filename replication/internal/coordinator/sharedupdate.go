@@ -178,12 +178,16 @@ func (p *proposer) followAccept(ctx context.Context, s *sharedUpdate) (kv.Receip
 func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 	requests := make([]kv.PromiseRequest, len(batch))
 	hasRival := false
+	mayKeepBallot := false // which requires that the round itself collects the promises, even over slow links
 	for i, s := range batch {
 		requests[i] = kv.PromiseRequest{Key: s.record.Key, Version: s.ballot}
 		hasRival = hasRival || c.hasRival(s.base.Version)
+		mayKeepBallot = mayKeepBallot || s.update.series != nil && c.replica.Members.View().Upgraded
 	}
 	skipsSlow := c.sender.HasSlowMember()
-	promises := c.sender.PrepareAll(requests, request.PrepareOptions{AskAll: hasRival, SkipsSlow: skipsSlow})
+	promises := c.sender.PrepareAll(requests, request.PrepareOptions{
+		AskAll: hasRival || mayKeepBallot, IsPatient: mayKeepBallot, SkipsSlow: skipsSlow,
+	})
 	decided := time.Now()
 	options := request.WriteOptions{Turn: t}
 	confirmed := batch[:0]

@@ -80,15 +80,20 @@ func (l *leg) reply(position int) Reply {
 type PrepareOptions struct {
 	// AskAll selects all members instead of the nearest majority.
 	AskAll bool
+	// IsPatient waits for as long as WriteAll does. It needs AskAll, because nothing is hedged meanwhile.
+	IsPatient bool
 	// SkipsSlow is Request.SkipsSlow.
 	SkipsSlow bool
 }
 
-// PrepareAll sends prepare messages to at least a majority. It waits for at most HedgeAfter. requests
-// must not be modified afterwards.
+// PrepareAll sends prepare messages to at least a majority. It normally waits for at most HedgeAfter.
+// requests must not be modified afterwards.
 func (s *Sender) PrepareAll(requests []kv.PromiseRequest, options PrepareOptions) *Multicall {
 	m := &Multicall{r: s.NewRequest(OpDelete, quorum.LevelQuorum)} // a promise needs little space
 	m.r.Deadline = s.DeadlineIn(HedgeAfter)
+	if options.IsPatient {
+		m.r.Deadline = s.DeadlineIn(writePatience)
+	}
 	m.r.SkipsSlow = options.SkipsSlow
 	ask := func(vote *Vote) {
 		_, answer := m.begin(vote)
