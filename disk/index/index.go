@@ -92,12 +92,10 @@ func (x *Index) Set(e Entry) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	var old cell
-	var oldUsage subtotal
 	r := x.table.find(e.Key)
 	isNew := r == 0
 	if !isNew {
 		old = x.cells.load(r)
-		oldUsage = x.usageOf(r)
 		x.saveForSnapshots(r)
 		x.countExpiry(r, &old, e.Meta)
 		x.removeRecord(r, e.Key, &old)
@@ -111,15 +109,20 @@ func (x *Index) Set(e Entry) {
 	x.addRecord(r, e.Key, &c, e.Meta.Ends, digest)
 
 	// Most overwrites change neither the number of blocks nor the kind, and skip the key order.
-	change := x.usageOf(r).Minus(oldUsage)
-	if change != (subtotal{}) {
-		x.addToTotals(e.Key, change)
+	if !isNew && hasSameUsage(&old, &c, len(e.Key)) {
+		return
 	}
+	key := x.cells.key(r)
+	change := subtotalOf(&c, key)
+	if !isNew {
+		change = change.Minus(subtotalOf(&old, key))
+	}
+	x.addToTotals(e.Key, change)
 	switch {
 	case x.unsorted != nil:
 	case isNew:
 		x.byKey.add(r, x.cells.sortsBefore(e.Key))
-	case change != subtotal{}:
+	default:
 		x.byKey.adjust(r, x.cells.sortsBefore(e.Key), change)
 	}
 }

@@ -64,8 +64,16 @@ func (s subtotal) Minus(t subtotal) subtotal {
 // usageOf returns the disk space and the memory of the record in a cell. The caller holds x.mu.
 func (x *Index) usageOf(r cellRef) subtotal {
 	c := x.cells.load(r)
-	key := x.cells.key(r)
-	return subtotal{diskUsageOf(&c, key), footprintOf(c.kind, len(key))}
+	return subtotalOf(&c, x.cells.key(r))
+}
+
+func subtotalOf(c *cell, key []byte) subtotal {
+	return subtotal{diskUsageOf(c, key), footprintOf(c.kind, len(key))}
+}
+
+// hasSameUsage reports whether two cells of one key certainly have the same subtotal.
+func hasSameUsage(a, b *cell, keyBytes int) bool {
+	return a.kind == b.kind && a.damaged == b.damaged && FileBytes(keyBytes, a.size) == FileBytes(keyBytes, b.size)
 }
 
 func diskUsageOf(c *cell, key []byte) Usage {
