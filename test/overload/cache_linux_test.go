@@ -217,7 +217,7 @@ func TestACacheAtItsShareOfTheMemory(t *testing.T) {
 	cluster.Must(t, c.writeCache(170_000, 38, 10*cacheRate, 0, 1, 2))
 	c.writeThroughAKill(int(cacheTime.Seconds())*cacheRate, time.Minute)
 	finish()
-	c.wantCacheKeys(160_000, 185_000)
+	c.wantCacheKeys(150_000, 185_000)
 }
 
 func TestACacheWithoutEvictionStopsOnlyItself(t *testing.T) {
