@@ -91,7 +91,7 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 	err := s.beginOperation()
 	if err == nil {
 		defer s.endOperation()
-		s.waitForFlush(len(records), bytes)
+		s.waitBeforeWrite(len(records), bytes)
 		err = s.waitForCheckpoint()
 	}
 	if err != nil {

@@ -72,10 +72,24 @@ func (s *Store) waitForFlush(records, bytes int) {
 }
 
 // waitBeforeDrop is waitForFlush for a drop. Drops arrive one at a time, so a batch of them shares one turn.
-// Otherwise each would wait behind whole batches of writes, which add tombstones much faster.
+// Otherwise each would wait behind whole batches of writes, which add tombstones much faster. For the same reason,
+// each record that is written above the limit lets one drop pass.
 func (s *Store) waitBeforeDrop() {
-	if s.pendingDrops.calls.Add(1)%maxBatch == 0 || s.backlogFill() >= 1 {
+	d := &s.pendingDrops
+	isFull := s.backlogFill() >= 1
+	switch {
+	case isFull && d.passes.Load() > 0:
+		d.passes.Add(-1)
+	case isFull || d.calls.Add(1)%maxBatch == 0:
 		s.waitForFlush(maxBatch, 0)
+	}
+}
+
+// waitBeforeWrite is waitForFlush for a batch of writes.
+func (s *Store) waitBeforeWrite(records, bytes int) {
+	s.waitForFlush(records, bytes)
+	if d := &s.pendingDrops; d.passes.Load() < maxBatch && s.backlogFill() >= 1 {
+		d.passes.Add(int64(records))
 	}
 }
 

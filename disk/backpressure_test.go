@@ -85,6 +85,35 @@ func TestBurstBeyondOneCheckpointIsNotDelayed(t *testing.T) {
 	})
 }
 
+func TestDropsKeepUpWithWritesAboveTheLimitOfTheBacklog(t *testing.T) {
+	const writes = 100
+	synctest.Test(t, func(t *testing.T) {
+		s := mustOpen(t, Config{fs: newMemFS(), DirtyBytes: 1, noGoroutines: true})
+		last := 0
+		addTombstone := func() {
+			last++
+			apply(t, s, tombstone(fmt.Sprint("k", last), last))
+		}
+		for s.backlogFill() < 1 {
+			addTombstone()
+		}
+		for range writes {
+			addTombstone()
+		}
+		began := time.Now()
+		for i := 1; i <= writes; i++ {
+			drop(t, s, fmt.Sprint("k", i), i, true)
+		}
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("as many drops as writes waited %v", waited)
+		}
+		drop(t, s, fmt.Sprint("k", last), last, true)
+		if time.Since(began) == 0 {
+			t.Error("a further drop did not wait, so drops could fill the memory")
+		}
+	})
+}
+
 // Tombstones are dropped one at a time. If each waited behind a whole batch of writes, they would fill the index.
 func TestDropsKeepUpWithSustainedWrites(t *testing.T) {
 	const (

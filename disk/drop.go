@@ -14,6 +14,7 @@ import (
 // pendingDrops has the dropped tombstones whose drops are not in the journal yet.
 type pendingDrops struct {
 	calls    atomic.Int64 // of Drop; see waitBeforeDrop
+	passes   atomic.Int64 // the drops that need not wait for a full backlog
 	count    atomic.Int64
 	mu       sync.Mutex // held while drops are appended to the journal; guards versions
 	versions map[string]version.Version
