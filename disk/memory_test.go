@@ -41,7 +41,8 @@ func TestWritersWaitWhileTheDirtySetIsAtItsLimit(t *testing.T) {
 		if got := waited(func() { apply(t, s, tombstone("more", 10_000)) }); got < maxFlushWait {
 			t.Errorf("a write at the limit waited %v, want %v", got, maxFlushWait)
 		}
-		if got := waited(func() { drop(t, s, "more", 10_000, true) }); got < maxFlushWait {
+		drop(t, s, "more", 10_000, true) // the write has let one drop pass
+		if got := waited(func() { drop(t, s, "more", 10_000, false) }); got < maxFlushWait {
 			t.Errorf("a drop at the limit waited %v, want %v", got, maxFlushWait)
 		}
 		if err := s.flushRound(); err != nil {
