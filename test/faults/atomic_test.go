@@ -39,24 +39,52 @@ func TestAtomicDatabaseUnderFaults(t *testing.T) {
 	} {
 		t.Run(strings.ReplaceAll(names[0], " ", "-"), func(t *testing.T) {
 			t.Parallel()
-			s := newTestbed(t, faultNamed(t, names[0]), cluster.Options{})
-			s.load = new(history.Clients) // no other requests are pending
-			load := &history.Transactions{Pause: 100 * time.Millisecond, Seed: *seed}
-			for _, n := range s.Nodes() {
-				load.Nodes = append(load.Nodes, contents.CreateAtomic(t, n, 9))
-			}
-			backups := s.runTransactions(t, load, names)
-			s.Await(time.Minute, "the final state can be read", func() error {
-				wrong, err := load.Check(load.Nodes[0])
-				if len(wrong) > 0 {
-					t.Fatalf("seed %d: %s", *seed, history.Summary(wrong))
-				}
-				return err
-			})
-			checkAtomicBackups(t, backups)
-			t.Logf("%d transactions and %d backups under %q", load.Succeeded(), len(backups), names)
+			checkTransactions(t, faultNamed(t, names[0]), names)
 		})
 	}
+}
+
+// Nodes of the previous release neither keep their ballot nor forward, and drop the new fields of a head.
+func TestTransactionsInAMixedCluster(t *testing.T) {
+	t.Parallel()
+	previous := buildPrevious(t)
+	for _, names := range [][]string{
+		{"frozen node", "kill -9 of one", "short pauses", "kill -9 of all"},
+		{"power cut of one", "power cut of all"},
+	} {
+		t.Run(strings.ReplaceAll(names[0], " ", "-"), func(t *testing.T) {
+			t.Parallel()
+			first := faultNamed(t, names[0])
+			prepare := first.prepare
+			first.prepare = func(s *testbed, mount string) {
+				if prepare != nil {
+					prepare(s, mount)
+				}
+				s.Node(1).Binary = previous
+			}
+			checkTransactions(t, first, names)
+		})
+	}
+}
+
+// checkTransactions injects the named faults into a cluster that is prepared for the first of them.
+func checkTransactions(t *testing.T, first fault, names []string) {
+	s := newTestbed(t, first, cluster.Options{})
+	s.load = new(history.Clients) // no other requests are pending
+	load := &history.Transactions{Pause: 100 * time.Millisecond, Seed: *seed}
+	for _, n := range s.Nodes() {
+		load.Nodes = append(load.Nodes, contents.CreateAtomic(t, n, 9))
+	}
+	backups := s.runTransactions(t, load, names)
+	s.Await(time.Minute, "the final state can be read", func() error {
+		wrong, err := load.Check(load.Nodes[0])
+		if len(wrong) > 0 {
+			t.Fatalf("seed %d: %s", *seed, history.Summary(wrong))
+		}
+		return err
+	})
+	checkAtomicBackups(t, backups)
+	t.Logf("%d transactions and %d backups under %q", load.Succeeded(), len(backups), names)
 }
 
 // runTransactions injects the faults in turn. It returns the files of the backups, which it takes during each

@@ -17,11 +17,7 @@ import (
 func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
 	t.Parallel()
 	version := release.Previous().Version
-	previous, _, err := release.Build(t.Context(), version, t.TempDir())
-	if errors.Is(err, release.ErrNoHistory) {
-		cluster.SkipMissing(t, "%v", err)
-	}
-	cluster.Must(t, err)
+	previous := buildPrevious(t)
 	for _, old := range []int{1, 2} {
 		t.Run(fmt.Sprintf("%d on %s", old, version), func(t *testing.T) {
 			t.Parallel()
@@ -40,4 +36,14 @@ func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
 			}
 		})
 	}
+}
+
+// buildPrevious returns the binary of the previous release.
+func buildPrevious(t *testing.T) string {
+	binary, _, err := release.Build(t.Context(), release.Previous().Version, t.TempDir())
+	if errors.Is(err, release.ErrNoHistory) {
+		cluster.SkipMissing(t, "%v", err)
+	}
+	cluster.Must(t, err)
+	return binary
 }

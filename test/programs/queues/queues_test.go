@@ -33,6 +33,23 @@ func TestLibrariesFailOverFromAKilledNode(t *testing.T) {
 	}
 }
 
+func TestLibrariesLoseNoJobInAMixedCluster(t *testing.T) {
+	t.Parallel()
+	b := startMixedCluster(t)
+	b.startHAProxy()
+	w := b.startWorkload(bullMQ, asynqLibrary, laravel, brpop)
+	for _, fault := range []string{"kill", "pause", "machine loss"} {
+		master := b.awaitMaster()
+		for _, a := range w.applications {
+			a.submit(a.burst)
+		}
+		b.inject(fault, master)
+		w.awaitProgress()
+	}
+	w.stop()
+	w.awaitSafeJobs()
+}
+
 func TestConsumerGroupLibrariesFailOverFromAKilledNode(t *testing.T) {
 	t.Parallel()
 	b := startSnakes(t)

@@ -3,6 +3,7 @@
 package queues
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/release"
 )
 
 const (
@@ -55,7 +57,23 @@ func newTestbed(t *testing.T) *testbed {
 }
 
 func startSnakes(t *testing.T, tokenOptions ...string) *testbed {
+	return newTestbed(t).startNodes(tokenOptions...)
+}
+
+// startMixedCluster is startSnakes with the previous release on the node that succeeds the first master.
+func startMixedCluster(t *testing.T) *testbed {
+	previous, _, err := release.Build(t.Context(), release.Previous().Version, t.TempDir())
+	if errors.Is(err, release.ErrNoHistory) {
+		cluster.SkipMissing(t, "%v", err)
+	}
+	cluster.Must(t, err)
 	b := newTestbed(t)
+	b.Node(1).Binary = previous
+	return b.startNodes()
+}
+
+func (b *testbed) startNodes(tokenOptions ...string) *testbed {
+	t := b.t
 	tokens := writeFile(t, "tokens", "admin "+adminToken+"\nwrite "+token+" name=jobs db=9 "+strings.Join(tokenOptions, " ")+"\n")
 	for i, n := range b.Nodes()[:servers] {
 		n.Args = []string{"--token-file", tokens}
