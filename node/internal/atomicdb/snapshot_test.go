@@ -255,3 +255,43 @@ func TestBackupsKnowAllRecordsOfADatabase(t *testing.T) {
 		}
 	}
 }
+
+type patientSender struct{}
+
+func (patientSender) BeginWait()   {}
+func (patientSender) Name() string { return "large" }
+
+func TestSnapshotsAndExclusiveRunsWaitForEachOther(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		start := func(key string) {
+			clients.Go(func() {
+				err := n.d.do(context.Background(), 9, &Transaction{Sender: patientSender{}, Run: func(tx *Tx) error {
+					if !tx.IsExclusive() {
+						tx.ExceedLimit()
+					}
+					time.Sleep(20 * time.Second)
+					tx.Put(key, Value{Exists: true, Bytes: []byte("v")})
+					return nil
+				}})
+				if err != nil {
+					t.Errorf("%s: %v", key, err)
+				}
+			})
+			time.Sleep(time.Second)
+		}
+		// The first run changes the head, so the second attempt needs a pin. That waits for the first run, and the
+		// second run waits for it.
+		keys := []string{"9/first", "9/second"}
+		records, _ := n.snapshot(func() {
+			if len(keys) > 0 {
+				start(keys[0])
+				keys = keys[1:]
+			}
+		})
+		if len(keys) > 0 || len(records) != 1 || records[0].Key != "9/first" {
+			t.Errorf("got the snapshot %v with %q not started, want only 9/first", records, keys)
+		}
+	})
+}
