@@ -47,16 +47,18 @@ func FileBytes(keyBytes int, valueBytes int64) int64 {
 	return (headerBytes + int64(keyBytes) + valueBytes + fileBlockBytes - 1) / fileBlockBytes * fileBlockBytes
 }
 
-// subtotal is what the index adds up for a set of cells.
+// subtotal holds the disk usage and the memory of a set of cells.
 type subtotal struct {
 	Usage
 	memory Footprint
 }
 
+// Plus returns the sum of s and t.
 func (s subtotal) Plus(t subtotal) subtotal {
 	return subtotal{s.Usage.Plus(t.Usage), s.memory.Plus(t.memory)}
 }
 
+// Minus returns s without t.
 func (s subtotal) Minus(t subtotal) subtotal {
 	return subtotal{s.Usage.Minus(t.Usage), s.memory.Minus(t.memory)}
 }

@@ -85,7 +85,8 @@ func runExclusiveTransactions(w *world) {
 	runTransactions(w)
 }
 
-// withCluster runs a test on three nodes without faults. Its goroutines must be started through clients.
+// withCluster runs a test on three nodes without faults. All sleeps advance a fake clock, and take no real time.
+// The goroutines of the test must be started through clients.
 func withCluster(t *testing.T, test func(t *testing.T, w *world, clients *sync.WaitGroup)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(1, "", make(map[string]int))

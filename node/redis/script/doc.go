@@ -29,6 +29,9 @@
 // them. At most one script per CPU is active at a time, which bounds their total memory. The others
 // wait in a queue, except that two more may run for applications that have no active script.
 //
+// A script in an exclusive run of an atomic database has higher limits, and takes neither a CPU slot
+// nor shared memory.
+//
 // A script that waits for one of its commands is not active. Such scripts have a common
 // limit on their memory, and each has limits on its calls and its duration.
 package script

@@ -21,6 +21,7 @@ const (
 // streamID has the time and the sequence number of an entry.
 type streamID [2]uint64
 
+// String returns the ID as Redis prints it.
 func (id streamID) String() string { return fmt.Sprintf("%d-%d", id[0], id[1]) }
 
 func (id streamID) isAbove(other streamID) bool { return slices.Compare(id[:], other[:]) > 0 }

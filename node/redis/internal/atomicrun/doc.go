@@ -10,5 +10,6 @@
 // which package command splits a command on several keys are atomic here, because they share one transaction.
 //
 // As in Redis, a command that fails leaves the earlier writes of its transaction in place. A command that
-// exceeds a limit aborts the whole transaction instead.
+// exceeds a limit aborts the whole transaction instead. Package atomicdb may then repeat it in an exclusive run. A
+// connection that waits for such a run gives up its admission, so that other databases are not delayed.
 package atomicrun
