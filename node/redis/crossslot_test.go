@@ -38,3 +38,17 @@ func TestCrossSlotErrorsNameTheKeysAndAtomicDatabases(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyToAnotherDatabaseAdvisesOnlyTheNonAtomicSetting(t *testing.T) {
+	client := newCluster().start(t, nil).dial()
+	for line, advisesAtomic := range map[string]bool{"copy a b db 2": false, "copy a b db 0": true} {
+		client.send(line)
+		got := client.reply()
+		if !strings.HasPrefix(got, "-CROSSSLOT ") || !strings.Contains(got, "multi-key=non-atomic") {
+			t.Errorf("%s: got %s, want CROSSSLOT and the name of the setting", line, got)
+		}
+		if strings.Contains(got, "snakes db create") != advisesAtomic {
+			t.Errorf("%s: got %s, want advice on an atomic database: %v", line, got, advisesAtomic)
+		}
+	}
+}

@@ -104,7 +104,7 @@ func planRangeStore(_ *Env, args [][]byte) Plan {
 }
 
 // planCopy plans COPY source destination [DB number] [REPLACE].
-func planCopy(_ *Env, args [][]byte) Plan {
+func planCopy(env *Env, args [][]byte) Plan {
 	c := &copying{source: args[1], destination: args[2], database: -1}
 	for options := args[3:]; len(options) > 0; options = options[1:] {
 		switch {
@@ -127,10 +127,18 @@ func planCopy(_ *Env, args [][]byte) Plan {
 	if c.database < 0 && bytes.Equal(c.source, c.destination) {
 		return Plan{Reply: errCopyToItself}
 	}
+	if env != nil && c.database >= 0 && c.database != env.Client.Database {
+		return Plan{Reply: errCopyToOtherDatabase, Sequence: c.run}
+	}
 	return Plan{Reply: errNeedsNonAtomic, Sequence: c.run}
 }
 
-var errCopyToItself = resp.Errorf("ERR source and destination objects are the same")
+var (
+	errCopyToItself = resp.Errorf("ERR source and destination objects are the same")
+	// errCopyToOtherDatabase does not advise an atomic database, which would reject the command too.
+	errCopyToOtherDatabase = resp.Errorf("%s COPY to another database cannot be atomic.%s",
+		CodeCrossSlot, NonAtomicAdvice)
+)
 
 // copying is one COPY command. It copies the value with its type and expiry time.
 type copying struct {
