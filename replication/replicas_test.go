@@ -262,3 +262,41 @@ func TestExpiryMarginOfAReplicaStaysShortBetweenMeasurements(t *testing.T) {
 		}
 	})
 }
+
+// The roster is empty if the two sides of a network partition have removed each other by force.
+func TestRequestsFailWhenTheLastMemberIsRemovedMeanwhile(t *testing.T) {
+	const level = replication.LevelDefault
+	always := func(replication.Meta) bool { return true }
+	for name, request := range map[string]func(context.Context, *node) error{
+		"Get": func(ctx context.Context, n *node) error {
+			_, _, err := n.Get(ctx, "foo", level)
+			return err
+		},
+		"GetAll": func(ctx context.Context, n *node) error {
+			return n.GetAll(ctx, []string{"foo", "bar"}, level)[0].Err
+		},
+		"List": func(ctx context.Context, n *node) error {
+			_, _, err := n.List(ctx, replication.Span{Limit: 10}, level)
+			return err
+		},
+		"Put": func(ctx context.Context, n *node) error {
+			_, err := n.Put(ctx, "foo", nil, "", level)
+			return err
+		},
+		"PutIf": func(ctx context.Context, n *node) error {
+			_, err := n.PutIf(ctx, "foo", nil, "", level, always)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withReplicas(t, "ax", "a", setup{}, func(t *testing.T, cl cluster) {
+				x := cl["x"]
+				x.peers.set("a", takes(soon))
+				time.AfterFunc(soon/2, func() { x.members.rosters("") })
+				if err := request(t.Context(), x); err == nil {
+					t.Error("the request succeeded without any member")
+				}
+			})
+		})
+	}
+}

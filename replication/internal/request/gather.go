@@ -127,9 +127,8 @@ func (r *Request) askAnother(ctx context.Context, q Query) bool {
 func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 	first := 0
 	members := rule.Members
-	if !r.prefersNearest {
+	if roster := rule.Indexes[0]; !r.prefersNearest && len(roster) > 0 {
 		// Starting at a member of the roster keeps the order fair, however many learners lie between them.
-		roster := rule.Indexes[0]
 		first = max(0, roster[r.sender.roundRobin.Add(1)%uint32(len(roster))])
 	}
 	var best *Vote
