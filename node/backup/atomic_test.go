@@ -36,10 +36,11 @@ func TestOnlyAtomicDatabasesNeedFormat3(t *testing.T) {
 func FuzzAtomicDatabases(f *testing.F) {
 	f.Add(`[{"number":9,"holds":[{"id":1,"key":"8/q"}]}]`)
 	f.Add(`[{"number":10000}]`)
+	f.Add(`[{"number":0,"holds":[{"id":1,"key":"0/q"}]}]`)
 	f.Fuzz(func(t *testing.T, text string) {
 		databases, _ := parseAtomicDatabases([]byte(text))
 		for _, d := range databases {
-			if d.Number < 1 || d.Number > maxDatabase || len(d.Holds) > 0 && OwnerOf(d.Holds[0].Key) != d.Number {
+			if d.Number < 0 || d.Number > maxDatabase || len(d.Holds) > 0 && OwnerOf(d.Holds[0].Key) != d.Number {
 				t.Errorf("accepted %+v", d)
 			}
 		}
