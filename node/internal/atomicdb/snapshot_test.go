@@ -271,7 +271,7 @@ func TestSnapshotsAndExclusiveRunsWaitForEachOther(t *testing.T) {
 					if !tx.IsExclusive() {
 						tx.ExceedLimit()
 					}
-					time.Sleep(20 * time.Second)
+					time.Sleep(20 * time.Second) // a long run, on the fake clock
 					tx.Put(key, Value{Exists: true, Bytes: []byte("v")})
 					return nil
 				}})
@@ -279,7 +279,7 @@ func TestSnapshotsAndExclusiveRunsWaitForEachOther(t *testing.T) {
 					t.Errorf("%s: %v", key, err)
 				}
 			})
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // on the fake clock, so that this run starts before the next
 		}
 		// The first run changes the head, so the second attempt needs a pin. That waits for the first run, and the
 		// second run waits for it.
