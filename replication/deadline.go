@@ -25,5 +25,9 @@ func StartRequest(ctx context.Context, client Client) (context.Context, error) {
 // such as a batch. It fails like StartRequest if the client has abandoned the request.
 func NextStep(ctx context.Context) (context.Context, error) { return kv.NextStep(ctx) }
 
+// HasClientLeft reports whether the request of ctx has a client that has closed its side of the connection.
+// Such a request may continue in steps, but waiting must not renew its deadline.
+func HasClientLeft(ctx context.Context) bool { return kv.HasClientLeft(ctx) }
+
 // EarlierRequest returns the context with the earlier deadline, for a write that serves both requests.
 func EarlierRequest(a, b context.Context) context.Context { return kv.EarlierRequest(a, b) }

@@ -25,6 +25,8 @@ func (c *leavingClient) CheckAbandoned(time.Time) error {
 	return nil
 }
 
+func (c *leavingClient) HasHungUp() bool { return c.checksLeft.Load() < 0 }
+
 // startRequest returns the context of a request whose client leaves after the given number of steps.
 func startRequest(t *testing.T, steps int64) context.Context {
 	t.Helper()

@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/errkind"
@@ -46,7 +47,9 @@ func (d *atomicDatabase) blockIfNeeded(c *call) bool {
 func (b *blockedCall) serve() {
 	s := b.session
 	s.blocked = nil
+	began := time.Now()
 	err := b.await()
+	s.pipeline.EndWait(time.Since(began))
 	switch {
 	case err == nil:
 	case errors.Is(err, context.Canceled), err == errClientLeft, atomicdb.IsContended(err),

@@ -233,41 +233,6 @@ func (d *Databases) do(ctx context.Context, number int, t *Transaction) error {
 	return t.Err
 }
 
-// Execute runs transactions in order, and sets their outcomes. If the cluster fails one of them, the later
-// ones fail without running. ctx carries the deadline of the client's request, which each round renews.
-// Cancelling it has no effect, because the lane may be using the caller's memory.
-func (d *Databases) Execute(ctx context.Context, number int, transactions []*Transaction) {
-	step := replication.EnsureDeadline(context.WithoutCancel(ctx))
-	for isExclusive := false; ; {
-		r := &request{ctx: step, transactions: transactions}
-		if isExclusive {
-			d.submitExclusive(number, r)
-		} else {
-			d.lane(number).submit(r)
-		}
-		<-r.done
-		transactions = transactions[r.finished:]
-		if len(transactions) == 0 {
-			return
-		}
-		err := r.err
-		isExclusive = err == nil && transactions[0].Err == errNeedsExclusive
-		if r.isTurnedAway {
-			step, err = awaitTurn(ctx, step, transactions[0])
-		} else if err == nil {
-			time.Sleep(r.delay)
-			step, err = replication.NextStep(step)
-		}
-		if err != nil {
-			for _, t := range transactions {
-				t.Err = err
-				t.Stamp = 0
-			}
-			return
-		}
-	}
-}
-
 // Stats are the counters of one database on this node.
 type Stats struct {
 	// Transactions counts the finished transactions, and Commits the heads that this node has written.

@@ -83,6 +83,8 @@
 //     it again only if the owner has reported no effect, or if the term has ended without that mark.
 //   - A11: an entry omits its value only if a majority has a write-back with that value, and all later write-backs
 //     up to the entry have it too.
+//   - A12: waiting never renews the deadline of a write whose client has left. For an exclusive run, that deadline
+//     applies to the reservation.
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //

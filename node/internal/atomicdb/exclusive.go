@@ -116,8 +116,9 @@ func (e *exclusiveRuns) noteResult(name runName, err error) {
 	}
 }
 
-// submitExclusive waits for this node's turn, and then submits the first transaction of r for an exclusive run.
-func (d *Databases) submitExclusive(number int, r *request) {
+// admitExclusive waits for this node's turn, and makes r the request for an exclusive run of its first transaction.
+// Unless that fails, the caller must submit r.
+func (d *Databases) admitExclusive(number int, r *request) (err error) {
 	t := r.transactions[0]
 	t.Sender.BeginWait()
 	r.transactions = r.transactions[:1]
@@ -125,11 +126,15 @@ func (d *Databases) submitExclusive(number int, r *request) {
 	select {
 	case d.exclusiveRuns.slot <- struct{}{}: // the lane frees it
 	case <-d.closing:
+		return replication.ErrClosed
 	}
-	d.lane(number).submit(r)
+	if r.ctx, err = afterWait(r.ctx); err != nil {
+		<-d.exclusiveRuns.slot
+	}
+	return err
 }
 
-// runExclusive serves a request of submitExclusive.
+// runExclusive serves a request of admitExclusive.
 func (l *lane) runExclusive(r *request) {
 	defer func() { <-l.exclusiveRuns.slot }()
 	t := r.transactions[0]
@@ -141,7 +146,7 @@ func (l *lane) runExclusive(r *request) {
 	}
 	l.setOccupied(true)
 	defer l.setOccupied(false)
-	switch err := l.reserve(); {
+	switch err := l.reserve(r.ctx); {
 	case err == nil:
 		l.runReserved(r)
 		l.endOwnReservation()
@@ -167,6 +172,7 @@ func (l *lane) runReserved(r *request) {
 	l.exclusiveRuns.noteResult(*r.exclusive, r.transactions[0].Err)
 	a.ctx = r.ctx
 	if err == nil && replication.TimeLeft(r.ctx) < minTimeLeft {
+		// The client may have left. The commit fails unless the reservation has kept all later writes waiting.
 		a.ctx, err = replication.NextStep(r.ctx)
 	}
 	if err != nil {
@@ -193,10 +199,10 @@ func (l *lane) setOccupied(isOccupied bool) {
 }
 
 // runInternal runs a transaction of the lane itself, while no request is queued.
-func (l *lane) runInternal(t *Transaction) error {
+func (l *lane) runInternal(ctx context.Context, t *Transaction) error {
 	t.isInternal = true
 	r := &request{
-		ctx:          replication.EnsureDeadline(context.Background()),
+		ctx:          replication.EnsureDeadline(ctx),
 		transactions: []*Transaction{t},
 		done:         make(chan struct{}),
 	}

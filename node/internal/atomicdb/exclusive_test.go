@@ -21,13 +21,16 @@ import (
 type sender struct {
 	name           string
 	waits          atomic.Int64
-	hasDisappeared atomic.Bool
+	hasDisappeared atomic.Bool // during an interruption of its node
+	hasLeft        atomic.Bool
 }
 
 var errDisappeared = errors.New("the client has disconnected")
 
 func (s *sender) BeginWait()   { s.waits.Add(1) }
 func (s *sender) Name() string { return s.name }
+
+func (s *sender) HasHungUp() bool { return s.hasLeft.Load() }
 
 func (s *sender) CheckAbandoned(time.Time) error {
 	if s.hasDisappeared.Load() {
@@ -36,15 +39,18 @@ func (s *sender) CheckAbandoned(time.Time) error {
 	return nil
 }
 
-// send runs a transaction as a Redis client does.
-func (s *sender) send(p *process, run func(*atomicdb.Tx)) error {
-	t := &atomicdb.Transaction{Sender: s, Run: func(tx *atomicdb.Tx) error {
-		run(tx)
-		return nil
-	}}
+// send runs a pipeline as a Redis client does, and returns the error of its last transaction.
+func (s *sender) send(p *process, runs ...func(*atomicdb.Tx)) error {
+	var all []*atomicdb.Transaction
+	for _, run := range runs {
+		all = append(all, &atomicdb.Transaction{Sender: s, Run: func(tx *atomicdb.Tx) error {
+			run(tx)
+			return nil
+		}})
+	}
 	ctx := must(replication.StartRequest(context.Background(), s))
-	p.databases.Execute(ctx, database, []*atomicdb.Transaction{t})
-	return t.Err
+	p.databases.Execute(ctx, database, all)
+	return all[len(all)-1].Err
 }
 
 // large returns a transaction that succeeds only in an exclusive run, which takes the given time on the fake clock.
@@ -203,7 +209,7 @@ func TestAnExclusiveRunThatHasLostItsReservationHasNoEffect(t *testing.T) {
 	})
 }
 
-func TestAnExclusiveRunBeyondTheDeadlineNeedsItsClient(t *testing.T) {
+func TestAnExclusiveRunBeyondTheDeadlineNeedsItsClientAfterAnInterruption(t *testing.T) {
 	withCluster(t, func(t *testing.T, w *world, _ *sync.WaitGroup) {
 		p := w.all()[0]
 		for lasts, want := range map[time.Duration]error{3 * time.Second: nil, 7 * time.Second: errDisappeared} {

@@ -227,7 +227,7 @@ func (l *lane) takeOver(b *sentBatch) {
 		return nil
 	}}
 	queue := l.queue
-	err := l.runInternal(t)
+	err := l.runInternal(context.Background(), t)
 	l.queue = queue
 	l.forwarding.ownership = ownership{}
 

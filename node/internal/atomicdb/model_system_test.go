@@ -77,6 +77,7 @@ var plantedBugs = []struct {
 	{lostMarks, runFailingOwners, notSerializable},
 	{hiddenRepetition, runRepeatedBatch, notSerializable},
 	{omitsUnstored, runRenewals, notSerializable},
+	{renewedWhileWaiting, runLeavingClients, lateWrite},
 	{stampFromClock, runCorrectedClock, wrongStamp},
 	{noHold, runQueue, lostJob},
 }

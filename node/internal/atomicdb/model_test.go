@@ -62,6 +62,7 @@ func runModel(t *testing.T, runs int) {
 	runScenarios(t, runs, []modelScenario{
 		{"transactions", runTransactions, "unknown outcomes"},
 		{"exclusive runs", runExclusiveTransactions, "exclusive runs"},
+		{"leaving clients", runLeavingClients, "abandoned waits"},
 		{"expiry", runExpiry, "expired reads"},
 		{"queue", runQueue, "delivered jobs"},
 		{"lifecycle", runLifecycle, "drops"},

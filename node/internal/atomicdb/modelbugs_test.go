@@ -33,6 +33,7 @@ const (
 	lostMarks            bug = "A10 a commit drops the marks of earlier batches"
 	hiddenRepetition     bug = "A10 the sender does not learn that a batch has arrived twice"
 	omitsUnstored        bug = "A11 an entry omits a value that is only in an earlier entry"
+	renewedWhileWaiting  bug = "A12 waiting renews the deadline of a client that has left"
 	stampFromClock       bug = "a creation takes its stamp from the logical clocks"
 	noHold               bug = "a pop is not held"
 )

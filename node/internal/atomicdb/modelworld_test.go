@@ -32,6 +32,7 @@ const (
 	leftover        anomaly = "wrong records remain"
 	wrongExpiry     anomaly = "wrong expiry"
 	wrongStamp      anomaly = "wrong stamp"
+	lateWrite       anomaly = "late abandoned write"
 	lostJob         anomaly = "lost job"
 	lostWrite       anomaly = "lost ordinary write"
 	lostRestore     anomaly = "lost restored value"

@@ -101,13 +101,14 @@ func (l *lane) isReservedElsewhere() bool {
 	return s.head != nil
 }
 
-// reserve commits a reservation, and writes all entries back, so that the head has room for the exclusive run.
-func (l *lane) reserve() error {
+// reserve commits a reservation, and writes all entries back, so that the head has room for the exclusive run. It
+// does so within the deadline of ctx, because the reservation fixes the position of that run among all writes.
+func (l *lane) reserve(ctx context.Context) error {
 	if l.isReservedElsewhere() {
 		return errReserved
 	}
 	l.ownReservation = reservation{Node: l.cfg.Replica.Members.View().Self, ID: rand.Uint64()}
-	err := l.runInternal(&Transaction{settles: true, Run: func(tx *Tx) error {
+	err := l.runInternal(ctx, &Transaction{settles: true, Run: func(tx *Tx) error {
 		if len(tx.round.pass.next.Pins) > 0 {
 			return errPinned
 		}
@@ -126,12 +127,12 @@ func (l *lane) endOwnReservation() {
 	nothing := func(*Tx) error { return nil }
 	for stored := -1; len(l.writeBacks.stored) > stored && !isClosed(l.closing); {
 		stored = len(l.writeBacks.stored)
-		if l.runInternal(&Transaction{ReadOnly: true, settles: true, Run: nothing}) == nil {
+		if l.runInternal(context.Background(), &Transaction{ReadOnly: true, settles: true, Run: nothing}) == nil {
 			break
 		}
 	}
 	l.ownReservation = reservation{}
-	_ = l.runInternal(&Transaction{Run: nothing}) // the maintainer retries
+	_ = l.runInternal(context.Background(), &Transaction{Run: nothing}) // the maintainer retries
 }
 
 // turnAway returns a request that must wait for an exclusive run. Its client submits it again.
@@ -147,20 +148,4 @@ func (l *lane) turnQueuedAway() {
 		l.turnAway(r)
 	}
 	l.queue = nil
-}
-
-// awaitTurn pauses before a request that was turned away is submitted again, and returns the context for that.
-// Clients without a Sender wait only within the deadline of step. caller is their own context.
-func awaitTurn(caller, step context.Context, t *Transaction) (context.Context, error) {
-	if t.Sender != nil {
-		t.Sender.BeginWait()
-	}
-	time.Sleep(reservedPause)
-	switch {
-	case t.Sender != nil || t.isInternal && caller.Err() == nil:
-		return replication.NextStep(step)
-	case caller.Err() != nil || replication.TimeLeft(step) < minTimeLeft:
-		return step, errContended
-	}
-	return step, nil
 }

@@ -174,8 +174,12 @@ func (r *Restore) step(ctx context.Context, run func(tx *Tx) error) error {
 		tx.control().Restore = r.progress
 		return run(tx)
 	}
+	ctx, err := replication.NextStep(ctx)
+	if err != nil {
+		return err
+	}
 	for began := time.Now(); ; {
-		step, err := replication.NextStep(ctx)
+		step, err := afterWait(ctx)
 		if err != nil {
 			return err
 		}

@@ -85,8 +85,12 @@ func errUnreadableHead(number int) error {
 // ensureHead rebuilds the head of a database if it is unreadable, and reports whether it has. The writes that
 // were only in that head are lost, and so are the settings, so the database becomes suspect.
 func (d *Databases) ensureHead(ctx context.Context, number int) (isRebuilt bool, _ error) {
+	ctx, err := replication.NextStep(ctx)
+	if err != nil {
+		return false, err
+	}
 	for began := time.Now(); ; {
-		step, err := replication.NextStep(ctx)
+		step, err := afterWait(ctx)
 		if err != nil {
 			return false, err
 		}

@@ -30,7 +30,7 @@ const (
 
 // ErrAbandoned rejects a write that the client may have retried on another node.
 var ErrAbandoned = errkind.Errorf(replication.ErrNotReady,
-	"This node was paused or unreachable, and the client has since closed its side of the connection. "+
+	"This node was busy, paused or unreachable, and the client has since closed its side of the connection. "+
 		"The write was discarded. Retry it.")
 
 // Interruptions detects when this process was paused or lost its majority. Clients time out during such
@@ -172,6 +172,9 @@ func (c *Tracked) CheckAbandoned(received time.Time) error {
 	}
 	return nil
 }
+
+// HasHungUp implements [replication.Client]. c may be nil.
+func (c *Tracked) HasHungUp() bool { return c != nil && c.limiter.HasHungUp(c.Conn) }
 
 // hangUpWait makes a connection wait for hangUpDelay only once per interruption.
 type hangUpWait struct {

@@ -64,6 +64,9 @@ type Client interface {
 	// CheckAbandoned returns an error if the client has abandoned the request that this node read at
 	// the given time. It may block briefly, and must be safe for concurrent use.
 	CheckAbandoned(received time.Time) error
+	// HasHungUp reports whether the client has closed its side of the connection. It must be safe for
+	// concurrent use.
+	HasHungUp() bool
 }
 
 // requestContext is a context that carries the Deadline of a request.
@@ -96,13 +99,20 @@ func StartRequest(ctx context.Context, client Client) (context.Context, error) {
 
 // NextStep returns the context for the next step of a request that may legitimately take longer than
 // RequestTimeout, such as a flush or a restore. It is the only way to extend a Deadline, and fails like
-// StartRequest if the client has abandoned the request.
+// StartRequest if the client has abandoned the request. A request that has only waited must also ask
+// HasClientLeft before it uses the new context.
 func NextStep(ctx context.Context) (context.Context, error) {
 	now := time.Now()
 	if request, ok := ctx.Value(requestKey{}).(*requestContext); ok {
 		return startStep(ctx, request.client, request.received, now)
 	}
 	return startStep(ctx, nil, now, now)
+}
+
+// HasClientLeft reports whether the request of ctx has a client that has closed its side of the connection.
+func HasClientLeft(ctx context.Context) bool {
+	request, ok := ctx.Value(requestKey{}).(*requestContext)
+	return ok && request.client != nil && request.client.HasHungUp()
 }
 
 func startStep(ctx context.Context, client Client, received, now time.Time) (context.Context, error) {

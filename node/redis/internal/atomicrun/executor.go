@@ -70,6 +70,7 @@ type transaction struct {
 
 	requestBytes, replyBytes int64
 	held                     atomicdb.HoldID // of the elements that a pop has taken, or 0
+	hasWaited                bool            // for an exclusive run
 }
 
 // newTransaction returns a transaction without a body.
@@ -201,6 +202,9 @@ func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 	shortage := p.Replies.Reserve(0)
 	for _, t := range stage {
 		number := t.names.Number
+		if t.hasWaited {
+			p.EndWait(elapsed)
+		}
 		if t.Err == nil && t.Stamp == 0 && t.replyBytes > pipeline.SmallReply {
 			t.Err = shortage // the reply to a write is sent even without memory
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
 	"github.com/protocol7/snakes/replication"
@@ -12,6 +13,9 @@ import (
 
 // MaxStage is the maximum number of tasks or transactions in a stage.
 const MaxStage = 512
+
+// longWait is the wait after which a write has too little of its deadline left to start.
+const longWait = replication.RequestTimeout - 2*time.Second
 
 // Config is what the connections with one grant share. All fields are required.
 type Config struct {
@@ -35,6 +39,8 @@ type Pipeline struct {
 	client replication.Client
 	// batch is the context of the first write in the current batch, or nil.
 	batch context.Context
+	// isAbandoned is set if the client has left during a long wait.
+	isAbandoned bool
 	// admitted is what the running stage holds of admittedBy.
 	admitted   int64
 	admittedBy backpressure.Share
@@ -64,11 +70,22 @@ func (p *Pipeline) Configure(config *Config) {
 // abandoned its commands. The context carries the deadline that all steps of that write share, see
 // [replication.StartRequest].
 func (p *Pipeline) BeginWrite() (ctx context.Context, err error) {
+	if p.isAbandoned {
+		return context.Background(), clientconn.ErrAbandoned
+	}
 	if p.batch != nil {
 		return replication.NextStep(p.batch)
 	}
 	p.batch, err = replication.StartRequest(context.Background(), p.client)
 	return p.batch, err
+}
+
+// EndWait must be called after a command has waited instead of making progress. The commands behind it have waited
+// too, even if they are still unread, so their writes must not get new deadlines if the client has left.
+func (p *Pipeline) EndWait(waited time.Duration) {
+	if waited >= longWait && p.client != nil && p.client.HasHungUp() {
+		p.isAbandoned = true
+	}
 }
 
 // Admit calls run within the node's limit on reads or writes, or returns why it cannot. The stage has count
@@ -122,6 +139,9 @@ func (p *Pipeline) EndStage(elapsed time.Duration) {
 // not execute it, and waited is the part of the stage that does not count for Trace.Ran. trace may be nil.
 func (p *Pipeline) RecordStep(trace *Trace, isWrite, hasFailed bool, waited time.Duration) {
 	p.config.Metrics.Observe(isWrite, hasFailed, p.elapsed)
+	if hasFailed {
+		p.EndWait(p.elapsed)
+	}
 	if trace != nil && trace.lastStage != p.stage { // the steps of a command share the time of their stage
 		trace.lastStage = p.stage
 		trace.Took += p.elapsed

@@ -1,0 +1,87 @@
+package atomicdb
+
+import (
+	"context"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// Execute runs transactions in order, and sets their outcomes. If the cluster fails one of them, the later
+// ones fail without running. Cancelling ctx does not interrupt a round, because the lane may be using the caller's
+// memory.
+//
+// ctx carries the deadline of the client's request. Each round that finishes a transaction renews it, whereas
+// waiting does so only while the client is connected (A12).
+func (d *Databases) Execute(ctx context.Context, number int, transactions []*Transaction) {
+	step := replication.EnsureDeadline(context.WithoutCancel(ctx))
+	r := &request{ctx: step, transactions: transactions}
+	for {
+		d.lane(number).submit(r)
+		<-r.done
+		transactions = transactions[r.finished:]
+		if len(transactions) == 0 {
+			return
+		}
+		err := r.err
+		if err == nil && r.finished > 0 && r.exclusive == nil { // the rest of a pipeline waits for an exclusive run
+			step, err = replication.NextStep(step)
+		}
+		next := &request{ctx: step, transactions: transactions}
+		if err == nil {
+			err = d.awaitTurn(ctx, number, r, next)
+		}
+		if err != nil {
+			for _, t := range transactions {
+				t.Err = err
+				t.Stamp = 0
+			}
+			return
+		}
+		r = next
+	}
+}
+
+// awaitTurn waits until the unfinished transactions of last can be submitted as next, and sets the deadline of
+// next. caller is the context that was passed to Execute.
+func (d *Databases) awaitTurn(caller context.Context, number int, last, next *request) (err error) {
+	t := next.transactions[0]
+	time.Sleep(last.delay)
+	if last.isTurnedAway {
+		if t.Sender != nil {
+			t.Sender.BeginWait()
+		}
+		time.Sleep(reservedPause)
+		switch {
+		case t.Sender != nil:
+		case caller.Err() != nil:
+			return errContended
+		case !t.isInternal: // the client expects its result within the deadline
+			return checkTimeLeft(next.ctx)
+		}
+	}
+	if t.Err == errNeedsExclusive {
+		return d.admitExclusive(number, next)
+	}
+	next.ctx, err = afterWait(next.ctx)
+	return err
+}
+
+// afterWait returns the context for a request that has only waited since step began. It has a new deadline if the
+// client is still connected. Otherwise the client may have repeated its write elsewhere, or rely on a later delete,
+// so the deadline of step applies.
+func afterWait(step context.Context) (context.Context, error) {
+	renewed, err := replication.NextStep(step) // first, so that a pause after the check counts
+	if err == nil && replication.HasClientLeft(step) {
+		return step, checkTimeLeft(step)
+	}
+	return renewed, err
+}
+
+// checkTimeLeft returns an error if the deadline of ctx is too close for a round.
+func checkTimeLeft(ctx context.Context) error {
+	if replication.TimeLeft(ctx) < minTimeLeft {
+		return errContended
+	}
+	return nil
+}
