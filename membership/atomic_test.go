@@ -13,9 +13,9 @@ func TestAnAtomicDatabaseExcludesOlderNodes(t *testing.T) {
 		hasDatabase bool
 		want        error
 	}{
-		{AtomicProtocol - 1, false, nil},
-		{AtomicProtocol - 1, true, ErrOutdated},
-		{AtomicProtocol, true, nil},
+		{revision140 - 1, false, nil},
+		{revision140 - 1, true, ErrOutdated},
+		{revision140, true, nil},
 	} {
 		m := copyOf5(t, claim{Others: hearsOthers, Origin: 1})
 		m.cfg.HasAtomicDatabase = func() bool { return test.hasDatabase }

@@ -72,10 +72,10 @@ type Config struct {
 	// not take its data into another cluster, and Fatal delivers ErrOtherHistory instead. Writes
 	// must not call the Membership. The default returns 0.
 	Writes func() uint64
-	// HasAtomicDatabase reports whether nodes below AtomicProtocol must be rejected. It must not call the
+	// HasAtomicDatabase reports whether nodes before release 1.4.0 must be rejected. It must not call the
 	// Membership. It may block, and may be nil.
 	HasAtomicDatabase func() bool
-	// HasAtomicZero reports whether nodes below ReplicaProtocol must be rejected, because Redis database 0
+	// HasAtomicZero reports whether nodes before release 1.5.0 must be rejected, because Redis database 0
 	// is atomic. It must neither block nor call the Membership, and may be nil.
 	HasAtomicZero func() bool
 	// BrokenDisks are the words for SetDisk that mean that a node cannot even store tombstones. The

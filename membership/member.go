@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/protocol7/snakes/membership/roster"
@@ -26,22 +27,6 @@ const (
 	// Draining members are alive, but drained, stopping or leaving; clients should use other nodes.
 	Draining State = "draining"
 )
-
-// Protocol is the revision of the protocol between nodes that this release implements. A node uses
-// the features of a revision only while all members report that revision or a later one.
-//
-//   - Revision 1 is that of release 1.2.0.
-//   - Revision 2 adds the requests of pub/sub and renewals without the value. It also announces
-//     that the node allows other nodes to purge tombstones early.
-//   - Revision 3 adds atomic databases.
-//   - Revision 4 is that of release 1.5.0, and adds replicas.
-const Protocol = 4
-
-// AtomicProtocol is the first revision with atomic databases.
-const AtomicProtocol = 3
-
-// ReplicaProtocol is the first revision with replicas and the other features of release 1.5.0.
-const ReplicaProtocol = 4
 
 // Member is what this node knows about one node.
 type Member struct {
@@ -116,14 +101,14 @@ type Snapshot struct {
 	// Awaited is the number of members that a new cluster lacks for a majority of the nodes that
 	// bootstrap it together. While it is positive, the cluster is forming and has no quorum.
 	Awaited int
-	// Promoters has the names of the members below ReplicaProtocol if this node is a replica. They
-	// would promote it, so it does not announce that it is synced while there are any.
-	Promoters []string
 	// Foreign lists the addresses of the nodes of another cluster with the same name with which
 	// this node is in contact, in ascending order. It is normally empty.
 	Foreign []string
 	// View is the result of Config.View for this Snapshot.
 	View any
+
+	checkOnce sync.Once
+	checked   map[Feature]error // the results of Check
 }
 
 // Joined reports whether this node belongs to a cluster, even if it is the only member.

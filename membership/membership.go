@@ -64,7 +64,7 @@ type Membership struct {
 	resumedAt      time.Time // see detectPause
 	admittedAt     time.Time // see Snapshot.Admitted
 	isAnnouncing   bool      // see Snapshot.Announcing
-	isSyncHidden   bool      // this replica is synced but does not announce it; see Snapshot.Promoters
+	isSyncHidden   bool      // this replica is synced but does not announce it; see wouldPromoteReplica
 	waiting        string    // see Snapshot.Waiting
 	foreign        []string  // see Snapshot.Foreign
 	// foreignContacts has the recent contacts with foreign nodes, by address.

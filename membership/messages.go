@@ -89,7 +89,7 @@ type Hello struct {
 	Address string
 	// Origin is the sender's Config.Origin.
 	Origin uint64
-	// Protocol is the sender's protocol revision, or 0 if it is below AtomicProtocol.
+	// Protocol is the sender's protocol revision, or 0 for releases before 1.4.0.
 	Protocol uint8
 }
 
@@ -99,7 +99,7 @@ const callTimeout = time.Second
 // Admit decides whether to serve a request from another node. It returns ErrRemoved if the node was
 // removed, ErrOtherCluster if it belongs to another cluster, and ErrDuplicateID if another live
 // process has its id. To check the last case, Admit may ping that process for up to half a second.
-// It returns ErrOutdated if the node is known to run a release below MinProtocol, or below AtomicProtocol
+// It returns ErrOutdated if the node is known to run a release below MinProtocol, or before 1.4.0
 // while there is an atomic database.
 //
 // If Admit returns nil for a node of this cluster, the node is enrolled; see Enroll. This is

@@ -5,11 +5,9 @@ import (
 	"fmt"
 )
 
-// MinProtocol is the lowest [Protocol] with which this release shares a cluster. It is that of
-// minRelease. An older node is never live, and its requests are rejected.
-const MinProtocol = 2
-
-const minRelease = "1.3.0"
+// MinProtocol is the lowest [Protocol] with which this release shares a cluster. An older node
+// is never live, and its requests are rejected.
+const MinProtocol = revision130
 
 // ErrOutdated is returned by Admit for a node whose protocol revision is below MinProtocol.
 var ErrOutdated = errors.New("only adjacent releases can share a cluster")
@@ -23,29 +21,6 @@ func (m Member) CheckRelease() error {
 	return info{Name: m.Name, Address: m.Address, Version: m.Version, Protocol: m.Protocol}.checkRelease()
 }
 
-// NotUpgraded returns the names of the nodes that keep the cluster from using the features of a
-// protocol revision, or nil. A node that is down counts with the revision that it last reported,
-// because it may return. A member whose info has not arrived yet counts as not upgraded.
-func (s *Snapshot) NotUpgraded(revision uint8) []string {
-	return s.namesOf(func(m *Member) bool { return m.Protocol < revision })
-}
-
-// WithLessMemory is like NotUpgraded, for the nodes that have reported less memory than bytes, or none.
-func (s *Snapshot) WithLessMemory(bytes int64) []string {
-	return s.namesOf(func(m *Member) bool { return m.Memory < bytes })
-}
-
-// namesOf returns the names of the selected nodes among those that store data.
-func (s *Snapshot) namesOf(selects func(*Member) bool) (names []string) {
-	for i := range s.Members {
-		m := &s.Members[i]
-		if selects(m) && m.Enrolled && !m.Vacant && (m.Counted || m.Address != "") {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
-
 // isOutdated is false for the placeholder of a node whose info has not arrived yet.
 func (i info) isOutdated() bool { return i.Address != "" && i.Protocol < MinProtocol }
 
@@ -54,7 +29,7 @@ func (i info) checkRelease() error {
 		return nil
 	}
 	return fmt.Errorf("%w: %s at %s last reported version %s; upgrade it to %s or later",
-		ErrOutdated, i.Name, i.Address, i.Version, minRelease)
+		ErrOutdated, i.Name, i.Address, i.Version, releases[MinProtocol])
 }
 
 // atomicSupportError is the ErrOutdated for a node that would bypass the heads of atomic databases.
@@ -69,8 +44,8 @@ func (e atomicSupportError) Error() string {
 // Unwrap returns ErrOutdated.
 func (atomicSupportError) Unwrap() error { return ErrOutdated }
 
-// checkAtomicSupport rejects a node below AtomicProtocol while there is an atomic database, and
-// one below ReplicaProtocol while database 0 is atomic. It may block.
+// checkAtomicSupport rejects a node without AtomicDatabases while there is an atomic database, and
+// one without AtomicZero while database 0 is atomic. It may block.
 func (m *Membership) checkAtomicSupport(protocol uint8, address string) error {
 	m.refreshAtomicDatabase(protocol)
 	return m.checkCachedAtomicSupport(protocol, address)
@@ -79,7 +54,7 @@ func (m *Membership) checkAtomicSupport(protocol uint8, address string) error {
 // refreshAtomicDatabase updates m.hasAtomicDatabase if it matters for a node with this protocol
 // revision. It may block.
 func (m *Membership) refreshAtomicDatabase(protocol uint8) {
-	if protocol < AtomicProtocol && m.cfg.HasAtomicDatabase != nil {
+	if !AtomicDatabases.isIn(protocol) && m.cfg.HasAtomicDatabase != nil {
 		m.hasAtomicDatabase.Store(m.cfg.HasAtomicDatabase())
 	}
 }
@@ -89,10 +64,10 @@ func (m *Membership) refreshAtomicDatabase(protocol uint8) {
 func (m *Membership) checkCachedAtomicSupport(protocol uint8, address string) error {
 	var err error
 	switch {
-	case protocol < ReplicaProtocol && m.cfg.HasAtomicZero != nil && m.cfg.HasAtomicZero():
-		err = atomicSupportError{"an atomic database 0", address, "1.5.0"}
-	case protocol < AtomicProtocol && m.hasAtomicDatabase.Load():
-		err = atomicSupportError{"an atomic database", address, "1.4.0"}
+	case !AtomicZero.isIn(protocol) && m.cfg.HasAtomicZero != nil && m.cfg.HasAtomicZero():
+		err = atomicSupportError{"an atomic database 0", address, AtomicZero.release()}
+	case !AtomicDatabases.isIn(protocol) && m.hasAtomicDatabase.Load():
+		err = atomicSupportError{"an atomic database", address, AtomicDatabases.release()}
 	default:
 		return nil
 	}

@@ -42,16 +42,13 @@ func (m *Membership) mayPromote(ctx context.Context, learner Member) bool {
 	return err == nil && !a.Replica
 }
 
-// membersWithoutReplicas returns the names of the members of r whose release would promote a synced
-// replica. The caller holds m.mu.
-func (m *Membership) membersWithoutReplicas(r roster.Roster) (names []string) {
-	for _, id := range r.Members() {
+// wouldPromoteReplica reports whether a member of r runs a release that promotes a synced replica. The
+// caller holds m.mu.
+func (m *Membership) wouldPromoteReplica(r roster.Roster) bool {
+	return slices.ContainsFunc(r.Members(), func(id string) bool {
 		p := m.peers[id]
-		if p != nil && p.info.Address != "" && p.info.Protocol < ReplicaProtocol && !roster.IsVacancy(id) {
-			names = append(names, p.info.Name)
-		}
-	}
-	return names
+		return p != nil && p.info.Address != "" && !Replicas.isIn(p.info.Protocol) && !roster.IsVacancy(id)
+	})
 }
 
 // areReplicas reports whether both this node and p are replicas. Neither depends on the other, so they

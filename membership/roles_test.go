@@ -20,17 +20,17 @@ func (m *Membership) setProtocol(digit string, revision uint8) {
 	m.update(func() { m.peers[nodeID(digit)].info.Protocol = revision })
 }
 
-func TestNotUpgradedIncludesNodesThatAreDown(t *testing.T) {
+func TestCheckIncludesNodesThatAreDown(t *testing.T) {
 	m, _ := alone(t)
 	addMembers(t, m, "6", "7")
 	m.hears("6", info{Counted: true}, time.Now())
 	m.hears("7", info{Counted: true, Stopped: true}, time.Now())
 	must(t, m.Enroll(nodeID("8"))) // a learner whose info has not arrived
-	if got := m.Snapshot().NotUpgraded(Protocol); got != nil {
+	if got := m.Snapshot().Check(Eviction); got != nil {
 		t.Errorf("got %q, want none", got)
 	}
-	m.setProtocol("7", Protocol-1)
-	if got := m.Snapshot().NotUpgraded(Protocol); !slices.Equal(got, []string{"node-7"}) {
+	m.setProtocol("7", revision140)
+	if got := m.Snapshot().Check(Eviction); got == nil || !slices.Equal(got.(*FeatureError).Nodes, []string{"node-7"}) {
 		t.Errorf("got %q, want node-7", got)
 	}
 }
@@ -41,15 +41,15 @@ func TestAReplicaHidesThatItIsSyncedFromOlderMembers(t *testing.T) {
 	r := roster.New(nodeID("6"))
 	must(t, m.ledger.Join(roster.Roster{}, r))
 	m.hears("6", info{Cluster: r.Cluster, Counted: true}, time.Now())
-	for _, revision := range []uint8{AtomicProtocol, ReplicaProtocol, AtomicProtocol} {
+	for _, revision := range []uint8{revision140, revision150, revision140} {
 		m.setProtocol("6", revision)
 		if !m.isSynced() {
 			m.SetSynced(true)
 		}
 		announced, err := decodeInfo(gossipDelegate{m}.NodeMeta(0), time.Now())
 		must(t, err)
-		want := revision == ReplicaProtocol
-		if announced.Synced != want || (m.Snapshot().Promoters == nil) != want || !m.isSynced() {
+		want := revision == revision150
+		if announced.Synced != want || (m.Snapshot().Check(Replicas) == nil) != want || !m.isSynced() {
 			t.Errorf("beside revision %d: it announces %+v, and sees %+v", revision, announced, m.Snapshot())
 		}
 	}
@@ -67,7 +67,7 @@ func TestAMemberRejectsThePromotionOfAReplica(t *testing.T) {
 		Want: roster.Change{Add: nodeID("7")},
 	}})
 	must(t, err)
-	hello := Hello{ID: nodeID("6"), ClusterID: r.Cluster, Address: "127.0.0.1:9006", Origin: 6, Protocol: AtomicProtocol}
+	hello := Hello{ID: nodeID("6"), ClusterID: r.Cluster, Address: "127.0.0.1:9006", Origin: 6, Protocol: revision140}
 	if _, err := m.HandleMessage(t.Context(), hello, prepare); !errors.Is(err, errReplica) {
 		t.Errorf("got %v, want errReplica", err)
 	}
@@ -166,7 +166,7 @@ func TestGossipDoesNotWaitForTheStore(t *testing.T) {
 		t.Error("HasAtomicDatabase was called")
 		return false
 	}
-	i := info{Name: "node-7", Address: "127.0.0.1:9007", Cluster: m.Snapshot().ClusterID, Protocol: AtomicProtocol - 1}
+	i := info{Name: "node-7", Address: "127.0.0.1:9007", Cluster: m.Snapshot().ClusterID, Protocol: revision140 - 1}
 	node := &memberlist.Node{Name: nodeID("7"), Meta: i.encode()}
 	must(t, gossipDelegate{m}.NotifyAlive(node))
 	m.cfg.HasAtomicDatabase = func() bool { return true }

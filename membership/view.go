@@ -81,9 +81,6 @@ func (m *Membership) snapshotLocked() *Snapshot {
 			s.Rosters = append(s.Rosters, members)
 		}
 	}
-	if m.self.Replica {
-		s.Promoters = m.membersWithoutReplicas(known.Roster)
-	}
 	maps.DeleteFunc(m.peers, func(id string, p *peer) bool {
 		// Nothing depends on such a node, except that Admit must recognize an outdated one.
 		return !p.gossiping && !known.HasEnrolled(id) && !p.info.isOutdated()
@@ -162,7 +159,7 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	self.Cluster = inForce.Cluster
 	self.Counted = counted
 	self.Replica = m.cfg.Replica && !counted
-	m.isSyncHidden = self.Synced && self.Replica && m.membersWithoutReplicas(inForce) != nil
+	m.isSyncHidden = self.Synced && self.Replica && m.wouldPromoteReplica(inForce)
 	self.Synced = self.Synced && !m.isSyncHidden
 	self.Zone = ""
 	if HasSpaceForZone(self.Address, m.cfg.Zone) {

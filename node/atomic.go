@@ -2,12 +2,9 @@ package node
 
 import (
 	"slices"
-	"strings"
 
-	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
 	"github.com/protocol7/snakes/replication"
@@ -24,15 +21,12 @@ func (n *Node) createDatabases() error {
 		CacheBytes:       n.budget.AtomicDatabases / 2,
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,
-		HasLargeValues:   n.largeLimits.hasLargeValues,
-		CheckExclusive:   n.largeLimits.checkExclusive,
+		AllowsLarge:      n.allowsLarge,
+		CheckFeature:     n.checkFeature,
 		MayOmit:          mayOmitValue,
-		CheckMembers:     n.checkUpgraded,
-		CheckZero:        n.checkZero,
 		OnZeroSwitch:     func(isAtomic bool) { n.redis.SwitchZero(isAtomic) }, // n.redis does not exist yet
 		Listed:           listed,
 		HasSeeds:         len(n.cfg.Join) > 0,
-		CheckGroups:      n.checkGroups,
 		HasNotifications: n.keyEvents.IsEnabledWithin,
 		Redeliver:        redis.Redeliver,
 		Forward:          n.peers.Forward,
@@ -51,32 +45,6 @@ func mayOmitValue(number, size int) bool { return number == 0 && size >= replica
 // decodeForwarded implements atomicdb.Config.Decode. The Redis server is created after the databases.
 func (n *Node) decodeForwarded(number int, request []byte) (atomicdb.Remote, error) {
 	return n.redis.DecodeForwarded(number, request)
-}
-
-// checkUpgraded returns an error if a member runs a release without atomic databases.
-func (n *Node) checkUpgraded() error {
-	return n.requireProtocol(membership.AtomicProtocol, "Atomic databases need release 1.4.0")
-}
-
-// checkZero returns an error if a member runs a release that would ignore an atomic database 0.
-func (n *Node) checkZero() error {
-	return n.requireProtocol(membership.ReplicaProtocol, "An atomic database 0 needs release 1.5.0")
-}
-
-// checkGroups returns an error if a member runs a release without consumer groups.
-func (n *Node) checkGroups() error {
-	return n.requireProtocol(membership.ReplicaProtocol, "Consumer groups need release 1.5.0")
-}
-
-// requireProtocol returns an error that names the nodes below a protocol revision, if there are any.
-// need starts the message, and names the feature and its release.
-func (n *Node) requireProtocol(revision uint8, need string) error {
-	names := n.membership.Snapshot().NotUpgraded(revision)
-	if names == nil {
-		return nil
-	}
-	return errkind.Errorf(errkind.ErrDatabaseState,
-		"%s or later on all members. Upgrade %s first.", need, strings.Join(names, ", "))
 }
 
 // noteJournalLoss makes the atomic databases suspect if a part of the journal is unreadable, and no other member

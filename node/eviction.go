@@ -20,9 +20,7 @@ func (n *Node) newEvictor() *eviction.Evictor {
 		},
 		MemoryTarget: n.index.CacheTarget,
 		IsSynced:     func() bool { return n.replication.Replica.CheckSynced() == nil },
-		CheckMembers: func() error {
-			return n.requireProtocol(membership.ReplicaProtocol, "Eviction needs release 1.5.0")
-		},
-		Logger: n.logger.Named("eviction"),
+		CheckMembers: func() error { return n.databases.Require(membership.Eviction) },
+		Logger:       n.logger.Named("eviction"),
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -15,37 +14,6 @@ const (
 	mediumNode = 900_000_000
 	largeNode  = 1_800_000_000
 )
-
-func TestHigherLimitsNeedEveryNode(t *testing.T) {
-	t.Parallel()
-	for name, test := range map[string]struct {
-		other       membership.Member
-		wantsValues bool
-		want        string // part of the error, or empty for none
-	}{
-		"large":    {membership.Member{Protocol: membership.Protocol, Memory: largeNode}, true, ""},
-		"medium":   {membership.Member{Protocol: membership.Protocol, Memory: mediumNode}, true, "Give more to b"},
-		"small":    {membership.Member{Protocol: membership.Protocol, Memory: smallNode}, false, "Give more to b"},
-		"replica":  {membership.Member{Protocol: membership.Protocol, Memory: smallNode, Replica: true}, false, "Give more to b"},
-		"outdated": {membership.Member{Protocol: membership.AtomicProtocol}, false, "Upgrade b"},
-	} {
-		self := membership.Member{Name: "a", Enrolled: true, Counted: true, Protocol: membership.Protocol, Memory: largeNode}
-		other := test.other
-		other.Name = "b"
-		other.Address = "127.0.0.1:1"
-		other.Enrolled = true
-		other.Counted = !other.Replica
-		snapshot := &membership.Snapshot{Members: []membership.Member{self, other}}
-		limits := &largeLimits{allowsValues: true, snapshot: func() *membership.Snapshot { return snapshot }}
-		err := limits.checkExclusive()
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: got the error %v, want %q", name, err, test.want)
-		}
-		if got := limits.hasLargeValues(); got != test.wantsValues {
-			t.Errorf("%s: large values are %t", name, got)
-		}
-	}
-}
 
 func TestAtomicDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 	"github.com/protocol7/snakes/node/token"
@@ -54,8 +55,8 @@ func (i *importer) checkValue(e importEntry) error {
 	if !i.isAtomic(token.DatabaseOf(e.key)) {
 		return errors.New("a stream needs an atomic database; give the key a number such as 9/, and pass --atomic")
 	}
-	if members, _ := i.cluster(); hasGroups && !isUpgraded(members) { // the writes report an error
-		return errors.New("consumer groups need release 1.5.0 on all members")
+	if members, _ := i.cluster(); hasGroups { // the writes report an error
+		return checkFeature(members, membership.ConsumerGroups)
 	}
 	return nil
 }

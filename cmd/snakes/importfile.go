@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
@@ -353,7 +354,7 @@ func (i *importer) newPut(e importEntry) (put client.Operation, err error) {
 		return put, err
 	}
 	members, err := i.cluster()
-	if isUpgraded(members) {
+	if checkFeature(members, membership.ExpiryTimes) == nil {
 		put.Ends = e.ExpiresAt
 	} else {
 		put.Value.TTL = max(client.MinTTL, time.Until(e.ExpiresAt).Truncate(time.Millisecond))

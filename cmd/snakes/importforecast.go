@@ -2,8 +2,8 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/disk"
@@ -19,7 +19,7 @@ type importForecast struct {
 	sizes    map[string]int64 // of the existing values; empty if the outcome does not depend on them
 	admitted uint64
 
-	isUpgraded bool
+	groupsErr error // why the cluster rejects consumer groups, or nil
 }
 
 func (r *remoteCommands) requestMembers(ctx context.Context) (members client.Members, err error) {
@@ -30,11 +30,22 @@ func (r *remoteCommands) requestMembers(ctx context.Context) (members client.Mem
 	return members, err
 }
 
-// isUpgraded reports whether all members run release 1.5.0 or later.
-func isUpgraded(members client.Members) bool {
-	return !slices.ContainsFunc(members.Members, func(m client.Member) bool {
-		return m.Protocol != 0 && m.Protocol < membership.ReplicaProtocol
-	})
+// checkFeature returns why the cluster lacks a feature that depends only on releases, or nil.
+func checkFeature(members client.Members, f membership.Feature) error {
+	for _, unavailable := range members.UnavailableFeatures {
+		if unavailable.Name == string(f) {
+			return errors.New(printable(unavailable.Why))
+		}
+	}
+	// A node before 1.6.0 lists no features, but reports the revisions that decide them.
+	var s membership.Snapshot
+	for _, m := range members.Members {
+		s.Members = append(s.Members, membership.Member{
+			Name: printable(m.Name), Protocol: uint8(m.Protocol), Vacant: m.Vacant, Counted: true,
+			Enrolled: m.Protocol != 0 && m.State != string(membership.Joining),
+		})
+	}
+	return s.Check(f)
 }
 
 // newImportForecast returns the forecast for an import of keys that all start with prefix.
@@ -54,7 +65,7 @@ func (r *remoteCommands) newImportForecast(
 		fmt.Fprintln(r.stderr,
 			"the token's scope and size limit were not checked, because the node is older than 1.3.0")
 	}
-	f.isUpgraded = isUpgraded(members)
+	f.groupsErr = checkFeature(members, membership.ConsumerGroups)
 	if f.access.Role != "write" && f.access.Role != "admin" {
 		return nil, fmt.Errorf("the import would fail, because the token has the %s role; use a write token",
 			printable(f.access.Role))

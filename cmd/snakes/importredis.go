@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/textfile"
 	"github.com/protocol7/snakes/node/token"
@@ -120,7 +121,7 @@ func (r *remoteCommands) prepareImport(ctx context.Context, c *client.Client, d 
 	if err != nil {
 		return err
 	}
-	d.Forecast.LacksGroups = !forecast.isUpgraded
+	d.Forecast.GroupsErr = forecast.groupsErr
 	d.Forecast.Write = func(name string, size int64) (bool, error) { return forecast.writeName(start+name, size) }
 	if out.options.dryRun {
 		return nil
@@ -175,8 +176,13 @@ func (r *remoteCommands) createForImport(ctx context.Context, c *client.Client, 
 		return errors.New("the import would fail, because --atomic needs a token with the admin role")
 	case members.Alive < members.Known:
 		return errors.New("the import would fail, because --atomic needs all members to be alive")
-	case number == 0 && !isUpgraded(members):
-		return errors.New("the import would fail, because an atomic database 0 needs release 1.5.0 on all members")
+	}
+	feature := membership.AtomicDatabases
+	if number == 0 {
+		feature = membership.AtomicZero
+	}
+	if err := checkFeature(members, feature); err != nil {
+		return fmt.Errorf("the import would fail: %w", err)
 	}
 	fmt.Fprintf(r.stderr, "would make database %d atomic\n", number)
 	if number == 0 {

@@ -72,6 +72,9 @@ type Members struct {
 	StalledDatabases []int `json:"stalled_databases,omitempty"`
 	// MissingDatabases has the databases in the responding node's --atomic-db that are not atomic.
 	MissingDatabases []MissingDatabase `json:"missing_databases,omitempty"`
+	// UnavailableFeatures lists the features that the responding node cannot use because of the release or
+	// the memory of some nodes. It is always empty for releases before 1.6.0.
+	UnavailableFeatures []UnavailableFeature `json:"unavailable_features,omitempty"`
 	// Backups describes the backups that the responding node knows of.
 	Backups BackupStatus `json:"backups,omitzero"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node
@@ -122,6 +125,17 @@ type Members struct {
 	// QuotasReached lists the tokens that are at their size limit on the responding node. A token with
 	// a scope sees only itself.
 	QuotasReached []Quota `json:"quotas_reached,omitempty"`
+}
+
+// UnavailableFeature is a feature that some nodes do not support.
+type UnavailableFeature struct {
+	// Name identifies the feature, such as "large-values". Later releases may add names.
+	Name string `json:"name"`
+	// Nodes has the names of the nodes that run too old a release, or that are too small if LacksMemory is set.
+	Nodes       []string `json:"nodes"`
+	LacksMemory bool     `json:"lacks_memory,omitempty"`
+	// Why states the reason and the remedy.
+	Why string `json:"why"`
 }
 
 // Lifetime is the validity period of a certificate.

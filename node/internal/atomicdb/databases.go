@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -44,16 +46,13 @@ type Config struct {
 	CacheBytes, WorkBytes int64
 	// MaxValue is the maximum size of a value.
 	MaxValue int64
-	// HasLargeValues reports whether values may currently have LargeValue bytes instead.
-	HasLargeValues func() bool
-	// CheckExclusive returns why the members cannot handle an exclusive run, or nil.
-	CheckExclusive func() error
+	// AllowsLarge raises that to LargeValue while the cluster has membership.LargeValues.
+	AllowsLarge bool
+	// CheckFeature is membership.Snapshot.Check for the current snapshot.
+	CheckFeature func(membership.Feature) error
 	// MayOmit reports whether the head of a database may omit an unchanged value of the given size. It must be false
 	// wherever release 1.4.0 could still read that head.
 	MayOmit func(number, size int) bool
-	// CheckMembers returns why the members cannot create an atomic database, or nil. CheckZero is the further
-	// condition for database 0. It may be nil.
-	CheckMembers, CheckZero func() error
 	// OnZeroSwitch is called soon after database 0 has become atomic or ordinary on this node. It must not
 	// block, and may be nil.
 	OnZeroSwitch func(isAtomic bool)
@@ -61,8 +60,6 @@ type Config struct {
 	Listed map[int]Settings
 	// HasSeeds is set if this node may abandon a cluster of its own for another one.
 	HasSeeds bool
-	// CheckGroups returns why the members cannot create a consumer group, or nil.
-	CheckGroups func() error
 	// HasNotifications reports whether keyspace notifications are enabled for any key with the given prefix.
 	// They are derived from records, so each commit is then written back before the next one.
 	HasNotifications func(prefix string) bool
@@ -80,7 +77,7 @@ type Config struct {
 }
 
 const (
-	// LargeValue is the maximum size of a value while Config.HasLargeValues holds. largeWriteLimit is then what a
+	// LargeValue is the maximum size of a value with Config.AllowsLarge. largeWriteLimit is then what a
 	// transaction may write, because job queues store a payload and a result, and copy them to their events.
 	LargeValue      = 10 << 20
 	largeWriteLimit = 4 * LargeValue
@@ -138,9 +135,34 @@ func New(cfg Config) *Databases {
 	return d
 }
 
+// Require returns nil if the cluster has a feature. Otherwise the error wraps errkind.ErrDatabaseState.
+func (d *Databases) Require(f membership.Feature) error { return d.cfg.require(f) }
+
+func (c *Config) require(f membership.Feature) error {
+	if err := c.CheckFeature(f); err != nil {
+		return errkind.Errorf(errkind.ErrDatabaseState, "%v", err)
+	}
+	return nil
+}
+
+// CheckExclusive returns why the cluster allows no exclusive runs, or nil.
+func (d *Databases) CheckExclusive() error { return d.Require(membership.ExclusiveRuns) }
+
+// checkMembers returns why the release of a member does not support a database, or nil.
+func (d *Databases) checkMembers(number int) error {
+	if number == 0 {
+		return d.Require(membership.AtomicZero)
+	}
+	return d.Require(membership.AtomicDatabases)
+}
+
+func (d *Databases) hasLargeValues() bool {
+	return d.cfg.AllowsLarge && d.cfg.CheckFeature(membership.LargeValues) == nil
+}
+
 // MaxValue returns the current maximum size of a value.
 func (d *Databases) MaxValue() int64 {
-	if d.cfg.HasLargeValues() {
+	if d.hasLargeValues() {
 		return LargeValue
 	}
 	return d.cfg.MaxValue
@@ -148,7 +170,7 @@ func (d *Databases) MaxValue() int64 {
 
 // writeLimit returns what a transaction may currently write in a round.
 func (d *Databases) writeLimit() int64 {
-	if d.cfg.HasLargeValues() {
+	if d.hasLargeValues() {
 		return largeWriteLimit
 	}
 	return d.maxWrite

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 )
@@ -52,15 +53,12 @@ var errNeedsExclusive = errors.New("the transaction needs an exclusive run")
 // limits on time and memory, and need not share them with other transactions.
 func (tx *Tx) IsExclusive() bool { return tx.round.isExclusive }
 
-// CheckExclusive returns why the cluster allows no exclusive runs, or nil.
-func (d *Databases) CheckExclusive() error { return d.cfg.CheckExclusive() }
-
 // mayBecomeExclusive reports whether the transaction could get an exclusive run.
 // That of another node is handed back for it.
 func (tx *Tx) mayBecomeExclusive() bool {
 	t := tx.transaction
 	return tx.readBytes+tx.writeBytes >= minExclusiveBytes && (t.Sender != nil || t.isRemote) &&
-		!tx.round.isExclusive && tx.round.cfg.CheckExclusive() == nil
+		!tx.round.isExclusive && tx.round.cfg.CheckFeature(membership.ExclusiveRuns) == nil
 }
 
 // escalate returns the outcome of a run, or errNeedsExclusive if higher limits may help.

@@ -148,14 +148,6 @@ func (d *Databases) beginCreation(ctx context.Context, number int, settings Sett
 	})
 }
 
-// checkMembers returns why the release of a member does not support a database, or nil.
-func (d *Databases) checkMembers(number int) error {
-	if number == 0 && d.cfg.CheckZero != nil {
-		return d.cfg.CheckZero()
-	}
-	return d.cfg.CheckMembers()
-}
-
 func (d *Databases) memberNames(selects func(replication.Member) bool) string {
 	var names []string
 	for _, m := range d.cfg.Replica.Members.View().Members {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/sleep"
@@ -83,9 +84,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 	p.databases = atomicdb.New(atomicdb.Config{
 		Coordinator: coordinator{p}, Replica: p.Replica, State: v, CacheBytes: int64(w.draw(3)) << 12, MaxValue: 1 << 20,
 		MayOmit:          func(int, int) bool { return true },
-		CheckMembers:     func() error { return nil },
-		CheckExclusive:   func() error { return nil },
-		HasLargeValues:   func() bool { return false },
+		CheckFeature:     func(membership.Feature) error { return nil },
 		HasNotifications: func(string) bool { return false },
 		Redeliver:        push,
 		Forward:          p.forward, Decode: p.decode, Distance: p.distanceTo,

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
@@ -78,7 +79,7 @@ func (p pages) Free(tree string, n uint64) { p.cache.tx.overwrite(pageKey(tree, 
 
 // RequireGroups implements collection.Pages.
 func (p pages) RequireGroups() {
-	if err := p.cache.tx.round.cfg.CheckGroups(); err != nil {
+	if err := p.cache.tx.round.cfg.require(membership.ConsumerGroups); err != nil {
 		p.cache.tx.Abort(err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
@@ -74,10 +75,9 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 		n.must(err)
 		node.Replica.Time.SetAgreed()
 		n.d = New(Config{
-			CheckExclusive: func() error { return nil }, HasLargeValues: func() bool { return false },
 			Coordinator: n, Replica: node.Replica, State: soleMember{}, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
 			MayOmit:          func(_, size int) bool { return size >= 8 },
-			CheckMembers:     func() error { return nil },
+			CheckFeature:     func(membership.Feature) error { return nil },
 			HasNotifications: func(string) bool { return false },
 			Redeliver: func(tx *Tx, key string, elements []byte, _ int64) error {
 				tx.Put(key, Value{Exists: true, Bytes: elements})

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
@@ -68,9 +67,8 @@ func (r *Reporter) checkSynced(s *membership.Snapshot, self membership.Member) e
 			verdict.Count(s.Awaited, "more member", "more members"))
 	case self.Synced && self.Counted && s.Announcing:
 		return errors.New("this node has caught up and is informing the other members")
-	case s.Promoters != nil:
-		return fmt.Errorf("this replica needs release 1.5.0 or later on all members; upgrade %s",
-			strings.Join(s.Promoters, ", "))
+	case self.Replica && s.Check(membership.Replicas) != nil:
+		return s.Check(membership.Replicas)
 	case self.Synced && (self.Counted || self.Replica && s.Joined()):
 		return r.CheckMerged()
 	case self.Synced && s.Joined():

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -43,6 +44,7 @@ func (r *Reporter) View() client.Members {
 	body.BootstrapWaiting = s.Waiting != ""
 	body.WantsReplica = r.WantsReplica
 	body.ForeignNodes = s.Foreign
+	body.UnavailableFeatures = unavailableFeatures(s)
 	if r.TokenDigests != nil {
 		body.TokenDigests = r.TokenDigests()
 	}
@@ -88,6 +90,16 @@ func (r *Reporter) View() client.Members {
 		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID))
 	})
 	return body
+}
+
+func unavailableFeatures(s *membership.Snapshot) (all []client.UnavailableFeature) {
+	for _, f := range membership.Features() {
+		if e, ok := errors.AsType[*membership.FeatureError](s.Check(f)); ok {
+			all = append(all,
+				client.UnavailableFeature{Name: string(f), Nodes: e.Nodes, LacksMemory: e.LacksMemory, Why: e.Error()})
+		}
+	}
+	return all
 }
 
 // diskStatus returns the state of the disk of this node.
