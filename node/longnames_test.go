@@ -1,6 +1,9 @@
 package node
 
 import (
+	"encoding/json"
+	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -82,5 +85,43 @@ func TestKeyspaceEventsHaveWholeNames(t *testing.T) {
 		if got, want := subscriber.next(), "[pmessage __key* __keyspace@9__:"+longName+" "+step[0]+"]"; got != want {
 			t.Fatalf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{AnyKeys: true})
+	n.createAtomic(t, atomicdb.Settings{})
+	c := n.dialAtomic(t)
+	name := strings.Repeat("k", 300)
+	c.fill(longName, 2500)
+	c.want("set "+name+" value", "OK")
+	c.want("select 8", "OK")
+	c.want("mset short value "+name+" value "+name+"2 value", "OK")
+	c.want("del "+name+"2", "1")
+	stream, _, err := n.newClient(t, "").Backup(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
+	file, err := io.ReadAll(stream)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for query, want := range map[string]uint64{
+		"db=9&into=91&dry-run=1": 0, "db=9&into=90": 0, "db=8&into=81&dry-run=1": 1, "db=8&into=80": 1,
+	} {
+		response := n.ask(t, "POST", "/-/restore?"+query, string(file))
+		var got client.Restored
+		if err := json.Unmarshal([]byte(strings.TrimPrefix(response, "200")), &got); err != nil || got.Shortened != want {
+			t.Errorf("%s: got %s, want %d shortened keys", query, response, want)
+		}
+	}
+	c.want("select 90", "OK")
+	c.want("get "+name, "value")
+	c.want("exists "+longName, "1")
+	c.want("keys *:end", fmt.Sprint([]string{longName}))
+	if report, err := n.databases.Check(t.Context(), 90, false); err != nil || report.UnusedPages+report.CorruptKeys != 0 {
+		t.Errorf("the check found %+v, %v", report, err)
 	}
 }

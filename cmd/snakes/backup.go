@@ -269,6 +269,11 @@ func (r *remoteCommands) printRestored(restored client.Restored) error {
 		fmt.Fprintf(r.stderr, "warning: database 0 is atomic here but not in the backup, so only HTTP clients see %s; "+
 			"if Redis clients need them, restore again with --db 0 --into 0\n", pluralize(restored.HTTPOnly, "key"))
 	}
+	if restored.Shortened > 0 {
+		fmt.Fprintf(r.stderr, "warning: the backup has only the shortened names of %s, which applications cannot find "+
+			"under another database number; SCAN with MATCH '*~sha256:*' lists them\n",
+			pluralize(restored.Shortened, "long key"))
+	}
 	if restored.Unreadable > 0 {
 		fmt.Fprintf(r.stderr, "warning: the backup is incomplete: it lacks %s that no node could read; "+
 			"snakes verify names them\n", pluralize(restored.Unreadable, "record"))

@@ -245,6 +245,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		Omitted:    restorer.atomic.omitted,
 		Suspect:    restorer.atomic.suspect,
 		Deleted:    restorer.atomic.deleted,
+		Shortened:  restorer.renumbering.Nameless(),
 		HTTPOnly:   restorer.httpOnly,
 		Unreadable: restorer.countUnreadable(from),
 	}))

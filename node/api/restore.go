@@ -66,7 +66,7 @@ func (r *restorer) selectKeys(ctx context.Context, from *backup.Reader, scope ba
 	}
 	r.hidesUnnumbered = isZeroAtomic && !from.HasAtomicZero() && !scope.Unnumbered && !from.Header().Scope.Unnumbered
 	r.atomic.scope = r.scope
-	r.atomic.renumbering = r.renumbering
+	r.atomic.renumbering = &r.renumbering
 	return nil
 }
 
@@ -122,6 +122,9 @@ func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
 		}
 		if record, err = r.renumbering.Record(record); err != nil {
 			return err
+		}
+		if record.Key == "" {
+			continue
 		}
 		isUnnumbered := atomicdb.NumberOf(record.Key) == atomicdb.None && !replication.IsInternalKey(record.Key)
 		if r.hidesUnnumbered && isUnnumbered && !record.Deleted {

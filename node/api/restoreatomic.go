@@ -15,7 +15,7 @@ import (
 type atomicRestorer struct {
 	databases       *atomicdb.Databases // nil only in tests of ordinary backups
 	scope           backup.Scope
-	renumbering     atomicdb.Renumbering
+	renumbering     *atomicdb.Renumbering
 	replace, dryRun bool
 
 	savedScope backup.Scope // of the backup
@@ -153,7 +153,9 @@ func (r *atomicRestorer) finish(ctx context.Context, from *backup.Reader) error 
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(r.unfinished)) {
-		if restore := r.unfinished[number]; !r.dryRun {
+		restore := r.unfinished[number]
+		r.renumbering.FinishHolds(restore.saved)
+		if !r.dryRun {
 			if err := restore.Finish(ctx, restore.saved, isSuspect[number]); err != nil {
 				return err
 			}

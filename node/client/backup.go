@@ -146,6 +146,9 @@ type Restored struct {
 	// HTTPOnly is the number of restored keys without a database number, if database 0 is atomic in the cluster
 	// but not in the backup. Redis clients do not see them.
 	HTTPOnly uint64 `json:"http_only,omitempty"`
+	// Shortened is the number of long keys that were restored under another database number, although the backup
+	// lacks their whole names. Clients find them only under their shortened names.
+	Shortened uint64 `json:"shortened,omitempty"`
 	// Unreadable is the number of selected records that the backup lacks, because no node could read them.
 	Unreadable uint64 `json:"unreadable,omitempty"`
 	// Keys is the number of selected values in the backup, Bytes is their total size, and Deletions
