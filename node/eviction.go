@@ -20,6 +20,7 @@ func (n *Node) newEvictor() *eviction.Evictor {
 		},
 		MemoryTarget: n.index.CacheTarget,
 		IsSynced:     func() bool { return n.replication.Replica.CheckSynced() == nil },
+		IsMember:     func() bool { return n.members.View().InForce(n.id) },
 		CheckMembers: func() error { return n.databases.Require(membership.Eviction) },
 		Logger:       n.logger.Named("eviction"),
 	})

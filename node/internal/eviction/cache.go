@@ -12,7 +12,7 @@ import (
 const (
 	// activeTime is how long a node keeps evicting after a write of its own clients.
 	activeTime = 5 * time.Second
-	// takeoverTime is how long a cache must stay above a limit before the other nodes evict, too.
+	// takeoverTime is how long a cache must stay above a limit before the other members evict, too.
 	takeoverTime = time.Second
 )
 
@@ -145,5 +145,5 @@ func (c *Cache) isThisNodesTurn(e excess) bool {
 	if !e.isAboveLimit {
 		c.withinLimitsAt = now
 	}
-	return now.Sub(c.activeAt) < activeTime || now.Sub(c.withinLimitsAt) >= takeoverTime
+	return now.Sub(c.activeAt) < activeTime || c.cfg.IsMember() && now.Sub(c.withinLimitsAt) >= takeoverTime
 }

@@ -63,7 +63,9 @@ func (cfg *Config) addExcess(e excess, scope token.Scope) excess {
 		memory -= cfg.Store.Footprint(prefix).ValueBytes
 	}
 	memoryTarget := cfg.MemoryTarget()
-	e.memoryBytes += memory - memoryTarget
+	if cfg.IsMember() {
+		e.memoryBytes += memory - memoryTarget
+	}
 	// Whole blocks are kept free, so that a limit of a few blocks can hold as many keys.
 	block := disk.FileBytes("", 0)
 	headroom := scope.MaxSize / headroomFraction / block * block

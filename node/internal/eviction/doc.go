@@ -5,7 +5,7 @@
 // and deletes those that are closest to expiry, and then those that were written longest ago.
 //
 // No node is responsible for a cache, so there is no failover. A node evicts while its own clients write to
-// the cache. The other nodes join in only if the cache stays clearly above a limit. Concurrent steps choose
+// the cache. Other members join in only if the cache stays clearly above a limit. Concurrent steps choose
 // from the same oldest sixteenth of the keys, which bounds what they delete beyond the excess.
 //
 // # Invariants
@@ -13,6 +13,7 @@
 //   - A key is evicted only if the innermost scope that contains it has eviction.
 //   - An eviction deletes the version that was sampled, and no later one.
 //   - Tombstones never count as excess, because evicting more would not reduce them.
+//   - A replica evicts only for the size limit of its own clients, and never because of its memory.
 //   - A node evicts only while it is synced and all members are upgraded.
 //
 // # Goroutines

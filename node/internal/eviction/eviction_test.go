@@ -106,6 +106,7 @@ func (s *testStore) config(t *testing.T, attributes ...string) Config {
 		MemoryTarget: func() int64 { return math.MaxInt32 },
 		IsSynced:     func() bool { return true },
 		CheckMembers: func() error { return nil },
+		IsMember:     func() bool { return true },
 	}
 }
 
@@ -248,5 +249,19 @@ func TestNothingIsEvictedByANodeThatIsBehindOrBeforeAllMembersAreUpgraded(t *tes
 	outdated.CheckMembers = func() error { return errkind.Errorf(errors.ErrUnsupported, "Upgrade b first.") }
 	if c := runFor(t, time.Minute, true, outdated, behind); len(s.keys("1/")) != 10 || c.Obstacle() != "Upgrade b first." {
 		t.Errorf("got the keys %v and the obstacle %q", s.keys("1/"), c.Obstacle())
+	}
+}
+
+func TestAReplicaEvictsOnlyForTheSizeLimitOfItsOwnClients(t *testing.T) {
+	for isWritten, want := range map[bool]int{false: 10, true: 4} {
+		s := newTestStore()
+		s.fill("1/", 10)
+		replica := s.config(t, "db=1 evict=true max-size=16KiB")
+		replica.IsMember = func() bool { return false }
+		replica.MemoryTarget = func() int64 { return 1 }
+		runFor(t, time.Minute, isWritten, replica)
+		if got := len(s.keys("1/")); got != want {
+			t.Errorf("with writes of its clients %t: %d keys remain, want %d", isWritten, got, want)
+		}
 	}
 }

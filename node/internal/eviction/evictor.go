@@ -44,6 +44,8 @@ type Config struct {
 	MemoryTarget func() int64
 	// IsSynced reports whether the store has caught up with the other members.
 	IsSynced func() bool
+	// IsMember reports whether this node counts toward quorums. The memory of other nodes causes no eviction.
+	IsMember func() bool
 	// CheckMembers returns why the members cannot evict keys, or nil.
 	CheckMembers func() error
 	Logger       hclog.Logger
