@@ -29,12 +29,23 @@ func (s *Server) maxAtomicValue() int64 {
 // the highest limit of any database.
 func (s *session) checkSizes(args [][]byte) error {
 	usual := max(s.server.config.MaxValue, keyspace.MaxName)
-	for _, arg := range args {
-		if size := int64(len(arg)); size > usual && size > s.MaxValue() {
+	for i, arg := range args {
+		if size := int64(len(arg)); size > usual && size > s.MaxValue() && (i < 2 || !s.mayNameMembers(args[0])) {
 			return fmt.Errorf("%w: an argument has %d bytes", resp.ErrTooLong, size)
 		}
 	}
 	return nil
+}
+
+// mayNameMembers reports whether the arguments after a command's key may be members that were stored under a higher
+// limit, as when a worker acknowledges a job with LREM. The transaction checks what it stores.
+func (s *session) mayNameMembers(name []byte) bool {
+	cmd, found := command.Find(name)
+	if !found || !s.server.config.Databases.HasHead(s.client.Database) {
+		return false
+	}
+	readsMembers := cmd.Has(command.Decodes) && cmd.Flags&command.ReadOnly != 0
+	return readsMembers || cmd.Has(command.Removes) || cmd.Has(command.RunsScript)
 }
 
 // tooLong returns the reply to a command with an argument that is too long.

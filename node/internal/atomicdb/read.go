@@ -36,6 +36,7 @@ func (tx *Tx) load(key string) *item {
 	it.readBy = tx.serial
 	it.isRecent = true
 	tx.read = append(tx.read, it)
+	tx.largestRead = max(tx.largestRead, it.size)
 	tx.chargeRead(it.size + entryOverhead)
 	if len(tx.read) > exclusiveKeyLimit && r.isExclusive {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
@@ -61,10 +62,10 @@ func (tx *Tx) ChargeMembers(key string, bytes int64) {
 }
 
 func (tx *Tx) checkRead(total int64) {
-	if total > tx.round.maxRead && !tx.transaction.isInternal {
+	if limit := tx.raiseLimit(tx.round.maxRead); total > limit && !tx.transaction.isInternal {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
 			"On this node, a command, transaction or script may read at most %d bytes. Nothing was written. "+
-				"Use smaller ranges, or the SCAN commands.", tx.round.maxRead))
+				"Use smaller ranges, or the SCAN commands.", limit))
 	}
 	if total > largeRound {
 		tx.reserveMemory()

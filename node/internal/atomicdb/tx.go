@@ -50,6 +50,7 @@ type Tx struct {
 
 	read, written         []*item
 	readBytes, writeBytes int64
+	largestRead           int64         // the size of the largest value or page in read
 	memberBytes           int64         // see ChargeMembers
 	confirmTime           time.Duration // see maxConfirmTime
 	uses                  int           // see checkPace
@@ -179,10 +180,10 @@ func (tx *Tx) write(it *item, v Value) {
 	it.cause = version.ByClient
 	it.isHidden = false
 	it.isUnreadable = false
-	if tx.writeBytes > r.maxWrite && !tx.transaction.isInternal {
+	if limit := tx.raiseLimit(r.maxWrite); tx.writeBytes > limit && !tx.transaction.isInternal {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
 			"A command, transaction or script may write at most %d bytes. Nothing was written. "+
-				"Split it into smaller ones.", r.maxWrite))
+				"Split it into smaller ones.", limit))
 	}
 	if tx.writeBytes > largeRound {
 		tx.reserveMemory()
@@ -236,9 +237,6 @@ func (tx *Tx) control() *control {
 	tx.changesHead = true
 	return &tx.round.pass.next.control
 }
-
-// MaxValue returns the maximum size of a value.
-func (tx *Tx) MaxValue() int64 { return tx.round.maxValue }
 
 // Settings returns the settings of the database.
 func (tx *Tx) Settings() Settings { return tx.round.pass.next.Settings }

@@ -90,7 +90,7 @@ func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, c
 func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 	e := t.executor
 	t.refund()
-	r := &runner{Config: e.Config, tx: tx, env: e.Env, now: e.Clock.Read(), MaxValue: tx.MaxValue()}
+	r := &runner{Config: e.Config, tx: tx, env: e.Env, now: e.Clock.Read()}
 	r.ownNames = t.names.WithLongNames(r)
 	r.names = &r.ownNames
 	if *t.reply, err = t.body(r); err != nil {

@@ -25,8 +25,6 @@ type runner struct {
 	names *keyspace.Database
 	env   *command.Env
 	now   command.Instant
-	// MaxValue is the maximum value size in bytes.
-	MaxValue int64
 
 	trace *pipeline.Trace // of the running call, or nil
 	held  atomicdb.HoldID
@@ -44,7 +42,9 @@ func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
 	defer noteRun(&c.Trace, time.Now())
 	r.trace = &c.Trace
 	if c.Script != nil {
-		return c.Script.RunAtomic(r.ScriptContext, r.MaxValue, r.tx.IsExclusive(), r.tryExecute)
+		// An argument may name a stored member above the current limit. Each command checks what it stores.
+		maxArgument := max(r.tx.MaxValue(), atomicdb.LargeValue)
+		return c.Script.RunAtomic(r.ScriptContext, maxArgument, r.tx.IsExclusive(), r.tryExecute)
 	}
 	return r.execute(c.Command, c.Args), nil
 }
@@ -67,7 +67,7 @@ func (r *runner) runAlone(c *pipeline.Call) (resp.Reply, error) {
 func (r *runner) execute(cmd *command.Command, args [][]byte) resp.Reply {
 	switch {
 	case cmd.Apply != nil && len(args) <= cmd.KeyArgs.First:
-		return cmd.Apply(&command.Entry{MaxValue: r.MaxValue}, args, r.now.Wall)
+		return cmd.Apply(&command.Entry{MaxValue: r.tx.MaxValue()}, args, r.now.Wall)
 	case cmd.Apply != nil:
 		key, err := r.names.Key(args[cmd.KeyArgs.First])
 		if err != nil {
@@ -159,7 +159,7 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	}
 	r.trace.AddLookup(v.Exists)
 	d.ExpiresAt = r.now.ToWall(v.Ends)
-	d.MaxValue = r.MaxValue
+	d.MaxValue = r.tx.MaxValue()
 	d.Pages = r.tx.Pages(key)
 	d.Now = r.now
 	d.Changed = false

@@ -1,0 +1,36 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+)
+
+func TestAcceptedValuesOutliveALowerLimit(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{Name: "a", Memory: mediumNode})
+	a.createAtomic(t, atomicdb.Settings{})
+	job := strings.Repeat("j", 9<<20) // a sorted set stores it twice, which exceeds the usual limit on writes
+	check := func(c atomicClient, want string, command ...string) {
+		t.Helper()
+		if got := c.do(command...); !strings.HasPrefix(got, want) {
+			t.Fatalf("%.60q: got %.300s, want %.20s", command, got, want)
+		}
+	}
+	check(a.dialAtomic(t), "1", "rpush", "queue", job)
+	b := run(t, Config{Name: "b", Memory: smallNode, Join: []string{a.Address()}})
+	awaitTrue(t, "a small member", func() bool { return b.status.Ready() == nil })
+	for _, n := range []*running{a} {
+		c := n.dialAtomic(t)
+		check(c, "-TOOLARGE", "rpush", "queue", job)
+		check(c, "-TOOLARGE", "eval", "redis.call('rpush', 'new', ARGV[1])", "0", job)
+		check(c, job, "blmove", "queue", "active", "left", "right", "1")
+		check(c, job, "lmove", "active", "active", "left", "right")
+		check(c, "1", "copy", "active", "copy")
+		check(c, "1", "lrem", "copy", "1", job)
+		check(c, "1", "eval", "return redis.call('zadd', 'reserved', 1, redis.call('lpop', 'active'))", "0")
+		check(c, "1", "zscore", "reserved", job)
+		check(c, "1", "eval", "redis.call('zrem', 'reserved', ARGV[1]) return redis.call('rpush', 'queue', ARGV[1])", "0", job)
+	}
+}
