@@ -13,7 +13,6 @@ import (
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/replica"
 	"github.com/protocol7/snakes/replication/internal/wait"
-	"github.com/protocol7/snakes/replication/seen"
 )
 
 const (
@@ -56,6 +55,7 @@ func (e expirer) run(ctx context.Context) {
 		if e.cfg.Replica.CheckSynced() != nil || errors.Is(e.cfg.Store.Writable(), kv.ErrReadOnly) {
 			continue
 		}
+		e.cfg.Coordinator.CloseGaps()
 		if e.cfg.Members.View().IsReplica() {
 			continue
 		}
@@ -192,8 +192,11 @@ func (e expirer) storeTombstones(tombstones []kv.Record) (stored, fenced []kv.Re
 	for i, o := range e.cfg.Replica.Write(tombstones) {
 		if o.Err == nil {
 			stored = append(stored, tombstones[i])
-		} else if errors.Is(o.Err, kv.ErrFenced) && o.Current.Version.IsZero() {
-			fenced = append(fenced, tombstones[i])
+		} else if errors.Is(o.Err, kv.ErrFenced) {
+			e.cfg.Coordinator.TrackGap(tombstones[i].Key, tombstones[i].Version)
+			if o.Current.Version.IsZero() {
+				fenced = append(fenced, tombstones[i])
+			}
 		}
 	}
 	return stored, fenced
@@ -223,12 +226,7 @@ func (e expirer) replicate(ctx context.Context, stored, fenced []kv.Record) {
 	var agreeing errgroup.Group
 	agreeing.SetLimit(fencedWorkers)
 	for _, r := range fenced {
-		agreeing.Go(func() error {
-			if err := e.cfg.Coordinator.CommitFenced(ctx, r); err != nil {
-				return err
-			}
-			return e.cfg.Store.Unite(seen.Of(r.Version.Dot)) // this node now has a newer record
-		})
+		agreeing.Go(func() error { return e.cfg.Coordinator.CommitFenced(ctx, r) })
 	}
-	_ = agreeing.Wait() // the next sweep retries, and a gap in the seen set is harmless
+	_ = agreeing.Wait() // the next sweep retries
 }
