@@ -33,6 +33,9 @@ type ArchiveOptions struct {
 	Keep []string
 	// NewID also archives the node id, so that the next Open generates a new id.
 	NewID bool
+	// OmitTombstones writes no files for tombstones, which saves time and disk space if nobody is going to
+	// apply the archived deletes.
+	OmitTombstones bool
 }
 
 // Archive moves the node's records, seen set and state into an archive, so that the node can
@@ -48,8 +51,8 @@ type ArchiveOptions struct {
 // the same errors as Apply. It needs disk space for the files of all records, and the next Open
 // needs space for a new journal.
 //
-// Archive writes a file for every tombstone, which can take minutes. Use [Store.BytesWritten] to
-// monitor progress.
+// Unless o.OmitTombstones is set, Archive writes a file for every tombstone, which can take minutes.
+// Use [Store.BytesWritten] to monitor progress.
 func (s *Store) Archive(o ArchiveOptions) (path string, err error) {
 	if err := o.validate(); err != nil {
 		return "", err
@@ -61,7 +64,7 @@ func (s *Store) Archive(o ArchiveOptions) (path string, err error) {
 	}
 	s.closed = true
 	s.stopGoroutines()
-	if err = errors.Join(s.flushForArchive(), s.closeJournals()); err == nil {
+	if err = errors.Join(s.flushForArchive(o), s.closeJournals()); err == nil {
 		path, err = s.volume.startArchiving(o, s.history.clone())
 	}
 	if err == nil {
@@ -230,15 +233,20 @@ func (v *volume) listNames(dir string) ([]string, error) {
 }
 
 // flushForArchive writes all records to files and syncs them, so that [Store.Records] can read
-// them. This includes tombstones, which otherwise have no files. It needs space for these files and
+// them. This may include tombstones, which otherwise have no files. It needs space for these files and
 // for the journal entries of pending drops, which is less than a checkpoint needs. The caller has
 // exclusive access to the store.
-func (s *Store) flushForArchive() error {
+func (s *Store) flushForArchive(o ArchiveOptions) error {
 	if err := s.volume.failure(); err != nil {
 		return err
 	}
-	if err := errors.Join(s.flush(), s.archiveJournalOnly(), s.archiveTombstones()); err != nil {
+	if err := errors.Join(s.flush(), s.archiveJournalOnly()); err != nil {
 		return err
+	}
+	if !o.OmitTombstones {
+		if err := s.archiveTombstones(); err != nil {
+			return err
+		}
 	}
 	return s.syncFiles(false)
 }

@@ -1,0 +1,49 @@
+package disk
+
+import (
+	"fmt"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// keyDirs is the number of directories for record files.
+const keyDirs = 256
+
+// Need is an amount of free disk space.
+type Need struct {
+	// Bytes is the space, and Files the number of inodes.
+	Bytes, Files uint64
+}
+
+// NeedAfterArchive estimates the free space that Archive and a new store in the same directory need. With
+// keepsArchive, that includes a second copy of the current values. It does no I/O.
+func (s *Store) NeedAfterArchive(keepsArchive bool) Need {
+	bytes, files := s.headroom()
+	need := Need{Bytes: bytes + uint64(headroomSegments*s.segmentBytes), Files: files + keyDirs}
+	if keepsArchive {
+		need.Bytes += uint64(s.Usage("").Bytes)
+		need.Files += uint64(max(0, s.index.Len()-s.index.TombstoneCount()))
+	}
+	return need
+}
+
+// CheckDirectory returns an error unless the disk of a data directory has the given free space, and can
+// write and sync a file of the size of a journal segment. No Store may have the directory open.
+// CheckDirectory blocks while the disk hangs.
+func CheckDirectory(dir string, need Need) error {
+	space, _ := SpaceAt(dir) // zero if the space is unknown, and then the write decides
+	if space.Size > 0 && space.Free < need.Bytes || space.Files > 0 && space.FreeFiles < need.Files {
+		return fmt.Errorf("%w: %d bytes and %d inodes are free", replication.ErrDiskFull, space.Free, space.FreeFiles)
+	}
+	files, err := newOSFS(dir)
+	if err != nil {
+		return err
+	}
+	v := volume{fs: files}
+	name := v.stagedName("probe")
+	v.discardFile(name) // an earlier call may have been unable to remove it
+	if err := v.createFile(name, make([]byte, maxSegmentBytes)); err != nil {
+		return err
+	}
+	return files.Remove(name)
+}
