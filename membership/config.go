@@ -81,6 +81,9 @@ type Config struct {
 	// BrokenDisks are the words for SetDisk that mean that a node cannot even store tombstones. The
 	// members remove a replica that reports one for LearnerTime.
 	BrokenDisks []string
+	// FullDisk is the word for SetDisk that means that a node stores tombstones only while its reserved
+	// space lasts. Vacate accepts a node that reports it, or one of BrokenDisks.
+	FullDisk string
 	// View derives the caller's own representation from each new Snapshot, and its result becomes
 	// Snapshot.View. before is the View of the previous Snapshot, or nil. View must not call the
 	// Membership. It may be nil.

@@ -36,6 +36,7 @@ const (
 	Forwarding      Feature = "forwarding"
 	LargeValues     Feature = "large-values"
 	Replicas        Feature = "replicas"
+	SharedPurging   Feature = "shared-purging"
 )
 
 // requirement is what a feature needs of each node.
@@ -58,6 +59,7 @@ var features = map[Feature]requirement{
 	Forwarding:      {subject: "Forwarding transactions to one node needs", revision: revision150},
 	LargeValues:     {subject: "Values above 1 MiB in atomic databases need", revision: revision150, gigabytes: 1},
 	Replicas:        {subject: "Replicas need", revision: revision150, isMembersOnly: true},
+	SharedPurging:   {subject: "Purging tombstones across restarts needs", revision: revision160},
 }
 
 // Features returns all features in alphabetical order.

@@ -300,6 +300,10 @@ func (m *Membership) checkRemoval(ctx context.Context, want roster.Change) error
 	if !known || m.isGone(member.ID) || m.isUnusableReplica(member) {
 		return nil
 	}
+	keepsSeats := !member.Counted || roster.IsVacancyOf(want.Add, member.ID)
+	if keepsSeats && m.mayVacate(member) {
+		return nil
+	}
 	// The proposer has already checked with all other members; see isReplaced.
 	successor, found := s.Member(want.Add)
 	if found && replaces(successor, member, true) && !m.canReach(ctx, member.ID) {

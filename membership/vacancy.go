@@ -10,17 +10,26 @@ import (
 
 // ErrVacated is returned by New instead of ErrRemoved, which it wraps, if the members have vacated
 // this node's seat. No operator asked for that, so the node is expected to rejoin.
-var ErrVacated = fmt.Errorf("%w because it was away for too long", ErrRemoved)
+var ErrVacated = fmt.Errorf("%w because it was away or could not write for too long", ErrRemoved)
 
 // isVacated reports whether r has replaced node id by a vacancy.
 func isVacated(r roster.Roster, id string) bool {
 	return slices.ContainsFunc(r.Added, func(added string) bool { return roster.IsVacancyOf(added, id) })
 }
 
-// Vacate invalidates the data of a node that is gone, so that the other nodes need not keep
-// tombstones for it. The node's id is removed as by Forget, but a vacancy with its name and address
-// takes its seat, so N and the quorum do not change. When the node returns, it archives its data,
-// joins with a new id and fills the vacancy. A learner has no seat and is simply removed.
+// cannotStore reports whether a node says that its disk is full, failed or hung.
+func (m *Membership) cannotStore(member Member) bool {
+	return member.Disk != "" && (member.Disk == m.cfg.FullDisk || slices.Contains(m.cfg.BrokenDisks, member.Disk))
+}
+
+// mayVacate reports whether this node agrees that another one cannot receive or store tombstones. A
+// majority must agree, so one broken link is not enough.
+func (m *Membership) mayVacate(member Member) bool { return !member.Live || m.cannotStore(member) }
+
+// Vacate invalidates the data of a node that is unreachable or cannot write, so that the other nodes
+// need not keep tombstones for it. The node's id is removed as by Forget, but a vacancy with its name
+// and address takes its seat, so N and the quorum do not change. When the node returns, it archives its
+// data, joins with a new id and fills the vacancy. A learner has no seat and is simply removed.
 //
 // Unlike Forget, Vacate does not wait for Config.CanSpare. A vacancy never votes, so every majority
 // of the new roster was already a majority of the old one.
@@ -33,7 +42,8 @@ func (m *Membership) Vacate(ctx context.Context, id string) error {
 	}
 	err := m.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {
 		change, needed := r.Vacate(id)
-		return change, needed && m.isGone(id)
+		current, _ := m.Snapshot().Member(id)
+		return change, needed && m.mayVacate(current)
 	})
 	if err == nil && !m.ledger.Roster().HasRemoved(id) {
 		return fmt.Errorf("%w: %s", ErrMemberAlive, member.Name)

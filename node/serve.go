@@ -45,6 +45,7 @@ const archiveReportDelay = 2 * time.Second
 //     the members that it knew and those in [Config].Join. Records that exist only in the old data
 //     become conflicting values. A replica deletes its old data instead. If the node left and
 //     [Config].NoRejoin is set, Serve logs instructions for rejoining and returns nil.
+//     If its disk is full, failed or hung, the node rejects all requests until the disk works again.
 func Serve(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -80,6 +81,10 @@ func Serve(ctx context.Context, cfg Config) error {
 		switch {
 		case n.hasLeft && err == nil && ctx.Err() == nil:
 			return n.stayOutside(ctx)
+		case n.blockingDisk(err) != "":
+			if err := n.awaitDisk(ctx, n.blockingDisk(err)); err != nil || ctx.Err() != nil {
+				return err
+			}
 		case !n.isArchived.Load():
 			return err
 		case ctx.Err() != nil:
@@ -122,11 +127,17 @@ func (n *Node) stayOutside(ctx context.Context) error {
 	return nil
 }
 
-// waitOutside keeps a node that has left running until ctx is done. It serves the port and feeds
-// the watchdog, so the supervisor sees a healthy service.
+// waitOutside keeps a node that has left running until ctx is done.
 func (n *Node) waitOutside(ctx context.Context) error {
 	n.logger.Info("waiting to be stopped", "joins_again_when_started", !n.cfg.NoRejoin)
 	n.notify("READY=1\nSTATUS=Left the cluster; waiting to be stopped")
+	err := n.idleOutside(ctx, "cluster", "has left the cluster and is waiting to be stopped")
+	n.notify("STOPPING=1\nSTATUS=Stopping")
+	return err
+}
+
+// idleOutside is like serveOutside, but also feeds the watchdog, so the supervisor sees a healthy service.
+func (n *Node) idleOutside(ctx context.Context, check, activity string) error {
 	feeding, stop := context.WithCancel(ctx)
 	var feeder sync.WaitGroup
 	if n.cfg.Watchdog > 0 {
@@ -137,10 +148,9 @@ func (n *Node) waitOutside(ctx context.Context) error {
 			}
 		})
 	}
-	err := n.serveOutside(ctx, "cluster", "has left the cluster and is waiting to be stopped")
+	err := n.serveOutside(ctx, check, activity)
 	stop()
 	feeder.Wait() // a ping after STOPPING=1 would restart the watchdog
-	n.notify("STOPPING=1\nSTATUS=Stopping")
 	return err
 }
 
@@ -175,7 +185,13 @@ func (n *Node) planArchive(cause error) {
 	if !n.isServed || n.isLeaving.Load() {
 		return
 	}
+	// With an unmerged archive, a replica keeps its data, because updateReasons needs its trace.
+	discards := errors.Is(cause, membership.ErrReplicaRemoved) && n.isMerged.Load()
+	if errors.Is(cause, membership.ErrRemoved) {
+		n.diskWait = n.newDiskWait(!discards)
+	}
 	switch {
+	case n.blockingDisk(nil) != "": // the node learns of its removal again after awaitDisk
 	case errors.Is(cause, replication.ErrRolledBack):
 		n.logger.Error("this node's data is an old copy; archiving it and fetching all data from the other members",
 			"error", cause)
@@ -199,11 +215,12 @@ func (n *Node) planArchive(cause error) {
 			Keep:   append(replication.LegacyConflictStates(), "members", "cluster"),
 			NewID:  true,
 		}
-	case errors.Is(cause, membership.ErrReplicaRemoved) && n.isMerged.Load():
-		// With an unmerged archive, the next case applies, because updateReasons needs its trace.
+	case discards:
 		n.logger.Warn("this replica was removed from its cluster (it left, was forgotten " +
 			"or was away for too long); deleting its data and joining as a new replica")
-		n.archive = &disk.ArchiveOptions{Reason: reasonDiscarded, Keep: []string{"members", "cluster"}, NewID: true}
+		n.archive = &disk.ArchiveOptions{
+			Reason: reasonDiscarded, Keep: []string{"members", "cluster"}, NewID: true, OmitTombstones: true,
+		}
 	case errors.Is(cause, membership.ErrRemoved):
 		n.logger.Warn("this node was removed from its cluster (it left, was forgotten, " +
 			"was replaced or was away for too long); archiving its data and joining as a new node")
@@ -211,12 +228,15 @@ func (n *Node) planArchive(cause error) {
 			Reason: reasonRemoved,
 			Keep:   append(replication.LegacyConflictStates(), "members", "cluster"),
 			NewID:  true,
+			// Only the values of a removed node are merged; see mergeArchive.
+			OmitTombstones: true,
 		}
 	}
 }
 
 // closeStore closes the store, archiving its data first if planArchive decided so.
 func (n *Node) closeStore() error {
+	defer n.isStoreClosed.Store(true)
 	if n.archive == nil {
 		return n.store.Close()
 	}

@@ -125,6 +125,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot fetch the writes that it missed."
           action: "The node's log shows the peer and the reason. The result 'incomplete' means that the peer has a corrupt record."
+      # Departed replicas are removed after ten minutes, and do not trigger this.
+      - alert: SnakesPurgingBlocked
+        expr: max by (peer) (snakes_purging_blocked_seconds) > 900
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.peer }} has blocked the purging of tombstones for {{ $value | humanizeDuration }}, so memory use grows on all nodes."
+          action: "'snakes status' shows the reason. Repair {{ $labels.peer }}, or stop it and run 'snakes forget {{ $labels.peer }}'."
       - alert: SnakesTombstonesWait
         expr: snakes_tombstones_waiting_seconds > 86400
         for: 10m

@@ -291,8 +291,8 @@ type Member struct {
 	// MemoryFull is set while the node has no memory for new keys. Unless it is a replica, all
 	// nodes then reject them.
 	MemoryFull bool `json:"memory_full,omitempty"`
-	// Vacant is set if the member has been down for so long that tombstones are no longer kept for
-	// it. It still counts toward Known. When it returns, it copies all data again and gets a new
+	// Vacant is set if tombstones are no longer kept for the member, because it was down or could not
+	// write. It still counts toward Known. When it returns, it copies all data again and gets a new
 	// ID.
 	Vacant bool `json:"vacant,omitempty"`
 	// Learner is set if the node does not count toward Known, because it is still fetching data or
@@ -301,6 +301,9 @@ type Member struct {
 	// Blocks is the number of tombstones that the responding node cannot purge because this member
 	// may not have them yet.
 	Blocks uint64 `json:"blocks"`
+	// BlockingSeconds is for how long the node has kept the responding node from purging tombstones. It is
+	// set only for the node that has done so the longest, and only after two minutes.
+	BlockingSeconds int64 `json:"blocking_seconds,omitempty"`
 	// Progress is set while the node is catching up.
 	Progress *Progress `json:"progress,omitempty"`
 }

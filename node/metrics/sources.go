@@ -219,6 +219,10 @@ func (s Sources) writePeers(w metricWriter, snapshot *membership.Snapshot) {
 	}
 	w.writeGauge("tombstones_waiting_for_replicas_seconds", "Age of the oldest tombstone that is kept for a replica.",
 		waiting.Seconds())
+	blocker, _ := snapshot.Member(stats.Blocker)
+	w.writeGauge("purging_blocked_seconds",
+		"Time for which the named member or replica has blocked the purging of tombstones, or 0 if none does.",
+		stats.BlockerDelay.Seconds(), "peer", blocker.Name)
 	w.writeGauge("tombstones", "Tombstones of deleted keys that have not been purged yet.", float64(stats.Tombstones))
 	w.writeCounter("tombstones_collected_total", "Tombstones purged.", stats.Collected)
 }

@@ -25,6 +25,7 @@ const (
 const (
 	CodeMemberDown       Code = "member-down"
 	CodeMemberStarting   Code = "member-starting"
+	CodeMemberAwaitsDisk Code = "member-awaits-disk"
 	CodeMemberSuspect    Code = "member-suspect"
 	CodeMemberNotQueried Code = "member-not-queried"
 	CodeMemberLate       Code = "member-late"
@@ -52,6 +53,7 @@ const (
 	CodeTooManyKeys       Code = "too-many-keys"
 	CodeEvictionBehind    Code = "eviction-behind"
 	CodeTooManyTombstones Code = "too-many-tombstones"
+	CodePurgingBlocked    Code = "purging-blocked"
 	CodeExpiryBehind      Code = "expiry-behind"
 )
 

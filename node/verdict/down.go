@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
@@ -22,6 +23,15 @@ func (c *cluster) downProblems() (problems []Problem) {
 	for _, n := range c.silent() {
 		m := n.status()
 		if !isDown(m.State) || n.isUnreachable {
+			continue
+		}
+		if detail := startingDetail(n); strings.Contains(detail, AwaitsDisk) {
+			problems = append(problems, Problem{
+				Code: CodeMemberAwaitsDisk, Word: Degraded, Node: n.name(),
+				What:    c.label(n) + " does not serve: " + detail,
+				Do:      "Repair or enlarge its disk, or replace the node. To examine the disk on its machine:",
+				Command: "df -h; dmesg | tail -n 30",
+			})
 			continue
 		}
 		kind := downKind{learner: m.Learner, isStarting: startingDetail(n) != ""}

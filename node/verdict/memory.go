@@ -30,6 +30,7 @@ func (c *cluster) memoryProblems() (problems []Problem) {
 			})
 		}
 	}
+	problems = append(problems, c.purgeProblems()...)
 	problems = append(problems, c.throttledProblems()...)
 	for _, n := range c.responding {
 		problems = append(problems, c.indexProblems(n)...)

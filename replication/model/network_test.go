@@ -48,6 +48,7 @@ func (w *world) passage(from, to string) passage {
 		p.duplicate = w.dice.IntN(15) == 0
 		p.again = time.Millisecond + time.Duration(w.dice.Int64N(int64(longest)))
 	}
+	p.lost = p.lost || w.isLinkBroken.Load() && pair(from, to) == "ac"
 	return p
 }
 
@@ -234,7 +235,9 @@ func (n peers) OpenPull(ctx context.Context, id string, mine *seen.Set) (replica
 		if err := to.hear(news); err != nil {
 			return replication.Pull{}, err
 		}
-		return to.Replica.OpenPull(n.from.id, mine)
+		pull, err := to.Replica.OpenPull(n.from.id, mine)
+		pull.Collected = to.announcedCollected(pull)
+		return pull, err
 	})
 }
 
@@ -280,7 +283,7 @@ func (n peers) Range(ctx context.Context, id string, span replication.Span) (rep
 func (n peers) agree(m roster.Message) func(context.Context, string) (roster.Reply, error) {
 	return func(ctx context.Context, id string) (roster.Reply, error) {
 		return call(ctx, n.from, id, func(to *process) (roster.Reply, error) {
-			if m.Want.Remove != n.from.id && to.wouldMiss(m.Want.Remove) || !to.self().synced && !to.w.mutant.impatient {
+			if m.Want.Remove != n.from.id && to.wouldMiss(m.Want.Remove) && !to.acceptsVacancy(m.Want) || !to.self().synced && !to.w.mutant.impatient {
 				return roster.Reply{}, errRefused
 			}
 			return to.ledger.Answer(m)

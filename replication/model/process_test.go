@@ -128,6 +128,7 @@ type info struct {
 	cluster         string
 	counted         bool // the node considers itself a member
 	synced, stopped bool
+	disk            replication.Disk
 }
 
 // contact is this node's record of another node.
@@ -165,12 +166,13 @@ func (m *membership) update(change func()) {
 		m.told.synced = false // a promoted learner must catch up again
 	}
 	m.told.cluster, m.told.counted = force.Cluster, force.Has(m.p.id)
-	view := replication.View{Self: m.p.id, Cluster: force.Cluster}
+	view := replication.View{Self: m.p.id, Cluster: force.Cluster, HasOldCollectors: m.p.w.outdated != ""}
 	for _, r := range m.ledger.Rosters() {
 		view.Rosters = append(view.Rosters, r.Members())
 	}
 	view.Members = append(view.Members, replication.Member{
 		ID: m.p.id, Name: m.told.name, Live: true, Synced: m.told.synced, Replica: m.p.w.isReplica(m.told.name),
+		Disk: m.told.disk,
 	})
 	for _, id := range slices.Concat(force.Members(), known.Learners) {
 		if id == m.p.id {
@@ -181,6 +183,8 @@ func (m *membership) update(change func()) {
 			member.Synced = c.synced && (c.counted || !force.Has(id)) // being synced as a learner does not count for a member
 			member.Replica = m.p.w.isReplica(c.name)
 			member.Live = c.alive() && !c.silent && c.cluster == force.Cluster
+			member.Disk = c.disk
+			member.Gone = m.p.isOutdated() && !member.Live // the others relay as often as possible
 		}
 		view.Members = append(view.Members, member)
 	}

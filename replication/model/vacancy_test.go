@@ -49,12 +49,19 @@ func (m *membership) vacate(ctx context.Context, id string) error {
 			change = spoil(change)
 		}
 		m.p.w.nameVacancy(change)
-		return change, needed && !m.wouldMiss(id)
+		return change, needed && (!m.wouldMiss(id) || m.acceptsVacancy(change))
 	})
 	if !m.ledger.Roster().HasRemoved(id) {
 		return errNotVacated
 	}
 	return nil
+}
+
+// acceptsVacancy reports whether this node agrees to vacate a node that still gossips.
+func (m *membership) acceptsVacancy(c roster.Change) bool {
+	member, _ := m.View().Member(c.Remove)
+	keepsSeats := !m.ledger.Roster().Has(c.Remove) || roster.IsVacancyOf(c.Add, c.Remove)
+	return !m.p.isOutdated() && keepsSeats && (!member.Live || member.Disk != "")
 }
 
 // mayVacate reports whether the faults of the program leave a majority without the disk of a node. If

@@ -45,6 +45,10 @@ type Store interface {
 
 // Guard decides which new keys the index has memory for. It is safe for concurrent use.
 type Guard struct {
+	// DescribeBlocker, if set before the first Update, returns sentences about the node that blocks the
+	// purging of tombstones, or "". It must not block.
+	DescribeBlocker func() string
+
 	limit  int64 // bytes
 	store  Store
 	tokens *atomic.Pointer[token.Set] // holds nil if the node has no tokens
@@ -89,6 +93,9 @@ func (g *Guard) measure() index.Memory {
 	var all *applications
 	if (hasCache || s.mayReject()) && s.total.Bytes() > 0 {
 		all = measureApplications(g.store, scopes, g.view.Upgraded)
+	}
+	if g.DescribeBlocker != nil {
+		s.blocker = g.DescribeBlocker()
 	}
 	d := s.decide(all)
 	g.logChanges(g.decision.Swap(d), d)

@@ -1,6 +1,7 @@
 package indexguard
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -80,6 +81,7 @@ type situation struct {
 	// ownLimit is the limit of this node. limit is lower if fullMember has reached its own limit first.
 	limit, ownLimit int64
 	fullMember      *replication.Member
+	blocker         string // the result of Guard.DescribeBlocker
 }
 
 // allocatable returns how much more memory the index may allocate.
@@ -100,7 +102,7 @@ func (s situation) decide(all *applications) *decision {
 	margin := s.limit + s.limit/marginFraction - m.Used
 	isFull := m.Used >= s.limit
 	if isFull {
-		d.full = errNoMemory(s.describeFull())
+		d.full = s.errNoMemory(s.describeFull())
 		d.rejectsAll = margin <= 0 || all == nil
 	}
 	if s.allocatable() <= 0 {
@@ -126,12 +128,12 @@ func (s situation) decide(all *applications) *decision {
 		a.rejectsAll = true
 		switch {
 		case a.isCache && (isFull || bytes >= d.cacheShare):
-			a.rejection = errCacheFull(a)
+			a.rejection = s.errCacheFull(a)
 		case isFull && (bytes == largest || bytes > marginFraction*margin):
-			a.rejection = errNoMemory(s.describeFull() + " " + blame(a))
+			a.rejection = s.errNoMemory(s.describeFull() + " " + blame(a))
 		case !d.isAlone && d.exhausted == nil && bytes > marginFraction*s.allocatable():
 			a.rejectsAll = false
-			a.rejection = errNoMemory("This node has little memory left for keys of this length. " + blame(a))
+			a.rejection = s.errNoMemory("This node has little memory left for keys of this length. " + blame(a))
 		}
 		d.rejectsAny = d.rejectsAny || a.rejection != nil
 	}
@@ -174,17 +176,20 @@ func blame(a *application) string {
 		a.status().Label(), a.memory.Tombstones, textfile.FormatSizeLike(a.memory.Bytes(), "MiB"))
 }
 
-func errNoMemory(cause string) error {
+// advice returns the last sentences of an error.
+func (s situation) advice() string { return cmp.Or(s.blocker, "For details, run: snakes status") }
+
+func (s situation) errNoMemory(cause string) error {
 	return errkind.Errorf(replication.ErrMemoryFull, "%s Existing keys can still be read, changed and deleted. "+
-		"Add memory, or delete keys and wait until their tombstones are purged. For details, run: snakes status", cause)
+		"Add memory, or delete keys and wait until their tombstones are purged. %s", cause, s.advice())
 }
 
-func errCacheFull(a *application) error {
+func (s situation) errCacheFull(a *application) error {
 	return errkind.Errorf(replication.ErrMemoryFull,
 		"New keys of %s are rejected, because its keys and %d tombstones fill its share of the memory. "+
 			"Evicted keys free their memory after a few minutes, and only while all members are up. "+
-			"Existing keys still work. Create fewer keys, or add memory. For details, run: snakes status",
-		a.status().Label(), a.memory.Tombstones)
+			"Existing keys still work. Create fewer keys, or add memory. %s",
+		a.status().Label(), a.memory.Tombstones, s.advice())
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%d MiB", bytes>>20) }

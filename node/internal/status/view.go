@@ -78,10 +78,13 @@ func (r *Reporter) View() client.Members {
 			body.Unready = append(body.Unready, client.Unready{Check: check.Name, Why: check.Err.Error()})
 		}
 	}
-	blocked := r.Collector.Stats().Blocked
+	purging := r.Collector.Stats()
 	for _, m := range s.Members {
 		member := newMember(m)
-		member.Blocks = blocked[m.ID]
+		member.Blocks = purging.Blocked[m.ID]
+		if m.ID == purging.Blocker {
+			member.BlockingSeconds = int64(purging.BlockerDelay.Seconds())
+		}
 		member.Late = r.OftenLate != nil && slices.Contains(r.OftenLate(), m.ID)
 		r.addMeasurements(&member)
 		body.Members = append(body.Members, member)

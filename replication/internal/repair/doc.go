@@ -20,7 +20,7 @@
 //
 // # Tasks
 //
-// [Repairs.Run] runs five goroutines, two of them for the expirer:
+// [Repairs.Run] runs six goroutines, two of them for the expirer:
 //
 //   - The [Monitor] exchanges status with a few peers per second. A status contains the seen set, a
 //     digest of the data and a clock reading. The exchanges detect failed peers, correct the
@@ -29,7 +29,8 @@
 //     pulls records that are corrupt (lost.go) or that make the digests differ (digests.go), and
 //     advances the node's [replica.Phase] as it catches up.
 //   - The [Collector] drops tombstones that no node needs any more (stability.go), and limits how
-//     many are kept for an absent node (absent.go).
+//     many are kept for a node that is absent or cannot store them (absent.go).
+//   - The relay obtains the seen sets of unreachable nodes through a member (relay.go).
 //   - The expirer writes tombstones for expired values that no client reads (expirer.go).
 //   - The expirer also deletes conflicting values that exceed their limits (conflicts.go).
 //
@@ -53,10 +54,10 @@
 // If all writes of the pending set arrive in time, as they normally do, no request is sent, and the
 // set counts as pulled from that peer.
 //
-// A tombstone is stable once this node has pulled it from every other node, in either way. The
-// Collector drops it after it has been stable for Config.TombstoneAge, when no older write can be
-// in flight. While memory is short and all nodes are healthy, a fifth of that age is enough; see
-// Config.PurgeEarly.
+// A tombstone is stable once this node has pulled it from every other node, in either way or through
+// the relay. The Collector drops it after it has been stable on some node for Config.TombstoneAge, when
+// no older write can be in flight. While memory is short and all nodes are healthy, a fifth of that
+// age is enough; see Config.PurgeEarly.
 //
 // # Invariants
 //
@@ -73,8 +74,8 @@
 //     read a record, or if the local disk is full.
 //   - A peer that fails an exchange is reported to Members, unless the cause is a disk error or
 //     overload. The Monitor keeps contacting it, and so notices when it returns.
-//   - An absent node blocks the collection of all tombstones that were not pulled from it, until it
-//     returns, is removed, or is replaced in the roster by a vacancy; see Config.Vacate.
+//   - A node that is absent or cannot write blocks the collection of all tombstones that were not pulled
+//     from it, until it recovers, is removed, or is replaced in the roster by a vacancy; see Config.Vacate.
 //   - If this node's data is an old copy, Config.OnRollback is called, and the node must discard the
 //     data.
 package repair

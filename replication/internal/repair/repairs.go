@@ -5,7 +5,9 @@ import (
 	"sync"
 
 	"github.com/protocol7/snakes/replication/internal/coordinator"
+	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/replica"
+	"github.com/protocol7/snakes/replication/seen"
 )
 
 // config is the node's configuration together with the lower layers that were built from it.
@@ -21,15 +23,19 @@ type Repairs struct {
 	Syncer    *Syncer
 	Collector *Collector
 	expirer   expirer
+	relay     relay
 }
 
 // New creates the background tasks. Run starts them.
 func New(node replica.Config, replica *replica.Replica, coordinator *coordinator.Coordinator) *Repairs {
 	cfg := config{node, replica, coordinator}
 	m := newMonitor(cfg)
-	c := &Collector{cfg: cfg}
+	c := &Collector{cfg: cfg, aged: new(seen.Set)}
 	c.last.Store(new(survey))
-	return &Repairs{Monitor: m, Syncer: newSyncer(cfg, m), Collector: c, expirer: expirer{cfg}}
+	return &Repairs{
+		Monitor: m, Syncer: newSyncer(cfg, m), Collector: c, expirer: expirer{cfg},
+		relay: relay{cfg: cfg, pending: make(map[string]kv.Reported)},
+	}
 }
 
 // Run runs the background tasks until ctx is done, and waits for them to exit. It must be called
@@ -39,6 +45,7 @@ func (r *Repairs) Run(ctx context.Context) {
 	running.Go(func() { r.Monitor.Run(ctx) })
 	running.Go(func() { r.Syncer.run(ctx) })
 	running.Go(func() { r.Collector.Run(ctx) })
+	running.Go(func() { r.relay.run(ctx) })
 	running.Go(func() { r.expirer.run(ctx) })
 	running.Go(func() { r.expirer.limitConflicts(ctx) })
 	running.Wait()

@@ -67,3 +67,12 @@ func (s stability) blockers(v version.Version) (ids []string) {
 	}
 	return ids
 }
+
+// writes returns the writes that this node has seen, and has pulled from all other nodes.
+func (s stability) writes() *seen.Set {
+	common := s.local
+	for _, p := range s.others {
+		common = common.Without(common.Without(p.pulled))
+	}
+	return common
+}

@@ -49,7 +49,7 @@ type Config struct {
 	// no limit. A limit below 64 KiB does not slow down large values any further.
 	SyncLimit int64
 	// TombstoneAge is how long a tombstone is kept after every node is known to have it. Only time
-	// in which this process runs counts. The default is 10 minutes. With a lower value, a write
+	// in which a process runs counts. The default is 10 minutes. With a lower value, a write
 	// that was delayed for that long can resurrect a deleted key. With a higher value, tombstones
 	// use memory and disk space for longer.
 	TombstoneAge time.Duration
@@ -58,11 +58,11 @@ type Config struct {
 	// one, has been running and reachable for that long, and none of them relies on the full age.
 	// It must not block. nil means never.
 	PurgeEarly func(age time.Duration) bool
-	// TombstoneLimit returns the maximum number of tombstones that this node keeps for one absent
-	// node. If there are more, and the node has been absent for TombstoneAge, Vacate is called with
-	// its id. Vacate makes the members remove that id permanently, and replace it by a Vacant one
-	// if it is in the roster. It may take seconds, and is retried after an error. If either
-	// function is nil, there is no limit.
+	// TombstoneLimit returns the maximum number of tombstones that this node keeps for one node that is
+	// unreachable, or whose disk is full, failed or hung. If there are more, and one of them has waited
+	// for TombstoneAge, Vacate is called with the node's id. Vacate makes the members remove that id
+	// permanently, and replace it by a Vacant one if it is in the roster. It may take seconds, and is
+	// retried after an error. If either function is nil, there is no limit.
 	TombstoneLimit func() uint64
 	Vacate         func(ctx context.Context, id string) error
 	// Admit is called before a client's write of a key is sent. An error, which wraps

@@ -1,0 +1,19 @@
+package status
+
+import (
+	"fmt"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/verdict"
+)
+
+// DescribeBlocker returns the sentences for an error that name the node id, which blocks the purging of
+// tombstones, and the command that helps. It returns "" if s has no such node.
+func DescribeBlocker(s *membership.Snapshot, id string) string {
+	m, known := s.Member(id)
+	if !known {
+		return ""
+	}
+	step := verdict.AdviseBlocker(newMember(m), id == s.Self, "")
+	return fmt.Sprintf("Node %s blocks the purging of tombstones. %s %s", m.Name, step.Do, step.Command)
+}
