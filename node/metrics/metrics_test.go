@@ -210,8 +210,10 @@ snakes_sync_pending_keys 6`},
 	{"keys are deleted while a member is away", func(f *fake) {
 		f.collect = replication.CollectorStats{
 			Tombstones: 9, Collected: 5, Blocked: map[string]uint64{idC: 8}, BlockedFor: map[string]time.Duration{idC: time.Hour},
+			Blocker: idC, BlockerDelay: time.Minute,
 		}
 	}, `
+snakes_purging_blocked_seconds{peer="c"} 60
 snakes_tombstones 9
 snakes_tombstones_collected_total 5
 snakes_tombstones_waiting{peer="c"} 8
