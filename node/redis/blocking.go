@@ -75,17 +75,17 @@ func (b *blockedCall) await() (err error) {
 		}
 		defer memory.ShrinkTo(0)
 	}
+	ctx, cancel := s.untilClientLeaves(s.draining)
+	defer cancel()
+	defer s.client.Grant.OnRevoke(cancel)()
 	wait := *b.Plan.Wait
 	if wait.Retry != nil {
 		// The position to wait from must come from a run that has been confirmed.
-		if err := executor.Try(&b.Blocking); err != atomicdb.ErrWouldBlock {
+		if err := executor.Try(ctx, &b.Blocking); err != atomicdb.ErrWouldBlock {
 			return err
 		}
 		b.Plan = wait.Retry()
 	}
-	ctx, cancel := s.untilClientLeaves(s.draining)
-	defer cancel()
-	defer s.client.Grant.OnRevoke(cancel)()
 	waiting := ctx
 	if wait.Timeout > 0 {
 		var stop context.CancelFunc
@@ -104,7 +104,7 @@ func (b *blockedCall) await() (err error) {
 		return ctx.Err()
 	}
 	// A timeout must not hide an element that this node has not heard of yet.
-	if err := executor.Try(&b.Blocking); err != atomicdb.ErrWouldBlock {
+	if err := executor.Try(ctx, &b.Blocking); err != atomicdb.ErrWouldBlock {
 		return err
 	}
 	b.Reply = resp.Reply{Kind: resp.NullArray}

@@ -42,6 +42,7 @@ func (d *Databases) awaitOnce(ctx context.Context, number int, t *Transaction, w
 		ctx:          replication.EnsureDeadline(context.WithoutCancel(ctx)),
 		transactions: []*Transaction{t},
 		waiter:       w,
+		arrival:      w.since,
 	}
 	l := d.lane(number)
 	l.submit(r)

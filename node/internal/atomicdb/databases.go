@@ -216,6 +216,11 @@ type Transaction struct {
 	Policy Policy
 	// Sender is nil for a waiter, and if the client expects its result within the deadline of a request.
 	Sender Sender
+	// IsBlocking makes a transaction without a Sender wait for exclusive runs until its context is done.
+	IsBlocking bool
+	// Shorten, unless nil, receives the error of a run that no exclusive run follows. It returns true if Run will do
+	// less next time, and must be called again.
+	Shorten func(err error) bool
 	// Group is set for a waiter that reads through a consumer group. Waiters with the same Group wait for the same
 	// entries. They also run when a key is deleted.
 	Group string

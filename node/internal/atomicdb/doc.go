@@ -56,6 +56,7 @@
 //   - waiters: the blocked requests. A waiterPass serves them through the three methods of waiterHost.
 //   - releases and redeliverer: the two ends of a hold. The holds themselves are part of the head.
 //   - allowances: the space that each scope may use when space has run out.
+//   - turns: when the next exclusive run may start.
 //   - competition: what the lane has seen of the clients of other nodes.
 //
 // A round gets pointers to them, but not to its lane, and keeps what a rollback discards in its pass. The

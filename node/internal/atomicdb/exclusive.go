@@ -61,24 +61,37 @@ func (tx *Tx) mayBecomeExclusive() bool {
 		!tx.round.isExclusive && tx.round.cfg.CheckFeature(membership.ExclusiveRuns) == nil
 }
 
-// escalate returns the outcome of a run, or errNeedsExclusive if higher limits may help.
-func (tx *Tx) escalate(err error) error {
-	if err != nil && errors.Is(err, errkind.ErrTransactionSize) && tx.mayBecomeExclusive() {
+// escalate returns the outcome of a run that has taken the given time. That is errNeedsExclusive if higher limits may
+// help, or if other nodes would overtake its commit.
+func (tx *Tx) escalate(err error, took time.Duration) error {
+	isTooLarge := err != nil && errors.Is(err, errkind.ErrTransactionSize)
+	isTooSlow := err == nil && took > slowRound && !tx.mayStaySlow(tx.transaction.ReadOnly)
+	if (isTooLarge || isTooSlow) && tx.mayBecomeExclusive() {
 		return errNeedsExclusive
 	}
 	return err
 }
 
-// checkPace is called for each use of a key or page. It moves a slow transaction to an exclusive run, unless that
-// would have to wait for another database.
+// checkPace is called for each use of a key or page. It moves a slow transaction to an exclusive run.
 func (tx *Tx) checkPace() {
 	tx.uses++
-	r := tx.round
-	if tx.uses%usesPerCheck == 0 && time.Since(r.began) > slowRound && len(r.exclusiveSlot) == 0 &&
+	if tx.uses%usesPerCheck == 0 && time.Since(tx.round.began) > slowRound && !tx.mayStaySlow(false) &&
 		tx.mayBecomeExclusive() {
 		tx.Abort(errNeedsExclusive)
 	}
 }
+
+// mayStaySlow reports whether a slow transaction should continue in its round, which it may while there is time for
+// another attempt. It does so if it is a read that has its result already, if it mostly fills its reply, whose limit
+// no exclusive run raises, or if such a run would have to wait for another database.
+func (tx *Tx) mayStaySlow(isFinishedRead bool) bool {
+	return (isFinishedRead || 2*tx.replyBytes > tx.readBytes || len(tx.round.exclusiveSlot) > 0) &&
+		replication.TimeLeft(tx.round.ctx) > 2*minTimeLeft
+}
+
+// NoteReply records that bytes of the data that was read are part of a reply, which the caller limits. They are no
+// reason for an exclusive run, so an oversized reply fails without reserving the database.
+func (tx *Tx) NoteReply(bytes int64) { tx.replyBytes += bytes }
 
 // exclusiveRuns admits the exclusive runs of a node.
 type exclusiveRuns struct {
@@ -142,12 +155,17 @@ func (l *lane) runExclusive(r *request) {
 		l.complete(r, nil)
 		return
 	}
+	if l.turns.wasReserved || checkTimeLeft(r.ctx) != nil {
+		l.turnAway(r)
+		return
+	}
 	l.setOccupied(true)
 	defer l.setOccupied(false)
 	switch err := l.reserve(r.ctx); {
 	case err == nil:
 		l.runReserved(r)
 		l.endOwnReservation()
+		l.turns = turns{wasReserved: true, handicap: 1}
 	case errors.Is(err, errReserved), errors.Is(err, errPinned):
 		l.turnAway(r)
 	default:

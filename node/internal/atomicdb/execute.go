@@ -16,6 +16,9 @@ import (
 func (d *Databases) Execute(ctx context.Context, number int, transactions []*Transaction) {
 	step := replication.EnsureDeadline(context.WithoutCancel(ctx))
 	r := &request{ctx: step, transactions: transactions}
+	if len(transactions) > 0 && !transactions[0].isUrgent {
+		r.arrival = time.Now()
+	}
 	for {
 		d.lane(number).submit(r)
 		<-r.done
@@ -27,7 +30,10 @@ func (d *Databases) Execute(ctx context.Context, number int, transactions []*Tra
 		if err == nil && r.finished > 0 && r.exclusive == nil { // the rest of a pipeline waits for an exclusive run
 			step, err = replication.NextStep(step)
 		}
-		next := &request{ctx: step, transactions: transactions}
+		next := &request{ctx: step, transactions: transactions, arrival: r.arrival}
+		if r.finished > 0 {
+			next.arrival = time.Now()
+		}
 		if err == nil {
 			err = d.awaitTurn(ctx, number, r, next)
 		}
@@ -56,7 +62,7 @@ func (d *Databases) awaitTurn(caller context.Context, number int, last, next *re
 		case t.Sender != nil:
 		case caller.Err() != nil:
 			return errContended
-		case !t.isInternal: // the client expects its result within the deadline
+		case !t.isInternal && !t.IsBlocking: // the client expects its result within the deadline
 			return checkTimeLeft(next.ctx)
 		}
 	}

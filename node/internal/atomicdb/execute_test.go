@@ -1,6 +1,7 @@
 package atomicdb_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -74,6 +75,73 @@ func TestAPipelineThatMakesProgressOutlastsItsClient(t *testing.T) {
 		}
 		wantError(t, leavingAfter(0).send(w.all()[0], slices.Repeat([]func(*atomicdb.Tx){slow}, 60)...), nil)
 		wantLog(t, w.all()[1], strings.Repeat("s", 60))
+	})
+}
+
+func TestWaitingRequestsRunInOrderBetweenTwoExclusiveRuns(t *testing.T) {
+	for node := range 2 {
+		withCluster(t, func(t *testing.T, w *world, clients *sync.WaitGroup) {
+			holder := w.all()[0]
+			for range 3 {
+				clients.Go(func() { wantError(t, new(sender).send(holder, large(holder, 5*time.Second, appendText("L"))), nil) })
+			}
+			for _, name := range "abcde" {
+				time.Sleep(513 * time.Millisecond)
+				clients.Go(func() { wantError(t, new(sender).send(w.all()[node], appendText(string(name))), nil) })
+			}
+			clients.Wait()
+			wantLog(t, holder, "LabcdeLL")
+		})
+	}
+}
+
+func TestNodesTakeTurnsWithExclusiveRuns(t *testing.T) {
+	withCluster(t, func(t *testing.T, w *world, clients *sync.WaitGroup) {
+		for i, p := range w.all()[:2] {
+			for range 3 {
+				clients.Go(func() { wantError(t, new(sender).send(p, large(p, 2*time.Second, appendText(fmt.Sprint(i)))), nil) })
+			}
+			time.Sleep(time.Second)
+		}
+		clients.Wait()
+		wantLog(t, w.all()[2], "010101")
+	})
+}
+
+func TestASlowTransactionWithFewCallsGetsAnExclusiveRun(t *testing.T) {
+	withCluster(t, func(t *testing.T, w *world, _ *sync.WaitGroup) {
+		for _, size := range []int{1 << 10, 64 << 10} {
+			isExclusive := false
+			wantError(t, new(sender).send(w.all()[0], func(tx *atomicdb.Tx) {
+				tx.Put(logKey, text(strings.Repeat("v", size)))
+				time.Sleep(500 * time.Millisecond)
+				isExclusive = tx.IsExclusive()
+			}), nil)
+			if isExclusive != (size == 64<<10) {
+				t.Errorf("with %d bytes, the run was exclusive: %t", size, isExclusive)
+			}
+		}
+	})
+}
+
+func TestABlockingCommandWaitsForAnExclusiveRunUntilItIsCancelled(t *testing.T) {
+	withCluster(t, func(t *testing.T, w *world, clients *sync.WaitGroup) {
+		holder := w.all()[0]
+		clients.Go(func() { wantError(t, new(sender).send(holder, large(holder, 20*time.Second, appendText("L"))), nil) })
+		time.Sleep(time.Second)
+		for _, p := range w.all() {
+			for _, timeout := range []time.Duration{10 * time.Second, time.Minute} {
+				clients.Go(func() {
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
+					defer cancel()
+					try := &atomicdb.Transaction{IsBlocking: true, Run: func(*atomicdb.Tx) error { return nil }}
+					p.databases.Execute(ctx, database, []*atomicdb.Transaction{try})
+					if (try.Err == nil) != (timeout == time.Minute) {
+						t.Errorf("got %v on %s with a timeout of %v", try.Err, p, timeout)
+					}
+				})
+			}
+		}
 	})
 }
 

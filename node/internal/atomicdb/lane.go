@@ -26,6 +26,8 @@ type request struct {
 	waiter       *waiter        // nil unless the only transaction may block
 	exclusive    *runName       // nil unless the only transaction gets an exclusive run
 	batch        *receivedBatch // nil unless another node has forwarded the transactions
+	// arrival is when the first transaction began to wait. It is zero for batches and urgent requests.
+	arrival time.Time
 
 	done chan struct{} // closed once the fields below are set
 	// finished is the number of transactions that have their outcome. The others fail with err or, if that is
@@ -78,6 +80,7 @@ type lane struct {
 	// ownReservation is set during an exclusive run, and sighting during that of another node.
 	ownReservation reservation
 	sighting       sighting
+	turns          turns
 }
 
 func newLane(d *Databases, number int) *lane {
@@ -152,8 +155,8 @@ func (l *lane) run() {
 		began := time.Now()
 		l.competition.beginRound()
 		clients := 0
-		if r := l.takeExclusive(); r != nil {
-			l.runExclusive(r)
+		if l.isExclusiveDue() {
+			l.runExclusive(l.takeExclusive())
 		} else if l.canForward() {
 			clients = l.forwardRound()
 		} else {
@@ -200,15 +203,23 @@ func (l *lane) awaitWork() bool {
 			return false
 		default:
 		}
-		if l.exclusive != nil {
+		isReserved := l.isReservedElsewhere()
+		if l.turns.wasReserved && !isReserved {
+			l.resume()
+		}
+		l.turns.wasReserved = isReserved
+		if l.isExclusiveDue() {
 			return true
 		}
-		if l.isReservedElsewhere() {
+		if isReserved {
 			l.turnQueuedAway()
 		} else if len(l.queue) > 0 || l.waiters.hasReadyKeys || isTicked && l.releases.isDue() {
 			return true
 		}
-		var timer <-chan time.Time
+		var timer, gap <-chan time.Time
+		if l.exclusive != nil {
+			gap = time.After(time.Until(l.turns.gapEndsAt))
+		}
 		if due > 0 {
 			timer = time.After(due)
 		}
@@ -216,6 +227,7 @@ func (l *lane) awaitWork() bool {
 		case <-l.wake:
 		case <-changed:
 		case <-timer:
+		case <-gap:
 		case <-l.closing:
 		}
 	}

@@ -62,7 +62,8 @@ func (tx *Tx) ChargeMembers(key string, bytes int64) {
 }
 
 func (tx *Tx) checkRead(total int64) {
-	if limit := tx.raiseLimit(tx.round.maxRead); total > limit && !tx.transaction.isInternal {
+	limit := tx.raiseLimit(tx.round.maxRead)
+	if total > limit && !tx.transaction.isInternal && (total-tx.replyBytes > limit || !tx.mayBecomeExclusive()) {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
 			"On this node, a command, transaction or script may read at most %d bytes. Nothing was written. "+
 				"Use smaller ranges, or the SCAN commands.", limit))

@@ -41,7 +41,7 @@ type round struct {
 	readLocal         func(key string) (record, bool)
 	ctx               context.Context // carries the earliest deadline of the requests
 	memory            *roundMemory
-	exclusiveSlot     chan struct{}
+	exclusiveSlot     chan struct{} // is full while another database has an exclusive run
 
 	cache       *cache
 	writeBacks  *writeBacks
@@ -117,10 +117,14 @@ func (a *attempt) newRound(base *head) *round {
 	l := a.lane
 	l.cache.begin(base)
 	maxWrite := l.writeLimit()
+	exclusiveSlot := l.exclusiveRuns.slot
+	if l.exclusive != nil {
+		exclusiveSlot = nil
+	}
 	return &round{
 		cfg: &l.cfg, number: l.number, prefix: l.prefix, maxRead: max(l.maxRead, maxWrite), maxWrite: maxWrite,
 		maxValue: l.MaxValue(), readLocal: l.readLocal, ctx: a.ctx, memory: &a.memory,
-		exclusiveSlot: l.exclusiveRuns.slot,
+		exclusiveSlot: exclusiveSlot,
 		cache:         &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
 		competition: &l.competition, queue: l.queue, base: base, isNewHead: base != l.committed,
@@ -264,7 +268,9 @@ func (r *round) runTransaction(t *Transaction) error {
 		return nil
 	}
 	tx := r.begin(t)
-	t.Err = tx.escalate(tx.Catch(func() error { return t.Run(tx) }))
+	began := time.Now()
+	t.Err = tx.Catch(func() error { return t.Run(tx) })
+	t.Err = tx.escalate(t.Err, time.Since(began))
 	tx.countKeys()
 	if t.Err == nil || t.Err == ErrWouldBlock {
 		t.Err = cmp.Or(tx.checkSpace(), t.Err)
@@ -283,7 +289,9 @@ func (r *round) runTransaction(t *Transaction) error {
 	if r.rejected == nil {
 		r.rejected = make(map[*Transaction]error)
 	}
-	r.rejected[t] = t.Err
+	if t.Shorten == nil || t.Err == errNeedsExclusive || !t.Shorten(t.Err) {
+		r.rejected[t] = t.Err
+	}
 	r.minSteps = max(r.minSteps, r.pass.steps)
 	return errRolledBack
 }

@@ -78,6 +78,7 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 			Coordinator: n, Replica: node.Replica, State: soleMember{}, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
 			MayOmit:          func(_, size int) bool { return size >= 8 },
 			CheckFeature:     func(membership.Feature) error { return nil },
+			Distance:         func(string) time.Duration { return 0 },
 			HasNotifications: func(string) bool { return false },
 			Redeliver: func(tx *Tx, key string, elements []byte, _ int64) error {
 				tx.Put(key, Value{Exists: true, Bytes: elements})

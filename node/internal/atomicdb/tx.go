@@ -51,6 +51,7 @@ type Tx struct {
 	read, written         []*item
 	readBytes, writeBytes int64
 	largestRead           int64         // the size of the largest value or page in read
+	replyBytes            int64         // see NoteReply
 	memberBytes           int64         // see ChargeMembers
 	confirmTime           time.Duration // see maxConfirmTime
 	uses                  int           // see checkPace

@@ -33,6 +33,8 @@ const (
 	// ShortReply marks commands on a string that may be large, which reply only with a number. A pipeline can
 	// then apply many of them to one value without reserving its size for each reply.
 	ShortReply
+	// MetersReply marks commands whose reply grows with the data that they read. They get an Entry.Meter.
+	MetersReply
 	// VisitsAllKeys marks commands that visit every key of a database, or are one step of doing so. Outside MULTI
 	// and scripts they are not transactions, so that they do not delay other clients.
 	VisitsAllKeys

@@ -38,6 +38,8 @@ type Entry struct {
 	Pages collection.Pages
 	// Now is the time of a command in an atomic database. It is valid until the command changes the entry.
 	Now Instant
+	// Meter is nil unless a command with MetersReply runs in an atomic database, outside a script.
+	Meter Meter
 
 	members *members // nil until a command needs them
 }

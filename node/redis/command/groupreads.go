@@ -77,6 +77,9 @@ func (r *streamRead) readForGroup(c *members, args [][]byte) resp.Reply {
 	if g == nil {
 		return problem
 	}
+	if c.endsBatch(0) {
+		return null
+	}
 	from := c.countBelow(g.LastID, true)
 	if r.isWaiting && from == c.Len() {
 		return null // the first attempt has created the consumer
@@ -95,12 +98,8 @@ func (r *streamRead) readForGroup(c *members, args [][]byte) resp.Reply {
 // deliver returns the entries from a position on, and makes them pending.
 func (r *streamRead) deliver(v *visit, from int) resp.Reply {
 	c := v.stream
-	to := c.Len()
-	if r.count > 0 && r.count < int64(to-from) {
-		to = from + int(r.count)
-	}
-	reply := c.entriesReply(from, to, 0, left)
-	for _, m := range c.Slice(from, to) {
+	reply := r.readBatch(c, from)
+	for _, m := range c.Slice(from, from+len(reply.Items)) {
 		v.group.Advance(m.ID())
 		if !r.skipsPending {
 			v.assign(m.ID(), v.now, 1)
@@ -113,26 +112,28 @@ func (r *streamRead) deliver(v *visit, from int) resp.Reply {
 
 // readHistory delivers the consumer's pending entries after an ID again. A deleted entry has no fields.
 func (r *streamRead) readHistory(v *visit, after streamID) resp.Reply {
-	var pending []collection.Pending
+	var entries []resp.Reply
+	var delivered []collection.Pending
+	listed := 0
 	for e := range v.group.PendingFrom(v.consumer, after) {
 		if e.ID == after {
 			continue
 		}
-		pending = append(pending, e)
-		v.stream.checkListed(len(pending))
-		if int64(len(pending)) == r.count {
+		if m := v.stream.Get(e.ID.Name()); m != nil {
+			entries = append(entries, v.stream.entryReply(*m, &listed))
+			delivered = append(delivered, e)
+		} else {
+			entries = append(entries, resp.List(idReply(e.ID), nullArray))
+			v.stream.addToReply(3, 0)
+		}
+		v.stream.checkListed(len(entries))
+		if int64(len(entries)) == r.count || v.stream.endsBatch(len(entries)) {
 			break
 		}
 	}
-	entries := make([]resp.Reply, len(pending))
-	listed := 0
-	for i, e := range pending {
-		entries[i] = resp.List(idReply(e.ID), nullArray)
-		if m := v.stream.Get(e.ID.Name()); m != nil {
-			entries[i] = v.stream.entryReply(*m, &listed)
-			v.group.Assign(e.ID, v.consumer, v.now, oneMore(e.Deliveries))
-			v.hasChanged = true
-		}
+	for _, e := range delivered { // the group must not change during the iteration
+		v.group.Assign(e.ID, v.consumer, v.now, oneMore(e.Deliveries))
+		v.hasChanged = true
 	}
 	return resp.List(entries...)
 }

@@ -55,10 +55,12 @@ func fieldLength(m *member) resp.Reply { return number(len(fieldValue(m).Text)) 
 
 func hgetAll(c *members, _ [][]byte) resp.Reply { return valuesReply(resp.Map, c.all()) }
 
-func hkeys(c *members, _ [][]byte) resp.Reply { return namesReply(resp.Array, c.all()) }
+func hkeys(c *members, _ [][]byte) resp.Reply {
+	return namesReply(resp.Array, c.listMetered(0, c.Len(), func(m member) int { return len(m.Name) }))
+}
 
 func hvals(c *members, _ [][]byte) resp.Reply {
-	list := c.all()
+	list := c.listMetered(0, c.Len(), func(m member) int { return len(m.Value) })
 	items := make([]resp.Reply, len(list))
 	for i := range list {
 		items[i] = resp.Value(list[i].Value)

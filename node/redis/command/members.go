@@ -263,8 +263,7 @@ func (c *members) removeRange(from, to int) {
 
 // list returns a read-only range of members for a reply.
 func (c *members) list(from, to int) []member {
-	c.checkListed(to - from)
-	return c.Slice(from, to)
+	return c.listMetered(from, to, func(m member) int { return len(m.Name) + len(m.Value) })
 }
 
 func (c *members) all() []member { return c.list(0, c.Len()) }

@@ -142,7 +142,7 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "mget", Arity: -2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: allKeys,
-		Plan:  eachKey(get, joinList),
+		Plan: eachKey(get, joinList), Traits: MetersReply,
 		Since: "1.0.0", Group: "string", Summary: "Returns several values",
 	},
 	{

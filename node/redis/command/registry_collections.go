@@ -33,17 +33,17 @@ var hashCommands = []Command{
 	},
 	{
 		Name: "hgetall", Arity: 2, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onHash(hgetAll),
+		Apply: onHash(hgetAll), Traits: MetersReply,
 		Since: "2.0.0", Group: "hash", Summary: "Returns all fields and values",
 	},
 	{
 		Name: "hkeys", Arity: 2, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onHash(hkeys),
+		Apply: onHash(hkeys), Traits: MetersReply,
 		Since: "2.0.0", Group: "hash", Summary: "Returns all fields",
 	},
 	{
 		Name: "hvals", Arity: 2, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onHash(hvals),
+		Apply: onHash(hvals), Traits: MetersReply,
 		Since: "2.0.0", Group: "hash", Summary: "Returns all values",
 	},
 	{
@@ -111,7 +111,7 @@ var setCommands = []Command{
 	},
 	{
 		Name: "smembers", Arity: 2, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onSet(smembers),
+		Apply: onSet(smembers), Traits: MetersReply,
 		Since: "1.0.0", Group: "set", Summary: "Returns all members",
 	},
 	{
@@ -235,32 +235,32 @@ var sortedSetCommands = []Command{
 	},
 	{
 		Name: "zrange", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onSortedSet(zrange(rangeQuery{})),
+		Apply: onSortedSet(zrange(rangeQuery{})), Traits: MetersReply,
 		Since: "1.2.0", Group: "sorted-set", Summary: "Returns a range of members",
 	},
 	{
 		Name: "zrevrange", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onSortedSet(zrange(rangeQuery{kind: byRank, isReverse: true})),
+		Apply: onSortedSet(zrange(rangeQuery{kind: byRank, isReverse: true})), Traits: MetersReply,
 		Since: "1.2.0", Group: "sorted-set", Summary: "Returns a range of ranks in reverse order",
 	},
 	{
 		Name: "zrangebyscore", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onSortedSet(zrange(rangeQuery{kind: byScore})),
+		Apply: onSortedSet(zrange(rangeQuery{kind: byScore})), Traits: MetersReply,
 		Since: "1.0.5", Group: "sorted-set", Summary: "Returns a range of scores",
 	},
 	{
 		Name: "zrevrangebyscore", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onSortedSet(zrange(rangeQuery{kind: byScore, isReverse: true})),
+		Apply: onSortedSet(zrange(rangeQuery{kind: byScore, isReverse: true})), Traits: MetersReply,
 		Since: "2.2.0", Group: "sorted-set", Summary: "Returns a range of scores in reverse order",
 	},
 	{
 		Name: "zrangebylex", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onSortedSet(zrange(rangeQuery{kind: byLex})),
+		Apply: onSortedSet(zrange(rangeQuery{kind: byLex})), Traits: MetersReply,
 		Since: "2.8.9", Group: "sorted-set", Summary: "Returns a lexicographical range",
 	},
 	{
 		Name: "zrevrangebylex", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onSortedSet(zrange(rangeQuery{kind: byLex, isReverse: true})),
+		Apply: onSortedSet(zrange(rangeQuery{kind: byLex, isReverse: true})), Traits: MetersReply,
 		Since: "2.8.9", Group: "sorted-set", Summary: "Returns a lexicographical range in reverse order",
 	},
 	{
@@ -395,7 +395,7 @@ var listCommands = []Command{
 	},
 	{
 		Name: "lrange", Arity: 4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onList(lrange),
+		Apply: onList(lrange), Traits: MetersReply,
 		Since: "1.0.0", Group: "list", Summary: "Returns a range of elements",
 	},
 	{

@@ -33,17 +33,17 @@ var streamCommands = []Command{
 	},
 	{
 		Name: "xrange", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onStream(xrange(left)), AtomicOnly: resp.Streams,
+		Apply: onStream(xrange(left)), AtomicOnly: resp.Streams, Traits: MetersReply,
 		Since: "5.0.0", Group: "stream", Summary: "Returns a range of entries",
 	},
 	{
 		Name: "xrevrange", Arity: -4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: onStream(xrange(right)), AtomicOnly: resp.Streams,
+		Apply: onStream(xrange(right)), AtomicOnly: resp.Streams, Traits: MetersReply,
 		Since: "5.0.0", Group: "stream", Summary: "Returns a range of entries, newest first",
 	},
 	{
 		Name: "xread", Arity: -4, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: streamKeys,
-		Plan: planStreamRead, AtomicOnly: resp.Streams,
+		Plan: planStreamRead, AtomicOnly: resp.Streams, Traits: MetersReply,
 		Since: "5.0.0", Group: "stream", Summary: "Returns or waits for the entries after an ID",
 	},
 	{
@@ -58,7 +58,7 @@ var streamCommands = []Command{
 	},
 	{
 		Name: "xreadgroup", Arity: -7, Flags: Write | MovableKeys, Role: token.Write, FindKeys: groupReadKeys,
-		Plan: planGroupRead, AtomicOnly: resp.ConsumerGroups, Traits: Removes | Timed,
+		Plan: planGroupRead, AtomicOnly: resp.ConsumerGroups, Traits: Removes | Timed | MetersReply,
 		Since: "5.0.0", Group: "stream", Summary: "Delivers entries to a consumer, or waits for them",
 	},
 	{

@@ -16,9 +16,12 @@ func (c *members) entryReply(m member, listed *int) resp.Reply {
 	*listed += 1 + len(fields)/2
 	c.checkListed(*listed)
 	items := make([]resp.Reply, len(fields))
+	size := 0
 	for i, field := range fields {
 		items[i] = resp.Value(field)
+		size += len(field)
 	}
+	c.addToReply(3+len(fields), size)
 	return resp.List(idReply(m.ID()), resp.List(items...))
 }
 
@@ -236,6 +239,8 @@ func planStreamRead(_ *Env, args [][]byte) Plan {
 func (r *streamRead) readOne(c *members, args [][]byte) resp.Reply {
 	id, ok := collection.ParseID(args[2], 0)
 	switch text := string(args[2]); {
+	case ok && c.endsBatch(0):
+		return idReply(id)
 	case text == "+" && c.Get(c.stream().LastID.Name()) != nil:
 		return c.entriesReply(0, c.Len(), 1, right)
 	case text == "$" || text == "+":
@@ -247,9 +252,22 @@ func (r *streamRead) readOne(c *members, args [][]byte) resp.Reply {
 		return errInvalidID
 	}
 	if from := c.countBelow(id, true); from < c.Len() {
-		return c.entriesReply(from, c.Len(), r.count, left)
+		return r.readBatch(c, from)
 	}
 	return idReply(id)
+}
+
+// readBatch returns at least one entry, from a position on.
+func (r *streamRead) readBatch(c *members, from int) resp.Reply {
+	var entries []resp.Reply
+	listed := 0
+	for _, m := range c.Walk(from, c.Len(), false) {
+		entries = append(entries, c.entryReply(m, &listed))
+		if int64(len(entries)) == r.count || c.endsBatch(len(entries)) {
+			break
+		}
+	}
+	return resp.List(entries...)
 }
 
 var xinfoArities = map[string]int{"stream": -3, "groups": 3, "consumers": 4, "help": 2}

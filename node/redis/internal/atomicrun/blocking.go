@@ -29,10 +29,12 @@ type Blocking struct {
 	hasBlocked bool
 }
 
-// Try runs b once. It returns atomicdb.ErrWouldBlock if there is nothing to reply.
-func (e *Executor) Try(b *Blocking) error {
+// Try runs b once. It returns atomicdb.ErrWouldBlock if there is nothing to reply. It waits for an exclusive run
+// until ctx is done.
+func (e *Executor) Try(ctx context.Context, b *Blocking) error {
 	t := e.newBlockingTransaction(b)
-	e.Databases.Execute(context.Background(), b.Names.Number, []*atomicdb.Transaction{&t.Transaction})
+	t.IsBlocking = true
+	e.Databases.Execute(ctx, b.Names.Number, []*atomicdb.Transaction{&t.Transaction})
 	if t.Err == atomicdb.ErrWouldBlock {
 		b.hasBlocked = true
 	} else {

@@ -71,6 +71,7 @@ type transaction struct {
 	requestBytes, replyBytes int64
 	held                     atomicdb.HoldID // of the elements that a pop has taken, or 0
 	hasWaited                bool            // for an exclusive run
+	shortenings              int             // see batchLimits
 }
 
 // newTransaction returns a transaction without a body.
@@ -90,7 +91,7 @@ func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, c
 func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 	e := t.executor
 	t.refund()
-	r := &runner{Config: e.Config, tx: tx, env: e.Env, now: e.Clock.Read()}
+	r := &runner{Config: e.Config, transaction: t, tx: tx, env: e.Env, now: e.Clock.Read()}
 	r.ownNames = t.names.WithLongNames(r)
 	r.names = &r.ownNames
 	if *t.reply, err = t.body(r); err != nil {

@@ -32,6 +32,11 @@ type runner struct {
 	changedKey  string
 	changedEnds int64
 
+	transaction *transaction // nil during a redelivery
+	isInScript  bool
+	// replyBytes is what AddToReply has counted, and callBytes the part of the running call.
+	replyBytes, callBytes int64
+
 	longNames map[string]string // by their shortened keys
 	ownNames  keyspace.Database // what names points to, which saves an allocation
 }
@@ -41,6 +46,8 @@ func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
 	c.Trace = pipeline.Trace{Ran: c.Trace.Ran} // an earlier run may have counted
 	defer noteRun(&c.Trace, time.Now())
 	r.trace = &c.Trace
+	r.isInScript = c.Script != nil
+	r.callBytes = 0
 	if c.Script != nil {
 		// An argument may name a stored member above the current limit. Each command checks what it stores.
 		maxArgument := max(r.tx.MaxValue(), atomicdb.LargeValue)
@@ -166,7 +173,13 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	d.DeletedMissing = false
 	mayDecode := v.Exists && d.MemberBytes() == 0
 	growth := r.tx.Growth()
+	meter := r.meterFor(cmd)
+	d.Meter = meter
 	reply := r.checkLimits(apply(&d.Entry, args, r.now.Wall))
+	d.Meter = nil // the cache keeps d
+	if meter != nil && d.Type == collection.String {
+		r.tx.NoteReply(int64(len(reply.Text))) // sequence.Run limits the total
+	}
 	if mayDecode && d.MemberBytes() > 0 {
 		r.tx.ChargeMembers(key, d.MemberBytes())
 	}
