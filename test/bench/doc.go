@@ -45,7 +45,7 @@
 //     too. It needs a limit of more than 10,000 open files.
 //   - queues: the rate of BullMQ with 100,000 waiting jobs, on snakes and Valkey in turns. It needs
 //     Node.js, with the package bullmq in NODE_PATH, and runs only if -parts names it.
-//   - soak: BullMQ at 500 jobs per second, with one member down for a third of the time. It has the
+//   - soak: BullMQ at 500 jobs per second, after the disk of one member has failed. It has the
 //     same requirements, and reports errors, tombstones, memory and disk space over time.
 //   - sustained: the rate and latency of creating -many keys. It needs 16 GB per million keys, and
 //     runs only if -parts names it.

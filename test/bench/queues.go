@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/protocol7/snakes/test/bench/proc"
 )
 
@@ -25,12 +27,11 @@ import (
 var bullMQProgram string
 
 const (
-	queueBacklog = 100_000
-	soakRate     = 500
-	// A soak has this many intervals. A member is down from the first to the second of the other numbers.
+	queueBacklog  = 100_000
+	soakRate      = 500
 	soakIntervals = 15
-	outageStart   = 1
-	outageEnd     = 6
+	// failedFileSize is the offset from which the writes of a node with a failed disk return errors.
+	failedFileSize = 200_000
 )
 
 const queueText = `
@@ -38,7 +39,8 @@ BullMQ has 100,000 waiting jobs of 400 bytes, and runs 64 at a time on one node.
 each write, but does not wait for its two replicas.`
 
 const soakText = `
-The same queue runs at 500 jobs per second. Tombstones, memory and disk space are those of the node in use.`
+The same queue runs at 500 jobs per second, while the disk of one member rejects writes and its process keeps running.
+Tombstones, memory and disk space are those of the node in use.`
 
 // bullMQ is a running bullmq.cjs.
 type bullMQ struct {
@@ -121,7 +123,7 @@ func (b *bench) runQueueRound(ctx context.Context, s *system, q *bullMQ, sample 
 	return errors.Join(beforeErr, err, afterErr, s.awaitQuietDisk(ctx))
 }
 
-// measureSoak runs BullMQ at a constant rate through the outage of a member.
+// measureSoak runs BullMQ at a constant rate after the disk of a member has failed.
 func (b *bench) measureSoak(ctx context.Context, binary string) (*table, error) {
 	s, err := newSnakes("soak", binary, b.dir, nil)
 	if err != nil {
@@ -134,15 +136,14 @@ func (b *bench) measureSoak(ctx context.Context, binary string) (*table, error) 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	q, err := b.startBullMQ(ctx, s, binary)
-	t := &table{header: []string{"time", "members", "jobs/s", "errors", "tombstones", "index", "memory", "disk"}}
+	if err != nil {
+		return nil, err
+	}
+	limit := unix.Rlimit{Cur: failedFileSize, Max: failedFileSize}
+	err = unix.Prlimit(s.processes[nodes-1].pid(), unix.RLIMIT_FSIZE, &limit, nil)
+	t := &table{header: []string{"time", "vacated", "jobs/s", "errors", "tombstones", "index", "memory", "disk"}}
 	for i := 0; i < soakIntervals && err == nil; i++ {
-		switch i {
-		case outageStart:
-			s.killServer(nodes - 1)
-		case outageEnd:
-			err = s.restartServer(nodes - 1)
-		}
-		err = errors.Join(err, b.runSoakInterval(ctx, s, q, t))
+		err = b.runSoakInterval(ctx, s, q, t)
 	}
 	return t, err
 }
@@ -155,10 +156,10 @@ func (b *bench) runSoakInterval(ctx context.Context, s *system, q *bullMQ, t *ta
 	tombstones, tombstonesErr := parseMetric(metrics, "snakes_tombstones")
 	index, indexErr := parseMetric(metrics, "snakes_index_bytes")
 	usage, usageErr := proc.Of(s.processes[0].pid())
-	members, _ := s.runningServers()
+	members, membersErr := getBody(ctx, s.servers[0]+"/-/members")
 	row := []string{
 		(time.Duration(len(t.rows)+1) * interval).String(),
-		strconv.Itoa(len(members)),
+		strconv.FormatBool(strings.Contains(string(members), `"vacant"`)),
 		formatCount(float64(jobs) / interval.Seconds()),
 		strconv.Itoa(failures),
 		formatCount(tombstones),
@@ -168,7 +169,7 @@ func (b *bench) runSoakInterval(ctx context.Context, s *system, q *bullMQ, t *ta
 	}
 	t.addRow(row...)
 	b.logProgress("%s", strings.Join(row, " | "))
-	return errors.Join(err, metricsErr, tombstonesErr, indexErr, usageErr)
+	return errors.Join(err, metricsErr, tombstonesErr, indexErr, usageErr, membersErr)
 }
 
 // diskSpace returns the space that the files in dir occupy. It skips those that are removed meanwhile.
