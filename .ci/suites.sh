@@ -110,6 +110,8 @@ system_wait='
 '
 
 system_alone='
+  test/endurance:TwoLasting             cluster redis
+  test/endurance                        all
   test/recovery:Million                 all
   test/faults:OnSlowDisks               all
   test                                  all

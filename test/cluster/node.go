@@ -26,6 +26,7 @@ type Node struct {
 	Port int      // --port
 	Data string   // --data
 	Args []string // added at every start
+	Env  []string // overrides Options.Env
 	// Binary is the executable. If it is empty, Options.Binary applies.
 	Binary string
 	// Hosts, unless empty, is a file that the next process sees as /etc/hosts. It may be rewritten
@@ -98,7 +99,7 @@ func (n *Node) Launch(args ...string) {
 	}
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = n.cluster.dir
-	cmd.Env = cleanEnvironment(n.cluster.options.Env)
+	cmd.Env = append(cleanEnvironment(n.cluster.options.Env), n.Env...)
 	cmd.Stdout = log
 	cmd.Stderr = log
 	killWithTest(cmd)

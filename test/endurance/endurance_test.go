@@ -1,0 +1,238 @@
+//go:build system && linux
+
+package endurance
+
+import (
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/test/bench/proc"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// detection is the time in which the cluster must notice a fault. A hung disk takes the longest.
+const detection = 10 * time.Second
+
+// fault impairs one node permanently.
+type fault struct {
+	name   string
+	inject func(b *testbed, node int)
+	// period, if set, is the time after which inject is called again.
+	period    time.Duration
+	network   cluster.Network
+	needsExt4 bool
+	// isHarmless is set if no operator has to act.
+	isHarmless bool
+	// keepsID is set if the node must not be removed.
+	keepsID       bool
+	isReplicaOnly bool
+}
+
+var faults = []fault{
+	{name: "dead", inject: func(b *testbed, node int) { b.Node(node).Kill() }},
+	{name: "frozen", inject: func(b *testbed, node int) { b.Node(node).Freeze() }},
+	{name: "restarting", inject: restartWith(), period: 4 * time.Second, isHarmless: true},
+	{name: "disk full", inject: fillDisk, period: time.Second, needsExt4: true},
+	{name: "disk failed", inject: failDisk, needsExt4: true},
+	{name: "disk hung", inject: hangDisk, needsExt4: true},
+	{name: "link cut", inject: func(b *testbed, node int) { b.Cut([]int{0}, []int{node}) }, keepsID: true},
+	{name: "inbound blocked", inject: blockInbound},
+	{name: "80 ms away", inject: delayLinks, network: cluster.Relayed, isHarmless: true, keepsID: true},
+	{name: "clock ahead", inject: restartWith("CLOCK_OFFSET=1h"), keepsID: true},
+	{name: "clock behind", inject: restartWith("CLOCK_OFFSET=-1h"), keepsID: true},
+	{name: "small memory", inject: restartWith("GOMEMLIMIT=256MiB"), isReplicaOnly: true},
+}
+
+func restartWith(env ...string) func(*testbed, int) {
+	return func(b *testbed, node int) {
+		n := b.Node(node)
+		n.Kill()
+		n.Env = env
+		n.Launch()
+	}
+}
+
+func fillDisk(b *testbed, node int) { cluster.Must(b.t, b.volumes[node].Fill(0)) }
+
+func failDisk(b *testbed, node int) {
+	cluster.Must(b.t, b.volumes[node].Forbid())
+	b.t.Cleanup(func() { // replays the journal before the file system is checked
+		b.Node(node).KillIfRunning()
+		cluster.Must(b.t, b.volumes[node].Restore())
+	})
+}
+
+func hangDisk(b *testbed, node int) {
+	cluster.Must(b.t, b.volumes[node].Freeze())
+	b.t.Cleanup(func() { _ = b.volumes[node].Thaw() }) // fails if the test has thawed it
+}
+
+// blockInbound drops TCP connections to a node. Gossip over UDP still reports the node as alive.
+func blockInbound(b *testbed, node int) {
+	n := b.Node(node)
+	_, err := n.Exec("nft", fmt.Sprintf("add table inet firewall; "+
+		"add chain inet firewall input { type filter hook input priority 0; }; "+
+		"add rule inet firewall input iif != lo tcp dport %d drop", n.Port))
+	cluster.Must(b.t, err)
+}
+
+func delayLinks(b *testbed, node int) {
+	for other := range b.Nodes() {
+		if other != node {
+			b.Shape(node, other, cluster.Link{Delay: 40 * time.Millisecond})
+			b.Shape(other, node, cluster.Link{Delay: 40 * time.Millisecond})
+		}
+	}
+}
+
+// row is a fault and the node that has it.
+type row struct {
+	fault
+	role string
+	node int
+}
+
+func allRows() (members, replicas []row) {
+	for _, f := range faults {
+		if !f.isReplicaOnly {
+			members = append(members, row{f, "member", lastMember})
+		}
+		// Replicas may come and go. The members remove one that has stopped, or cannot write.
+		f.isHarmless = f.isHarmless || f.name == "dead" || f.name == "frozen"
+		replicas = append(replicas, row{f, "replica", replica})
+	}
+	return members, replicas
+}
+
+func TestEveryLastingFault(t *testing.T) { runRows(t, slices.Concat(allRows())...) }
+
+// The commit selects one row for each role. TestEveryLastingFault repeats a row by its name.
+func TestTwoLastingFaults(t *testing.T) {
+	commit := run(t, "git", "-c", "safe.directory=*", "rev-parse", "HEAD")
+	choice := int(crc32.ChecksumIEEE([]byte(commit)) >> 1)
+	members, replicas := allRows()
+	runRows(t, members[choice%len(members)], replicas[choice/len(members)%len(replicas)])
+}
+
+func runRows(t *testing.T, rows ...row) {
+	binary := build(t)
+	for _, r := range rows {
+		t.Run(r.role+"/"+r.name, func(t *testing.T) {
+			t.Parallel()
+			r.run(startTestbed(t, binary, r))
+		})
+	}
+}
+
+func (r row) run(b *testbed) {
+	name := b.Node(r.node).Name
+	id := b.idOf(name)
+	w := b.startWorkload(r.node)
+	goal := w.churned.Load() + 3*int64(b.capacity())
+	r.inject(b, r.node)
+	started := time.Now()
+	injected := started
+	if !r.isHarmless {
+		b.awaitProblem(name)
+	}
+	var samples []usage
+	for w.churned.Load() < goal {
+		time.Sleep(time.Second)
+		w.isStrict.Store(time.Since(started) >= detection)
+		if r.period > 0 && time.Since(injected) >= r.period {
+			r.inject(b, r.node)
+			injected = time.Now()
+		}
+		samples = append(samples, w.measure())
+		if b.t.Failed() || time.Since(started) > 5*patience {
+			b.t.Fatalf("stopped after %d of %d keys, with %v", w.churned.Load(), goal, samples[len(samples)-1])
+		}
+	}
+	w.stop()
+	w.checkNothingLost(w.healthy...)
+	checkLevel(b.t, samples)
+	b.checkBackupAfter(started.Add(time.Since(started) / 2))
+	if !r.isHarmless && b.idOf(name) != "" { // a removed replica is no longer the cluster's problem
+		b.awaitProblem(name)
+	}
+	if got := b.idOf(name); r.keepsID && got != id {
+		b.t.Errorf("%s has the id %q, want %q as before the fault", name, got, id)
+	}
+}
+
+// idOf returns the id of the node with the given name, or "" if the cluster has none.
+func (b *testbed) idOf(name string) string {
+	view, err := b.members(1)
+	cluster.Must(b.t, err)
+	for _, m := range view.Members {
+		if m.Name == name {
+			return m.ID
+		}
+	}
+	return ""
+}
+
+// usage maps a resource, such as "disk of n0", to its bytes in use.
+type usage map[string]uint64
+
+// measure returns the disk use of all nodes, and the memory of the healthy ones.
+func (w *workload) measure() usage {
+	u := make(usage)
+	for i, n := range w.Nodes() {
+		space, err := disk.SpaceAt(w.volumes[i].Dir)
+		cluster.Must(w.t, err)
+		u["disk of "+n.Name] = space.Size - space.Free
+		if !slices.Contains(w.healthy, i) {
+			continue
+		}
+		view, err := w.members(i)
+		cluster.Must(w.t, err)
+		u["index of "+n.Name] = view.Index.Used
+		process, err := proc.Of(n.PID())
+		cluster.Must(w.t, err)
+		u["memory of "+n.Name] = process.RSS
+	}
+	return u
+}
+
+// checkLevel checks that the median of each resource in the last quarter of the samples is at most a tenth
+// above its peak in the first two thirds. Steady growth from zero would be three tenths above.
+func checkLevel(t *testing.T, samples []usage) {
+	var report []string
+	for resource := range samples[0] {
+		var series []uint64
+		for _, u := range samples {
+			series = append(series, u[resource]>>10)
+		}
+		peak := slices.Max(series[:len(series)*2/3])
+		late := slices.Sorted(slices.Values(series[len(series)*3/4:]))
+		median := late[len(late)/2]
+		if median > peak+peak/10 {
+			t.Errorf("the %s keeps growing, in KiB: %v", resource, series)
+		}
+		report = append(report, fmt.Sprintf("%s %d, %d", resource, peak, median))
+	}
+	slices.Sort(report)
+	t.Logf("early peak and late median in KiB: %s", strings.Join(report, "; "))
+}
+
+func (b *testbed) checkBackupAfter(since time.Time) {
+	isFound := false
+	err := filepath.Walk(b.backups, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && !isFound && !info.IsDir() && info.ModTime().After(since) { // retention removes files
+			_, invalid := b.Node(0).Exec(b.binary, "verify", path)
+			isFound = invalid == nil
+		}
+		return nil
+	})
+	if err != nil || !isFound {
+		b.t.Errorf("there is no valid backup from after %s: %v", since.Format(time.TimeOnly), err)
+	}
+}
