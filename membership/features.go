@@ -36,6 +36,7 @@ const (
 	Forwarding      Feature = "forwarding"
 	LargeValues     Feature = "large-values"
 	Replicas        Feature = "replicas"
+	SharedScripts   Feature = "shared-scripts"
 	SharedPurging   Feature = "shared-purging"
 )
 
@@ -59,6 +60,7 @@ var features = map[Feature]requirement{
 	Forwarding:      {subject: "Forwarding transactions to one node needs", revision: revision150},
 	LargeValues:     {subject: "Values above 1 MiB in atomic databases need", revision: revision150, gigabytes: 1},
 	Replicas:        {subject: "Replicas need", revision: revision150, isMembersOnly: true},
+	SharedScripts:   {subject: "Sharing scripts among all nodes needs", revision: revision160},
 	SharedPurging:   {subject: "Purging tombstones across restarts needs", revision: revision160},
 }
 
@@ -71,6 +73,9 @@ func (f Feature) Fits(memory int64) bool { return memory >= (8*features[f].gigab
 
 // isIn reports whether a protocol revision has f.
 func (f Feature) isIn(revision uint8) bool { return revision >= features[f].revision }
+
+// Supports reports whether the release of m has f. It is for features that work between any two nodes.
+func (m Member) Supports(f Feature) bool { return f.isIn(m.Protocol) }
 
 // release returns the first release that has f.
 func (f Feature) release() string { return releases[features[f].revision] }

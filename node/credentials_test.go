@@ -52,7 +52,7 @@ func runProtected(t *testing.T, cfg Config, lines ...string) *running {
 }
 
 // peerOps are ops of the peer protocol.
-var peerOps = []string{"write", "lookup", "fetch", "pull", "page", "exchange", "buckets", "contents", "consent", "nothing", ""}
+var peerOps = []string{"write", "lookup", "fetch", "pull", "page", "exchange", "buckets", "contents", "consent", "scripts", "nothing", ""}
 
 // forge returns a request between nodes with the headers that node from would send to node to.
 func forge(t *testing.T, method, target, op string, from, to *Node) *http.Request {

@@ -59,6 +59,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		Sentinel:   n.handleSentinelMessage,
 		PubSub:     n.hub,
 		Forwarded:  n.databases.HandleForwarded,
+		Scripts:    n.redis.HandleScriptQuery,
 		View:       n.status.View,
 		BodyMemory: n.peerBodies,
 		Links:      n.links,

@@ -3,9 +3,11 @@ package node
 import (
 	"slices"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/redis"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/script"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -39,6 +41,11 @@ func (n *Node) newRedisServer() *redis.Server {
 		OnOverload:   n.overloads.Record,
 		PubSub:       n.hub,
 		KeyEvents:    n.keyEvents,
+		ScriptPeers: script.Peers{
+			List:     n.scriptPeers,
+			Distance: n.replication.Monitor.Distance,
+			Send:     n.peers.QueryScripts,
+		},
 		Sentinel: redis.SentinelConfig{
 			MasterName: n.cfg.Cluster,
 			Self:       n.id,
@@ -50,6 +57,16 @@ func (n *Node) newRedisServer() *redis.Server {
 		Log:      n.cfg.Logger.Named("redis"),
 		EventLog: n.logger.Named("http"),
 	})
+}
+
+// scriptPeers implements script.Peers.List.
+func (n *Node) scriptPeers() (ids []string) {
+	for _, m := range n.membership.Snapshot().Members {
+		if m.Live && m.ID != n.id && m.Supports(membership.SharedScripts) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // isMemberDown reports whether a member of the roster is not live.

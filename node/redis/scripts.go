@@ -22,6 +22,11 @@ const (
 	errGrantChanged = errreply.Error("NOPERM the script was stopped, because the permissions of its token have changed")
 )
 
+// HandleScriptQuery responds to a request that another node has sent through Config.ScriptPeers.
+func (s *Server) HandleScriptQuery(request []byte) ([]byte, error) {
+	return s.scripts.HandlePeer(request)
+}
+
 // scripts implements command.Scripts for one session.
 type scripts struct{ *session }
 
@@ -32,7 +37,8 @@ func (s scripts) Script(args [][]byte) resp.Reply {
 
 // parse returns the call for EVAL or one of its variants, or nil and an error reply.
 func (s scripts) parse(args [][]byte) (*script.Call, resp.Reply) {
-	call, problem := s.server.scripts.Parse(s.view.scriptContext, args)
+	s.missingScripts.Advance(s.raw.Received.Load())
+	call, problem := s.server.scripts.Parse(s.view.scriptContext, args, &s.missingScripts)
 	if call != nil {
 		call.Publish = s.outbox.checkScriptMessages()
 		call.Inspector = inspector{nodeView{s.server}, s.client.Grant}

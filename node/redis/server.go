@@ -81,6 +81,8 @@ type Config struct {
 	MaxValue int64
 	// LargestValue is the highest size that Databases may allow instead, or zero.
 	LargestValue int64
+	// ScriptPeers are the nodes that share their scripts with this one. It may be zero.
+	ScriptPeers script.Peers
 	// PlainKeys restricts keys to letters and digits.
 	PlainKeys bool
 	// Rejections records the commands that snakes does not support. It may be nil.
@@ -135,6 +137,7 @@ type Server struct {
 func New(config Config) *Server {
 	scripts := script.Config{
 		SharedMemory: config.Budget.Scripts, CacheBytes: config.Budget.ScriptCache, Log: config.Log,
+		Peers: config.ScriptPeers,
 	}
 	s := &Server{
 		Metrics:    config.Metrics,

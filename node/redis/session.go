@@ -16,6 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/redis/script"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -62,6 +63,8 @@ type session struct {
 	isLate   bool // opened while the node shuts down
 	// isBusy is set from the start of a batch until its replies have been sent. Any goroutine may read it.
 	isBusy atomic.Bool
+
+	missingScripts script.Misses
 
 	blocked *blockedCall // the command that starts the next batch, or nil
 

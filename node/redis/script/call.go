@@ -50,8 +50,8 @@ type Call struct {
 }
 
 // Parse returns the call for a command, or nil and an error reply. args is the whole command, whose
-// name and arity the caller has checked.
-func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
+// name and arity the caller has checked. misses belongs to the connection.
+func (e *Engine) Parse(ctx context.Context, args [][]byte, misses *Misses) (*Call, resp.Reply) {
 	cmd, _ := command.Find(args[0])
 	keys, reply := command.CountedKeys(args)
 	if reply.Kind == resp.Error {
@@ -60,7 +60,7 @@ func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
 	c := e.newCall(args, keys)
 	if !cmd.Has(command.ByHash) {
 		c.script, c.program, reply = e.register(ctx, args[1], &e.evaluated)
-	} else if c.script = e.find(strings.ToLower(string(args[1]))); c.script != nil {
+	} else if c.script = e.findInCluster(strings.ToLower(string(args[1])), misses); c.script != nil {
 		c.program, reply = e.compile(ctx, c.script)
 	} else {
 		reply = errNoScript

@@ -59,8 +59,8 @@ func (e *Engine) load(ctx context.Context, args [][]byte) resp.Reply {
 
 func (e *Engine) exists(_ context.Context, hashes [][]byte) resp.Reply {
 	reply := resp.List()
-	for _, hash := range hashes {
-		reply.Items = append(reply.Items, resp.OneIf(e.find(strings.ToLower(string(hash))) != nil))
+	for _, exists := range e.existInCluster(hashes) {
+		reply.Items = append(reply.Items, resp.OneIf(exists))
 	}
 	return reply
 }
@@ -69,14 +69,12 @@ func (e *Engine) flush(_ context.Context, args [][]byte) resp.Reply {
 	if len(args) > 0 && !strings.EqualFold(string(args[0]), "sync") && !strings.EqualFold(string(args[0]), "async") {
 		return resp.Errorf("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	}
-	e.loaded.clear()
-	e.evaluated.clear()
-	e.compiled.clear()
+	e.flushCluster()
 	return resp.OK
 }
 
 func (e *Engine) show(_ context.Context, args [][]byte) resp.Reply {
-	if s := e.find(strings.ToLower(string(args[0]))); s != nil {
+	if s := e.findInCluster(strings.ToLower(string(args[0])), new(Misses)); s != nil {
 		return resp.Value([]byte(s.source))
 	}
 	return errNoScript

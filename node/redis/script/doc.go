@@ -9,6 +9,13 @@
 // commands of package command, so the store can apply it atomically and retry it. A script that fails
 // writes nothing. In Redis, the writes that precede the error persist.
 //
+// # Other nodes
+//
+// A node that lacks a script asks its [Peers] in parallel before it replies NOSCRIPT, and caches the first
+// response that has the right hash. SCRIPT EXISTS asks them too, and SCRIPT FLUSH clears their caches.
+// A miss is remembered only for the commands that had already arrived; see [Misses]. A peer that does not
+// respond in time counts as having no scripts.
+//
 // # Several keys
 //
 // A command that needs a second key, or that lists keys, is rejected unless the caller allows it. If it

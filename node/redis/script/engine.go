@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,8 @@ type Config struct {
 	SharedMemory int64
 	// CacheBytes is the total size of the script caches. The default is also the maximum, 52 MiB.
 	CacheBytes int64
+	// Peers are the other nodes. The zero value means none.
+	Peers Peers
 	// Log receives the output of redis.log. The default discards it.
 	Log hclog.Logger
 }
@@ -67,6 +70,11 @@ type Engine struct {
 	started           time.Time
 	// elapsed reads the CPU time of a script. Tests replace it to observe every clock check.
 	elapsed func(cputime.Stopwatch) time.Duration
+
+	peers peerGroup
+	// flushMu orders the storing of fetched scripts with flushes, and guards flushedAt.
+	flushMu   sync.Mutex
+	flushedAt time.Time
 }
 
 // New returns an engine with an empty script cache.
@@ -80,6 +88,7 @@ func New(config Config) *Engine {
 	return &Engine{
 		overflow:  backpressure.NewLimiter(1),
 		config:    config,
+		peers:     peerGroup{Peers: config.Peers, slots: make(chan struct{}, maxQueries)},
 		globals:   newGlobals(),
 		active:    backpressure.NewRequestLimiter(int64(runtime.GOMAXPROCS(0)), 0),
 		loaded:    cache[*script]{maxBytes: scale(maxLoadedBytes)},

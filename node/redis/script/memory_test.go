@@ -28,7 +28,7 @@ func TestScriptsThatOutgrowTheSharedMemoryRunOneAtATime(t *testing.T) {
 				t.Error("two large scripts are in memory")
 			}
 			time.Sleep(10 * time.Millisecond)
-			call, _ := e.Parse(t.Context(), [][]byte{[]byte("eval"), []byte("return {1}"), []byte("0")})
+			call, _ := e.Parse(t.Context(), [][]byte{[]byte("eval"), []byte("return {1}"), []byte("0")}, new(Misses))
 			if reply, _ := call.Bind(t.Context(), 0, time.Now()); reply.Kind == resp.Error {
 				t.Errorf("a small script next to the large ones: %s", reply.Text)
 			}

@@ -16,7 +16,7 @@ import (
 
 // runNonAtomic runs a script that needs several keys. Its first key is missing.
 func runNonAtomic(t *testing.T, e *Engine, source string, execute Execute) string {
-	call, reply := e.Parse(context.Background(), [][]byte{[]byte("eval"), []byte(source), []byte("0")})
+	call, reply := e.Parse(context.Background(), [][]byte{[]byte("eval"), []byte(source), []byte("0")}, new(Misses))
 	if call == nil {
 		return valkeytest.Show(reply)
 	}

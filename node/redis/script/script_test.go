@@ -21,7 +21,7 @@ func run(t testing.TB, e *Engine, entry *command.Entry, source string, args ...s
 	for _, arg := range args {
 		line = append(line, []byte(arg))
 	}
-	call, reply := e.Parse(context.Background(), line)
+	call, reply := e.Parse(context.Background(), line, new(Misses))
 	if call == nil {
 		return reply
 	}
@@ -76,7 +76,7 @@ func TestKeyMayDependOnTimeAndChance(t *testing.T) {
 		local key = redis.call('time')[1] .. ':' .. math.random(1e9)
 		redis.call('set', key, 1, 'ex', 60)
 		redis.log(redis.LOG_WARNING, 'after')
-		return key" 0`))
+		return key" 0`), new(Misses))
 	bound := time.Unix(1000, 0)
 	if reply, isDone := call.Bind(t.Context(), 0, bound); isDone {
 		t.Fatalf("Bind replied %s", valkeytest.Show(reply))

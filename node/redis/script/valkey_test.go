@@ -37,7 +37,7 @@ func execute(t *testing.T, engine *Engine, keys map[string]*command.Entry, args 
 	if c.Name == "script" {
 		return engine.Script(context.Background(), args)
 	}
-	call, reply := engine.Parse(context.Background(), args)
+	call, reply := engine.Parse(context.Background(), args, new(Misses))
 	if call == nil {
 		return reply
 	}
