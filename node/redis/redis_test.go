@@ -248,7 +248,7 @@ func TestTokenRoles(t *testing.T) {
 	long.wantEnd()
 
 	open := newCluster().start(t, nil).dial()
-	open.want("auth x", "-ERR AUTH <password> called without any password...", "auth default x", "OK", "set a 1", "OK")
+	open.want("auth x", "-ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?", "auth default x", "OK", "set a 1", "OK")
 }
 
 func TestFirstPingChecksReadiness(t *testing.T) {

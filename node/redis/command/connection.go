@@ -20,8 +20,9 @@ func auth(env *Env, args [][]byte) resp.Reply {
 	case len(args) > 3:
 		return errSyntax
 	case len(args) == 2 && !env.Node.Settings().HasTokens:
-		return resp.Errorf("ERR AUTH <password> called without any password configured for the default user: " +
-			"this cluster has no tokens, so omit the password")
+		// redis-py compares the whole text, so nothing can be added.
+		return resp.Errorf("ERR AUTH <password> called without any password configured for the default user. " +
+			"Are you sure your configuration is correct?")
 	}
 	if err := env.Session.Authenticate(args[len(args)-1]); err != nil {
 		return errreply.ForRead(err)
