@@ -52,7 +52,13 @@ func findCredentials(
 // profileCredentials returns the credentials of a profile that has a source for them.
 func profileCredentials(p profile) (*credentials.Credentials, error) {
 	switch {
-	case p.hasKeys || p.usesSSO:
+	case p.keyID != "":
+		return credentials.NewStaticV4(p.keyID, p.secretKey, p.sessionToken), nil
+	case p.hasKeys:
+		return nil, errors.New("aws_access_key_id and aws_secret_access_key must both be set")
+	case p.sso["sso_session"] == "" && strings.ContainsAny(p.sso["sso_start_url"], "#;"):
+		return credentials.New(&quotedSSO{settings: p.sso}), nil
+	case p.usesSSO:
 		// The S3 client parses the files again, and its error would quote the invalid line.
 		for _, file := range []awsFile{p.configFile, p.credentialsFile} {
 			if !file.isPlain {
@@ -66,6 +72,34 @@ func profileCredentials(p profile) (*credentials.Credentials, error) {
 	return nil, fmt.Errorf("role_arn is not supported; select another profile that has "+
 		"\"credential_process = aws configure export-credentials --profile %s\", "+
 		"or add ?credentials=role to the URL to use the role of this instance or pod", p.name)
+}
+
+// quotedSSO is the S3 client's provider for an SSO login that is identified by its start URL. That
+// provider reads only files, and cuts unquoted values at # and semicolons. It therefore gets a
+// temporary copy of the settings, which contain no secret.
+type quotedSSO struct {
+	credentials.FileAWSCredentials
+	settings map[string]string
+}
+
+// RetrieveWithCredContext implements credentials.Provider.
+func (p *quotedSSO) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	text := "[sso]\n"
+	for name, value := range p.settings {
+		text += name + " = `" + value + "`\n"
+	}
+	file, err := os.CreateTemp("", "snakes-sso-")
+	if err != nil {
+		return credentials.Value{}, err
+	}
+	defer os.Remove(file.Name())
+	_, err = file.WriteString(text)
+	if err := errors.Join(err, file.Close()); err != nil {
+		return credentials.Value{}, err
+	}
+	p.Filename = file.Name()
+	p.Profile = "sso"
+	return p.FileAWSCredentials.RetrieveWithCredContext(cc)
 }
 
 // missingCredentialsError explains that neither the environment nor the profile has credentials.

@@ -44,6 +44,8 @@ func TestCredentialProcessSignsRequests(t *testing.T) {
 		`$HOME/helper a b`:               "args2",
 		`"$HOME/my helper"`:              "args0",
 		`"$HOME/my helper" "a b" 'c' ""`: "args3",
+		`$HOME/helper a;b 'c ; d' #note`: "args2",
+		`"$HOME/my helper" "a #b"`:       "args1",
 	} {
 		home := useConfig(t, "[default]\ncredential_process = "+command)
 		for _, name := range []string{"helper", "my helper"} {
@@ -117,7 +119,7 @@ func TestCredentialErrorsNameTheCauseAndNoSecret(t *testing.T) {
 		},
 		{name: "half a key", config: "[default]\naws_secret_access_key = " + testSecret, want: "must both be set"},
 		{name: "invalid line", credentials: "[default]\n" + testSecret, want: "not a valid AWS credentials file"},
-		{name: "invalid nested line", config: "[default]\n" + keys + "s3 =\n  " + testSecret, want: "NAME = VALUE"},
+		{name: "invalid nested line", config: sso + "s3 =\n  " + testSecret, want: "NAME = VALUE"},
 		{name: "unknown profile", credentials: "[default]\n" + keys, variable: "AWS_PROFILE=typo", want: `"typo" does not exist`},
 		{name: "one variable", variable: "AWS_SECRET_ACCESS_KEY=" + testSecret, want: "AWS_ACCESS_KEY_ID is empty"},
 	} {
@@ -200,6 +202,45 @@ func FuzzSplitCommand(f *testing.F) {
 		}
 		if got := splitCommand(`"` + program + `" "` + arg + `"`); !slices.Equal(got, []string{program, arg}) {
 			t.Errorf("got %q, want %q and %q", got, program, arg)
+		}
+	})
+}
+
+func TestProfileValuesKeepCommentCharacters(t *testing.T) {
+	for text, want := range map[string]string{
+		"a#b": "a#b", "a;b": "a;b", "#ab": "#ab", "ab # note": "ab", "ab\t; note": "ab", `"a #b" # note`: "a #b", "a'b #note": "a'b",
+	} {
+		useConfig(t, "[default] # note\naws_access_key_id = id\naws_secret_access_key = "+text)
+		p, err := readProfile()
+		must(t, err)
+		keys, err := profileCredentials(p)
+		must(t, err)
+		if got, err := keys.GetWithContext(nil); err != nil || got.SecretAccessKey != want {
+			t.Errorf("%s: got %q, %v, want %q", text, got.SecretAccessKey, err, want)
+		}
+	}
+}
+
+// The login has expired and the profile has no region, so no portal is contacted.
+func TestSSOLoginIsFoundByItsWholeURL(t *testing.T) {
+	const url = "https://portal.invalid/start/#"
+	home := useConfig(t, "[default]\nsso_account_id = 1\nsso_role_name = role\nsso_start_url = "+url)
+	cache := filepath.Join(home, ".aws", "sso", "cache")
+	must(t, os.MkdirAll(cache, 0o700))
+	login := []byte(`{"expiresAt":"2020-01-01T00:00:00Z"}`)
+	must(t, os.WriteFile(fmt.Sprintf("%s/%x.json", cache, sha1.Sum([]byte(url))), login, 0o600))
+	_, err := Open(t.Context(), "s3://bucket?endpoint="+serve(t, http.NotFound), Options{})
+	if err == nil || !strings.Contains(err.Error(), "token is expired") {
+		t.Errorf("got %v, want an expired login", err)
+	}
+}
+
+func FuzzCleanValue(f *testing.F) {
+	f.Add(`"a #b" ; note`)
+	f.Fuzz(func(t *testing.T, value string) {
+		got := cleanValue(value)
+		if !strings.Contains(value, got) || !strings.ContainsAny(value, " \t'\"") && got != value {
+			t.Errorf("%q became %q", value, got)
 		}
 	})
 }

@@ -64,7 +64,7 @@ func (p *credentialProcess) run(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, credentialsTimeout)
 	defer cancel()
 	args := splitCommand(p.command)
-	// The INI parser removes the quotes around a path with spaces if no argument follows.
+	// cleanValue removes the quotes around a path with spaces if no argument follows.
 	if _, err := exec.LookPath(p.command); err == nil || len(args) == 0 {
 		args = []string{p.command}
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"gopkg.in/ini.v1"
@@ -14,14 +15,16 @@ import (
 	"github.com/protocol7/snakes/node/textfile"
 )
 
-// profile has the settings of an AWS profile, except for its secrets.
+// profile has the settings of an AWS profile.
 type profile struct {
 	name                       string
 	endpoint, region, caBundle string
 
 	// These fields describe how the profile obtains credentials.
-	hasKeys, usesSSO, assumesRole bool
-	process                       string // the command line of credential_process
+	hasKeys, usesSSO, assumesRole  bool
+	keyID, secretKey, sessionToken string            // empty unless one section has both keys
+	sso                            map[string]string // the settings that start with sso_
+	process                        string            // the command line of credential_process
 
 	configFile, credentialsFile awsFile
 }
@@ -46,12 +49,13 @@ func readProfile() (profile, error) {
 		return profile{}, err
 	}
 	p := profile{name: cmp.Or(os.Getenv("AWS_PROFILE"), "default"), configFile: config, credentialsFile: keys}
+	p.sso = make(map[string]string)
 	sections := []*ini.Section{keys.Section(p.name), config.Section("profile " + p.name)}
 	if p.name == "default" {
 		sections = append(sections, config.Section(p.name))
 	}
 	for _, section := range sections {
-		get := func(key string) string { return section.Key(key).String() }
+		get := func(key string) string { return cleanValue(section.Key(key).Value()) }
 		services := config.Section("services " + get("services"))
 		p.endpoint = cmp.Or(p.endpoint, nestedEndpoint(services), nestedEndpoint(section), get("endpoint_url"))
 		p.region = cmp.Or(p.region, get("region"))
@@ -60,15 +64,42 @@ func readProfile() (profile, error) {
 		p.usesSSO = p.usesSSO || cmp.Or(get("sso_role_name"), get("sso_session"), get("sso_start_url")) != ""
 		p.assumesRole = p.assumesRole || get("role_arn") != ""
 		p.process = cmp.Or(p.process, get("credential_process"))
+		if p.keyID == "" && get("aws_access_key_id") != "" && get("aws_secret_access_key") != "" {
+			p.keyID = get("aws_access_key_id")
+			p.secretKey = get("aws_secret_access_key")
+			p.sessionToken = get("aws_session_token")
+		}
+		for _, key := range section.KeyStrings() {
+			if strings.HasPrefix(key, "sso_") {
+				p.sso[key] = cmp.Or(p.sso[key], get(key))
+			}
+		}
 	}
 	return p, nil
+}
+
+var quotedOrComment = regexp.MustCompile(`"[^"]*"|'[^']*'|[ \t][#;]`)
+
+// cleanValue removes a trailing comment, and the quotes around a whole value. A comment starts only
+// after a space and outside quotes, because secrets, URLs and commands can contain # and semicolons.
+func cleanValue(value string) string {
+	for _, match := range quotedOrComment.FindAllStringIndex(value, -1) {
+		if first := value[match[0]]; first == ' ' || first == '\t' {
+			value = strings.TrimSpace(value[:match[0]])
+			break
+		}
+	}
+	if quotedOrComment.FindString(value) == value {
+		return textfile.Unquote(value)
+	}
+	return value
 }
 
 // nestedEndpoint returns the endpoint_url that is indented below "s3 =" in a section.
 func nestedEndpoint(section *ini.Section) string {
 	for _, line := range section.Key("s3").NestedValues() {
 		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(name) == "endpoint_url" {
-			return strings.TrimSpace(value)
+			return cleanValue(strings.TrimSpace(value))
 		}
 	}
 	return ""
@@ -91,7 +122,8 @@ func readAWSFile(variable, name string) (awsFile, error) {
 	case err != nil:
 		return awsFile{}, fmt.Errorf("%s: %w", variable, err)
 	}
-	file, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, textfile.ToUTF8(text))
+	options := ini.LoadOptions{AllowNestedValues: true, IgnoreInlineComment: true, PreserveSurroundedQuote: true}
+	file, err := ini.LoadSources(options, textfile.ToUTF8(text))
 	if err != nil { // not shown, because it quotes a line that may contain a secret key
 		return awsFile{}, fmt.Errorf("%s is not a valid AWS %s file", path, name)
 	}
