@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/protocol7/snakes/node/backupstore"
@@ -89,6 +90,11 @@ func (n *Node) runBackups(ctx context.Context) {
 		Peers:      n.backupPeers,
 		View:       n.viewOfLivePeer,
 		Write:      source.WriteAll,
+	}
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	if !n.cfg.Replica && !scheduler.CheckDestination(ctx) { // replicas take no backups
+		checking.Go(func() { scheduler.RecheckDestination(ctx) })
 	}
 	scheduler.Run(ctx)
 }

@@ -58,6 +58,14 @@ func RestrictView(view client.Members, viewer token.Grant) client.Members {
 		}
 	}
 	view.LargeCollections = large
+	if !viewer.ReachesAll() { // error texts are hidden as in events
+		if failure := view.Backups.Failure; failure != nil {
+			view.Backups.Failure = &client.BackupFailure{Age: failure.Age, Scheduled: failure.Scheduled}
+		}
+		if view.Backups.DestinationError != "" {
+			view.Backups.DestinationError = "the node's log has the reason"
+		}
+	}
 	if viewer.Prefix == "" {
 		return view
 	}

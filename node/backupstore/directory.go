@@ -3,6 +3,7 @@ package backupstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -11,9 +12,26 @@ import (
 	"strings"
 )
 
-// directory is a Store in a file system. It is never created automatically, because a missing
-// directory usually means that a network file system is not mounted.
+// directory is a Store in a file system.
 type directory string
+
+// prepare checks that files can be created in the directory. It creates a missing directory only if
+// its path is relative, because an absolute one may be on a volume that is not mounted.
+func (d directory) prepare() error {
+	if !filepath.IsAbs(string(d)) {
+		if err := os.MkdirAll(string(d), 0o700); err != nil {
+			return err
+		}
+	}
+	file, err := os.CreateTemp(string(d), ".snakes-probe-")
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("the directory %s does not exist; create or mount it", d)
+	case err != nil:
+		return fmt.Errorf("create a file in %s: %w", d, errors.Unwrap(err)) // without the random name
+	}
+	return errors.Join(file.Close(), os.Remove(file.Name()))
+}
 
 // List implements Store.
 func (d directory) List(_ context.Context, prefix string) (map[string]int64, error) {

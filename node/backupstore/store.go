@@ -73,6 +73,21 @@ func Open(ctx context.Context, destination string, options Options) (Store, erro
 	return b.below(b.key), nil
 }
 
+// Prepare returns the reason why destination cannot take backups, or nil. It creates a missing
+// directory if its path is relative. A bucket is only listed, because it may forbid deleting a test file.
+func Prepare(ctx context.Context, destination string) error {
+	if !IsURL(destination) {
+		return directory(destination).prepare()
+	}
+	store, err := Open(ctx, destination, Options{})
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	_, err = store.List(ctx, "")
+	return err
+}
+
 // OpenURL returns the store that contains the object at an S3 URL, and the name of the object. The
 // name is empty if the URL is a prefix: it has no path, ends in a slash, or has backups below it and
 // is not an object itself.

@@ -17,6 +17,8 @@ type BackupStatus struct {
 	LastScheduled *BackupInfo `json:"last_scheduled,omitempty"`
 	// Failure is the node's last failed backup. It is nil if the node knows of a later success.
 	Failure *BackupFailure `json:"failure,omitempty"`
+	// DestinationError is why the node has been unable to use its destination since it started, or empty.
+	DestinationError string `json:"destination_error,omitempty"`
 }
 
 // BackupSettings are the settings of a node's scheduled backups, other than the interval.
@@ -50,11 +52,13 @@ type BackupInfo struct {
 	RetentionFailed bool `json:"retention_failed,omitempty"`
 }
 
-// BackupFailure describes a failed backup. The reason is in the node's events, because it may
-// contain paths and key names.
+// BackupFailure describes a failed backup.
 type BackupFailure struct {
 	// Age is the number of seconds since the failure.
 	Age float64 `json:"age_seconds"`
 	// Scheduled is false for a manual backup.
 	Scheduled bool `json:"scheduled"`
+	// Reason is the error. It may contain paths and key names, so it is empty for tokens that cannot
+	// read all keys. It is also empty for releases before 1.6.0.
+	Reason string `json:"reason,omitempty"`
 }

@@ -40,6 +40,16 @@ func (c *cluster) backupProblems() (problems []Problem) {
 		interval = max(interval, n.view.Backups.Interval)
 	}
 	for _, n := range c.responding {
+		if reason := n.view.Backups.DestinationError; reason != "" {
+			problems = append(problems, Problem{
+				Code: CodeBackupFailed,
+				Word: OK,
+				Node: n.name(),
+				What: fmt.Sprintf("The destination of backups is unusable on %s: %.500q.", c.label(n), reason),
+				Do:   "Fix the destination, or restart the node with another --backup-to. The node keeps checking it.",
+			})
+			continue
+		}
 		failure := n.view.Backups.Failure
 		if failure == nil {
 			continue
@@ -53,12 +63,16 @@ func (c *cluster) backupProblems() (problems []Problem) {
 		if success != nil && success.Age < failure.Age {
 			continue
 		}
+		what := fmt.Sprintf("A %s backup failed on %s %s ago", kind, c.label(n), AgoSeconds(failure.Age))
+		if failure.Reason != "" {
+			what += fmt.Sprintf(": %.500q", failure.Reason)
+		}
 		problems = append(problems, Problem{
 			Code:    CodeBackupFailed,
 			Word:    OK,
 			Node:    n.name(),
-			What:    fmt.Sprintf("A %s backup failed on %s %s ago.", kind, c.label(n), AgoSeconds(failure.Age)),
-			Do:      "This warning ends with the next successful backup. The node's events show the reason:",
+			What:    what + ".",
+			Do:      "This warning ends with the next successful backup. The node's events have the details:",
 			Command: snakesCommand("events", n.url()),
 		})
 	}

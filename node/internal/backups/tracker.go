@@ -47,6 +47,8 @@ type Tracker struct {
 	failure   *client.BackupFailure // of this node's last attempt, if no success has superseded it
 	failedAt  time.Time
 	counts    metrics.BackupCounts
+
+	destinationError string // see Scheduler.CheckDestination
 }
 
 // history is the saved part of a Tracker.
@@ -138,6 +140,8 @@ func (t *Tracker) Status() client.BackupStatus {
 		Running:       t.isRunning,
 		Last:          t.history.Last.report(),
 		LastScheduled: t.history.Scheduled.report(),
+
+		DestinationError: t.destinationError,
 	}
 	// A manual backup does not show that the destination of scheduled backups works.
 	if t.failure != nil {
@@ -171,6 +175,7 @@ func (t *Tracker) RecordSuccess(started time.Time, info client.BackupInfo, field
 	if isScheduled {
 		t.history.Scheduled.advance(entry{info, started})
 		t.history.SettingsHash = hashSettings(t.cfg)
+		t.destinationError = ""
 		t.counts.Scheduled.Succeeded++
 	} else {
 		t.counts.Manual.Succeeded++
@@ -197,7 +202,7 @@ func (t *Tracker) RecordFailure(isScheduled bool, err error, fields ...any) {
 	}
 	if isScheduled || !hasScheduledFailure {
 		t.failedAt = time.Now()
-		t.failure = &client.BackupFailure{Scheduled: isScheduled}
+		t.failure = &client.BackupFailure{Scheduled: isScheduled, Reason: err.Error()}
 	}
 	t.mu.Unlock()
 	t.cfg.Log.Error("backup failed", append([]any{"scheduled", isScheduled, "error", err}, fields...)...)
