@@ -23,6 +23,7 @@ var databaseRoutes = []Route{
 		Role:        token.Monitor,
 		Summary:     "list the atomic databases",
 		Description: "A scoped token sees only the databases that are entirely within its scope.",
+		Query:       []Parameter{pretty},
 		Responses:   okResponse("the databases", jsonOf(client.DatabaseList{})),
 		Errors:      []string{"quorum", "not-ready"},
 		serve:       (*API).listDatabases,

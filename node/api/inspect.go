@@ -57,7 +57,8 @@ func (a *API) Inspect(ctx context.Context, key string) (client.Inspection, error
 	if err != nil {
 		return client.Inspection{}, err
 	}
-	if err := a.checkAccepted(key); inspection.Winner.IsZero() && err != nil {
+	err = a.checkCreatable(ctx, key, replication.LevelOne, false)
+	if inspection.Winner.IsZero() && err != nil {
 		return client.Inspection{}, err
 	}
 	body := client.Inspection{

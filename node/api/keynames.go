@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -8,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -84,15 +86,27 @@ func (a *API) checkAccepted(key string) error {
 		replication.MaxKeyBytes, key)
 }
 
-// checkWritable returns an error if the write r would create a key that checkAccepted rejects.
+// checkCreatable is like checkAccepted, but by default it ignores the prefix of an atomic database.
+func (a *API) checkCreatable(ctx context.Context, key string, level replication.Level, isWrite bool) error {
+	number := atomicdb.NumberOf(key)
+	_, name, _ := strings.Cut(key, "/")
+	if !a.AnyKeys && !a.PlainKeys && number != atomicdb.None && replication.IsAlphanumericKey(name) {
+		if isAtomic, err := a.Databases.Resolve(ctx, number, level, isWrite); isAtomic || err != nil {
+			return err
+		}
+	}
+	return a.checkAccepted(key)
+}
+
+// checkWritable returns an error if the write r would create a key that checkCreatable rejects.
 // Existing keys can be changed and deleted whatever characters they contain.
 //
 // The check is not atomic with the write. At worst, a write recreates a key that was deleted a
 // moment earlier, which does no harm.
 func (a *API) checkWritable(w *web.Response, r *http.Request, args arguments) error {
-	rejection := a.checkAccepted(args.key)
-	if rejection == nil {
-		return nil
+	rejection := a.checkCreatable(r.Context(), args.key, args.level, true)
+	if !errors.Is(rejection, replication.ErrBadKey) {
+		return rejection
 	}
 	local, _ := a.Store.Lookup(args.key) // the size is 0 if there is no record
 	return w.WithLimit(r.Context(), a.Limits.Reads, local.Size, func() error {

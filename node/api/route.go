@@ -129,6 +129,7 @@ func (r *Route) serveRequest(a *API, w *web.Response, request *http.Request) err
 			return err
 		}
 	}
+	w.Indent = args.isPretty
 	return r.serve(a, w, request, args)
 }
 
@@ -204,6 +205,8 @@ type arguments struct {
 	level replication.Level
 	// seen lists the writes that the response must reflect. It may be nil.
 	seen []version.Version
+	// isPretty requests indented JSON.
+	isPretty bool
 	// name and text hold the query if it is a single unescaped parameter. Otherwise several does.
 	name, text string
 	several    map[string]string
@@ -232,6 +235,15 @@ func parseFlag(name, text string, _ *arguments) error {
 		return errkind.Errorf(errkind.ErrBadParameter, "%s must be 1 or omitted, not %q.", name, web.Truncate(text))
 	}
 	return nil
+}
+
+// parsePretty parses a boolean that is true without a value.
+func parsePretty(name, text string, into *arguments) (err error) {
+	into.isPretty = true
+	if text != "" {
+		into.isPretty, err = into.parseBool(name)
+	}
+	return err
 }
 
 // parseLevel parses a consistency level.

@@ -121,6 +121,11 @@ var (
 	writeErrors    = []string{"quorum", "not-ready", "disk-full", "memory-full", "precondition-failed"}
 )
 
+var pretty = Parameter{
+	Name: "pretty", Description: "indents the JSON; needs no value", Schema: schema{"type": "boolean"},
+	parse: parsePretty,
+}
+
 func flagParameter(name, description string) Parameter {
 	p := enumParameter(name, description, "1")
 	p.parse = parseFlag
@@ -337,7 +342,7 @@ var manyKeysRoutes = []Route{
 		Role:    token.Read,
 		Summary: "list keys in order, 100 per page by default",
 		Query: []Parameter{
-			keyPrefix, namePrefix, afterKey, pageLimit, readLevel, seenWrites, withValues,
+			keyPrefix, namePrefix, afterKey, pageLimit, readLevel, seenWrites, withValues, pretty,
 			{
 				Name: "delimiter",
 				Description: "a separator such as `/`, or several separated by commas; " +
@@ -406,7 +411,7 @@ var manyKeysRoutes = []Route{
 		Role:        token.Read,
 		Summary:     "list keys with conflicting values",
 		Description: "See [Conflicts](conflicts.md).",
-		Query:       []Parameter{afterKey, pageLimit, readLevel},
+		Query:       []Parameter{afterKey, pageLimit, readLevel, pretty},
 		Responses:   okResponse("one page of keys", jsonOf(conflicts{}), "Snakes-Acks"),
 		Errors:      readErrors,
 		serve:       (*API).listConflicts,
@@ -429,6 +434,7 @@ var manyKeysRoutes = []Route{
 		Methods:   getMethods,
 		Role:      token.Read,
 		Summary:   "show each member's replica of a key",
+		Query:     []Parameter{pretty},
 		Responses: okResponse("the replicas, even if no member has the key", jsonOf(client.Inspection{})),
 		Errors:    []string{"not-ready"},
 		serve:     (*API).inspectKey,
@@ -440,6 +446,7 @@ var manyKeysRoutes = []Route{
 		Role:        token.Read,
 		Summary:     "list the busiest keys on this node",
 		Description: "See [Finding the cause of load](monitoring.md#finding-the-cause-of-load).",
+		Query:       []Parameter{pretty},
 		Responses:   okResponse("up to 100 keys, with the busiest first", jsonOf(client.HotKeys{})),
 		serve:       (*API).getHotKeys,
 	},
@@ -452,7 +459,7 @@ var clusterRoutes = []Route{
 		Methods: getMethods,
 		Role:    token.Monitor,
 		Summary: "list the cluster members",
-		Query:   []Parameter{enumParameter("format", "`text` returns a human-readable table", "text")},
+		Query:   []Parameter{enumParameter("format", "`text` returns a human-readable table", "text"), pretty},
 		Responses: append(okResponse("the cluster as this node sees it", jsonOf(client.Members{})),
 			okResponse("with `format=text`, the table", textBody)...),
 		serve: (*API).getMembers,

@@ -2,7 +2,9 @@ package web
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"net"
 	"net/http"
 	"strconv"
@@ -36,6 +38,8 @@ type Response struct {
 	Application *backpressure.Application
 	// Quiet suppresses the warning for a slow response or a status above 500.
 	Quiet bool
+	// Indent makes Send indent a JSON body.
+	Indent bool
 	// Err is the error that the response reports, for the log.
 	Err error
 	// MaxWait is how long the request may wait for each limiter. 0 means [backpressure.MaxWait].
@@ -83,6 +87,13 @@ func (w *Response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // Send sends a complete response. It always returns nil, so that a handler can return its result.
 func (w *Response) Send(status int, contentType string, body []byte) error {
+	if w.Indent && contentType == "application/json" {
+		var indented bytes.Buffer
+		if err := json.Indent(&indented, body, "", "  "); err != nil {
+			return err
+		}
+		body = indented.Bytes()
+	}
 	h := w.Header()
 	h.Set("Content-Type", contentType)
 	h.Set("X-Content-Type-Options", "nosniff")
