@@ -164,7 +164,7 @@ func TestALockHasOneHolder(t *testing.T) {
 
 func TestAWatchTellsNothingOlderAndMissesNothing(t *testing.T) {
 	tell := func(w *watches, kind client.EventType, v int64) {
-		w.recordEvent(0, client.Event{Type: kind, Key: "foo", ETag: `"` + at(v).String() + `"`})
+		w.recordEvent(0, "", client.Event{Type: kind, Key: "foo", ETag: `"` + at(v).String() + `"`})
 	}
 	w := &watches{reported: []map[string]watchState{{}}}
 	tell(w, client.Put, 2)
@@ -187,7 +187,7 @@ func TestAWatchTellsNothingOlderAndMissesNothing(t *testing.T) {
 	}
 	w = &watches{reported: []map[string]watchState{{}}}
 	tell(w, client.Put, 2)
-	w.recordEvent(0, client.Event{Type: client.Reset})
+	w.recordEvent(0, "", client.Event{Type: client.Reset})
 	if tell(w, client.Put, 1); len(w.wrong) > 0 {
 		t.Errorf("after a reset: %q", w.wrong)
 	}

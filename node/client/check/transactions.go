@@ -2,9 +2,9 @@ package check
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"time"
 
@@ -76,15 +76,28 @@ func (r *run) judgeTransactions(ctx context.Context, load *history.Transactions)
 	return errUnavailable
 }
 
-// checkSharedKeys returns an error if database 0 is atomic, because the clients of Config.Redis expect to see the
-// keys of HTTP clients there.
-func checkSharedKeys(endpoints []history.Endpoint) error {
-	for _, e := range endpoints {
+// findRedisPrefix sets r.redisPrefix if database 0 is atomic. It returns an error if a server then
+// rejects the keys that HTTP and Redis clients share.
+func (r *run) findRedisPrefix() error {
+	for _, e := range r.endpoints {
 		reply, _ := e.Do("CONFIG", "GET", "atomic-database") // checkRedis reports a server that fails
-		if string(reply) == "atomic-database yes " {
-			return errors.New("--redis mixes HTTP and Redis requests on the same keys, which needs an ordinary " +
-				"database 0; to check the atomic one, use --atomic-db 0")
+		if string(reply) != "atomic-database yes " {
+			continue
+		}
+		r.redisPrefix = "0/"
+		if e.Request(http.MethodGet, "/0/"+r.Config.Prefix, "", nil).Status == http.StatusBadRequest {
+			return fmt.Errorf("%s rejects HTTP keys in the atomic database 0; "+
+				"upgrade it to release 1.6.0, or use --atomic-db 0 instead of --redis", e.URL)
 		}
 	}
 	return nil
+}
+
+// deleteKeys deletes the keys of HTTP and Redis clients that start with prefix.
+func (r *run) deleteKeys(ctx context.Context, prefix string) error {
+	_, err := r.each[0].DeletePrefix(ctx, client.PrefixDeletion{Prefix: prefix})
+	if err == nil && r.redisPrefix != "" {
+		_, err = r.each[0].DeletePrefix(ctx, client.PrefixDeletion{Prefix: r.redisPrefix + prefix})
+	}
+	return err
 }

@@ -3,6 +3,8 @@ package check
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,24 +30,29 @@ type watches struct {
 
 // watchState is the last state of a key that a watch has reported.
 type watchState struct {
-	version version.Version
-	deleted bool
+	version  version.Version
+	deleted  bool
+	database string // the prefix that was removed from the key
 }
 
-func watchAll(clients []*client.Client, prefix string) *watches {
+// watchAll watches the keys with a prefix, and also those in the atomic database of redisPrefix, if any.
+func watchAll(clients []*client.Client, prefix, redisPrefix string) *watches {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &watches{cancel: cancel, reported: make([]map[string]watchState, len(clients))}
 	for i, c := range clients {
 		w.reported[i] = map[string]watchState{}
-		w.work.Go(func() {
-			for e, err := range c.Watch(ctx, client.Watch{Prefix: prefix, Marker: client.Beginning, Patience: -1}) {
-				if err == nil {
-					w.recordEvent(i, e)
-				} else if ctx.Err() == nil {
-					w.reportError("the watch on server %d failed: %v", i, err)
+		for _, database := range slices.Compact([]string{"", redisPrefix}) {
+			watch := client.Watch{Prefix: database + prefix, Marker: client.Beginning, Patience: -1}
+			w.work.Go(func() {
+				for e, err := range c.Watch(ctx, watch) {
+					if err == nil {
+						w.recordEvent(i, database, e)
+					} else if ctx.Err() == nil {
+						w.reportError("the watch on server %d failed: %v", i, err)
+					}
 				}
-			}
-		})
+			})
+		}
 	}
 	return w
 }
@@ -63,12 +70,13 @@ func (w *watches) reportError(format string, args ...any) {
 
 // recordEvent records an event of watch i. A watch may repeat a state, but must not report an older
 // one.
-func (w *watches) recordEvent(i int, e client.Event) {
+func (w *watches) recordEvent(i int, database string, e client.Event) {
+	e.Key = strings.TrimPrefix(e.Key, database)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch e.Type {
 	case client.Reset:
-		clear(w.reported[i])
+		maps.DeleteFunc(w.reported[i], func(_ string, s watchState) bool { return s.database == database })
 	case client.Put, client.Deleted:
 		v, err := version.Parse(strings.Trim(e.ETag, `"`))
 		before, known := w.reported[i][e.Key]
@@ -77,7 +85,7 @@ func (w *watches) recordEvent(i int, e client.Event) {
 				"the watch on server %d reported %s at version %s after the newer version %v",
 				i, e.Key, e.ETag, before.version))
 		}
-		w.reported[i][e.Key] = watchState{v, e.Type == client.Deleted}
+		w.reported[i][e.Key] = watchState{v, e.Type == client.Deleted, database}
 	}
 }
 

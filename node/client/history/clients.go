@@ -36,6 +36,8 @@ type Clients struct {
 	Nodes   []Endpoint
 	// Prefix is the prefix of all keys.
 	Prefix string
+	// RedisPrefix is what HTTP clients prepend to a key of Redis clients: "0/" if database 0 is atomic.
+	RedisPrefix string
 	// Plain lists the settings of most clients by their letters, and Mixed those of one more client
 	// per node. A repeated letter is chosen more often. Clients with the same list use the same
 	// setting at the same time, because ordering bugs need contention.
@@ -132,8 +134,16 @@ func (c *Clients) Send(o Operation) Operation {
 	o.Client = -1
 	o.Setting = cmp.Or(o.Setting, "d")
 	return c.record(o, func(method, body string) Response {
-		return c.Nodes[o.Node].Request(method, "/"+o.Key, body, nil)
+		return c.Nodes[o.Node].Request(method, c.pathOf(o), body, nil)
 	})
+}
+
+// pathOf returns the HTTP path of the key of an operation.
+func (c *Clients) pathOf(o Operation) string {
+	if s := Settings[o.Setting]; s.Redis || s.Mixed {
+		return "/" + c.RedisPrefix + o.Key
+	}
+	return "/" + o.Key
 }
 
 // doOne sends one request and records it.
@@ -176,7 +186,7 @@ func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operatio
 		}
 	}
 	o = c.record(o, func(method, body string) Response {
-		return c.Nodes[node].Request(method, "/"+o.Key+query, body, header)
+		return c.Nodes[node].Request(method, c.pathOf(o)+query, body, header)
 	})
 	if s.Conditional && o.Kind != Remove && o.Answered() {
 		c.seen.Store(o.Key, o)
