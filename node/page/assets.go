@@ -83,7 +83,7 @@ func drawIcon(word verdict.Word) []byte {
 			`<path d="M19 23l3 3 5-6" fill="none" stroke="#fff" stroke-width="2.4"/>`,
 		warning: `<circle cx="23" cy="23" r="8" fill="#e0a100"/>` +
 			`<path d="M23 18v6m0 1.500v2" fill="none" stroke="#241a00" stroke-width="2.400"/>`,
-		verdict.Degraded: `<path d="M23 13l9 17H14z" fill="#e0a100"/>` +
+		verdict.Degraded: `<path d="M23 13l9 17H14z" fill="#f76b15"/>` +
 			`<path d="M23 19v6m0 1.500v2" fill="none" stroke="#241a00" stroke-width="2.400"/>`,
 		verdict.Insecure: `<circle cx="23" cy="23" r="7" fill="none" stroke="#e0a100" stroke-width="4" ` +
 			`stroke-dasharray="33 11"/>`,

@@ -44,6 +44,9 @@ func TestAnOpenPageNamesAMemberThatDied(t *testing.T) {
 	if now := eval[string](page, "document.querySelector('#icon').href"); now == icon {
 		t.Errorf("the icon stays %s", icon)
 	}
+	if eval[bool](page, `(s => s.getPropertyValue('--tone') == s.getPropertyValue('--warn'))(getComputedStyle(document.querySelector('#verdict')))`) {
+		t.Error("a lost member has the colour of a warning")
+	}
 	for _, l := range looks {
 		open(t, c.Node(0), "/-/ui/", l).examine("degraded")
 	}
@@ -214,5 +217,20 @@ func TestABrowserIsAskedForAToken(t *testing.T) {
 		page.click("//a[text()='Leave…']")
 		page.await("main", "with an admin token", "snakes leave --server http://"+n.Addr()+" --token-file FILE")
 		page.examine("mayread")
+	}
+}
+
+func TestVersionStaysInTheFirstRowOfTheSummary(t *testing.T) {
+	browser(t)
+	c := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--backup-to", t.TempDir()}})
+	c.Start()
+	for _, width := range []int64{1000, 1400} {
+		page := open(t, c.Node(0), "/-/ui/", look{width: width})
+		page.await("#facts", "Backups to")
+		page.examine("backups")
+		const isInFirstRow = `(all => all.find(e => e.textContent == 'Version').offsetTop == all[0].offsetTop)([...document.querySelectorAll('#facts dt')])`
+		if !eval[bool](page, isInFirstRow) {
+			t.Errorf("Version wraps at a width of %d", width)
+		}
 	}
 }
