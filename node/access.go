@@ -12,7 +12,7 @@ func (n *Node) createAccess() {
 	n.evictor = n.newEvictor()
 	n.quotas.Cache = func(prefix string) access.Cache { return n.evictor.Cache(prefix) }
 	var grants func() []token.Grant
-	if n.cfg.TokenFile != "" {
+	if n.cfg.hasTokens() {
 		grants = func() []token.Grant { return n.tokens.Load().Grants() }
 		n.applications = new(backpressure.Applications)
 	}
@@ -22,7 +22,7 @@ func (n *Node) createAccess() {
 
 // tokenLookup returns the function that finds the grant of a token, or nil if clients need no token.
 func (n *Node) tokenLookup() func(text string) token.Grant {
-	if n.cfg.TokenFile == "" {
+	if !n.cfg.hasTokens() {
 		return nil
 	}
 	// Load the tokens for each lookup, so that reloads take effect.

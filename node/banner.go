@@ -36,7 +36,7 @@ func (n *Node) printBanner() {
 		host, curlOptions = n.certificate.CurlAdvice(host)
 		redisOptions = "--tls " + curlOptions // redis-cli has the same --cacert option
 	}
-	if n.cfg.TokenFile != "" {
+	if n.cfg.hasTokens() {
 		curlOptions += `-H "Authorization: Bearer TOKEN" `
 		redisOptions += "-a TOKEN "
 	}
@@ -51,26 +51,35 @@ func (n *Node) printBanner() {
 		wait += "; until then only ?w=1 and ?r=1 are served\n"
 		example = fmt.Sprintf(`"%s/foo?w=1"`, url)
 	}
+	nextNode := fmt.Sprintf("snakes -p %d -d data%[1]d%s --join %s", next+1, n.cfg.sharedFlags(), n.address)
+	if n.cfg.usesPassword() && n.cfg.SecretFile == "" {
+		nextNode = "first restart this node with --secret-file"
+	}
 	fmt.Fprintf(n.cfg.Output, `snakes %s: node %s of cluster %s
   data       %s
 %s  try        curl %s-X PUT -d "some value" %s
   redis      redis-cli %s-h %s -p %s
   web UI     %s/-/ui/
   members    %s/-/members
-  next node  snakes -p %d -d data%d%s --join %s
+  next node  %s
 `, n.cfg.Version, n.Name(), n.cfg.Cluster, n.directory(), wait, curlOptions, example,
-		redisOptions, host, port, url, url, next+1, next+1, n.cfg.sharedFlags(), n.address)
+		redisOptions, host, port, url, url, nextNode)
 }
 
-// printWarnings warns of unauthenticated network access, and of an --insecure that has no effect.
+// printWarnings warns of unauthenticated network access, and of settings that have no effect.
 func (n *Node) printWarnings() {
 	if n.cfg.isExposed() {
 		fmt.Fprintf(n.cfg.Output,
 			"WARNING: --insecure: any client that can connect to %s can read and write all keys.\n", n.address)
+	} else if n.cfg.Insecure && !isLoopback(n.cfg.Bind) {
+		fmt.Fprintln(n.cfg.Output, "NOTE: --insecure has no effect, because this node has a secret or a password.")
 	} else if n.cfg.Insecure {
 		fmt.Fprintf(n.cfg.Output,
 			"NOTE: --insecure has no effect: this node listens on %s, which only this machine can reach. "+
 				"Add --bind 0.0.0.0 to listen on the network.\n", n.cfg.Bind)
+	}
+	if n.cfg.Password != "" && !n.cfg.usesPassword() {
+		fmt.Fprintln(n.cfg.Output, "NOTE: SNAKES_PASSWORD has no effect, because this node has a token file.")
 	}
 	if n.cfg.isOpenToClients() && n.cfg.hasSecret() && !n.cfg.OpenToClients {
 		fmt.Fprintf(n.cfg.Output,
@@ -90,7 +99,7 @@ func (c Config) sharedFlags() (flags string) {
 		}
 	}
 	addIf(c.Bind != c.defaultBind(), "--bind "+c.Bind)
-	addIf(c.hasSecret(), "--secret-file "+c.SecretFile)
+	addIf(c.SecretFile != "", "--secret-file "+c.SecretFile)
 	addIf(c.TokenFile != "", "--token-file "+c.TokenFile)
 	addIf(c.TLSCert != "", "--tls-cert "+c.TLSCert+" --tls-key "+c.TLSKey)
 	addIf(c.isExposed(), "--insecure")

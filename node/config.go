@@ -23,6 +23,7 @@ import (
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -51,7 +52,7 @@ type Config struct {
 	Port int
 	// Bind is the address to listen on: an IP address, with or without brackets, or "localhost".
 	// Empty means 127.0.0.1, or all addresses if SecretFile is set. A non-loopback address requires
-	// SecretFile or Insecure.
+	// SecretFile, Password or Insecure.
 	Bind string
 	// Advertise is the HOST or HOST:PORT at which other nodes reach this node. HOST is an IP
 	// address, a host name or a network interface of this machine. Empty means the Bind address. A
@@ -79,6 +80,10 @@ type Config struct {
 	// it is empty, clients need no token, and only clients on this machine can change the cluster
 	// or back it up.
 	TokenFile string
+	// Password is the only token of a node without a TokenFile, and has the admin role. It must have
+	// at least 16 printable ASCII characters and no spaces. Without SecretFile, the node generates a
+	// secret that it never reveals, so that no other node can connect.
+	Password string
 	// TLSCert and TLSKey are the paths of a PEM-encoded certificate and its key. If they are set,
 	// clients must use TLS on the same port. They require SecretFile, because nodes use TLS with
 	// each other only if they have a secret. If they are empty, clients use plain HTTP.
@@ -187,9 +192,10 @@ type Config struct {
 	// disk.MinCheckpointBytes. Zero means DefaultCheckpointBytes, which is lowered to an eighth of
 	// the available memory. See disk.Config.
 	CheckpointBytes int64
-	// BackupTo enables scheduled backups. It is an existing directory or s3://BUCKET/PREFIX, with the
+	// BackupTo enables scheduled backups. It is a directory or s3://BUCKET/PREFIX, with the
 	// optional URL parameters endpoint and region. S3 credentials come from the AWS environment
-	// variables or credential files. All nodes should have the same backup settings.
+	// variables or credential files. All nodes should have the same backup settings. The node
+	// creates a missing directory only if its path is relative.
 	BackupTo string
 	// BackupInterval is the time between the cluster's scheduled backups, at least a second. Zero
 	// means DefaultBackupInterval.
@@ -219,10 +225,16 @@ type Config struct {
 }
 
 // hasSecret reports whether a secret protects the traffic between nodes.
-func (c Config) hasSecret() bool { return c.SecretFile != "" }
+func (c Config) hasSecret() bool { return c.SecretFile != "" || c.usesPassword() }
+
+// usesPassword reports whether Password is in effect.
+func (c Config) usesPassword() bool { return c.Password != "" && c.TokenFile == "" }
+
+// hasTokens reports whether clients must authenticate.
+func (c Config) hasTokens() bool { return c.TokenFile != "" || c.Password != "" }
 
 // isOpenToClients reports whether every client on the network can read and write keys.
-func (c Config) isOpenToClients() bool { return !isLoopback(c.Bind) && c.TokenFile == "" }
+func (c Config) isOpenToClients() bool { return !isLoopback(c.Bind) && !c.hasTokens() }
 
 // isExposed reports whether any process on the network can pose as a node.
 func (c Config) isExposed() bool { return !isLoopback(c.Bind) && !c.hasSecret() }
@@ -276,11 +288,17 @@ func (c Config) Validate() error {
 	addIf((c.TLSCert == "") != (c.TLSKey == ""), "--tls-cert and --tls-key must be used together")
 	addIf(c.TLSCert != "" && c.TLSKey != "" && !c.hasSecret(),
 		"--tls-cert requires --secret-file: without a secret, other nodes connect to the same port without TLS")
+	if c.usesPassword() {
+		_, err := token.FromPassword(c.Password, c.NonAtomic)
+		addIf(err != nil, "SNAKES_PASSWORD %v", err)
+		addIf(len(c.Join) > 0 && c.SecretFile == "",
+			"--join with SNAKES_PASSWORD requires --secret-file, because the password does not authenticate nodes")
+	}
 	_, err := atomicdb.ParseList(c.AtomicDatabases)
 	addIf(err != nil, "--atomic-db: %v", err)
 	origins, err := api.ParseOrigins(c.AllowOrigins)
 	addIf(err != nil, "--allow-origin: %v", err)
-	addIf(err == nil && origins.All() && c.TokenFile == "",
+	addIf(err == nil && origins.All() && !c.hasTokens(),
 		"--allow-origin '*' requires --token-file: "+
 			"without tokens, any web page opened by a user who can reach this node could read and change all keys")
 	addIf(c.SyncLimit < 0, "sync limit of %d bytes per second is negative", c.SyncLimit)
@@ -390,7 +408,7 @@ func (c Config) seedProblem(seed string) string {
 // network.
 func (c Config) protectionFlag() string {
 	switch {
-	case c.hasSecret():
+	case c.SecretFile != "":
 		return " --secret-file " + c.SecretFile
 	case c.Insecure:
 		return " --insecure"
@@ -410,7 +428,7 @@ func (c Config) suggestProtection() string {
 
 // defaultBind returns the default of Bind.
 func (c Config) defaultBind() string {
-	if c.hasSecret() {
+	if c.SecretFile != "" {
 		return "::"
 	}
 	return loopback

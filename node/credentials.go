@@ -51,7 +51,10 @@ func (n *Node) loadCredentials() (err error) {
 			return newFileError(err, false)
 		}
 	}
-	if n.cfg.hasSecret() {
+	if err := n.loadPassword(); err != nil {
+		return err
+	}
+	if n.cfg.SecretFile != "" {
 		n.files = append(n.files, watchFiles(secret.ReadFile, (*Node).reloadSecrets, n.cfg.SecretFile))
 		secrets, err := secret.Read(n.cfg.SecretFile)
 		if err != nil {
@@ -61,6 +64,19 @@ func (n *Node) loadCredentials() (err error) {
 		n.secrets.Store(&secrets)
 	}
 	return nil
+}
+
+// loadPassword applies Config.Password. The secret is random, because the password must not let a
+// client pose as a node. A secret file replaces it.
+func (n *Node) loadPassword() error {
+	if !n.cfg.usesPassword() {
+		return nil
+	}
+	tokens, tokenErr := token.FromPassword(n.cfg.Password, n.cfg.NonAtomic)
+	secrets, secretErr := secret.Parse([]byte(secret.Generate()))
+	n.tokens.Store(tokens)
+	n.secrets.Store(&secrets)
+	return errors.Join(tokenErr, secretErr)
 }
 
 // newFileError wraps an error about a configuration file in a [*UsageError]. The result also wraps

@@ -49,6 +49,21 @@ func Load(path string) (*Set, error) {
 	return set, nil
 }
 
+// FromPassword returns a set with one admin token. The error is worded to follow the name of the setting.
+func FromPassword(password string, nonAtomic bool) (*Set, error) {
+	if strings.Contains(password, " ") {
+		return nil, errors.New("must not contain spaces")
+	}
+	if err := checkToken(password); err != nil {
+		return nil, fmt.Errorf("is a token %w", err)
+	}
+	line := "admin " + password
+	if nonAtomic {
+		line += " multi-key=non-atomic"
+	}
+	return Parse([]byte(line))
+}
+
 // ErrNone is wrapped by the error for a file without any token, which a tool may be about to write.
 var ErrNone = errors.New("it contains no token")
 
