@@ -291,9 +291,9 @@ func (r *remoteCommands) warnOfOmitted(databases []int) {
 }
 
 func (r *remoteCommands) warnOfSuspect(databases []int) {
-	for _, number := range databases {
-		fmt.Fprintf(r.stderr, "warning: atomic database %d of this backup is suspect: it may lack writes or contain "+
-			"parts of transactions\n", number)
+	if len(databases) > 0 {
+		fmt.Fprintf(r.stderr, "warning: atomic %s suspect: writes or parts of transactions may be missing\n",
+			describeSubject(databases, "of this backup is", "of this backup are"))
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -21,10 +20,13 @@ import (
 // which visit all keys.
 const databaseTimeout = 10 * time.Minute
 
+// maxCreatedDatabases keeps a mistyped range from creating thousands of databases.
+const maxCreatedDatabases = 256
+
 // databaseCommand manages atomic databases.
 type databaseCommand struct {
 	*remoteCommands
-	number    int
+	numbers   []int // ascending
 	atomic    bool
 	redeliver bool
 	repair    bool
@@ -33,16 +35,19 @@ type databaseCommand struct {
 func (r *remoteCommands) newDatabaseCommand() *cobra.Command {
 	d := &databaseCommand{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use:   "db create|list|drop|check|accept [NUMBER]",
+		Use:   "db create|list|drop|check|accept [NUMBERS]",
 		Short: "Manage atomic databases, for job queues and multi-key scripts",
 		Long: `Manages atomic databases: numbered Redis databases in which transactions and scripts may use several
 keys, and which support blocking pops and streams. Ordinary databases exist without being created.
 
-  create NUMBER --atomic  makes an empty database from 0 to 9999 atomic; all members must be alive
-  list                    shows the atomic databases
-  drop NUMBER             deletes an atomic database; if it has keys, it asks for confirmation
-  check NUMBER            checks the key count and the pages, and exits with 1 if a fault remains
-  accept NUMBER           accepts the content of a database that is suspect after a recovery
+  create NUMBERS --atomic  makes empty databases from 0 to 9999 atomic; all members must be alive
+  list                     shows the atomic databases
+  drop NUMBER              deletes an atomic database; if it has keys, it asks for confirmation
+  check NUMBERS            checks the key count and the pages, and exits with 1 if a fault remains
+  accept NUMBERS           accepts the content of databases that are suspect after a recovery
+
+NUMBERS is a number, a range or a list, such as 0-8,12. check and accept skip the ordinary databases
+in a range. With -o json, create and check print one line for each database.
 
 All but list need the admin role, and their default --timeout is 10m. While an atomic database
 exists, releases before 1.4.0 cannot join the cluster or open its data directories.
@@ -58,7 +63,8 @@ value, so a suspect database stays suspect until you restore, accept or drop it.
 With --redeliver, a popped element returns to its key if the reply does not reach the client. That
 keeps jobs from being lost, but can duplicate the tokens of a list-based semaphore. Repeating create
 changes nothing, except that --redeliver and --redeliver=false switch redelivery on and off.`,
-		Example: `  snakes db create 9 --atomic --redeliver
+		Example: `  snakes db create 0-15 --atomic
+  snakes db create 9 --atomic --redeliver
   snakes db list
   snakes db check 9 --repair
   snakes db drop 9`,
@@ -100,12 +106,27 @@ func (d *databaseCommand) checkArguments(cmd *cobra.Command, args []string) erro
 	case action == "create" && !d.atomic:
 		return usageErrorf(cmd, "create needs --atomic; ordinary databases exist without being created")
 	}
-	number, err := strconv.Atoi(args[1])
-	if err != nil || !isDatabaseNumber(number) {
-		return usageErrorf(cmd, "the number of an atomic database must be from 0 to %d, not %q",
-			token.MaxDatabase, args[1])
+	for _, item := range splitLists(args[1:]) {
+		first, last, ok := token.ParseDatabaseRange(item)
+		if strings.HasSuffix(item, ":redeliver") {
+			return usageErrorf(cmd, "write --redeliver instead of :redeliver")
+		}
+		if !ok {
+			return usageErrorf(cmd, "the number of an atomic database must be from 0 to %d, "+
+				"or an ascending range such as 0-15, not %q", token.MaxDatabase, item)
+		}
+		for number := first; number <= last; number++ {
+			d.numbers = append(d.numbers, number)
+		}
 	}
-	d.number = number
+	slices.Sort(d.numbers)
+	d.numbers = slices.Compact(d.numbers)
+	switch {
+	case action == "drop" && len(d.numbers) > 1:
+		return usageErrorf(cmd, "drop deletes one database at a time")
+	case action == "create" && len(d.numbers) > maxCreatedDatabases:
+		return usageErrorf(cmd, "create takes at most %d databases at a time", maxCreatedDatabases)
+	}
 	return nil
 }
 
@@ -146,15 +167,31 @@ func (d *databaseCommand) fetch(ctx context.Context, c *client.Client) ([]client
 	return databases, err
 }
 
+// create creates the databases in ascending order, and stops at the first error.
 func (d *databaseCommand) create(ctx context.Context, c *client.Client, setsRedelivery bool) error {
 	var options client.DatabaseOptions
 	if setsRedelivery {
 		options.Redeliver = &d.redeliver
 	}
+	for _, number := range d.numbers {
+		if err := d.createOne(ctx, c, number, options); err != nil {
+			return err
+		}
+	}
+	if d.redeliver {
+		fmt.Fprintln(d.stderr, "warning: redelivery can run a job twice, "+
+			"and can duplicate the tokens of a list-based semaphore")
+	}
+	return nil
+}
+
+func (d *databaseCommand) createOne(
+	ctx context.Context, c *client.Client, number int, options client.DatabaseOptions,
+) error {
 	request := func() (client.Database, error) {
 		ctx, cancel := d.withTimeout(ctx)
 		defer cancel()
-		return c.CreateAtomicDatabase(ctx, d.number, options)
+		return c.CreateAtomicDatabase(ctx, number, options)
 	}
 	database, err := request()
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == "shared-keys" {
@@ -174,13 +211,8 @@ func (d *databaseCommand) create(ctx context.Context, c *client.Client, setsRede
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("database %d is atomic, and redelivery is %s\n", d.number, onOrOff(database.Redeliver))
-	err = d.printResult(database, text)
-	if d.redeliver {
-		fmt.Fprintln(d.stderr, "warning: redelivery can run a job twice, "+
-			"and can duplicate the tokens of a list-based semaphore")
-	}
-	return err
+	text := fmt.Sprintf("database %d is atomic, and redelivery is %s\n", number, onOrOff(database.Redeliver))
+	return d.printResult(database, text)
 }
 
 func (d *databaseCommand) list(databases []client.Database) error {
@@ -200,11 +232,12 @@ func (d *databaseCommand) list(databases []client.Database) error {
 
 // drop forces the request only after a confirmation, so it fails if an empty database has got a key since.
 func (d *databaseCommand) drop(ctx context.Context, c *client.Client, existing []client.Database) error {
+	number := d.numbers[0]
 	force := d.yes
 	for _, db := range existing {
 		keys := pluralize(int(db.Keys), "key")
 		switch {
-		case db.Number != d.number:
+		case db.Number != number:
 			continue
 		case db.State == "unreadable":
 			keys = "all its keys"
@@ -219,10 +252,10 @@ func (d *databaseCommand) drop(ctx context.Context, c *client.Client, existing [
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	if err := c.DropDatabase(ctx, d.number, force); err != nil {
+	if err := c.DropDatabase(ctx, number, force); err != nil {
 		return err
 	}
-	fmt.Fprintf(d.stderr, "database %d was dropped\n", d.number)
+	fmt.Fprintf(d.stderr, "database %d was dropped\n", number)
 	return nil
 }
 
@@ -231,6 +264,14 @@ func onOrOff(isOn bool) string {
 		return "on"
 	}
 	return "off"
+}
+
+// describeSubject returns the start of a sentence, such as "database 9 is" or "databases 0-15 are".
+func describeSubject(numbers []int, singular, plural string) string {
+	if len(numbers) == 1 {
+		return fmt.Sprintf("database %d %s", numbers[0], singular)
+	}
+	return fmt.Sprintf("databases %s %s", verdict.FormatRanges(numbers), plural)
 }
 
 // describeAtomicDatabases returns the line for 'snakes status', which is empty without atomic databases.

@@ -8,31 +8,66 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
-// check prints the findings of a check, and fails if the database still has a fault afterwards.
+// forEach calls f for each selected database, with its own timeout. It continues after errors that
+// concern only one database, and returns all of them.
+func (d *databaseCommand) forEach(
+	ctx context.Context, existing []client.Database, f func(ctx context.Context, number int) error,
+) error {
+	numbers := slices.DeleteFunc(slices.Clone(d.numbers), func(number int) bool {
+		return !slices.ContainsFunc(existing, func(db client.Database) bool { return db.Number == number })
+	})
+	if len(numbers) == 0 {
+		numbers = d.numbers[:1] // the node explains that it is not atomic
+	}
+	var errs []error
+	for _, number := range numbers {
+		limited, cancel := d.withTimeout(ctx)
+		err := f(limited, number)
+		cancel()
+		errs = append(errs, explainMissingRoute(err, number, existing))
+		rejection, ok := errors.AsType[*client.Error](err)
+		if err != nil && !(ok && (rejection.Code == "conflict" || rejection.Code == "not-found")) {
+			break
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// check prints the findings of the checks, and fails if a database still has a fault afterwards.
 func (d *databaseCommand) check(ctx context.Context, c *client.Client, existing []client.Database) error {
-	ctx, cancel := d.withTimeout(ctx)
-	defer cancel()
-	result, err := c.CheckDatabase(ctx, d.number, d.repair)
-	if err != nil {
-		return d.explainMissingRoute(err, existing)
-	}
-	if err := d.printResult(result, describeCheck(result)); err != nil {
-		return err
-	}
-	if result.Suspect {
-		fmt.Fprintf(d.stderr, "warning: database %d stays suspect, because no check can detect a stale value; "+
-			"restore it, or run: snakes db accept %[1]d\n", d.number)
+	var suspect, faulty []int
+	corrupt := 0
+	err := d.forEach(ctx, existing, func(ctx context.Context, number int) error {
+		result, err := c.CheckDatabase(ctx, number, d.repair)
+		if err != nil {
+			return err
+		}
+		if result.Suspect {
+			suspect = append(suspect, number)
+		}
+		if !result.Repaired && (result.Keys != result.CountedKeys || result.UnusedPages > 0) {
+			faulty = append(faulty, number)
+		}
+		corrupt += int(result.CorruptKeys)
+		return d.printResult(result, describeCheck(result))
+	})
+	if len(suspect) > 0 {
+		fmt.Fprintf(d.stderr, "warning: %s suspect, because no check can detect a stale value; "+
+			"restore a backup, or run: snakes db accept %s\n",
+			describeSubject(suspect, "stays", "stay"), verdict.RangeArgument(suspect))
 	}
 	switch {
-	case result.CorruptKeys > 0:
-		return fmt.Errorf("%s cannot be repaired; delete or replace them and repeat the check, or restore the database",
-			pluralize(int(result.CorruptKeys), "corrupt key"))
-	case !result.Repaired && (result.Keys != result.CountedKeys || result.UnusedPages > 0):
-		return fmt.Errorf("database %d has faults; to repair them, run: snakes db check %[1]d --repair", d.number)
+	case corrupt > 0:
+		return errors.Join(err, fmt.Errorf("%s cannot be repaired; delete or replace them and repeat the check, "+
+			"or restore the database", pluralize(corrupt, "corrupt key")))
+	case len(faulty) > 0:
+		return errors.Join(err, fmt.Errorf("%s faults; to repair them, run: snakes db check %s --repair",
+			describeSubject(faulty, "has", "have"), verdict.RangeArgument(faulty)))
 	}
-	return nil
+	return err
 }
 
 func describeCheck(result client.DatabaseCheck) string {
@@ -65,18 +100,18 @@ func describeCheck(result client.DatabaseCheck) string {
 }
 
 func (d *databaseCommand) accept(ctx context.Context, c *client.Client, existing []client.Database) error {
-	ctx, cancel := d.withTimeout(ctx)
-	defer cancel()
-	if err := c.AcceptDatabase(ctx, d.number); err != nil {
-		return d.explainMissingRoute(err, existing)
-	}
-	fmt.Fprintf(d.stderr, "database %d is accepted, and is not suspect\n", d.number)
-	return nil
+	return d.forEach(ctx, existing, func(ctx context.Context, number int) error {
+		err := c.AcceptDatabase(ctx, number)
+		if err == nil {
+			fmt.Fprintf(d.stderr, "database %d is accepted, and is not suspect\n", number)
+		}
+		return err
+	})
 }
 
 // explainMissingRoute recognizes an old node by its reply that a listed database does not exist.
-func (d *databaseCommand) explainMissingRoute(err error, existing []client.Database) error {
-	isReady := func(db client.Database) bool { return db.Number == d.number && db.State == "ready" }
+func explainMissingRoute(err error, number int, existing []client.Database) error {
+	isReady := func(db client.Database) bool { return db.Number == number && db.State == "ready" }
 	rejection, ok := errors.AsType[*client.Error](err)
 	if ok && rejection.Code == "not-found" && slices.ContainsFunc(existing, isReady) {
 		return errors.New("db check and db accept need a node of release 1.5.0 or later; select one with --server")

@@ -31,6 +31,9 @@ func (p program) setting(name string) string {
 	return textfile.Unquote(strings.TrimSpace(value))
 }
 
+// password returns SNAKES_PASSWORD. It has no flag, because other users can see command lines.
+func (p program) password() string { return p.setting("SNAKES_PASSWORD") }
+
 // setFlagsFromEnvironment sets each flag that is not on the command line from its environment
 // variable, and returns the names of the variables used. It skips a variable if ignore returns
 // true.
@@ -64,7 +67,7 @@ var kubernetesVariables = regexp.MustCompile(`(^|_)(SERVICE_HOST|SERVICE_PORT|PO
 // warnOfMisspeltVariables warns about each unknown variable whose name resembles a known one. A
 // misspelt SNAKES_TOKEN_FILE would leave a node open to all clients.
 func (p program) warnOfMisspeltVariables(flags *pflag.FlagSet) {
-	known := []string{"SERVER", "TOKEN", "CACERT"}
+	known := []string{"SERVER", "TOKEN", "PASSWORD", "CACERT"}
 	flags.VisitAll(func(flag *pflag.Flag) {
 		known = append(known, strings.TrimPrefix(variableOf(flag), variablePrefix))
 	})

@@ -213,6 +213,9 @@ const scopeWarning = "the export has only the keys that start with %s, because t
 
 // warnOfLosses warns about data that the export may lack, or that its format cannot represent.
 func (x *exporter) warnOfLosses() {
+	for _, warning := range x.patterns.Warnings() {
+		fmt.Fprintln(x.stderr, warning)
+	}
 	if x.scope != "" {
 		fmt.Fprintf(x.stderr, scopeWarning+"\n", printable(x.scope))
 	}

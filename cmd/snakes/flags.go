@@ -91,6 +91,21 @@ func (t *timeToLive) Set(text string) error {
 	return err
 }
 
+// longTime is a timeToLive that is usually hours or days, so that a number without a unit deserves a
+// warning.
+type longTime struct {
+	*timeToLive
+	lacksUnit bool
+}
+
+func newLongTime(value *time.Duration) *longTime { return &longTime{timeToLive: (*timeToLive)(value)} }
+
+// Set implements pflag.Value.
+func (t *longTime) Set(text string) error {
+	t.lacksUnit = strings.Trim(text, "0123456789.") == ""
+	return t.timeToLive.Set(text)
+}
+
 // lockTTL is a timeToLive with the limits of a lock.
 type lockTTL struct{ timeToLive }
 
@@ -193,17 +208,35 @@ func (d decimal) Set(text string) error {
 	return d.Value.Set(text)
 }
 
-// parseIntsAsDecimal makes all int flags of cmd and its subcommands decimal.
-func parseIntsAsDecimal(cmd *cobra.Command) {
+// duration is a flag that takes all units of textfile.ParseDuration.
+type duration struct{ pflag.Value }
+
+// Set implements pflag.Value.
+func (d duration) Set(text string) error {
+	parsed, err := textfile.ParseDuration(text)
+	if err != nil {
+		return err
+	}
+	return d.Value.Set(parsed.String())
+}
+
+// replaceParsers applies decimal and duration to the flags of cmd and its subcommands.
+func replaceParsers(cmd *cobra.Command) {
 	for _, flags := range []*pflag.FlagSet{cmd.Flags(), cmd.PersistentFlags()} {
 		flags.VisitAll(func(flag *pflag.Flag) {
-			if flag.Value.Type() == "int" {
+			switch flag.Value.Type() {
+			case "int":
 				flag.Value = decimal{flag.Value}
+			case "duration":
+				flag.Value = duration{flag.Value}
+				if flag.DefValue == "0s" {
+					flag.DefValue = "0" // pflag omits "0s" from the help only for its own type
+				}
 			}
 		})
 	}
 	for _, sub := range cmd.Commands() {
-		parseIntsAsDecimal(sub)
+		replaceParsers(sub)
 	}
 }
 
@@ -228,6 +261,9 @@ func suggestFlag(cmd *cobra.Command, err error) string {
 		}
 	})
 	name, _, _ := strings.Cut(typedFlag(cmd, err), "=")
+	if hint, found := redisServerFlags[name]; found && !cmd.HasParent() {
+		return fmt.Sprintf("--%s is a flag of redis-server. %s", name, hint)
+	}
 	// A transposition counts as two edits.
 	for maxEdits := 0; len(similar) == 0 && maxEdits < min(3, len(name)-1); maxEdits++ {
 		similar = findSimilar(name, known, maxEdits)

@@ -18,7 +18,7 @@ func TestSizesHaveUnits(t *testing.T) {
 	for text, want := range map[string]int64{
 		"1": 1, "1048576": 1 << 20, "7B": 7, "1kB": 1000, "1KB": 1000, "10MB": 10_000_000, "2GB": 2_000_000_000,
 		"512KiB": 512 << 10, "1MiB": 1 << 20, "1mib": 1 << 20, "3 GiB": 3 << 30, "0x": 0, "": 0, "MiB": 0, "0": 0, "0MiB": 0,
-		"-1": 0, "+1": 0, "1.5MiB": 0, "1M": 0, "1TiB": 0, "1 1": 0, "1MiB1": 0, " 1": 0, "1e3": 0, "1_000": 0,
+		"-1": 0, "+1": 0, "1.5MiB": 3 << 19, "1M": 1e6, "1TiB": 0, "1 1": 0, "1MiB1": 0, " 1": 0, "1e3": 0, "1_000": 0,
 		strconv.Itoa(math.MaxInt64): math.MaxInt64, "9223372036854775808": 0, "8589934591GiB": 8589934591 << 30, "8589934592GiB": 0,
 	} {
 		size := byteSize(-1)
@@ -52,7 +52,7 @@ func TestLimitsAreSizesOrNone(t *testing.T) {
 			t.Errorf("%d is shown as %q, which reads as %d, error %v", int64(limit), limit.String(), back, err)
 		}
 	}
-	for _, text := range []string{"", "-1", "0MiB", "1.5MiB", "none"} {
+	for _, text := range []string{"", "-1", "0MiB", "1.5", "none"} {
 		limit := byteLimit(7)
 		if err := limit.Set(text); err == nil || limit != 7 {
 			t.Errorf("%q: got %d, error %v; want an error and no change", text, limit, err)

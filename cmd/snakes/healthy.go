@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
+	"net/url"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +18,7 @@ func (r *remoteCommands) newHealthyCommand() *cobra.Command {
 		Use: "healthy", Short: "Check that a node is alive (for readiness, use 'status -q')",
 		Long: `Runs a liveness check, for container runtimes and other supervisors that restart unhealthy nodes. It
 prints nothing and exits with 0 if the node at --server responds, or with 5 if it does not respond
-in time.
+in time. Without --server and SNAKES_SERVER, it checks the local node at SNAKES_PORT.
 
 A node that is loading its data or waiting for other members counts as healthy, because a restart
 would only make it start over. To check whether a node is ready for requests, use
@@ -25,9 +27,22 @@ would only make it start over. To check whether a node is ready for requests, us
 This command sends no token and accepts any TLS certificate.`,
 		Example: "  snakes healthy || echo not responding",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if servers, _ := r.serversFlag(); len(servers) == 0 {
+				r.servers = r.serverAtConfiguredPort()
+			}
 			return r.probe(cmd.Context(), "/-/healthy", &tls.Config{InsecureSkipVerify: true})
 		},
 	}
+}
+
+// serverAtConfiguredPort returns the address of the local node if SNAKES_PORT is a port, and otherwise
+// nil. Kubernetes sets that variable to a URL.
+func (r *remoteCommands) serverAtConfiguredPort() []string {
+	configured := localNode{bind: r.setting("SNAKES_BIND"), port: r.setting("SNAKES_PORT")}
+	if port, err := strconv.ParseUint(configured.port, 10, 16); err != nil || port == 0 {
+		return nil
+	}
+	return []string{configured.address(&url.URL{Host: "127.0.0.1"})}
 }
 
 // probe requests path from a node at --server without a token, and converts the outcome to an exit

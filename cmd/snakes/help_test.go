@@ -137,10 +137,10 @@ func TestHelpIsReadableInATerminal(t *testing.T) {
 
 func TestInvalidSizesNameTheCause(t *testing.T) {
 	for flag, want := range map[string]string{
-		"--max-value=1G":             "must have one of the units",
-		"--sync-limit=10M":           "must have one of the units",
+		"--max-value=1T":             "must have one of the units",
+		"--sync-limit=10Mbit":        "must have one of the units",
 		"--max-value=1GB":            "between 1 byte and 64 MiB",
-		"--max-value=1.5MiB":         "must be a whole number",
+		"--max-value=1.5":            "must be a whole number",
 		"--max-value=0":              "must be a positive size",
 		"--max-value=99999999999GiB": "is too large",
 	} {

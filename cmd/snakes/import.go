@@ -222,6 +222,9 @@ func (i *importer) run(ctx context.Context) error {
 	if err := i.checkFile(); err != nil {
 		return err
 	}
+	for _, warning := range i.patterns.Warnings() {
+		i.note("%s", warning)
+	}
 	if !i.dryRun {
 		return r.withClient(ctx, func(c *client.Client) error { return i.putKeys(ctx, c) })
 	}

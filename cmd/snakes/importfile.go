@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
 )
 
 // importer imports one file.
@@ -183,7 +184,11 @@ func (i *importer) count(e importEntry) {
 	}
 	i.commonPrefix = commonPrefix(i.commonPrefix, e.key)
 	i.keys++
-	if strings.ContainsAny(e.key, "-._~:@/%") { // the characters of a key other than letters and digits
+	name := e.key
+	if i.special == "" && i.isAtomic(token.DatabaseOf(name)) {
+		name = nameInDatabase(name)
+	}
+	if !replication.IsAlphanumericKey(name) {
 		i.special = e.key
 	}
 	class := sizeClass{token.DatabaseOf(e.key), e.CollectionType() != ""}

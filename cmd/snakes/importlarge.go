@@ -39,6 +39,10 @@ func (i *importer) checkSizes(ctx context.Context, c *client.Client) error {
 	i.loaders = make(map[int]*redisimport.Loader)
 	for _, e := range i.largestEntries() {
 		err := i.probe(ctx, c, e.key, e.Size())
+		if errors.Is(err, client.ErrBadRequest) && i.atomic && i.special == "" {
+			// The prefix is allowed only once the database is atomic. Until then, the ordinary limit applies.
+			err = i.probe(ctx, c, nameInDatabase(e.key), e.Size())
+		}
 		isTooLarge := errors.Is(err, client.ErrTooLarge)
 		if err != nil && !isTooLarge {
 			return err

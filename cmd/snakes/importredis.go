@@ -166,7 +166,7 @@ func (r *remoteCommands) createForImport(ctx context.Context, c *client.Client, 
 		own.stdout = r.stderr
 		own.output.value = "table"
 		own.timeout = databaseTimeout
-		return (&databaseCommand{remoteCommands: &own, number: number}).create(ctx, c, false)
+		return (&databaseCommand{remoteCommands: &own, numbers: []int{number}}).create(ctx, c, false)
 	}
 	members, err := r.requestMembers(ctx)
 	switch {

@@ -110,7 +110,7 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 	root.SetGlobalNormalizationFunc(normalizeFlagName)
 	root.CompletionOptions.DisableDefaultCmd = true // replaced by newCompletionCommand
 	addVersionFlag(root, version)
-	parseIntsAsDecimal(root)
+	replaceParsers(root)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		p.warnOfMisspeltVariables(runNode.flags)
 		err := rejectEmptyFlags(cmd)

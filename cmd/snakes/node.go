@@ -122,7 +122,7 @@ func (n *nodeCommand) addStorageFlags() {
 		"size of the value cache (default: up to 1/16 of the available memory)")
 	f.Var((*byteLimit)(&n.cfg.SyncLimit), "sync-limit",
 		"maximum bytes per second to fetch while catching up; 0 means no limit")
-	f.Var((*timeToLive)(&n.cfg.ConflictAge), "keep-conflicts",
+	f.Var(newLongTime(&n.cfg.ConflictAge), "keep-conflicts",
 		"how long to keep conflicting values, such as 12h or 7d (default 30d)")
 	f.DurationVar(&n.cfg.TombstoneAge, "tombstone-age", node.DefaultTombstoneAge,
 		"how long to keep the tombstone of a deleted key once every node has it")
@@ -137,7 +137,7 @@ func (n *nodeCommand) addBackupFlags() {
 	f := n.flags
 	f.StringVar(&n.cfg.BackupTo, "backup-to", "",
 		"`DESTINATION` of scheduled backups: a directory or s3://BUCKET/PREFIX")
-	f.Var((*timeToLive)(&n.cfg.BackupInterval), "backup-interval",
+	f.Var(newLongTime(&n.cfg.BackupInterval), "backup-interval",
 		"time between the cluster's scheduled backups, such as 1h or 7d (default 24h)")
 	f.Var((*positiveCount)(&n.cfg.BackupKeep), "backup-keep", "number of scheduled backups to keep (default 7)")
 	f.StringArrayVar(&n.cfg.BackupRecipients, "backup-recipient", nil,
@@ -149,10 +149,10 @@ func (n *nodeCommand) addProcessFlags() {
 	f := n.flags
 	f.DurationVar(&n.cfg.DrainTimeout, "drain-timeout", node.DefaultDrainTimeout,
 		"`TIME` that a graceful shutdown waits for requests in progress, such as 500ms or 10s")
-	f.Var((*timeToLive)(&n.cfg.ForgetAfter), "forget-after",
+	f.Var(newLongTime(&n.cfg.ForgetAfter), "forget-after",
 		"automatically forget a member that has been failed for this long, such as 24h; "+
 			"at least three members are kept (default never)")
-	f.Var((*timeToLive)(&n.cfg.ReplicaTimeout), "replica-timeout",
+	f.Var(newLongTime(&n.cfg.ReplicaTimeout), "replica-timeout",
 		"on members: remove a replica or learner that has been gone for this long (default 10m)")
 	f.BoolVar(&n.cfg.WaitAfterLeave, "wait-after-leave", false,
 		"after 'snakes leave', wait for SIGTERM instead of exiting, for supervisors that always restart the process")
@@ -168,6 +168,8 @@ func (n *nodeCommand) rejectArguments(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 0:
 		return nil
+	case isRedisServerArgument(args[0]):
+		return &usageError{fmt.Sprintf("unexpected argument %q", args[0]), redisServerHint}
 	case strings.ContainsAny(args[0], ":/."):
 		return &usageError{"pass the address of a member with --join", "  " + n.commandLineWithJoin(args)}
 	}
@@ -220,6 +222,8 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
+	n.warnOfMissingUnits(cfg.Logger)
+	n.warnOfRedisLeftovers(cfg)
 	cfg.LogDropped = n.log.dropped.Load
 	if err := n.notifySupervisor(&cfg); err != nil {
 		return err
@@ -237,6 +241,16 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 		return fmt.Errorf("%w\n%s", err, hint)
 	}
 	return err
+}
+
+// warnOfMissingUnits warns of values such as --backup-interval 24.
+func (n *nodeCommand) warnOfMissingUnits(log hclog.Logger) {
+	n.flags.VisitAll(func(flag *pflag.Flag) {
+		if value, ok := flag.Value.(*longTime); ok && value.lacksUnit {
+			log.Warn("a time without a unit means seconds; add a unit such as s, h or d",
+				"flag", "--"+flag.Name, "time", value.String())
+		}
+	})
 }
 
 // handlesHangup reports whether SIGHUP makes the node reload its files. Otherwise the signal stops
@@ -284,6 +298,7 @@ func (n *nodeCommand) buildConfig() (node.Config, []string, error) {
 	setKeys(&cfg, n.flags, used)
 	// --token-file is shared with the client commands, and is missing only in tests.
 	cfg.TokenFile, _ = n.flags.GetString("token-file")
+	cfg.Password = n.password()
 	// On the command line, zero means no wait. In node.Config, it selects the default.
 	cfg.DrainTimeout = cmp.Or(cfg.DrainTimeout, time.Nanosecond)
 	cfg.Version = releaseName()

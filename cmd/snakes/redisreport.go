@@ -24,7 +24,8 @@ const (
 type redisReport struct {
 	verb      string // "import" or "export"
 	options   importOptions
-	listsKeys bool // in result
+	patterns  redisimport.Patterns // shared by all copies
+	listsKeys bool                 // in result
 
 	mu       sync.Mutex // guards the fields below while a copy runs
 	out      io.Writer
@@ -48,14 +49,14 @@ type databaseCopy struct {
 func (r *remoteCommands) newRedisReport(verb string, options importOptions) *redisReport {
 	return &redisReport{
 		verb: verb, options: options, listsKeys: r.wantsJSON(), out: r.stderr, progress: newProgress(r.stderr, verb),
-		result: copyResult{DryRun: options.dryRun},
+		result: copyResult{DryRun: options.dryRun}, patterns: redisimport.CompilePatterns(options.match),
 	}
 }
 
 // open connects to the source and checks the target. After a success, the caller must close d.
 func (p *redisReport) open(ctx context.Context, d *databaseCopy) (err error) {
 	d.config.Prefix = p.options.prefix
-	d.config.Patterns = redisimport.CompilePatterns(p.options.match)
+	d.config.Patterns = p.patterns
 	d.config.IfAbsent = p.options.ifAbsent
 	d.config.DryRun = p.options.dryRun
 	d.config.DeletesStale = p.options.deleteStale
@@ -121,6 +122,9 @@ func (p *redisReport) runAll(ctx context.Context, copies ...*databaseCopy) error
 		if err := p.run(ctx, d); err != nil {
 			return err
 		}
+	}
+	for _, warning := range p.patterns.Warnings() {
+		p.note(warning)
 	}
 	for i, d := range copies {
 		result := &p.result.Databases[i]

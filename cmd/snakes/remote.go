@@ -116,6 +116,9 @@ func (r *remoteCommands) withClient(ctx context.Context, f func(*client.Client) 
 	if err != nil {
 		return err
 	}
+	if len(servers) == 0 {
+		servers = r.findLocalTLSServer(ctx)
+	}
 	c, err := client.New(client.Config{Servers: servers, Token: r.token, RootCAs: r.rootCAs})
 	if err != nil {
 		return &usageError{fmt.Sprintf("%s: %v", source, err), ""}
@@ -178,8 +181,8 @@ func (r *remoteCommands) printWaiting(what, why string) {
 	fmt.Fprintf(r.stderr, "waiting for %s: %s\n", what, why)
 }
 
-// readToken returns the token to send to nodes: the one in --token-file, SNAKES_TOKEN or
-// SNAKES_TOKEN_FILE. It is empty if there is none.
+// readToken returns the token to send to nodes: the one in --token-file, SNAKES_TOKEN,
+// SNAKES_TOKEN_FILE or SNAKES_PASSWORD. It is empty if there is none.
 func (r *remoteCommands) readToken() (string, error) {
 	file := r.tokenFile
 	source := "--token-file"
@@ -195,7 +198,7 @@ func (r *remoteCommands) readToken() (string, error) {
 				"",
 			}
 		}
-		return token.Extract(text), nil
+		return token.Extract(cmp.Or(text, r.password())), nil
 	}
 	text, err := token.ReadOne(file)
 	if err != nil {

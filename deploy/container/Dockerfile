@@ -16,6 +16,6 @@ VOLUME /var/lib/snakes
 EXPOSE 9000/tcp 9000/udp
 STOPSIGNAL SIGTERM
 # This checks liveness, not readiness: Docker Swarm replaces unhealthy containers, which would restart a node that is still
-# loading its data. If the node does not use port 9000, set SNAKES_SERVER for this check.
+# loading its data. For another port than 9000, set SNAKES_PORT instead of --port, so that this check finds it.
 HEALTHCHECK --interval=10s --timeout=6s --start-period=30s --retries=3 CMD ["/usr/bin/snakes", "healthy"]
 ENTRYPOINT ["/usr/bin/snakes"]

@@ -3,9 +3,10 @@ package client
 import (
 	"context"
 	"errors"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 // MinTTL and MaxTTL are the limits of a value's time to live.
@@ -46,25 +47,14 @@ func (c *Client) SetTTL(
 
 var errTTL = errors.New("must be from 1s to 3650d, such as 90s, 30m, 12h or 7d")
 
-// ParseTTL parses a time to live such as 30s, 1h30m, 7d, 1d12h or a plain number of seconds. If
+// ParseTTL parses a time to live such as 30s, 1h30m, 30min, 1w or a plain number of seconds. If
 // text is invalid or outside the range from MinTTL to MaxTTL, the error describes the valid values.
 func ParseTTL(text string) (time.Duration, error) {
-	days, rest, hasDays := strings.Cut(text, "d")
-	if !hasDays {
-		days = "0"
-		rest = text
-		if strings.Trim(text, "0123456789.") == "" { // Python's total_seconds() gives 1800.0
-			rest += "s"
-		}
-	} else if rest == "" {
-		rest = "0s"
+	if strings.Trim(text, "0123456789.") == "" { // Python's total_seconds() gives 1800.0
+		text += "s"
 	}
-	n, daysErr := strconv.ParseUint(days, 10, 12) // up to 4095
-	ttl, err := time.ParseDuration(rest)
-	if daysErr != nil || err != nil || ttl < 0 || ttl > MaxTTL {
-		return 0, errTTL
-	}
-	if ttl += time.Duration(n) * day; ttl < MinTTL || ttl > MaxTTL {
+	ttl, err := textfile.ParseDuration(text)
+	if err != nil || ttl < MinTTL || ttl > MaxTTL {
 		return 0, errTTL
 	}
 	return ttl, nil

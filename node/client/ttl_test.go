@@ -14,6 +14,7 @@ func TestTimesToLiveAreReadAsPeopleWriteThem(t *testing.T) {
 	const day = 24 * time.Hour
 	for text, want := range map[string]time.Duration{
 		"30m": 30 * time.Minute, "1h30m": 90 * time.Minute, "1.5h": 90 * time.Minute, "1": time.Second, "1800": 30 * time.Minute, "1800.0": 30 * time.Minute, "1.5": 1500 * time.Millisecond,
+		"30 m": 30 * time.Minute, "30min": 30 * time.Minute, "1w": 7 * day, "1 day 2 hours": 26 * time.Hour, "1.5d": 36 * time.Hour,
 		"1s": time.Second, "7d": 7 * day, "1d12h": 36 * time.Hour, "3650d": 3650 * day, "315360000": 3650 * day, "87600h0m0s": 3650 * day,
 	} {
 		if got, err := client.ParseTTL(text); err != nil || got != want {
@@ -21,7 +22,7 @@ func TestTimesToLiveAreReadAsPeopleWriteThem(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"", "0", "999ms", "-5s", "-1", "3650d1s", "3651d", "99999999999d", "999999999999999999999", "315360001", "30 m", "30min", "d", "d5h", "-1d", "7d-5h", "1d5", "1e3", "soon", ".", "0.9", "1.2.3",
+		"", "0", "999ms", "-5s", "-1", "3650d1s", "3651d", "99999999999d", "999999999999999999999", "315360001", "1M", "1month", "d", "d5h", "-1d", "7d-5h", "1d5", "1e3", "soon", ".", "0.9", "1.2.3",
 	} {
 		if got, err := client.ParseTTL(text); err == nil {
 			t.Errorf("%q: got %v, %v", text, got, err)

@@ -2,7 +2,7 @@ package textfile
 
 import (
 	"errors"
-	"math"
+	"math/big"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,29 +25,47 @@ var units = []unit{
 	{"KiB", 1 << 10},
 	{"kB", 1e3},
 	{"B", 1},
-	{"", 1},
 }
 
-// ErrUnknownUnit is returned for a size such as "1G", which is decimal in Redis and binary in systemd.
+// findUnit returns the index of a unit, or -1. The final B is optional, so G is decimal and Gi is
+// binary, as in Kubernetes. Redis also reads G as decimal.
+func findUnit(name string) int {
+	return slices.IndexFunc(units, func(u unit) bool {
+		return strings.EqualFold(u.name, name) || strings.EqualFold(u.name, name+"B")
+	})
+}
+
+// ErrUnknownUnit is returned for a size such as "1TB".
 var ErrUnknownUnit = errors.New("must have one of the units B, kB, KiB, MB, MiB, GB or GiB")
 
-// ParseSize returns the number of bytes in a size such as "512KiB" or "10MB". The number must be a
-// positive integer. The unit is optional, and its case is ignored. The error does not contain text.
+var errNotSize = errors.New("must be a positive size such as 1048576, 512KiB, 1MiB or 10MB")
+
+// ParseSize returns the number of bytes in a positive size such as "512KiB", "2G" or "1.5MiB", rounded
+// down. The unit is optional, and its case is ignored. The error does not contain text.
 func ParseSize(text string) (int64, error) {
 	digits, name := cutUnit(text)
-	index := slices.IndexFunc(units, func(u unit) bool { return strings.EqualFold(u.name, name) })
-	n, err := strconv.ParseUint(digits, 10, 63)
+	if strings.Trim(digits, "0123456789.") != "" {
+		return 0, errNotSize
+	}
+	number, isNumber := new(big.Rat).SetString(digits)
+	index := findUnit(name)
 	switch {
-	case strings.Contains(digits, "."):
-		return 0, errors.New("must be a whole number, such as 1536KiB instead of 1.5MiB")
-	case n == 0:
-		return 0, errors.New("must be a positive size such as 1048576, 512KiB, 1MiB or 10MB")
+	case !isNumber:
+		return 0, errNotSize
 	case index < 0:
 		return 0, ErrUnknownUnit
-	case err != nil || int64(n) > math.MaxInt64/units[index].bytes:
+	case units[index].bytes == 1 && !number.IsInt():
+		return 0, errors.New("must be a whole number of bytes, or have a unit, as in 1.5MiB")
+	}
+	bytes := new(big.Int).Mul(number.Num(), big.NewInt(units[index].bytes))
+	bytes.Quo(bytes, number.Denom())
+	switch {
+	case bytes.Sign() == 0:
+		return 0, errNotSize
+	case !bytes.IsInt64():
 		return 0, errors.New("is too large")
 	}
-	return int64(n) * units[index].bytes, nil
+	return bytes.Int64(), nil
 }
 
 // FormatSize is the inverse of [ParseSize]. It uses the largest unit of which bytes is a multiple,
@@ -66,7 +84,7 @@ func FormatSize(bytes int64) string {
 // unit, the result is that of [FormatSize].
 func FormatSizeLike(bytes int64, like string) string {
 	_, name := cutUnit(like)
-	first := slices.IndexFunc(units, func(u unit) bool { return strings.EqualFold(u.name, name) })
+	first := findUnit(name)
 	if first < 0 || name == "" {
 		return FormatSize(bytes)
 	}

@@ -29,3 +29,27 @@ func TestSizesKeepTheirUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestSizesAsPeopleTypeThem(t *testing.T) {
+	for text, want := range map[string]int64{
+		"2G": 2e9, "512m": 512e6, "2Gi": 2 << 30, "1.5MiB": 3 << 19, "64k": 64_000, "0.5 gb": 5e8, "1.1Ki": 1126, "010": 10,
+		"1.5": 0, "1,5G": 0, "1.2.3G": 0, ".G": 0, "0.0001k": 0, "1/2G": 0, "1e3k": 0, "1i": 0, "1BB": 0, "9999999999G": 0,
+	} {
+		if got, err := textfile.ParseSize(text); got != want || (err != nil) != (want == 0) {
+			t.Errorf("%s: got %d, %v, want %d", text, got, err, want)
+		}
+	}
+}
+
+func FuzzParseSize(f *testing.F) {
+	f.Add("1.5Gi")
+	f.Fuzz(func(t *testing.T, text string) {
+		bytes, err := textfile.ParseSize(text)
+		if err != nil {
+			return
+		}
+		if again, err := textfile.ParseSize(textfile.FormatSize(bytes)); err != nil || again != bytes {
+			t.Errorf("%q has %d bytes, but %d after formatting: %v", text, bytes, again, err)
+		}
+	})
+}

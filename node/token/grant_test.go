@@ -25,6 +25,7 @@ func TestAttributesDescribeTheGrant(t *testing.T) {
 		"write T db=1 evict=true":                {Role: Write, Prefix: "1/", Evict: true},
 		"write T evict=false":                    {Role: Write},
 		"write T bulk-delete=deny":               {Role: Write, DenyBulkDelete: true},
+		"write T max-size=1.25Mi":                {Role: Write, MaxSize: 5 << 18},
 		"write T max-size=1024mib":               {Role: Write, MaxSize: 1 << 30, maxSizeText: "1024MiB"},
 		"read T multi-key=non-atomic":            {Role: Read, NonAtomic: true},
 		"write T multi-key=reject":               {Role: Write},

@@ -97,7 +97,9 @@ func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 		if err != nil {
 			return Grant{}, fmt.Errorf("max-size %w", err)
 		}
-		if text := textfile.FormatSizeLike(g.MaxSize, size); text != textfile.FormatSize(g.MaxSize) {
+		// A fraction may have been rounded, and releases before 1.6.0 reject a token file that has one.
+		text := textfile.FormatSizeLike(g.MaxSize, size)
+		if text != textfile.FormatSize(g.MaxSize) && !strings.Contains(text, ".") {
 			g.maxSizeText = text
 		}
 	}

@@ -28,15 +28,18 @@ func (c *cluster) databaseProblems() (problems []Problem) {
 			Command: snakesCommand(fmt.Sprintf("db check %d --repair", number), c.bestNode().url()),
 		})
 	}
-	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.SuspectDatabases }) {
+	if numbers := c.databasesIn(func(v *client.Members) []int { return v.SuspectDatabases }); len(numbers) > 0 {
+		what := "Atomic databases %s are suspect: after a recovery, they"
+		if len(numbers) == 1 {
+			what = "Atomic database %s is suspect: after a recovery, it"
+		}
 		problems = append(problems, Problem{
 			Code: CodeDatabaseSuspect,
 			Word: Degraded,
-			What: fmt.Sprintf("Atomic database %d is suspect: after a recovery, it may lack writes or contain "+
-				"parts of transactions.", number),
-			Do: fmt.Sprintf("Restore it from an earlier backup. Or check it, verify the data of its application, "+
-				"and then run 'snakes db accept %d':", number),
-			Command: snakesCommand(fmt.Sprintf("db check %d", number), c.bestNode().url()),
+			What: fmt.Sprintf(what, FormatRanges(numbers)) + " may lack writes or contain parts of transactions.",
+			Do: fmt.Sprintf("Restore an earlier backup with --replace. Or run the check below, verify the data of the "+
+				"applications, and then run 'snakes db accept %s':", RangeArgument(numbers)),
+			Command: snakesCommand("db check "+RangeArgument(numbers), c.bestNode().url()),
 		})
 	}
 	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.StalledDatabases }) {

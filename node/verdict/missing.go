@@ -58,6 +58,9 @@ func (c *cluster) ordinaryDatabaseProblem(number int) Problem {
 	}
 }
 
+// RangeArgument is like [FormatRanges], but returns one word for a command line.
+func RangeArgument(numbers []int) string { return strings.ReplaceAll(FormatRanges(numbers), " ", "") }
+
 // FormatRanges formats ascending numbers, for example as "0-8, 10, 11".
 func FormatRanges(numbers []int) string {
 	var ranges []string

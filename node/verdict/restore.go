@@ -6,18 +6,24 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// restoreProblems returns a problem for each atomic database that a restore has closed. Its state does
-// not show whether that restore is still running.
-func (c *cluster) restoreProblems() (problems []Problem) {
-	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.RestoringDatabases }) {
-		problems = append(problems, Problem{
-			Code: CodeRestoring,
-			Word: Degraded,
-			What: fmt.Sprintf("The restore of atomic database %d has not finished, so clients cannot use the "+
-				"database and backups omit it.", number),
-			Do: fmt.Sprintf("If the restore was interrupted, repeat the same 'snakes restore' command, or delete "+
-				"the database with 'snakes db drop %d'.", number),
-		})
+// restoreProblems reports the atomic databases that a restore has closed. Their state does not show
+// whether that restore is still running.
+func (c *cluster) restoreProblems() []Problem {
+	numbers := c.databasesIn(func(v *client.Members) []int { return v.RestoringDatabases })
+	if len(numbers) == 0 {
+		return nil
 	}
-	return problems
+	what := "The restore of atomic databases %s has not finished, so clients cannot use them and backups omit them."
+	drop := "each database with 'snakes db drop NUMBER'."
+	if len(numbers) == 1 {
+		what = "The restore of atomic database %s has not finished, so clients cannot use the " +
+			"database and backups omit it."
+		drop = fmt.Sprintf("the database with 'snakes db drop %d'.", numbers[0])
+	}
+	return []Problem{{
+		Code: CodeRestoring,
+		Word: Degraded,
+		What: fmt.Sprintf(what, FormatRanges(numbers)),
+		Do:   "If the restore was interrupted, repeat the same 'snakes restore' command, or delete " + drop,
+	}}
 }

@@ -2,7 +2,6 @@ package atomicdb
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"unicode"
 
@@ -19,17 +18,12 @@ func ParseList(values []string) (map[int]Settings, error) {
 	isSeparator := func(c rune) bool { return c == ',' || unicode.IsSpace(c) }
 	for _, item := range strings.FieldsFunc(strings.Join(values, ","), isSeparator) {
 		numbers, redeliver := strings.CutSuffix(item, ":redeliver")
-		from, to, isRange := strings.Cut(numbers, "-")
-		if !isRange {
-			to = from
-		}
-		first, firstErr := strconv.ParseUint(from, 10, 16)
-		last, lastErr := strconv.ParseUint(to, 10, 16)
-		if firstErr != nil || lastErr != nil || first > last || last > token.MaxDatabase {
+		first, last, ok := token.ParseDatabaseRange(numbers)
+		if !ok {
 			return nil, fmt.Errorf("%.40q is not a number or an ascending range from 0 to %d; "+
 				"write, for example, 0-15 or 0-8,9:redeliver", item, token.MaxDatabase)
 		}
-		for number := int(first); number <= int(last); number++ {
+		for number := first; number <= last; number++ {
 			listed[number] = Settings{Redeliver: redeliver || listed[number].Redeliver}
 		}
 		if len(listed) > maxListed {

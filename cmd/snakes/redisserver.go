@@ -1,0 +1,67 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/protocol7/snakes/node"
+	"github.com/protocol7/snakes/node/verdict"
+)
+
+// This file recognizes the remains of a Redis server that a node has replaced: its command line, its
+// environment and its data files.
+
+const (
+	redisServerHint = "snakes takes neither the command line nor the configuration file of redis-server. " +
+		"Run it without a command; 'snakes --help' lists its flags."
+	durabilityHint = "Remove it: snakes syncs every write to disk. For snapshots, use --backup-to."
+	evictionHint   = "To limit a cache, give it a token: snakes token add NAME --db 0 --max-size SIZE --evict"
+	replicaHint    = "To add a node to a cluster, use --join HOST:PORT."
+)
+
+// redisServerFlags has a hint for each common flag of redis-server.
+var redisServerFlags = map[string]string{
+	"requirepass":            "Set SNAKES_PASSWORD in the environment, or use --token-file for several tokens.",
+	"aclfile":                "Use --token-file.",
+	"masterauth":             "Nodes authenticate each other with --secret-file.",
+	"protected-mode":         "To listen on the network without a password, use --bind 0.0.0.0 --insecure.",
+	"appendonly":             durabilityHint,
+	"appendfsync":            durabilityHint,
+	"save":                   durabilityHint,
+	"dbfilename":             "To load an RDB file into a running node, use: snakes import FILE",
+	"dir":                    "Use --data.",
+	"databases":              "Use --atomic-db, as in --atomic-db 0-15.",
+	"loglevel":               "Use --log-level.",
+	"maxmemory":              evictionHint,
+	"maxmemory-policy":       evictionHint,
+	"notify-keyspace-events": "Send CONFIG SET notify-keyspace-events once; the cluster stores the setting.",
+	"replicaof":              replicaHint,
+	"slaveof":                replicaHint,
+	"tls-cert-file":          "Use --tls-cert.",
+	"tls-key-file":           "Use --tls-key.",
+}
+
+func isRedisServerArgument(arg string) bool {
+	name := filepath.Base(arg)
+	return name == "redis-server" || name == "valkey-server" || strings.HasSuffix(name, ".conf")
+}
+
+// warnOfRedisLeftovers warns of a password and of data that the node does not use.
+func (p program) warnOfRedisLeftovers(cfg node.Config) {
+	if p.getenv("REDIS_PASSWORD") != "" && cfg.TokenFile == "" && cfg.Password == "" {
+		cfg.Logger.Warn("ignoring REDIS_PASSWORD, so clients need no password; to require one, set SNAKES_PASSWORD")
+	}
+	// In a container, the data directory is usually one level below the root of the volume.
+	for _, dir := range []string{cfg.Data, filepath.Join(cfg.Data, "..")} {
+		// An append-only file is newer than the snapshot. The import explains how to replay it.
+		for _, name := range []string{"appendonlydir", "appendonly.aof", "dump.rdb"} {
+			path := filepath.Join(dir, name)
+			if _, err := os.Stat(path); err == nil {
+				cfg.Logger.Warn("found data of Redis, which this node does not load; import it once, and then remove it",
+					"command", "snakes import "+verdict.Quote(path))
+				return
+			}
+		}
+	}
+}
