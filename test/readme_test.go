@@ -31,8 +31,13 @@ var readmePorts = []int{9000, 9001, 9002, 9003}
 // they run one at a time on the ports of the machine.
 func TestReadmeCommandsDoWhatItSays(t *testing.T) {
 	t.Parallel()
+	runPages(t, userPages(t), func(*testing.T, *readme.Options) {})
+}
+
+// runPages runs each page as a subtest. configure can change the options of each run.
+func runPages(t *testing.T, pages []string, configure func(*testing.T, *readme.Options)) {
 	cluster.NeedPrograms(t, "curl")
-	for _, page := range userPages(t) {
+	for _, page := range pages {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			network, err := cluster.NewPrivateNetwork(t)
 			if err == nil {
@@ -41,12 +46,12 @@ func TestReadmeCommandsDoWhatItSays(t *testing.T) {
 				t.Logf("using the ports of this machine: %v", err)
 				awaitReadmePorts(t)
 			}
-			runPage(t, page, network)
+			runPage(t, page, network, configure)
 		})
 	}
 }
 
-func runPage(t *testing.T, page string, network cluster.PrivateNetwork) {
+func runPage(t *testing.T, page string, network cluster.PrivateNetwork, configure func(*testing.T, *readme.Options)) {
 	text, err := os.ReadFile(page)
 	must(t, err)
 	blocks, err := readme.Parse(string(text))
@@ -58,7 +63,7 @@ func runPage(t *testing.T, page string, network cluster.PrivateNetwork) {
 	}
 	binary, dir := cluster.Binary(t), t.TempDir()
 	// The client only polls for readiness, so it need not verify certificates.
-	nodes := pageNodes{&http.Client{Transport: &http.Transport{
+	nodes := &pageNodes{client: &http.Client{Transport: &http.Transport{
 		DialContext: network.Dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	}}}
 	options := readme.Options{
@@ -71,6 +76,8 @@ func runPage(t *testing.T, page string, network cluster.PrivateNetwork) {
 		AwaitReady: nodes.awaitReady, Patience: time.Minute,
 		Logf: t.Logf,
 	}
+	configure(t, &options)
+	nodes.env = strings.Join(options.Env, " ")
 	err = network.Do(func() error { return readme.Run(t.Context(), blocks, options) })
 	if errors.Is(err, readme.ErrNoShell) {
 		cluster.SkipMissing(t, "the pages' commands need bash")
@@ -97,16 +104,19 @@ func awaitReadmePorts(t *testing.T) {
 }
 
 // pageNodes are the nodes that the commands of one page start.
-type pageNodes struct{ client *http.Client }
+type pageNodes struct {
+	client *http.Client
+	env    string // the variables of all commands
+}
 
 // awaitReady waits until the nodes that a command starts are ready and all others know that,
 // because a reader takes longer to paste the next command. It returns immediately for other
 // commands.
-func (p pageNodes) awaitReady(ctx context.Context, command string) error {
+func (p *pageNodes) awaitReady(ctx context.Context, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	scheme := "http"
-	if strings.Contains(command, "--tls-cert") {
+	if strings.Contains(command, "--tls-cert") || strings.Contains(p.env, "SNAKES_TLS_CERT=") {
 		scheme = "https"
 	}
 	started := portsOf(command)
@@ -131,7 +141,7 @@ func (p pageNodes) awaitReady(ctx context.Context, command string) error {
 }
 
 // checkNewcomers returns an error if the node at port knows members that do not count yet.
-func (p pageNodes) checkNewcomers(ctx context.Context, scheme string, port int) error {
+func (p *pageNodes) checkNewcomers(ctx context.Context, scheme string, port int) error {
 	body, err := p.get(ctx, scheme, port, "/-/members")
 	if err != nil {
 		return nil // nothing is listening, or the node requires a token
@@ -154,10 +164,13 @@ func (p pageNodes) checkNewcomers(ctx context.Context, scheme string, port int) 
 }
 
 // get returns the response of the node at a port of loopback, and an error unless it is 200.
-func (p pageNodes) get(ctx context.Context, scheme string, port int, path string) ([]byte, error) {
+func (p *pageNodes) get(ctx context.Context, scheme string, port int, path string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s://127.0.0.1:%d%s", scheme, port, path), nil)
 	if err != nil {
 		return nil, err
+	}
+	if strings.Contains(p.env, "SNAKES_TOKEN_FILE=") {
+		req.Header.Set("Authorization", "Bearer "+recommendedToken)
 	}
 	answer, err := p.client.Do(req)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -133,6 +134,7 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 			}
 		}
 	}
+	f.configureTLS(t)
 	began := f.processes()
 	readPage(t, "operations.md").run("checkout", f.checkout)
 	for i, now := range f.processes() {
@@ -142,6 +144,21 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 	}
 	f.startAsStatusSays(t)
 	equal(t, "the value in the end", f.machines[0].Run("snakes get app/greeting --token-file /etc/snakes/tokens.txt"), "hello there")
+}
+
+// configureTLS adds TLS and atomic databases to the options of all nodes, for their next start. The
+// certificate does not cover localhost.
+func (f *fleet) configureTLS(t *testing.T) {
+	t.Helper()
+	pem, err := exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+		"-subj", "/CN=node", "-addext", "subjectAltName=IP:10.0.0.1,IP:10.0.0.2,IP:10.0.0.3", "-keyout", "-").Output()
+	cluster.Must(t, err)
+	for i, m := range f.machines {
+		file := filepath.Join(f.homes[i], "tls.pem")
+		cluster.Must(t, os.WriteFile(file, pem, 0o600))
+		m.Run("install -o snakes -m 600 " + file + " /etc/snakes")
+		m.Run(`printf 'SNAKES_%s\n' TLS_CERT=/etc/snakes/tls.pem TLS_KEY=/etc/snakes/tls.pem ATOMIC_DB=3-15 >> /etc/default/snakes`)
+	}
 }
 
 // checkApplicationToken checks that the token in a file of the operator can write only its own key.
