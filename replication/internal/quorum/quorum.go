@@ -191,12 +191,16 @@ func (q Rule) isLate(i int) bool { return len(q.Late) > 0 && slices.Contains(q.L
 
 // CanReadSelf reports whether this node's own record can take part in a read. On a synced replica it can,
 // although it counts toward no level.
-func (q Rule) CanReadSelf() bool { return q.CanAsk(q.SelfIndex) || q.IsSyncedReplica }
+func (q Rule) CanReadSelf() bool { return q.CanAsk(q.SelfIndex) || q.UsesOwnCopy() }
+
+// UsesOwnCopy reports whether this node is a replica that may read its own records. After a restart it may
+// have been removed without knowing, so until it is synced they serve only LevelOne, and only if no member can.
+func (q Rule) UsesOwnCopy() bool { return q.IsSyncedReplica || q.isStranded && q.Level == LevelOne }
 
 // Evaluate returns the result of a request, which is the worst of its results in all rosters. A
 // read at LevelOne on a synced replica needs no member, unless the replica's own store fails it.
 func (q Rule) Evaluate(stateOf func(i int) VoteState) VoteResult {
-	if q.IsSyncedReplica && q.Read && q.Level == LevelOne {
+	if q.UsesOwnCopy() && q.Read && q.Level == LevelOne {
 		if own := stateOf(q.SelfIndex).Result(); own >= VotePending {
 			return max(own, q.evaluateRosters(stateOf))
 		}

@@ -61,11 +61,13 @@ type SyncState struct {
 	// promisesLostBefore is the time before which this member may have made promises that it has
 	// lost. It is nil if the member has all its promises.
 	promisesLostBefore atomic.Pointer[time.Time]
+	// markAtStart is the mark that an earlier process has saved. It never changes.
+	markAtStart string
 
 	// Only the Syncer uses the fields below.
 	cfg    Config
 	memory *SyncHistory
-	mark   string // the mark saved when this node was last synced as a member; see markOf
+	mark   string // the mark saved when this node was last synced; see markOf
 	// isMember is whether this node is in the roster in force, and cluster is the id of its
 	// cluster. since is when either of them last changed.
 	isMember bool
@@ -78,7 +80,7 @@ const syncedState = "synced"
 
 func openSyncState(cfg Config, memory *SyncHistory) (*SyncState, error) {
 	mark, err := load(cfg.State, syncedState, "", func(mark []byte) (string, error) { return string(mark), nil })
-	return &SyncState{cfg: cfg, memory: memory, mark: mark}, err
+	return &SyncState{cfg: cfg, memory: memory, mark: mark, markAtStart: mark}, err
 }
 
 // markOf returns the mark that a member saves when it becomes synced. It consists of the cluster
@@ -86,6 +88,14 @@ func openSyncState(cfg Config, memory *SyncHistory) (*SyncState, error) {
 // has lost writes since.
 func (s *SyncState) markOf(view *quorum.View) string {
 	return strings.TrimSuffix(view.Cluster+" "+view.Self+" "+s.cfg.Loss, " ")
+}
+
+// replicaMark precedes the mark of a replica, so that it never counts as that of a member.
+const replicaMark = "replica "
+
+// HadCopy returns the value for View.HadCopy. It uses only Cluster and Self of view.
+func (s *SyncState) HadCopy(view *quorum.View) bool {
+	return s.markAtStart == replicaMark+s.markOf(view) && s.Phase() != OldCopy
 }
 
 // Phase returns the current phase.
@@ -143,6 +153,11 @@ func (s *SyncState) Sync(view *quorum.View) error {
 			return fmt.Errorf("save synced state: %w", err)
 		}
 		s.mark = mark
+	}
+	if mark := replicaMark + s.markOf(view); view.IsReplica() && mark != s.mark {
+		if err := s.cfg.State.SaveState(syncedState, []byte(mark)); err != nil {
+			s.cfg.Logger.Warn("cannot save the synced state; after a restart, local reads need a member", "error", err)
+		}
 	}
 	if hasPromises {
 		s.promisesLostBefore.Store(nil)

@@ -163,9 +163,9 @@ func (r *Request) CanAsk(q quorum.Rule, member int) bool {
 	return vote != nil && vote.State == quorum.NotAsked
 }
 
-// isAskable is Rule.CanAsk, but includes this node if it is a synced replica whose own record matters.
+// isAskable is Rule.CanAsk, but includes this node if it is a replica whose own record matters.
 func (r *Request) isAskable(q quorum.Rule, member int) bool {
-	if q.IsSyncedReplica && member == q.SelfIndex && r.read {
+	if q.UsesOwnCopy() && member == q.SelfIndex && r.read {
 		return r.ReadsOwnRecord || r.RequireLocal || r.Level == quorum.LevelOne
 	}
 	return q.CanAsk(member)

@@ -317,7 +317,7 @@ func (r *Request) Receipt(v version.Version) kv.Receipt {
 			receipt.Missing = append(receipt.Missing, cmp.Or(m.Name, m.ID))
 		}
 	}
-	if q.IsSyncedReplica && r.read && r.Level == quorum.LevelOne && r.Local().State == quorum.Acked {
+	if q.UsesOwnCopy() && r.read && r.Level == quorum.LevelOne && r.Local().State == quorum.Acked {
 		receipt.Acks = max(1, receipt.Acks)
 	}
 	slices.Sort(receipt.Missing)
