@@ -12,6 +12,9 @@ import (
 // findCluster joins a cluster if this node is discovering and has met a member of one. Otherwise it
 // bootstraps a cluster if this node is the founder among the nodes without a cluster.
 func (m *Membership) findCluster(ctx context.Context) {
+	if m.cfg.CannotJoin != nil {
+		return
+	}
 	before := m.ledger.Roster()
 	hosts, others, orphans := m.joinCandidates(before)
 	for _, host := range hosts {
@@ -134,7 +137,7 @@ func (m *Membership) awaitsSeeds() bool {
 // It fails if the local roster is no longer before. A node whose data has writes from another
 // cluster does not join, but reports a fatal error so that the caller can archive the data.
 func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host joinCandidate) bool {
-	a, err := m.call(ctx, host.id, host.address, message{Update: &rosterUpdate{}})
+	a, err := m.call(ctx, host.id, host.address, message{Update: &rosterUpdate{}, CallBack: m.needsCallBack()})
 	if err != nil || a.Update == nil || !a.Update.Knowledge.Roster.Has(host.id) {
 		m.logger.Debug("no cluster to join", "id", host.id, "address", host.address, "error", err)
 		return false
@@ -145,6 +148,9 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 		return false
 	}
 	if err := m.checkID(ctx, host.id, host.address, a.Update.Knowledge); err != nil {
+		return false
+	}
+	if !m.checkCallBack(host.id, a) {
 		return false
 	}
 	if !before.IsZero() && m.cfg.Writes() > 0 {

@@ -20,7 +20,7 @@ const changeTimeout = 5 * time.Second
 const canSpareTimeout = 4 * time.Second
 
 // Forget permanently removes the member or learner with the given name or node id. The node must be
-// gone. Removing a member reduces N by one.
+// gone, or be a replica that does not respond. Removing a member reduces N by one.
 //
 // Forget first waits up to canSpareTimeout until the removal cannot lose an acknowledged write; see
 // Config.CanSpare. It then waits up to changeTimeout for a majority to accept the change.
@@ -37,7 +37,7 @@ func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) er
 	if err != nil {
 		return err
 	}
-	if !m.isGone(target.ID) {
+	if !m.isGone(target.ID) && (target.Live || !target.Replica) {
 		return fmt.Errorf("%w: %s is %s", ErrMemberAlive, target.Name, target.State)
 	}
 	s := m.Snapshot()

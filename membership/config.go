@@ -72,6 +72,11 @@ type Config struct {
 	// not take its data into another cluster, and Fatal delivers ErrOtherHistory instead. Writes
 	// must not call the Membership. The default returns 0.
 	Writes func() uint64
+	// Settings is a short text that this node sends with its messages and responses, because gossip has no space
+	// for it; see Member.Settings.
+	Settings string
+	// CannotJoin, if not nil, is why a replica must stay out of its cluster. It still gossips, so the members list it.
+	CannotJoin error
 	// HasAtomicDatabase reports whether nodes before release 1.4.0 must be rejected. It must not call the
 	// Membership. It may block, and may be nil.
 	HasAtomicDatabase func() bool

@@ -37,6 +37,9 @@ type Member struct {
 	Address string
 	// Version is the release that the node runs.
 	Version string
+	// Settings is the node's Config.Settings. It is empty for releases before 1.6.0, and until the two nodes have
+	// exchanged a message.
+	Settings string
 	// Zone is the node's Config.Zone.
 	Zone string
 	// Memory is the node's Config.Memory, rounded down to 100 MB and at most 25.5 GB. It is 0 for releases

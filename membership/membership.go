@@ -116,6 +116,7 @@ type Membership struct {
 	loggedWarnings sync.Map // see warnOnce
 	// joinProblem points to the result of explainProblem for the last round of dialing.
 	joinProblem atomic.Pointer[error]
+	unreachable atomic.Pointer[error]           // the last failure of checkCallBack
 	silentSeeds atomic.Pointer[silentAddresses] // from the last round; nil before the first
 	founders    atomic.Pointer[founders]        // nil once the cluster has formed
 	createdAt   time.Time                       // when New was called
@@ -128,6 +129,8 @@ type peer struct {
 	info info
 	// raw is the encoded form of info.
 	raw string
+	// settings is Member.Settings.
+	settings string
 	// origin identifies the process that sent the last request with this node id.
 	origin uint64
 
@@ -313,6 +316,12 @@ func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
 // data.
 func (m *Membership) JoinProblem() error {
 	known := m.Snapshot()
+	if m.cfg.CannotJoin != nil {
+		return m.cfg.CannotJoin
+	}
+	if why := m.unreachable.Load(); why != nil && !known.Joined() {
+		return *why
+	}
 	if known.Waiting != "" {
 		return fmt.Errorf("no cluster member has been reached yet, and this node does not bootstrap a cluster: %s",
 			known.Waiting)

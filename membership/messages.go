@@ -49,6 +49,10 @@ type message struct {
 	Claim *claim `json:"claim,omitempty"`
 	// Reach is the id of a node that the receiver should probe; see response.Reached.
 	Reach string `json:"reach,omitempty"`
+	// CallBack comes with Update and requests response.Unreachable. Releases before 1.6.0 ignore it.
+	CallBack bool `json:"call_back,omitempty"`
+	// Settings is Config.Settings of the sender. It may come with any field.
+	Settings string `json:"settings,omitempty"`
 	// Fill is padding that the receiver echoes, to test large packets. It may come with any field.
 	Fill string `json:"fill,omitempty"`
 }
@@ -77,6 +81,10 @@ type response struct {
 	Founders *founders `json:"founders,omitempty"`
 	// OtherName reports that the responding node's cluster name is not message.ClusterName.
 	OtherName bool `json:"other_name,omitempty"`
+	// Unreachable reports that the sender of message.CallBack has not responded to a ping.
+	Unreachable bool `json:"unreachable,omitempty"`
+	// Settings is Config.Settings of the responding node.
+	Settings string `json:"settings,omitempty"`
 	// Fill echoes message.Fill.
 	Fill string `json:"fill,omitempty"`
 }
@@ -273,6 +281,9 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	if request.Vote {
 		a.Vote = m.voteOnBootstrap()
 	}
+	m.recordSettings(h.ID, request.Settings)
+	a.Settings = m.cfg.Settings
+	a.Unreachable = request.CallBack && !m.callBack(ctx, h)
 	a.Founders = m.founders.Load()
 	a.Reached = request.Reach != "" && m.canReach(ctx, request.Reach)
 	return json.Marshal(a)
@@ -314,6 +325,7 @@ func (m *Membership) checkRemoval(ctx context.Context, want roster.Change) error
 
 // call sends a message to node id at address and returns its response, within callTimeout.
 func (m *Membership) call(ctx context.Context, id, address string, request message) (response, error) {
+	request.Settings = m.cfg.Settings
 	b, err := json.Marshal(request)
 	if err != nil {
 		return response{}, err
@@ -333,7 +345,18 @@ func (m *Membership) callEncoded(ctx context.Context, id, address string, messag
 	if err := json.Unmarshal(b, &a); err != nil {
 		return response{}, fmt.Errorf("invalid response from a member: %w", err)
 	}
+	m.recordSettings(id, a.Settings)
 	return a, nil
+}
+
+// recordSettings stores the settings that node id has sent, if any.
+func (m *Membership) recordSettings(id, settings string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.peers[id]; p != nil && settings != "" && p.settings != settings {
+		p.settings = settings
+		m.stale.Store(true)
+	}
 }
 
 // forAll calls do for all items concurrently, and waits for the calls to return.

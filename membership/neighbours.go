@@ -20,7 +20,8 @@ type Neighbour struct {
 // Neighbours returns all nodes that this node should be able to reach, in no particular order.
 // These are the enrolled and the gossiping nodes, except those that have announced their shutdown
 // or were removed. A joining node therefore has neighbours before its snapshot lists any. Replicas
-// are not neighbours of each other, so the number of links grows linearly with the fleet.
+// are neighbours of each other only while they gossip but fail requests, so the number of links grows
+// linearly with the fleet.
 //
 // A node that is not enrolled is omitted if a node with a newer info has the same address, because
 // a node gets a new id when it archives its data in order to join.
@@ -34,7 +35,8 @@ func (m *Membership) Neighbours() (all []Neighbour) {
 		last[p.info.Address] = max(last[p.info.Address], p.info.At)
 	}
 	for id, p := range m.peers {
-		if p.info.Address == "" || p.info.Stopped || m.areReplicas(p) || known.Roster.HasRemoved(id) {
+		isSkipped := m.areReplicas(p) && (!p.gossiping || !p.unresponsive)
+		if p.info.Address == "" || p.info.Stopped || isSkipped || known.Roster.HasRemoved(id) {
 			continue
 		}
 		if !known.HasEnrolled(id) && (!p.gossiping || p.info.At < last[p.info.Address]) {

@@ -71,6 +71,28 @@ func (m *Membership) isDepartedReplica(member Member) bool {
 	return p.isLeaving || m.absentFor(member.ID) >= m.cfg.LearnerTime
 }
 
+// RemoveStoppedReplicas removes the replicas that have shut down gracefully, for an operation that needs every node.
+// They copy all data again when they return. It does nothing if another node is down too, or on a node that is not
+// a member. The error is ErrNoMajority as for Forget.
+func (m *Membership) RemoveStoppedReplicas(ctx context.Context) error {
+	next := func(r roster.Roster) (change roster.Change, found bool) {
+		for _, member := range m.Snapshot().Members {
+			switch {
+			case member.Live || !member.Enrolled || r.HasRemoved(member.ID):
+			case !member.Replica || member.State != Stopped || !r.Has(m.cfg.ID):
+				return roster.Change{}, false
+			default:
+				change.Remove = member.ID
+			}
+		}
+		return change, change.Remove != ""
+	}
+	if _, found := next(m.ledger.Roster()); !found {
+		return nil
+	}
+	return m.changeRoster(ctx, next)
+}
+
 // leaveAsReplica implements Leave for a replica, which cannot propose a change. It announces its
 // shutdown, and repeats its request to the members until one of them reports the removal.
 func (m *Membership) leaveAsReplica(ctx context.Context) error {

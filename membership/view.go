@@ -307,6 +307,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	if id == m.cfg.ID {
 		member.State = m.selfState(known.Roster)
 		member.Live = true
+		member.Settings = m.cfg.Settings
 		i.Synced = i.Synced || m.isSyncHidden
 	} else {
 		p, found := m.peers[id]
@@ -314,6 +315,9 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 			p = &peer{info: info{Name: id[:8]}}
 		}
 		i = p.info
+		if i.Protocol >= revision160 { // it may have been downgraded since
+			member.Settings = p.settings
+		}
 		member.State, shown = p.publicState(id, known)
 		inCluster := member.Counted || i.Cluster == known.Roster.Cluster
 		member.Live = member.Enrolled && inCluster && !p.isGone() && !p.unresponsive
