@@ -11,7 +11,8 @@ func TestAcceptedValuesOutliveALowerLimit(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", Memory: mediumNode})
 	a.createAtomic(t, atomicdb.Settings{})
-	job := strings.Repeat("j", 9<<20) // a sorted set stores it twice, which exceeds the usual limit on writes
+	job := strings.Repeat("j", 2*DefaultMaxValue)
+	largest := strings.Repeat("j", 9<<20) // a sorted set stores it twice, which exceeds the usual limit on writes
 	check := func(c atomicClient, want string, command ...string) {
 		t.Helper()
 		if got := c.do(command...); !strings.HasPrefix(got, want) {
@@ -19,9 +20,11 @@ func TestAcceptedValuesOutliveALowerLimit(t *testing.T) {
 		}
 	}
 	check(a.dialAtomic(t), "1", "rpush", "queue", job)
+	check(a.dialAtomic(t), "1", "rpush", "largest", largest)
 	b := run(t, Config{Name: "b", Memory: smallNode, Join: []string{a.Address()}})
 	awaitTrue(t, "a small member", func() bool { return b.status.Ready() == nil })
-	for _, n := range []*running{a} {
+	check(b.dialAtomic(t), "1", "eval", "return redis.call('zadd', 'twice', 1, redis.call('lpop', 'largest'))", "0")
+	for _, n := range []*running{a, b} {
 		c := n.dialAtomic(t)
 		check(c, "-TOOLARGE", "rpush", "queue", job)
 		check(c, "-TOOLARGE", "eval", "redis.call('rpush', 'new', ARGV[1])", "0", job)

@@ -21,7 +21,8 @@ func (n *Node) createDatabases() error {
 		CacheBytes:       n.budget.AtomicDatabases / 2,
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,
-		AllowsLarge:      n.allowsLarge,
+		AllowsLarge:      n.largestValue() > n.cfg.MaxValue,
+		RemoveStopped:    n.membership.RemoveStoppedReplicas,
 		CheckFeature:     n.checkFeature,
 		MayOmit:          mayOmitValue,
 		OnZeroSwitch:     func(isAtomic bool) { n.redis.SwitchZero(isAtomic) }, // n.redis does not exist yet

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/verdict"
@@ -51,7 +53,7 @@ func (n *Node) printBanner() {
 		wait += "; until then only ?w=1 and ?r=1 are served\n"
 		example = fmt.Sprintf(`"%s/foo?w=1"`, url)
 	}
-	nextNode := fmt.Sprintf("snakes -p %d -d data%[1]d%s --join %s", next+1, n.cfg.sharedFlags(), n.address)
+	nextNode := fmt.Sprintf("snakes -p %d -d data%[1]d%s --join %s", next+1, n.sharedFlags(), n.address)
 	if n.cfg.usesPassword() && n.cfg.SecretFile == "" {
 		nextNode = "first restart this node with --secret-file"
 	}
@@ -92,7 +94,8 @@ func (n *Node) printWarnings() {
 }
 
 // sharedFlags returns the flags of this node that an additional node also needs.
-func (c Config) sharedFlags() (flags string) {
+func (n *Node) sharedFlags() (flags string) {
+	c := n.cfg
 	addIf := func(isNeeded bool, flag string) {
 		if isNeeded {
 			flags += " " + flag
@@ -106,6 +109,9 @@ func (c Config) sharedFlags() (flags string) {
 	addIf(c.OpenToClients, "--open-to-clients")
 	addIf(c.Replica, "--replica")
 	addIf(c.Cluster != DefaultCluster, "--cluster "+c.Cluster)
+	for _, flag := range slices.Sorted(maps.Keys(n.settings.Flags)) {
+		flags += " " + flag + " " + n.settings.Flags[flag]
+	}
 	return flags
 }
 
@@ -181,9 +187,17 @@ func (n *Node) logAdvice(ctx context.Context) {
 
 // currentAdvice returns the most important warning about the cluster's setup, or "".
 func (n *Node) currentAdvice() string {
+	if err := n.checkReplicaMemory(); err != nil {
+		return err.Error()
+	}
 	if missing := n.missingQuorum(); missing != nil {
 		return fmt.Sprintf("reads and writes need %d of %d members; waiting for %s",
 			missing.Need, missing.Known, strings.Join(missing.Receipt.Missing, ", "))
+	}
+	for _, link := range n.links.Problems() {
+		if link.Back == client.CauseSilent || link.Back == client.CauseRefused || link.Back == client.CauseNoRoute {
+			return membership.UnreachableError(link.Name, n.Address()).Error()
+		}
 	}
 	s := n.membership.Snapshot()
 	for _, m := range s.Members {

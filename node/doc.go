@@ -42,6 +42,7 @@
 //   - Interruptions.Watch of package clientconn, which detects pauses and the loss of the majority.
 //   - The Notifier of package keyevents, which verifies that this node receives all writes.
 //   - The Tracker of package backups, and its Scheduler if scheduled backups are configured.
+//   - leaveWhenOutgrown, on a replica under Serve.
 //   - notifyStatus and feedWatchdog, if there is a supervisor.
 //
 // All except the server exit when their context is done. More goroutines start while the node runs:

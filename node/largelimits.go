@@ -10,7 +10,15 @@ func (n *Node) checkFeature(f membership.Feature) error { return n.membership.Sn
 
 // largestValue returns the highest limit on the size of a value that can apply in any database.
 func (n *Node) largestValue() int64 {
-	if n.allowsLarge {
+	if n.hasDefaultLimit && membership.LargeValues.Fits(n.budget.Memory) {
+		return atomicdb.LargeValue
+	}
+	return n.cfg.MaxValue
+}
+
+// largestArgument is largestValue for Redis commands, which may name a member that larger nodes have accepted.
+func (n *Node) largestArgument() int64 {
+	if n.hasDefaultLimit {
 		return atomicdb.LargeValue
 	}
 	return n.cfg.MaxValue

@@ -30,7 +30,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		LookupToken:  n.tokenLookup(),
 		Quotas:       n.quotas,
 		MaxValue:     n.cfg.MaxValue,
-		LargestValue: n.largestValue(),
+		LargestValue: n.largestArgument(),
 		PlainKeys:    n.cfg.PlainKeys,
 		NonAtomic:    n.cfg.NonAtomic,
 		Limits:       n.limits,

@@ -51,9 +51,11 @@ func Serve(ctx context.Context, cfg Config) error {
 		return err
 	}
 	var loaded *credentials
+	isOutgrown := false
 	for {
 		n := newNode(cfg)
 		n.isServed = true
+		n.isOutgrown.Store(isOutgrown)
 		if loaded != nil {
 			n.credentials = loaded
 		}
@@ -91,6 +93,7 @@ func Serve(ctx context.Context, cfg Config) error {
 			return nil // the next process completes the restart
 		}
 		cfg.Port = n.port
+		isOutgrown = n.isOutgrown.Load()
 	}
 }
 

@@ -31,6 +31,7 @@ func (n *Node) createStatus() {
 		LinkProblems:        n.links.Problems,
 		Drained:             n.isDrained.Load,
 		CheckMerged:         n.checkMerged,
+		CheckMemory:         n.checkReplicaMemory,
 		LeaveError:          n.stayReason,
 		Certificate:         n.certificateLifetime,
 		FileProblems:        n.fileProblems,

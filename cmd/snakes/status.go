@@ -109,6 +109,8 @@ func exitSilently(err error) error {
 
 // statusReport is the output of 'snakes status -o json'.
 type statusReport struct {
+	protection string // see verdict.Protection
+
 	verdict.Verdict
 	// Views holds the responses of all nodes, sorted by name.
 	Views []nodeView `json:"views"`
@@ -126,6 +128,7 @@ type nodeView struct {
 
 func newStatusReport(views []client.View, now time.Time) statusReport {
 	report := statusReport{Verdict: verdict.Of(views, now), Views: []nodeView{}, LastBackup: verdict.LastBackup(views)}
+	report.protection = verdict.Protection(views)
 	for _, v := range views {
 		view := nodeView{ID: v.ID, Server: v.Server}
 		if v.Err != nil {
@@ -306,11 +309,8 @@ func formatStatus(report statusReport, now time.Time) string {
 	if replicas := verdict.DescribeReplicas(cluster.Members); replicas != "" {
 		b.WriteString(", " + replicas)
 	}
-	switch {
-	case cluster.OpenToClients:
-		b.WriteString(", open to clients")
-	case cluster.Protected:
-		b.WriteString(", protected")
+	if report.protection != "" {
+		b.WriteString(", " + report.protection)
 	}
 	b.WriteString("\n")
 	b.WriteString(describeAtomicDatabases(cluster.AtomicDatabases))

@@ -30,6 +30,7 @@ spec:
           restartPolicy: Always # makes it a sidecar, which starts before the application and stops after it
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            # Enable the same lines as in snakes.yaml. Otherwise this replica serves all keys without a token or TLS.
             #tokens - {name: SNAKES_TOKEN_FILE, value: /etc/snakes/tokens.txt}
             #TLS - {name: SNAKES_TLS_CERT, value: /etc/snakes/tls.crt}
             #TLS - {name: SNAKES_TLS_KEY, value: /etc/snakes/tls.key}
@@ -37,6 +38,9 @@ spec:
             - --name=$(POD_NAME)
             - --join=snakes-nodes
             - --replica
+            # Enable this if snakes.yaml does, or an early write through this replica can keep a database ordinary. Also repeat
+            # any --keys, --max-value, --multi-key and --default-consistency of the members.
+            #- --atomic-db=0-15
             - --secret-file=/etc/snakes/secret.txt
             - --log-format=json
           ports:

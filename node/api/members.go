@@ -68,8 +68,7 @@ func summarize(m client.Members) string {
 	}
 	add(m.Writable, "writable")
 	add(!m.Writable, "not writable")
-	add(m.Protected && !m.OpenToClients, "protected")
-	add(m.Protected && m.OpenToClients, "open to clients")
+	add(m.Protected, verdict.Protection([]client.View{{Members: m}}))
 	add(!m.Protected && m.Exposed, "INSECURE")
 	add(m.Tombstones > 0, verdict.Count(int(m.Tombstones), "tombstone", "tombstones"))
 	learners := len(slices.DeleteFunc(slices.Clone(m.Members), func(m client.Member) bool {

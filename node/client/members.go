@@ -169,6 +169,8 @@ type LinkProblem struct {
 	// direction works.
 	Cause Cause `json:"cause,omitempty"`
 	Back  Cause `json:"back,omitempty"`
+	// OneWay is set if the other node is running despite Cause, because its own requests keep arriving.
+	OneWay bool `json:"one_way,omitempty"`
 }
 
 // Cause is the reason for a connectivity problem between nodes. Later releases may add causes.
@@ -304,6 +306,9 @@ type Member struct {
 	// BlockingSeconds is for how long the node has kept the responding node from purging tombstones. It is
 	// set only for the node that has done so the longest, and only after two minutes.
 	BlockingSeconds int64 `json:"blocking_seconds,omitempty"`
+	// Settings is nil for releases before 1.6.0, and until the node has sent them to the responding node.
+	// Replicas may not know those of each other.
+	Settings *Settings `json:"settings,omitempty"`
 	// Progress is set while the node is catching up.
 	Progress *Progress `json:"progress,omitempty"`
 }

@@ -2,11 +2,11 @@ package page
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
@@ -15,8 +15,9 @@ import (
 	"github.com/protocol7/snakes/node/verdict"
 )
 
-// errPending is the error of a view whose first request is still in flight.
-var errPending = errors.New("no response yet")
+// maxQueriedReplicas limits the requests for a fleet of hundreds. The members report the settings, the disks and
+// the reachability of the other replicas.
+const maxQueriedReplicas = 16
 
 // state is the data for the overview. It must not change while it is rendered.
 type state struct {
@@ -26,7 +27,8 @@ type state struct {
 	Verdict        verdict.Verdict
 	Tokens         bool           // the API requires a token, so links to it do not work
 	Rows           []row          // the members and learners, in display order
-	Replicas       []row          // in display order; only this node has a View
+	Replicas       []row          // in display order
+	Protection     string         // see verdict.Protection
 	Events         []events.Event // from newest to oldest
 	Traffic        []sample
 	Options        string // flags for the suggested commands, such as --server
@@ -120,6 +122,7 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	}
 	s.Verdict = verdict.Of(views, s.Now)
 	s.Verdict.Problems = verdict.Condense(s.Verdict.Problems)
+	s.Protection = verdict.Protection(views)
 	s.LastBackup = verdict.LastBackup(views)
 	if s.Verdict.StatesFirstProblem() {
 		s.Verdict.Problems[0].What = "" // the sentence repeats it
@@ -129,16 +132,20 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 }
 
 // fetchViews returns the view of each member in own, including this node. Only live members are
-// queried, and no replicas, of which there may be hundreds.
+// queried, and up to maxQueriedReplicas live or joining replicas.
 func (p *Page) fetchViews(ctx context.Context, own client.Members) []client.View {
 	snapshot := p.api.Cluster.Snapshot()
-	var ids []string
+	var ids, replicas []string
 	for _, m := range own.Members {
-		if member, _ := snapshot.Member(m.ID); member.Live && !member.Replica && m.ID != p.api.Self {
+		switch member, _ := snapshot.Member(m.ID); {
+		case m.ID == p.api.Self:
+		case member.Replica && (member.Live || member.State == membership.Joining):
+			replicas = append(replicas, m.ID)
+		case member.Live:
 			ids = append(ids, m.ID)
 		}
 	}
-	fetched := p.views.fetch(ctx, ids)
+	fetched := p.views.fetch(ctx, append(ids, replicas[:min(len(replicas), maxQueriedReplicas)]...))
 	views := make([]client.View, len(own.Members))
 	for i, m := range own.Members {
 		v := &views[i]
@@ -152,8 +159,8 @@ func (p *Page) fetchViews(ctx context.Context, own client.Members) []client.View
 			byTLS = cached.members.TLS
 		case cached.err != nil:
 			v.Err = fmt.Errorf("no response: %s", errkind.PublicCause(cached.err))
-		case found:
-			v.Err = errPending
+		case found || m.IsReplica():
+			v.Err = verdict.ErrSkipped
 		default:
 			v.Err = fmt.Errorf("no response: %s", m.State)
 		}

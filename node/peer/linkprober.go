@@ -31,6 +31,8 @@ const (
 	maxProbes = 8
 	// maxReplicaProbes is maxProbes for links to replicas, any number of which may have vanished.
 	maxReplicaProbes = 2
+	// oneWayTime is how long a request shows that its sender is running. A replica contacts the members in turn.
+	oneWayTime = 15 * time.Second
 	// headerTrouble is a response header with the reason why the server cannot reach the client.
 	headerTrouble = "Snakes-Trouble"
 )
@@ -72,6 +74,11 @@ type linkState struct {
 	back client.Cause
 	// source is the IP address that the peer's requests come from.
 	source string
+	// heardAt is when the last request of the peer arrived while the probes were failing, or zero. wasHeard is set
+	// if that was shortly before the last probe started, and isOneWay if that probe has failed too. A peer that has
+	// merely crashed or restarted meets neither condition.
+	heardAt            time.Time
+	wasHeard, isOneWay bool
 }
 
 // NewLinkProber returns a prober for the links to neighbours. check must send a probe to node id at
@@ -148,6 +155,7 @@ func (p *LinkProber) chooseTargets(now time.Time) (all []membership.Neighbour) {
 	}
 	for _, state := range chosen {
 		state.probing = true
+		state.wasHeard = now.Sub(state.heardAt) < oneWayTime
 		all = append(all, state.to)
 	}
 	return all
@@ -233,6 +241,10 @@ func (p *LinkProber) recordResult(to membership.Neighbour, found client.Cause, n
 	state.probed = to
 	state.probedAt = now
 	state.lastCause = found
+	state.isOneWay = found != "" && state.wasHeard
+	if found == "" {
+		state.heardAt = time.Time{}
+	}
 	if found != "" && found != client.CauseLarge && found != client.CauseUDP {
 		state.back = "" // stale, because the peer no longer responds
 	}
@@ -270,6 +282,9 @@ func (p *LinkProber) recordSource(id, from string) client.Cause {
 		return ""
 	}
 	state.source = host
+	if state.lastCause != "" {
+		state.heardAt = time.Now()
+	}
 	return state.current()
 }
 
@@ -286,6 +301,7 @@ func (s *linkState) current() client.Cause {
 // address only if that differs from the advertised one, which suggests NAT or a misconfiguration.
 func (s *linkState) trouble(id string) client.LinkProblem {
 	t := client.LinkProblem{ID: id, Name: s.to.Name, Address: s.to.Address, Cause: s.current(), Back: s.back}
+	t.OneWay = s.isOneWay && t.Cause != ""
 	host, _, _ := net.SplitHostPort(s.to.Address)
 	advertised := net.ParseIP(host)
 	source := net.ParseIP(s.source)

@@ -277,3 +277,28 @@ func TestANodeIsToldFromOtherServers(t *testing.T) {
 		}
 	}
 }
+
+func TestALinkIsOneWayOnlyWhileRequestsArriveBetweenFailedProbes(t *testing.T) {
+	all := neighboursOf(1)
+	p := newTestProber(&all, nil, nil)
+	probe := func(now time.Time) bool {
+		p.chooseTargets(now)
+		p.recordResult(all[0], client.CauseSilent, now)
+		problems := p.Problems()
+		return len(problems) == 1 && problems[0].OneWay
+	}
+	p.chooseTargets(time.Now())
+	p.recordSource(all[0].ID, "127.0.0.1:1")
+	for range 3 {
+		if probe(time.Now()) {
+			t.Error("a request from before the failure counts")
+		}
+	}
+	p.recordSource(all[0].ID, "127.0.0.1:1")
+	if !probe(time.Now()) {
+		t.Error("a request during the failure does not count")
+	}
+	if probe(time.Now().Add(oneWayTime)) {
+		t.Error("an old request counts")
+	}
+}

@@ -17,6 +17,7 @@ const (
 	CodeSizeMismatch       Code = "cluster-size-mismatch"
 	CodeMemberReplaced     Code = "member-replaced"
 	CodeMixedVersions      Code = "mixed-versions"
+	CodeFeatureUnavailable Code = "feature-unavailable"
 	CodeSingleNode         Code = "single-node"
 	CodeAllKeysDeleted     Code = "all-keys-deleted"
 )
@@ -77,6 +78,7 @@ const (
 	CodeCertificateExpired  Code = "certificate-expired"
 	CodeCredentialsInvalid  Code = "credentials-invalid"
 	CodeTokenFilesDiffer    Code = "token-files-differ"
+	CodeSettingsDiffer      Code = "settings-differ"
 	CodeQuotaReached        Code = "quota-reached"
 	CodeClockSkew           Code = "clock-skew"
 	CodeClockUnsynchronized Code = "clock-unsynchronized"

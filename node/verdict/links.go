@@ -134,6 +134,10 @@ type linkDiagnosis struct {
 	do     Step
 }
 
+func (d *linkDiagnosis) problem(node string) Problem {
+	return Problem{Code: CodeLinkBroken, Word: Degraded, Node: node, What: d.what, Do: d.do.Do, Command: d.do.Command}
+}
+
 // brokenLink is a failed connection in one direction.
 type brokenLink struct {
 	from, to client.LinkProblem
@@ -183,8 +187,7 @@ type fault struct {
 
 // findFaults returns the faults that explain all broken links. Of the two nodes of a link, the
 // fault is assumed at the one with more broken links.
-func (c *cluster) findFaults() (faults []*fault) {
-	links := c.brokenLinks()
+func findFaults(links []brokenLink) (faults []*fault) {
 	linksOf := make(map[string]int)
 	for _, l := range links {
 		linksOf[l.from.ID]++
@@ -229,7 +232,7 @@ func (c *cluster) diagnose(f *fault) *linkDiagnosis {
 // fault that isolates the best node, because other problems cover them. It records its diagnoses in
 // c, so it must run before those problems are collected.
 func (c *cluster) linkProblems() (problems []Problem) {
-	for _, f := range c.findFaults() {
+	for _, f := range findFaults(c.brokenLinks()) {
 		n := c.findOrAdd(f.at.ID)
 		n.link = c.diagnose(f)
 		switch {
@@ -243,14 +246,7 @@ func (c *cluster) linkProblems() (problems []Problem) {
 			}
 			continue
 		}
-		problems = append(problems, Problem{
-			Code:    CodeLinkBroken,
-			Word:    Degraded,
-			Node:    f.at.Name,
-			What:    n.link.what,
-			Do:      n.link.do.Do,
-			Command: n.link.do.Command,
-		})
+		problems = append(problems, n.link.problem(f.at.Name))
 	}
 	return problems
 }
@@ -284,7 +280,7 @@ func (c *cluster) splitProblem(sides [][]*node, names [][]string) Problem {
 			joinSides(names)),
 	}
 	p.Do, p.Command = c.testLink(sides[0][0], sides[1][0])
-	for _, f := range c.findFaults() {
+	for _, f := range findFaults(c.brokenLinks()) {
 		// With these causes the nodes can connect, so the network is not at fault.
 		if f.cause == client.CauseSecret || f.cause == client.CauseClock || f.cause == client.CauseRelease {
 			diagnosis := c.diagnose(f)

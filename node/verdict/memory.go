@@ -31,7 +31,7 @@ func (c *cluster) memoryProblems() (problems []Problem) {
 		}
 	}
 	problems = append(problems, c.purgeProblems()...)
-	problems = append(problems, c.throttledProblems()...)
+	problems = append(problems, c.fleet.throttledProblems()...)
 	for _, n := range c.responding {
 		problems = append(problems, c.indexProblems(n)...)
 	}

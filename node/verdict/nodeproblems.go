@@ -33,6 +33,9 @@ func (c *cluster) isExplained(n *node, check string) bool {
 	if check == c.blockingCheck() && n == c.bestNode() {
 		return true // covered by noWritesProblem
 	}
+	if check != "memory" && unreadyReason(n.view, "memory") != "" {
+		return true
+	}
 	isJoining := n.self.State == "joining"
 	switch check {
 	case "joined":
@@ -84,6 +87,9 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		c.addSyncAdvice(&p, n)
 	case "disk writable":
 		c.addDiskAdvice(&p, n)
+	case "memory":
+		p.Code = CodeMemoryFull
+		p.Do = "The other nodes are not affected. To see its events:"
 	case "clock":
 		p.Code = CodeClockSkew
 		p.Do = "On its machine, correct the clock:"

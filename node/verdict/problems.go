@@ -38,11 +38,13 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.zoneProblems(),
 		c.replicaProblems(),
 		c.fleet.settingProblems(),
+		c.fleet.differingFlagProblems(),
 		c.fleet.certificateProblems(),
 		c.fleet.fileProblems(),
 		c.fleet.tokenFileProblems(),
 		c.fleet.quotaProblems(),
 		c.releaseProblems(),
+		c.featureProblems(),
 		c.intentProblems(),
 		c.restoreProblems(),
 		c.databaseProblems(),
@@ -77,6 +79,10 @@ func (c *cluster) noWritesProblem() Problem {
 		Command: snakesCommand("members", best.url()),
 	}
 }
+
+// ErrSkipped is the error for a view that the caller has not requested or is still waiting for. Unlike a failed
+// request, it is not a problem.
+var ErrSkipped = errors.New("no response yet")
 
 // silentProblems returns the problems of a node that did not respond, unless it is down.
 func (c *cluster) silentProblems(n *node) []Problem {
@@ -120,6 +126,8 @@ func (c *cluster) silentProblems(n *node) []Problem {
 		p.Code = diskCode(n.diskState())
 		p.What = capitalize(disk.What()) + ", according to other nodes."
 		p.Do = disk.Do()
+	case errors.Is(n.err, ErrSkipped):
+		return nil
 	default:
 		p.Word = OK
 		p.What = fmt.Sprintf("%s is alive according to other nodes, but was not queried directly.", c.label(n))
@@ -127,7 +135,7 @@ func (c *cluster) silentProblems(n *node) []Problem {
 			p.What = fmt.Sprintf("%s is alive according to other nodes, but is unreachable from this machine: %v.",
 				c.label(n), n.err)
 		}
-		p.Do = "Ignore this if this machine is not expected to reach that address."
+		p.Do = "Its health is unknown. Check that this machine can reach it, and that it has the same TLS settings:"
 		if _, ok := errors.AsType[*tls.CertificateVerificationError](n.err); ok {
 			p.Do = "Its certificate must be valid for that address or for its --advertise name. " +
 				"This machine must also trust the certificate; pass --cacert if necessary:"
@@ -235,7 +243,13 @@ var settingProblems = []struct {
 // settingProblems reports each risky configuration once, for all affected nodes.
 func (c *cluster) settingProblems() (problems []Problem) {
 	for _, setting := range settingProblems {
-		if names := c.namesWhere(setting.affects); names != nil {
+		var names []string
+		for _, n := range c.running() {
+			if v := c.exposure(n); v != nil && setting.affects(v) {
+				names = append(names, n.name())
+			}
+		}
+		if names != nil {
 			p := setting.Problem
 			p.What = fmt.Sprintf(p.What, joinNames(names))
 			problems = append(problems, p)

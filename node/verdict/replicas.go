@@ -58,15 +58,19 @@ func (c *cluster) replicaProblems() (problems []Problem) {
 		return nil
 	}
 	fleet := c.fleet
+	problems = c.replicaLinkProblems()
 	var down []*node
 	for _, n := range fleet.selectNodes(func(n *node) bool { return c.nodes[n.id] == nil }) {
 		switch {
 		case n.view != nil:
-			problems = slices.Concat(problems,
-				fleet.cutOffProblems(n), fleet.unreadyProblems(n), fleet.diskProblems(n), fleet.indexProblems(n))
+			problems = slices.Concat(problems, fleet.cutOffProblems(n), fleet.unreadyProblems(n), fleet.diskProblems(n))
+			if unreadyReason(n.view, "memory") == "" {
+				problems = append(problems, fleet.indexProblems(n)...)
+			}
+		case n.link != nil:
 		case isDown(n.status().State):
 			down = append(down, n)
-		case n.status().State == "alive" && n.diskState() != "":
+		case n.isAliveForAll():
 			problems = append(problems, fleet.silentProblems(n)...)
 		}
 	}
@@ -80,9 +84,38 @@ func (c *cluster) replicaProblems() (problems []Problem) {
 		Code: CodeReplicaDown, Word: OK,
 		What: fmt.Sprintf("%s down: %s.", Count(len(down), "replica is", "replicas are"), joinNames(namesOf(down))),
 		Do: "The members remove a replica that stays down, by default after ten minutes. " +
-			"Until then, purging tombstones and creating atomic databases wait for it. To list the replicas:",
+			"Until then, purging tombstones waits for it. To list the replicas:",
 		Command: snakesCommand("members", c.bestNode().url()),
 	})
+}
+
+// isAliveForAll reports whether no node has noticed n starting, stopping or failing.
+func (n *node) isAliveForAll() bool {
+	for _, m := range n.by {
+		if m.State != "alive" {
+			return false
+		}
+	}
+	return len(n.by) > 0
+}
+
+// replicaLinkProblems reports the broken links of replicas whose other end is running. It omits those that a failed
+// node or the problem of a member explains, so it must run after linkProblems.
+func (c *cluster) replicaLinkProblems() (problems []Problem) {
+	fleet := c.fleet
+	links := slices.DeleteFunc(fleet.brokenLinks(), func(l brokenLink) bool {
+		from := c.nodes[l.from.ID]
+		to := c.nodes[l.to.ID]
+		target := fleet.nodes[l.to.ID]
+		isRunning := l.to.OneWay || target != nil && target.isEstablished()
+		return !isRunning || from != nil && (to != nil || from.link != nil) || to != nil && to.link != nil
+	})
+	for _, f := range findFaults(links) {
+		n := fleet.findOrAdd(f.at.ID)
+		n.link = fleet.diagnose(f)
+		problems = append(problems, n.link.problem(f.at.Name))
+	}
+	return problems
 }
 
 // cutOffProblems reports a responding replica that reaches no quorum although the cluster has one.

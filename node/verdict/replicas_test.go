@@ -49,7 +49,24 @@ func TestReplicasDoNotDecideTheVerdict(t *testing.T) {
 		want    string
 	}{
 		{"healthy", healthy, nil, "OK"},
-		{"not queried", []string{"a:++++|w", "b:++++|w", "c:++++|w", "r"}, nil, "OK"},
+		{"not queried", []string{"a:++++|w", "b:++++|w", "c:++++|w", "r"}, nil, "OK, WARNING member-not-queried"},
+		{"skipped", []string{"a:++++|w", "b:++++|w", "c:++++|w", "r"}, func(all []client.View) { all[3].Err = ErrSkipped }, "OK"},
+		{"firewalled", []string{"a:+++?|w", "b:+++?|w", "c:+++-|w", "r"}, func(all []client.View) {
+			all[0].Members.Troubles = []client.LinkProblem{{ID: all[3].ID, Name: "r", Cause: client.CauseSilent, OneWay: true}}
+		}, "OK, WARNING link-broken"},
+		{"two replicas", []string{"a:+++++|w", "b:+++++|w", "c:+++++|w", "r:+++++|w", "r2:+++++|w"}, func(all []client.View) {
+			all[3].Members.Troubles = []client.LinkProblem{{ID: all[4].ID, Name: "r2", Cause: client.CauseSilent}}
+		}, "OK, WARNING link-broken"},
+		{"too small", healthy, func(all []client.View) {
+			all[3].Members.Index = client.Index{Used: 2, Limit: 1}
+			all[3].Members.Unready = []client.Unready{{Check: "memory", Why: "it is small"}, {Check: "joined", Why: "it is small"}}
+		}, "OK, WARNING memory-full"},
+		{"keeps a feature off", healthy, func(all []client.View) {
+			all[0].Members.UnavailableFeatures = []client.UnavailableFeature{{Nodes: []string{"r"}, Why: "Upgrade r first."}}
+		}, "OK, NOTE feature-unavailable"},
+		{"all members are small", healthy, func(all []client.View) {
+			all[0].Members.UnavailableFeatures = []client.UnavailableFeature{{Nodes: []string{"a", "b", "c"}}}
+		}, "OK"},
 		{"suspect", []string{"a:+++?|w", "b:++++|w", "c:++++|w", "r"}, nil, "OK"},
 		{"failed", []string{"a:+++-|w", "b:+++-|w", "c:++++|w", "r"}, func(all []client.View) {
 			all[0].Members.Troubles = []client.LinkProblem{{ID: all[3].ID, Name: "r", Cause: client.CauseSilent}}
@@ -78,6 +95,24 @@ func TestReplicasDoNotDecideTheVerdict(t *testing.T) {
 		}
 		if got := labelsOf(Of(all, now)); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
+		}
+	}
+}
+
+func TestAClusterIsProtectedOnlyIfEveryRunningNodeIs(t *testing.T) {
+	for want, settings := range map[string]*client.Settings{
+		"protected: OK, WARNING member-not-queried":                                                         {Tokens: true},
+		"protection unknown: OK, WARNING member-not-queried":                                                nil,
+		"open to clients: OK, WARNING member-not-queried, WARNING open-to-clients, WARNING settings-differ": {OpenToClients: true},
+	} {
+		all := fleet("a:++++|w", "b:++++|w", "c:++++|w", "r")
+		for i := range 3 {
+			all[i].Members.Protected = true
+			all[i].Members.Members[i].Settings = &client.Settings{Tokens: true}
+		}
+		all[1].Members.Members[3].Settings = settings
+		if got := Protection(all) + ": " + labelsOf(Of(all, now)); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func compareSeverities(a, b Severity) int {
 // noteCodes are the problems that are usually intended or temporary. They are notes if their word
 // is OK. All other problems are at least warnings.
 var noteCodes = []Code{
-	CodeSingleNode, CodeAllKeysDeleted, CodeMixedVersions, CodeMemberNotQueried, CodeCatchingUp, CodeDraining,
+	CodeSingleNode, CodeAllKeysDeleted, CodeMixedVersions, CodeFeatureUnavailable, CodeCatchingUp, CodeDraining,
 	CodeReplicaDown, CodeManyMembers, CodeMemberLate,
 }
 

@@ -53,6 +53,8 @@ type Config struct {
 	// MayOmit reports whether the head of a database may omit an unchanged value of the given size. It must be false
 	// wherever release 1.4.0 could still read that head.
 	MayOmit func(number, size int) bool
+	// RemoveStopped is membership.Membership.RemoveStoppedReplicas. It may be nil.
+	RemoveStopped func(context.Context) error
 	// OnZeroSwitch is called soon after database 0 has become atomic or ordinary on this node. It must not
 	// block, and may be nil.
 	OnZeroSwitch func(isAtomic bool)

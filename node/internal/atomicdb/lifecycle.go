@@ -133,11 +133,14 @@ func (d *Databases) beginCreation(ctx context.Context, number int, settings Sett
 	if hasKeys(emptyErr) {
 		return emptyErr
 	}
-	if down := d.memberNames(func(m replication.Member) bool { return !m.Live }); down != "" {
+	if down := d.memberNames(isDownMember); down != "" {
 		return errkind.Errorf(errkind.ErrDatabaseState,
 			"Creating an atomic database needs all members, and these are down: %s. Start or forget them.", down)
 	}
 	if err := cmp.Or(d.checkMembers(number), emptyErr); err != nil {
+		return err
+	}
+	if err := d.checkReplicas(ctx); err != nil {
 		return err
 	}
 	return d.administer(ctx, number, func(tx *Tx) error {
@@ -146,6 +149,32 @@ func (d *Databases) beginCreation(ctx context.Context, number int, settings Sett
 		}
 		return nil
 	})
+}
+
+func isDownMember(m replication.Member) bool { return !m.Live && !m.Replica }
+
+// checkReplicas removes the stopped replicas, and returns an error if any replica is still down. A creation cannot
+// just skip one: it may hold a failed ordinary write, which would later appear in the atomic database.
+func (d *Databases) checkReplicas(ctx context.Context) error {
+	if d.cfg.RemoveStopped != nil {
+		if err := d.cfg.RemoveStopped(ctx); err != nil {
+			d.cfg.Logger.Warn("cannot remove the stopped replicas", "error", err)
+		}
+	}
+	if down := d.describeDownReplicas(); down != "" {
+		return errkind.Errorf(errkind.ErrDatabaseState, "Creating an atomic database %s.", down)
+	}
+	return nil
+}
+
+// describeDownReplicas returns a predicate about the replicas that block a creation, or "".
+func (d *Databases) describeDownReplicas() string {
+	down := d.memberNames(func(m replication.Member) bool { return !m.Live && m.Replica })
+	if down == "" {
+		return ""
+	}
+	return fmt.Sprintf("needs all replicas, and these are down or unreachable: %s. "+
+		"Start them, or run 'snakes forget %s' against a member", down, strings.ReplaceAll(down, ",", ""))
 }
 
 func (d *Databases) memberNames(selects func(replication.Member) bool) string {

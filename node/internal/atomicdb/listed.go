@@ -134,11 +134,14 @@ func (d *Databases) describeWait(number int) string {
 	if !hasFormed(d.cfg.Replica.Members.View()) {
 		return "the cluster has not formed"
 	}
-	if down := d.memberNames(func(m replication.Member) bool { return !m.Live }); down != "" {
+	if down := d.memberNames(isDownMember); down != "" {
 		return "the creation needs all members, and these are down: " + down
 	}
 	if err := d.checkMembers(number); err != nil {
 		return strings.TrimSuffix(errkind.DetailWithoutLevel(err), ".")
+	}
+	if down := d.describeDownReplicas(); down != "" {
+		return "the creation " + down
 	}
 	if h := d.localHead(number, nil); h != nil && h.State == Creating {
 		isMissing := func(m replication.Member) bool { return !slices.Contains(h.Confirmed, m.ID) }

@@ -30,7 +30,12 @@ func (r *Reporter) Checks() []Check {
 	case self.State == membership.Draining:
 		staying = errors.New("this node is stopping or leaving the cluster")
 	}
+	var memory []Check
+	if r.WantsReplica {
+		memory = []Check{{"memory", r.CheckMemory()}}
+	}
 	return slices.Concat(
+		memory,
 		[]Check{{"joined", r.Cluster.JoinProblem()}, {"synced", r.checkSynced(s, self)}},
 		r.writeChecks(),
 		[]Check{{"clock", r.Monitor.Skew()}, {"staying", staying}},

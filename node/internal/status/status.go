@@ -70,6 +70,8 @@ type Reporter struct {
 	Drained func() bool
 	// CheckMerged returns an error while archived data still has to be replicated to the other members.
 	CheckMerged func() error
+	// CheckMemory returns an error if this replica is too small for the data. It is required with WantsReplica.
+	CheckMemory func() error
 	// LeaveError returns the reason why a requested leave was cancelled, or "".
 	LeaveError func() string
 	// Certificate returns the validity period of the TLS certificate for clients, or nil.

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -141,6 +142,9 @@ func newMember(m membership.Member) client.Member {
 		ID: m.ID, Name: m.Name, Address: m.Address, State: string(state), Version: m.Version,
 		Since: m.Since.UTC().Truncate(time.Second), Synced: m.Synced, Learner: m.Enrolled && !m.Counted,
 		Disk: m.Disk, Protocol: int(m.Protocol), Vacant: m.Vacant, Role: client.RoleLearner, Zone: m.Zone,
+	}
+	if settings := new(client.Settings); json.Unmarshal([]byte(m.Settings), settings) == nil { // empty while unknown
+		member.Settings = settings
 	}
 	switch {
 	case m.Counted:

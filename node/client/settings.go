@@ -1,0 +1,16 @@
+package client
+
+// Settings is the part of a node's configuration that affects clients. Nodes send it to each other, so it is known
+// even for a node that a client cannot query.
+type Settings struct {
+	// Tokens reports whether clients need a token, and TLS whether they must use TLS.
+	Tokens bool `json:"tokens,omitempty"`
+	TLS    bool `json:"tls,omitempty"`
+	// Exposed, OpenToClients and OpenConfirmed have the same meaning as in [Members].
+	Exposed       bool `json:"exposed,omitempty"`
+	OpenToClients bool `json:"open_to_clients,omitempty"`
+	OpenConfirmed bool `json:"open_confirmed,omitempty"`
+	// Flags has the flags that change the outcome of requests, as far as they are set. An example is "--keys"
+	// with the value "any". Equivalent values have the same form.
+	Flags map[string]string `json:"flags,omitempty"`
+}

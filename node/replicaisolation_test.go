@@ -1,0 +1,166 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/verdict"
+)
+
+// runReplica runs a replica of member, and waits until it is ready.
+func runReplica(t *testing.T, member *running, cfg Config) *running {
+	t.Helper()
+	cfg.Join = []string{member.Address()}
+	cfg.Replica = true
+	r := run(t, cfg)
+	awaitTrue(t, "a ready replica that the member knows", func() bool {
+		known, _ := member.membership.Snapshot().Member(r.id)
+		return known.Replica && known.Live && known.Settings != "" && r.status.Ready() == nil
+	})
+	return r
+}
+
+func TestASmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{Name: "a", Memory: largeNode})
+	a.createAtomic(t, atomicdb.Settings{})
+	r := runReplica(t, a, Config{Name: "r", Memory: smallNode})
+	a.dialAtomic(t).want("setrange large 1999999 v", "2000000")
+	r.dialAtomic(t).want("strlen large", "2000000")
+	if own, others := r.status.View().UnavailableFeatures, a.status.View().UnavailableFeatures; len(own) != 2 || others != nil {
+		t.Errorf("the replica lacks %v and the member %v, want two features and none", own, others)
+	}
+}
+
+func TestARestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{Name: "a"})
+	a.createAtomic(t, atomicdb.Settings{})
+	a.ask(t, "PUT", "/plain", "value")
+	a.dialAtomic(t).want("set atomic value", "OK")
+	r := runReplica(t, a, Config{Name: "r"})
+	a.stop(t)()
+	cfg := Config{Name: "r", Data: r.cfg.Data, Join: r.cfg.Join, Replica: true}
+	for range 2 {
+		r.stop(t)()
+		r = run(t, cfg)
+		for path, want := range map[string]string{
+			"/plain?r=1": "200", "/9/atomic?r=1": "200", "/-/keys?r=1": "200", "/missing?r=1": "404", "/-/ready": "503",
+		} {
+			if got := r.ask(t, "GET", path, ""); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: got %s, want %s", path, got, want)
+			}
+		}
+		r.dialRedis(t).want("readonly", "+OK", "get plain", "value")
+	}
+	if err := r.store.RemoveState("synced"); err != nil {
+		t.Fatal(err)
+	}
+	r.stop(t)()
+	if got := run(t, cfg).ask(t, "GET", "/plain?r=1", ""); !strings.HasPrefix(got, "503") {
+		t.Errorf("got %s from a replica that had not completed its copy", got)
+	}
+}
+
+func TestAStoppedReplicaDoesNotBlockACreation(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{Name: "a"})
+	other := runReplica(t, a, Config{Name: "other"})
+	r := runReplica(t, a, Config{Name: "r"})
+	r.stop(t)()
+	for _, n := range []*running{a, other} {
+		awaitTrue(t, "a stopped replica", func() bool {
+			known, _ := n.membership.Snapshot().Member(r.id)
+			return known.State == membership.Stopped
+		})
+	}
+	_, err := other.databases.Create(t.Context(), 9, atomicdb.Settings{})
+	if err == nil || !strings.Contains(err.Error(), "all replicas") || !strings.Contains(err.Error(), "snakes forget r'") {
+		t.Errorf("got %v through a replica, want the role and the command", err)
+	}
+	a.createAtomic(t, atomicdb.Settings{})
+	if _, isKnown := a.membership.Snapshot().Member(r.id); isKnown {
+		t.Error("the replica can return with records from before the creation")
+	}
+}
+
+func TestDifferentFlagsAreReportedWithoutQueryingTheNode(t *testing.T) {
+	t.Parallel()
+	var banner bytes.Buffer
+	a := run(t, Config{Name: "a", AnyKeys: true, AtomicDatabases: []string{"1-4", "4:redeliver"}, Output: &banner})
+	if want := " --atomic-db 1-3,4:redeliver --keys any --join "; !strings.Contains(banner.String(), want) {
+		t.Errorf("the banner lacks %q:\n%s", want, &banner)
+	}
+	runReplica(t, a, Config{Name: "r", MaxValue: DefaultMaxValue, AtomicDatabases: []string{"4:redeliver,3,2,1"}})
+	got := fmt.Sprint(verdict.Of([]client.View{{Members: a.status.View()}}, time.Now()).Problems)
+	for text, want := range map[string]bool{
+		"--keys differs: any on a; not set on r": true, "--max-value differs: 1MiB on r": true, "--atomic-db differs": false,
+	} {
+		if strings.Contains(got, text) != want {
+			t.Errorf("got %s, want %q to be present: %t", got, text, want)
+		}
+	}
+}
+
+func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{Name: "a", Memory: largeNode})
+	ctx, cancel := context.WithCancel(t.Context())
+	served := make(chan error)
+	cfg := Config{Name: "r", Data: t.TempDir(), Join: []string{a.Address()}, Replica: true, Memory: 4 << 20}
+	go func() { served <- Serve(ctx, cfg) }()
+	defer func() {
+		cancel()
+		if err := <-served; err != nil {
+			t.Error(err)
+		}
+	}()
+	var r membership.Member
+	awaitState := func(want membership.State) {
+		t.Helper()
+		awaitTrue(t, "a replica that is "+string(want), func() bool {
+			for _, r = range a.membership.Snapshot().Members {
+				if r.Replica && r.State == want {
+					return true
+				}
+			}
+			return false
+		})
+	}
+	c := a.dialRedis(t)
+	_ = c.SetDeadline(time.Time{})
+	keys := 0
+	fillTo := func(bytes uint64) { // the index of the replica has a limit of 1 MiB
+		for a.index.Usage().Used < bytes {
+			command := []string{"mset"}
+			for range 100 {
+				keys++
+				command = append(command, fmt.Sprintf("%0200d", keys), "")
+			}
+			if got := c.do(command...); got != "+OK" {
+				t.Fatalf("the member replies %s", got)
+			}
+		}
+	}
+	isTooSmall := func() bool {
+		got := ask(t, r.Address, "GET", "/-/ready", "")
+		return strings.HasPrefix(got, "503") && strings.Contains(got, "too little memory")
+	}
+	awaitState(membership.Alive)
+	fillTo(1200 << 10)
+	awaitTrue(t, "a replica that is not ready", isTooSmall)
+	fillTo(1700 << 10)
+	awaitState(membership.Joining)
+	awaitTrue(t, "a replica that still reports the reason", isTooSmall)
+	a.createAtomic(t, atomicdb.Settings{}) // needs every enrolled node
+	if now, _ := a.membership.Snapshot().Member(r.ID); now.State != membership.Joining {
+		t.Errorf("the replica is %q, want it to stay out", now.State)
+	}
+}

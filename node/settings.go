@@ -1,0 +1,53 @@
+package node
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/verdict"
+)
+
+// settings returns what the other nodes learn about c, which must have its defaults.
+func (c Config) settings(flags map[string]string) client.Settings {
+	return client.Settings{
+		Tokens: c.hasTokens(), TLS: c.TLSCert != "", Flags: flags,
+		Exposed: c.isExposed(), OpenToClients: c.isOpenToClients(), OpenConfirmed: c.OpenToClients,
+	}
+}
+
+// requestFlags returns client.Settings.Flags. c must not have its defaults yet, because any --max-value also
+// lowers the limit of atomic databases.
+func (c Config) requestFlags() map[string]string {
+	flags := make(map[string]string)
+	addIf := func(isSet bool, flag, value string) {
+		if isSet {
+			flags[flag] = value
+		}
+	}
+	databases := normalizeDatabases(c.AtomicDatabases)
+	addIf(databases != "", "--atomic-db", databases)
+	addIf(c.DefaultQuorum, "--default-consistency", "quorum")
+	addIf(c.AnyKeys, "--keys", "any")
+	addIf(c.PlainKeys, "--keys", "plain")
+	addIf(c.MaxValue != 0, "--max-value", textfile.FormatSize(c.MaxValue))
+	addIf(c.NonAtomic, "--multi-key", "non-atomic")
+	return flags
+}
+
+// normalizeDatabases returns the same text for all equivalent values of --atomic-db.
+func normalizeDatabases(values []string) string {
+	listed, _ := atomicdb.ParseList(values) // Validate has checked it
+	var items []string
+	for _, suffix := range []string{"", ":redeliver"} {
+		numbers := slices.DeleteFunc(slices.Sorted(maps.Keys(listed)),
+			func(number int) bool { return listed[number].Redeliver != (suffix != "") })
+		for _, item := range strings.Fields(verdict.FormatRanges(numbers)) {
+			items = append(items, strings.TrimSuffix(item, ",")+suffix)
+		}
+	}
+	return strings.Join(items, ",")
+}

@@ -1,0 +1,127 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// reportedSettings returns the settings of n according to itself or else to another node, or nil.
+func (n *node) reportedSettings() *client.Settings {
+	if n.view != nil {
+		return n.self.Settings
+	}
+	for _, id := range slices.Sorted(maps.Keys(n.by)) {
+		if s := n.by[id].Settings; s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// exposure returns the view of n, or else a view with only the fields about access control. It returns nil if they
+// are unknown.
+func (c *cluster) exposure(n *node) *client.Members {
+	s := n.reportedSettings()
+	if n.view != nil || s == nil {
+		return n.view
+	}
+	return &client.Members{
+		Protected: c.responding[0].view.Protected, // nodes communicate only if both or neither have a secret
+		Exposed:   s.Exposed, OpenToClients: s.OpenToClients, OpenConfirmed: s.OpenConfirmed,
+	}
+}
+
+// running returns the nodes that are not known to be down.
+func (c *cluster) running() []*node {
+	return c.selectNodes(func(n *node) bool { return n.view != nil || len(n.by) > 0 && !isDown(n.status().State) })
+}
+
+// Protection describes the access control of all running nodes as "protected", "open to clients" or "protection
+// unknown". It returns "" for a cluster without a secret that only its own machine can reach.
+func Protection(views []client.View) string {
+	c := newCluster(views, time.Time{})
+	if len(c.responding) == 0 {
+		return ""
+	}
+	protection := "protected"
+	for _, n := range c.running() {
+		switch v := c.exposure(n); {
+		case v == nil:
+			protection = "protection unknown"
+		case v.OpenToClients:
+			return "open to clients"
+		}
+	}
+	if !c.responding[0].view.Protected {
+		return ""
+	}
+	return protection
+}
+
+// comparedFlags returns the values of the flags that should be equal on all nodes.
+func comparedFlags(s *client.Settings) map[string]string {
+	flags := make(map[string]string)
+	maps.Copy(flags, s.Flags)
+	if s.Tokens {
+		flags["--token-file"] = "set"
+	}
+	if s.TLS {
+		flags["--tls-cert"] = "set"
+	}
+	return flags
+}
+
+// differingFlagProblems reports each flag with which the outcome of a request depends on the node.
+func (c *cluster) differingFlagProblems() (problems []Problem) {
+	nodes := slices.DeleteFunc(c.running(), func(n *node) bool { return n.reportedSettings() == nil })
+	flags := make([]map[string]string, len(nodes))
+	all := make(map[string]string)
+	for i, n := range nodes {
+		flags[i] = comparedFlags(n.reportedSettings())
+		maps.Copy(all, flags[i])
+	}
+	for _, flag := range slices.Sorted(maps.Keys(all)) {
+		names := make(map[string][]string) // by value
+		for i, n := range nodes {
+			value := cmp.Or(flags[i][flag], "not set")
+			names[value] = append(names[value], n.name())
+		}
+		if len(names) < 2 {
+			continue
+		}
+		var reports []string
+		for _, value := range slices.Sorted(maps.Keys(names)) {
+			reports = append(reports, value+" on "+joinNames(names[value]))
+		}
+		problems = append(problems, Problem{
+			Code: CodeSettingsDiffer, Word: OK,
+			What: fmt.Sprintf("The outcome of a request depends on the node, because %s differs: %s.",
+				flag, strings.Join(reports, "; ")),
+			Do: "Restart the nodes that differ with the same " + flag + " as the others.",
+		})
+	}
+	return problems
+}
+
+// featureProblems reports the features that only some of the nodes keep the members from using.
+func (c *cluster) featureProblems() []Problem {
+	var reasons []string
+	for _, f := range c.bestView().UnavailableFeatures {
+		if slices.ContainsFunc(c.members(), func(n *node) bool { return !slices.Contains(f.Nodes, n.name()) }) {
+			reasons = append(reasons, f.Why)
+		}
+	}
+	if reasons == nil || !c.isWritable() {
+		return nil
+	}
+	return []Problem{{
+		Code: CodeFeatureUnavailable, Word: OK, Do: strings.Join(reasons, " "),
+		What: fmt.Sprintf("%s unavailable because of some nodes.", Count(len(reasons), "feature is", "features are")),
+	}}
+}
