@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"os"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -77,6 +79,7 @@ func (r *relay) addDevice(ns *namespace) error {
 // forward forwards the packets that one node sends, until its device is closed.
 func (r *relay) forward(from int, device *os.File) {
 	buffer := make([]byte, relayPacket)
+	var pending delayQueue
 	for {
 		n, err := device.Read(buffer)
 		if errors.Is(err, os.ErrClosed) {
@@ -87,22 +90,46 @@ func (r *relay) forward(from int, device *os.File) {
 			continue
 		}
 		if to, delays := r.route(from, buffer[:n]); len(delays) > 0 {
-			sendDelayed(to, buffer[:n], delays)
+			pending.send(to, buffer[:n], delays)
 		}
 	}
 }
 
-// sendDelayed writes a packet after each of the delays. Errors are ignored, because networks lose
+// delayQueue delivers packets in the order in which they are due. With a goroutine for each packet, a
+// constant delay would reorder them, which TCP takes for congestion.
+type delayQueue struct {
+	mu      sync.Mutex      // guards packets, and is held while they are written
+	packets []delayedPacket // sorted by due
+}
+
+type delayedPacket struct {
+	due  time.Time
+	to   *os.File
+	data []byte
+}
+
+// send writes a packet after each of the delays. Errors are ignored, because networks lose
 // packets: the device may be closed, or its queue full.
-func sendDelayed(to *os.File, packet []byte, delays []time.Duration) {
+func (q *delayQueue) send(to *os.File, packet []byte, delays []time.Duration) {
 	for _, delay := range delays {
 		if delay == 0 {
 			_, _ = to.Write(packet)
 			continue
 		}
-		late := append([]byte(nil), packet...)
-		time.AfterFunc(delay, func() { _, _ = to.Write(late) })
+		due := time.Now().Add(delay)
+		q.mu.Lock()
+		at := sort.Search(len(q.packets), func(i int) bool { return q.packets[i].due.After(due) })
+		q.packets = slices.Insert(q.packets, at, delayedPacket{due, to, slices.Clone(packet)})
+		q.mu.Unlock()
+		time.AfterFunc(delay, q.writeFirst)
 	}
+}
+
+func (q *delayQueue) writeFirst() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	_, _ = q.packets[0].to.Write(q.packets[0].data)
+	q.packets = q.packets[1:]
 }
 
 // route returns a packet's destination, and one delay for each copy to deliver. There are no delays
