@@ -24,9 +24,10 @@ const (
 	failedDisk  lastingFault = "failed disk"
 	brokenLink  lastingFault = "broken link" // between a and c; gossip passes through the other nodes
 	restartLoop lastingFault = "restart loop"
+	slowClock   lastingFault = "slow clock"
 )
 
-var lastingFaults = []lastingFault{deadNode, failedDisk, brokenLink, restartLoop}
+var lastingFaults = []lastingFault{deadNode, failedDisk, brokenLink, restartLoop, slowClock}
 
 // enduring is the mix that precedes a lasting fault.
 var enduring = mix{
@@ -124,7 +125,7 @@ func (w *world) endure(p program) error {
 		if count := node.volume.TombstoneCount(); count > 0 && p.outdated == "" && node.volume.Writable() == nil {
 			return fmt.Errorf("%s still keeps %d tombstones", w.called(node.id), count)
 		}
-		if node.ledger.Roster().HasRemoved(victim.id) && (p.lasting == brokenLink || p.lasting == restartLoop) {
+		if node.ledger.Roster().HasRemoved(victim.id) && p.lasting != deadNode && p.lasting != failedDisk {
 			return fmt.Errorf("%s was removed", w.called(victim.id))
 		}
 	}
@@ -149,6 +150,8 @@ func (w *world) impair(victim *process, fault lastingFault) {
 		victim.machine.isDiskFailed.Store(true)
 		victim.volume.end()
 		victim.update(func() { victim.told.disk = replication.DiskFailed })
+	case slowClock:
+		victim.machine.ahead.Store(int64(-time.Hour))
 	case brokenLink:
 		w.isLinkBroken.Store(true)
 	}

@@ -47,12 +47,18 @@ func (c *Clock) Observe(t Timestamp) bool {
 	if t.Wall-c.wall() > int64(MaxAhead) {
 		return false
 	}
+	c.Advance(t)
+	return true
+}
+
+// Advance is like Observe for a timestamp that is known to be in the past, whatever the local wall clock
+// shows.
+func (c *Clock) Advance(t Timestamp) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t.Compare(c.last) > 0 {
 		c.last = t
 	}
-	return true
 }
 
 // Last returns the highest timestamp that c has issued or observed, without advancing c. Nodes send

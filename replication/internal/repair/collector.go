@@ -212,5 +212,16 @@ func (c *Collector) logBlocked() {
 // it is dropped.
 func (c *Collector) stability() stability {
 	view := c.cfg.Members.View()
-	return newStability(view, c.cfg.Replica.Seen(), c.cfg.Replica.SyncHistory.Pulled, c.cfg.Replica.Clock.Observe)
+	r := c.cfg.Replica
+	// A node with a slow clock goes by the wall time of most members. It would otherwise keep all tombstones,
+	// and its full index would make the whole cluster reject new keys.
+	membersWall := r.MembersWall()
+	isPast := func(t version.Timestamp) bool {
+		if t.Wall >= membersWall {
+			return r.Clock.Observe(t)
+		}
+		r.Clock.Advance(t)
+		return true
+	}
+	return newStability(view, r.Seen(), r.SyncHistory.Pulled, isPast)
 }

@@ -40,6 +40,15 @@ func (r *Replica) UpdateWallOffset() {
 	}
 }
 
+// MembersWall returns the wall time of most members in Unix nanoseconds, or 0 while it is unknown.
+func (r *Replica) MembersWall() int64 {
+	now, isKnown := r.ClusterTime()
+	if !isKnown {
+		return 0
+	}
+	return now.UnixNano() + r.wallOffset.trusted.Load()
+}
+
 // BoundedTimestamp returns the next timestamp of the clock, limited by the time of the other members. It
 // returns zero while that time is unknown. Unlike the timestamps of the clock, the results can repeat.
 //
@@ -47,11 +56,11 @@ func (r *Replica) UpdateWallOffset() {
 // tombstone from the future. One commit with a fast clock would thus block all later tombstones of the
 // database.
 func (r *Replica) BoundedTimestamp() version.Timestamp {
-	now, isKnown := r.ClusterTime()
-	if !isKnown {
+	wall := r.MembersWall()
+	if wall == 0 {
 		return version.Timestamp{}
 	}
-	limit := now.Add(version.MaxAhead).UnixNano() + r.wallOffset.trusted.Load()
+	limit := wall + int64(version.MaxAhead)
 	if next := r.Clock.Next(); next.Wall <= limit {
 		return next
 	}
