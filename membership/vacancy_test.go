@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/membership"
 )
@@ -56,4 +57,25 @@ func TestOnlyAMajorityVacatesTheSeatOfAMemberThatIsGone(t *testing.T) {
 			t.Errorf("got vacancies %+v, want none", got)
 		}
 	})
+}
+
+func TestARunningMemberIsVacatedOnlyIfItCannotWrite(t *testing.T) {
+	knowsDisks := func(n *node) {
+		n.config.BrokenDisks = []string{"failed"}
+		n.config.FullDisk = "full"
+	}
+	for disk, want := range map[string]error{"failed": nil, "full": nil, "memory": membership.ErrMemberAlive} {
+		simulateWithReplica(t, func(t *testing.T, _ *network, a, b, c, _ *node) {
+			awaitSynced(t, a)
+			awaitSynced(t, b)
+			c.SetDisk(disk)
+			time.Sleep(10 * pace)
+			if err := a.Forget(t.Context(), c.id, false); !errors.Is(err, membership.ErrMemberAlive) {
+				t.Errorf("%s: Forget returned %v, want ErrMemberAlive", disk, err)
+			}
+			if err := a.Vacate(t.Context(), c.id); !errors.Is(err, want) || a.Snapshot().Known() != 3 {
+				t.Errorf("%s: got %v and %d seats, want %v and 3", disk, err, a.Snapshot().Known(), want)
+			}
+		}, knowsDisks)
+	}
 }

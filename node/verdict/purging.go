@@ -20,32 +20,45 @@ func (c *cluster) purgeProblems() (problems []Problem) {
 				continue
 			}
 			reported[m.ID] = true
-			step := AdviseBlocker(m, m.ID == n.self.ID, n.url())
-			problems = append(problems, Problem{
-				Code: CodePurgingBlocked, Word: OK, Node: m.Name, Do: step.Do, Command: step.Command,
-				What: fmt.Sprintf("%s has kept %s from purging tombstones for %v, and %s. They take more and more memory.",
-					m.Name, c.label(n), time.Duration(m.BlockingSeconds)*time.Second,
-					Count(int(m.Blocks), "is waiting", "are waiting")),
-			})
+			problems = append(problems, c.purgeProblem(n, m))
 		}
 	}
 	return problems
 }
 
-// AdviseBlocker explains how to resume the purging of tombstones that m blocks. isSelf is true if m has
-// reported that itself. server is the URL of a healthy node for the command, or empty.
-func AdviseBlocker(m client.Member, isSelf bool, server string) Step {
-	forget := "snakes forget " + Quote(m.Name)
-	if server != "" {
-		forget += " --server " + Quote(server)
+func (c *cluster) purgeProblem(n *node, blocker client.Member) Problem {
+	p := Problem{
+		Code: CodePurgingBlocked, Word: OK, Node: blocker.Name,
+		What: fmt.Sprintf("%s has kept %s from purging tombstones for %v, and %s. They take more and more memory.",
+			blocker.Name, c.label(n), time.Duration(blocker.BlockingSeconds)*time.Second,
+			Count(int(blocker.Blocks), "is waiting", "are waiting")),
+		Do:      AdviseBlocker(blocker, blocker.ID == n.self.ID) + " To follow the progress:",
+		Command: snakesCommand("members", n.url()),
 	}
+	if blocker.ID == n.self.ID {
+		p.What = fmt.Sprintf("%s cannot purge %s with a timestamp in the future.",
+			c.label(n), Count(int(blocker.Blocks), "tombstone", "tombstones"))
+	} else {
+		p.LastResort = &Step{RemoveBlocker, snakesCommand("forget "+Quote(blocker.Name), n.url())}
+	}
+	return p
+}
+
+// RemoveBlocker introduces the command that removes a node which blocks purging.
+const RemoveBlocker = "If it cannot recover, stop it and remove it permanently:"
+
+// AdviseBlocker explains how to resume the purging of tombstones that m blocks. isSelf is true if m has
+// reported that itself.
+func AdviseBlocker(m client.Member, isSelf bool) string {
 	switch {
 	case isSelf:
-		return Step{"The tombstones are ahead of its clock. Check the clock of every node:", "timedatectl"}
+		return "The tombstones are ahead of its clock, so check the clocks of all nodes."
 	case isDown(m.State):
-		return Step{"Start it, or remove it permanently:", forget}
+		return "Start it again."
 	case m.Disk != "":
-		return Step{"Repair its disk or free space on it. Otherwise stop the node, and remove it:", forget}
+		return "Repair its disk, or free space on it."
+	case !m.Synced:
+		return "Let it finish copying the data."
 	}
-	return Step{"Check its log and its network. If it cannot catch up, stop the node, and remove it:", forget}
+	return "Check its log and its network."
 }

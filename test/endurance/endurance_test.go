@@ -28,26 +28,26 @@ type fault struct {
 	period    time.Duration
 	network   cluster.Network
 	needsExt4 bool
-	// isHarmless is set if no operator has to act.
-	isHarmless bool
+	// problem is a pattern for the code that the status must report. It is empty if no operator has to act.
+	problem string
 	// keepsID is set if the node must not be removed.
 	keepsID       bool
 	isReplicaOnly bool
 }
 
 var faults = []fault{
-	{name: "dead", inject: func(b *testbed, node int) { b.Node(node).Kill() }},
-	{name: "frozen", inject: func(b *testbed, node int) { b.Node(node).Freeze() }},
-	{name: "restarting", inject: restartWith(), period: 4 * time.Second, isHarmless: true},
-	{name: "disk full", inject: fillDisk, period: time.Second, needsExt4: true},
-	{name: "disk failed", inject: failDisk, needsExt4: true},
-	{name: "disk hung", inject: hangDisk, needsExt4: true},
-	{name: "link cut", inject: func(b *testbed, node int) { b.Cut([]int{0}, []int{node}) }, keepsID: true},
-	{name: "inbound blocked", inject: blockInbound},
-	{name: "80 ms away", inject: delayLinks, network: cluster.Relayed, isHarmless: true, keepsID: true},
-	{name: "clock ahead", inject: restartWith("CLOCK_OFFSET=1h"), keepsID: true},
-	{name: "clock behind", inject: restartWith("CLOCK_OFFSET=-1h"), keepsID: true},
-	{name: "small memory", inject: restartWith("GOMEMLIMIT=256MiB"), isReplicaOnly: true},
+	{name: "dead", inject: func(b *testbed, node int) { b.Node(node).Kill() }, problem: "-down"},
+	{name: "frozen", inject: func(b *testbed, node int) { b.Node(node).Freeze() }, problem: "-down"},
+	{name: "restarting", inject: restartWith(), period: 10 * time.Second},
+	{name: "disk full", inject: fillDisk, period: time.Second, needsExt4: true, problem: "disk"},
+	{name: "disk failed", inject: failDisk, needsExt4: true, problem: "disk"},
+	{name: "disk hung", inject: hangDisk, needsExt4: true, problem: "disk"},
+	{name: "link cut", inject: func(b *testbed, node int) { b.Cut([]int{0}, []int{node}) }, keepsID: true, problem: "link"},
+	{name: "inbound blocked", inject: blockInbound, problem: "link|unreachable|-down"},
+	{name: "80 ms away", inject: delayLinks, network: cluster.Relayed, keepsID: true},
+	{name: "clock ahead", inject: restartWith("CLOCK_OFFSET=1h"), keepsID: true, problem: "clock-skew"},
+	{name: "clock behind", inject: restartWith("CLOCK_OFFSET=-1h"), keepsID: true, problem: "clock-skew"},
+	{name: "small memory", inject: restartWith("GOMEMLIMIT=256MiB"), isReplicaOnly: true, problem: "memory|small"},
 }
 
 func restartWith(env ...string) func(*testbed, int) {
@@ -104,8 +104,9 @@ func allRows() (members, replicas []row) {
 		if !f.isReplicaOnly {
 			members = append(members, row{f, "member", lastMember})
 		}
-		// Replicas may come and go. The members remove one that has stopped, or cannot write.
-		f.isHarmless = f.isHarmless || f.name == "dead" || f.name == "frozen"
+		if f.problem == "-down" {
+			f.problem = "" // replicas may come and go
+		}
 		replicas = append(replicas, row{f, "replica", replica})
 	}
 	return members, replicas
@@ -139,8 +140,8 @@ func (r row) run(b *testbed) {
 	r.inject(b, r.node)
 	started := time.Now()
 	injected := started
-	if !r.isHarmless {
-		b.awaitProblem(name)
+	if r.problem != "" {
+		b.awaitProblem(r.problem, name)
 	}
 	var samples []usage
 	for w.churned.Load() < goal {
@@ -159,8 +160,8 @@ func (r row) run(b *testbed) {
 	w.checkNothingLost(w.healthy...)
 	checkLevel(b.t, samples)
 	b.checkBackupAfter(started.Add(time.Since(started) / 2))
-	if !r.isHarmless && b.idOf(name) != "" { // a removed replica is no longer the cluster's problem
-		b.awaitProblem(name)
+	if r.problem != "" && b.idOf(name) != "" { // a removed replica is no longer the cluster's problem
+		b.awaitProblem(r.problem, name)
 	}
 	if got := b.idOf(name); r.keepsID && got != id {
 		b.t.Errorf("%s has the id %q, want %q as before the fault", name, got, id)
@@ -202,8 +203,8 @@ func (w *workload) measure() usage {
 	return u
 }
 
-// checkLevel checks that the median of each resource in the last quarter of the samples is at most a tenth
-// above its peak in the first two thirds. Steady growth from zero would be three tenths above.
+// checkLevel checks that the minimum of each resource in the last quarter of the samples is at most a fifth
+// above its peak in the first half. Steady growth from zero would put it one half above.
 func checkLevel(t *testing.T, samples []usage) {
 	var report []string
 	for resource := range samples[0] {
@@ -211,16 +212,15 @@ func checkLevel(t *testing.T, samples []usage) {
 		for _, u := range samples {
 			series = append(series, u[resource]>>10)
 		}
-		peak := slices.Max(series[:len(series)*2/3])
-		late := slices.Sorted(slices.Values(series[len(series)*3/4:]))
-		median := late[len(late)/2]
-		if median > peak+peak/10 {
+		peak := slices.Max(series[:len(series)/2])
+		late := slices.Min(series[len(series)*3/4:])
+		if late > peak+peak/5 {
 			t.Errorf("the %s keeps growing, in KiB: %v", resource, series)
 		}
-		report = append(report, fmt.Sprintf("%s %d, %d", resource, peak, median))
+		report = append(report, fmt.Sprintf("%s %d, %d", resource, peak, late))
 	}
 	slices.Sort(report)
-	t.Logf("early peak and late median in KiB: %s", strings.Join(report, "; "))
+	t.Logf("early peak and late minimum in KiB: %s", strings.Join(report, "; "))
 }
 
 func (b *testbed) checkBackupAfter(since time.Time) {

@@ -110,3 +110,22 @@ func (w *workload) checkArchive() {
 		return err
 	}))
 }
+
+func TestOutOfMemoryNamesTheNodeThatBlocksPurging(t *testing.T) {
+	w := &workload{testbed: startTestbed(t, build(t), row{})}
+	c := w.connect(0, ordinaryDB)
+	keys, err := w.create(c, 1)
+	cluster.Must(t, err)
+	w.Node(lastMember).Kill()
+	w.Await(patience, "a key is deleted", func() error {
+		_, err := c.do("DEL", keys[0])
+		return err
+	})
+	w.Await(patience, "the error names the node", func() error {
+		_, err := w.create(c, 100)
+		if !containsAll(fmt.Sprint(err), []string{"OOM", "Node n2 blocks the purging", "snakes forget n2"}) {
+			return fmt.Errorf("got %v", err)
+		}
+		return nil
+	})
+}

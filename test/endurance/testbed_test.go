@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -170,11 +171,11 @@ func (b *testbed) members(node int) (client.Members, error) {
 	return b.clients[node].Members(ctx)
 }
 
-// awaitProblem waits until snakes status reports a problem that contains all the given words in its code
-// or description.
-func (b *testbed) awaitProblem(words ...string) {
+// awaitProblem waits until snakes status reports a problem whose code matches a pattern, and whose
+// description contains all the given words.
+func (b *testbed) awaitProblem(code string, words ...string) {
 	n := b.Node(1)
-	b.Await(patience, fmt.Sprintf("the status reports %q", words), func() error {
+	b.Await(patience, fmt.Sprintf("the status reports %s with %q", code, words), func() error {
 		// The exit code is 1 for a degraded cluster.
 		output, _ := n.Exec(b.binary, "status", "-o", "json",
 			"--server", "https://"+n.Addr(), "--cacert", b.certificate, "--token-file", b.adminFile)
@@ -183,8 +184,8 @@ func (b *testbed) awaitProblem(words ...string) {
 			return fmt.Errorf("%w: %s", err, output)
 		}
 		for _, p := range report.Problems {
-			if text := string(p.Code) + ": " + p.What; containsAll(text, words) {
-				b.t.Log(text)
+			if regexp.MustCompile(code).MatchString(string(p.Code)) && containsAll(p.What, words) {
+				b.t.Logf("%s: %s", p.Code, p.What)
 				return nil
 			}
 		}

@@ -14,6 +14,10 @@ func DescribeBlocker(s *membership.Snapshot, id string) string {
 	if !known {
 		return ""
 	}
-	step := verdict.AdviseBlocker(newMember(m), id == s.Self, "")
-	return fmt.Sprintf("Node %s blocks the purging of tombstones. %s %s", m.Name, step.Do, step.Command)
+	advice := verdict.AdviseBlocker(newMember(m), id == s.Self)
+	command := verdict.RemoveBlocker + " snakes forget " + verdict.Quote(m.Name)
+	if id == s.Self {
+		command = "For details, run: snakes status"
+	}
+	return fmt.Sprintf("Node %s blocks the purging of tombstones. %s %s", m.Name, advice, command)
 }
