@@ -215,7 +215,10 @@ func (c *Collector) stability() stability {
 	r := c.cfg.Replica
 	// A node with a slow clock goes by the wall time of most members. It would otherwise keep all tombstones,
 	// and its full index would make the whole cluster reject new keys.
-	membersWall := r.MembersWall()
+	var membersWall int64
+	if now, known := r.ClusterTime(); known {
+		membersWall = time.UnixMilli(r.Time.ToWall(now.UnixMilli())).UnixNano()
+	}
 	isPast := func(t version.Timestamp) bool {
 		if t.Wall >= membersWall {
 			return r.Clock.Observe(t)

@@ -40,15 +40,6 @@ func (r *Replica) UpdateWallOffset() {
 	}
 }
 
-// MembersWall returns the wall time of most members in Unix nanoseconds, or 0 while it is unknown.
-func (r *Replica) MembersWall() int64 {
-	now, isKnown := r.ClusterTime()
-	if !isKnown {
-		return 0
-	}
-	return now.UnixNano() + r.wallOffset.trusted.Load()
-}
-
 // BoundedTimestamp returns the next timestamp of the clock, limited by the time of the other members. It
 // returns zero while that time is unknown. Unlike the timestamps of the clock, the results can repeat.
 //
@@ -56,11 +47,11 @@ func (r *Replica) MembersWall() int64 {
 // tombstone from the future. One commit with a fast clock would thus block all later tombstones of the
 // database.
 func (r *Replica) BoundedTimestamp() version.Timestamp {
-	wall := r.MembersWall()
-	if wall == 0 {
+	now, isKnown := r.ClusterTime()
+	if !isKnown {
 		return version.Timestamp{}
 	}
-	limit := wall + int64(version.MaxAhead)
+	limit := now.Add(version.MaxAhead).UnixNano() + r.wallOffset.trusted.Load()
 	if next := r.Clock.Next(); next.Wall <= limit {
 		return next
 	}
