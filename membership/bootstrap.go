@@ -137,7 +137,7 @@ func (m *Membership) awaitsSeeds() bool {
 // It fails if the local roster is no longer before. A node whose data has writes from another
 // cluster does not join, but reports a fatal error so that the caller can archive the data.
 func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host joinCandidate) bool {
-	a, err := m.call(ctx, host.id, host.address, message{Update: &rosterUpdate{}, CallBack: m.needsCallBack()})
+	a, err := m.call(ctx, host.id, host.address, message{Update: &rosterUpdate{}})
 	if err != nil || a.Update == nil || !a.Update.Knowledge.Roster.Has(host.id) {
 		m.logger.Debug("no cluster to join", "id", host.id, "address", host.address, "error", err)
 		return false
@@ -150,7 +150,7 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 	if err := m.checkID(ctx, host.id, host.address, a.Update.Knowledge); err != nil {
 		return false
 	}
-	if !m.checkCallBack(host.id, a) {
+	if m.needsCallBack() && !m.isReachableFrom(ctx, a.Update) {
 		return false
 	}
 	if !before.IsZero() && m.cfg.Writes() > 0 {

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync/atomic"
+
+	"github.com/protocol7/snakes/membership/roster"
 )
 
-// needsCallBack reports whether this node may join only once a member can reach it. The members cannot pull from an
+// needsCallBack reports whether this node may join only once the members can reach it. They cannot pull from an
 // unreachable node, so it would block purging until they removed it, and would then copy all data again.
 func (m *Membership) needsCallBack() bool {
 	return m.cfg.Replica && m.ledger.Roster().IsZero() || m.lostCluster()
@@ -19,11 +22,24 @@ func (m *Membership) callBack(ctx context.Context, h Hello) bool {
 	return m.isReachable(ctx, Member{ID: h.ID, Address: h.Address})
 }
 
-// checkCallBack reports whether the member host can reach this node, given its response a. Any request from the
-// member is proof too, because a distant one cannot finish its ping in time.
-func (m *Membership) checkCallBack(host string, a response) bool {
-	if p, _ := m.peerOf(host); !a.Unreachable || !p.requestedAt.IsZero() {
-		return true
+// isReachableFrom reports whether half of the responding members can reach this node. Otherwise a majority would
+// remove it again. Any request from a member counts too, because a distant one cannot finish its ping in time.
+func (m *Membership) isReachableFrom(ctx context.Context, cluster *rosterUpdate) bool {
+	var reached, failed atomic.Int32
+	forAll(cluster.Knowledge.Roster.Members(), func(id string) {
+		i, err := decodeInfo(cluster.Infos[id], m.cfg.Now())
+		if err != nil || roster.IsVacancy(id) {
+			return // there is no address to ask
+		}
+		a, err := m.call(ctx, id, i.Address, message{Ping: true, CallBack: true})
+		if p, _ := m.peerOf(id); err == nil && !a.Unreachable || !p.requestedAt.IsZero() {
+			reached.Add(1)
+		} else if err == nil {
+			failed.Add(1)
+		}
+	})
+	if reached.Load() >= failed.Load() {
+		return reached.Load() > 0
 	}
 	err := UnreachableError("the members", m.Hello().Address)
 	if m.unreachable.Swap(&err) != nil { // the first ping may just have been slow

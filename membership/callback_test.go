@@ -10,9 +10,11 @@ import (
 	"github.com/protocol7/snakes/membership"
 )
 
-func TestAReplicaJoinsOnlyOnceAMemberCanReachIt(t *testing.T) {
+func TestAReplicaJoinsOnlyOnceHalfOfTheMembersCanReachIt(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, _, _, _ *node) {
-		net.Lose(func(message string) bool { return strings.Contains(message, `"ping"`) })
+		net.Lose(func(message string) bool {
+			return strings.Contains(message, `"ping"`) && (strings.Contains(message, "from-b") || strings.Contains(message, "from-c"))
+		})
 		s := net.start(t, named("s"), seedsOf(a), asReplica)
 		time.Sleep(2 * replicaTime)
 		await(t, "3: a=alive b=alive c=alive r=alive s=joining", a)
@@ -24,7 +26,7 @@ func TestAReplicaJoinsOnlyOnceAMemberCanReachIt(t *testing.T) {
 		if err := s.JoinProblem(); err != nil {
 			t.Errorf("got the problem %v after joining", err)
 		}
-	})
+	}, func(n *node) { n.config.Settings = "from-" + n.config.Name })
 }
 
 func TestAnUnreachableReplicaCanBeForgottenAlthoughItGossips(t *testing.T) {

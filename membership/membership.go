@@ -116,7 +116,7 @@ type Membership struct {
 	loggedWarnings sync.Map // see warnOnce
 	// joinProblem points to the result of explainProblem for the last round of dialing.
 	joinProblem atomic.Pointer[error]
-	unreachable atomic.Pointer[error]           // the last failure of checkCallBack
+	unreachable atomic.Pointer[error]           // the last failure of isReachableFrom
 	silentSeeds atomic.Pointer[silentAddresses] // from the last round; nil before the first
 	founders    atomic.Pointer[founders]        // nil once the cluster has formed
 	createdAt   time.Time                       // when New was called

@@ -49,7 +49,7 @@ type message struct {
 	Claim *claim `json:"claim,omitempty"`
 	// Reach is the id of a node that the receiver should probe; see response.Reached.
 	Reach string `json:"reach,omitempty"`
-	// CallBack comes with Update and requests response.Unreachable. Releases before 1.6.0 ignore it.
+	// CallBack comes with Ping and requests response.Unreachable. Releases before 1.6.0 ignore it.
 	CallBack bool `json:"call_back,omitempty"`
 	// Settings is Config.Settings of the sender. It may come with any field.
 	Settings string `json:"settings,omitempty"`
