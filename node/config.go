@@ -118,7 +118,7 @@ type Config struct {
 	// token. It affects only the node's warnings and status, not access control.
 	OpenToClients bool
 	// MaxValue is the maximum size in bytes of a value that clients can put, up to 64 MiB. Zero
-	// means DefaultMaxValue, and 10 MiB in atomic databases while all nodes have 1 GB of memory.
+	// means DefaultMaxValue, and 10 MiB in atomic databases while all members have 1 GB of memory.
 	MaxValue int64
 	// Memory is the number of bytes from which the node derives its limits. Zero means all that the process may
 	// use. Set it if the node shares its process with other work.
