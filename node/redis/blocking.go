@@ -52,9 +52,13 @@ func (b *blockedCall) serve() {
 	s.pipeline.EndWait(time.Since(began))
 	switch {
 	case err == nil:
-	case errors.Is(err, context.Canceled), err == errClientLeft, atomicdb.IsContended(err),
+	case errors.Is(err, context.Canceled), err == errClientLeft:
+		s.conn.CloseAfterReplies()
+		return
+	case atomicdb.IsContended(err),
 		errkind.Of(err).Class == errkind.Unavailable && !errors.Is(err, errkind.ErrDatabaseBusy):
 		// All queue libraries reconnect after a closed connection, whereas an error reply stops some workers.
+		s.server.config.Log.Warn("disconnected a blocked client", "db", b.Names.Number, "error", err)
 		s.conn.CloseAfterReplies()
 		return
 	default:
