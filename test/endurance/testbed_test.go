@@ -36,8 +36,8 @@ const (
 	lastMember = 2
 	replica    = 3
 
-	adminToken = "admin-0123456789abcdef0123456789abcdef"
-	cacheToken = "cache-0123456789abcdef0123456789abcdef"
+	tokenSuffix = "-0123456789abcdef0123456789abcdef"
+	adminToken  = "admin" + tokenSuffix
 
 	// timeout is the client timeout that the manual recommends.
 	timeout = 10 * time.Second
@@ -102,7 +102,11 @@ func startTestbed(t *testing.T, binary string, r row) *testbed {
 	cluster.NeedPrograms(t, "openssl", "nft")
 	b := &testbed{t: t, binary: binary, backups: t.TempDir(), adminFile: writeFile(t, adminToken)}
 	key := b.createCertificate()
-	tokens := writeFile(t, "admin "+adminToken+"\nwrite "+cacheToken+" name=cache db="+cacheDB+" evict=true\n")
+	lines := "admin " + adminToken + "\n"
+	for db, name := range applications {
+		lines += fmt.Sprintf("write %s name=%s db=%s evict=%t\n", name+tokenSuffix, name, db, db == cacheDB)
+	}
+	tokens := writeFile(t, lines)
 	for i := range replica + 1 {
 		b.volumes = append(b.volumes, newVolume(t, r.needsExt4 && i == r.node))
 	}
@@ -229,10 +233,7 @@ func (c *connection) open() error {
 		return err
 	}
 	c.conn = redis.NewConn(tls.Client(conn, c.bed.tls))
-	token := adminToken
-	if c.db == cacheDB {
-		token = cacheToken
-	}
+	token := cmp.Or(applications[c.db], "admin") + tokenSuffix
 	if _, err := c.do("AUTH", token); err != nil {
 		return err
 	}

@@ -33,6 +33,11 @@ const (
 	largeJob  = 2_000_000
 )
 
+// applications has the name of each database's token. The other databases use the admin token.
+var applications = map[string]string{
+	sessionDB: "sessions", queueDB: "jobs", lockDB: "locks", cacheDB: "cache", ordinaryDB: "ordinary",
+}
+
 // workload runs the applications, and remembers what the cluster has acknowledged.
 type workload struct {
 	*testbed
