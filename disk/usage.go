@@ -40,5 +40,12 @@ func (s *Store) Sample(prefix string, except []string, size int) (entries []repl
 	return s.index.Sample(prefix, except, size, rand.IntN)
 }
 
+// SampleExpiring is like Sample for the keys with a TTL.
+func (s *Store) SampleExpiring(
+	prefix string, except []string, size int,
+) (entries []replication.Entry, isComplete bool) {
+	return s.index.SampleExpiring(prefix, except, size, rand.IntN)
+}
+
 // Expired returns how many expired values were removed or overwritten on this node since Open.
 func (s *Store) Expired() uint64 { return s.index.Expired() }

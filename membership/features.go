@@ -27,17 +27,18 @@ type Feature string
 
 // The features. Each has a row in the table below.
 const (
-	AtomicDatabases Feature = "atomic-databases"
-	AtomicZero      Feature = "atomic-database-0"
-	ConsumerGroups  Feature = "consumer-groups"
-	Eviction        Feature = "eviction"
-	ExclusiveRuns   Feature = "exclusive-runs"
-	ExpiryTimes     Feature = "expiry-times"
-	Forwarding      Feature = "forwarding"
-	LargeValues     Feature = "large-values"
-	Replicas        Feature = "replicas"
-	SharedScripts   Feature = "shared-scripts"
-	SharedPurging   Feature = "shared-purging"
+	AtomicDatabases  Feature = "atomic-databases"
+	AtomicZero       Feature = "atomic-database-0"
+	ConsumerGroups   Feature = "consumer-groups"
+	Eviction         Feature = "eviction"
+	ExclusiveRuns    Feature = "exclusive-runs"
+	ExpiryTimes      Feature = "expiry-times"
+	Forwarding       Feature = "forwarding"
+	LargeValues      Feature = "large-values"
+	Replicas         Feature = "replicas"
+	VolatileEviction Feature = "volatile-eviction"
+	SharedScripts    Feature = "shared-scripts"
+	SharedPurging    Feature = "shared-purging"
 )
 
 // requirement is what a feature needs of each node.
@@ -62,6 +63,8 @@ var features = map[Feature]requirement{
 	Replicas:        {subject: "Replicas need", revision: revision150, isMembersOnly: true},
 	SharedScripts:   {subject: "Sharing scripts among all nodes needs", revision: revision160},
 	SharedPurging:   {subject: "Purging tombstones across restarts needs", revision: revision160},
+
+	VolatileEviction: {subject: "Eviction with evict=volatile needs", revision: revision160},
 }
 
 // Features returns all features in alphabetical order.

@@ -21,7 +21,12 @@ func (n *Node) newEvictor() *eviction.Evictor {
 		MemoryTarget: n.index.CacheTarget,
 		IsSynced:     func() bool { return n.replication.Replica.CheckSynced() == nil },
 		IsMember:     func() bool { return n.members.View().InForce(n.id) },
-		CheckMembers: func() error { return n.databases.Require(membership.Eviction) },
-		Logger:       n.logger.Named("eviction"),
+		CheckMembers: func(scope token.Scope) error {
+			if scope.OnlyVolatile {
+				return n.databases.Require(membership.VolatileEviction)
+			}
+			return n.databases.Require(membership.Eviction)
+		},
+		Logger: n.logger.Named("eviction"),
 	})
 }

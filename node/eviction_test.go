@@ -54,7 +54,7 @@ func TestACacheEvictsAtItsSizeLimit(t *testing.T) {
 		n.put(t, "1/session", "kept")
 		c := n.dialAtomicAs(t, evictingToken)
 		c.want("set lock:a kept ex 3600", "OK")
-		c.want("set permanent kept", "OK")
+		c.want("set permanent old", "OK")
 		if failure := c.setMany("page", 1000, "ex 7200"); failure != "" {
 			t.Fatal(failure)
 		}
@@ -66,7 +66,7 @@ func TestACacheEvictsAtItsSizeLimit(t *testing.T) {
 			usage := n.store.Usage("9/")
 			return usage.Bytes <= 1<<20 && uint64(usage.Keys)+evicted == 1003
 		})
-		c.want("mget lock:a permanent http page0 page999", "[kept kept kept nil v]")
+		c.want("mget lock:a permanent http page0 page999", "[kept nil kept nil v]")
 		if usage := n.store.Usage("9/"); usage.Keys < 128 || n.store.Usage("1/").Keys != 1 {
 			t.Errorf("the cache has %d keys, and another application %d", usage.Keys, n.store.Usage("1/").Keys)
 		}
@@ -94,6 +94,52 @@ func TestACacheEvictsAtItsSizeLimit(t *testing.T) {
 			t.Errorf("the status reports %+v", reached)
 		}
 	})
+}
+
+func TestAVolatileCacheKeepsKeysWithoutATTLAndRenewedKeys(t *testing.T) {
+	t.Parallel()
+	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+		n := runShared(t, strings.Replace(evictingTokens, "evict=true", "evict=volatile", 1))
+		prepare(n.running)
+		c := n.dialAtomicAs(t, evictingToken)
+		c.want("config get maxmemory-policy", "[maxmemory-policy volatile-lru]")
+		c.want("set permanent v", "OK")
+		c.want("set renewed v ex 600", "OK")
+		c.want("set read v ex 604800", "OK")
+		for _, prefix := range []string{"a", "b", "c", "d"} {
+			if failure := c.setMany(prefix, 100, "ex 7200"); failure != "" {
+				t.Fatal(failure)
+			}
+			c.want("expire renewed 600", "1")
+			c.do("get", "read")
+		}
+		awaitTrue(t, "the eviction of the oldest key", func() bool { return c.do("exists", "read") == "0" })
+		c.want("mget permanent renewed d99", "[v v v]")
+
+		written := 0
+		awaitTrue(t, "a rejection that names the cause", func() bool {
+			written++
+			return strings.Contains(c.setMany(fmt.Sprint(written, ":"), 50, ""), "keys without a TTL")
+		})
+		c.want("mget permanent 1:0 renewed", "[v v nil]")
+	})
+}
+
+func TestEvictionWithoutAScopeIsReported(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens+"write "+evictingToken+" name=unused max-size=64KiB evict=true\n")
+	for i := range 20 {
+		n.put(t, fmt.Sprint("order", i), "v")
+	}
+	awaitTrue(t, "the event", func() bool {
+		events := n.askAs(t, adminToken, "GET", "/-/events?follow=0", "")
+		return strings.Count(events, "started to evict keys") == 1 && strings.Contains(events, "unused")
+	})
+	for _, usage := range n.membersAs(t, adminToken).Tokens {
+		if usage.EvictsEverywhere != (usage.Name == "unused") {
+			t.Errorf("the status has %+v", usage)
+		}
+	}
 }
 
 func TestAnEvictionKeepsANewerWrite(t *testing.T) {

@@ -50,8 +50,9 @@ copy it to all nodes, which reload it without a restart.
 
 --db and --prefix restrict a token to a Redis database or to the keys with a prefix. --max-size
 limits the disk space that those keys may use. With --evict, they are a cache: old keys are deleted
-when space or memory runs out, so keep no locks or queues there. --bulk-delete deny forbids FLUSHDB,
-FLUSHALL and deleting by prefix. A monitor token can read metrics and status, but no keys.
+when space or memory runs out, so keep no locks or queues there. --evict=volatile deletes only keys
+with a TTL. --bulk-delete deny forbids FLUSHDB, FLUSHALL and deleting by prefix. A monitor token can
+read metrics and status, but no keys.
 
 To rotate a token, add another one with the same name, and switch the application to it. Once usage
 shows that the old one is idle, remove it with --line.`,
@@ -70,8 +71,9 @@ shows that the old one is idle, remove it with --line.`,
 	cmd.Flags().String("prefix", "", "restrict the new token to keys that start with this `TEXT`")
 	cmd.Flags().String("max-size", "",
 		"reject writes that add data once the token's keys use this `SIZE` on disk, such as 2GiB")
-	cmd.Flags().Bool("evict", false,
-		"delete old keys of the new token's scope, instead of rejecting writes, at --max-size or when memory is short")
+	cmd.Flags().String("evict", "", "delete old keys of the new token's scope at --max-size or when memory is short; "+
+		"the `MODE` volatile spares keys without a TTL")
+	cmd.Flag("evict").NoOptDefVal = "true"
 	cmd.Flags().Var(new(newMultiKeyFlag()), "multi-key", multiKeyUsage)
 	cmd.Flags().Var(&choice{"allow", []string{"allow", "deny"}}, "bulk-delete",
 		"whether the new token may run FLUSHDB and FLUSHALL, and delete by prefix")
@@ -100,6 +102,8 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 		return usageErrorf(cmd, "usage takes at most one argument, the NAME of a token")
 	case action == "list" && names > 0:
 		return usageErrorf(cmd, "list takes no arguments; pass the file with --token-file")
+	case action == "add" && names == 2 && cmd.Flags().Changed("evict") && slices.Contains(args, "volatile"):
+		return usageErrorf(cmd, "write --evict=volatile, with an equals sign")
 	case action == "add" && names != 1:
 		return usageErrorf(cmd,
 			"add takes one argument, the NAME of the application; pass everything else as flags, such as --db 1")
@@ -116,7 +120,7 @@ func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
 			return t.printTokenUsage(ctx, c, name)
 		})
 	}
-	if err := rejectClientFlags(cmd, "token-file"); err != nil {
+	if err := rejectClientFlags(cmd, "token-file yes"); err != nil {
 		return err
 	}
 	path := cmp.Or(t.tokenFile, t.setting("SNAKES_TOKEN_FILE"),
@@ -143,9 +147,15 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 			attributes[attribute] = flag.Value.String()
 		}
 	}
+	if evicts, err := strconv.ParseBool(attributes["evict"]); err == nil { // as for any boolean flag
+		attributes["evict"] = strconv.FormatBool(evicts)
+	}
 	grant, err := token.NewGrant(role, attributes)
 	if err != nil {
 		return usageErrorf(cmd, "%v", err)
+	}
+	if err := t.confirmUnscopedEviction(cmd.Context(), grant); err != nil {
+		return err
 	}
 	text, created, err := token.Add(path, grant)
 	if err != nil {
@@ -162,14 +172,37 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 	return t.warnOfEviction(path, grant)
 }
 
-// warnOfEviction prints a warning if the new token shares its scope with a write token that has the
-// opposite setting of --evict.
+// confirmUnscopedEviction warns if a new token would make the whole cluster a cache. It asks only on a terminal, so
+// that scripts need no --yes.
+func (t *tokenCommand) confirmUnscopedEviction(ctx context.Context, g token.Grant) error {
+	if !g.Evict || g.Prefix != "" {
+		return nil
+	}
+	keys := "all keys"
+	if g.OnlyVolatile {
+		keys += " with a TTL"
+	}
+	fmt.Fprintf(t.stderr, "warning: without --db or --prefix, %s can be evicted, in every database and even if this "+
+		"token is never used; only the scopes of other tokens are exempt\n", keys)
+	if !isTerminal(t.stdin) {
+		return nil
+	}
+	return t.confirm(ctx, "This makes the whole cluster a cache.")
+}
+
+// warnOfEviction prints a warning if the new token shares its scope with a write token that has
+// another setting of --evict.
 func (t *tokenCommand) warnOfEviction(path string, added token.Grant) error {
 	entries, err := token.List(path)
 	for _, e := range entries {
-		if added.Role == token.Write && e.Role == token.Write && e.Prefix == added.Prefix && e.Evict != added.Evict {
+		switch {
+		case added.Role != token.Write || e.Role != token.Write || e.Prefix != added.Prefix:
+		case e.Evict != added.Evict:
 			fmt.Fprintf(t.stderr, "warning: %s (line %d) has the same scope, and only one of the two has --evict; "+
 				"the keys of both can be evicted\n", e.Label(), e.Line)
+		case e.OnlyVolatile != added.OnlyVolatile:
+			fmt.Fprintf(t.stderr, "warning: %s (line %d) has the same scope, and only one of the two has "+
+				"--evict=volatile; keys without a TTL can be evicted too\n", e.Label(), e.Line)
 		}
 	}
 	return err
@@ -222,7 +255,8 @@ func (t *tokenCommand) list(path string) error {
 // describeScope describes the keys that a token can access, and its other restrictions except the size limit.
 func describeScope(g token.Grant) string {
 	words := token.Grant{
-		Prefix: g.Prefix, Evict: g.Evict, NonAtomic: g.NonAtomic, DenyBulkDelete: g.DenyBulkDelete,
+		Prefix: g.Prefix, Evict: g.Evict, OnlyVolatile: g.OnlyVolatile,
+		NonAtomic: g.NonAtomic, DenyBulkDelete: g.DenyBulkDelete,
 	}.Attributes()
 	switch {
 	case g.Role < token.Read:

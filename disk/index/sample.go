@@ -14,21 +14,35 @@ import (
 func (x *Index) Sample(
 	prefix string, except []string, size int, pick func(n int) int,
 ) (entries []replication.Entry, isComplete bool) {
+	return x.sample(prefix, except, size, pick, func(s subtotal) int64 { return s.Keys })
+}
+
+// SampleExpiring is like Sample for the keys with a TTL.
+func (x *Index) SampleExpiring(
+	prefix string, except []string, size int, pick func(n int) int,
+) (entries []replication.Entry, isComplete bool) {
+	return x.sample(prefix, except, size, pick, func(s subtotal) int64 { return s.Expiring })
+}
+
+// sample is Sample for the keys that count includes.
+func (x *Index) sample(
+	prefix string, except []string, size int, pick func(n int) int, count func(subtotal) int64,
+) (entries []replication.Entry, isComplete bool) {
 	<-x.sorted
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	keys := 0
 	for _, sum := range x.runsExcept(prefix, except) {
-		keys += int(sum.Keys)
+		keys += int(count(sum))
 	}
 	stride := max(1, keys/size)
 	next := pick(stride) // the position of the next cell in the current run
 	for cells, sum := range x.runsExcept(prefix, except) {
-		if sum.Keys == 0 {
+		if count(sum) == 0 {
 			continue
 		}
 		for ; next < len(cells); next += stride {
-			if r := cells[next]; x.usageOf(r).Keys > 0 {
+			if r := cells[next]; count(x.usageOf(r)) > 0 {
 				e := x.entry(r)
 				entries = append(entries, replication.Entry{Key: e.Key, Meta: e.Meta})
 			}

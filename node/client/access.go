@@ -40,4 +40,6 @@ type TokenUsage struct {
 	Connections int64 `json:"connections"`
 	// IsCaller is set for the token of the request that returned this value.
 	IsCaller bool `json:"is_caller,omitempty"`
+	// EvictsEverywhere is set if the token has eviction but no scope, so that the keys of all databases are a cache.
+	EvictsEverywhere bool `json:"evicts_everywhere,omitempty"`
 }

@@ -87,7 +87,7 @@ type Applications struct {
 	grants func() []token.Grant // nil if the node has no tokens
 	atomic func() map[int]AtomicStats
 	// evictions is nil if the node evicts nothing; see AddEvictions.
-	evictions func(prefix string) (isCache bool, evicted uint64)
+	evictions func(prefix string) (cache token.Scope, evicted uint64)
 
 	tokens    table[tokenKey, *trafficCounter]
 	databases table[int, *trafficCounter]

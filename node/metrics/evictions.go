@@ -1,15 +1,17 @@
 package metrics
 
+import "github.com/protocol7/snakes/node/token"
+
 // AddEvictions sets the source of [Applications.Evictions]. It must be called before the first request.
-func (m *Metrics) AddEvictions(stats func(prefix string) (isCache bool, evicted uint64)) {
+func (m *Metrics) AddEvictions(stats func(prefix string) (cache token.Scope, evicted uint64)) {
 	m.Applications.evictions = stats
 }
 
-// Evictions reports whether the scope with a prefix has eviction, and how many keys this node has evicted
+// Evictions returns the scope with a prefix if it has eviction, and how many keys this node has evicted
 // within it.
-func (a *Applications) Evictions(prefix string) (isCache bool, evicted uint64) {
+func (a *Applications) Evictions(prefix string) (cache token.Scope, evicted uint64) {
 	if a.evictions == nil {
-		return false, 0
+		return token.Scope{}, 0
 	}
 	return a.evictions(prefix)
 }

@@ -172,7 +172,7 @@ func (s *Server) blockedClients() int64 {
 func (s *Server) statsFor(viewer token.Grant) command.Stats {
 	stats := s.stats()
 	stats.MaxSize = viewer.MaxSize
-	stats.IsCache, stats.Evicted = s.Metrics.Applications.Evictions(viewer.Prefix)
+	stats.Cache, stats.Evicted = s.Metrics.Applications.Evictions(viewer.Prefix)
 	return stats
 }
 

@@ -36,7 +36,9 @@ func (g Grant) Attributes() (words []string) {
 	if g.MaxSize != 0 {
 		words = append(words, "max-size="+g.MaxSizeText())
 	}
-	if g.Evict {
+	if g.OnlyVolatile {
+		words = append(words, "evict=volatile")
+	} else if g.Evict {
 		words = append(words, "evict=true")
 	}
 	if g.NonAtomic {

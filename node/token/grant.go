@@ -55,6 +55,9 @@ type Grant struct {
 	// Evict makes the scope a cache, which loses old keys when it reaches MaxSize or its share of the
 	// memory.
 	Evict bool
+	// OnlyVolatile limits Evict to the keys with a TTL. It is omitted from forwarded transactions unless it is set,
+	// because release 1.5.0 hands back those with an unknown field.
+	OnlyVolatile bool `json:",omitempty"`
 
 	namesZero   bool      // the scope was configured as db=0, and not as prefix=0/
 	maxSizeText string    // MaxSize in its configured unit; empty if that is the unit of textfile.FormatSize

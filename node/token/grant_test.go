@@ -1,6 +1,7 @@
 package token
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -56,7 +57,7 @@ func TestInvalidAttributesAreRejectedWithoutQuotingThem(t *testing.T) {
 		"write name=shop T":                 "followed by a token",
 		"write name=the-shop-frontend db=1": "followed by a token",
 		"write T multi-key=yes":             "non-atomic or reject",
-		"write T evict=lru":                 "must be true or false",
+		"write T evict=lru":                 "must be true, volatile or false",
 		"write T db=1 evict":                "evict=true",
 		"read T evict=true":                 "applies only to the write role",
 		"write T bulk-delete=no":            "must be deny or allow",
@@ -178,4 +179,11 @@ func FuzzAttributes(f *testing.F) {
 			t.Errorf("%q is %+v, but %q is %+v, %v", attributes, grant, line, again, err)
 		}
 	})
+}
+
+// Release 1.5.0 runs a forwarded transaction only if it encodes the grant in the same way.
+func TestAGrantWithoutNewAttributesKeepsItsEncoding(t *testing.T) {
+	if encoded, err := json.Marshal(Grant{Role: Write, Evict: true}); err != nil || !strings.HasSuffix(string(encoded), `"Evict":true}`) {
+		t.Errorf("got %s, %v, want no field after Evict", encoded, err)
+	}
 }

@@ -19,7 +19,7 @@ var attributeNames = []string{"name", "db", "prefix", "max-size", "evict", "mult
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 var errLayout = errors.New("must be a role (monitor, read, write or admin) followed by a token, " +
-	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX, max-size=SIZE, evict=true, " +
+	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX, max-size=SIZE, evict=true|volatile, " +
 	"multi-key=non-atomic and bulk-delete=deny")
 
 // ParseRole returns the role with the given name, ignoring case. It returns None for other names.
@@ -108,10 +108,11 @@ func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 	bulkDelete, hasBulkDelete := attributes["bulk-delete"]
 	g.DenyBulkDelete = bulkDelete == "deny"
 	evict, hasEvict := attributes["evict"]
-	g.Evict = evict == "true"
+	g.OnlyVolatile = evict == "volatile"
+	g.Evict = evict == "true" || g.OnlyVolatile
 	switch {
 	case hasEvict && !g.Evict && evict != "false":
-		return Grant{}, errors.New("evict must be true or false")
+		return Grant{}, errors.New("evict must be true, volatile or false")
 	case g.Evict && role != Write:
 		return Grant{}, fmt.Errorf("evict applies only to the write role, not to %s", role)
 	case hasBulkDelete && !g.DenyBulkDelete && bulkDelete != "allow":

@@ -15,6 +15,10 @@ type Scope struct {
 	// zero if they have none.
 	Evicts  bool
 	MaxSize int64
+	// EvictedBy is the label of one of those tokens.
+	EvictedBy string
+	// OnlyVolatile is set if all of those tokens evict only keys with a TTL.
+	OnlyVolatile bool
 	// Narrower has the prefixes of the scopes directly within this one, sorted.
 	Narrower []string
 }
@@ -36,7 +40,11 @@ func scopesOf(grants []Grant) (scopes []Scope) {
 		if g.Role >= Write {
 			s.Writers = append(s.Writers, g.Label())
 		}
-		s.Evicts = s.Evicts || g.Evict
+		if g.Evict {
+			s.OnlyVolatile = g.OnlyVolatile && (s.OnlyVolatile || !s.Evicts)
+			s.Evicts = true
+			s.EvictedBy = g.Label()
+		}
 		if g.Evict && g.MaxSize != 0 && (s.MaxSize == 0 || g.MaxSize < s.MaxSize) {
 			s.MaxSize = g.MaxSize
 		}

@@ -1,6 +1,7 @@
 package eviction
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,8 @@ const (
 	activeTime = 5 * time.Second
 	// takeoverTime is how long a cache must stay above a limit before the other members evict, too.
 	takeoverTime = time.Second
+	// warningInterval is how often a node logs that a cache has nothing left to evict.
+	warningInterval = 10 * time.Minute
 )
 
 // Cache is a scope with eviction. It is safe for concurrent use.
@@ -29,7 +32,7 @@ type Cache struct {
 	evicted   atomic.Uint64
 
 	// Only run uses these fields. withinLimitsAt is the last time at which the cache was not above a limit.
-	activeAt, withinLimitsAt time.Time
+	activeAt, withinLimitsAt, warnedAt time.Time
 }
 
 // NoteWrite records that a client of this node is about to write to the cache.
@@ -111,15 +114,25 @@ func (c *Cache) appendRequests(waiting []chan bool) []chan bool {
 // step evicts one batch if that is necessary. isBehind is set if it has made progress, but the batch was
 // smaller than the excess.
 func (c *Cache) step(ctx context.Context, scope token.Scope) (hasExcess, isBehind bool) {
-	if err := c.cfg.CheckMembers(); err != nil {
+	if err := c.cfg.CheckMembers(scope); err != nil {
 		c.obstacle.Store(new(errkind.Detail(err)))
 		return false, false
 	}
 	e := c.cfg.measure(scope)
-	if e.isUnevictable {
+	switch {
+	case e.isUnevictable:
 		c.obstacle.Store(new("The space is taken by keys in the narrower scopes of other tokens, " +
 			"which are never evicted. Delete some of them, or raise the limit in the token file."))
-	} else {
+	case e.lacksVolatile:
+		c.obstacle.Store(new("The space is taken by keys without a TTL, which evict=volatile never evicts. " +
+			"Delete some of them, give them a TTL, or raise the limit in the token file."))
+		if time.Since(c.warnedAt) >= warningInterval {
+			c.warnedAt = time.Now()
+			c.cfg.Logger.Warn("cache is full of keys without a TTL, which evict=volatile never evicts",
+				"token", scope.EvictedBy)
+		}
+		return false, false
+	default:
 		c.obstacle.Store(nil)
 	}
 	if !c.isThisNodesTurn(e) || !e.isDue || !c.cfg.IsSynced() {
@@ -127,10 +140,13 @@ func (c *Cache) step(ctx context.Context, scope token.Scope) (hasExcess, isBehin
 	}
 	victims, rest := c.cfg.choose(scope, e)
 	deleted, err := c.cfg.Delete(ctx, victims)
-	c.evicted.Add(uint64(deleted))
+	if total := c.evicted.Add(uint64(deleted)); deleted > 0 && total == uint64(deleted) {
+		c.cfg.Logger.Info("started to evict keys", "scope", cmp.Or(c.prefix, "all keys"),
+			"token", scope.EvictedBy, "only_with_ttl", scope.OnlyVolatile)
+	}
 	if err != nil && errkind.Of(err).Class == errkind.Internal && ctx.Err() == nil {
 		// Clients and the status report an unavailable cluster, and the next step retries.
-		c.cfg.Logger.Warn("cannot evict keys", "token", scope.Writers[0], "error", err)
+		c.cfg.Logger.Warn("cannot evict keys", "token", scope.EvictedBy, "error", err)
 	}
 	return err == nil && len(victims) > 0, deleted > 0 && rest.exists()
 }

@@ -1,7 +1,6 @@
 package eviction
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/protocol7/snakes/disk"
@@ -36,6 +35,8 @@ type excess struct {
 	// isUnevictable is set if the keys of narrower scopes alone fill the size limit. Evicting the others would
 	// only empty the cache, so there is no excess of disk space.
 	isUnevictable bool
+	// lacksVolatile is set if there is an excess, but none of the keys has the TTL that their eviction needs.
+	lacksVolatile bool
 }
 
 func (e excess) exists() bool { return e.diskBytes > 0 || e.memoryBytes > 0 }
@@ -75,6 +76,7 @@ func (cfg *Config) addExcess(e excess, scope token.Scope) excess {
 			e.diskBytes += all.Bytes - target
 		}
 	}
+	e.lacksVolatile = scope.OnlyVolatile && own.Expiring == 0 && e.exists()
 	e.isAboveLimit = e.diskBytes > headroom || e.memoryBytes > memoryTarget/headroomFraction
 	if own.Keys > 0 {
 		e.keys = 1 + max(e.diskBytes/max(1, own.Bytes/own.Keys), e.memoryBytes/max(1, memory/own.Keys))
@@ -89,11 +91,16 @@ func (cfg *Config) subtractTree(e *excess, tree string) {
 	e.memoryBytes -= cfg.Store.Footprint(tree).ValueBytes
 }
 
-// choose returns the next keys to evict, and the excess that remains without them.
+// choose returns the next keys to evict, and the excess that remains without them. The keys that were written or
+// renewed longest ago go first.
 func (cfg *Config) choose(scope token.Scope, e excess) (victims []replication.Entry, rest excess) {
 	size := max(minSample, samplesPerVictim*int(min(e.keys, maxBatch)))
-	sample, isComplete := cfg.Store.Sample(scope.Prefix, scope.Narrower, size)
-	slices.SortFunc(sample, compareVictims)
+	takeSample := cfg.Store.Sample
+	if scope.OnlyVolatile {
+		takeSample = cfg.Store.SampleExpiring
+	}
+	sample, isComplete := takeSample(scope.Prefix, scope.Narrower, size)
+	slices.SortFunc(sample, func(a, b replication.Entry) int { return a.Version.Compare(b.Version) })
 	limit := maxBatch
 	if !isComplete {
 		limit = min(limit, 1+len(sample)/samplesPerVictim)
@@ -115,11 +122,4 @@ func (cfg *Config) choose(scope token.Scope, e excess) (victims []replication.En
 		}
 	}
 	return victims, e
-}
-
-// compareVictims orders keys by expiry time, and then by the time of their last write. Keys without a TTL
-// come last.
-func compareVictims(a, b replication.Entry) int {
-	// Zero means no TTL, and wraps around to the highest number.
-	return cmp.Or(cmp.Compare(uint64(a.Ends)-1, uint64(b.Ends)-1), a.Version.Compare(b.Version))
 }

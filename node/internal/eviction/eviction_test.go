@@ -44,6 +44,12 @@ func (s *testStore) Sample(prefix string, except []string, size int) ([]replicat
 	return s.Index.Sample(prefix, except, size, s.random.IntN)
 }
 
+func (s *testStore) SampleExpiring(prefix string, except []string, size int) ([]replication.Entry, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Index.SampleExpiring(prefix, except, size, s.random.IntN)
+}
+
 func (s *testStore) TreeOf(key string) string { return replication.PagePrefix + key + "~" }
 
 func (s *testStore) Garbage(string) []string {
@@ -105,7 +111,7 @@ func (s *testStore) config(t *testing.T, attributes ...string) Config {
 		Store: s, Pages: s, Scopes: tokens.Scopes, Delete: s.delete, Logger: hclog.NewNullLogger(),
 		MemoryTarget: func() int64 { return math.MaxInt32 },
 		IsSynced:     func() bool { return true },
-		CheckMembers: func() error { return nil },
+		CheckMembers: func(token.Scope) error { return nil },
 		IsMember:     func() bool { return true },
 	}
 }
@@ -132,7 +138,7 @@ func runFor(t *testing.T, d time.Duration, isWritten bool, configs ...Config) (f
 	return first
 }
 
-func TestKeysClosestToExpiryGoFirstAndThenTheOldest(t *testing.T) {
+func TestTheOldestKeysGoFirstWhateverTheirTTL(t *testing.T) {
 	s := newTestStore()
 	s.write("1/old", replication.Meta{})
 	s.write("1/late", replication.Meta{Ends: 2000})
@@ -140,9 +146,9 @@ func TestKeysClosestToExpiryGoFirstAndThenTheOldest(t *testing.T) {
 	s.write("1/soon", replication.Meta{Ends: 1000})
 	for _, step := range []struct{ limit, want string }{
 		{"16KiB", "[1/late 1/new 1/old 1/soon]"},
-		{"12KiB", "[1/late 1/new 1/old]"},
-		{"8KiB", "[1/new 1/old]"},
-		{"4KiB", "[1/new]"},
+		{"12KiB", "[1/late 1/new 1/soon]"},
+		{"8KiB", "[1/new 1/soon]"},
+		{"4KiB", "[1/soon]"},
 	} {
 		runFor(t, time.Second, true, s.config(t, "db=1 evict=true max-size="+step.limit))
 		if got := fmt.Sprint(s.keys("1/")); got != step.want {
@@ -246,7 +252,7 @@ func TestNothingIsEvictedByANodeThatIsBehindOrBeforeAllMembersAreUpgraded(t *tes
 	outdated := s.config(t, "db=1 evict=true max-size=4KiB")
 	behind := outdated
 	behind.IsSynced = func() bool { return false }
-	outdated.CheckMembers = func() error { return errkind.Errorf(errors.ErrUnsupported, "Upgrade b first.") }
+	outdated.CheckMembers = func(token.Scope) error { return errkind.Errorf(errors.ErrUnsupported, "Upgrade b first.") }
 	if c := runFor(t, time.Minute, true, outdated, behind); len(s.keys("1/")) != 10 || c.Obstacle() != "Upgrade b first." {
 		t.Errorf("got the keys %v and the obstacle %q", s.keys("1/"), c.Obstacle())
 	}
@@ -263,5 +269,22 @@ func TestAReplicaEvictsOnlyForTheSizeLimitOfItsOwnClients(t *testing.T) {
 		if got := len(s.keys("1/")); got != want {
 			t.Errorf("with writes of its clients %t: %d keys remain, want %d", isWritten, got, want)
 		}
+	}
+}
+
+func TestVolatileEvictionFindsTheFewKeysWithATTLAndSparesTheOthers(t *testing.T) {
+	s := newTestStore()
+	s.fill("1/", 20_000)
+	for i := range 10 {
+		s.write(fmt.Sprintf("1/%05d-ttl", i*2000), replication.Meta{Ends: 1000})
+	}
+	const volatile = "db=1 evict=volatile max-size=400KiB"
+	c := runFor(t, time.Second, true, s.config(t, volatile, "db=1"))
+	if u := s.Usage("1/"); u.Keys != 20_000 || u.Expiring != 0 || !strings.Contains(c.Obstacle(), "without a TTL") {
+		t.Errorf("got %+v and the obstacle %q", u, c.Obstacle())
+	}
+	runFor(t, time.Second, true, s.config(t, volatile, "db=1 evict=true", volatile))
+	if u := s.Usage("1/"); u.Keys > 100 {
+		t.Errorf("%d keys are left although a token of the scope evicts all keys", u.Keys)
 	}
 }

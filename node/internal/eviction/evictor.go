@@ -24,6 +24,7 @@ type Store interface {
 	Usage(prefix string) disk.Usage
 	Footprint(prefix string) index.Footprint
 	Sample(prefix string, except []string, size int) (entries []replication.Entry, isComplete bool)
+	SampleExpiring(prefix string, except []string, size int) (entries []replication.Entry, isComplete bool)
 }
 
 // Pages finds the pages of large collections. Package atomicdb implements it and documents its methods.
@@ -46,8 +47,8 @@ type Config struct {
 	IsSynced func() bool
 	// IsMember reports whether this node counts toward quorums. The memory of other nodes causes no eviction.
 	IsMember func() bool
-	// CheckMembers returns why the members cannot evict keys, or nil.
-	CheckMembers func() error
+	// CheckMembers returns why the members cannot evict the keys of a scope, or nil.
+	CheckMembers func(token.Scope) error
 	Logger       hclog.Logger
 }
 
@@ -91,10 +92,10 @@ func (e *Evictor) Run(ctx context.Context) {
 	}
 }
 
-// Stats reports whether the scope with a prefix is a cache, and how many keys this node has evicted from it
+// Stats returns the scope with a prefix if it is a cache, and how many keys this node has evicted from it
 // and from the caches within it.
-func (e *Evictor) Stats(prefix string) (isCache bool, evicted uint64) {
-	_, isCache = e.cfg.findCache(prefix)
+func (e *Evictor) Stats(prefix string) (cache token.Scope, evicted uint64) {
+	cache, _ = e.cfg.findCache(prefix)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, c := range e.caches {
@@ -102,7 +103,7 @@ func (e *Evictor) Stats(prefix string) (isCache bool, evicted uint64) {
 			evicted += c.evicted.Load()
 		}
 	}
-	return isCache, evicted
+	return cache, evicted
 }
 
 // findCache returns the scope with a prefix, and whether it has eviction.

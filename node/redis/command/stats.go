@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	nodemetrics "github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/internal/slowlog"
+	"github.com/protocol7/snakes/node/token"
 )
 
 // Activity reports what the clients of a node are doing, as far as one connection may see it.
@@ -56,10 +57,10 @@ type Stats struct {
 	// ByCommand has the totals of each command, and ByError counts the errors by their code.
 	ByCommand map[string]nodemetrics.CommandStats
 	ByError   map[string]uint64
-	// MaxSize is the size limit of the connection's token, or 0. IsCache is set if its scope has eviction, and
+	// MaxSize is the size limit of the connection's token, or 0. Cache is its scope if that has eviction, and
 	// Evicted counts the keys that this node has evicted within that scope.
 	MaxSize int64
-	IsCache bool
+	Cache   token.Scope
 	Evicted uint64
 }
 
@@ -158,9 +159,12 @@ func memoryFields(s Stats) []infoField {
 	)
 }
 
-// evictionPolicy returns the closest policy of Redis. volatile-ttl would claim that keys without a TTL are safe.
+// evictionPolicy returns the closest policy of Redis.
 func (s Stats) evictionPolicy() string {
-	if s.IsCache {
+	switch {
+	case s.Cache.OnlyVolatile:
+		return "volatile-lru"
+	case s.Cache.Evicts:
 		return "allkeys-lru"
 	}
 	return "noeviction"
