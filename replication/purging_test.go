@@ -37,8 +37,10 @@ func TestWhichDisksAreVacatedAndNamed(t *testing.T) {
 			}
 			c := collect(t, cl)
 			time.Sleep(time.Hour) // the timestamp of the tombstone must not shorten the wait
-			c.put(t, "ab", grave)
-			c.pull("b")
+			for _, id := range strings.ReplaceAll(row.members[1:], "c", "") {
+				c.put(t, "a"+string(id), grave)
+				c.pull(string(id))
+			}
 			c.a.members.changeMember(row.broken, func(m *replication.Member) { m.Disk = row.disk })
 			time.Sleep(time.Minute)
 			if got := c.Stats().Blocker; got != "" {
@@ -55,6 +57,24 @@ func TestWhichDisksAreVacatedAndNamed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestANodeThatIsBehindDoesNotVacateARestartingPeer(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl["a"].config.TombstoneLimit = func() uint64 { return 0 }
+		cl["a"].config.Vacate = func(_ context.Context, id string) error {
+			t.Errorf("%s was vacated", id)
+			return nil
+		}
+		c := collect(t, cl)
+		c.put(t, "abc", grave)
+		time.Sleep(time.Hour) // without completing any pull
+		c.a.members.live("c", false)
+		time.Sleep(time.Minute)
+		if got := c.Stats().Blocker; got != "" {
+			t.Errorf("%s is named as the blocker, want no node", got)
+		}
+	})
 }
 
 func TestAnInheritedCollectedSetReplacesOnlyTheWait(t *testing.T) {

@@ -34,7 +34,7 @@ func (c *Collector) vacateBlockers(ctx context.Context, passed time.Duration) {
 	for id, first := range last.sightings {
 		m, known := view.Member(id)
 		isOverdue := min(served, time.Since(first.at)) >= c.cfg.TombstoneAge
-		if known && !isWorking(m) && isOverdue && last.blocked[id] > c.cfg.TombstoneLimit() {
+		if known && !isWorking(m) && isOverdue && last.blames(view, id) && last.blocked[id] > c.cfg.TombstoneLimit() {
 			c.vacate(ctx, quorum.NameOf(view, id), id, last.blocked[id])
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/replication/internal/quorum"
 	"github.com/protocol7/snakes/replication/internal/replica"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -97,9 +98,9 @@ func (c *Collector) Blocker() (id string, delay time.Duration) {
 		return "", 0
 	}
 	now := time.Now()
-	sightings := c.last.Load().sightings
+	last := c.last.Load()
 	for _, m := range view.Members {
-		if first, blocks := sightings[m.ID]; blocks && now.Sub(first.at) > delay {
+		if first, blocks := last.sightings[m.ID]; blocks && now.Sub(first.at) > delay && last.blames(view, m.ID) {
 			id = m.ID
 			delay = now.Sub(first.at)
 		}
@@ -108,6 +109,14 @@ func (c *Collector) Blocker() (id string, delay time.Duration) {
 		return "", 0
 	}
 	return id, delay
+}
+
+// blames reports whether node id blocks far more tombstones than a majority of the members does. If this
+// node is behind with its own pulls, all its peers seem to block about the same number.
+func (s *survey) blames(view *quorum.View, id string) bool {
+	return view.HasMajority(func(i int) bool {
+		return i == view.SelfIndex || 2*s.blocked[view.Members[i].ID] < s.blocked[id]
+	})
 }
 
 // surveyTombstones scans all tombstones and caches the result. It calls addStable with the dot of
