@@ -97,6 +97,10 @@ func (n *Node) Do(method, pathAndQuery, body string, headers ...string) Response
 	if err != nil {
 		return Response{Err: err, request: n.String()}
 	}
+	if n.cluster.options.Protected {
+		req.URL.Scheme = "https"
+		req.Header.Set("Authorization", "Bearer "+adminToken)
+	}
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ":")
 		req.Header.Set(name, strings.TrimSpace(value))

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -72,6 +74,10 @@ type Options struct {
 	// 127.0.0.1 in the namespace. Secret does not work on Loopback.
 	Secret bool
 
+	// Protected gives the nodes a secret, a token file and a TLS certificate, which Node.Do and
+	// Node.Exec then use. It works only on Loopback.
+	Protected bool
+
 	// Args are added to the command line of each node.
 	Args []string
 
@@ -89,6 +95,8 @@ type Options struct {
 // Cluster is a set of nodes, each of which may or may not be running. Its methods must be called
 // from the test's goroutine.
 type Cluster struct {
+	clientTLS *tls.Config // nil without Options.Protected
+
 	t       testing.TB
 	options Options
 	dir     string
@@ -132,6 +140,9 @@ func New(t testing.TB, o Options) *Cluster {
 			t.Fatalf("generate a secret: %v\n%s", err, out)
 		}
 	}
+	if o.Protected {
+		c.protect()
+	}
 	for range o.Nodes {
 		c.AddNode()
 	}
@@ -173,6 +184,7 @@ func (c *Cluster) AddNode(args ...string) *Node {
 		}
 	}
 	n.client = newClient(n.dial)
+	n.client.Transport.(*http.Transport).TLSClientConfig = c.clientTLS.Clone()
 	c.nodes = append(c.nodes, n)
 	return n
 }

@@ -3,6 +3,7 @@
 package recovery
 
 import (
+	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -47,7 +48,11 @@ type bank struct {
 	transfers int
 }
 
-func newBank(t *testing.T, nodes int) *bank { return newBankOn(t, cluster.Start(t, nodes)) }
+func newBank(t *testing.T, nodes int) *bank {
+	c := cluster.New(t, cluster.Options{Nodes: nodes, Protected: true})
+	c.Start()
+	return newBankOn(t, c)
+}
 
 // newBankOn opens the bank through the first node of a running cluster.
 func newBankOn(t *testing.T, c *cluster.Cluster) *bank {
@@ -68,6 +73,13 @@ func dial(t *testing.T, n *cluster.Node) (*redis.Conn, error) {
 	}
 	t.Cleanup(func() { raw.Close() })
 	conn := redis.NewConn(raw)
+	if token, config := n.Credentials(); config != nil {
+		config.ServerName = n.Host
+		conn = redis.NewConn(tls.Client(raw, config))
+		if _, err := conn.Do("auth", token); err != nil {
+			return nil, err
+		}
+	}
 	_, err = conn.Do("select", "9")
 	return conn, err
 }

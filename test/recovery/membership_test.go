@@ -108,7 +108,7 @@ func TestStartingClonesOfASingleNode(t *testing.T) {
 
 func TestResynchronizingAfterALongAbsence(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--tombstone-age", "1s"}, Env: []string{"GOMEMLIMIT=32MiB"}})
+	c := cluster.New(t, cluster.Options{Nodes: 3, Protected: true, Args: []string{"--tombstone-age", "1s"}, Env: []string{"GOMEMLIMIT=32MiB"}})
 	c.Start()
 	b := newBankOn(t, c)
 	present := b.Node(0)
