@@ -58,7 +58,7 @@ func (p program) warnOfRedisLeftovers(cfg node.Config) {
 		for _, name := range []string{"appendonlydir", "appendonly.aof", "dump.rdb"} {
 			path := filepath.Join(dir, name)
 			if _, err := os.Stat(path); err == nil {
-				cfg.Logger.Warn("found data of Redis, which this node does not load; import it once, and then remove it",
+				cfg.Logger.Warn("found data of Redis, which this node does not load; import it once and remove it",
 					"command", "snakes import "+verdict.Quote(path))
 				return
 			}

@@ -210,7 +210,7 @@ func TestProfileValuesKeepCommentCharacters(t *testing.T) {
 	for text, want := range map[string]string{
 		"a#b": "a#b", "a;b": "a;b", "#ab": "#ab", "ab # note": "ab", "ab\t; note": "ab", `"a #b" # note`: "a #b", "a'b #note": "a'b",
 	} {
-		useConfig(t, "[default] # note\naws_access_key_id = id\naws_secret_access_key = "+text)
+		useConfig(t, "[default] # note\nAWS_ACCESS_KEY_ID = id\naws_secret_access_key = "+text)
 		p, err := readProfile()
 		must(t, err)
 		keys, err := profileCredentials(p)

@@ -122,7 +122,9 @@ func readAWSFile(variable, name string) (awsFile, error) {
 	case err != nil:
 		return awsFile{}, fmt.Errorf("%s: %w", variable, err)
 	}
-	options := ini.LoadOptions{AllowNestedValues: true, IgnoreInlineComment: true, PreserveSurroundedQuote: true}
+	options := ini.LoadOptions{
+		AllowNestedValues: true, InsensitiveKeys: true, IgnoreInlineComment: true, PreserveSurroundedQuote: true,
+	}
 	file, err := ini.LoadSources(options, textfile.ToUTF8(text))
 	if err != nil { // not shown, because it quotes a line that may contain a secret key
 		return awsFile{}, fmt.Errorf("%s is not a valid AWS %s file", path, name)
