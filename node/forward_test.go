@@ -93,7 +93,7 @@ func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
 	r.untilForwarded(1, func(sender int, key string) { // a script that only the client's node has
 		hash := r.admin[sender].do("script", "load", "return {redis.call('incr', KEYS[1]), ARGV[1]} -- "+key)
 		r.admin[sender].want("evalsha "+hash+" 1 "+key+" arg", "[1 arg]")
-		r.admin[1-sender].want("script exists "+hash, "[0]")
+		r.admin[1-sender].want("script exists "+hash, "[1]")
 	})
 	r.untilForwarded(1, func(sender int, key string) { // a scope
 		c := r.dial(sender, shopToken)

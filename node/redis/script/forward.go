@@ -30,7 +30,7 @@ func (c *Call) SourceToForward() string {
 }
 
 // ParseForwarded is Parse for a command that another node has forwarded, with the result of its SourceToForward. The
-// script stays unknown to this node's own clients. The call supports only RunAtomic, and aborts if it publishes or
+// script enters only the cache of forwarded ones. The call supports only RunAtomic, and aborts if it publishes or
 // inspects the node.
 func (e *Engine) ParseForwarded(ctx context.Context, args [][]byte, source []byte) (*Call, error) {
 	cmd, _ := command.Find(args[0])
