@@ -57,3 +57,27 @@ func TestMembersWithoutReplicaSupportPromoteNoReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestASmallReplicaOfRelease150CountsUntilItIsUpgraded(t *testing.T) {
+	old := build(t, "1.5.0")
+	c := cluster.New(t, cluster.Options{Nodes: 2, Env: []string{"GOMEMLIMIT=1GiB"}})
+	c.Node(1).Binary = old
+	c.Start()
+	member := c.Node(0)
+	cluster.Must(t, member.Put("key?w=all", "value").Expect(http.StatusCreated))
+	r := c.AddNode("--join", c.Node(1).Addr(), "--replica")
+	r.Env = []string{"GOMEMLIMIT=512MiB"}
+	for _, binary := range []string{cluster.Binary(t), old, cluster.Binary(t)} {
+		r.Binary = binary
+		r.Start()
+		c.Await(patience, "the replica is ready, and lowers the limit only on 1.5.0", func() error {
+			view := member.Do(http.MethodGet, "/-/members", "").Body
+			if strings.Contains(view, `"large-values"`) != (binary == old) {
+				return fmt.Errorf("got %s", view)
+			}
+			return r.Do(http.MethodGet, "/-/ready", "").Expect(http.StatusOK)
+		})
+		cluster.Must(t, r.Get("key?r=1").Expect(http.StatusOK, "value"))
+		r.Stop()
+	}
+}
