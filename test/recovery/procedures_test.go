@@ -97,7 +97,10 @@ func TestRestoringTheSnapshotsOfAllNodes(t *testing.T) {
 	t.Parallel()
 	b := newBank(t, 3)
 	var snapshots []string
+	var transfers []int // in each snapshot
 	for _, n := range b.Nodes() {
+		b.AwaitConverged(patience)
+		transfers = append(transfers, b.transfers)
 		snapshots = append(snapshots, b.snapshot(n))
 		b.work(n)
 		b.awaitReported(n)
@@ -112,6 +115,30 @@ func TestRestoringTheSnapshotsOfAllNodes(t *testing.T) {
 	b.awaitUnready(b.Node(0), "snakes recover")
 	b.run(b.Node(0), "recover", "--accept-loss", "--yes")
 	b.wantSuspect(b.Node(1))
+
+	b.run(b.Node(0), "restore", b.rescue(b.Node(1)), "--db", "9", "--replace")
+	b.run(b.Node(0), "db", "check", "9", "--repair")
+	b.run(b.Node(0), "db", "accept", "9")
+	b.transfers = transfers[1]
+	b.wantIntact(b.Node(0))
+}
+
+// rescue returns a backup of the database in the data that n has set aside, as emergencies.md describes.
+func (b *bank) rescue(n *cluster.Node) string {
+	archives, err := filepath.Glob(filepath.Join(n.Data, "aside", "*", "keys"))
+	if err != nil || len(archives) != 1 {
+		b.t.Fatalf("got the archives %q, %v, want one", archives, err)
+	}
+	temporary := cluster.New(b.t, cluster.Options{Nodes: 1}).Node(0)
+	cluster.Must(b.t, os.CopyFS(filepath.Join(temporary.Data, "keys"), os.DirFS(archives[0])))
+	format, err := os.ReadFile(filepath.Join(n.Data, "format"))
+	cluster.Must(b.t, err)
+	cluster.Must(b.t, os.WriteFile(filepath.Join(temporary.Data, "format"), format, 0o600))
+	temporary.Start()
+	file := filepath.Join(b.t.TempDir(), "rescue.backup")
+	b.run(temporary, "backup", file, "--db", "9", "-r", "1")
+	temporary.Stop()
+	return file
 }
 
 func TestRestoringTheSnapshotOfOneNode(t *testing.T) {
