@@ -106,3 +106,29 @@ func sendAndHalfClose(t *testing.T, conn *net.TCPConn, request string) {
 	must(t, err)
 	must(t, conn.CloseWrite())
 }
+
+// slowScript reads enough data for an exclusive run, and then takes six to seven seconds.
+const slowScript = `"local function now() return tonumber(redis.call('info', 'server'):match('uptime_in_seconds:(%d+)')) end ` +
+	`local finish = now() + 7 redis.call('setrange', 'script', 100000, 'v') ` +
+	`while now() < finish do for i = 1, 256 do redis.call('strlen', 'script') end for i = 1, 1e6 do end end"`
+
+func TestOnlyALargeScriptOutlastsItsClientAndBlockedClientsStayConnected(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Options{Nodes: 1, Memory: 2_000_000_000, Args: []string{"--atomic-db", "0"}})
+	c.Start()
+	n := c.Node(0)
+	c.Await(time.Minute, "the database", func() error { return n.Put("0/other", "1").Expect(http.StatusCreated) })
+	blocked := connectFrom(t, n, n, "PING")
+	worker := connectFrom(t, n, n, "PING")
+	_, err := io.WriteString(blocked, "BLPOP queue 1\r\nBLPOP queue 1\r\nQUIT\r\n")
+	must(t, err)
+	sendAndHalfClose(t, worker, "EVAL "+slowScript+" 0\r\nSET late 1\r\nMULTI\r\nSET late 2\r\nEXEC\r\n")
+	if reply, _ := io.ReadAll(worker); !strings.HasPrefix(string(reply), "$-1\r\n") {
+		t.Errorf("got %q, want the result of the script", reply)
+	}
+	must(t, n.Get("0/script").Expect(http.StatusOK))
+	must(t, n.Get("0/late").Expect(http.StatusNotFound))
+	if reply, _ := io.ReadAll(blocked); string(reply) != "*-1\r\n*-1\r\n+OK\r\n" {
+		t.Errorf("the blocked client got %q, want two timeouts", reply)
+	}
+}
