@@ -79,6 +79,7 @@ const (
 	CodeCredentialsInvalid  Code = "credentials-invalid"
 	CodeTokenFilesDiffer    Code = "token-files-differ"
 	CodeSettingsDiffer      Code = "settings-differ"
+	CodeUnscopedEviction    Code = "unscoped-eviction"
 	CodeQuotaReached        Code = "quota-reached"
 	CodeClockSkew           Code = "clock-skew"
 	CodeClockUnsynchronized Code = "clock-unsynchronized"

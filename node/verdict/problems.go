@@ -43,6 +43,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.fleet.fileProblems(),
 		c.fleet.tokenFileProblems(),
 		c.fleet.quotaProblems(),
+		c.fleet.unscopedEvictionProblems(),
 		c.releaseProblems(),
 		c.featureProblems(),
 		c.intentProblems(),

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -86,4 +87,24 @@ func (c *cluster) quotaProblems() (problems []Problem) {
 		}
 	}
 	return problems
+}
+
+// unscopedEvictionProblems reports the first token that lets any node evict the keys of all databases.
+func (c *cluster) unscopedEvictionProblems() []Problem {
+	for _, n := range c.responding {
+		for _, t := range n.view.Tokens {
+			if !t.EvictsEverywhere {
+				continue
+			}
+			return []Problem{{
+				Code: CodeUnscopedEviction,
+				Word: OK,
+				What: fmt.Sprintf("The token %s has eviction but no scope, so keys of all databases can be evicted, "+
+					"even if the token is never used.", cmp.Or(t.Name, t.Role)),
+				Do: fmt.Sprintf("Unless the whole cluster is a cache, add db=NUMBER or prefix=PREFIX to line %d "+
+					"of the token file of %s, and copy the file to all nodes.", t.Line, n.name()),
+			}}
+		}
+	}
+	return nil
 }
