@@ -215,7 +215,11 @@ func TestACacheAtItsShareOfTheMemory(t *testing.T) {
 	c := startSharedCluster(t, "max-size=2GiB evict=true")
 	finish := c.runOthers()
 	cluster.Must(t, c.writeCache(170_000, 38, 10*cacheRate, 0, 1, 2))
+	began := time.Now()
 	c.writeThroughAKill(int(cacheTime.Seconds())*cacheRate, time.Minute)
+	if took := time.Since(began); took > *cacheTime+2*time.Minute { // the margin is for the restart
+		t.Errorf("the writes took %v, so this machine has not sustained %d keys per second", took, cacheRate)
+	}
 	finish()
 	c.wantCacheKeys(150_000, 185_000)
 }
