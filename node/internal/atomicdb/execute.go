@@ -60,6 +60,8 @@ func (d *Databases) awaitTurn(caller context.Context, number int, last, next *re
 		time.Sleep(reservedPause)
 		switch {
 		case t.Sender != nil:
+		case caller.Err() != nil && t.IsBlocking:
+			return context.Canceled // as in Await
 		case caller.Err() != nil:
 			return errContended
 		case !t.isInternal && !t.IsBlocking: // the client expects its result within the deadline

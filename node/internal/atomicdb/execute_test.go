@@ -130,15 +130,13 @@ func TestABlockingCommandWaitsForAnExclusiveRunUntilItIsCancelled(t *testing.T) 
 		clients.Go(func() { wantError(t, new(sender).send(holder, large(holder, 20*time.Second, appendText("L"))), nil) })
 		time.Sleep(time.Second)
 		for _, p := range w.all() {
-			for _, timeout := range []time.Duration{10 * time.Second, time.Minute} {
+			for timeout, want := range map[time.Duration]error{10 * time.Second: context.Canceled, time.Minute: nil} {
 				clients.Go(func() {
 					ctx, cancel := context.WithTimeout(t.Context(), timeout)
 					defer cancel()
 					try := &atomicdb.Transaction{IsBlocking: true, Run: func(*atomicdb.Tx) error { return nil }}
 					p.databases.Execute(ctx, database, []*atomicdb.Transaction{try})
-					if (try.Err == nil) != (timeout == time.Minute) {
-						t.Errorf("got %v on %s with a timeout of %v", try.Err, p, timeout)
-					}
+					wantError(t, try.Err, want)
 				})
 			}
 		}

@@ -30,14 +30,14 @@ type Blocking struct {
 }
 
 // Try runs b once. It returns atomicdb.ErrWouldBlock if there is nothing to reply. It waits for an exclusive run
-// until ctx is done.
+// until ctx is done, and then returns context.Canceled.
 func (e *Executor) Try(ctx context.Context, b *Blocking) error {
 	t := e.newBlockingTransaction(b)
 	t.IsBlocking = true
 	e.Databases.Execute(ctx, b.Names.Number, []*atomicdb.Transaction{&t.Transaction})
 	if t.Err == atomicdb.ErrWouldBlock {
 		b.hasBlocked = true
-	} else {
+	} else if t.Err != context.Canceled {
 		e.finish(0, t)
 	}
 	return t.Err
