@@ -36,7 +36,8 @@ func (d *Databases) Run(ctx context.Context) {
 		d.cfg.Replica.UpdateWallOffset()
 		local := d.Local()
 		d.recovery.candidates.Store(new(slices.Concat(local, d.Suspects())))
-		if hasZero := slices.Contains(local, 0) && !d.isBeingCreated(0); hasZero != hadZero {
+		// The last check covers a cancelled creation whose head is removed between the first two.
+		if hasZero := slices.Contains(local, 0) && !d.isBeingCreated(0) && d.HasHead(0); hasZero != hadZero {
 			hadZero = hasZero
 			d.cfg.OnZeroSwitch(hasZero)
 		}
