@@ -32,8 +32,8 @@ type relay struct {
 type flow struct{ from, to netip.AddrPort }
 
 const (
-	// relayPacket is the size of the read buffer, which exceeds the MTU of the devices.
-	relayPacket = 4 << 10
+	// relayPacket is the size of the read buffer, which exceeds any MTU of the devices.
+	relayPacket = 64 << 10
 	// gossipMark is the first byte of memberlist's connections.
 	gossipMark = 0xF4
 	// reorderDelay is the delay of a reordered packet, during which later ones arrive.

@@ -125,6 +125,10 @@ func startTestbed(t *testing.T, binary string, r row) *testbed {
 		for _, seed := range b.Nodes()[:replica] {
 			n.Args = append(n.Args, "--join", seed.Addr())
 		}
+		if r.network == cluster.Relayed { // with small packets, the relay would need seconds for a large job
+			_, err := n.Exec("ip", "link", "set", "eth0", "mtu", "9000")
+			cluster.Must(t, err)
+		}
 		n.Launch()
 		b.clients = append(b.clients, b.newClient(n))
 	}
