@@ -125,15 +125,23 @@ func startTestbed(t *testing.T, binary string, r row) *testbed {
 		for _, seed := range b.Nodes()[:replica] {
 			n.Args = append(n.Args, "--join", seed.Addr())
 		}
-		if r.network == cluster.Relayed { // with small packets, the relay would need seconds for a large job
-			_, err := n.Exec("ip", "link", "set", "eth0", "mtu", "9000")
-			cluster.Must(t, err)
+		if r.network == cluster.Relayed {
+			tuneRelayedLink(t, n)
 		}
 		n.Launch()
 		b.clients = append(b.clients, b.newClient(n))
 	}
 	b.awaitHealthy()
 	return b
+}
+
+// tuneRelayedLink keeps a delayed link from also being narrow. With small packets, the relay needs seconds
+// for the copies of a large job. So does BBR, which some hosts use instead of the default of Linux.
+func tuneRelayedLink(t *testing.T, n *cluster.Node) {
+	for _, command := range []string{"link set eth0 mtu 9000", "route add 10.77.0.0/25 dev eth0 congctl cubic"} {
+		_, err := n.Exec("ip", strings.Fields(command)...)
+		cluster.Must(t, err)
+	}
 }
 
 // createCertificate creates a self-signed certificate for all nodes, and returns the path of its key.
