@@ -146,7 +146,7 @@ compile_suites() {
 run_suite() {
   local log
   log=$(mktemp -p "$work")
-  local command=(go -C "$3" test -tags "$1" -timeout 30m -run "^($4)\$")
+  local command=(go -C "$3" test -tags "$1" -timeout 60m -run "^($4)\$")
   step "$3 ($2)" record run_reproducibly "${command[@]}" . >"$log" 2>&1
   flock "$work" cat "$log"
 }

@@ -112,7 +112,8 @@
 // because the node was removed from its cluster or is joining another one. The last shutdown step
 // archives the data, and the node then reopens the same directory and port. That step may exceed
 // the drain timeout as long as the disk is making progress, unless the process has been asked to
-// exit. The port reports the node as healthy in the meantime.
+// exit. The port reports the node as healthy in the meantime. A removed node whose disk is full,
+// failed or hung archives nothing. It rejects all requests until the disk works, and then starts again.
 //
 // Once the node is synced, it merges the archive. Its seen set shows which archived records no
 // other member has, and the other members pull those records. The node is not ready until they are

@@ -144,7 +144,8 @@
 //   - Absent nodes: while a node is away, the other nodes keep the tombstones of all keys deleted
 //     in the meantime, until it returns or is forgotten. [CollectorStats] reports how many
 //     tombstones each node is blocking. Above Config.TombstoneLimit, Config.Vacate is asked to
-//     replace the node by a vacancy, and the node can then return only without its data.
+//     replace the node by a vacancy, and the node can then return only without its data. The same
+//     applies to a node that cannot write to its disk.
 //   - Wrong clocks: a wrong clock misorders its own node's writes, which then win against later
 //     writes or lose against earlier ones. It moves no other node's clock by more than
 //     version.MaxAhead, and [Monitor.Skew] reports the difference. No key gets stuck in the future,

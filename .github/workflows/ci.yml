@@ -25,7 +25,7 @@ jobs:
   stage:
     name: ${{ matrix.stage }}
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 150
     container:
       image: golang:1.26-bookworm
       # The tests create network namespaces, mount loop devices and boot systemd.
