@@ -151,6 +151,15 @@ func TestASuspectDatabaseFiresOneAlertForAllNodes(t *testing.T) {
 	}, true, firing{"SnakesDatabaseSuspect", ""})
 }
 
+func TestBlockedPurgingFiresOneAlertButNotForADepartedReplica(t *testing.T) {
+	t.Parallel()
+	checkAlerts(t, map[string]string{`snakes_purging_blocked_seconds{instance="a",peer="r"}`: "120+60x8 stale"}, true)
+	checkAlerts(t, map[string]string{
+		`snakes_purging_blocked_seconds{instance="a",peer="c"}`: "120+60x1800",
+		`snakes_purging_blocked_seconds{instance="b",peer="c"}`: "120+60x1800",
+	}, true, firing{"SnakesPurgingBlocked", ""})
+}
+
 func TestAnUnusableDatabasePagesUnlessItRecoversSoon(t *testing.T) {
 	t.Parallel()
 	checkAlerts(t, map[string]string{`snakes_atomic_unavailable{instance="a",db="8"}`: "0+0x60 1 0+0x1739"}, true)
