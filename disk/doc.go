@@ -219,7 +219,7 @@
 // # Files
 //
 // In dependency order, with few references to earlier files: oldnames, overview, usage, archives,
-// stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
+// restart, stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
 // backpressure, renewal, headroom, format, promises, headpromises, promisejournal, journalfs,
 // loss, scrub, snapshot, ballast,
 // read, readfailures, dirty, store, entries, path, volume, space, cache, coalescer, keylocks,

@@ -16,7 +16,7 @@ func TestAReplicaJoinsOnlyOnceHalfOfTheMembersCanReachIt(t *testing.T) {
 			return strings.Contains(message, `"ping"`) && (strings.Contains(message, "from-b") || strings.Contains(message, "from-c"))
 		})
 		s := net.start(t, named("s"), seedsOf(a), asReplica)
-		time.Sleep(2 * replicaTime)
+		time.Sleep(2 * replicaTime) // on the fake clock; long enough to join and be removed
 		await(t, "3: a=alive b=alive c=alive r=alive s=joining", a)
 		if err := s.JoinProblem(); err == nil || !strings.Contains(err.Error(), "reach this node at "+s.Hello().Address) {
 			t.Errorf("got the problem %v, want its address", err)

@@ -69,7 +69,7 @@ func TestARunningMemberIsVacatedOnlyIfItCannotWrite(t *testing.T) {
 			awaitSynced(t, a)
 			awaitSynced(t, b)
 			c.SetDisk(disk)
-			time.Sleep(10 * pace)
+			time.Sleep(10 * pace) // on the fake clock, for gossip to spread the disk state
 			if err := a.Forget(t.Context(), c.id, false); !errors.Is(err, membership.ErrMemberAlive) {
 				t.Errorf("%s: Forget returned %v, want ErrMemberAlive", disk, err)
 			}

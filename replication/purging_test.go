@@ -13,6 +13,8 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
+// The sleeps in this file advance the fake clock through the ticks of the collector.
+
 func TestWhichDisksAreVacatedAndNamed(t *testing.T) {
 	for _, row := range []struct {
 		name             string

@@ -52,12 +52,12 @@ func (d *Databases) Execute(ctx context.Context, number int, transactions []*Tra
 // next. caller is the context that was passed to Execute.
 func (d *Databases) awaitTurn(caller context.Context, number int, last, next *request) (err error) {
 	t := next.transactions[0]
-	time.Sleep(last.delay)
+	time.Sleep(last.delay) // zero unless the round has postponed the transaction
 	if last.isTurnedAway {
 		if t.Sender != nil {
 			t.Sender.BeginWait()
 		}
-		time.Sleep(reservedPause)
+		time.Sleep(reservedPause) // polls for the end of the reservation, which another node may hold
 		switch {
 		case t.Sender != nil:
 		case caller.Err() != nil && t.IsBlocking:

@@ -13,6 +13,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
+// The sleeps in this file advance the fake clock, to order the clients and to let deadlines pass.
+
 // leavingAfter returns a client that disconnects after the given time on the fake clock.
 func leavingAfter(timeout time.Duration) *sender {
 	s := new(sender)

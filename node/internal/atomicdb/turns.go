@@ -26,7 +26,7 @@ type turns struct {
 
 // resume is called when a reservation has ended. It waits for the requests that were turned away.
 func (l *lane) resume() {
-	time.Sleep(reservedPause + reservedPause/4)
+	time.Sleep(reservedPause + reservedPause/4) // each of them resubmits itself within reservedPause
 	if isTicked := l.readInbox(); isTicked {
 		l.tick() // for the caller
 	}

@@ -12,6 +12,7 @@
 //     once it uses eight times what is left of the margin.
 //
 // Tombstones are purged early if they take more memory than is free, or a large part of a cache's share.
+// If a node blocks purging, the errors for rejected keys name it; see [Guard].DescribeBlocker.
 //
 // # Invariants
 //

@@ -101,7 +101,7 @@ func TestAFrozenPeerDelaysOnlyTheFirstMiss(t *testing.T) {
 		if took := time.Since(started); took > peerPatience {
 			t.Errorf("100 misses took %v, want at most %v", took, peerPatience)
 		}
-		time.Sleep(peerTimeout)
+		time.Sleep(peerTimeout) // advances the fake clock past the timeout of pending requests
 		c.script(2, "load return(8)")
 		if !c.finds(0, hashOf([]byte("return(8)")), new(Misses)) {
 			t.Error("the peer is still skipped after it has recovered")

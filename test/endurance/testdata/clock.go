@@ -1,3 +1,5 @@
+// This file is not a package of its own. The endurance tests add it to package node with a build overlay.
+
 package node
 
 import (
