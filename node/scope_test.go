@@ -85,7 +85,7 @@ func (n *sharedNode) plantCanaries(t testing.TB) {
 		n.putConflicting(t, key, canary)
 		n.putConflicting(t, key+canary, canary)
 	}
-	n.events.Add("replication", hclog.Warn, "replica rejected a write", []any{"key", "2/k" + canary, "error", errors.New("put 2/k" + canary)})
+	n.events.Add("replication", hclog.Warn, "node rejected a write", []any{"key", "2/k" + canary, "error", errors.New("put 2/k" + canary)})
 }
 
 // foreignState returns the version of each record outside a scope, including conflicting values.
@@ -346,7 +346,7 @@ func TestAScopedTokenUsesItsOwnKeysOverHTTP(t *testing.T) {
 		{webToken, "DELETE /-/keys?all=1", `"deleted":4`},
 		{monitorToken, "GET /-/metrics", "snakes_keys"},
 		{monitorToken, "GET /-/members", "200"},
-		{monitorToken, "GET /-/events?follow=0", "replica rejected a write"},
+		{monitorToken, "GET /-/events?follow=0", "node rejected a write"},
 	} {
 		method, rest, _ := strings.Cut(step.request, " ")
 		target, body, _ := strings.Cut(rest, " ")

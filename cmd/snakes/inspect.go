@@ -15,8 +15,8 @@ import (
 
 func (r *remoteCommands) newInspectCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect KEY", Short: "Show each member's replica of a key",
-		Long: "Shows each member's replica of a key and which version wins. " +
+		Use: "inspect KEY", Short: "Show each member's copy of a key",
+		Long: "Shows each member's copy of a key and which version wins. " +
 			"Exits with 0 even if no member has the key.",
 		Example: "  snakes inspect greeting\n  snakes inspect greeting -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {

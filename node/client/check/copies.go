@@ -105,7 +105,7 @@ func (c *copies) compareKeys(etags map[string][]string, healthy, now time.Time) 
 		}
 		if d.lasted > copyLimit {
 			wrong = append(wrong, history.Violationf(history.DivergedReplicas,
-				"%s: the replicas still differ after all members have been available for %v: %s",
+				"%s: the copies still differ after all members have been available for %v: %s",
 				key, copyLimit, d.what))
 		}
 		differ[key] = d

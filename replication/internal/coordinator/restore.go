@@ -347,7 +347,7 @@ func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 	}
 	if err == nil && rejected != nil {
 		err = rejected
-		c.sender.Logger.Warn("replica rejected records", "node", id, "error", err)
+		c.sender.Logger.Warn("node rejected records", "node", id, "error", err)
 	}
 	return request.Reply{Outcomes: outcomes, Err: err}
 }

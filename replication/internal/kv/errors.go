@@ -50,7 +50,7 @@ var (
 	// ErrResponseTimeout is the error of a replica that has not responded in time.
 	ErrResponseTimeout = errors.New("no response in time")
 	// ErrRepairTooLate is the error of a replica that needs read repair after the request's deadline.
-	ErrRepairTooLate = errors.New("too late to repair the replica")
+	ErrRepairTooLate = errors.New("too late to repair the copy")
 	// ErrInvalidResponse is wrapped by the error for a response that violates the protocol.
 	ErrInvalidResponse = errors.New("invalid response")
 	// ErrIncomplete is wrapped by the error for a pull whose source could not read a record.
@@ -119,7 +119,7 @@ type Cause struct {
 // Error implements error.
 func (e *QuorumError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %d of %d required replicas responded, %d of %d members are available",
+	fmt.Fprintf(&b, "%s: %d of %d required members responded, %d of %d members are available",
 		e.Op, e.Acks, e.Need, e.Alive, e.Known)
 	for _, cause := range e.Causes {
 		fmt.Fprintf(&b, "; %s: %v", cause.Name, cause.Err)

@@ -163,7 +163,7 @@ func Accepted(outcomes []Outcome, record Record) (Meta, error) {
 	current := outcomes[0].Current
 	err := outcomes[0].Err
 	if err == nil && current.Version.Compare(record.Version) < 0 {
-		return Meta{}, fmt.Errorf("%w: replica has %v after it was sent %v",
+		return Meta{}, fmt.Errorf("%w: the node has %v after it was sent %v",
 			ErrInvalidResponse, current.Version, record.Version)
 	}
 	return current, err

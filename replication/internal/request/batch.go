@@ -111,9 +111,9 @@ func (s *Sender) logRejections(id string, records []kv.Record, outcomes []kv.Out
 		case errors.Is(err, kv.ErrClosed), errors.Is(err, kv.ErrFenced), errors.Is(err, kv.ErrNotReady):
 			// These are routine. A node that is starting or leaving rejects every write, and so
 			// does a node that has promised a higher ballot.
-			s.Logger.Debug("replica rejected a write", "node", id, "key", records[i].Key, "error", err)
+			s.Logger.Debug("node rejected a write", "node", id, "key", records[i].Key, "error", err)
 		default:
-			s.Logger.Warn("replica rejected a write", "node", id, "key", records[i].Key, "error", err)
+			s.Logger.Warn("node rejected a write", "node", id, "key", records[i].Key, "error", err)
 		}
 	}
 }
