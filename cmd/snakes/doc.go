@@ -1,42 +1,7 @@
 // Snakes is a replicated key-value store. This command runs a node, and is also the client for
 // running nodes.
 //
-//	snakes [-p 9000] [-d data] [--join HOST:PORT]...    run a node until SIGTERM or Ctrl-C
-//	snakes demo [--nodes 3] [-p 9000]                   run a cluster in one process, with temporary data
-//	snakes get KEY [-r LEVEL]                           write the value's exact bytes to standard output
-//	snakes put KEY [VALUE|-] [-w LEVEL]                 store VALUE, or standard input if VALUE is "-" or missing
-//	snakes add KEY [N] [--ttl TIME]                     increment a counter and print the result
-//	snakes delete KEY [-w LEVEL]                        delete a key, if it exists
-//	snakes keys [PREFIX] [-l] [--limit N]               list keys, one per line
-//	snakes watch [PREFIX] [--from MARKER]               print a line for each change
-//	snakes watch --key KEY -- COMMAND                   run a command with the value whenever it changes
-//	snakes lock NAME [-- COMMAND]                       run a command while holding a lock
-//	snakes publish CHANNEL [MESSAGE|-]                  send a message to the subscribers of a channel
-//	snakes subscribe [--pattern] CHANNEL                print a line for each message
-//	snakes import FILE|URL|-                            import keys from a file, or from Redis
-//	snakes export [PREFIX]                              export keys and values as text
-//	snakes events [-f]                                  print a node's recent events
-//	snakes members [--watch]                            list the members as one node sees them
-//	snakes status [--wait ready|alive=N]                check the health of all nodes and suggest fixes
-//	snakes healthy                                      exit with 0 if a node is serving, ready or not
-//	snakes conflicts [KEY [--pick ETAG]]                list conflicting values, or choose one
-//	snakes top                                          show the busiest keys
-//	snakes inspect KEY                                  show each member's record of a key
-//	snakes backup FILE|-                                back up all keys and verify the backup
-//	snakes verify FILE|-                                check that a backup is complete
-//	snakes restore FILE|- [--dry-run] [--as-new]        merge a backup into the cluster
-//	snakes db create|list|drop [NUMBER]                 manage atomic databases
-//	snakes drain                                        steer clients and members away from a node before a restart
-//	snakes undrain                                      cancel a drain
-//	snakes leave                                        make a node leave the cluster permanently
-//	snakes forget NAME-OR-ID [--force]                  remove a dead member permanently
-//	snakes recover --accept-loss                        make a node continue without lost data
-//	snakes secret [[--add] FILE]                        generate a secret for --secret-file
-//	snakes bench                                        measure a cluster's throughput and latency
-//	snakes check                                        check a cluster's guarantees while you inject faults
-//	snakes completion SHELL                             print a shell completion script
-//	snakes man DIRECTORY                                write the man pages of all commands
-//	snakes version | --version                          print the version and build information
+// node/docs/reference/cli.md lists the commands, flags and exit codes. It is generated from the help.
 //
 // Package node runs the node, and package node/client sends the requests. This package handles
 // flags, environment variables, signals, output and exit codes.
@@ -87,19 +52,8 @@
 // send it. Both commands fail if the transfer stalls for 30 s, or for --timeout. backup prompts
 // before it replaces a file, and restore --as-new prompts before it overwrites keys.
 //
-// # Signals and exit codes
+// # Signals
 //
 // The first SIGTERM or Ctrl-C starts a graceful shutdown, and the second exits immediately. A node
 // and the demo then exit with 0.
-//
-//	0    success
-//	1    any other error; status: DEGRADED or SPLIT
-//	2    invalid command line or environment
-//	3    key not found
-//	4    quorum not met, or node not ready; status: NO WRITES, or --wait timed out
-//	5    no server responded in time
-//	6    a condition of the request failed
-//	7    a lock was not acquired in time, or was lost
-//	8    check found a response that a correct cluster cannot produce
-//	130  interrupted
 package main

@@ -46,17 +46,20 @@ func visibleCommands(root *cobra.Command) []*cobra.Command {
 
 func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
-// exitStatus is the EXIT STATUS section of the man pages. It must match the list in doc.go.
+// exitStatus lists the exit codes for the man pages and the command-line reference.
 const exitStatus = `0  success
-1  an error that is not listed below
-2  invalid command line or environment
+1  an error that is not listed below, including a missing file and an invalid backup or import file
+2  invalid command line, environment, secret file or token file
 3  the key does not exist
 4  no quorum, or the node is not ready
 5  no server responded in time
 6  the condition of a conditional request failed
 7  a lock was not acquired in time, or was lost
 8  'snakes check' found a violation of the guarantees
-130  interrupted`
+126  the command of 'snakes lock' or 'snakes watch --key' is not executable
+127  the command of 'snakes lock' or 'snakes watch --key' was not found
+130  interrupted
+134  the process crashed (SIGABRT)`
 
 // formatPage returns the manual page of cmd, in the format of man(7).
 func formatPage(cmd *cobra.Command) []byte {
@@ -102,19 +105,25 @@ func writeOptions(b *bytes.Buffer, title string, flags *pflag.FlagSet) {
 		if flag.Hidden {
 			return
 		}
-		value, usage := pflag.UnquoteUsage(flag)
-		names := "--" + flag.Name
-		if flag.Shorthand != "" {
-			names = "-" + flag.Shorthand + ", " + names
-		}
-		fmt.Fprintf(b, ".TP\n\\fB%s\\fR \\fI%s\\fR\n%s", escapeRoff(names), escapeRoff(value), escapeRoff(usage))
-		switch flag.DefValue {
-		case "", "false", "0", "0s", "[]":
-		default:
-			fmt.Fprintf(b, " (default %s)", escapeRoff(flag.DefValue))
-		}
-		b.WriteString("\n")
+		names, value, usage := describeFlag(flag)
+		fmt.Fprintf(b, ".TP\n\\fB%s\\fR \\fI%s\\fR\n%s\n", escapeRoff(names), escapeRoff(value), escapeRoff(usage))
 	})
+}
+
+// describeFlag returns the spellings of a flag, the placeholder for its value, and its description
+// with the default.
+func describeFlag(flag *pflag.Flag) (names, value, usage string) {
+	value, usage = pflag.UnquoteUsage(flag)
+	names = "--" + flag.Name
+	if flag.Shorthand != "" {
+		names = "-" + flag.Shorthand + ", " + names
+	}
+	switch flag.DefValue {
+	case "", "false", "0", "0s", "[]":
+	default:
+		usage += " (default " + flag.DefValue + ")"
+	}
+	return names, value, usage
 }
 
 // formatParagraphs formats text whose paragraphs are separated by empty lines. It keeps the line

@@ -72,33 +72,40 @@ func (n *nodeCommand) newCommand() *cobra.Command {
 // clients and nodes it trusts.
 func (n *nodeCommand) addNetworkFlags() {
 	f := n.flags
-	f.IntVarP(&n.cfg.Port, "port", "p", node.DefaultPort, "TCP and UDP `PORT`; 0 picks a free one and prints it")
+	f.IntVarP(&n.cfg.Port, "port", "p", node.DefaultPort,
+		"TCP and UDP `PORT` for HTTP, Redis clients and other nodes; 0 picks a free one and prints it")
 	f.StringArrayVar(&n.cfg.Join, "join", nil, "`ADDRESS` of a member to join: host, host:port, http://host:port or "+
-		"[v6]:port, or mdns to discover nodes on the local network; repeatable or comma-separated")
-	f.BoolVar(&n.cfg.JoinOnly, "join-only", false, "only join an existing cluster, and never bootstrap a new one")
+		"[v6]:port, or mdns to discover nodes on the local network; repeatable or comma-separated. "+
+		"A host name stands for all its addresses, and is resolved on every attempt")
+	f.BoolVar(&n.cfg.JoinOnly, "join-only", false,
+		"only join an existing cluster, and never bootstrap a new one; requires --join")
 	f.BoolVar(&n.cfg.Replica, "replica", false,
-		"store every key and serve every request, but never count toward a quorum; requires --join")
+		"store every key and serve every request, but never count toward a quorum; "+
+			"requires --join, and implies --join-only")
 	f.StringVar(&n.cfg.Bind, "bind", "", "`ADDRESS` to listen on (default 127.0.0.1, or all interfaces with "+
-		"--secret-file; without a secret, non-loopback addresses require --insecure)")
+		"--secret-file; without a secret, non-loopback addresses require $SNAKES_PASSWORD or --insecure)")
 	f.StringVar(&n.cfg.Advertise, "advertise", "",
 		"`HOST[:PORT]` that other nodes use to reach this node, or an interface such as eth0 (default: "+
 			"the listen address, or the address at which other nodes reach it)")
 	f.StringVar(&n.cfg.Name, "name", "",
-		"human-readable `NAME` of the node: a-z, 0-9, dot and dash (default HOST-PORT)")
+		"human-readable `NAME` of the node: up to 253 characters (a-z, 0-9, dot and dash), shortened above 63 "+
+			"(default HOST-PORT, with six digits of the node's ID if that name is taken)")
 	f.StringVar(&n.cfg.Zone, "zone", "",
-		"`NAME` of the node's failure domain; 'snakes status' warns if losing one zone would stop the cluster")
+		"`NAME` of the node's failure domain, up to 63 letters, digits, dots, dashes and underscores; "+
+			"'snakes status' warns if losing one zone would stop the cluster")
 	f.StringVar(&n.cfg.Cluster, "cluster", node.DefaultCluster,
-		"`NAME` of the cluster; nodes with a different cluster name cannot join")
+		"`NAME` of the cluster, which cannot be changed later; nodes with a different cluster name cannot join")
 	f.IntVar(&n.cfg.ClusterSize, "cluster-size", 0,
 		"intended `NUMBER` of members, at least 3: new nodes replace members that are down, "+
 			"and surplus members are removed when they go down")
 	f.Var(&n.level, "default-consistency", "consistency level of HTTP requests without r or w, and of Redis writes; "+
-		"quorum does not wait for a distant node (default: all live members, and at least a majority)")
+		"quorum does not wait for a distant node (default: 3 members if available, and at least a majority)")
 	f.StringVar(&n.cfg.SecretFile, "secret-file", "",
 		"`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; "+
 			"reloaded when it changes")
 	f.StringVar(&n.cfg.TLSCert, "tls-cert", "",
-		"`FILE` with the TLS certificate (PEM), which makes TLS mandatory for clients; reloaded when it changes")
+		"`FILE` with the TLS certificate (PEM), which makes TLS mandatory for clients; "+
+			"requires --secret-file; reloaded when it changes")
 	f.StringVar(&n.cfg.TLSKey, "tls-key", "", "`FILE` with the private key for --tls-cert")
 	f.StringArrayVar(&n.cfg.AllowOrigins, "allow-origin", nil,
 		"`ORIGIN` that may access keys from a browser (CORS), such as https://app.example.com; "+
@@ -117,9 +124,9 @@ func (n *nodeCommand) addStorageFlags() {
 		"maximum size of a value, up to 64MiB (default 1MiB, and 10MiB in atomic databases)")
 	f.Var(&n.keys, "keys", keysUsage)
 	f.StringArrayVar(&n.cfg.AtomicDatabases, "atomic-db", nil, atomicDatabasesUsage)
-	f.Var(&n.multiKey, "multi-key", multiKeyUsage)
+	f.Var(&n.multiKey, "multi-key", multiKeyUsage+"; with --token-file, set it per token instead")
 	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size",
-		"size of the value cache (default: up to 1/16 of the available memory)")
+		"size of the value cache (default: 2% to 6% of the available memory)")
 	f.Var((*byteLimit)(&n.cfg.SyncLimit), "sync-limit",
 		"maximum bytes per second to fetch while catching up; 0 means no limit")
 	f.Var(newLongTime(&n.cfg.ConflictAge), "keep-conflicts",
@@ -141,7 +148,7 @@ func (n *nodeCommand) addBackupFlags() {
 		"time between the cluster's scheduled backups, such as 1h or 7d (default 24h)")
 	f.Var((*positiveCount)(&n.cfg.BackupKeep), "backup-keep", "number of scheduled backups to keep (default 7)")
 	f.StringArrayVar(&n.cfg.BackupRecipients, "backup-recipient", nil,
-		"age public `KEY` to which scheduled backups are encrypted; repeatable or comma-separated")
+		"the age public `KEY` to which scheduled backups are encrypted; repeatable or comma-separated")
 }
 
 // addProcessFlags adds the flags for shutdown, removal and logging.

@@ -50,13 +50,13 @@ func newRemoteCommands(p program) *remoteCommands {
 // addFlags adds the client flags, which may appear before or after the command name.
 func (r *remoteCommands) addFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&r.servers, "server", nil,
-		"`URL[,URL]` of the nodes to contact, with failover to the next if one does not respond (default "+
+		"`URL[,URL]` of the nodes or gateways to contact, with failover to the next if one does not respond (default "+
 			"$SNAKES_SERVER or "+client.DefaultServer+")")
 	f.VarP(&r.output, "output", "o", "output format; json prints the API response unchanged")
 	f.DurationVar(&r.timeout, "timeout", 5*time.Second, "request timeout, as a `TIME` such as 10s; 0 means no timeout")
 	f.Lookup("timeout").DefValue = "5s, unless the command's help states otherwise" // only for the help
-	f.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token to send (default $SNAKES_TOKEN or "+
-		"$SNAKES_TOKEN_FILE); for a node, the tokens that it accepts")
+	f.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token to send (default $SNAKES_TOKEN, "+
+		"$SNAKES_TOKEN_FILE or $SNAKES_PASSWORD); for a node, the tokens that it accepts, which requires --secret-file")
 	f.StringVar(&r.caFile, "cacert", "",
 		"`FILE` with CA certificates to trust for https servers instead of the system roots (default $SNAKES_CACERT)")
 	f.BoolVar(&r.yes, "yes", false, "skip confirmation prompts")

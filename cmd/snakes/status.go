@@ -81,7 +81,7 @@ other members are down.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&wait, "wait", "", "wait until a condition holds: `ready` or alive=N")
+	cmd.Flags().StringVar(&wait, "wait", "", "wait until a `CONDITION` holds: ready or alive=N")
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print nothing; exit with 0 if the node at --server is ready")
 	return cmd
 }

@@ -319,7 +319,8 @@ func (a applicationSource) Collect(ch chan<- prometheus.Metric) {
 			w.writeCounter("token_requests_total", "HTTP requests and Redis commands, by token name.",
 				t.Requests, labels...)
 			w.writeCounter("token_errors_total",
-				"HTTP requests and Redis commands that failed or were rejected, by token name.", t.Errors, labels...)
+				"Redis error replies and HTTP statuses of 400 or above, except 404 and 412, by token name.",
+				t.Errors, labels...)
 		}
 		w.writeUsage("token", "the scope of a token", r.Usage, "token", r.Name)
 		if r.MaxSize > 0 {

@@ -57,7 +57,8 @@ type responseMetrics struct {
 func (m *Metrics) NewHTTP(paths []string) *HTTP {
 	h := &HTTP{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "snakes_http_requests_total", Help: "HTTP requests served, including requests between nodes.",
+			Name: "snakes_http_requests_total",
+			Help: "HTTP requests served, including requests between nodes and each operation of a batch.",
 		}, []string{"method", "path", "code"}),
 		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "snakes_http_request_duration_seconds",

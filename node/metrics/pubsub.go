@@ -20,7 +20,7 @@ func (read pubSubSource) Collect(ch chan<- prometheus.Metric) {
 	w := metricWriter(ch)
 	s := read()
 	w.writeGauge("pubsub_subscribers", "Clients of this node that have subscriptions.", float64(s.Subscribers))
-	w.writeGauge("pubsub_subscriptions", "Their subscriptions to channels and patterns.", float64(s.Subscriptions))
+	w.writeGauge("pubsub_subscriptions", "Subscriptions to channels and patterns.", float64(s.Subscriptions))
 	w.writeGauge("pubsub_subscription_bytes", "Estimated memory for subscriptions.", float64(s.SubscriptionBytes))
 	w.writeGauge("pubsub_backlog_bytes", "Memory for messages that wait for subscribers.", float64(s.BacklogBytes))
 	w.writeCounter("pubsub_published_total", "Messages that were published through this node.", s.Published)

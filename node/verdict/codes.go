@@ -1,108 +1,200 @@
 package verdict
 
 // Code identifies a kind of [Problem]. Scripts match on codes, so a released code never changes.
-// Each code has a row in the table of problem codes in node/docs/command-line.md.
+// The tables of node/docs/reference/problems.md are generated from the comments below.
 type Code string
 
 // Codes for the cluster as a whole.
 const (
-	CodeNoResponse         Code = "no-response"
-	CodeNoQuorum           Code = "no-quorum"
-	CodeTooFewDisks        Code = "too-few-disks"
-	CodeNoWrites           Code = "no-writes"
-	CodePartition          Code = "partition"
-	CodeTwoClusters        Code = "two-clusters"
+	// CodeNoResponse means that a server did not respond, and neither did any other.
+	CodeNoResponse Code = "no-response"
+	// CodeNoQuorum means that fewer than a majority of the members are alive.
+	CodeNoQuorum Code = "no-quorum"
+	// CodeTooFewDisks means that too few members have a writable disk.
+	CodeTooFewDisks Code = "too-few-disks"
+	// CodeNoWrites means that no node accepts writes, for a reason that another problem describes.
+	CodeNoWrites Code = "no-writes"
+	// CodePartition means that groups of running nodes cannot reach each other.
+	CodePartition Code = "partition"
+	// CodeTwoClusters means that a node has met a different cluster with the same name.
+	CodeTwoClusters Code = "two-clusters"
+	// CodeRosterDisagreement means that the nodes have different member lists.
 	CodeRosterDisagreement Code = "roster-disagreement"
-	CodeSizeDisagreement   Code = "cluster-size-disagreement"
-	CodeSizeMismatch       Code = "cluster-size-mismatch"
-	CodeMemberReplaced     Code = "member-replaced"
-	CodeMixedVersions      Code = "mixed-versions"
+	// CodeSizeDisagreement means that the nodes have different values of --cluster-size.
+	CodeSizeDisagreement Code = "cluster-size-disagreement"
+	// CodeSizeMismatch means that the number of members differs from --cluster-size.
+	CodeSizeMismatch Code = "cluster-size-mismatch"
+	// CodeMemberReplaced means that a new member seems to have replaced one that is down, and
+	// --cluster-size is not set.
+	CodeMemberReplaced Code = "member-replaced"
+	// CodeMixedVersions means that the members run different releases.
+	CodeMixedVersions Code = "mixed-versions"
+	// CodeFeatureUnavailable means that the release or the memory of some nodes keeps the members from
+	// using a feature.
 	CodeFeatureUnavailable Code = "feature-unavailable"
-	CodeSingleNode         Code = "single-node"
-	CodeAllKeysDeleted     Code = "all-keys-deleted"
+	// CodeSingleNode means that the cluster has only one member.
+	CodeSingleNode Code = "single-node"
+	// CodeAllKeysDeleted means that all keys have been deleted or have expired.
+	CodeAllKeysDeleted Code = "all-keys-deleted"
 )
 
 // Codes for the state of a member.
 const (
-	CodeMemberDown       Code = "member-down"
-	CodeMemberStarting   Code = "member-starting"
+	// CodeMemberDown means that a member has failed or was stopped.
+	CodeMemberDown Code = "member-down"
+	// CodeMemberStarting means that a member counts as down, but is starting.
+	CodeMemberStarting Code = "member-starting"
+	// CodeMemberAwaitsDisk means that a member was removed, and rejoins once its disk works.
 	CodeMemberAwaitsDisk Code = "member-awaits-disk"
-	CodeMemberSuspect    Code = "member-suspect"
+	// CodeMemberSuspect means that a member has stopped responding, but is not marked as failed yet.
+	CodeMemberSuspect Code = "member-suspect"
+	// CodeMemberNotQueried means that a member or replica is alive according to other nodes, but the
+	// command could not query it.
 	CodeMemberNotQueried Code = "member-not-queried"
-	CodeMemberLate       Code = "member-late"
-	CodeLinkBroken       Code = "link-broken"
-	CodeNotJoined        Code = "not-joined"
+	// CodeMemberLate means that a member often responds late, so the default level does not wait for
+	// it.
+	CodeMemberLate Code = "member-late"
+	// CodeLinkBroken means that a node cannot reach another node.
+	CodeLinkBroken Code = "link-broken"
+	// CodeNotJoined means that a node has not joined its cluster.
+	CodeNotJoined Code = "not-joined"
+	// CodeBootstrapWaiting means that a new node has found no cluster, and --cluster-size or
+	// --join-only prevents it from bootstrapping one.
 	CodeBootstrapWaiting Code = "bootstrap-waiting"
-	CodeCatchingUp       Code = "catching-up"
-	CodeDraining         Code = "draining"
-	CodeNotReady         Code = "not-ready"
-	CodeDiverged         Code = "diverged"
+	// CodeCatchingUp means that a node is still fetching data.
+	CodeCatchingUp Code = "catching-up"
+	// CodeDraining means that a node is draining.
+	CodeDraining Code = "draining"
+	// CodeNotReady means that a node fails a readiness check that has no code of its own.
+	CodeNotReady Code = "not-ready"
+	// CodeDiverged means that a node's records differ from those of most members.
+	CodeDiverged Code = "diverged"
 )
 
 // Codes for roles and zones.
 const (
-	CodeReplicaDown     Code = "replica-down"
+	// CodeReplicaDown means that a replica has failed or was stopped.
+	CodeReplicaDown Code = "replica-down"
+	// CodeReplicaIsMember means that a node runs with --replica, but is a member.
 	CodeReplicaIsMember Code = "replica-is-member"
-	CodeManyMembers     Code = "many-members"
-	CodeZoneMajority    Code = "zone-holds-quorum"
+	// CodeManyMembers means that there are more than seven members, most of which should be replicas.
+	CodeManyMembers Code = "many-members"
+	// CodeZoneMajority means that the loss of one zone would leave no quorum.
+	CodeZoneMajority Code = "zone-holds-quorum"
 )
 
 // Codes for memory.
 const (
-	CodeMemoryLow         Code = "memory-low"
-	CodeMemoryFull        Code = "memory-full"
-	CodeTooManyKeys       Code = "too-many-keys"
-	CodeEvictionBehind    Code = "eviction-behind"
+	// CodeMemoryLow means that keys and tombstones take 80% of the memory available for them.
+	CodeMemoryLow Code = "memory-low"
+	// CodeMemoryFull means that new keys are rejected for lack of memory, or a replica is too small.
+	CodeMemoryFull Code = "memory-full"
+	// CodeTooManyKeys means that new keys of one application are rejected, because its keys take too
+	// much memory.
+	CodeTooManyKeys Code = "too-many-keys"
+	// CodeEvictionBehind means that new keys of a cache are rejected, because eviction frees memory
+	// too slowly.
+	CodeEvictionBehind Code = "eviction-behind"
+	// CodeTooManyTombstones means that new keys of one application are rejected, because its
+	// tombstones take too much memory.
 	CodeTooManyTombstones Code = "too-many-tombstones"
-	CodePurgingBlocked    Code = "purging-blocked"
-	CodeExpiryBehind      Code = "expiry-behind"
+	// CodePurgingBlocked means that a running node has kept others from purging tombstones for two
+	// minutes.
+	CodePurgingBlocked Code = "purging-blocked"
+	// CodeExpiryBehind means that a node is more than a minute behind in removing expired keys.
+	CodeExpiryBehind Code = "expiry-behind"
 )
 
 // Codes for disks.
 const (
-	CodeDiskFull       Code = "disk-full"
-	CodeDiskFailed     Code = "disk-failed"
-	CodeDiskHung       Code = "disk-hung"
-	CodeDiskSpaceLow   Code = "disk-space-low"
-	CodeInodesLow      Code = "inodes-low"
+	// CodeDiskFull means that a node's disk is full.
+	CodeDiskFull Code = "disk-full"
+	// CodeDiskFailed means that a write to a node's disk has failed.
+	CodeDiskFailed Code = "disk-failed"
+	// CodeDiskHung means that a node's disk is not responding.
+	CodeDiskHung Code = "disk-hung"
+	// CodeDiskSpaceLow means that a node is running out of disk space.
+	CodeDiskSpaceLow Code = "disk-space-low"
+	// CodeInodesLow means that a node is running out of inodes.
+	CodeInodesLow Code = "inodes-low"
+	// CodeFileUnwritable means that a node keeps records in its journal because it cannot write their
+	// files.
 	CodeFileUnwritable Code = "file-unwritable"
+	// CodeRecordsCorrupt means that a node cannot read some of its records.
 	CodeRecordsCorrupt Code = "records-corrupt"
+	// CodeJournalCorrupt means that part of a node's journal is unreadable, so writes may be missing.
 	CodeJournalCorrupt Code = "journal-corrupt"
 )
 
 // Codes for configuration, clocks and clients.
 const (
-	CodeInsecure            Code = "insecure"
-	CodeOpenToClients       Code = "open-to-clients"
+	// CodeInsecure means that a node is reachable from the network without a cluster secret.
+	CodeInsecure Code = "insecure"
+	// CodeOpenToClients means that a node is reachable from the network and requires no token.
+	CodeOpenToClients Code = "open-to-clients"
+	// CodeCertificateExpiring means that a TLS certificate is in the last third of its validity
+	// period.
 	CodeCertificateExpiring Code = "certificate-expiring"
-	CodeCertificateExpired  Code = "certificate-expired"
-	CodeCredentialsInvalid  Code = "credentials-invalid"
-	CodeTokenFilesDiffer    Code = "token-files-differ"
-	CodeSettingsDiffer      Code = "settings-differ"
-	CodeUnscopedEviction    Code = "unscoped-eviction"
-	CodeQuotaReached        Code = "quota-reached"
-	CodeClockSkew           Code = "clock-skew"
+	// CodeCertificateExpired means that a TLS certificate has expired.
+	CodeCertificateExpired Code = "certificate-expired"
+	// CodeCredentialsInvalid means that a secret, token or certificate file cannot be reloaded, so the
+	// node would fail to restart.
+	CodeCredentialsInvalid Code = "credentials-invalid"
+	// CodeTokenFilesDiffer means that the nodes have loaded different tokens.
+	CodeTokenFilesDiffer Code = "token-files-differ"
+	// CodeSettingsDiffer means that a flag that changes the outcome of requests differs between nodes.
+	CodeSettingsDiffer Code = "settings-differ"
+	// CodeUnscopedEviction means that a token has eviction but no scope, so keys of all databases can
+	// be evicted.
+	CodeUnscopedEviction Code = "unscoped-eviction"
+	// CodeQuotaReached means that an application has reached its size limit.
+	CodeQuotaReached Code = "quota-reached"
+	// CodeClockSkew means that a node's clock differs too much from the others.
+	CodeClockSkew Code = "clock-skew"
+	// CodeClockUnsynchronized means that a node has keys with a TTL, but its clock is not
+	// synchronized.
 	CodeClockUnsynchronized Code = "clock-unsynchronized"
-	CodeRedisRejected       Code = "redis-commands-rejected"
-	CodeCollectionLarge     Code = "collection-near-limit"
+	// CodeRedisRejected means that nodes have rejected unsupported or oversized Redis commands in the
+	// last hour.
+	CodeRedisRejected Code = "redis-commands-rejected"
+	// CodeCollectionLarge means that a Redis collection has reached three quarters of --max-value.
+	CodeCollectionLarge Code = "collection-near-limit"
 )
 
 // Codes for backups.
 const (
-	CodeBackupFailed    Code = "backup-failed"
-	CodeBackupOverdue   Code = "backup-overdue"
+	// CodeBackupFailed means that a backup has failed, and none has succeeded since, or a member
+	// cannot use its destination.
+	CodeBackupFailed Code = "backup-failed"
+	// CodeBackupOverdue means that the last successful backup is more than twice as old as
+	// --backup-interval.
+	CodeBackupOverdue Code = "backup-overdue"
+	// CodeBackupRetention means that an old backup is truncated or could not be removed.
 	CodeBackupRetention Code = "backup-retention"
-	CodeBackupSettings  Code = "backup-settings"
-	CodeRestoring       Code = "database-restoring"
+	// CodeBackupSettings means that the backup settings differ between nodes.
+	CodeBackupSettings Code = "backup-settings"
+	// CodeRestoring means that a running or interrupted restore has closed an atomic database, so the
+	// verdict is DEGRADED. Repeat an interrupted restore, or drop the database.
+	CodeRestoring Code = "database-restoring"
 )
 
 // Codes for atomic databases.
 const (
-	CodeDatabaseSuspect    Code = "database-suspect"
+	// CodeDatabaseSuspect means that after a recovery, an atomic database may contain parts of
+	// transactions. Restore or accept it.
+	CodeDatabaseSuspect Code = "database-suspect"
+	// CodeDatabaseUnreadable means that the head of an atomic database is corrupt. Rebuild the head,
+	// or restore the database.
 	CodeDatabaseUnreadable Code = "database-unreadable"
-	CodeDatabaseStalled    Code = "database-stalled"
-	CodeDatabasePending    Code = "database-pending"
-	CodeDatabaseOrdinary   Code = "database-ordinary"
+	// CodeDatabaseStalled means that the write-backs of an atomic database have been failing for ten
+	// seconds. Restore the majority, or free disk space.
+	CodeDatabaseStalled Code = "database-stalled"
+	// CodeDatabasePending means that a database of --atomic-db rejects writes, because its creation is
+	// waiting for the named member.
+	CodeDatabasePending Code = "database-pending"
+	// CodeDatabaseOrdinary means that a database of --atomic-db stays ordinary, because it has keys.
+	// Convert the database.
+	CodeDatabaseOrdinary Code = "database-ordinary"
 )
 
 // diskCode returns the code for a disk that accepts no values. See [Disks.Add] for the states.

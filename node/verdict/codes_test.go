@@ -4,14 +4,9 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/protocol7/snakes/node/client"
 )
@@ -28,7 +23,7 @@ func inspectSource(t *testing.T, visit func(n ast.Node, at token.Position)) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		file, err := parser.ParseFile(files, name, nil, 0)
+		file, err := parser.ParseFile(files, name, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,32 +64,6 @@ func TestEveryProblemHasACode(t *testing.T) {
 	})
 	if problems == 0 {
 		t.Error("found no problem in the source")
-	}
-}
-
-func TestManualListsEveryCode(t *testing.T) {
-	var declared, listed []string
-	inspectSource(t, func(n ast.Node, _ token.Position) {
-		if spec, ok := n.(*ast.ValueSpec); ok && isIdent(spec.Type, "Code") && len(spec.Values) == 1 {
-			declared = append(declared, strings.Trim(spec.Values[0].(*ast.BasicLit).Value, `"`))
-		}
-	})
-	manual, err := os.ReadFile("../docs/command-line.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(manual), "\n### Problem codes\n")
-	section, _, _ = strings.Cut(section, "\n#")
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|").FindAllStringSubmatch(section, -1) {
-		listed = append(listed, row[1])
-	}
-	slices.Sort(declared)
-	slices.Sort(listed)
-	if diff := cmp.Diff(declared, listed); diff != "" || len(declared) == 0 {
-		t.Errorf("problem codes (-declared +listed in command-line.md):\n%s", diff)
-	}
-	if len(slices.Compact(slices.Clone(declared))) != len(declared) {
-		t.Errorf("a code is declared twice: %q", declared)
 	}
 }
 
