@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
@@ -167,11 +168,11 @@ already been restored.
 					return err
 				}
 				name = fmt.Sprintf("the backup of cluster %s taken at %s",
-					printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
+					cli.Printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
 				// In a script, --replace is its own confirmation.
-				isDestructive := options.AsNew || options.Replace && isTerminal(r.stdin)
+				isDestructive := options.AsNew || options.Replace && cli.IsTerminal(r.stdin)
 				if isDestructive && !options.DryRun && !r.yes {
 					if err := r.confirmRestore(cmd, c, in, name, options); err != nil {
 						return err
@@ -267,16 +268,16 @@ func (r *remoteCommands) printRestored(restored client.Restored) error {
 	r.warnOfSuspect(restored.Suspect)
 	if restored.HTTPOnly > 0 {
 		fmt.Fprintf(r.stderr, "warning: database 0 is atomic here but not in the backup, so only HTTP clients see %s; "+
-			"if Redis clients need them, restore again with --db 0 --into 0\n", pluralize(restored.HTTPOnly, "key"))
+			"if Redis clients need them, restore again with --db 0 --into 0\n", cli.Pluralize(restored.HTTPOnly, "key"))
 	}
 	if restored.Shortened > 0 {
 		fmt.Fprintf(r.stderr, "warning: the backup has only the shortened names of %s, which applications cannot find "+
 			"under another database number; SCAN with MATCH '*~sha256:*' lists them\n",
-			pluralize(restored.Shortened, "long key"))
+			cli.Pluralize(restored.Shortened, "long key"))
 	}
 	if restored.Unreadable > 0 {
 		fmt.Fprintf(r.stderr, "warning: the backup is incomplete: it lacks %s that no node could read; "+
-			"snakes verify names them\n", pluralize(restored.Unreadable, "record"))
+			"snakes verify names them\n", cli.Pluralize(restored.Unreadable, "record"))
 	}
 	if restored.Incomplete {
 		fmt.Fprintln(r.stderr, "the backup is possibly incomplete, because it was taken from a single node with -r 1")
@@ -338,7 +339,7 @@ func (s backupSummary) checkComplete() error {
 func (s backupSummary) String() string {
 	remarks := ""
 	if !s.Scope.IsAll() {
-		remarks += ", only " + printable(s.Scope.String())
+		remarks += ", only " + cli.Printable(s.Scope.String())
 	}
 	if len(s.Atomic) > 0 {
 		remarks += ", with " + describeAtomic(s.Atomic)
@@ -352,8 +353,8 @@ func (s backupSummary) String() string {
 		remarks += ", possibly incomplete"
 	}
 	return fmt.Sprintf("cluster %s, from %s, %s%s: %s, %s, %d bytes, digest %s",
-		printable(s.Cluster), printable(s.Node), s.Time.UTC().Format(time.RFC3339), remarks,
-		pluralize(s.Keys, "key"), pluralize(s.Deletions, "deletion"), s.Bytes, s.Digest)
+		cli.Printable(s.Cluster), cli.Printable(s.Node), s.Time.UTC().Format(time.RFC3339), remarks,
+		cli.Pluralize(s.Keys, "key"), cli.Pluralize(s.Deletions, "deletion"), s.Bytes, s.Digest)
 }
 
 func (r *remoteCommands) printSummary(s backupSummary) error {
@@ -368,21 +369,21 @@ func (r *remoteCommands) saveBackup(
 	ctx context.Context, c *client.Client, target backupTarget, recipients backupstore.Recipients,
 	options client.BackupOptions, idle time.Duration,
 ) error {
-	timer := newIdleTimer(ctx, idle)
-	defer timer.stop()
-	body, receipt, err := c.BackupWith(timer.ctx, options)
+	timer := cli.NewIdleTimer(ctx, idle)
+	defer timer.Stop()
+	body, receipt, err := c.BackupWith(timer.Context, options)
 	if err != nil {
-		return suggestLocal(explainOldNode(timer.explain(err)))
+		return cli.SuggestLocal(explainOldNode(timer.Explain(err)))
 	}
 	defer body.Close()
-	reader := &transferReader{Reader: body, timer: timer, progress: newProgress(r.stderr, "backup")}
+	reader := &transferReader{Reader: body, timer: timer, progress: cli.NewProgress(r.stderr, "backup")}
 	summary, err := target.save(ctx, reader, recipients)
-	reader.progress.clear()
+	reader.progress.Clear()
 	switch {
 	case errors.Is(err, backup.ErrDamaged):
-		return fmt.Errorf("backup: nothing was saved: %w", timer.explain(err))
+		return fmt.Errorf("backup: nothing was saved: %w", timer.Explain(err))
 	case err != nil:
-		return fmt.Errorf("backup: %w", timer.explain(err))
+		return fmt.Errorf("backup: %w", timer.Explain(err))
 	}
 	if err := r.warnOfMissing(receipt, nil); err != nil {
 		return err
@@ -405,8 +406,8 @@ var errCompressed = errors.New("the file is compressed; pass it as <(gunzip -c F
 func (r *remoteCommands) verifyBackup(
 	ctx context.Context, file *backupFile, scope backup.Scope,
 ) (backupSummary, error) {
-	reader := &transferReader{Reader: file, progress: newProgress(r.stderr, "verify"), size: file.size}
-	summary, err := interruptible(ctx, func() (s backupSummary, err error) {
+	reader := &transferReader{Reader: file, progress: cli.NewProgress(r.stderr, "verify"), size: file.size}
+	summary, err := cli.Interruptible(ctx, func() (s backupSummary, err error) {
 		buffered := bufio.NewReader(reader)
 		// Detect gzip (RFC 1952). If Peek fails, Verify reports the same error.
 		if magic, _ := buffered.Peek(2); string(magic) == "\x1f\x8b" {
@@ -414,10 +415,10 @@ func (r *remoteCommands) verifyBackup(
 		}
 		return summarizeBackup(buffered, scope)
 	})
-	if errors.Is(err, errInterrupted) {
+	if errors.Is(err, cli.ErrInterrupted) {
 		return backupSummary{}, err
 	}
-	reader.progress.clear()
+	reader.progress.Clear()
 	if err != nil {
 		return summary, fmt.Errorf("%s: %w", file.name, err)
 	}
@@ -434,12 +435,12 @@ func (r *remoteCommands) verifyBackup(
 func (r *remoteCommands) restoreBackup(
 	ctx context.Context, c *client.Client, file *backupFile, options client.RestoreOptions, idle time.Duration,
 ) (client.Restored, error) {
-	timer := newIdleTimer(ctx, idle)
-	defer timer.stop()
+	timer := cli.NewIdleTimer(ctx, idle)
+	defer timer.Stop()
 	reader := &transferReader{
 		Reader:   file,
 		timer:    timer,
-		progress: newProgress(r.stderr, "restore"),
+		progress: cli.NewProgress(r.stderr, "restore"),
 		size:     file.size,
 		upload:   true,
 	}
@@ -451,14 +452,14 @@ func (r *remoteCommands) restoreBackup(
 			io.Seeker
 		}{reader, file.seeker}
 	}
-	restored, err := c.Restore(timer.ctx, body, options)
-	reader.progress.clear()
+	restored, err := c.Restore(timer.Context, body, options)
+	reader.progress.Clear()
 	if readErr := file.readErr.Load(); err != nil && readErr != nil { // not a fault of the node
 		return client.Restored{}, fmt.Errorf("restore: cannot read %s: %w\nThe restore is incomplete; repeat it",
 			file.name, *readErr)
 	}
 	if err != nil {
-		return client.Restored{}, explainOldNode(timer.explain(err))
+		return client.Restored{}, explainOldNode(timer.Explain(err))
 	}
 	return restored, nil
 }
@@ -468,11 +469,11 @@ func describeRestored(r client.Restored) string {
 	if r.DryRun {
 		verb = "would restore"
 	}
-	records := pluralize(r.Written+r.Present+r.Newer+r.Forgotten+r.Skipped, "record")
+	records := cli.Pluralize(r.Written+r.Present+r.Newer+r.Forgotten+r.Skipped, "record")
 	if r.AsNew {
-		skipped := pluralize(min(r.Skipped, r.Deletions), "deletion")
+		skipped := cli.Pluralize(min(r.Skipped, r.Deletions), "deletion")
 		if r.Skipped > r.Deletions {
-			skipped += " and " + pluralize(r.Skipped-r.Deletions, "expired or internal record")
+			skipped += " and " + cli.Pluralize(r.Skipped-r.Deletions, "expired or internal record")
 		}
 		return fmt.Sprintf("%s %d of %s as new: %d unchanged, %s skipped", verb, r.Written, records, r.Present, skipped)
 	}
@@ -482,7 +483,7 @@ func describeRestored(r client.Restored) string {
 		text += fmt.Sprintf(", %d deleted since the backup", r.Forgotten)
 	}
 	if r.Skipped > 0 {
-		text += ", " + pluralize(r.Skipped, "deletion") + " skipped"
+		text += ", " + cli.Pluralize(r.Skipped, "deletion") + " skipped"
 	}
 	if r.Newer > 0 {
 		text += "; use --as-new to overwrite the newer writes"
@@ -501,7 +502,7 @@ func describeReplaced(r client.Restored) string {
 	}
 	text := "; " + verb + describeAtomic(r.Replaced)
 	if r.Deleted > 0 {
-		text += ", deleting " + pluralize(r.Deleted, "current key")
+		text += ", deleting " + cli.Pluralize(r.Deleted, "current key")
 	}
 	return text
 }

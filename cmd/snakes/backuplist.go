@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
@@ -199,7 +200,7 @@ func checkEntry(
 		return err
 	}
 	defer stored.Close()
-	_, err = interruptible(ctx, func() (trailer backup.Trailer, err error) {
+	_, err = cli.Interruptible(ctx, func() (trailer backup.Trailer, err error) {
 		plaintext, _, err := identities.Decrypt(stored)
 		if err == nil {
 			_, trailer, err = backup.Verify(plaintext)
@@ -237,7 +238,7 @@ func describeLoss(chosen backupstore.Entry, older []backupstore.Entry, scope bac
 			if had > 2*has && (scope.IsAll() || number == selected) {
 				return fmt.Sprintf("warning: database %d has %s in this backup, but %d in the one that "+
 					"--before %s selects\n",
-					number, pluralize(has, "key"), had, entry.Time.Add(time.Second).Format(time.RFC3339))
+					number, cli.Pluralize(has, "key"), had, entry.Time.Add(time.Second).Format(time.RFC3339))
 			}
 		}
 	}

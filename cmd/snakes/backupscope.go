@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/replication"
@@ -24,7 +25,7 @@ func addScopeFlags(cmd *cobra.Command, scope *backup.Scope, verb string) {
 		verb+" only the Redis database with this `NUMBER`, or with none the keys without a number")
 	prefix := cmd.Flags().String("prefix", "", verb+" only the keys that start with `TEXT`, within --db if it is given")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
-		*scope, err = backup.ParseScope(*database, encodeKey(*prefix))
+		*scope, err = backup.ParseScope(*database, cli.EncodeKey(*prefix))
 		if err != nil {
 			return usageErrorf(cmd, "--%v", err)
 		}
@@ -48,14 +49,6 @@ func parseSavedLevel(cmd *cobra.Command, level string) (isLocal bool, err error)
 func addSavedLevelFlag(cmd *cobra.Command, level *string) {
 	cmd.Flags().StringVarP(level, "read-level", "r", "",
 		"consistency `LEVEL`: quorum (default), or 1 to save the possibly incomplete data of a single node")
-}
-
-// suggestLocal adds advice to the error of a backup or export that lacks a majority.
-func suggestLocal(err error) error {
-	if errors.Is(err, client.ErrQuorum) || errors.Is(err, client.ErrNotReady) {
-		return fmt.Errorf("%w\nIf the other members are lost, pass -r 1 to save the data of this node alone", err)
-	}
-	return err
 }
 
 // explainOldNode adds advice to the error of a node that rejects a parameter of a backup or restore.
@@ -185,5 +178,5 @@ func describeGroup(prefix string) string {
 	case replication.IsInternalKey(prefix):
 		return "conflicting values"
 	}
-	return printable(backup.Scope{Prefix: prefix}.String())
+	return cli.Printable(backup.Scope{Prefix: prefix}.String())
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 )
@@ -27,7 +28,7 @@ type backupTarget interface {
 // backup may lack keys.
 func (r *remoteCommands) createTarget(cmd *cobra.Command, location string, isFull bool) (backupTarget, error) {
 	if location == "-" {
-		if isTerminal(r.stdout) {
+		if cli.IsTerminal(r.stdout) {
 			return nil, usageErrorf(cmd,
 				"cannot write a backup to a terminal; specify a FILE or redirect standard output")
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/load"
 )
@@ -162,7 +163,7 @@ func (b *bench) describeEffect(m client.Members) string {
 		keys = "overwrite"
 	}
 	return fmt.Sprintf("bench will load cluster %s (%s, %d alive) %s for %v.\nIt will %s keys that start with %s0.",
-		m.Cluster, pluralize(m.Known, "member"), m.Alive, pace,
+		m.Cluster, cli.Pluralize(m.Known, "member"), m.Alive, pace,
 		b.duration*time.Duration(len(b.workloads)), keys, b.prefix)
 }
 
@@ -240,8 +241,8 @@ func (b *bench) runLoad(
 		return load.Result{}, err
 	}
 	defer l.Stop()
-	progress := newProgress(b.stderr, name)
-	defer progress.clear()
+	progress := cli.NewProgress(b.stderr, name)
+	defer progress.Clear()
 	start := time.Now()
 	warm := duration == 0
 	tick := time.Tick(20 * time.Millisecond)
@@ -263,7 +264,7 @@ func (b *bench) runLoad(
 		if cfg.Requests > 0 {
 			done = float64(l.Done()) / float64(cfg.Requests)
 		}
-		progress.showShare(done, float64(l.Done())/passed.Seconds())
+		progress.ShowShare(done, float64(l.Done())/passed.Seconds())
 	}
 }
 
@@ -272,7 +273,7 @@ func (b *bench) deleteKeys(ctx context.Context, limit time.Duration) error {
 	if ctx.Err() != nil {
 		fmt.Fprintln(b.stderr, "deleting the test keys; press Ctrl-C again to keep them")
 	}
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), limit, timeoutError(limit))
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), limit, cli.TimeoutError(limit))
 	defer cancel()
 	cfg := b.newLoad(load.Delete)
 	cfg.Keys = nil

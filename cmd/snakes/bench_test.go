@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/load"
 )
@@ -136,40 +137,10 @@ func TestBenchGoesOnOnlyAfterYes(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	r, w := io.Pipe()
-	if _, err := readYes(ctx, r); !errors.Is(err, errInterrupted) {
+	if _, err := readYes(ctx, r); !errors.Is(err, cli.ErrInterrupted) {
 		t.Errorf("interrupted: got %v", err)
 	}
 	_ = w.Close() // unblocks the read
-}
-
-func TestBarShowsHowFarItIsInLessThanALine(t *testing.T) {
-	for done, want := range map[float64]string{
-		-1:   "put       0 % [........................................]     12345/s",
-		0.5:  "put      50 % [####################....................]     12345/s",
-		0.99: "put      99 % [#######################################.]     12345/s",
-		7:    "put     100 % [########################################]     12345/s",
-	} {
-		if got := formatBar("put", done, 12345); got != want || len(got) >= 80 {
-			t.Errorf("%v:\ngot  %q\nwant %q", done, got, want)
-		}
-	}
-}
-
-func TestProgressIsForTerminalsOnly(t *testing.T) {
-	var out bytes.Buffer
-	p := newProgress(&out, "put")
-	p.showShare(0.5, 1)
-	p.clear()
-	if out.Len() > 0 {
-		t.Errorf("got %q, want nothing", out.String())
-	}
-	p = &progress{out: &out, name: "put"}
-	p.showShare(0.5, 1)
-	p.showShare(0.6, 1)
-	p.clear()
-	if got := out.String(); strings.Count(got, "put") != 1 || !strings.HasSuffix(got, "\r\x1b[K") {
-		t.Errorf("got %q, want one line that is cleared", got)
-	}
 }
 
 func TestBenchTableIsAligned(t *testing.T) {

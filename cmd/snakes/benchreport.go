@@ -6,6 +6,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client/load"
 )
 
@@ -60,7 +61,7 @@ func (r benchReport) checkFailures() error {
 	for _, result := range r.Results {
 		if result.Failures > 0 {
 			return fmt.Errorf("%s: %d of %d requests failed (%s), for example with %s", result.Workload,
-				result.Failures, result.Failures+result.Requests, result.reasons, printable(result.example))
+				result.Failures, result.Failures+result.Requests, result.reasons, cli.Printable(result.example))
 		}
 	}
 	return nil
@@ -69,7 +70,7 @@ func (r benchReport) checkFailures() error {
 func (r benchReport) formatTable() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s: %s, %d alive; %d connections, %d keys of %v",
-		r.Cluster, pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, new(byteSize(r.Size)))
+		r.Cluster, cli.Pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, new(byteSize(r.Size)))
 	if r.Rate > 0 {
 		fmt.Fprintf(&b, ", target rate %v requests/s", r.Rate)
 	}

@@ -6,11 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
-	"github.com/mattn/go-isatty"
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 )
 
 // confirm returns nil if the user accepts the action that what describes, either with --yes or at a
@@ -19,31 +18,30 @@ func (r *remoteCommands) confirm(ctx context.Context, what string) error {
 	if r.yes {
 		return nil
 	}
-	if !isTerminal(r.stdin) {
+	if !cli.IsTerminal(r.stdin) {
 		return &usageError{what, "Pass --yes to confirm."}
 	}
-	fmt.Fprintf(r.stderr, "%s\nContinue? [y/N] ", what)
-	yes, err := readYes(ctx, r.stdin)
+	yes, err := r.ask(ctx, what+"\nContinue?")
 	if err == nil && !yes {
 		err = errors.New("cancelled; nothing was changed")
 	}
 	return err
 }
 
+// ask asks a yes-or-no question at the terminal.
+func (r *remoteCommands) ask(ctx context.Context, question string) (bool, error) {
+	fmt.Fprintf(r.stderr, "%s [y/N] ", question)
+	return readYes(ctx, r.stdin)
+}
+
 // readYes reads a line and reports whether it is "y" or "yes".
 func readYes(ctx context.Context, in io.Reader) (bool, error) {
-	answer, err := interruptible(ctx, func() (string, error) { return bufio.NewReader(in).ReadString('\n') })
-	if errors.Is(err, errInterrupted) {
+	answer, err := cli.Interruptible(ctx, func() (string, error) { return bufio.NewReader(in).ReadString('\n') })
+	if errors.Is(err, cli.ErrInterrupted) {
 		return false, err
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return false, fmt.Errorf("read confirmation: %w", err)
 	}
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))), nil
-}
-
-// isTerminal reports whether stream is a file that is open on a terminal.
-func isTerminal(stream any) bool {
-	file, ok := stream.(*os.File)
-	return ok && isatty.IsTerminal(file.Fd())
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/verdict"
@@ -235,7 +236,7 @@ func (d *databaseCommand) drop(ctx context.Context, c *client.Client, existing [
 	number := d.numbers[0]
 	force := d.yes
 	for _, db := range existing {
-		keys := pluralize(int(db.Keys), "key")
+		keys := cli.Pluralize(int(db.Keys), "key")
 		switch {
 		case db.Number != number:
 			continue

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/verdict"
 )
@@ -62,7 +63,7 @@ func (d *databaseCommand) check(ctx context.Context, c *client.Client, existing 
 	switch {
 	case corrupt > 0:
 		return errors.Join(err, fmt.Errorf("%s cannot be repaired; delete or replace them and repeat the check, "+
-			"or restore the database", pluralize(corrupt, "corrupt key")))
+			"or restore the database", cli.Pluralize(corrupt, "corrupt key")))
 	case len(faulty) > 0:
 		return errors.Join(err, fmt.Errorf("%s faults; to repair them, run: snakes db check %s --repair",
 			describeSubject(faulty, "has", "have"), verdict.RangeArgument(faulty)))
@@ -86,13 +87,13 @@ func describeCheck(result client.DatabaseCheck) string {
 		fmt.Fprintf(&faults, "unused pages: %d%s\n", result.UnusedPages, outcome)
 	}
 	for _, corrupt := range result.Corrupt {
-		fmt.Fprintf(&faults, "corrupt key %s: %s\n", printable(corrupt.Key), printable(corrupt.Reason))
+		fmt.Fprintf(&faults, "corrupt key %s: %s\n", cli.Printable(corrupt.Key), cli.Printable(corrupt.Reason))
 	}
 	if unnamed := int(result.CorruptKeys) - len(result.Corrupt); unnamed > 0 {
-		fmt.Fprintf(&faults, "and %s\n", pluralize(unnamed, "more corrupt key"))
+		fmt.Fprintf(&faults, "and %s\n", cli.Pluralize(unnamed, "more corrupt key"))
 	}
 	summary := fmt.Sprintf("database %d has %s and %s",
-		result.Number, pluralize(int(result.Keys), "key"), pluralize(int(result.Pages), "page"))
+		result.Number, cli.Pluralize(int(result.Keys), "key"), cli.Pluralize(int(result.Pages), "page"))
 	if faults.Len() == 0 {
 		summary += ", and the check found no faults"
 	}

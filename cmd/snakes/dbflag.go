@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -112,7 +113,7 @@ func (s keySelection) qualify(cmd *cobra.Command, text string, isPrefix bool) (s
 	}
 	full := s.prefix + text
 	isName, _ := cmd.Flags().GetBool("name")
-	if !isPrefix && (isName || len(encodeKey(full)) > replication.MaxKeyBytes) {
+	if !isPrefix && (isName || len(cli.EncodeKey(full)) > replication.MaxKeyBytes) {
 		return client.ShortenName(full), cmp.Or(s.checkReach(cmd, text, false), cmd.Flags().Set("name", "true"))
 	}
 	return full, s.checkReach(cmd, text, isPrefix)

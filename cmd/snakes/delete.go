@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -90,7 +91,7 @@ func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeleti
 			return err
 		}
 		if err == nil || done.Deleted > 0 {
-			fmt.Fprintf(r.stderr, "deleted %s\n", pluralize(done.Deleted, "key"))
+			fmt.Fprintf(r.stderr, "deleted %s\n", cli.Pluralize(done.Deleted, "key"))
 		}
 		if err != nil && done.Marker != "" {
 			fmt.Fprintf(r.stderr, "To delete the rest, repeat the command with --marker %s\n", done.Marker)
@@ -108,7 +109,7 @@ func (r *remoteCommands) describeDeletion(ctx context.Context, many client.Prefi
 		}
 		if !many.All {
 			what = fmt.Sprintf("This deletes all keys that start with %s in cluster %s.",
-				printable(many.Prefix), printable(cluster.Cluster))
+				cli.Printable(many.Prefix), cli.Printable(cluster.Cluster))
 			return nil
 		}
 		keys := uint64(0) // the maximum, because a member that is catching up has fewer
@@ -116,7 +117,7 @@ func (r *remoteCommands) describeDeletion(ctx context.Context, many client.Prefi
 			keys = max(keys, m.Keys)
 		}
 		what = fmt.Sprintf("This deletes everything in cluster %s: %s.",
-			printable(cluster.Cluster), pluralize(keys, "key"))
+			cli.Printable(cluster.Cluster), cli.Pluralize(keys, "key"))
 		return nil
 	})
 	return what, err

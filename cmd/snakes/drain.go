@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -75,7 +76,7 @@ func (r *remoteCommands) changeDrain(
 	})
 	select {
 	case <-cmd.Context().Done():
-		return errInterrupted
+		return cli.ErrInterrupted
 	case <-time.After(linger):
 		return err
 	}

@@ -1,16 +1,12 @@
 package main
 
 import (
-	"bufio"
-	"cmp"
-	"context"
-	"fmt"
-	"strings"
-	"time"
+	"regexp"
+	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/cmd/snakes/internal/transfer"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 )
@@ -60,47 +56,23 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 			if err != nil {
 				return err
 			}
-			buffered := bufio.NewWriterSize(r.stdout, 64<<10)
-			e := &exporter{remoteCommands: r, out: keyfile.NewWriter(buffered, keyfile.Format(format.value))}
-			e.patterns = redisimport.CompilePatterns(toRedis.match)
-			prefix := r.selection.prefixIn(args)
+			export := transfer.TextExport{
+				Format: keyfile.Format(format.value), Prefix: r.selection.prefixIn(args), AddsSlash: slash,
+				Match: toRedis.Match, DatabasePrefix: r.selection.prefix, Excludes: r.selection.excludes,
+			}
 			if isLocal {
-				e.level = client.One
+				export.Level = client.One
 			}
-			if slash {
-				e.keyPrefix = "/"
-			}
-			if f := keyfile.Format(format.value); f == keyfile.Tree || f == keyfile.Env {
-				e.trimPrefix = client.DecodeName(encodeKey(prefix))
-			}
-			e.isConsul = keyfile.Format(format.value) == keyfile.Consul
-			err = r.withClient(cmd.Context(), func(c *client.Client) error {
-				if err := e.findScope(cmd.Context(), c, prefix); err != nil {
-					return err
-				}
-				return e.exportKeys(cmd.Context(), c, prefix, r.idleTimeout(cmd))
+			return r.withCluster(cmd, func(c *transfer.Cluster) error {
+				return export.Run(cmd.Context(), c, r.stdout, r.stderr)
 			})
-			if err == nil {
-				err = e.out.Close()
-			}
-			if flushErr := buffered.Flush(); err == nil && flushErr != nil {
-				err = fmt.Errorf("write to standard output: %w", flushErr)
-			}
-			if err == nil {
-				e.warnOfLosses()
-			}
-			if err == nil && len(e.omitted) > 0 {
-				return fmt.Errorf("the export lacks large collections that kept changing or need a majority; "+
-					"use 'snakes backup' for them: %s", strings.Join(e.omitted, ", "))
-			}
-			return err
 		},
 	}
 	cmd.Flags().Var(&format, "format", "output format")
 	cmd.Flags().BoolVar(&slash, "slash", false, "add a leading slash to each key, as is common in etcd")
 	addSavedLevelFlag(cmd, &level)
-	cmd.Flags().BoolVar(&toRedis.ifAbsent, "if-absent", false, "skip keys that already exist at URL")
-	cmd.Flags().BoolVar(&toRedis.skipInvalid, "skip-invalid", false, "succeed even if keys cannot be copied to URL")
+	cmd.Flags().BoolVar(&toRedis.IfAbsent, "if-absent", false, "skip keys that already exist at URL")
+	cmd.Flags().BoolVar(&toRedis.SkipInvalid, "skip-invalid", false, "succeed even if keys cannot be copied to URL")
 	cmd.Flags().String("db", "", "export only the Redis database with this `NUMBER` (default: all keys, "+
 		"or the number in URL); none selects the keys without a number")
 	toRedis.addCopyFlags(cmd.Flags())
@@ -108,144 +80,42 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 	return cmd
 }
 
-// exporter holds the state of one run of 'snakes export'.
-type exporter struct {
-	*remoteCommands
-	out        *keyfile.Writer
-	keyPrefix  string // written before each key
-	trimPrefix string // removed from the start of each key
-	isConsul   bool
-	level      client.Level
-	patterns   redisimport.Patterns
+// redisScheme is stricter than the check of import, because a prefix such as "redis:" is plausible.
+var redisScheme = regexp.MustCompile(`(?i)^\s*(redis|valkey)s?://`)
 
-	scope   string   // the token's scope if it hides some of the requested keys, or else empty
-	large   []string // keys whose values exceed Consul's limit
-	omitted []string // keys of collections that could not be read
+// isRedisTarget reports whether export has a URL rather than a prefix as its argument.
+func isRedisTarget(cmd *cobra.Command, args []string) bool {
+	return slices.ContainsFunc(args, redisScheme.MatchString) && !cmd.Flags().Changed("name")
 }
 
-// findScope determines whether the token's scope hides keys that start with prefix. Nodes before
-// release 1.3.0 do not report the scope.
-func (x *exporter) findScope(ctx context.Context, c *client.Client, prefix string) error {
-	if x.token == "" {
-		return nil
+// checkExportArguments checks the argument, and that the flags apply to it. Its errors do not quote
+// a URL, which may contain a password.
+func checkExportArguments(cmd *cobra.Command, args []string, o importOptions) error {
+	if err := o.checkPatterns(cmd); err != nil {
+		return err
 	}
-	limited, cancel := x.withTimeout(ctx)
-	defer cancel()
-	members, err := c.Members(limited)
-	if err == nil && members.Access != nil && !strings.HasPrefix(encodeKey(prefix), members.Access.Prefix) {
-		x.scope = members.Access.Prefix
-	}
-	return err
-}
-
-// exportKeys writes the keys that start with prefix. It fails if the transfer stalls for idle.
-func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix string, idle time.Duration) error {
-	timer := newIdleTimer(ctx, idle)
-	defer timer.stop()
-	span := client.Span{Prefix: prefix, Limit: client.MaxPage, Values: true}
-	for page, err := range c.Pages(timer.ctx, span, x.level) {
-		if err != nil && x.level != client.One {
-			err = suggestLocal(err)
+	if isRedisTarget(cmd, args) {
+		if len(args) > 1 {
+			return usageErrorf(cmd, "export takes either a PREFIX or a URL")
 		}
-		if err != nil {
-			return timer.explain(err)
-		}
-		timer.restart()
-		for _, key := range page.Keys {
-			if !x.selects(key) {
-				continue
-			}
-			if key.Value == nil { // too large for a list
-				err = x.exportLarge(c, key, timer)
-			} else {
-				err = x.writeKey(key)
-			}
-			if err != nil {
-				return err
-			}
-		}
+		return rejectUnusedFlags(cmd, "an export to standard output",
+			"format", "slash", cmd.Flags().ShorthandLookup("r").Name)
 	}
-	return nil
+	unused := append(o.redis.tlsFlags(), "if-absent", "skip-invalid", "dry-run", "delete-stale")
+	if err := rejectUnusedFlags(cmd, "an export to a Redis URL", unused...); err != nil {
+		return err
+	}
+	return checkArguments("[PREFIX]")(cmd, args)
 }
 
-// selects applies --db and --match. Patterns are relative to the database, if one is selected.
-func (x *exporter) selects(key client.Key) bool {
-	name := strings.TrimPrefix(wholeName(key), x.selection.prefix)
-	return !x.selection.excludes(key.Key) && x.patterns.MayMatch(name)
-}
-
-func wholeName(key client.Key) string { return client.DecodeName(cmp.Or(key.LongKey, key.Key)) }
-
-func (x *exporter) writeKey(key client.Key) error {
-	if x.isConsul && len(key.Value.Data) > maxConsulValue {
-		x.large = append(x.large, key.Key)
+// exportRedis copies a database to the Redis server at rawURL.
+func (r *remoteCommands) exportRedis(cmd *cobra.Command, rawURL string, options importOptions) error {
+	target, database, err := r.resolveRedisURL(cmd, rawURL, options.redis)
+	if err != nil {
+		return err
 	}
-	return x.out.Write(x.entryOf(key))
-}
-
-func (x *exporter) entryOf(key client.Key) keyfile.Entry {
-	return keyfile.Entry{
-		Key:       x.keyPrefix + trimName(wholeName(key), x.trimPrefix),
-		KeepSlash: x.keyPrefix == "",
-		Value:     key.Value.Data,
-		Type:      key.Value.ContentType,
-		ExpiresAt: key.Ends,
-	}
-}
-
-// trimName removes prefix from name. For example, app/db/host becomes db/host with either app/ or
-// app. If name equals prefix, its last segment is kept, because a setting needs a name.
-func trimName(name, prefix string) string {
-	switch {
-	case prefix == "" || strings.HasSuffix(prefix, "/"):
-		return strings.TrimPrefix(name, prefix)
-	case name == prefix:
-		return name[strings.LastIndexByte(name, '/')+1:]
-	}
-	return strings.TrimPrefix(strings.TrimPrefix(name, prefix), "/")
-}
-
-// maxConsulValue is the default of Consul's kv_max_value_size
-// (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general).
-const maxConsulValue = 512 << 10
-
-const scopeWarning = "the export has only the keys that start with %s, because the token cannot read others"
-
-// warnOfLosses warns about data that the export may lack, or that its format cannot represent.
-func (x *exporter) warnOfLosses() {
-	for _, warning := range x.patterns.Warnings() {
-		fmt.Fprintln(x.stderr, warning)
-	}
-	if x.scope != "" {
-		fmt.Fprintf(x.stderr, scopeWarning+"\n", printable(x.scope))
-	}
-	if x.level == client.One {
-		fmt.Fprintln(x.stderr, "the export is possibly incomplete, because it was read from a single node with -r 1")
-	}
-	if len(x.large) > 0 {
-		fmt.Fprintf(x.stderr, "Consul rejects values above 512 KiB unless you raise its kv_max_value_size: %s\n",
-			strings.Join(x.large, ", "))
-	}
-	losses := x.out.Losses()
-	for _, loss := range []struct {
-		count int
-		text  string
-	}{
-		{losses.TTLs, "values have a TTL, which this format cannot store, so they will not expire"},
-		{
-			losses.Collections,
-			"values are hashes, sets, sorted sets or lists, which this format stores as JSON strings; " +
-				"use --format json to preserve their type",
-		},
-		{losses.ContentTypes, "values have a content type, which this format cannot store"},
-		{losses.Names, "keys are renamed, because they are not valid variable names"},
-		{
-			losses.Folders,
-			"keys end with a slash and have an empty value, so an import treats them as folders and skips them",
-		},
-	} {
-		if loss.count > 0 {
-			fmt.Fprintf(x.stderr, "%d of the %s\n", loss.count, loss.text)
-		}
-	}
+	job := r.newJob(cmd, options)
+	return r.runJob(cmd, job, func(c *transfer.Cluster) error {
+		return job.ExportDatabase(cmd.Context(), c, database, target)
+	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -103,7 +104,7 @@ func describeForget(members client.Members, targets []client.Member, force bool)
 		}
 	}
 	text := fmt.Sprintf("This permanently removes %s from cluster %s.\nThe cluster has %s",
-		strings.Join(labels, ", "), members.Cluster, pluralize(members.Known, "member"))
+		strings.Join(labels, ", "), members.Cluster, cli.Pluralize(members.Known, "member"))
 	switch {
 	case remaining == members.Known:
 	case remaining > 0:

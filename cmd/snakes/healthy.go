@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -66,7 +67,7 @@ func (r *remoteCommands) probe(ctx context.Context, path string, config *tls.Con
 	defer cancel()
 	_, err = c.Raw(limited, path)
 	if err != nil && ctx.Err() != nil {
-		return errInterrupted
+		return cli.ErrInterrupted
 	}
 	return exitSilently(err)
 }

@@ -1,41 +1,25 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"os"
 	"slices"
-	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
-	"github.com/protocol7/snakes/node"
-	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/cmd/snakes/internal/transfer"
 	"github.com/protocol7/snakes/node/keyfile"
 )
 
-// maxImport limits the part of a file that is kept in memory, which excludes large collections.
-const maxImport = 1 << 30
-
 // importOptions are the flags of the command import.
 type importOptions struct {
+	transfer.Options
 	format       choice
-	prefix       string // prepended to each key
-	ifAbsent     bool
-	skipInvalid  bool
-	keepSlash    bool
-	dryRun       bool
-	atomic       bool
-	deleteStale  bool
 	force        bool
-	match        []string
 	redis        redisOptions
 	dumpDatabase int // the only database to import from an RDB file
 }
@@ -91,11 +75,11 @@ confirmation and a complete copy. --match restricts both the copy and the deleti
 		},
 	}
 	cmd.Flags().Var(&options.format, "format", "format of FILE; auto detects it")
-	cmd.Flags().BoolVar(&options.ifAbsent, "if-absent", false, "skip keys that already exist")
-	cmd.Flags().StringVar(&options.prefix, "prefix", "", "`TEXT` to prepend to each key, such as app/")
-	cmd.Flags().BoolVar(&options.skipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
-	cmd.Flags().BoolVar(&options.keepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
-	cmd.Flags().BoolVar(&options.atomic, "atomic", false, "make the target databases atomic, unless they already are")
+	cmd.Flags().BoolVar(&options.IfAbsent, "if-absent", false, "skip keys that already exist")
+	cmd.Flags().StringVar(&options.Prefix, "prefix", "", "`TEXT` to prepend to each key, such as app/")
+	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
+	cmd.Flags().BoolVar(&options.KeepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
+	cmd.Flags().BoolVar(&options.Atomic, "atomic", false, "make the target databases atomic, unless they already are")
 	cmd.Flags().BoolVar(&options.force, "force", false,
 		"import the base of an append-only file without its later writes")
 	options.addCopyFlags(cmd.Flags())
@@ -108,14 +92,14 @@ confirmation and a complete copy. --match restricts both the copy and the deleti
 
 // addCopyFlags adds the flags that import and export have in common.
 func (o *importOptions) addCopyFlags(f *pflag.FlagSet) {
-	f.BoolVar(&o.dryRun, "dry-run", false, "predict the result without writing anything")
-	f.BoolVar(&o.deleteStale, "delete-stale", false, "delete the keys that only the target database has")
-	f.StringArrayVar(&o.match, "match", nil, "copy only the keys that match `PATTERN`, such as 'cache:*'; repeatable")
+	f.BoolVar(&o.DryRun, "dry-run", false, "predict the result without writing anything")
+	f.BoolVar(&o.DeleteStale, "delete-stale", false, "delete the keys that only the target database has")
+	f.StringArrayVar(&o.Match, "match", nil, "copy only the keys that match `PATTERN`, such as 'cache:*'; repeatable")
 }
 
 // checkPatterns rejects an empty pattern, which usually comes from an unset shell variable.
 func (o *importOptions) checkPatterns(cmd *cobra.Command) error {
-	if slices.Contains(o.match, "") {
+	if slices.Contains(o.Match, "") {
 		return usageErrorf(cmd, "--match is empty; check for an unset shell variable")
 	}
 	return nil
@@ -150,34 +134,29 @@ func isRedisSource(arg string) bool {
 	return err != nil && redisimport.LooksLikeURL(arg)
 }
 
+// importRedis copies the Redis database at rawURL.
+func (r *remoteCommands) importRedis(cmd *cobra.Command, rawURL string, options importOptions) error {
+	source, target, err := r.resolveRedisURL(cmd, rawURL, options.redis)
+	if err != nil {
+		return err
+	}
+	databases := []transfer.Database{{Name: source.String(), Source: source, Target: target}}
+	job := r.newJob(cmd, options)
+	return r.runJob(cmd, job, func(c *transfer.Cluster) error {
+		return job.ImportDatabases(cmd.Context(), c, databases)
+	})
+}
+
 // importFile imports a file, or standard input if path is "-".
 func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options importOptions) error {
-	in := r.stdin
-	name := "standard input"
-	if path != "-" {
-		if err := rejectDirectory(path); err != nil {
-			return err
-		}
-		file, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		in = file
-		name = path
-	}
-	buffered := bufio.NewReader(in)
-	kind, err := interruptible(cmd.Context(), func() (dumpKind, error) { return detectDump(buffered), nil })
-	switch {
-	case err != nil:
+	ctx := cmd.Context()
+	file, err := transfer.OpenFile(ctx, path, r.stdin, options.format.value)
+	if err != nil {
 		return err
-	case kind != noDump:
-		return r.importDump(cmd, dumpInput{path, name, kind, in, buffered}, options)
-	case options.format.value == "auto" && isAppendOnlyFile(path, buffered):
-		return fmt.Errorf("%s is part of an append-only file, which snakes cannot replay; %s", name, adviseReplay(path))
-	case strings.HasSuffix(path, ".rdb") && options.format.value == "auto":
-		return fmt.Errorf("%s is not an RDB file, because it lacks the header of Redis or Valkey; "+
-			"download it again, or pass --format if it is a text file", name)
+	}
+	defer file.Close()
+	if file.IsDump() {
+		return r.importDump(cmd, file, options)
 	}
 	if cmd.Flags().Changed("db") {
 		return usageErrorf(cmd, "--db only applies to an import from a Redis URL or an RDB file; "+
@@ -187,80 +166,63 @@ func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options imp
 		rejectUnusedFlags(cmd, "an import from an RDB file", "source-db", "force")); err != nil {
 		return err
 	}
-	format := keyfile.Format(options.format.value)
-	if format == "auto" {
-		format = keyfile.FormatOf(path)
+	if err := file.LoadText(ctx); err != nil {
+		return err
 	}
-	return r.importText(cmd.Context(), buffered, name, format, options)
+	job := r.newJob(cmd, options)
+	return r.runJob(cmd, job, func(c *transfer.Cluster) error { return job.ImportText(ctx, c, file) })
 }
 
-// importText imports a file in one of the formats of package keyfile.
-func (r *remoteCommands) importText(
-	ctx context.Context, in io.Reader, name string, format keyfile.Format, options importOptions,
-) error {
-	var spool keyfile.Spool
-	defer spool.Close()
-	file, err := spool.Load(interruptibleReader{ctx, in}, format, maxImport)
-	switch {
-	case errors.Is(err, errInterrupted):
+// importDump copies the databases of an RDB file.
+func (r *remoteCommands) importDump(cmd *cobra.Command, in *transfer.File, options importOptions) error {
+	if err := rejectUnusedFlags(cmd, "text files, but "+in.Name+" is an RDB file", "format", "keep-slash"); err != nil {
 		return err
-	case errors.Is(err, keyfile.ErrFormat):
-		return fmt.Errorf("%s: %w", name, err)
-	case err != nil:
-		return fmt.Errorf("read %s: %w", name, err)
 	}
-	i := &importer{remoteCommands: r, importOptions: options, file: file, fileName: name}
-	i.patterns = redisimport.CompilePatterns(options.match)
-	i.cluster = sync.OnceValues(func() (client.Members, error) { return r.requestMembers(ctx) })
-	i.result.DryRun = options.dryRun
-	return r.finishCopy(&i.result, i.run(ctx))
+	ctx := cmd.Context()
+	dump, err := in.LoadDump(ctx, options.force)
+	if err != nil {
+		return err
+	}
+	job := r.newJob(cmd, options)
+	numbers, err := options.selectDatabases(cmd, in.Name, dump, job)
+	if err != nil {
+		return err
+	}
+	for _, note := range dump.Notes {
+		job.Note(note)
+	}
+	var databases []transfer.Database
+	for _, number := range numbers {
+		db := transfer.Database{Name: fmt.Sprintf("database %d of %s", number, in.Name), Dump: dump}
+		db.Source.Database = number
+		if db.Target, err = databaseFor(cmd, number); err != nil {
+			return err
+		}
+		databases = append(databases, db)
+	}
+	return r.runJob(cmd, job, func(c *transfer.Cluster) error { return job.ImportDatabases(ctx, c, databases) })
 }
 
-// run validates the file, and writes its keys or predicts the result.
-func (i *importer) run(ctx context.Context) error {
-	r := i.remoteCommands
-	if err := i.checkFile(); err != nil {
-		return err
+// selectDatabases returns the databases of a dump that the flags select, and reports the others.
+func (o *importOptions) selectDatabases(
+	cmd *cobra.Command, name string, dump *redisimport.Dump, job *transfer.Job,
+) ([]int, error) {
+	all := slices.Sorted(maps.Keys(dump.Keys))
+	switch isSelected := cmd.Flags().Changed("source-db"); {
+	case len(all) == 0:
+		job.Note(name + " has no keys")
+		return nil, nil
+	case !isSelected && len(all) > 1 && cmd.Flags().Changed("db"):
+		return nil, usageErrorf(cmd, "%s has the databases %v, so --db requires --source-db", name, all)
+	case !isSelected:
+		return all, nil
+	case !slices.Contains(all, o.dumpDatabase):
+		return nil, fmt.Errorf("%s has no keys in database %d, only in %v", name, o.dumpDatabase, all)
 	}
-	for _, warning := range i.patterns.Warnings() {
-		i.note("%s", warning)
-	}
-	if !i.dryRun {
-		return r.withClient(ctx, func(c *client.Client) error { return i.putKeys(ctx, c) })
-	}
-	err := r.withClient(ctx, func(c *client.Client) error { return i.predict(ctx, c) })
-	// A file can also be validated on a machine without a cluster.
-	if servers, _ := r.serversFlag(); len(servers) > 0 || !errors.Is(err, client.ErrUnreachable) {
-		return err
-	}
-	i.note("only the file was checked, because no node responded at %s; pass --server to check a cluster",
-		client.DefaultServer)
-	i.result.Copied = i.keys
-	fmt.Fprintf(r.stderr, "would import %s\n", pluralize(i.keys, "key"))
-	for _, e := range i.largestEntries() {
-		if e.Size() > node.DefaultMaxValue {
-			i.note("the value of %s has %d bytes, which exceeds the default --max-value of the nodes",
-				printable(e.key), e.Size())
+	for _, number := range all {
+		if number != o.dumpDatabase {
+			job.Note(fmt.Sprintf("database %d is not copied (keys: %d)", number, dump.Keys[number]))
 		}
 	}
-	return nil
-}
-
-// interruptibleReader fails with errInterrupted when ctx is done, even during a read.
-type interruptibleReader struct {
-	ctx context.Context
-	in  io.Reader
-}
-
-// Read implements io.Reader.
-func (r interruptibleReader) Read(p []byte) (int, error) {
-	data, err := interruptible(r.ctx, func() ([]byte, error) {
-		own := make([]byte, min(len(p), 64<<10)) // an abandoned read must not write to p
-		n, err := r.in.Read(own)
-		return own[:n], err
-	})
-	if failed, ok := errors.AsType[*os.PathError](err); ok {
-		err = failed.Err // the caller names the file
-	}
-	return copy(p, data), err
+	return []int{o.dumpDatabase}, nil
 }

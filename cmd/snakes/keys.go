@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -53,7 +54,7 @@ func (r *remoteCommands) getValue(ctx context.Context, c *client.Client, key str
 	if r.wantsJSON() {
 		return r.printVersion(key, receipt, &value)
 	}
-	if n := len(value.Data); n > 0 && value.Data[n-1] != '\n' && isTerminal(r.stdout) {
+	if n := len(value.Data); n > 0 && value.Data[n-1] != '\n' && cli.IsTerminal(r.stdout) {
 		value.Data = append(value.Data, '\n') // so that the prompt of the shell starts a new line
 	}
 	return r.print(value.Data)
@@ -117,7 +118,7 @@ func (r *remoteCommands) readValue(ctx context.Context, args []string) ([]byte, 
 	if len(args) > 0 && args[0] != "-" {
 		return []byte(args[0]), nil
 	}
-	if isTerminal(r.stdin) {
+	if cli.IsTerminal(r.stdin) {
 		fmt.Fprintln(r.stderr,
 			"Reading the value from standard input. Press Ctrl-D on an empty line to finish, or Ctrl-C to cancel.")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -66,7 +67,7 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 		}
 		effect := fmt.Sprintf("This permanently removes %s at %s from cluster %s.\n"+
 			"The cluster has %s and will have %d.",
-			members.Self, node.Servers()[0], members.Cluster, pluralize(members.Known, "member"), remaining)
+			members.Self, node.Servers()[0], members.Cluster, cli.Pluralize(members.Known, "member"), remaining)
 		if err := r.confirm(ctx, effect); err != nil {
 			return err
 		}
@@ -119,7 +120,8 @@ func (d *departure) await(ctx context.Context) error {
 		switch now := time.Now(); {
 		case ctx.Err() != nil:
 		case err == nil && findMember(other, d.leaving.ID).ID == "":
-			fmt.Fprintf(d.stderr, "%s has left; the cluster has %s\n", d.leaving.Name, pluralize(other.Known, "member"))
+			fmt.Fprintf(d.stderr, "%s has left; the cluster has %s\n",
+				d.leaving.Name, cli.Pluralize(other.Known, "member"))
 			return nil
 		case own == nil:
 			if now.Sub(lastAnswer) > d.silenceLimit {
@@ -138,7 +140,7 @@ func (d *departure) await(ctx context.Context) error {
 		}
 	}
 	fmt.Fprintf(d.stderr, "%s is still leaving; to abort, stop the node\n", d.leaving.Name)
-	return errInterrupted
+	return cli.ErrInterrupted
 }
 
 // askMembers returns the member lists of the leaving node and of another member. own is nil if the

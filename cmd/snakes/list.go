@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -86,7 +87,7 @@ func (r *remoteCommands) listKeys(
 		if page.Next == "" || limit > 0 && remaining <= 0 {
 			if listed == 0 && strings.Contains(span.Prefix, "*") {
 				fmt.Fprintf(r.stderr, "no key starts with %s; PREFIX is not a pattern, so omit the *\n",
-					printable(span.Prefix))
+					cli.Printable(span.Prefix))
 			}
 			return nil
 		}

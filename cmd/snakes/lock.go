@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -120,7 +121,7 @@ func (r *remoteCommands) runWithLock(ctx context.Context, name string, cfg clien
 	}
 	ctx, stop := signal.NotifyContext(ctx, extraStopSignals()...)
 	defer stop()
-	// After a signal, withClient replaces every error with errInterrupted. The command's result is
+	// After a signal, withClient replaces every error with cli.ErrInterrupted. The command's result is
 	// kept separately, so that it still determines the exit code.
 	var result error
 	err := r.withClient(ctx, func(c *client.Client) error {
@@ -137,7 +138,7 @@ func (r *remoteCommands) runWithLock(ctx context.Context, name string, cfg clien
 		}()
 		switch {
 		case ctx.Err() != nil:
-			return errInterrupted
+			return cli.ErrInterrupted
 		case len(command) > 0:
 			result = r.runCommandWithLock(l, name, command, signals)
 		default:
@@ -229,7 +230,7 @@ func (r *remoteCommands) runCommandWithLock(
 		"SNAKES_LOCK="+name,
 		"SNAKES_LOCK_TOKEN="+strconv.FormatInt(l.Token(), 10),
 		"SNAKES_LOCK_PLACE="+strconv.Itoa(l.Place()))
-	atTerminal := isTerminal(r.stdin)
+	atTerminal := cli.IsTerminal(r.stdin)
 	child, err := r.startChild(cmd, !atTerminal)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
 )
@@ -183,9 +184,6 @@ type silentExit struct{ code int }
 // Error implements error. The text is never printed.
 func (e *silentExit) Error() string { return fmt.Sprintf("exit code %d", e.code) }
 
-// errInterrupted is returned by a client command after SIGTERM or Ctrl-C.
-var errInterrupted = errors.New("interrupted")
-
 // exitCodes maps errors to the exit codes that scripts can rely on. The first match applies.
 var exitCodes = []struct {
 	matches func(error) bool
@@ -194,7 +192,7 @@ var exitCodes = []struct {
 	{is(node.ErrFile), 1}, // not 2, so that supervisors retry in case the file appears later
 	{isA[*usageError], 2},
 	{isA[*node.UsageError], 2},
-	{is(errInterrupted), 130},
+	{is(cli.ErrInterrupted), 130},
 	{is(client.ErrBadRequest), 2},
 	{is(client.ErrNotFound), 3},
 	{is(client.ErrQuorum), 4},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -50,7 +51,7 @@ const clearScreen = "\x1b[H\x1b[2J"
 // watchMembers prints the members until ctx is done. If the first request fails, it returns the
 // error. Later errors are printed, and polling continues.
 func (r *remoteCommands) watchMembers(ctx context.Context, c *client.Client) error {
-	terminal := !r.wantsJSON() && isTerminal(r.stdout)
+	terminal := !r.wantsJSON() && cli.IsTerminal(r.stdout)
 	shown := "" // the state or the error that was printed last
 	for range every(ctx, membersPollInterval) {
 		answer, state, err := r.fetchTableAndState(ctx, c)
@@ -71,7 +72,7 @@ func (r *remoteCommands) watchMembers(ctx context.Context, c *client.Client) err
 			shown = state
 		}
 	}
-	return errInterrupted
+	return cli.ErrInterrupted
 }
 
 // fetchTableAndState returns the output of the command, and a fingerprint of the member list that

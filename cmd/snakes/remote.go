@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/textfile"
 	"github.com/protocol7/snakes/node/token"
@@ -131,8 +131,8 @@ func (r *remoteCommands) withClient(ctx context.Context, f func(*client.Client) 
 		r.skipFrozenServers(ctx, c)
 	}
 	err = f(c)
-	if err != nil && ctx.Err() != nil && !errors.Is(err, errInterrupted) { // keep a wrapped error's details
-		return errInterrupted
+	if err != nil && ctx.Err() != nil && !errors.Is(err, cli.ErrInterrupted) { // keep a wrapped error's details
+		return cli.ErrInterrupted
 	}
 	return err
 }
@@ -158,10 +158,15 @@ func (r *remoteCommands) checkTimeout() error {
 
 // withTimeout returns a context for one request, which expires after --timeout.
 func (r *remoteCommands) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	if r.timeout == 0 {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeoutCause(ctx, r.timeout, timeoutError(r.timeout))
+	return cli.WithTimeout(ctx, r.timeout)
+}
+
+func (r *remoteCommands) requestMembers(ctx context.Context) (members client.Members, err error) {
+	err = r.sendRequest(ctx, func(ctx context.Context, c *client.Client) error {
+		members, err = c.Members(ctx)
+		return err
+	})
+	return members, err
 }
 
 // every yields immediately and then after each interval, until ctx is done.
@@ -229,26 +234,6 @@ func (r *remoteCommands) readRootCAs() (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// timeoutError is the cause of a context that expired after --timeout.
-type timeoutError time.Duration
-
-// Error implements error.
-func (e timeoutError) Error() string {
-	return fmt.Sprintf("no response within --timeout %v", time.Duration(e))
-}
-
-// Is makes errors.Is(err, context.DeadlineExceeded) true, as it is without a cause.
-func (timeoutError) Is(target error) bool { return target == context.DeadlineExceeded }
-
-// encodeKey URL-encodes a key. Text that is already in canonical encoded form is returned
-// unchanged. The node applies the same rule to its key parameter.
-func encodeKey(text string) string {
-	if plain, err := url.PathUnescape(text); err == nil && client.EncodeKey(plain) == text {
-		return text
-	}
-	return client.EncodeKey(text)
-}
-
 // addNameFlag adds the flag --name to a command that takes a KEY or a PREFIX.
 func addNameFlag(cmd *cobra.Command) {
 	for _, word := range []string{"KEY", "PREFIX"} {
@@ -270,7 +255,7 @@ func encodeKeyArgument(cmd *cobra.Command, text string, isPrefix bool) (string, 
 	case isPrefix: // the node encodes it
 		return text, nil
 	}
-	return encodeKey(text), nil
+	return cli.EncodeKey(text), nil
 }
 
 // checkArguments returns a validator for the arguments in usage, such as "KEY [VALUE|-]". Flags in
@@ -360,9 +345,9 @@ func (r *remoteCommands) print(data []byte) error {
 
 // readInput reads all of in, and fails if it is longer than limit bytes. name is used in errors.
 func readInput(ctx context.Context, in io.Reader, name string, limit int64) ([]byte, error) {
-	data, err := interruptible(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(in, limit+1)) })
+	data, err := cli.Interruptible(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(in, limit+1)) })
 	switch {
-	case errors.Is(err, errInterrupted):
+	case errors.Is(err, cli.ErrInterrupted):
 		return nil, err
 	case err != nil:
 		// unwrap to avoid repeating the name
@@ -371,25 +356,4 @@ func readInput(ctx context.Context, in io.Reader, name string, limit int64) ([]b
 		return nil, fmt.Errorf("%w: %s has more than %d bytes", client.ErrTooLarge, name, limit)
 	}
 	return data, nil
-}
-
-// interruptible returns the result of read, or errInterrupted if ctx is done first. A read from
-// standard input cannot be cancelled, so it continues in the background until the process exits.
-func interruptible[T any](ctx context.Context, read func() (T, error)) (T, error) {
-	type result struct {
-		value T
-		err   error
-	}
-	done := make(chan result, 1)
-	go func() {
-		value, err := read()
-		done <- result{value, err}
-	}()
-	select {
-	case <-ctx.Done():
-		var none T
-		return none, errInterrupted
-	case r := <-done:
-		return r.value, r.err
-	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/verdict"
 )
@@ -265,8 +266,8 @@ func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait
 	if lastErr != nil {
 		return lastErr
 	}
-	if _, timeout := errors.AsType[timeoutError](context.Cause(ctx)); !timeout {
-		return errInterrupted
+	if _, timeout := errors.AsType[cli.TimeoutError](context.Cause(ctx)); !timeout {
+		return cli.ErrInterrupted
 	}
 	if last != nil {
 		if _, err := r.printStatus(last); err != nil {
@@ -305,7 +306,7 @@ func formatStatus(report statusReport, now time.Time) string {
 		return b.String()
 	}
 	fmt.Fprintf(&b, "cluster %s: %s, %d alive, quorum %d",
-		cluster.Cluster, pluralize(cluster.Known, "member"), cluster.Alive, cluster.Quorum)
+		cluster.Cluster, cli.Pluralize(cluster.Known, "member"), cluster.Alive, cluster.Quorum)
 	if replicas := verdict.DescribeReplicas(cluster.Members); replicas != "" {
 		b.WriteString(", " + replicas)
 	}
@@ -411,7 +412,7 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 	}
 	_ = t.Flush() // writing to a buffer never fails
 	if omitted := len(nodes) - len(listed); omitted > 0 {
-		fmt.Fprintf(b, "and %s; 'snakes members' lists all nodes\n", pluralize(omitted, "more replica"))
+		fmt.Fprintf(b, "and %s; 'snakes members' lists all nodes\n", cli.Pluralize(omitted, "more replica"))
 	}
 }
 
@@ -525,7 +526,8 @@ func describeBackups(last *client.BackupInfo, interval float64) string {
 	switch {
 	case last != nil:
 		return fmt.Sprintf("last backup: %s (%s ago) by %s, %s, %d bytes%s\n", last.Time.UTC().Format(time.RFC3339),
-			verdict.AgoSeconds(last.Age), printable(last.Node), pluralize(last.Keys, "key"), last.Size, schedule)
+			verdict.AgoSeconds(last.Age), cli.Printable(last.Node), cli.Pluralize(last.Keys, "key"),
+			last.Size, schedule)
 	case interval > 0:
 		return "last backup: none yet" + schedule + "\n"
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -184,7 +185,7 @@ func (t *tokenCommand) confirmUnscopedEviction(ctx context.Context, g token.Gran
 	}
 	fmt.Fprintf(t.stderr, "warning: without --db or --prefix, %s can be evicted, in every database and even if this "+
 		"token is never used; only the scopes of other tokens are exempt\n", keys)
-	if !isTerminal(t.stdin) {
+	if !cli.IsTerminal(t.stdin) {
 		return nil
 	}
 	return t.confirm(ctx, "This makes the whole cluster a cache.")

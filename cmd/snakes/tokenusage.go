@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/verdict"
 )
@@ -75,8 +76,8 @@ func formatTokenUsage(rows []tokenUsageRow, now time.Time) string {
 		case row.LastUsed.IsZero():
 			lastUsed = "not since the node started"
 		}
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%d\t%s\n", printable(cmp.Or(row.Name, "-")), row.Line,
-			printable(row.Role), printable(row.Node), row.Connections, lastUsed)
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%d\t%s\n", cli.Printable(cmp.Or(row.Name, "-")), row.Line,
+			cli.Printable(row.Role), cli.Printable(row.Node), row.Connections, lastUsed)
 	}
 	_ = table.Flush() // writing to a strings.Builder does not fail
 	return text.String()

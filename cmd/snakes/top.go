@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -98,7 +99,7 @@ func formatHotKeys(keys []client.HotKey) string {
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "READS\tWRITES\tKEY")
 	for _, key := range keys {
-		fmt.Fprintf(table, "%d\t%d\t%s\n", key.Reads, key.Writes, printable(key.Key))
+		fmt.Fprintf(table, "%d\t%d\t%s\n", key.Reads, key.Writes, cli.Printable(key.Key))
 	}
 	_ = table.Flush() // writing to a strings.Builder does not fail
 	return text.String()

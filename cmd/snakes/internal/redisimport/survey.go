@@ -69,16 +69,6 @@ func (c *Copier) newPass(onSkip func(name, reason string)) *Copier {
 	return &pass
 }
 
-// CheckEmpty returns an error if the target has keys, which prevent it from becoming atomic.
-func (c *Copier) CheckEmpty(ctx context.Context) error {
-	isEmpty, err := c.listTarget(ctx)
-	if err == nil && !isEmpty {
-		return fmt.Errorf("database %d cannot become atomic, because it has keys; empty it with FLUSHDB, "+
-			"pass --db with another number, or omit --atomic", c.config.Targets[0].Database)
-	}
-	return err
-}
-
 // IsAtomic reports whether the target stores streams and large collections, or is assumed to.
 func (c *Copier) IsAtomic() bool { return c.takesLarge }
 

@@ -1,4 +1,4 @@
-package main
+package transfer
 
 import (
 	"bytes"
@@ -7,7 +7,9 @@ import (
 	"io"
 	"os"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/keyfile"
 )
 
 // downloadAttempts is how often an export reads a collection that changes during the transfer.
@@ -15,37 +17,37 @@ const downloadAttempts = 5
 
 // exportLarge writes a key whose value was not in the listing. A collection that cannot be read
 // consistently is added to x.omitted, so that the other keys are still exported.
-func (x *exporter) exportLarge(c *client.Client, key client.Key, timer *idleTimer) (err error) {
+func (x *exporter) exportLarge(c *client.Client, key client.Key, timer *cli.IdleTimer) (err error) {
 	for range downloadAttempts {
 		if err = x.download(c, key, timer); !errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
 	}
 	switch {
-	case errors.Is(err, io.ErrUnexpectedEOF), x.level == client.One && errors.Is(err, client.ErrQuorum):
+	case errors.Is(err, io.ErrUnexpectedEOF), x.Level == client.One && errors.Is(err, client.ErrQuorum):
 		x.omitted = append(x.omitted, key.Key)
 	case err != nil && !errors.Is(err, client.ErrNotFound): // it may have been deleted meanwhile
-		return timer.explain(err)
+		return timer.Explain(err)
 	}
 	return nil
 }
 
 // download writes a key once all of its value has arrived.
-func (x *exporter) download(c *client.Client, key client.Key, timer *idleTimer) error {
+func (x *exporter) download(c *client.Client, key client.Key, timer *cli.IdleTimer) error {
 	buffer := &valueBuffer{timer: timer}
 	defer buffer.close()
-	defer timer.restart()
-	value, _, err := c.Download(timer.ctx, key.Key, x.level, buffer)
+	defer timer.Restart()
+	value, _, err := c.Download(timer.Context, key.Key, x.Level, buffer)
 	if err != nil {
 		return err
 	}
-	timer.pause()
+	timer.Pause()
 	key.Value = &value
 	if buffer.file == nil {
 		value.Data = buffer.start.Bytes()
 		return x.writeKey(key)
 	}
-	if x.isConsul {
+	if x.Format == keyfile.Consul {
 		x.large = append(x.large, key.Key)
 	}
 	if _, err := buffer.file.Seek(0, io.SeekStart); err != nil {
@@ -56,7 +58,7 @@ func (x *exporter) download(c *client.Client, key client.Key, timer *idleTimer) 
 
 // valueBuffer keeps the start of a value in memory, and the rest in a temporary file.
 type valueBuffer struct {
-	timer *idleTimer
+	timer *cli.IdleTimer
 	start bytes.Buffer
 	file  *os.File
 }
@@ -64,7 +66,7 @@ type valueBuffer struct {
 // Write implements io.Writer.
 func (b *valueBuffer) Write(data []byte) (_ int, err error) {
 	const maxInMemory = 8 << 20
-	b.timer.restart()
+	b.timer.Restart()
 	if b.file == nil && b.start.Len()+len(data) <= maxInMemory {
 		return b.start.Write(data)
 	}

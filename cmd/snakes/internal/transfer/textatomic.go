@@ -1,10 +1,9 @@
-package main
+package transfer
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -20,10 +19,10 @@ import (
 // isAtomic reports whether a database is atomic or will be. If no node responds, it assumes so, and the import
 // fails later.
 func (i *importer) isAtomic(database int) bool {
-	if database == token.NoDatabase || i.atomic {
+	if database == token.NoDatabase || i.options.Atomic {
 		return database != token.NoDatabase
 	}
-	members, err := i.cluster()
+	members, err := i.members()
 	return err != nil || slices.Contains(members.AtomicDatabases, database)
 }
 
@@ -55,55 +54,16 @@ func (i *importer) checkValue(e importEntry) error {
 	if !i.isAtomic(token.DatabaseOf(e.key)) {
 		return errors.New("a stream needs an atomic database; give the key a number such as 9/, and pass --atomic")
 	}
-	if members, _ := i.cluster(); hasGroups { // the writes report an error
+	if members, _ := i.members(); hasGroups { // the writes report an error
 		return checkFeature(members, membership.ConsumerGroups)
 	}
 	return nil
 }
 
-// createDatabases applies --atomic to the numbered databases that the file has keys in.
-func (i *importer) createDatabases(ctx context.Context, c *client.Client) error {
-	if !i.atomic {
-		return nil
-	}
-	members, err := i.cluster()
-	if err != nil {
-		return err
-	}
-	for _, number := range members.AtomicDatabases {
-		delete(i.databases, number)
-	}
-	missing := slices.Sorted(maps.Keys(i.databases))
-	for _, number := range missing {
-		if err := i.checkEmpty(ctx, c, number); err != nil {
-			return err
-		}
-	}
-	for _, number := range missing {
-		if err := i.createForImport(ctx, c, number, i.dryRun); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (i *importer) checkEmpty(ctx context.Context, c *client.Client, number int) error {
-	for span := (client.Span{Prefix: fmt.Sprintf("%d/", number)}); ; {
-		page, err := i.fetchPage(ctx, c, span, client.Default)
-		if len(page.Keys) > 0 {
-			return fmt.Errorf("database %d cannot become atomic, because it has keys; empty it, or omit --atomic",
-				number)
-		}
-		if span.After = page.Next; err != nil || page.Next == "" {
-			return err
-		}
-	}
-}
-
 // keepLongNames stores the whole names of the keys that have been written in their shortened form.
-func (i *importer) keepLongNames(ctx context.Context, c *client.Client) error {
+func (i *importer) keepLongNames(ctx context.Context) error {
 	for database, names := range i.longNames {
-		loader, err := i.newLoader(ctx, c, database)
+		loader, err := i.newLoader(ctx, database)
 		if err == nil {
 			err = loader.KeepNames(ctx, names)
 		}

@@ -1,4 +1,4 @@
-package main
+package transfer
 
 import (
 	"context"
@@ -35,13 +35,13 @@ func (i *importer) largestEntries() []importEntry {
 }
 
 // checkSizes checks that the cluster accepts the largest values, and creates the loaders that they need.
-func (i *importer) checkSizes(ctx context.Context, c *client.Client) error {
+func (i *importer) checkSizes(ctx context.Context) error {
 	i.loaders = make(map[int]*redisimport.Loader)
 	for _, e := range i.largestEntries() {
-		err := i.probe(ctx, c, e.key, e.Size())
-		if errors.Is(err, client.ErrBadRequest) && i.atomic && i.special == "" {
+		err := i.cluster.probe(ctx, e.key, e.Size())
+		if errors.Is(err, client.ErrBadRequest) && i.options.Atomic && i.special == "" {
 			// The prefix is allowed only once the database is atomic. Until then, the ordinary limit applies.
-			err = i.probe(ctx, c, nameInDatabase(e.key), e.Size())
+			err = i.cluster.probe(ctx, nameInDatabase(e.key), e.Size())
 		}
 		isTooLarge := errors.Is(err, client.ErrTooLarge)
 		if err != nil && !isTooLarge {
@@ -50,7 +50,7 @@ func (i *importer) checkSizes(ctx context.Context, c *client.Client) error {
 		advice := "start the nodes with a larger --max-value"
 		database := token.DatabaseOf(e.key)
 		if isTooLarge || e.Spooled != nil {
-			if err := i.addLoader(ctx, c, database); err != nil {
+			if err := i.addLoader(ctx, database); err != nil {
 				return err
 			}
 		}
@@ -66,20 +66,20 @@ func (i *importer) checkSizes(ctx context.Context, c *client.Client) error {
 }
 
 // addLoader creates the loader for a database if the database is atomic, or is going to be.
-func (i *importer) addLoader(ctx context.Context, c *client.Client, database int) (err error) {
+func (i *importer) addLoader(ctx context.Context, database int) (err error) {
 	if !i.isAtomic(database) {
 		return nil
 	}
-	if i.loaders[database], err = i.newLoader(ctx, c, database); err == nil && i.atomic {
+	if i.loaders[database], err = i.newLoader(ctx, database); err == nil && i.options.Atomic {
 		i.loaders[database].AssumeAtomic()
 	}
 	return err
 }
 
-func (i *importer) newLoader(ctx context.Context, c *client.Client, database int) (*redisimport.Loader, error) {
+func (i *importer) newLoader(ctx context.Context, database int) (*redisimport.Loader, error) {
 	return redisimport.NewLoader(ctx, redisimport.Config{
-		Targets: i.redisEndpoints(c, database), IfAbsent: i.ifAbsent, Timeout: i.timeout,
-		OnNote: func(note string) { i.note("%s", note) },
+		Targets: i.cluster.redisEndpoints(database), IfAbsent: i.options.IfAbsent, Timeout: i.cluster.IdleTimeout,
+		OnNote: i.Note,
 	})
 }
 

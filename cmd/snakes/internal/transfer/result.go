@@ -1,13 +1,11 @@
-package main
+package transfer
 
 import (
-	"cmp"
-
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
 )
 
-// copyResult is what import and export print with -o json. Its keys are URL-encoded.
-type copyResult struct {
+// Result is what import and export print with -o json. Its keys are URL-encoded.
+type Result struct {
 	DryRun bool `json:"dry_run"`
 	copyCounts
 	Databases []databaseResult `json:"databases,omitempty"`
@@ -43,15 +41,4 @@ type listedKey struct {
 	Database *int   `json:"database,omitempty"` // in the source; nil for a text file
 	Key      string `json:"key"`
 	Reason   string `json:"reason,omitempty"`
-}
-
-// finishCopy prints the result with -o json, even after an error, and returns that error.
-func (r *remoteCommands) finishCopy(result *copyResult, err error) error {
-	if !r.wantsJSON() {
-		return err
-	}
-	if err != nil {
-		result.Error = errorText(err)
-	}
-	return cmp.Or(err, r.printJSON(result))
 }

@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// Pluralize returns "1 key" or "n keys" for the noun "key".
+func Pluralize[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// Printable replaces each unprintable character with a space, because text from a server may
+// contain terminal control sequences.
+func Printable(text string) string {
+	return strings.Map(func(c rune) rune {
+		if strconv.IsPrint(c) {
+			return c
+		}
+		return ' '
+	}, text)
+}
+
+// EncodeKey URL-encodes a key. Text that is already in canonical encoded form is returned
+// unchanged. The node applies the same rule to its key parameter.
+func EncodeKey(text string) string {
+	if plain, err := url.PathUnescape(text); err == nil && client.EncodeKey(plain) == text {
+		return text
+	}
+	return client.EncodeKey(text)
+}
+
+// SuggestLocal adds advice to the error of a backup or export that lacks a majority.
+func SuggestLocal(err error) error {
+	if errors.Is(err, client.ErrQuorum) || errors.Is(err, client.ErrNotReady) {
+		return fmt.Errorf("%w\nIf the other members are lost, pass -r 1 to save the data of this node alone", err)
+	}
+	return err
+}

@@ -1,0 +1,23 @@
+// Package transfer implements 'snakes import' and 'snakes export'. Package main parses the flags and
+// connects to the cluster. Package keyfile has the text formats, and package redisimport moves keys
+// over the Redis protocol.
+//
+// A [Job] imports a text file, imports the databases of a Redis server or an RDB file, or exports a
+// database to a Redis server. Each of these takes the same steps:
+//
+//  1. Validate the source, if it is a file.
+//  2. Check the target, and ask for confirmations.
+//  3. Make databases atomic, if that was requested.
+//  4. Copy the keys, and report the [Result].
+//
+// A dry run executes the same code up to the first change. Where the real run would receive the nodes'
+// response to a change, the dry run consults a forecast (forecast.go).
+//
+// A [TextExport] writes keys to a stream. It has no target to check.
+//
+// # Invariants
+//
+//   - Nothing is changed before all target databases have passed the check.
+//   - Stale keys are deleted only after all copies have finished without a failed key.
+//   - It is safe to repeat an interrupted job.
+package transfer

@@ -1,0 +1,121 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/client"
+)
+
+// forecast predicts how the cluster would respond to the writes of an import. It applies the
+// rules of the nodes to the token's permissions and to the keys that exist now.
+type forecast struct {
+	access   client.Access
+	ifAbsent bool
+	sizes    map[string]int64 // of the existing values; empty if the outcome does not depend on them
+	admitted uint64
+
+	groupsErr error // why the cluster rejects consumer groups, or nil
+}
+
+// newForecast returns the forecast for an import of keys that all start with prefix.
+func (j *Job) newForecast(ctx context.Context, c *Cluster, prefix string) (*forecast, error) {
+	f := &forecast{access: client.Access{Role: "write"}, ifAbsent: j.options.IfAbsent, sizes: make(map[string]int64)}
+	members, err := c.members(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case members.Access != nil:
+		f.access = *members.Access
+	case c.Token != "":
+		j.printf("the token's scope and size limit were not checked, because the node is older than 1.3.0")
+	}
+	f.groupsErr = checkFeature(members, membership.ConsumerGroups)
+	if f.access.Role != "write" && f.access.Role != "admin" {
+		return nil, fmt.Errorf("the import would fail, because the token has the %s role; use a write token",
+			cli.Printable(f.access.Role))
+	}
+	if members.Alive < members.Quorum {
+		return nil, fmt.Errorf("the import would fail: %w: only %d of %d members are available",
+			client.ErrQuorum, members.Alive, members.Known)
+	}
+	if !f.ifAbsent && f.access.Quota == nil {
+		return f, nil
+	}
+	for span := (client.Span{Prefix: prefix, Limit: client.MaxPage}); ; {
+		page, err := c.fetchPage(ctx, span)
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range page.Keys {
+			f.sizes[key.Key] = key.Size
+		}
+		if page.Next == "" {
+			return f, nil
+		}
+		span.After = page.Next
+	}
+}
+
+// write predicts the write of a value with the given size. It returns false if --if-absent would
+// keep an existing value, and an error if the node would reject the write.
+func (f *forecast) write(key string, size int64) (isWritten bool, err error) {
+	if !strings.HasPrefix(key, f.access.Prefix) {
+		return false, fmt.Errorf(
+			"the import would fail at %s, because the token can access only keys that start with %s",
+			key, cli.Printable(f.access.Prefix))
+	}
+	old, exists := f.sizes[key]
+	growth := disk.FileBytes(key, size)
+	if exists {
+		growth -= disk.FileBytes(key, old)
+	}
+	quota := f.access.Quota
+	if quota != nil && growth > 0 && (quota.IsReached() || growth > quota.MaxBytes) {
+		return false, fmt.Errorf("the import would fail after about %s: %w: the token is limited to max-size=%s",
+			cli.Pluralize(f.admitted, "key"), client.ErrQuota, cli.Printable(quota.MaxSize))
+	}
+	if exists && f.ifAbsent {
+		return false, nil
+	}
+	if quota != nil {
+		quota.Bytes += growth
+	}
+	f.admitted++
+	return true, nil
+}
+
+// writeName is like write for the name of a Redis key.
+func (f *forecast) writeName(name string, size int64) (isWritten bool, err error) {
+	return f.write(client.EncodeLongName(client.ShortenName(name)), size)
+}
+
+// predictCreation predicts how the cluster would respond to the creation of an atomic database.
+func (j *Job) predictCreation(ctx context.Context, c *Cluster, number int) error {
+	members, err := c.members(ctx)
+	switch {
+	case err != nil:
+		return err
+	case members.Access != nil && c.Token != "" && members.Access.Role != "admin":
+		return errors.New("the import would fail, because --atomic needs a token with the admin role")
+	case members.Alive < members.Known:
+		return errors.New("the import would fail, because --atomic needs all members to be alive")
+	}
+	feature := membership.AtomicDatabases
+	if number == 0 {
+		feature = membership.AtomicZero
+	}
+	if err := checkFeature(members, feature); err != nil {
+		return fmt.Errorf("the import would fail: %w", err)
+	}
+	j.printf("would make database %d atomic", number)
+	if number == 0 {
+		j.printf("Redis clients would stop seeing the keys that have no database number")
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
+	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+)
+
+// Options are the flags that affect a Job.
+type Options struct {
+	Prefix      string // prepended to each key
+	Match       []string
+	IfAbsent    bool
+	SkipInvalid bool
+	KeepSlash   bool
+	DryRun      bool
+	Atomic      bool
+	DeleteStale bool
+}
+
+// Console connects a Job to its user.
+type Console struct {
+	Stderr io.Writer
+	// ListsKeys adds the skipped and shortened keys of Redis databases to the result.
+	ListsKeys bool
+	// Confirm returns an error unless the user accepts the action that what describes.
+	Confirm func(ctx context.Context, what string) error
+	// Ask asks a yes-or-no question. It is nil if the job runs unattended.
+	Ask func(ctx context.Context, question string) (bool, error)
+}
+
+// Job is one import, or one export to Redis. It prints its progress and collects its result.
+type Job struct {
+	verb     string // "import" or "export"
+	options  Options
+	console  Console
+	patterns redisimport.Patterns // shared by all databases
+
+	mu       sync.Mutex // guards console.Stderr and the fields below while a database is being copied
+	progress *cli.Progress
+	result   Result
+}
+
+// NewJob returns a job that may run once. verb is "import" or "export".
+func NewJob(verb string, options Options, console Console) *Job {
+	return &Job{
+		verb: verb, options: options, console: console, patterns: redisimport.CompilePatterns(options.Match),
+		progress: cli.NewProgress(console.Stderr, verb), result: Result{DryRun: options.DryRun},
+	}
+}
+
+// Result returns the result of a job that has finished or failed.
+func (j *Job) Result() Result { return j.result }
+
+// Note prints a line, and adds it to the result.
+func (j *Job) Note(text string) {
+	j.printf("%s", text)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.result.Notes = append(j.result.Notes, text)
+}
+
+func (j *Job) notef(format string, args ...any) { j.Note(fmt.Sprintf(format, args...)) }
+
+// printf prints a line in place of the progress bar.
+func (j *Job) printf(format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.progress.Clear()
+	fmt.Fprintln(j.console.Stderr, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,151 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
+	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
+	"github.com/protocol7/snakes/node/client"
+)
+
+// Database is a database of a Redis server or of an RDB file that is to be imported.
+type Database struct {
+	Name   string               // for messages
+	Source redisimport.Endpoint // with a Dump, it only selects the database
+	Dump   *redisimport.Dump
+	Target int // the number in the cluster
+}
+
+// ImportDatabases copies databases into the cluster. It checks all of them before it changes anything.
+func (j *Job) ImportDatabases(ctx context.Context, c *Cluster, databases []Database) error {
+	var copies []*databaseCopy
+	for _, db := range databases {
+		d := &databaseCopy{name: db.Name, database: db.Target, config: redisimport.Config{
+			Source: db.Source, Dump: db.Dump, Targets: c.redisEndpoints(db.Target), Timeout: c.IdleTimeout,
+		}}
+		d.title = fmt.Sprintf("importing %s into database %d", d.name, d.database)
+		copies = append(copies, d)
+	}
+	return j.copyDatabases(ctx, c, copies...)
+}
+
+// ExportDatabase copies a database of the cluster to a Redis server.
+func (j *Job) ExportDatabase(ctx context.Context, c *Cluster, database int, target redisimport.Endpoint) error {
+	members, err := c.members(ctx) // also explains a missing node or token
+	if err != nil {
+		return err
+	}
+	if err := j.checkExportScope(members, database); err != nil {
+		return err
+	}
+	d := &databaseCopy{name: fmt.Sprintf("database %d", database), config: redisimport.Config{
+		Source:   redisimport.FirstResponding(ctx, c.redisEndpoints(database)),
+		Targets:  []redisimport.Endpoint{target},
+		IsExport: true,
+		Timeout:  c.IdleTimeout,
+	}}
+	d.title = fmt.Sprintf("exporting %s to %s", d.name, target)
+	return j.copyDatabases(ctx, c, d)
+}
+
+// copyDatabases takes the steps of a copy in either direction, in a dry run and in a real run.
+func (j *Job) copyDatabases(ctx context.Context, c *Cluster, copies ...*databaseCopy) error {
+	var missing []int
+	for _, d := range copies {
+		if err := j.open(ctx, d); err != nil {
+			return err
+		}
+		defer d.Close()
+		if err := j.checkCopy(ctx, c, d); err != nil {
+			return err
+		}
+		if d.mustCreate {
+			missing = append(missing, d.database)
+		}
+	}
+	if err := j.checkValidation(); err != nil {
+		return err
+	}
+	if err := j.confirmDeletion(ctx, copies...); err != nil {
+		return err
+	}
+	if err := j.makeAtomic(ctx, c, missing); err != nil {
+		return err
+	}
+	return j.runAll(ctx, copies...)
+}
+
+// checkCopy surveys the target of an open copy, and validates the keys of a file.
+func (j *Job) checkCopy(ctx context.Context, c *Cluster, d *databaseCopy) error {
+	if err := j.survey(ctx, c, d); err != nil || d.config.IsExport {
+		return err
+	}
+	isFile := d.config.Dump != nil
+	if !j.options.DryRun && (!isFile || j.options.SkipInvalid) {
+		return nil
+	}
+	start := d.KeyPrefix() + j.options.Prefix
+	prefix, err := client.EncodePrefix(start)
+	if err != nil {
+		return err
+	}
+	forecast, err := j.newForecast(ctx, c, prefix)
+	if err != nil {
+		return err
+	}
+	d.Forecast.GroupsErr = forecast.groupsErr
+	d.Forecast.Write = func(name string, size int64) (bool, error) { return forecast.writeName(start+name, size) }
+	if j.options.DryRun {
+		return nil
+	}
+	return j.validate(ctx, d)
+}
+
+// survey sets d.survey and d.mustCreate.
+func (j *Job) survey(ctx context.Context, c *Cluster, d *databaseCopy) (err error) {
+	d.mustCreate = j.options.Atomic && !d.IsAtomic()
+	if d.mustCreate {
+		// The keys of an ordinary database 0 are not those of the atomic one, so they do not prevent it.
+		if d.database != 0 {
+			const advice = "empty it with FLUSHDB, pass --db with another number"
+			if err := c.checkEmpty(ctx, d.database, advice); err != nil {
+				return err
+			}
+		}
+		d.AssumeAtomic()
+		return nil
+	}
+	if d.survey, err = d.Survey(ctx); err != nil || d.survey.NeedAtomic == 0 || d.config.IsExport {
+		return err
+	}
+	problem := fmt.Sprintf("%s has streams or large collections (keys: %d), which only an atomic database can store. "+
+		"Database %d is ordinary, and can become atomic only while it is empty",
+		d.name, d.survey.NeedAtomic, d.database)
+	if j.console.Ask == nil || j.options.DryRun {
+		j.Note(problem + "; pass --atomic to copy those keys")
+		return nil
+	}
+	if d.mustCreate, err = j.console.Ask(ctx, problem+".\nMake it atomic?"); d.mustCreate {
+		d.AssumeAtomic()
+	}
+	return err
+}
+
+// checkExportScope reports a token that hides keys of the database. Their copies would look stale.
+func (j *Job) checkExportScope(members client.Members, database int) error {
+	prefix := fmt.Sprintf("%d/", database)
+	if database == 0 && !slices.Contains(members.AtomicDatabases, 0) {
+		prefix = ""
+	}
+	switch {
+	case members.Access == nil || strings.HasPrefix(prefix, members.Access.Prefix):
+	case j.options.DeleteStale:
+		return fmt.Errorf("--delete-stale needs a token that can read all of database %d", database)
+	default:
+		j.notef(scopeWarning, cli.Printable(members.Access.Prefix))
+	}
+	return nil
+}
