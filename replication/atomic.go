@@ -28,6 +28,15 @@ func IsHeadKey(key string) bool { return kv.IsHeadKey(key) }
 // Series lets consecutive updates of a head share their prepare phase.
 type Series = coordinator.Series
 
+// HeadConfirmation is the result of Coordinator.ConfirmHead.
+type HeadConfirmation = coordinator.HeadConfirmation
+
+// ErrUnconfirmed means that Coordinator.ConfirmHead could not confirm the local records without repairing them.
+var ErrUnconfirmed = coordinator.ErrUnconfirmed
+
+// IsIndexVerified reports whether the digests show that this node has lost none of the writes that it has seen.
+func (n *Node) IsIndexVerified() bool { return n.Syncer.HasMatchedMajority() }
+
 // Instant is one reading of the cluster time.
 type Instant = replica.Instant
 

@@ -16,6 +16,9 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
+// MaxWindow is the highest result of Config.Window.
+const MaxWindow = replica.MaxWindow
+
 // Node combines the replication components of one node. The Coordinator serves clients, the Replica
 // serves other nodes, and the Repairs keep the replicas consistent in the background. It is safe
 // for concurrent use.
@@ -37,7 +40,7 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	coordinator := coordinator.New(request.NewSender(replica, cfg.Peers, cfg.LocalQueueBytes, cfg.Logger))
+	coordinator := coordinator.New(request.NewSender(replica, cfg.Peers, cfg.LocalQueueBytes, cfg.Logger), cfg.Window)
 	return &Node{
 		Coordinator: coordinator,
 		Repairs:     repair.New(cfg, replica, coordinator),

@@ -25,9 +25,9 @@ const (
 	// one write. A single call that exceeds batchBytes forms a batch by itself.
 	batchCalls = 1024
 	batchBytes = 1 << 20
-	// maxBatches is the maximum number of batches in flight to a responsive peer. Only full batches
-	// are sent while another is in flight, so that the transfer of one overlaps with the fsync of
-	// the previous one.
+	// maxBatches is the maximum number of batches in flight to a responsive peer, apart from the
+	// window. Full batches are sent while another is in flight, so that the transfer of one overlaps
+	// with the fsync of the previous one.
 	maxBatches = 4
 	// hugeCall is the size above which one call does not count towards batchLimits.maxBytes, so that it and the
 	// small ones do not reject each other.
@@ -63,7 +63,9 @@ var errTooManyCalls = fmt.Errorf("%w: too many requests are queued for that node
 //
 // If no batch is in flight, a call is sent immediately; there is no timer that waits for more
 // calls. Calls that arrive while a batch is in flight are queued and form the next batch, so
-// batches grow with the load. A batch that gets no response within lateAfter stops blocking the
+// batches grow with the load. On a long link, a window allows several small batches in flight.
+//
+// A batch that gets no response within lateAfter stops blocking the
 // queue. Calls that exceed the limits are rejected. A call can also expire or be abandoned by its
 // caller, which does not affect the other calls:
 //
@@ -81,6 +83,9 @@ type batcher[Q, A any] struct {
 	// isNotice, if not nil, selects the idempotent calls whose responses nobody waits for. A batch of notices does
 	// not block other calls. The next batch repeats them first, so that it cannot overtake them.
 	isNotice func(call Q) bool
+	// window, if not nil, lets small batches overtake each other, unless orderedKeys finds the same key in them.
+	window      *window
+	orderedKeys func(call Q, visit func(key string))
 	batchLimits
 	// newContext returns the context for a batch of the given size that is about to be sent.
 	newContext func(bytes int) (context.Context, context.CancelFunc)
@@ -118,6 +123,8 @@ type batch[Q, A any] struct {
 	callers int       // number of calls that are not done
 	due     time.Time // when the batch becomes late
 	late    bool
+	// blocksQueue is set if a queued call must not overtake the batch through the window.
+	blocksQueue bool
 	// hasOnlyNotices is set if isNotice selects all calls. repeated has the notices that are sent before calls.
 	hasOnlyNotices bool
 	repeated       []Q
@@ -185,7 +192,7 @@ func (b *batcher[Q, A]) sendBatches() {
 			}
 		}
 		full := len(b.queue) >= b.calls || b.queuedBytes >= b.bytes
-		if blocking >= b.width || blocking > 0 && !full {
+		if (blocking >= b.width || blocking > 0 && !full) && !b.fitsWindow() {
 			return
 		}
 		next := b.takeBatch(time.Now())

@@ -28,6 +28,7 @@ type link struct {
 	// So do published messages and forwarded transactions.
 	writeSlot, lookupSlot, publishSlot, forwardSlot pipelineSlot
 
+	window      window
 	headerCache headerCache // guarded by Client.mu
 }
 
@@ -50,7 +51,12 @@ func (p *Client) newLink(id string) *link {
 		return p.sendWrites(ctx, id, batch)
 	}
 	lookup := func(ctx context.Context, keys []string) ([]replication.Outcome, error) {
-		return invokeForOutcomes(ctx, p, opLookup, id, keys, len(keys))
+		began := time.Now()
+		outcomes, err := invokeForOutcomes(ctx, p, opLookup, id, keys, len(keys))
+		if err == nil {
+			p.observeRoundTrip(id, began, true)
+		}
+		return outcomes, err
 	}
 	multiLookup := func(ctx context.Context, batch [][]string) ([][]replication.Outcome, error) {
 		outcomes, err := lookup(ctx, slices.Concat(batch...))
@@ -76,6 +82,11 @@ func (p *Client) newLink(id string) *link {
 		promises:     newBatcher(p, batched, promisesSize, promise),
 		fetches:      newBatcher(p, single, keySize, fetch),
 	}
+	// Promises have no window, because they must stay in order with their releases.
+	l.lookups.window = &l.window
+	l.multiLookups.window = &l.window
+	l.writes.window = &l.window
+	l.writes.orderedKeys = writeCall.orderedKeys
 	// An update that directly follows another one must not wait for the release of its lease.
 	l.promises.isNotice = func(requests []replication.PromiseRequest) bool {
 		return !slices.ContainsFunc(requests, func(r replication.PromiseRequest) bool { return !r.Releases })

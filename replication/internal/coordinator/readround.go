@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/replica"
 	"github.com/protocol7/snakes/replication/internal/request"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -43,9 +44,9 @@ type readRound struct {
 
 // readQueue holds the rounds of one consistency level.
 type readQueue struct {
-	mu   sync.Mutex    // guards the fields below, and the keys of open
-	open *readRound    // the round that reads join, or nil
-	last chan struct{} // done of the newest round, or nil
+	mu   sync.Mutex                       // guards the fields below, and the keys of open
+	open *readRound                       // the round that reads join, or nil
+	last [replica.MaxWindow]chan struct{} // done of the recent rounds, newest first
 }
 
 // readQueueFor returns the queue for reads at level, or nil if such reads do not use rounds. A round
@@ -81,7 +82,7 @@ func (c *Coordinator) readInRound(
 	if len(shared) == 0 {
 		return unserved
 	}
-	round, first := c.joinRound(ctx, queue, level, keys, shared)
+	round, first := c.joinRound(ctx, queue, level, len(shared), func(n int) string { return keys[shared[n]] })
 	for n, i := range shared {
 		switch result := &results[i]; {
 		case round != nil && round.timedOut:
@@ -110,25 +111,26 @@ func (c *Coordinator) recallInto(record *kv.Record, key string) (known bool) {
 	return known && (err == nil || errors.Is(err, kv.ErrNotFound))
 }
 
-// joinRound adds the keys at the given indexes to the open round and waits for its end. first is the
+// joinRound adds count keys to the open round and waits for its end. first is the
 // position of the first of them in the round. The round is nil if ctx is done first.
 func (c *Coordinator) joinRound(
-	ctx context.Context, q *readQueue, level quorum.Level, keys []string, indexes []int,
+	ctx context.Context, q *readQueue, level quorum.Level, count int, keyAt func(int) string,
 ) (r *readRound, first int) {
 	var previous chan struct{}
 	q.mu.Lock()
-	isNew := q.open == nil || len(q.open.keys)+len(indexes) > maxRoundKeys
+	isNew := q.open == nil || len(q.open.keys)+count > maxRoundKeys
 	if isNew {
 		if q.open == nil { // a round that follows a full one has no reason to wait
-			previous = q.last
+			previous = q.last[c.Window()-1]
 		}
 		q.open = &readRound{done: make(chan struct{})}
-		q.last = q.open.done
+		copy(q.last[1:], q.last[:])
+		q.last[0] = q.open.done
 	}
 	r = q.open
 	first = len(q.open.keys)
-	for _, i := range indexes {
-		r.keys = append(r.keys, keys[i])
+	for i := range count {
+		r.keys = append(r.keys, keyAt(i))
 	}
 	q.mu.Unlock()
 

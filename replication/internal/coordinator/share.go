@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"sync/atomic"
+
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/quorum"
 	"github.com/protocol7/snakes/replication/internal/request"
@@ -41,9 +43,20 @@ func (s *share) size() int {
 	return len(s.record.Value)
 }
 
-// newSharedLane returns a lane that passes each batch to run, in a new goroutine.
-func newSharedLane[T interface{ size() int }](run func([]T, *request.Turn)) *request.Lane[T] {
-	return request.NewLane(T.size, func(batch []T, t *request.Turn) { go run(batch, t) })
+// newSharedLane returns a lane that passes each batch to run, in a new goroutine. A batch holds back the next one
+// only if it fills the window.
+func newSharedLane[T interface{ size() int }](window func() int, run func([]T, *request.Turn)) *request.Lane[T] {
+	var running atomic.Int64
+	return request.NewLane(T.size, func(batch []T, t *request.Turn) {
+		if int(running.Add(1)) < window() {
+			t.Skip()
+			t = nil
+		}
+		go func() {
+			defer running.Add(-1)
+			run(batch, t)
+		}()
+	})
 }
 
 // sendShares sends the records of a round, and waits for their level. If their levels differ, it waits only

@@ -50,3 +50,14 @@ func (c *Coordinator) AwaitObserved(ctx context.Context) error {
 		}
 	}
 }
+
+// CatchUp waits until this node has seen every write that a majority had acknowledged before the call. The errors
+// are those of Backup.
+func (c *Coordinator) CatchUp(ctx context.Context) error {
+	if err := c.enter(); err != nil {
+		return err
+	}
+	defer c.leave()
+	_, err := c.catchUp(ctx)
+	return err
+}

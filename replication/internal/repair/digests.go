@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/seen"
 )
 
 // mismatchAfter is how long a peer's digest must differ before this node acts on it. A node that
@@ -48,6 +49,9 @@ func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 			s.cfg.Logger.Info("digest matches the other node again", "node", id)
 		}
 		*m = mismatch{}
+		if remote.Seen != nil && s.unverified.Missing(remote.Seen) == 0 {
+			p.matchedOrigin = remote.Origin
+		}
 	case m.seenHash != local.SeenHash:
 		m.seenHash = local.SeenHash
 	case m.isPulled:
@@ -57,6 +61,7 @@ func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 		}
 	case m.since.IsZero():
 		m.since = time.Now()
+		p.matchedOrigin = 0
 	case !m.isConfirmed && time.Since(m.since) >= mismatchAfter:
 		m.isConfirmed = true
 		s.stats.Mismatches++
@@ -76,4 +81,35 @@ func (s *Syncer) HasDiverged() bool {
 		p := s.byID[view.Members[i].ID]
 		return p != nil && p.mismatch.futilePulls > 1
 	})
+}
+
+// HasMatchedMajority reports whether this process has had the same records as each member of a majority.
+//
+// A store detects a missing or outdated file by its index. However, that index may once have been rebuilt from such
+// files, which only the digests reveal.
+func (s *Syncer) HasMatchedMajority() bool {
+	view := s.cfg.Members.View()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return view.HasMajority(func(i int) bool {
+		p := s.byID[view.Members[i].ID]
+		return i == view.SelfIndex || p != nil && p.matchedOrigin != 0
+	})
+}
+
+// noteMerge is called before the seen set of peer id is merged. This node inherits any loss of the peer with the
+// writes that it has not received itself, so earlier matches count only if the peer has one too.
+func (s *Syncer) noteMerge(id string, theirs *seen.Set) {
+	if theirs.Missing(s.cfg.Replica.Seen()) == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.peer(id); p.matchedOrigin != 0 && p.matchedOrigin == p.status.Origin {
+		return
+	}
+	s.unverified.Union(theirs)
+	for _, p := range s.byID {
+		p.matchedOrigin = 0
+	}
 }

@@ -47,6 +47,8 @@ type peer struct {
 	contact
 	source
 	mismatch mismatch
+	// matchedOrigin is the last process of the peer that has had the same records as this node, or 0.
+	matchedOrigin uint64
 
 	// The fields below hold the results of exchanges.
 

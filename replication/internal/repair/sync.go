@@ -60,7 +60,9 @@ type Syncer struct {
 	damaged    int       // the number of corrupt records at the last check
 	// seenAtDamage is this node's seen set when damaged last increased, or nil if it never did.
 	seenAtDamage *seen.Set
-	stats        SyncStats
+	// unverified has the writes that a match of the digests must include, see noteMerge.
+	unverified seen.Set
+	stats      SyncStats
 }
 
 // SyncStats counts the work of a Syncer since it was created.

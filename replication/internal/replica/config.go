@@ -30,6 +30,8 @@ const (
 	DefaultConflictAge = 30 * 24 * time.Hour
 	// DefaultConflictBytes limits the total size of all conflicting values.
 	DefaultConflictBytes = 1 << 30
+	// MaxWindow is the highest result of Config.Window.
+	MaxWindow = 16
 )
 
 // Config configures this package and the layers above it. SyncLimit and all fields after it may be
@@ -97,6 +99,9 @@ type Config struct {
 	// the same Boot can compare their Uptime. It is empty if Uptime does not continue across
 	// processes.
 	Boot string
+	// Window returns how many small calls of one kind Peers sends to a node without waiting for a
+	// response, from 1 to MaxWindow. It must not block. nil means 1.
+	Window func(id string) int
 	// Logger receives messages about pulls, repairs, tombstone collection, peer failures and clock
 	// skew.
 	Logger hclog.Logger
@@ -138,6 +143,9 @@ func (cfg Config) WithDefaults() Config {
 	}
 	if cfg.Admit == nil {
 		cfg.Admit = func(string, bool) error { return nil }
+	}
+	if cfg.Window == nil {
+		cfg.Window = func(string) int { return 1 }
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now

@@ -32,7 +32,7 @@ type Lane[T any] struct {
 }
 
 // NewLane returns an idle lane. size returns the length of the value of a write. send owns the batch
-// and must not block. It must pass t to the method that sends the records, or else cancel it.
+// and must not block. It must pass t to the method that sends the records, or else cancel or skip it.
 func NewLane[T any](size func(T) int, send func(batch []T, t *Turn)) *Lane[T] {
 	l := &Lane[T]{size: size, send: send}
 	l.sendQueue = l.sendBatch
@@ -193,6 +193,13 @@ func (t *Turn) countReply() {
 func (t *Turn) Cancel() {
 	t.expect(1)
 	t.countReply()
+}
+
+// Skip finishes a turn immediately and without a pause, so that its batch holds back nothing.
+func (t *Turn) Skip() {
+	if t != nil {
+		t.schedule.expire()
+	}
 }
 
 // countStore is countReply for the local store.
