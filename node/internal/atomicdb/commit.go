@@ -181,6 +181,8 @@ func (l *lane) adopt(r *round, began context.Context) {
 	l.writeBacks.noteHead(l.committed, began)
 	l.waiters.adopt(&r.pass.serving)
 	l.allowances.save()
+	l.coverage.adopt(r.base, l.committed)
+	l.direct.committed.Store(l.committed)
 	l.noteOwnership(r)
 }
 

@@ -31,6 +31,10 @@ type Coordinator interface {
 	ListStored(ctx context.Context, span replication.Span, l level) (replication.Listing, error)
 	Write(ctx context.Context, w replication.Write) (receipt, error)
 	Backup(ctx context.Context) (*replication.Backup, receipt, error)
+	ConfirmHead(local record, known []replication.KeyVersion) (replication.HeadConfirmation, error)
+	CatchUp(ctx context.Context) error
+	IsIndexVerified() bool
+	Window() int
 	Writable() error
 }
 
@@ -205,7 +209,7 @@ func (d *Databases) lane(number int) *lane {
 
 // Transaction is a function that runs atomically, and its outcome.
 type Transaction struct {
-	// Run reads and writes keys. If it returns an error, its writes are discarded. It runs in the lane, so it
+	// Run reads and writes keys. If it returns an error, its writes are discarded. It may run in the lane, so it
 	// must not wait. It may run several times, even on an inconsistent state. The last call counts, so every
 	// call must set all of the caller's results.
 	Run func(tx *Tx) error

@@ -36,13 +36,17 @@
 // A lane runs all queued transactions in one round, inside one update of the head:
 //
 //  1. Execute them on the head and the local records.
-//  2. Confirm the records that were read with a majority. If any differs, execute again.
+//  2. Confirm the records that were read with a majority. If any differs, execute again. A lane with
+//     coverage, the proof that its node has every write-back, skips this step.
 //  3. Commit the next head with the new entries, and reply. Consecutive commits of a node share one ballot.
 //  4. Write the entries of a committed head back, as riders of the next commit or in the background.
 //  5. Trim the entries that a majority has stored from a later head.
 //
 // A round without writes confirms the head with a quorum read instead of committing. There is no recovery
 // procedure: the next node reads the head and continues.
+//
+// On long links, a read-only transaction is usually a direct read, which runs outside the lane and confirms its
+// records together with the head, see direct.go.
 //
 // While nodes compete, a lane forwards its queue to the owner instead of running a round, see forward.go. Any node
 // can still commit at any time, so safety does not depend on who the owner is.
@@ -52,6 +56,7 @@
 // The state that outlasts a round is divided between types that do not know the lane:
 //
 //   - cache: the values and pages that the lane has used.
+//   - coverage: the write-backs that this node is known to have.
 //   - writeBacks: the entries that are being stored, and those that a majority has.
 //   - waiters: the blocked requests. A waiterPass serves them through the three methods of waiterHost.
 //   - releases and redeliverer: the two ends of a hold. The holds themselves are part of the head.
@@ -86,6 +91,9 @@
 //     up to the entry have it too.
 //   - A12: waiting never renews the deadline of a write whose client has left. For an exclusive run, that deadline
 //     applies to the reservation.
+//   - A13: a round skips step 2 only for keys of which this node has every write-back that has left the heads.
+//   - A14: a direct read uses a committed head, and no later head that was committed before the read began has
+//     changed its keys.
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //
@@ -99,5 +107,5 @@
 //
 // [Databases.Run] starts one goroutine for the maintenance of each database, one for recoveries and one
 // for the listed databases. A lane starts with its first transaction, and has one more goroutine during a
-// write-back or a batch. [Databases.Close] stops the lanes.
+// write-back, a batch or a catch-up. [Databases.Close] stops the lanes.
 package atomicdb

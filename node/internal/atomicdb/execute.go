@@ -15,6 +15,10 @@ import (
 // waiting does so only while the client is connected (A12).
 func (d *Databases) Execute(ctx context.Context, number int, transactions []*Transaction) {
 	step := replication.EnsureDeadline(context.WithoutCancel(ctx))
+	if l := d.lane(number); l != nil && l.direct.try(step, transactions) {
+		l.transactions.Add(uint64(len(transactions)))
+		return
+	}
 	r := &request{ctx: step, transactions: transactions}
 	if len(transactions) > 0 && !transactions[0].isUrgent {
 		r.arrival = time.Now()

@@ -41,3 +41,24 @@ func (d *Databases) RaiseStamp(ctx context.Context, number int, stamp int64) err
 
 // ExceedLimit aborts the transaction as if it had read too much.
 func (tx *Tx) ExceedLimit() { tx.chargeRead(tx.round.maxRead + 1) }
+
+// IgnoreMissedHeads continues the coverage with the base of the round.
+func (tx *Tx) IgnoreMissedHeads() {
+	if c := tx.round.coverage; c != nil && c.head != nil {
+		c.head = tx.round.base
+	}
+}
+
+// ForgetLacking lets the coverage include the write-backs that have not arrived.
+func (tx *Tx) ForgetLacking() {
+	if c := tx.round.coverage; c != nil {
+		clear(c.lacking)
+	}
+}
+
+// ForgetDirectKeys hides the keys that a direct read has used.
+func (tx *Tx) ForgetDirectKeys() {
+	if tx.round.isDirect {
+		clear(tx.round.cache.items)
+	}
+}

@@ -135,6 +135,12 @@ func (h *head) id() uint64 {
 	return h.lineage[0]
 }
 
+// follows reports whether h is other or its direct successor, and both are ready. Either may be nil.
+func (h *head) follows(other *head) bool {
+	return h != nil && other != nil && h.State == Ready && other.State == Ready &&
+		slices.Contains(h.lineage[:min(len(h.lineage), 2)], other.id())
+}
+
 // isVisible reports whether a record is a value of the database.
 func (h *head) isVisible(m replication.Meta) bool {
 	return !m.Deleted && m.Version.IsWriteBack() && m.Version.Wall > h.Floor

@@ -62,6 +62,7 @@ func heldKey(prefix string, id HoldID) string {
 // Hold keeps elements that the transaction has popped from key, whose expiry time was ends. Unless the caller
 // releases the hold within HoldTime, some node passes them to Config.Redeliver.
 func (tx *Tx) Hold(key string, elements []byte, ends int64) HoldID {
+	tx.requireLane()
 	tx.authorize(Policy.CheckWrite, key)
 	r := tx.round
 	if len(r.pass.next.holds) >= maxHolds {
@@ -102,6 +103,7 @@ func (tx *Tx) DropHoldsWithin(prefix, after string) {
 }
 
 func (tx *Tx) removeHolds(selects func(hold) bool) (found bool) {
+	tx.requireLane()
 	r := tx.round
 	r.pass.next.holds = slices.DeleteFunc(r.pass.next.holds, func(held hold) bool {
 		if !selects(held) {

@@ -48,6 +48,7 @@ type lane struct {
 
 	transactions, forwarded, commits atomic.Uint64
 	redeliverer                      *redeliverer
+	direct                           *directReads
 
 	wake  chan struct{} // has a buffer of one
 	inbox struct {
@@ -69,6 +70,7 @@ type lane struct {
 	cache     cache
 	// committed is the last head that a round has committed or confirmed.
 	committed   *head
+	coverage    coverage
 	competition competition
 	forwarding  forwarding
 	series      replication.Series
@@ -96,6 +98,10 @@ func newLane(d *Databases, number int) *lane {
 		waiters:     newWaiters(d.cfg.Replica.Store.Lookup),
 		redeliverer: &redeliverer{number: number, run: d.do, putBack: d.cfg.Redeliver, logger: d.cfg.Logger},
 		allowances:  newAllowances(d.maxWrite),
+	}
+	l.coverage = coverage{cfg: &d.cfg, background: d.running.Go}
+	l.direct = &directReads{
+		cfg: &d.cfg, number: number, prefix: l.prefix, headKey: l.headKey, readLocal: d.readLocal, maxValue: d.MaxValue,
 	}
 	store := func(ctx context.Context, records []record) (blockers, error) {
 		return d.storeEntries(ctx, number, records)

@@ -13,6 +13,9 @@ func TestModelAtLength(t *testing.T) { runModel(t, 10) }
 func TestModelWithResidentClients(t *testing.T) {
 	runScenarios(t, max(*runs, 10), []modelScenario{
 		{"faults", runResidentClients, "riders"},
+		{"readers under faults", runReadersUnderFaults, "direct reads"},
+		{"readers under faults with a replica", withReplica(runReadersUnderFaults), "direct reads"},
+		{"late records with a replica", withReplica(runLateRecords), "direct reads"},
 		{"visitors", runVisitors, "kept ballots"},
 		{"forwarding without faults", runCompetingNodes, "forwarded runs"},
 		{"forwarding from a replica", withReplica(runCompetingNodes), "forwarded runs"},
@@ -40,6 +43,13 @@ func TestModelWithAReplica(t *testing.T) {
 			t.Log(counts)
 		})
 	}
+}
+
+// runReadersUnderFaults leaves most writes to one node, so that the others read directly.
+func runReadersUnderFaults(w *world) {
+	w.window.Store(8)
+	w.isReader = func(p *process) bool { return p != w.home() && w.draw(50) > 0 }
+	runCompetingUnderFaults(w)
 }
 
 func withReplica(scenario func(*world)) func(*world) {
@@ -78,6 +88,15 @@ var plantedBugs = []struct {
 	{hiddenRepetition, runRepeatedBatch, notSerializable},
 	{omitsUnstored, runRenewals, notSerializable},
 	{renewedWhileWaiting, runLeavingClients, lateWrite},
+	{ignoredGap, runMissedHeads, notSerializable},
+	{ignoredLacking, runMissedWriteBack, notSerializable},
+	{noCatchUp, runMissedHeads, notSerializable},
+	{trustedIndex, runOutdatedFile(true), notSerializable},
+	{trustedIndex, runOutdatedFile(false), notSerializable},
+	{trustedIndex, runInheritedLoss, notSerializable},
+	{unconfirmedKeys, runMissedHeads, notSerializable},
+	{ignoredSuccessor, runLateHead, notSerializable},
+	{uncommittedHead, runUncommittedHead, notSerializable},
 	{stampFromClock, runCorrectedClock, wrongStamp},
 	{noHold, runQueue, lostJob},
 }

@@ -48,6 +48,12 @@ func (b bug) afterRun(tx *atomicdb.Tx) {
 		tx.ForgetMarks()
 	case omitsUnstored:
 		tx.OmitUnstoredValues()
+	case ignoredGap:
+		tx.IgnoreMissedHeads()
+	case ignoredLacking:
+		tx.ForgetLacking()
+	case ignoredSuccessor:
+		tx.ForgetDirectKeys()
 	case noHold:
 		tx.ForgetHolds()
 	}

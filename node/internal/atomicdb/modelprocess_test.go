@@ -54,6 +54,8 @@ type process struct {
 	interceptBatch atomic.Pointer[func(deliver func() ([]byte, error)) ([]byte, error)]
 	// losesWrites keeps the records of this process from reaching other nodes.
 	losesWrites atomic.Bool
+	// beforeApply, if set, is called with each record before it is stored. An error rejects its batch.
+	beforeApply atomic.Pointer[func(replication.Record) error]
 
 	life   context.Context
 	cancel context.CancelFunc
@@ -79,6 +81,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 	p.Node = must(replication.New(replication.Config{
 		Store: v, State: v, Members: p.members, Peers: peers{p}, Clock: p.clock, Origin: w.serial.Add(1),
 		Now: m.now, Uptime: func() time.Duration { return time.Since(w.began) }, Boot: "1", TombstoneAge: tombstoneAge,
+		Window:     func(string) int { return int(w.window.Load()) },
 		OnRollback: func(err error) { w.report(stuck, "a node suspects an old copy of its data: %v", err) },
 	}))
 	p.databases = atomicdb.New(atomicdb.Config{
@@ -160,6 +163,13 @@ func (v volume) writeAll(count int, f func() outcomes) (all outcomes) {
 
 func (v volume) Apply(records []replication.Record) outcomes {
 	time.Sleep(time.Duration(v.p.w.syncTime.Load()))
+	if before := v.p.beforeApply.Load(); before != nil {
+		for _, r := range records {
+			if err := (*before)(r); err != nil {
+				return slices.Repeat(outcomes{{Err: err}}, len(records))
+			}
+		}
+	}
 	return v.writeAll(len(records), func() outcomes {
 		all := v.applyWithBug(records)
 		for i, r := range records {

@@ -191,6 +191,9 @@ func checkTransactions(w *world, runClients func(transactFunc)) {
 	anyKey := func() string { return fmt.Sprint(dataPrefix, w.draw(dataKeys)) }
 	runClients(func(p *process) error {
 		o := &operation{isReadOnly: w.draw(2) == 0}
+		if w.isReader != nil {
+			o.isReadOnly = w.isReader(p)
+		}
 		verbs := writeVerbs
 		if o.isReadOnly {
 			verbs = readVerbs

@@ -48,10 +48,13 @@ type world struct {
 	isFaulty   atomic.Bool
 	syncTime   atomic.Int64 // is added to each write of records
 	latency    atomic.Int64 // is added to each message
+	window     atomic.Int64 // of all links; above 1, it allows direct reads
 	background sync.WaitGroup
 	portables  sync.Map // of *portable, by their requests
 	// hasExclusiveRuns is set before the clients start.
 	hasExclusiveRuns bool
+	// isReader, if set before the clients start, decides whether the next transaction on a node is read-only.
+	isReader func(*process) bool
 	// These faults are for scripted scenarios.
 	losesPulls, hidesTombstones, disturbsBatches atomic.Bool
 
@@ -76,6 +79,7 @@ func newWorld(seed uint64, b bug, counts map[string]int) *world {
 		bug: b, began: time.Now(), random: rand.New(rand.NewPCG(seed, 1)), counts: counts,
 		processes: make(map[string]*process), violations: make(map[anomaly]string),
 	}
+	w.window.Store(1 + int64(seed%2)*7)
 	founders := []*machine{w.newMachine(), w.newMachine(), w.newMachine()}
 	r := roster.New(founders[0].id)
 	for _, m := range founders[1:] {

@@ -62,6 +62,9 @@ func (tx *Tx) ChargeMembers(key string, bytes int64) {
 }
 
 func (tx *Tx) checkRead(total int64) {
+	if total > maxDirectBytes {
+		tx.requireLane()
+	}
 	limit := tx.raiseLimit(tx.round.maxRead)
 	if total > limit && !tx.transaction.isInternal && (total-tx.replyBytes > limit || !tx.mayBecomeExclusive()) {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
@@ -125,11 +128,15 @@ func (tx *Tx) readStored(key string) record {
 	if !local.Version.IsZero() { // a script can name very many missing keys, and those are cheap to look up again
 		r.noteRecord(local)
 	}
+	if isReadable && r.coverage.covers(key) {
+		return local
+	}
 	known := replication.KeyVersion{Key: key, Version: local.Version}
 	if isReadable && r.stalePasses < maxStalePasses {
 		r.unconfirmed = append(r.unconfirmed, known)
 		return local
 	}
+	tx.requireLane()
 	if replication.TimeLeft(r.ctx) < finishTime ||
 		tx.confirmTime > maxConfirmTime && !tx.transaction.isInternal {
 		tx.Abort(errContended)
@@ -151,7 +158,9 @@ func (tx *Tx) readStored(key string) record {
 }
 
 func (r *round) noteRecord(stored record) {
-	r.records[stored.Key] = stored
+	if !r.isDirect { // a direct read has only one pass
+		r.records[stored.Key] = stored
+	}
 	r.newest = max(r.newest, stored.Version.Wall)
 	if stored.Version.IsWriteBack() && stored.Version.Wall > r.base.stamp {
 		r.hasSeenNewer = true
@@ -184,6 +193,7 @@ func (r *round) confirm() (isCurrent bool, _ error) {
 // List returns a page of the keys in span, which must be within the database. The entries have only their
 // keys, and there may be more than span.Limit. Each call takes a round trip.
 func (tx *Tx) List(span replication.Span) replication.Listing {
+	tx.requireLane()
 	tx.authorize(Policy.CheckRead, span.Prefix)
 	r := tx.round
 	page, err := r.cfg.Coordinator.ListStored(r.ctx, span, replication.LevelQuorum)

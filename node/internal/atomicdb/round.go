@@ -44,6 +44,7 @@ type round struct {
 	exclusiveSlot     chan struct{} // is full while another database has an exclusive run
 
 	cache       *cache
+	coverage    *coverage
 	writeBacks  *writeBacks
 	waiters     *waiters
 	releases    *releases
@@ -54,6 +55,8 @@ type round struct {
 	// ownReservation is that of the lane. isExclusive is set for the round that it was made for.
 	ownReservation reservation
 	isExclusive    bool
+	// isDirect is set for a direct read. It has a cache of its own and no other state, and must not modify pass.next.
+	isDirect bool
 
 	queue       []*request
 	base        *head
@@ -116,6 +119,7 @@ var errRolledBack = errors.New("a transaction was rolled back")
 func (a *attempt) newRound(base *head) *round {
 	l := a.lane
 	l.cache.begin(base)
+	l.coverage.beginRound(base)
 	maxWrite := l.writeLimit()
 	exclusiveSlot := l.exclusiveRuns.slot
 	if l.exclusive != nil {
@@ -128,7 +132,7 @@ func (a *attempt) newRound(base *head) *round {
 		cache:         &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
 		competition: &l.competition, queue: l.queue, base: base, isNewHead: base != l.committed,
-		began: time.Now(), records: make(map[string]record),
+		began: time.Now(), records: make(map[string]record), coverage: &l.coverage,
 	}
 }
 

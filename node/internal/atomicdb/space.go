@@ -26,6 +26,7 @@ func (tx *Tx) NotePush() { tx.isPush = true }
 
 // ShareAllowance passes the allowance of a transaction that has only popped a job to the clients of its scope.
 func (tx *Tx) ShareAllowance() {
+	tx.requireLane()
 	switch t := tx.transaction; {
 	case t.isRemote: // a write that lacks space here is handed back to the node of the client
 		t.earned += tx.earned()

@@ -153,6 +153,7 @@ func (tx *Tx) overwrite(key string, v Value) {
 }
 
 func (tx *Tx) write(it *item, v Value) {
+	tx.requireLane()
 	if it.Exists && !v.Exists {
 		tx.dropName(it.key)
 	}
@@ -235,6 +236,7 @@ func (tx *Tx) finish() {
 
 // control returns the state of the database for a transaction that changes it.
 func (tx *Tx) control() *control {
+	tx.requireLane()
 	tx.changesHead = true
 	return &tx.round.pass.next.control
 }
@@ -244,12 +246,14 @@ func (tx *Tx) Settings() Settings { return tx.round.pass.next.Settings }
 
 // Len returns the number of keys. An expired value counts until it has been deleted.
 func (tx *Tx) Len() int64 {
+	tx.requireLane()
 	tx.authorize(Policy.CheckRead, tx.round.prefix)
 	return tx.round.pass.next.Keys
 }
 
 // Flush deletes all keys in constant time. Their records are removed in the background.
 func (tx *Tx) Flush() {
+	tx.requireLane()
 	r := tx.round
 	tx.authorize(checkFlush, r.prefix)
 	// Entries get tombstones, because their write-backs could arrive after the records have been listed.

@@ -1,0 +1,174 @@
+package atomicdb
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// A direct read runs in the goroutine of its client, on the local head and records, and confirms both in one round
+// trip (A14). It neither waits for a commit nor travels to the owner. It takes more CPU time than a share of a round,
+// so it is used only while the links are the limit. In any unusual case, the transactions run again in the lane.
+const (
+	// maxDirectHead limits the head of a direct read. maxDirectBytes limits the values and pages, which it must decode
+	// without the cache of the lane.
+	maxDirectHead  = 256 << 10
+	maxDirectBytes = 128 << 10
+	// readsPerMessage is the number of concurrent transactions for each further message that the window allows.
+	readsPerMessage = 16
+	// maxDirectBackoff is the number of consecutive failures from which the backoff stops doubling.
+	maxDirectBackoff = 8
+)
+
+var errNeedsLane = errors.New("the transaction must run in the lane")
+
+// directReads runs the direct reads of a database. It is safe for concurrent use.
+type directReads struct {
+	cfg       *Config
+	number    int
+	prefix    string
+	headKey   string
+	readLocal func(key string) (record, bool)
+	maxValue  func() int64
+
+	committed atomic.Pointer[head] // that of the lane, or nil
+	running   atomic.Int64         // counts transactions
+	// failures counts consecutive failures, and skipped the reads that have used the lane since the last one.
+	failures, skipped atomic.Int64
+
+	mu      sync.Mutex // guards the last result of decode
+	version version.Version
+	decoded *head
+}
+
+// try reports whether it has set the outcomes of transactions.
+func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool {
+	if slices.ContainsFunc(transactions, func(t *Transaction) bool { return !t.ReadOnly || t.isInternal || t.settles }) {
+		return false
+	}
+	count := int64(len(transactions))
+	room := int64(readsPerMessage * (s.cfg.Coordinator.Window() - 1))
+	backoff := int64(1) << min(s.failures.Load(), maxDirectBackoff) / 2
+	defer s.running.Add(-count)
+	if s.running.Add(count) > room || s.skipped.Add(1) < backoff {
+		return false
+	}
+	result, err := s.read(ctx, transactions)
+	switch err {
+	case errNeedsLane:
+		return false
+	case replication.ErrUnconfirmed: // this is common on a node that is far from a busy owner
+		s.failures.Add(1)
+		s.skipped.Store(0)
+		return false
+	case nil:
+		s.failures.Store(0)
+	}
+	for _, t := range transactions {
+		t.Err = withoutEffect(err)
+		t.Stamp = 0
+		t.Receipt = result
+	}
+	return true
+}
+
+// read runs the transactions and confirms their results.
+func (s *directReads) read(ctx context.Context, transactions []*Transaction) (receipt, error) {
+	stored, _ := s.readSmall(s.headKey, maxDirectHead) // decode rejects an empty record
+	base := s.decode(stored)
+	// The node that commits has its next head earlier than its peers, so they could not confirm that head yet.
+	committed := s.committed.Load()
+	isCommitted := base.follows(committed) && base.writer == s.cfg.Replica.Origin()
+	if isCommitted {
+		base = committed
+	}
+	r := s.run(ctx, base, transactions)
+	if r == nil {
+		return receipt{}, errNeedsLane
+	}
+	found, err := s.cfg.Coordinator.ConfirmHead(stored, r.unconfirmed)
+	if err != nil {
+		return found.Receipt, err
+	}
+	newest := s.decode(found.Newest)
+	isValid := false
+	switch {
+	case !newest.follows(base):
+	case r.isUnaffectedBy(newest):
+		isValid = isCommitted || found.IsLocalCommitted || found.IsNewestCommitted
+	case found.IsNewestCommitted: // the value of a hot key is in the head
+		again := s.run(ctx, newest, transactions)
+		isNew := func(known replication.KeyVersion) bool { return !slices.Contains(r.unconfirmed, known) }
+		isValid = again != nil && !slices.ContainsFunc(again.unconfirmed, isNew)
+	}
+	if !isValid || replication.TimeLeft(ctx) <= 0 { // see attempt.checkRead
+		return found.Receipt, replication.ErrUnconfirmed
+	}
+	return found.Receipt, nil
+}
+
+// run runs the transactions on base, which may be nil. It returns nil if they need the lane.
+func (s *directReads) run(ctx context.Context, base *head, transactions []*Transaction) *round {
+	if base == nil || base.State != Ready || base.Reserved != (reservation{}) {
+		return nil
+	}
+	r := &round{
+		cfg: s.cfg, number: s.number, prefix: s.prefix, maxRead: maxDirectBytes, maxValue: s.maxValue(), ctx: ctx,
+		readLocal: func(key string) (record, bool) { return s.readSmall(key, maxDirectBytes) },
+		cache:     &cache{items: make(map[string]*item), total: new(atomic.Int64)},
+		isDirect:  true, base: base, began: time.Now(), pass: pass{next: base},
+	}
+	for _, t := range transactions {
+		tx := r.begin(t)
+		if tx.Catch(func() error { return t.Run(tx) }) != nil || r.hasSeenNewer || r.loadedBytes > maxDirectBytes {
+			return nil
+		}
+		tx.countKeys()
+	}
+	return r
+}
+
+// readSmall is readLocal, except that a record above the limit counts as unreadable.
+func (s *directReads) readSmall(key string, limit int64) (record, bool) {
+	if local, _ := s.cfg.Replica.Store.Lookup(key); local.Size > limit { // readLocal reports errors
+		return record{Key: key}, false
+	}
+	return s.readLocal(key)
+}
+
+// decode returns the head in a record, or nil if it is invalid or too large.
+func (s *directReads) decode(r record) *head {
+	if len(r.Value) == 0 || len(r.Value) > maxDirectHead {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.Version != s.version {
+		s.version = r.Version
+		s.decoded, _ = decodeHead(r, s.committed.Load()) // the lane reports errors
+	}
+	return s.decoded
+}
+
+// isUnaffectedBy reports whether a direct read would have the same results on h, which follows its base.
+func (r *round) isUnaffectedBy(h *head) bool {
+	for key := range r.cache.items {
+		if e := h.entries[key]; e != nil && e.sequence > r.base.sequence {
+			return false
+		}
+	}
+	return h.Floor == r.base.Floor
+}
+
+// requireLane aborts a direct read that changes something, or that depends on more than its keys.
+func (tx *Tx) requireLane() {
+	if tx.round.isDirect {
+		tx.Abort(errNeedsLane)
+	}
+}
