@@ -7,8 +7,6 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"os"
-	"slices"
-	"sort"
 	"sync"
 	"time"
 
@@ -68,18 +66,23 @@ func (r *relay) addDevice(ns *namespace) error {
 		return fmt.Errorf("a TUN device: %w", err)
 	}
 	device := os.NewFile(uintptr(fd), "tun")
+	pending, err := newDelayQueue()
+	if err != nil {
+		return errors.Join(err, device.Close())
+	}
 	r.mu.Lock()
 	from := len(r.devices)
 	r.devices = append(r.devices, device)
 	r.mu.Unlock()
-	r.readers.Go(func() { r.forward(from, device) })
+	r.readers.Go(func() { r.forward(from, device, pending) })
+	r.readers.Go(pending.deliver)
 	return nil
 }
 
 // forward forwards the packets that one node sends, until its device is closed.
-func (r *relay) forward(from int, device *os.File) {
+func (r *relay) forward(from int, device *os.File, pending *delayQueue) {
+	defer pending.close()
 	buffer := make([]byte, relayPacket)
-	var pending delayQueue
 	for {
 		n, err := device.Read(buffer)
 		if errors.Is(err, os.ErrClosed) {
@@ -93,43 +96,6 @@ func (r *relay) forward(from int, device *os.File) {
 			pending.send(to, buffer[:n], delays)
 		}
 	}
-}
-
-// delayQueue delivers packets in the order in which they are due. With a goroutine for each packet, a
-// constant delay would reorder them, which TCP takes for congestion.
-type delayQueue struct {
-	mu      sync.Mutex      // guards packets, and is held while they are written
-	packets []delayedPacket // sorted by due
-}
-
-type delayedPacket struct {
-	due  time.Time
-	to   *os.File
-	data []byte
-}
-
-// send writes a packet after each of the delays. Errors are ignored, because networks lose
-// packets: the device may be closed, or its queue full.
-func (q *delayQueue) send(to *os.File, packet []byte, delays []time.Duration) {
-	for _, delay := range delays {
-		if delay == 0 {
-			_, _ = to.Write(packet)
-			continue
-		}
-		due := time.Now().Add(delay)
-		q.mu.Lock()
-		at := sort.Search(len(q.packets), func(i int) bool { return q.packets[i].due.After(due) })
-		q.packets = slices.Insert(q.packets, at, delayedPacket{due, to, slices.Clone(packet)})
-		q.mu.Unlock()
-		time.AfterFunc(delay, q.writeFirst)
-	}
-}
-
-func (q *delayQueue) writeFirst() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	_, _ = q.packets[0].to.Write(q.packets[0].data)
-	q.packets = q.packets[1:]
 }
 
 // route returns a packet's destination, and one delay for each copy to deliver. There are no delays
