@@ -43,6 +43,8 @@
 //   - pubsub: the rate and latency of messages on snakes and Valkey, the memory of 10,000 idle
 //     subscribers, and the effect of keyspace notifications on writes. -work selects among these
 //     too. It needs a limit of more than 10,000 open files.
+//   - latency: the mean latency of snakes, the other build and etcd with delayed links between the
+//     servers. It needs root, and runs only if -parts names it.
 //   - queues: the rate of BullMQ with 100,000 waiting jobs, on snakes and Valkey in turns. It needs
 //     Node.js, with the package bullmq in NODE_PATH, and runs only if -parts names it.
 //   - soak: BullMQ at 500 jobs per second, after the disk of one member has failed. It has the
@@ -53,6 +55,19 @@
 //     requirements.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,
 //     restart time and status requests.
+//
+// # Latency on a network
+//
+//	go run ./test/bench -parts latency -links 2,20 -warmup 2s -duration 8s -rounds 1
+//
+// Each server runs in a network namespace together with its clients. The relay of package cluster
+// delays every IP packet between the namespaces, so all systems get the same links. Clients read
+// (80%) and write (20%) existing values of 200 bytes, and use a key again only after all others.
+// They pause for a random time between requests: -pause round trips on average, or one for a single
+// client. With BRPOP, six workers wait on a list, and half of the writes are an LPUSH to it.
+//
+// etcd receives linearizable reads over gRPC, and snakes uses its default consistency level. The
+// other build must support --atomic-db. Failed requests are counted, and left out of the means.
 //
 // # Interpreting the results
 //

@@ -26,22 +26,26 @@ func newEtcd(binary, dir string) (*system, error) {
 		return nil, err
 	}
 	s := newStore("etcd", ports[:nodes], newEtcdConn)
-	peers := loopbackURLs(ports[nodes:])
+	s.launch = etcdLauncher(binary, dir, s.servers, loopbackURLs(ports[nodes:]))
+	return s, nil
+}
+
+// etcdLauncher returns system.launch for members with these client and peer URLs.
+func etcdLauncher(binary, dir string, servers, peers []string) func(i int) (*process, error) {
 	var cluster []string
 	for i, peer := range peers {
 		cluster = append(cluster, fmt.Sprintf("e%d=%s", i, peer))
 	}
-	s.launch = func(i int) (*process, error) {
+	return func(i int) (*process, error) {
 		data := filepath.Join(dir, fmt.Sprintf("etcd%d", i))
 		return startProcess(fmt.Sprintf("etcd member %d", i), data+".log", binary,
 			"--name", fmt.Sprintf("e%d", i), "--data-dir", data,
-			"--listen-client-urls", s.servers[i], "--advertise-client-urls", s.servers[i],
+			"--listen-client-urls", servers[i], "--advertise-client-urls", servers[i],
 			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i],
 			"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-state", "new",
 			"--logger", "zap", "--log-level", "error",
 		)
 	}
-	return s, nil
 }
 
 // HTTP/2 frame types and flags (RFC 9113 section 6).

@@ -31,6 +31,15 @@ func (l latencies) quantile(q float64) time.Duration {
 	return l[min(int(q*float64(len(l))), len(l)-1)]
 }
 
+// mean returns the mean latency, or 0 if there are no latencies.
+func (l latencies) mean() time.Duration {
+	var sum time.Duration
+	for _, d := range l {
+		sum += d
+	}
+	return sum / time.Duration(max(len(l), 1))
+}
+
 // measureCalls calls f with 0, 1, 2 and so on until limit has passed, but at least once. It returns
 // the latencies of the calls.
 func measureCalls(ctx context.Context, limit time.Duration, f func(i int) error) (latencies, error) {

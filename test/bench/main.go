@@ -61,10 +61,11 @@ var errUsage = errors.New("usage")
 type settings struct {
 	quick, keep, secret, atomic        bool
 	partList, sizeList, connectionList string
-	only                               string
+	only, linkList                     string
 	duration, warmup, fillTime         time.Duration
 	idleTime, soakTime                 time.Duration
 	rounds, keys, many                 int
+	pause                              uint
 	parent, out, binary                string
 	other, valkey, etcd                string
 }
@@ -75,6 +76,7 @@ type bench struct {
 	parts       []string
 	sizes       []int
 	connections []int
+	links       []int          // round-trip times in milliseconds
 	chosen      *regexp.Regexp // matches the names of the workloads to measure
 	dir         string         // holds the data of all servers
 	device      *device        // the device of dir; nil if it has no write counters
@@ -87,21 +89,23 @@ const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 // minDuration is the shortest measurement that the flags accept.
 const minDuration = 100 * time.Millisecond
 
-var allParts = []string{"floor", "work", "apps", "pubsub", "keys", "queues", "soak", "sustained", "files"}
+var allParts = []string{"floor", "work", "apps", "pubsub", "keys", "latency", "queues", "soak", "sustained", "files"}
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(output)
 	f.BoolVar(&s.quick, "quick", false, "measure only the main workloads, in less than two minutes")
 	f.StringVar(&s.partList, "parts", "floor,work,apps,pubsub,keys",
-		"parts to measure; also queues, soak, sustained and files")
+		"parts to measure; also latency, queues, soak, sustained and files")
 	f.StringVar(&s.only, "work", "", "measure only the workloads whose names in the results match this `regexp`")
 	f.StringVar(&s.sizeList, "sizes", "256,16384", "value sizes in bytes")
 	f.StringVar(&s.connectionList, "connections", "1,64", "numbers of connections")
+	f.StringVar(&s.linkList, "links", "2,20", `round-trip times in milliseconds for the part "latency"`)
+	f.UintVar(&s.pause, "pause", 4, `mean pause of concurrent clients in the part "latency", in round trips`)
 	f.DurationVar(&s.duration, "duration", 3*time.Second, "duration of each round of a workload")
 	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
 	f.IntVar(&s.rounds, "rounds", 3, "rounds per system for the main workloads and those that -work selects")
-	f.IntVar(&s.keys, "keys", 30_000, `number of keys in the part "work"`)
+	f.IntVar(&s.keys, "keys", 30_000, `number of keys in the part "work", and their maximum in "latency"`)
 	f.IntVar(&s.many, "many", 1_000_000, `number of keys in the parts "keys", "sustained" and "files"`)
 	f.DurationVar(&s.fillTime, "fill", 6*time.Minute,
 		"time limit for storing -many keys; the run then continues with fewer")
@@ -232,6 +236,10 @@ func (b *bench) checkSettings(rest []string) (err error) {
 	if err != nil {
 		return err
 	}
+	b.links, err = parseNumbers("links", b.linkList, 200)
+	if err != nil {
+		return err
+	}
 	b.chosen, err = regexp.Compile(b.only)
 	if err != nil {
 		return fmt.Errorf("-work: %w", err)
@@ -269,7 +277,9 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	if err != nil {
 		return err
 	}
-	compares := func(part string) bool { return slices.Contains([]string{"work", "apps", "pubsub", "queues"}, part) }
+	compares := func(part string) bool {
+		return slices.Contains([]string{"work", "apps", "pubsub", "latency", "queues"}, part)
+	}
 	if slices.ContainsFunc(b.parts, compares) {
 		r.rivals, err = b.findRivals(ctx)
 		if err != nil {
@@ -299,6 +309,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.apps, err = b.measureApps(ctx, binary, r.rivals)
 		case "pubsub":
 			r.pubSub, err = b.measurePubSub(ctx, binary, r.rivals)
+		case "latency":
+			r.latency, err = b.measureLatency(ctx, binary, r.rivals)
 		case "queues":
 			r.queues, err = b.measureQueues(ctx, binary, r.rivals)
 		case "soak":

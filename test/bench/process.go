@@ -43,6 +43,7 @@ func startProcess(name, log, binary string, args ...string) (*process, error) {
 			p.cmd.Env = append(p.cmd.Env, variable)
 		}
 	}
+	p.cmd.Env = append(p.cmd.Env, "NO_PROXY=*") // servers connect only to each other
 	if err := p.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}

@@ -24,6 +24,7 @@ type report struct {
 	pubSub           *pubSubOutcome
 	queues, soak     *table
 	sustained, files *table
+	latency          *table
 	growth           *growth
 	problems         []error // of parts that ended early
 }
@@ -73,6 +74,9 @@ func (r *report) Markdown() string {
 				fmt.Fprintf(&b, "\n%s", t)
 			}
 		}
+	}
+	if r.latency != nil {
+		section("Latency on a network", latencyText, r.latency)
 	}
 	if r.queues != nil {
 		section("Job queues", queueText, r.queues)

@@ -19,6 +19,7 @@ import (
 type rival struct {
 	name      string // of its system
 	version   string // empty if this machine does not have it, so that the comparison is left out
+	program   string
 	newSystem func(dir string) (*system, error)
 }
 
@@ -33,7 +34,7 @@ func (b *bench) findRivals(ctx context.Context) ([]rival, error) {
 		if err != nil {
 			return nil, fmt.Errorf("-other: %w", err)
 		}
-		rivals = append(rivals, rival{"other", version, func(dir string) (*system, error) {
+		rivals = append(rivals, rival{"other", version, program, func(dir string) (*system, error) {
 			return newSnakes("other", program, dir, nil)
 		}})
 	}
@@ -63,7 +64,7 @@ func (b *bench) findRivals(ctx context.Context) ([]rival, error) {
 			version = strings.Fields(after + " ")[0]
 		}
 		newSystem := func(dir string) (*system, error) { return r.newSystem(program, dir) }
-		rivals = append(rivals, rival{r.name, version, newSystem})
+		rivals = append(rivals, rival{r.name, version, program, newSystem})
 	}
 	return rivals, nil
 }

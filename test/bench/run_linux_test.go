@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -17,12 +18,7 @@ import (
 // TestWorkloadsRunOnRealProcesses does a very short run with snakes, as two builds, and with
 // net/http.
 func TestWorkloadsRunOnRealProcesses(t *testing.T) {
-	cluster.TrackSources(t)
-	out, binary := t.TempDir(), filepath.Join(t.TempDir(), "snakes")
-	// linked already for other packages, see cluster.Binary
-	if output, err := exec.Command("go", "run", "-exec", "cp", snakesPackage, binary).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, output)
-	}
+	out, binary := t.TempDir(), buildSnakes(t)
 	var stdout, stderr bytes.Buffer
 	err := run(t.Context(), []string{
 		"-parts", "floor,work,apps,pubsub", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down|^atomic: HGET, 1,000 m|XACK|^MGET|^SET NX|64 publishers|^SET, no", "-connections", "1", "-keys", "20",
@@ -44,4 +40,44 @@ func TestWorkloadsRunOnRealProcesses(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(out, "RESULTS.md")); err != nil {
 		t.Error(err)
 	}
+}
+
+// Every request needs another node, so no latency can be far below the configured round-trip time.
+func TestLatencyIncludesTheDelayOfTheLinks(t *testing.T) {
+	if _, err := cluster.NewPrivateNetwork(t); err != nil {
+		cluster.SkipMissing(t, "%v", err)
+	}
+	var stdout, stderr bytes.Buffer
+	err := run(t.Context(), []string{
+		"-parts", "latency", "-links", "10", "-work", "BRPOP|ordinary.*HTTP", "-keys", "200", "-duration", "1s",
+		"-warmup", "100ms", "-rounds", "1", "-valkey", "", "-etcd", "", "-other", "", "-dir", t.TempDir(), "-out", "",
+		"-binary", buildSnakes(t),
+	}, &stdout, &stderr)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, stderr.String())
+	}
+	rows := regexp.MustCompile(`(?m)^\| +(\S+) ms \|.*\| snakes \|([^|]+)\|`).FindAllStringSubmatch(stdout.String(), -1)
+	if len(rows) != 2 {
+		t.Fatalf("got %d rows, want 2:\n%s", len(rows), stdout.String())
+	}
+	for _, row := range rows {
+		link := row[1]
+		read := strings.Fields(row[2])[0]
+		for _, text := range []string{link, read} {
+			if ms, err := strconv.ParseFloat(text, 64); err != nil || ms < 9 {
+				t.Errorf("got %s ms, want at least 9: %s\n%s", text, row[0], stderr.String())
+			}
+		}
+	}
+}
+
+func buildSnakes(t *testing.T) string {
+	t.Helper()
+	cluster.TrackSources(t)
+	binary := filepath.Join(t.TempDir(), "snakes")
+	// linked already for other packages, see cluster.Binary
+	if output, err := exec.Command("go", "run", "-exec", "cp", snakesPackage, binary).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	return binary
 }

@@ -187,8 +187,13 @@ func newClosed(binary, dir string) (*system, error) {
 // checkSnakes returns nil if each of servers is ready and knows three members, as many of them
 // alive as there are servers.
 func checkSnakes(ctx context.Context, servers []string) error {
+	return checkSnakesWith(ctx, nil, servers)
+}
+
+// checkSnakesWith is checkSnakes with a custom HTTP client.
+func checkSnakesWith(ctx context.Context, httpClient *http.Client, servers []string) error {
 	for _, server := range servers {
-		c, err := client.New(client.Config{Servers: []string{server}})
+		c, err := client.New(client.Config{Servers: []string{server}, HTTPClient: httpClient})
 		if err != nil {
 			return err
 		}

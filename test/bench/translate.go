@@ -25,12 +25,17 @@ type storeRequest struct {
 	value   []byte // of a write
 }
 
-// storeConn is a connection to a store that does not speak HTTP. Only one goroutine may use it.
+// storeConn is a connection to a store that does not speak HTTP.
 type storeConn interface {
-	net.Conn
+	requestConn
 	// checkReady returns nil if the server can serve requests together with the others of its
 	// cluster, which has this number of servers.
 	checkReady(servers int) error
+}
+
+// requestConn is a connection for reads and writes of keys. Only one goroutine may use it.
+type requestConn interface {
+	net.Conn
 	sendRequest(r storeRequest) error
 	// readResponse returns the next response, with the status that it would have in HTTP. The body
 	// is valid until the next call.
