@@ -337,7 +337,7 @@ func TestAlertsFireInPrometheusWhenBackupsStop(t *testing.T) {
 		"--token-file", file("tokens.txt", "monitor "+monitorToken+"\n"),
 		"--backup-to", destination, "--backup-interval", "2s")
 
-	_, example, _ := strings.Cut(readFile(t, "../node/docs/monitoring.md"), "```yaml\n")
+	_, example, _ := strings.Cut(readFile(t, "../node/docs/operations.md"), "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
 	example = regexp.MustCompile(`targets: \[.*\]\}`).ReplaceAllString(example, `targets: ["`+n.Addr()+`"]}`)
 	p := startPrometheusIn(t, dir, "global: {scrape_interval: 1s, evaluation_interval: 1s}\n"+example)

@@ -21,7 +21,7 @@ var pubSubRoutes = []Route{
 		Methods:     postMethod,
 		Role:        token.Write,
 		Summary:     "send the body to the subscribers of a channel",
-		Description: "See [Pub/sub](pubsub.md#http).",
+		Description: "See [Pub/sub](../watching.md#pubsub-over-http).",
 		Query:       []Parameter{{Name: "channel", Description: "the name of the channel", Required: true}},
 		Body:        anyBody,
 		Responses:   okResponse("a majority has acknowledged the message", jsonOf(published{})),
@@ -34,7 +34,7 @@ var pubSubRoutes = []Route{
 		Methods:     getMethods,
 		Role:        token.Read,
 		Summary:     "stream published messages as server-sent events",
-		Description: "See [Pub/sub](pubsub.md#http).",
+		Description: "See [Pub/sub](../watching.md#pubsub-over-http).",
 		Query: []Parameter{
 			{Name: "channel", Description: "the name of the channel"},
 			{Name: "pattern", Description: "alternative to `channel`: a glob pattern, such as `news.*`"},

@@ -16,7 +16,7 @@ type problem struct {
 }
 
 // problems and meanings hold the descriptions that the OpenAPI document takes from the API
-// reference, node/docs/api.md. meanings describes headers and JSON fields, indexed by table title
+// reference, node/docs/reference/api.md. meanings describes headers and JSON fields, indexed by table title
 // and name, such as "Members.self". Links in the descriptions are relative to the reference.
 var problems, meanings = readReference(docs.API)
 

@@ -17,18 +17,18 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-var update = flag.Bool("update", false, "write the tables of node/docs/api.md")
+var update = flag.Bool("update", false, "write the tables of node/docs/reference/api.md")
 
 // The tables of the reference are written by: go test ./node/api -run Reference -update
 func TestTheReferenceIsWhatTheRoutesSay(t *testing.T) {
 	want := reference(t)
 	if *update {
-		if err := os.WriteFile("../docs/api.md", want, 0o644); err != nil {
+		if err := os.WriteFile("../docs/reference/api.md", want, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if docs.API != string(want) {
-		t.Error("node/docs/api.md is not what the routes say; write it with: go test ./node/api -run Reference -update")
+		t.Error("node/docs/reference/api.md is not what the routes say; write it with: go test ./node/api -run Reference -update")
 	}
 }
 
@@ -171,7 +171,7 @@ func writeTypes(t *testing.T, b *bytes.Buffer) {
 		for _, a := range routes[i].Responses {
 			for _, name := range a.Header {
 				if meanings[headerTable+"."+name] == "" {
-					t.Errorf("node/docs/api.md does not say what the header %s means", name)
+					t.Errorf("node/docs/reference/api.md does not say what the header %s means", name)
 				}
 			}
 			if a.Body != nil && a.Body.Value != nil {
@@ -185,7 +185,7 @@ func writeTypes(t *testing.T, b *bytes.Buffer) {
 		for _, f := range fieldsOf(types[i]) {
 			meaning := meanings[schemaName(types[i])+"."+f.Name]
 			if meaning == "" {
-				t.Errorf("node/docs/api.md does not say what the field %s of %s means", f.Name, schemaName(types[i]))
+				t.Errorf("node/docs/reference/api.md does not say what the field %s of %s means", f.Name, schemaName(types[i]))
 			}
 			inside := ""
 			if f.Type.Kind() != reflect.Struct || structIn(f.Type) != nil {

@@ -23,7 +23,7 @@ import (
 //     arguments. Parameters that are not listed in Query have already been rejected.
 //   - Add a request for it to the OpenAPI test in test/programs.
 //   - Regenerate the tables of the reference: go test ./node/api -run Reference -update
-//   - Describe any new JSON fields in node/docs/api.md.
+//   - Describe any new JSON fields in node/docs/reference/api.md.
 var routes []Route
 
 func init() {
@@ -78,12 +78,12 @@ var (
 	keyPrefix  = keyParameter("prefix", "the key prefix")
 	namePrefix = Parameter{
 		Name:        "name-prefix",
-		Description: "alternative to `prefix`: a prefix of the keys' [names](names.md#names)",
+		Description: "alternative to `prefix`: a prefix of the keys' [names](formats.md#names)",
 	}
 	keyName = Parameter{
 		Name: "name",
 		Description: "alternative to `key`, which must then be empty or omitted: " +
-			"the key's [name](names.md#names), taken literally",
+			"the key's [name](formats.md#names), taken literally",
 	}
 	afterKey   = keyParameter("after", "the `next` field of the previous page")
 	withValues = flagParameter("values", "`1` includes the values")
@@ -228,7 +228,7 @@ var keyRoutes = []Route{
 			enumParameter("value", "`keep` changes only the TTL of the existing value; send no body", keep),
 			{
 				Name: "ID",
-				Description: "the ID of the [state lock](locks.md#opentofu-and-terraform) acquired with LOCK; " +
+				Description: "the ID of the [state lock](../locks.md#opentofu-and-terraform) acquired with LOCK; " +
 					"the response is 423 if that lock is not held",
 			},
 		},
@@ -248,7 +248,7 @@ var keyRoutes = []Route{
 		Methods:     postMethod,
 		Role:        token.Write,
 		Summary:     "atomically add to a counter",
-		Description: "A missing key counts as 0. See [Counters](conditions.md#counters).",
+		Description: "A missing key counts as 0. See [Counters](../keys.md#counters).",
 		Query: []Parameter{
 			{
 				Name:        "add",
@@ -301,7 +301,7 @@ var stateRoutes = []Route{
 		Methods:     []string{methodLock},
 		Role:        token.Write,
 		Summary:     "lock an OpenTofu or Terraform state",
-		Description: "See [OpenTofu and Terraform](locks.md#opentofu-and-terraform).",
+		Description: "See [OpenTofu and Terraform](../locks.md#opentofu-and-terraform).",
 		Body:        textBody,
 		Responses: []Response{
 			{Status: http.StatusOK, Description: "the lock was acquired", Body: textBody},
@@ -359,7 +359,7 @@ var manyKeysRoutes = []Route{
 		Methods:     []string{http.MethodDelete},
 		Role:        token.Write,
 		Summary:     "delete all keys with a prefix",
-		Description: "See [Deleting by prefix](lists.md#deleting-by-prefix).",
+		Description: "See [Deleting by prefix](../keys.md#deleting-by-prefix).",
 		Query: []Parameter{
 			keyPrefix, namePrefix, flagParameter("all", "alternative to `prefix`: `1` deletes all keys"),
 			{
@@ -380,7 +380,7 @@ var manyKeysRoutes = []Route{
 		Methods:     postMethod,
 		Role:        token.Read,
 		Summary:     `execute many puts, gets and deletes: [{"put":"KEY","value":"TEXT"}]`,
-		Description: "The required role is checked for each operation. See [Batches](batches.md).",
+		Description: "The required role is checked for each operation. See [Batches](../keys.md#batches).",
 		Body:        jsonOf([]operation{}),
 		Responses:   okResponse("one result per operation, in request order", jsonOf([]result{})),
 		Errors:      readErrors,
@@ -392,7 +392,7 @@ var manyKeysRoutes = []Route{
 		Methods:     getMethods,
 		Role:        token.Read,
 		Summary:     "stream changes as server-sent events",
-		Description: "See [Watching](watching.md).",
+		Description: "See [Watching](../watching.md).",
 		Query: []Parameter{
 			keyPrefix, namePrefix, keyParameter("key", "watch only this key"), keyName, withValues,
 		},
@@ -410,7 +410,7 @@ var manyKeysRoutes = []Route{
 		Methods:     getMethods,
 		Role:        token.Read,
 		Summary:     "list keys with conflicting values",
-		Description: "See [Conflicts](conflicts.md).",
+		Description: "See [Conflicts](../keys.md#conflicts).",
 		Query:       []Parameter{afterKey, pageLimit, readLevel, pretty},
 		Responses:   okResponse("one page of keys", jsonOf(conflicts{}), "Snakes-Acks"),
 		Errors:      readErrors,
@@ -445,7 +445,7 @@ var manyKeysRoutes = []Route{
 		Methods:     getMethods,
 		Role:        token.Read,
 		Summary:     "list the busiest keys on this node",
-		Description: "See [Finding the cause of load](monitoring.md#finding-the-cause-of-load).",
+		Description: "See [Finding the cause of load](../operations.md#finding-the-cause-of-load).",
 		Query:       []Parameter{pretty},
 		Responses:   okResponse("up to 100 keys, with the busiest first", jsonOf(client.HotKeys{})),
 		serve:       (*API).getHotKeys,
@@ -472,7 +472,7 @@ var clusterRoutes = []Route{
 		Summary: "remove a member that is permanently lost",
 		Description: "Fails with 409 if the member is or may be alive. " +
 			"Without `force`, it also fails if no majority is live or the remaining members have not caught up. " +
-			"See [Removing a node](operations.md#removing-a-node).",
+			"See [Removing a node](../operations.md#removing-a-node).",
 		Query:     []Parameter{flagParameter("force", "`1` removes the member without the agreement of a majority")},
 		Responses: emptyResponse("the member was removed"),
 		Errors:    []string{"not-found", "conflict", "not-ready"},
@@ -549,7 +549,7 @@ var nodeRoutes = []Route{
 		Methods:     getMethods,
 		Role:        token.Monitor,
 		Summary:     "get this node's Prometheus metrics",
-		Description: "See [Metrics](monitoring.md#metrics).",
+		Description: "See [Metrics](../operations.md#metrics).",
 		Responses:   okResponse("metrics", textBody),
 		serve:       (*API).getMetrics,
 	},
@@ -572,7 +572,7 @@ var nodeRoutes = []Route{
 		Methods:     getMethods,
 		Role:        token.Monitor,
 		Summary:     "get this node's log level",
-		Description: "See [Logs](monitoring.md#logs).",
+		Description: "See [Logs](../operations.md#logs).",
 		Responses:   okResponse("the log level", textBody),
 		serve:       (*API).getLogLevel,
 	},
@@ -598,7 +598,7 @@ var operatorRoutes = []Route{
 		Description: "The backup contains values and tombstones. Writes continue while it runs. " +
 			"The token must not have a scope. Without tokens, only local administrators can take a backup. " +
 			"An unreadable key aborts the response, unless the request has `Prefer: handling=lenient`. " +
-			"See [Backups](backups.md).",
+			"See [Backups](../backups.md).",
 		Query: []Parameter{backupDatabase, backupPrefix, enumParameter("r",
 			"`1` backs up this node alone, which needs no majority but may miss writes", "1", "one", "quorum")},
 		Responses: okResponse("the backup; a truncated backup has no trailer", anyBody, "Snakes-Acks"),
@@ -611,7 +611,7 @@ var operatorRoutes = []Route{
 		Methods:     postMethod,
 		Role:        token.Admin,
 		Summary:     "restore the backup in the request body, keeping newer values",
-		Description: "See [Backups](backups.md).",
+		Description: "See [Backups](../backups.md).",
 		Query: []Parameter{
 			flagParameter("dry-run", "`1` counts the records without writing them"),
 			flagParameter("as-new", "`1` writes the values with new versions, so that they replace newer values"),
@@ -636,7 +636,7 @@ var operatorRoutes = []Route{
 		Role:    token.Admin,
 		Summary: "drain this node, so that clients and members use other nodes",
 		Description: "The node stays drained until it is undrained or restarted. " +
-			"See [Draining a node](operations.md#draining-a-node).",
+			"See [Draining a node](../operations.md#draining-a-node).",
 		Responses: acceptedResponses,
 		serve:     (*API).drainNode,
 	},
@@ -658,7 +658,7 @@ var operatorRoutes = []Route{
 		Role:    token.Admin,
 		Summary: "permanently remove this node from the cluster and stop it",
 		Description: "The node leaves once the other members have all its data. Fails with 409 for the last member. " +
-			"See [Removing a node](operations.md#removing-a-node).",
+			"See [Removing a node](../operations.md#removing-a-node).",
 		Responses: acceptedResponses,
 		Errors:    []string{"conflict", "quorum", "not-ready"},
 		serve:     (*API).leaveCluster,
@@ -669,8 +669,8 @@ var operatorRoutes = []Route{
 		Methods: postMethod,
 		Role:    token.Admin,
 		Summary: "accept the loss of data that no live member has",
-		Description: "Use it after [losing several disks](emergencies.md#losing-several-disks), " +
-			"or to clear the warning that writes [may be missing](emergencies.md#disk-read-errors). " +
+		Description: "Use it after [losing several disks](../emergencies.md#losing-several-disks), " +
+			"or to clear the warning that writes [may be missing](../emergencies.md#disk-read-errors). " +
 			"Fails with 409 if neither applies.",
 		Query:     []Parameter{acceptedLoss},
 		Responses: acceptedResponses,

@@ -6,7 +6,7 @@ package docs
 
 import _ "embed"
 
-// API is the reference of all requests, api.md.
+// API is the reference of all requests, reference/api.md.
 //
-//go:embed api.md
+//go:embed reference/api.md
 var API string

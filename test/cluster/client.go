@@ -200,7 +200,7 @@ func (r Response) Expect(status int, body ...string) error {
 	return nil
 }
 
-// Problem is the body of an error response, see node/docs/api.md.
+// Problem is the body of an error response, see node/docs/reference/api.md.
 type Problem struct {
 	Type      string `json:"type"`
 	Title     string `json:"title"`
@@ -245,7 +245,7 @@ func (r Response) ExpectProblem(status int, codes ...string) (Problem, error) {
 	return p, fmt.Errorf("%s, want type urn:snakes:error: and one of %v", r, codes)
 }
 
-// Members is the response of /-/members, see node/docs/api.md.
+// Members is the response of /-/members, see node/docs/reference/api.md.
 type Members struct {
 	Cluster  string `json:"cluster"`
 	Self     string `json:"self"`
@@ -329,7 +329,7 @@ func (n *Node) Members() (Members, error) {
 	return m, err
 }
 
-// Digest is the response of /-/digest, see node/docs/api.md.
+// Digest is the response of /-/digest, see node/docs/reference/api.md.
 type Digest struct {
 	Digest string            `json:"digest"`
 	Keys   int               `json:"keys"`

@@ -116,7 +116,7 @@
 //	go test -tags system -timeout 1h ./test/faults -run Planted -v
 //
 // TestWhichSettingsAreLinearizable looks for counterexamples for the settings that
-// node/docs/guarantees.md does not describe as linearizable.
+// node/docs/reference/guarantees.md does not describe as linearizable.
 //
 // # Requirements
 //

@@ -10,7 +10,7 @@ import (
 )
 
 // TestWhichSettingsAreLinearizable verifies on a slow network that exactly those settings are
-// linearizable that node/docs/guarantees.md lists. It prints a counterexample for each other
+// linearizable that node/docs/reference/guarantees.md lists. It prints a counterexample for each other
 // setting.
 func TestWhichSettingsAreLinearizable(t *testing.T) {
 	const least, most = 3, 40 // rounds

@@ -23,7 +23,7 @@ import (
 
 var cacheTime = flag.Duration("cache-time", 0, "how long TestACacheAtItsShareOfTheMemory writes; 0 skips the test")
 
-// cacheRate is the number of new keys per second that caches.md states for nodes of 256 MB.
+// cacheRate is the number of new keys per second that sizing.md states for nodes of 256 MB.
 const cacheRate = 500
 
 // sharedCluster has three nodes of 256 MB, with a cache in database 1, sessions in database 2 and a queue in the

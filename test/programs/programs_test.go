@@ -201,33 +201,18 @@ func TestTheProgramsOfTheManualRun(t *testing.T) {
 	_, err := c.Put(t.Context(), "config", client.Value{Data: []byte("workers = 4")}, client.Default)
 	must(t, err)
 	for name, test := range map[string]struct {
-		of    int // of the programs of the page
-		file  string
-		want  string
-		adapt *strings.Replacer
+		of   int // of the programs of the page
+		file string
+		want string
 	}{
-		"go.md":       {want: "hello (from 1 of 1 members)\n"},
-		"examples.md": {file: "app.conf", want: "workers = 4"},
-		"examples.md, the second": {of: 1, want: "ann", adapt: strings.NewReplacer("package session", "package main", "// New begins", `func main() {
-			c, err := client.New(client.Config{Servers: []string{"localhost:9000"}})
-			token, failed := New(context.Background(), c, "ann")
-			user, lost := User(context.Background(), c, token)
-			if err != nil || failed != nil || lost != nil {
-				panic("no session")
-			}
-			os.Stdout.WriteString(user)
-		}
-		// New begins`, "import (", "import (\n\"os\"")},
-		"examples.md, the third": {of: 2, want: "leading with token "},
+		"put and get": {want: "hello (from 1 of 1 members)\n"},
+		"watch":       {of: 1, file: "app.conf", want: "workers = 4"},
+		"lock":        {of: 2, want: "leading with token "},
 	} {
 		t.Run(name, func(t *testing.T) {
-			page, _, _ := strings.Cut(name, ",")
-			text, err := os.ReadFile("../../node/docs/" + page)
+			text, err := os.ReadFile("../../node/docs/reference/go.md")
 			must(t, err)
 			program, _, _ := strings.Cut(strings.Split(string(text), "```go\n")[test.of+1], "```")
-			if test.adapt != nil {
-				program = test.adapt.Replace(program)
-			}
 			run(t, strings.NewReplacer("localhost:9000", address, "localhost:9001", address).Replace(program), test.file, test.want)
 		})
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-var measuresFailover = flag.Bool("failover", false, "measure the failover times in node/docs/failover.md")
+var measuresFailover = flag.Bool("failover", false, "measure the failover times in test/bench/README.md")
 
 // failoverTimeout is how long a framework gets to fail over.
 const failoverTimeout = 45 * time.Second

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// countedUnits are the test files that the figure in node/docs/redis.md covers.
+// countedUnits are the test files that the figure in test/bench/README.md covers.
 var countedUnits = []string{
 	"type/string", "type/incr", "type/hash", "type/set", "type/zset", "type/list", "expire", "keyspace", "scan",
 	"multi", "pubsub", "pubsubshard", "scripting", "bitops",

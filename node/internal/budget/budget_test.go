@@ -50,7 +50,7 @@ func TestDefaultSettingsFitInTheSmallestRecommendedNode(t *testing.T) {
 }
 
 func TestTheManualListsEveryShare(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/limits.md")
+	manual, err := os.ReadFile("../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}

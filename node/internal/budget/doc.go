@@ -12,5 +12,5 @@
 // One request at a time may exceed a share, for example a script that allocates 48 MiB. Quiet
 // applications may exceed a limiter by a quarter, and connections are limited only in number. These
 // uses, garbage, and the list of keys for a joining node rely on the shares that are not full. A node
-// that is sized as docs/limits.md recommends leaves about 70 MB of the index share unused.
+// that is sized as docs/sizing.md recommends leaves about 70 MB of the index share unused.
 package budget

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -86,7 +85,7 @@ func newFleet(t *testing.T) *fleet {
 	checkout := filepath.Join(own, "checkout")
 	cluster.Must(t, os.Mkdir(checkout, 0o755))
 	f.checkout = readme.Options{Dir: own, Work: checkout, Path: programs, Rewrite: func(command string) string {
-		return strings.Replace(command, "go run ./deploy/debian -version 1.5.0", "mkdir dist && cp "+filepath.Join(dir, filepath.Base(current))+" dist/snakes_1.5.0-1_amd64.deb && echo made", 1)
+		return strings.Replace(command, "go run ./deploy/debian -version 1.6.0", "mkdir dist && cp "+filepath.Join(dir, filepath.Base(current))+" dist/snakes_1.6.0-1_amd64.deb && echo made", 1)
 	}}
 	return f
 }
@@ -96,7 +95,7 @@ func (f *fleet) on(i int) readme.Options {
 	return readme.Options{Dir: f.homes[i], Work: f.homes[i], Shell: f.machines[i].Enter()}
 }
 
-// The test follows the manual on three machines: it creates a cluster with authentication, rotates
+// The test follows the manual on three machines: it creates a cluster with tokens and TLS, rotates
 // the secret and restarts all nodes. It also starts a stopped node with the command that status
 // suggests.
 func TestTheManualOnThreeMachines(t *testing.T) {
@@ -110,14 +109,15 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 	}
 	machines.Wait()
 	deployment.run("any machine", f.on(1))
-	const key = "http://10.0.0.1:9000/app/greeting"
+	const key = "https://10.0.0.1:9000/1/greeting"
 	for request, want := range map[string]string{
 		key: "401", "-X PUT -d x " + key: "401", "-X DELETE " + key: "401",
-		"http://10.0.0.1:9000/-/keys": "401", "-X DELETE 'http://10.0.0.1:9000/-/keys?all=1'": "401",
+		"https://10.0.0.1:9000/-/keys": "401", "-X DELETE 'https://10.0.0.1:9000/-/keys?all=1'": "401",
 	} {
-		got := f.machines[2].Run("curl -s -o /dev/null -w '%{http_code}' " + request)
+		got := f.machines[2].Run("curl --cacert /etc/snakes/cert.pem -s -o /dev/null -w '%{http_code}' " + request)
 		equal(t, "a stranger's "+request, got, want)
 	}
+	f.awaitBackup(t)
 	deployment.run("workstation", f.checkout)
 	f.checkApplicationToken(t, "shop.token", "1/a", "2/a")
 	f.checkApplicationToken(t, "cache.token", "2/a", "1/a")
@@ -128,13 +128,12 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 		t.Errorf("the secret is not another one alone: %d lines", strings.Count(after, "\n"))
 	}
 	for _, home := range append([]string{f.checkout.Work}, f.homes...) {
-		for _, name := range []string{"secret.txt", "tokens.txt"} {
+		for _, name := range []string{"secret.txt", "tokens.txt", "key.pem"} {
 			if _, err := os.Stat(filepath.Join(home, name)); err == nil {
 				t.Errorf("%s was left in %s", name, home)
 			}
 		}
 	}
-	f.configureTLS(t)
 	began := f.processes()
 	readPage(t, "operations.md").run("checkout", f.checkout)
 	for i, now := range f.processes() {
@@ -143,22 +142,22 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 		}
 	}
 	f.startAsStatusSays(t)
-	equal(t, "the value in the end", f.machines[0].Run("snakes get app/greeting --token-file /etc/snakes/tokens.txt"), "hello there")
+	equal(t, "the value in the end", f.machines[0].Run("snakes get 1/greeting --token-file /etc/snakes/tokens.txt"), "hello there")
 }
 
-// configureTLS adds TLS and atomic databases to the options of all nodes, for their next start. The
-// certificate does not cover localhost.
-func (f *fleet) configureTLS(t *testing.T) {
+// awaitBackup waits until one of the machines has a valid scheduled backup.
+func (f *fleet) awaitBackup(t *testing.T) {
 	t.Helper()
-	pem, err := exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-		"-subj", "/CN=node", "-addext", "subjectAltName=IP:10.0.0.1,IP:10.0.0.2,IP:10.0.0.3", "-keyout", "-").Output()
-	cluster.Must(t, err)
-	for i, m := range f.machines {
-		file := filepath.Join(f.homes[i], "tls.pem")
-		cluster.Must(t, os.WriteFile(file, pem, 0o600))
-		m.Run("install -o snakes -m 600 " + file + " /etc/snakes")
-		m.Run(`printf 'SNAKES_%s\n' TLS_CERT=/etc/snakes/tls.pem TLS_KEY=/etc/snakes/tls.pem ATOMIC_DB=3-15 >> /etc/default/snakes`)
-	}
+	cluster.Await(t, time.Minute, "a scheduled backup", func() (missing error) {
+		for _, m := range f.machines {
+			output, err := m.Try("snakes verify /var/backups/snakes")
+			if err == nil {
+				return nil
+			}
+			missing = errors.Join(missing, errors.New(output))
+		}
+		return missing
+	})
 }
 
 // checkApplicationToken checks that the token in a file of the operator can write only its own key.
@@ -166,7 +165,7 @@ func (f *fleet) checkApplicationToken(t *testing.T, file, own, foreign string) {
 	t.Helper()
 	token, err := os.ReadFile(filepath.Join(f.checkout.Work, file))
 	cluster.Must(t, err)
-	put := "curl -s -o /dev/null -w '%{http_code}' -X PUT -d x -H 'Authorization: Bearer " + strings.TrimSpace(string(token)) + "' http://10.0.0.3:9000/"
+	put := "curl --cacert /etc/snakes/cert.pem -s -o /dev/null -w '%{http_code}' -X PUT -d x -H 'Authorization: Bearer " + strings.TrimSpace(string(token)) + "' https://10.0.0.3:9000/"
 	cluster.Await(t, time.Minute, "the node to accept "+file, func() error {
 		if got := f.machines[2].Run(put + own); got != "201" {
 			return errors.New(got)
