@@ -74,14 +74,14 @@ var unsupported = byCommand(map[resp.Feature]string{
 // out, so that they are not reported: ACL, ASKING, CLUSTER, COMMANDLOG, LASTSAVE, MODULE and REPLCONF.
 var absent = byCommand(map[resp.Feature]string{
 	resp.Modules: "bf. cf. cl. cms. ft. graph. json. tdigest. topk. ts.",
-	resp.OtherCommand: `bgrewriteaof bgsave debug failover hgetdel lolwut pfdebug pfselftest psync
+	resp.OtherCommand: `bgrewriteaof bgsave debug failover lolwut pfdebug pfselftest psync
 		replicaof save shutdown slaveof sync vadd vrem vsim`,
 })
 
 // absentSubcommands is like absent for subcommands. It leaves out the probes CLIENT CAPA and
 // CLIENT MAINT_NOTIFICATIONS.
 var absentSubcommands = byCommand(map[resp.Feature]string{
-	resp.Tracking: "client|caching client|getredir client|tracking client|trackinginfo",
+	resp.Tracking: "client|getredir client|trackinginfo",
 	resp.OtherCommand: `client|pause client|unblock client|unpause command|getkeysandflags latency|doctor
 		latency|graph memory|doctor memory|malloc-stats memory|purge memory|stats sentinel|failover
 		sentinel|monitor sentinel|remove sentinel|reset sentinel|set`,
