@@ -1,12 +1,12 @@
 package node
 
 import (
-	"slices"
-
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 )
@@ -57,65 +57,29 @@ func (n *Node) noteJournalLoss() {
 	}
 }
 
-// describeDatabases adds the atomic databases and their problems to this node's view of the cluster.
-func (n *Node) describeDatabases(view *client.Members) {
-	view.AtomicDatabases = n.atomicNumbers()
-	view.SuspectDatabases = n.databases.RecentSuspects()
-	for _, missing := range n.databases.Missing() {
-		view.MissingDatabases = append(view.MissingDatabases, client.MissingDatabase(missing))
-		view.AtomicDatabases = slices.DeleteFunc(view.AtomicDatabases, func(n int) bool { return n == missing.Number })
-	}
-	for _, number := range view.AtomicDatabases {
-		if n.databases.IsRestoring(number) {
-			view.RestoringDatabases = append(view.RestoringDatabases, number)
-		}
-		if n.databases.IsUnreadable(number) {
-			view.UnreadableDatabases = append(view.UnreadableDatabases, number)
-		}
-		if n.databases.HasFailingWriteBacks(number) {
-			view.StalledDatabases = append(view.StalledDatabases, number)
-		}
-	}
-}
+// describeDatabases adds the health of the databases to this node's view of the cluster.
+func (n *Node) describeDatabases(view *client.Members) { dbhealth.Set(view, n.databaseHealth()) }
 
-// atomicNumbers returns the atomic databases that this node stores, in ascending order.
-func (n *Node) atomicNumbers() []int {
+func (n *Node) databaseHealth() []dbhealth.Record {
 	if !n.store.HasAtomicDatabase() { // Local would wait until the keys are sorted
-		return nil
+		return n.databases.Health(nil)
 	}
-	return slices.Sorted(slices.Values(n.databases.Local()))
+	return n.databases.Health(n.databases.Local())
 }
 
 // readAtomicStats returns the current values for metrics.Metrics.AddAtomicDatabases.
-func (n *Node) readAtomicStats() map[int]metrics.AtomicStats {
+func (n *Node) readAtomicStats(viewer token.Grant) (all []metrics.AtomicStats) {
 	used := n.databases.Stats()
-	all := make(map[int]metrics.AtomicStats)
-	for _, number := range n.atomicNumbers() {
-		stats := used[number]
-		reported := metrics.AtomicStats{
+	for _, health := range dbhealth.Visible(viewer, n.databaseHealth()) {
+		stats := used[health.Number]
+		all = append(all, metrics.AtomicStats{
+			Health:       health,
 			Transactions: stats.Transactions,
 			Commits:      stats.Commits,
 			Forwarded:    stats.Forwarded,
 			Redelivered:  stats.Redelivered,
 			Waiters:      stats.Waiters,
-		}
-		if n.databases.IsRestoring(number) || n.databases.IsUnreadable(number) {
-			reported.Unavailable = 1
-		}
-		if n.databases.HasFailingWriteBacks(number) {
-			reported.Stalled = 1
-		}
-		all[number] = reported
-	}
-	for _, missing := range n.databases.Missing() {
-		if missing.WaitsFor != "" {
-			all[missing.Number] = metrics.AtomicStats{Unavailable: 1}
-		}
-	}
-	for _, number := range n.databases.RecentSuspects() {
-		stats := all[number]
-		stats.Suspect = 1
-		all[number] = stats
+		})
 	}
 	return all
 }

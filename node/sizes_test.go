@@ -11,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 	"github.com/protocol7/snakes/node/internal/sizes"
 	"github.com/protocol7/snakes/replication"
 )
@@ -113,7 +114,7 @@ func TestMeasuringCollectionsDoesNotReadOtherRecords(t *testing.T) {
 func TestTheDatabasesPageKnowsAnAtomicDatabaseZero(t *testing.T) {
 	t.Parallel()
 	r := run(t, Config{AtomicDatabases: []string{"0-15"}})
-	awaitTrue(t, "the databases", func() bool { return len(r.databases.Missing()) == 0 && len(r.databases.Local()) == 16 })
+	awaitTrue(t, "the databases", func() bool { return len(dbhealth.Numbers(r.databaseHealth(), dbhealth.Ready)) == 16 })
 	c := r.dialAtomic(t)
 	c.want("select 0", "OK")
 	awaitTrue(t, "a write", func() bool { return c.do("set", "k", "v") == "OK" })

@@ -180,6 +180,14 @@ func TestListedDatabasesWaitForAllMembersAndHideNoData(t *testing.T) {
 	c.want("brpop jobs 1", "-TRYAGAIN ...")
 	c.retry("get first", "nil")
 	b.awaitResponse(t, http.MethodPut, "/2/first", "1", "Database 2 is not atomic yet")
+	for path, want := range map[string]string{
+		"/-/members":      `{"number":2,"state":"pending","unavailable":true,"waits_for":"the creation needs all`,
+		"/-/databases":    `{"databases":[{"number":2,"state":"pending"`,
+		"/-/metrics":      `snakes_atomic_unavailable{db="2"} 1`,
+		"/-/ui/databases": "<em>pending</em>",
+	} {
+		b.awaitResponse(t, http.MethodGet, path, "", want)
+	}
 
 	restarted := run(t, configs[1])
 	c.retry("msetnx first 1 second 2", "1")

@@ -222,7 +222,9 @@ func (d *databaseCommand) list(databases []client.Database) error {
 	fmt.Fprintln(table, "DATABASE\tSTATE\tREDELIVERY\tKEYS")
 	for _, db := range databases {
 		state := db.State
-		if db.Suspect {
+		if db.Health != nil && len(db.Health.Warnings) > 0 {
+			state += "(" + strings.Join(db.Health.Warnings, ",") + ")"
+		} else if db.Suspect { // nodes before 1.6.0 send no warnings
 			state += "(suspect)"
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%d\n", db.Number, state, onOrOff(db.Redeliver), db.Keys)

@@ -18,7 +18,8 @@ func (d *databaseCommand) forEach(
 	ctx context.Context, existing []client.Database, f func(ctx context.Context, number int) error,
 ) error {
 	numbers := slices.DeleteFunc(slices.Clone(d.numbers), func(number int) bool {
-		return !slices.ContainsFunc(existing, func(db client.Database) bool { return db.Number == number })
+		isAtomic := func(db client.Database) bool { return db.Number == number && db.State != "pending" }
+		return !slices.ContainsFunc(existing, isAtomic)
 	})
 	if len(numbers) == 0 {
 		numbers = d.numbers[:1] // the node explains that it is not atomic

@@ -3,11 +3,13 @@ package api
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/token"
@@ -107,17 +109,28 @@ func (a *API) listDatabases(w *web.Response, r *http.Request, _ arguments) error
 			return fmt.Errorf("list databases: %w", err)
 		}
 		for _, info := range all {
-			if seesDatabase(w.Grant, info.Number) {
+			if dbhealth.IsVisible(w.Grant, info.Number) {
 				list.Databases = append(list.Databases, describeDatabase(info))
 			}
 		}
+		list.Databases = addHealth(list.Databases, RestrictView(a.Status.View(), w.Grant).DatabaseHealth)
 	}
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(list))
 }
 
-// seesDatabase reports whether all keys of a database are in the scope of a token.
-func seesDatabase(viewer token.Grant, number int) bool {
-	return strings.HasPrefix(atomicdb.Prefix(number), viewer.Prefix)
+// addHealth adds this node's warnings and its pending databases to the committed states of the databases.
+func addHealth(databases []client.Database, all []dbhealth.Record) []client.Database {
+	byNumber := func(d client.Database, number int) int { return d.Number - number }
+	for _, health := range all {
+		switch i, found := slices.BinarySearchFunc(databases, health.Number, byNumber); {
+		case !found && health.State == dbhealth.Pending:
+			pending := client.Database{Number: health.Number, State: health.State, Health: &health}
+			databases = slices.Insert(databases, i, pending)
+		case found && len(health.Warnings) > 0:
+			databases[i].Health = &health
+		}
+	}
+	return databases
 }
 
 // describeDatabase returns an atomic database as clients see it.

@@ -7,6 +7,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -69,13 +70,7 @@ func RestrictView(view client.Members, viewer token.Grant) client.Members {
 	if viewer.Prefix == "" {
 		return view
 	}
-	view.AtomicDatabases = visibleDatabases(viewer, view.AtomicDatabases)
-	view.RestoringDatabases = visibleDatabases(viewer, view.RestoringDatabases)
-	view.SuspectDatabases = visibleDatabases(viewer, view.SuspectDatabases)
-	view.UnreadableDatabases = visibleDatabases(viewer, view.UnreadableDatabases)
-	view.StalledDatabases = visibleDatabases(viewer, view.StalledDatabases)
-	view.MissingDatabases = slices.DeleteFunc(slices.Clone(view.MissingDatabases),
-		func(m client.MissingDatabase) bool { return !seesDatabase(viewer, m.Number) })
+	dbhealth.Set(&view, dbhealth.Visible(viewer, dbhealth.Of(&view)))
 	var throttled []client.Throttled
 	for _, t := range view.Throttled {
 		if slices.Contains(t.Tokens, viewer.Name) {
@@ -85,15 +80,6 @@ func RestrictView(view client.Members, viewer token.Grant) client.Members {
 	}
 	view.Throttled = throttled
 	return view
-}
-
-func visibleDatabases(viewer token.Grant, all []int) (visible []int) {
-	for _, number := range all {
-		if seesDatabase(viewer, number) {
-			visible = append(visible, number)
-		}
-	}
-	return visible
 }
 
 // scopedChanges confines watches to the scope of a policy.

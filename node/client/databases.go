@@ -12,7 +12,8 @@ import (
 type Database struct {
 	Number int `json:"number"`
 	// State is "ready" if clients can use the database. Otherwise it is "creating", "cancelled", "restoring",
-	// "dropping" or "unreadable". It is "lost" if a recovery has left only the mark of a suspect database.
+	// "dropping" or "unreadable". It is "lost" if a recovery has left only the mark of a suspect database, and
+	// "pending" if the responding node has it in --atomic-db and its creation has not started.
 	State string `json:"state"`
 	// Redeliver is set if popped elements return to their key when the reply does not reach the client.
 	Redeliver bool  `json:"redeliver"`
@@ -21,6 +22,21 @@ type Database struct {
 	Held int `json:"held"`
 	// Suspect is set if a recovery may have left parts of transactions in the database.
 	Suspect bool `json:"suspect,omitempty"`
+	// Health is nil unless the database is pending, or the responding node has warnings about it.
+	Health *DatabaseHealth `json:"health,omitempty"`
+}
+
+// DatabaseHealth is one node's view of a database that is atomic, suspect or listed in --atomic-db.
+type DatabaseHealth struct {
+	Number int `json:"number"`
+	// State is as in [Database], or "ordinary" for a database of --atomic-db that has ordinary keys.
+	State string `json:"state"`
+	// Unavailable is set if the database rejects all writes, and may need an operator.
+	Unavailable bool `json:"unavailable,omitempty"`
+	// Warnings can contain "suspect" and "stalled". Later releases may add others.
+	Warnings []string `json:"warnings,omitempty"`
+	// WaitsFor describes what the creation of a pending database is waiting for.
+	WaitsFor string `json:"waits_for,omitempty"`
 }
 
 // MissingDatabase is a database that a node is configured to make atomic, and that is not atomic.
@@ -73,7 +89,7 @@ type DatabaseOptions struct {
 	Force bool
 }
 
-// Databases returns the atomic databases in ascending order. A scoped token sees only its own.
+// Databases returns the atomic and the pending databases in ascending order. A scoped token sees only its own.
 func (c *Client) Databases(ctx context.Context) ([]Database, error) {
 	var list DatabaseList
 	_, err := c.do(ctx, request{

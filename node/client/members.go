@@ -60,6 +60,9 @@ type Members struct {
 	// LargeCollections lists the collections that clients of the responding node have used and that
 	// are close to the maximum value size, largest first.
 	LargeCollections []LargeCollection `json:"large_collections,omitempty"`
+	// DatabaseHealth describes the databases in ascending order. The next six fields are derived from it, and
+	// releases before 1.6.0 send only those.
+	DatabaseHealth []DatabaseHealth `json:"database_health,omitempty"`
 	// AtomicDatabases has the numbers of the atomic databases that the responding node stores.
 	AtomicDatabases []int `json:"atomic_databases,omitempty"`
 	// RestoringDatabases has the atomic databases that a running or interrupted restore has closed.

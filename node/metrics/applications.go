@@ -85,7 +85,7 @@ type UsageStore interface {
 type Applications struct {
 	store  UsageStore
 	grants func() []token.Grant // nil if the node has no tokens
-	atomic func() map[int]AtomicStats
+	atomic func(viewer token.Grant) []AtomicStats
 	// evictions is nil if the node evicts nothing; see AddEvictions.
 	evictions func(prefix string) (cache token.Scope, evicted uint64)
 

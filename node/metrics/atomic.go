@@ -1,26 +1,32 @@
 package metrics
 
 import (
-	"maps"
-	"slices"
 	"strconv"
+
+	"github.com/protocol7/snakes/node/internal/dbhealth"
+	"github.com/protocol7/snakes/node/token"
 )
 
-// AtomicStats are the counters of one atomic database on this node.
+// AtomicStats are the counters and the health of one atomic database on this node.
 type AtomicStats struct {
 	Transactions, Commits uint64
 	Forwarded             uint64
 	Redelivered           uint64
 	Waiters               int64
-	// Suspect is 1 if the database is suspect after a recovery.
-	Suspect int
-	// Unavailable is 1 if the database rejects all writes, and Stalled if its write-backs keep failing.
-	Unavailable, Stalled int
+	Health                dbhealth.Record
 }
 
-// AddAtomicDatabases enables the metrics of atomic databases. stats returns them by number. It must be called
-// at most once, before the first request.
-func (m *Metrics) AddAtomicDatabases(stats func() map[int]AtomicStats) { m.Applications.atomic = stats }
+// atomicTotals are the sums for the databases that share a label.
+type atomicTotals struct {
+	AtomicStats
+	suspect, unavailable, stalled float64
+}
+
+// AddAtomicDatabases enables the metrics of atomic databases. stats returns those that a token may see, in
+// ascending order. It must be called at most once, before the first request.
+func (m *Metrics) AddAtomicDatabases(stats func(token.Grant) []AtomicStats) {
+	m.Applications.atomic = stats
+}
 
 // collectAtomic writes the metrics of the first MaxDatabases atomic databases that the viewer may see, and
 // the sum of the others.
@@ -28,25 +34,24 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 	if a.atomic == nil {
 		return
 	}
-	all := a.atomic()
-	byLabel := make(map[string]AtomicStats)
-	for _, number := range slices.Sorted(maps.Keys(all)) {
-		label := strconv.Itoa(number)
-		if !seesAll(a.viewer) && !a.viewer.Reaches(label+"/") {
+	byLabel := make(map[string]atomicTotals)
+	for _, s := range a.atomic(a.viewer) {
+		if s.Health.State == dbhealth.Ordinary && len(s.Health.Warnings) == 0 {
 			continue
 		}
+		label := strconv.Itoa(s.Health.Number)
 		if len(byLabel) >= MaxDatabases {
 			label = other
 		}
 		sum := byLabel[label]
-		sum.Transactions += all[number].Transactions
-		sum.Forwarded += all[number].Forwarded
-		sum.Commits += all[number].Commits
-		sum.Redelivered += all[number].Redelivered
-		sum.Waiters += all[number].Waiters
-		sum.Suspect += all[number].Suspect
-		sum.Unavailable += all[number].Unavailable
-		sum.Stalled += all[number].Stalled
+		sum.Transactions += s.Transactions
+		sum.Forwarded += s.Forwarded
+		sum.Commits += s.Commits
+		sum.Redelivered += s.Redelivered
+		sum.Waiters += s.Waiters
+		sum.suspect += fromBool(dbhealth.Has(s.Health, dbhealth.Suspect))
+		sum.unavailable += fromBool(s.Health.Unavailable)
+		sum.stalled += fromBool(dbhealth.Has(s.Health, dbhealth.Stalled))
 		byLabel[label] = sum
 	}
 	for label, s := range byLabel {
@@ -61,11 +66,11 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		w.writeGauge("atomic_blocked_clients", "Clients of this node that wait in a blocking command.",
 			float64(s.Waiters), "db", label)
 		w.writeGauge("atomic_suspect", "1 if a recovery may have left parts of transactions in the database.",
-			float64(s.Suspect), "db", label)
+			s.suspect, "db", label)
 		w.writeGauge("atomic_unavailable",
 			"1 if clients cannot use the database: it awaits its creation or a restore, or its head is corrupt.",
-			float64(s.Unavailable), "db", label)
+			s.unavailable, "db", label)
 		w.writeGauge("atomic_stalled", "1 if this node's write-backs in the database keep failing.",
-			float64(s.Stalled), "db", label)
+			s.stalled, "db", label)
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/api"
-	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 	"github.com/protocol7/snakes/node/internal/sizes"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
@@ -46,7 +45,7 @@ type databaseRow struct {
 func (d databaseRow) IsOther() bool { return d.Number == metrics.OtherDatabases }
 
 // IsReady reports whether the database works normally.
-func (d databaseRow) IsReady() bool { return d.State == string(atomicdb.Ready) }
+func (d databaseRow) IsReady() bool { return d.State == dbhealth.Ready }
 
 // largeCollection is one of the largest collections of a database.
 type largeCollection struct {
@@ -68,13 +67,16 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 	reports := p.api.Metrics.Applications.Databases(w.Grant)
 	inUse := p.api.Metrics.Applications.Keyspace(w.Grant)
 	var unused []int
-	for _, number := range slices.Concat(view.AtomicDatabases, view.SuspectDatabases, pendingDatabases(view)) {
+	health := make(map[int]dbhealth.Record)
+	for _, record := range view.DatabaseHealth {
+		number := record.Number
+		health[number] = record
 		_, hasKeys := inUse[number]
 		switch {
 		case slices.ContainsFunc(reports, func(r metrics.DatabaseReport) bool { return r.Number == number }):
-		case p.stateOf(number, view) != string(atomicdb.Ready):
+		case stateOf(record) != dbhealth.Ready:
 			reports = append(reports, metrics.DatabaseReport{Number: number})
-		case !hasKeys: // otherwise it is among "All others"
+		case !hasKeys && record.State == dbhealth.Ready: // one with keys is among "All others"
 			unused = append(unused, number)
 		}
 	}
@@ -86,7 +88,7 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 	for i := range list.Rows {
 		if row := &list.Rows[i]; !row.IsOther() {
 			row.IsAtomic = p.isAtomic(row.Number)
-			row.State = p.stateOf(row.Number, view)
+			row.State = stateOf(health[row.Number])
 		}
 	}
 	if list.Banner.MayRead {
@@ -105,29 +107,15 @@ func (p *Page) isAtomic(number int) bool {
 	return p.api.Databases != nil && p.api.Databases.HasHead(number)
 }
 
-// stateOf returns the state of a database in one word.
-func (p *Page) stateOf(number int, view client.Members) string {
-	switch state := p.api.Databases.LocalState(number); {
-	case state != atomicdb.Ordinary && state != atomicdb.Ready:
-		return string(state)
-	case slices.Contains(view.SuspectDatabases, number):
-		return "suspect"
-	case slices.Contains(view.StalledDatabases, number):
-		return "stalled"
-	case slices.Contains(pendingDatabases(view), number):
-		return "pending"
+// stateOf returns the health of a database in one word. An ordinary database has the zero record.
+func stateOf(health dbhealth.Record) string {
+	switch {
+	case health.State != "" && health.State != dbhealth.Ordinary && health.State != dbhealth.Ready:
+		return health.State
+	case len(health.Warnings) > 0:
+		return health.Warnings[0]
 	}
-	return string(atomicdb.Ready)
-}
-
-// pendingDatabases returns the databases of --atomic-db that reject writes until they have been created.
-func pendingDatabases(view client.Members) (numbers []int) {
-	for _, missing := range view.MissingDatabases {
-		if missing.WaitsFor != "" {
-			numbers = append(numbers, missing.Number)
-		}
-	}
-	return numbers
+	return dbhealth.Ready
 }
 
 // addKeys adds the link to the keys and the largest collections to each row. It visits at most maxKeys index

@@ -4,21 +4,27 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 )
 
-// databasesIn returns the databases that any view has in a list, in ascending order.
-func (c *cluster) databasesIn(list func(*client.Members) []int) (numbers []int) {
+// databaseHealth returns the records of all responding nodes.
+func (c *cluster) databaseHealth() (all []dbhealth.Record) {
 	for _, n := range c.responding {
-		numbers = append(numbers, list(n.view)...)
+		all = append(all, dbhealth.Of(n.view)...)
 	}
+	return all
+}
+
+// databasesWith returns the databases for which any node reports a state or a warning, in ascending order.
+func (c *cluster) databasesWith(condition string) []int {
+	numbers := dbhealth.Numbers(c.databaseHealth(), condition)
 	slices.Sort(numbers)
 	return slices.Compact(numbers)
 }
 
 // databaseProblems reports the atomic databases that are damaged or may be.
 func (c *cluster) databaseProblems() (problems []Problem) {
-	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.UnreadableDatabases }) {
+	for _, number := range c.databasesWith(dbhealth.Unreadable) {
 		problems = append(problems, Problem{
 			Code: CodeDatabaseUnreadable,
 			Word: Degraded,
@@ -28,7 +34,7 @@ func (c *cluster) databaseProblems() (problems []Problem) {
 			Command: snakesCommand(fmt.Sprintf("db check %d --repair", number), c.bestNode().url()),
 		})
 	}
-	if numbers := c.databasesIn(func(v *client.Members) []int { return v.SuspectDatabases }); len(numbers) > 0 {
+	if numbers := c.databasesWith(dbhealth.Suspect); len(numbers) > 0 {
 		what := "Atomic databases %s are suspect: after a recovery, they"
 		if len(numbers) == 1 {
 			what = "Atomic database %s is suspect: after a recovery, it"
@@ -42,7 +48,7 @@ func (c *cluster) databaseProblems() (problems []Problem) {
 			Command: snakesCommand("db check "+RangeArgument(numbers), c.bestNode().url()),
 		})
 	}
-	for _, number := range c.databasesIn(func(v *client.Members) []int { return v.StalledDatabases }) {
+	for _, number := range c.databasesWith(dbhealth.Stalled) {
 		problems = append(problems, Problem{
 			Code: CodeDatabaseStalled,
 			Word: Degraded,

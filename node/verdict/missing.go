@@ -6,18 +6,23 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 )
 
 // missingDatabaseProblems reports the databases of --atomic-db that are not atomic, grouped by the cause.
 func (c *cluster) missingDatabaseProblems() (problems []Problem) {
 	byCause := make(map[string][]int)
 	isReported := make(map[int]bool)
-	for _, n := range c.responding {
-		for _, missing := range n.view.MissingDatabases {
-			if !isReported[missing.Number] {
-				isReported[missing.Number] = true
-				byCause[missing.WaitsFor] = append(byCause[missing.WaitsFor], missing.Number)
-			}
+	isUnavailable := make(map[int]bool)
+	for _, health := range c.databaseHealth() {
+		if health.State != dbhealth.Pending && health.State != dbhealth.Ordinary {
+			continue
+		}
+		isUnavailable[health.Number] = isUnavailable[health.Number] || health.Unavailable
+		if !isReported[health.Number] {
+			isReported[health.Number] = true
+			byCause[health.WaitsFor] = append(byCause[health.WaitsFor], health.Number)
 		}
 	}
 	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
@@ -32,9 +37,13 @@ func (c *cluster) missingDatabaseProblems() (problems []Problem) {
 		if len(numbers) == 1 {
 			what = fmt.Sprintf("Database %d is not atomic yet and rejects writes: %s.", numbers[0], cause)
 		}
+		word := OK
+		if slices.ContainsFunc(numbers, func(number int) bool { return isUnavailable[number] }) {
+			word = Degraded
+		}
 		problems = append(problems, Problem{
 			Code: CodeDatabasePending,
-			Word: OK,
+			Word: word,
 			What: what,
 			Do:   "The nodes create the databases of --atomic-db as soon as all members are up and upgraded.",
 		})

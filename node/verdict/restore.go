@@ -3,13 +3,13 @@ package verdict
 import (
 	"fmt"
 
-	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 )
 
 // restoreProblems reports the atomic databases that a restore has closed. Their state does not show
 // whether that restore is still running.
 func (c *cluster) restoreProblems() []Problem {
-	numbers := c.databasesIn(func(v *client.Members) []int { return v.RestoringDatabases })
+	numbers := c.databasesWith(dbhealth.Restoring)
 	if len(numbers) == 0 {
 		return nil
 	}

@@ -22,7 +22,8 @@ func (r *run) connectAtomic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(all, func(d client.Database) bool { return d.Number == r.AtomicDatabase }) {
+	isAtomic := func(d client.Database) bool { return d.Number == r.AtomicDatabase && d.State != "pending" }
+	if !slices.ContainsFunc(all, isAtomic) {
 		return fmt.Errorf("database %d is not atomic; create it with: snakes db create %[1]d --atomic",
 			r.AtomicDatabase)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/storetest"
@@ -293,8 +294,8 @@ func TestOnlyTheOperatorClearsTheMarkOfARecovery(t *testing.T) {
 		n.check(true)
 		n.wantInfo(Ready, 1, true)
 		saved, _, databases := n.unreadableInSnapshot()
-		if len(saved) != 1 || !databases[0].Suspect || !slices.Equal(n.d.RecentSuspects(), []int{9}) {
-			t.Errorf("a backup has %q and %+v, and the status has %v", saved, databases, n.d.RecentSuspects())
+		if len(saved) != 1 || !databases[0].Suspect || !slices.Equal(n.d.recentSuspects(), []int{9}) {
+			t.Errorf("a backup has %q and %+v, and the status has %v", saved, databases, n.d.recentSuspects())
 		}
 		if wasSuspect, err := n.d.Accept(t.Context(), 9); !wasSuspect || err != nil {
 			t.Errorf("Accept returned %t, %v", wasSuspect, err)
@@ -313,13 +314,13 @@ func TestWriteBacksThatKeepFailingAreReported(t *testing.T) {
 			want  bool
 		}{{failureTime / 2, false}, {failureTime, true}} {
 			time.Sleep(step.after)
-			if got := n.d.HasFailingWriteBacks(9); got != step.want {
+			if got := dbhealth.Has(n.d.Health([]int{9})[0], dbhealth.Stalled); got != step.want {
 				t.Errorf("got %t after another %v", got, step.after)
 			}
 		}
 		n.failsWriteBacks.Store(false)
 		time.Sleep(2 * time.Second)
-		if n.d.HasFailingWriteBacks(9) {
+		if dbhealth.Has(n.d.Health([]int{9})[0], dbhealth.Stalled) {
 			t.Error("the report outlasts the failures")
 		}
 	})

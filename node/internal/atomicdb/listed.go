@@ -3,13 +3,13 @@ package atomicdb
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/dbhealth"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/replication"
@@ -37,6 +37,8 @@ type listedDatabase struct {
 	isOrdinary atomic.Bool
 	// isNeeded is set once a client has waited for the database.
 	isNeeded atomic.Bool
+	// attemptedSince is the start of the first attempt since the last success, or nil.
+	attemptedSince atomic.Pointer[time.Time]
 
 	// Only the current attempt uses these fields.
 	isConfigured bool // this process has applied the settings
@@ -150,29 +152,27 @@ func (d *Databases) describeWait(number int) string {
 	return "the creation is about to start"
 }
 
-// Missing describes a listed database that is not atomic.
-type Missing struct {
-	Number int
-	// WaitsFor is what its creation is waiting for, or "" if it stays ordinary because it has keys.
-	WaitsFor string
-}
-
-// Missing returns the listed databases that are not atomic, in ascending order. A node that is catching up
-// returns none, because it may lack their heads.
-func (d *Databases) Missing() (all []Missing) {
-	if !d.cfg.Replica.Members.View().Synced || d.isCreationDeferred() {
-		return nil
+// describeMissing sets the health of the listed databases that are not atomic. A node that is catching up
+// reports none, because it may lack their heads.
+func (d *Databases) describeMissing(all dbhealth.Builder) {
+	view := d.cfg.Replica.Members.View()
+	if !view.Synced || d.isCreationDeferred() {
+		return
 	}
-	for _, number := range slices.Sorted(maps.Keys(d.listed)) {
+	for number, listed := range d.listed {
 		switch {
 		case d.HasHead(number) && !d.isBeingCreated(number):
 		case d.isPending(number):
-			all = append(all, Missing{number, d.describeWait(number)})
+			// Clients wait for a normal creation, so that is not an outage.
+			since := listed.attemptedSince.Load()
+			isLate := !hasFormed(view) || since != nil && time.Since(*since) >= creationPatience
+			all[number] = dbhealth.Record{
+				State: dbhealth.Pending, WaitsFor: d.describeWait(number), Unavailable: isLate,
+			}
 		default:
-			all = append(all, Missing{Number: number})
+			all[number] = dbhealth.Record{State: dbhealth.Ordinary}
 		}
 	}
-	return all
 }
 
 // AwaitListed briefly waits for the creation of the listed databases.
@@ -233,6 +233,7 @@ func (d *Databases) ensureListed(ctx context.Context, number int, listed *listed
 	if number == 0 && d.isPristine.Load() {
 		hides = hideIfPristine
 	}
+	listed.attemptedSince.CompareAndSwap(nil, new(time.Now()))
 	isNew, err := d.create(ctx, number, listed.Settings, hides)
 	if err == nil && listed.Redeliver && !listed.isConfigured {
 		err = d.Configure(ctx, number, listed.Settings)
@@ -248,6 +249,7 @@ func (d *Databases) ensureListed(ctx context.Context, number int, listed *listed
 			d.cfg.Logger.Info("atomic database created", "database", number, "redeliver", listed.Redeliver)
 		}
 		listed.isConfigured = true
+		listed.attemptedSince.Store(nil)
 		listed.isOrdinary.Store(false)
 		d.mode(number).awaitedSince.Store(nil)
 	case listed.isOrdinary.Load():

@@ -74,7 +74,7 @@ type maintainer struct {
 func (m *maintainer) run(ctx context.Context) {
 	l := m.lane
 	defer l.mode(l.number).isCreated.Store(false)
-	defer l.mode(l.number).isRestoring.Store(false)
+	defer l.mode(l.number).isClosed.Store(false)
 	defer l.mode(l.number).isUnreadable.Store(false)
 	for l.HasHead(l.number) {
 		began := time.Now()
@@ -112,7 +112,7 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	if h != m.head {
 		m.head = h
 		m.changedAt = time.Now()
-		l.mode(l.number).isRestoring.Store(h.State == Restoring)
+		l.mode(l.number).isClosed.Store(h.State != Ready)
 		l.mode(l.number).isCreated.Store(h.isCreated())
 	}
 	idle := time.Since(m.changedAt)

@@ -24,8 +24,8 @@ type mode struct {
 	awaitedSince atomic.Pointer[time.Time]
 	// dormancy is set while the maintainer sleeps.
 	dormancy atomic.Pointer[dormancy]
-	// isRestoring is set if the maintainer last saw the local head in the state Restoring.
-	isRestoring atomic.Bool
+	// isClosed is set if the maintainer last saw the local head in another state than Ready.
+	isClosed atomic.Bool
 	// isUnreadable is set if the maintainer last found that too few members can read the head.
 	isUnreadable atomic.Bool
 }

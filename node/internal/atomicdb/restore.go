@@ -38,13 +38,6 @@ type Restore struct {
 	progress  restoreProgress
 }
 
-// IsRestoring reports whether a running or interrupted restore has closed a database, according to this
-// node's copy of its head. It reads the head only while the maintainer has last seen that state, so that the status
-// recovers as soon as the restore has finished.
-func (d *Databases) IsRestoring(number int) bool {
-	return d.mode(number).isRestoring.Load() && d.LocalState(number) == Restoring
-}
-
 // CheckRestore returns the current state of a database, or the error that this state would cause in a
 // restore. It changes nothing. The state is Ordinary if the database has to be created first.
 func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) (Info, error) {

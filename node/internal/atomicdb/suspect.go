@@ -185,9 +185,9 @@ func (d *Databases) Suspects() (numbers []int) {
 	return slices.Compact(numbers)
 }
 
-// RecentSuspects is like Suspects, but does not wait while a starting node sorts its keys. It can miss a mark
+// recentSuspects is like Suspects, but does not wait while a starting node sorts its keys. It can miss a mark
 // without a head for one tick.
-func (d *Databases) RecentSuspects() (numbers []int) {
+func (d *Databases) recentSuspects() (numbers []int) {
 	if candidates := d.recovery.candidates.Load(); candidates != nil {
 		numbers = slices.Sorted(slices.Values(*candidates))
 	}

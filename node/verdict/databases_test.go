@@ -1,0 +1,34 @@
+package verdict
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/dbhealth"
+)
+
+func TestTheHealthOfADatabaseDecidesItsProblem(t *testing.T) {
+	for _, row := range []struct {
+		health dbhealth.Record
+		code   Code
+		word   Word
+	}{
+		{dbhealth.Record{State: dbhealth.Ready, Warnings: []string{dbhealth.Stalled}}, CodeDatabaseStalled, Degraded},
+		{dbhealth.Record{State: dbhealth.Lost, Warnings: []string{dbhealth.Suspect}}, CodeDatabaseSuspect, Degraded},
+		{dbhealth.Record{State: dbhealth.Unreadable, Unavailable: true}, CodeDatabaseUnreadable, Degraded},
+		{dbhealth.Record{State: dbhealth.Restoring, Unavailable: true}, CodeRestoring, Degraded},
+		{dbhealth.Record{State: dbhealth.Pending, WaitsFor: "c", Unavailable: true}, CodeDatabasePending, Degraded},
+		{dbhealth.Record{State: dbhealth.Pending, WaitsFor: "c"}, CodeDatabasePending, OK},
+		{dbhealth.Record{State: dbhealth.Ordinary}, CodeDatabaseOrdinary, OK},
+	} {
+		row.health.Number = 9
+		all := views("a:+++|w", "b:+++|w", "c:+++|w")
+		all[1].Members.DatabaseHealth = []dbhealth.Record{{Number: 8, State: dbhealth.Ready}, row.health}
+		all[2].Members.DatabaseHealth = []dbhealth.Record{row.health}
+		v := Of(all, now)
+		if len(v.Problems) != 1 || v.Problems[0].Code != row.code || v.Word != row.word ||
+			!strings.Contains(strings.ToLower(v.Problems[0].What), "database 9 ") {
+			t.Errorf("%+v: got %+v, want %s with one problem %s", row.health, v, row.word, row.code)
+		}
+	}
+}
