@@ -3,8 +3,8 @@
 //
 // node/docs/reference/cli.md lists the commands, flags and exit codes. It is generated from the help.
 //
-// Package node runs the node, and package node/client sends the requests. This package handles
-// flags, environment variables, signals, output and exit codes.
+// Package node runs the node, and package node/client sends the requests. Imports and exports run in
+// internal/transfer. This package handles flags, environment variables, signals, output and exit codes.
 //
 // # Node configuration
 //
