@@ -31,7 +31,8 @@ func (read backupSource) Collect(ch chan<- prometheus.Metric) {
 	w := metricWriter(ch)
 	b := read()
 	count := func(kind, result string, n uint64) {
-		w.writeCounter("backups_total", "Backups that this node has taken, by kind and result.",
+		w.writeCounter("backups_total",
+			"Backups that this node has taken, by kind (scheduled or manual) and result (ok or failed).",
 			n, "kind", kind, "result", result)
 	}
 	count("scheduled", "ok", b.Scheduled.Succeeded)
@@ -40,13 +41,15 @@ func (read backupSource) Collect(ch chan<- prometheus.Metric) {
 	count("manual", "failed", b.Manual.Failed)
 	w.writeGauge("backup_interval_seconds", "Interval of scheduled backups, or 0 if this node takes none.", b.Interval)
 	w.writeGauge("backup_running", "1 while this node is taking a scheduled backup.", fromBool(b.Running))
-	w.writeGauge("backup_retention_failed", "1 if retention failed after the newest scheduled backup.",
+	w.writeGauge("backup_retention_failed",
+		"1 if an old backup was truncated or could not be deleted after the newest scheduled backup.",
 		fromBool(b.LastScheduled != nil && b.LastScheduled.RetentionFailed))
 	if b.Last == nil {
 		return
 	}
 	w.writeGauge("backup_last_success_timestamp_seconds",
 		"Start time of the newest successful backup that this node knows of.", float64(b.Last.Time.Unix()))
-	w.writeGauge("backup_age_seconds", "Time since the start of the newest successful backup.", b.Last.Age)
+	w.writeGauge("backup_age_seconds",
+		"Time since the start of the newest successful backup. Use the lowest value of all nodes.", b.Last.Age)
 	w.writeGauge("backup_size_bytes", "Size of the newest successful backup.", float64(b.Last.Size))
 }
