@@ -151,7 +151,7 @@ run_suite() {
   flock "$work" cat "$log"
 }
 
-run_reproducibly() { "$@" || { echo "To reproduce: CI=true RAPID_SEED=$RAPID_SEED ${*@Q}"; return 1; }; }
+run_reproducibly() { "$@" || { echo "To reproduce: CI=true RAPID_SEED=$RAPID_SEED CI_SAMPLE=$CI_SAMPLE ${*@Q}"; return 1; }; }
 
 # run_tier TIER runs the selected suites of the tier, lane by lane.
 run_tier() {

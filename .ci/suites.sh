@@ -45,6 +45,7 @@ e2e_cpu='
 e2e_wait='
   test
   test/redis
+  test/faults
   test/machines
   cmd/snakes
   node/client/check
@@ -52,7 +53,6 @@ e2e_wait='
   node/redis
   test/cluster
   test/deploy/systemd
-  test/faults
   test/readme
   test/scale
 '
@@ -61,8 +61,8 @@ e2e_alone='
   test/faults:Contending
 '
 
-# A regular run has a fault test for each guarantee, and the upgrade from the previous release. Longer
-# variants of these, packaging, scale and older releases run only with "all".
+# A regular run has a fault test for each guarantee, one job queue failover, and the upgrade from the previous
+# release. Longer variants of these, packaging, scale and older releases run only with "all".
 system_cpu='
   test/faults:CheckFindsEachPlantedBug  all
   test/faults:Planted                   all
@@ -85,6 +85,9 @@ system_cpu='
 '
 
 system_wait='
+  test/deploy/upgrade                   cluster redis
+  test/recovery                         cluster server
+  test/programs/queues:BullMQFailsOver  cluster redis
   test/faults:InARollingUpgrade         pubsub
   test/faults:CheckFinds                all
   test/programs/queues:TwentyFaults     all
@@ -94,9 +97,7 @@ system_wait='
   test/deploy/debian                    all
   test/deploy/upgrade:OlderReleases     all
   test/deploy/upgrade:Skip              all
-  test/deploy/upgrade                   cluster redis
   test/recovery:Resynchronizing         all
-  test/recovery                         cluster server
   test/fulldisk                         storage
   test/disks                            storage
   test/redis                            all

@@ -2,6 +2,9 @@
 # Installs the tools that are missing, and keeps them for later runs. Sourced by .ci/run.
 #
 # Each function continues after a failure, so that only the tests that need the missing tool fail.
+#
+# Each stage must work alone on a new machine, but a full run would hide a tool that only an earlier
+# stage installs. Therefore a stage installs all tools of its tier, and each tier includes the one before.
 
 tools=${CI_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/snakes-ci}
 mkdir -p "$tools/bin" || exit
@@ -16,7 +19,7 @@ install_e2e_tools() {
   install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
     openssl:openssl mkfs.ext4:e2fsprogs chromium:chromium npm:npm groff:groff-base zsh:zsh fish:fish || status=1
   unpack_debian nginx usr/sbin/nginx || status=1
-  command -v haproxy >/dev/null || install_haproxy || status=1
+  install_haproxy || status=1
   unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
   unpack_debian prometheus-redis-exporter usr/bin/prometheus-redis-exporter || status=1
   install_conda tofu opentofu || status=1
@@ -27,21 +30,20 @@ install_e2e_tools() {
 }
 
 install_system_tools() {
-  install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
-    openssl:openssl mkfs.ext4:e2fsprogs mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs systemd-analyze:systemd
+  local status=0
+  install_e2e_tools || status=1
+  install_debian mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs systemd-analyze:systemd || status=1
+  return $status
 }
 
 # install_tools_for_all installs the further tools of the system suites that are marked "all".
 install_tools_for_all() {
   local status=0
-  install_debian npm:npm tclsh:tcl lintian:lintian buildah:buildah adduser:adduser dbus-daemon:dbus || status=1
+  install_debian tclsh:tcl lintian:lintian buildah:buildah adduser:adduser dbus-daemon:dbus || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
     php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore php-illuminate-queue \
     php-illuminate-events php-symfony-messenger ruby-sidekiq || status=1
-  command -v haproxy >/dev/null || install_haproxy || status=1
-  unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
   install_conda celery celery=5.6 rq=2.4 redis-py=7.4 || status=1
-  install_conda rclone rclone=1.73 || status=1
   fetch_valkey_source || status=1
   return $status
 }
@@ -75,8 +77,10 @@ install_libraries() {
   install_debian "${pairs[@]}"
 }
 
-# install_haproxy unpacks HAProxy, and installs the libraries that it links to.
+# install_haproxy unpacks HAProxy, and installs the libraries that it links to. A cache of the tools
+# restores only the program, so the check runs it.
 install_haproxy() {
+  haproxy -v &>/dev/null && return
   local libraries
   update_package_lists && mapfile -t libraries < <(apt-cache depends haproxy | sed -n 's/^ *Depends: \(lib.*\)/\1/p') &&
     install_libraries "${libraries[@]}" && unpack_debian haproxy usr/sbin/haproxy

@@ -43,7 +43,6 @@ jobs:
       - name: Install bzip2 and xz for the tool archives
         run: apt-get update -qq && apt-get install -qq -y bzip2 xz-utils
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.stage == 'lint' || matrix.stage == 'e2e' || matrix.stage == 'system'
         with:
           init-shell: none
       - uses: actions/cache@v4

@@ -4,7 +4,6 @@ package endurance
 
 import (
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -116,8 +115,7 @@ func TestEveryLastingFault(t *testing.T) { runRows(t, slices.Concat(allRows())..
 
 // The commit selects one row for each role. TestEveryLastingFault repeats a row by its name.
 func TestTwoLastingFaults(t *testing.T) {
-	commit := run(t, "git", "-c", "safe.directory=*", "rev-parse", "HEAD")
-	choice := int(crc32.ChecksumIEEE([]byte(commit)) >> 1)
+	choice := cluster.Sample(t)
 	members, replicas := allRows()
 	runRows(t, members[choice%len(members)], replicas[choice/len(members)%len(replicas)])
 }

@@ -7,7 +7,8 @@
 // rounds of one fault share a cluster. Its nodes purge tombstones after 20 s, or after 1 s if the
 // fault cannot delay a write for longer.
 //
-//	go test -tags e2e ./test/faults                    one round of every sixth fault
+//	go test -tags e2e ./test/faults                    one round of every sixth fault, chosen by the commit
+//	CI_SAMPLE=1f29be4 go test -tags e2e ./test/faults  the sample of another commit
 //	go test -tags e2e ./test/faults -run TestContendingClients -requests 200000
 //	go test -tags system -timeout 1h ./test/faults     one round of each fault, and the planted bugs
 //	go test -tags system ./test/faults -run TestFaults/kill -rounds 200 -seed 7 -v

@@ -2,13 +2,20 @@
 
 package faults
 
-import "testing"
+import (
+	"testing"
 
-// TestSampleOfFaults runs every sixth fault. TestFaults in the system tier runs all of them.
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// TestSampleOfFaults runs every sixth fault, starting at one that the commit selects.
+// TestFaults in the system tier runs all of them.
 func TestSampleOfFaults(t *testing.T) {
+	const samples = 6
+	first := cluster.Sample(t) % samples
 	var sample []fault
 	for i, f := range allFaults() {
-		if i%6 == 0 {
+		if i%samples == first {
 			sample = append(sample, f)
 		}
 	}

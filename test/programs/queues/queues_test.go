@@ -17,6 +17,19 @@ import (
 
 var withValkey = flag.Bool("valkey", false, "also inject the twenty faults into Valkey with Sentinel")
 
+// This is the only test of the package in a regular CI run, so it must stay short.
+func TestBullMQFailsOverWithoutLosingAJob(t *testing.T) {
+	t.Parallel()
+	b := startSnakes(t)
+	w := b.startWorkload(bullMQ)
+	master := b.servers[b.awaitMaster()]
+	w.applications[0].submit(bullMQ.burst)
+	master.Kill()
+	w.awaitProgress()
+	w.stop()
+	w.awaitSafeJobs()
+}
+
 func TestLibrariesFailOverFromAKilledNode(t *testing.T) {
 	t.Parallel()
 	b := startSnakes(t)
