@@ -11,14 +11,19 @@ import (
 // Hosts is a [Relayed] network without nodes, for programs that start their own servers. It needs root.
 type Hosts struct{ network *virtualNetwork }
 
-// NewHosts creates n connected hosts.
+// NewHosts creates n connected hosts. They use jumbo frames, which save the relay CPU time, and CUBIC,
+// so that results do not depend on the congestion control of this machine.
 func NewHosts(n int) (*Hosts, error) {
 	network, err := newVirtualNetwork(Relayed)
 	if err != nil {
 		return nil, err
 	}
 	for range n {
-		if _, _, err := network.addNode(); err != nil {
+		ns, _, err := network.addNode()
+		if err == nil {
+			err = ns.ip("link set eth0 mtu 9000", "route replace 10.77.0.0/24 dev eth0 congctl cubic")
+		}
+		if err != nil {
 			return nil, errors.Join(err, network.close())
 		}
 	}
