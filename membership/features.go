@@ -34,6 +34,7 @@ const (
 	ExclusiveRuns    Feature = "exclusive-runs"
 	ExpiryTimes      Feature = "expiry-times"
 	Forwarding       Feature = "forwarding"
+	FullForwarding   Feature = "full-forwarding"
 	LargeValues      Feature = "large-values"
 	Replicas         Feature = "replicas"
 	VolatileEviction Feature = "volatile-eviction"
@@ -59,6 +60,7 @@ var features = map[Feature]requirement{
 	ExclusiveRuns:   {subject: "Higher limits for transactions need", revision: revision150, gigabytes: 2},
 	ExpiryTimes:     {subject: "Absolute expiry times in batches need", revision: revision150},
 	Forwarding:      {subject: "Forwarding transactions to one node needs", revision: revision150},
+	FullForwarding:  {subject: "Forwarding blocking commands and HTTP requests needs", revision: revision160},
 	LargeValues:     {subject: "Values above 1 MiB in atomic databases need", revision: revision150, gigabytes: 1},
 	Replicas:        {subject: "Replicas need", revision: revision150, isMembersOnly: true},
 	SharedScripts:   {subject: "Sharing scripts among all nodes needs", revision: revision160},

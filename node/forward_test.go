@@ -2,7 +2,10 @@ package node
 
 import (
 	"fmt"
+	"io"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,8 +59,7 @@ func (r *rivals) untilForwarded(want uint64, scenario func(sender int, key strin
 	})
 }
 
-func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
-	t.Parallel()
+func startRivals(t *testing.T, settings atomicdb.Settings) *rivals {
 	tokens := savedFile(t, "admin "+adminToken+"\nwrite "+shopToken+" prefix=9/app\n")
 	cfg := Config{Name: "a", TokenFile: tokens, SecretFile: savedFile(t, oldSecret), Bind: loopback, AnyKeys: true}
 	a := run(t, cfg)
@@ -70,10 +72,15 @@ func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
 			return view.Synced && view.InForce(view.Self) && len(view.Others) == 1 && view.Others[0].Synced
 		})
 	}
-	a.createAtomic(t, atomicdb.Settings{Redeliver: true})
+	a.createAtomic(t, settings)
 	r := &rivals{t: t, nodes: [2]*running{a, b}}
 	r.admin = [2]atomicClient{r.dial(0, adminToken), r.dial(1, adminToken)}
+	return r
+}
 
+func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{Redeliver: true})
 	r.untilForwarded(5, func(sender int, key string) { // a pipeline
 		c := r.admin[sender]
 		c.send("set "+key+" 1", "incr "+key, "lpush "+key+" x", "mget "+key+" missing", "getex "+key+" ex 100")
@@ -107,7 +114,7 @@ func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
 	r.untilForwarded(2, func(sender int, key string) { // a pop is held until its reply has arrived
 		r.admin[sender].want("rpush "+key+" 1 2", "2")
 		r.admin[sender].want("lpop "+key, "1")
-		a.awaitHolds(t, 0)
+		r.nodes[0].awaitHolds(t, 0)
 		r.admin[sender].want("lrange "+key+" 0 -1", "[2]")
 	})
 	r.untilForwarded(1, func(sender int, key string) { // a push wakes a waiter on the sender
@@ -133,5 +140,128 @@ func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
 		c.wantNext("300001")
 		c.wantNext("...x")
 		c.wantNext("7")
+	})
+}
+
+// block sends a command on a new connection, and returns once it has found nothing.
+func (r *rivals) block(node int, line string) atomicClient {
+	c := r.dial(node, adminToken)
+	c.send(line)
+	r.nodes[node].awaitWaiters(r.t, 1)
+	r.admin[node].want("del nothing", "0")
+	return c
+}
+
+func TestBlockingCommandsAreForwarded(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{})
+	const group, readGroup = "xgroup create KEY g $ mkstream", "xreadgroup group g c block 0 streams KEY >"
+	for _, c := range []struct {
+		before, command, after, want string
+		forwarded                    uint64
+	}{
+		{"ping", "brpop other KEY 0", "lpush KEY job", "[KEY job]", 1},
+		{"ping", "bzpopmin KEY 0", "zadd KEY 1 job", "[KEY job 1]", 1},
+		{"ping", "blmove KEY moved left left 0", "lpush KEY job", "job", 1},
+		{"ping", "blpop KEY 0", "set KEY text,del KEY,lpush KEY job", "[KEY job]", 0},
+		{"xadd KEY 1-1 f old", "xread block 0 streams KEY $", "xadd KEY 2-1 f v", "[[KEY [[2-1 [f v]]]]]", 2},
+		{group, readGroup, "xadd KEY 2-1 f v", "[[KEY [[2-1 [f v]]]]]", 2},
+		{group, readGroup, "del KEY", "-NOGROUP ...", 2},
+	} {
+		r.untilForwarded(1+c.forwarded, func(sender int, key string) {
+			expand := strings.NewReplacer("KEY", key).Replace
+			owner := r.admin[1-sender]
+			owner.do(strings.Fields(expand(c.before))...)
+			waiter := r.block(sender, expand(c.command))
+			for line := range strings.SplitSeq(expand(c.after), ",") {
+				owner.do(strings.Fields(line)...)
+			}
+			waiter.wantNext(expand(c.want))
+		})
+	}
+	r.untilForwarded(1, func(sender int, key string) {
+		r.admin[sender].want("blpop "+key+" 0.05", "nil")
+		r.admin[sender].want("blpop load 0", "-WRONGTYPE ...")
+		r.dial(sender, shopToken).want("blpop foreign 0", "-NOPERM ...")
+	})
+}
+
+func TestScriptsThatPublishAreForwarded(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{})
+	const publish = "redis.call([[publish]],KEYS[1],redis.call([[incr]],KEYS[1]))"
+	for _, c := range []struct {
+		script, want string
+		// offset is 0 for a subscriber on the sender, and 1 for one on the owner.
+		offset int
+	}{{"return(" + publish + ")", "0", 1}, {publish, "nil", 0}} {
+		r.untilForwarded(2, func(sender int, key string) {
+			subscriber := r.dial((sender+c.offset)%2, adminToken)
+			defer subscriber.Close()
+			subscriber.want("subscribe "+key, "[subscribe "+key+" 1]")
+			eval := "eval " + c.script + " 1 " + key
+			r.admin[sender].want(eval, c.want)
+			r.admin[sender].wantExec("[2 "+c.want+"]", "incr "+key, eval)
+			subscriber.wantNext("[message " + key + " 1]")
+			subscriber.wantNext("[message " + key + " 3]")
+		})
+	}
+}
+
+func TestHTTPRequestsAreForwarded(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{})
+	r.untilForwarded(9, func(sender int, key string) {
+		n := &sharedNode{running: r.nodes[sender]}
+		send := func(method, query, body, want string, header ...string) (etag string) {
+			t.Helper()
+			r.admin[1-sender].do("incr", "load")
+			response := n.request(t, adminToken, method, "/9/"+key+query, body, header...)
+			defer response.Body.Close()
+			text, _ := io.ReadAll(response.Body)
+			if got := fmt.Sprintf("%d %s", response.StatusCode, text); !strings.HasPrefix(got, want) {
+				t.Errorf("%s %s: got %s, want %s", method, query, got, want)
+			}
+			if got := response.Header.Get("Snakes-Acks"); got != "2/2" {
+				t.Errorf("%s %s: got the acknowledgements %q", method, query, got)
+			}
+			return response.Header.Get("ETag")
+		}
+		send("GET", "", "", "404")
+		first := send("PUT", "", "1", "20")
+		send("PUT", "", "2", "412", "If-None-Match", "*")
+		send("PUT", "?ttl=1h", "3", "20", "If-Match", first)
+		send("PUT", "", "4", "412", "If-Match", first)
+		r.admin[1-sender].want("incr "+key, "4")
+		send("POST", "?add=10", "", "200 14")
+		r.admin[1-sender].want("persist "+key, "1")
+		send("DELETE", "", "", "20", "If-Match", send("GET", "", "", "200 14"))
+		send("GET", "", "", "404")
+	})
+}
+
+func TestAForwardedPopReturnsTheJobOfADisconnectedWorker(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports that a client has disconnected")
+	}
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{})
+	r.untilForwarded(2, func(sender int, key string) { // the pop and its reversal
+		owner := r.admin[1-sender]
+		owner.wantExec("[2 1]", "rpush "+key+" a b", "expire "+key+" 1000")
+		worker := r.dial(sender, adminToken)
+		// The owner's lane is occupied while the worker sends its command and disconnects.
+		disconnect := sync.OnceFunc(func() {
+			worker.send("blmpop 0 1 " + key + " left count 2")
+			time.Sleep(50 * time.Millisecond) // if the poll has not left by then, the scenario is repeated
+			_ = worker.Close()
+		})
+		before := r.forwarded(sender)
+		r.nodes[1-sender].transact(t, func(*atomicdb.Tx) { disconnect() })
+		r.nodes[sender].awaitWaiters(t, 0)
+		if r.forwarded(sender) > before {
+			awaitTrue(t, "the jobs", func() bool { return owner.do("lrange", key, "0", "-1") == "[a b]" })
+			owner.want("persist "+key, "1")
+		}
 	})
 }

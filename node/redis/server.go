@@ -200,7 +200,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Cache: s.decoded, Groups: new(executor.Groups), OnCollection: c.OnCollection,
 		},
 		atomic: atomicrun.Config{
-			Databases: c.Databases, Policy: policy, Store: store, Clock: clock,
+			Databases: c.Databases, Policy: policy, Store: store, Clock: clock, PubSub: c.PubSub,
 			ScriptContext: scriptContext, Identity: s.encodeIdentity(policy.Grant),
 		},
 	}

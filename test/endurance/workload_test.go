@@ -81,7 +81,7 @@ func (b *testbed) startWorkload(victim int) *workload {
 	first := w.healthy[0]
 	last := w.healthy[2]
 	w.repeat(w.producer(first))
-	w.repeat(w.worker(first)) // Sentinel and HAProxy direct all clients of a queue to one node
+	w.repeat(w.worker(last))
 	w.repeat(w.cache(w.healthy[1], batchSize))
 	w.repeat(w.messages(first, last))
 	w.repeat(w.watch(last, first))

@@ -21,7 +21,7 @@ var ErrWouldBlock = errors.New("the transaction has to wait for a key")
 // If ctx is done first, t.Err is context.Canceled. A waiter also fails if this node loses the majority.
 func (d *Databases) Await(ctx context.Context, number int, t *Transaction, keys []string) {
 	t.hasWaited = true // a postponed waiter would lose its place
-	w := &waiter{keys: slices.Compact(slices.Sorted(slices.Values(keys))), since: time.Now()}
+	w := &waiter{keys: slices.Compact(slices.Sorted(slices.Values(keys))), since: time.Now(), stamp: -1}
 	r := d.awaitOnce(ctx, number, t, w)
 	for r.isTurnedAway {
 		if sleep.For(ctx, reservedPause) != nil {
@@ -85,7 +85,7 @@ func (l *lane) checkWaitedKeys(isTicked bool) {
 		return
 	}
 	l.waiters.checkedHead = meta.Version
-	h := l.localHead(l.number, l.committed)
+	h := l.peekHead()
 	if h == nil || h.State != Ready || len(l.waiters.changedKeys(h)) > 0 {
 		l.waiters.hasReadyKeys = true
 	}

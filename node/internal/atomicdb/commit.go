@@ -63,7 +63,7 @@ func (l *lane) commitRound(a *attempt) (clients int) {
 func (a *attempt) commit() (receipt, error) {
 	l := a.lane
 	if l.isQueueReadOnly() {
-		current, result, err := l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
+		current, result, err := a.getHead()
 		if err != nil && !errors.Is(err, replication.ErrNotFound) {
 			return result, err
 		}
@@ -77,6 +77,9 @@ func (a *attempt) commit() (receipt, error) {
 	}
 	if isOvertaken(err) {
 		return a.resolve(err)
+	}
+	if errors.Is(err, errYielded) {
+		return result, errOvertaken
 	}
 	return result, err
 }

@@ -62,3 +62,10 @@ func (tx *Tx) ForgetDirectKeys() {
 		clear(tx.round.cache.items)
 	}
 }
+
+// ExposeWaiters returns a function that undoes the hiding of a lane's waiters. Only that lane may call either.
+func (d *Databases) ExposeWaiters(number int) (expose func()) {
+	w := d.lane(number).waiters
+	queues := w.queues
+	return func() { w.queues = queues }
+}

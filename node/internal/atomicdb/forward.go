@@ -39,22 +39,28 @@ const (
 
 // Portable is a transaction that another node can run. The lane calls its methods instead of Transaction.Run.
 type Portable interface {
-	// CanForward reports whether the client has memory for the results of a batch.
+	// CanForward reports whether the transaction may be sent now. Its client needs memory for the results of a batch.
+	// The lane calls it before each AppendRequest.
 	CanForward() bool
-	// AppendRequest appends the argument of Config.Decode to b.
+	// AppendRequest appends the argument of Config.Decode to b. That must not start with a zero.
 	AppendRequest(b []byte) []byte
-	// SetResult receives the result of Remote.Run, and may keep it.
+	// SetResult receives the result of Remote.Run, and may keep it. It returns ErrWouldBlock where
+	// Transaction.Run would. A pop may do so only if none of its keys exists.
 	SetResult(result []byte) error
 }
 
 // forwarding is the state of a lane as a sender of batches.
 type forwarding struct {
-	// ownership is that of the last head that the lane has committed or confirmed. It is zero if the next round must
-	// be local.
+	// ownership is that of the last head that the lane has committed, confirmed or taken its owner from.
 	ownership ownership
-	resumesAt time.Time
-	serial    uint64        // of the last batch
-	lastRound time.Duration // of the last round or batch
+	// avoidedTerm is a term that gets no batch before the next local round.
+	avoidedTerm uint64
+	hasYielded  bool  // the last attempt, see checkRetry
+	peeked      *head // the last result of peekHead, or nil
+	served      int   // the waiters that the last batch has served
+	resumesAt   time.Time
+	serial      uint64        // of the last batch
+	lastRound   time.Duration // of the last round or batch
 }
 
 // sentBatch is a batch in flight.
@@ -70,43 +76,35 @@ type sentBatch struct {
 	response *batchResponse
 }
 
-func (r *request) isPortable() bool {
-	return r.waiter == nil &&
-		!slices.ContainsFunc(r.transactions, func(t *Transaction) bool { return t.Portable == nil })
-}
-
-// canForward reports whether the owner can take the place of the next round.
-func (l *lane) canForward() bool {
-	f := &l.forwarding
-	if f.ownership.Term == 0 || len(l.queue) == 0 || l.waiters.hasReadyKeys || !l.competition.isCompeting() {
-		return false
-	}
-	view := l.cfg.Replica.Members.View()
-	_, hasTime := l.cfg.Replica.ClusterTime()
-	isLocal := func(r *request) bool { return !r.isPortable() || !r.transactions[0].Portable.CanForward() }
-	return f.ownership.Owner != view.Self && canOwn(view, f.ownership.Owner) && hasTime &&
-		!time.Now().Before(f.resumesAt) && !slices.ContainsFunc(l.queue, isLocal)
-}
-
-// forwardRound sends queued requests to the owner, and waits for their outcomes. Its result is that of runRound.
-func (l *lane) forwardRound() (clients int) {
-	b, message := l.newBatch()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*replication.RequestTimeout)
+// forwardRound sends requests to the owner, and waits for their outcomes. Its result is that of runRound.
+func (l *lane) forwardRound(plan batchPlan) (clients int) {
+	b, cancel := l.sendBatch(plan, l.forwarding.ownership)
 	defer cancel()
-	owner := l.forwarding.ownership.Owner
-	go func() { // ends with ctx
-		defer close(b.done)
-		if response, err := l.cfg.Forward(ctx, owner, message); err == nil {
-			b.response = decodeResponse(response, b.counts)
-		}
-	}()
+	l.forwarding.served = 0
 	if b.awaitResponse() {
 		clients = l.arrived() + l.applyResponse(b)
 	} else {
 		l.takeOver(b)
 	}
 	l.queue = slices.DeleteFunc(l.queue, (*request).isDone)
+	l.waiters.hasReadyKeys = !l.waiters.isEmpty() && (len(plan.polls) > 0 || l.forwarding.avoidedTerm == b.term)
 	return clients
+}
+
+// sendBatch starts to send a batch to the owner in o. The caller must call cancel.
+func (l *lane) sendBatch(plan batchPlan, o ownership) (_ *sentBatch, cancel func()) {
+	b, message := l.newBatch(plan, o)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*replication.RequestTimeout)
+	go func() { // ends with ctx
+		defer close(b.done)
+		if response, err := l.cfg.Forward(ctx, o.Owner, message); err == nil {
+			b.response = decodeResponse(response, b.counts)
+		}
+		if b.response != nil {
+			b.response.receipt.N = len(l.cfg.Replica.Members.View().Indexes[0])
+		}
+	}()
+	return b, cancel
 }
 
 // awaitResponse reports whether the outcomes have arrived within b.patience.
@@ -121,23 +119,27 @@ func (b *sentBatch) awaitResponse() bool {
 	}
 }
 
-// newBatch returns a batch of the oldest requests, and its message.
-func (l *lane) newBatch() (*sentBatch, []byte) {
+// newBatch returns a batch of the first requests of plan, and its message.
+func (l *lane) newBatch(plan batchPlan, o ownership) (*sentBatch, []byte) {
 	f := &l.forwarding
 	f.serial++
-	b := &sentBatch{ownershipID: f.ownership.ID, done: make(chan struct{})}
+	b := &sentBatch{ownershipID: o.ID, done: make(chan struct{})}
 	b.patience = min(max(minPatience, roundsOfPatience*f.lastRound), maxPatience)
-	b.ticket = ticket{number: l.number, term: f.ownership.Term, origin: l.cfg.Replica.Origin(), serial: f.serial}
+	b.ticket = ticket{number: l.number, term: o.Term, origin: l.cfg.Replica.Origin(), serial: f.serial}
 	now, _ := l.cfg.Replica.ClusterTime() // read first, so that a pause cannot extend the deadline
 	timeLeft := replication.RequestTimeout
 	var body, payload []byte
-	for _, r := range l.queue {
+	for _, r := range plan.requests {
 		count := 0
 		for _, t := range r.transactions {
 			if len(body) >= maxBatchBytes || count > 0 && !t.Portable.CanForward() {
 				break
 			}
-			payload = t.Portable.AppendRequest(payload[:0])
+			payload = payload[:0]
+			if r.waiter != nil {
+				payload = l.waiters.appendPoll(payload, r, plan.polls)
+			}
+			payload = t.Portable.AppendRequest(payload)
 			body = fields.Append(fields.AppendFlags(body, count == 0, t.hasWaited), payload)
 			count++
 		}
@@ -146,7 +148,9 @@ func (l *lane) newBatch() (*sentBatch, []byte) {
 		}
 		b.requests = append(b.requests, r)
 		b.counts = append(b.counts, count)
-		timeLeft = min(timeLeft, replication.TimeLeft(r.ctx))
+		if r.waiter == nil { // a waiter has just checked that its client is connected
+			timeLeft = min(timeLeft, replication.TimeLeft(r.ctx))
+		}
 	}
 	b.deadline = now.Add(timeLeft).UnixMilli()
 	return b, encodeBatch(b.ticket, slices.Collect(maps.Keys(l.releases.ids)), b.counts, body)
@@ -157,17 +161,17 @@ func (l *lane) applyResponse(b *sentBatch) (clients int) {
 	f := &l.forwarding
 	response := b.response
 	if !response.hasRun {
-		f.ownership = ownership{}
+		f.avoidedTerm = b.term
 		return 0
 	}
 	l.releases.adopt(true, true) // the owner commits them
 	l.competition.noteResponse(response.isShared)
 	if l.isFar(response.distance) {
 		l.competition.farTerm = b.term
-		f.ownership = ownership{}
+		f.avoidedTerm = b.term
 	}
 	if slices.ContainsFunc(response.outcomes, func(o outcome) bool { return o.isHandedBack }) {
-		f.ownership = ownership{}
+		f.avoidedTerm = b.term
 		f.resumesAt = time.Now().Add(handBackPause)
 	}
 	return l.applyOutcomes(b, response.outcomes, response.receipt)
@@ -179,11 +183,19 @@ func (l *lane) applyOutcomes(b *sentBatch, outcomes []outcome, receipt receipt) 
 	defer l.allowances.save()
 	for i, o := range outcomes {
 		r := b.requests[i]
-		if len(o.results) == 0 && o.delay == 0 {
+		switch {
+		case len(o.results) == 0 && o.delay == 0:
 			continue
-		}
-		for j, result := range o.results {
-			l.applyResult(r.transactions[j], result, receipt)
+		case r.waiter == nil:
+			for j, result := range o.results {
+				l.applyResult(r.transactions[j], result, receipt)
+			}
+		case len(o.results) == 0: // a postponed waiter would lose its place
+			l.forwarding.avoidedTerm = b.term
+			continue
+		case !l.applyPoll(r, o.results[0], receipt):
+			l.queue = slices.DeleteFunc(l.queue, func(queued *request) bool { return queued == r })
+			continue
 		}
 		r.finished = len(o.results)
 		r.delay = o.delay
@@ -201,8 +213,11 @@ func (l *lane) applyOutcomes(b *sentBatch, outcomes []outcome, receipt receipt) 
 func (l *lane) applyResult(t *Transaction, r result, receipt receipt) {
 	t.Stamp = r.stamp
 	t.Receipt = receipt
-	t.Err = nil
-	if len(r.encoded) == 0 || t.Portable.SetResult(r.encoded) != nil {
+	t.Err = errContended
+	if len(r.encoded) > 0 {
+		t.Err = t.Portable.SetResult(r.encoded)
+	}
+	if t.Err != nil && t.Err != ErrWouldBlock {
 		t.Err = errContended
 		if t.Stamp != 0 && !t.ReadOnly {
 			t.Err = unknownOutcome(nil)
@@ -227,9 +242,13 @@ func (l *lane) takeOver(b *sentBatch) {
 		return nil
 	}}
 	queue := l.queue
+	waiting := l.waiters.queues
+	l.waiters.queues = nil // the round must neither serve nor fail a waiter that the owner may have served
 	err := l.runInternal(context.Background(), t)
+	l.waiters.queues = waiting
 	l.queue = queue
 	l.forwarding.ownership = ownership{}
+	l.forwarding.avoidedTerm = b.term
 
 	if errors.Is(err, errReserved) {
 		<-b.done // no term can end during an exclusive run, so only the owner knows the outcomes

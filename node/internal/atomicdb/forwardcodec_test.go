@@ -35,3 +35,19 @@ func FuzzDecodeResponse(f *testing.F) {
 		}
 	})
 }
+
+func FuzzDecodeRequest(f *testing.F) {
+	d := new(Databases)
+	d.cfg.Decode = func(int, []byte) (Remote, error) { return withoutResult(nil), nil }
+	swap := &keyUpdate{key: "9/key", writes: true, next: record{Value: []byte("value")}}
+	if _, err := d.decodeRequest(ticket{number: 8}, swap.AppendRequest(nil)); err == nil {
+		f.Error("a key of another database was accepted")
+	}
+	f.Add(swap.AppendRequest(nil))
+	f.Add(new(waiters).appendPoll(nil, &request{waiter: new(waiter)}, nil))
+	f.Fuzz(func(t *testing.T, request []byte) {
+		if remote, err := d.decodeRequest(ticket{number: 9}, request); err == nil && remote.Run == nil {
+			t.Error("the transaction cannot run")
+		}
+	})
+}

@@ -65,7 +65,7 @@ func (d *Databases) HandleForwarded(message []byte) ([]byte, error) {
 	for _, sent := range stages {
 		stage := make([]*remoteTransaction, len(sent))
 		for i := range sent {
-			stage[i] = d.newRemote(t.number, sent[i])
+			stage[i] = d.newRemote(t, sent[i])
 			r.transactions = append(r.transactions, &stage[i].Transaction)
 		}
 		b.stages = append(b.stages, stage)
@@ -85,8 +85,8 @@ func (d *Databases) HandleForwarded(message []byte) ([]byte, error) {
 	return b.response.encode(), nil
 }
 
-func (d *Databases) newRemote(number int, sent sentTransaction) *remoteTransaction {
-	remote, err := d.cfg.Decode(number, sent.request)
+func (d *Databases) newRemote(batch ticket, sent sentTransaction) *remoteTransaction {
+	remote, err := d.decodeRequest(batch, sent.request)
 	t := new(remoteTransaction)
 	t.Transaction = Transaction{ReadOnly: remote.ReadOnly, Policy: remote.Policy, hasWaited: sent.hasWaited}
 	t.isRemote = true

@@ -106,6 +106,7 @@ func newLane(d *Databases, number int) *lane {
 	store := func(ctx context.Context, records []record) (blockers, error) {
 		return d.storeEntries(ctx, number, records)
 	}
+	l.series.CheckRetry = l.checkRetry
 	l.writeBacks = newWriteBacks(d.cfg.Replica.Origin(), store, d.fetchOmitted, l.signal)
 	return l
 }
@@ -163,10 +164,14 @@ func (l *lane) run() {
 		clients := 0
 		if l.isExclusiveDue() {
 			l.runExclusive(l.takeExclusive())
-		} else if l.canForward() {
-			clients = l.forwardRound()
-		} else {
+		} else if plan, canForward := l.planBatch(); !canForward {
 			clients = l.runRound()
+			l.forwarding.avoidedTerm = 0
+		} else if len(plan.requests) > 0 {
+			clients = l.forwardRound(plan)
+		} else {
+			l.waiters.hasReadyKeys = false
+			continue
 		}
 		l.cache.tx = nil
 		l.cache.evict(l.cfg.CacheBytes)
@@ -203,6 +208,7 @@ func (l *lane) awaitWork() bool {
 		due := l.writeBacks.poll()
 		if isTicked {
 			l.cache.evict(l.cfg.CacheBytes)
+			l.forwarding.peeked = nil // it may be large
 		}
 		select {
 		case <-l.closing:

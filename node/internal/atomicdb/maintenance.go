@@ -128,19 +128,19 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	m.lane.redeliverer.redeliver(ctx, m.head.holds, m.lane.cfg.Replica.Instant())
 	var trimErr error
 	if len(h.entries) > 0 && idle >= tickInterval || h.Reserved != (reservation{}) {
-		trimErr = l.trim(ctx, l.number)
+		trimErr = l.trim(ctx, h)
 	}
 	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())
 	sweepErr := m.continueSweep(ctx)
 	return hasMore || m.sweep != nil, errors.Join(trimErr, expiryErr, sweepErr)
 }
 
-// trim empties the head of an idle database.
-func (d *Databases) trim(ctx context.Context, number int) error {
-	if _, err := d.settle(ctx, number); err != nil {
+// trim empties the head of an idle database, unless an owner has resumed committing.
+func (l *lane) trim(ctx context.Context, idle *head) error {
+	if h, err := l.settle(ctx, l.number); err != nil || h.id() != idle.id() && l.isOwnedElsewhere(h) {
 		return err
 	}
-	return d.administer(ctx, number, func(tx *Tx) error {
+	return l.administer(ctx, l.number, func(tx *Tx) error {
 		tx.changesHead = len(tx.round.base.entries) > 0
 		return nil
 	})

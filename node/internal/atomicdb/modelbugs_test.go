@@ -32,6 +32,7 @@ const (
 	keptBallotWins       bug = "A1 a head with a kept ballot ignores later promises"
 	lostMarks            bug = "A10 a commit drops the marks of earlier batches"
 	hiddenRepetition     bug = "A10 the sender does not learn that a batch has arrived twice"
+	servedInDoubt        bug = "A10 the end of a term serves a waiter that the owner may have served"
 	omitsUnstored        bug = "A11 an entry omits a value that is only in an earlier entry"
 	renewedWhileWaiting  bug = "A12 waiting renews the deadline of a client that has left"
 	stampFromClock       bug = "a creation takes its stamp from the logical clocks"
@@ -89,6 +90,9 @@ func (c coordinator) UpdateHead(
 	ctx context.Context, key string, s *replication.Series, change func(replication.Record) (replication.Record, bool),
 ) (replication.Receipt, error) {
 	defer c.pause()
+	if plant := c.beforeCommit.Swap(nil); plant != nil {
+		(*plant)()
+	}
 	var head []byte
 	result, err := c.Node.UpdateHead(ctx, key, s, func(current replication.Record) (replication.Record, bool) {
 		next, writes := change(current)

@@ -17,6 +17,11 @@ var errRefused = errors.New("connection refused")
 // travel simulates one message between two nodes.
 func (w *world) travel(ctx context.Context, from, to string) error {
 	delay := time.Duration(w.latency.Load()) + w.upTo(10*time.Millisecond)
+	for _, id := range []string{from, to} {
+		if p := w.running(id); p != nil && p.isReplica {
+			delay += time.Duration(p.distance.Load() / 2)
+		}
+	}
 	if w.strikes(40) {
 		delay = w.upTo(time.Second)
 	}

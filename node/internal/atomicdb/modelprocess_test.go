@@ -52,6 +52,8 @@ type process struct {
 	writeBackPause, nextPause atomic.Int64
 	// interceptBatch, if set, is called with each batch that the process forwards, instead of delivering it.
 	interceptBatch atomic.Pointer[func(deliver func() ([]byte, error)) ([]byte, error)]
+	// beforeCommit, if set, is called by the next round that may commit.
+	beforeCommit atomic.Pointer[func()]
 	// losesWrites keeps the records of this process from reaching other nodes.
 	losesWrites atomic.Bool
 	// beforeApply, if set, is called with each record before it is stored. An error rejects its batch.

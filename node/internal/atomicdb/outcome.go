@@ -17,7 +17,10 @@ const (
 	handoverTime = 2 * replication.RequestTimeout
 )
 
-var errOvertaken = errors.New("another node has committed first")
+var (
+	errOvertaken = errors.New("another node has committed first")
+	errYielded   = errors.New("another node keeps committing first")
+)
 
 // handover identifies the last head of a process before another process has committed. A fast writer replaces the
 // whole lineage within milliseconds, whereas a handover stays. Release 1.4.0 drops it, which only loses knowledge.
@@ -51,15 +54,40 @@ func (h *head) hasHandoverFrom(other *head) bool {
 	return slices.ContainsFunc(h.Handovers, func(o handover) bool { return o.Head == other.id() })
 }
 
-// excludes reports whether h shows that base has another successor than next, from which h must not descend.
+// excludes reports whether the committed head h shows that next, the successor of base, is not in the chain. base
+// itself may never have been committed. h must not be known to descend from next.
 func (h *head) excludes(base, next *head) bool {
-	return slices.Index(h.lineage, base.id()) > 0 || base.writer == next.writer && h.hasHandoverFrom(base)
+	return slices.Index(h.lineage, base.id()) > 0 || base.writer == next.writer && h.hasHandoverFrom(base) ||
+		h.hasRivalOf(next) || next.hasRivalOf(h)
 }
 
-// isOvertaken reports whether a commit has an unknown outcome although a majority has responded.
+// hasRivalOf reports whether the lineage of h has another head in the position of other.
+func (h *head) hasRivalOf(other *head) bool {
+	if h.Created != other.Created || h.sequence < other.sequence || other.id() == 0 {
+		return false
+	}
+	age := h.sequence - other.sequence
+	return age < uint64(len(h.lineage)) && h.lineage[age] != other.id()
+}
+
+// hasAllHandoversSince reports whether h is a later head that would still have the handover from other.
+func (h *head) hasAllHandoversSince(other *head) bool {
+	return h.Created == other.Created && h.sequence > other.sequence && len(h.Handovers) < maxHandovers &&
+		time.Duration(h.stamp-other.stamp) < handoverTime
+}
+
+// keepsHandovers reports whether release 1.4.0 cannot have committed a recent head. A node that seems to be down may
+// have just been downgraded, unless database 0 is atomic.
+func (l *lane) keepsHandovers() bool {
+	view := l.cfg.Replica.Members.View()
+	isDown := func(m replication.Member) bool { return !m.Live }
+	return l.number == 0 || view.Upgraded && !slices.ContainsFunc(view.Others, isDown)
+}
+
+// isOvertaken reports whether a commit has an unknown outcome only because of other commits.
 func isOvertaken(err error) bool {
 	missed, _ := errors.AsType[*replication.QuorumError](err)
-	return isUnknownOutcome(err) && missed.Acks >= missed.Need
+	return isUnknownOutcome(err) && (missed.Acks >= missed.Need || missed.Err == errYielded)
 }
 
 // resolve returns the outcome of an overtaken commit: nil, errOvertaken, or unknown if the heads do not show it.
@@ -67,7 +95,7 @@ func (a *attempt) resolve(unknown error) (receipt, error) {
 	l := a.lane
 	r := a.round
 	for {
-		current, result, err := l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
+		current, result, err := a.getHead()
 		if err != nil {
 			return result, unknown
 		}
@@ -77,20 +105,22 @@ func (a *attempt) resolve(unknown error) (receipt, error) {
 			return result, unknown
 		case h.descendsFrom(r.pass.next):
 			return result, nil
-		case h.excludes(r.base, r.pass.next):
+		case h.excludes(r.base, r.pass.next), h.hasAllHandoversSince(r.pass.next) && l.keepsHandovers():
 			return result, errOvertaken
-		case h.id() != r.base.id() || h.id() == 0 || replication.TimeLeft(a.ctx) < minTimeLeft:
+		case !slices.Contains(r.base.lineage, h.id()) || replication.TimeLeft(a.ctx) < minTimeLeft:
 			return result, unknown
 		}
-		// A reader has only given the base a new version. Proposing the same successor again repeats nothing.
+		// A reader has only given a new version to the base, or to the predecessor of an uncommitted base. Proposing the
+		// same head again repeats nothing.
 		result, err = l.cfg.Coordinator.UpdateHead(a.ctx, l.headKey, &l.series, func(current record) (record, bool) {
-			h, _ := decodeHead(current, r.base) // nil after an error
-			return r.record, h == r.base
+			found, _ := decodeHead(current, h) // nil after an error
+			return r.record, found == h
 		})
 		if err == nil {
 			return result, nil
 		}
-		if _, isNoOp := errors.AsType[*replication.ConditionError](err); !isNoOp && !isOvertaken(err) {
+		_, isNoOp := errors.AsType[*replication.ConditionError](err)
+		if !isNoOp && !isOvertaken(err) && !errors.Is(err, errYielded) {
 			return result, unknown
 		}
 	}

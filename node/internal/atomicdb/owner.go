@@ -19,10 +19,13 @@ const (
 	minRivalRounds  = 4
 	minRivalClients = 32
 	minRivalTime    = 250 * time.Millisecond
+	// minBusyCommits is the number of commits for clients, each within competitionTime of the last, after which a
+	// member appoints itself without a rival. Other nodes then forward their first write.
+	minBusyCommits = 16
 	// minCrowd is the number of recent writers from which one collision is enough, because each turn takes long.
 	minCrowd = 3
-	// ownershipTime is how long an ownership stays in the head after the last batch, and resultTime how long the
-	// results in a mark do.
+	// ownershipTime is how long an ownership stays in the head after its last use or its last mark, and resultTime
+	// how long the results in a mark do.
 	ownershipTime = 2 * replication.RequestTimeout
 	resultTime    = replication.RequestTimeout
 	// maxMarks limits the marks of an ownership, which gets a new one with each restart of a node.
@@ -33,7 +36,7 @@ const (
 	farFactor = 2
 )
 
-// ownership is the part of a head that controls forwarding. It is zero unless nodes have recently competed.
+// ownership is the part of a head that controls forwarding. It is zero unless the database was recently busy.
 type ownership struct {
 	// ID is random. As long as it stays the same, Marks has the last batch of each process that has written (A10).
 	// Release 1.4.0 drops the whole ownership.
@@ -41,7 +44,7 @@ type ownership struct {
 	// Term is the random id of the appointment of the node Owner, or 0 if it has ended.
 	Term  uint64 `json:"term,omitempty"`
 	Owner string `json:"owner,omitempty"`
-	// Stamp is that of the last head with an appointment or a batch.
+	// Stamp is that of the last head with an appointment, a batch or the owner's own clients.
 	Stamp int64 `json:"stamp"`
 	// Marks is shared between heads, so it is copied before each change.
 	Marks []mark `json:"marks,omitempty"`
@@ -71,10 +74,16 @@ func (o *ownership) setMark(m mark) {
 	o.Marks = append(others, m)
 }
 
+// isActive reports whether there is an owner that has served clients shortly before the given stamp.
+func (o *ownership) isActive(stamp int64) bool {
+	return o.Term != 0 && time.Duration(stamp-o.Stamp) < competitionTime
+}
+
 // expire removes what no node can need any more at the given stamp. With a wrong clock that happens too early,
 // which can only leave an outcome unknown.
 func (o *ownership) expire(stamp int64) {
-	if time.Duration(stamp-o.Stamp) > ownershipTime {
+	isRecent := func(m mark) bool { return time.Duration(stamp-m.Stamp) <= ownershipTime }
+	if time.Duration(stamp-o.Stamp) > ownershipTime || len(o.Marks) > 0 && !slices.ContainsFunc(o.Marks, isRecent) {
 		*o = ownership{}
 	}
 	for _, m := range o.Marks {
@@ -98,6 +107,9 @@ type competition struct {
 	since, rivalAt  time.Time
 	rounds, clients int
 	appointedAt     time.Time
+	// commits counts towards minBusyCommits. committedAt is the time of the last one.
+	commits     int
+	committedAt time.Time
 	// hasForwarded is set until the next round, whose base may have only this node's transactions.
 	hasForwarded bool
 	// farTerm is the term of an owner that this node should replace, because it is nearer to a majority.
@@ -117,6 +129,9 @@ func (c *competition) beginRound() {
 		c.rounds = 0
 		c.clients = 0
 	}
+	if time.Since(c.committedAt) >= competitionTime {
+		c.commits = 0
+	}
 }
 
 func (c *competition) isCompeting() bool { return c.rounds > 0 }
@@ -128,11 +143,15 @@ func (r *round) mayAppoint(multiple int) bool {
 	if isCrowded && c.rounds >= multiple-1 && slices.ContainsFunc(r.queue, (*request).isPortable) {
 		return true
 	}
+	isStarving := func(q *request) bool { return q.isPortable() && time.Since(q.arrival) >= competitionTime }
+	if r.base.writer != r.pass.next.writer && slices.ContainsFunc(r.queue, isStarving) {
+		return true
+	}
 	return c.rounds >= minRivalRounds &&
 		(c.clients >= multiple*minRivalClients || c.rivalAt.Sub(c.since) >= time.Duration(multiple)*minRivalTime)
 }
 
-// noteRival records a round that has served clients on the head of another node.
+// noteRival records a head of another node, and the number of clients that a round has served on it.
 func (c *competition) noteRival(clients int) {
 	c.rivalAt = time.Now()
 	if c.rounds == 0 {
@@ -172,19 +191,28 @@ func (l *lane) noteOwnership(r *round) {
 	}
 	isRivalHead := r.isNewHead && r.base.writer != l.cfg.Replica.Origin() && !l.competition.hasForwarded
 	l.competition.hasForwarded = false
-	clients := 0
+	clients := r.countPortable()
+	if clients == 0 {
+		return
+	}
+	l.competition.noteSource(l.cfg.Replica.Origin())
+	if r.pass.writes {
+		l.competition.commits++
+		l.competition.committedAt = time.Now()
+	}
+	if isRivalHead {
+		l.competition.noteRival(clients)
+	}
+}
+
+// countPortable returns the number of this node's requests in the pass that another node could have run.
+func (r *round) countPortable() (clients int) {
 	for _, p := range r.pass.progress {
 		if p.request.isPortable() {
 			clients++
 		}
 	}
-	if clients == 0 {
-		return
-	}
-	l.competition.noteSource(l.cfg.Replica.Origin())
-	if isRivalHead {
-		l.competition.noteRival(clients)
-	}
+	return clients
 }
 
 // updateOwnership maintains the ownership in the next head, and appoints an owner if one is needed.
@@ -192,6 +220,9 @@ func (r *round) updateOwnership() {
 	next := r.pass.next
 	o := &next.Ownership
 	o.expire(next.stamp)
+	if o.Owner == r.cfg.Replica.Members.View().Self && r.countPortable() > 0 {
+		o.Stamp = next.stamp
+	}
 	owner := r.chooseOwner(o)
 	if owner == "" {
 		return
@@ -208,11 +239,14 @@ func (r *round) updateOwnership() {
 // chooseOwner returns the node to appoint, or "".
 func (r *round) chooseOwner(o *ownership) string {
 	c := r.competition
+	view := r.cfg.Replica.Members.View()
+	if c.commits >= minBusyCommits && !o.isActive(r.pass.next.stamp) && canOwn(view, view.Self) {
+		return view.Self
+	}
 	isOwnerFar := o.Term != 0 && o.Term == c.farTerm
 	if !isOwnerFar && !r.mayAppoint(1) {
 		return ""
 	}
-	view := r.cfg.Replica.Members.View()
 	// Two nodes that cannot reach each other must not replace each other with every commit.
 	if o.Term != 0 && (canOwn(view, o.Owner) && !isOwnerFar || time.Since(c.appointedAt) < competitionTime) {
 		return ""

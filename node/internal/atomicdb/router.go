@@ -70,21 +70,19 @@ func (r Router) getAtomic(ctx context.Context, key string, l level) (result repl
 			return result, true
 		}
 	}
-	return d.get(ctx, key, func(*Tx, record) error { return nil }), true
+	ctx = replication.EnsureDeadline(ctx)
+	read := &keyUpdate{databases: d, key: key, kind: editing}
+	result.Receipt, result.Err = read.execute(ctx)
+	result.Record = read.current
+	return d.completeRead(ctx, result), true
 }
 
-// get reads key in a transaction, which also calls visit with the record.
-func (d *Databases) get(ctx context.Context, key string, visit func(*Tx, record) error) (result replication.Result) {
-	ctx = replication.EnsureDeadline(ctx)
-	t := &Transaction{ReadOnly: true, Run: func(tx *Tx) error {
-		result.Record = tx.record(key)
-		return visit(tx, result.Record)
-	}}
-	if err := d.do(ctx, NumberOf(key), t); err != nil {
-		return replication.Result{Err: asRead(err)}
+// completeRead gives the record that a transaction has read the version of its write-back.
+func (d *Databases) completeRead(ctx context.Context, result replication.Result) replication.Result {
+	if result.Err != nil {
+		return replication.Result{Err: asRead(result.Err)}
 	}
-	result.Receipt = t.Receipt
-	stored, _ := d.cfg.Replica.Store.Lookup(key) // zero without a readable record
+	stored, _ := d.cfg.Replica.Store.Lookup(result.Record.Key) // zero without a readable record
 	switch {
 	case stored.Version.IsSameWrite(result.Record.Version):
 		result.Receipt.Version = stored.Version
@@ -127,11 +125,16 @@ func (tx *Tx) record(key string) record { return tx.recordOf(key, tx.Get(key)) }
 
 func (tx *Tx) recordOf(key string, v *Value) record {
 	r := record{Key: key, Deleted: !v.Exists, ContentType: v.ContentType, Value: v.Encode(), Ends: v.Ends}
-	if it := tx.load(key); it.stamp != 0 {
-		r.Version.Timestamp = version.WriteBackAt(it.stamp, it.cause)
-		r.Version.Dot = version.Dot{Origin: 1, Counter: 1}
-	}
+	it := tx.load(key)
+	r.Version = placeholderVersion(it.stamp, it.cause)
 	return r
+}
+
+func placeholderVersion(stamp int64, cause version.Cause) version.Version {
+	if stamp == 0 {
+		return version.Version{}
+	}
+	return version.Version{Timestamp: version.WriteBackAt(stamp, cause), Dot: version.Dot{Origin: 1, Counter: 1}}
 }
 
 // writeThrough writes a committed value back without waiting for the lane, because the client needs the

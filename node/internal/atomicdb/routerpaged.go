@@ -12,7 +12,10 @@ import (
 // collection, the last call of read was with that version. read is subject to the rules of Transaction.Run,
 // and must not change the collection.
 func (d *Databases) ReadPaged(ctx context.Context, key string, read func(*collection.Paged)) replication.Result {
-	return d.get(ctx, key, func(tx *Tx, root record) error {
+	ctx = replication.EnsureDeadline(ctx)
+	var root record
+	t := &Transaction{ReadOnly: true, Run: func(tx *Tx) error {
+		root = tx.record(key)
 		if !collection.IsPaged(root.ContentType) {
 			return nil
 		}
@@ -21,7 +24,9 @@ func (d *Databases) ReadPaged(ctx context.Context, key string, read func(*collec
 			read(paged)
 		}
 		return err
-	})
+	}}
+	err := d.do(ctx, NumberOf(key), t)
+	return d.completeRead(ctx, replication.Result{Record: root, Receipt: t.Receipt, Err: err})
 }
 
 // putStream stores a stream that a client has sent as JSON.

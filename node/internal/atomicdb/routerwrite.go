@@ -9,7 +9,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
 )
 
 // A root record names its pages, so a client that could write one could read and delete those of others.
@@ -30,7 +29,11 @@ func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err 
 		defer func() { ordinary.end(err) }()
 		return r.Backend.Write(ctx, w)
 	}
-	return r.Databases.update(ctx, number, w.Key, w.Level, replacing, func(current record) (record, bool) {
+	kind := replacing
+	if w.If == nil && w.TTL != replication.KeepTTL {
+		kind = overwriting
+	}
+	return r.Databases.update(ctx, w.Key, w.Level, kind, func(current record) (record, bool) {
 		next := record{Deleted: w.Delete, Value: w.Value, ContentType: w.ContentType}
 		holds := w.If == nil || w.If(current.Meta())
 		switch {
@@ -88,7 +91,7 @@ func (r Router) writeOne(ctx context.Context, next record, l level) (result repl
 		result = r.Backend.WriteAll(ctx, []record{next}, l)[0]
 	default:
 		replace := func(record) (record, bool) { return next, true }
-		result.Receipt, result.Err = r.Databases.update(ctx, number, next.Key, l, replacing, replace)
+		result.Receipt, result.Err = r.Databases.update(ctx, next.Key, l, overwriting, replace)
 	}
 	return result
 }
@@ -123,7 +126,7 @@ func (r Router) routeUpdate(
 	case err != nil:
 		return receipt{}, err
 	case number != None:
-		return r.Databases.update(ctx, number, key, l, editing, c)
+		return r.Databases.update(ctx, key, l, editing, c)
 	}
 	defer func() { ordinary.end(err) }()
 	return update(ctx, key, l, c)
@@ -137,7 +140,7 @@ func (r Router) BeginUpdate(ctx context.Context, key string, l level, c change) 
 	}
 	if number != None {
 		update := sync.OnceValues(func() (receipt, error) {
-			return r.Databases.update(ctx, number, key, l, editing, c)
+			return r.Databases.update(ctx, key, l, editing, c)
 		})
 		go update() // the caller waits for it
 		return update
@@ -156,46 +159,30 @@ func (r Router) BeginUpdate(ctx context.Context, key string, l level, c change) 
 type writeKind int
 
 const (
-	replacing writeKind = iota // such as PUT, which discards the holds of the key
-	editing                    // such as LPUSH, which keeps them if the result is a collection
+	replacing   writeKind = iota // such as PUT, which discards the holds of the key
+	editing                      // such as LPUSH, which keeps them if the result is a collection
+	overwriting                  // like replacing, and independent of the previous value
 )
 
 // update is the coordinator's Update as a transaction. The commit needs a majority at any level.
-func (d *Databases) update(
-	ctx context.Context, number int, key string, l level, kind writeKind, c change,
-) (receipt, error) {
+func (d *Databases) update(ctx context.Context, key string, l level, kind writeKind, c change) (receipt, error) {
 	if err := replication.ValidKey(key); err != nil {
 		return receipt{}, err
 	}
 	ctx = replication.EnsureDeadline(ctx)
-	var current, next record
-	var writes bool
-	t := &Transaction{Run: func(tx *Tx) error {
-		if kind == replacing {
-			current = tx.recordOf(key, tx.GetToReplace(key))
-		} else {
-			current = tx.record(key)
-		}
-		next, writes = c(current)
-		if !writes {
-			return nil
-		}
-		err := tx.replace(current, next, kind)
-		next = tx.record(key)
-		return err
-	}}
-	if err := d.do(ctx, number, t); err != nil {
-		return t.Receipt, err
+	u := &keyUpdate{databases: d, key: key, kind: kind, change: c}
+	result, err := u.execute(ctx)
+	if err != nil {
+		return result, err
 	}
-	if !writes {
+	if current := u.current; !u.writes {
 		if stored, _ := d.cfg.Replica.Store.Lookup(key); stored.Version.IsSameWrite(current.Version) {
 			current.Version = stored.Version
 		}
-		t.Receipt.Version = current.Version
-		return t.Receipt, &replication.ConditionError{Current: current.Meta()}
+		result.Version = current.Version
+		return result, &replication.ConditionError{Current: current.Meta()}
 	}
-	next.Version.Timestamp = version.WriteBackAt(t.Stamp, version.ByClient)
-	result, err := d.writeThrough(ctx, next, l)
+	result, err = d.writeThrough(ctx, u.next, l)
 	if err != nil {
 		missed, ok := errors.AsType[*replication.QuorumError](err)
 		if !ok {

@@ -25,6 +25,10 @@ const (
 type waiter struct {
 	keys  []string // distinct
 	since time.Time
+	// serial orders the waiters of a lane.
+	serial uint64
+	// stamp and floor are those of the database when the owner last found nothing for the waiter. stamp starts at -1.
+	stamp, floor int64
 }
 
 // waitQueue holds the waiters of one key, oldest first.
@@ -40,6 +44,7 @@ type waitQueue struct {
 type waiters struct {
 	count  atomic.Int64
 	queues map[string]*waitQueue
+	serial uint64 // of the last waiter
 	// lookup returns this node's record of a key.
 	lookup func(key string) (replication.Meta, error)
 	// hasReadyKeys is set if a key with waiters may have changed. checkedHead is the version of the local head
@@ -59,6 +64,8 @@ func (w *waiters) add(r *request) {
 	if r.waiter == nil {
 		return
 	}
+	w.serial++
+	r.waiter.serial = w.serial
 	for _, key := range r.waiter.keys {
 		if w.queues[key] == nil {
 			w.queues[key] = &waitQueue{stamp: -1}
@@ -94,17 +101,22 @@ func (w *waiters) all() (requests []*request) {
 // records.
 func (w *waiters) changedKeys(h *head) (keys []string) {
 	for key, q := range w.queues {
-		stamp := int64(0)
-		if e := h.entries[key]; e != nil {
-			stamp = e.stamp
-		} else if meta, _ := w.lookup(key); meta.Version.IsWriteBack() {
-			stamp = meta.Version.Wall
-		}
-		if stamp > q.stamp || h.Floor > q.floor {
+		if stamp, _ := w.localState(h, key); stamp > q.stamp || h.Floor > q.floor {
 			keys = append(keys, key)
 		}
 	}
 	return keys
+}
+
+// localState returns the stamp of a key and whether it has a value, according to h and the local record.
+func (w *waiters) localState(h *head, key string) (stamp int64, exists bool) {
+	if e := h.entries[key]; e != nil {
+		return e.stamp, !e.isDeleted
+	}
+	if meta, _ := w.lookup(key); meta.Version.IsWriteBack() { // zero without a readable record
+		return meta.Version.Wall, h.isVisible(meta)
+	}
+	return 0, false
 }
 
 // waiterHost is what the waiters need from a round. An error ends the pass.
@@ -283,9 +295,14 @@ func (p *waiterPass) claimTurn(it *item, q *waitQueue, hadTurn bool) {
 	if p.next.Turns[it.key] != 0 || !hadTurn && !hasMissed || time.Since(oldest.waiter.since) < starvationTime {
 		return
 	}
-	if p.next.Turns == nil || len(p.next.Turns) >= maxTurns {
-		p.next.Turns = make(map[string]uint64)
-	}
-	p.next.Turns[it.key] = p.next.writer
+	p.next.setTurn(it.key, p.next.writer)
 	p.hasClaimed = p.hasClaimed || !hadTurn
+}
+
+// setTurn gives the next element of a key to the waiters of the process with the given origin.
+func (h *head) setTurn(key string, origin uint64) {
+	if h.Turns == nil || len(h.Turns) >= maxTurns {
+		h.Turns = make(map[string]uint64)
+	}
+	h.Turns[key] = origin
 }

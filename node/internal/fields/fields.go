@@ -70,6 +70,9 @@ func (r *Reader) Bytes() []byte {
 	return field
 }
 
+// Rest returns the input that has not been read.
+func (r *Reader) Rest() []byte { return r.rest }
+
 // IsComplete reports whether all input has been read without an error.
 func (r *Reader) IsComplete() bool { return !r.hasFailed && len(r.rest) == 0 }
 

@@ -52,6 +52,8 @@ type Wait struct {
 	// Retry, unless nil, returns the plan for the attempts after the first. XREAD uses it to replace "$" by
 	// the ID that its latest run found.
 	Retry func() Plan
+	// Resolved is set by XREAD. Each run updates it to the arguments from which Retry makes its plan.
+	Resolved [][]byte
 	// Group is set by XREADGROUP, and is equal for commands that wait for the same entries. Such a command also
 	// stops waiting if a key is deleted or gets another type.
 	Group string

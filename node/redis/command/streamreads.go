@@ -230,6 +230,7 @@ func planStreamRead(_ *Env, args [][]byte) Plan {
 	}
 	if r.wait != nil {
 		r.wait.Keys = r.keys
+		r.wait.Resolved = resolved
 		r.wait.Retry = func() Plan { return planStreamRead(nil, resolved) }
 	}
 	return plan

@@ -17,6 +17,9 @@ func (c Call) Failf(format string, args ...any) { c.fail(c.site, format, args...
 // Throw raises v as an error.
 func (c Call) Throw(v Value) { panic(&Error{Value: v, Line: c.site.line}) }
 
+// DiscardsResults reports whether the call is a statement, so that the script cannot see its results.
+func (c Call) DiscardsResults() bool { return c.site.isStatement }
+
 // inside returns the site of an operation that the native function itself performs.
 func (c Call) inside() site { return site{line: c.site.line, native: true} }
 

@@ -153,6 +153,8 @@ type site struct {
 	operand variable
 	// native is set if a native function performs the operation. Messages then omit the line.
 	native bool
+	// isStatement is set for a call whose results are discarded.
+	isStatement bool
 }
 
 // variable names an operand in error messages. The zero value is an unnamed operand.

@@ -84,6 +84,7 @@ func (c *compiler) statement() statement {
 	if first.call == nil {
 		return c.assignment(first)
 	}
+	first.call.site.isStatement = true
 	call := first.all
 	return func(f *frame) flow {
 		call(f)

@@ -123,7 +123,7 @@ func (s *session) execute(c lua.Call) resp.Reply {
 		}
 	}
 	before := len(s.entry.Value)
-	reply := s.apply(c.Machine, args)
+	reply := s.apply(c.Machine, args, !c.DiscardsResults())
 	s.noteMissing(command.MissingFeature(reply))
 	// A command replaces the value, so only growth adds to the live heap. The cost of a command depends
 	// on the size of the value, which --max-value bounds.
@@ -139,7 +139,7 @@ func (s *session) execute(c lua.Call) resp.Reply {
 const argumentBytes = 24
 
 // apply validates and executes a command of the script.
-func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
+func (s *session) apply(m *lua.Machine, args [][]byte, isReplyUsed bool) resp.Reply {
 	c, found := command.Find(args[0])
 	if !found {
 		if reply, ok := command.Unsupported(args[0]); ok {
@@ -160,7 +160,7 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	if reply.Kind == resp.Error {
 		return reply
 	}
-	if s.isForwarded && (c.InScript != nil || c.Publish != nil) {
+	if s.isForwarded && c.InScript != nil {
 		s.atomic.abort(m, errNeedsNode)
 	}
 	if c.InScript != nil {
@@ -168,6 +168,9 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	}
 	if reply, ok := c.CheckInScript(args); !ok {
 		return reply
+	}
+	if c.Publish != nil && s.isForwarded {
+		return s.publishForwarded(m, c.Publish(args), isReplyUsed)
 	}
 	if c.Publish != nil {
 		return s.rejectTooLarge(m, s.publish(c.Publish(args)))

@@ -39,6 +39,8 @@ type Call struct {
 	keys, args [][]byte
 	// rejectedKeys are named by the latest CROSSSLOT error.
 	rejectedKeys command.KeyNames
+	// HasUnknownReceivers is set for a forwarded call if Publish cannot count the subscribers on the client's node.
+	HasUnknownReceivers bool
 
 	// seed and boundAt let every run repeat the choices that the script made during Bind.
 	seed    uint64

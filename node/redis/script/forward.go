@@ -7,7 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/lua"
+	"github.com/protocol7/snakes/node/redis/resp"
 )
 
 // sourceInterval is how often EVALSHA is forwarded with the source of its script. An owner that lacks the script
@@ -30,8 +33,8 @@ func (c *Call) SourceToForward() string {
 }
 
 // ParseForwarded is Parse for a command that another node has forwarded, with the result of its SourceToForward. The
-// script enters only the cache of forwarded ones. The call supports only RunAtomic, and aborts if it publishes or
-// inspects the node.
+// script enters only the cache of forwarded ones. The call supports only RunAtomic, and aborts if it inspects the
+// node. It can publish if the caller sets Call.Publish.
 func (e *Engine) ParseForwarded(ctx context.Context, args [][]byte, source []byte) (*Call, error) {
 	cmd, _ := command.Find(args[0])
 	keys, problem := command.CountedKeys(args)
@@ -57,4 +60,17 @@ func (e *Engine) ParseForwarded(ctx context.Context, args [][]byte, source []byt
 	}
 	c.ReadOnly = cmd.Flags&command.ReadOnly != 0 || c.script.readOnly
 	return c, nil
+}
+
+// publishForwarded is publish for a forwarded call. It aborts the run if the script could see another reply than on the
+// node of its client.
+func (s *session) publishForwarded(m *lua.Machine, message pubsub.Message, isReplyUsed bool) resp.Reply {
+	if s.Publish == nil || s.HasUnknownReceivers && isReplyUsed {
+		s.atomic.abort(m, errNeedsNode)
+	}
+	reply := s.publish(message)
+	if reply.Kind == resp.Error {
+		s.atomic.abort(m, errNeedsNode)
+	}
+	return reply
 }

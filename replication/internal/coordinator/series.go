@@ -25,6 +25,10 @@ const (
 // A ballot is kept only in the View that has promised it, and ends with its first failure. The zero value is
 // ready to use, for one update at a time.
 type Series struct {
+	// CheckRetry, unless nil, is called before a preempted update starts another round. An error ends the update with
+	// a *QuorumError that wraps it.
+	CheckRetry func(elapsed time.Duration) error
+
 	kept    keptBallot // zero if there is none
 	rivalAt time.Time
 

@@ -129,6 +129,10 @@ func (c *Coordinator) runRound(t target, shared *sharedUpdate) {
 	p.isOverdue = func() bool { return slices.ContainsFunc(updates, (*update).isOverdue) }
 	p.beforePrepare = func() {
 		updates = c.updates.snapshot(t)
+		p.series = nil
+		if len(updates) == 1 {
+			p.series = updates[0].series
+		}
 		for _, u := range updates {
 			p.highest = later(p.highest, u.above)
 		}

@@ -22,7 +22,8 @@ type Blocking struct {
 	Plan  command.Plan
 	// Keys are those of Plan.Wait.
 	Keys []string
-	// CheckClient returns why the client must not take an element, or nil. It is called inside the transaction.
+	// CheckClient returns why the client must not take an element, or nil. It is called inside the transaction,
+	// or before and after another node runs that.
 	CheckClient func() error
 
 	// hasBlocked is set once a confirmed run of the command has found nothing.
@@ -38,7 +39,7 @@ func (e *Executor) Try(ctx context.Context, b *Blocking) error {
 	if t.Err == atomicdb.ErrWouldBlock {
 		b.hasBlocked = true
 	} else if t.Err != context.Canceled {
-		e.finish(0, t)
+		t.finish()
 	}
 	return t.Err
 }
@@ -49,13 +50,30 @@ func (e *Executor) Await(ctx context.Context, b *Blocking) error {
 	e.Databases.Await(ctx, b.Names.Number, &t.Transaction, b.Keys)
 	b.hasBlocked = b.hasBlocked || t.HasBlocked
 	if t.Err != context.Canceled {
-		e.finish(0, t)
+		t.finish()
 	}
 	return t.Err
 }
 
-func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
-	t := e.newTransaction(b.Names, &b.Reply, b.Call)
+// blockingTransaction is the transaction of a blocking command.
+type blockingTransaction struct {
+	*transaction
+	blocking *Blocking
+	// popped has the last key that the last run has changed, and its expiry time.
+	popped atomicdb.Popped
+	// wasForwarded is set if the result comes from another node.
+	wasForwarded bool
+}
+
+func (e *Executor) newBlockingTransaction(b *Blocking) *blockingTransaction {
+	t := &blockingTransaction{transaction: e.newTransaction(b.Names, &b.Reply, b.Call), blocking: b}
+	k := kindBlocking
+	if b.hasBlocked && b.Plan.Wait.Retry != nil {
+		k = kindRetry
+	}
+	if t.makePortable(k, b.Keys...); t.Portable != nil {
+		t.Portable = t
+	}
 	t.Group = b.Plan.Wait.Group
 	t.body = func(r *runner) (resp.Reply, error) {
 		defer noteRun(&b.Trace, time.Now())
@@ -67,6 +85,7 @@ func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
 			return reply, err
 		}
 		r.finishPop(b.Call, reply)
+		t.popped = atomicdb.Popped{Key: r.changedKey, Ends: r.changedEnds}
 		return reply, nil
 	}
 	return t
@@ -75,10 +94,13 @@ func (e *Executor) newBlockingTransaction(b *Blocking) *transaction {
 // mustWait reports whether a command that has the given reply stays blocked. As in Redis, a key that is
 // created with another type does not unblock it, unless it reads through a consumer group.
 func (b *Blocking) mustWait(tx *atomicdb.Tx, reply resp.Reply, hasBlocked bool) bool {
-	isWrongType := reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("WRONGTYPE "))
-	if hasBlocked && isWrongType && b.Plan.Wait.Group == "" {
+	if hasBlocked && isWrongType(reply) && b.Plan.Wait.Group == "" {
 		hasType := func(key string) bool { return collection.TypeOf(tx.Get(key).ContentType) == b.Command.Type }
 		return !slices.ContainsFunc(b.Keys, hasType)
 	}
 	return reply.Kind == resp.Null || reply.Kind == resp.NullArray
+}
+
+func isWrongType(reply resp.Reply) bool {
+	return reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("WRONGTYPE "))
 }

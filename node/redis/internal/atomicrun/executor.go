@@ -9,6 +9,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
@@ -26,6 +27,7 @@ type Config struct {
 	Policy *access.Policy
 	Store  *access.Store
 	Clock  command.Clock
+	PubSub *pubsub.Hub
 	// ScriptContext carries the application that scripts are charged to.
 	ScriptContext context.Context
 	// Identity lets another node build the same configuration, see Decoder.Open.
@@ -62,7 +64,7 @@ type transaction struct {
 	body  func(*runner) (resp.Reply, error)
 	reply *resp.Reply
 
-	// kind is 0 for a blocking command. WATCH reads the states of keysToWatch, and a block checks watches.
+	// WATCH reads the states of keysToWatch, and a block checks watches.
 	kind        kind
 	keysToWatch []string
 	states      []atomicdb.Watch
@@ -101,11 +103,12 @@ func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 		r.keepNames()
 	}
 	t.held = r.held
-	return t.chargeReply()
+	return t.chargeReply(0)
 }
 
-func (t *transaction) chargeReply() error {
-	size := pipeline.ReplySize(*t.reply)
+// chargeReply accounts for the memory of the reply, and of the messages that have arrived with it.
+func (t *transaction) chargeReply(messageBytes int64) error {
+	size := pipeline.ReplySize(*t.reply) + messageBytes
 	err := t.executor.Pipeline.Replies.Charge(size)
 	if err == nil {
 		t.replyBytes = size

@@ -22,7 +22,7 @@ import (
 //	result:  hold, reply, states of the keys to watch, for each call: found, missing, duration
 //	reply:   kind, is a failure, missing feature, integer, text, items
 //
-// Each list starts with its length.
+// Each list starts with its length. See also forwardblocking.go and forwardpublish.go.
 
 // kind is what a transaction consists of.
 type kind uint64
@@ -31,6 +31,8 @@ const (
 	kindCommand kind = iota + 1
 	kindWatch
 	kindBlock
+	kindBlocking // a blocking command
+	kindRetry    // the same with the plan of command.Wait.Retry
 )
 
 const (
@@ -49,8 +51,9 @@ var (
 	errNeedsEnv   = errors.New("the command must run on the node of its client")
 )
 
-// makePortable lets other nodes run t, unless it is large or has a command that needs the connection.
-func (t *transaction) makePortable(k kind) {
+// makePortable lets other nodes run t, unless it is large or has a command that needs the connection. keys are
+// those that t watches or waits for.
+func (t *transaction) makePortable(k kind, keys ...string) {
 	t.kind = k
 	size := t.requestBytes
 	for _, c := range t.calls {
@@ -59,7 +62,7 @@ func (t *transaction) makePortable(k kind) {
 		}
 		size += int64(len(c.Args)) * fieldOverhead
 	}
-	for _, key := range t.keysToWatch {
+	for _, key := range keys {
 		size += int64(len(key)) + fieldOverhead
 	}
 	for key := range t.watches {
@@ -88,17 +91,27 @@ func (t *transaction) AppendRequest(b []byte) []byte {
 	}
 	b = fields.AppendNumbers(b, uint64(len(t.calls)))
 	for _, c := range t.calls {
-		b = fields.AppendNumbers(b, uint64(len(c.Args)))
-		for _, arg := range c.Args {
-			b = fields.Append(b, arg)
-		}
+		b = appendArgs(b, c.Args)
 		source := ""
 		if c.Command.Has(command.ByHash) && len(b)-start < maxForwardedArgs {
 			source = c.Script.SourceToForward()
 		}
 		b = fields.Append(b, source)
 	}
+	return t.appendPublishing(b)
+}
+
+func appendArgs(b []byte, args [][]byte) []byte {
+	b = fields.AppendNumbers(b, uint64(len(args)))
+	for _, arg := range args {
+		b = fields.Append(b, arg)
+	}
 	return b
+}
+
+// readArgs is the inverse of appendArgs. Values keep their arguments, which must not keep the whole message in memory.
+func readArgs(r *fields.Reader) [][]byte {
+	return fields.List(r, func(r *fields.Reader) []byte { return bytes.Clone(r.Bytes()) })
 }
 
 // SetResult implements atomicdb.Portable.
@@ -115,6 +128,7 @@ func (t *transaction) SetResult(result []byte) error {
 			c.Script.Messages = nil // of an earlier run on this node
 		}
 	}
+	messageBytes := t.readMessages(r)
 	hasRunBlock := t.kind == kindBlock && reply.Kind == resp.Array
 	if !r.IsComplete() || hasRunBlock && len(reply.Items) != len(t.calls) {
 		return errBadForward
@@ -125,7 +139,7 @@ func (t *transaction) SetResult(result []byte) error {
 	*t.reply = reply
 	t.held = held
 	t.refund()
-	return t.chargeReply()
+	return t.chargeReply(messageBytes)
 }
 
 // Decoder turns the requests of other nodes into transactions.
@@ -154,6 +168,9 @@ func (d Decoder) Decode(number int, request []byte) (atomicdb.Remote, error) {
 		}
 	}
 	calls := fields.List(r, func(r *fields.Reader) *pipeline.Call { return d.readCall(r, config) })
+	if len(r.Rest()) > 0 {
+		config.allowPublishing(calls, r.Flag())
+	}
 	if !r.IsComplete() || slices.Contains(calls, nil) {
 		return atomicdb.Remote{}, errBadForward
 	}
@@ -166,6 +183,8 @@ func (d Decoder) Decode(number int, request []byte) (atomicdb.Remote, error) {
 		t = e.newWatch(names, keys)
 	case k == kindBlock:
 		t = e.newBlock(names, calls, watches)
+	case (k == kindBlocking || k == kindRetry) && len(calls) == 1:
+		return e.decodeBlocking(names, calls[0], k)
 	default:
 		return atomicdb.Remote{}, errBadForward
 	}
@@ -174,8 +193,7 @@ func (d Decoder) Decode(number int, request []byte) (atomicdb.Remote, error) {
 
 // readCall returns the next call, or nil if this node cannot run it.
 func (d Decoder) readCall(r *fields.Reader, config *Config) *pipeline.Call {
-	// Values keep their arguments, which must not keep the whole message in memory.
-	args := fields.List(r, func(r *fields.Reader) []byte { return bytes.Clone(r.Bytes()) })
+	args := readArgs(r)
 	source := r.Bytes()
 	if len(args) == 0 {
 		return nil
@@ -202,10 +220,15 @@ func (t *transaction) runRemote(tx *atomicdb.Tx) ([]byte, error) {
 	if err := t.run(tx); err != nil {
 		return nil, err
 	}
+	return t.appendResult(make([]byte, 0, 32))
+}
+
+// appendResult appends the result of the last run to b.
+func (t *transaction) appendResult(b []byte) ([]byte, error) {
 	if t.replyBytes > 4*atomicdb.MaxPortableBytes { // not worth encoding
 		return nil, errLargeReply
 	}
-	b := appendReply(fields.AppendNumbers(make([]byte, 0, 32), uint64(t.held)), *t.reply)
+	b = appendReply(fields.AppendNumbers(b, uint64(t.held)), *t.reply)
 	for _, state := range t.states {
 		b = state.Append(b)
 	}
@@ -214,7 +237,7 @@ func (t *transaction) runRemote(tx *atomicdb.Tx) ([]byte, error) {
 		c.Reply = resp.Reply{} // only the encoding is kept until the commit
 	}
 	*t.reply = resp.Reply{}
-	return b, nil
+	return t.appendMessages(b), nil
 }
 
 func appendReply(b []byte, reply resp.Reply) []byte {

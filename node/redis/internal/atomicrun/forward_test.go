@@ -28,10 +28,14 @@ func FuzzDecode(f *testing.F) {
 	d := Decoder{Scripts: script.New(script.Config{})}
 	d.Open = func([]byte, int) (*Config, *keyspace.Database, error) { return config, new(keyspace.Database), nil }
 	e := &Executor{Config: config}
-	for _, line := range []string{"get key", "eval return 1 key"} {
+	for _, line := range []string{"get key", "eval return 1 key", "blpop key 0", "xread block 0 streams key $"} {
 		args := bytes.Fields([]byte(line))
 		cmd, _ := command.Find(args[0])
-		request := e.newCommand(nil, &pipeline.Call{Command: cmd, Args: args}).AppendRequest(nil)
+		sent := e.newCommand(nil, &pipeline.Call{Command: cmd, Args: args})
+		if cmd.AtomicOnly != 0 {
+			sent.kind = kindBlocking
+		}
+		request := sent.AppendRequest(nil)
 		if _, err := d.Decode(9, request); err != nil {
 			f.Errorf("%s: %v", line, err)
 		}

@@ -40,7 +40,7 @@ func (e *Executor) newWatch(names *keyspace.Database, keys []string) *transactio
 		}
 		return resp.OK, nil
 	}
-	t.makePortable(kindWatch)
+	t.makePortable(kindWatch, keys...)
 	return t
 }
 

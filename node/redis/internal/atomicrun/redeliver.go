@@ -14,8 +14,6 @@ import (
 
 // finishPop is called after a command that is a transaction of its own. If that has popped a job, it lets the
 // client record the job even if space has run out, and holds the elements if the database redelivers them.
-//
-// A hold is the command that adds the elements again, without its key. Each argument is preceded by its length.
 func (r *runner) finishPop(c *pipeline.Call, reply resp.Reply) {
 	if r.changedKey == "" {
 		return
@@ -26,11 +24,16 @@ func (r *runner) finishPop(c *pipeline.Call, reply resp.Reply) {
 	if c.Command.Undo == nil || !r.tx.Settings().Redeliver {
 		return
 	}
-	var encoded []byte
+	r.held = r.tx.Hold(r.changedKey, encodeUndo(c, reply), r.changedEnds)
+}
+
+// encodeUndo returns the command that adds the elements of a pop again, without its key. Each argument is preceded by
+// its length.
+func encodeUndo(c *pipeline.Call, reply resp.Reply) (encoded []byte) {
 	for _, arg := range c.Command.UndoPop(c.Args, reply) {
 		encoded = append(binary.AppendUvarint(encoded, uint64(len(arg))), arg...)
 	}
-	r.held = r.tx.Hold(r.changedKey, encoded, r.changedEnds)
+	return encoded
 }
 
 var errBadHold = errors.New("the held elements of a pop are invalid")

@@ -1,0 +1,59 @@
+package atomicdb
+
+import (
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/fields"
+	"github.com/protocol7/snakes/replication"
+)
+
+// A distant node may never win a round against a busy member. This file keeps its lane from waiting for that.
+
+// minDistance is the round trip from which a proposer loses its place in the queue for a lease.
+const minDistance = 25 * time.Millisecond
+
+// isDistant reports whether this node is that far from a majority or, if it is a replica, from all members.
+func (l *lane) isDistant() bool {
+	view := l.cfg.Replica.Members.View()
+	if view.InForce(view.Self) {
+		return l.cfg.Distance(view.Self) >= minDistance
+	}
+	isNear := func(m replication.Member) bool { return m.Live && !m.Replica && l.cfg.Distance(m.ID) < minDistance }
+	return !slices.ContainsFunc(view.Others, isNear)
+}
+
+// getHead returns the current committed head. A distant node requests it from the owner, because a quorum read that
+// meets a commit needs a round of its own.
+func (a *attempt) getHead() (record, receipt, error) {
+	l := a.lane
+	if l.isDistant() && l.hasActiveOwner() && l.HasFullForwarding() {
+		b, cancel := l.sendBatch(planOperation(opGetHead), l.forwarding.peeked.Ownership)
+		defer cancel()
+		if b.awaitResponse() && b.response.hasRun && len(b.response.outcomes[0].results) == 1 {
+			encoded := fields.NewReader(b.response.outcomes[0].results[0].encoded)
+			return readRecord(encoded, l.headKey), b.response.receipt, nil
+		}
+	}
+	return l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
+}
+
+// hasActiveOwner reports whether the local head shows that another node is serving clients.
+func (l *lane) hasActiveOwner() bool { return l.isOwnedElsewhere(l.peekHead()) }
+
+// isOwnedElsewhere is hasActiveOwner for any head, which may be nil.
+func (d *Databases) isOwnedElsewhere(h *head) bool {
+	view := d.cfg.Replica.Members.View()
+	return h != nil && h.Ownership.isActive(firstStamp(h, d.cfg.Replica)) &&
+		h.Ownership.Owner != view.Self && canOwn(view, h.Ownership.Owner)
+}
+
+// checkRetry implements replication.Series.CheckRetry. It ends an attempt that keeps losing against the owner, while
+// its requests still have the time to be forwarded.
+func (l *lane) checkRetry(elapsed time.Duration) error {
+	if elapsed < competitionTime || l.ownReservation != (reservation{}) || !l.hasActiveOwner() {
+		return nil
+	}
+	l.forwarding.hasYielded = true
+	return errYielded
+}

@@ -1,0 +1,86 @@
+package atomicrun
+
+import (
+	"context"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/fields"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
+)
+
+// This file forwards blocking commands. Their requests are those of other commands, and a result is one of these:
+//
+//	blocked: true, command.Wait.Resolved
+//	served:  false, popped key, its expiry time, result as for other commands
+
+// CanForward implements atomicdb.Portable.
+func (t *blockingTransaction) CanForward() bool {
+	return t.executor.Databases.HasFullForwarding() && t.transaction.CanForward() && t.blocking.CheckClient() == nil
+}
+
+// AppendRequest implements atomicdb.Portable.
+func (t *blockingTransaction) AppendRequest(b []byte) []byte {
+	sent := *t.transaction
+	if resolved := t.blocking.Plan.Wait.Resolved; resolved != nil && t.kind == kindRetry {
+		sent.calls = []*pipeline.Call{{Command: t.blocking.Command, Args: resolved}}
+	}
+	return sent.AppendRequest(b)
+}
+
+// SetResult implements atomicdb.Portable.
+func (t *blockingTransaction) SetResult(result []byte) error {
+	r := fields.NewReader(result)
+	if isBlocked := r.Flag(); isBlocked {
+		t.refund() // of a local run whose round has failed
+		copy(t.blocking.Plan.Wait.Resolved, readArgs(r))
+		return atomicdb.ErrWouldBlock
+	}
+	t.wasForwarded = true
+	t.popped = atomicdb.Popped{Key: string(r.Bytes()), Ends: int64(r.Number()), Stamp: t.Stamp}
+	return t.transaction.SetResult(r.Rest())
+}
+
+// finish turns the outcome into a reply. The owner cannot check the client, so a forwarded pop does that now, and
+// returns the elements of a client that has left. Held elements return when their hold is due.
+func (t *blockingTransaction) finish() {
+	b := t.blocking
+	if t.wasForwarded && t.Err == nil && b.Command.Undo != nil && t.popped.Key != "" {
+		t.Err = b.CheckClient()
+		if t.Err != nil && t.held == 0 {
+			t.popped.Elements = encodeUndo(b.Call, b.Reply)
+			t.executor.Databases.PutBack(context.Background(), t.popped)
+		}
+	}
+	t.executor.finish(0, t.transaction)
+}
+
+// decodeBlocking is Decoder.Decode for a blocking command.
+func (e *Executor) decodeBlocking(names *keyspace.Database, c *pipeline.Call, k kind) (atomicdb.Remote, error) {
+	b := &Blocking{Call: c, Names: names, CheckClient: func() error { return nil }}
+	if c.Command.AtomicOnly != 0 && c.Command.Plan != nil {
+		b.Plan = c.Command.Plan(nil, c.Args)
+	}
+	if b.Plan.Wait == nil || k == kindRetry && b.Plan.Wait.Retry == nil {
+		return atomicdb.Remote{}, errBadForward
+	}
+	if k == kindRetry {
+		b.Plan = b.Plan.Wait.Retry()
+	}
+	t := e.newBlockingTransaction(b)
+	return atomicdb.Remote{Run: t.runRemote, ReadOnly: t.ReadOnly, Policy: t.Policy}, nil
+}
+
+// runRemote implements atomicdb.Remote.Run.
+func (t *blockingTransaction) runRemote(tx *atomicdb.Tx) ([]byte, error) {
+	switch err := t.run(tx); {
+	case err == atomicdb.ErrWouldBlock:
+		return appendArgs(fields.AppendFlags(nil, true), t.blocking.Plan.Wait.Resolved), nil
+	case err != nil:
+		return nil, err
+	case isWrongType(*t.reply): // see Blocking.mustWait
+		return nil, errNeedsEnv
+	}
+	b := fields.Append(fields.AppendFlags(nil, false), t.popped.Key)
+	return t.appendResult(fields.AppendNumbers(b, uint64(t.popped.Ends)))
+}
