@@ -14,6 +14,10 @@ import (
 const (
 	// maxGather limits the pause in which the clients of a round can return with their next transactions.
 	maxGather = 2 * time.Millisecond
+	// After maxFutile consecutive pauses in which no client has arrived, only one in futileCycle takes place. The
+	// clients of a web application do not return immediately, so a pause would only delay the others.
+	maxFutile   = 3
+	futileCycle = 16
 	// minTimeLeft is the time that a request must have left to join a round. A round fails at the earliest
 	// deadline of its requests, so one that is about to time out must not decide the outcome of the others.
 	minTimeLeft = 2 * time.Second
@@ -68,6 +72,7 @@ type lane struct {
 	queue     []*request
 	exclusive *request // waits for its exclusive run, or nil
 	cache     cache
+	futile    int // counts the pauses, including skipped ones, since a client has last arrived in one
 	// committed is the last head that a round has committed or confirmed.
 	committed   *head
 	coverage    coverage
@@ -294,6 +299,17 @@ func (l *lane) gather(clients int, limit time.Duration) {
 		return
 	}
 	l.writeBacks.poll()
+	l.futile++
+	before := l.arrived()
+	if l.futile <= maxFutile || l.futile%futileCycle == 0 {
+		l.awaitClients(clients, limit)
+	}
+	if before >= clients || l.arrived() > before {
+		l.futile = 0
+	}
+}
+
+func (l *lane) awaitClients(clients int, limit time.Duration) {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	for {
