@@ -32,7 +32,9 @@ type atomicWatches struct {
 
 // Start implements database.
 func (d *atomicDatabase) Start(c *call) {
-	c.Args = keepArgs(c.Args)
+	if c.Command.Apply == nil || c.Command.Flags&command.ReadOnly == 0 { // a read of one key ends with its batch
+		c.Args = keepArgs(c.Args)
+	}
 	if d.prepare(c) && !d.blockIfNeeded(c) {
 		d.executor.Add(d.session.names(), &c.Call)
 		d.expectMessages(c)

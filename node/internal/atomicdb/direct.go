@@ -125,7 +125,7 @@ func (s *directReads) run(ctx context.Context, base *head, transactions []*Trans
 		isDirect:  true, base: base, began: time.Now(), pass: pass{next: base},
 	}
 	for _, t := range transactions {
-		tx := r.begin(t)
+		tx := r.beginIn(&r.tx, t)
 		if tx.Catch(func() error { return t.Run(tx) }) != nil || r.hasSeenNewer || r.loadedBytes > maxDirectBytes {
 			return nil
 		}

@@ -83,6 +83,7 @@ type round struct {
 	minSteps int
 
 	pass pass
+	tx   Tx // is reused for the transactions of requests
 }
 
 // pass is the part of a round that a rollback discards.
@@ -271,7 +272,7 @@ func (r *round) runTransaction(t *Transaction) error {
 	if t.Err != nil {
 		return nil
 	}
-	tx := r.begin(t)
+	tx := r.beginIn(&r.tx, t)
 	began := time.Now()
 	t.Err = tx.Catch(func() error { return t.Run(tx) })
 	t.Err = tx.escalate(t.Err, time.Since(began))

@@ -65,10 +65,17 @@ type Tx struct {
 	changesHead bool
 }
 
-func (r *round) begin(t *Transaction) *Tx {
+func (r *round) begin(t *Transaction) *Tx { return r.beginIn(new(Tx), t) }
+
+// beginIn is like begin, but reuses the memory of a run that has finished.
+func (r *round) beginIn(tx *Tx, t *Transaction) *Tx {
 	r.cache.serial++
-	r.cache.tx = &Tx{round: r, transaction: t, serial: r.cache.serial, now: r.cfg.Replica.Instant()}
-	return r.cache.tx
+	*tx = Tx{
+		round: r, transaction: t, serial: r.cache.serial, now: r.cfg.Replica.Instant(),
+		read: tx.read[:0], written: tx.written[:0],
+	}
+	r.cache.tx = tx
+	return tx
 }
 
 // Get returns the value of a key. The caller may set Decoded. If it modifies the decoded value, it must call

@@ -37,7 +37,7 @@ type Config struct {
 // Executor runs the transactions of one connection, in order. It is not safe for concurrent use. Config may be
 // replaced while no transaction is pending.
 //
-// The arguments of a call must never be modified afterwards, because values keep them. The messages of a script are
+// The arguments of a write must never be modified afterwards, because values keep them. The messages of a script are
 // discarded unless it has taken effect.
 type Executor struct {
 	*Config
@@ -48,6 +48,7 @@ type Executor struct {
 	OnDelivered func(notify func())
 
 	pending []*transaction // all in one database
+	runner  runner         // is reused by each run
 }
 
 func isRead(c *pipeline.Call) bool {
@@ -60,6 +61,9 @@ type transaction struct {
 	executor *Executor
 	names    *keyspace.Database
 	calls    []*pipeline.Call
+	oneCall  [1]*pipeline.Call // backs calls, which saves an allocation
+	// key is set if the transaction is one command that reads this key, and estimateReply has encoded it.
+	key string
 	// body returns the reply. It has the contract of atomicdb.Transaction.Run.
 	body  func(*runner) (resp.Reply, error)
 	reply *resp.Reply
@@ -78,7 +82,8 @@ type transaction struct {
 
 // newTransaction returns a transaction without a body.
 func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, calls ...*pipeline.Call) *transaction {
-	t := &transaction{executor: e, names: names, calls: calls, reply: reply}
+	t := &transaction{executor: e, names: names, reply: reply}
+	t.calls = append(t.oneCall[:0], calls...)
 	t.Transaction = atomicdb.Transaction{Run: t.run, ReadOnly: true, Policy: e.Policy}
 	for _, c := range calls {
 		t.ReadOnly = t.ReadOnly && isRead(c)
@@ -93,7 +98,9 @@ func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, c
 func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 	e := t.executor
 	t.refund()
-	r := &runner{Config: e.Config, transaction: t, tx: tx, env: e.Env, now: e.Clock.Read()}
+	r := &e.runner
+	defer func() { *r = runner{} }() // an idle connection must not keep the round in memory
+	*r = runner{Config: e.Config, transaction: t, tx: tx, env: e.Env, now: e.Clock.Read()}
 	r.ownNames = t.names.WithLongNames(r)
 	r.names = &r.ownNames
 	if *t.reply, err = t.body(r); err != nil {
@@ -126,7 +133,7 @@ func (e *Executor) Add(names *keyspace.Database, c *pipeline.Call) { e.add(e.new
 
 func (e *Executor) newCommand(names *keyspace.Database, c *pipeline.Call) *transaction {
 	t := e.newTransaction(names, &c.Reply, c)
-	t.body = func(r *runner) (resp.Reply, error) { return r.runAlone(c) }
+	t.body = func(r *runner) (resp.Reply, error) { return r.runAlone(r.transaction.calls[0]) }
 	t.makePortable(kindCommand)
 	return t
 }
@@ -137,12 +144,12 @@ func (e *Executor) add(t *transaction) {
 	}
 	e.pending = append(e.pending, t)
 	for _, c := range t.calls {
-		e.Pipeline.Replies.Expected += e.estimateReply(t.names, c)
+		e.Pipeline.Replies.Expected += t.estimateReply(c)
 	}
 }
 
 // estimateReply returns the expected size of the reply to a command.
-func (e *Executor) estimateReply(names *keyspace.Database, c *pipeline.Call) int64 {
+func (t *transaction) estimateReply(c *pipeline.Call) int64 {
 	cmd := c.Command
 	first := cmd.KeyArgs.First
 	switch {
@@ -153,8 +160,14 @@ func (e *Executor) estimateReply(names *keyspace.Database, c *pipeline.Call) int
 	case cmd.Has(command.Decodes):
 		return 0
 	}
-	key, _ := names.Key(c.Args[first]) // the command reports an invalid name
-	local, _ := e.Store.Lookup(key)    // zero without a readable record
+	key, err := t.names.Key(c.Args[first])
+	if err != nil { // the command reports it
+		return 0
+	}
+	if t.kind == kindCommand && cmd.Apply != nil {
+		t.key = key
+	}
+	local, _ := t.executor.Store.Lookup(key) // zero without a readable record
 	return local.Size
 }
 

@@ -53,6 +53,9 @@ func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
 		maxArgument := max(r.tx.MaxValue(), atomicdb.LargeValue)
 		return c.Script.RunAtomic(r.ScriptContext, maxArgument, r.tx.IsExclusive(), r.tryExecute)
 	}
+	if key := r.transaction.key; key != "" {
+		return r.apply(c.Command, key, c.Command.Apply, c.Args), nil
+	}
 	return r.execute(c.Command, c.Args), nil
 }
 
@@ -137,7 +140,10 @@ func (r *runner) checkLimits(reply resp.Reply) resp.Reply {
 }
 
 // decoded implements atomicdb.Decoded.
-type decoded struct{ command.Entry }
+type decoded struct {
+	command.Entry
+	pagesKey string // the key for which Entry.Pages was made
+}
 
 // Encode implements atomicdb.Decoded.
 func (d *decoded) Encode() []byte {
@@ -158,7 +164,7 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	}
 	d, isDecoded := v.Decoded.(*decoded)
 	if !isDecoded {
-		d = &decoded{command.Entry{Exists: v.Exists, Value: v.Bytes, ContentType: v.ContentType}}
+		d = &decoded{Entry: command.Entry{Exists: v.Exists, Value: v.Bytes, ContentType: v.ContentType}}
 		d.Type = collection.TypeOf(v.ContentType)
 	}
 	if v.Exists {
@@ -167,7 +173,10 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	r.trace.AddLookup(v.Exists)
 	d.ExpiresAt = r.now.ToWall(v.Ends)
 	d.MaxValue = r.tx.MaxValue()
-	d.Pages = r.tx.Pages(key)
+	if d.Pages == nil || d.pagesKey != key {
+		d.Pages = r.tx.Pages(key)
+		d.pagesKey = key
+	}
 	d.Now = r.now
 	d.Changed = false
 	d.DeletedMissing = false
