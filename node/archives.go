@@ -116,11 +116,12 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 			continue
 		case err != nil:
 			return err
-		case seen.Has(record.Version.Dot), n.databases.IsEmptyListed(record):
+		case seen.Has(record.Version.Dot), n.databases.Catalogue.IsEmptyListed(record):
 			continue
 		}
 		// The cluster has continued without a removed node, so it needs nothing from that data.
-		if number := n.databases.LacksRecord(record); number != atomicdb.None && archive.Reason != reasonRemoved {
+		number := n.databases.Recovery.LacksRecord(record)
+		if number != atomicdb.None && archive.Reason != reasonRemoved {
 			suspect[number] = true
 		}
 		if isDatabaseStructure(record) {
@@ -142,7 +143,7 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 		return err
 	}
 	for number := range suspect {
-		if err := n.databases.MarkSuspect(ctx, number); err != nil {
+		if err := n.databases.Recovery.MarkSuspect(ctx, number); err != nil {
 			return fmt.Errorf("mark database %d as suspect: %w", number, err)
 		}
 	}
@@ -179,12 +180,12 @@ func isDatabaseStructure(r replication.Record) bool {
 }
 
 func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) error {
-	end := n.databases.BeginRangeWrite()
+	end := n.databases.Catalogue.BeginRangeWrite()
 	defer end(nil)
 	var conflicting, merged []replication.Record
 	for _, r := range batch {
 		number := atomicdb.NumberOf(r.Key)
-		isAtomic := number != atomicdb.None && n.databases.HasHead(number)
+		isAtomic := number != atomicdb.None && n.databases.Store.HasHead(number)
 		if archive.Reason == reasonRemoved || r.Version.IsWriteBack() || isAtomic {
 			conflicting = append(conflicting, r)
 		} else {

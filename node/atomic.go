@@ -36,7 +36,7 @@ func (n *Node) createDatabases() error {
 		Logger:           n.logger.Named("databases"),
 	})
 	n.router = atomicdb.Router{Backend: n.replication, Databases: n.databases}
-	return n.databases.LoadPristine(n.store.Seen().Missing(new(seen.Set)) == 0)
+	return n.databases.Catalogue.LoadPristine(n.store.Seen().Missing(new(seen.Set)) == 0)
 }
 
 // mayOmitValue implements atomicdb.Config.MayOmit. An atomic database 0 already prevents a downgrade, whereas the
@@ -53,7 +53,8 @@ func (n *Node) decodeForwarded(number int, request []byte) (atomicdb.Remote, err
 func (n *Node) noteJournalLoss() {
 	loss := n.store.Loss()
 	if loss.ID != "" && !loss.Accepted && n.replication.Replica.Members.View().IsOnlyMember() {
-		_ = n.databases.BeginRecovery() // a node with a full disk must start, and the next start finds the loss again
+		// A node with a full disk must start, and the next start finds the loss again.
+		_ = n.databases.Recovery.BeginRecovery()
 	}
 }
 
@@ -64,12 +65,12 @@ func (n *Node) databaseHealth() []dbhealth.Record {
 	if !n.store.HasAtomicDatabase() { // Local would wait until the keys are sorted
 		return n.databases.Health(nil)
 	}
-	return n.databases.Health(n.databases.Local())
+	return n.databases.Health(n.databases.Store.Local())
 }
 
 // readAtomicStats returns the current values for metrics.Metrics.AddAtomicDatabases.
 func (n *Node) readAtomicStats(viewer token.Grant) (all []metrics.AtomicStats) {
-	used := n.databases.Stats()
+	used := n.databases.Engine.Stats()
 	for _, health := range dbhealth.Visible(viewer, n.databaseHealth()) {
 		stats := used[health.Number]
 		all = append(all, metrics.AtomicStats{

@@ -28,7 +28,7 @@ func BenchmarkAtomic(b *testing.B) {
 		"HGet":   func() []string { return []string{"hget", "hash", random(fields)} },
 	} {
 		b.Run(name, func(b *testing.B) {
-			commits := a.databases.Stats()[9].Commits
+			commits := a.databases.Engine.Stats()[9].Commits
 			var sent atomic.Int64
 			var clients sync.WaitGroup
 			for range 64 {
@@ -42,7 +42,7 @@ func BenchmarkAtomic(b *testing.B) {
 				})
 			}
 			clients.Wait()
-			b.ReportMetric(float64(a.databases.Stats()[9].Commits-commits)/float64(b.N), "commits/op")
+			b.ReportMetric(float64(a.databases.Engine.Stats()[9].Commits-commits)/float64(b.N), "commits/op")
 		})
 	}
 }

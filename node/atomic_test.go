@@ -21,7 +21,7 @@ import (
 func (r *running) createAtomic(t testing.TB, settings atomicdb.Settings) {
 	t.Helper()
 	awaitTrue(t, "a ready node", func() bool { return r.status.Ready() == nil })
-	if _, err := r.databases.Create(t.Context(), 9, settings); err != nil {
+	if _, err := r.databases.Catalogue.Create(t.Context(), 9, settings); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -287,20 +287,20 @@ func TestCreatingAndDroppingAnAtomicDatabase(t *testing.T) {
 	a, b := runTwo(t, Config{})
 	c := b.dialAtomic(t)
 	c.want("set key 1", "OK")
-	if _, err := a.databases.Create(t.Context(), 9, atomicdb.Settings{}); !errors.Is(err, errkind.ErrDatabaseState) {
+	if _, err := a.databases.Catalogue.Create(t.Context(), 9, atomicdb.Settings{}); !errors.Is(err, errkind.ErrDatabaseState) {
 		t.Errorf("create with a key: got %v", err)
 	}
 	c.want("del key", "1")
 	for _, want := range []bool{true, false} {
-		if isNew, err := a.databases.Create(t.Context(), 9, atomicdb.Settings{}); isNew != want || err != nil {
+		if isNew, err := a.databases.Catalogue.Create(t.Context(), 9, atomicdb.Settings{}); isNew != want || err != nil {
 			t.Errorf("create: got %t, %v, want %t", isNew, err, want)
 		}
 	}
 	c.fill("key", 500)
-	if err := a.databases.Drop(t.Context(), 9, false); !errors.Is(err, errkind.ErrDatabaseState) {
+	if err := a.databases.Catalogue.Drop(t.Context(), 9, false); !errors.Is(err, errkind.ErrDatabaseState) {
 		t.Errorf("drop with a key: got %v", err)
 	}
-	if err := a.databases.Drop(t.Context(), 9, true); err != nil {
+	if err := a.databases.Catalogue.Drop(t.Context(), 9, true); err != nil {
 		t.Fatal(err)
 	}
 	awaitTrue(t, "empty stores", func() bool { return a.countRecords("")+b.countRecords("") == 0 })

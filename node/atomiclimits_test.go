@@ -12,7 +12,7 @@ import (
 // transact runs a transaction in database 9.
 func (r *running) transact(t *testing.T, f func(*atomicdb.Tx)) {
 	t.Helper()
-	err := r.databases.Do(t.Context(), 9, func(tx *atomicdb.Tx) error {
+	err := r.databases.Engine.Do(t.Context(), 9, func(tx *atomicdb.Tx) error {
 		f(tx)
 		return nil
 	})

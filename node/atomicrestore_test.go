@@ -28,7 +28,7 @@ func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 		func(r *atomicdb.Restore) error { return r.Finish(t.Context(), nil, false) },
 		func(*atomicdb.Restore) error { return c.DropDatabase(t.Context(), 9, true) },
 	} {
-		restore, err := a.databases.BeginRestore(t.Context(), 9, false)
+		restore, err := a.databases.Recovery.BeginRestore(t.Context(), 9, false)
 		if err != nil {
 			t.Fatal(err)
 		}

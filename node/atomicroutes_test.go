@@ -206,7 +206,7 @@ func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
 			t.Errorf("%s: got %s, want a conflicting value", key, got)
 		}
 	}
-	if a.databases.HasHead(8) || a.countRecords(replication.PagePrefix) > 0 {
+	if a.databases.Store.HasHead(8) || a.countRecords(replication.PagePrefix) > 0 {
 		t.Error("a head or a page was merged")
 	}
 }

@@ -77,7 +77,7 @@ func (n *Node) runBackups(ctx context.Context) {
 		Name:        n.membership.Name,
 		Cluster:     n.membership,
 		Coordinator: n.replication,
-		Databases:   n.databases,
+		Recovery:    n.databases.Recovery,
 		ToWall:      n.replication.Replica.Time.ToWall,
 	}
 	scheduler := backups.Scheduler{

@@ -14,7 +14,7 @@ import (
 func (r *running) block(t *testing.T, line string) atomicClient {
 	t.Helper()
 	c := r.dialAtomic(t)
-	before := r.databases.Stats()[9].Waiters
+	before := r.databases.Engine.Stats()[9].Waiters
 	c.send(line)
 	r.awaitWaiters(t, before+1)
 	r.dialAtomic(t).want("exists nothing", "0")
@@ -23,13 +23,13 @@ func (r *running) block(t *testing.T, line string) atomicClient {
 
 func (r *running) awaitWaiters(t *testing.T, want int64) {
 	t.Helper()
-	awaitTrue(t, fmt.Sprint(want, " waiters"), func() bool { return r.databases.Stats()[9].Waiters == want })
+	awaitTrue(t, fmt.Sprint(want, " waiters"), func() bool { return r.databases.Engine.Stats()[9].Waiters == want })
 }
 
 func (r *running) awaitHolds(t *testing.T, want int) {
 	t.Helper()
 	awaitTrue(t, fmt.Sprint(want, " holds"), func() bool {
-		info, err := r.databases.Info(t.Context(), 9)
+		info, err := r.databases.Catalogue.Info(t.Context(), 9)
 		return err == nil && info.Held == want
 	})
 }
@@ -111,7 +111,7 @@ func TestWaitersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 	awaitTrue(t, "the remote waiter's turn", func() bool {
 		a.awaitWaiters(t, 2)
 		producer.want("lpush queue job", "...")
-		return b.databases.Stats()[9].Waiters == 0
+		return b.databases.Engine.Stats()[9].Waiters == 0
 	})
 	remote.wantNext("[queue job]")
 }
@@ -170,7 +170,7 @@ func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
 	})
 	wantHolds := func(want int) {
 		t.Helper()
-		if info, err := n.databases.Info(t.Context(), 9); err != nil || info.Held != want {
+		if info, err := n.databases.Catalogue.Info(t.Context(), 9); err != nil || info.Held != want {
 			t.Errorf("got %d holds and error %v, want %d", info.Held, err, want)
 		}
 	}

@@ -13,19 +13,19 @@ import (
 func (n *Node) newEvictor() *eviction.Evictor {
 	return eviction.New(eviction.Config{
 		Store:  n.store,
-		Pages:  n.databases,
+		Pages:  n.databases.Store,
 		Scopes: func() []token.Scope { return n.tokens.Load().Scopes() },
 		Delete: func(ctx context.Context, entries []replication.Entry) (int, error) {
-			return n.databases.DeleteVersions(ctx, entries, n.replication)
+			return n.databases.Engine.DeleteVersions(ctx, entries, n.replication)
 		},
 		MemoryTarget: n.index.CacheTarget,
 		IsSynced:     func() bool { return n.replication.Replica.CheckSynced() == nil },
 		IsMember:     func() bool { return n.members.View().InForce(n.id) },
 		CheckMembers: func(scope token.Scope) error {
 			if scope.OnlyVolatile {
-				return n.databases.Require(membership.VolatileEviction)
+				return n.databases.Engine.Require(membership.VolatileEviction)
 			}
-			return n.databases.Require(membership.Eviction)
+			return n.databases.Engine.Require(membership.Eviction)
 		},
 		Logger: n.logger.Named("eviction"),
 	})

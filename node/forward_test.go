@@ -28,7 +28,9 @@ func (r *rivals) dial(node int, token string) atomicClient {
 	return c
 }
 
-func (r *rivals) forwarded(node int) uint64 { return r.nodes[node].databases.Stats()[9].Forwarded }
+func (r *rivals) forwarded(node int) uint64 {
+	return r.nodes[node].databases.Engine.Stats()[9].Forwarded
+}
 
 // compete writes through both nodes until one of them forwards, and returns that node.
 func (r *rivals) compete() (sender int) {

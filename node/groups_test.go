@@ -63,7 +63,7 @@ func TestGroupReadersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 	awaitTrue(t, "the remote reader's turn", func() bool {
 		a.awaitWaiters(t, 2)
 		producer.want("xadd s * f v", "...")
-		return b.databases.Stats()[9].Waiters == 0
+		return b.databases.Engine.Stats()[9].Waiters == 0
 	})
 	remote.wantNext("[[s [[...")
 }

@@ -26,8 +26,8 @@ func (n *Node) largestArgument() int64 {
 
 // maxValueOf returns the current limit on the size of the value of a key.
 func (n *Node) maxValueOf(key string) int64 {
-	if number := atomicdb.NumberOf(key); number != atomicdb.None && n.databases.HasHead(number) {
-		return n.databases.MaxValue()
+	if number := atomicdb.NumberOf(key); number != atomicdb.None && n.databases.Store.HasHead(number) {
+		return n.databases.Engine.MaxValue()
 	}
 	return n.cfg.MaxValue
 }

@@ -53,9 +53,9 @@ func TestAnOversizedReplyFailsBeforeAnExclusiveRun(t *testing.T) {
 	c.addEntries("a", 70)
 	// Maintenance commits too, and so does a read that takes seconds, but an exclusive run always does.
 	awaitTrue(t, "a failure without a commit", func() bool {
-		before := n.databases.Stats()[9].Commits
+		before := n.databases.Engine.Stats()[9].Commits
 		c.want("xrange a - +", "-ERR the reply would exceed ...")
-		return n.databases.Stats()[9].Commits == before
+		return n.databases.Engine.Stats()[9].Commits == before
 	})
 	if got := strings.Count(c.do("xreadgroup", "group", "g", "c", "streams", "a", ">"), "a-field"); got != 9 {
 		t.Errorf("got %d entries, want 9", got)

@@ -82,7 +82,7 @@ func (n *Node) AcceptLoss() error {
 		n.logger.Warn("loss accepted: the unreadable part of the journal")
 		return n.store.AcceptLoss()
 	}
-	if err := n.databases.BeginRecovery(); err != nil {
+	if err := n.databases.Recovery.BeginRecovery(); err != nil {
 		return err
 	}
 	n.logger.Warn("loss accepted: data that only unavailable members have")

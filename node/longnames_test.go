@@ -34,7 +34,7 @@ func TestAnAtomicDatabaseListsWholeNames(t *testing.T) {
 	if err != nil || len(page.Keys) != 1 || client.DecodeName(page.Keys[0].LongKey) != "9/"+longName {
 		t.Errorf("the listing has %+v, %v, want the whole name", page.Keys, err)
 	}
-	if report, err := a.databases.Check(t.Context(), 9, true); err != nil || report.UnusedPages != 0 {
+	if report, err := a.databases.Recovery.Check(t.Context(), 9, true); err != nil || report.UnusedPages != 0 {
 		t.Errorf("the check found %+v, %v, want no unused page", report, err)
 	}
 
@@ -65,7 +65,7 @@ func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
 	c.want("keys *", "["+shortened+"]")
 	c.want("renamenx "+longName+" "+longName, "0")
 	for _, want := range []int64{1, 0} {
-		if report, err := a.databases.Check(t.Context(), 9, true); err != nil || report.UnusedPages != want {
+		if report, err := a.databases.Recovery.Check(t.Context(), 9, true); err != nil || report.UnusedPages != want {
 			t.Errorf("the check found %+v, %v, want %d unused pages", report, err, want)
 		}
 	}
@@ -121,7 +121,7 @@ func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 	c.want("get "+name, "value")
 	c.want("exists "+longName, "1")
 	c.want("keys *:end", fmt.Sprint([]string{longName}))
-	if report, err := n.databases.Check(t.Context(), 90, false); err != nil || report.UnusedPages+report.CorruptKeys != 0 {
+	if report, err := n.databases.Recovery.Check(t.Context(), 90, false); err != nil || report.UnusedPages+report.CorruptKeys != 0 {
 		t.Errorf("the check found %+v, %v", report, err)
 	}
 }

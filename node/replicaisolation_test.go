@@ -81,7 +81,7 @@ func TestAStoppedReplicaDoesNotBlockACreation(t *testing.T) {
 			return known.State == membership.Stopped
 		})
 	}
-	_, err := other.databases.Create(t.Context(), 9, atomicdb.Settings{})
+	_, err := other.databases.Catalogue.Create(t.Context(), 9, atomicdb.Settings{})
 	if err == nil || !strings.Contains(err.Error(), "all replicas") || !strings.Contains(err.Error(), "snakes forget r'") {
 		t.Errorf("got %v through a replica, want the role and the command", err)
 	}

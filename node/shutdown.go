@@ -77,7 +77,7 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 		}},
 		{awaited: "writes to other members", deadline: requestsEnd, run: func(ctx context.Context) error {
 			n.hub.Flush(ctx)
-			n.databases.Close()
+			n.databases.Engine.Close()
 			n.replication.Close()
 			return nil
 		}},

@@ -142,7 +142,7 @@ func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	n := runShared(t, sharedTokens)
 	n.createAtomic(t, atomicdb.Settings{})
 	for _, number := range []int{2, 3, 4, 7} {
-		if _, err := n.databases.Create(t.Context(), number, atomicdb.Settings{}); err != nil {
+		if _, err := n.databases.Catalogue.Create(t.Context(), number, atomicdb.Settings{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -154,7 +154,7 @@ func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	shop.fill("carts", 50)
 	shop.want("set text "+strings.Repeat("x", 20_000), "OK")
 	zero.fill("config/web/pages", 20)
-	if _, err := n.databases.BeginRestore(t.Context(), 7, false); err != nil {
+	if _, err := n.databases.Recovery.BeginRestore(t.Context(), 7, false); err != nil {
 		t.Fatal(err)
 	}
 	textAs := func(token string) string {

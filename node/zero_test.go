@@ -237,7 +237,7 @@ func TestListedDatabasesSurviveARestartWithoutAMember(t *testing.T) {
 	c := run(t, cfg)
 	awaitStates(t, "3: alive alive alive", a, b, c)
 	awaitTrue(t, "all databases", func() bool {
-		all, err := c.databases.List(t.Context())
+		all, err := c.databases.Catalogue.List(t.Context())
 		isPending := func(info atomicdb.Info) bool { return info.State != atomicdb.Ready }
 		return err == nil && len(all) == 4 && !slices.ContainsFunc(all, isPending)
 	})

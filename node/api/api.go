@@ -96,8 +96,8 @@ type Config struct {
 
 	// Quotas measures the scopes of tokens. It is required if a token has a size limit.
 	Quotas *access.Quotas
-	// Databases are the atomic databases. It may be nil if no request concerns one.
-	Databases *atomicdb.Databases
+	// Databases are the atomic databases. It may be zero if no request concerns one.
+	Databases atomicdb.Databases
 	// Backups records the backups of all keys that clients download. It may be nil.
 	Backups backupTracker
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may

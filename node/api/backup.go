@@ -130,7 +130,7 @@ func (a *API) backupSource() backups.Source {
 		Name:        a.Name,
 		Cluster:     a.Cluster,
 		Coordinator: a.Coordinator,
-		Databases:   a.Databases,
+		Recovery:    a.Databases.Recovery,
 		ToWall:      a.ToWall,
 	}
 }

@@ -98,13 +98,13 @@ var databaseRoutes = []Route{
 
 func (a *API) listDatabases(w *web.Response, r *http.Request, _ arguments) error {
 	list := client.DatabaseList{Databases: []client.Database{}}
-	if a.Databases != nil {
-		a.Databases.AwaitListed(r.Context())
+	if a.Databases.Catalogue != nil {
+		a.Databases.Catalogue.AwaitListed(r.Context())
 		ctx, err := replication.NextStep(r.Context())
 		if err != nil {
 			return err
 		}
-		all, err := a.Databases.List(ctx)
+		all, err := a.Databases.Catalogue.List(ctx)
 		if err != nil {
 			return fmt.Errorf("list databases: %w", err)
 		}
@@ -162,9 +162,9 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	fields := requestlog.AppendTokenName([]any{"database", number, "redeliver", redeliver}, w.Grant)
 	var isNew bool
 	if number == 0 && args.hasAny("force") {
-		isNew, err = a.Databases.ForceZero(r.Context(), settings)
+		isNew, err = a.Databases.Catalogue.ForceZero(r.Context(), settings)
 	} else {
-		isNew, err = a.Databases.Create(r.Context(), number, settings)
+		isNew, err = a.Databases.Catalogue.Create(r.Context(), number, settings)
 	}
 	if err != nil {
 		return fmt.Errorf("create database: %w", err)
@@ -176,12 +176,12 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	if err != nil {
 		return err
 	}
-	info, err := a.Databases.Info(ctx, number)
+	info, err := a.Databases.Catalogue.Info(ctx, number)
 	if err != nil {
 		return fmt.Errorf("read database: %w", err)
 	}
 	if args.hasAny("redeliver") && info.Settings != settings {
-		if err := a.Databases.Configure(ctx, number, settings); err != nil {
+		if err := a.Databases.Catalogue.Configure(ctx, number, settings); err != nil {
 			return fmt.Errorf("configure database: %w", err)
 		}
 		info.Settings = settings
@@ -196,7 +196,7 @@ func (a *API) dropDatabase(w *web.Response, r *http.Request, args arguments) err
 		return err
 	}
 	force := args.hasAny("force")
-	if err := a.Databases.Drop(r.Context(), number, force); err != nil {
+	if err := a.Databases.Catalogue.Drop(r.Context(), number, force); err != nil {
 		return fmt.Errorf("drop database: %w", err)
 	}
 	fields := []any{"database", number, "force", force}
@@ -211,13 +211,13 @@ func (a *API) checkDatabase(w *web.Response, r *http.Request, args arguments) er
 		return err
 	}
 	repair := args.hasAny("repair")
-	report, err := a.Databases.Check(r.Context(), number, repair)
+	report, err := a.Databases.Recovery.Check(r.Context(), number, repair)
 	if err != nil {
 		return fmt.Errorf("check database: %w", err)
 	}
 	result := client.DatabaseCheck{
 		Number:      number,
-		Suspect:     a.Databases.IsSuspect(number),
+		Suspect:     a.Databases.Recovery.IsSuspect(number),
 		Keys:        report.Keys,
 		CountedKeys: report.CountedKeys,
 		Pages:       report.Pages,
@@ -240,7 +240,7 @@ func (a *API) acceptDatabase(w *web.Response, r *http.Request, _ arguments) erro
 	if err != nil {
 		return err
 	}
-	wasSuspect, err := a.Databases.Accept(r.Context(), number)
+	wasSuspect, err := a.Databases.Recovery.Accept(r.Context(), number)
 	if err != nil {
 		return fmt.Errorf("accept database: %w", err)
 	}
@@ -258,7 +258,7 @@ func (a *API) parseDatabasePath(r *http.Request) (int, error) {
 	case !isValid:
 		return 0, errkind.Errorf(errkind.ErrBadParameter,
 			"The number of an atomic database must be from 0 to %d, not %q.", token.MaxDatabase, web.Truncate(text))
-	case a.Databases == nil:
+	case a.Databases.Catalogue == nil:
 		return 0, errkind.Errorf(errkind.ErrDatabaseState, "This node does not provide atomic databases.")
 	}
 	return number, nil

@@ -91,7 +91,7 @@ func (a *API) checkCreatable(ctx context.Context, key string, level replication.
 	number := atomicdb.NumberOf(key)
 	_, name, _ := strings.Cut(key, "/")
 	if !a.AnyKeys && !a.PlainKeys && number != atomicdb.None && replication.IsAlphanumericKey(name) {
-		if isAtomic, err := a.Databases.Resolve(ctx, number, level, isWrite); isAtomic || err != nil {
+		if isAtomic, err := a.Databases.Catalogue.Resolve(ctx, number, level, isWrite); isAtomic || err != nil {
 			return err
 		}
 	}

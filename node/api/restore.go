@@ -53,7 +53,8 @@ func parseInto(args arguments, scope backup.Scope) (int, error) {
 // in the cluster.
 func (r *restorer) selectKeys(ctx context.Context, from *backup.Reader, scope backup.Scope, into int) error {
 	r.scope = scope.Resolve(from.HasAtomicZero())
-	isZeroAtomic, _ := r.atomic.databases.Resolve(ctx, 0, replication.LevelQuorum, false) // false unless it is known
+	// The result is false unless it is known.
+	isZeroAtomic, _ := r.atomic.databases.Catalogue.Resolve(ctx, 0, replication.LevelQuorum, false)
 	if into != atomicdb.None {
 		r.renumbering = atomicdb.Renumbering{From: atomicdb.NumberOf(r.scope.Prefix), To: into}
 	}

@@ -13,7 +13,7 @@ import (
 
 // atomicRestorer replaces the databases that are atomic in a backup or in the cluster.
 type atomicRestorer struct {
-	databases       *atomicdb.Databases // nil only in tests of ordinary backups
+	databases       atomicdb.Databases // zero only in tests of ordinary backups
 	scope           backup.Scope
 	renumbering     *atomicdb.Renumbering
 	replace, dryRun bool
@@ -53,7 +53,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		if err != nil {
 			return err
 		}
-		current, err := r.databases.CheckRestore(ctx, saved.Number, r.replace)
+		current, err := r.databases.Catalogue.CheckRestore(ctx, saved.Number, r.replace)
 		if err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		selected = append(selected, saved)
 	}
 	for _, number := range missing {
-		if _, err := r.databases.Create(ctx, number, atomicdb.Settings{}); err != nil {
+		if _, err := r.databases.Catalogue.Create(ctx, number, atomicdb.Settings{}); err != nil {
 			return err
 		}
 	}
@@ -77,14 +77,14 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 
 func (r *atomicRestorer) beginDatabase(ctx context.Context, number int, saved *backup.AtomicDatabase) error {
 	if r.dryRun {
-		current, err := r.databases.CheckRestore(ctx, number, r.replace)
+		current, err := r.databases.Catalogue.CheckRestore(ctx, number, r.replace)
 		if err == nil {
 			r.unfinished[number] = &atomicRestore{saved: saved}
 			r.deleted += uint64(max(0, current.Keys))
 		}
 		return err
 	}
-	restore, err := r.databases.BeginRestore(ctx, number, r.replace)
+	restore, err := r.databases.Recovery.BeginRestore(ctx, number, r.replace)
 	if err == nil {
 		r.unfinished[number] = &atomicRestore{restore, saved}
 		r.deleted += uint64(max(0, restore.Deleted))
@@ -98,14 +98,14 @@ func (r *atomicRestorer) route(
 	ctx context.Context, batch []replication.Record, ordinary func() error,
 ) (skipped uint64, err error) {
 	number := backup.OwnerOf(batch[0].Key)
-	if r.databases == nil || number == atomicdb.None {
+	if r.databases.Catalogue == nil || number == atomicdb.None {
 		return 0, ordinary()
 	}
 	if r.unfinished[number] == nil {
 		// A listed database may be about to become atomic. Its head decides below.
-		_, _ = r.databases.Resolve(ctx, number, replication.LevelQuorum, false)
-		end := r.databases.BeginRangeWrite() // a concurrent creation waits for the batch
-		if !r.databases.HasHead(number) {
+		_, _ = r.databases.Catalogue.Resolve(ctx, number, replication.LevelQuorum, false)
+		end := r.databases.Catalogue.BeginRangeWrite() // a concurrent creation waits for the batch
+		if !r.databases.Store.HasHead(number) {
 			err = ordinary()
 			end(err)
 			return 0, err

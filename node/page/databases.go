@@ -104,7 +104,7 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 }
 
 func (p *Page) isAtomic(number int) bool {
-	return p.api.Databases != nil && p.api.Databases.HasHead(number)
+	return p.api.Databases.Store != nil && p.api.Databases.Store.HasHead(number)
 }
 
 // stateOf returns the health of a database in one word. An ordinary database has the zero record.

@@ -160,8 +160,8 @@ func (a activity) Stats() command.Stats { return a.session.server.statsFor(a.ses
 // so that a client is reported only once no later client can overtake it.
 func (s *Server) blockedClients() int64 {
 	count := s.blocked.Load()
-	if s.config.Databases != nil {
-		for _, stats := range s.config.Databases.Stats() {
+	if s.config.Databases.Engine != nil {
+		for _, stats := range s.config.Databases.Engine.Stats() {
 			count += stats.Waiters
 		}
 	}

@@ -52,5 +52,5 @@ func (s *session) enter(number int, isWrite bool) (isAtomic bool, _ error) {
 		return s.zero.enter(isWrite)
 	}
 	s.zero.forget()
-	return s.server.config.Databases.Resolve(context.Background(), number, s.readLevel(), isWrite)
+	return s.server.config.Databases.Catalogue.Resolve(context.Background(), number, s.readLevel(), isWrite)
 }

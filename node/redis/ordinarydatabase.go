@@ -181,7 +181,8 @@ func kindOf(cmd *command.Command, args [][]byte) executor.Kind {
 func (d *ordinaryDatabase) checkOrdinary(keys []string) error {
 	s := d.session
 	for _, key := range keys {
-		isAtomic, err := s.server.config.Databases.IsAtomic(context.Background(), atomicdb.NumberOf(key), s.readLevel())
+		number := atomicdb.NumberOf(key)
+		isAtomic, err := s.server.config.Databases.Catalogue.IsAtomic(context.Background(), number, s.readLevel())
 		if isAtomic {
 			return atomicrun.ErrOtherDatabase
 		}

@@ -50,8 +50,8 @@ type Config struct {
 
 	Coordinator access.Backend
 	Store       access.LocalStore
-	// Databases runs the commands of atomic databases. If it is nil, there are none.
-	Databases *atomicdb.Databases
+	// Databases runs the commands of atomic databases. If it is zero, there are none.
+	Databases atomicdb.Databases
 	// Now returns the cluster time, by which values expire, and whether this node knows it. ToWall converts
 	// an expiry time to wall time. See replication.ClusterTime.
 	Now    func() (now time.Time, known bool)
@@ -200,7 +200,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Cache: s.decoded, Groups: new(executor.Groups), OnCollection: c.OnCollection,
 		},
 		atomic: atomicrun.Config{
-			Databases: c.Databases, Policy: policy, Store: store, Clock: clock, PubSub: c.PubSub,
+			Engine: c.Databases.Engine, Policy: policy, Store: store, Clock: clock, PubSub: c.PubSub,
 			ScriptContext: scriptContext, Identity: s.encodeIdentity(policy.Grant),
 		},
 	}

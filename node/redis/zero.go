@@ -38,7 +38,7 @@ type zeroDatabase struct {
 // open is called for a new connection, which starts in database 0.
 func (z *zeroDatabase) open(s *session) {
 	z.session = s
-	if s.server.config.Databases.IsZeroShared() {
+	if s.server.config.Databases.Catalogue.IsZeroShared() {
 		z.kind.Store(zeroShared)
 	}
 }
@@ -48,11 +48,11 @@ func (z *zeroDatabase) isAtomic() bool { return z.kind.Load() == zeroAtomic }
 // enter is session.enter for database 0. It must be followed by leave.
 func (z *zeroDatabase) enter(isWrite bool) (isAtomic bool, err error) {
 	s := z.session
-	databases := s.server.config.Databases
-	if databases == nil || z.isEntered && (!isWrite || z.endWrites != nil || z.isAtomic()) {
+	catalogue := s.server.config.Databases.Catalogue
+	if catalogue == nil || z.isEntered && (!isWrite || z.endWrites != nil || z.isAtomic()) {
 		return z.isAtomic(), nil
 	}
-	isAtomic, err = databases.Resolve(context.Background(), 0, s.readLevel(), isWrite)
+	isAtomic, err = catalogue.Resolve(context.Background(), 0, s.readLevel(), isWrite)
 	kind := zeroShared
 	if isAtomic {
 		kind = zeroAtomic
@@ -66,7 +66,7 @@ func (z *zeroDatabase) enter(isWrite bool) (isAtomic bool, err error) {
 	case isAtomic && scope != "" && token.DatabaseOf(scope) == token.NoDatabase:
 		return false, errScopeOutsideZero
 	case isWrite && !isAtomic:
-		end, err := databases.BeginSharedWrite(context.Background())
+		end, err := catalogue.BeginSharedWrite(context.Background())
 		if err != nil {
 			return false, err
 		}

@@ -19,16 +19,16 @@ var ErrWouldBlock = errors.New("the transaction has to wait for a key")
 // take elements that other waiters compete for.
 //
 // If ctx is done first, t.Err is context.Canceled. A waiter also fails if this node loses the majority.
-func (d *Databases) Await(ctx context.Context, number int, t *Transaction, keys []string) {
+func (e *Engine) Await(ctx context.Context, number int, t *Transaction, keys []string) {
 	t.hasWaited = true // a postponed waiter would lose its place
 	w := &waiter{keys: slices.Compact(slices.Sorted(slices.Values(keys))), since: time.Now(), stamp: -1}
-	r := d.awaitOnce(ctx, number, t, w)
+	r := e.awaitOnce(ctx, number, t, w)
 	for r.isTurnedAway {
 		if sleep.For(ctx, reservedPause) != nil {
 			r.err = context.Canceled
 			break
 		}
-		r = d.awaitOnce(ctx, number, t, w)
+		r = e.awaitOnce(ctx, number, t, w)
 	}
 	if r.finished == 0 {
 		t.Err = r.err
@@ -37,14 +37,14 @@ func (d *Databases) Await(ctx context.Context, number int, t *Transaction, keys 
 }
 
 // awaitOnce submits a waiter, and returns its request once that is done.
-func (d *Databases) awaitOnce(ctx context.Context, number int, t *Transaction, w *waiter) *request {
+func (e *Engine) awaitOnce(ctx context.Context, number int, t *Transaction, w *waiter) *request {
 	r := &request{
 		ctx:          replication.EnsureDeadline(context.WithoutCancel(ctx)),
 		transactions: []*Transaction{t},
 		waiter:       w,
 		arrival:      w.since,
 	}
-	l := d.lane(number)
+	l := e.lane(number)
 	l.submit(r)
 	if l != nil {
 		defer context.AfterFunc(ctx, func() { l.cancel(r) })()

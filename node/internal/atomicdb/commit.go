@@ -27,7 +27,7 @@ type attempt struct {
 // round.
 func (l *lane) runRound() (clients int) {
 	l.writeBacks.awaitLarge()
-	a := &attempt{lane: l, memory: roundMemory{slots: l.largeRounds}}
+	a := &attempt{lane: l, memory: roundMemory{slots: l.limits.largeRounds}}
 	a.ctx = replication.EnsureDeadline(context.Background())
 	defer a.memory.release()
 	for _, r := range l.queue {
@@ -132,7 +132,7 @@ func (a *attempt) change(current record) (next record, write bool) {
 
 // roundMemory is the right of an attempt to use more than largeRound bytes.
 type roundMemory struct {
-	slots   chan struct{} // Databases.largeRounds
+	slots   chan struct{} // limits.largeRounds
 	hasSlot bool
 }
 

@@ -21,7 +21,7 @@ const (
 // ends when the lane misses a head. Only the goroutine of the lane may call its methods.
 type coverage struct {
 	cfg *Config
-	// background starts a goroutine that Databases.Close waits for.
+	// background starts a goroutine that Engine.Close waits for.
 	background func(func())
 
 	head *head // the last one of an unbroken chain of committed heads, or nil

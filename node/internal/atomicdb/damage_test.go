@@ -25,7 +25,7 @@ func (n *backupNode) memory() *storetest.Memory { return n.Replica.Store.(*store
 // rest waits until the head has no entries, and makes the lane forget the values that it has cached.
 func (n *backupNode) rest() {
 	time.Sleep(3 * time.Second)
-	n.must(n.d.administer(n.t.Context(), 9, func(tx *Tx) error {
+	n.must(n.d.Engine.administer(n.t.Context(), 9, func(tx *Tx) error {
 		tx.round.cache.evict(0)
 		return nil
 	}))
@@ -44,7 +44,7 @@ func putList(key string, pages int) func(*Tx) {
 
 // storedKeys returns the keys of the live records with a prefix.
 func (n *backupNode) storedKeys(prefix string) (keys []string) {
-	for key, meta := range n.d.localRecords(prefix) {
+	for key, meta := range n.d.Store.localRecords(prefix) {
 		if !meta.Deleted {
 			keys = append(keys, key)
 		}
@@ -63,7 +63,7 @@ func (n *backupNode) wantValue(key, want string) {
 
 func (n *backupNode) wantInfo(state State, keys int64, isSuspect bool) {
 	n.t.Helper()
-	info, err := n.d.Info(n.t.Context(), 9)
+	info, err := n.d.Catalogue.Info(n.t.Context(), 9)
 	n.must(err)
 	if info.State != state || info.Keys != keys || info.Suspect != isSuspect {
 		n.t.Errorf("got %+v, want the state %q, %d keys and suspect %t", info, state, keys, isSuspect)
@@ -72,7 +72,7 @@ func (n *backupNode) wantInfo(state State, keys int64, isSuspect bool) {
 
 func (n *backupNode) check(repair bool) Report {
 	n.t.Helper()
-	report, err := n.d.Check(n.t.Context(), 9, repair)
+	report, err := n.d.Recovery.Check(n.t.Context(), 9, repair)
 	n.must(err)
 	return report
 }
@@ -80,7 +80,7 @@ func (n *backupNode) check(repair bool) Report {
 // unreadableInSnapshot returns the readable and the unreadable keys of a backup.
 func (n *backupNode) unreadableInSnapshot() (saved, unreadable []string, _ []backup.AtomicDatabase) {
 	n.t.Helper()
-	s, err := n.d.Snapshot(n.t.Context(), backup.Scope{}, func() (*replication.Backup, error) {
+	s, err := n.d.Recovery.Snapshot(n.t.Context(), backup.Scope{}, func() (*replication.Backup, error) {
 		b, _, err := n.Backup(n.t.Context())
 		return b, err
 	})
@@ -107,7 +107,7 @@ func TestAnUnreadableKeyFailsOnlyItsReaders(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		waiter := &Transaction{Run: func(*Tx) error { return ErrWouldBlock }}
 		var waiting sync.WaitGroup
-		waiting.Go(func() { n.d.Await(ctx, 9, waiter, []string{"9/jobs"}) })
+		waiting.Go(func() { n.d.Engine.Await(ctx, 9, waiter, []string{"9/jobs"}) })
 		time.Sleep(time.Second)
 
 		read := func(key string) *Transaction {
@@ -117,7 +117,7 @@ func TestAnUnreadableKeyFailsOnlyItsReaders(t *testing.T) {
 			}}
 		}
 		round := []*Transaction{read("9/replaced"), read("9/other")}
-		n.d.Execute(t.Context(), 9, round)
+		n.d.Engine.Execute(t.Context(), 9, round)
 		if err := round[0].Err; err == nil || !strings.Contains(err.Error(), "9/replaced") || round[1].Err != nil {
 			t.Errorf("the reads of a corrupt and an intact key returned %v and %v", round[0].Err, round[1].Err)
 		}
@@ -139,9 +139,9 @@ func TestAnUnreadableKeyFailsOnlyItsReaders(t *testing.T) {
 			t.Errorf("a client that waited for another key got %v", waiter.Err)
 		}
 
-		n.must(n.d.Drop(t.Context(), 9, true))
-		if left := n.storedKeys("9/"); left != nil || n.d.HasHead(9) {
-			t.Errorf("the drop left %q, and the head: %t", left, n.d.HasHead(9))
+		n.must(n.d.Catalogue.Drop(t.Context(), 9, true))
+		if left := n.storedKeys("9/"); left != nil || n.d.Store.HasHead(9) {
+			t.Errorf("the drop left %q, and the head: %t", left, n.d.Store.HasHead(9))
 		}
 	})
 }
@@ -169,7 +169,7 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 			n.wantInfo(Ready, 2, true)
 		},
 		"restore": func(n *backupNode) {
-			r, err := n.d.BeginRestore(n.t.Context(), 9, true)
+			r, err := n.d.Recovery.BeginRestore(n.t.Context(), 9, true)
 			n.must(err)
 			n.must(r.Write(n.t.Context(), []record{{Key: "9/a", Value: []byte("restored")}}))
 			n.must(r.Finish(n.t.Context(), nil, false))
@@ -185,7 +185,7 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 			n.wantInfo(Ready, 0, true)
 		},
 		"drop": func(n *backupNode) {
-			n.must(n.d.Drop(n.t.Context(), 9, true))
+			n.must(n.d.Catalogue.Drop(n.t.Context(), 9, true))
 			n.wantInfo(Ordinary, 0, false)
 		},
 	} {
@@ -196,12 +196,12 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 				n.memory().Damage(HeadKey(9))
 				time.Sleep(time.Second)
 				n.wantInfo(Unreadable, 0, false)
-				if !n.d.IsUnreadable(9) {
+				if n.d.Store.recentState(9) != Unreadable {
 					t.Error("the status does not report the head")
 				}
-				_, checkErr := n.d.Check(t.Context(), 9, false)
-				_, restoreErr := n.d.CheckRestore(t.Context(), 9, false)
-				for _, err := range []error{checkErr, restoreErr, n.d.Drop(t.Context(), 9, false)} {
+				_, checkErr := n.d.Recovery.Check(t.Context(), 9, false)
+				_, restoreErr := n.d.Catalogue.CheckRestore(t.Context(), 9, false)
+				for _, err := range []error{checkErr, restoreErr, n.d.Catalogue.Drop(t.Context(), 9, false)} {
 					if !errors.Is(err, errkind.ErrDatabaseState) {
 						t.Errorf("an operation without confirmation returned %v", err)
 					}
@@ -212,7 +212,7 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 				}
 				recoverFrom(n)
 				time.Sleep(time.Second)
-				if n.d.IsUnreadable(9) {
+				if n.d.Store.recentState(9) == Unreadable {
 					t.Error("the status still reports the head")
 				}
 			})
@@ -242,7 +242,7 @@ func TestCheckRepairsCountsAndPagesAndNamesTheRest(t *testing.T) {
 		var repairs sync.WaitGroup
 		for range 3 {
 			repairs.Go(func() {
-				if _, err := n.d.Check(t.Context(), 9, true); err != nil && !errors.Is(err, errkind.ErrDatabaseBusy) {
+				if _, err := n.d.Recovery.Check(t.Context(), 9, true); err != nil && !errors.Is(err, errkind.ErrDatabaseBusy) {
 					t.Error(err)
 				}
 			})
@@ -288,16 +288,16 @@ func TestAStalePageIsAnErrorAndNoPanic(t *testing.T) {
 func TestOnlyTheOperatorClearsTheMarkOfARecovery(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		n.must(n.set("value", "key"))
-		n.must(n.d.BeginRecovery())
+		n.must(n.d.Recovery.BeginRecovery())
 		n.wantInfo(Ready, 1, true)
 		time.Sleep(5 * time.Second)
 		n.check(true)
 		n.wantInfo(Ready, 1, true)
 		saved, _, databases := n.unreadableInSnapshot()
-		if len(saved) != 1 || !databases[0].Suspect || !slices.Equal(n.d.recentSuspects(), []int{9}) {
-			t.Errorf("a backup has %q and %+v, and the status has %v", saved, databases, n.d.recentSuspects())
+		if len(saved) != 1 || !databases[0].Suspect || !slices.Equal(n.d.Recovery.recentSuspects(), []int{9}) {
+			t.Errorf("a backup has %q and %+v, and the status has %v", saved, databases, n.d.Recovery.recentSuspects())
 		}
-		if wasSuspect, err := n.d.Accept(t.Context(), 9); !wasSuspect || err != nil {
+		if wasSuspect, err := n.d.Recovery.Accept(t.Context(), 9); !wasSuspect || err != nil {
 			t.Errorf("Accept returned %t, %v", wasSuspect, err)
 		}
 		time.Sleep(5 * time.Second)
@@ -363,10 +363,10 @@ func TestRenumberingMovesPagesMarkersAndHolds(t *testing.T) {
 		}
 		n.must(n.run(nil, func(tx *Tx) { tx.Hold("9/popped", make([]byte, 2*maxInlineBytes), 0) }))
 		records, databases := n.snapshot(nil)
-		n.must(n.d.Drop(t.Context(), 9, true))
+		n.must(n.d.Catalogue.Drop(t.Context(), 9, true))
 
 		move := Renumbering{From: 9, To: 10}
-		_, err := n.d.Create(t.Context(), 10, Settings{})
+		_, err := n.d.Catalogue.Create(t.Context(), 10, Settings{})
 		n.must(err)
 		for i := range records {
 			records[i], err = move.Record(records[i])
@@ -374,12 +374,12 @@ func TestRenumberingMovesPagesMarkersAndHolds(t *testing.T) {
 		}
 		saved, err := move.Database(databases[0])
 		n.must(err)
-		r, err := n.d.BeginRestore(t.Context(), 10, false)
+		r, err := n.d.Recovery.BeginRestore(t.Context(), 10, false)
 		n.must(err)
 		n.must(r.Write(t.Context(), records))
 		n.must(r.Finish(t.Context(), &saved, false))
 		time.Sleep(5 * time.Second)
-		report, err := n.d.Check(t.Context(), 10, false)
+		report, err := n.d.Recovery.Check(t.Context(), 10, false)
 		n.must(err)
 		if report.Keys != 2 || report.Pages != 5 || report.CorruptKeys != 0 || len(n.storedKeys("-/page/")) != 5 {
 			t.Errorf("got %+v and the pages %q", report, n.storedKeys("-/page/"))

@@ -27,7 +27,7 @@ func (l *lane) isDistant() bool {
 // meets a commit needs a round of its own.
 func (a *attempt) getHead() (record, receipt, error) {
 	l := a.lane
-	if l.isDistant() && l.hasActiveOwner() && l.HasFullForwarding() {
+	if l.isDistant() && l.hasActiveOwner() && l.cfg.hasFullForwarding() {
 		b, cancel := l.sendBatch(planOperation(opGetHead), l.forwarding.peeked.Ownership)
 		defer cancel()
 		if b.awaitResponse() && b.response.hasRun && len(b.response.outcomes[0].results) == 1 {
@@ -39,12 +39,12 @@ func (a *attempt) getHead() (record, receipt, error) {
 }
 
 // hasActiveOwner reports whether the local head shows that another node is serving clients.
-func (l *lane) hasActiveOwner() bool { return l.isOwnedElsewhere(l.peekHead()) }
+func (l *lane) hasActiveOwner() bool { return l.store.isOwnedElsewhere(l.peekHead()) }
 
 // isOwnedElsewhere is hasActiveOwner for any head, which may be nil.
-func (d *Databases) isOwnedElsewhere(h *head) bool {
-	view := d.cfg.Replica.Members.View()
-	return h != nil && h.Ownership.isActive(firstStamp(h, d.cfg.Replica)) &&
+func (s *Store) isOwnedElsewhere(h *head) bool {
+	view := s.cfg.Replica.Members.View()
+	return h != nil && h.Ownership.isActive(firstStamp(h, s.cfg.Replica)) &&
 		h.Ownership.Owner != view.Self && canOwn(view, h.Ownership.Owner)
 }
 

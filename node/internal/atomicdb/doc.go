@@ -1,59 +1,67 @@
-// Package atomicdb runs strictly serializable transactions on the keys of one numbered database.
+// Package atomicdb runs strictly serializable transactions on the keys of one numbered database. It is a layer
+// above the coordinator, and knows nothing about Redis commands.
 //
-// It is a layer above the coordinator, and knows nothing about Redis commands. [Databases] runs
-// transactions and creates and drops databases. [Router] decides which keys are atomic for everything that
-// uses the coordinator's interface.
+// # A plain commit
 //
-// # Terms
+// Each database has one special record, its head, which nodes replace by compare-and-swap on a majority. The head
+// holds the state of the database and its latest writes, which are called entries. The value of a key is its entry,
+// or else its own record. One update of the head therefore commits writes to many keys.
 //
-//   - head: the record that holds the state of a database and its latest writes, which are called entries.
-//     The value of a key is its entry, or else its own record.
-//   - lineage: the ids of the recent heads. A handover keeps the last id of a writer for longer.
-//   - stamp: the position of a transaction in its database. Stamps increase, and stay close to the wall
-//     time in nanoseconds.
-//   - write-back: the copy of an entry in the record of its key. Its version contains the stamp.
-//   - rider: a write-back that shares the messages and the sync of a later head.
-//   - floor: the stamp of the last flush. Records at or below it count as missing.
-//   - lane: the goroutine that runs this node's transactions of one database.
-//   - owner: the member that runs the transactions of other nodes while they compete. It is appointed for a term.
-//   - batch: the requests that a lane forwards to the owner. Its mark in the head shows that it has written.
-//   - tree: the pages of one large collection. They are records with a common key prefix.
-//   - name record: the whole name of a shortened key. It is stored like a page, see package longname.
-//   - waiter: a transaction that runs again when one of its keys changes.
-//   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot].
-//   - suspect: the mark of a database that a forced recovery may have left with parts of transactions.
-//   - hold: popped elements that return to their key unless the reply reaches the client.
-//   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it is
-//     atomic or is found to have ordinary keys.
-//   - shared: database 0 while it has no head. Redis clients then use the keys of HTTP clients, without a prefix.
-//   - pristine: a node that has had database 0 pending or atomic since its data directory was empty.
-//   - exclusive run: a round for one large transaction, with higher limits and without a deadline. A reservation in
-//     the head makes all other transactions of the database wait for it.
-//   - allowance: disk space that a removal earns, and that may be used even if space has run out.
+// On each node, one goroutine runs the transactions of a database. This lane takes all queued transactions, and
+// runs them in one round:
 //
-// # Protocol
-//
-// A lane runs all queued transactions in one round, inside one update of the head:
-//
-//  1. Execute them on the head and the local records.
-//  2. Confirm the records that were read with a majority. If any differs, execute again. A lane with
-//     coverage, the proof that its node has every write-back, skips this step.
-//  3. Commit the next head with the new entries, and reply. Consecutive commits of a node share one ballot.
-//  4. Write the entries of a committed head back, as riders of the next commit or in the background.
+//  1. Execute them on the head and the local records (round.go, tx.go).
+//  2. Confirm the records that were read with a majority. If any differs, execute again (read.go).
+//  3. Commit the next head with the new entries, and reply. If another node was first, start again (commit.go).
+//  4. Copy each committed entry to the record of its key. That copy is a write-back (writeback.go).
 //  5. Trim the entries that a majority has stored from a later head.
 //
-// A round without writes confirms the head with a quorum read instead of committing. There is no recovery
-// procedure: the next node reads the head and continues.
+// A round without writes confirms the head with a quorum read instead of committing. A crash needs no special
+// handling: the next node reads the head and continues.
 //
-// On long links, a read-only transaction is usually a direct read, which runs outside the lane and confirms its
-// records together with the head, see direct.go.
+// Each transaction that writes gets a stamp, its position in the database. Stamps increase, and stay close to the
+// wall time in nanoseconds. The version of a write-back contains its stamp, so the latest write of a key wins.
 //
-// While nodes compete, a lane forwards its queue to the owner instead of running a round, see forward.go. Any node
-// can still commit at any time, so safety does not depend on who the owner is.
+// # Optimizations
+//
+//   - Consecutive commits of a node share one ballot. A write-back can be a rider, which shares the messages and
+//     the sync of a later head.
+//   - A lane with coverage, the proof that its node has every write-back, skips step 2 (coverage.go).
+//   - On long links, a read-only transaction is usually a direct read. It runs outside the lane, and confirms its
+//     records together with the head (direct.go).
+//   - While nodes compete, one member is appointed as the owner for a term. The other lanes forward their queues
+//     to it in batches, and a mark in the head shows that a batch has written. Any node can still commit at any
+//     time, so safety does not depend on who the owner is (forward.go, owner.go).
+//   - An entry that changes only an expiry time may omit its value (omit.go).
+//
+// # Other terms of the engine
+//
+//   - lineage: the ids of the recent heads, which reveal the outcome of an overtaken commit. A handover keeps the
+//     last id of a writer for longer (outcome.go).
+//   - floor: the stamp of the last flush. Records at or below it count as missing (sweep.go).
+//   - tree: the pages of one large collection. They are records with a common key prefix (pages.go).
+//   - name record: the whole name of a shortened key. It is stored like a page (names.go).
+//   - waiter: a transaction that runs again when one of its keys changes (waiters.go).
+//   - hold: popped elements that return to their key unless the reply reaches the client (holds.go).
+//   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot] (pin.go).
+//   - exclusive run: a round for one large transaction, with higher limits and without a deadline. A reservation in
+//     the head makes all other transactions of the database wait for it (exclusive.go).
+//   - allowance: disk space that a removal earns, and that may be used even if space has run out (space.go).
 //
 // # Structure
 //
-// The state that outlasts a round is divided between types that do not know the lane:
+// [Databases] combines four parts. Each depends only on those above it:
+//
+//   - [Store] reads heads and records outside of transactions.
+//   - [Engine] runs transactions, and is the only part that knows lanes and rounds.
+//   - [Recovery] checks, repairs, snapshots and restores databases (recovery*.go).
+//   - [Catalogue] creates, lists and drops databases, and knows which ones are atomic (catalogue*.go).
+//
+// The last two use the engine only through the interface transactor. In the other direction, the engine's
+// maintenance finishes creations and drops through the interface lifecycle. [Router] uses all parts to offer the
+// coordinator's interface for the keys of both kinds of database (router*.go).
+//
+// Within the engine, the state that outlasts a round is divided between types that do not know the lane:
 //
 //   - cache: the values and pages that the lane has used.
 //   - coverage: the write-backs that this node is known to have.
@@ -97,15 +105,25 @@
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //
-// # Damage
+// # The catalogue
 //
-// The invariants need the records of a majority. A recovery without them makes the database suspect, until an
-// operator restores, accepts or drops it. [Databases.Check] finds the faults that are visible in its structure.
-// A key without a readable copy fails only the transactions that read it, and such a head can be rebuilt.
+// [State] shows the life of a database. The catalogue adds these terms:
+//
+//   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it is
+//     atomic or is found to have ordinary keys.
+//   - shared: database 0 while it has no head. Redis clients then use the keys of HTTP clients, without a prefix.
+//   - pristine: a node that has had database 0 pending or atomic since its data directory was empty.
+//
+// # Recovery
+//
+// The invariants need the records of a majority. A forced recovery without them may leave parts of transactions,
+// so it marks the database as suspect until an operator restores, accepts or drops it. [Recovery.Check] finds the
+// faults that are visible in its structure. A key without a readable copy fails only the transactions that read
+// it, and such a head can be rebuilt.
 //
 // # Goroutines
 //
 // [Databases.Run] starts one goroutine for the maintenance of each database, one for recoveries and one
 // for the listed databases. A lane starts with its first transaction, and has one more goroutine during a
-// write-back, a batch or a catch-up. [Databases.Close] stops the lanes.
+// write-back, a batch or a catch-up. [Engine.Close] stops the lanes.
 package atomicdb

@@ -28,7 +28,7 @@ func (m *maintainer) canSleep() bool {
 func (m *maintainer) sleepUntilChange(ctx context.Context, head version.Version) {
 	ctx, cancel := context.WithTimeout(ctx, dormantPause)
 	defer cancel()
-	current := &m.lane.mode(m.lane.number).dormancy
+	current := &m.lane.dormancy
 	current.Store(&dormancy{head, cancel})
 	<-ctx.Done()
 	current.Store(nil)
@@ -36,7 +36,7 @@ func (m *maintainer) sleepUntilChange(ctx context.Context, head version.Version)
 
 // needsTick reports whether a lane has periodic work. It wakes the maintainer if the head has changed.
 func (l *lane) needsTick() bool {
-	sleeping := l.mode(l.number).dormancy.Load()
+	sleeping := l.dormancy.Load()
 	if sleeping == nil {
 		return true
 	}

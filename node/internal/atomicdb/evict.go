@@ -17,15 +17,15 @@ type VersionDeleter interface {
 // DeleteVersions deletes the values with the given versions, and returns their number, even with an error. It
 // keeps the keys that have been written since. The keys of atomic databases are deleted in transactions, and
 // the others are passed to ordinary.
-func (d *Databases) DeleteVersions(
+func (e *Engine) DeleteVersions(
 	ctx context.Context, entries []replication.Entry, ordinary VersionDeleter,
 ) (deleted int, err error) {
 	var atomic, others []replication.Entry
-	for _, e := range entries {
-		if e.Version.IsWriteBack() {
-			atomic = append(atomic, e)
+	for _, listed := range entries {
+		if listed.Version.IsWriteBack() {
+			atomic = append(atomic, listed)
 		} else {
-			others = append(others, e)
+			others = append(others, listed)
 		}
 	}
 	// The tombstone of an ordinary value is just above the value, and so below every later write-back.
@@ -36,24 +36,24 @@ func (d *Databases) DeleteVersions(
 		}
 	}
 	slices.SortFunc(atomic, func(a, b replication.Entry) int { return strings.Compare(a.Key, b.Key) })
-	more, err := d.deleteListed(ctx, atomic, true)
+	more, err := e.deleteListed(ctx, atomic, true)
 	return deleted + more, err
 }
 
 // TreeOf returns the prefix of the pages of this node's record of key, or "" if it has none.
-func (d *Databases) TreeOf(key string) string {
-	r, _ := d.readLocal(key) // an unreadable record is empty
+func (s *Store) TreeOf(key string) string {
+	r, _ := s.readLocal(key) // an unreadable record is empty
 	return collection.TreeOf(r.ContentType, r.Value)
 }
 
 // Garbage returns the prefixes of the pages that belonged to keys with the given prefix, and are waiting to
 // be swept.
-func (d *Databases) Garbage(prefix string) (trees []string) {
-	for key, meta := range d.localRecords(garbagePrefix) {
+func (s *Store) Garbage(prefix string) (trees []string) {
+	for key, meta := range s.localRecords(garbagePrefix) {
 		if meta.Deleted {
 			continue
 		}
-		marker, _ := d.readLocal(key)
+		marker, _ := s.readLocal(key)
 		if tree := string(marker.Value); strings.HasPrefix(tree, replication.PagePrefix+prefix) {
 			trees = append(trees, tree)
 		}

@@ -37,7 +37,7 @@ const (
 )
 
 // Sender is the client of a transaction that may wait for longer than the deadline of a request, and that may
-// get an exclusive run. Its methods are called by the goroutine that has called [Databases.Execute].
+// get an exclusive run. Its methods are called by the goroutine that has called [Engine.Execute].
 type Sender interface {
 	// BeginWait is called before each such wait. The sender must then not hold anything that the clients of other
 	// databases need.
@@ -58,7 +58,7 @@ func (tx *Tx) IsExclusive() bool { return tx.round.isExclusive }
 func (tx *Tx) mayBecomeExclusive() bool {
 	t := tx.transaction
 	return tx.readBytes+tx.writeBytes >= minExclusiveBytes && (t.Sender != nil || t.isRemote) &&
-		!tx.round.isExclusive && tx.round.cfg.CheckFeature(membership.ExclusiveRuns) == nil
+		!tx.round.isExclusive && tx.cfg.CheckFeature(membership.ExclusiveRuns) == nil
 }
 
 // escalate returns the outcome of a run that has taken the given time. That is errNeedsExclusive if higher limits may
@@ -129,27 +129,27 @@ func (e *exclusiveRuns) noteResult(name runName, err error) {
 
 // admitExclusive waits for this node's turn, and makes r the request for an exclusive run of its first transaction.
 // Unless that fails, the caller must submit r.
-func (d *Databases) admitExclusive(number int, r *request) (err error) {
+func (e *Engine) admitExclusive(number int, r *request) (err error) {
 	t := r.transactions[0]
 	t.Sender.BeginWait()
 	r.transactions = r.transactions[:1]
 	r.exclusive = &runName{number, t.Sender.Name()}
 	select {
-	case d.exclusiveRuns.slot <- struct{}{}: // the lane frees it
-	case <-d.closing:
+	case e.limits.exclusiveRuns.slot <- struct{}{}: // the lane frees it
+	case <-e.closing:
 		return replication.ErrClosed
 	}
 	if r.ctx, err = afterWait(r.ctx); err != nil {
-		<-d.exclusiveRuns.slot
+		<-e.limits.exclusiveRuns.slot
 	}
 	return err
 }
 
 // runExclusive serves a request of admitExclusive.
 func (l *lane) runExclusive(r *request) {
-	defer func() { <-l.exclusiveRuns.slot }()
+	defer func() { <-l.limits.exclusiveRuns.slot }()
 	t := r.transactions[0]
-	if err := l.exclusiveRuns.recentError(*r.exclusive); err != nil {
+	if err := l.limits.exclusiveRuns.recentError(*r.exclusive); err != nil {
 		t.Err = err
 		r.finished = 1
 		l.complete(r, nil)
@@ -178,14 +178,14 @@ func (l *lane) runReserved(r *request) {
 	a := &attempt{lane: l, ctx: context.Background(), memory: roundMemory{hasSlot: true}}
 	a.round = a.newRound(l.committed)
 	a.round.isExclusive = true
-	a.round.maxRead = max(exclusiveReadLimit, l.maxRead)
+	a.round.maxRead = max(exclusiveReadLimit, l.limits.maxRead)
 	a.round.maxWrite = maxWriteLimit
 	a.round.queue = []*request{r}
 	a.round.waiters = newWaiters(l.waiters.lookup) // their clients may be gone by the time of the commit
 	defer func() { l.cache.tx = nil }()
 
 	err := a.round.execute()
-	l.exclusiveRuns.noteResult(*r.exclusive, r.transactions[0].Err)
+	l.limits.exclusiveRuns.noteResult(*r.exclusive, r.transactions[0].Err)
 	a.ctx = r.ctx
 	if err == nil && replication.TimeLeft(r.ctx) < minTimeLeft {
 		// The client may have left. The commit fails unless the reservation has kept all later writes waiting.

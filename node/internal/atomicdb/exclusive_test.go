@@ -49,7 +49,7 @@ func (s *sender) send(p *process, runs ...func(*atomicdb.Tx)) error {
 		}})
 	}
 	ctx := must(replication.StartRequest(context.Background(), s))
-	p.databases.Execute(ctx, database, all)
+	p.databases.Engine.Execute(ctx, database, all)
 	return all[len(all)-1].Err
 }
 
@@ -135,7 +135,7 @@ func TestClientsOfAllNodesWaitForAnExclusiveRun(t *testing.T) {
 			})
 			clients.Go(func() { // a client that expects a response within its deadline
 				began := time.Now()
-				err := p.databases.Do(t.Context(), database, func(*atomicdb.Tx) error { return nil })
+				err := p.databases.Engine.Do(t.Context(), database, func(*atomicdb.Tx) error { return nil })
 				if !atomicdb.IsContended(err) || time.Since(began) > replication.RequestTimeout {
 					t.Errorf("got %v after %v", err, time.Since(began))
 				}
@@ -160,7 +160,7 @@ func TestWaitersAreServedAfterAnExclusiveRun(t *testing.T) {
 					}}
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 					defer cancel()
-					p.databases.Await(ctx, database, waiter, []string{logKey})
+					p.databases.Engine.Await(ctx, database, waiter, []string{logKey})
 					wantError(t, waiter.Err, nil)
 				})
 			}
@@ -270,7 +270,7 @@ func TestAPopThatIsAcknowledgedDuringAnExclusiveRunIsNotRedelivered(t *testing.T
 		wantError(t, new(sender).send(other, func(tx *atomicdb.Tx) { held = tx.Hold(logKey, []byte("job"), 0) }), nil)
 		clients.Go(func() { wantError(t, new(sender).send(holder, large(holder, 20*time.Second, appendText("L"))), nil) })
 		time.Sleep(time.Second)
-		other.databases.Release(database, held)
+		other.databases.Engine.Release(database, held)
 		time.Sleep(time.Minute)
 		wantLog(t, other, "L")
 	})

@@ -13,9 +13,9 @@ import (
 //
 // ctx carries the deadline of the client's request. Each round that finishes a transaction renews it, whereas
 // waiting does so only while the client is connected (A12).
-func (d *Databases) Execute(ctx context.Context, number int, transactions []*Transaction) {
+func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transaction) {
 	step := replication.EnsureDeadline(context.WithoutCancel(ctx))
-	if l := d.lane(number); l != nil && l.direct.try(step, transactions) {
+	if l := e.lane(number); l != nil && l.direct.try(step, transactions) {
 		l.transactions.Add(uint64(len(transactions)))
 		return
 	}
@@ -24,7 +24,7 @@ func (d *Databases) Execute(ctx context.Context, number int, transactions []*Tra
 		r.arrival = time.Now()
 	}
 	for {
-		d.lane(number).submit(r)
+		e.lane(number).submit(r)
 		<-r.done
 		transactions = transactions[r.finished:]
 		if len(transactions) == 0 {
@@ -39,7 +39,7 @@ func (d *Databases) Execute(ctx context.Context, number int, transactions []*Tra
 			next.arrival = time.Now()
 		}
 		if err == nil {
-			err = d.awaitTurn(ctx, number, r, next)
+			err = e.awaitTurn(ctx, number, r, next)
 		}
 		if err != nil {
 			for _, t := range transactions {
@@ -54,7 +54,7 @@ func (d *Databases) Execute(ctx context.Context, number int, transactions []*Tra
 
 // awaitTurn waits until the unfinished transactions of last can be submitted as next, and sets the deadline of
 // next. caller is the context that was passed to Execute.
-func (d *Databases) awaitTurn(caller context.Context, number int, last, next *request) (err error) {
+func (e *Engine) awaitTurn(caller context.Context, number int, last, next *request) (err error) {
 	t := next.transactions[0]
 	time.Sleep(last.delay) // zero unless the round has postponed the transaction
 	if last.isTurnedAway {
@@ -73,7 +73,7 @@ func (d *Databases) awaitTurn(caller context.Context, number int, last, next *re
 		}
 	}
 	if t.Err == errNeedsExclusive {
-		return d.admitExclusive(number, next)
+		return e.admitExclusive(number, next)
 	}
 	next.ctx, err = afterWait(next.ctx)
 	return err

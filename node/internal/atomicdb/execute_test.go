@@ -137,7 +137,7 @@ func TestABlockingCommandWaitsForAnExclusiveRunUntilItIsCancelled(t *testing.T) 
 					ctx, cancel := context.WithTimeout(t.Context(), timeout)
 					defer cancel()
 					try := &atomicdb.Transaction{IsBlocking: true, Run: func(*atomicdb.Tx) error { return nil }}
-					p.databases.Execute(ctx, database, []*atomicdb.Transaction{try})
+					p.databases.Engine.Execute(ctx, database, []*atomicdb.Transaction{try})
 					wantError(t, try.Err, want)
 				})
 			}

@@ -28,11 +28,11 @@ func (tx *Tx) OmitUnstoredValues() {
 func (tx *Tx) ForgetMarks() { tx.round.pass.next.Ownership.Marks = nil }
 
 // Owner returns the id of the owner in this node's copy of a head, or "".
-func (d *Databases) Owner(number int) string { return d.localHead(number, nil).Ownership.Owner }
+func (s *Store) Owner(number int) string { return s.localHead(number, nil).Ownership.Owner }
 
 // RaiseStamp makes a database continue from the given stamp.
-func (d *Databases) RaiseStamp(ctx context.Context, number int, stamp int64) error {
-	return d.Do(ctx, number, func(tx *Tx) error {
+func (e *Engine) RaiseStamp(ctx context.Context, number int, stamp int64) error {
+	return e.Do(ctx, number, func(tx *Tx) error {
 		tx.changesHead = true
 		tx.round.newest = stamp
 		return nil
@@ -64,8 +64,8 @@ func (tx *Tx) ForgetDirectKeys() {
 }
 
 // ExposeWaiters returns a function that undoes the hiding of a lane's waiters. Only that lane may call either.
-func (d *Databases) ExposeWaiters(number int) (expose func()) {
-	w := d.lane(number).waiters
+func (e *Engine) ExposeWaiters(number int) (expose func()) {
+	w := e.lane(number).waiters
 	queues := w.queues
 	return func() { w.queues = queues }
 }

@@ -37,7 +37,7 @@ func FuzzDecodeResponse(f *testing.F) {
 }
 
 func FuzzDecodeRequest(f *testing.F) {
-	d := new(Databases)
+	d := &Engine{cfg: new(Config)}
 	d.cfg.Decode = func(int, []byte) (Remote, error) { return withoutResult(nil), nil }
 	swap := &keyUpdate{key: "9/key", writes: true, next: record{Value: []byte("value")}}
 	if _, err := d.decodeRequest(ticket{number: 8}, swap.AppendRequest(nil)); err == nil {

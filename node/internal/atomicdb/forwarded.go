@@ -48,16 +48,16 @@ type remoteTransaction struct {
 
 // HandleForwarded runs the batch in a message that another node has passed to Config.Forward, and returns the
 // response. It fails only if the message is invalid.
-func (d *Databases) HandleForwarded(message []byte) ([]byte, error) {
+func (e *Engine) HandleForwarded(message []byte) ([]byte, error) {
 	ctx := replication.EnsureDeadline(context.Background())
 	t, released, stages, err := decodeBatch(message)
 	if err != nil {
 		return nil, err
 	}
-	view := d.cfg.Replica.Members.View()
-	now, hasTime := d.cfg.Replica.ClusterTime()
+	view := e.cfg.Replica.Members.View()
+	now, hasTime := e.cfg.Replica.ClusterTime()
 	timeLeft := time.UnixMilli(t.deadline).Sub(now)
-	if !hasTime || timeLeft < minTimeLeft || !view.Synced || !d.HasHead(t.number) {
+	if !hasTime || timeLeft < minTimeLeft || !view.Synced || !e.store.HasHead(t.number) {
 		return nil, nil // the sender ends the term
 	}
 	b := &receivedBatch{ticket: t}
@@ -65,15 +65,15 @@ func (d *Databases) HandleForwarded(message []byte) ([]byte, error) {
 	for _, sent := range stages {
 		stage := make([]*remoteTransaction, len(sent))
 		for i := range sent {
-			stage[i] = d.newRemote(t, sent[i])
+			stage[i] = e.newRemote(t, sent[i])
 			r.transactions = append(r.transactions, &stage[i].Transaction)
 		}
 		b.stages = append(b.stages, stage)
 	}
 	for _, id := range released {
-		d.Release(t.number, id)
+		e.Release(t.number, id)
 	}
-	d.lane(t.number).submit(r)
+	e.lane(t.number).submit(r)
 	<-r.done
 	switch {
 	case r.isTurnedAway:
@@ -81,12 +81,12 @@ func (d *Databases) HandleForwarded(message []byte) ([]byte, error) {
 	case r.err != nil || b.isRepeated:
 		return nil, nil
 	}
-	b.response.distance = d.cfg.Distance(view.Self)
+	b.response.distance = e.cfg.Distance(view.Self)
 	return b.response.encode(), nil
 }
 
-func (d *Databases) newRemote(batch ticket, sent sentTransaction) *remoteTransaction {
-	remote, err := d.decodeRequest(batch, sent.request)
+func (e *Engine) newRemote(batch ticket, sent sentTransaction) *remoteTransaction {
+	remote, err := e.decodeRequest(batch, sent.request)
 	t := new(remoteTransaction)
 	t.Transaction = Transaction{ReadOnly: remote.ReadOnly, Policy: remote.Policy, hasWaited: sent.hasWaited}
 	t.isRemote = true

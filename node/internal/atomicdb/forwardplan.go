@@ -40,7 +40,7 @@ func (l *lane) planBatch() (p batchPlan, ok bool) {
 		return p, false
 	}
 	if len(p.requests) == 0 && l.releases.isDue() {
-		return planOperation(opNothing), l.HasFullForwarding()
+		return planOperation(opNothing), l.cfg.hasFullForwarding()
 	}
 	// Readers beside the only writer do not compete, so they spare the owner their work.
 	hasOneWriter := len(l.forwarding.ownership.Marks) == 0 && !l.competition.hasForwarded
@@ -119,6 +119,6 @@ func (l *lane) findOwner() bool {
 // peekHead returns the local head, which may be stale or uncommitted, or nil if it is unreadable.
 func (l *lane) peekHead() *head {
 	f := &l.forwarding
-	f.peeked = l.localHead(l.number, cmp.Or(f.peeked, l.committed))
+	f.peeked = l.store.localHead(l.number, cmp.Or(f.peeked, l.committed))
 	return f.peeked
 }

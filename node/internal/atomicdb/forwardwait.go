@@ -107,11 +107,11 @@ func (q *waitQueue) wouldOvertake(r *request, polls pollSet) bool {
 }
 
 // decodePoll returns the transaction for a poll in a batch.
-func (d *Databases) decodePoll(batch ticket, r *fields.Reader) (Remote, error) {
+func (e *Engine) decodePoll(batch ticket, r *fields.Reader) (Remote, error) {
 	keys := fields.List(r, func(r *fields.Reader) polledKey {
 		return polledKey{name: readKey(r, batch.number), yields: r.Flag(), claims: r.Flag()}
 	})
-	remote, err := d.cfg.Decode(batch.number, r.Rest())
+	remote, err := e.cfg.Decode(batch.number, r.Rest())
 	run := remote.Run
 	remote.Run = func(tx *Tx) ([]byte, error) {
 		if slices.ContainsFunc(keys, func(k polledKey) bool { return k.yields && tx.Get(k.name).Exists }) {
@@ -122,7 +122,7 @@ func (d *Databases) decodePoll(batch ticket, r *fields.Reader) (Remote, error) {
 			return nil, err
 		}
 		pass := &tx.round.pass
-		stamp := tx.round.base.stamp // that of the next head may never be committed
+		stamp := tx.base.stamp // that of the next head may never be committed
 		for _, k := range keys {
 			it := tx.load(k.name)
 			stamp = max(stamp, it.stamp)

@@ -160,3 +160,7 @@ func (h *head) successor(id, writer uint64) *head {
 	next.Turns = maps.Clone(h.Turns)
 	return next
 }
+
+func (h *head) isCreated() bool {
+	return h.State != Ordinary && h.State != Creating && h.State != Cancelled
+}

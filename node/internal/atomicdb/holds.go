@@ -54,9 +54,9 @@ func (h holds) rename(from, to string) {
 	}
 }
 
-// heldKey returns the key of the record for the elements of a hold, in the database with the given prefix.
-func heldKey(prefix string, id HoldID) string {
-	return fmt.Sprintf("%s%s%016x", heldPrefix, prefix, id)
+// recordKey returns the key of the record for the elements.
+func (h hold) recordKey() string {
+	return fmt.Sprintf("%s%s%016x", heldPrefix, Prefix(NumberOf(h.key)), h.id)
 }
 
 // Hold keeps elements that the transaction has popped from key, whose expiry time was ends. Unless the caller
@@ -64,19 +64,18 @@ func heldKey(prefix string, id HoldID) string {
 func (tx *Tx) Hold(key string, elements []byte, ends int64) HoldID {
 	tx.requireLane()
 	tx.authorize(Policy.CheckWrite, key)
-	r := tx.round
-	if len(r.pass.next.holds) >= maxHolds {
+	if len(tx.head.holds) >= maxHolds {
 		tx.Abort(errContended)
 	}
 	tx.requireTime()
-	now, _ := r.cfg.Replica.ClusterTime()
+	now, _ := tx.cfg.Replica.ClusterTime()
 	held := hold{id: HoldID(1 + rand.Uint64N(math.MaxUint64)), key: key, due: now.Add(HoldTime).UnixMilli(), ends: ends}
-	if len(elements) <= entryOverhead || r.pass.next.holds.size()+int64(len(elements)) <= maxInlineBytes {
+	if len(elements) <= entryOverhead || tx.head.holds.size()+int64(len(elements)) <= maxInlineBytes {
 		held.elements = elements
 	} else {
-		tx.overwrite(heldKey(r.prefix, held.id), Value{Exists: true, ContentType: binaryType, Bytes: elements})
+		tx.overwrite(held.recordKey(), Value{Exists: true, ContentType: binaryType, Bytes: elements})
 	}
-	r.pass.next.holds = append(r.pass.next.holds, held)
+	tx.head.holds = append(tx.head.holds, held)
 	tx.changesHead = true
 	return held.id
 }
@@ -104,13 +103,12 @@ func (tx *Tx) DropHoldsWithin(prefix, after string) {
 
 func (tx *Tx) removeHolds(selects func(hold) bool) (found bool) {
 	tx.requireLane()
-	r := tx.round
-	r.pass.next.holds = slices.DeleteFunc(r.pass.next.holds, func(held hold) bool {
+	tx.head.holds = slices.DeleteFunc(tx.head.holds, func(held hold) bool {
 		if !selects(held) {
 			return false
 		}
 		if len(held.elements) == 0 {
-			tx.overwrite(heldKey(r.prefix, held.id), Value{})
+			tx.overwrite(held.recordKey(), Value{})
 		}
 		found = true
 		return true
@@ -119,8 +117,8 @@ func (tx *Tx) removeHolds(selects func(hold) bool) (found bool) {
 }
 
 // Release ends a hold whose reply has reached the client. It takes effect with this node's next commit.
-func (d *Databases) Release(number int, id HoldID) {
-	if l := d.lane(number); l != nil {
+func (e *Engine) Release(number int, id HoldID) {
+	if l := e.lane(number); l != nil {
 		l.inbox.Lock()
 		defer l.inbox.Unlock()
 		l.inbox.released = append(l.inbox.released, id)

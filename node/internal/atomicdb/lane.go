@@ -45,7 +45,11 @@ type request struct {
 
 // lane runs the transactions of one database on this node, in rounds.
 type lane struct {
-	*Databases
+	cfg     *Config
+	store   *Store
+	limits  *limits
+	closing <-chan struct{} // is closed by Engine.Close
+
 	number  int
 	prefix  string
 	headKey string
@@ -53,6 +57,8 @@ type lane struct {
 	transactions, forwarded, commits atomic.Uint64
 	redeliverer                      *redeliverer
 	direct                           *directReads
+	// dormancy is set while the maintainer of the database sleeps.
+	dormancy atomic.Pointer[dormancy]
 
 	wake  chan struct{} // has a buffer of one
 	inbox struct {
@@ -90,29 +96,33 @@ type lane struct {
 	turns          turns
 }
 
-func newLane(d *Databases, number int) *lane {
+func newLane(e *Engine, number int) *lane {
 	l := &lane{
-		Databases:   d,
+		cfg:         e.cfg,
+		store:       e.store,
+		limits:      e.limits,
+		closing:     e.closing,
 		number:      number,
 		prefix:      Prefix(number),
 		headKey:     HeadKey(number),
 		wake:        make(chan struct{}, 1),
-		cache:       cache{items: make(map[string]*item), total: &d.cached},
+		cache:       cache{items: make(map[string]*item), total: &e.limits.cached},
 		committed:   new(head),
 		pinsSeen:    make(map[uint64]time.Time),
-		waiters:     newWaiters(d.cfg.Replica.Store.Lookup),
-		redeliverer: &redeliverer{number: number, run: d.do, putBack: d.cfg.Redeliver, logger: d.cfg.Logger},
-		allowances:  newAllowances(d.maxWrite),
+		waiters:     newWaiters(e.cfg.Replica.Store.Lookup),
+		redeliverer: &redeliverer{number: number, run: e.do, putBack: e.cfg.Redeliver, logger: e.cfg.Logger},
+		allowances:  newAllowances(e.limits.maxWrite),
 	}
-	l.coverage = coverage{cfg: &d.cfg, background: d.running.Go}
+	l.coverage = coverage{cfg: e.cfg, background: e.running.Go}
 	l.direct = &directReads{
-		cfg: &d.cfg, number: number, prefix: l.prefix, headKey: l.headKey, readLocal: d.readLocal, maxValue: d.MaxValue,
+		cfg: e.cfg, number: number, prefix: l.prefix, headKey: l.headKey,
+		readLocal: e.store.readLocal, maxValue: e.limits.maxValue,
 	}
 	store := func(ctx context.Context, records []record) (blockers, error) {
-		return d.storeEntries(ctx, number, records)
+		return e.store.storeEntries(ctx, number, records)
 	}
 	l.series.CheckRetry = l.checkRetry
-	l.writeBacks = newWriteBacks(d.cfg.Replica.Origin(), store, d.fetchOmitted, l.signal)
+	l.writeBacks = newWriteBacks(e.cfg.Replica.Origin(), store, e.store.fetchOmitted, l.signal)
 	return l
 }
 
@@ -123,7 +133,7 @@ func (l *lane) signal() {
 	}
 }
 
-// submit queues a request. l is nil after Databases.Close.
+// submit queues a request. l is nil after Engine.Close.
 func (l *lane) submit(r *request) {
 	r.done = make(chan struct{})
 	if l != nil {

@@ -24,7 +24,7 @@ func (n *backupNode) Confirm(ctx context.Context, known []replication.KeyVersion
 
 // run runs a transaction under quota, which may be nil.
 func (n *backupNode) run(quota Policy, f func(*Tx)) error {
-	return n.d.do(n.t.Context(), 9, &Transaction{Policy: quota, Run: func(tx *Tx) error {
+	return n.d.Engine.do(n.t.Context(), 9, &Transaction{Policy: quota, Run: func(tx *Tx) error {
 		f(tx)
 		return nil
 	}})
@@ -46,7 +46,7 @@ func TestRedeliverySurvivesLargeAndUnreadableHolds(t *testing.T) {
 			tx.Hold("9/unreadable", []byte("job"), 0)
 		}))
 		time.Sleep(HoldTime + time.Second) // the holds become overdue, on the fake clock
-		if got := n.d.Stats()[9].Redelivered; got != 2 {
+		if got := n.d.Engine.Stats()[9].Redelivered; got != 2 {
 			t.Errorf("got %d redeliveries, want 2", got)
 		}
 	})
@@ -80,8 +80,8 @@ func TestALargeReadOnAStaleNodeFailsAlone(t *testing.T) {
 
 func TestATransactionWithoutMemoryFailsAlone(t *testing.T) {
 	withBackupNode(t, func(_ *testing.T, n *backupNode) {
-		n.d.largeRounds <- struct{}{}
-		release := time.AfterFunc(time.Minute, func() { <-n.d.largeRounds })
+		n.d.Engine.limits.largeRounds <- struct{}{}
+		release := time.AfterFunc(time.Minute, func() { <-n.d.Engine.limits.largeRounds })
 		defer release.Stop()
 		n.wantRejectedAlone(putBytes("9/large", largeRound))
 	})
@@ -97,7 +97,7 @@ func TestEntriesThatOutlastADeadlineAreWrittenBackInParts(t *testing.T) {
 			}
 		}))
 		time.Sleep(time.Minute)
-		if left := len(n.d.localHead(9, nil).entries); left > 0 {
+		if left := len(n.d.Store.localHead(9, nil).entries); left > 0 {
 			t.Errorf("%d entries are still in the head", left)
 		}
 	})
@@ -125,7 +125,7 @@ func (q fakeQuota) CheckGrowth(_, unstored int64, isRemoval bool) error {
 
 // disableRedelivery removes the allowance for starting a worker.
 func (n *backupNode) disableRedelivery(t *testing.T) {
-	n.must(n.d.Configure(t.Context(), 9, Settings{}))
+	n.must(n.d.Catalogue.Configure(t.Context(), 9, Settings{}))
 }
 
 func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
@@ -139,7 +139,7 @@ func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
 				return nil
 			}})
 		}
-		n.d.Execute(t.Context(), 9, batch)
+		n.d.Engine.Execute(t.Context(), 9, batch)
 		for i, done := range batch {
 			if (done.Err != nil) != (i == 3) {
 				t.Errorf("write %d: got %v, want only the last one to fail", i, done.Err)
@@ -232,7 +232,7 @@ func TestTheCacheCountsDecodedMembers(t *testing.T) {
 		n.must(n.run(nil, func(tx *Tx) {
 			tx.Get("9/list").Decoded = manyMembers{}
 			tx.ChargeMembers("9/list", 1<<30)
-			if got := n.d.cached.Load(); got < 1<<30 {
+			if got := n.d.Engine.limits.cached.Load(); got < 1<<30 {
 				t.Errorf("got %d cached bytes, want at least 1 GiB", got)
 			}
 		}))
@@ -251,7 +251,7 @@ func TestADiscardedPassDoesNotBlockAWaiter(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		n.d.Await(ctx, 9, waiter, []string{"9/queue"})
+		n.d.Engine.Await(ctx, 9, waiter, []string{"9/queue"})
 		if len(seen) < 2 || seen[1] || !waiter.HasBlocked {
 			t.Errorf("got HasBlocked=%v and then %t, want it set only after two passes", seen, waiter.HasBlocked)
 		}

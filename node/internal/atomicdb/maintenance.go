@@ -3,7 +3,6 @@ package atomicdb
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,45 +23,38 @@ const (
 	sweepBatch = 500
 )
 
-// Run maintains the databases until ctx is done. It writes nothing while they are idle.
-func (d *Databases) Run(ctx context.Context) {
-	var running sync.WaitGroup
-	defer running.Wait()
-	running.Go(func() { d.runRecoveries(ctx) })
-	running.Go(func() { d.createListed(ctx) })
-	var maintained sync.Map
-	hadZero := false
-	for sleep.For(ctx, tickInterval) == nil {
-		d.cfg.Replica.UpdateWallOffset()
-		local := d.Local()
-		d.recovery.candidates.Store(new(slices.Concat(local, d.Suspects())))
-		// The last check covers a cancelled creation whose head is removed between the first two.
-		if hasZero := slices.Contains(local, 0) && !d.isBeingCreated(0) && d.HasHead(0); hasZero != hadZero {
-			hadZero = hasZero
-			d.cfg.OnZeroSwitch(hasZero)
+// lifecycle is the part of the Catalogue that a maintainer calls, to finish creations and drops.
+type lifecycle interface {
+	continueCreation(ctx context.Context, number int, h *head, idle time.Duration) error
+	removeHead(ctx context.Context, number int) error
+}
+
+// maintainers runs one maintainer for each database.
+type maintainers struct {
+	engine    *Engine
+	lifecycle lifecycle
+	start     func(func()) // starts a goroutine
+	running   sync.Map     // by the number of the database
+}
+
+// ensure starts the missing maintainers of the given databases.
+func (all *maintainers) ensure(ctx context.Context, numbers []int) {
+	for _, number := range numbers {
+		l := all.engine.lane(number)
+		if _, isRunning := all.running.LoadOrStore(number, true); !isRunning && l != nil {
+			all.start(func() {
+				defer all.running.Delete(number)
+				(&maintainer{engine: all.engine, lifecycle: all.lifecycle, lane: l, head: new(head)}).run(ctx)
+			})
 		}
-		for _, number := range local {
-			l := d.lane(number)
-			if _, isRunning := maintained.LoadOrStore(number, true); !isRunning && l != nil {
-				running.Go(func() {
-					defer maintained.Delete(number)
-					(&maintainer{lane: l, head: new(head)}).run(ctx)
-				})
-			}
-		}
-		d.mu.Lock()
-		for _, l := range d.lanes {
-			if l.needsTick() {
-				l.tick()
-			}
-		}
-		d.mu.Unlock()
 	}
 }
 
 // maintainer does the background work of one database. Every step is a transaction that is correct on any
 // node at any time. To avoid contention, the work is left to the node that has written the head.
 type maintainer struct {
+	engine    *Engine
+	lifecycle lifecycle
 	lane      *lane
 	head      *head // the local copy
 	changedAt time.Time
@@ -73,10 +65,10 @@ type maintainer struct {
 
 func (m *maintainer) run(ctx context.Context) {
 	l := m.lane
-	defer l.mode(l.number).isCreated.Store(false)
-	defer l.mode(l.number).isClosed.Store(false)
-	defer l.mode(l.number).isUnreadable.Store(false)
-	for l.HasHead(l.number) {
+	defer l.store.status(l.number).isCreated.Store(false)
+	defer l.store.status(l.number).isClosed.Store(false)
+	defer l.store.status(l.number).isUnreadable.Store(false)
+	for l.store.HasHead(l.number) {
 		began := time.Now()
 		seen, _ := l.cfg.Replica.Store.Lookup(l.headKey) // before the step, so that no change is missed
 		hasMore, err := m.step(ctx)
@@ -102,33 +94,33 @@ func (m *maintainer) run(ctx context.Context) {
 
 func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	l := m.lane
-	h := l.localHead(l.number, m.head)
+	h := l.store.localHead(l.number, m.head)
 	if h == nil { // until the record has been repaired or rebuilt
-		_, err := l.readHead(ctx, l.number)
-		l.mode(l.number).isUnreadable.Store(l.isLostHead(err))
+		_, err := l.store.readHead(ctx, l.number)
+		l.store.status(l.number).isUnreadable.Store(l.store.isLostHead(err))
 		return false, errContended
 	}
-	l.mode(l.number).isUnreadable.Store(false)
+	l.store.status(l.number).isUnreadable.Store(false)
 	if h != m.head {
 		m.head = h
 		m.changedAt = time.Now()
-		l.mode(l.number).isClosed.Store(h.State != Ready)
-		l.mode(l.number).isCreated.Store(h.isCreated())
+		l.store.status(l.number).isClosed.Store(h.State != Ready)
+		l.store.status(l.number).isCreated.Store(h.isCreated())
 	}
 	idle := time.Since(m.changedAt)
 	if h.State == Creating {
-		return false, l.continueCreation(ctx, h, idle)
+		return false, m.lifecycle.continueCreation(ctx, l.number, h, idle)
 	}
 	if h.writer != l.cfg.Replica.Origin() && idle < takeoverTime {
 		return false, nil
 	}
 	if h.State == Cancelled || h.State == Dropping && h.Swept == h.Floor {
-		return false, l.removeHead(ctx, l.number)
+		return false, m.lifecycle.removeHead(ctx, l.number)
 	}
 	m.lane.redeliverer.redeliver(ctx, m.head.holds, m.lane.cfg.Replica.Instant())
 	var trimErr error
 	if len(h.entries) > 0 && idle >= tickInterval || h.Reserved != (reservation{}) {
-		trimErr = l.trim(ctx, h)
+		trimErr = m.trim(ctx, h)
 	}
 	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())
 	sweepErr := m.continueSweep(ctx)
@@ -136,19 +128,15 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 }
 
 // trim empties the head of an idle database, unless an owner has resumed committing.
-func (l *lane) trim(ctx context.Context, idle *head) error {
-	if h, err := l.settle(ctx, l.number); err != nil || h.id() != idle.id() && l.isOwnedElsewhere(h) {
+func (m *maintainer) trim(ctx context.Context, idle *head) error {
+	l := m.lane
+	if h, err := m.engine.settle(ctx, l.number); err != nil || h.id() != idle.id() && l.store.isOwnedElsewhere(h) {
 		return err
 	}
-	return l.administer(ctx, l.number, func(tx *Tx) error {
-		tx.changesHead = len(tx.round.base.entries) > 0
+	return m.engine.administer(ctx, l.number, func(tx *Tx) error {
+		tx.changesHead = len(tx.base.entries) > 0
 		return nil
 	})
-}
-
-// administer runs a transaction in any state of the database.
-func (d *Databases) administer(ctx context.Context, number int, run func(tx *Tx) error) error {
-	return d.do(ctx, number, &Transaction{Run: run, isInternal: true, hasWaited: true})
 }
 
 // expire deletes a batch of expired values.
@@ -172,7 +160,7 @@ func (m *maintainer) expire(ctx context.Context, now replication.Instant) (hasMo
 	if len(keys) == 0 || m.head.State != Ready {
 		return false, nil
 	}
-	return hasMore, l.do(ctx, l.number, &Transaction{hasWaited: true, Run: func(tx *Tx) error {
+	return hasMore, m.engine.do(ctx, l.number, &Transaction{hasWaited: true, Run: func(tx *Tx) error {
 		for _, key := range keys {
 			tx.GetToReplace(key) // deletes the value if it has expired
 		}
@@ -199,14 +187,14 @@ func (m *maintainer) continueSweep(ctx context.Context) (err error) {
 func (m *maintainer) findSweep(ctx context.Context) (*sweep, error) {
 	l := m.lane
 	if m.head.Swept != m.head.Floor {
-		return l.sweepFlushed(ctx, l.number)
+		return m.engine.sweepFlushed(ctx, l.number)
 	}
 	if time.Since(m.searchedAt) < garbageInterval || m.head.State != Ready {
 		return nil, nil
 	}
 	m.searchedAt = time.Now()
 	var markers []string
-	for key, meta := range l.localRecords(garbagePrefix + l.prefix) {
+	for key, meta := range l.store.localRecords(garbagePrefix + l.prefix) {
 		if m.head.isVisible(meta) && m.head.entries[key] == nil {
 			markers = append(markers, key)
 		}
@@ -214,5 +202,5 @@ func (m *maintainer) findSweep(ctx context.Context) (*sweep, error) {
 			break
 		}
 	}
-	return l.sweepTrees(ctx, l.number, markers)
+	return m.engine.sweepTrees(ctx, l.number, markers)
 }

@@ -30,7 +30,7 @@ func (w *world) restore(p *process, value string) error {
 	for _, key := range restoredKeys {
 		records = append(records, replication.Record{Key: key, Value: []byte(value)})
 	}
-	r, err := p.databases.BeginRestore(ctx, database, true)
+	r, err := p.databases.Recovery.BeginRestore(ctx, database, true)
 	if err == nil {
 		err = r.Write(ctx, records)
 	}
@@ -47,7 +47,7 @@ func (w *world) wantValues(a anomaly, want ...string) {
 	for _, p := range w.all() {
 		var got []string
 		var count int64
-		err := p.databases.Do(context.Background(), database, func(tx *atomicdb.Tx) error {
+		err := p.databases.Engine.Do(context.Background(), database, func(tx *atomicdb.Tx) error {
 			got = nil
 			for _, key := range restoredKeys {
 				got = append(got, string(tx.Get(key).Bytes))
@@ -75,18 +75,18 @@ func runRestores(w *world) {
 	}
 	cycle := func() {
 		p := w.pick()
-		if !p.databases.HasHead(database) {
+		if !p.databases.Store.HasHead(database) {
 			deletion := replication.Write{Key: restoredKeys[w.draw(3)], Delete: true, Level: replication.LevelQuorum}
 			if _, err := p.router.Write(ctx, deletion); err != nil || p.hasCrashed() {
 				time.Sleep(2 * replication.RequestTimeout) // the delete may still take effect
 			}
 		}
 		value := fmt.Sprint(w.serial.Add(1))
-		if _, err := p.databases.Create(ctx, database, atomicdb.Settings{}); err != nil || w.restore(p, value) != nil {
+		if _, err := p.databases.Catalogue.Create(ctx, database, atomicdb.Settings{}); err != nil || w.restore(p, value) != nil {
 			return
 		}
 		w.wantValues(lostRestore, value, value, value)
-		if w.draw(3) > 0 && w.pick().databases.Drop(ctx, database, true) == nil {
+		if w.draw(3) > 0 && w.pick().databases.Catalogue.Drop(ctx, database, true) == nil {
 			w.count("drops")
 		}
 	}
@@ -101,7 +101,7 @@ func runLowCreation(w *world) {
 	w.create()
 	must(0, w.restore(w.pick(), "old"))
 	w.setClocks(0)
-	must(0, w.pick().databases.Drop(context.Background(), database, true))
+	must(0, w.pick().databases.Catalogue.Drop(context.Background(), database, true))
 	time.Sleep(5 * time.Second)
 	w.hidesTombstones.Store(true)
 	w.create()
@@ -139,7 +139,7 @@ func runStaleHead(w *world) {
 	must(0, w.restore(all[0], "old"))
 	time.Sleep(10 * time.Second)
 	set := func(p *process, value string, keys ...string) error {
-		return p.databases.Do(ctx, database, func(tx *atomicdb.Tx) error {
+		return p.databases.Engine.Do(ctx, database, func(tx *atomicdb.Tx) error {
 			for _, key := range keys {
 				tx.Put(key, text(value))
 			}
@@ -175,10 +175,10 @@ func runCorrectedClock(w *world) {
 	time.Sleep(5 * time.Second)
 	w.create()
 	if w.bug == stampFromClock {
-		must(0, fast.databases.RaiseStamp(ctx, database, fast.clock.Next().Wall))
+		must(0, fast.databases.Engine.RaiseStamp(ctx, database, fast.clock.Next().Wall))
 	}
 	must(0, w.restore(fast, "value"))
-	must(0, w.pick().databases.Drop(ctx, database, true))
+	must(0, w.pick().databases.Catalogue.Drop(ctx, database, true))
 	w.await(wrongStamp, func() error {
 		for _, p := range w.all() {
 			for key, v := range p.memory.Tombstones() {

@@ -64,7 +64,7 @@ func (p *process) forward(ctx context.Context, id string, message []byte) ([]byt
 			to.pause()
 			w.delayBatch()
 			defer w.delayBatch()
-			return to.databases.HandleForwarded(message)
+			return to.databases.Engine.HandleForwarded(message)
 		})
 	}
 	if intercept := p.interceptBatch.Swap(nil); intercept != nil {
@@ -121,10 +121,10 @@ func (w *world) compete(isDone func() bool, nodes ...*process) *process {
 	if !isDone() {
 		w.report(stuck, "the competition has not reached its goal")
 	}
-	return w.running(nodes[0].databases.Owner(database))
+	return w.running(nodes[0].databases.Store.Owner(database))
 }
 
-func (p *process) forwarded() uint64 { return p.databases.Stats()[database].Forwarded }
+func (p *process) forwarded() uint64 { return p.databases.Engine.Stats()[database].Forwarded }
 
 // startForwarding creates the database, and returns its owner and a node that forwards to it.
 func (w *world) startForwarding() (owner, sender *process) {

@@ -46,7 +46,7 @@ type process struct {
 	clock     *version.Clock
 	ledger    *roster.Ledger
 	members   *members
-	databases *atomicdb.Databases
+	databases atomicdb.Databases
 	router    atomicdb.Router
 	// writeBackPause delays the next write-back, and nextPause is the length of the next pause.
 	writeBackPause, nextPause atomic.Int64
@@ -103,7 +103,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 		loops.Go(func() { p.Run(p.life) })
 		loops.Go(func() { p.databases.Run(p.life) })
 		loops.Wait()
-		p.databases.Close()
+		p.databases.Engine.Close()
 		p.Close()
 	})
 	return p

@@ -21,7 +21,7 @@ func runExpiry(w *world) {
 	w.underFaults(w.useLease, w.useLease, w.useLease, w.useLease)
 	w.awaitRecords(0)
 	w.await(wrongExpiry, func() error {
-		info, err := w.pick().databases.Info(context.Background(), database)
+		info, err := w.pick().databases.Catalogue.Info(context.Background(), database)
 		if err == nil && info.Keys != 0 {
 			return fmt.Errorf("the database counts %d keys after all have expired", info.Keys)
 		}
@@ -118,12 +118,12 @@ func (w *world) pop(ctx context.Context) (job string) {
 		w.bug.afterRun(tx)
 		return nil
 	}}
-	p.databases.Await(ctx, database, t, []string{queueKey})
+	p.databases.Engine.Await(ctx, database, t, []string{queueKey})
 	if t.Err != nil || p.hasCrashed() || w.strikes(10) {
 		return ""
 	}
 	w.count("delivered jobs")
-	p.databases.Release(database, held)
+	p.databases.Engine.Release(database, held)
 	return job
 }
 
@@ -135,13 +135,13 @@ func runLifecycle(w *world) {
 	administrator := func() {
 		d := w.pick().databases
 		if created.Load() {
-			err := d.Drop(ctx, database, false)
+			err := d.Catalogue.Drop(ctx, database, false)
 			w.note("drop: %v", err)
 			if err == nil {
 				w.count("drops")
 			}
 			created.Store(false)
-		} else if isNew, err := d.Create(ctx, database, atomicdb.Settings{}); err == nil {
+		} else if isNew, err := d.Catalogue.Create(ctx, database, atomicdb.Settings{}); err == nil {
 			created.Store(true)
 			if isNew {
 				w.count("creations")
@@ -152,7 +152,7 @@ func runLifecycle(w *world) {
 		key := fmt.Sprint("9/key", w.serial.Add(1))
 		p := w.pick()
 		write := p.router.Write
-		if w.bug == uncountedWrite && !p.databases.HasHead(database) {
+		if w.bug == uncountedWrite && !p.databases.Store.HasHead(database) {
 			write = p.router.Backend.Write
 		}
 		_, err := write(ctx, replication.Write{Key: key, Value: []byte(key), Level: replication.LevelQuorum})
@@ -176,8 +176,8 @@ func runLifecycle(w *world) {
 	}
 	w.underFaults(administrator, administrator, client, client)
 	w.await(stuck, func() error {
-		err := w.pick().databases.Drop(ctx, database, true)
-		if slices.ContainsFunc(w.all(), func(p *process) bool { return p.databases.HasHead(database) }) {
+		err := w.pick().databases.Catalogue.Drop(ctx, database, true)
+		if slices.ContainsFunc(w.all(), func(p *process) bool { return p.databases.Store.HasHead(database) }) {
 			return fmt.Errorf("a node still has the head; the last drop returned %v", err)
 		}
 		return nil
@@ -192,7 +192,7 @@ func runLateWriteBack(w *world) {
 	all := w.all()
 	all[0].writeBackPause.Store(int64(4 * tombstoneAge))
 	for i, v := range []atomicdb.Value{text("old"), {}} {
-		must(0, all[i].databases.Do(ctx, database, func(tx *atomicdb.Tx) error {
+		must(0, all[i].databases.Engine.Do(ctx, database, func(tx *atomicdb.Tx) error {
 			tx.Put("9/key", v)
 			return nil
 		}))
@@ -216,7 +216,7 @@ func runFastClocks(w *world) {
 		t := &atomicdb.Transaction{Run: func(tx *atomicdb.Tx) error { return push(tx, queueKey, nil, 0) }}
 		for range 120 {
 			time.Sleep(time.Second)
-			all[0].databases.Execute(context.Background(), database, []*atomicdb.Transaction{t})
+			all[0].databases.Engine.Execute(context.Background(), database, []*atomicdb.Transaction{t})
 			w.count("transactions")
 		}
 		if ahead := time.Unix(0, t.Stamp).Sub(all[1].now()); t.Err != nil || ahead.Abs() > 2*time.Second {
@@ -230,9 +230,9 @@ func runHiddenLearner(w *world) {
 	creator := w.pick()
 	m := w.newMachine()
 	w.locked(func() { w.cut = [2]string{creator.id, m.id} })
-	end := w.start(m, creator.ledger.Roster()).databases.BeginRangeWrite()
+	end := w.start(m, creator.ledger.Roster()).databases.Catalogue.BeginRangeWrite()
 	time.Sleep(2 * time.Second)
-	if _, err := creator.databases.Create(context.Background(), database, atomicdb.Settings{}); err == nil {
+	if _, err := creator.databases.Catalogue.Create(context.Background(), database, atomicdb.Settings{}); err == nil {
 		w.report(lostWrite, "the database was created during an ordinary write of a learner")
 	}
 	end(nil)

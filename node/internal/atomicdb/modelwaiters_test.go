@@ -49,7 +49,7 @@ func (w *world) awaitJob(ctx context.Context, p *process, isHeld bool) (job stri
 		}
 		return nil
 	}}
-	if p.databases.Await(ctx, database, t, []string{queueKey}); t.Err != nil {
+	if p.databases.Engine.Await(ctx, database, t, []string{queueKey}); t.Err != nil {
 		return "", 0, t.Err
 	}
 	must(fmt.Sscan(pop.results[1], &held))
@@ -83,9 +83,9 @@ func withBusyOwner(t *testing.T, scenario func(w *world, owner, sender *process)
 		w.create()
 		owner, sender := w.all()[0], w.all()[1]
 		defer w.keepBusy(owner)()
-		before := sender.databases.Stats()[database].Commits
+		before := sender.databases.Engine.Stats()[database].Commits
 		scenario(w, owner, sender)
-		if after := sender.databases.Stats()[database].Commits; after != before {
+		if after := sender.databases.Engine.Stats()[database].Commits; after != before {
 			w.report(stuck, "the sender has competed with %d commits", after-before)
 		}
 	})
@@ -128,7 +128,7 @@ func checkJobs(w *world, isHeld bool, produce func(producer func() error)) {
 					continue
 				}
 				if _, isRepeated := delivered.Swap(job, true); isHeld {
-					p.databases.Release(database, held)
+					p.databases.Engine.Release(database, held)
 				} else if isRepeated {
 					w.report(notSerializable, "job %s was delivered twice", job)
 				}
@@ -172,7 +172,7 @@ func runLostPoll(w *world) {
 	must(0, w.pushJobs(owner, "first second"))
 	intercept := func(deliver deliverFunc) ([]byte, error) {
 		if w.bug == servedInDoubt {
-			sender.beforeCommit.Store(new(sender.databases.ExposeWaiters(database)))
+			sender.beforeCommit.Store(new(sender.databases.Engine.ExposeWaiters(database)))
 		}
 		_, _ = deliver()
 		return nil, errRefused
@@ -233,7 +233,7 @@ func TestALoneReleaseIsForwarded(t *testing.T) {
 	withBusyOwner(t, func(w *world, owner, sender *process) {
 		must(0, w.pushJobs(owner, "job"))
 		_, held, err := w.awaitJob(context.Background(), sender, true)
-		sender.databases.Release(database, must(held, err))
+		sender.databases.Engine.Release(database, must(held, err))
 		w.wantLength(owner, queueKey, 0)
 	})
 }
@@ -251,7 +251,7 @@ func TestPutBackRespectsFlushAndExpiry(t *testing.T) {
 			{Key: queueKey, Elements: []byte("expired"), Stamp: flush.Stamp + 1, Ends: 1},
 			{Key: queueKey, Elements: []byte("returned"), Stamp: flush.Stamp + 1},
 		} {
-			sender.databases.PutBack(ctx, p)
+			sender.databases.Engine.PutBack(ctx, p)
 		}
 		w.wantJob(sender, "returned")
 	})

@@ -278,7 +278,7 @@ func (w *world) changeRoster(old *process) {
 
 func (w *world) create() {
 	w.await(stuck, func() error {
-		_, err := w.pick().databases.Create(context.Background(), database, atomicdb.Settings{})
+		_, err := w.pick().databases.Catalogue.Create(context.Background(), database, atomicdb.Settings{})
 		return err
 	})
 }
@@ -306,7 +306,7 @@ func (w *world) doOn(p *process, isReadOnly bool, run func(*process, *atomicdb.T
 }
 
 func (w *world) execute(p *process, t *atomicdb.Transaction) error {
-	p.databases.Execute(context.Background(), database, []*atomicdb.Transaction{t})
+	p.databases.Engine.Execute(context.Background(), database, []*atomicdb.Transaction{t})
 	if _, ok := errors.AsType[*replication.PanicError](t.Err); ok || errors.Is(t.Err, replication.ErrDamaged) {
 		w.report(notSerializable, "a transaction failed with: %v", t.Err)
 	}

@@ -16,19 +16,19 @@ import (
 // pause after it has chosen the key.
 func (w *world) writeZero(p *process, name string, pause func()) (key string, err error) {
 	ctx := context.Background()
-	isAtomic, err := p.databases.Resolve(ctx, 0, replication.LevelQuorum, true)
+	isAtomic, err := p.databases.Catalogue.Resolve(ctx, 0, replication.LevelQuorum, true)
 	switch {
 	case err != nil:
 		return "", err
 	case isAtomic:
 		key = "0/" + name
 		pause()
-		return key, p.databases.Do(ctx, 0, func(tx *atomicdb.Tx) error {
+		return key, p.databases.Engine.Do(ctx, 0, func(tx *atomicdb.Tx) error {
 			tx.Put(key, text(name))
 			return nil
 		})
 	case w.bug != uncountedSharedWrite:
-		end, beginErr := p.databases.BeginSharedWrite(ctx)
+		end, beginErr := p.databases.Catalogue.BeginSharedWrite(ctx)
 		if beginErr != nil {
 			return "", beginErr
 		}
@@ -44,12 +44,12 @@ func (w *world) writeZero(p *process, name string, pause func()) (key string, er
 func (w *world) checkVisible(name, key string) {
 	w.await(stuck, func() error {
 		p := w.pick()
-		isAtomic, err := p.databases.Resolve(context.Background(), 0, replication.LevelQuorum, false)
+		isAtomic, err := p.databases.Catalogue.Resolve(context.Background(), 0, replication.LevelQuorum, false)
 		if err != nil {
 			return err
 		}
 		if isAtomic { // confirms the head, which the local copy does not
-			err = p.databases.Do(context.Background(), 0, func(*atomicdb.Tx) error { return nil })
+			err = p.databases.Engine.Do(context.Background(), 0, func(*atomicdb.Tx) error { return nil })
 			if err == nil && key == name {
 				w.report(lostWrite, "%s was acknowledged in the shared database 0, which is atomic now", name)
 			}
@@ -74,13 +74,13 @@ func (w *world) checkVisible(name, key string) {
 func runSwitchOfZero(w *world) {
 	ctx := context.Background()
 	administrator := func() {
-		if isNew, err := w.pick().databases.Create(ctx, 0, atomicdb.Settings{}); err != nil {
+		if isNew, err := w.pick().databases.Catalogue.Create(ctx, 0, atomicdb.Settings{}); err != nil {
 			return
 		} else if isNew {
 			w.count("creations")
 		}
 		time.Sleep(w.upTo(2 * time.Second))
-		if w.pick().databases.Drop(ctx, 0, false) == nil {
+		if w.pick().databases.Catalogue.Drop(ctx, 0, false) == nil {
 			w.count("drops")
 		}
 		time.Sleep(w.upTo(3 * time.Second))
@@ -116,7 +116,7 @@ func runDormantDatabase(w *world) {
 			return nil
 		}))
 		time.Sleep(2 * time.Second)
-		if info := must(w.pick().databases.Info(context.Background(), database)); info.Keys != 0 {
+		if info := must(w.pick().databases.Catalogue.Info(context.Background(), database)); info.Keys != 0 {
 			w.report(wrongExpiry, "an expired key of a dormant database has not been deleted")
 		}
 	}
@@ -139,9 +139,9 @@ func runPausedSharedWrite(w *world) {
 		time.Sleep(time.Second)
 		var err error
 		if isForced {
-			_, err = all[0].databases.ForceZero(ctx, atomicdb.Settings{})
+			_, err = all[0].databases.Catalogue.ForceZero(ctx, atomicdb.Settings{})
 		} else {
-			_, err = all[0].databases.Create(ctx, 0, atomicdb.Settings{})
+			_, err = all[0].databases.Catalogue.Create(ctx, 0, atomicdb.Settings{})
 		}
 		finishedAt := time.Now()
 		writer.Wait()

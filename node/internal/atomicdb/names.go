@@ -1,11 +1,7 @@
 package atomicdb
 
 import (
-	"context"
-	"errors"
-
 	"github.com/protocol7/snakes/node/internal/longname"
-	"github.com/protocol7/snakes/replication"
 )
 
 // This file keeps the whole names of shortened keys. Package longname describes their records.
@@ -39,39 +35,4 @@ func (tx *Tx) Name(key string) string {
 		stored = tx.load(recordKey).Bytes
 	}
 	return longname.Name(key, stored)
-}
-
-// Name is like Tx.Name for a key of any database that has just been listed. d may be nil.
-func (d *Databases) Name(ctx context.Context, key string, l level) (string, error) {
-	recordKey, isShortened := longname.RecordKey(key)
-	if !isShortened {
-		return longname.Name(key, nil), nil
-	}
-	if isAtomic, err := d.IsAtomic(ctx, NumberOf(key), l); !isAtomic {
-		return longname.Name(key, nil), err
-	}
-	stored, _ := d.readLocal(recordKey)
-	if len(stored.Value) > 0 {
-		return longname.Name(key, stored.Value), nil
-	}
-	stored, _, err := d.cfg.Coordinator.Get(ctx, recordKey, l)
-	if errors.Is(err, replication.ErrNotFound) || isDamage(err) {
-		err = nil
-	}
-	return longname.Name(key, stored.Value), err
-}
-
-// isUnusedName reports whether a name record has outlived its key.
-func (c *checker) isUnusedName(recordKey string) bool {
-	stored, err := c.read(recordKey)
-	if err != nil {
-		return false
-	}
-	key := longname.KeyOf(string(stored.Value))
-	if own, _ := longname.RecordKey(key); own != recordKey {
-		return true // it comes from the backup of another database
-	}
-	_, err = c.read(key) // checkKeys has found no corrupt key
-	_, isMissing := errors.AsType[corruption](err)
-	return isMissing
 }

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 
-	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -78,11 +76,11 @@ func (tx *Tx) readOmitted(key string, e *entry) record {
 var errReplaced = errors.New("a later write has replaced the entry")
 
 // fetchOmitted returns the value that an entry lacks.
-func (d *Databases) fetchOmitted(ctx context.Context, key string, e *entry) ([]byte, error) {
-	if local, _ := d.readLocal(key); e.isValueIn(local) {
+func (s *Store) fetchOmitted(ctx context.Context, key string, e *entry) ([]byte, error) {
+	if local, _ := s.readLocal(key); e.isValueIn(local) {
 		return local.Value, nil
 	}
-	newest, err := d.cfg.Coordinator.Confirm(ctx, []replication.KeyVersion{{Key: key}})
+	newest, err := s.cfg.Coordinator.Confirm(ctx, []replication.KeyVersion{{Key: key}})
 	switch {
 	case isDamage(err), err == nil && len(newest) == 0:
 	case err != nil:
@@ -117,21 +115,3 @@ func (f *flight) addValues(ctx context.Context, h *head, fetch fetchFunc) (compl
 }
 
 type fetchFunc = func(ctx context.Context, key string, e *entry) ([]byte, error)
-
-// readEntry returns the record for an entry of the snapshot, with its value. After an error it has only its key.
-func (s *Snapshot) readEntry(ctx context.Context, r record) (record, error) {
-	e := s.heads[backup.OwnerOf(r.Key)].entries[r.Key]
-	if !e.lacksValue() {
-		return r, nil
-	}
-	source, err := s.Fetch(ctx, r.Key)
-	switch {
-	case err == nil && e.isValueIn(source):
-		r.Value = source.Value
-		return r, nil
-	case err == nil, errors.Is(err, replication.ErrNotFound), errors.Is(err, replication.ErrDamaged):
-		return record{Key: r.Key}, fmt.Errorf("%w: the value of key %s is missing or unreadable",
-			replication.ErrDamaged, r.Key)
-	}
-	return record{}, err
-}

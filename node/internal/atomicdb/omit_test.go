@@ -8,11 +8,11 @@ import (
 // touch writes a key with its current value, and returns the content type of the head that has the entry.
 func (n *backupNode) touch(key string) string {
 	n.t.Helper()
-	n.must(n.d.Do(n.t.Context(), 9, func(tx *Tx) error {
+	n.must(n.d.Engine.Do(n.t.Context(), 9, func(tx *Tx) error {
 		tx.Put("9/"+key, *tx.Get("9/" + key))
 		return nil
 	}))
-	stored, _ := n.d.readLocal(HeadKey(9))
+	stored, _ := n.d.Store.readLocal(HeadKey(9))
 	return stored.ContentType
 }
 
@@ -31,7 +31,7 @@ func TestAHeadOmitsOnlyValuesThatAreRecords(t *testing.T) {
 			t.Errorf("with an unchanged value, the head has the type %s", got)
 		}
 		time.Sleep(time.Second)
-		if stored, _ := n.d.readLocal(HeadKey(9)); stored.ContentType != headType {
+		if stored, _ := n.d.Store.readLocal(HeadKey(9)); stored.ContentType != headType {
 			t.Errorf("the head of an idle database has the type %s", stored.ContentType)
 		}
 	})
@@ -44,7 +44,7 @@ func TestSnapshotHasOmittedValues(t *testing.T) {
 		n.touch("a")
 		n.wantSnapshot("a=old value", nil)
 		n.touch("a")
-		if report, err := n.d.Check(t.Context(), 9, false); err != nil || len(report.Corrupt) > 0 {
+		if report, err := n.d.Recovery.Check(t.Context(), 9, false); err != nil || len(report.Corrupt) > 0 {
 			t.Errorf("the check returned %+v, %v", report, err)
 		}
 	})
@@ -78,10 +78,10 @@ func TestAnEntryWhoseValueIsLostAffectsOnlyItsKey(t *testing.T) {
 		})
 		n.must(err)
 		time.Sleep(5 * time.Second)
-		if n.d.isStored("9/lost") || !n.d.isStored("9/other") {
+		if n.d.Store.isStored("9/lost") || !n.d.Store.isStored("9/other") {
 			t.Error("want a write-back of only the entry with a value")
 		}
-		err = n.d.Do(ctx, 9, func(tx *Tx) error {
+		err = n.d.Engine.Do(ctx, 9, func(tx *Tx) error {
 			tx.Get("9/lost")
 			return nil
 		})

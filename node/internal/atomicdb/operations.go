@@ -23,19 +23,19 @@ const (
 func appendOperation(b []byte, op operation) []byte { return fields.AppendNumbers(b, 0, uint64(op)) }
 
 // HasFullForwarding reports whether all nodes can run the forwarded requests that release 1.5.0 lacks.
-func (d *Databases) HasFullForwarding() bool {
-	return d.cfg.CheckFeature(membership.FullForwarding) == nil
-}
+func (e *Engine) HasFullForwarding() bool { return e.cfg.hasFullForwarding() }
+
+func (c *Config) hasFullForwarding() bool { return c.CheckFeature(membership.FullForwarding) == nil }
 
 // decodeRequest returns the transaction for a request in a batch.
-func (d *Databases) decodeRequest(batch ticket, request []byte) (remote Remote, _ error) {
+func (e *Engine) decodeRequest(batch ticket, request []byte) (remote Remote, _ error) {
 	if len(request) == 0 || request[0] != 0 {
-		return d.cfg.Decode(batch.number, request)
+		return e.cfg.Decode(batch.number, request)
 	}
 	r := fields.NewReader(request[1:])
 	switch operation(r.Number()) {
 	case opPoll:
-		return d.decodePoll(batch, r)
+		return e.decodePoll(batch, r)
 	case opNothing:
 		remote = withoutResult(func(*Tx) error { return nil })
 		remote.ReadOnly = true
@@ -48,7 +48,7 @@ func (d *Databases) decodeRequest(batch ticket, request []byte) (remote Remote, 
 		remote = decodeSwap(r, batch.number)
 	case opGetHead:
 		remote.ReadOnly = true
-		remote.Run = func(tx *Tx) ([]byte, error) { return appendRecord(nil, tx.round.base.record()), nil }
+		remote.Run = func(tx *Tx) ([]byte, error) { return appendRecord(nil, tx.base.record()), nil }
 	default:
 		r.Fail()
 	}
@@ -95,20 +95,20 @@ type Popped struct {
 
 // PutBack returns elements that no client has received to their key, unless the key has been flushed or has expired.
 // It logs a failure, because no client is left to report it to.
-func (d *Databases) PutBack(ctx context.Context, p Popped) {
+func (e *Engine) PutBack(ctx context.Context, p Popped) {
 	request := fields.Append(fields.Append(appendOperation(nil, opPutBack), p.Key), p.Elements)
 	request = fields.AppendNumbers(request, uint64(p.Ends), uint64(p.Stamp))
 	t := &Transaction{Run: p.putBack, Portable: encodedRequest(request), IsBlocking: true}
-	if err := d.do(ctx, NumberOf(p.Key), t); err != nil {
-		d.cfg.Logger.Warn("cannot return the popped elements of a disconnected client", "key", p.Key, "error", err)
+	if err := e.do(ctx, NumberOf(p.Key), t); err != nil {
+		e.cfg.Logger.Warn("cannot return the popped elements of a disconnected client", "key", p.Key, "error", err)
 	}
 }
 
 func (p Popped) putBack(tx *Tx) error {
-	if tx.round.pass.next.Floor >= p.Stamp || !tx.Get(p.Key).Exists && tx.now.IsExpired(p.Ends) {
+	if tx.head.Floor >= p.Stamp || !tx.Get(p.Key).Exists && tx.now.IsExpired(p.Ends) {
 		return nil
 	}
-	err := tx.round.cfg.Redeliver(tx, p.Key, p.Elements, p.Ends)
+	err := tx.cfg.Redeliver(tx, p.Key, p.Elements, p.Ends)
 	tx.NoteRemoval(tx.Growth()) // the pop has freed this space
 	return err
 }

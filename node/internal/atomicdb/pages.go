@@ -79,7 +79,7 @@ func (p pages) Free(tree string, n uint64) { p.cache.tx.overwrite(pageKey(tree, 
 
 // RequireGroups implements collection.Pages.
 func (p pages) RequireGroups() {
-	if err := p.cache.tx.round.cfg.require(membership.ConsumerGroups); err != nil {
+	if err := p.cache.tx.cfg.require(membership.ConsumerGroups); err != nil {
 		p.cache.tx.Abort(err)
 	}
 }

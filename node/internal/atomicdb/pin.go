@@ -46,14 +46,14 @@ func (r *round) expirePins() (mustWait bool) {
 
 // pin adds a pin to a database if it is ready, and returns the head that it has found. Overlapping pins
 // could suspend trimming forever, so it waits while the head is full.
-func (d *Databases) pin(ctx context.Context, number int, id uint64) (h *head, err error) {
-	err = d.administer(ctx, number, func(tx *Tx) error {
-		h = tx.round.base
+func (e *Engine) pin(ctx context.Context, number int, id uint64) (h *head, err error) {
+	err = e.administer(ctx, number, func(tx *Tx) error {
+		h = tx.base
 		if tx.round.pass.isStalled {
 			return postponement(pinPause)
 		}
 		if h.State == Ready {
-			tx.control().Pins = append(tx.round.pass.next.Pins, id)
+			tx.control().Pins = append(tx.head.Pins, id)
 		}
 		return nil
 	})
@@ -61,11 +61,11 @@ func (d *Databases) pin(ctx context.Context, number int, id uint64) (h *head, er
 }
 
 // unpin removes a pin, and returns the committed head that it has found.
-func (d *Databases) unpin(ctx context.Context, number int, id uint64) (h *head, err error) {
-	err = d.administer(ctx, number, func(tx *Tx) error {
-		h = tx.round.base
-		if i := slices.Index(tx.round.pass.next.Pins, id); i >= 0 {
-			tx.control().Pins = slices.Delete(tx.round.pass.next.Pins, i, i+1)
+func (e *Engine) unpin(ctx context.Context, number int, id uint64) (h *head, err error) {
+	err = e.administer(ctx, number, func(tx *Tx) error {
+		h = tx.base
+		if i := slices.Index(tx.head.Pins, id); i >= 0 {
+			tx.control().Pins = slices.Delete(tx.head.Pins, i, i+1)
 		}
 		return nil
 	})

@@ -108,7 +108,7 @@ func (r *round) newItem(stored record, stale *item) *item {
 // readRecord returns the entry of a key in the base, or else its record. That is normally the local one,
 // which the round confirms after the pass.
 func (tx *Tx) readRecord(key string) record {
-	switch e := tx.round.base.entries[key]; {
+	switch e := tx.base.entries[key]; {
 	case e == nil:
 		return tx.readStored(key)
 	case e.lacksValue():
@@ -224,4 +224,29 @@ func (tx *Tx) List(span replication.Span) replication.Listing {
 		}
 	}
 	return page
+}
+
+// noteUnreadable adds the metadata of a key whose confirmation has failed with damage to the round. Such a key
+// can still be replaced and deleted, because its metadata is in the index.
+func (r *round) noteUnreadable(key string) error {
+	span := replication.Span{Prefix: key, Limit: 1}
+	page, err := r.cfg.Coordinator.ListStored(r.ctx, span, replication.LevelQuorum)
+	if err != nil {
+		return err
+	}
+	r.hasSeenNewer = true // a listing has no tombstones
+	if len(page.Keys) == 0 || page.Keys[0].Key != key {
+		r.noteRecord(record{Key: key, Deleted: true})
+		return nil
+	}
+	r.noteRecord(record{Key: key, Version: page.Keys[0].Version, Ends: page.Keys[0].Ends})
+	r.setUnreadable(key, true)
+	return nil
+}
+
+func (r *round) setUnreadable(key string, isUnreadable bool) {
+	if r.unreadable == nil {
+		r.unreadable = make(map[string]bool)
+	}
+	r.unreadable[key] = isUnreadable
 }

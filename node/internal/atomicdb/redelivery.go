@@ -63,7 +63,7 @@ func (d *redeliverer) redeliverKey(ctx context.Context, key string) error {
 	t := &Transaction{isInternal: true}
 	t.Run = func(tx *Tx) error {
 		returned = make(map[HoldID]bool)
-		for _, held := range slices.Backward(slices.Clone(tx.round.pass.next.holds)) {
+		for _, held := range slices.Backward(slices.Clone(tx.head.holds)) {
 			if held.key != key || !tx.now.IsExpired(held.due) || tx.writeBytes > maxHeadBytes {
 				continue
 			}
@@ -83,13 +83,12 @@ func (d *redeliverer) redeliverKey(ctx context.Context, key string) error {
 }
 
 func (d *redeliverer) returnHold(tx *Tx, held hold) error {
-	r := tx.round
 	exists := tx.Get(held.key).Exists // this drops the holds of an expired key
-	if !r.pass.next.holds.contains(held.id) || !exists && tx.now.IsExpired(held.ends) {
+	if !tx.head.holds.contains(held.id) || !exists && tx.now.IsExpired(held.ends) {
 		return nil
 	}
 	if len(held.elements) == 0 {
-		held.elements = tx.Get(heldKey(r.prefix, held.id)).Bytes
+		held.elements = tx.Get(held.recordKey()).Bytes
 	}
 	return d.putBack(tx, held.key, held.elements, held.ends)
 }

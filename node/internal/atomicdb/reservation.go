@@ -88,7 +88,7 @@ func (l *lane) isReservedElsewhere() bool {
 	local := s.head
 	if meta, _ := l.cfg.Replica.Store.Lookup(l.headKey); meta.Version != s.checked { // the head may be very large
 		s.checked = meta.Version
-		local = l.localHead(l.number, s.head)
+		local = l.store.localHead(l.number, s.head)
 	}
 	switch {
 	case local == nil || !s.applies(l.cfg.Replica.Members.View()):
@@ -109,7 +109,7 @@ func (l *lane) reserve(ctx context.Context) error {
 	}
 	l.ownReservation = reservation{Node: l.cfg.Replica.Members.View().Self, ID: rand.Uint64()}
 	err := l.runInternal(ctx, &Transaction{settles: true, Run: func(tx *Tx) error {
-		if len(tx.round.pass.next.Pins) > 0 {
+		if len(tx.head.Pins) > 0 {
 			return errPinned
 		}
 		tx.control().Reserved = l.ownReservation

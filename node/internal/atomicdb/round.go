@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/collection"
-	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -18,7 +17,7 @@ const (
 	maxRoundTime = 25 * time.Millisecond
 	// maxHeadBytes is the size of the head from which a round starts no further write.
 	maxHeadBytes = 2 << 20
-	// largeRound is the amount of data above which a round needs a slot of Databases.largeRounds. It then
+	// largeRound is the amount of data above which a round needs a slot of limits.largeRounds. It then
 	// starts no further transaction.
 	largeRound = 4 << 20
 	// maxStalePasses is the number of passes with stale records after which each read is confirmed separately.
@@ -121,14 +120,14 @@ func (a *attempt) newRound(base *head) *round {
 	l := a.lane
 	l.cache.begin(base)
 	l.coverage.beginRound(base)
-	maxWrite := l.writeLimit()
-	exclusiveSlot := l.exclusiveRuns.slot
+	maxWrite := l.limits.writeLimit()
+	exclusiveSlot := l.limits.exclusiveRuns.slot
 	if l.exclusive != nil {
 		exclusiveSlot = nil
 	}
 	return &round{
-		cfg: &l.cfg, number: l.number, prefix: l.prefix, maxRead: max(l.maxRead, maxWrite), maxWrite: maxWrite,
-		maxValue: l.MaxValue(), readLocal: l.readLocal, ctx: a.ctx, memory: &a.memory,
+		cfg: l.cfg, number: l.number, prefix: l.prefix, maxRead: max(l.limits.maxRead, maxWrite), maxWrite: maxWrite,
+		maxValue: l.limits.maxValue(), readLocal: l.store.readLocal, ctx: a.ctx, memory: &a.memory,
 		exclusiveSlot: exclusiveSlot,
 		cache:         &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
@@ -370,11 +369,4 @@ func (r *round) buildHead() {
 		next.entries[it.key] = e
 	}
 	r.record = next.record()
-}
-
-// errNotReady returns the error for a client of a database in another state than Ready.
-func errNotReady(number int, s State) error {
-	return errkind.Errorf(errkind.ErrDatabaseBusy,
-		"Database %d is being created, restored or dropped (state %q). Nothing was written. "+
-			"Retry, or check it with: snakes db list", number, s)
 }

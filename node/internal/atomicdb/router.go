@@ -15,12 +15,12 @@ import (
 // The value of a paged collection is its root record, which clients can read and delete but not write.
 type Router struct {
 	access.Backend
-	Databases *Databases
+	Databases Databases
 }
 
 // GetCached implements access.Backend. It declines the keys of atomic databases.
 func (r Router) GetCached(key string) (_ record, known bool) {
-	if number := NumberOf(key); number != None && r.Databases.HasHead(number) {
+	if number := NumberOf(key); number != None && r.Databases.Store.HasHead(number) {
 		return record{}, false
 	}
 	return r.Backend.GetCached(key)
@@ -45,7 +45,7 @@ func (r Router) GetWithLocal(ctx context.Context, key string, l level) (record, 
 // GetAll implements access.Backend.
 func (r Router) GetAll(ctx context.Context, keys []string, l level) []replication.Result {
 	isRouted := func(key string) bool {
-		isAtomic, err := r.Databases.IsAtomic(ctx, NumberOf(key), l)
+		isAtomic, err := r.Databases.Catalogue.IsAtomic(ctx, NumberOf(key), l)
 		return isAtomic || err != nil
 	}
 	if !slices.ContainsFunc(keys, isRouted) {
@@ -61,35 +61,35 @@ func (r Router) GetAll(ctx context.Context, keys []string, l level) []replicatio
 func (r Router) getAtomic(ctx context.Context, key string, l level) (result replication.Result, isAtomic bool) {
 	d := r.Databases
 	number := NumberOf(key)
-	isAtomic, result.Err = d.IsAtomic(ctx, number, l)
+	isAtomic, result.Err = d.Catalogue.IsAtomic(ctx, number, l)
 	if !isAtomic {
 		return result, result.Err != nil
 	}
 	if l == replication.LevelOne {
-		if result, ok := d.getLocal(number, key); ok {
+		if result, ok := d.Store.getLocal(number, key); ok {
 			return result, true
 		}
 	}
 	ctx = replication.EnsureDeadline(ctx)
-	read := &keyUpdate{databases: d, key: key, kind: editing}
+	read := &keyUpdate{engine: d.Engine, key: key, kind: editing}
 	result.Receipt, result.Err = read.execute(ctx)
 	result.Record = read.current
-	return d.completeRead(ctx, result), true
+	return d.Store.completeRead(ctx, result), true
 }
 
 // completeRead gives the record that a transaction has read the version of its write-back.
-func (d *Databases) completeRead(ctx context.Context, result replication.Result) replication.Result {
+func (s *Store) completeRead(ctx context.Context, result replication.Result) replication.Result {
 	if result.Err != nil {
 		return replication.Result{Err: asRead(result.Err)}
 	}
-	stored, _ := d.cfg.Replica.Store.Lookup(result.Record.Key) // zero without a readable record
+	stored, _ := s.cfg.Replica.Store.Lookup(result.Record.Key) // zero without a readable record
 	switch {
 	case stored.Version.IsSameWrite(result.Record.Version):
 		result.Receipt.Version = stored.Version
 	case result.Record.Deleted:
 		result.Receipt.Version = version.Version{}
 	default:
-		result.Receipt, result.Err = d.writeThrough(ctx, result.Record, replication.LevelQuorum)
+		result.Receipt, result.Err = s.writeThrough(ctx, result.Record, replication.LevelQuorum)
 		result.Err = asRead(result.Err)
 	}
 	return finishRead(result)
@@ -107,11 +107,11 @@ func finishRead(result replication.Result) replication.Result {
 }
 
 // getLocal reads this node's record of key, which is committed but may be stale.
-func (d *Databases) getLocal(number int, key string) (result replication.Result, ok bool) {
-	view := d.cfg.Replica.Members.View()
-	h := d.localHead(number, nil)
-	result.Record, ok = d.readLocal(key)
-	if !ok || h == nil || h.State != Ready || !view.ServesOne || d.cfg.Replica.MayBeExpired(result.Record.Ends) {
+func (s *Store) getLocal(number int, key string) (result replication.Result, ok bool) {
+	view := s.cfg.Replica.Members.View()
+	h := s.localHead(number, nil)
+	result.Record, ok = s.readLocal(key)
+	if !ok || h == nil || h.State != Ready || !view.ServesOne || s.cfg.Replica.MayBeExpired(result.Record.Ends) {
 		return result, false
 	}
 	result.Receipt = receipt{Version: result.Record.Version, Acks: 1, N: len(view.Indexes[0])}
@@ -119,11 +119,11 @@ func (d *Databases) getLocal(number int, key string) (result replication.Result,
 	return finishRead(result), true
 }
 
-// record returns the value of key as a record. Its version has a placeholder for the dot, and is equal to that
+// currentRecord returns the value of key as a record. Its version has a placeholder for the dot, and is equal to that
 // of the write-back according to version.Version.IsSameWrite.
-func (tx *Tx) record(key string) record { return tx.recordOf(key, tx.Get(key)) }
+func currentRecord(tx *Tx, key string) record { return recordOf(tx, key, tx.Get(key)) }
 
-func (tx *Tx) recordOf(key string, v *Value) record {
+func recordOf(tx *Tx, key string, v *Value) record {
 	r := record{Key: key, Deleted: !v.Exists, ContentType: v.ContentType, Value: v.Encode(), Ends: v.Ends}
 	it := tx.load(key)
 	r.Version = placeholderVersion(it.stamp, it.cause)
@@ -139,10 +139,10 @@ func placeholderVersion(stamp int64, cause version.Cause) version.Version {
 
 // writeThrough writes a committed value back without waiting for the lane, because the client needs the
 // version of its record. The deadline of ctx must have started before the transaction.
-func (d *Databases) writeThrough(ctx context.Context, committed record, l level) (receipt, error) {
+func (s *Store) writeThrough(ctx context.Context, committed record, l level) (receipt, error) {
 	committed.Version.Dot = version.Dot{}
 	records := []record{committed}
-	result, _, err := d.cfg.Coordinator.WriteBack(ctx, records, l) // the lane handles a newer record
+	result, _, err := s.cfg.Coordinator.WriteBack(ctx, records, l) // the lane handles a newer record
 	result.Version = records[0].Version
 	result.ExpiresAt = committed.Ends
 	return result, err

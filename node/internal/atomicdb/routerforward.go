@@ -25,10 +25,10 @@ const (
 
 // keyUpdate is an operation of Router on one key. It implements Portable.
 type keyUpdate struct {
-	databases *Databases
-	key       string
-	kind      writeKind
-	change    change // nil for a read
+	engine *Engine
+	key    string
+	kind   writeKind
+	change change // nil for a read
 
 	// current is the last argument of change, and next and writes are its results.
 	current, next record
@@ -42,7 +42,7 @@ func (u *keyUpdate) execute(ctx context.Context) (receipt, error) {
 	for {
 		u.mustRepeat = false
 		t := &Transaction{Run: u.run, ReadOnly: u.change == nil, Portable: u}
-		err := u.databases.do(ctx, NumberOf(u.key), t)
+		err := u.engine.do(ctx, NumberOf(u.key), t)
 		if err != nil || !u.mustRepeat {
 			u.next.Version.Timestamp = version.WriteBackAt(t.Stamp, version.ByClient)
 			return t.Receipt, err
@@ -53,15 +53,15 @@ func (u *keyUpdate) execute(ctx context.Context) (receipt, error) {
 // run implements Transaction.Run.
 func (u *keyUpdate) run(tx *Tx) error {
 	if u.kind == editing {
-		u.current = tx.record(u.key)
+		u.current = currentRecord(tx, u.key)
 	} else {
-		u.current = tx.recordOf(u.key, tx.GetToReplace(u.key))
+		u.current = recordOf(tx, u.key, tx.GetToReplace(u.key))
 	}
 	if u.applyChange(); !u.writes {
 		return nil
 	}
-	err := tx.replace(u.current, u.next, u.kind)
-	u.next = tx.record(u.key)
+	err := replaceRecord(tx, u.current, u.next, u.kind)
+	u.next = currentRecord(tx, u.key)
 	return err
 }
 
@@ -80,13 +80,12 @@ func (u *keyUpdate) tryChange() (ok bool) {
 
 // CanForward implements Portable. It computes the record to send.
 func (u *keyUpdate) CanForward() bool {
-	d := u.databases
-	local, _ := d.cfg.Replica.Store.Lookup(u.key) // zero without a readable record
-	if u.swaps == maxSwaps || local.Size > maxSwapBytes || !d.HasFullForwarding() {
+	local, _ := u.engine.cfg.Replica.Store.Lookup(u.key) // zero without a readable record
+	if u.swaps == maxSwaps || local.Size > maxSwapBytes || !u.engine.HasFullForwarding() {
 		return false
 	}
 	if u.swaps == 0 && u.change != nil && u.kind != overwriting {
-		u.current, _ = d.readLocal(u.key) // the owner detects a wrong record
+		u.current, _ = u.engine.store.readLocal(u.key) // the owner detects a wrong record
 		if !u.current.Version.IsWriteBack() {
 			u.current = record{Key: u.key, Deleted: true}
 		}

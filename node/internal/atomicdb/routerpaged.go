@@ -11,11 +11,11 @@ import (
 // ReadPaged reads a key of an atomic database from a majority. If the result is the root record of a paged
 // collection, the last call of read was with that version. read is subject to the rules of Transaction.Run,
 // and must not change the collection.
-func (d *Databases) ReadPaged(ctx context.Context, key string, read func(*collection.Paged)) replication.Result {
+func (e *Engine) ReadPaged(ctx context.Context, key string, read func(*collection.Paged)) replication.Result {
 	ctx = replication.EnsureDeadline(ctx)
 	var root record
 	t := &Transaction{ReadOnly: true, Run: func(tx *Tx) error {
-		root = tx.record(key)
+		root = currentRecord(tx, key)
 		if !collection.IsPaged(root.ContentType) {
 			return nil
 		}
@@ -25,12 +25,12 @@ func (d *Databases) ReadPaged(ctx context.Context, key string, read func(*collec
 		}
 		return err
 	}}
-	err := d.do(ctx, NumberOf(key), t)
-	return d.completeRead(ctx, replication.Result{Record: root, Receipt: t.Receipt, Err: err})
+	err := e.do(ctx, NumberOf(key), t)
+	return e.store.completeRead(ctx, replication.Result{Record: root, Receipt: t.Receipt, Err: err})
 }
 
 // putStream stores a stream that a client has sent as JSON.
-func (tx *Tx) putStream(key string, sent record) error {
+func putStream(tx *Tx, key string, sent record) error {
 	stream, err := collection.DecodeStream(sent.Value, tx.Pages(key))
 	if err != nil {
 		return errkind.Errorf(errkind.ErrBadHeader,

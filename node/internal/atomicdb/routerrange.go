@@ -2,16 +2,18 @@ package atomicdb
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/node/internal/longname"
 	"github.com/protocol7/snakes/replication"
 )
 
 // within returns the atomic databases that can have keys with prefix.
-func (d *Databases) within(ctx context.Context, prefix string, l level) ([]int, error) {
+func (d Databases) within(ctx context.Context, prefix string, l level) ([]int, error) {
 	if number := NumberOf(prefix); number != None {
-		if isAtomic, err := d.IsAtomic(ctx, number, l); !isAtomic {
+		if isAtomic, err := d.Catalogue.IsAtomic(ctx, number, l); !isAtomic {
 			return nil, err
 		}
 		return []int{number}, nil
@@ -19,9 +21,9 @@ func (d *Databases) within(ctx context.Context, prefix string, l level) ([]int, 
 	if strings.Trim(prefix, "0123456789") != "" {
 		return nil, nil
 	}
-	numbers := d.Local()
-	if !d.cfg.Replica.Members.View().Synced && l != replication.LevelOne {
-		all, err := d.List(ctx)
+	numbers := d.Store.Local()
+	if !d.Store.cfg.Replica.Members.View().Synced && l != replication.LevelOne {
+		all, err := d.Catalogue.List(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -37,16 +39,16 @@ func (d *Databases) within(ctx context.Context, prefix string, l level) ([]int, 
 
 // settleWithin returns the heads of the databases within prefix. Unless l is one, all their committed writes
 // are records afterwards.
-func (d *Databases) settleWithin(ctx context.Context, prefix string, l level) (map[int]*head, error) {
+func (d Databases) settleWithin(ctx context.Context, prefix string, l level) (map[int]*head, error) {
 	numbers, err := d.within(ctx, prefix, l)
 	heads := make(map[int]*head)
 	for _, number := range numbers {
 		if l == replication.LevelOne {
-			heads[number] = d.localHead(number, nil)
+			heads[number] = d.Store.localHead(number, nil)
 		}
 		if heads[number] == nil && err == nil {
-			heads[number], err = d.settle(ctx, number)
-			if d.isLostHead(err) && number != NumberOf(prefix) { // the other databases remain usable
+			heads[number], err = d.Engine.settle(ctx, number)
+			if d.Store.isLostHead(err) && number != NumberOf(prefix) { // the other databases remain usable
 				heads[number] = unreadableHead()
 				err = nil
 			}
@@ -57,18 +59,18 @@ func (d *Databases) settleWithin(ctx context.Context, prefix string, l level) (m
 
 // Flushed returns a function that recognizes the values within prefix that have been flushed but not swept yet,
 // or nil without atomic databases. It omits a recent flush that a majority does not confirm, because the local
-// head may never be committed. d may be nil.
-func (d *Databases) Flushed(ctx context.Context, prefix string) func(replication.KeyVersion) bool {
-	if d == nil {
+// head may never be committed. d may be zero.
+func (d Databases) Flushed(ctx context.Context, prefix string) func(replication.KeyVersion) bool {
+	if d.Engine == nil {
 		return nil
 	}
 	ctx = replication.EnsureDeadline(ctx)
 	numbers, _ := d.within(ctx, prefix, replication.LevelOne) // after an error, the sweep reports the deletions
 	floors := make(map[int]int64)
 	for _, number := range numbers {
-		if h := d.localHead(number, nil); h != nil && h.Swept == h.Floor {
+		if h := d.Store.localHead(number, nil); h != nil && h.Swept == h.Floor {
 			floors[number] = h.Floor // the last tombstones of the sweep may not have been written back
-		} else if h, err := d.settle(ctx, number); err == nil {
+		} else if h, err := d.Engine.settle(ctx, number); err == nil {
 			floors[number] = h.Floor
 		}
 	}
@@ -120,37 +122,30 @@ func (r Router) ListFolders(
 	})
 }
 
-// BeginRangeWrite delays the creation of atomic databases until end is called with the result of an ordinary
-// write to many keys. The caller must find out afterwards which databases are atomic.
-func (d *Databases) BeginRangeWrite() (end func(error)) {
-	d.rangeWrites.Add(1)
-	return ordinaryWrite{&d.rangeWrites}.end
-}
-
 // DeletePrefix implements access.Backend.
 func (r Router) DeletePrefix(
 	ctx context.Context, deletion replication.PrefixDeletion,
 ) (_ replication.PrefixDeleted, _ receipt, err error) {
-	end := r.Databases.BeginRangeWrite()
+	end := r.Databases.Catalogue.BeginRangeWrite()
 	defer func() { end(err) }()
 	heads, err := r.Databases.settleWithin(ctx, deletion.Prefix, replication.LevelQuorum)
 	for number, h := range heads {
 		// A deletion that continues must keep the elements that were pushed and popped since its start.
 		if err == nil && deletion.Began == nil && h.State == Ready && len(h.holds) > 0 {
-			err = r.Databases.dropHolds(ctx, number, deletion.Prefix, deletion.After)
+			err = r.Databases.Engine.dropHolds(ctx, number, deletion.Prefix, deletion.After)
 		}
 	}
 	if err != nil {
 		return replication.PrefixDeleted{}, receipt{}, withoutEffect(err)
 	}
 	deletion.DeleteAtomic = func(ctx context.Context, entries []replication.Entry) (int, error) {
-		return r.Databases.deleteListed(ctx, entries, true)
+		return r.Databases.Engine.deleteListed(ctx, entries, true)
 	}
 	return r.Backend.DeletePrefix(ctx, deletion)
 }
 
-func (d *Databases) dropHolds(ctx context.Context, number int, prefix, after string) error {
-	return d.Do(ctx, number, func(tx *Tx) error {
+func (e *Engine) dropHolds(ctx context.Context, number int, prefix, after string) error {
+	return e.Do(ctx, number, func(tx *Tx) error {
 		tx.DropHoldsWithin(prefix, after)
 		return nil
 	})
@@ -158,7 +153,7 @@ func (d *Databases) dropHolds(ctx context.Context, number int, prefix, after str
 
 // deleteListed deletes keys in ascending order, each in a transaction of its own. If onlyUnchanged is set, it
 // keeps those that have been written since they were listed.
-func (d *Databases) deleteListed(
+func (e *Engine) deleteListed(
 	ctx context.Context, entries []replication.Entry, onlyUnchanged bool,
 ) (deleted int, _ error) {
 	for len(entries) > 0 {
@@ -169,16 +164,16 @@ func (d *Databases) deleteListed(
 		number := NumberOf(entries[0].Key)
 		var transactions []*Transaction
 		for ; len(entries) > 0 && NumberOf(entries[0].Key) == number; entries = entries[1:] {
-			e := entries[0]
+			listed := entries[0]
 			transactions = append(transactions, &Transaction{Run: func(tx *Tx) error {
-				if !onlyUnchanged || tx.load(e.Key).stamp == e.Version.Wall {
-					tx.Delete(e.Key)
+				if !onlyUnchanged || tx.load(listed.Key).stamp == listed.Version.Wall {
+					tx.Delete(listed.Key)
 				}
 				return nil
 			}})
 		}
 		transactions[len(transactions)-1].settles = true
-		d.Execute(step, number, transactions)
+		e.Execute(step, number, transactions)
 		for _, t := range transactions {
 			if t.Stamp != 0 && !isUnknownOutcome(t.Err) {
 				deleted++
@@ -193,7 +188,7 @@ func (d *Databases) deleteListed(
 
 // Flush implements access.Backend. skip must treat all keys of a numbered database alike.
 func (r Router) Flush(ctx context.Context, prefix string, skip func(string) bool, l level) (deleted int, err error) {
-	end := r.Databases.BeginRangeWrite()
+	end := r.Databases.Catalogue.BeginRangeWrite()
 	defer func() { end(err) }()
 	numbers, err := r.Databases.within(ctx, prefix, replication.LevelQuorum)
 	if err != nil {
@@ -225,15 +220,15 @@ func (r Router) flushAtomic(ctx context.Context, number int, prefix string) (del
 		if err != nil {
 			return err
 		}
-		return r.Databases.Do(step, number, func(tx *Tx) error {
+		return r.Databases.Engine.Do(step, number, func(tx *Tx) error {
 			deleted = int(tx.Len())
 			tx.Flush()
 			return nil
 		})
 	}
 	err := flush()
-	if r.Databases.isLostHead(err) {
-		if _, err = r.Databases.ensureHead(ctx, number); err == nil {
+	if r.Databases.Store.isLostHead(err) {
+		if _, err = r.Databases.Recovery.ensureHead(ctx, number); err == nil {
 			err = flush()
 		}
 	}
@@ -244,12 +239,12 @@ func (r Router) flushAtomic(ctx context.Context, number int, prefix string) (del
 	// database. The keys are gone either way, and maintenance finishes the sweep.
 	ctx, cancel := context.WithTimeout(ctx, takeoverTime)
 	defer cancel()
-	_ = r.Databases.awaitSweep(ctx, number)
+	_ = r.Databases.Engine.awaitSweep(ctx, number)
 	return deleted, nil
 }
 
 func (r Router) flushPart(ctx context.Context, number int, prefix string) (deleted int, _ error) {
-	if err := r.Databases.dropHolds(ctx, number, prefix, ""); err != nil {
+	if err := r.Databases.Engine.dropHolds(ctx, number, prefix, ""); err != nil {
 		return 0, err
 	}
 	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
@@ -262,7 +257,7 @@ func (r Router) flushPart(ctx context.Context, number int, prefix string) (delet
 		if err != nil {
 			return deleted, err
 		}
-		n, err := r.Databases.deleteListed(ctx, page.Keys, false)
+		n, err := r.Databases.Engine.deleteListed(ctx, page.Keys, false)
 		deleted += n
 		if err != nil || page.Next == "" {
 			return deleted, err
@@ -270,4 +265,24 @@ func (r Router) flushPart(ctx context.Context, number int, prefix string) (delet
 		span.After = page.Next
 	}
 	return deleted, ctx.Err()
+}
+
+// Name is like Tx.Name for a key of any database that has just been listed. d may be zero.
+func (d Databases) Name(ctx context.Context, key string, l level) (string, error) {
+	recordKey, isShortened := longname.RecordKey(key)
+	if !isShortened {
+		return longname.Name(key, nil), nil
+	}
+	if isAtomic, err := d.Catalogue.IsAtomic(ctx, NumberOf(key), l); !isAtomic {
+		return longname.Name(key, nil), err
+	}
+	stored, _ := d.Store.readLocal(recordKey)
+	if len(stored.Value) > 0 {
+		return longname.Name(key, stored.Value), nil
+	}
+	stored, _, err := d.Store.cfg.Coordinator.Get(ctx, recordKey, l)
+	if errors.Is(err, replication.ErrNotFound) || isDamage(err) {
+		err = nil
+	}
+	return longname.Name(key, stored.Value), err
 }

@@ -21,7 +21,7 @@ func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err 
 	if collection.IsPaged(w.ContentType) {
 		return receipt{}, errRootRecord
 	}
-	number, ordinary, err := r.Databases.beginWrite(ctx, w.Key, w.Level)
+	number, ordinary, err := r.Databases.Catalogue.beginWrite(ctx, w.Key, w.Level)
 	if err != nil {
 		return receipt{}, err
 	}
@@ -33,7 +33,7 @@ func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err 
 	if w.If == nil && w.TTL != replication.KeepTTL {
 		kind = overwriting
 	}
-	return r.Databases.update(ctx, w.Key, w.Level, kind, func(current record) (record, bool) {
+	return r.Databases.Engine.update(ctx, w.Key, w.Level, kind, func(current record) (record, bool) {
 		next := record{Deleted: w.Delete, Value: w.Value, ContentType: w.ContentType}
 		holds := w.If == nil || w.If(current.Meta())
 		switch {
@@ -44,7 +44,7 @@ func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err 
 			next.Ends = current.Ends
 			holds = holds && !current.Deleted
 		default:
-			now, _ := r.Databases.cfg.Replica.ClusterTime() // Tx.Put checks that it is known
+			now, _ := r.Databases.Store.cfg.Replica.ClusterTime() // Tx.Put checks that it is known
 			next.Ends = now.Add(w.TTL).UnixMilli()
 		}
 		return next, holds
@@ -62,7 +62,7 @@ func (r Router) WriteAll(ctx context.Context, records []record, l level) []repli
 		}
 	}()
 	for i := range records {
-		number, w, err := r.Databases.beginWrite(ctx, records[i].Key, l)
+		number, w, err := r.Databases.Catalogue.beginWrite(ctx, records[i].Key, l)
 		if w.count != nil {
 			begun = append(begun, w)
 		}
@@ -80,7 +80,7 @@ func (r Router) WriteAll(ctx context.Context, records []record, l level) []repli
 }
 
 func (r Router) writeOne(ctx context.Context, next record, l level) (result replication.Result) {
-	number, ordinary, err := r.Databases.beginWrite(ctx, next.Key, l)
+	number, ordinary, err := r.Databases.Catalogue.beginWrite(ctx, next.Key, l)
 	defer func() { ordinary.end(result.Err) }()
 	switch {
 	case err != nil:
@@ -91,7 +91,7 @@ func (r Router) writeOne(ctx context.Context, next record, l level) (result repl
 		result = r.Backend.WriteAll(ctx, []record{next}, l)[0]
 	default:
 		replace := func(record) (record, bool) { return next, true }
-		result.Receipt, result.Err = r.Databases.update(ctx, next.Key, l, overwriting, replace)
+		result.Receipt, result.Err = r.Databases.Engine.update(ctx, next.Key, l, overwriting, replace)
 	}
 	return result
 }
@@ -121,12 +121,12 @@ func (r Router) routeUpdate(
 	ctx context.Context, key string, l level, c change,
 	update func(context.Context, string, level, change) (receipt, error),
 ) (_ receipt, err error) {
-	number, ordinary, err := r.Databases.beginWrite(ctx, key, l)
+	number, ordinary, err := r.Databases.Catalogue.beginWrite(ctx, key, l)
 	switch {
 	case err != nil:
 		return receipt{}, err
 	case number != None:
-		return r.Databases.update(ctx, key, l, editing, c)
+		return r.Databases.Engine.update(ctx, key, l, editing, c)
 	}
 	defer func() { ordinary.end(err) }()
 	return update(ctx, key, l, c)
@@ -134,13 +134,13 @@ func (r Router) routeUpdate(
 
 // BeginUpdate implements access.Backend.
 func (r Router) BeginUpdate(ctx context.Context, key string, l level, c change) (await func() (receipt, error)) {
-	number, ordinary, err := r.Databases.beginWrite(ctx, key, l)
+	number, ordinary, err := r.Databases.Catalogue.beginWrite(ctx, key, l)
 	if err != nil {
 		return func() (receipt, error) { return receipt{}, err }
 	}
 	if number != None {
 		update := sync.OnceValues(func() (receipt, error) {
-			return r.Databases.update(ctx, key, l, editing, c)
+			return r.Databases.Engine.update(ctx, key, l, editing, c)
 		})
 		go update() // the caller waits for it
 		return update
@@ -165,24 +165,24 @@ const (
 )
 
 // update is the coordinator's Update as a transaction. The commit needs a majority at any level.
-func (d *Databases) update(ctx context.Context, key string, l level, kind writeKind, c change) (receipt, error) {
+func (e *Engine) update(ctx context.Context, key string, l level, kind writeKind, c change) (receipt, error) {
 	if err := replication.ValidKey(key); err != nil {
 		return receipt{}, err
 	}
 	ctx = replication.EnsureDeadline(ctx)
-	u := &keyUpdate{databases: d, key: key, kind: kind, change: c}
+	u := &keyUpdate{engine: e, key: key, kind: kind, change: c}
 	result, err := u.execute(ctx)
 	if err != nil {
 		return result, err
 	}
 	if current := u.current; !u.writes {
-		if stored, _ := d.cfg.Replica.Store.Lookup(key); stored.Version.IsSameWrite(current.Version) {
+		if stored, _ := e.cfg.Replica.Store.Lookup(key); stored.Version.IsSameWrite(current.Version) {
 			current.Version = stored.Version
 		}
 		result.Version = current.Version
 		return result, &replication.ConditionError{Current: current.Meta()}
 	}
-	result, err = d.writeThrough(ctx, u.next, l)
+	result, err = e.store.writeThrough(ctx, u.next, l)
 	if err != nil {
 		missed, ok := errors.AsType[*replication.QuorumError](err)
 		if !ok {
@@ -194,8 +194,8 @@ func (d *Databases) update(ctx context.Context, key string, l level, kind writeK
 	return result, nil
 }
 
-// replace writes next in place of current. As in an ordinary database, deleting a missing key is a write.
-func (tx *Tx) replace(current, next record, kind writeKind) error {
+// replaceRecord writes next in place of current. As in an ordinary database, deleting a missing key is a write.
+func replaceRecord(tx *Tx, current, next record, kind writeKind) error {
 	keepsValue := !next.Deleted && next.ContentType == current.ContentType && bytes.Equal(next.Value, current.Value)
 	editsMembers := kind == editing && !next.Deleted && collection.TypeOf(next.ContentType) != collection.String
 	if !keepsValue && !editsMembers {
@@ -203,7 +203,7 @@ func (tx *Tx) replace(current, next record, kind writeKind) error {
 	}
 	switch {
 	case next.Deleted:
-		if err := tx.round.cfg.Replica.Admit(current.Key, true); err != nil {
+		if err := tx.cfg.Replica.Admit(current.Key, true); err != nil {
 			return err
 		}
 		tx.write(tx.load(current.Key), Value{})
@@ -215,7 +215,7 @@ func (tx *Tx) replace(current, next record, kind writeKind) error {
 			next.Ends = 1 // any past time has the same effect
 		}
 		if collection.IsStreamJSON(next.ContentType) {
-			return tx.putStream(current.Key, next)
+			return putStream(tx, current.Key, next)
 		}
 		tx.Put(current.Key, Value{Exists: true, ContentType: next.ContentType, Ends: next.Ends, Bytes: next.Value})
 	}

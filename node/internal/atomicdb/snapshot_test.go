@@ -43,7 +43,7 @@ func (soleMember) RemoveState(string) error         { return nil }
 type backupNode struct {
 	*replication.Node
 	t *testing.T
-	d *Databases
+	d Databases
 	// If hidesCommit is set, the next commit succeeds but reports an unknown outcome.
 	hidesCommit atomic.Bool
 	// If isBehind is set, Confirm is slow and reports every record as stale.
@@ -89,10 +89,10 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 		running.Go(func() { n.d.Run(t.Context()) })
 		t.Cleanup(func() {
 			running.Wait()
-			n.d.Close()
+			n.d.Engine.Close()
 			node.Close()
 		})
-		_, err = n.d.Create(t.Context(), 9, Settings{Redeliver: true})
+		_, err = n.d.Catalogue.Create(t.Context(), 9, Settings{Redeliver: true})
 		n.must(err)
 		test(t, n)
 	})
@@ -106,7 +106,7 @@ func (n *backupNode) must(err error) {
 }
 
 func (n *backupNode) set(value string, keys ...string) error {
-	return n.d.Do(n.t.Context(), 9, func(tx *Tx) error {
+	return n.d.Engine.Do(n.t.Context(), 9, func(tx *Tx) error {
 		for _, key := range keys {
 			tx.Put("9/"+key, Value{Exists: true, Bytes: []byte(value)})
 		}
@@ -117,7 +117,7 @@ func (n *backupNode) set(value string, keys ...string) error {
 // snapshot takes a snapshot, and calls during, unless it is nil, after each attempt has frozen the records.
 func (n *backupNode) snapshot(during func()) (records []record, _ []backup.AtomicDatabase) {
 	n.t.Helper()
-	s, err := n.d.Snapshot(n.t.Context(), backup.Scope{}, func() (*replication.Backup, error) {
+	s, err := n.d.Recovery.Snapshot(n.t.Context(), backup.Scope{}, func() (*replication.Backup, error) {
 		b, _, err := n.Backup(n.t.Context())
 		if during != nil {
 			during()
@@ -177,12 +177,12 @@ func TestSnapshotOmitsFlushedAndDroppedRecords(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		n.must(n.set("1", "a"))
 		time.Sleep(time.Second)
-		n.must(n.d.Do(t.Context(), 9, func(tx *Tx) error {
+		n.must(n.d.Engine.Do(t.Context(), 9, func(tx *Tx) error {
 			tx.Flush()
 			return nil
 		}))
 		n.wantSnapshot("", nil)
-		n.must(n.d.Drop(t.Context(), 9, true))
+		n.must(n.d.Catalogue.Drop(t.Context(), 9, true))
 		if records, databases := n.snapshot(nil); len(records)+len(databases) > 0 {
 			t.Errorf("after the drop, got %v and %v", records, databases)
 		}
@@ -191,7 +191,7 @@ func TestSnapshotOmitsFlushedAndDroppedRecords(t *testing.T) {
 
 func TestAnAbandonedPinStallsWritersOnlyBriefly(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
-		_, err := n.d.pin(t.Context(), 9, 1)
+		_, err := n.d.Engine.pin(t.Context(), 9, 1)
 		n.must(err)
 		began := time.Now()
 		for i := range 4 {
@@ -207,19 +207,19 @@ func TestRestoreReplacesADatabaseAndExposesNothingPartial(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		ctx := t.Context()
 		n.must(n.set("old", "a", "b"))
-		n.must(n.d.Do(ctx, 9, func(tx *Tx) error {
+		n.must(n.d.Engine.Do(ctx, 9, func(tx *Tx) error {
 			tx.Hold("9/queue", []byte("job"), 0)
 			tx.Hold("9/queue2", []byte(strings.Repeat("j", maxInlineBytes)), 0)
 			return nil
 		}))
 		records, databases := n.snapshot(nil)
 		n.must(n.set("new", "b", "c"))
-		n.must(n.d.Configure(ctx, 9, Settings{}))
-		if _, err := n.d.BeginRestore(ctx, 9, false); !errors.Is(err, errkind.ErrDatabaseState) {
+		n.must(n.d.Catalogue.Configure(ctx, 9, Settings{}))
+		if _, err := n.d.Recovery.BeginRestore(ctx, 9, false); !errors.Is(err, errkind.ErrDatabaseState) {
 			t.Fatalf("without replace: got %v", err)
 		}
 
-		first, err := n.d.BeginRestore(ctx, 9, true)
+		first, err := n.d.Recovery.BeginRestore(ctx, 9, true)
 		n.must(err)
 		n.must(first.Write(ctx, []record{{Key: "9/partial"}}))
 		time.Sleep(time.Minute)
@@ -232,7 +232,7 @@ func TestRestoreReplacesADatabaseAndExposesNothingPartial(t *testing.T) {
 			t.Errorf("a backup during the restore: got %v and %v", got, databases)
 		}
 
-		second, err := n.d.BeginRestore(ctx, 9, false)
+		second, err := n.d.Recovery.BeginRestore(ctx, 9, false)
 		n.must(err)
 		if err := first.Finish(ctx, nil, false); !errors.Is(err, errkind.ErrDatabaseState) {
 			t.Errorf("a superseded restore: got %v", err)
@@ -243,7 +243,7 @@ func TestRestoreReplacesADatabaseAndExposesNothingPartial(t *testing.T) {
 		n.must(second.Finish(ctx, &databases[0], false))
 		time.Sleep(time.Minute)
 		n.wantSnapshot("a=old b=old queue=job queue2=jjjjjjjjjj", nil)
-		if info, err := n.d.Info(ctx, 9); err != nil || info.Keys != 4 || !info.Redeliver || info.State != Ready {
+		if info, err := n.d.Catalogue.Info(ctx, 9); err != nil || info.Keys != 4 || !info.Redeliver || info.State != Ready {
 			t.Errorf("got %+v, %v", info, err)
 		}
 	})
@@ -268,7 +268,7 @@ func TestSnapshotsAndExclusiveRunsWaitForEachOther(t *testing.T) {
 		defer clients.Wait()
 		start := func(key string) {
 			clients.Go(func() {
-				err := n.d.do(context.Background(), 9, &Transaction{Sender: patientSender{}, Run: func(tx *Tx) error {
+				err := n.d.Engine.do(context.Background(), 9, &Transaction{Sender: patientSender{}, Run: func(tx *Tx) error {
 					if !tx.IsExclusive() {
 						tx.ExceedLimit()
 					}

@@ -15,9 +15,9 @@ func firstStamp(base *head, replica *replication.Replica) int64 {
 }
 
 // highestLocalWall returns the highest wall time among this node's values and tombstones in a database.
-func (d *Databases) highestLocalWall(number int) (wall int64) {
+func (s *Store) highestLocalWall(number int) (wall int64) {
 	for _, prefix := range Prefixes(number) {
-		for _, meta := range d.localRecords(prefix) {
+		for _, meta := range s.localRecords(prefix) {
 			wall = max(wall, meta.Version.Wall)
 		}
 	}

@@ -21,9 +21,9 @@ const (
 // sweep deletes the records that have become unreachable, in batches. It ends early after another flush,
 // whose sweep covers them.
 type sweep struct {
-	databases *Databases
-	number    int
-	floor     int64
+	engine *Engine
+	number int
+	floor  int64
 	// remaining has the ranges of keys that are still to be listed.
 	remaining []replication.Span
 	// markers are the garbage markers of the trees. Without any, the sweep deletes flushed records.
@@ -31,12 +31,12 @@ type sweep struct {
 }
 
 // sweepFlushed returns the sweep of the records below the floor, or nil if there are none.
-func (d *Databases) sweepFlushed(ctx context.Context, number int) (*sweep, error) {
-	h, err := d.settle(ctx, number)
+func (e *Engine) sweepFlushed(ctx context.Context, number int) (*sweep, error) {
+	h, err := e.settle(ctx, number)
 	if err != nil || h.Swept == h.Floor {
 		return nil, err
 	}
-	s := &sweep{databases: d, number: number, floor: h.Floor}
+	s := &sweep{engine: e, number: number, floor: h.Floor}
 	for _, prefix := range Prefixes(number) {
 		s.add(prefix)
 	}
@@ -48,20 +48,20 @@ func (s *sweep) add(prefix string) {
 }
 
 // sweepTrees returns the sweep of the trees with the given garbage markers, or nil if none of them exists.
-func (d *Databases) sweepTrees(ctx context.Context, number int, markers []string) (*sweep, error) {
+func (e *Engine) sweepTrees(ctx context.Context, number int, markers []string) (*sweep, error) {
 	if len(markers) == 0 {
 		return nil, nil
 	}
 	var s *sweep
 	// The listings find only the pages that have been written back.
-	err := d.do(ctx, number, &Transaction{ReadOnly: true, isUrgent: true, settles: true, Run: func(tx *Tx) error {
-		s = &sweep{databases: d, number: number, floor: tx.round.pass.next.Floor}
+	err := e.do(ctx, number, &Transaction{ReadOnly: true, isUrgent: true, settles: true, Run: func(tx *Tx) error {
+		s = &sweep{engine: e, number: number, floor: tx.head.Floor}
 		for _, key := range markers {
 			marker := tx.GetToReplace(key)
 			if marker.Exists {
 				s.markers = append(s.markers, key)
 			}
-			if len(marker.Bytes) > 0 { // the pages of a corrupt marker are left to Databases.Check
+			if len(marker.Bytes) > 0 { // the pages of a corrupt marker are left to Recovery.Check
 				s.add(string(marker.Bytes))
 			}
 		}
@@ -86,7 +86,7 @@ func (s *sweep) step(ctx context.Context) (isDone bool, _ error) {
 	}
 	t := &Transaction{isInternal: true, isUrgent: s.markers != nil, hasWaited: true}
 	t.Run = func(tx *Tx) error {
-		h := tx.round.pass.next
+		h := tx.head
 		isDone = h.Floor != s.floor || s.markers == nil && h.Swept == h.Floor
 		if isDone {
 			return nil
@@ -102,7 +102,7 @@ func (s *sweep) step(ctx context.Context) (isDone bool, _ error) {
 		}
 		return nil
 	}
-	if err := s.databases.do(ctx, s.number, t); err != nil {
+	if err := s.engine.do(ctx, s.number, t); err != nil {
 		return false, err
 	}
 	*s = rest
@@ -126,7 +126,7 @@ func (s *sweep) listTrees(ctx context.Context) (keys []string, _ error) {
 		var listings errgroup.Group
 		for i, span := range spans {
 			listings.Go(func() (err error) {
-				pages[i], err = s.databases.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
+				pages[i], err = s.engine.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
 				return err
 			})
 		}
@@ -157,7 +157,7 @@ func (s *sweep) listFlushed(ctx context.Context) (keys []string, _ error) {
 	for listed := 0; len(s.remaining) > 0 && listed < sweepBatch; {
 		span := &s.remaining[0]
 		span.Limit = sweepBatch - listed
-		page, err := s.databases.cfg.Coordinator.ListStored(ctx, *span, replication.LevelQuorum)
+		page, err := s.engine.cfg.Coordinator.ListStored(ctx, *span, replication.LevelQuorum)
 		if err != nil {
 			return nil, err
 		}
@@ -181,11 +181,11 @@ func (s *sweep) listFlushed(ctx context.Context) (keys []string, _ error) {
 }
 
 // awaitSweep deletes the records of all earlier flushes.
-func (d *Databases) awaitSweep(ctx context.Context, number int) error {
+func (e *Engine) awaitSweep(ctx context.Context, number int) error {
 	for s := (*sweep)(nil); ctx.Err() == nil; {
 		step, err := replication.NextStep(ctx)
 		if err == nil && s == nil {
-			s, err = d.sweepFlushed(step, number)
+			s, err = e.sweepFlushed(step, number)
 		}
 		if err != nil || s == nil {
 			return err

@@ -43,6 +43,10 @@ func (v *Value) Encode() []byte {
 // Tx is one run of a transaction. Its methods abort the transaction with a panic if it exceeds a limit or the
 // scope of its policy, or if a record cannot be read. All keys must belong to the database.
 type Tx struct {
+	// head is the state that the transaction sees and changes. base is the committed head that precedes it.
+	head, base *head
+	cfg        *Config
+
 	round       *round
 	transaction *Transaction
 	serial      uint64
@@ -71,6 +75,7 @@ func (r *round) begin(t *Transaction) *Tx { return r.beginIn(new(Tx), t) }
 func (r *round) beginIn(tx *Tx, t *Transaction) *Tx {
 	r.cache.serial++
 	*tx = Tx{
+		head: r.pass.next, base: r.base, cfg: r.cfg,
 		round: r, transaction: t, serial: r.cache.serial, now: r.cfg.Replica.Instant(),
 		read: tx.read[:0], written: tx.written[:0],
 	}
@@ -113,7 +118,7 @@ func (tx *Tx) get(key string) *item {
 }
 
 func (tx *Tx) requireTime() {
-	if _, isKnown := tx.round.cfg.Replica.ClusterTime(); !isKnown {
+	if _, isKnown := tx.cfg.Replica.ClusterTime(); !isKnown {
 		tx.Abort(replication.ErrClusterTimeUnknown)
 	}
 }
@@ -145,7 +150,7 @@ func (tx *Tx) Rename(from, to string) {
 	tx.Put(from, Value{})
 	tx.load(from).cause = version.ByRename
 	tx.Put(to, v)
-	tx.round.pass.next.holds.rename(from, to)
+	tx.head.holds.rename(from, to)
 }
 
 // overwrite writes an internal key without reading it.
@@ -214,7 +219,7 @@ func (tx *Tx) countUsage(it *item, exists bool, size int64) {
 		tx.created = append(tx.created, it.key)
 	}
 	if !replication.IsInternalKey(it.key) {
-		tx.round.pass.next.Keys += keys
+		tx.head.Keys += keys
 	}
 	it.growth += growth
 	tx.growth += growth
@@ -245,17 +250,17 @@ func (tx *Tx) finish() {
 func (tx *Tx) control() *control {
 	tx.requireLane()
 	tx.changesHead = true
-	return &tx.round.pass.next.control
+	return &tx.head.control
 }
 
 // Settings returns the settings of the database.
-func (tx *Tx) Settings() Settings { return tx.round.pass.next.Settings }
+func (tx *Tx) Settings() Settings { return tx.head.Settings }
 
 // Len returns the number of keys. An expired value counts until it has been deleted.
 func (tx *Tx) Len() int64 {
 	tx.requireLane()
 	tx.authorize(Policy.CheckRead, tx.round.prefix)
-	return tx.round.pass.next.Keys
+	return tx.head.Keys
 }
 
 // Flush deletes all keys in constant time. Their records are removed in the background.

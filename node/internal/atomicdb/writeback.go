@@ -290,12 +290,12 @@ func (w *writeBacks) isFailing() bool {
 
 // storeEntries writes entries of a database back to a majority. A newer record is usually a later write of the
 // database. It is not if the current head still has an entry below it.
-func (d *Databases) storeEntries(ctx context.Context, number int, records []record) (blockers, error) {
-	_, newer, err := d.cfg.Coordinator.WriteBack(ctx, records, replication.LevelQuorum)
+func (s *Store) storeEntries(ctx context.Context, number int, records []record) (blockers, error) {
+	_, newer, err := s.cfg.Coordinator.WriteBack(ctx, records, replication.LevelQuorum)
 	if err != nil || len(newer) == 0 {
 		return nil, err
 	}
-	current, err := d.readHead(ctx, number)
+	current, err := s.readHead(ctx, number)
 	if err != nil {
 		return nil, err
 	}
@@ -307,15 +307,4 @@ func (d *Databases) storeEntries(ctx context.Context, number int, records []reco
 		}
 	}
 	return blocked, nil
-}
-
-// settle returns the current head of a database, once a majority has all its entries as records.
-func (d *Databases) settle(ctx context.Context, number int) (h *head, _ error) {
-	t := &Transaction{ReadOnly: true, isInternal: true, settles: true}
-	t.Run = func(tx *Tx) error {
-		h = tx.round.pass.next
-		return nil
-	}
-	err := d.do(ctx, number, t)
-	return h, err
 }

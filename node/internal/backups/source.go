@@ -26,8 +26,8 @@ type Source struct {
 		Backup(ctx context.Context) (*replication.Backup, replication.Receipt, error)
 		BackupLocal() (*replication.Backup, error)
 	}
-	// Databases may be nil.
-	Databases *atomicdb.Databases
+	// Recovery may be nil.
+	Recovery *atomicdb.Recovery
 	// ToWall converts an expiry time from cluster time to wall time.
 	ToWall func(ends int64) int64
 }
@@ -55,10 +55,10 @@ func (s Source) Open(ctx context.Context, header backup.Header) (*atomicdb.Snaps
 		if err != nil {
 			return nil, receipt, err
 		}
-		snapshot, err := s.Databases.LocalSnapshot(header.Scope, records)
+		snapshot, err := s.Recovery.LocalSnapshot(header.Scope, records)
 		return snapshot, receipt, err
 	}
-	snapshot, err := s.Databases.Snapshot(ctx, header.Scope, func() (records *replication.Backup, err error) {
+	snapshot, err := s.Recovery.Snapshot(ctx, header.Scope, func() (records *replication.Backup, err error) {
 		records, receipt, err = s.Coordinator.Backup(ctx)
 		return records, err
 	})

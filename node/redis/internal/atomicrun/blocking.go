@@ -35,7 +35,7 @@ type Blocking struct {
 func (e *Executor) Try(ctx context.Context, b *Blocking) error {
 	t := e.newBlockingTransaction(b)
 	t.IsBlocking = true
-	e.Databases.Execute(ctx, b.Names.Number, []*atomicdb.Transaction{&t.Transaction})
+	e.Engine.Execute(ctx, b.Names.Number, []*atomicdb.Transaction{&t.Transaction})
 	if t.Err == atomicdb.ErrWouldBlock {
 		b.hasBlocked = true
 	} else if t.Err != context.Canceled {
@@ -47,7 +47,7 @@ func (e *Executor) Try(ctx context.Context, b *Blocking) error {
 // Await runs b until it has a reply. It returns context.Canceled if ctx is done first.
 func (e *Executor) Await(ctx context.Context, b *Blocking) error {
 	t := e.newBlockingTransaction(b)
-	e.Databases.Await(ctx, b.Names.Number, &t.Transaction, b.Keys)
+	e.Engine.Await(ctx, b.Names.Number, &t.Transaction, b.Keys)
 	b.hasBlocked = b.hasBlocked || t.HasBlocked
 	if t.Err != context.Canceled {
 		t.finish()

@@ -22,7 +22,7 @@ const expectedRangeBytes = 16 << 10
 
 // Config is what the connections with one grant share. All fields are required.
 type Config struct {
-	Databases *atomicdb.Databases
+	Engine *atomicdb.Engine
 	// Policy confines every transaction, and Store applies it to the records of this node.
 	Policy *access.Policy
 	Store  *access.Store
@@ -204,7 +204,7 @@ func (e *Executor) admitAndExecute(stage []*transaction) error {
 			e.Policy.AwaitEviction(ctx)
 		}
 		began := time.Now()
-		e.Databases.Execute(ctx, stage[0].names.Number, transactions)
+		e.Engine.Execute(ctx, stage[0].names.Number, transactions)
 		if time.Since(began) >= backpressure.MaxWait/2 {
 			return time.Time{} // it has usually waited for another client's script, and not for a disk
 		}
@@ -231,8 +231,8 @@ func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 		case t.Stamp != 0:
 			p.RecordWrite(atomicdb.HeadKey(number), t.Receipt)
 		}
-		if databases, held := e.Databases, t.held; t.Err == nil && held != 0 {
-			e.OnDelivered(func() { databases.Release(number, held) })
+		if engine, held := e.Engine, t.held; t.Err == nil && held != 0 {
+			e.OnDelivered(func() { engine.Release(number, held) })
 		}
 		for _, c := range t.calls {
 			p.RecordStep(&c.Trace, !t.ReadOnly, t.reply.IsFailure || errkind.IsExpected(t.Err), elapsed)

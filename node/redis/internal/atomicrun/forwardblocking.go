@@ -16,7 +16,7 @@ import (
 
 // CanForward implements atomicdb.Portable.
 func (t *blockingTransaction) CanForward() bool {
-	return t.executor.Databases.HasFullForwarding() && t.transaction.CanForward() && t.blocking.CheckClient() == nil
+	return t.executor.Engine.HasFullForwarding() && t.transaction.CanForward() && t.blocking.CheckClient() == nil
 }
 
 // AppendRequest implements atomicdb.Portable.
@@ -49,7 +49,7 @@ func (t *blockingTransaction) finish() {
 		t.Err = b.CheckClient()
 		if t.Err != nil && t.held == 0 {
 			t.popped.Elements = encodeUndo(b.Call, b.Reply)
-			t.executor.Databases.PutBack(context.Background(), t.popped)
+			t.executor.Engine.PutBack(context.Background(), t.popped)
 		}
 	}
 	t.executor.finish(0, t.transaction)

@@ -51,7 +51,7 @@ func (t *transaction) errorReply() resp.Reply {
 	}
 	text := fmt.Sprintf("%s. This concerns %s in database %d. ",
 		strings.TrimSuffix(string(reply.Text), "."), t.describe(), t.names.Number)
-	if err := t.executor.Databases.CheckExclusive(); err != nil {
+	if err := t.executor.Engine.CheckExclusive(); err != nil {
 		text += errreply.Describe(err) + " "
 	}
 	return resp.Errorf("%s%s", text, backlogAdvice).Lacking(resp.LargeTransactions)

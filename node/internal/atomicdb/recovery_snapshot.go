@@ -3,6 +3,7 @@ package atomicdb
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -43,22 +44,22 @@ type Snapshot struct {
 	isLocal bool
 }
 
-// Snapshot returns a snapshot of the keys in scope. It may call start several times. d may be nil.
-func (d *Databases) Snapshot(
+// Snapshot returns a snapshot of the keys in scope. It may call start several times. r may be nil.
+func (r *Recovery) Snapshot(
 	ctx context.Context, scope backup.Scope, start func() (*replication.Backup, error),
 ) (*Snapshot, error) {
 	var failure error
 	for attempt := range snapshotAttempts {
-		numbers, err := d.selectedBy(scope)
+		numbers, err := r.selectedBy(scope)
 		if err != nil {
 			return nil, err
 		}
 		id := rand.Uint64()
-		begin := d.readHeadOrDamage
-		end := d.readHeadOrDamage
-		if attempt > 0 {
-			begin = d.unlessUnreadable(func(ctx context.Context, n int) (*head, error) { return d.pin(ctx, n, id) })
-			end = d.unlessUnreadable(func(ctx context.Context, n int) (*head, error) { return d.unpin(ctx, n, id) })
+		begin := func(ctx context.Context, n int) (*head, error) { return r.store.readHeadOrDamage(ctx, n) }
+		end := begin
+		if attempt > 0 && len(numbers) > 0 {
+			begin = r.withPin(r.engine.pin, id)
+			end = r.withPin(r.engine.unpin, id)
 		}
 		before, beginErr := forEachHead(ctx, numbers, begin)
 		records, err := start()
@@ -66,14 +67,14 @@ func (d *Databases) Snapshot(
 		if err != nil {
 			return nil, err
 		}
-		now, err := d.selectedBy(scope)
+		now, err := r.selectedBy(scope)
 		failure = cmp.Or(beginErr, endErr, err)
 		isIntact := func(before, after *head) bool {
 			return before.id() == after.id() || slices.Contains(after.Pins, id) ||
 				before.State == after.State && after.State != Ready
 		}
 		if failure == nil && slices.Equal(numbers, now) && maps.EqualFunc(before, after, isIntact) {
-			return d.newSnapshot(records, scope, after), nil
+			return r.newSnapshot(records, scope, after), nil
 		}
 		records.Close()
 	}
@@ -83,11 +84,12 @@ func (d *Databases) Snapshot(
 // headFunc returns the head of a database.
 type headFunc = func(ctx context.Context, number int) (*head, error)
 
-// unlessUnreadable makes change return a head in the state Unreadable instead of failing because of one.
-func (d *Databases) unlessUnreadable(change headFunc) headFunc {
+// withPin returns a function that adds or removes the pin id. That returns a head in the state Unreadable instead of
+// failing because of one.
+func (r *Recovery) withPin(change func(context.Context, int, uint64) (*head, error), id uint64) headFunc {
 	return func(ctx context.Context, number int) (*head, error) {
-		h, err := change(ctx, number)
-		if d.isLostHead(err) {
+		h, err := change(ctx, number, id)
+		if r.store.isLostHead(err) {
 			return unreadableHead(), nil
 		}
 		return h, err
@@ -96,8 +98,8 @@ func (d *Databases) unlessUnreadable(change headFunc) headFunc {
 
 // LocalSnapshot is like Snapshot for the records of this node alone. If the node has missed writes, the result
 // can contain a part of a transaction. It closes records if it fails.
-func (d *Databases) LocalSnapshot(scope backup.Scope, records *replication.Backup) (*Snapshot, error) {
-	numbers, err := d.selectedBy(scope)
+func (r *Recovery) LocalSnapshot(scope backup.Scope, records *replication.Backup) (*Snapshot, error) {
+	numbers, err := r.selectedBy(scope)
 	heads := make(map[int]*head)
 	for i := 0; err == nil && i < len(numbers); i++ {
 		var stored record
@@ -113,17 +115,17 @@ func (d *Databases) LocalSnapshot(scope backup.Scope, records *replication.Backu
 		records.Close()
 		return nil, err
 	}
-	s := d.newSnapshot(records, scope, heads)
+	s := r.newSnapshot(records, scope, heads)
 	s.isLocal = true
 	return s, nil
 }
 
 // selectedBy returns the databases in scope whose heads this node stores.
-func (d *Databases) selectedBy(scope backup.Scope) (numbers []int, _ error) {
-	if d == nil {
+func (r *Recovery) selectedBy(scope backup.Scope) (numbers []int, _ error) {
+	if r == nil {
 		return nil, nil
 	}
-	for _, number := range d.Local() {
+	for _, number := range r.store.Local() {
 		switch isSelected, err := Selects(scope, number); {
 		case err != nil:
 			return nil, err
@@ -165,16 +167,16 @@ func forEachHead(ctx context.Context, numbers []int, read headFunc) (map[int]*he
 	return heads, err
 }
 
-func (d *Databases) newSnapshot(records *replication.Backup, scope backup.Scope, heads map[int]*head) *Snapshot {
+func (r *Recovery) newSnapshot(records *replication.Backup, scope backup.Scope, heads map[int]*head) *Snapshot {
 	// In the other states, a database has at most ordinary keys.
 	maps.DeleteFunc(heads, func(_ int, h *head) bool { return !h.hasContent() && h.State != Restoring })
 	s := &Snapshot{Backup: records, heads: heads, suspect: make(map[int]bool)}
 	for number, h := range heads {
-		s.suspect[number] = h.State == Unreadable || d.IsSuspect(number)
+		s.suspect[number] = h.State == Unreadable || r.IsSuspect(number)
 		for key, e := range h.entries {
-			if r := e.record(key); h.State == Ready && h.isVisible(r.Meta()) {
-				r.Version.Dot = version.Dot{Origin: 1, Counter: 1} // a restore does not use the version
-				s.entries = append(s.entries, r)
+			if stored := e.record(key); h.State == Ready && h.isVisible(stored.Meta()) {
+				stored.Version.Dot = version.Dot{Origin: 1, Counter: 1} // a restore does not use the version
+				s.entries = append(s.entries, stored)
 			}
 		}
 	}
@@ -267,4 +269,22 @@ func (s *Snapshot) isReplacement(stored record) bool {
 	number := backup.OwnerOf(stored.Key)
 	h := s.heads[number]
 	return h != nil && stored.Version.Wall > h.stamp && !s.isLocal && !s.suspect[number]
+}
+
+// readEntry returns the record for an entry of the snapshot, with its value. After an error it has only its key.
+func (s *Snapshot) readEntry(ctx context.Context, r record) (record, error) {
+	e := s.heads[backup.OwnerOf(r.Key)].entries[r.Key]
+	if !e.lacksValue() {
+		return r, nil
+	}
+	source, err := s.Fetch(ctx, r.Key)
+	switch {
+	case err == nil && e.isValueIn(source):
+		r.Value = source.Value
+		return r, nil
+	case err == nil, errors.Is(err, replication.ErrNotFound), errors.Is(err, replication.ErrDamaged):
+		return record{Key: r.Key}, fmt.Errorf("%w: the value of key %s is missing or unreadable",
+			replication.ErrDamaged, r.Key)
+	}
+	return record{}, err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
@@ -24,7 +25,7 @@ const (
 	hideAll
 )
 
-// pristineState names the entry in Config.State that exists while Databases.isPristine is set.
+// pristineState names the entry in Config.State that exists while Catalogue.isPristine is set.
 const pristineState = "pristine"
 
 var errSharedKeys = errkind.Errorf(errkind.ErrSharedKeys,
@@ -32,53 +33,63 @@ var errSharedKeys = errkind.Errorf(errkind.ErrSharedKeys,
 		"stop seeing them. Confirm that with force.")
 
 // ForceZero is Create for database 0, even if that hides keys from Redis clients.
-func (d *Databases) ForceZero(ctx context.Context, settings Settings) (isNew bool, _ error) {
-	return d.create(ctx, 0, settings, hideAll)
+func (c *Catalogue) ForceZero(ctx context.Context, settings Settings) (isNew bool, _ error) {
+	return c.create(ctx, 0, settings, hideAll)
 }
 
 // BeginSharedWrite must precede the writes of a Redis client to database 0, after Resolve has found it ordinary.
 // Unless it has become atomic since, it delays its creation until end is called with whether the outcome of any
 // write is unknown.
-func (d *Databases) BeginSharedWrite(ctx context.Context) (end func(isUnknown bool), _ error) {
-	number, w, err := d.beginWriteIn(ctx, 0, replication.LevelDefault)
+func (c *Catalogue) BeginSharedWrite(ctx context.Context) (end func(isUnknown bool), _ error) {
+	number, w, err := c.beginWriteIn(ctx, 0, replication.LevelDefault)
 	if err == nil && number != None {
 		err = errNotReady(0, Creating)
 	}
 	return w.End, err
 }
 
-// IsZeroShared reports whether this node knows that database 0 is ordinary and is not about to be created. d may
+// IsZeroShared reports whether this node knows that database 0 is ordinary and is not about to be created. c may
 // be nil.
-func (d *Databases) IsZeroShared() bool {
-	return d == nil || d.cfg.Replica.Members.View().Synced && !d.isPending(0) && !d.HasHead(0)
+func (c *Catalogue) IsZeroShared() bool {
+	return c == nil || c.cfg.Replica.Members.View().Synced && !c.isPending(0) && !c.store.HasHead(0)
 }
 
 // LoadPristine determines whether this node has had database 0 listed since its data directory was empty. It
 // must be called before the node serves clients.
-func (d *Databases) LoadPristine(isEmpty bool) error {
-	_, err := d.cfg.State.LoadState(pristineState)
+func (c *Catalogue) LoadPristine(isEmpty bool) error {
+	_, err := c.cfg.State.LoadState(pristineState)
 	isSaved := !errors.Is(err, fs.ErrNotExist) // its content has no meaning
-	d.isPristine.Store(isSaved)
+	c.isPristine.Store(isSaved)
 	switch {
-	case d.listed[0] == nil:
-		return d.endPristine()
+	case c.listed[0] == nil:
+		return c.endPristine()
 	case isEmpty && !isSaved:
-		if err := d.cfg.State.SaveState(pristineState, []byte("pristine\n")); err != nil {
+		if err := c.cfg.State.SaveState(pristineState, []byte("pristine\n")); err != nil {
 			return fmt.Errorf("save the state of database 0: %w", err)
 		}
-		d.isPristine.Store(true)
+		c.isPristine.Store(true)
 	}
 	return nil
 }
 
 // endPristine must succeed before this node lets Redis clients write to a shared database 0.
-func (d *Databases) endPristine() error {
-	if !d.isPristine.Load() {
+func (c *Catalogue) endPristine() error {
+	if !c.isPristine.Load() {
 		return nil
 	}
-	if err := d.cfg.State.RemoveState(pristineState); err != nil {
+	if err := c.cfg.State.RemoveState(pristineState); err != nil {
 		return fmt.Errorf("remove the state of database 0: %w", err)
 	}
-	d.isPristine.Store(false)
+	c.isPristine.Store(false)
 	return nil
+}
+
+// reportZeroSwitch calls Config.OnZeroSwitch if database 0 has become atomic or ordinary since the last call.
+// local is the result of Store.Local.
+func (c *Catalogue) reportZeroSwitch(local []int) {
+	// The last check covers a cancelled creation whose head is removed between the first two.
+	if hasZero := slices.Contains(local, 0) && !c.isBeingCreated(0) && c.store.HasHead(0); hasZero != c.hadZero {
+		c.hadZero = hasZero
+		c.cfg.OnZeroSwitch(hasZero)
+	}
 }

@@ -21,7 +21,7 @@ import (
 // maxNamedKeys limits the corrupt keys that a Report names.
 const maxNamedKeys = 1000
 
-// Report is the result of Databases.Check. It describes the database before any repair.
+// Report is the result of Recovery.Check. It describes the database before any repair.
 type Report struct {
 	// Keys is the number of keys, and CountedKeys the number that the head has.
 	Keys, CountedKeys int64
@@ -43,16 +43,16 @@ type CorruptKey struct{ Key, Reason string }
 //
 // It reads a Snapshot, so clients continue meanwhile. It needs one bit of memory for each page. It cannot
 // detect a stale value, so it does not remove the mark of a suspect database.
-func (d *Databases) Check(ctx context.Context, number int, repair bool) (Report, error) {
-	c := &checker{databases: d, ctx: ctx, number: number, repairs: repair, trees: make(map[string]pageSet)}
+func (r *Recovery) Check(ctx context.Context, number int, repair bool) (Report, error) {
+	c := &checker{recovery: r, ctx: ctx, number: number, repairs: repair, trees: make(map[string]pageSet)}
 	var err error
 	if repair {
-		if c.report.IsHeadRebuilt, err = d.ensureHead(ctx, number); err != nil {
+		if c.report.IsHeadRebuilt, err = r.ensureHead(ctx, number); err != nil {
 			return Report{}, err
 		}
 	}
-	c.snapshot, err = d.Snapshot(ctx, backup.Scope{Prefix: Prefix(number)}, func() (*replication.Backup, error) {
-		records, _, err := d.cfg.Coordinator.Backup(ctx)
+	c.snapshot, err = r.Snapshot(ctx, backup.Scope{Prefix: Prefix(number)}, func() (*replication.Backup, error) {
+		records, _, err := r.cfg.Coordinator.Backup(ctx)
 		return records, err
 	})
 	if err != nil {
@@ -77,15 +77,15 @@ func (d *Databases) Check(ctx context.Context, number int, repair bool) (Report,
 	return c.report, nil
 }
 
-// checker is one run of Databases.Check.
+// checker is one run of Recovery.Check.
 type checker struct {
-	databases *Databases
-	ctx       context.Context
-	number    int
-	repairs   bool
-	snapshot  *Snapshot
-	head      *head
-	report    Report
+	recovery *Recovery
+	ctx      context.Context
+	number   int
+	repairs  bool
+	snapshot *Snapshot
+	head     *head
+	report   Report
 	// trees has the pages that were reached in each tree. The set is nil if the tree has a garbage marker.
 	trees map[string]pageSet
 }
@@ -223,7 +223,7 @@ func (c *checker) checkHolds() error {
 		if len(held.elements) > 0 {
 			continue
 		}
-		if _, err := c.read(heldKey(Prefix(c.number), held.id)); err != nil {
+		if _, err := c.read(held.recordKey()); err != nil {
 			if err := c.note(held.key, fmt.Errorf("popped elements that await redelivery: %w", err)); err != nil {
 				return err
 			}
@@ -270,6 +270,21 @@ func (c *checker) isUnusedPage(key string) bool {
 	return !isKnown || reached != nil && (err != nil || !reached.has(n))
 }
 
+// isUnusedName reports whether a name record has outlived its key.
+func (c *checker) isUnusedName(recordKey string) bool {
+	stored, err := c.read(recordKey)
+	if err != nil {
+		return false
+	}
+	key := longname.KeyOf(string(stored.Value))
+	if own, _ := longname.RecordKey(key); own != recordKey {
+		return true // it comes from the backup of another database
+	}
+	_, err = c.read(key) // checkKeys has found no corrupt key
+	_, isMissing := errors.AsType[corruption](err)
+	return isMissing
+}
+
 // deleteUnchanged deletes unused pages, except those whose numbers have been reused since the snapshot.
 func (c *checker) deleteUnchanged(pages []replication.Entry) error {
 	if len(pages) == 0 {
@@ -292,7 +307,7 @@ func (c *checker) correctCount() error {
 		return nil
 	}
 	return c.repair(func(tx *Tx) error {
-		if tx.round.pass.next.Restore != c.head.Restore {
+		if tx.head.Restore != c.head.Restore {
 			return errkind.Errorf(errkind.ErrDatabaseBusy,
 				"Another repair has changed database %d meanwhile. Repeat the check.", c.number)
 		}
@@ -311,8 +326,8 @@ func (c *checker) repair(run func(*Tx) error) error {
 	if err != nil {
 		return err
 	}
-	return c.databases.administer(ctx, c.number, func(tx *Tx) error {
-		if h := tx.round.pass.next; h.State != Ready || h.Created != c.head.Created || h.Floor != c.head.Floor {
+	return c.recovery.engine.administer(ctx, c.number, func(tx *Tx) error {
+		if h := tx.head; h.State != Ready || h.Created != c.head.Created || h.Floor != c.head.Floor {
 			return nil
 		}
 		return run(tx)

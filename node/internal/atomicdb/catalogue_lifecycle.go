@@ -22,97 +22,36 @@ const (
 	confirmationPause = 20 * time.Millisecond
 )
 
-// Info describes a database.
-type Info struct {
-	Number int
-	State  State
-	Settings
-	// Keys is the number of keys, and Held the number of pops whose replies are not known to be delivered.
-	Keys int64
-	Held int
-	// Suspect is the result of IsSuspect.
-	Suspect bool
-}
-
-// Info returns the committed state of a database.
-func (d *Databases) Info(ctx context.Context, number int) (Info, error) {
-	h, err := d.readHeadOrDamage(ctx, number)
-	if err != nil {
-		return Info{}, err
-	}
-	info := Info{Number: number, State: h.State, Settings: h.Settings, Keys: h.Keys, Held: len(h.holds)}
-	info.Suspect = d.IsSuspect(number)
-	if info.Suspect && info.State == Ordinary {
-		info.State = Lost
-	}
-	return info, nil
-}
-
-func (d *Databases) readHead(ctx context.Context, number int) (*head, error) {
-	current, _, err := d.cfg.Coordinator.Get(ctx, HeadKey(number), replication.LevelQuorum)
-	if err != nil && !errors.Is(err, replication.ErrNotFound) {
-		return nil, err
-	}
-	return decodeHead(current, nil)
-}
-
-// List returns the atomic and the suspect databases in ascending order.
-func (d *Databases) List(ctx context.Context) (all []Info, _ error) {
-	numbers := d.Suspects()
-	span := replication.Span{Prefix: replication.HeadPrefix, Limit: replication.MaxSpan}
-	for more := true; more; more = span.After != "" {
-		page, err := d.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range page.Keys {
-			numbers = append(numbers, numberOfHead(e.Key))
-		}
-		span.After = page.Next
-	}
-	slices.Sort(numbers)
-	for _, number := range slices.Compact(numbers) {
-		info, err := d.Info(ctx, number)
-		if err != nil {
-			return nil, err
-		}
-		if info.State != Ordinary {
-			all = append(all, info)
-		}
-	}
-	return all, nil
-}
-
 // Create makes an empty database from 0 to token.MaxDatabase atomic. If it is atomic already, Create changes
 // nothing and returns false. Otherwise all members must be live. The error wraps errkind.ErrDatabaseState if
 // the database has keys or a member does not confirm. It wraps errkind.ErrSharedKeys if database 0 would hide
 // keys from Redis clients.
-func (d *Databases) Create(ctx context.Context, number int, settings Settings) (isNew bool, _ error) {
-	return d.create(ctx, number, settings, hideNothing)
+func (c *Catalogue) Create(ctx context.Context, number int, settings Settings) (isNew bool, _ error) {
+	return c.create(ctx, number, settings, hideNothing)
 }
 
-func (d *Databases) create(ctx context.Context, number int, settings Settings, hides hiding) (isNew bool, _ error) {
+func (c *Catalogue) create(ctx context.Context, number int, settings Settings, hides hiding) (isNew bool, _ error) {
 	began := time.Now()
 	for {
 		step, err := replication.NextStep(ctx)
 		if err != nil {
 			return false, err
 		}
-		h, err := d.readHead(step, number)
+		h, err := c.store.readHead(step, number)
 		switch {
 		case err != nil:
 		case h.State == Ready:
 			return isNew, nil
 		case h.State == Ordinary:
 			isNew = true
-			err = d.beginCreation(step, number, settings, hides)
+			err = c.beginCreation(step, number, settings, hides)
 		case h.State == Creating:
-			err = d.finishCreation(step, number, h, time.Since(began) >= creationTimeout)
+			err = c.finishCreation(step, number, h, time.Since(began) >= creationTimeout)
 			if hides == hideAll && errors.Is(err, errkind.ErrSharedKeys) { // that was the creation of another node
 				err = nil
 			}
 		case h.State == Cancelled:
-			err = d.removeHead(step, number)
+			err = c.removeHead(step, number)
 		default:
 			err = errkind.Errorf(errkind.ErrDatabaseState,
 				"Database %d is in the state %q. Retry when that has finished, or drop it.", number, h.State)
@@ -128,23 +67,23 @@ func (d *Databases) create(ctx context.Context, number int, settings Settings, h
 
 // beginCreation writes the head. It checks the conditions first, because the head interrupts the clients of
 // an ordinary database.
-func (d *Databases) beginCreation(ctx context.Context, number int, settings Settings, hides hiding) error {
-	emptyErr := d.checkEmpty(ctx, number, replication.LevelQuorum, hides)
+func (c *Catalogue) beginCreation(ctx context.Context, number int, settings Settings, hides hiding) error {
+	emptyErr := c.checkEmpty(ctx, number, replication.LevelQuorum, hides)
 	if hasKeys(emptyErr) {
 		return emptyErr
 	}
-	if down := d.memberNames(isDownMember); down != "" {
+	if down := c.memberNames(isDownMember); down != "" {
 		return errkind.Errorf(errkind.ErrDatabaseState,
 			"Creating an atomic database needs all members, and these are down: %s. Start or forget them.", down)
 	}
-	if err := cmp.Or(d.checkMembers(number), emptyErr); err != nil {
+	if err := cmp.Or(c.checkMembers(number), emptyErr); err != nil {
 		return err
 	}
-	if err := d.checkReplicas(ctx); err != nil {
+	if err := c.checkReplicas(ctx); err != nil {
 		return err
 	}
-	return d.administer(ctx, number, func(tx *Tx) error {
-		if h := tx.round.pass.next; h.State == Ordinary {
+	return c.engine.administer(ctx, number, func(tx *Tx) error {
+		if h := tx.head; h.State == Ordinary {
 			*tx.control() = control{State: Creating, Settings: settings, Created: rand.Int64(), Hides: hides}
 		}
 		return nil
@@ -155,21 +94,21 @@ func isDownMember(m replication.Member) bool { return !m.Live && !m.Replica }
 
 // checkReplicas removes the stopped replicas, and returns an error if any replica is still down. A creation cannot
 // just skip one: it may hold a failed ordinary write, which would later appear in the atomic database.
-func (d *Databases) checkReplicas(ctx context.Context) error {
-	if d.cfg.RemoveStopped != nil {
-		if err := d.cfg.RemoveStopped(ctx); err != nil {
-			d.cfg.Logger.Warn("cannot remove the stopped replicas", "error", err)
+func (c *Catalogue) checkReplicas(ctx context.Context) error {
+	if c.cfg.RemoveStopped != nil {
+		if err := c.cfg.RemoveStopped(ctx); err != nil {
+			c.cfg.Logger.Warn("cannot remove the stopped replicas", "error", err)
 		}
 	}
-	if down := d.describeDownReplicas(); down != "" {
+	if down := c.describeDownReplicas(); down != "" {
 		return errkind.Errorf(errkind.ErrDatabaseState, "Creating an atomic database %s.", down)
 	}
 	return nil
 }
 
 // describeDownReplicas returns a predicate about the replicas that block a creation, or "".
-func (d *Databases) describeDownReplicas() string {
-	down := d.memberNames(func(m replication.Member) bool { return !m.Live && m.Replica })
+func (c *Catalogue) describeDownReplicas() string {
+	down := c.memberNames(func(m replication.Member) bool { return !m.Live && m.Replica })
 	if down == "" {
 		return ""
 	}
@@ -177,9 +116,9 @@ func (d *Databases) describeDownReplicas() string {
 		"Start them, or run 'snakes forget %s' against a member", down, strings.ReplaceAll(down, ",", ""))
 }
 
-func (d *Databases) memberNames(selects func(replication.Member) bool) string {
+func (c *Catalogue) memberNames(selects func(replication.Member) bool) string {
 	var names []string
-	for _, m := range d.cfg.Replica.Members.View().Members {
+	for _, m := range c.cfg.Replica.Members.View().Members {
 		if selects(m) {
 			names = append(names, m.Name)
 		}
@@ -196,8 +135,8 @@ func hasKeys(err error) bool {
 }
 
 // checkEmpty returns an error if a database has keys that a creation must not hide.
-func (d *Databases) checkEmpty(ctx context.Context, number int, l level, hides hiding) error {
-	switch found, err := d.findKey(ctx, Prefix(number), l); {
+func (c *Catalogue) checkEmpty(ctx context.Context, number int, l level, hides hiding) error {
+	switch found, err := c.findKey(ctx, Prefix(number), l); {
 	case found && number == 0:
 		return errkind.Errorf(errNotEmpty, "There are keys that start with 0/, which an atomic database 0 uses as "+
 			"its prefix. Move or delete them first. To see them, run: snakes keys 0/")
@@ -207,7 +146,7 @@ func (d *Databases) checkEmpty(ctx context.Context, number int, l level, hides h
 	case err != nil || number != 0 || hides != hideNothing:
 		return err
 	}
-	found, err := d.findKey(ctx, "", l)
+	found, err := c.findKey(ctx, "", l)
 	if found {
 		return errSharedKeys
 	}
@@ -215,13 +154,13 @@ func (d *Databases) checkEmpty(ctx context.Context, number int, l level, hides h
 }
 
 // findKey reports whether a database has an unexpired key. The empty prefix selects the keys without a number.
-func (d *Databases) findKey(ctx context.Context, prefix string, l level) (found bool, _ error) {
-	now := d.cfg.Replica.Instant()
+func (c *Catalogue) findKey(ctx context.Context, prefix string, l level) (found bool, _ error) {
+	now := c.cfg.Replica.Instant()
 	number := NumberOf(prefix)
 	counts := func(e replication.Entry) bool { return NumberOf(e.Key) == number && !now.CanExpire(e.Ends) }
 	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
 	for {
-		page, err := d.cfg.Coordinator.ListStored(ctx, span, l)
+		page, err := c.cfg.Coordinator.ListStored(ctx, span, l)
 		if found = slices.ContainsFunc(page.Keys, counts); found || err != nil || page.Next == "" {
 			return found, err
 		}
@@ -234,23 +173,23 @@ func (d *Databases) findKey(ctx context.Context, prefix string, l level) (found 
 
 // finishCreation opens the database if all members have confirmed the creation in h. It cancels the creation
 // if a write has got in first, or if it is overdue.
-func (d *Databases) finishCreation(ctx context.Context, number int, h *head, isOverdue bool) error {
+func (c *Catalogue) finishCreation(ctx context.Context, number int, h *head, isOverdue bool) error {
 	var rejection error
 	isMissing := func(m replication.Member) bool { return !slices.Contains(h.Confirmed, m.ID) }
 	switch {
-	case !slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing):
-		rejection = d.checkEmpty(ctx, number, replication.LevelAll, h.Hides)
-		if rejection == nil && slices.ContainsFunc(d.cfg.Replica.Members.View().Members, isMissing) {
+	case !slices.ContainsFunc(c.cfg.Replica.Members.View().Members, isMissing):
+		rejection = c.checkEmpty(ctx, number, replication.LevelAll, h.Hides)
+		if rejection == nil && slices.ContainsFunc(c.cfg.Replica.Members.View().Members, isMissing) {
 			return nil // the replies have revealed a learner that only another member had enrolled
 		}
 	case isOverdue:
 		rejection = errkind.Errorf(errkind.ErrDatabaseState,
 			"Database %d was not created, because these members have not confirmed it: %s. "+
-				"Check them with snakes status, and retry.", number, d.memberNames(isMissing))
+				"Check them with snakes status, and retry.", number, c.memberNames(isMissing))
 	default:
 		return nil
 	}
-	isChanged, err := d.changeCreation(ctx, number, h, func(next *head) {
+	isChanged, err := c.changeCreation(ctx, number, h, func(next *head) {
 		next.State = Cancelled
 		if rejection == nil {
 			next.State = Ready
@@ -263,15 +202,15 @@ func (d *Databases) finishCreation(ctx context.Context, number int, h *head, isO
 	if err != nil || !isChanged || rejection == nil {
 		return err
 	}
-	_ = d.removeHead(ctx, number) // maintenance retries it
+	_ = c.removeHead(ctx, number) // maintenance retries it
 	return rejection
 }
 
 // changeCreation changes the head if the creation in h is still in progress.
-func (d *Databases) changeCreation(ctx context.Context, number int, h *head, change func(*head)) (bool, error) {
+func (c *Catalogue) changeCreation(ctx context.Context, number int, h *head, change func(*head)) (bool, error) {
 	isSame := false
-	err := d.administer(ctx, number, func(tx *Tx) error {
-		next := tx.round.pass.next
+	err := c.engine.administer(ctx, number, func(tx *Tx) error {
+		next := tx.head
 		isSame = next.State == Creating && next.Created == h.Created
 		if isSame {
 			tx.changesHead = true
@@ -284,16 +223,16 @@ func (d *Databases) changeCreation(ctx context.Context, number int, h *head, cha
 
 // continueCreation is this node's part in the creation in its local head h. Its confirmation also raises the
 // stamp above all its records in the database, which include its own ordinary writes.
-func (l *lane) continueCreation(ctx context.Context, h *head, idle time.Duration) (err error) {
-	self := l.cfg.Replica.Members.View().Self
+func (c *Catalogue) continueCreation(ctx context.Context, number int, h *head, idle time.Duration) (err error) {
+	self := c.cfg.Replica.Members.View().Self
 	switch {
 	case idle > creationTimeout+takeoverTime: // the node that started it has failed
-		_, err = l.changeCreation(ctx, l.number, h, func(next *head) { next.State = Cancelled })
-	case !slices.Contains(h.Confirmed, self) && l.mode(l.number).writes.Load() == 0 && l.rangeWrites.Load() == 0:
-		highest := l.highestLocalWall(l.number)
-		_, err = l.changeCreation(ctx, l.number, h, func(next *head) {
+		_, err = c.changeCreation(ctx, number, h, func(next *head) { next.State = Cancelled })
+	case !slices.Contains(h.Confirmed, self) && c.mode(number).writes.Load() == 0 && c.rangeWrites.Load() == 0:
+		highest := c.store.highestLocalWall(number)
+		_, err = c.changeCreation(ctx, number, h, func(next *head) {
 			next.stamp = max(next.stamp, highest)
-			if next.Hides == hideIfPristine && !l.isPristine.Load() {
+			if next.Hides == hideIfPristine && !c.isPristine.Load() {
 				next.Hides = hideNothing
 			}
 			if !slices.Contains(next.Confirmed, self) {
@@ -305,8 +244,8 @@ func (l *lane) continueCreation(ctx context.Context, h *head, idle time.Duration
 }
 
 // Configure changes the settings of an atomic database.
-func (d *Databases) Configure(ctx context.Context, number int, settings Settings) error {
-	return d.Do(ctx, number, func(tx *Tx) error {
+func (c *Catalogue) Configure(ctx context.Context, number int, settings Settings) error {
+	return c.engine.Do(ctx, number, func(tx *Tx) error {
 		if tx.Settings() != settings {
 			tx.control().Settings = settings
 		}
@@ -317,26 +256,26 @@ func (d *Databases) Configure(ctx context.Context, number int, settings Settings
 // Drop deletes an atomic database, which makes its number an ordinary database again. Unless force is set, it
 // fails with errkind.ErrDatabaseState if there are keys. It fails with errkind.ErrNoResource if the database
 // is not atomic. If it is interrupted, the members finish it in the background.
-func (d *Databases) Drop(ctx context.Context, number int, force bool) error {
-	err := d.beginDrop(ctx, number, force)
-	if d.isLostHead(err) {
+func (c *Catalogue) Drop(ctx context.Context, number int, force bool) error {
+	err := c.beginDrop(ctx, number, force)
+	if c.store.isLostHead(err) {
 		err = errUnreadableHead(number)
 		if force {
-			_, err = d.ensureHead(ctx, number)
+			_, err = c.recovery.ensureHead(ctx, number)
 		}
 		if err == nil {
-			err = d.beginDrop(ctx, number, force)
+			err = c.beginDrop(ctx, number, force)
 		}
 	}
 	if err != nil && !errors.Is(err, errkind.ErrNoResource) {
 		return err
 	}
-	wasSuspect, clearErr := d.clearSuspect(ctx, number)
+	wasSuspect, clearErr := c.recovery.clearSuspect(ctx, number)
 	if clearErr != nil || err != nil && wasSuspect { // nothing else is left of a lost database
 		return clearErr
 	}
 	if err == nil {
-		err = d.awaitSweep(ctx, number)
+		err = c.engine.awaitSweep(ctx, number)
 	}
 	if err == nil {
 		ctx, err = replication.NextStep(ctx)
@@ -344,17 +283,17 @@ func (d *Databases) Drop(ctx context.Context, number int, force bool) error {
 	if err != nil {
 		return err
 	}
-	return d.removeHead(ctx, number)
+	return c.removeHead(ctx, number)
 }
 
 // beginDrop deletes all keys of a database and closes it.
-func (d *Databases) beginDrop(ctx context.Context, number int, force bool) error {
+func (c *Catalogue) beginDrop(ctx context.Context, number int, force bool) error {
 	ctx, err := replication.NextStep(ctx)
 	if err != nil {
 		return err
 	}
-	return d.administer(ctx, number, func(tx *Tx) error {
-		switch h := tx.round.pass.next; {
+	return c.engine.administer(ctx, number, func(tx *Tx) error {
+		switch h := tx.head; {
 		case h.State == Ordinary:
 			return errNotAtomic(number)
 		case h.State == Creating || h.State == Cancelled:
@@ -372,13 +311,13 @@ func (d *Databases) beginDrop(ctx context.Context, number int, force bool) error
 }
 
 // removeHead deletes the head of a database that was cancelled, or was dropped and has been swept.
-func (d *Databases) removeHead(ctx context.Context, number int) error {
-	settled, err := d.settle(ctx, number)
+func (c *Catalogue) removeHead(ctx context.Context, number int) error {
+	settled, err := c.engine.settle(ctx, number)
 	if err != nil || settled.State != Cancelled && settled.State != Dropping || settled.Swept != settled.Floor {
 		return err
 	}
-	return d.administer(ctx, number, func(tx *Tx) error {
-		if h := tx.round.pass.next; h.Created == settled.Created && h.State == settled.State {
+	return c.engine.administer(ctx, number, func(tx *Tx) error {
+		if h := tx.head; h.Created == settled.Created && h.State == settled.State {
 			tx.control().State = Ordinary
 		}
 		return nil

@@ -33,40 +33,9 @@ type Restore struct {
 	// Deleted is the number of keys that the database had before.
 	Deleted int64
 
-	databases *Databases
-	number    int
-	progress  restoreProgress
-}
-
-// CheckRestore returns the current state of a database, or the error that this state would cause in a
-// restore. It changes nothing. The state is Ordinary if the database has to be created first.
-func (d *Databases) CheckRestore(ctx context.Context, number int, replace bool) (Info, error) {
-	ctx, err := replication.NextStep(ctx)
-	if err != nil {
-		return Info{}, err
-	}
-	_, _ = d.Resolve(ctx, number, replication.LevelQuorum, true) // the head shows whether a creation has finished
-	h, err := d.readHeadOrDamage(ctx, number)
-	if err != nil {
-		return Info{}, err
-	}
-	if h.State != Ordinary && h.State != Creating && h.State != Cancelled {
-		return Info{Number: number, State: h.State, Keys: h.Keys}, h.checkReplace(number, replace)
-	}
-	err = d.checkEmpty(ctx, number, replication.LevelQuorum, hideNothing)
-	if number == 0 && hasKeys(err) {
-		err = errkind.Errorf(errkind.ErrDatabaseState,
-			"Database 0 is atomic in the backup, but has ordinary keys in this cluster. "+
-				"First run 'snakes db create 0 --atomic', or restore other databases one by one.")
-	} else if hasKeys(err) {
-		err = errkind.Errorf(errkind.ErrDatabaseState,
-			"Database %d is atomic in the backup, but is an ordinary database with keys in this cluster. "+
-				"Empty it with FLUSHDB, or restore other databases one by one.", number)
-	}
-	if err != nil {
-		return Info{}, err
-	}
-	return Info{Number: number}, d.checkMembers(number)
+	recovery *Recovery
+	number   int
+	progress restoreProgress
 }
 
 func (h *head) checkReplace(number int, replace bool) error {
@@ -88,18 +57,18 @@ func (h *head) checkReplace(number int, replace bool) error {
 
 // BeginRestore empties an atomic database and closes it to clients. Unless replace is set, it fails with
 // errkind.ErrDatabaseState if the database has keys.
-func (d *Databases) BeginRestore(ctx context.Context, number int, replace bool) (*Restore, error) {
+func (r *Recovery) BeginRestore(ctx context.Context, number int, replace bool) (*Restore, error) {
 	if replace {
-		if _, err := d.ensureHead(ctx, number); err != nil {
+		if _, err := r.ensureHead(ctx, number); err != nil {
 			return nil, err
 		}
 	}
-	r := &Restore{databases: d, number: number, progress: restoreProgress{ID: 1 + rand.Uint64N(math.MaxUint64)}}
-	return r, r.step(ctx, func(tx *Tx) error {
-		if err := tx.round.pass.next.checkReplace(number, replace); err != nil {
+	restore := &Restore{recovery: r, number: number, progress: restoreProgress{ID: 1 + rand.Uint64N(math.MaxUint64)}}
+	return restore, restore.step(ctx, func(tx *Tx) error {
+		if err := tx.head.checkReplace(number, replace); err != nil {
 			return err
 		}
-		r.Deleted = tx.Len()
+		restore.Deleted = tx.Len()
 		tx.Flush()
 		tx.control().State = Restoring
 		tx.control().Pins = nil
@@ -124,27 +93,27 @@ func (r *Restore) Write(ctx context.Context, records []record) error {
 // the database is suspect if and only if isSuspect is set.
 func (r *Restore) Finish(ctx context.Context, saved *backup.AtomicDatabase, isSuspect bool) error {
 	if isSuspect {
-		if err := r.databases.MarkSuspect(ctx, r.number); err != nil {
+		if err := r.recovery.MarkSuspect(ctx, r.number); err != nil {
 			return err
 		}
 	}
 	if err := r.open(ctx, saved); err != nil || isSuspect {
 		return err
 	}
-	_, err := r.databases.clearSuspect(ctx, r.number)
+	_, err := r.recovery.clearSuspect(ctx, r.number)
 	return err
 }
 
 func (r *Restore) open(ctx context.Context, saved *backup.AtomicDatabase) error {
 	return r.step(ctx, func(tx *Tx) error {
-		h := tx.round.pass.next
+		h := tx.head
 		h.State = Ready
 		if saved == nil {
 			return nil
 		}
 		h.Redeliver = saved.Redeliver
 		for _, held := range saved.Holds {
-			ends := r.databases.cfg.Replica.Time.FromWall(held.Ends)
+			ends := r.recovery.cfg.Replica.Time.FromWall(held.Ends)
 			h.holds = append(h.holds,
 				hold{id: HoldID(held.ID), key: held.Key, due: 1, ends: ends, elements: held.Elements})
 		}
@@ -157,7 +126,7 @@ func (r *Restore) step(ctx context.Context, run func(tx *Tx) error) error {
 	previous := r.progress
 	r.progress.Steps++
 	once := func(tx *Tx) error {
-		switch h := tx.round.pass.next; {
+		switch h := tx.head; {
 		case h.Restore == r.progress:
 			return nil
 		case previous.Steps > 0 && (h.State != Restoring || h.Restore != previous):
@@ -176,7 +145,7 @@ func (r *Restore) step(ctx context.Context, run func(tx *Tx) error) error {
 		if err != nil {
 			return err
 		}
-		err = r.databases.administer(step, r.number, once)
+		err = r.recovery.engine.administer(step, r.number, once)
 		_, isMissed := errors.AsType[*replication.QuorumError](err)
 		isTransient := isMissed && !isOutOfSpace(err) || errors.Is(err, errkind.ErrDatabaseBusy)
 		if !isTransient || time.Since(began) > restoreRetryTime || sleep.For(ctx, restorePause) != nil {

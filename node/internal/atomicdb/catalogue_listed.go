@@ -54,21 +54,17 @@ func newListed(all map[int]Settings) map[int]*listedDatabase {
 }
 
 // isPending reports whether a database accepts no writes unless it is atomic.
-func (d *Databases) isPending(number int) bool {
-	listed := d.listed[number]
+func (c *Catalogue) isPending(number int) bool {
+	listed := c.listed[number]
 	return listed != nil && !listed.isOrdinary.Load()
 }
 
-func (h *head) isCreated() bool {
-	return h.State != Ordinary && h.State != Creating && h.State != Cancelled
-}
-
 // isBeingCreated reports whether the local head shows a creation that has not succeeded, or not yet.
-func (d *Databases) isBeingCreated(number int) bool {
-	if d.mode(number).isCreated.Load() {
+func (c *Catalogue) isBeingCreated(number int) bool {
+	if c.store.status(number).isCreated.Load() {
 		return false
 	}
-	h := d.localHead(number, nil)
+	h := c.store.localHead(number, nil)
 	return h != nil && (h.State == Creating || h.State == Cancelled)
 }
 
@@ -82,25 +78,26 @@ func isGrowing(view *replication.View) bool {
 }
 
 // Resolve is like IsAtomic, but briefly waits for a database that is pending or being created. If that does not
-// finish, it fails with errkind.ErrDatabaseBusy, except that a pending database can be read. d may be nil.
-func (d *Databases) Resolve(ctx context.Context, number int, l level, isWrite bool) (isAtomic bool, err error) {
-	if d == nil {
+// finish, it fails with errkind.ErrDatabaseBusy, except that a pending database can be read. c may be nil.
+func (c *Catalogue) Resolve(ctx context.Context, number int, l level, isWrite bool) (isAtomic bool, err error) {
+	if c == nil {
 		return false, nil
 	}
-	m := d.mode(number)
+	m := c.mode(number)
+	status := c.store.status(number)
 	for {
-		isAtomic, err = d.IsAtomic(ctx, number, l)
+		isAtomic, err = c.IsAtomic(ctx, number, l)
 		if err != nil {
 			return false, err
 		}
-		if isAtomic && !d.isBeingCreated(number) && (m.isCreated.Load() || d.isStillAtomic(number)) ||
-			!isAtomic && !d.isPending(number) {
+		if isAtomic && !c.isBeingCreated(number) && (status.isCreated.Load() || c.isStillAtomic(number)) ||
+			!isAtomic && !c.isPending(number) {
 			if m.awaitedSince.Load() != nil {
 				m.awaitedSince.Store(nil)
 			}
 			return isAtomic, nil
 		}
-		if !d.mayWait(number) || sleep.For(ctx, confirmationPause) != nil {
+		if !c.mayWait(number) || sleep.For(ctx, confirmationPause) != nil {
 			break
 		}
 	}
@@ -109,65 +106,65 @@ func (d *Databases) Resolve(ctx context.Context, number int, l level, isWrite bo
 	}
 	return false, errkind.Errorf(errkind.ErrDatabaseBusy,
 		"Database %d is not atomic yet: %s. Nothing was written. Retry, or run: snakes status",
-		number, d.describeWait(number))
+		number, c.describeWait(number))
 }
 
 // isStillAtomic reports false if the head that IsAtomic has found was that of a creation that has been cancelled.
-func (d *Databases) isStillAtomic(number int) bool {
-	return d.HasHead(number) || !d.mode(number).isKnown(d.cfg.Replica.Members.View())
+func (c *Catalogue) isStillAtomic(number int) bool {
+	return c.store.HasHead(number) || !c.mode(number).isKnown(c.cfg.Replica.Members.View())
 }
 
 // mayWait reports whether a client should keep waiting for the creation of a database.
-func (d *Databases) mayWait(number int) bool {
-	if listed := d.listed[number]; listed != nil {
+func (c *Catalogue) mayWait(number int) bool {
+	if listed := c.listed[number]; listed != nil {
 		listed.isNeeded.Store(true)
 	}
-	if !hasFormed(d.cfg.Replica.Members.View()) {
+	if !hasFormed(c.cfg.Replica.Members.View()) {
 		return false
 	}
-	awaitedSince := &d.mode(number).awaitedSince
+	awaitedSince := &c.mode(number).awaitedSince
 	awaitedSince.CompareAndSwap(nil, new(time.Now()))
 	since := awaitedSince.Load()
 	return since == nil || time.Since(*since) < creationPatience
 }
 
 // describeWait returns what the creation of a database is waiting for, as a clause.
-func (d *Databases) describeWait(number int) string {
-	if !hasFormed(d.cfg.Replica.Members.View()) {
+func (c *Catalogue) describeWait(number int) string {
+	if !hasFormed(c.cfg.Replica.Members.View()) {
 		return "the cluster has not formed"
 	}
-	if down := d.memberNames(isDownMember); down != "" {
+	if down := c.memberNames(isDownMember); down != "" {
 		return "the creation needs all members, and these are down: " + down
 	}
-	if err := d.checkMembers(number); err != nil {
+	if err := c.checkMembers(number); err != nil {
 		return strings.TrimSuffix(errkind.DetailWithoutLevel(err), ".")
 	}
-	if down := d.describeDownReplicas(); down != "" {
+	if down := c.describeDownReplicas(); down != "" {
 		return "the creation " + down
 	}
-	if h := d.localHead(number, nil); h != nil && h.State == Creating {
+	if h := c.store.localHead(number, nil); h != nil && h.State == Creating {
 		isMissing := func(m replication.Member) bool { return !slices.Contains(h.Confirmed, m.ID) }
-		return "the creation waits for " + cmp.Or(d.memberNames(isMissing), "a last check")
+		return "the creation waits for " + cmp.Or(c.memberNames(isMissing), "a last check")
 	}
 	return "the creation is about to start"
 }
 
 // describeMissing sets the health of the listed databases that are not atomic. A node that is catching up
 // reports none, because it may lack their heads.
-func (d *Databases) describeMissing(all dbhealth.Builder) {
-	view := d.cfg.Replica.Members.View()
-	if !view.Synced || d.isCreationDeferred() {
+func (c *Catalogue) describeMissing(all dbhealth.Builder) {
+	view := c.cfg.Replica.Members.View()
+	if !view.Synced || c.isCreationDeferred() {
 		return
 	}
-	for number, listed := range d.listed {
+	for number, listed := range c.listed {
 		switch {
-		case d.HasHead(number) && !d.isBeingCreated(number):
-		case d.isPending(number):
+		case c.store.HasHead(number) && !c.isBeingCreated(number):
+		case c.isPending(number):
 			// Clients wait for a normal creation, so that is not an outage.
 			since := listed.attemptedSince.Load()
 			isLate := !hasFormed(view) || since != nil && time.Since(*since) >= creationPatience
 			all[number] = dbhealth.Record{
-				State: dbhealth.Pending, WaitsFor: d.describeWait(number), Unavailable: isLate,
+				State: dbhealth.Pending, WaitsFor: c.describeWait(number), Unavailable: isLate,
 			}
 		default:
 			all[number] = dbhealth.Record{State: dbhealth.Ordinary}
@@ -176,11 +173,11 @@ func (d *Databases) describeMissing(all dbhealth.Builder) {
 }
 
 // AwaitListed briefly waits for the creation of the listed databases.
-func (d *Databases) AwaitListed(ctx context.Context) {
+func (c *Catalogue) AwaitListed(ctx context.Context) {
 	var waiting sync.WaitGroup
-	for number := range d.listed {
+	for number := range c.listed {
 		waiting.Go(func() {
-			_, _ = d.Resolve(ctx, number, replication.LevelQuorum, false) // the caller reads the state itself
+			_, _ = c.Resolve(ctx, number, replication.LevelQuorum, false) // the caller reads the state itself
 		})
 	}
 	waiting.Wait()
@@ -188,39 +185,39 @@ func (d *Databases) AwaitListed(ctx context.Context) {
 
 // isCreationDeferred reports whether this node is alone and unused, and may still join the cluster of its seeds.
 // Heads would count as data, for which another such node with real data might give up its cluster.
-func (d *Databases) isCreationDeferred() bool {
-	if !d.cfg.HasSeeds || len(d.cfg.Replica.Members.View().Members) > 1 {
+func (c *Catalogue) isCreationDeferred() bool {
+	if !c.cfg.HasSeeds || len(c.cfg.Replica.Members.View().Members) > 1 {
 		return false
 	}
-	for _, listed := range d.listed {
+	for _, listed := range c.listed {
 		if listed.isNeeded.Load() {
 			return false
 		}
 	}
-	return d.cfg.Replica.Seen().Missing(new(seen.Set)) == 0
+	return c.cfg.Replica.Seen().Missing(new(seen.Set)) == 0
 }
 
 // createListed creates the listed databases whenever they are missing, until ctx is done.
-func (d *Databases) createListed(ctx context.Context) {
+func (c *Catalogue) createListed(ctx context.Context) {
 	slots := make(chan struct{}, maxCreations)
 	settledAt := time.Now()
-	for len(d.listed) > 0 && sleep.For(ctx, tickInterval) == nil {
-		view := d.cfg.Replica.Members.View()
+	for len(c.listed) > 0 && sleep.For(ctx, tickInterval) == nil {
+		view := c.cfg.Replica.Members.View()
 		if !hasFormed(view) || !isGrowing(view) {
 			settledAt = time.Now()
 		}
-		if !hasFormed(view) || isGrowing(view) && time.Since(settledAt) < growthPatience || d.isCreationDeferred() {
+		if !hasFormed(view) || isGrowing(view) && time.Since(settledAt) < growthPatience || c.isCreationDeferred() {
 			continue
 		}
 		var attempts sync.WaitGroup
-		for number, listed := range d.listed {
-			if d.mode(number).isCreated.Load() && listed.isConfigured || time.Now().Before(listed.retryAt) {
+		for number, listed := range c.listed {
+			if c.store.status(number).isCreated.Load() && listed.isConfigured || time.Now().Before(listed.retryAt) {
 				continue
 			}
 			slots <- struct{}{}
 			attempts.Go(func() {
 				defer func() { <-slots }()
-				listed.retryAt = time.Now().Add(d.ensureListed(ctx, number, listed))
+				listed.retryAt = time.Now().Add(c.ensureListed(ctx, number, listed))
 			})
 		}
 		attempts.Wait()
@@ -228,42 +225,42 @@ func (d *Databases) createListed(ctx context.Context) {
 }
 
 // ensureListed makes one attempt to create and configure a database, and returns the pause before the next one.
-func (d *Databases) ensureListed(ctx context.Context, number int, listed *listedDatabase) time.Duration {
+func (c *Catalogue) ensureListed(ctx context.Context, number int, listed *listedDatabase) time.Duration {
 	hides := hideNothing
-	if number == 0 && d.isPristine.Load() {
+	if number == 0 && c.isPristine.Load() {
 		hides = hideIfPristine
 	}
 	listed.attemptedSince.CompareAndSwap(nil, new(time.Now()))
-	isNew, err := d.create(ctx, number, listed.Settings, hides)
+	isNew, err := c.create(ctx, number, listed.Settings, hides)
 	if err == nil && listed.Redeliver && !listed.isConfigured {
-		err = d.Configure(ctx, number, listed.Settings)
+		err = c.Configure(ctx, number, listed.Settings)
 	}
-	if hasKeys(err) && !listed.isOrdinary.Load() && (number != 0 || d.endPristine() == nil) {
+	if hasKeys(err) && !listed.isOrdinary.Load() && (number != 0 || c.endPristine() == nil) {
 		listed.isOrdinary.Store(true)
-		d.cfg.Logger.Warn("a database of --atomic-db stays ordinary, because it has keys; see snakes status",
+		c.cfg.Logger.Warn("a database of --atomic-db stays ordinary, because it has keys; see snakes status",
 			"db", number)
 	}
 	switch {
 	case err == nil:
 		if isNew {
-			d.cfg.Logger.Info("atomic database created", "database", number, "redeliver", listed.Redeliver)
+			c.cfg.Logger.Info("atomic database created", "database", number, "redeliver", listed.Redeliver)
 		}
 		listed.isConfigured = true
 		listed.attemptedSince.Store(nil)
 		listed.isOrdinary.Store(false)
-		d.mode(number).awaitedSince.Store(nil)
+		c.mode(number).awaitedSince.Store(nil)
 	case listed.isOrdinary.Load():
 		return ordinaryPause
 	default: // clients and the status name the cause
-		d.cfg.Logger.Debug("cannot create an atomic database yet", "db", number, "error", err)
+		c.cfg.Logger.Debug("cannot create an atomic database yet", "db", number, "error", err)
 	}
 	return retryPause
 }
 
 // IsEmptyListed reports whether a record of archived data is the head of an empty, listed database. Such a head
 // holds nothing that is worth a warning.
-func (d *Databases) IsEmptyListed(archived record) bool {
-	if !replication.IsHeadKey(archived.Key) || d.listed[numberOfHead(archived.Key)] == nil {
+func (c *Catalogue) IsEmptyListed(archived record) bool {
+	if !replication.IsHeadKey(archived.Key) || c.listed[numberOfHead(archived.Key)] == nil {
 		return false
 	}
 	h, err := decodeHead(archived, nil)

@@ -1,0 +1,120 @@
+package atomicdb
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+)
+
+// Catalogue creates, lists and drops atomic databases, and decides whether a database is atomic. It is safe for
+// concurrent use.
+type Catalogue struct {
+	cfg      *Config
+	store    *Store
+	engine   transactor
+	recovery *Recovery // for suspect databases and unreadable heads
+
+	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
+	rangeWrites atomic.Int64            // ordinary writes in flight that may concern any database
+	listed      map[int]*listedDatabase // the map never changes
+	// isPristine is set while no Redis client can have written to a shared database 0 through this node.
+	isPristine atomic.Bool
+	hadZero    bool // only reportZeroSwitch uses it
+}
+
+// Info describes a database.
+type Info struct {
+	Number int
+	State  State
+	Settings
+	// Keys is the number of keys, and Held the number of pops whose replies are not known to be delivered.
+	Keys int64
+	Held int
+	// Suspect is the result of IsSuspect.
+	Suspect bool
+}
+
+// Info returns the committed state of a database.
+func (c *Catalogue) Info(ctx context.Context, number int) (Info, error) {
+	h, err := c.store.readHeadOrDamage(ctx, number)
+	if err != nil {
+		return Info{}, err
+	}
+	info := Info{Number: number, State: h.State, Settings: h.Settings, Keys: h.Keys, Held: len(h.holds)}
+	info.Suspect = c.recovery.IsSuspect(number)
+	if info.Suspect && info.State == Ordinary {
+		info.State = Lost
+	}
+	return info, nil
+}
+
+// List returns the atomic and the suspect databases in ascending order.
+func (c *Catalogue) List(ctx context.Context) (all []Info, _ error) {
+	numbers := c.recovery.Suspects()
+	span := replication.Span{Prefix: replication.HeadPrefix, Limit: replication.MaxSpan}
+	for more := true; more; more = span.After != "" {
+		page, err := c.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page.Keys {
+			numbers = append(numbers, numberOfHead(e.Key))
+		}
+		span.After = page.Next
+	}
+	slices.Sort(numbers)
+	for _, number := range slices.Compact(numbers) {
+		info, err := c.Info(ctx, number)
+		if err != nil {
+			return nil, err
+		}
+		if info.State != Ordinary {
+			all = append(all, info)
+		}
+	}
+	return all, nil
+}
+
+// CheckRestore returns the current state of a database, or the error that this state would cause in a
+// restore. It changes nothing. The state is Ordinary if the database has to be created first.
+func (c *Catalogue) CheckRestore(ctx context.Context, number int, replace bool) (Info, error) {
+	ctx, err := replication.NextStep(ctx)
+	if err != nil {
+		return Info{}, err
+	}
+	_, _ = c.Resolve(ctx, number, replication.LevelQuorum, true) // the head shows whether a creation has finished
+	h, err := c.store.readHeadOrDamage(ctx, number)
+	if err != nil {
+		return Info{}, err
+	}
+	if h.State != Ordinary && h.State != Creating && h.State != Cancelled {
+		return Info{Number: number, State: h.State, Keys: h.Keys}, h.checkReplace(number, replace)
+	}
+	err = c.checkEmpty(ctx, number, replication.LevelQuorum, hideNothing)
+	if number == 0 && hasKeys(err) {
+		err = errkind.Errorf(errkind.ErrDatabaseState,
+			"Database 0 is atomic in the backup, but has ordinary keys in this cluster. "+
+				"First run 'snakes db create 0 --atomic', or restore other databases one by one.")
+	} else if hasKeys(err) {
+		err = errkind.Errorf(errkind.ErrDatabaseState,
+			"Database %d is atomic in the backup, but is an ordinary database with keys in this cluster. "+
+				"Empty it with FLUSHDB, or restore other databases one by one.", number)
+	}
+	if err != nil {
+		return Info{}, err
+	}
+	return Info{Number: number}, c.checkMembers(number)
+}
+
+// checkMembers returns why the release of a member does not support a database, or nil.
+func (c *Catalogue) checkMembers(number int) error {
+	if number == 0 {
+		return c.cfg.require(membership.AtomicZero)
+	}
+	return c.cfg.require(membership.AtomicDatabases)
+}

@@ -1,0 +1,127 @@
+package atomicdb
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+// mode is what this node tracks to decide whether a database is atomic.
+type mode struct {
+	// knownIn is the id of the cluster for which the local store is known to have the head if there is one. That
+	// stays true, because creating a database needs the confirmation of this node.
+	knownIn atomic.Pointer[string]
+	// writes counts the ordinary writes in flight.
+	writes atomic.Int64
+	// awaitedSince is when a client first had to wait for the current creation, or nil.
+	awaitedSince atomic.Pointer[time.Time]
+}
+
+func (c *Catalogue) mode(number int) *mode {
+	if c.modes[number].Load() == nil {
+		c.modes[number].CompareAndSwap(nil, new(mode))
+	}
+	return c.modes[number].Load()
+}
+
+func (m *mode) isKnown(view *replication.View) bool {
+	cluster := m.knownIn.Load()
+	return cluster != nil && *cluster == view.Cluster
+}
+
+// IsAtomic reports whether a database is atomic, for a request at level l. A node that is catching up may
+// not have the head yet, so it asks a majority, unless it can serve the request alone. c may be nil.
+func (c *Catalogue) IsAtomic(ctx context.Context, number int, l level) (bool, error) {
+	if c == nil || number == None {
+		return false, nil
+	}
+	m := c.mode(number)
+	view := c.cfg.Replica.Members.View()
+	isKnown := m.isKnown(view)
+	if !isKnown && view.Synced && len(view.Rosters) > 0 {
+		m.knownIn.Store(new(view.Cluster))
+		isKnown = true
+	}
+	if hasHead := c.store.HasHead(number); hasHead || isKnown || l == replication.LevelOne && view.ServesOne {
+		return hasHead, nil
+	}
+	// A creation waits only for the nodes that a member has enrolled, which it does before it serves a pull.
+	isEnrolled := view.InForce(view.Self) || c.cfg.Replica.SyncState.HasPulled.Load()
+	_, _, err := c.cfg.Coordinator.Get(ctx, c.store.status(number).headKey, replication.LevelQuorum)
+	if errors.Is(err, replication.ErrNotFound) {
+		if isEnrolled {
+			m.knownIn.Store(new(view.Cluster))
+		}
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// beginWrite decides how a write of key is executed. If the key is in an atomic database, it returns its
+// number. Otherwise it returns None, and the caller makes an ordinary write and then calls end on the result.
+func (c *Catalogue) beginWrite(ctx context.Context, key string, l level) (atomicNumber int, w ordinaryWrite, _ error) {
+	number := NumberOf(key)
+	if c.listed[number] != nil {
+		if isAtomic, err := c.Resolve(ctx, number, l, true); isAtomic || err != nil {
+			return number, w, withoutEffect(err)
+		}
+	}
+	return c.beginWriteIn(ctx, number, l)
+}
+
+// beginWriteIn is beginWrite for any key of a database that is not pending.
+func (c *Catalogue) beginWriteIn(ctx context.Context, number int, l level) (_ int, w ordinaryWrite, _ error) {
+	if number == None || c.store.HasHead(number) {
+		return number, w, nil
+	}
+	// The write is counted before the mode is read, and a creation stores the head before it reads the count.
+	writes := &c.mode(number).writes
+	writes.Add(1)
+	isBlank := c.cfg.Replica.SyncState.IsBlank()
+	if isBlank { // it must not decide alone, because the write could later replace a write-back
+		l = replication.LevelQuorum
+	}
+	isAtomic, err := c.IsAtomic(ctx, number, l)
+	if isBlank && !isAtomic && !c.mode(number).isKnown(c.cfg.Replica.Members.View()) {
+		err = errkind.Errorf(replication.ErrNotReady, "This node has not caught up, so it does not know whether "+
+			"database %d is atomic. Nothing was written. Retry, or use another member.", number)
+	}
+	if isAtomic || err != nil {
+		writes.Add(-1)
+		return number, w, withoutEffect(err)
+	}
+	return None, ordinaryWrite{writes}, nil
+}
+
+// BeginRangeWrite delays the creation of atomic databases until end is called with the result of an ordinary
+// write to many keys. The caller must find out afterwards which databases are atomic.
+func (c *Catalogue) BeginRangeWrite() (end func(error)) {
+	c.rangeWrites.Add(1)
+	return ordinaryWrite{&c.rangeWrites}.end
+}
+
+// ordinaryWrite is a write in flight that the creation of a database has to wait for.
+type ordinaryWrite struct{ count *atomic.Int64 }
+
+// end is called with the result of the write. A write with an unknown outcome continues in the background,
+// where it can get its version until its deadline.
+func (w ordinaryWrite) end(err error) {
+	if w.count != nil {
+		w.End(isUnknownOutcome(err))
+	}
+}
+
+// End is end for a caller that knows only whether an outcome is unknown.
+func (w ordinaryWrite) End(isUnknown bool) {
+	switch {
+	case w.count == nil:
+	case isUnknown:
+		time.AfterFunc(replication.RequestTimeout, func() { w.count.Add(-1) })
+	default:
+		w.count.Add(-1)
+	}
+}

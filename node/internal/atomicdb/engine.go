@@ -1,0 +1,168 @@
+package atomicdb
+
+import (
+	"context"
+	"sync"
+
+	"github.com/protocol7/snakes/membership"
+)
+
+// Engine runs the transactions of all atomic databases on this node, with one lane for each. It is safe for
+// concurrent use.
+type Engine struct {
+	cfg    *Config
+	store  *Store
+	limits *limits
+
+	mu      sync.Mutex // guards lanes, and orders running.Go before running.Wait
+	lanes   map[int]*lane
+	closing chan struct{}
+	running sync.WaitGroup
+}
+
+func newEngine(cfg *Config, store *Store) *Engine {
+	return &Engine{
+		cfg: cfg, store: store, limits: newLimits(cfg), lanes: make(map[int]*lane), closing: make(chan struct{}),
+	}
+}
+
+// MaxValue returns the current maximum size of a value.
+func (e *Engine) MaxValue() int64 { return e.limits.maxValue() }
+
+// Require returns nil if the cluster has a feature. Otherwise the error wraps errkind.ErrDatabaseState.
+func (e *Engine) Require(f membership.Feature) error { return e.cfg.require(f) }
+
+// CheckExclusive returns why the cluster allows no exclusive runs, or nil.
+func (e *Engine) CheckExclusive() error { return e.Require(membership.ExclusiveRuns) }
+
+// Close fails all queued transactions and stops the lanes. It needs the coordinator, to release the holds of
+// delivered replies. It may be called more than once.
+func (e *Engine) Close() {
+	e.mu.Lock()
+	if e.lanes != nil {
+		e.lanes = nil
+		close(e.closing)
+	}
+	e.mu.Unlock()
+	e.running.Wait()
+}
+
+// lane returns the lane of a database, or nil after Close.
+func (e *Engine) lane(number int) *lane {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	l := e.lanes[number]
+	if l == nil && e.lanes != nil {
+		l = newLane(e, number)
+		e.lanes[number] = l
+		e.running.Go(l.run)
+	}
+	return l
+}
+
+// tick makes the lanes do their periodic checks.
+func (e *Engine) tick() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, l := range e.lanes {
+		if l.needsTick() {
+			l.tick()
+		}
+	}
+}
+
+// Transaction is a function that runs atomically, and its outcome.
+type Transaction struct {
+	// Run reads and writes keys. If it returns an error, its writes are discarded. It may run in the lane, so it
+	// must not wait. It may run several times, even on an inconsistent state. The last call counts, so every
+	// call must set all of the caller's results.
+	Run func(tx *Tx) error
+	// ReadOnly is a hint that Run does not write. For a Portable, it means that repeating Run is harmless.
+	ReadOnly bool
+	// Portable is nil unless the owner of the database may run the transaction instead of this node.
+	Portable Portable
+	// Policy confines the transaction of a client. It is nil if the caller has applied it already, as the callers of
+	// Router have.
+	Policy Policy
+	// Sender is nil for a waiter, and if the client expects its result within the deadline of a request.
+	Sender Sender
+	// IsBlocking makes a transaction without a Sender wait for exclusive runs until its context is done.
+	IsBlocking bool
+	// Shorten, unless nil, receives the error of a run that no exclusive run follows. It returns true if Run will do
+	// less next time, and must be called again.
+	Shorten func(err error) bool
+	// Group is set for a waiter that reads through a consumer group. Waiters with the same Group wait for the same
+	// entries. They also run when a key is deleted.
+	Group string
+
+	// Err is nil if the transaction has taken effect. Otherwise it has not, unless Err is a
+	// *replication.QuorumError with WrittenUnknown.
+	Err error
+	// Stamp is the stamp of the transaction's writes, or 0 if it has none.
+	Stamp int64
+	// Receipt is that of the head.
+	Receipt receipt
+	// HasBlocked is set once a waiter has found nothing in a round that has succeeded. Run may read it.
+	HasBlocked bool
+
+	// isInternal lets the transaction run in any state, on a full disk, and without size limits.
+	isInternal bool
+	// isUrgent puts it at the front of the queue.
+	isUrgent bool
+	// settles delays the result until all entries have been written back.
+	settles bool
+	// hasWaited is set once it has waited for a value to expire on all members.
+	hasWaited bool
+	// isCounted is set once its keys have been sampled.
+	isCounted bool
+	// isRemote is set if another node has forwarded it. earned is then the allowance that it takes back.
+	isRemote bool
+	earned   int64
+}
+
+// Do runs one transaction, and returns its error.
+func (e *Engine) Do(ctx context.Context, number int, run func(tx *Tx) error) error {
+	return e.do(ctx, number, &Transaction{Run: run})
+}
+
+func (e *Engine) do(ctx context.Context, number int, t *Transaction) error {
+	e.Execute(ctx, number, []*Transaction{t})
+	return t.Err
+}
+
+// Stats are the counters of one database on this node.
+type Stats struct {
+	// Transactions counts the finished transactions, and Commits the heads that this node has written.
+	Transactions, Commits uint64
+	// Forwarded counts those of the transactions that another node has run.
+	Forwarded uint64
+	// Redelivered counts the holds that this node has returned to their keys.
+	Redelivered uint64
+	// Waiters is the number of blocked clients. Each of them is ahead of all clients that block later.
+	Waiters int64
+}
+
+// Stats returns the counters of each database that this node has used.
+func (e *Engine) Stats() map[int]Stats {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	all := make(map[int]Stats)
+	for number, l := range e.lanes {
+		all[number] = Stats{
+			Transactions: l.transactions.Load(),
+			Commits:      l.commits.Load(),
+			Forwarded:    l.forwarded.Load(),
+			Redelivered:  l.redeliverer.count.Load(),
+			Waiters:      l.waiters.count.Load(),
+		}
+	}
+	return all
+}
+
+// hasFailingWriteBacks reports whether this node's write-backs in a database keep failing.
+func (e *Engine) hasFailingWriteBacks(number int) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	l := e.lanes[number]
+	return l != nil && l.writeBacks.isFailing()
+}

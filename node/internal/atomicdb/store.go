@@ -1,0 +1,154 @@
+package atomicdb
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+)
+
+// Store reads heads and records outside of transactions, and stores write-backs. It is safe for concurrent use.
+type Store struct {
+	cfg      *Config
+	statuses [token.MaxDatabase + 1]atomic.Pointer[headStatus]
+}
+
+// headStatus is what the maintainer of a database has last seen of its local head. It spares requests and
+// status reports from reading that head.
+type headStatus struct {
+	headKey      string
+	isCreated    atomic.Bool // its creation has succeeded
+	isClosed     atomic.Bool // its state is not Ready
+	isUnreadable atomic.Bool // too few members can read it
+}
+
+func (s *Store) status(number int) *headStatus {
+	if s.statuses[number].Load() == nil {
+		s.statuses[number].CompareAndSwap(nil, &headStatus{headKey: HeadKey(number)})
+	}
+	return s.statuses[number].Load()
+}
+
+// HasHead reports whether this node stores the head of a database. A corrupt head counts.
+func (s *Store) HasHead(number int) bool { return s.isStored(s.status(number).headKey) }
+
+// isStored reports whether this node has a value of key, even a corrupt one.
+func (s *Store) isStored(key string) bool {
+	meta, err := s.cfg.Replica.Store.Lookup(key)
+	return !errors.Is(err, replication.ErrNotFound) && (err != nil || !meta.Deleted)
+}
+
+// Local returns the numbers of the databases whose heads this node stores.
+func (s *Store) Local() (numbers []int) {
+	for key, meta := range s.localRecords(replication.HeadPrefix) {
+		if number := numberOfHead(key); number != None && !meta.Deleted {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}
+
+// localRecords yields this node's records with a prefix, including tombstones.
+func (s *Store) localRecords(prefix string) func(yield func(string, replication.Meta) bool) {
+	return func(yield func(string, replication.Meta) bool) {
+		span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
+		for {
+			page, _ := s.cfg.Replica.Store.Range(span) // maintenance resumes once corrupt records are repaired
+			for _, e := range page.Entries {
+				if !yield(e.Key, e.Meta) {
+					return
+				}
+				span.After = e.Key
+			}
+			if !page.More {
+				return
+			}
+		}
+	}
+}
+
+// readLocal returns this node's record of key, which is zero apart from the key if there is none. It returns
+// false if the record is corrupt or the disk does not respond.
+func (s *Store) readLocal(key string) (record, bool) {
+	store := s.cfg.Replica.Store
+	r, isCached, err := store.Cached(key)
+	if !isCached {
+		if errors.Is(store.Writable(), replication.ErrDiskHangs) {
+			return record{Key: key}, false
+		}
+		results := make(chan replication.Result, 1)
+		go func() { // ends when the disk responds
+			r, err := store.Get(key)
+			results <- replication.Result{Record: r, Err: err}
+		}()
+		select {
+		case result := <-results:
+			r = result.Record
+			err = result.Err
+		case <-time.After(replication.DefaultSilence):
+			return record{Key: key}, false
+		}
+	}
+	if err != nil {
+		return record{Key: key}, errors.Is(err, replication.ErrNotFound)
+	}
+	return r, true
+}
+
+// localHead returns this node's copy of a head, which may be stale or uncommitted, or nil if it is
+// unreadable. known is as for decodeHead.
+func (s *Store) localHead(number int, known *head) *head {
+	r, ok := s.readLocal(s.status(number).headKey)
+	h, err := decodeHead(r, known)
+	if !ok || err != nil {
+		return nil
+	}
+	return h
+}
+
+// recentState returns the state of a database whose head this node stores. It reads that head only while the
+// maintainer has last seen it closed, so that the status recovers as soon as a restore has finished.
+func (s *Store) recentState(number int) State {
+	if s.status(number).isUnreadable.Load() {
+		return Unreadable
+	}
+	if s.status(number).isClosed.Load() {
+		if h := s.localHead(number, nil); h != nil {
+			return cmp.Or(h.State, Dropping) // the head may just have been deleted
+		}
+	}
+	return Ready
+}
+
+// readHead returns the committed head of a database.
+func (s *Store) readHead(ctx context.Context, number int) (*head, error) {
+	current, _, err := s.cfg.Coordinator.Get(ctx, HeadKey(number), replication.LevelQuorum)
+	if err != nil && !errors.Is(err, replication.ErrNotFound) {
+		return nil, err
+	}
+	return decodeHead(current, nil)
+}
+
+// readHeadOrDamage is like readHead, but returns a head in the state Unreadable instead of failing if all
+// members are live and too few can read the head.
+func (s *Store) readHeadOrDamage(ctx context.Context, number int) (*head, error) {
+	h, err := s.readHead(ctx, number)
+	if s.isLostHead(err) {
+		return unreadableHead(), nil
+	}
+	return h, err
+}
+
+func unreadableHead() *head { return &head{control: control{State: Unreadable}} }
+
+// isLostHead reports whether err, from a request for a head, shows that waiting for a member would not help.
+func (s *Store) isLostHead(err error) bool {
+	view := s.cfg.Replica.Members.View()
+	isAbsent := func(m replication.Member) bool { return view.InForce(m.ID) && (!m.Live || !m.Synced) }
+	return isDamage(err) && !slices.ContainsFunc(view.Members, isAbsent)
+}
