@@ -23,7 +23,7 @@ type Blocking struct {
 	// Keys are those of Plan.Wait.
 	Keys []string
 	// CheckClient returns why the client must not take an element, or nil. It is called inside the transaction,
-	// or before and after another node runs that.
+	// or before that is forwarded, and again after the commit of a pop.
 	CheckClient func() error
 
 	// hasBlocked is set once a confirmed run of the command has found nothing.
@@ -61,8 +61,6 @@ type blockingTransaction struct {
 	blocking *Blocking
 	// popped has the last key that the last run has changed, and its expiry time.
 	popped atomicdb.Popped
-	// wasForwarded is set if the result comes from another node.
-	wasForwarded bool
 }
 
 func (e *Executor) newBlockingTransaction(b *Blocking) *blockingTransaction {
@@ -89,6 +87,21 @@ func (e *Executor) newBlockingTransaction(b *Blocking) *blockingTransaction {
 		return reply, nil
 	}
 	return t
+}
+
+// finish turns the outcome into a reply. It returns the popped elements of a client that has left during the commit.
+// Held elements return when their hold is due.
+func (t *blockingTransaction) finish() {
+	b := t.blocking
+	if t.Err == nil && b.Command.Undo != nil && t.popped.Key != "" {
+		t.Err = b.CheckClient()
+		if t.Err != nil && t.held == 0 {
+			t.popped.Elements = encodeUndo(b.Call, b.Reply)
+			t.popped.Stamp = t.Stamp
+			t.executor.Engine.PutBack(context.Background(), t.popped)
+		}
+	}
+	t.executor.finish(0, t.transaction)
 }
 
 // mustWait reports whether a command that has the given reply stays blocked. As in Redis, a key that is

@@ -1,8 +1,6 @@
 package atomicrun
 
 import (
-	"context"
-
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/fields"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
@@ -36,23 +34,8 @@ func (t *blockingTransaction) SetResult(result []byte) error {
 		copy(t.blocking.Plan.Wait.Resolved, readArgs(r))
 		return atomicdb.ErrWouldBlock
 	}
-	t.wasForwarded = true
-	t.popped = atomicdb.Popped{Key: string(r.Bytes()), Ends: int64(r.Number()), Stamp: t.Stamp}
+	t.popped = atomicdb.Popped{Key: string(r.Bytes()), Ends: int64(r.Number())}
 	return t.transaction.SetResult(r.Rest())
-}
-
-// finish turns the outcome into a reply. The owner cannot check the client, so a forwarded pop does that now, and
-// returns the elements of a client that has left. Held elements return when their hold is due.
-func (t *blockingTransaction) finish() {
-	b := t.blocking
-	if t.wasForwarded && t.Err == nil && b.Command.Undo != nil && t.popped.Key != "" {
-		t.Err = b.CheckClient()
-		if t.Err != nil && t.held == 0 {
-			t.popped.Elements = encodeUndo(b.Call, b.Reply)
-			t.executor.Engine.PutBack(context.Background(), t.popped)
-		}
-	}
-	t.executor.finish(0, t.transaction)
 }
 
 // decodeBlocking is Decoder.Decode for a blocking command.
