@@ -51,7 +51,7 @@ func (s *Store) isOwnedElsewhere(h *head) bool {
 // checkRetry implements replication.Series.CheckRetry. It ends an attempt that keeps losing against the owner, while
 // its requests still have the time to be forwarded.
 func (l *lane) checkRetry(elapsed time.Duration) error {
-	if elapsed < competitionTime || l.ownReservation != (reservation{}) || !l.hasActiveOwner() {
+	if elapsed < competitionTime || l.ownReservation != (reservation{}) || !l.isDistant() || !l.hasActiveOwner() {
 		return nil
 	}
 	l.forwarding.hasYielded = true

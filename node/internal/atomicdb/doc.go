@@ -31,7 +31,8 @@
 //     records together with the head (direct.go).
 //   - While nodes compete, one member is appointed as the owner for a term. The other lanes forward their queues
 //     to it in batches, and a mark in the head shows that a batch has written. Any node can still commit at any
-//     time, so safety does not depend on who the owner is (forward.go, owner.go).
+//     time, so safety does not depend on who the owner is (forward.go, owner.go). A busy member is the owner even
+//     without a rival, so that rare and distant writers need no round (forwardplan.go, distant.go).
 //   - An entry that changes only an expiry time may omit its value (omit.go).
 //
 // # Other terms of the engine
@@ -43,6 +44,7 @@
 //   - name record: the whole name of a shortened key. It is stored like a page (names.go).
 //   - waiter: a transaction that runs again when one of its keys changes (waiters.go).
 //   - hold: popped elements that return to their key unless the reply reaches the client (holds.go).
+//   - poll: one run of a waiter by the owner (forwardwait.go).
 //   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot] (pin.go).
 //   - exclusive run: a round for one large transaction, with higher limits and without a deadline. A reservation in
 //     the head makes all other transactions of the database wait for it (exclusive.go).

@@ -69,3 +69,11 @@ func (e *Engine) ExposeWaiters(number int) (expose func()) {
 	queues := w.queues
 	return func() { w.queues = queues }
 }
+
+// UncommittedSuccessor returns a head that another process could have proposed after current.
+func UncommittedSuccessor(current record) record {
+	h, _ := decodeHead(current, nil)
+	next := h.successor(randomID(), randomID())
+	next.entries = h.entries
+	return next.record()
+}

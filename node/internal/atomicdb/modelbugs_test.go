@@ -90,8 +90,10 @@ func (c coordinator) UpdateHead(
 	ctx context.Context, key string, s *replication.Series, change func(replication.Record) (replication.Record, bool),
 ) (replication.Receipt, error) {
 	defer c.pause()
-	if plant := c.beforeCommit.Swap(nil); plant != nil {
-		(*plant)()
+	if intercept := c.interceptCommit.Swap(nil); intercept != nil {
+		if err := (*intercept)(change); err != nil {
+			return replication.Receipt{}, err
+		}
 	}
 	var head []byte
 	result, err := c.Node.UpdateHead(ctx, key, s, func(current replication.Record) (replication.Record, bool) {

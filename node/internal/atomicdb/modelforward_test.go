@@ -304,3 +304,27 @@ func TestReplicasForwardToAMember(t *testing.T) {
 		}
 	})
 }
+
+// TestACommitOnAnUncommittedHeadHasAKnownOutcome lets a reader or a writer discard a commit together with its base.
+func TestACommitOnAnUncommittedHeadHasAKnownOutcome(t *testing.T) {
+	for _, hasRival := range []bool{false, true} {
+		check(t, func(w *world) {
+			w.create()
+			time.Sleep(5 * time.Second) // for the maintenance after a creation
+			p, rival := w.all()[0], w.all()[1]
+			overtake := func(change changeFunc) error {
+				current, _, err := p.Get(p.life, atomicdb.HeadKey(database), replication.LevelQuorum)
+				change(atomicdb.UncommittedSuccessor(must(current, err)))
+				if hasRival {
+					must(w.increment(rival, "9/other", 0))
+				}
+				return &replication.QuorumError{Acks: 2, Need: 2, Written: replication.WrittenUnknown}
+			}
+			p.interceptCommit.Store(&overtake)
+			if got, err := w.increment(p, "9/n", 0); got != "1" || p.interceptCommit.Load() != nil {
+				w.report(needlessError, "with a rival (%t), the write returned %q, %v", hasRival, got, err)
+			}
+			w.wantLength(rival, "9/n", 1)
+		})
+	}
+}

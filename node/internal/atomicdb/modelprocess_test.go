@@ -38,6 +38,8 @@ type machine struct {
 
 func (m *machine) now() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
 
+type changeFunc = func(replication.Record) (replication.Record, bool)
+
 // process is one run of a node.
 type process struct {
 	*machine
@@ -52,8 +54,8 @@ type process struct {
 	writeBackPause, nextPause atomic.Int64
 	// interceptBatch, if set, is called with each batch that the process forwards, instead of delivering it.
 	interceptBatch atomic.Pointer[func(deliver func() ([]byte, error)) ([]byte, error)]
-	// beforeCommit, if set, is called by the next round that may commit.
-	beforeCommit atomic.Pointer[func()]
+	// interceptCommit, if set, is called before the next update of a head. An error takes the place of that update.
+	interceptCommit atomic.Pointer[func(changeFunc) error]
 	// losesWrites keeps the records of this process from reaching other nodes.
 	losesWrites atomic.Bool
 	// beforeApply, if set, is called with each record before it is stored. An error rejects its batch.

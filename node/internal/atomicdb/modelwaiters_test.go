@@ -172,7 +172,11 @@ func runLostPoll(w *world) {
 	must(0, w.pushJobs(owner, "first second"))
 	intercept := func(deliver deliverFunc) ([]byte, error) {
 		if w.bug == servedInDoubt {
-			sender.beforeCommit.Store(new(sender.databases.Engine.ExposeWaiters(database)))
+			expose := sender.databases.Engine.ExposeWaiters(database)
+			sender.interceptCommit.Store(new(func(changeFunc) error {
+				expose()
+				return nil
+			}))
 		}
 		_, _ = deliver()
 		return nil, errRefused

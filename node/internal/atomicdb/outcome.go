@@ -110,8 +110,8 @@ func (a *attempt) resolve(unknown error) (receipt, error) {
 		case !slices.Contains(r.base.lineage, h.id()) || replication.TimeLeft(a.ctx) < minTimeLeft:
 			return result, unknown
 		}
-		// A reader has only given a new version to the base, or to the predecessor of an uncommitted base. Proposing the
-		// same head again repeats nothing.
+		// A reader has only given a new version to the base, or to the predecessor of an uncommitted base. Proposing
+		// the same head again repeats nothing.
 		result, err = l.cfg.Coordinator.UpdateHead(a.ctx, l.headKey, &l.series, func(current record) (record, bool) {
 			found, _ := decodeHead(current, h) // nil after an error
 			return r.record, found == h
