@@ -39,12 +39,12 @@ func TestAtomicDatabaseUnderFaults(t *testing.T) {
 	} {
 		t.Run(strings.ReplaceAll(names[0], " ", "-"), func(t *testing.T) {
 			t.Parallel()
-			checkTransactions(t, faultNamed(t, names[0]), names)
+			newTestbed(t, faultNamed(t, names[0]), cluster.Options{}).checkTransactions(t, names)
 		})
 	}
 }
 
-// Nodes of the previous release neither keep their ballot nor forward, and drop the new fields of a head.
+// Nodes of the previous release forward fewer kinds of request, and confirm every record.
 func TestTransactionsInAMixedCluster(t *testing.T) {
 	t.Parallel()
 	previous := buildPrevious(t)
@@ -54,27 +54,36 @@ func TestTransactionsInAMixedCluster(t *testing.T) {
 	} {
 		t.Run(strings.ReplaceAll(names[0], " ", "-"), func(t *testing.T) {
 			t.Parallel()
-			first := faultNamed(t, names[0])
-			prepare := first.prepare
-			first.prepare = func(s *testbed, mount string) {
-				if prepare != nil {
-					prepare(s, mount)
-				}
-				s.Node(1).Binary = previous
-			}
-			checkTransactions(t, first, names)
+			first := withOldNode(faultNamed(t, names[0]), previous)
+			newTestbed(t, first, cluster.Options{}).checkTransactions(t, names)
 		})
 	}
 }
 
-// checkTransactions injects the named faults into a cluster that is prepared for the first of them.
-func checkTransactions(t *testing.T, first fault, names []string) {
-	s := newTestbed(t, first, cluster.Options{})
-	s.load = new(history.Clients) // no other requests are pending
-	load := &history.Transactions{Pause: 100 * time.Millisecond, Seed: *seed}
-	for _, n := range s.Nodes() {
-		load.Nodes = append(load.Nodes, contents.CreateAtomic(t, n, 9))
+// withOldNode returns f for a cluster in which one member runs the given binary.
+func withOldNode(f fault, binary string) fault {
+	prepare := f.prepare
+	f.prepare = func(s *testbed, mount string) {
+		if prepare != nil {
+			prepare(s, mount)
+		}
+		s.Node(1).Binary = binary
 	}
+	return f
+}
+
+// createAtomic returns an endpoint on each node for the atomic database 9, which it creates if necessary.
+func (s *testbed) createAtomic(t *testing.T) (nodes []history.Endpoint) {
+	for _, n := range s.Nodes() {
+		nodes = append(nodes, contents.CreateAtomic(t, n, 9))
+	}
+	return nodes
+}
+
+// checkTransactions injects the named faults into a cluster that is prepared for the first of them.
+func (s *testbed) checkTransactions(t *testing.T, names []string) {
+	s.load = new(history.Clients) // no other requests are pending
+	load := &history.Transactions{Nodes: s.createAtomic(t), Pause: 100 * time.Millisecond, Seed: *seed}
 	backups := s.runTransactions(t, load, names)
 	s.Await(time.Minute, "the final state can be read", func() error {
 		wrong, err := load.Check(load.Nodes[0])
@@ -115,7 +124,7 @@ func (s *testbed) runTransactions(t *testing.T, load *history.Transactions, faul
 		}
 		<-held
 		active.heal()
-		s.AwaitMembers(2 * time.Minute)
+		s.Await(2*time.Minute, "all nodes are synced", s.checkMembers)
 		backUp(s.allBut())
 	}
 	return backups

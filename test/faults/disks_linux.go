@@ -88,10 +88,10 @@ func slowSyncAndCutLink() fault {
 	return f
 }
 
-// mountVolumes gives each node a file system for its data.
+// mountVolumes gives each node a file system for its data, unless it has one.
 func mountVolumes(s *testbed, mount string) {
 	options := strings.TrimSuffix("errors=remount-ro,"+mount, ",")
-	for _, n := range s.Nodes() {
+	for _, n := range s.Nodes()[len(s.volumes):] {
 		v := volume.New(s.t, volume.Kind{Type: "ext4", Mount: options}, volumeBytes)
 		s.volumes = append(s.volumes, v)
 		s.t.Cleanup(func() {

@@ -54,9 +54,13 @@ func withReplicas(f fault) fault {
 }
 
 // startReplicas adds the replicas to the running members.
-func (s *testbed) startReplicas() {
+func (s *testbed) startReplicas(f fault) {
 	for range replicaNodes {
-		s.AddNode("--replica", "--join", s.Node(0).Addr(), "--join", s.Node(1).Addr()).Start()
+		n := s.AddNode("--replica", "--join", s.Node(0).Addr(), "--join", s.Node(1).Addr())
+		if len(s.volumes) > 0 {
+			f.prepare(s, f.mount) // mounts one for n
+		}
+		n.Start()
 	}
 	s.Await(time.Minute, "the replicas are synced", s.checkMembers)
 }

@@ -47,7 +47,7 @@ var shortTombstoneAge = []string{"--tombstone-age", "1s"}
 // test.
 func newTestbed(t testing.TB, f fault, o cluster.Options) *testbed {
 	t.Helper()
-	o.Nodes = members
+	o.Nodes = cmp.Or(o.Nodes, members)
 	o.Network = f.network
 	if f.clocks {
 		self, err := os.Executable()
@@ -76,7 +76,7 @@ func newTestbed(t testing.TB, f fault, o cluster.Options) *testbed {
 	s.Start()
 	if f.replicas {
 		s.hasReplicas = true
-		s.startReplicas()
+		s.startReplicas(f)
 	}
 	for _, n := range s.Nodes() {
 		s.nodes = append(s.nodes, contents.EndpointOf(n))

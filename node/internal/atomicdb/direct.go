@@ -49,7 +49,8 @@ type directReads struct {
 
 // try reports whether it has set the outcomes of transactions.
 func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool {
-	if slices.ContainsFunc(transactions, func(t *Transaction) bool { return !t.ReadOnly || t.isInternal || t.settles }) {
+	needsLane := func(t *Transaction) bool { return !t.ReadOnly || t.isInternal || t.settles }
+	if slices.ContainsFunc(transactions, needsLane) {
 		return false
 	}
 	count := int64(len(transactions))
