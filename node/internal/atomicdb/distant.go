@@ -24,10 +24,10 @@ func (l *lane) isDistant() bool {
 }
 
 // getHead returns the current committed head. A distant node requests it from the owner, because a quorum read that
-// meets a commit needs a round of its own.
+// meets a commit needs a round of its own. So does an attempt that has already been overtaken.
 func (a *attempt) getHead() (record, receipt, error) {
 	l := a.lane
-	if l.isDistant() && l.hasActiveOwner() && l.cfg.hasFullForwarding() {
+	if (a.round != nil || l.isDistant()) && l.hasActiveOwner() && l.cfg.hasFullForwarding() {
 		b, cancel := l.sendBatch(planOperation(opGetHead), l.forwarding.peeked.Ownership)
 		defer cancel()
 		if b.awaitResponse() && b.response.hasRun && len(b.response.outcomes[0].results) == 1 {
@@ -51,7 +51,11 @@ func (s *Store) isOwnedElsewhere(h *head) bool {
 // checkRetry implements replication.Series.CheckRetry. It ends an attempt that keeps losing against the owner, while
 // its requests still have the time to be forwarded.
 func (l *lane) checkRetry(elapsed time.Duration) error {
-	if elapsed < competitionTime || l.ownReservation != (reservation{}) || !l.isDistant() || !l.hasActiveOwner() {
+	patience := maxPatience // the distance lags behind a link that has become slower
+	if l.isDistant() {
+		patience = competitionTime
+	}
+	if elapsed < patience || l.ownReservation != (reservation{}) || !l.hasActiveOwner() {
 		return nil
 	}
 	l.forwarding.hasYielded = true
