@@ -1,10 +1,12 @@
 package atomicdb
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/fields"
+	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -24,10 +26,24 @@ func (l *lane) isDistant() bool {
 }
 
 // getHead returns the current committed head. A distant node requests it from the owner, because a quorum read that
-// meets a commit needs a round of its own. So does an attempt that has already been overtaken.
+// meets a commit needs a round of its own. So does an attempt that has been overtaken, or whose read is slow.
 func (a *attempt) getHead() (record, receipt, error) {
 	l := a.lane
-	if (a.round != nil || l.isDistant()) && l.hasActiveOwner() && l.cfg.hasFullForwarding() {
+	prefersOwner := a.round != nil || l.isDistant()
+	isSlow := prefersOwner || l.forwarding.lastRound >= minDistance
+	if !isSlow || !l.cfg.hasFullForwarding() {
+		return l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
+	}
+	if !prefersOwner || !l.hasActiveOwner() {
+		ctx, cancel := context.WithCancel(a.ctx)
+		defer cancel()
+		go l.cancelOnceOwned(ctx, cancel) // ends with ctx
+		current, result, err := l.cfg.Coordinator.Get(ctx, l.headKey, replication.LevelQuorum)
+		if err == nil || ctx.Err() == nil {
+			return current, result, err
+		}
+	}
+	if l.hasActiveOwner() {
 		b, cancel := l.sendBatch(planOperation(opGetHead), l.forwarding.peeked.Ownership)
 		defer cancel()
 		if b.awaitResponse() && b.response.hasRun && len(b.response.outcomes[0].results) == 1 {
@@ -36,6 +52,15 @@ func (a *attempt) getHead() (record, receipt, error) {
 		}
 	}
 	return l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
+}
+
+// cancelOnceOwned cancels a slow read of the head once another node is the active owner.
+func (l *lane) cancelOnceOwned(ctx context.Context, cancel func()) {
+	for pause := competitionTime; sleep.For(ctx, pause) == nil; pause = minRivalTime {
+		if l.store.isOwnedElsewhere(l.store.localHead(l.number, nil)) {
+			cancel()
+		}
+	}
 }
 
 // hasActiveOwner reports whether the local head shows that another node is serving clients.
@@ -51,9 +76,11 @@ func (s *Store) isOwnedElsewhere(h *head) bool {
 // checkRetry implements replication.Series.CheckRetry. It ends an attempt that keeps losing against the owner, while
 // its requests still have the time to be forwarded.
 func (l *lane) checkRetry(elapsed time.Duration) error {
-	patience := maxPatience // the distance lags behind a link that has become slower
-	if l.isDistant() {
-		patience = competitionTime
+	// The distance misses a link that has become slower, so any node stops unless a client needs a local round.
+	isLocal := func(r *request) bool { return !r.isPortable() && !r.transactions[0].isInternal }
+	patience := competitionTime
+	if !l.isDistant() && (l.forwarding.avoidedTerm != 0 || slices.ContainsFunc(l.queue, isLocal)) {
+		patience = maxPatience
 	}
 	if elapsed < patience || l.ownReservation != (reservation{}) || !l.hasActiveOwner() {
 		return nil

@@ -18,8 +18,8 @@ var errRefused = errors.New("connection refused")
 func (w *world) travel(ctx context.Context, from, to string) error {
 	delay := time.Duration(w.latency.Load()) + w.upTo(10*time.Millisecond)
 	for _, id := range []string{from, to} {
-		if p := w.running(id); p != nil && p.isReplica {
-			delay += time.Duration(p.distance.Load() / 2)
+		if p := w.running(id); p != nil {
+			delay += time.Duration(p.linkDelay.Load())
 		}
 	}
 	if w.strikes(40) {

@@ -56,6 +56,8 @@ type process struct {
 	interceptBatch atomic.Pointer[func(deliver func() ([]byte, error)) ([]byte, error)]
 	// interceptCommit, if set, is called before the next update of a head. An error takes the place of that update.
 	interceptCommit atomic.Pointer[func(changeFunc) error]
+	// linkDelay is added to each message from or to the process.
+	linkDelay atomic.Int64
 	// losesWrites keeps the records of this process from reaching other nodes.
 	losesWrites atomic.Bool
 	// beforeApply, if set, is called with each record before it is stored. An error rejects its batch.

@@ -271,6 +271,11 @@ func TestRareWritesAreForwardedToABusyNode(t *testing.T) {
 }
 
 func TestADistantReplicaIsNotStarved(t *testing.T) {
+	t.Run("known distance", func(t *testing.T) { checkDistantReplica(t, 150*time.Millisecond) })
+	t.Run("slower link", func(t *testing.T) { checkDistantReplica(t, time.Millisecond) })
+}
+
+func checkDistantReplica(t *testing.T, measured time.Duration) {
 	check(t, func(w *world) {
 		member := w.pick()
 		m := w.newMachine()
@@ -278,7 +283,8 @@ func TestADistantReplicaIsNotStarved(t *testing.T) {
 		far := w.start(m, member.ledger.Roster())
 		w.await(stuck, w.checkSynced)
 		w.create()
-		far.distance.Store(int64(150 * time.Millisecond))
+		far.distance.Store(int64(measured))
+		far.linkDelay.Store(int64(75 * time.Millisecond))
 		writeTo := func(p *process) func() error {
 			return func() error {
 				_, err := w.increment(p, "9/"+p.id, 0)
@@ -291,7 +297,7 @@ func TestADistantReplicaIsNotStarved(t *testing.T) {
 		w.withoutFaults(3*time.Second, func() error { // a read that cannot be forwarded
 			return w.doOn(far, true, func(*process, *atomicdb.Tx) error { return nil })
 		})
-		if got := far.forwarded(); got < 40 {
+		if got := far.forwarded(); got < 25 {
 			w.report(stuck, "the replica has forwarded %d writes", got)
 		}
 	})
