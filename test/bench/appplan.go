@@ -48,6 +48,7 @@ type appWorkload struct {
 // planAppWorkloads returns the application workloads in the order in which they run.
 func planAppWorkloads() []appWorkload {
 	small := appData{"small:", 2000, baseSize}
+	hot := appData{"popular:", 1, baseSize}
 	counters := appData{"counter:", 2000, 0}
 	sessions := appData{"session:", 1000, 4 << 10}
 	largeSessions := appData{"large:", 200, 100 << 10}
@@ -57,6 +58,7 @@ func planAppWorkloads() []appWorkload {
 	limiter := scriptID(limiterScript)
 	return []appWorkload{
 		{name: "GET", goal: 0.6, data: small, run: get},
+		{name: "GET of one key", data: hot, run: pipelineGets(hot, 1)},
 		{name: "GET, pipeline of 16", goal: 0.4, data: small, operations: 16, run: pipelineGets(small, 16)},
 		{name: "MGET of 100 keys", goal: 0.25, data: small, connections: 4, operations: 100, run: multiGet(small, 100)},
 		{name: "90% GET, 10% SET", goal: 1, data: small, run: func(c *appClient) error {

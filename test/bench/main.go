@@ -121,7 +121,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.StringVar(&s.etcd, "etcd", "etcd", "`etcd` to compare with, a path or a name on PATH; empty: none")
 	f.DurationVar(&s.soakTime, "soak", 30*time.Minute, `duration of the part "soak"`)
 	f.BoolVar(&s.secret, "secret", true, "also measure a cluster with a secret")
-	f.BoolVar(&s.atomic, "atomic", false, `make database 0 atomic in the part "apps", which needs -other ''`)
+	f.BoolVar(&s.atomic, "atomic", false, `make database 0 atomic in the part "apps"; -other must be 1.5.0 or later`)
 	f.BoolVar(&s.keep, "keep", false, "keep the data and logs of the servers")
 	return f
 }
