@@ -77,3 +77,19 @@ func UncommittedSuccessor(current record) record {
 	next.entries = h.entries
 	return next.record()
 }
+
+// SwapAfterFailedRound returns the value on which an update bases its second swap. The first swap finds committed, and
+// a local round then shows it the value discarded.
+func (e *Engine) SwapAfterFailedRound(key, committed, discarded string) string {
+	u := &keyUpdate{engine: e, key: key, kind: editing, change: func(r record) (record, bool) { return r, true }}
+	if err := u.SetResult(appendRecord([]byte{0}, record{Value: []byte(committed)})); err != nil {
+		return err.Error()
+	}
+	_ = e.Do(context.Background(), NumberOf(key), func(tx *Tx) error {
+		tx.Put(key, Value{Exists: true, Bytes: []byte(discarded)})
+		_ = u.run(tx)
+		return errContended
+	})
+	u.CanForward()
+	return string(u.next.Value)
+}

@@ -61,6 +61,7 @@ type result struct {
 	stamp     int64
 	allowance int64
 	encoded   []byte // empty if a mark has omitted it
+	isVital   bool   // is not encoded, see Remote.IsVital
 }
 
 // encodeBatch returns the message for a batch. body has as many transactions as counts adds up to.

@@ -22,7 +22,7 @@ func FuzzDecodeBatch(f *testing.F) {
 
 func FuzzDecodeResponse(f *testing.F) {
 	counts := []int{2, 1}
-	outcomes := []outcome{{results: []result{{1, 2, []byte("result")}}, isHandedBack: true}, {delay: 3}}
+	outcomes := []outcome{{results: []result{{stamp: 1, allowance: 2, encoded: []byte("result")}}, isHandedBack: true}, {delay: 3}}
 	f.Add((&batchResponse{hasRun: true, distance: 4, receipt: receipt{Acks: 3}, outcomes: outcomes}).encode())
 	f.Fuzz(func(t *testing.T, message []byte) {
 		want := decodeResponse(message, counts)

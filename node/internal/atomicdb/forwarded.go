@@ -15,6 +15,7 @@ const (
 	// maxResultBytes is the size of the results from which the owner starts no further transaction of a batch.
 	maxResultBytes = 512 << 10
 	// Each commit repeats the marks. One keeps results of up to maxMarkedResult each, and maxMarkedBytes in total.
+	// Vital results have that total for themselves, and the one that exceeds it ends its batch.
 	maxMarkedResult = 2 << 10
 	maxMarkedBytes  = 16 << 10
 )
@@ -28,6 +29,9 @@ type Remote struct {
 	Run      func(tx *Tx) (result []byte, err error)
 	ReadOnly bool
 	Policy   Policy
+	// IsVital, unless nil, reports whether the last result is the only copy of some data, such as a popped job. The
+	// mark then keeps it, so that it survives a crash of the owner.
+	IsVital func() bool
 }
 
 // receivedBatch is the batch of another node. It is one request in the queue of the owner, and runs in one round.
@@ -43,7 +47,8 @@ type receivedBatch struct {
 
 type remoteTransaction struct {
 	Transaction
-	result []byte
+	result  []byte
+	isVital bool
 }
 
 // HandleForwarded runs the batch in a message that another node has passed to Config.Forward, and returns the
@@ -95,7 +100,9 @@ func (e *Engine) newRemote(batch ticket, sent sentTransaction) *remoteTransactio
 		if err != nil {
 			return err
 		}
-		if t.result, runErr = remote.Run(tx); runErr == nil && len(t.result) > MaxPortableBytes {
+		t.result, runErr = remote.Run(tx)
+		t.isVital = remote.IsVital != nil && remote.IsVital()
+		if runErr == nil && (len(t.result) > MaxPortableBytes || t.isVital && len(t.result) > maxMarkedBytes) {
 			return errResultTooLarge
 		}
 		return runErr
@@ -129,11 +136,12 @@ func (r *round) runBatch(q *request) error {
 func (r *round) runStages(stages [][]*remoteTransaction) ([]outcome, error) {
 	outcomes := make([]outcome, len(stages))
 	bytes := 0
+	vitalBytes := 0
 	isFirst := true
 	for i, stage := range stages {
 		o := &outcomes[i]
 		for _, t := range stage {
-			if !isFirst && (bytes >= maxResultBytes || !r.hasRoomFor(&t.Transaction)) {
+			if !isFirst && (bytes >= maxResultBytes || vitalBytes >= maxMarkedBytes || !r.hasRoomFor(&t.Transaction)) {
 				return outcomes, nil
 			}
 			isFirst = false
@@ -150,7 +158,12 @@ func (r *round) runStages(stages [][]*remoteTransaction) ([]outcome, error) {
 				o.isHandedBack = !isPostponed
 				break
 			}
-			o.results = append(o.results, result{stamp: t.Stamp, allowance: t.earned, encoded: t.result})
+			o.results = append(o.results, result{
+				stamp: t.Stamp, allowance: t.earned, encoded: t.result, isVital: t.isVital,
+			})
+			if t.isVital {
+				vitalBytes += len(t.result)
+			}
 			bytes += len(t.result) + resultOverhead
 			if err := r.pass.serving.serve(); err != nil {
 				return nil, err
@@ -173,9 +186,11 @@ func outcomesToMark(outcomes []outcome) (marked []outcome) {
 		}
 		marked[i].results = slices.Clone(o.results)
 		for j, r := range o.results {
-			if len(r.encoded) > min(room, maxMarkedResult) {
+			switch {
+			case r.isVital:
+			case len(r.encoded) > min(room, maxMarkedResult):
 				marked[i].results[j].encoded = nil
-			} else {
+			default:
 				room -= len(r.encoded)
 			}
 		}

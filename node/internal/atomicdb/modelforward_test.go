@@ -18,6 +18,7 @@ import (
 type portable struct {
 	request    string
 	isReadOnly bool
+	isVital    bool
 	run        func(*atomicdb.Tx) []string
 	results    []string
 }
@@ -49,7 +50,8 @@ func (w *world) doPortable(p *process, isReadOnly bool, run func(*atomicdb.Tx) [
 func (p *process) decode(_ int, request []byte) (atomicdb.Remote, error) {
 	found, _ := p.w.portables.Load(string(request))
 	t := found.(*portable)
-	return atomicdb.Remote{ReadOnly: t.isReadOnly, Run: func(tx *atomicdb.Tx) ([]byte, error) {
+	isVital := func() bool { return t.isVital }
+	return atomicdb.Remote{ReadOnly: t.isReadOnly, IsVital: isVital, Run: func(tx *atomicdb.Tx) ([]byte, error) {
 		p.w.count("forwarded runs")
 		return []byte(strings.Join(append([]string{"results"}, t.run(tx)...), ",")), nil
 	}}, nil

@@ -29,7 +29,7 @@ func (t portablePop) SetResult(result []byte) error {
 
 // awaitJob pops a job with a waiter that p may forward. If isHeld is set, the caller must release the hold.
 func (w *world) awaitJob(ctx context.Context, p *process, isHeld bool) (job string, held atomicdb.HoldID, _ error) {
-	pop := &portable{request: fmt.Sprint(w.serial.Add(1))}
+	pop := &portable{request: fmt.Sprint(w.serial.Add(1)), isVital: !isHeld}
 	pop.run = func(tx *atomicdb.Tx) []string {
 		defer w.bug.afterRun(tx)
 		job, rest, _ := strings.Cut(string(tx.Get(queueKey).Bytes), " ")
@@ -184,6 +184,40 @@ func runLostPoll(w *world) {
 	sender.interceptBatch.Store(&intercept)
 	w.wantJob(sender, "first")
 	w.wantJob(sender, "second")
+}
+
+func TestLargeJobsSurviveALostResponseOfTheOwner(t *testing.T) {
+	for _, size := range []int{7 << 10, 40 << 10} {
+		check(t, func(w *world) {
+			w.create()
+			owner, sender := w.all()[0], w.all()[1]
+			defer w.keepBusy(owner)()
+			job := strings.Repeat("j", size)
+			var workers sync.WaitGroup
+			for range 4 {
+				workers.Go(func() { w.wantJob(sender, job) })
+			}
+			time.Sleep(200 * time.Millisecond) // the workers block
+			sender.interceptBatch.Store(new(func(deliver deliverFunc) ([]byte, error) {
+				_, _ = deliver()
+				return nil, errRefused
+			}))
+			must(0, w.pushJobs(owner, strings.Repeat(job+" ", 4)))
+			workers.Wait()
+			if sender.interceptBatch.Load() != nil {
+				w.report(stuck, "the pops were not forwarded")
+			}
+		})
+	}
+}
+
+func TestASwapIgnoresTheValuesOfAFailedRound(t *testing.T) {
+	check(t, func(w *world) {
+		w.create()
+		if got := w.pick().databases.Engine.SwapAfterFailedRound("9/key", "committed", "discarded"); got != "committed" {
+			w.report(notSerializable, "the swap is based on the value %q", got)
+		}
+	})
 }
 
 func (w *world) wantJob(p *process, want string) {

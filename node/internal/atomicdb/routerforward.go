@@ -35,6 +35,9 @@ type keyUpdate struct {
 	writes        bool
 	swaps         int  // that have found another record than they expected
 	mustRepeat    bool // the last swap has
+	// found is the result of the last such swap. Unlike current, it never comes from a round that has failed, whose
+	// stamps the owner may have used for other values.
+	found record
 }
 
 // execute runs u until it has an outcome.
@@ -84,6 +87,7 @@ func (u *keyUpdate) CanForward() bool {
 	if u.swaps == maxSwaps || local.Size > maxSwapBytes || !u.engine.HasFullForwarding() {
 		return false
 	}
+	u.current = u.found
 	if u.swaps == 0 && u.change != nil && u.kind != overwriting {
 		u.current, _ = u.engine.store.readLocal(u.key) // the owner detects a wrong record
 		if !u.current.Version.IsWriteBack() {
@@ -114,6 +118,7 @@ func (u *keyUpdate) SetResult(result []byte) error {
 		u.next = found
 	default:
 		u.swaps++
+		u.found = found
 		u.current = found
 		u.mustRepeat = !u.tryChange() || u.writes
 	}

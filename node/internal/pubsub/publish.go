@@ -62,6 +62,9 @@ type link struct {
 // Check returns the error with which Begin would reject m now, or nil.
 func (h *Hub) Check(m Message) error { return h.checkMessage(&m, h.cfg.View()) }
 
+// IsAvailable reports whether this node could publish a valid message now.
+func (h *Hub) IsAvailable() bool { return h.checkAvailable(h.cfg.View()) == nil }
+
 func (h *Hub) checkMessage(m *Message, view *View) error {
 	switch {
 	case m.Kind == Internal:

@@ -77,6 +77,7 @@ type transaction struct {
 	requestBytes, replyBytes int64
 	held                     atomicdb.HoldID // of the elements that a pop has taken, or 0
 	hasWaited                bool            // for an exclusive run
+	isVital                  bool            // see atomicdb.Remote.IsVital
 	shortenings              int             // see batchLimits
 }
 

@@ -188,7 +188,11 @@ func (d Decoder) Decode(number int, request []byte) (atomicdb.Remote, error) {
 	default:
 		return atomicdb.Remote{}, errBadForward
 	}
-	return atomicdb.Remote{Run: t.runRemote, ReadOnly: t.ReadOnly, Policy: t.Policy}, nil
+	return t.asRemote(t.runRemote), nil
+}
+
+func (t *transaction) asRemote(run func(*atomicdb.Tx) ([]byte, error)) atomicdb.Remote {
+	return atomicdb.Remote{Run: run, ReadOnly: t.ReadOnly, Policy: t.Policy, IsVital: func() bool { return t.isVital }}
 }
 
 // readCall returns the next call, or nil if this node cannot run it.

@@ -51,7 +51,7 @@ func (e *Executor) decodeBlocking(names *keyspace.Database, c *pipeline.Call, k 
 		b.Plan = b.Plan.Wait.Retry()
 	}
 	t := e.newBlockingTransaction(b)
-	return atomicdb.Remote{Run: t.runRemote, ReadOnly: t.ReadOnly, Policy: t.Policy}, nil
+	return t.asRemote(t.runRemote), nil
 }
 
 // runRemote implements atomicdb.Remote.Run.
@@ -64,6 +64,7 @@ func (t *blockingTransaction) runRemote(tx *atomicdb.Tx) ([]byte, error) {
 	case isWrongType(*t.reply): // see Blocking.mustWait
 		return nil, errNeedsEnv
 	}
+	t.isVital = !t.ReadOnly && t.held == 0 && t.Group == "" // a hold or a group would deliver the elements again
 	b := fields.Append(fields.AppendFlags(nil, false), t.popped.Key)
 	return t.appendResult(fields.AppendNumbers(b, uint64(t.popped.Ends)))
 }

@@ -22,7 +22,7 @@ import (
 func (t *transaction) appendPublishing(b []byte) []byte {
 	e := t.executor
 	isScript := func(c *pipeline.Call) bool { return c.Script != nil }
-	if !slices.ContainsFunc(t.calls, isScript) || !e.Engine.HasFullForwarding() {
+	if !slices.ContainsFunc(t.calls, isScript) || !e.Engine.HasFullForwarding() || !e.PubSub.IsAvailable() {
 		return b
 	}
 	return fields.AppendFlags(b, e.PubSub.HasSubscribers())
@@ -52,6 +52,7 @@ func (t *transaction) appendMessages(b []byte) []byte {
 			continue
 		}
 		for _, m := range c.Script.Messages {
+			t.isVital = true
 			b = fields.Append(fields.Append(fields.AppendNumbers(b, uint64(i), uint64(m.Kind)), m.Channel), m.Payload)
 		}
 		c.Script.Messages = nil // WATCH may prevent the next run
