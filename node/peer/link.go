@@ -134,10 +134,12 @@ func (p *Client) sendPromises(
 	ctx context.Context, id string, batch [][]replication.PromiseRequest,
 ) ([][]replication.Outcome, error) {
 	requests := slices.Concat(batch...)
+	began := time.Now()
 	outcomes, err := invokeForOutcomes(ctx, p, opPromise, id, requests, len(requests))
 	if err != nil {
 		return nil, err
 	}
+	p.observeRoundTrip(id, began, true) // updates send no other lookups
 	for i := range outcomes {
 		if errors.Is(outcomes[i].Err, replication.ErrNotFound) {
 			outcomes[i].Err = nil // the promise was granted for a key without a record

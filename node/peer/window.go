@@ -13,8 +13,10 @@ const (
 	// minLongLink is the round trip below which a link has a window of one. It is also the smallest delay that counts,
 	// so it limits the rate of messages.
 	minLongLink = 500 * time.Microsecond
-	// shortestPeriod is half of the time after which the shortest round trip is forgotten, because routes change.
-	shortestPeriod = 30 * time.Second
+	// The route has changed if all round trips in routePeriod exceed the shortest one by minRouteChange. Load and the
+	// processing of a status exchange add less than that.
+	routePeriod    = 30 * time.Second
+	minRouteChange = 2 * time.Millisecond
 	// delayLifetime is how long the delay counts without a new lookup. A node that sends no lookups while the window
 	// is closed would otherwise never open it again.
 	delayLifetime = time.Second
@@ -33,25 +35,27 @@ const (
 // The zero value is ready to use, and it is safe for concurrent use.
 type window struct {
 	mu sync.Mutex // guards the fields below
-	// shortest covers the current period and the previous one, and recent only the current one.
+	// shortest is the minimum for the current route, and recent for the current period.
 	shortest, recent time.Duration
 	periodStart      time.Time
 	delay            time.Duration
 	lookedUpAt       time.Time
 }
 
-// observe records the round trip of a request that waits for no disk. Only lookups measure the delay, because
-// other requests take longer to process.
+// observe records the round trip of a request that usually waits for no disk. Only lookups, which include prepare
+// messages, measure the delay, because other requests take longer to process.
 func (w *window) observe(took time.Duration, isLookup bool, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now.Sub(w.periodStart) >= shortestPeriod {
+	if now.Sub(w.periodStart) >= routePeriod {
 		w.periodStart = now
-		w.shortest = cmp.Or(w.recent, took)
+		if w.recent > w.shortest+minRouteChange {
+			w.shortest = w.recent
+		}
 		w.recent = took
 	}
 	w.recent = min(w.recent, took)
-	w.shortest = min(w.shortest, took)
+	w.shortest = min(cmp.Or(w.shortest, took), took)
 	if isLookup {
 		delay := w.delayAt(now)
 		sample := min(took-w.shortest, 4*w.shortest) // one lost packet must not close the window

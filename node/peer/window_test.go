@@ -27,6 +27,7 @@ func TestTheWindowIsOpenWhileTheLinkIsTheLimit(t *testing.T) {
 		{name: "busy nodes", lookups: 50, took: 5 * time.Millisecond, want: 1},
 		{name: "no further lookups", thenPause: delayLifetime, want: 8},
 		{name: "short link", lookups: 50, took: 200 * time.Microsecond, want: 1},
+		{name: "short link after long load", lookups: 100_000, took: time.Millisecond, thenPause: delayLifetime, want: 1},
 		{name: "longer route", lookups: 4000, took: 20 * time.Millisecond, want: replication.MaxWindow},
 	} {
 		for range step.lookups {
