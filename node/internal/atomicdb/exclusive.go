@@ -13,7 +13,7 @@ import (
 )
 
 // Job queues repeat a script until it succeeds, so rejecting one that has a backlog to handle would stop the queue
-// for good. A transaction that is too large or too slow for a round gets an exclusive run, with higher limits:
+// permanently. A transaction that is too large or too slow for a round gets an exclusive run, with higher limits:
 //
 //  1. Its lane commits a reservation, which makes all other transactions of the database wait.
 //  2. It runs on that head, outside of an update and without a deadline.

@@ -69,7 +69,7 @@ func (w *world) keepBusy(p *process) (stop func()) {
 	var isStopped atomic.Bool
 	var writer sync.WaitGroup
 	writer.Go(func() { w.compete(isStopped.Load, p) })
-	time.Sleep(3 * time.Second)
+	time.Sleep(3 * time.Second) // for the appointment
 	return func() {
 		isStopped.Store(true)
 		writer.Wait()
@@ -116,7 +116,7 @@ func checkJobs(w *world, isHeld bool, produce func(producer func() error)) {
 	var workers sync.WaitGroup
 	for i := range 6 {
 		workers.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(w.upTo(50 * time.Millisecond)) {
+			for ; ctx.Err() == nil; time.Sleep(w.upTo(50 * time.Millisecond)) { // the time that a job takes
 				p := w.pick()
 				waiting, stop := context.WithTimeout(ctx, []time.Duration{time.Hour, w.upTo(time.Second)}[i%2])
 				job, held, err := w.awaitJob(waiting, p, isHeld)
@@ -136,7 +136,7 @@ func checkJobs(w *world, isHeld bool, produce func(producer func() error)) {
 		})
 	}
 	produce(func() error {
-		time.Sleep(w.upTo(100 * time.Millisecond))
+		time.Sleep(w.upTo(100 * time.Millisecond)) // so that the workers block
 		job := fmt.Sprint(w.serial.Add(1))
 		err := w.pushJobs(w.pick(), job)
 		if err == nil {
@@ -236,7 +236,7 @@ func TestForwardedWaitersAreServedInOrder(t *testing.T) {
 		for i := range waiting {
 			jobs += fmt.Sprint(i, " ")
 			workers.Go(func() { w.wantJob(sender, fmt.Sprint(i)) })
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) // fixes the order of the waiters
 		}
 		must(0, w.pushJobs(owner, jobs+"last"))
 		w.wantJob(sender, "last")
@@ -257,8 +257,8 @@ func TestAForwardedWaiterGetsItsTurn(t *testing.T) {
 		}
 		w.background.Go(func() {
 			for ctx.Err() == nil {
-				time.Sleep(200 * time.Millisecond)
-				_ = w.pushJobs(owner, "job") // the last one may outlast the node
+				time.Sleep(200 * time.Millisecond) // jobs are scarce
+				_ = w.pushJobs(owner, "job")       // the last one may outlast the node
 			}
 		})
 		if _, _, err := w.awaitJob(ctx, sender, false); err != nil {
@@ -298,7 +298,7 @@ func TestPutBackRespectsFlushAndExpiry(t *testing.T) {
 func TestRareWritesAreForwardedToABusyNode(t *testing.T) {
 	withBusyOwner(t, func(w *world, _, sender *process) {
 		for _, pause := range []time.Duration{0, 2 * time.Second, 3 * replication.RequestTimeout} {
-			time.Sleep(pause)
+			time.Sleep(pause) // writes are rare
 			must(w.increment(sender, "9/n", 0))
 		}
 	})
@@ -367,7 +367,7 @@ func TestForwardedUpdatesTakeEffectOnce(t *testing.T) {
 		var lengths sync.Map
 		var updates atomic.Int64
 		client := func() error {
-			time.Sleep(w.upTo(200 * time.Millisecond))
+			time.Sleep(w.upTo(200 * time.Millisecond)) // varies the timing against the commits
 			length, err := appendByte(w.pick(), "9/n")
 			updates.Add(1)
 			if _, isRepeated := lengths.Swap(length, true); isRepeated {
