@@ -32,7 +32,8 @@
 //
 //  1. The coordinator calls Client.BeginWrite, which queues the call in the peer's write batcher
 //     and returns without blocking.
-//  2. If no batch is in flight, the call is sent immediately. Otherwise it is sent in the next
+//  2. If no batch is in flight, or the window of a long link allows another one, the call is sent
+//     immediately. Otherwise it is sent in the next
 //     batch, together with the other calls that arrive in the meantime (batcher.go).
 //  3. The batch is encoded (messages.go, codec.go) and sent as a frame on a pipeline
 //     (client_pipeline.go). If it is too large for a frame, or the pipeline fails, it is sent as an

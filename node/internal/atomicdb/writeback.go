@@ -17,7 +17,7 @@ const (
 	// writeBackDelay is how long entries may wait for their write-back, so that a hot key needs few of them.
 	writeBackDelay = 25 * time.Millisecond
 	// riderDelay is how much longer they wait once, to become riders of the next commit. A write-back of their own
-	// would delay that commit by a round trip, because each peer has one batch in flight.
+	// would cost a sync, and would delay that commit by a round trip while the window to a peer is closed.
 	riderDelay = 5 * time.Millisecond
 	// earlyBytes is the size of the other entries from which they do not wait while nodes compete, because each
 	// commit repeats them. Otherwise they are riders of the next commit.
