@@ -188,6 +188,27 @@ func TestBlockingCommandsAreForwarded(t *testing.T) {
 	})
 }
 
+// A result that does not fit into the mark would be lost with the owner.
+func TestLargeJobsAndMessagesStayOnTheirNode(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{})
+	large := strings.Repeat("j", 20<<10)
+	r.admin[0].do("rpush", "jobs", large)
+	for _, command := range [][]string{
+		{"blpop", "jobs", "0"},
+		{"eval", "redis.call('publish', 'news', ARGV[1]) return ARGV[1]", "0", large},
+	} {
+		sender := r.compete()
+		before := r.forwarded(sender)
+		if got := r.admin[sender].do(command...); !strings.Contains(got, large) {
+			t.Errorf("%s returned %.100s", command[0], got)
+		}
+		if r.forwarded(sender) != before {
+			t.Errorf("the owner has run %s", command[0])
+		}
+	}
+}
+
 func TestScriptsThatPublishAreForwarded(t *testing.T) {
 	t.Parallel()
 	r := startRivals(t, atomicdb.Settings{})
