@@ -51,6 +51,10 @@ func (v Version) AsRoot(newest Timestamp) Version {
 // whose version stores a causal context instead.
 func (v Version) IsPlainWrite() bool { return v.isRooted() && v.Wall%2 == 0 }
 
+// MayBeUpdate reports whether a record at v may have been written under a ballot. That includes all
+// versions with a causal context, which look the same for updates and plain writes.
+func (v Version) MayBeUpdate() bool { return v.Logical&(hasContext|rooted) != 0 && !v.IsPlainWrite() }
+
 // AsBallot returns v as a ballot whose record can store its root. The floor of the result is above
 // v.
 func (v Version) AsBallot() Version {
