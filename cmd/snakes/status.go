@@ -35,7 +35,7 @@ func (r *remoteCommands) newStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [--wait ready|alive=N] [-q]", Short: "Show whether the cluster is healthy, and what to do if not",
 		Long: `Queries the nodes at --server and all members that they know, and prints the state of the cluster: a
-verdict, a table of the members, and a suggested command for each problem. The verdict is one of:
+verdict, a table of the members, and a suggested fix for each problem. The verdict is one of:
 
   OK         all members are healthy
   INSECURE   all members are healthy, but anyone on the network can read and write all keys

@@ -16,9 +16,9 @@
 //
 //   - The [Word] of a [Verdict] is that of its worst problem, or [OK] if there is none.
 //   - Every [Problem] has a stable [Code], which the manual lists.
-//   - Every [Problem] has a command that can be pasted into a shell. If the nodes require a token
-//     or use a certificate that the system does not trust, the user adds the corresponding flags or
-//     sets SNAKES_TOKEN and SNAKES_CACERT.
+//   - Every [Problem] describes a fix. Its command, if any, can be pasted into a shell. If the
+//     nodes require a token or use a certificate that the system does not trust, the user adds the
+//     corresponding flags or sets SNAKES_TOKEN and SNAKES_CACERT.
 //   - A replica that is starting, stopping, down or slow never affects the word.
 //   - The order of the views does not matter, unless no node responds.
 //

@@ -54,7 +54,8 @@ type Problem struct {
 	// Node is the name of the member with the problem. It is empty if there are several.
 	Node string `json:"node,omitempty"`
 	// What describes the problem, and Do describes the fix. Command applies the fix or investigates
-	// further. Do mentions it if Command must run on another machine.
+	// further, and is empty if no single command does. Do mentions it if Command must run on another
+	// machine.
 	What    string `json:"what"`
 	Do      string `json:"do"`
 	Command string `json:"command"`
