@@ -58,9 +58,9 @@ var bugs = []bug{
 		},
 		causes: []history.Anomaly{history.LostWrite, history.StaleRead},
 		fault:  "power cut of all", within: 20, interval: wideInterval,
-		// Each round of tombstone collection saves the peers' reports. If that is frequent, all nodes
-		// detect the loss themselves and serve no more requests.
-		args: []string{"--tombstone-age", "1h"},
+		// Each round of tombstone collection saves the peers' reports, with which all nodes detect the
+		// loss themselves and serve no more requests. This age delays even the first round by minutes.
+		args: []string{"--tombstone-age", "24h"},
 	},
 	{
 		name: "sync of directories skipped",
@@ -105,8 +105,8 @@ var bugs = []bug{
 		name: "tombstones collected early",
 		patch: patch{
 			file: "replication/internal/repair/stability.go",
-			old:  "if !p.pulled.Has(v.Dot) {",
-			new:  "if p.pulled == nil {",
+			old:  "pulledFrom{id, pulled(id)}",
+			new:  "pulledFrom{id, local}",
 		},
 		// The node that missed the delete keeps the value, and a read may spread it again.
 		causes: []history.Anomaly{history.RevivedKey, history.DivergedReplicas},
