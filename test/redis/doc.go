@@ -37,7 +37,7 @@
 //
 //	VALKEY_SOURCE=/tmp/valkey TAIR_SUITE=/tmp/tair go test -tags system ./test/redis -v
 //
-// BenchmarkValkeySuite also runs the tests that are known to fail, and reports the count that
+// BenchmarkValkeySuite also runs the tests that are known to fail, and reports the counts that
 // test/bench/README.md states:
 //
 //	VALKEY_SOURCE=/tmp/valkey go test -tags system ./test/redis -run '^$' -bench ValkeySuite -benchtime 1x -v
