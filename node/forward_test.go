@@ -231,14 +231,36 @@ func TestScriptsThatPublishAreForwarded(t *testing.T) {
 	}
 }
 
+// The client's node publishes the messages of a script, so the owner must not commit one whose messages would be lost.
+func TestAForwardedScriptFailsIfItsNodeCannotPublish(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{})
+	const script = "redis.call('publish', KEYS[1], 'news') return redis.call('incr', KEYS[1])"
+	r.untilForwarded(1, func(sender int, key string) {
+		r.nodes[sender].hub.Close()
+		c := r.admin[sender]
+		c.want("set "+key+" 1", "OK")
+		if got := c.do("eval", script, "1", key); !strings.HasPrefix(got, "-") {
+			t.Errorf("the script returned %s, want an error", got)
+		}
+		c.want("get "+key, "1")
+	})
+}
+
 func TestHTTPRequestsAreForwarded(t *testing.T) {
 	t.Parallel()
 	r := startRivals(t, atomicdb.Settings{})
-	r.untilForwarded(9, func(sender int, key string) {
-		n := &sharedNode{running: r.nodes[sender]}
+	// Forwarding may stop between two requests on a slow machine, so each of them can succeed in another attempt.
+	wasForwarded := make(map[int]bool)
+	awaitTrue(t, "each request to be forwarded", func() bool {
+		r.attempts++
+		key := fmt.Sprint("app", r.attempts)
+		step := 0
 		send := func(method, query, body, want string, header ...string) (etag string) {
 			t.Helper()
-			r.admin[1-sender].do("incr", "load")
+			sender := r.compete()
+			before := r.forwarded(sender)
+			n := &sharedNode{running: r.nodes[sender]}
 			response := n.request(t, adminToken, method, "/9/"+key+query, body, header...)
 			defer response.Body.Close()
 			text, _ := io.ReadAll(response.Body)
@@ -248,6 +270,10 @@ func TestHTTPRequestsAreForwarded(t *testing.T) {
 			if got := response.Header.Get("Snakes-Acks"); got != "2/2" {
 				t.Errorf("%s %s: got the acknowledgements %q", method, query, got)
 			}
+			if r.forwarded(sender) > before {
+				wasForwarded[step] = true
+			}
+			step++
 			return response.Header.Get("ETag")
 		}
 		send("GET", "", "", "404")
@@ -255,11 +281,12 @@ func TestHTTPRequestsAreForwarded(t *testing.T) {
 		send("PUT", "", "2", "412", "If-None-Match", "*")
 		send("PUT", "?ttl=1h", "3", "20", "If-Match", first)
 		send("PUT", "", "4", "412", "If-Match", first)
-		r.admin[1-sender].want("incr "+key, "4")
+		r.admin[0].want("incr "+key, "4")
 		send("POST", "?add=10", "", "200 14")
-		r.admin[1-sender].want("persist "+key, "1")
+		r.admin[0].want("persist "+key, "1")
 		send("DELETE", "", "", "20", "If-Match", send("GET", "", "", "200 14"))
 		send("GET", "", "", "404")
+		return len(wasForwarded) == step || t.Failed()
 	})
 }
 
