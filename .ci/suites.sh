@@ -38,8 +38,9 @@ declare -A lane_width=([cpu]=3 [wait]=3 [alone]=1)
 
 e2e_cpu='
   test/ui
-  test/programs
+  test/ui:Page
   test/bench
+  test/programs
 '
 
 e2e_wait='
