@@ -91,7 +91,7 @@ func (r *recording) enter(metric, instance, labels string, value float64) {
 	r.series[id] = append(r.series[id], value)
 }
 
-// ruleTestTime is the time for which the rules are evaluated: a day, which is the longest wait of
+// ruleTestTime is the time for which growing ages are evaluated: a day, which is the longest wait of
 // an alert, and a quarter more, because a busy machine does not record at a steady pace.
 const ruleTestTime = 30 * time.Hour
 
@@ -202,8 +202,8 @@ func TestBackupAlertsUseTheNewestBackupOfAnyNode(t *testing.T) {
 		`snakes_backups_total{instance="a",kind="scheduled",result="failed"}`: "0+0x60 1+0x1740",
 	}, true, overdue, firing{"SnakesBackupFailed", "a"})
 	// Without a schedule, manual backups may be two days old.
-	checkAlerts(t, map[string]string{interval: "0+0x1800", ageA: "0+60x1800"}, true)
-	checkAlerts(t, map[string]string{interval: "0+0x1800", ageA: "86400+60x1800"}, true, overdue)
+	checkAlertsFor(t, ruleTestTime, map[string]string{interval: "0+0x1800", ageA: "0+60x1800"}, true)
+	checkAlertsFor(t, ruleTestTime, map[string]string{interval: "0+0x1800", ageA: "86400+60x1800"}, true, overdue)
 }
 
 // The metrics of unreachable nodes are stale, so only their absence can trigger an alert.
@@ -241,16 +241,23 @@ func TestEachAlertIsTried(t *testing.T) {
 	}
 }
 
-// checkAlerts uses promtool to check that the alerts in want fire if the series continue for a day.
-// If exactly is set, no other alert may fire. A node is up unless series overrides that.
+// checkAlerts evaluates the first three hours of the series, because a whole day takes seconds of CPU time.
+// That covers a change after one hour, followed by the longest range and the longest "for" of any rule.
 func checkAlerts(t *testing.T, series map[string]string, exactly bool, want ...firing) {
+	t.Helper()
+	checkAlertsFor(t, 3*time.Hour, series, exactly, want...)
+}
+
+// checkAlertsFor uses promtool to check that the alerts in want fire within the period.
+// If exactly is set, no other alert may fire. A node is up unless series overrides that.
+func checkAlertsFor(t *testing.T, period time.Duration, series map[string]string, exactly bool, want ...firing) {
 	t.Helper()
 	cluster.NeedPrograms(t, "promtool")
 	type m map[string]any
 	rules, err := filepath.Abs(rulesFile)
 	must(t, err)
 	const fired = `group by (alertname, instance) (max_over_time(ALERTS{alertstate="firing"%s}[%dh]))`
-	hours := int(ruleTestTime.Hours())
+	hours := int(period.Hours())
 	ask := func(which string, want ...firing) m {
 		samples := []m{}
 		for _, f := range want {
@@ -362,7 +369,7 @@ func TestEachAlertFiresForItsCauseAlone(t *testing.T) {
 		return strings.HasPrefix(id, "snakes_journal_sync_") || strings.HasPrefix(id, "snakes_disk_left_") ||
 			strings.HasPrefix(id, "snakes_index_bytes") // it grows only until all keys exist
 	})
-	checkAlerts(t, day, true)
+	checkAlertsFor(t, ruleTestTime, day, true)
 	if up, err := p.query("snakes_node_ready == 1"); err != nil || len(up) != 3 {
 		t.Errorf("Prometheus sees as ready: %v, %v, want three nodes", up, err)
 	}
@@ -395,7 +402,7 @@ func TestEachAlertFiresForItsCauseAlone(t *testing.T) {
 		damaged.Get("damaged?r=one")
 		return time.Now().After(until)
 	})
-	checkAlerts(t, ill.extrapolateAll(), false, firing{"SnakesDamagedRecords", damaged.Addr()},
+	checkAlertsFor(t, ruleTestTime, ill.extrapolateAll(), false, firing{"SnakesDamagedRecords", damaged.Addr()},
 		firing{"SnakesDiskFailed", latched.Addr()}, firing{"SnakesNotReady", latched.Addr()}, firing{"SnakesNoWrites", latched.Addr()},
 		firing{"SnakesNodeDown", killed.Addr()}, firing{"SnakesMemberOut", damaged.Addr()}, firing{"SnakesQuorumMissed", damaged.Addr()},
 		firing{"SnakesBehind", damaged.Addr()}, firing{"SnakesTombstonesWait", damaged.Addr()})
