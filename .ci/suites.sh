@@ -79,10 +79,11 @@ system_cpu='
   node/internal/atomicdb                all
   test/programs                         all
   test/deploy/container                 all
-  test/power                            storage
+  test/power:APowerCutLosesNothing      storage
   test/release                          cluster redis packaging
   replication                           cluster
   test/deploy/manifests                 packaging
+  test/power                            storage
 '
 
 system_wait='
