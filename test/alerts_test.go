@@ -91,8 +91,8 @@ func (r *recording) enter(metric, instance, labels string, value float64) {
 	r.series[id] = append(r.series[id], value)
 }
 
-// ruleTestTime is the time for which growing ages are evaluated: a day, which is the longest wait of
-// an alert, and a quarter more, because a busy machine does not record at a steady pace.
+// ruleTestTime is the period for alerts on the age of a tombstone or backup. They need a day to fire.
+// The period is a quarter longer, because a busy machine does not record at a steady pace.
 const ruleTestTime = 30 * time.Hour
 
 // extrapolate returns the values of a series, one per minute, as if everything continued as it was
