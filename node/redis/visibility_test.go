@@ -220,6 +220,22 @@ func TestSlowLogRespectsScopesAndHidesTokens(t *testing.T) {
 	root.wantText("slowlog get -1", "!shop-value", "blog-value")
 }
 
+func TestAReadTokenCannotDisturbOtherClients(t *testing.T) {
+	grants := map[string]token.Grant{"token-reader": {Role: token.Read}, "token-writer": {Role: token.Write}}
+	n := newCluster().start(t, func(c *Config) {
+		c.LookupToken = func(text string) token.Grant { return grants[text] }
+	})
+	reader := n.dialAs("reader")
+	hash := reader.text("script load return(7)")
+	for _, command := range []string{
+		"script flush", "script flush async", "client kill type normal", "slowlog reset",
+		"config set slowlog-max-len 0", "publish news text", "flushall",
+	} {
+		reader.want(command, "-NOPERM...")
+	}
+	n.dialAs("writer").want("evalsha "+hash+" 0", "7", "script flush", "OK", "evalsha "+hash+" 0", "-NOSCRIPT...")
+}
+
 // lockedBuffer is a log destination that a test may read while the server writes.
 type lockedBuffer struct {
 	mu   sync.Mutex

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/token"
 )
 
 // infoSection is a section of the INFO reply.
@@ -95,7 +96,11 @@ func currentTime(_ [][]byte, now time.Time) resp.Reply {
 
 // manageScripts executes SCRIPT.
 func manageScripts(env *Env, args [][]byte) resp.Reply {
-	if isOption(args[1], "flush") && !env.Client.Grant.ReachesAll() {
+	switch grant := env.Client.Grant; {
+	case !isOption(args[1], "flush"):
+	case grant.Role < token.Write:
+		return errRole("SCRIPT FLUSH", token.Write, grant.Role)
+	case !grant.ReachesAll():
 		return resp.Errorf("NOPERM a scoped token cannot flush scripts, " +
 			"because all applications share the script cache")
 	}
