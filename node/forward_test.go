@@ -193,9 +193,17 @@ func TestLargeJobsAndMessagesStayOnTheirNode(t *testing.T) {
 	t.Parallel()
 	r := startRivals(t, atomicdb.Settings{})
 	large := strings.Repeat("j", 20<<10)
-	r.admin[0].do("rpush", "jobs", large)
+	r.admin[0].do("rpush", "jobs", large, large, large, large, large)
+	r.admin[0].do("sadd", "set", large)
+	r.admin[0].do("zadd", "sorted", "1", large)
 	for _, command := range [][]string{
 		{"blpop", "jobs", "0"},
+		{"rpop", "jobs"},
+		{"lmpop", "1", "jobs", "left"},
+		{"rpoplpush", "jobs", "active"},
+		{"spop", "set"},
+		{"zpopmin", "sorted"},
+		{"eval", "return redis.call('lpop', 'jobs')", "0"},
 		{"eval", "redis.call('publish', 'news', ARGV[1]) return ARGV[1]", "0", large},
 	} {
 		sender := r.compete()

@@ -111,6 +111,7 @@ func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 		r.keepNames()
 	}
 	t.held = r.held
+	t.isVital = r.hasPopped && r.held == 0 // a hold would deliver the elements again
 	return t.chargeReply(0)
 }
 

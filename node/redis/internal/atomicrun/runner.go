@@ -28,6 +28,8 @@ type runner struct {
 
 	trace *pipeline.Trace // of the running call, or nil
 	held  atomicdb.HoldID
+	// hasPopped is set once a command has taken elements that the client would lose with the reply.
+	hasPopped bool
 	// changedKey is the last key that was written, and changedEnds its expiry time before that.
 	changedKey  string
 	changedEnds int64
@@ -201,6 +203,8 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 		} else if cmd.Has(command.Pushes) {
 			r.tx.NotePush()
 		}
+		// A script that moves a job to another list can find it there again.
+		r.hasPopped = r.hasPopped || cmd.Undo != nil || cmd.Has(command.Pops) && !r.isInScript
 		r.store(key, d, v.Ends)
 	}
 	return reply
