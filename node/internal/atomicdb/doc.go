@@ -34,6 +34,7 @@
 //     time, so safety does not depend on who the owner is (forward.go, owner.go). A busy member is the owner even
 //     without a rival, so that rare and distant writers need no round (forwardplan.go, distant.go).
 //   - An entry that changes only an expiry time may omit its value (omit.go).
+//   - A transaction whose file is slow to arrive has a miss. It waits outside the lane, and runs again (prefetch.go).
 //
 // # Other terms of the engine
 //

@@ -15,9 +15,13 @@ import (
 // waiting does so only while the client is connected (A12).
 func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transaction) {
 	step := replication.EnsureDeadline(context.WithoutCancel(ctx))
-	if l := e.lane(number); l != nil && l.direct.try(step, transactions) {
+	l := e.lane(number)
+	if l != nil && l.direct.try(step, transactions) {
 		l.transactions.Add(uint64(len(transactions)))
 		return
+	}
+	if l.isCold() {
+		e.loadKeys(maxLoadTime, transactions...)
 	}
 	r := &request{ctx: step, transactions: transactions}
 	if len(transactions) > 0 && !transactions[0].isUrgent {
@@ -57,6 +61,10 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 func (e *Engine) awaitTurn(caller context.Context, number int, last, next *request) (err error) {
 	t := next.transactions[0]
 	time.Sleep(last.delay) // zero unless the round has postponed the transaction
+	if file, ok := t.Err.(miss); ok {
+		e.loadKeys(maxLoadTime, next.transactions...)
+		<-file
+	}
 	if last.isTurnedAway {
 		if t.Sender != nil {
 			t.Sender.BeginWait()

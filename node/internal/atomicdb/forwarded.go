@@ -28,6 +28,7 @@ type Remote struct {
 	// error, the transaction is handed back and runs on its own node.
 	Run      func(tx *Tx) (result []byte, err error)
 	ReadOnly bool
+	Keys     func() []string
 	Policy   Policy
 	// IsVital, unless nil, reports whether the last result is the only copy of some data, such as a popped job. The
 	// mark then keeps it, so that it survives a crash of the owner.
@@ -78,7 +79,11 @@ func (e *Engine) HandleForwarded(message []byte) ([]byte, error) {
 	for _, id := range released {
 		e.Release(t.number, id)
 	}
-	e.lane(t.number).submit(r)
+	l := e.lane(t.number)
+	if l.isCold() {
+		e.loadBatch(r)
+	}
+	l.submit(r)
 	<-r.done
 	switch {
 	case r.isTurnedAway:
@@ -94,6 +99,7 @@ func (e *Engine) newRemote(batch ticket, sent sentTransaction) *remoteTransactio
 	remote, err := e.decodeRequest(batch, sent.request)
 	t := new(remoteTransaction)
 	t.Transaction = Transaction{ReadOnly: remote.ReadOnly, Policy: remote.Policy, hasWaited: sent.hasWaited}
+	t.Keys = remote.Keys
 	t.isRemote = true
 	t.Run = func(tx *Tx) (runErr error) {
 		t.earned = 0
@@ -151,6 +157,10 @@ func (r *round) runStages(stages [][]*remoteTransaction) ([]outcome, error) {
 			}
 			if err := r.runTransaction(&t.Transaction); err != nil {
 				return nil, err
+			}
+			// A miss is handed back when time runs short, because only its own node can renew the deadline.
+			if isMiss(t.Err) && replication.TimeLeft(r.ctx) > 2*minTimeLeft {
+				break
 			}
 			if t.Err != nil {
 				delay, isPostponed := t.Err.(postponement)

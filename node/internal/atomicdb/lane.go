@@ -59,6 +59,8 @@ type lane struct {
 	direct                           *directReads
 	// dormancy is set while the maintainer of the database sleeps.
 	dormancy atomic.Pointer[dormancy]
+	// missedAt is the time of the last miss, or nil.
+	missedAt atomic.Pointer[time.Time]
 
 	wake  chan struct{} // has a buffer of one
 	inbox struct {

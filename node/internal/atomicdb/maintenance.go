@@ -160,12 +160,13 @@ func (m *maintainer) expire(ctx context.Context, now replication.Instant) (hasMo
 	if len(keys) == 0 || m.head.State != Ready {
 		return false, nil
 	}
-	return hasMore, m.engine.do(ctx, l.number, &Transaction{hasWaited: true, Run: func(tx *Tx) error {
+	t := &Transaction{hasWaited: true, Keys: knownKeys(keys...), Run: func(tx *Tx) error {
 		for _, key := range keys {
 			tx.GetToReplace(key) // deletes the value if it has expired
 		}
 		return nil
-	}})
+	}}
+	return hasMore, m.engine.do(ctx, l.number, t)
 }
 
 // continueSweep removes a batch of flushed records or unused pages.

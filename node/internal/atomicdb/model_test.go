@@ -61,6 +61,7 @@ type modelScenario struct {
 func runModel(t *testing.T, runs int) {
 	runScenarios(t, runs, []modelScenario{
 		{"transactions", runTransactions, "unknown outcomes"},
+		{"cold files", runColdTransactions, "cold reads"},
 		{"exclusive runs", runExclusiveTransactions, "exclusive runs"},
 		{"leaving clients", runLeavingClients, "abandoned waits"},
 		{"expiry", runExpiry, "expired reads"},

@@ -39,7 +39,7 @@ func (w *world) doPortable(p *process, isReadOnly bool, run func(*atomicdb.Tx) [
 		return run(tx)
 	}
 	w.portables.Store(t.request, t)
-	err := w.execute(p, &atomicdb.Transaction{ReadOnly: isReadOnly, Portable: t, Run: func(tx *atomicdb.Tx) error {
+	err := w.execute(p, &atomicdb.Transaction{ReadOnly: isReadOnly, Keys: noKeys, Portable: t, Run: func(tx *atomicdb.Tx) error {
 		t.results = t.run(tx)
 		return nil
 	}})
@@ -51,7 +51,7 @@ func (p *process) decode(_ int, request []byte) (atomicdb.Remote, error) {
 	found, _ := p.w.portables.Load(string(request))
 	t := found.(*portable)
 	isVital := func() bool { return t.isVital }
-	return atomicdb.Remote{ReadOnly: t.isReadOnly, IsVital: isVital, Run: func(tx *atomicdb.Tx) ([]byte, error) {
+	return atomicdb.Remote{ReadOnly: t.isReadOnly, Keys: noKeys, IsVital: isVital, Run: func(tx *atomicdb.Tx) ([]byte, error) {
 		p.w.count("forwarded runs")
 		return []byte(strings.Join(append([]string{"results"}, t.run(tx)...), ",")), nil
 	}}, nil

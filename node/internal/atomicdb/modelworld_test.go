@@ -50,7 +50,8 @@ type world struct {
 	latency    atomic.Int64 // is added to each message
 	window     atomic.Int64 // of all links; above 1, it allows direct reads
 	background sync.WaitGroup
-	portables  sync.Map // of *portable, by their requests
+	portables  sync.Map                  // of *portable, by their requests
+	coldFiles  atomic.Pointer[coldFiles] // or nil
 	// hasExclusiveRuns is set before the clients start.
 	hasExclusiveRuns bool
 	// isReader, if set before the clients start, decides whether the next transaction on a node is read-only.
@@ -297,7 +298,7 @@ func (w *world) do(isReadOnly bool, run func(*process, *atomicdb.Tx) error) erro
 }
 
 func (w *world) doOn(p *process, isReadOnly bool, run func(*process, *atomicdb.Tx) error) error {
-	t := &atomicdb.Transaction{ReadOnly: isReadOnly, Run: func(tx *atomicdb.Tx) error {
+	t := &atomicdb.Transaction{ReadOnly: isReadOnly, Keys: noKeys, Run: func(tx *atomicdb.Tx) error {
 		defer w.bug.afterRun(tx)
 		return run(p, tx)
 	}}

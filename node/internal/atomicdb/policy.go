@@ -34,7 +34,7 @@ func checkFlush(policy Policy, prefix string) error {
 // database, a write that changes nothing still counts as one.
 func (tx *Tx) countKeys() {
 	t := tx.transaction
-	if t.Policy == nil || t.isCounted {
+	if t.Policy == nil || t.isCounted || isMiss(t.Err) {
 		return
 	}
 	t.isCounted = true

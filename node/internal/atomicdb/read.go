@@ -124,7 +124,7 @@ func (tx *Tx) readStored(key string) record {
 	if stored, found := r.records[key]; found {
 		return stored
 	}
-	local, isReadable := r.readLocal(key)
+	local, isReadable := tx.readLocal(key)
 	if !local.Version.IsZero() { // a script can name very many missing keys, and those are cheap to look up again
 		r.noteRecord(local)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -51,6 +52,7 @@ type round struct {
 	competition *competition
 	pinsSeen    map[uint64]time.Time
 	sighting    *sighting
+	missedAt    *atomic.Pointer[time.Time]
 	// ownReservation is that of the lane. isExclusive is set for the round that it was made for.
 	ownReservation reservation
 	isExclusive    bool
@@ -72,6 +74,7 @@ type round struct {
 	unreadable  map[string]bool
 	stalePasses int
 	loadedBytes int64
+	diskWait    time.Duration // see shortDiskWait
 	// newest is the highest wall time among those records, and hasSeenNewer is set if a write-back is newer
 	// than base.
 	newest       int64
@@ -132,7 +135,7 @@ func (a *attempt) newRound(base *head) *round {
 		cache:         &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
 		competition: &l.competition, queue: l.queue, base: base, isNewHead: base != l.committed,
-		began: time.Now(), records: make(map[string]record), coverage: &l.coverage,
+		began: time.Now(), records: make(map[string]record), coverage: &l.coverage, missedAt: &l.missedAt,
 	}
 }
 
@@ -244,7 +247,7 @@ func (r *round) runRequest(q *request) error {
 		if err := r.runTransaction(t); err != nil {
 			return err
 		}
-		if t.Err == errNeedsExclusive {
+		if t.Err == errNeedsExclusive || isMiss(t.Err) {
 			break
 		}
 		if delay, ok := t.Err.(postponement); ok {
@@ -272,9 +275,12 @@ func (r *round) runTransaction(t *Transaction) error {
 		return nil
 	}
 	tx := r.beginIn(&r.tx, t)
-	began := time.Now()
+	tx.began = time.Now()
 	t.Err = tx.Catch(func() error { return t.Run(tx) })
-	t.Err = tx.escalate(t.Err, time.Since(began))
+	if isMiss(t.Err) && !tx.needsRollback() {
+		return nil
+	}
+	t.Err = tx.escalate(t.Err, time.Since(tx.began))
 	tx.countKeys()
 	if t.Err == nil || t.Err == ErrWouldBlock {
 		t.Err = cmp.Or(tx.checkSpace(), t.Err)
@@ -293,7 +299,7 @@ func (r *round) runTransaction(t *Transaction) error {
 	if r.rejected == nil {
 		r.rejected = make(map[*Transaction]error)
 	}
-	if t.Shorten == nil || t.Err == errNeedsExclusive || !t.Shorten(t.Err) {
+	if t.Shorten == nil || t.Err == errNeedsExclusive || isMiss(t.Err) || !t.Shorten(t.Err) {
 		r.rejected[t] = t.Err
 	}
 	r.minSteps = max(r.minSteps, r.pass.steps)

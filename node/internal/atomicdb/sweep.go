@@ -166,7 +166,7 @@ func (s *sweep) listFlushed(ctx context.Context) (keys []string, _ error) {
 				keys = append(keys, e.Key)
 				size += e.Size
 			}
-			if size > largeRound { // the step reads these records
+			if size > largeRound { // the step fetches the records that this node lacks
 				span.After = e.Key
 				return keys, nil
 			}

@@ -51,6 +51,7 @@ type Tx struct {
 	transaction *Transaction
 	serial      uint64
 	now         replication.Instant
+	began       time.Time // is set only for the transactions of requests
 
 	read, written         []*item
 	readBytes, writeBytes int64

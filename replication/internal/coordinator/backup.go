@@ -244,7 +244,7 @@ func (b *Backup) Seen() *seen.Set {
 // iteration and invalidates the backup.
 func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 	return func(yield func(kv.Record, error) bool) {
-		for e, err := range b.Entries() {
+		for e, err := range b.prefetchedEntries {
 			if err != nil {
 				yield(kv.Record{}, err)
 				return
@@ -264,6 +264,35 @@ func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 			}
 		}
 	}
+}
+
+// prefetchedEntries is like Entries, but loads the files of the next entries concurrently.
+func (b *Backup) prefetchedEntries(yield func(kv.Entry, error) bool) {
+	var batch []kv.Entry
+	var keys []string
+	yieldBatch := func() bool {
+		b.c.replica.Prefetcher.Load(keys, kv.DefaultSilence)
+		for _, e := range batch {
+			if !yield(e, nil) {
+				return false
+			}
+		}
+		batch = batch[:0]
+		keys = keys[:0]
+		return true
+	}
+	for e, err := range b.Entries() {
+		if err != nil {
+			yield(e, err)
+			return
+		}
+		batch = append(batch, e)
+		keys = append(keys, e.Key)
+		if len(batch) == replica.PrefetchBatch && !yieldBatch() {
+			return
+		}
+	}
+	yieldBatch()
 }
 
 // take returns the record for an entry of the local index. If the local copy is corrupt, it tries

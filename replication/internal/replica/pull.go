@@ -157,7 +157,11 @@ func (r *Replica) NextPage(pull, from uint64) (kv.Page, error) {
 	}
 	page := kv.Page{Next: from}
 	bytes := 0
-	for _, key := range p.keys[from:min(total, from+uint64(r.PageRecords))] {
+	keys := p.keys[from:min(total, from+uint64(r.PageRecords))]
+	for i, key := range keys {
+		if i%PrefetchBatch == 0 {
+			r.Prefetcher.Load(keys[i:min(len(keys), i+PrefetchBatch)], kv.DefaultSilence)
+		}
 		record, err := r.Store.Get(key)
 		switch {
 		// A missing record may be a collected tombstone. The receiver has then seen it in the

@@ -2,6 +2,7 @@ package atomicrun
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -85,7 +86,7 @@ type transaction struct {
 func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, calls ...*pipeline.Call) *transaction {
 	t := &transaction{executor: e, names: names, reply: reply}
 	t.calls = append(t.oneCall[:0], calls...)
-	t.Transaction = atomicdb.Transaction{Run: t.run, ReadOnly: true, Policy: e.Policy}
+	t.Transaction = atomicdb.Transaction{Run: t.run, ReadOnly: true, Keys: t.knownKeys, Policy: e.Policy}
 	for _, c := range calls {
 		t.ReadOnly = t.ReadOnly && isRead(c)
 		for _, arg := range c.Args {
@@ -93,6 +94,17 @@ func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, c
 		}
 	}
 	return t
+}
+
+// knownKeys implements atomicdb.Transaction.Keys.
+func (t *transaction) knownKeys() []string {
+	known := slices.AppendSeq(slices.Clone(t.keysToWatch), maps.Keys(t.watches))
+	for _, c := range t.calls {
+		names, _ := c.Command.Keys(c.Args) // the command reports invalid arguments and keys
+		keys, _ := t.names.KeysOf(names, 1)
+		known = append(known, keys...)
+	}
+	return known
 }
 
 // run implements atomicdb.Transaction.Run.

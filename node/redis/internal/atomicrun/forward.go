@@ -192,7 +192,8 @@ func (d Decoder) Decode(number int, request []byte) (atomicdb.Remote, error) {
 }
 
 func (t *transaction) asRemote(run func(*atomicdb.Tx) ([]byte, error)) atomicdb.Remote {
-	return atomicdb.Remote{Run: run, ReadOnly: t.ReadOnly, Policy: t.Policy, IsVital: func() bool { return t.isVital }}
+	isVital := func() bool { return t.isVital }
+	return atomicdb.Remote{Run: run, ReadOnly: t.ReadOnly, Keys: t.Keys, Policy: t.Policy, IsVital: isVital}
 }
 
 // readCall returns the next call, or nil if this node cannot run it.

@@ -26,7 +26,8 @@ func FuzzReadReply(f *testing.F) {
 func FuzzDecode(f *testing.F) {
 	config := &Config{ScriptContext: f.Context()}
 	d := Decoder{Scripts: script.New(script.Config{})}
-	d.Open = func([]byte, int) (*Config, *keyspace.Database, error) { return config, new(keyspace.Database), nil }
+	names := &keyspace.Database{Keyspace: new(keyspace.Keyspace)}
+	d.Open = func([]byte, int) (*Config, *keyspace.Database, error) { return config, names, nil }
 	e := &Executor{Config: config}
 	for _, line := range []string{"get key", "eval return 1 key", "blpop key 0", "xread block 0 streams key $"} {
 		args := bytes.Fields([]byte(line))
@@ -42,7 +43,11 @@ func FuzzDecode(f *testing.F) {
 		f.Add(request)
 	}
 	f.Fuzz(func(t *testing.T, request []byte) {
-		if remote, err := d.Decode(9, request); err == nil && remote.Run == nil {
+		remote, err := d.Decode(9, request)
+		if remote.Keys != nil {
+			remote.Keys() // must not panic
+		}
+		if err == nil && remote.Run == nil {
 			t.Error("the transaction cannot run")
 		}
 	})
