@@ -118,18 +118,19 @@ func (v *volume) startArchiving(o ArchiveOptions, h *history) (path string, err 
 	return path, v.finishArchiving(in)
 }
 
-// newArchivePath returns an unused path for an archive. If the current second is taken, it uses a
-// later one.
+// newArchivePath returns a path that sorts after those of all archives, even if the clock is behind.
 func (v *volume) newArchivePath(reason string) (string, error) {
 	names, err := v.listNames(archivesDir)
 	if err != nil {
 		return "", err
 	}
-	for t := time.Now().UTC(); ; t = t.Add(time.Second) {
-		if name := t.Format(archiveTimeLayout) + "-" + reason; !slices.Contains(names, name) {
-			return joinPath(archivesDir, name), nil
+	t := time.Now().UTC().Truncate(time.Second)
+	for _, name := range names {
+		if a, ok := parseArchivePath(joinPath(archivesDir, name)); ok && !a.Since.Before(t) {
+			t = a.Since.Add(time.Second)
 		}
 	}
+	return joinPath(archivesDir, t.Format(archiveTimeLayout)+"-"+reason), nil
 }
 
 // resumeArchiving completes an archive that a previous process started. The caller must have synced

@@ -77,6 +77,24 @@ func parseArchivePath(path string) (Archive, bool) {
 // call the store.
 func (s *Store) Records(path string) iter.Seq2[replication.Record, error] {
 	return func(yield func(replication.Record, error) bool) {
+		for file, err := range s.archivedFiles(path) {
+			var r replication.Record
+			if err == nil {
+				r, err = s.readArchived(path, file)
+				if errors.Is(err, fs.ErrNotExist) { // TrimArchive has deleted it
+					continue
+				}
+			}
+			if !yield(r, err) || err != nil && !errors.Is(err, replication.ErrDamaged) {
+				return
+			}
+		}
+	}
+}
+
+// archivedFiles yields the record files of an archive, relative to its path. It stops after an error.
+func (s *Store) archivedFiles(path string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
 		keys := joinPath(path, keysDir)
 		dirs, err := s.listArchive(path, keys)
 		for _, dir := range dirs {
@@ -88,14 +106,13 @@ func (s *Store) Records(path string) iter.Seq2[replication.Record, error] {
 				break
 			}
 			for _, file := range files {
-				r, err := s.readArchived(path, joinPath(keysDir, joinPath(dir, file)))
-				if !yield(r, err) || err != nil && !errors.Is(err, replication.ErrDamaged) {
+				if !yield(joinPath(keysDir, joinPath(dir, file)), nil) {
 					return
 				}
 			}
 		}
 		if err != nil {
-			yield(replication.Record{}, fmt.Errorf("archived data: %w", err))
+			yield("", fmt.Errorf("archived data: %w", err))
 		}
 	}
 }
@@ -119,7 +136,7 @@ func (s *Store) readArchived(path, file string) (replication.Record, error) {
 	}
 	defer s.endOperation()
 	data, err := s.volume.fs.ReadFile(joinPath(path, file))
-	if isBusy(err) {
+	if isBusy(err) || errors.Is(err, fs.ErrNotExist) {
 		return replication.Record{}, fmt.Errorf("read %s: %w", joinPath(path, file), err)
 	}
 	if err == nil {

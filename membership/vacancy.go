@@ -88,3 +88,10 @@ func anyVacancy(s *Snapshot) string {
 	}
 	return ""
 }
+
+// Past reports whether the node with the given id has ever been a member of this cluster, and whether its seat
+// was vacated.
+func (m *Membership) Past(id string) (wasMember, wasVacated bool) {
+	r := m.ledger.Roster()
+	return slices.Contains(r.Added, id), r.HasRemoved(id) && isVacated(r, id)
+}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/aside"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/sleep"
@@ -24,6 +26,35 @@ const (
 	maxArchiveRecords = 100                    // per batch
 	maxArchiveBytes   = 1 << 20                // per batch
 )
+
+func (n *Node) newArchiveKeeper() *aside.Keeper {
+	return &aside.Keeper{
+		Dir: n.cfg.Data, Store: n.store, Logger: n.logger,
+		Past:           n.membership.Past,
+		SeenByMajority: n.replication.Monitor.SeenByMajority,
+		HasSuspects:    n.databases.Recovery.HasSuspects,
+	}
+}
+
+// mayBeVacated reports whether a node that was removed with the given error may have lost its seat to a vacancy, or
+// was still returning from one. Its archive would then make space for the new copy; see package aside.
+func (n *Node) mayBeVacated(cause error) bool {
+	wasMember := false
+	if n.membership != nil { // otherwise the saved roster has revealed the removal, and cause is precise
+		wasMember, _ = n.membership.Past(n.id)
+	}
+	return wasMember || errors.Is(cause, membership.ErrVacated) || !n.isMerged.Load()
+}
+
+// markAndArchive archives the data as planArchive has decided, and closes the store.
+func (n *Node) markAndArchive() (path string, err error) {
+	if n.archive.Reason == reasonRemoved {
+		if err := n.store.SaveState(aside.FormerIDState, []byte(n.store.NodeID())); err != nil {
+			return "", errors.Join(err, n.store.Close())
+		}
+	}
+	return n.store.Archive(*n.archive)
+}
 
 // mergeArchives waits until this node is synced, and then merges each unsettled disk.Archive into
 // the live data. It returns when the merged records are replicated or ctx is done.

@@ -191,7 +191,7 @@ func (n *Node) planArchive(cause error) {
 	// With an unmerged archive, a replica keeps its data, because updateReasons needs its trace.
 	discards := errors.Is(cause, membership.ErrReplicaRemoved) && n.isMerged.Load()
 	if errors.Is(cause, membership.ErrRemoved) {
-		n.diskWait = n.newDiskWait(!discards)
+		n.diskWait = n.newDiskWait(!discards && !n.mayBeVacated(cause))
 	}
 	switch {
 	case n.blockingDisk(nil) != "": // the node learns of its removal again after awaitDisk
@@ -278,5 +278,5 @@ func (n *Node) archiveData() (path string, err error) {
 			p.feedWatchdog(ctx, n.cfg.Watchdog, func() { n.notify("WATCHDOG=1") })
 		})
 	}
-	return n.store.Archive(*n.archive)
+	return n.markAndArchive()
 }

@@ -30,6 +30,7 @@ func (n *Node) createStatus() {
 		Collector:           n.replication.Collector,
 		LinkProblems:        n.links.Problems,
 		Drained:             n.isDrained.Load,
+		ArchivedBytes:       n.archives.Bytes,
 		CheckMerged:         n.checkMerged,
 		CheckMemory:         n.checkReplicaMemory,
 		LeaveError:          n.stayReason,

@@ -9,6 +9,29 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
+func TestSeenByMajorityCountsOnlyLiveMembers(t *testing.T) {
+	runInCluster(t, "three members", "abc", setup{}, func(t *testing.T, cl cluster) {
+		for i, holders := range []string{"a", "ab", "ac"} {
+			for id := range strings.SplitSeq(holders, "") {
+				cl.put(t, id, record(holders, "v", at(-i)))
+			}
+		}
+		a := cl["a"]
+		if a.Monitor.SeenByMajority() != nil {
+			t.Error("got a result before any exchange")
+		}
+		m := a.monitor(t)
+		for _, want := range []string{"false true true", "false true false"} {
+			time.Sleep(5 * time.Second)
+			isSeen := m.SeenByMajority()
+			if got := fmt.Sprint(isSeen(at(0).Dot), isSeen(at(-1).Dot), isSeen(at(-2).Dot)); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+			a.peers.set("c", refuses)
+		}
+	})
+}
+
 // Each digit of a picture is how many of the same nine writes a node has. Node a has all of them.
 func TestUnderReplicatedCountsWhatADefaultWriteWouldReach(t *testing.T) {
 	for _, tc := range []struct {

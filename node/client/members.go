@@ -212,6 +212,9 @@ type Disk struct {
 	// Both are 0 if unknown.
 	Free uint64 `json:"free"`
 	Size uint64 `json:"size"`
+	// Archived is the approximate number of bytes of old data in the directory aside/. Releases before 1.7.0
+	// report 0.
+	Archived uint64 `json:"archived,omitempty"`
 	// Held is the number of records that exist only in the journal, because their files cannot be
 	// written although the disk has not failed. HeldCause is the most common reason.
 	Held      int    `json:"held,omitempty"`

@@ -163,6 +163,13 @@ func (r *Recovery) Suspects() (numbers []int) {
 	return slices.Compact(numbers)
 }
 
+// HasSuspects reports whether any database is suspect. It asks a majority, so this node need not be synced.
+func (r *Recovery) HasSuspects(ctx context.Context) (bool, error) {
+	marks, err := r.cfg.Coordinator.ListStored(ctx, replication.Span{Prefix: suspectPrefix, Limit: 1},
+		replication.LevelQuorum)
+	return len(marks.Keys) > 0 || r.isPending.Load(), err
+}
+
 // noteCandidates prepares recentSuspects. local is the result of Store.Local.
 func (r *Recovery) noteCandidates(local []int) {
 	r.candidates.Store(new(slices.Concat(local, r.Suspects())))

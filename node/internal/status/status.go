@@ -62,6 +62,8 @@ type Reporter struct {
 
 	// Backups returns the results of recent backups. It may be nil.
 	Backups func() client.BackupStatus
+	// ArchivedBytes returns the size of the old data in aside/. It may be nil.
+	ArchivedBytes func() uint64
 	// LinkProblems returns the connectivity problems between this node and its peers.
 	LinkProblems func() []client.LinkProblem
 	// OftenLate returns the ids of the members that often respond late. It may be nil.

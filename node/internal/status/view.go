@@ -114,7 +114,12 @@ func (r *Reporter) diskStatus() client.Disk {
 	if !stats.Lost.IsZero() {
 		lost = &stats.Lost
 	}
+	var archived uint64
+	if r.ArchivedBytes != nil {
+		archived = r.ArchivedBytes()
+	}
 	return client.Disk{
+		Archived:    archived,
 		Lost:        lost,
 		Free:        room.Free,
 		Size:        room.Size,

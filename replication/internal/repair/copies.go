@@ -9,6 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication/internal/quorum"
 	"github.com/protocol7/snakes/replication/internal/wait"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 // AwaitHandoff waits until every other live member, and at least one, has reported all writes that
@@ -63,6 +64,31 @@ func (m *Monitor) UnderReplicated(set *seen.Set) (writes uint64, known bool) {
 		}
 	}
 	return 0, false
+}
+
+// SeenByMajority returns a function that reports whether a majority of the members, all live and synced at the time
+// of this call, had seen a write. It returns nil if too few such members have reported.
+func (m *Monitor) SeenByMajority() func(version.Dot) bool {
+	view := m.cfg.Members.View()
+	local := m.cfg.Replica.Seen()
+	sets := make([]*seen.Set, len(view.Members))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i, member := range view.Members {
+		switch p := m.byID[member.ID]; {
+		case !member.Live || !member.Synced:
+		case member.ID == view.Self:
+			sets[i] = local
+		case p != nil:
+			sets[i] = p.seen // is replaced, but never modified
+		}
+	}
+	if len(view.Rosters) == 0 || !view.HasMajority(func(i int) bool { return sets[i] != nil }) {
+		return nil
+	}
+	return func(d version.Dot) bool {
+		return view.HasMajority(func(i int) bool { return sets[i] != nil && sets[i].Has(d) })
+	}
 }
 
 // countLacking returns how many writes in set each live member lacks, by node id. It omits members
