@@ -112,6 +112,11 @@ func (c *cluster) lacksDisks() bool {
 	return !c.isWritable() && v.Alive >= v.Quorum && c.badDisks().Count() > 0 && c.countWritable() < v.Quorum
 }
 
+// lacksWorkingDisks is like lacksDisks, but counts full disks as working. They still store heads and the roster.
+func (c *cluster) lacksWorkingDisks() bool {
+	return c.lacksDisks() && c.countWritable()+len(c.badDisks().Full) < c.bestView().Quorum
+}
+
 // noDisksProblem reports that too few members can store writes. It covers all bad disks.
 func (c *cluster) noDisksProblem() Problem {
 	disks := c.badDisks()

@@ -20,9 +20,14 @@ type downKind struct {
 func (c *cluster) downProblems() (problems []Problem) {
 	byKind := make(map[downKind][]*node)
 	var kinds []downKind
+	var returning []Problem // come last, because they may wait for the others
 	for _, n := range c.silent() {
 		m := n.status()
 		if !isDown(m.State) || n.isUnreachable {
+			continue
+		}
+		if c.hasReturned(n) {
+			returning = append(returning, c.returningProblem(n))
 			continue
 		}
 		if detail := startingDetail(n); strings.Contains(detail, AwaitsDisk) {
@@ -47,7 +52,7 @@ func (c *cluster) downProblems() (problems []Problem) {
 	for _, kind := range kinds {
 		problems = append(problems, c.downProblem(kind, byKind[kind]))
 	}
-	return problems
+	return append(problems, returning...)
 }
 
 // startingDetail returns the not-ready message of a node that others consider down but that is

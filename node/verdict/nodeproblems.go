@@ -41,7 +41,7 @@ func (c *cluster) isExplained(n *node, check string) bool {
 	case "joined":
 		return isJoining && n.link != nil
 	case "synced":
-		return unreadyReason(n.view, "joined") != "" || n.link != nil
+		return unreadyReason(n.view, "joined") != "" || n.link != nil || n.self.Learner && c.lacksWorkingDisks()
 	case "disk writable":
 		return c.lacksDisks()
 	case "default write level reachable":

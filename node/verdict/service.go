@@ -30,10 +30,13 @@ func (c *cluster) service() Service {
 
 // failure describes which requests fail in a cluster that rejects writes.
 func (c *cluster) failure() string {
-	if c.service() == ReadsOnly {
-		return "Writes fail, but reads continue"
+	switch v := c.bestView(); {
+	case c.service() != ReadsOnly:
+		return "Reads and writes fail"
+	case len(v.AtomicDatabases) > 0 && c.lacksWorkingDisks(): // a read may have to store a head
+		return "Writes fail, and so can reads of atomic databases"
 	}
-	return "Reads and writes fail"
+	return "Writes fail, but reads continue"
 }
 
 // countReadable returns the number of members that count toward a read quorum, which requires them
