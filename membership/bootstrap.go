@@ -25,11 +25,21 @@ func (m *Membership) findCluster(ctx context.Context) {
 	if m.cfg.guardsBootstrap() {
 		return // see bootstrapIfUnanimous
 	}
-	isFirst := len(others) > 0 && m.chooseFounder(others) == m.cfg.ID && m.isSettled()
-	if before.IsZero() && !m.lostCluster() && len(hosts) == 0 && !orphans && isFirst && !m.awaitsSeeds() {
-		if err := m.bootstrap("lowest id among the nodes looking for a cluster", len(others)+1); err != nil {
-			m.logger.Warn("cannot bootstrap a cluster", "error", err)
-		}
+	if !before.IsZero() || m.knowsOfCluster() || len(hosts) > 0 || orphans || len(others) == 0 || m.awaitsSeeds() {
+		return
+	}
+	var err error
+	switch count := len(others) + 1; {
+	case !m.discarded.IsZero() && m.hasMetClone.Load() && !m.isExiting.Load():
+		// The clones have chosen this founder already. With the cluster id of their image, groups of clones that
+		// meet later still merge.
+		m.logger.Info("continuing the cluster of a cloned data directory", "cluster_id", m.discarded.Cluster)
+		err = m.enterCluster(before, m.discarded, &founders{Cluster: m.discarded.Cluster, Count: count})
+	case m.chooseFounder(others) == m.cfg.ID && m.isSettled():
+		err = m.bootstrap("lowest id among the nodes looking for a cluster", count)
+	}
+	if err != nil {
+		m.logger.Warn("cannot bootstrap a cluster", "error", err)
 	}
 }
 
@@ -133,9 +143,9 @@ func (m *Membership) awaitsSeeds() bool {
 	return false
 }
 
-// joinCluster makes this node a learner in the cluster of host, and reports whether it succeeded.
-// It fails if the local roster is no longer before. A node whose data has writes from another
-// cluster does not join, but reports a fatal error so that the caller can archive the data.
+// joinCluster makes this node a learner in the cluster of host, and returns false if another host
+// should be tried. It fails if the local roster is no longer before. A node whose data has writes from
+// another cluster does not join, but reports a fatal error so that the caller can archive the data.
 func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host joinCandidate) bool {
 	a, err := m.call(ctx, host.id, host.address, message{Update: &rosterUpdate{}})
 	if err != nil || a.Update == nil || !a.Update.Knowledge.Roster.Has(host.id) {
@@ -149,6 +159,9 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 	}
 	if err := m.checkID(ctx, host.id, host.address, a.Update.Knowledge); err != nil {
 		return false
+	}
+	if !m.passesJoinCheck(ctx, host.id, a) {
+		return true
 	}
 	if m.needsCallBack() && !m.isReachableFrom(ctx, a.Update) {
 		return false
@@ -178,6 +191,9 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 func (m *Membership) lostCluster() bool {
 	return m.previousMembers != nil && m.ledger.Roster().IsZero()
 }
+
+// knowsOfCluster reports whether this node has lost a cluster or is excluded from one, and so must not bootstrap one.
+func (m *Membership) knowsOfCluster() bool { return m.lostCluster() || m.Snapshot().Exclusion != nil }
 
 // bootstrap makes this node the first member of a new cluster. count is the number of nodes that
 // have met to bootstrap it, including this one.

@@ -293,7 +293,7 @@ func TestAnUnusedSingleNodeClusterCountsAsEmpty(t *testing.T) {
 	}{
 		"size":        {[]option{sized(3)}, false},
 		"join only":   {[]option{joinOnly()}, false},
-		"neither":     {nil, true},
+		"neither":     {nil, false},
 		"with writes": {[]option{joinOnly(), written}, true},
 	} {
 		membertest.Simulate(t, func(t *testing.T) {

@@ -34,7 +34,7 @@ func (c Config) guardsBootstrap() bool { return c.ClusterSize > 0 || c.JoinOnly 
 // has found a cluster. result is the outcome of the current round of dialing.
 func (m *Membership) bootstrapIfUnanimous(ctx context.Context, result dialResult) error {
 	current := m.ledger.Roster()
-	if !m.cfg.guardsBootstrap() || !current.IsZero() || m.lostCluster() {
+	if !m.cfg.guardsBootstrap() || !current.IsZero() || m.knowsOfCluster() {
 		return nil
 	}
 	hosts, others, orphans := m.joinCandidates(current)
@@ -169,7 +169,7 @@ func (m *Membership) voteOnBootstrap() *bootstrapVote {
 	switch {
 	case m.lostCluster():
 		return &bootstrapVote{Objection: "it was in a cluster before"}
-	case len(hosts) > 0 || orphans:
+	case len(hosts) > 0 || orphans || m.knowsOfCluster():
 		return &bootstrapVote{Objection: "it has found a cluster"}
 	case silent == nil || len(*silent) > 0:
 		return &bootstrapVote{Objection: "one of its seeds has not responded"}
@@ -177,8 +177,8 @@ func (m *Membership) voteOnBootstrap() *bootstrapVote {
 	return &bootstrapVote{}
 }
 
-// resetUnusedStandalone deletes the saved roster and members if the rules in this file apply, and
-// this node has only run as a single-node cluster without seeds and without writes. It reports
+// resetUnusedStandalone deletes the saved roster and members if this node has seeds, and so far
+// has only run as a single-node cluster without seeds and without writes. It reports
 // whether it did so.
 //
 // The Debian package starts such a cluster as soon as it is installed, before the machine is
@@ -188,7 +188,7 @@ func (m *Membership) resetUnusedStandalone() (bool, error) {
 	known := m.ledger.Knowledge()
 	isAlone := slices.Equal(known.Roster.Added, []string{m.cfg.ID}) &&
 		len(known.Roster.Removed) == 0 && len(known.Learners) == 0
-	if !m.cfg.guardsBootstrap() || !m.cfg.hasSeeds() || !isAlone || m.cfg.Writes() > 0 {
+	if !m.cfg.hasSeeds() || !isAlone || m.cfg.Writes() > 0 {
 		return false, nil
 	}
 	infos, err := loadInfos(m.cfg.Storage.LoadState)

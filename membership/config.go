@@ -75,6 +75,10 @@ type Config struct {
 	// Settings is a short text that this node sends with its messages and responses, because gossip has no space
 	// for it; see Member.Settings.
 	Settings string
+	// CheckJoin, if not nil, returns why this node must not join a cluster that it has never been in. It receives the
+	// Settings of the members that have responded. isConclusive is set if they are a majority of a cluster that has
+	// formed. The node retries after an error, except that Fatal delivers one that wraps ErrOtherHistory.
+	CheckJoin func(settings []string, isConclusive bool) error
 	// CannotJoin, if not nil, is why a replica must stay out of its cluster. It still gossips, so the members list it.
 	CannotJoin error
 	// HasAtomicDatabase reports whether nodes before release 1.4.0 must be rejected. It must not call the

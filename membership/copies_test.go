@@ -147,7 +147,8 @@ func TestOfTwoCopiesThatAreRefusedAtOnceOneStays(t *testing.T) {
 		awaitSaved(t, image, "image")
 		image.kill()
 		const nobody = "10.9.9.9:9000"
-		a, b := net.start(t, named("a"), copied(image), seeds(nobody)), net.start(t, named("b"), copied(image), seeds(nobody))
+		written := func(n *node) { n.config.Writes = func() uint64 { return 1 } } // an unused clone discards its cluster
+		a, b := net.start(t, named("a"), copied(image), seeds(nobody), written), net.start(t, named("b"), copied(image), seeds(nobody), written)
 		ofA, ofB := net.start(t, named("c"), seedsOf(a), unsynced()), net.start(t, named("d"), seedsOf(b), unsynced())
 		await(t, "1: a=alive c=syncing", a, ofA)
 		await(t, "1: b=alive d=syncing", b, ofB)
@@ -182,5 +183,26 @@ func TestACopyAtTheAddressOfADeadMemberStaysByItself(t *testing.T) {
 		case <-time.After(12 * pace): // long enough for several attempts
 		}
 		await(t, "1: trial=alive", trial)
+	})
+}
+
+func TestAnUnusedCloneContinuesTheClusterOfItsImageOnlyTogetherWithAnother(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		image := net.start(t, named("image"))
+		awaitSaved(t, image, "image")
+		image.kill()
+		all := newAddresses(2)
+		a := net.start(t, named("a"), copied(image), at(all[0]), seeds(all...))
+		time.Sleep(longWait)
+		await(t, "0: a=joining", a)
+		b := net.start(t, named("b"), copied(image), at(all[1]), seeds(all...))
+		wantFatal(t, b, membership.ErrCopy)
+		b.kill()
+		b = net.start(t, named("b"), at(all[1]), seeds(all...))
+		await(t, "2: a=alive b=alive", a, b)
+		if got, want := b.Snapshot().ClusterID, image.Snapshot().ClusterID; got != want {
+			t.Errorf("got the cluster %s, want that of the image, %s", got, want)
+		}
 	})
 }

@@ -89,7 +89,7 @@ func (m *Membership) bootstrapIfAlone(d *discovery, result dialResult) {
 		d.onlySelfSince = time.Time{}
 	case d.onlySelfSince.IsZero():
 		d.onlySelfSince = time.Now()
-	case time.Since(d.onlySelfSince) >= m.cfg.BootstrapAfter && !m.lostCluster():
+	case time.Since(d.onlySelfSince) >= m.cfg.BootstrapAfter && !m.knowsOfCluster():
 		if err := m.bootstrap("all seeds refer to this node", 1); err != nil {
 			m.logger.Warn("cannot bootstrap a cluster", "error", err)
 		}

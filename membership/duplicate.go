@@ -132,6 +132,7 @@ func (m *Membership) compareClaims(ctx context.Context, address string, isSeed, 
 	if err != nil || a.Origin == m.cfg.Origin {
 		return nil
 	}
+	m.hasMetClone.Store(true)
 	other := a.Claim
 	if other == nil {
 		other = new(claim) // an older release never yields, like a process without seeds
@@ -159,6 +160,7 @@ func (m *Membership) answerClaim(h Hello, other claim) (*claim, error) {
 	if m.isExiting.Load() {
 		return nil, errExiting
 	}
+	m.hasMetClone.Store(true)
 	own := m.claim()
 	if other.outranks(own) {
 		m.yieldID(h.Address, other.Invites)

@@ -145,11 +145,7 @@ func (m *Membership) followSeed(ctx context.Context, id, address string, isSeed 
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	ours := isSeed || cluster == ""
-	for _, i := range m.previousMembers {
-		ours = ours || i.Cluster == cluster
-	}
-	if !ours {
+	if !isSeed && cluster != "" && !m.wasIn(cluster) {
 		return errUnexpectedNode
 	}
 	m.joinable.add(id, cluster)

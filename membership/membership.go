@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,7 @@ type Membership struct {
 	isAnnouncing   bool      // see Snapshot.Announcing
 	isSyncHidden   bool      // this replica is synced but does not announce it; see wouldPromoteReplica
 	waiting        string    // see Snapshot.Waiting
+	exclusion      error     // see Snapshot.Exclusion
 	foreign        []string  // see Snapshot.Foreign
 	// foreignContacts has the recent contacts with foreign nodes, by address.
 	foreignContacts map[string]foreignContact
@@ -84,9 +86,18 @@ type Membership struct {
 	// wasAlone reports whether, at startup, the saved roster had no other member and the node had
 	// not lost a cluster. New sets it.
 	wasAlone bool
+	// discarded is the roster that resetUnusedStandalone has deleted, or zero. New sets it.
+	discarded roster.Roster
+	// hasMetClone is set once this process has compared its claim with that of a clone.
+	hasMetClone atomic.Bool
 	// savedOthers is the last non-empty set of other members and learners that was saved.
 	savedOthers map[string]info
 	absences    absences
+
+	settings atomic.Pointer[string] // see SetSettings
+	// hostSettings has the last settings of the members for Config.CheckJoin, by id. They are kept, so that a restart
+	// of a member does not let this node in. Only runMaintenance uses it.
+	hostSettings map[string]string
 
 	// Each of these channels wakes one goroutine.
 	maintainSignal, publishSignal, discoverSignal, enrollSignal, forgetSignal chan struct{}
@@ -208,6 +219,7 @@ func New(cfg Config) (*Membership, error) {
 		peers:           make(map[string]*peer),
 		states:          make(map[string]stateEntry),
 		foreignContacts: make(map[string]foreignContact),
+		hostSettings:    make(map[string]string),
 		maintainSignal:  make(chan struct{}, 1),
 		publishSignal:   make(chan struct{}, 1),
 		discoverSignal:  make(chan struct{}, 1),
@@ -219,6 +231,7 @@ func New(cfg Config) (*Membership, error) {
 		leaveLock:       make(chanLock, 1),
 		createdAt:       cfg.Now(),
 	}
+	m.settings.Store(&cfg.Settings)
 	m.stopOnce = sync.OnceFunc(m.shutDown)
 	m.suspicions.queue = memberlist.TransmitLimitedQueue{
 		RetransmitMult: memberlist.DefaultLANConfig().RetransmitMult,
@@ -234,6 +247,7 @@ func New(cfg Config) (*Membership, error) {
 	}
 	wasReset, err := m.resetUnusedStandalone()
 	if wasReset {
+		m.discarded = m.ledger.Roster()
 		err = m.openLedger()
 	}
 	if err != nil {
@@ -316,8 +330,8 @@ func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
 // data.
 func (m *Membership) JoinProblem() error {
 	known := m.Snapshot()
-	if m.cfg.CannotJoin != nil {
-		return m.cfg.CannotJoin
+	if err := cmp.Or(m.cfg.CannotJoin, known.Exclusion); err != nil {
+		return err
 	}
 	if why := m.unreachable.Load(); why != nil && !known.Joined() {
 		return *why

@@ -282,7 +282,7 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 		a.Vote = m.voteOnBootstrap()
 	}
 	m.recordSettings(h.ID, request.Settings)
-	a.Settings = m.cfg.Settings
+	a.Settings = *m.settings.Load()
 	a.Unreachable = request.CallBack && !m.callBack(ctx, h)
 	a.Founders = m.founders.Load()
 	a.Reached = request.Reach != "" && m.canReach(ctx, request.Reach)
@@ -315,6 +315,10 @@ func (m *Membership) checkRemoval(ctx context.Context, want roster.Change) error
 	if keepsSeats && m.mayVacate(member) {
 		return nil
 	}
+	// The member is gone for the proposer of a plain removal. Gossip may need seconds to confirm that here.
+	if member.Counted && want.Add == "" && !member.Live && !m.canReach(ctx, member.ID) {
+		return nil
+	}
 	// The proposer has already checked with all other members; see isReplaced.
 	successor, found := s.Member(want.Add)
 	if found && replaces(successor, member, true) && !m.canReach(ctx, member.ID) {
@@ -325,7 +329,7 @@ func (m *Membership) checkRemoval(ctx context.Context, want roster.Change) error
 
 // call sends a message to node id at address and returns its response, within callTimeout.
 func (m *Membership) call(ctx context.Context, id, address string, request message) (response, error) {
-	request.Settings = m.cfg.Settings
+	request.Settings = *m.settings.Load()
 	b, err := json.Marshal(request)
 	if err != nil {
 		return response{}, err
@@ -347,16 +351,6 @@ func (m *Membership) callEncoded(ctx context.Context, id, address string, messag
 	}
 	m.recordSettings(id, a.Settings)
 	return a, nil
-}
-
-// recordSettings stores the settings that node id has sent, if any.
-func (m *Membership) recordSettings(id, settings string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if p := m.peers[id]; p != nil && settings != "" && p.settings != settings {
-		p.settings = settings
-		m.stale.Store(true)
-	}
 }
 
 // forAll calls do for all items concurrently, and waits for the calls to return.

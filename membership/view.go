@@ -68,6 +68,7 @@ func (m *Membership) snapshotLocked() *Snapshot {
 		HasSeeds:   m.cfg.hasSeeds(),
 		Admitted:   m.admittedAt,
 		Announcing: m.isAnnouncing,
+		Exclusion:  m.exclusion,
 		Foreign:    m.foreign,
 		Awaited:    m.founders.Load().awaited(known.Roster),
 	}
@@ -307,7 +308,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	if id == m.cfg.ID {
 		member.State = m.selfState(known.Roster)
 		member.Live = true
-		member.Settings = m.cfg.Settings
+		member.Settings = *m.settings.Load()
 		i.Synced = i.Synced || m.isSyncHidden
 	} else {
 		p, found := m.peers[id]

@@ -87,8 +87,8 @@ func (n *Node) printWarnings() {
 		fmt.Fprintf(n.cfg.Output,
 			"NOTE: the cluster secret only authenticates nodes. "+
 				"Any client that can connect to %s can read, write and delete all keys.\n"+
-				`  to require tokens:    (umask 077; echo "admin $(snakes secret)" > tokens.txt), `+
-				"then --token-file tokens.txt\n"+
+				"  to require tokens:    --token-file, with the members' file if they have one\n"+
+				"  to create that file:  "+verdict.CreateTokenFile+"\n"+
 				"  if that is intended:  --open-to-clients\n", n.address)
 	}
 }
@@ -205,6 +205,13 @@ func (n *Node) currentAdvice() string {
 			return fmt.Sprintf("the node at %s is also named %s; restart one of the two with a different --name",
 				m.Address, m.Name)
 		}
+	}
+	if n.hasCertificateMismatch() {
+		return "the TLS certificate is not valid for this node's address " + n.Address() + "; " +
+			"replace the certificate, or pass a name that it covers to --advertise"
+	}
+	if n.countOtherTokenFiles() > 0 {
+		return "other members have different tokens; copy the current token file to all nodes"
 	}
 	if s.Joined() && s.Known() == 2 {
 		return "this cluster has only two members, so reads and writes fail if either one stops; " +

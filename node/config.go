@@ -115,7 +115,7 @@ type Config struct {
 	// Insecure allows the node to listen on the network without any protection.
 	Insecure bool
 	// OpenToClients confirms that every client on the network may read and write keys without a
-	// token. It affects only the node's warnings and status, not access control.
+	// token. It silences the warnings, and lets such a node join a cluster whose members have tokens.
 	OpenToClients bool
 	// MaxValue is the maximum size in bytes of a value that clients can put, up to 64 MiB. Zero
 	// means DefaultMaxValue, and 10 MiB in atomic databases while all members have 1 GB of memory.

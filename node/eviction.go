@@ -2,8 +2,11 @@ package node
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/eviction"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -21,12 +24,22 @@ func (n *Node) newEvictor() *eviction.Evictor {
 		MemoryTarget: n.index.CacheTarget,
 		IsSynced:     func() bool { return n.replication.Replica.CheckSynced() == nil },
 		IsMember:     func() bool { return n.members.View().InForce(n.id) },
-		CheckMembers: func(scope token.Scope) error {
-			if scope.OnlyVolatile {
-				return n.databases.Engine.Require(membership.VolatileEviction)
-			}
-			return n.databases.Engine.Require(membership.Eviction)
-		},
-		Logger: n.logger.Named("eviction"),
+		CheckMembers: n.checkEviction,
+		Logger:       n.logger.Named("eviction"),
 	})
+}
+
+// checkEviction implements eviction.Config.CheckMembers.
+func (n *Node) checkEviction(scope token.Scope) error {
+	objections := n.countNodes(func(m liveNode) bool {
+		return m.ID != n.id && m.Counted && m.shared.Caches != nil && !slices.Contains(m.shared.Caches, scope.Prefix)
+	})
+	if objections >= replication.Majority(n.membership.Snapshot().Known()) {
+		return errkind.Errorf(errors.ErrUnsupported,
+			"Most members have no token with eviction for these keys. Copy the current token file to all nodes.")
+	}
+	if scope.OnlyVolatile {
+		return n.databases.Engine.Require(membership.VolatileEviction)
+	}
+	return n.databases.Engine.Require(membership.Eviction)
 }

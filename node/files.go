@@ -93,7 +93,7 @@ func (n *Node) fileProblems() (problems []string) {
 }
 
 // reloadFiles reloads files when they change, and all files on each signal from Config.Reload,
-// until ctx is done.
+// until ctx is done. It also updates the settings that depend on them.
 func (n *Node) reloadFiles(ctx context.Context) {
 	var tick <-chan time.Time
 	if len(n.files) > 0 {
@@ -114,6 +114,7 @@ func (n *Node) reloadFiles(ctx context.Context) {
 			}
 			reminded = n.remindOfExpiry(reminded)
 		}
+		n.membership.SetSettings(n.encodeSettings())
 	}
 }
 

@@ -10,6 +10,7 @@ func TestAFounderAcceptsWritesOnlyOnceAMajorityHasJoined(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Data: t.TempDir()}
 	a := run(t, cfg)
+	a.ask(t, "PUT", "/used", "v") // an unused node would discard its cluster
 	founders := fmt.Appendf(nil, `{"cluster":%q,"count":3}`, a.membership.Snapshot().ClusterID)
 	if err := a.store.SaveState("founders", founders); err != nil {
 		t.Fatal(err)

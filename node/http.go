@@ -30,6 +30,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		PlainKeys:        n.cfg.PlainKeys,
 		Limits:           n.limits,
 		Status:           n.status,
+		FetchView:        n.peers.Members,
 		Quotas:           n.quotas,
 		ReadPaged:        n.databases.Engine.ReadPaged,
 		Databases:        n.databases,

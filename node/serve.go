@@ -36,7 +36,8 @@ const archiveReportDelay = 2 * time.Second
 //   - The other members report that the data is an old copy. The node keeps its identity, fetches
 //     all data, and then rewrites the records that exist only in the old copy.
 //   - The node joins a different cluster than the one its data belongs to. It joins without the
-//     data and then writes the records that the new cluster has never had.
+//     data and then writes the records that the new cluster has never had. Values that it accepted
+//     without a token while it was joining become conflicting values if the cluster requires tokens.
 //   - Another process runs on a copy of the data, and the data lists no other member. This happens
 //     with machines created from one image. One process keeps the node id, and the other joins as
 //     a new node, as in the previous case.
@@ -205,6 +206,11 @@ func (n *Node) planArchive(cause error) {
 		keep := []string{"roster", "members", "cluster", replication.NextGenerationState, disk.LossState}
 		keep = append(replication.LegacyConflictStates(), keep...)
 		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: keep}
+	case errors.Is(cause, errAnonymousWrites):
+		n.logger.Warn("joining a cluster that requires tokens; " +
+			"archiving the values that clients wrote without one, which become conflicts")
+		// Every release keeps the values of an archive with this reason only as conflicts.
+		n.archive = &disk.ArchiveOptions{Reason: reasonRemoved, NewID: true, OmitTombstones: true}
 	case errors.Is(cause, membership.ErrOtherHistory):
 		n.logger.Warn("joining another cluster; " +
 			"archiving this node's data and writing the records that the cluster has never had")

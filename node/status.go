@@ -71,6 +71,9 @@ func (n *Node) registerMetrics() {
 		Load:         n.readLoad,
 		Certificate:  n.certificateLifetime,
 		FileProblems: n.fileProblems,
+
+		OpenNodes:       n.countOpenNodes,
+		OtherTokenFiles: n.countOtherTokenFiles,
 	})
 }
 

@@ -130,6 +130,7 @@ type firing struct{ alert, instance string }
 func TestAlertsFireForWhatNodesTell(t *testing.T) {
 	t.Parallel()
 	checkAlerts(t, sickMetrics, true, firing{"SnakesCertificateEnds", "sick"}, firing{"SnakesFileRefused", "sick"}, firing{"SnakesClockOff", "sick"}, firing{"SnakesDigestMismatch", "sick"}, firing{"SnakesDiskFull", "sick"}, firing{"SnakesDiskHangs", "sick"},
+		firing{"SnakesOpenNode", "sick"}, firing{"SnakesTokenFilesDiffer", "sick"},
 		firing{"SnakesDiskNearlyFull", "sick"}, firing{"SnakesPullsFail", "sick"}, firing{"SnakesSlowDisk", "sick"},
 		firing{"SnakesMemoryFull", "sick"}, firing{"SnakesMemoryLow", "sick"}, firing{"SnakesExpiryBehind", "sick"}, firing{"SnakesTokenNearSizeLimit", "sick"})
 }
@@ -314,6 +315,8 @@ var sickMetrics = map[string]string{
 	`snakes_token_evicted_keys_total{instance="cache",token="pages"}`:        "0+1x1800",
 	`snakes_certificate_left_ratio{instance="sick"}`:                         "0.29+0x1500",
 	`snakes_certificate_left_ratio{instance="renewed"}`:                      "0.32+0x1500",
+	`snakes_nodes_open_to_clients{instance="sick"}`:                          "1+0x1500",
+	`snakes_members_with_other_tokens{instance="sick"}`:                      "1+0x1500",
 	`snakes_node_files_refused{instance="sick"}`:                             "1+0x1500",
 	`snakes_clock_agrees{instance="sick"}`:                                   "0+0x1500",
 	`snakes_disk_full{instance="sick"}`:                                      "1+0x1500",

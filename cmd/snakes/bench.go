@@ -119,6 +119,9 @@ func (b *bench) checkFlags(cmd *cobra.Command) error {
 // runBench asks for confirmation, runs the workloads, deletes the keys and prints the report.
 func (b *bench) runBench(ctx context.Context) error {
 	return b.sendRequest(ctx, func(limited context.Context, c *client.Client) error {
+		if err := b.rejectLocalToken(); err != nil {
+			return err
+		}
 		b.client = c
 		b.Servers, _ = b.serversFlag() // the report shows the servers as the user typed them
 		if len(b.Servers) == 0 {

@@ -48,6 +48,9 @@ respond for 5s, it switches to the next node in --server. It exits when no node 
 
 // printAllEvents prints the events of all responding members in chronological order.
 func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) error {
+	if err := r.rejectLocalToken(); err != nil {
+		return err
+	}
 	views, err := c.Survey(ctx)
 	if err != nil {
 		return err
@@ -58,7 +61,7 @@ func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) e
 			fmt.Fprintf(r.stderr, "%s is not responding: %v\n", v.Server, v.Err)
 			continue
 		}
-		member, err := client.New(client.Config{Servers: []string{v.Server}, Token: r.token, RootCAs: r.rootCAs})
+		member, err := r.newClient(v.Server)
 		if err != nil {
 			return err
 		}

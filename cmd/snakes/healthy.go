@@ -51,6 +51,9 @@ func (r *remoteCommands) serverAtConfiguredPort() []string {
 // without verifying the certificate, because neither request nor response is confidential.
 func (r *remoteCommands) probe(ctx context.Context, path string, config *tls.Config) error {
 	servers, source := r.serversFlag()
+	if len(servers) == 0 {
+		servers = []string{r.findLocalAddress(ctx, readOptions("/"+packageOptions))}
+	}
 	named := &http.Transport{TLSClientConfig: config}
 	fallback := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	defer named.CloseIdleConnections()

@@ -47,14 +47,18 @@ func (r *remoteCommands) withCluster(cmd *cobra.Command, f func(*transfer.Cluste
 		own.stdout = r.stderr
 		own.output.value = "table"
 		own.timeout = databaseTimeout
-		servers, _ := r.serversFlag()
-		return f(&transfer.Cluster{
-			Client: c, Token: r.token, RootCAs: r.rootCAs, IsDefault: len(servers) == 0,
+		cluster := &transfer.Cluster{
+			Client: c, Token: r.token, RootCAs: r.rootCAs, IsDefault: r.local != nil,
 			Timeout: r.timeout, IdleTimeout: r.idleTimeout(cmd),
 			CreateDatabase: func(ctx context.Context, number int) error {
 				return (&databaseCommand{remoteCommands: &own}).createOne(ctx, c, number, client.DatabaseOptions{})
 			},
-		})
+		}
+		if r.local != nil {
+			cluster.Token = cmp.Or(r.token, r.local.token)
+			cluster.Dial = r.local.dial
+		}
+		return f(cluster)
 	})
 }
 

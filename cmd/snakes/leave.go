@@ -53,6 +53,9 @@ Members that leave at the same time take turns. A replica leaves without waiting
 // leaveCluster makes the node at --server leave, and returns nil once it has left.
 func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 	return r.withClient(ctx, func(node *client.Client) error {
+		if err := r.rejectLocalToken(); err != nil {
+			return err
+		}
 		members, err := r.fetchMembers(ctx, node)
 		if err != nil {
 			return err

@@ -3,35 +3,57 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
-	"strconv"
+	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node"
-	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/textfile"
 )
 
-// findLocalTLSServer returns a replacement for client.DefaultServer if the node of this machine is
-// configured for TLS, and otherwise nil. Without --cacert, it also adds the node's certificate file
-// to r.rootCAs.
-func (r *remoteCommands) findLocalTLSServer(ctx context.Context) []string {
-	file := cmp.Or(r.setting("SNAKES_TLS_CERT"), readOptions("/" + packageOptions)["SNAKES_TLS_CERT"])
+// configureTLS makes l use TLS if the node has a certificate. Without --cacert, it also adds the node's certificate
+// file to r.rootCAs.
+func (r *remoteCommands) configureTLS(ctx context.Context, l *localServer, options map[string]string) {
+	file := r.nodeSetting(options, "SNAKES_TLS_CERT")
 	text, _ := os.ReadFile(file) // without the file, a node with TLS asks for https:// itself
 	leaf := firstCertificate(textfile.Normalize(text))
 	// The node may not have been restarted since TLS was configured.
-	if leaf == nil || servesPlainHTTP(ctx, client.DefaultServer) {
-		return nil
+	if leaf == nil || servesPlainHTTP(ctx, l.url.String()) {
+		return
 	}
 	if r.rootCAs == nil {
+		l.certFile = file
 		r.rootCAs, _ = systemRootsWith(file) // after an error, the system's roots apply
 	}
-	return []string{"https://" + net.JoinHostPort(localHostIn(leaf), strconv.Itoa(node.DefaultPort))}
+	l.url.Scheme = "https"
+	advertised := url.URL{Host: r.nodeSetting(options, "SNAKES_ADVERTISE")}
+	host := localHostIn(leaf, l.url.Hostname(), advertised.Hostname())
+	l.tls = &tls.Config{RootCAs: r.rootCAs, ServerName: cmp.Or(host, anyHostIn(leaf))}
+	if host == "" {
+		return
+	}
+	l.url.Host = net.JoinHostPort(host, l.url.Port())
+	// A flag, which this command cannot see, may bind the node to that host.
+	if l.token == "" && r.nodeSetting(options, "SNAKES_BIND") == "" && !acceptsConnections(ctx, l.address) {
+		l.address = l.url.Host
+	}
+}
+
+// anyHostIn returns a host that a certificate covers, or "".
+func anyHostIn(certificate *x509.Certificate) string {
+	switch {
+	case len(certificate.DNSNames) > 0:
+		return strings.Replace(certificate.DNSNames[0], "*", "node", 1)
+	case len(certificate.IPAddresses) > 0:
+		return certificate.IPAddresses[0].String()
+	}
+	return ""
 }
 
 // firstCertificate returns the first certificate in a PEM file, or nil.
@@ -44,25 +66,28 @@ func firstCertificate(text []byte) *x509.Certificate {
 	return nil
 }
 
-// localHostIn returns a host of this machine that a certificate covers, or else localhost. Its other
+// localHostIn returns a host of this machine that a certificate covers, or "". Its other
 // names may lead to other nodes, which commands such as leave must not reach.
-func localHostIn(certificate *x509.Certificate) string {
-	hosts := []string{"127.0.0.1", "localhost"}
+func localHostIn(certificate *x509.Certificate, bound, advertised string) string {
+	hosts := []string{bound}
+	if bound == "127.0.0.1" {
+		hosts = append(hosts, "localhost")
+	}
 	addresses, _ := net.InterfaceAddrs() // after an error, the other hosts remain
 	for _, address := range addresses {
-		if network, ok := address.(*net.IPNet); ok {
+		if network, ok := address.(*net.IPNet); ok && bound == "127.0.0.1" {
 			hosts = append(hosts, network.IP.String())
 		}
 	}
 	if name, err := os.Hostname(); err == nil {
 		hosts = append(hosts, name)
 	}
-	for _, host := range hosts {
+	for _, host := range append(hosts, advertised) {
 		if certificate.VerifyHostname(host) == nil {
 			return host
 		}
 	}
-	return "localhost"
+	return ""
 }
 
 // servesPlainHTTP reports whether a node responds at server without TLS. It sends no token.

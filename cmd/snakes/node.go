@@ -112,7 +112,7 @@ func (n *nodeCommand) addNetworkFlags() {
 			"repeatable or comma-separated")
 	f.BoolVar(&n.cfg.Insecure, "insecure", false, "allow listening on the network without authentication or encryption")
 	f.BoolVar(&n.cfg.OpenToClients, "open-to-clients", false,
-		"silence the warning that any client can read and write keys without a token")
+		"confirm that clients need no token; silences the warning, and lets the node join members that have tokens")
 	f.BoolVar(new(bool), "no-pacing", false, "deprecated; has no effect")
 }
 

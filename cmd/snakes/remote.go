@@ -41,6 +41,7 @@ type remoteCommands struct {
 	// The client's credentials and trust roots, set by withClient.
 	token   string         // empty: none
 	rootCAs *x509.CertPool // nil: the system roots
+	local   *localServer   // nil if the user has named a server
 }
 
 func newRemoteCommands(p program) *remoteCommands {
@@ -117,9 +118,10 @@ func (r *remoteCommands) withClient(ctx context.Context, f func(*client.Client) 
 		return err
 	}
 	if len(servers) == 0 {
-		servers = r.findLocalTLSServer(ctx)
+		r.local = r.findLocalServer(ctx, "/")
+		servers = []string{r.local.url.String()}
 	}
-	c, err := client.New(client.Config{Servers: servers, Token: r.token, RootCAs: r.rootCAs})
+	c, err := r.newClient(servers...)
 	if err != nil {
 		return &usageError{fmt.Sprintf("%s: %v", source, err), ""}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/verdict"
 )
 
@@ -33,7 +34,8 @@ func (r *remoteCommands) newStatusCommand() *cobra.Command {
 	var wait string
 	var quiet bool
 	cmd := &cobra.Command{
-		Use: "status [--wait ready|alive=N] [-q]", Short: "Show whether the cluster is healthy, and what to do if not",
+		Use:   "status [--wait ready|alive=N|atomic=LIST] [-q]",
+		Short: "Show whether the cluster is healthy, and what to do if not",
 		Long: `Queries the nodes at --server and all members that they know, and prints the state of the cluster: a
 verdict, a table of the members, and a suggested fix for each problem. The verdict is one of:
 
@@ -50,9 +52,10 @@ The exit code is 0 for OK and INSECURE, 1 for DEGRADED and SPLIT, 4 for NO WRITE
 server responds.
 
 With --wait, the command polls until a condition holds. "ready" waits until every member is alive
-and ready, and "alive=3" waits until every responding node sees at least 3 members alive. Both
-ignore replicas, except one at --server. The exit code is then 0, or 4 if --timeout (default 1m)
-expires first.
+and ready, and "alive=3" waits until every responding node sees at least 3 members alive.
+"atomic=0-15" waits until these databases are atomic on every responding node. All conditions ignore
+replicas, except one at --server. The exit code is then 0, or 4 if --timeout (default 1m) expires
+first.
 
 With -q, the command is a readiness check for the node at --server. It prints nothing and exits with
 0 if the node is ready, 4 if it is not, and 5 if it does not respond. A node can be ready while
@@ -82,7 +85,7 @@ other members are down.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&wait, "wait", "", "wait until a `CONDITION` holds: ready or alive=N")
+	cmd.Flags().StringVar(&wait, "wait", "", "wait until a `CONDITION` holds: ready, alive=N or atomic=LIST")
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print nothing; exit with 0 if the node at --server is ready")
 	return cmd
 }
@@ -144,7 +147,7 @@ func newStatusReport(views []client.View, now time.Time) statusReport {
 
 func (r *remoteCommands) showStatus(ctx context.Context, c *client.Client) error {
 	views, err := c.Survey(ctx)
-	if isLocalNodeSilent(c, err) && !r.wantsJSON() {
+	if (isLocalNodeSilent(c, err) || r.local != nil && isRefused(err)) && !r.wantsJSON() {
 		fmt.Fprintln(r.stderr, "snakes:", errorText(err))
 		return cmp.Or(r.explainLocalNode(ctx, c.Servers()[0], err), error(&silentExit{5}))
 	}
@@ -172,17 +175,18 @@ func (r *remoteCommands) printStatus(views []client.View) (verdict.Word, error) 
 	return report.Word, r.printResult(report, formatStatus(report, now))
 }
 
-// completeCommands adds the user's --token-file and --cacert flags to the suggested commands, so
+// completeCommands adds --token-file and --cacert to the suggested commands, so
 // that they work as printed.
 func (r *remoteCommands) completeCommands(problems []verdict.Problem) {
 	flags := ""
 	curlFlags := ""
-	if r.tokenFile != "" {
-		flags += " --token-file " + verdict.Quote(r.tokenFile)
+	local := cmp.Or(r.local, new(localServer))
+	if file := cmp.Or(r.tokenFile, local.tokenFile); file != "" {
+		flags += " --token-file " + verdict.Quote(file)
 	}
-	if r.caFile != "" {
-		flags += " --cacert " + verdict.Quote(r.caFile)
-		curlFlags = " --cacert " + verdict.Quote(r.caFile)
+	if file := cmp.Or(r.caFile, local.certFile); file != "" {
+		flags += " --cacert " + verdict.Quote(file)
+		curlFlags = " --cacert " + verdict.Quote(file)
 	}
 	complete := func(command *string) {
 		if strings.HasPrefix(*command, "snakes ") && strings.Contains(*command, " --server ") {
@@ -214,7 +218,18 @@ func parseWaitCondition(text string) (waitCondition, error) {
 			}, nil
 		}
 	}
-	return nil, fmt.Errorf("--wait %q must be ready or alive=N, where N is a positive integer", text)
+	list, isValid := strings.CutPrefix(text, "atomic=")
+	for item := range strings.SplitSeq(list, ",") {
+		_, _, isRange := token.ParseDatabaseRange(strings.TrimSuffix(item, ":redeliver"))
+		isValid = isValid && isRange
+	}
+	if !isValid {
+		return nil, fmt.Errorf("--wait %q must be ready or alive=N, where N is a positive integer, "+
+			"or list databases as in atomic=0-15", text)
+	}
+	return func(views []client.View) bool {
+		return everyResponse(views, func(m *client.Members) bool { return verdict.AreAtomic(m, list) })
+	}, nil
 }
 
 // allReady reports whether every responding node is ready and sees every member alive.

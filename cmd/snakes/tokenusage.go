@@ -24,6 +24,9 @@ type tokenUsageRow struct {
 // printTokenUsage prints how the tokens with the given name, or all tokens, are used on each member.
 // It fails if a member is missing from the result, because a token may still be in use there.
 func (r *remoteCommands) printTokenUsage(ctx context.Context, c *client.Client, name string) error {
+	if err := r.rejectLocalToken(); err != nil {
+		return err
+	}
 	views, err := c.Survey(ctx)
 	if err != nil {
 		return err

@@ -48,6 +48,9 @@ chance or not at all.`,
 // sumHotKeys returns the busiest keys of all members, with the busiest first. It warns about members
 // that it cannot include, and fails if that is all of them.
 func (r *remoteCommands) sumHotKeys(ctx context.Context, c *client.Client) ([]client.HotKey, error) {
+	if err := r.rejectLocalToken(); err != nil {
+		return nil, err
+	}
 	views, err := c.Survey(ctx)
 	if err != nil {
 		return nil, err
@@ -82,7 +85,7 @@ func (r *remoteCommands) fetchHotKeys(ctx context.Context, v client.View) (clien
 	if v.Err != nil {
 		return client.HotKeys{}, v.Err
 	}
-	member, err := client.New(client.Config{Servers: []string{v.Server}, Token: r.token, RootCAs: r.rootCAs})
+	member, err := r.newClient(v.Server)
 	if err != nil {
 		return client.HotKeys{}, err
 	}

@@ -30,7 +30,7 @@ spec:
           restartPolicy: Always # makes it a sidecar, which starts before the application and stops after it
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            # Enable the same lines as in snakes.yaml. Otherwise this replica serves all keys without a token or TLS.
+            # Enable the same lines as in snakes.yaml. If only the members have tokens, this replica needs --open-to-clients.
             #tokens - {name: SNAKES_TOKEN_FILE, value: /etc/snakes/tokens.txt}
             #TLS - {name: SNAKES_TLS_CERT, value: /etc/snakes/tls.crt}
             #TLS - {name: SNAKES_TLS_KEY, value: /etc/snakes/tls.key}

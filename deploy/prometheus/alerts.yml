@@ -217,6 +217,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will fail to start if it is restarted."
           action: "GET /-/ready on the node shows which secret, token or certificate file it cannot load, and why."
+      # All nodes report an open node, because Prometheus may not scrape it.
+      - alert: SnakesOpenNode
+        expr: snakes_nodes_open_to_clients > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} sees a node that serves all keys without a token, although members require tokens."
+          action: "'snakes status' names the node. Restart it with --token-file and a copy of the members' file, or with --open-to-clients."
+      - alert: SnakesTokenFilesDiffer
+        expr: snakes_members_with_other_tokens > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The tokens of {{ $labels.instance }} differ from those of other members, so a revoked token may still work."
+          action: "Copy the current token file to all nodes, which reload it automatically."
       - alert: SnakesClockOff
         expr: snakes_clock_agrees == 0
         for: 1m

@@ -73,6 +73,8 @@ type Config struct {
 	Limits backpressure.Limits
 	// Status reports the state and the readiness of this node.
 	Status *status.Reporter
+	// FetchView returns the view of another node.
+	FetchView func(ctx context.Context, id string) (client.Members, error)
 	// ReadPaged reads a paged collection in an atomic database, without checking the scope.
 	ReadPaged readPagedFunc
 

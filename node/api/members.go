@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,11 +20,17 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
+// relayTimeout is shorter than the time for which client.Client.Survey waits.
+const relayTimeout = 1500 * time.Millisecond
+
 func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error {
 	format, present := args.lookup("format")
 	if present && format != "text" {
 		return errkind.Errorf(errkind.ErrBadParameter, "format must be text, or omitted for JSON, not %q.",
 			web.Truncate(format))
+	}
+	if address, isRelayed := args.lookup("address"); isRelayed {
+		return a.relayMembers(w, r, address)
 	}
 	if present {
 		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.Status.View()))
@@ -34,6 +41,26 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 		view.Disk.Directory = a.Status.Directory
 	}
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(view))
+}
+
+// relayMembers responds with the view of the known node that advertises address.
+func (a *API) relayMembers(w *web.Response, r *http.Request, address string) error {
+	if _, _, err := net.SplitHostPort(address); err != nil {
+		return errkind.Errorf(errkind.ErrBadParameter, "address must be HOST:PORT, not %q.", web.Truncate(address))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), relayTimeout)
+	defer cancel()
+	s := a.Cluster.Snapshot()
+	for _, m := range s.Members {
+		if m.Address != address || s.Exclusion != nil || m.State == membership.Failed || m.State == membership.Stopped {
+			continue
+		}
+		if view, err := a.FetchView(ctx, m.ID); err == nil { // a replaced node may have had the same address
+			return w.Send(http.StatusOK, "application/json", web.EncodeLine(RestrictView(view, a.policy.Grant)))
+		}
+	}
+	return errkind.Errorf(membership.ErrUnknownMember, "This node reaches no node of its cluster at %q.",
+		web.Truncate(address))
 }
 
 // describeState returns the STATE column for a member, including its catch-up progress or its disk

@@ -459,7 +459,15 @@ var clusterRoutes = []Route{
 		Methods: getMethods,
 		Role:    token.Monitor,
 		Summary: "list the cluster members",
-		Query:   []Parameter{enumParameter("format", "`text` returns a human-readable table", "text"), pretty},
+		Query: []Parameter{
+			enumParameter("format", "`text` returns a human-readable table", "text"),
+			{
+				Name: "address", Schema: schema{"type": "string"},
+				Description: "returns the JSON view of the node with this advertised address, without its tokens",
+			},
+			pretty,
+		},
+		Errors: []string{"not-found"},
 		Responses: append(okResponse("the cluster as this node sees it", jsonOf(client.Members{})),
 			okResponse("with `format=text`, the table", textBody)...),
 		serve: (*API).getMembers,

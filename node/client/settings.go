@@ -10,7 +10,13 @@ type Settings struct {
 	Exposed       bool `json:"exposed,omitempty"`
 	OpenToClients bool `json:"open_to_clients,omitempty"`
 	OpenConfirmed bool `json:"open_confirmed,omitempty"`
+	// CertificateMismatch reports that the node's certificate is not valid for its advertised address, although
+	// that of a healthy member is.
+	CertificateMismatch bool `json:"certificate_mismatch,omitempty"`
 	// Flags has the flags that change the outcome of requests, as far as they are set. An example is "--keys"
 	// with the value "any". Equivalent values have the same form.
 	Flags map[string]string `json:"flags,omitempty"`
 }
+
+// IsOpenUnconfirmed reports whether clients on the network need no token, and the node lacks --open-to-clients.
+func (s Settings) IsOpenUnconfirmed() bool { return s.OpenToClients && !s.OpenConfirmed }

@@ -26,6 +26,8 @@ const (
 
 // fake is all that a node is made of.
 type fake struct {
+	openNodes, otherTokens int
+
 	ready    bool
 	snapshot membership.Snapshot
 	members  membership.Stats
@@ -101,6 +103,7 @@ func newFake() *fake {
 		Members: (*fakeMembers)(f), Port: (*fakePort)(f), Coordinator: (*fakeCoordinator)(f), Monitor: (*fakeMonitor)(f),
 		Syncer: (*fakeSyncer)(f), Collector: (*fakeCollector)(f), Store: (*fakeStore)(f),
 		Load: func() metrics.Load { return f.load }, Certificate: func() *client.Lifetime { return f.lifetime }, FileProblems: func() []string { return f.files },
+		OpenNodes: func() int { return f.openNodes }, OtherTokenFiles: func() int { return f.otherTokens },
 	})
 	return f
 }
@@ -148,6 +151,8 @@ snakes_journal_sync_duration_seconds_sum 0.004`},
 	{"this node has to catch up", func(f *fake) { f.member(idA).Synced = false }, `snakes_node_synced 0`},
 	{"too few members are live for a PUT", func(f *fake) { f.refusal = errors.New("few") }, `snakes_node_writable 0`},
 	{"a certificate has ended", func(f *fake) { f.lifetime = &client.Lifetime{} }, `snakes_certificate_left_ratio 0`},
+	{"a node is open", func(f *fake) { f.openNodes = 1 }, `snakes_nodes_open_to_clients 1`},
+	{"token files differ", func(f *fake) { f.otherTokens = 2 }, `snakes_members_with_other_tokens 2`},
 	{"the secret file cannot be read again", func(f *fake) { f.files = []string{"secret file"} }, `snakes_node_files_refused 1`},
 	{"this node's clock is wrong", func(f *fake) { f.skew = errors.New("behind") }, `snakes_clock_agrees 0`},
 	{"a second cluster appears", func(f *fake) { f.snapshot.Foreign = []string{"x:1"} }, `snakes_foreign_nodes 1`},

@@ -54,6 +54,8 @@ type Sources struct {
 	Certificate func() *client.Lifetime
 	// FileProblems returns one message for each file that the node could not reload.
 	FileProblems func() []string
+	// OpenNodes and OtherTokenFiles return the values of nodes_open_to_clients and members_with_other_tokens.
+	OpenNodes, OtherTokenFiles func() int
 }
 
 // Load describes the load on a node and the work that it has shed.
@@ -149,6 +151,11 @@ func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	w.writeGauge("node_files_refused",
 		"Configuration files that have changed and are invalid. The node cannot restart until they are fixed.",
 		float64(len(s.FileProblems())))
+	w.writeGauge("nodes_open_to_clients",
+		"Live nodes that serve the network without tokens and without --open-to-clients, although a member has tokens.",
+		float64(s.OpenNodes()))
+	w.writeGauge("members_with_other_tokens", "Live members whose tokens differ from those of this member.",
+		float64(s.OtherTokenFiles()))
 	w.writeGauge("members_known", "Number of members in the roster (N).", float64(snapshot.Known()))
 	w.writeGauge("members_quorum", "Number of members that form a majority of N.",
 		float64(replication.Majority(snapshot.Known())))

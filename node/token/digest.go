@@ -18,6 +18,9 @@ const digestBytes = 8
 //
 // The result has the form KEYID:DIGEST. Only fingerprints with the same KEYID can be compared.
 func (s *Set) Digest(key []byte) string {
+	if digest, found := s.digests.Load(string(key)); found {
+		return digest.(string)
+	}
 	lines := make([]string, len(s.tokens))
 	for i, t := range s.tokens {
 		grant := t.grant
@@ -25,7 +28,23 @@ func (s *Set) Digest(key []byte) string {
 		lines[i] = fmt.Sprintf("%x %s %s\n", t.hash, grant.Role, strings.Join(grant.Attributes(), " "))
 	}
 	slices.Sort(lines)
-	return keyedHash(key, "key id") + ":" + keyedHash(key, strings.Join(lines, ""))
+	digest := keyedHash(key, "key id") + ":" + keyedHash(key, strings.Join(lines, ""))
+	s.digests.Store(string(key), digest)
+	return digest
+}
+
+// DigestsDiffer reports whether two nodes are known to have different tokens. A node has a digest for each of its
+// cluster secrets, so nodes without a common secret cannot be compared.
+func DigestsDiffer(a, b []string) bool {
+	for _, own := range a {
+		keyID, _, _ := strings.Cut(own, ":")
+		for _, digest := range b {
+			if strings.HasPrefix(digest, keyID+":") && digest != own {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func keyedHash(key []byte, text string) string {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/textfile"
@@ -24,6 +25,8 @@ const (
 
 // Set holds the tokens of a file. Except for Replace, its methods are safe for concurrent use.
 type Set struct {
+	digests sync.Map // the results of Digest, by key
+
 	tokens []hashedToken
 	scopes []Scope
 }

@@ -130,13 +130,17 @@ const (
 const (
 	// CodeInsecure means that a node is reachable from the network without a cluster secret.
 	CodeInsecure Code = "insecure"
-	// CodeOpenToClients means that a node is reachable from the network and requires no token.
+	// CodeOpenToClients means that a node is reachable from the network and requires no token. The verdict is
+	// INSECURE if a member requires tokens.
 	CodeOpenToClients Code = "open-to-clients"
 	// CodeCertificateExpiring means that a TLS certificate is in the last third of its validity
 	// period.
 	CodeCertificateExpiring Code = "certificate-expiring"
 	// CodeCertificateExpired means that a TLS certificate has expired.
 	CodeCertificateExpired Code = "certificate-expired"
+	// CodeCertificateMismatch means that a member's TLS certificate is not valid for its advertised address, so
+	// other members are preferred as the Sentinel master.
+	CodeCertificateMismatch Code = "certificate-mismatch"
 	// CodeCredentialsInvalid means that a secret, token or certificate file cannot be reloaded, so the
 	// node would fail to restart.
 	CodeCredentialsInvalid Code = "credentials-invalid"

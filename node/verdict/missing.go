@@ -7,7 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/dbhealth"
+	"github.com/protocol7/snakes/node/token"
 )
 
 // missingDatabaseProblems reports the databases of --atomic-db that are not atomic, grouped by the cause.
@@ -65,6 +67,20 @@ func (c *cluster) ordinaryDatabaseProblem(number int) Problem {
 		Do:      "To move them, stop its applications and save the keys with the command below. Then " + step + ":",
 		Command: snakesCommand(fmt.Sprintf("backup db%d.backup --db %[1]d", number), c.bestNode().url()),
 	}
+}
+
+// AreAtomic reports whether v shows all databases of a list such as "0-8,9:redeliver" as atomic and ready.
+func AreAtomic(v *client.Members, list string) bool {
+	ready := dbhealth.Numbers(dbhealth.Of(v), dbhealth.Ready)
+	for item := range strings.FieldsFuncSeq(list, func(c rune) bool { return c == ',' }) {
+		first, last, _ := token.ParseDatabaseRange(strings.TrimSuffix(item, ":redeliver")) // callers have checked it
+		for number := first; number <= last; number++ {
+			if !slices.Contains(ready, number) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // RangeArgument is like [FormatRanges], but returns one word for a command line.

@@ -40,6 +40,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.fleet.settingProblems(),
 		c.fleet.differingFlagProblems(),
 		c.fleet.certificateProblems(),
+		c.fleet.certificateMismatchProblems(),
 		c.fleet.fileProblems(),
 		c.fleet.tokenFileProblems(),
 		c.fleet.quotaProblems(),
@@ -213,6 +214,9 @@ func (c *cluster) namesWhere(include func(*client.Members) bool) (names []string
 const ClockRisk = "if the clock is wrong after all machines have been powered off, " +
 	"keys with a TTL expire too early or too late"
 
+// CreateTokenFile is a command that creates a token file. If the file exists, its tokens are kept.
+const CreateTokenFile = "snakes token add admin --role admin --token-file tokens.txt"
+
 // settingProblems lists risky node configurations. In What, %s is replaced by the names of the
 // nodes for which affects returns true.
 var settingProblems = []struct {
@@ -232,7 +236,7 @@ var settingProblems = []struct {
 			"the cluster secret only authenticates nodes.",
 		Do: "If this is intended, pass --open-to-clients to silence this warning. " +
 			"Otherwise generate a token and start the nodes with --token-file:",
-		Command: `(umask 077; echo "admin $(snakes secret)" > tokens.txt)`,
+		Command: CreateTokenFile,
 	}},
 	{func(v *client.Members) bool { return v.ClockAlone }, Problem{
 		Code: CodeClockUnsynchronized, Word: OK, What: "The clock of %s is not synchronised: " + ClockRisk + ".",
@@ -253,6 +257,12 @@ func (c *cluster) settingProblems() (problems []Problem) {
 		if names != nil {
 			p := setting.Problem
 			p.What = fmt.Sprintf(p.What, joinNames(names))
+			if p.Code == CodeOpenToClients && c.requiresTokens() {
+				p.Word = Insecure
+				p.Do = "Other members require tokens. Copy their token file, and restart with --token-file. " +
+					"If the open access is intended, pass --open-to-clients."
+				p.Command = ""
+			}
 			problems = append(problems, p)
 		}
 	}

@@ -101,9 +101,9 @@ func TestReplicasDoNotDecideTheVerdict(t *testing.T) {
 
 func TestAClusterIsProtectedOnlyIfEveryRunningNodeIs(t *testing.T) {
 	for want, settings := range map[string]*client.Settings{
-		"protected: OK, WARNING member-not-queried":                                                         {Tokens: true},
-		"protection unknown: OK, WARNING member-not-queried":                                                nil,
-		"open to clients: OK, WARNING member-not-queried, WARNING open-to-clients, WARNING settings-differ": {OpenToClients: true},
+		"protected: OK, WARNING member-not-queried":                                                                {Tokens: true},
+		"protection unknown: OK, WARNING member-not-queried":                                                       nil,
+		"open to clients: INSECURE, INSECURE open-to-clients, WARNING member-not-queried, WARNING settings-differ": {OpenToClients: true},
 	} {
 		all := fleet("a:++++|w", "b:++++|w", "c:++++|w", "r")
 		for i := range 3 {
@@ -161,6 +161,20 @@ func TestCondenseFoldsAProblemOfManyNodes(t *testing.T) {
 		}
 		if slices.ContainsFunc(got, func(p Problem) bool { return len(p.What) > 200 }) {
 			t.Errorf("%d nodes: a description is too long: %+v", n, got)
+		}
+	}
+}
+
+func TestTheFlagForAtomicDatabasesMattersOnlyUntilTheyExist(t *testing.T) {
+	for want, atomic := range map[string][]int{"OK": {0, 1, 2, 9}, "OK, WARNING settings-differ": {0, 1, 2}} {
+		all := fleet("a:+++|w", "b:+++|w", "c:+++|w")
+		for i := range all {
+			all[i].Members.AtomicDatabases = atomic
+			all[i].Members.Members[i].Settings = new(client.Settings)
+		}
+		all[0].Members.Members[0].Settings.Flags = map[string]string{"--atomic-db": "0-2,9:redeliver"}
+		if got := labelsOf(Of(all, now)); got != want {
+			t.Errorf("with the databases %v: got %q, want %q", atomic, got, want)
 		}
 	}
 }

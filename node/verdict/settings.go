@@ -28,6 +28,9 @@ func (n *node) reportedSettings() *client.Settings {
 // are unknown.
 func (c *cluster) exposure(n *node) *client.Members {
 	s := n.reportedSettings()
+	if s != nil && s.IsOpenUnconfirmed() && n.status().State == "joining" && c.requiresTokens() {
+		return new(client.Members) // it stays out, and serves no key
+	}
 	if n.view != nil || s == nil {
 		return n.view
 	}
@@ -40,6 +43,29 @@ func (c *cluster) exposure(n *node) *client.Members {
 // running returns the nodes that are not known to be down.
 func (c *cluster) running() []*node {
 	return c.selectNodes(func(n *node) bool { return n.view != nil || len(n.by) > 0 && !isDown(n.status().State) })
+}
+
+// requiresTokens reports whether a member is known to require tokens.
+func (c *cluster) requiresTokens() bool {
+	return slices.ContainsFunc(c.members(), func(n *node) bool {
+		s := n.reportedSettings()
+		return s != nil && s.Tokens
+	})
+}
+
+// certificateMismatchProblems reports the members that clients cannot verify at their advertised addresses.
+func (c *cluster) certificateMismatchProblems() (problems []Problem) {
+	for _, n := range c.running() {
+		if s := n.reportedSettings(); s != nil && s.CertificateMismatch {
+			problems = append(problems, Problem{
+				Code: CodeCertificateMismatch, Word: OK, Node: n.name(),
+				What: fmt.Sprintf("The TLS certificate of %s is not valid for its address, so clients reject it.",
+					c.label(n)),
+				Do: "Replace the certificate, or restart the node with a name that it covers in --advertise.",
+			})
+		}
+	}
+	return problems
 }
 
 // Protection describes the access control of all running nodes as "protected", "open to clients" or "protection
@@ -85,6 +111,10 @@ func (c *cluster) differingFlagProblems() (problems []Problem) {
 	for i, n := range nodes {
 		flags[i] = comparedFlags(n.reportedSettings())
 		maps.Copy(all, flags[i])
+	}
+	isMissing := func(f map[string]string) bool { return !AreAtomic(c.bestView(), f["--atomic-db"]) }
+	if !slices.ContainsFunc(flags, isMissing) {
+		delete(all, "--atomic-db") // the flag only creates databases
 	}
 	for _, flag := range slices.Sorted(maps.Keys(all)) {
 		names := make(map[string][]string) // by value

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/token"
 )
 
 const copyTokenFile = "Copy the current token file to all nodes, which reload it automatically. " +
@@ -46,18 +46,9 @@ func (c *cluster) tokenFileProblems() []Problem {
 	}}
 }
 
-// hasOtherTokens reports whether two responding nodes are known to have different tokens. A node has
-// a digest for each of its cluster secrets, so nodes without a common secret cannot be compared.
+// hasOtherTokens reports whether two responding nodes are known to have different tokens.
 func (n *node) hasOtherTokens(other *node) bool {
-	for _, own := range n.view.TokenDigests {
-		keyID, _, _ := strings.Cut(own, ":")
-		for _, digest := range other.view.TokenDigests {
-			if strings.HasPrefix(digest, keyID+":") && digest != own {
-				return true
-			}
-		}
-	}
-	return false
+	return token.DigestsDiffer(n.view.TokenDigests, other.view.TokenDigests)
 }
 
 // rejectsToken reports whether n has rejected the token with which other nodes were queried.

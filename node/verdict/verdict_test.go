@@ -247,7 +247,7 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 			"clock alone", func(m *client.Members) { m.ClockAlone = true }, OK,
 			"The clock of b is not synchronised: if the clock is wrong after all machines have been powered off, keys with a TTL expire too early or too late.", "timedatectl",
 		},
-		{"open to clients", func(m *client.Members) { m.OpenToClients = true }, OK, "Any client that can connect to b can read, write and delete all keys: the cluster secret only authenticates nodes.", `(umask 077; echo "admin $(snakes secret)" > tokens.txt)`},
+		{"open to clients", func(m *client.Members) { m.OpenToClients = true }, OK, "Any client that can connect to b can read, write and delete all keys: the cluster secret only authenticates nodes.", CreateTokenFile},
 		{"catching up", func(m *client.Members) {
 			m.Members[1].State, m.Members[1].Progress = "syncing", &client.Progress{Pulled: 3, Offered: 9}
 			m.Unready = []client.Unready{{Check: "synced", Why: "this node catches up with the others, and has fetched 3 of 9 keys"}}

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"os"
 	"sync/atomic"
 	"time"
@@ -39,6 +40,13 @@ func (c *Certificate) Load() error {
 func (c *Certificate) Lifetime() (notBefore, notAfter time.Time) {
 	leaf := c.current.Load().Leaf
 	return leaf.NotBefore, leaf.NotAfter
+}
+
+// IsValidFor reports whether the certificate covers the host of a HOST:PORT and has not expired.
+func (c *Certificate) IsValidFor(address string) bool {
+	leaf := c.current.Load().Leaf
+	host, _, _ := net.SplitHostPort(address) // an invalid address is not covered
+	return leaf.VerifyHostname(host) == nil && time.Now().Before(leaf.NotAfter)
 }
 
 // loadKeyPair is like tls.LoadX509KeyPair, but tolerates files saved by editors. Package pem would

@@ -152,6 +152,9 @@ func (q Rule) CheckReady() error {
 	if q.Level < LevelAll {
 		return fmt.Errorf("%w: %d", ErrBadLevel, int(q.Level))
 	}
+	if q.Exclusion != nil {
+		return q.Exclusion
+	}
 	if q.Joining() && q.IsReplica() {
 		return fmt.Errorf("%w: it is a replica and has not joined a cluster yet", kv.ErrNotReady)
 	}

@@ -66,7 +66,7 @@ func newFleet(t *testing.T) *fleet {
 	cluster.Must(t, os.Mkdir(programs, 0o755))
 	cluster.Must(t, os.Symlink(cluster.Binary(t), filepath.Join(programs, "snakes")))
 	enter := "case ${1##*@} in\n"
-	for i := range 3 {
+	for i := range 4 {
 		home := filepath.Join(own, fmt.Sprintf("10.0.0.%d", i+1))
 		cluster.Must(t, os.Mkdir(home, 0o755))
 		m := machine.Boot(t, map[string]string{home: home})
@@ -76,6 +76,7 @@ func newFleet(t *testing.T) *fleet {
 		enter += fmt.Sprintf("%s) shift; exec %s env -C %s bash -c \"$*\" ;;\n", filepath.Base(home), strings.Join(m.Enter(), " "), home)
 	}
 	machine.Connect(t, f.machines...)
+	f.machines = f.machines[:3] // the last one is for the procedure that adds a machine
 	for name, script := range map[string]string{
 		"ssh": enter + "esac\necho \"no route to $1\" >&2\nexit 255\n",
 		"scp": "while [ \"${1#-}\" != \"$1\" ]; do shift; done\nto=${@: -1}\ncp \"${@:1:$#-1}\" " + own + "/\"${to%%:*}\"/\n",
@@ -142,6 +143,7 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 		}
 	}
 	f.startAsStatusSays(t)
+	readPage(t, "operations.md").run("workstation", f.checkout)
 	equal(t, "the value in the end", f.machines[0].Run("snakes get 1/greeting --token-file /etc/snakes/tokens.txt"), "hello there")
 }
 
@@ -179,7 +181,7 @@ func (f *fleet) checkApplicationToken(t *testing.T, file, own, foreign string) {
 // offers on the first machine.
 func (f *fleet) startAsStatusSays(t *testing.T) {
 	t.Helper()
-	status := "snakes status --token-file /etc/snakes/tokens.txt"
+	status := "snakes status"
 	f.machines[2].Run("systemctl stop snakes")
 	const want = "sudo systemctl start snakes.service"
 	cluster.Await(t, time.Minute, "status to offer "+want, func() error {

@@ -55,7 +55,9 @@ func (c idleConn) extendDeadline() {
 func dial(ctx context.Context, e Endpoint, timeout time.Duration) (*conn, error) {
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	connect := dialer.DialContext
-	if e.TLS != nil {
+	if e.Dial != nil {
+		connect = e.Dial
+	} else if e.TLS != nil {
 		connect = (&tls.Dialer{NetDialer: dialer, Config: e.TLS}).DialContext
 	}
 	socket, err := connect(ctx, "tcp", e.Address)

@@ -2,6 +2,7 @@ package redisimport
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ type Endpoint struct {
 	TLS            *tls.Config // nil for plain TCP
 	User, Password string
 	Database       int
+	// Dial, if not nil, opens the connections, including any TLS.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // String returns the URL of e without its credentials.

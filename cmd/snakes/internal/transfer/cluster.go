@@ -22,6 +22,8 @@ type Cluster struct {
 	// Token and RootCAs are those of Client, for the connections that use the Redis protocol.
 	Token   string
 	RootCAs *x509.CertPool
+	// Dial is redisimport.Endpoint.Dial for those connections.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Timeout limits a request, and IdleTimeout the time without progress in a transfer. Zero means no limit.
 	Timeout, IdleTimeout time.Duration
 	// IsDefault means that the user has not named a server.
@@ -46,7 +48,7 @@ func (c *Cluster) fetchPage(ctx context.Context, span client.Span) (client.Page,
 func (c *Cluster) redisEndpoints(database int) (targets []redisimport.Endpoint) {
 	for _, server := range c.Client.Servers() {
 		u, _ := url.Parse(server) // the client has parsed it
-		target := redisimport.Endpoint{Password: c.Token, Database: database}
+		target := redisimport.Endpoint{Password: c.Token, Database: database, Dial: c.Dial}
 		port := "80"
 		if u.Scheme == "https" {
 			target.TLS = &tls.Config{RootCAs: c.RootCAs}

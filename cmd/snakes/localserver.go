@@ -1,0 +1,144 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/protocol7/snakes/node"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// localDialTimeout limits connecting to the local node, including the TLS handshake.
+const localDialTimeout = 10 * time.Second
+
+// localServer is the node of this machine, which commands use if the user names no server.
+type localServer struct {
+	url     url.URL
+	address string      // the HOST:PORT that dial connects to; url may have a name instead
+	tls     *tls.Config // nil for plain HTTP
+	// certFile is the node's certificate, if it is trusted without --cacert.
+	certFile string
+	// token is from tokenFile, which the options of the package name. Both are empty if the user has given a token or
+	// cannot read the file. The token may be sent only over a connection from dial.
+	token, tokenFile string
+
+	own, others http.Transport
+}
+
+// listenAddress returns where a node with these values of SNAKES_BIND and SNAKES_PORT accepts local connections.
+func listenAddress(bind, port string) string {
+	if number, err := strconv.ParseUint(port, 10, 16); err != nil || number == 0 { // Kubernetes sets a URL
+		port = strconv.Itoa(node.DefaultPort)
+	}
+	return localNode{bind: bind, port: port}.address(&url.URL{Host: "127.0.0.1"})
+}
+
+// findLocalAddress returns the address of the local node. A server at the default address takes precedence.
+func (p program) findLocalAddress(ctx context.Context, options map[string]string) string {
+	configured := p.configuredAddress(options)
+	if standard := listenAddress("", ""); configured != standard && acceptsConnections(ctx, standard) {
+		return standard
+	}
+	return configured
+}
+
+// configuredAddress returns the address that the environment or else the options of the package set.
+func (p program) configuredAddress(options map[string]string) string {
+	return listenAddress(p.nodeSetting(options, "SNAKES_BIND"), p.nodeSetting(options, "SNAKES_PORT"))
+}
+
+func (p program) nodeSetting(options map[string]string, name string) string {
+	return cmp.Or(p.setting(name), options[name])
+}
+
+// findLocalServer returns the node that the environment and the options of the package below root describe.
+func (r *remoteCommands) findLocalServer(ctx context.Context, root string) *localServer {
+	options := readOptions(filepath.Join(root, packageOptions))
+	l := &localServer{address: listenAddress(options["SNAKES_BIND"], options["SNAKES_PORT"])}
+	if r.token == "" && r.configuredAddress(options) == l.address {
+		l.token, _ = token.ReadOne(options["SNAKES_TOKEN_FILE"]) // without one, the node asks for a token
+	}
+	if l.token != "" {
+		l.tokenFile = options["SNAKES_TOKEN_FILE"]
+	} else {
+		l.address = r.findLocalAddress(ctx, options)
+	}
+	l.url = url.URL{Scheme: "http", Host: l.address}
+	r.configureTLS(ctx, l, options)
+	l.own = http.Transport{
+		DialContext: l.dial, DialTLSContext: l.dial,
+		ExpectContinueTimeout: time.Second, MaxIdleConnsPerHost: 64, DisableCompression: true, // as in package client
+	}
+	l.others = http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: r.rootCAs}, DisableKeepAlives: true,
+		DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext,
+	}
+	return l
+}
+
+// dial connects to the node, and ignores its other arguments. While the node is down, any user can listen on its
+// port, so a connection that will carry l.token needs a verified certificate or a listener of the node's user.
+func (l *localServer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: localDialTimeout}
+	if l.tls != nil {
+		return (&tls.Dialer{NetDialer: dialer, Config: l.tls}).DialContext(ctx, "tcp", l.address)
+	}
+	conn, err := dialer.DialContext(ctx, "tcp", l.address)
+	if err != nil || l.token == "" {
+		return conn, err
+	}
+	if err := checkListener(conn, l.tokenFile); err != nil {
+		_ = conn.Close() // nothing was sent
+		return nil, fmt.Errorf("the token in %s was not sent: %w; if you trust that server, pass --token-file",
+			l.tokenFile, err)
+	}
+	return conn, nil
+}
+
+// RoundTrip implements http.RoundTripper. With l.token, the local node fetches the views of the other nodes.
+func (l *localServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	isOwn := r.URL.Host == l.url.Host
+	if !isOwn && (l.token == "" || r.URL.Path != "/-/members") {
+		return l.others.RoundTrip(r)
+	}
+	r = r.Clone(r.Context())
+	if !isOwn {
+		r.URL.RawQuery = url.Values{"address": {r.URL.Host}}.Encode()
+	}
+	r.URL.Scheme, r.URL.Host, r.Host = l.url.Scheme, l.url.Host, ""
+	if l.token != "" {
+		r.Header.Set("Authorization", "Bearer "+l.token)
+	}
+	return l.own.RoundTrip(r)
+}
+
+// CloseIdleConnections is called by http.Client.
+func (l *localServer) CloseIdleConnections() { l.own.CloseIdleConnections() }
+
+// newClient returns a client with the credentials that withClient has found.
+func (r *remoteCommands) newClient(servers ...string) (*client.Client, error) {
+	cfg := client.Config{Servers: servers, Token: r.token, RootCAs: r.rootCAs}
+	if r.local != nil {
+		cfg.HTTPClient = &http.Client{Transport: r.local}
+	}
+	return client.New(cfg)
+}
+
+// rejectLocalToken returns an error if the only token is that of localServer. It is for commands that connect to
+// other members, or without newClient.
+func (r *remoteCommands) rejectLocalToken() error {
+	if r.local == nil || r.local.token == "" {
+		return nil
+	}
+	return fmt.Errorf("this command does not use the local node's token automatically; pass --token-file %s",
+		r.local.tokenFile)
+}

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"encoding/pem"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+const localToken = "the-token-of-the-local-node"
+
+// newEchoServer returns an unstarted server that responds with the URL and the credentials of a request.
+func newEchoServer(t *testing.T, host string) *httptest.Server {
+	listener, err := net.Listen("tcp", host+":0")
+	cluster.Must(t, err)
+	echo := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Snakes-Node", "echo")
+		fmt.Fprint(w, r.URL, " ", r.Header.Get("Authorization"))
+	}
+	s := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(echo)}}
+	t.Cleanup(s.Close)
+	return s
+}
+
+// findPackaged returns commands that have found s through the options of the package.
+func findPackaged(t *testing.T, s *httptest.Server) *remoteCommands {
+	root := t.TempDir()
+	write := func(name, text string) string {
+		path := filepath.Join(root, name)
+		cluster.Must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		cluster.Must(t, os.WriteFile(path, []byte(text), 0o600))
+		return path
+	}
+	at := s.Listener.Addr().(*net.TCPAddr)
+	options := fmt.Sprintf("SNAKES_BIND=%s\nSNAKES_PORT=%d\nSNAKES_TOKEN_FILE=%s\n", at.IP, at.Port, write("tokens", "admin "+localToken))
+	if s.TLS != nil {
+		options += "SNAKES_TLS_CERT=" + write("cert", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
+	}
+	write(packageOptions, options)
+	r := newRemoteCommands(program{getenv: func(string) string { return "" }})
+	r.local = r.findLocalServer(t.Context(), root)
+	return r
+}
+
+func fetchEcho(t *testing.T, r *remoteCommands, server, path string) string {
+	c, err := r.newClient(server)
+	cluster.Must(t, err)
+	defer c.Close()
+	body, err := c.Raw(t.Context(), path)
+	if err != nil {
+		return err.Error()
+	}
+	return string(body)
+}
+
+func TestTheLocalTokenGoesOnlyToTheLocalNode(t *testing.T) {
+	own, other := newEchoServer(t, "127.0.0.1"), newEchoServer(t, "127.0.0.1")
+	own.Start()
+	other.Start()
+	r := findPackaged(t, own)
+	relayed := "/-/members?address=" + strings.Replace(other.Listener.Addr().String(), ":", "%3A", 1)
+	for _, c := range [][3]string{
+		{r.local.url.String(), "/key", "/key Bearer " + localToken},
+		{other.URL, "/key", "/key "},
+		{other.URL, "/-/members", relayed + " Bearer " + localToken},
+	} {
+		if got := fetchEcho(t, r, c[0], c[1]); got != c[2] {
+			t.Errorf("%s%s: got %q, want %q", c[0], c[1], got, c[2])
+		}
+	}
+	if r.token != "" || r.rejectLocalToken() == nil {
+		t.Error("commands with connections of their own would use the token")
+	}
+}
+
+func TestTheLocalTokenNeedsAListenerOfTheNodesUser(t *testing.T) {
+	s := newEchoServer(t, "127.0.0.1")
+	s.Start()
+	r := findPackaged(t, s)
+	if os.Chown(r.local.tokenFile, os.Geteuid()+1, -1) != nil {
+		r.local.tokenFile = "/" // belongs to root, which this process is not
+	}
+	if got := fetchEcho(t, r, s.URL, "/key"); !strings.Contains(got, "was not sent: the server belongs to user") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestTheLocalNodeIsVerifiedByANameInItsCertificate(t *testing.T) {
+	s := newEchoServer(t, "127.0.0.2") // the certificate does not cover this address
+	s.StartTLS()
+	r := findPackaged(t, s)
+	if got := fetchEcho(t, r, r.local.url.String(), "/key"); got != "/key Bearer "+localToken {
+		t.Errorf("got %q", got)
+	}
+	r.local.tls.RootCAs = nil
+	if got := fetchEcho(t, r, r.local.url.String(), "/key"); !strings.Contains(got, "failed to verify") {
+		t.Errorf("with an untrusted certificate: got %q", got)
+	}
+}

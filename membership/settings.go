@@ -1,0 +1,81 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/protocol7/snakes/membership/roster"
+)
+
+// SetSettings replaces Config.Settings. A member sends a change to the live nodes, and waits up to half a second for
+// them. The other nodes receive it with a later message.
+func (m *Membership) SetSettings(settings string) {
+	if *m.settings.Swap(&settings) == settings {
+		return
+	}
+	m.update(func() {})
+	if m.ledger.Roster().Has(m.cfg.ID) {
+		m.sendOwnInfo()
+	}
+}
+
+// recordSettings stores the settings that node id has sent, if any.
+func (m *Membership) recordSettings(id, settings string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.peers[id]; p != nil && settings != "" && p.settings != settings {
+		p.settings = settings
+		m.stale.Store(true)
+	}
+}
+
+// wasIn reports whether this node was in a cluster before its data was archived.
+func (m *Membership) wasIn(cluster string) bool {
+	for _, i := range m.previousMembers {
+		if i.Cluster == cluster {
+			return true
+		}
+	}
+	return false
+}
+
+// passesJoinCheck applies Config.CheckJoin to the cluster that the member host has described in a.
+func (m *Membership) passesJoinCheck(ctx context.Context, host string, a response) bool {
+	r := a.Update.Knowledge.Roster
+	if m.cfg.CheckJoin == nil || m.wasIn(r.Cluster) {
+		return true
+	}
+	m.hostSettings[host] = a.Settings
+	var mu sync.Mutex // guards m.hostSettings and settings
+	var settings []string
+	forAll(r.Members(), func(id string) {
+		var reply response
+		i, err := decodeInfo(a.Update.Infos[id], m.cfg.Now())
+		if err == nil && id != host && !i.Stopped && !roster.IsVacancy(id) {
+			reply, _ = m.call(ctx, id, i.Address, message{Update: &rosterUpdate{}}) // empty after an error
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if reply.Update != nil {
+			m.hostSettings[id] = reply.Settings
+		}
+		if last, known := m.hostSettings[id]; known {
+			settings = append(settings, last)
+		}
+	})
+	if ctx.Err() != nil {
+		return false // the members had no time to respond
+	}
+	err := m.cfg.CheckJoin(settings, a.Founders == nil && len(settings) > len(r.Members())/2)
+	m.mu.Lock()
+	m.exclusion = err
+	m.stale.Store(true) // update would start the next attempt immediately
+	m.mu.Unlock()
+	if errors.Is(err, ErrOtherHistory) {
+		m.reportFatal(err)
+	} else if err != nil {
+		m.warnOnce("waiting to join the cluster", err)
+	}
+	return err == nil
+}

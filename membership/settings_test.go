@@ -1,0 +1,98 @@
+package membership_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/membership"
+)
+
+var errExcluded = errors.New("excluded by the test")
+
+// excludedWhile keeps a node out while isWrong is set and the responses of the members are conclusive.
+func excludedWhile(isWrong *atomic.Bool) option {
+	isWrong.Store(true)
+	return func(n *node) {
+		n.config.CheckJoin = func(_ []string, isConclusive bool) error {
+			if isWrong.Load() && isConclusive {
+				return errExcluded
+			}
+			return nil
+		}
+	}
+}
+
+func TestExcludedNodesWaitUntilTheyAreCorrected(t *testing.T) {
+	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
+		var isWrong atomic.Bool
+		d := net.start(t, named("d"), seedsOf(a), excludedWhile(&isWrong))
+		e := net.start(t, named("e"), seedsOf(a), excludedWhile(&isWrong))
+		for _, cut := range [][]*node{nil, {b, c}, {a, b, c}} {
+			net.heal()
+			net.split(cut...)
+			time.Sleep(longWait) // on the fake clock
+			for _, n := range []*node{d, e} {
+				if n.Snapshot().Joined() || !errors.Is(n.JoinProblem(), errExcluded) {
+					t.Fatalf("with %d members unreachable: got %s and %v", len(cut), n.picture(), n.JoinProblem())
+				}
+			}
+		}
+		net.heal()
+		isWrong.Store(false)
+		await(t, "5: a=alive b=alive c=alive d=alive e=alive", a, d, e)
+		must(t, d.JoinProblem())
+	})
+}
+
+func TestTheJoinCheckIsInconclusiveWithoutAMajority(t *testing.T) {
+	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
+		b.kill()
+		c.kill()
+		d := net.start(t, named("d"), seedsOf(a), excludedWhile(new(atomic.Bool)))
+		until(t, func() string { return unless(d.Snapshot().Joined(), "got %v", d.JoinProblem()) })
+	})
+}
+
+func TestTheJoinCheckExemptsReturningNodes(t *testing.T) {
+	simulateTrio(t, func(t *testing.T, net *network, a, _, c *node) {
+		awaitSaved(t, c, "a", "b", "c")
+		c.stop()
+		c = net.restart(t, c, excludedWhile(new(atomic.Bool)))
+		await(t, "3: a=alive b=alive c=alive", a, c)
+		c.stop()
+		must(t, a.Forget(t.Context(), "c", false))
+		c = net.start(t, named("c"), setAside(c), excludedWhile(new(atomic.Bool)))
+		await(t, "3: a=alive b=alive c=alive", a, c)
+	})
+}
+
+func TestAMemberSendsChangedSettingsImmediately(t *testing.T) {
+	simulateTrio(t, func(t *testing.T, _ *network, a, b, _ *node) {
+		a.SetSettings("changed")
+		if got, _ := b.Snapshot().Member(a.id); got.Settings != "changed" {
+			t.Errorf("got the settings %q", got.Settings)
+		}
+	})
+}
+
+func TestAMemberVotesToRemoveASuspectOnlyIfItCannotReachIt(t *testing.T) {
+	simulateTrio(t, func(t *testing.T, _ *network, a, b, c *node) {
+		isVetoed := func() bool {
+			b.Failed(c.id, time.Now(), context.DeadlineExceeded)
+			await(t, "3: a=alive b=alive c=suspect", b)
+			_, err := b.HandleMessage(t.Context(), a.hello(), []byte(`{"agree":{"want":{"remove":"`+c.id+`"}}}`))
+			return errors.Is(err, membership.ErrMemberAlive)
+		}
+		if !isVetoed() {
+			t.Error("the removal of a responding member was not vetoed")
+		}
+		c.kill()
+		time.Sleep(pace)
+		if isVetoed() {
+			t.Error("the removal of a crashed member was vetoed")
+		}
+	})
+}

@@ -1,0 +1,83 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/seen"
+)
+
+// anonymousState exists if clients without a token may have written to this node before it joined a cluster.
+const anonymousState = "anonymous"
+
+var (
+	errAnonymousWrites = fmt.Errorf("%w, which requires tokens", membership.ErrOtherHistory)
+	errOtherTokens     = errors.New("the tokens of this node match those of no member; " +
+		"copy a member's token file to this node's --token-file")
+)
+
+// writeCount returns the number of writes that the data of this node has seen.
+func (n *Node) writeCount() uint64 { return n.store.Seen().Missing(new(seen.Set)) }
+
+// trackAnonymousWrites updates anonymousState. It must be called before the node serves requests.
+func (n *Node) trackAnonymousWrites() error {
+	if n.membership.Snapshot().Joined() {
+		return nil
+	}
+	_, err := n.store.LoadState(anonymousState)
+	switch isOpen := n.settings.IsOpenUnconfirmed(); {
+	case errors.Is(err, fs.ErrNotExist) && !isOpen:
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		err = n.store.SaveState(anonymousState, nil)
+	case !isOpen && n.writeCount() == 0:
+		return n.store.RemoveState(anonymousState)
+	}
+	n.mayHaveAnonymousWrites = true
+	return err
+}
+
+// checkJoin implements membership.Config.CheckJoin.
+func (n *Node) checkJoin(settings []string, isConclusive bool) error {
+	var protected []sharedSettings
+	for _, text := range settings {
+		if member := parseSettings(text); member.Tokens {
+			protected = append(protected, member)
+		}
+	}
+	switch {
+	case protected == nil:
+		return nil
+	case n.settings.IsOpenUnconfirmed():
+		flags := "--token-file"
+		if !n.settings.TLS && slices.ContainsFunc(protected, func(s sharedSettings) bool { return s.TLS }) {
+			flags += ", --tls-cert and --tls-key"
+		}
+		return fmt.Errorf("the members require tokens, but this node would serve all keys without one; "+
+			"restart it with %s as on the members, or with --open-to-clients", flags)
+	case isConclusive && !n.cfg.Replica && isOutvoted(n.tokenDigests(), protected):
+		return errOtherTokens
+	case n.mayHaveAnonymousWrites && n.writeCount() > 0:
+		return errAnonymousWrites
+	}
+	return nil
+}
+
+// isOutvoted reports whether the tokens with these digests are known to differ from those of all members, and at
+// least two of the members agree.
+func isOutvoted(digests []string, members []sharedSettings) (hasPair bool) {
+	for i, member := range members {
+		if !token.DigestsDiffer(digests, member.Digests) {
+			return false
+		}
+		for _, other := range members[:i] {
+			isShared := func(digest string) bool { return slices.Contains(other.Digests, digest) }
+			hasPair = hasPair || slices.ContainsFunc(member.Digests, isShared)
+		}
+	}
+	return hasPair
+}
