@@ -94,6 +94,7 @@ system_wait='
   test/faults:CheckFinds                all
   test/programs/queues:TwentyFaults     all
   test/faults:AtomicDatabaseUnderFaults cluster redis
+  test/faults:ZonesOnThreeMembers       cluster redis
   test/faults:ThePreviousRelease        cluster
   test/faults                           all
   test/deploy/debian                    all

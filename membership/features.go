@@ -9,7 +9,7 @@ import (
 
 // Protocol is the revision of the protocol between nodes that this release implements. All features of a
 // release share one revision.
-const Protocol = revision160
+const Protocol = revision170
 
 // The protocol revisions, named after the releases that introduced them.
 const (
@@ -17,9 +17,12 @@ const (
 	revision140 = 3
 	revision150 = 4
 	revision160 = 5
+	revision170 = 6
 )
 
-var releases = map[uint8]string{revision130: "1.3.0", revision140: "1.4.0", revision150: "1.5.0", revision160: "1.6.0"}
+var releases = map[uint8]string{
+	revision130: "1.3.0", revision140: "1.4.0", revision150: "1.5.0", revision160: "1.6.0", revision170: "1.7.0",
+}
 
 // Feature is a capability that the cluster may use only while its nodes support it; see [Snapshot.Check]. The
 // value is its name in the HTTP API.
@@ -36,6 +39,7 @@ const (
 	Forwarding       Feature = "forwarding"
 	FullForwarding   Feature = "full-forwarding"
 	LargeValues      Feature = "large-values"
+	References       Feature = "references"
 	Replicas         Feature = "replicas"
 	VolatileEviction Feature = "volatile-eviction"
 	SharedScripts    Feature = "shared-scripts"
@@ -62,6 +66,7 @@ var features = map[Feature]requirement{
 	Forwarding:      {subject: "Forwarding transactions to one node needs", revision: revision150},
 	FullForwarding:  {subject: "Forwarding blocking commands and HTTP requests needs", revision: revision160},
 	LargeValues:     {subject: "Values above 1 MiB in atomic databases need", revision: revision150, gigabytes: 1},
+	References:      {subject: "Sending each value of an atomic database only once needs", revision: revision170},
 	Replicas:        {subject: "Replicas need", revision: revision150, isMembersOnly: true},
 	SharedScripts:   {subject: "Sharing scripts among all nodes needs", revision: revision160},
 	SharedPurging:   {subject: "Purging tombstones across restarts needs", revision: revision160},

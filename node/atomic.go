@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/dbhealth"
@@ -43,6 +44,12 @@ func (n *Node) createDatabases() error {
 // other databases may outlast it.
 func mayOmitValue(number, size int) bool { return number == 0 && size >= replication.MinRenewalBytes }
 
+// acceptsReferences implements peer.ClientConfig.AcceptsReferences.
+func (n *Node) acceptsReferences(id string) bool {
+	m, _ := n.membership.Snapshot().Member(id)
+	return m.Supports(membership.References)
+}
+
 // decodeForwarded implements atomicdb.Config.Decode. The Redis server is created after the databases.
 func (n *Node) decodeForwarded(number int, request []byte) (atomicdb.Remote, error) {
 	return n.redis.DecodeForwarded(number, request)
@@ -78,6 +85,7 @@ func (n *Node) readAtomicStats(viewer token.Grant) (all []metrics.AtomicStats) {
 			Transactions: stats.Transactions,
 			Commits:      stats.Commits,
 			Forwarded:    stats.Forwarded,
+			DirectReads:  stats.DirectReads,
 			Redelivered:  stats.Redelivered,
 			Waiters:      stats.Waiters,
 		})

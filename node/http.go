@@ -64,6 +64,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		View:       n.status.View,
 		BodyMemory: n.peerBodies,
 		Links:      n.links,
+		Transfers:  n.peers.Transfers,
 		Log:        log,
 	}
 	if n.identity != nil {

@@ -25,6 +25,7 @@ func (n *Node) createStatus() {
 		Cluster:             n.membership,
 		Monitor:             n.replication.Monitor,
 		OftenLate:           n.replication.OftenLate,
+		Pace:                n.replication.Pace,
 		Store:               n.store,
 		Syncer:              n.replication.Syncer,
 		Collector:           n.replication.Collector,

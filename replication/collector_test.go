@@ -31,6 +31,7 @@ var (
 type collecting struct {
 	cluster
 	a      *node
+	node   *replication.Node // of the collector
 	log    logged
 	memory *replication.SyncHistory
 	*replication.Collector
@@ -43,6 +44,7 @@ func collect(t *testing.T, cl cluster) *collecting {
 	cfg := c.a.config
 	cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &c.log})
 	n := made(t, cfg)
+	c.node = n
 	c.memory, c.Collector = n.SyncHistory, n.Collector
 	inBackground(t, c.Run)
 	time.Sleep(time.Second) // so that tests do not act at the instant of a check

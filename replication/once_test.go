@@ -171,7 +171,7 @@ func TestAWriteWhoseProbeFailsHasNoEffect(t *testing.T) {
 	for name, tc := range map[string]struct {
 		link link
 		took time.Duration
-	}{"refused": {refuses, 2 * soon}, "silent": {freezes, replication.DefaultTimeout}} {
+	}{"refused": {refuses, 2 * soon}, "silent": {freezes, 1850 * time.Millisecond}} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			cl.spoil("bc", tc.link)
 			began := time.Now()

@@ -296,6 +296,11 @@ type Member struct {
 	// Late is set while the member often responds late, so that requests at the default level through
 	// the responding node do not wait for it.
 	Late bool `json:"late,omitempty"`
+	// Lagging is set while the member keeps responding much later than the majority, so that atomic databases and
+	// messages do not wait for it.
+	Lagging bool `json:"lagging,omitempty"`
+	// Awaited is set while the member lacks so many tombstones that atomic databases wait for it even if it is slow.
+	Awaited bool `json:"awaited,omitempty"`
 	// MemoryFull is set while the node has no memory for new keys. Unless it is a replica, all
 	// nodes then reject them.
 	MemoryFull bool `json:"memory_full,omitempty"`

@@ -11,6 +11,7 @@ import (
 type AtomicStats struct {
 	Transactions, Commits uint64
 	Forwarded             uint64
+	DirectReads           uint64
 	Redelivered           uint64
 	Waiters               int64
 	Health                dbhealth.Record
@@ -46,6 +47,7 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		sum := byLabel[label]
 		sum.Transactions += s.Transactions
 		sum.Forwarded += s.Forwarded
+		sum.DirectReads += s.DirectReads
 		sum.Commits += s.Commits
 		sum.Redelivered += s.Redelivered
 		sum.Waiters += s.Waiters
@@ -59,6 +61,8 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 			s.Transactions, "db", label)
 		w.writeCounter("atomic_forwarded_total", "Transactions of this node that the owner of the database ran.",
 			s.Forwarded, "db", label)
+		w.writeCounter("atomic_direct_reads_total", "Reads that this node confirmed without waiting for a commit.",
+			s.DirectReads, "db", label)
 		w.writeCounter("atomic_commits_total", "Commits by this node, each with one or more transactions.",
 			s.Commits, "db", label)
 		w.writeCounter("atomic_redeliveries_total", "Pops whose elements this node returned to their key.",

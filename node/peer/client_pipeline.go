@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
 )
 
 // A pipeline is a connection between two nodes on which the client sends requests without waiting
@@ -145,7 +147,9 @@ func (p *Client) openPipeline(ctx context.Context, id string, want pipelineParam
 		return nil, err
 	}
 	source.N = math.MaxInt64
-	l := &pipeline{pipelineParams: want, conn: conn, pending: make(map[uint64]pendingRequest)}
+	l := &pipeline{
+		pipelineParams: want, conn: conn, peer: id, transfers: p.Transfers, pending: make(map[uint64]pendingRequest),
+	}
 	// The batch that is being sent holds a count of p.running, so this cannot race with Close.
 	p.running.Go(func() {
 		stop := context.AfterFunc(p.ctx, func() { l.closeWithError(errClosed) })
@@ -186,7 +190,9 @@ type pipelineParams struct {
 // pipeline is the client's side of a pipeline. It is safe for concurrent use.
 type pipeline struct {
 	pipelineParams
-	conn net.Conn
+	conn      net.Conn
+	peer      string
+	transfers *replication.Transfers
 
 	writing sync.Mutex // held while a frame is written
 
@@ -299,7 +305,8 @@ func (l *pipeline) writeFrame(ctx context.Context, start, rest []byte) {
 		_, err = l.conn.Write(start)
 	}
 	if err == nil && len(rest) > 0 {
-		_, err = l.conn.Write(rest)
+		body := transfer{peer: l.peer, size: int64(len(rest))}.track(bytes.NewReader(rest), l.transfers)
+		_, err = io.Copy(l.conn, body)
 	}
 	if err != nil {
 		l.closeWithError(err) // no frame may follow a partial one

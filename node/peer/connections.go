@@ -84,6 +84,7 @@ func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 		_ = conn.Close() // nothing was sent on it
 		return nil, err
 	}
+	limitUnsent(conn.(*net.TCPConn))
 	return conn, nil
 }
 

@@ -46,7 +46,8 @@
 //
 // A batch with a renewal, which keeps the value of an earlier version, omits that value if the peer
 // supports it. The peer completes the record from its own store. If it lacks that version, the
-// Client sends the whole record in a second request (renewal.go).
+// Client sends the whole record in a second request (renewal.go). Heads and write-backs likewise
+// refer to the values that the peer has received in an earlier head (references.go).
 //
 // Lookups and promises take the same path, on a second pipeline. Fetches are queued too, but each
 // is sent as a separate POST. All other requests, such as those of catch-up and membership, are
@@ -95,4 +96,6 @@
 //   - If the peer is unresponsive, a batch blocks later batches for 950 ms and times out after 10
 //     s. When the queue for a peer is full, further calls are rejected immediately, and catch-up
 //     delivers the records later. Calls to other peers are unaffected.
+//   - Both ends report the progress of a large message that is slow, so that no timeout mistakes
+//     it for silence (progress.go).
 package peer

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
@@ -27,6 +28,8 @@ type link struct {
 	// Lookups and promises use a separate pipeline, so that they do not queue behind large values.
 	// So do published messages and forwarded transactions.
 	writeSlot, lookupSlot, publishSlot, forwardSlot pipelineSlot
+
+	missedReferenceAt atomic.Pointer[time.Time] // see referenceBackoff
 
 	window      window
 	headerCache headerCache // guarded by Client.mu
@@ -118,8 +121,8 @@ func (p *Client) sendWrites(ctx context.Context, id string, batch []writeCall) (
 	}
 	var outcomes []replication.Outcome
 	var err error
-	if shouldRenew(batch) {
-		outcomes, err = p.sendRenewals(ctx, id, batch, n)
+	if mayCompact(batch) {
+		outcomes, err = p.sendCompact(ctx, id, batch, n)
 	} else {
 		outcomes, err = invokeForOutcomes(ctx, p, opWrite, id, writes{calls: batch}, n)
 	}

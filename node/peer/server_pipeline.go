@@ -241,7 +241,8 @@ func (p *servedPipeline) readRequest(r *bufio.Reader) (q requestFrame, err error
 		q.reserved = length
 	}
 	body := make([]byte, length)
-	if _, err := io.ReadFull(r, body); err != nil {
+	source := transfer{peer: p.from.ID, size: length, isIncoming: true}.track(r, p.Transfers)
+	if _, err := io.ReadFull(source, body); err != nil {
 		p.BodyMemory.Release(q.reserved)
 		return q, err
 	}
@@ -300,7 +301,7 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 	}
 	h, known := p.handlers[q.op]
 	// Only these ops may use a pipeline. The responses of the others need a memory reservation.
-	piped := []string{opWrite.op, opRenew.op, opLookup.op, opPromise.op, opPublish.op, opForward.op}
+	piped := []string{opWrite.op, opRenew.op, opRefer.op, opLookup.op, opPromise.op, opPublish.op, opForward.op}
 	known = known && slices.Contains(piped, q.op)
 	err = q.err
 	if err == nil && !known {

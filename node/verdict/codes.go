@@ -54,6 +54,12 @@ const (
 	// CodeMemberLate means that a member often responds late, so the default level does not wait for
 	// it.
 	CodeMemberLate Code = "member-late"
+	// CodeMemberLagging means that a member cannot keep up, so writes to atomic databases are
+	// acknowledged without its copy.
+	CodeMemberLagging Code = "member-lagging"
+	// CodeMemberAwaited means that a member is so far behind that it blocks the purging of tombstones,
+	// so writes to atomic databases wait for it.
+	CodeMemberAwaited Code = "member-awaited"
 	// CodeLinkBroken means that a node cannot reach another node.
 	CodeLinkBroken Code = "link-broken"
 	// CodeNotJoined means that a node has not joined its cluster.

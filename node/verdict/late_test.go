@@ -14,3 +14,15 @@ func TestLateMemberIsNamed(t *testing.T) {
 		t.Errorf("got %+v", v)
 	}
 }
+
+func TestLaggingMemberIsNamed(t *testing.T) {
+	for isAwaited, want := range map[bool]Code{false: CodeMemberLagging, true: CodeMemberAwaited} {
+		all := views("a:+++|w", "b:+++|w", "c:+++|w")
+		all[0].Members.Members[2].Lagging = true
+		all[0].Members.Members[2].Awaited = isAwaited
+		v := Of(all, now)
+		if v.Word != OK || len(v.Problems) != 1 || v.Problems[0].Code != want || !strings.HasPrefix(v.Problems[0].What, "c ") {
+			t.Errorf("got %+v, want the warning %s for c", v, want)
+		}
+	}
+}

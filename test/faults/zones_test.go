@@ -5,6 +5,7 @@ package faults
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -14,39 +15,62 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// Direct reads and the window are off on loopback, so this test delays all links.
+// topology describes the nodes of a cluster.
+type topology struct {
+	members                  int
+	hasReplicas, hasPrevious bool
+}
+
+var otherTopologies = map[string]topology{
+	"five members":     {members: 5},
+	"replicas":         {members: 3, hasReplicas: true},
+	"previous release": {members: 3, hasPrevious: true},
+}
+
+// start starts a cluster on a relayed network that is prepared for f.
+func (c topology) start(t *testing.T, f fault) *testbed {
+	f.network = cluster.Relayed
+	f.replicas = c.hasReplicas
+	if c.hasPrevious {
+		f = withOldNode(f, buildPrevious(t))
+	}
+	return newTestbed(t, f, cluster.Options{Nodes: c.members})
+}
+
+func TestTransactionsAndJobsAcrossZonesOnThreeMembers(t *testing.T) {
+	checkAcrossZones(t, topology{members: 3})
+}
+
 func TestTransactionsAndJobsAcrossZones(t *testing.T) {
+	t.Parallel()
+	for name, c := range otherTopologies {
+		t.Run(name, func(t *testing.T) { checkAcrossZones(t, c) })
+	}
+}
+
+// checkAcrossZones delays all links, because direct reads and the window are off on loopback.
+func checkAcrossZones(t *testing.T, c topology) {
 	t.Parallel()
 	// The first fault makes all nodes measure the delayed links.
 	names := []string{"power cut of all", "frozen node", "kill -9 of one", "short pauses", "power cut of one"}
-	for name, c := range map[string]struct {
-		members                  int
-		hasReplicas, hasPrevious bool
-	}{
-		"three members":    {members: 3},
-		"five members":     {members: 5},
-		"replicas":         {members: 3, hasReplicas: true},
-		"previous release": {members: 3, hasPrevious: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f := faultNamed(t, names[0])
-			f.network = cluster.Relayed
-			f.replicas = c.hasReplicas
-			if c.hasPrevious {
-				f = withOldNode(f, buildPrevious(t))
-			}
-			s := newTestbed(t, f, cluster.Options{Nodes: c.members})
-			for _, from := range s.allBut() {
-				for _, to := range s.allBut(from) {
-					s.Shape(from, to, cluster.Link{Delay: 5 * time.Millisecond})
-				}
-			}
-			checkJobs := startJobs(t, s.createAtomic(t))
-			s.checkTransactions(t, names)
-			checkJobs()
-		})
+	s := c.start(t, faultNamed(t, names[0]))
+	for _, from := range s.allBut() {
+		for _, to := range s.allBut(from) {
+			s.Shape(from, to, cluster.Link{Delay: 5 * time.Millisecond})
+		}
 	}
+	checkJobs := startJobs(t, s.createAtomic(t))
+	s.checkTransactions(t, names)
+	directReads := regexp.MustCompile(`(?m)^snakes_atomic_direct_reads_total\S* [1-9]\d*`)
+	var counts []string
+	for _, e := range s.nodes {
+		counts = append(counts, directReads.FindAllString(e.Request("GET", "/-/metrics", "", nil).Body, -1)...)
+	}
+	t.Log(counts)
+	if len(counts) == 0 {
+		t.Error("no node has served a direct read")
+	}
+	checkJobs()
 }
 
 // startJobs runs a producer and a blocking worker on each node. check stops them, and verifies that the workers have

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"iter"
 
 	"github.com/protocol7/snakes/node/internal/fields"
 	"github.com/protocol7/snakes/replication"
@@ -83,21 +84,14 @@ func decodeHead(r replication.Record, known *head) (*head, error) {
 		return h, nil
 	}
 	d := fields.NewReader(r.Value)
-	text := d.Bytes()
-	h.sequence = d.Number()
-	h.stamp = int64(d.Number())
-	h.writer = d.Number()
-	h.lineage = make([]uint64, d.Count())
-	for i := range h.lineage {
-		h.lineage[i] = d.Number()
-	}
+	text := h.readHeader(d)
 	if known != nil && h.id() != 0 && h.id() == known.id() {
 		return known, nil
 	}
 	h.entries = make(map[string]*entry)
 	for range d.Count() {
 		key := string(d.Bytes())
-		h.entries[key] = readEntry(d, h)
+		h.entries[key] = new(readEntry(d, h))
 	}
 	for range d.Count() {
 		h.holds = append(h.holds, readHold(d))
@@ -110,8 +104,20 @@ func decodeHead(r replication.Record, known *head) (*head, error) {
 	return h, nil
 }
 
-func readEntry(d *fields.Reader, h *head) *entry {
-	e := new(entry)
+// readHeader reads the fields before the entries, and returns the control without decoding it.
+func (h *head) readHeader(d *fields.Reader) []byte {
+	text := d.Bytes()
+	h.sequence = d.Number()
+	h.stamp = int64(d.Number())
+	h.writer = d.Number()
+	h.lineage = make([]uint64, d.Count())
+	for i := range h.lineage {
+		h.lineage[i] = d.Number()
+	}
+	return text
+}
+
+func readEntry(d *fields.Reader, h *head) (e entry) {
 	e.stamp = h.stamp - int64(d.Number())
 	e.sequence = h.sequence - d.Number()
 	e.writer = h.writer ^ d.Number()
@@ -129,6 +135,33 @@ func readEntry(d *fields.Reader, h *head) *entry {
 		d.Fail()
 	}
 	return e
+}
+
+// EncodedValue is the value of an entry within an encoded head.
+type EncodedValue struct {
+	Key   []byte
+	Stamp int64 // the wall time of its write-back
+	// Start and End are its position. IsRepeated is set if the previous head has it too.
+	Start, End int
+	IsRepeated bool
+}
+
+// ValuesIn yields the values in the record of a head, in order, without decoding the rest. It stops at invalid input.
+func ValuesIn(encoded []byte) iter.Seq[EncodedValue] {
+	return func(yield func(EncodedValue) bool) {
+		d := fields.NewReader(encoded)
+		var h head
+		h.readHeader(d)
+		for range d.Count() {
+			key := d.Bytes()
+			e := readEntry(d, &h)
+			end := len(encoded) - len(d.Rest())
+			value := EncodedValue{key, e.stamp, end - len(e.value), end, e.sequence != h.sequence}
+			if len(e.value) > 0 && !yield(value) {
+				return
+			}
+		}
+	}
 }
 
 func readHold(d *fields.Reader) (held hold) {

@@ -33,6 +33,10 @@ type Coordinator interface {
 	ConfirmHead(local record, known []replication.KeyVersion) (replication.HeadConfirmation, error)
 	CatchUp(ctx context.Context) error
 	IsIndexVerified() bool
+	Ping()
+	Pace(id string) replication.Pace
+	IsIsolated() bool
+	IsTransferring() bool
 	Window() int
 	Writable() error
 }

@@ -39,6 +39,7 @@ type directReads struct {
 
 	committed atomic.Pointer[head] // that of the lane, or nil
 	running   atomic.Int64         // counts transactions
+	served    atomic.Uint64        // likewise
 	// failures counts consecutive failures, and skipped the reads that have used the lane since the last one.
 	failures, skipped atomic.Int64
 
@@ -70,6 +71,7 @@ func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool
 		return false
 	case nil:
 		s.failures.Store(0)
+		s.served.Add(uint64(count))
 	}
 	for _, t := range transactions {
 		t.Err = withoutEffect(err)

@@ -46,7 +46,7 @@ func (a *attempt) getHead() (record, receipt, error) {
 	if l.hasActiveOwner() {
 		b, cancel := l.sendBatch(planOperation(opGetHead), l.forwarding.peeked.Ownership)
 		defer cancel()
-		if b.awaitResponse() && b.response.hasRun && len(b.response.outcomes[0].results) == 1 {
+		if l.awaitOwner(b) && b.response.hasRun && len(b.response.outcomes[0].results) == 1 {
 			encoded := fields.NewReader(b.response.outcomes[0].results[0].encoded)
 			return readRecord(encoded, l.headKey), b.response.receipt, nil
 		}
@@ -70,7 +70,8 @@ func (l *lane) hasActiveOwner() bool { return l.store.isOwnedElsewhere(l.peekHea
 func (s *Store) isOwnedElsewhere(h *head) bool {
 	view := s.cfg.Replica.Members.View()
 	return h != nil && h.Ownership.isActive(firstStamp(h, s.cfg.Replica)) &&
-		h.Ownership.Owner != view.Self && canOwn(view, h.Ownership.Owner)
+		h.Ownership.Owner != view.Self && canOwn(view, h.Ownership.Owner) &&
+		!s.cfg.Coordinator.Pace(h.Ownership.Owner).IsSilent
 }
 
 // checkRetry implements replication.Series.CheckRetry. It ends an attempt that keeps losing against the owner, while

@@ -31,8 +31,8 @@
 //     records together with the head (direct.go).
 //   - While nodes compete, one member is appointed as the owner for a term. The other lanes forward their queues
 //     to it in batches, and a mark in the head shows that a batch has written. Any node can still commit at any
-//     time, so safety does not depend on who the owner is (forward.go, owner.go). A busy member is the owner even
-//     without a rival, so that rare and distant writers need no round (forwardplan.go, distant.go).
+//     time, so safety does not depend on who the owner is (forward.go, owner.go, takeover.go). A busy member is the
+//     owner even without a rival, so that rare and distant writers need no round (forwardplan.go, distant.go).
 //   - An entry that changes only an expiry time may omit its value (omit.go).
 //   - A transaction whose file is slow to arrive has a miss. It waits outside the lane, and runs again (prefetch.go).
 //

@@ -141,6 +141,8 @@ type Stats struct {
 	Transactions, Commits uint64
 	// Forwarded counts those of the transactions that another node has run.
 	Forwarded uint64
+	// DirectReads counts those that have run outside the lane.
+	DirectReads uint64
 	// Redelivered counts the holds that this node has returned to their keys.
 	Redelivered uint64
 	// Waiters is the number of blocked clients. Each of them is ahead of all clients that block later.
@@ -157,6 +159,7 @@ func (e *Engine) Stats() map[int]Stats {
 			Transactions: l.transactions.Load(),
 			Commits:      l.commits.Load(),
 			Forwarded:    l.forwarded.Load(),
+			DirectReads:  l.direct.served.Load(),
 			Redelivered:  l.redeliverer.count.Load(),
 			Waiters:      l.waiters.count.Load(),
 		}

@@ -30,6 +30,9 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 	for {
 		e.lane(number).submit(r)
 		<-r.done
+		if r.awaitResults != nil {
+			r.awaitResults()
+		}
 		transactions = transactions[r.finished:]
 		if len(transactions) == 0 {
 			return

@@ -30,6 +30,9 @@ func (tx *Tx) ForgetMarks() { tx.round.pass.next.Ownership.Marks = nil }
 // Owner returns the id of the owner in this node's copy of a head, or "".
 func (s *Store) Owner(number int) string { return s.localHead(number, nil).Ownership.Owner }
 
+// Term is like Owner for the id of its term.
+func (s *Store) Term(number int) uint64 { return s.localHead(number, nil).Ownership.Term }
+
 // RaiseStamp makes a database continue from the given stamp.
 func (e *Engine) RaiseStamp(ctx context.Context, number int, stamp int64) error {
 	return e.Do(ctx, number, func(tx *Tx) error {

@@ -2,7 +2,6 @@ package atomicdb
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -27,11 +26,6 @@ const (
 	// MaxPortableBytes limits the result of a forwarded transaction. With maxResultBytes, it keeps a response within
 	// one frame between nodes. A request may have twice that size.
 	MaxPortableBytes = 256 << 10
-	// A lane waits for the owner for roundsOfPatience times as long as its last round took, within these limits.
-	// It then ends the term.
-	roundsOfPatience = 4
-	minPatience      = replication.DefaultSilence
-	maxPatience      = 3 * time.Second
 	// handBackPause is how long a lane runs its own rounds after the owner has handed a transaction back, so that
 	// few transactions run twice if that is common.
 	handBackPause = 20 * time.Millisecond
@@ -66,7 +60,9 @@ type forwarding struct {
 // sentBatch is a batch in flight.
 type sentBatch struct {
 	ticket
+	owner       string
 	ownershipID uint64
+	sentAt      time.Time
 	requests    []*request
 	patience    time.Duration
 	counts      []int // of the transactions that were sent, for each request
@@ -79,12 +75,14 @@ type sentBatch struct {
 // forwardRound sends requests to the owner, and waits for their outcomes. Its result is that of runRound.
 func (l *lane) forwardRound(plan batchPlan) (clients int) {
 	b, cancel := l.sendBatch(plan, l.forwarding.ownership)
-	defer cancel()
 	l.forwarding.served = 0
-	if b.awaitResponse() {
+	l.competition.noteBatch()
+	if l.awaitOwner(b) {
+		cancel()
 		clients = l.arrived() + l.applyResponse(b)
 	} else {
 		l.takeOver(b)
+		time.AfterFunc(time.Until(b.resultsDue()), cancel) // clients may still wait for the response
 	}
 	l.queue = slices.DeleteFunc(l.queue, (*request).isDone)
 	l.waiters.hasReadyKeys = !l.waiters.isEmpty() && (len(plan.polls) > 0 || l.forwarding.avoidedTerm == b.term)
@@ -107,23 +105,11 @@ func (l *lane) sendBatch(plan batchPlan, o ownership) (_ *sentBatch, cancel func
 	return b, cancel
 }
 
-// awaitResponse reports whether the outcomes have arrived within b.patience.
-func (b *sentBatch) awaitResponse() bool {
-	timer := time.NewTimer(b.patience)
-	defer timer.Stop()
-	select {
-	case <-b.done:
-		return b.response != nil
-	case <-timer.C:
-		return false
-	}
-}
-
 // newBatch returns a batch of the first requests of plan, and its message.
 func (l *lane) newBatch(plan batchPlan, o ownership) (*sentBatch, []byte) {
 	f := &l.forwarding
 	f.serial++
-	b := &sentBatch{ownershipID: o.ID, done: make(chan struct{})}
+	b := &sentBatch{owner: o.Owner, ownershipID: o.ID, sentAt: time.Now(), done: make(chan struct{})}
 	b.patience = min(max(minPatience, roundsOfPatience*f.lastRound), maxPatience)
 	b.ticket = ticket{number: l.number, term: o.Term, origin: l.cfg.Replica.Origin(), serial: f.serial}
 	now, _ := l.cfg.Replica.ClusterTime() // read first, so that a pause cannot extend the deadline
@@ -166,8 +152,8 @@ func (l *lane) applyResponse(b *sentBatch) (clients int) {
 	}
 	l.releases.adopt(true, true) // the owner commits them
 	l.competition.noteResponse(response.isShared)
-	if l.isFar(response.distance) {
-		l.competition.farTerm = b.term
+	if l.shouldReplace(b.owner, response.distance) {
+		l.competition.unfitTerm = b.term
 		f.avoidedTerm = b.term
 	}
 	if slices.ContainsFunc(response.outcomes, func(o outcome) bool { return o.isHandedBack }) {
@@ -186,6 +172,11 @@ func (l *lane) applyOutcomes(b *sentBatch, outcomes []outcome, receipt receipt) 
 		switch {
 		case len(o.results) == 0 && o.delay == 0:
 			continue
+		case r.waiter == nil && o.lacksResults():
+			for j, result := range o.results {
+				l.addAllowance(r.transactions[j], result)
+			}
+			r.awaitResults = func() { b.setLateResults(l.cfg.Coordinator, i, o, receipt) }
 		case r.waiter == nil:
 			for j, result := range o.results {
 				l.applyResult(r.transactions[j], result, receipt)
@@ -211,6 +202,11 @@ func (l *lane) applyOutcomes(b *sentBatch, outcomes []outcome, receipt receipt) 
 }
 
 func (l *lane) applyResult(t *Transaction, r result, receipt receipt) {
+	t.setResult(r, receipt)
+	l.addAllowance(t, r)
+}
+
+func (t *Transaction) setResult(r result, receipt receipt) {
 	t.Stamp = r.stamp
 	t.Receipt = receipt
 	t.Err = errContended
@@ -223,81 +219,11 @@ func (l *lane) applyResult(t *Transaction, r result, receipt receipt) {
 			t.Err = unknownOutcome(nil)
 		}
 	}
+}
+
+func (l *lane) addAllowance(t *Transaction, r result) {
 	if r.allowance > 0 && t.Policy != nil {
 		scope, _ := t.Policy.Scope()
 		l.allowances.add(scope, r.allowance)
 	}
-}
-
-// takeOver determines the outcomes of a batch without its owner. The requests that have had no effect stay queued.
-func (l *lane) takeOver(b *sentBatch) {
-	var found ownership
-	t := &Transaction{Run: func(tx *Tx) error {
-		o := &tx.control().Ownership
-		found = *o
-		if o.Term == b.term {
-			o.Term = 0
-			o.Owner = ""
-		}
-		return nil
-	}}
-	queue := l.queue
-	waiting := l.waiters.queues
-	l.waiters.queues = nil // the round must neither serve nor fail a waiter that the owner may have served
-	err := l.runInternal(context.Background(), t)
-	l.waiters.queues = waiting
-	l.queue = queue
-	l.forwarding.ownership = ownership{}
-	l.forwarding.avoidedTerm = b.term
-
-	if errors.Is(err, errReserved) {
-		<-b.done // no term can end during an exclusive run, so only the owner knows the outcomes
-	}
-	m := found.markOf(b.origin)
-	isKnown := err == nil && found.ID == b.ownershipID
-	if isKnown && m.Serial != b.serial {
-		return
-	}
-	var outcomes []outcome
-	if isKnown {
-		outcomes = decodeOutcomes(m.Results, b.counts)
-	}
-	switch {
-	case (outcomes == nil || lacksResults(outcomes)) && b.awaitResponse(): // the owner was only slow
-		l.applyResponse(b)
-	case outcomes != nil:
-		l.applyOutcomes(b, outcomes, t.Receipt)
-	default:
-		l.failUnresolved(b, err)
-	}
-}
-
-// failUnresolved fails the requests of a batch that may have written. cause may be nil.
-func (l *lane) failUnresolved(b *sentBatch, cause error) {
-	for i, r := range b.requests {
-		sent := r.transactions[:b.counts[i]]
-		if !slices.ContainsFunc(sent, func(t *Transaction) bool { return !t.ReadOnly }) {
-			continue
-		}
-		for _, t := range sent {
-			t.Err = errContended
-			t.Stamp = 0
-			if !t.ReadOnly {
-				t.Err = unknownOutcome(cause)
-				t.Stamp = l.committed.stamp + 1 // the lowest one that is possible
-			}
-		}
-		r.finished = len(sent)
-		l.complete(r, errContended)
-	}
-}
-
-// unknownOutcome returns the error of a forwarded write without a result. cause may be nil.
-func unknownOutcome(cause error) error {
-	unknown := replication.QuorumError{Op: "update", Conditional: true}
-	if missed, ok := errors.AsType[*replication.QuorumError](cause); ok {
-		unknown = *missed
-	}
-	unknown.Written = replication.WrittenUnknown
-	return &unknown
 }

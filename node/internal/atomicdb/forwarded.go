@@ -207,9 +207,3 @@ func outcomesToMark(outcomes []outcome) (marked []outcome) {
 	}
 	return marked
 }
-
-func lacksResults(outcomes []outcome) bool {
-	return slices.ContainsFunc(outcomes, func(o outcome) bool {
-		return slices.ContainsFunc(o.results, func(r result) bool { return len(r.encoded) == 0 })
-	})
-}

@@ -98,7 +98,9 @@ func (l *lane) hasOwner() bool {
 // would find the owner too, but would interrupt it, and a distant node rarely wins one.
 func (l *lane) findOwner() bool {
 	origin := l.cfg.Replica.Origin()
-	if meta, err := l.cfg.Replica.Store.Lookup(l.headKey); err != nil || meta.Version.Origin == origin {
+	// A slow node receives the heads too late to find them active, and its last one may be a commit that it has lost.
+	mayBeBehind := l.forwarding.lastRound >= slowRound
+	if meta, err := l.cfg.Replica.Store.Lookup(l.headKey); err != nil || meta.Version.Origin == origin && !mayBeBehind {
 		return false
 	}
 	h := l.peekHead()
@@ -108,7 +110,7 @@ func (l *lane) findOwner() bool {
 	f := &l.forwarding
 	o := h.Ownership
 	isNews := o.Stamp != f.ownership.Stamp && o.Stamp != o.markOf(origin).Stamp
-	if !isNews || !o.isActive(firstStamp(h, l.cfg.Replica)) {
+	if !isNews || !mayBeBehind && !o.isActive(firstStamp(h, l.cfg.Replica)) {
 		return false
 	}
 	f.ownership = o

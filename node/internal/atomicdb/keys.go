@@ -36,3 +36,14 @@ func NumberOf(key string) int { return token.DatabaseOf(key) }
 func numberOfHead(key string) int {
 	return NumberOf(strings.TrimPrefix(key, replication.HeadPrefix) + "/")
 }
+
+// HeadKeyOf returns the key of the head that a head or a write-back belongs to.
+func HeadKeyOf(key string) string {
+	if replication.IsHeadKey(key) {
+		return key
+	}
+	if rest, isInternal := strings.CutPrefix(key, replication.InternalPrefix); isInternal {
+		_, key, _ = strings.Cut(rest, "/") // see Prefixes
+	}
+	return HeadKey(NumberOf(key))
+}

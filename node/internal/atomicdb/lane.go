@@ -41,6 +41,8 @@ type request struct {
 	delay    time.Duration
 	// isTurnedAway is set if no transaction has run, because the database is reserved.
 	isTurnedAway bool
+	// awaitResults, unless nil, must be called by the client. It sets the outcomes of the finished transactions.
+	awaitResults func()
 }
 
 // lane runs the transactions of one database on this node, in rounds.

@@ -111,7 +111,7 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	if h.State == Creating {
 		return false, m.lifecycle.continueCreation(ctx, l.number, h, idle)
 	}
-	if h.writer != l.cfg.Replica.Origin() && idle < takeoverTime {
+	if h.writer != l.cfg.Replica.Origin() && idle < m.takeoverTime() {
 		return false, nil
 	}
 	if h.State == Cancelled || h.State == Dropping && h.Swept == h.Floor {
@@ -125,6 +125,18 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())
 	sweepErr := m.continueSweep(ctx)
 	return hasMore || m.sweep != nil, errors.Join(trimErr, expiryErr, sweepErr)
+}
+
+// takeoverTime returns how long this node leaves an unchanged head to its writer. A head also stays unchanged while a
+// large successor is in flight, or while this node cannot keep up with the owner.
+func (m *maintainer) takeoverTime() time.Duration {
+	view := m.lane.cfg.Replica.Members.View()
+	owner, _ := view.Member(m.head.Ownership.Owner)
+	hasOwner := owner.ID != view.Self && canOwn(view, owner.ID) && owner.Disk == ""
+	if hasOwner || m.lane.cfg.Coordinator.IsTransferring() {
+		return ownershipTime
+	}
+	return takeoverTime
 }
 
 // trim empties the head of an idle database, unless an owner has resumed committing.

@@ -25,6 +25,9 @@ func TestModelWithResidentClients(t *testing.T) {
 		{"forwarded waiters under faults", runForwardedPopsUnderFaults, "forwarded pops"},
 		{"failing owners", runFailingOwners, "failed owners"},
 		{"failing owners with a replica", withReplica(runFailingOwners), "failed owners"},
+		{"five members, slow by turns", withFiveMembers(runSlowByTurns), "forwarded runs"},
+		{"five members, one dead and one slow", withFiveMembers(runDeadAndSlow), "forwarded runs"},
+		{"slow by turns with a replica", withReplica(runSlowByTurns), "forwarded runs"},
 		{"forwarding under faults", runCompetingUnderFaults, "forwarded runs"},
 	})
 }
@@ -53,6 +56,17 @@ func runReadersUnderFaults(w *world) {
 	w.window.Store(8)
 	w.isReader = func(p *process) bool { return p != w.home() && w.draw(50) > 0 }
 	runCompetingUnderFaults(w)
+}
+
+func withFiveMembers(scenario func(*world)) func(*world) {
+	return func(w *world) {
+		for len(w.all()) < 5 {
+			w.changeRoster(w.pick())
+			w.await(stuck, w.checkSynced)
+		}
+		time.Sleep(5 * time.Second) // for gossip
+		scenario(w)
+	}
 }
 
 func withReplica(scenario func(*world)) func(*world) {

@@ -20,6 +20,9 @@ func (w *world) travel(ctx context.Context, from, to string) error {
 	for _, id := range []string{from, to} {
 		if p := w.running(id); p != nil {
 			delay += time.Duration(p.linkDelay.Load())
+			if stall := p.stalls.Load(); stall != nil {
+				delay += (*stall)()
+			}
 		}
 	}
 	if w.strikes(40) {
@@ -117,6 +120,7 @@ func (n peers) BeginLookupAll(id string, keys []string, done func(outcomes, erro
 	return begin(n.from, id, time.Time{}, done, func(to *process) (outcomes, error) {
 		all := make(outcomes, len(keys))
 		for i, key := range keys {
+			must(0, replication.ValidKey(key)) // as in package peer
 			all[i].Current, all[i].Err = to.Replica.Lookup(key)
 		}
 		return all, nil

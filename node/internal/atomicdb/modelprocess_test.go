@@ -58,6 +58,8 @@ type process struct {
 	interceptCommit atomic.Pointer[func(changeFunc) error]
 	// linkDelay is added to each message from or to the process.
 	linkDelay atomic.Int64
+	// stalls, if set, returns how long a message from or to the process is held up.
+	stalls atomic.Pointer[func() time.Duration]
 	// losesWrites keeps the records of this process from reaching other nodes.
 	losesWrites atomic.Bool
 	// beforeApply, if set, is called with each record before it is stored. An error rejects its batch.

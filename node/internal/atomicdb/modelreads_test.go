@@ -186,6 +186,44 @@ func runLateHead(w *world) {
 	w.wantChecked(all[1], "new")
 }
 
+// runLateFlush is runLateHead for a flush. That adds no entry for a key that has left the head, so only the floor
+// shows it.
+func runLateFlush(w *world) {
+	all := w.startWithOldValue()
+	arrives := make(chan struct{})
+	all[1].beforeApply.Store(new(func(replication.Record) error {
+		<-arrives
+		return nil
+	}))
+	must(0, w.doOn(all[0], false, func(_ *process, tx *atomicdb.Tx) error {
+		tx.Flush()
+		return nil
+	}))
+	time.AfterFunc(time.Millisecond, func() { close(arrives) })
+	w.wantChecked(all[1], "")
+}
+
+// runReplacedHead confirms a local head that no other node has, and that the head of another node replaces meanwhile.
+// A newer head proves a commit only if it has kept the ballot of its predecessor.
+func runReplacedHead(w *world) {
+	all := w.startWithOldValue()
+	key := atomicdb.HeadKey(database)
+	all[0].losesWrites.Store(true)
+	if w.setOn(all[0], checkedKey, "lost") == nil {
+		w.report(notSerializable, "a write has succeeded without a majority")
+	}
+	uncommitted := must(all[0].memory.Get(key))
+	w.locked(func() { w.cut = [2]string{all[0].id} })
+	must(0, w.setOn(all[1], otherKey, "new"))
+	all[0].losesWrites.Store(false)
+	w.locked(func() { w.cut = [2]string{} })
+	w.keepWriting(all[1])
+	if found := must(coordinator{all[0]}.ConfirmHead(uncommitted, nil)); found.IsLocalCommitted {
+		w.report(notSerializable, "a head that was replaced counts as committed")
+	}
+	w.wantChecked(all[0], "old")
+}
+
 // runUncommittedHead reads on the only node that has a head, which is then lost.
 func runUncommittedHead(w *world) {
 	all := w.startWithOldValue()

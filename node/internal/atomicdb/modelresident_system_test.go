@@ -43,20 +43,6 @@ func runVisitors(w *world) {
 	})
 }
 
-// clientsOnEachNode returns a client for each node. After a restart of its node, a client uses the new process.
-func (w *world) clientsOnEachNode(transact transactFunc) (clients []func() error) {
-	for _, p := range w.all() {
-		clients = append(clients, func() error {
-			time.Sleep(w.upTo(50 * time.Millisecond))
-			if current := w.running(p.id); current != nil {
-				return transact(current)
-			}
-			return nil
-		})
-	}
-	return clients
-}
-
 // runCompetingNodes runs clients on all nodes, without faults.
 func runCompetingNodes(w *world) {
 	checkTransactions(w, func(transact transactFunc) {

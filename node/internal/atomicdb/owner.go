@@ -34,6 +34,9 @@ const (
 	// factor of farFactor.
 	minFar    = 2 * time.Millisecond
 	farFactor = 2
+	// replacedTime is how long a node that was replaced as the owner replaces no other one that responds. Otherwise the
+	// ownership would circulate if its load makes any node slow, or return to a node that is near but slow.
+	replacedTime = 30 * time.Second
 )
 
 // ownership is the part of a head that controls forwarding. It is zero unless the database was recently busy.
@@ -112,8 +115,10 @@ type competition struct {
 	committedAt time.Time
 	// hasForwarded is set until the next round, whose base may have only this node's transactions.
 	hasForwarded bool
-	// farTerm is the term of an owner that this node should replace, because it is nearer to a majority.
-	farTerm uint64
+	// unfitTerm is the term of an owner that this node should replace, see shouldReplace.
+	unfitTerm uint64
+	// ownedAt is when this node last finished a round as the owner, and replacedAt when another one took its place.
+	ownedAt, replacedAt time.Time
 	// latest and previous are the last two processes whose clients the lane has served.
 	latest, previous source
 }
@@ -161,6 +166,13 @@ func (c *competition) noteRival(clients int) {
 	c.clients += clients
 }
 
+// noteBatch records that the lane sends a batch to another owner.
+func (c *competition) noteBatch() {
+	if time.Since(c.ownedAt) < competitionTime {
+		c.replacedAt = time.Now()
+	}
+}
+
 // noteResponse records a batch that the owner has run. isShared is set if it has other clients.
 func (c *competition) noteResponse(isShared bool) {
 	c.hasForwarded = true
@@ -188,6 +200,9 @@ func (l *lane) noteOwnership(r *round) {
 	l.forwarding.ownership = l.committed.Ownership
 	if r.pass.hasAppointed {
 		l.competition.appointedAt = time.Now()
+	}
+	if l.committed.Ownership.Owner == l.cfg.Replica.Members.View().Self {
+		l.competition.ownedAt = time.Now()
 	}
 	isRivalHead := r.isNewHead && r.base.writer != l.cfg.Replica.Origin() && !l.competition.hasForwarded
 	l.competition.hasForwarded = false
@@ -243,12 +258,12 @@ func (r *round) chooseOwner(o *ownership) string {
 	if c.commits >= minBusyCommits && !o.isActive(r.pass.next.stamp) && canOwn(view, view.Self) {
 		return view.Self
 	}
-	isOwnerFar := o.Term != 0 && o.Term == c.farTerm
-	if !isOwnerFar && !r.mayAppoint(1) {
+	isOwnerUnfit := o.Term != 0 && o.Term == c.unfitTerm
+	if !isOwnerUnfit && !r.mayAppoint(1) {
 		return ""
 	}
 	// Two nodes that cannot reach each other must not replace each other with every commit.
-	if o.Term != 0 && (canOwn(view, o.Owner) && !isOwnerFar || time.Since(c.appointedAt) < competitionTime) {
+	if o.Term != 0 && (canOwn(view, o.Owner) && !isOwnerUnfit || time.Since(c.appointedAt) < competitionTime) {
 		return ""
 	}
 	if canOwn(view, view.Self) {
@@ -256,12 +271,19 @@ func (r *round) chooseOwner(o *ownership) string {
 	}
 	nearest := ""
 	for _, m := range view.Others { // a replica chooses only if no member with clients has been faster
-		isCandidate := r.mayAppoint(2) && canOwn(view, m.ID)
+		pace := r.cfg.Coordinator.Pace(m.ID)
+		isCandidate := (isOwnerUnfit || r.mayAppoint(2)) && canOwn(view, m.ID) && !pace.IsLagging && !pace.IsSilent
 		if isCandidate && (nearest == "" || r.cfg.Distance(m.ID) < r.cfg.Distance(nearest)) {
 			nearest = m.ID
 		}
 	}
 	return nearest
+}
+
+// shouldReplace reports whether an owner that has responded is lagging, or is far at the given distance.
+func (l *lane) shouldReplace(owner string, distance time.Duration) bool {
+	return time.Since(l.competition.replacedAt) >= replacedTime &&
+		(l.cfg.Coordinator.Pace(owner).IsLagging || l.isFar(distance))
 }
 
 // isFar reports whether a member with the given distance from a majority should leave the ownership to this node.

@@ -18,8 +18,8 @@
 // A publishing node numbers the message, delivers it to its own subscribers, and queues it for
 // every live node. Each queue is sent in order, one batch at a time. The publication succeeds if
 // a quorum acknowledges it within four seconds. It waits for the other members too, because their
-// responses contain subscriber counts, but only for a second, and not for a member that is already
-// known to be slow. It never waits for a replica. A batch that fails is not repeated.
+// responses contain subscriber counts, but only for a second, and not for a member that the [Monitor]
+// finds lagging or silent. It never waits for a replica. A batch that fails is not repeated.
 //
 // A receiving node drops numbers that it has processed, and disconnects all subscribers if a number
 // is skipped. That does not reveal a lost last message, so a node with subscribers also runs a

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
 )
 
 const (
 	// publishTimeout is the time within which a quorum must acknowledge a message.
 	publishTimeout = 4 * time.Second
-	// patience is how long a publication or a survey waits for members beyond the quorum.
+	// patience is the longest that a publication or a survey waits for members beyond the quorum.
 	patience = time.Second
 	// maxBatchBytes limits a batch that has more than one message.
 	maxBatchBytes = 512 << 10
@@ -146,24 +147,46 @@ func (h *Hub) assignNumber(p *Publication) {
 // on this node and the Peers that responded. After an error, some subscribers may have received it.
 func (p *Publication) Wait() (receivers int, err error) {
 	h := p.hub
-	if !p.isDoneAfter(patience) {
-		view := h.cfg.View()
-		h.mu.Lock()
-		for _, l := range p.pending {
-			l.isSlow = true
-		}
-		p.settle(view)
-		h.mu.Unlock()
+	for age := replication.MinLag; !p.isDoneAfter(age); {
+		h.cfg.Monitor.Ping()
+		waited := time.Since(p.started)
+		p.checkTimeouts(waited)
+		age = waited + replication.PingInterval
 	}
-	if !p.isDoneAfter(publishTimeout) {
-		h.mu.Lock()
-		p.finish()
-		h.mu.Unlock()
+	if len(p.pending) > 0 {
+		h.cfg.Monitor.Ping() // shows when the skipped members have recovered
 	}
 	if !p.hasQuorum {
 		return 0, errUnconfirmed
 	}
 	return p.receivers, nil
+}
+
+// checkTimeouts finishes p unless its pending peers are still worth waiting for.
+func (p *Publication) checkTimeouts(waited time.Duration) {
+	h := p.hub
+	view := h.cfg.View()
+	hasFailed := waited >= publishTimeout || h.cfg.Monitor.IsIsolated()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if p.isDone {
+		return
+	}
+	for _, l := range p.pending {
+		l.isSlow = l.isSlow || waited >= patience
+	}
+	p.settle(view)
+	if hasFailed {
+		p.finish()
+	}
+}
+
+// awaits reports whether publications wait for a peer beyond the quorum. One that is merely busy with its subscribers
+// or whose queue is filling up slows the publishers down, because it would otherwise have to disconnect those
+// subscribers. The caller holds h.mu.
+func (h *Hub) awaits(l *link) bool {
+	pace := h.cfg.Monitor.Pace(l.id)
+	return !l.isSlow && (!pace.IsSilent && !pace.IsLagging || l.bytes > h.cfg.Memory/2)
 }
 
 // isDoneAfter waits until p is done or has reached the given age, and reports whether it is done.
@@ -195,7 +218,7 @@ func (p *Publication) settle(view *View) {
 	if !p.hasQuorum {
 		p.hasQuorum = view.isQuorum(p.hub.cfg.Self, p.acks) && elapsedSince(p.started) <= publishTimeout
 	}
-	isAwaited := func(l *link) bool { return !l.isSlow || !p.hasQuorum }
+	isAwaited := func(l *link) bool { return !p.hasQuorum || p.hub.awaits(l) }
 	if !slices.ContainsFunc(p.pending, isAwaited) {
 		p.finish()
 	}

@@ -27,7 +27,8 @@ type fate struct {
 
 // world is a cluster on a simulated network. It must run in a synctest bubble.
 type world struct {
-	t *testing.T
+	t       *testing.T
+	monitor fakeMonitor
 
 	mu       sync.Mutex // guards the fields below
 	hubs     map[string]*Hub
@@ -78,7 +79,7 @@ func (w *world) restart(id string) {
 	w.hubs[id] = New(Config{
 		Self: id, Origin: w.origins, IsNew: w.isNew, View: func() *View { return w.view(id) },
 		SendBatch: w.sender(id, true), SendQuery: w.sender(id, false),
-		Compile:    compile,
+		Compile: compile, Monitor: &w.monitor,
 		MaxPayload: 1 << 10, Memory: 1 << 20, Log: hclog.NewNullLogger(),
 	})
 	w.mu.Unlock()

@@ -20,7 +20,7 @@ const (
 func (s *survey) isFar(member status) bool {
 	for _, c := range s.candidates {
 		isNearer := member.Distance >= max(c.Distance+minFar, farFactor*c.Distance)
-		if member.IsSettled && c.Health == Ready && c.Distance > 0 && isNearer {
+		if member.IsSettled && c.Health == Ready && !c.WasSlow && c.Distance > 0 && isNearer {
 			return true
 		}
 	}
@@ -43,13 +43,18 @@ func (e *Elector) yieldIfFar(ctx context.Context) {
 		}
 		e.cfg.Log.Info("stepping down as the master for Sentinel clients, because another member is nearer",
 			"round_trip", own.Distance)
-		e.StepDown(func(isMaster bool) {
-			if isMaster {
-				e.cfg.ReleaseClients(ctx)
-			}
-			e.mu.Lock()
-			defer e.mu.Unlock()
-			e.yielded = chosen.Term
-		})
+		e.yield(ctx, chosen)
 	}
+}
+
+// yield releases the clients of this master, and ends its term.
+func (e *Elector) yield(ctx context.Context, chosen choice) {
+	e.StepDown(func(isMaster bool) {
+		if isMaster {
+			e.cfg.ReleaseClients(ctx)
+		}
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.yielded = chosen.Term
+	})
 }

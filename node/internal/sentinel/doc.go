@@ -32,7 +32,8 @@
 //     increments the epoch, and starts again, which announces the choice before any client sees it.
 //
 // A master that is at least 10 ms from a majority also runs a survey every five seconds. If it is far,
-// it closes the connections of its clients and ends its term.
+// it closes the connections of its clients and ends its term. So does a master that another member has
+// found lagging for 15 seconds, unless its predecessor was slow too.
 //
 // # Invariants
 //

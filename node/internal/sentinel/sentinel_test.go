@@ -35,6 +35,7 @@ type node struct {
 	isDead, isFrozen bool
 	distance         time.Duration
 	isSettled        bool
+	isLagging        bool
 	releases         int   // calls of ReleaseClients
 	suspects         []int // members that this node considers not live
 }
@@ -83,6 +84,11 @@ func (c *cluster) start(i int) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return c.nodes[i].distance, c.nodes[i].isSettled
+		},
+		CheckLagging: func(_ context.Context, id string) (isLagging bool) {
+			other, _ := strconv.Atoi(id)
+			c.change(func() { isLagging = c.nodes[other].isLagging })
+			return isLagging
 		},
 		ReleaseClients: func(context.Context) { c.change(func() { c.nodes[i].releases++ }) },
 		Send: func(ctx context.Context, id string, message []byte) ([]byte, error) {

@@ -68,6 +68,8 @@ type Reporter struct {
 	LinkProblems func() []client.LinkProblem
 	// OftenLate returns the ids of the members that often respond late. It may be nil.
 	OftenLate func() []string
+	// Pace returns how a member keeps up with the majority. It may be nil.
+	Pace func(id string) replication.Pace
 	// Drained reports whether clients should choose other nodes.
 	Drained func() bool
 	// CheckMerged returns an error while archived data still has to be replicated to the other members.

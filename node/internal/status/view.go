@@ -87,6 +87,8 @@ func (r *Reporter) View() client.Members {
 			member.BlockingSeconds = int64(purging.BlockerDelay.Seconds())
 		}
 		member.Late = r.OftenLate != nil && slices.Contains(r.OftenLate(), m.ID)
+		member.Lagging = r.Pace != nil && r.Pace(m.ID).IsLagging
+		member.Awaited = r.Pace != nil && r.Pace(m.ID).IsAwaited
 		r.addMeasurements(&member)
 		body.Members = append(body.Members, member)
 	}

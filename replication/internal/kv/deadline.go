@@ -17,6 +17,9 @@ const (
 	// It is slightly below a second, so that a frozen or partitioned node delays no request at the
 	// default level by more than a second.
 	DefaultSilence = 950 * time.Millisecond
+	// IsolationTime is how long a node must lack a live majority before its requests stop waiting for silent
+	// members. Together with DefaultSilence, it is less than two seconds.
+	IsolationTime = 850 * time.Millisecond
 	// DefaultStragglerTimeout is how long a write continues on the replicas that its reply did not
 	// wait for. Replicas that miss the write catch up through anti-entropy.
 	DefaultStragglerTimeout = 10 * time.Second

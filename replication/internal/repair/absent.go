@@ -40,6 +40,23 @@ func (c *Collector) vacateBlockers(ctx context.Context, passed time.Duration) {
 	}
 }
 
+// awaitBlockers bounds the tombstones that are kept for members that are merely slow. Commits wait for each one that
+// blocks more than half of Config.TombstoneLimit, so that it receives all further tombstones and can catch up.
+func (c *Collector) awaitBlockers() {
+	if c.cfg.TombstoneLimit == nil {
+		return
+	}
+	view := c.cfg.Members.View()
+	last := c.last.Load()
+	var ids []string
+	for _, m := range view.Others {
+		if !m.Gone && last.blames(view, m.ID) && last.blocked[m.ID] > c.cfg.TombstoneLimit()/2 {
+			ids = append(ids, m.ID)
+		}
+	}
+	c.cfg.Coordinator.SetAwaited(ids)
+}
+
 // isWorking reports whether a node is live, and its disk accepts values.
 func isWorking(m quorum.Member) bool { return m.Live && m.Disk.WriteError(false) == nil }
 

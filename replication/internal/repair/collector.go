@@ -80,6 +80,7 @@ func (c *Collector) Run(ctx context.Context) {
 		if err := c.collect(ctx, passed); err != nil {
 			c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		}
+		c.awaitBlockers()
 		c.vacateBlockers(ctx, passed)
 	}
 }

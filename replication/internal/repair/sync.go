@@ -21,10 +21,13 @@ const (
 	// write. With a lower value, writes in flight are transferred twice. With a higher value,
 	// missed writes are repaired later.
 	grace = 500 * time.Millisecond
-	// callTimeout is how long a peer may take to open a pull or return a page. With a lower value,
+	// callTimeout is how long a peer may take to open a pull or to continue a page. With a lower value,
 	// pulls from slow peers fail. With a higher value, a hanging peer delays other pulls for
 	// longer.
 	callTimeout = 10 * time.Second
+	// maxPageTime limits a page whose transfer keeps making progress. It is below replica.MinTombstoneAge, so that no
+	// record arrives after the tombstone of a later delete has been purged.
+	maxPageTime = 100 * time.Second
 	// minBackoff and maxBackoff bound the delay after a failed pull.
 	minBackoff = 250 * time.Millisecond
 	maxBackoff = 30 * time.Second
@@ -301,6 +304,10 @@ func (s *Syncer) nextSource() string {
 	defer s.mu.Unlock()
 	phase := s.cfg.Replica.SyncState.Phase()
 	s.updateDamage()
+	grace := s.Grace
+	if phase == replica.Current && s.cfg.Transfers.IsReceiving() {
+		grace += kv.DefaultTimeout // the missing write may be the message that is arriving
+	}
 	// A slow replica would hold up the pulls from members, so it comes last. A node that is not synced
 	// leaves the replicas alone while it has a member to pull from.
 	replicaSource := ""
@@ -327,7 +334,7 @@ func (s *Syncer) nextSource() string {
 			p.isUrgent = true
 			s.monitor.wake.Send()
 		}
-		isOverdue := p.pending != nil && now.Sub(p.pendingSince) >= s.Grace
+		isOverdue := p.pending != nil && now.Sub(p.pendingSince) >= grace
 		// A node that is catching up pulls from each member even if no write appears to be missing,
 		// because the last exchange may be outdated.
 		needsFirstPull := phase == replica.CatchingUp && !p.isPulled && view.Counts(m.ID)

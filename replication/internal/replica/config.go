@@ -102,6 +102,8 @@ type Config struct {
 	// Window returns how many small calls of one kind Peers sends to a node without waiting for a
 	// response, from 1 to MaxWindow. It must not block. nil means 1.
 	Window func(id string) int
+	// Transfers is where Peers reports the progress of large messages. nil means that it reports none.
+	Transfers *kv.Transfers
 	// Logger receives messages about pulls, repairs, tombstone collection, peer failures and clock
 	// skew.
 	Logger hclog.Logger
@@ -135,6 +137,7 @@ func (cfg Config) WithDefaults() Config {
 	cfg.ConflictAge = cmp.Or(cfg.ConflictAge, DefaultConflictAge)
 	cfg.ConflictBytes = cmp.Or(cfg.ConflictBytes, DefaultConflictBytes)
 	cfg.LocalQueueBytes = cmp.Or(cfg.LocalQueueBytes, 64<<20)
+	cfg.Transfers = cmp.Or(cfg.Transfers, new(kv.Transfers))
 	if cfg.OnRollback == nil {
 		cfg.OnRollback = func(error) {}
 	}

@@ -46,6 +46,7 @@ const (
 
 // leases tracks which coordinator holds the lease on each key.
 type leases struct {
+	transfers    *kv.Transfers
 	writeLatency atomic.Int64 // moving average of this node's store, in nanoseconds
 
 	nonEmpty atomic.Bool // whether byKey is non-empty, so that plain writes need no lock
@@ -55,9 +56,10 @@ type leases struct {
 }
 
 type lease struct {
-	promised version.Version // the ballot of the lease holder; zero if there is none
-	expires  time.Time
-	queue    []waiter
+	promised   version.Version // the ballot of the lease holder; zero if there is none
+	expires    time.Time
+	hasArrived bool // the promised record is here
+	queue      []waiter
 }
 
 // waiter is a coordinator that waits for a lease.
@@ -93,6 +95,13 @@ func (l *leases) duration() time.Duration {
 	return max(LeaseTime, writesPerLease*time.Duration(l.writeLatency.Load()))
 }
 
+// isHeld reports whether a lease applies. It outlasts its expiry time while a large message is arriving, which may be
+// the promised record, until the round of its holder has timed out. The caller holds l.mu.
+func (l *leases) isHeld(k *lease, now time.Time) bool {
+	return !k.promised.IsZero() && (now.Before(k.expires) ||
+		!k.hasArrived && now.Sub(k.expires) < kv.DefaultTimeout-LeaseTime && l.transfers.IsReceiving())
+}
+
 // acquire grants the lease on a key to the coordinator that requests a promise, if the lease is
 // free and no other coordinator is first in the queue. It reports whether the coordinator holds the
 // lease.
@@ -116,17 +125,19 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 		return w.origin != origin && now.Sub(w.askedAt) > queueTime
 	})
 	i := slices.IndexFunc(k.queue, func(w waiter) bool { return w.origin == origin })
-	isLeased := !k.promised.IsZero() && now.Before(k.expires)
+	isLeased := l.isHeld(k, now)
 	switch {
 	case isLeased && k.promised.Origin == origin && f.Version.Compare(k.promised) <= 0:
 		// The request was overtaken or duplicated. The store would reject it, which would release
 		// the lease of the current round.
 	case isLeased && k.promised.Origin == origin: // the holder's next round renews the lease
 		k.promised = f.Version
+		k.hasArrived = false
 		k.expires = now.Add(l.duration())
 		return true
 	case !isLeased && (i == 0 || len(k.queue) == 0):
 		k.promised = f.Version
+		k.hasArrived = false
 		k.expires = now.Add(l.duration())
 		k.queue = k.queue[min(1, len(k.queue)):]
 		return true
@@ -146,6 +157,7 @@ func (l *leases) shorten(key string, v version.Version) {
 	l.update(key, v.Origin, func(k *lease) {
 		if k.promised.Dot == v.Dot { // a plain write through the same coordinator must not shorten it
 			k.expires = time.Now().Add(commitTime)
+			k.hasArrived = true
 		}
 	})
 }

@@ -12,5 +12,6 @@
 //   - A request has at most one call in flight to each replica.
 //   - Writes share batches but never outcomes: each write is judged by its own reply from each replica.
 //   - Calls hold no references to the request of a client, which they may outlive.
+//   - A grace period never fails a request: a replica that has exceeded it still counts if it replies.
 //   - The View is read again after each reply, so no request misses a roster change.
 package request

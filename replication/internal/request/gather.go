@@ -64,6 +64,10 @@ func (r *Request) FinishGather(ctx context.Context, q Query) error {
 			if !r.HasPending() { // no replica could be repaired
 				continue
 			}
+		case quorum.VoteStalled:
+			if r.hasGrace && r.IsWorthRetrying() { // a promise blocks the repair, so the caller proposes the record
+				return r.QuorumError("", nil)
+			}
 		case quorum.VoteLost:
 			return r.QuorumError("", nil)
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/protocol7/snakes/replication/internal/quorum"
 	"github.com/protocol7/snakes/replication/internal/wait"
@@ -13,7 +14,8 @@ import (
 // when the replies are due, because a wake-up costs more than handling a reply. It holds no
 // reference to the request, which calls may outlive.
 type inbox struct {
-	ready wait.Signal // signalled when the replies become due
+	ready    wait.Signal              // signalled when the replies become due
+	majority atomic.Pointer[majority] // Request.majority, for the calls that outlive the request
 
 	mu      sync.Mutex // guards the fields below
 	replies []Reply    // oldest first

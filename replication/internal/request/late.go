@@ -40,13 +40,14 @@ const (
 // The default level does not wait for them.
 //
 // A member that is always slow is not late. It may be distant or overloaded, and an overloaded member
-// would fall further behind if the writes stopped waiting for it. The zero value is ready to use, and it
-// is safe for concurrent use.
+// would fall further behind if plain writes stopped waiting for it. Commits skip it too, see lag.go. The
+// zero value is ready to use, and it is safe for concurrent use.
 type lateness struct {
 	often atomic.Pointer[[]string] // the ids of the members that are often late
 
-	mu   sync.Mutex // guards byID and its entries, and orders changes of often
-	byID map[string]*punctuality
+	mu      sync.Mutex // guards the fields below, and orders changes of often
+	byID    map[string]*punctuality
+	awaited []string // see Sender.SetAwaited
 }
 
 // punctuality is the history of the replies of one member.
@@ -55,6 +56,7 @@ type punctuality struct {
 	score     float64
 	lateAt    time.Time // when the last late reply arrived
 	skipUntil time.Time
+	lag       lag
 }
 
 // usualLatency is the latency of the last reply that was not late.
@@ -93,11 +95,8 @@ func (p *punctuality) skipTime(kind callKind) time.Duration {
 	return 0
 }
 
-// observe records the latency of a call to a peer that has just succeeded.
-func (l *lateness) observe(view *quorum.View, id string, kind callKind, took time.Duration) {
-	now := time.Now()
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// of returns the history of a member, and creates it if necessary. The caller holds l.mu.
+func (l *lateness) of(id string) *punctuality {
 	p := l.byID[id]
 	if p == nil {
 		if l.byID == nil {
@@ -106,6 +105,16 @@ func (l *lateness) observe(view *quorum.View, id string, kind callKind, took tim
 		p = new(punctuality)
 		l.byID[id] = p
 	}
+	return p
+}
+
+// observe records the latency of a call to a peer that has just succeeded.
+func (l *lateness) observe(view *quorum.View, id string, kind callKind, took time.Duration) {
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p := l.of(id)
+	p.lag.noteReply(kind, now)
 	ids := l.ids()
 	if p.add(kind, took, now) && p.skipTime(kind) > 0 && l.standsOut(view, p) {
 		if until := now.Add(p.skipTime(kind)); until.After(p.skipUntil) {

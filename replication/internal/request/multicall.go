@@ -122,6 +122,9 @@ type WriteOptions struct {
 func (s *Sender) WriteAll(records []kv.Record, options WriteOptions) *Multicall {
 	m := &Multicall{r: s.NewRequest(OpPut, options.Level)}
 	m.r.Deadline = s.DeadlineIn(writePatience)
+	for i := range records {
+		m.r.LimitWaitFor(records[i].Key)
+	}
 	isUniform := true
 	var answers []answerFunc
 	for i := range m.r.Votes {
@@ -291,6 +294,7 @@ func (m *Multicall) Snapshot() Request {
 // begins in the View of the Multicall, so it notices every roster change since the messages were sent.
 func (m *Multicall) Follow(i int, op string, level quorum.Level) Request {
 	r := m.r.sender.newRequestIn(m.r.began, op, level)
+	r.majority = m.r.majority
 	follow := func(l *leg) (f follower, isSent bool) {
 		f.position = l.positionOf(i)
 		if f.position == omitted {

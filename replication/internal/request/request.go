@@ -40,11 +40,15 @@ type Request struct {
 	prefersNearest bool
 	// RequireLocal is true if this node must be one of the replicas that respond.
 	RequireLocal bool
-	// SkipsSlow is true while prepare messages are not sent to members with slow disks, see isSlow.
+	// SkipsSlow is true while prepare messages are not sent to slow members, see isSlow.
 	SkipsSlow bool
 	// ReadsOwnRecord makes a synced replica query itself too, although its reply does not count.
 	ReadsOwnRecord bool
 	late           []string // see quorum.Rule.Late
+	// hasGrace limits the wait for the members beyond a majority, see grace.go. majority is nil until one has replied.
+	hasGrace bool
+	majority *majority
+	isPing   bool
 
 	Level quorum.Level
 	Self  string

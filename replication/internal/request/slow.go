@@ -1,6 +1,7 @@
 package request
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -30,8 +31,14 @@ func (s *Sender) observePromises(id string, sent time.Time, outcomes []kv.Outcom
 	}
 }
 
-// isSlow reports whether the member with the given index has a slow disk.
+// isSlow reports whether the member with the given index is lagging or has a slow disk, and may be skipped.
 func (s *Sender) isSlow(q quorum.Rule, member int) bool {
+	switch pace := s.Pace(q.Members[member].ID); {
+	case pace.IsAwaited:
+		return false
+	case pace.IsLagging:
+		return q.HasMajority(func(other int) bool { return other != member && q.CanAsk(other) })
+	}
 	times := &s.writeTimes
 	own := times.of(q.Members[member].ID)
 	if own < minSlowWrite {
@@ -42,7 +49,7 @@ func (s *Sender) isSlow(q quorum.Rule, member int) bool {
 	})
 }
 
-// HasSlowMember reports whether a live member has a much slower disk than a majority.
+// HasSlowMember reports whether a live member is much slower than a majority.
 func (s *Sender) HasSlowMember() bool {
 	q := quorum.Rule{View: s.Members().View(), Level: quorum.LevelQuorum}
 	for i := range q.Members {
@@ -51,4 +58,40 @@ func (s *Sender) HasSlowMember() bool {
 		}
 	}
 	return false
+}
+
+// IsTransferring reports whether a large message fills the link to a member that is not lagging anyway.
+func (s *Sender) IsTransferring() bool {
+	return slices.ContainsFunc(s.Members().View().Others, func(m quorum.Member) bool {
+		return s.Replica.Transfers.IsActive(m.ID) && !s.Pace(m.ID).IsLagging
+	})
+}
+
+// maxBacklog is how long a commit may be in flight to a lagging member before that member gets no further ones.
+const maxBacklog = 500 * time.Millisecond
+
+var errBacklog = fmt.Errorf("%w: that node is still busy with earlier writes", kv.ErrNotSent)
+
+// limitBacklog returns the function that receives the result of a commit for a member, or nil if the member is too far
+// behind to be sent that commit. It would expire in the queue, whereas a pull copies only the last write of each key.
+func (s *Sender) limitBacklog(view *quorum.View, id string, answer answerFunc) answerFunc {
+	canStore := func(i int) bool {
+		m := &view.Members[i]
+		return m.ID != id && m.Live && s.WriteError(m, view.Self, false) == nil
+	}
+	if pace := s.Pace(id); !pace.IsLagging || pace.IsAwaited || !view.HasMajority(canStore) {
+		return answer
+	}
+	since, isTimed := s.backlogs.LoadOrStore(id, time.Now())
+	if !isTimed {
+		return func(outcomes []kv.Outcome, err error) {
+			s.backlogs.Delete(id)
+			answer(outcomes, err)
+		}
+	}
+	if time.Since(since.(time.Time)) < maxBacklog {
+		return answer
+	}
+	s.lateness.observeMiss(view, id)
+	return nil
 }

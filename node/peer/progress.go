@@ -1,0 +1,60 @@
+package peer
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// transfer is the body of a message to or from a peer.
+type transfer struct {
+	peer       string
+	size       int64
+	isIncoming bool
+}
+
+// track returns a reader of body that reports to transfers if the message is large and slow.
+func (t transfer) track(body io.Reader, transfers *replication.Transfers) io.Reader {
+	if t.size < replication.LargeMessage {
+		return body
+	}
+	return &progressReader{transfer: t, body: body, transfers: transfers}
+}
+
+// trackBody returns a reader of the body of a request that reports its progress.
+func (p *Client) trackBody(r *rawRequest) io.Reader {
+	return transfer{peer: r.id, size: int64(len(r.body))}.track(bytes.NewReader(r.body), p.Transfers)
+}
+
+// trackRequest returns r, or a copy whose body reports its progress.
+func (s *Server) trackRequest(r *http.Request, from string) *http.Request {
+	if r.ContentLength < replication.LargeMessage {
+		return r
+	}
+	tracked := *r
+	body := transfer{peer: from, size: r.ContentLength, isIncoming: true}
+	tracked.Body = io.NopCloser(body.track(r.Body, s.Transfers))
+	return &tracked
+}
+
+type progressReader struct {
+	transfer
+	body      io.Reader
+	transfers *replication.Transfers
+	began     time.Time // of the first read
+}
+
+// Read implements io.Reader. An outgoing body is read only when the connection has accepted the previous part.
+func (r *progressReader) Read(b []byte) (int, error) {
+	if r.began.IsZero() {
+		r.began = time.Now()
+	}
+	n, err := r.body.Read(b)
+	if n > 0 && time.Since(r.began) >= replication.SlowTransfer {
+		r.transfers.NoteProgress(r.peer, r.isIncoming)
+	}
+	return n, err
+}

@@ -1,0 +1,180 @@
+package peer
+
+import (
+	"context"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// opRefer is like opRenew, but also omits the values that the peer has in the head of an atomic database. A value
+// arrives in one head, and the following heads and its write-back refer to it. Releases before 1.7.0 do not support it.
+var opRefer = newMessage("refer", codeReferringRecords, maxPeerBody, codeOutcomes, maxState)
+
+const (
+	// minReferredBytes is the size of the smallest value that a reference replaces.
+	minReferredBytes = 256
+	// referenceBackoff is how long a peer gets small records whole after it has lacked a value. A peer that is behind
+	// would otherwise need a second round trip for every batch, and stay behind.
+	referenceBackoff = 250 * time.Millisecond
+	// minReference is the smallest encoded size of a reference.
+	minReference = 1 + 1 + 8
+)
+
+// reference stands for the value of one write. It never stands for equal bytes of another write, so the size of a
+// message reveals nothing about the content of values.
+type reference struct {
+	gap  int // the number of bytes that were sent since the previous reference
+	size int
+	id   uint64 // see valueID
+}
+
+// valueID identifies a write. A collision only makes the checksum fail.
+func valueID(key []byte, stamp int64) uint64 { return xxhash.Sum64(key) ^ uint64(stamp) }
+
+// addReferences replaces the values that the peer should have by references.
+func (r *compactRecord) addReferences() {
+	whole := r.record.Value
+	switch {
+	case len(whole) < minReferredBytes:
+	case r.record.Version.IsWriteBack():
+		r.references = []reference{{size: len(whole), id: valueID([]byte(r.record.Key), r.record.Version.Wall)}}
+	case replication.IsHeadKey(r.record.Key):
+		end := 0
+		for v := range atomicdb.ValuesIn(whole) {
+			if v.IsRepeated && v.End-v.Start >= minReferredBytes {
+				r.references = append(r.references, reference{v.Start - end, v.End - v.Start, valueID(v.Key, v.Stamp)})
+				end = v.End
+			}
+		}
+	}
+	if len(r.references) == 0 {
+		return
+	}
+	r.checksum = xxhash.Sum64(whole)
+	rest := make([]byte, 0, int64(len(whole))-r.referredBytes())
+	for _, ref := range r.references {
+		rest = append(rest, whole[:ref.gap]...)
+		whole = whole[ref.gap+ref.size:]
+	}
+	r.record.Value = append(rest, whole...)
+}
+
+func (r *compactRecord) referredBytes() (size int64) {
+	for _, ref := range r.references {
+		size += int64(ref.size)
+	}
+	return size
+}
+
+// referWhereUseful adds references to the records for node id, and reports whether there are any.
+func (p *Client) referWhereUseful(l *link, id string, records []compactRecord) (hasReferences bool) {
+	if p.AcceptsReferences == nil || !p.AcceptsReferences(id) {
+		return false
+	}
+	missedAt := l.missedReferenceAt.Load()
+	isBackingOff := missedAt != nil && time.Since(*missedAt) < referenceBackoff
+	for i := range records {
+		if r := &records[i]; !isBackingOff || len(r.record.Value) >= replication.LargeMessage {
+			r.addReferences()
+			hasReferences = hasReferences || len(r.references) > 0
+		}
+	}
+	return hasReferences
+}
+
+func codeReferringRecords(c *codec, records *[]compactRecord) {
+	codeRecordsWith(c, records, func(c *codec, r *compactRecord) {
+		codeCompactRecord(c, r)
+		if r.base.IsZero() && !r.record.Deleted {
+			codeList(c, &r.references, minReference, codeReference)
+		}
+		if len(r.references) > 0 {
+			codeFixed(c, &r.checksum)
+		}
+	})
+}
+
+func codeReference(c *codec, ref *reference) {
+	codeNumber(c, &ref.gap, maxPeerBody)
+	codeNumber(c, &ref.size, maxPeerBody)
+	codeFixed(c, &ref.id)
+}
+
+// resolver completes the records of one opRefer request.
+type resolver struct {
+	*Server
+	values map[uint64][]byte          // by valueID
+	loaded map[string]version.Version // of the stored heads in values
+	// unscanned has the earlier heads of the request that are not in values yet.
+	unscanned [][]byte
+}
+
+// complete returns the whole record of r, or errNoBase.
+func (s *resolver) complete(ctx context.Context, r *compactRecord) (replication.Record, error) {
+	if !s.findValues(r) && r.referredBytes() >= replication.LargeMessage && s.Transfers.IsReceiving() {
+		s.Transfers.Await(ctx, func() bool { return s.findValues(r) })
+	}
+	if !s.hasValues(r) {
+		return replication.Record{}, errNoBase
+	}
+	rest := r.record.Value
+	whole := r.record
+	whole.Value = make([]byte, 0, int64(len(rest))+r.referredBytes())
+	for _, ref := range r.references {
+		gap := min(ref.gap, len(rest))
+		whole.Value = append(append(whole.Value, rest[:gap]...), s.values[ref.id]...)
+		rest = rest[gap:]
+	}
+	whole.Value = append(whole.Value, rest...)
+	if xxhash.Sum64(whole.Value) != r.checksum || whole.ValidForAll() != nil {
+		return replication.Record{}, errNoBase
+	}
+	return whole, nil
+}
+
+// findValues looks for the values of r in the stored head and in the earlier heads of the request.
+func (s *resolver) findValues(r *compactRecord) (hasAll bool) {
+	if s.hasValues(r) {
+		return true
+	}
+	if s.values == nil {
+		s.values = make(map[uint64][]byte, len(r.references))
+		s.loaded = make(map[string]version.Version)
+	}
+	// After any error, the Client sends the whole record.
+	key := atomicdb.HeadKeyOf(r.record.Key)
+	if current, err := s.Replica.Lookup(key); err == nil && current.Version != s.loaded[key] {
+		stored, _ := s.Replica.Fetch(key)
+		s.loaded[key] = current.Version
+		s.unscanned = append(s.unscanned, stored.Value)
+	}
+	for _, head := range s.unscanned {
+		for v := range atomicdb.ValuesIn(head) {
+			if v.End-v.Start >= minReferredBytes {
+				s.values[valueID(v.Key, v.Stamp)] = head[v.Start:v.End]
+			}
+		}
+	}
+	s.unscanned = nil
+	if v := r.record.Version; v.IsWriteBack() && !s.hasValues(r) { // another node may have written it back first
+		if current, err := s.Replica.Lookup(r.record.Key); err == nil && current.Version.IsSameWrite(v) {
+			stored, _ := s.Replica.Fetch(r.record.Key)
+			s.values[r.references[0].id] = stored.Value
+		}
+	}
+	return s.hasValues(r)
+}
+
+func (s *resolver) hasValues(r *compactRecord) bool {
+	for _, ref := range r.references {
+		if len(s.values[ref.id]) != ref.size {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,40 @@
+package coordinator
+
+import (
+	"context"
+
+	"github.com/protocol7/snakes/replication/internal/request"
+)
+
+// OftenLate returns the ids of the members that the default level does not wait for, because their replies
+// are often late. The caller must not modify the result.
+func (c *Coordinator) OftenLate() []string { return c.sender.OftenLate() }
+
+// Pace returns how a member keeps up with the majority.
+func (c *Coordinator) Pace(id string) request.Pace { return c.sender.Pace(id) }
+
+// SetAwaited sets the members that commits wait for even if they are slow. ids must not be modified afterwards.
+func (c *Coordinator) SetAwaited(ids []string) { c.sender.SetAwaited(ids) }
+
+// IsIsolated reports whether this node has lacked a live majority for so long that it should release its clients.
+func (c *Coordinator) IsIsolated() bool { return c.replica.Members.View().IsIsolated() }
+
+// IsTransferring reports whether a large message, which may be the next head, is delaying the members.
+func (c *Coordinator) IsTransferring() bool { return c.sender.IsTransferring() }
+
+// Ping starts to measure the pace of all members, see request.Sender.Ping. It does not block.
+func (c *Coordinator) Ping() {
+	if c.enter() == nil {
+		defer c.leave()
+		c.sender.Ping()
+	}
+}
+
+// CheckLagging reports whether a member is lagging. It may measure that for a few seconds, or until ctx is done.
+func (c *Coordinator) CheckLagging(ctx context.Context, id string) bool {
+	if c.enter() != nil {
+		return false
+	}
+	defer c.leave()
+	return c.sender.CheckLagging(ctx, id)
+}

@@ -1,0 +1,64 @@
+package kv
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// LargeMessage is the size from which the transfer of a message may outlast leases and timeouts on a narrow link.
+	LargeMessage = 256 << 10
+	// SlowTransfer is the time after which such a message reports its progress. Faster ones need no allowance, which
+	// would only delay the detection of a failure.
+	SlowTransfer = 50 * time.Millisecond
+	// progressTime is how long a transfer counts as active after its last progress. It covers two retransmissions in a
+	// row, and the bytes that are still in the socket buffer after the last write.
+	progressTime = 700 * time.Millisecond
+	// transferPause is how often Await checks its condition.
+	transferPause = 2 * time.Millisecond
+)
+
+// Transfers tracks the slow transfers of large messages between this node and its peers, so that timeouts can tell them
+// from silence. The zero value is ready to use, and it is safe for concurrent use.
+type Transfers struct {
+	progressAt sync.Map // of time.Time, by the id of the peer
+	receivedAt atomic.Pointer[time.Time]
+}
+
+// NoteProgress records that a part of a message has just been sent to a peer, or received from it.
+func (t *Transfers) NoteProgress(id string, isIncoming bool) {
+	now := time.Now()
+	t.progressAt.Store(id, now)
+	if isIncoming {
+		t.receivedAt.Store(&now)
+	}
+}
+
+// ProgressAt returns the time of the last progress with a peer, or zero.
+func (t *Transfers) ProgressAt(id string) time.Time {
+	found, _ := t.progressAt.Load(id)
+	at, _ := found.(time.Time)
+	return at
+}
+
+// IsActive reports whether a transfer to or from a peer is making progress.
+func (t *Transfers) IsActive(id string) bool { return time.Since(t.ProgressAt(id)) < progressTime }
+
+// IsReceiving reports whether a transfer from any peer is making progress.
+func (t *Transfers) IsReceiving() bool {
+	at := t.receivedAt.Load()
+	return at != nil && time.Since(*at) < progressTime
+}
+
+// Await waits until hasArrived returns true, as long as a large message may be arriving, for at most DefaultTimeout or
+// until ctx is done. It is for callers that would otherwise request a second copy of a record that is in flight.
+func (t *Transfers) Await(ctx context.Context, hasArrived func() bool) (ok bool) {
+	for began := time.Now(); ctx.Err() == nil && !hasArrived(); time.Sleep(transferPause) {
+		if waited := time.Since(began); waited >= DefaultTimeout || waited >= 2*SlowTransfer && !t.IsReceiving() {
+			break
+		}
+	}
+	return hasArrived()
+}

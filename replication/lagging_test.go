@@ -1,0 +1,149 @@
+package replication_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+const headKey = replication.HeadPrefix + "1"
+
+// commitFor updates a head on n for the given time.
+func (n *node) commitFor(t *testing.T, d time.Duration) (commits int) {
+	t.Helper()
+	var series replication.Series
+	next := func(replication.Record) (replication.Record, bool) {
+		return replication.Record{Value: []byte("v")}, true
+	}
+	for began := time.Now(); time.Since(began) < d; commits++ {
+		if _, err := n.UpdateHead(t.Context(), headKey, &series, next); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return commits
+}
+
+// reportProgress makes n report a large incoming message from a peer for the given time.
+func (n *node) reportProgress(from string, d time.Duration) {
+	for at := time.Duration(0); at <= d; at += 100 * time.Millisecond {
+		time.AfterFunc(at, func() { n.Replica.Transfers.NoteProgress(from, true) })
+	}
+}
+
+func TestTheQueueOfALaggingMemberIsBounded(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		a.peers.set("b", takes(10*time.Millisecond))
+		var queued atomic.Int64
+		wire := make(chan struct{}, 1)
+		narrow := func(ctx context.Context) error { // carries a quarter of the commits
+			queued.Add(1)
+			defer queued.Add(-1)
+			wire <- struct{}{}
+			defer func() { <-wire }()
+			return takes(80 * time.Millisecond)(context.WithoutCancel(ctx))
+		}
+		a.peers.set("c", takes(60*time.Millisecond))
+		a.commitFor(t, 2*time.Second)
+		a.peers.set("c", narrow)
+		for range 10 {
+			if commits := a.commitFor(t, time.Second); commits < 45 || queued.Load() > 60 {
+				t.Fatalf("got %d commits in a second and %d queued calls", commits, queued.Load())
+			}
+		}
+		a.wantNoneBlamed(t)
+	})
+}
+
+func TestPlainWritesAndExplicitLevelsWaitForALaggingMember(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		a.peers.set("b", takes(time.Millisecond))
+		a.peers.set("c", takes(40*time.Millisecond))
+		a.commitFor(t, time.Second)
+		if !a.Pace("c").IsLagging {
+			t.Fatal("c is not lagging")
+		}
+		wantReceipt(t, a.mustPut(t, "k", "v", replication.LevelDefault), "3/3")
+		wantReceipt(t, a.mustPut(t, "k", "v", 3), "3/3")
+	})
+}
+
+func TestAMemberIsFoundLaggingWithoutRequests(t *testing.T) {
+	for slow, want := range map[string]bool{"": false, "c": true, "bc": false} {
+		inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+			cl.run(t)
+			time.Sleep(10 * time.Second)
+			cl["a"].peers.set(slow, takes(80*time.Millisecond))
+			time.Sleep(10 * time.Second)
+			if got := cl["a"].CheckLagging(t.Context(), "c"); got != want {
+				t.Errorf("with slow links to %q, c is lagging: %t, want %t", slow, got, want)
+			}
+		})
+	}
+}
+
+func TestCommitsAwaitAMemberWhileItBlocksManyTombstones(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl["a"].config.TombstoneLimit = func() uint64 { return 4 }
+		c := collect(t, cl)
+		check := func(when string, want bool) {
+			time.Sleep(2 * time.Minute) // for a tick of the collector
+			if got := c.node.Pace("c").IsAwaited; got != want || c.node.Pace("b").IsAwaited {
+				t.Errorf("%s, c is awaited: %t, want %t", when, got, want)
+			}
+		}
+		for i := range 3 {
+			c.put(t, "abc", tombstone(fmt.Sprint("k", i), at(-10+i)))
+			c.pull("b")
+			check(fmt.Sprintf("with %d tombstones", i+1), i == 2)
+		}
+		c.pull("c")
+		check("after it has caught up", false)
+	})
+}
+
+func TestALeaseLastsWhileALargeMessageIsArriving(t *testing.T) {
+	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
+		cl["a"].reportProgress("b", 2*time.Second)
+		if got := measureLease(t, cl["a"].Replica); got < 2*time.Second || got > 3*time.Second {
+			t.Errorf("the lease lasted %v beside a transfer of two seconds", got)
+		}
+	})
+}
+
+func TestAReadDoesNotFetchALargeHeadThatIsArriving(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		head := record(headKey, string(make([]byte, replication.LargeMessage)), at(-1))
+		cl.put(t, "bc", head)
+		cl["a"].reportProgress("b", 2*time.Second)
+		time.AfterFunc(2*time.Second, func() { cl.put(t, "a", head) })
+		got, _, err := cl["a"].Get(t.Context(), headKey, replication.LevelQuorum)
+		if fetches := cl["a"].countCalls("fetch"); err != nil || got.Version != head.Version || fetches > 0 {
+			t.Errorf("got %v, %v after %d fetches, want %v without any", got.Version, err, fetches, head.Version)
+		}
+	})
+}
+
+func TestAPageTimesOutOnlyWithoutProgress(t *testing.T) {
+	for progress, want := range map[time.Duration]string{40 * time.Second: "v", 5 * time.Second: "nothing"} {
+		inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			cl.put(t, "b", record("k", "v", at(-1)))
+			a.peers.lost = func(ctx context.Context, call, _ string) error {
+				if call == "page" {
+					return takes(30 * time.Second)(ctx)
+				}
+				return nil
+			}
+			a.syncer(t)
+			a.reportProgress("b", progress)
+			time.Sleep(time.Minute)
+			cl.wantHeld(t, "k", want, "a")
+		})
+	}
+}
