@@ -81,6 +81,7 @@ func (n *Node) runBackups(ctx context.Context) {
 		ToWall:      n.replication.Replica.Time.ToWall,
 	}
 	scheduler := backups.Scheduler{
+		Self:        n.id,
 		Tracker:     n.backups,
 		Destination: n.cfg.BackupTo,
 		Recipients:  n.cfg.backupRecipients(),

@@ -132,7 +132,8 @@ deleted. --into restores the database that --db selects under another number, as
 you can inspect it before you replace anything.
 
 FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX selects its newest backup,
-or with --before the newest one from before that time.
+or with --before the newest one from before that time. Without --before, the command fails if the
+cluster has a newer scheduled backup that the directory lacks.
 
 A regular file or S3 object is fully verified before anything is written. Standard input and pipes
 are verified during the restore, so if they are corrupt, the records before the corruption have
@@ -171,6 +172,11 @@ already been restored.
 					cli.Printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
+				if in.isChosen && source.before == "" && !backupstore.IsURL(args[0]) {
+					if err := r.checkIsNewest(cmd, c, in); err != nil {
+						return err
+					}
+				}
 				// In a script, --replace is its own confirmation.
 				isDestructive := options.AsNew || options.Replace && cli.IsTerminal(r.stdin)
 				if isDestructive && !options.DryRun && !r.yes {

@@ -43,6 +43,8 @@ type BackupInfo struct {
 	Size int64  `json:"size"`
 	// Name is the file name of a scheduled backup. It is empty for a manual backup.
 	Name string `json:"name,omitempty"`
+	// NodeID is the id of Node, if it has stored a scheduled backup in a directory. Releases before 1.7.0 omit it.
+	NodeID string `json:"node_id,omitempty"`
 	// SettingsHash identifies the settings with which a scheduled backup was taken.
 	SettingsHash string `json:"settings_hash,omitempty"`
 	// Offset is set for an extra backup between two regular ones. It is the number of seconds from the

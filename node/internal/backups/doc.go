@@ -21,7 +21,8 @@
 //
 // A restore, large growth and a change of the node's settings make an extra backup due, by the same
 // protocol. Extra backups neither move the schedule nor count toward retention, so a series of
-// restores cannot displace the backups that are being restored.
+// restores cannot displace the backups that are being restored. An extra backup is also due once the
+// node that has stored the last one in a directory is no longer a member.
 //
 // # Invariants
 //

@@ -39,6 +39,8 @@ var errStalled = fmt.Errorf("the backup made no progress for %v; check the desti
 type Scheduler struct {
 	// Tracker must have an interval and settings.
 	Tracker *Tracker
+	// Self is the id of this node.
+	Self string
 	// Destination is a directory or an S3 URL.
 	Destination string
 	Recipients  backupstore.Recipients
@@ -87,7 +89,15 @@ func (s *Scheduler) Run(ctx context.Context) {
 }
 
 // isDue reports whether a regular or an extra backup is due, as far as this node knows.
-func (s *Scheduler) isDue() bool { return s.Tracker.untilDue() <= 0 || s.Tracker.isOutdated(&s.growth) }
+func (s *Scheduler) isDue() bool {
+	return s.Tracker.untilDue() <= 0 || s.Tracker.isOutdated(&s.growth) || s.mayBeLost()
+}
+
+// mayBeLost reports whether the last backup is in a directory of a node that is no longer a member.
+func (s *Scheduler) mayBeLost() bool {
+	last := s.Tracker.Status().LastScheduled
+	return last != nil && last.NodeID != "" && last.NodeID != s.Self && !slices.Contains(s.Peers(), last.NodeID)
+}
 
 // claim reports whether this node is to take the backup. If so, the node is marked as running. The
 // error is that of mustAbstain.
@@ -200,9 +210,14 @@ func (s *Scheduler) take(ctx context.Context, onProgress func()) error {
 	}
 	s.growth.handled = keys
 	isPruned := s.prune(ctx, store, saved.File)
+	holder := s.Self
+	if backupstore.IsURL(s.Destination) {
+		holder = ""
+	}
 	s.Tracker.RecordSuccess(started, client.BackupInfo{
 		Time:            saved.Header.Time,
 		Node:            saved.Header.Node,
+		NodeID:          holder,
 		Keys:            saved.Trailer.Keys,
 		Size:            saved.Size,
 		Name:            saved.File,

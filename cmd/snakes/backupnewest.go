@@ -1,0 +1,59 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
+	"github.com/protocol7/snakes/node/backupstore"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/verdict"
+)
+
+// checkIsNewest returns an error if the cluster has a later scheduled backup than file, and the directory of file
+// lacks it. Unless that directory is shared, each machine has only the backups that it took.
+func (r *remoteCommands) checkIsNewest(cmd *cobra.Command, c *client.Client, file *backupFile) error {
+	ctx, cancel := r.withTimeout(cmd.Context())
+	defer cancel()
+	views, err := c.Survey(ctx)
+	if err != nil {
+		return err
+	}
+	newest, _ := backupstore.ParseName(filepath.Base(file.name)) // chooseBackup has parsed it
+	holder := ""
+	for _, v := range views {
+		last := cmp.Or(v.Members.Backups.LastScheduled, new(client.BackupInfo))
+		name, ok := backupstore.ParseName(last.Name)
+		if ok && name.Owner == newest.Owner && name.Time.After(newest.Time) {
+			newest, holder = name, last.Node
+		}
+	}
+	if _, err := os.Stat(file.store.Location(newest.String())); err == nil {
+		return nil
+	}
+	return fmt.Errorf("the node %s has a newer backup, %s; nothing was restored\n"+
+		"Run this command on that node's machine. To restore the older backup anyway:\n  $ snakes restore %s%s",
+		cli.Printable(holder), newest, verdict.Quote(file.name), formatGivenFlags(cmd))
+}
+
+// formatGivenFlags returns the flags that the user has set, each after a space.
+func formatGivenFlags(cmd *cobra.Command) (text string) {
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		values := []string{flag.Value.String()}
+		if list, ok := flag.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			text += " --" + flag.Name
+			if value != flag.NoOptDefVal || value == "" {
+				text += "=" + verdict.Quote(value)
+			}
+		}
+	})
+	return text
+}
