@@ -40,6 +40,8 @@ install_system_tools() {
 install_tools_for_all() {
   local status=0
   install_debian tclsh:tcl lintian:lintian buildah:buildah adduser:adduser dbus-daemon:dbus || status=1
+  install_libraries podman crun netavark aardvark-dns iptables || status=1
+  install_conda docker-compose docker-compose || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
     php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore php-illuminate-queue \
     php-illuminate-events php-symfony-messenger ruby-sidekiq || status=1

@@ -29,6 +29,7 @@ func (n *Node) directory() string {
 // printBanner prints where the node listens and what to do next. Its commands can be pasted as they
 // are, except for the TOKEN placeholder: a real token must not appear in a log.
 func (n *Node) printBanner() {
+	n.warnOfRedisFiles()
 	n.printWarnings()
 	host, port, _ := net.SplitHostPort(n.address) // always valid
 	next, _ := strconv.Atoi(port)
@@ -90,6 +91,26 @@ func (n *Node) printWarnings() {
 				"  to require tokens:    --token-file, with the members' file if they have one\n"+
 				"  to create that file:  "+verdict.CreateTokenFile+"\n"+
 				"  if that is intended:  --open-to-clients\n", n.address)
+	}
+}
+
+// warnOfRedisFiles suggests importing the files of a Redis server that this node has replaced. It stops once the node
+// has keys, because a second import would bring back deleted keys and finished jobs.
+func (n *Node) warnOfRedisFiles() {
+	if n.store.Len() > 0 || n.store.TombstoneCount() > 0 {
+		return
+	}
+	// In a container, the data directory is usually one level below the root of the volume.
+	for _, dir := range []string{n.cfg.Data, filepath.Join(n.cfg.Data, "..")} {
+		// An append-only file is newer than the snapshot. The import explains how to replay it.
+		for _, name := range []string{"appendonlydir", "appendonly.aof", "dump.rdb"} {
+			path := filepath.Join(dir, name)
+			if fileExists(path) {
+				n.cfg.Logger.Warn("found data of Redis, which this node does not load; import it once and remove it",
+					"command", "snakes import "+verdict.Quote(path))
+				return
+			}
+		}
 	}
 }
 

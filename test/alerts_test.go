@@ -135,6 +135,16 @@ func TestAlertsFireForWhatNodesTell(t *testing.T) {
 		firing{"SnakesMemoryFull", "sick"}, firing{"SnakesMemoryLow", "sick"}, firing{"SnakesExpiryBehind", "sick"}, firing{"SnakesTokenNearSizeLimit", "sick"})
 }
 
+func TestAReplicaThatIsTooSmallPagesNobody(t *testing.T) {
+	t.Parallel()
+	checkAlerts(t, map[string]string{
+		`snakes_node_replica{instance="small"}`:    "1+0x1800",
+		`snakes_index_rejecting{instance="small"}`: "1+0x1800",
+		`snakes_node_writable{instance="small"}`:   "0+0x1800",
+		`snakes_node_ready{instance="small"}`:      "0+0x1800",
+	}, true, firing{"SnakesNotReady", "small"})
+}
+
 func TestASecondClusterPagesOnlyIfTheContactLasts(t *testing.T) {
 	t.Parallel()
 	checkAlerts(t, map[string]string{

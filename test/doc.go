@@ -34,5 +34,6 @@
 //	xfsprogs, btrfs-progs             full disks on other file systems (fulldisk)
 //	root, systemd, dbus               the unit, on temporary copies of the machine (deploy)
 //	lintian, buildah                  the Debian package and the container image (deploy)
+//	podman, docker-compose            the Compose files (deploy)
 //	the full git history              clusters with earlier releases (deploy/upgrade)
 package test

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -26,6 +28,7 @@ func limitMemory(root string, logger hclog.Logger) {
 	most := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	available := func() (uint64, error) {
 		memory, err := most()
+		memory = min(memory, readMemTotal(filepath.Join(root, "proc/meminfo")))
 		high, found := findMemoryHigh(filepath.Join(root, "proc/self/cgroup"), filepath.Join(root, "sys/fs/cgroup"))
 		if found && (err != nil || high < memory) {
 			return goMemoryLimit(high), nil
@@ -64,4 +67,14 @@ func findMemoryHigh(groups, root string) (high uint64, found bool) {
 		}
 	}
 	return 0, false
+}
+
+// readMemTotal returns the memory in a meminfo file, or no limit. In a system container whose cgroup is hidden, only
+// that file shows the limit, whereas sysinfo(2) reports the host.
+func readMemTotal(file string) (bytes uint64) {
+	text, _ := os.ReadFile(file) // only Linux has it
+	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &bytes); err != nil || bytes == 0 {
+		return math.MaxInt64
+	}
+	return bytes << 10
 }

@@ -24,6 +24,11 @@ func TestMemoryHighLimitsTheMemory(t *testing.T) {
 	if got, want := debug.SetMemoryLimit(-1), int64(168_000_000); got != want {
 		t.Errorf("got a limit of %d bytes, want %d", got, want)
 	}
+	cluster.Must(t, os.WriteFile(filepath.Join(root, "proc/meminfo"), []byte("MemTotal:   150000 kB\nMemFree: 1 kB\n"), 0o644))
+	limitMemory(root, hclog.NewNullLogger())
+	if got, want := debug.SetMemoryLimit(-1), int64(150_000<<10-minReserve); got != want {
+		t.Errorf("with less memory in /proc/meminfo: got a limit of %d bytes, want %d", got, want)
+	}
 }
 
 func TestTheLeastMemoryHighCounts(t *testing.T) {

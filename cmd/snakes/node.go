@@ -230,7 +230,8 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	n.warnOfMissingUnits(cfg.Logger)
-	n.warnOfRedisLeftovers(cfg)
+	n.warnOfRedisPassword(cfg)
+	n.warnOfUnreachableContainer(cfg)
 	cfg.LogDropped = n.log.dropped.Load
 	if err := n.notifySupervisor(&cfg); err != nil {
 		return err

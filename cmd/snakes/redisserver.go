@@ -1,16 +1,14 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/protocol7/snakes/node"
-	"github.com/protocol7/snakes/node/verdict"
 )
 
-// This file recognizes the remains of a Redis server that a node has replaced: its command line, its
-// environment and its data files.
+// This file recognizes the remains of a Redis server that a node has replaced: its command line and its
+// environment.
 
 const (
 	redisServerHint = "snakes takes neither the command line nor the configuration file of redis-server. " +
@@ -47,21 +45,9 @@ func isRedisServerArgument(arg string) bool {
 	return name == "redis-server" || name == "valkey-server" || strings.HasSuffix(name, ".conf")
 }
 
-// warnOfRedisLeftovers warns of a password and of data that the node does not use.
-func (p program) warnOfRedisLeftovers(cfg node.Config) {
+// warnOfRedisPassword warns of a password that the node does not use.
+func (p program) warnOfRedisPassword(cfg node.Config) {
 	if p.getenv("REDIS_PASSWORD") != "" && cfg.TokenFile == "" && cfg.Password == "" {
 		cfg.Logger.Warn("ignoring REDIS_PASSWORD, so clients need no password; to require one, set SNAKES_PASSWORD")
-	}
-	// In a container, the data directory is usually one level below the root of the volume.
-	for _, dir := range []string{cfg.Data, filepath.Join(cfg.Data, "..")} {
-		// An append-only file is newer than the snapshot. The import explains how to replay it.
-		for _, name := range []string{"appendonlydir", "appendonly.aof", "dump.rdb"} {
-			path := filepath.Join(dir, name)
-			if _, err := os.Stat(path); err == nil {
-				cfg.Logger.Warn("found data of Redis, which this node does not load; import it once and remove it",
-					"command", "snakes import "+verdict.Quote(path))
-				return
-			}
-		}
 	}
 }

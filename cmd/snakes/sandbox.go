@@ -21,13 +21,16 @@ var hiddenDirs = map[string]string{
 }
 
 // explainSandbox returns a suggested fix if the systemd sandbox may have caused err, and otherwise
-// "". Without a supervisor, it only checks for a permission error on the data directory.
+// "". Without a supervisor, it only checks for permission errors.
 func (p program) explainSandbox(err error, cfg node.Config) string {
 	const edit = `run "systemctl edit snakes" and, under [Service], add`
 	isDenied := errors.Is(err, syscall.EACCES) && !strings.Contains(err.Error(), "bind: ")
 	if p.getenv("NOTIFY_SOCKET") == "" {
 		if isDenied && !errors.Is(err, node.ErrFile) { // as in a container whose volume belongs to root
 			return adviseOwner(cfg.Data)
+		}
+		if failed, ok := errors.AsType[*fs.PathError](err); ok && isDenied {
+			return adviseOwner(failed.Path)
 		}
 		return ""
 	}
@@ -58,6 +61,14 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 		return adviseOwner(path)
 	}
 	return ""
+}
+
+// warnOfUnreachableContainer warns if a node in a container listens on localhost only by default.
+func (p program) warnOfUnreachableContainer(cfg node.Config) {
+	if cfg.Bind == "" && cfg.SecretFile == "" && (p.getenv("container") != "" || os.Getpid() == 1) {
+		cfg.Logger.Warn("this node listens only on localhost, so published ports and other containers " +
+			"cannot reach it; pass --bind 0.0.0.0, with SNAKES_PASSWORD, --secret-file or --insecure")
+	}
 }
 
 // adviseOwner suggests a command that gives this process's user access to path. In a container, the

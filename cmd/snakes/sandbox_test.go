@@ -28,3 +28,11 @@ func TestDataOfAnotherUserIsNamedWithThisOne(t *testing.T) {
 		}
 	}
 }
+
+func TestASecretOfAnotherUserNeedsChown(t *testing.T) {
+	p := program{getenv: func(string) string { return "" }}
+	err := fmt.Errorf("%w: %w", node.ErrFile, &os.PathError{Op: "open", Path: "main.go", Err: syscall.EACCES})
+	if got := p.explainSandbox(err, node.Config{}); !strings.Contains(got, ": chown ") || !strings.HasSuffix(got, " main.go") {
+		t.Errorf("got %q", got)
+	}
+}

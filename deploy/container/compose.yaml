@@ -12,7 +12,6 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 20s
-  ulimits: {nofile: 65536}
   # Repeats the Dockerfile's health check, which OCI images (as built by podman) do not include.
   healthcheck: {test: [CMD, /usr/bin/snakes, healthy], interval: 10s, timeout: 6s, start_period: 30s, retries: 3}
 x-environment: &environment
@@ -21,8 +20,8 @@ x-environment: &environment
   SNAKES_JOIN: node1,node2,node3
   # Keeps nodes with empty volumes from bootstrapping a second cluster. It must equal the number of services.
   SNAKES_CLUSTER_SIZE: "3"
-  # Enable this for Redis applications: it makes the databases 0 to 15 atomic. It rules out a downgrade to 1.4.0.
-  #SNAKES_ATOMIC_DB: 0-15
+  SNAKES_ATOMIC_DB: 0-15
+  SNAKES_KEYS: any
 services:
   node1:
     <<: *node

@@ -38,9 +38,9 @@ spec:
             - --name=$(POD_NAME)
             - --join=snakes-nodes
             - --replica
-            # Enable this if snakes.yaml does, or an early write through this replica can keep a database ordinary. Also repeat
-            # any --keys, --max-value, --multi-key and --default-consistency of the members.
-            #- --atomic-db=0-15
+            # As in snakes.yaml. Also repeat any --max-value, --multi-key and --default-consistency of the members.
+            - --atomic-db=0-15
+            - --keys=any
             - --secret-file=/etc/snakes/secret.txt
             - --log-format=json
           ports:
@@ -48,12 +48,18 @@ spec:
             - {name: snakes-gossip, containerPort: 9000, protocol: UDP}
           # The application starts once the replica has caught up, for which it has an hour.
           startupProbe:
-            exec: {command: [/usr/bin/snakes, status, -q, --timeout=2s]}
+            httpGet:
+              path: /-/ready
+              port: 9000
+              #TLS scheme: HTTPS
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 1800
           livenessProbe:
-            exec: {command: [/usr/bin/snakes, healthy, --timeout=4s]}
+            httpGet:
+              path: /-/healthy
+              port: 9000
+              #TLS scheme: HTTPS
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6

@@ -25,8 +25,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}."
           action: "If {{ $labels.peer }} is running, check the network between the two nodes. GET /-/members on each node shows its view."
+      # A replica that is too small affects only its own clients. SnakesNotReady reports it.
       - alert: SnakesNoWrites
-        expr: snakes_node_writable == 0
+        expr: snakes_node_writable == 0 unless snakes_node_replica == 1
         for: 30s
         labels: {severity: page}
         annotations:
@@ -80,7 +81,7 @@ groups:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its {{ $labels.of }} left."
           action: "Free disk space before the disk fills up. Each key also uses one inode."
       - alert: SnakesMemoryFull
-        expr: snakes_index_rejecting == 1
+        expr: snakes_index_rejecting == 1 unless snakes_node_replica == 1
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} rejects new keys, because it or another member has no memory for them."

@@ -2,7 +2,9 @@ package budget
 
 import (
 	"cmp"
+	"fmt"
 	"math"
+	"os"
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -132,7 +134,14 @@ func (b Budget) TransactionCommands() int64 { return min(max(100_000, b.Memory/(
 // ProcessMemory returns the memory that this process may use.
 func ProcessMemory() int64 {
 	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
-	return availableMemory(provider, debug.SetMemoryLimit(-1)) // a negative argument only reads the limit
+	limit := debug.SetMemoryLimit(-1) // a negative argument only reads the limit
+	// In a system container, the limit may show only in this file. Other systems than Linux lack it.
+	meminfo, _ := os.ReadFile("/proc/meminfo")
+	var total int64
+	if _, err := fmt.Sscanf(string(meminfo), "MemTotal: %d kB", &total); err == nil && total > 0 {
+		limit = min(limit, total<<10)
+	}
+	return availableMemory(provider, limit)
 }
 
 // availableMemory returns the memory of the cgroup or the machine, capped at limit (GOMEMLIMIT). If

@@ -1,3 +1,3 @@
 // Package container tests deploy/container. It builds the image, inspects it, and runs it from its
-// own root directory on a temporary copy of this machine.
+// own root directory on a temporary copy of this machine. It also runs the Compose files there, with Podman.
 package container

@@ -10,9 +10,11 @@ mkdir "$copy/upper" "$copy/work" "$copy/root"
 root=$copy/root
 mount -t overlay overlay -o "lowerdir=/,upperdir=$copy/upper,workdir=$copy/work" "$root"
 
-# The settings of the kernel are those of this machine: nothing on the copy may change them.
+# The settings of the kernel are those of this machine: nothing on the copy may change them. Those under net belong
+# to the copy's own network namespace, and container networks need them.
 mount -t proc proc "$root/proc"
 mount --bind "$root/proc/sys" "$root/proc/sys"
+mount --bind "$root/proc/sys/net" "$root/proc/sys/net"
 mount -o remount,bind,ro "$root/proc/sys"
 mount -t sysfs -o ro sysfs "$root/sys"
 

@@ -24,6 +24,11 @@ func TestAMachineLeavesNothingBehind(t *testing.T) {
 		if _, err := m.Try("echo 1 > /proc/sys/vm/panic_on_oom"); err == nil {
 			t.Error("a setting of the kernel can be changed")
 		}
+		const ttl = "/proc/sys/net/ipv4/ip_default_ttl"
+		m.Run("echo 77 > " + ttl)
+		if got, err := os.ReadFile(ttl); err != nil || string(got) == "77\n" {
+			t.Errorf("a network setting of the copy has reached this machine: %q, %v", got, err)
+		}
 		m.Run("touch /srv/here/shared /etc/own; rm -r /srv/here/shared")
 	})
 	if m == nil {

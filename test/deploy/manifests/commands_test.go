@@ -4,9 +4,11 @@ package manifests
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -14,6 +16,7 @@ import (
 	"io/fs"
 	"math/big"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,6 +37,7 @@ type pod struct {
 	program   string
 	files     *strings.Replacer // from paths in the container to those here
 	env       []string
+	address   string
 }
 
 // newPod returns the container of the manifest, in which the lines that begin with these words count.
@@ -44,7 +48,7 @@ func newPod(t *testing.T, program string, lines ...string) *pod {
 		if !bytes.Contains(content, []byte("#"+word+" - ")) {
 			t.Fatalf("the manifest has no line for %s", word)
 		}
-		content = bytes.ReplaceAll(content, []byte("#"+word+" - "), []byte("- "))
+		content = bytes.ReplaceAll(content, []byte("#"+word+" "), nil)
 	}
 	content = bytes.Replace(content, []byte("- --cluster-size=3"), nil, 1) // the test runs only one pod
 	m, err := decode(t, content)
@@ -58,10 +62,10 @@ func newPod(t *testing.T, program string, lines ...string) *pod {
 	address := listener.Addr().String()
 	_ = listener.Close() // for the node
 	secrets := t.TempDir()
-	p := &pod{t: t, container: m.set.Spec.Template.Spec.Containers[0], program: program}
-	p.files = strings.NewReplacer("/etc/snakes", secrets, "/usr/bin/snakes", program, "$(POD_NAME)", "snakes-0", m.set.Spec.ServiceName, address)
+	p := &pod{t: t, container: m.set.Spec.Template.Spec.Containers[0], program: program, address: address}
+	p.files = strings.NewReplacer("/etc/snakes", secrets, "/usr/bin/snakes", program, "$(POD_NAME).snakes-nodes.$(POD_NAMESPACE).svc", "localhost", "$(POD_NAME)", "snakes-0", m.set.Spec.ServiceName, address)
 	_, port, _ := net.SplitHostPort(address)
-	p.env = []string{"SNAKES_BIND=127.0.0.1", "SNAKES_PORT=" + port, "SNAKES_SERVER=" + address, "SNAKES_DATA=" + t.TempDir()}
+	p.env = []string{"SNAKES_BIND=127.0.0.1", "SNAKES_PORT=" + port, "SNAKES_DATA=" + t.TempDir()}
 	for _, variable := range p.container.Env {
 		if variable.Value != "" {
 			p.env = append(p.env, variable.Name+"="+p.files.Replace(variable.Value))
@@ -78,7 +82,7 @@ func writeSecrets(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"snakes"}}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"*.snakes-nodes.default.svc", "snakes"}}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
@@ -108,16 +112,31 @@ func (p *pod) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
+// probe sends the request of a probe. Like the kubelet, it does not verify the certificate.
+func (p *pod) probe(probe *core.Probe) error {
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
+	scheme := string(cmp.Or(probe.HTTPGet.Scheme, core.URISchemeHTTP))
+	response, err := (&http.Client{Transport: transport, Timeout: patience}).Get(scheme + "://" + p.address + probe.HTTPGet.Path)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode >= http.StatusBadRequest {
+		return errors.New(response.Status)
+	}
+	return nil
+}
+
 // await runs a probe until it passes, or until it fails.
 func (p *pod) await(what string, probe *core.Probe, passes bool) {
 	p.t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		output, err := p.command(probe.Exec.Command...).CombinedOutput()
+		err := p.probe(probe)
 		if (err == nil) == passes {
 			return
 		}
 		if time.Now().After(deadline) {
-			p.t.Fatalf("%s: got %v, want it to pass: %v\n%s", what, err, passes, output)
+			p.t.Fatalf("%s: got %v, want it to pass: %v", what, err, passes)
 		}
 	}
 }
@@ -143,15 +162,12 @@ func buildProgram(t *testing.T) string {
 // authentication settings.
 func TestTheCommandsOfPodsWorkWithTokensAndTLS(t *testing.T) {
 	program := buildProgram(t)
-	for _, test := range []struct {
-		lines  []string
-		drains bool // the node accepts the drain command before it stops
-	}{{nil, true}, {[]string{"tokens"}, true}, {[]string{"tokens", "TLS"}, false}} {
-		t.Run(fmt.Sprint(test.lines), func(t *testing.T) {
+	for _, lines := range [][]string{nil, {"tokens"}, {"tokens", "TLS"}} {
+		t.Run(fmt.Sprint(lines), func(t *testing.T) {
 			t.Parallel()
-			p := newPod(t, program, test.lines...)
+			p := newPod(t, program, lines...)
 			c := p.container
-			if err := p.command(c.LivenessProbe.Exec.Command...).Run(); err == nil {
+			if err := p.probe(c.LivenessProbe); err == nil {
 				t.Error("a pod without a process is alive")
 			}
 			node := p.command(append([]string{program}, c.Args...)...)
@@ -175,11 +191,11 @@ func TestTheCommandsOfPodsWorkWithTokensAndTLS(t *testing.T) {
 			if waited := time.Since(began); waited < 10*time.Second {
 				t.Errorf("before it stops the pod waits %v, want 10s: %s", waited, output)
 			}
-			if (err == nil) != test.drains {
+			if err != nil {
 				t.Errorf("drain: got %v, %s", err, output)
 			}
 			p.await("liveness before it stops", c.LivenessProbe, true)
-			p.await("readiness before it stops", c.ReadinessProbe, !test.drains)
+			p.await("readiness before it stops", c.ReadinessProbe, false)
 		})
 	}
 }
