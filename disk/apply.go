@@ -221,7 +221,7 @@ func (s *Store) planWrites(p *applyPlan) {
 }
 
 // rejectWithoutSpace fails the writes of values if the disk is full, and all writes if the index is
-// full. Values that add no data may use part of the headroom.
+// full. Values that add no data may use part of the headroom, and atomic databases the journalReserve.
 func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 	if s.freeIndexBytes() < minIndexBytes {
 		for _, w := range writes {
@@ -254,6 +254,9 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 		default:
 			w.err = err
 		}
+	}
+	if errors.Is(err, replication.ErrDiskFull) {
+		s.admitToReserve(writes)
 	}
 }
 

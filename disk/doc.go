@@ -53,7 +53,7 @@
 //   - failed store: a store that is read-only until the next restart because of a disk error.
 //   - dropped tombstone: a tombstone that was removed after all nodes had it; see [Store.Drop].
 //   - archive: all of the node's data, moved aside so that the node can restart empty. Archives are
-//     never deleted; see [Store.Archive].
+//     kept unless the caller trims them; see [Store.Archive] and [Store.TrimArchive].
 //   - promise: as in Paxos, a commitment not to accept a record of a key below a given version,
 //     unless a majority has that record; see [Store.PromiseAll] and [Store.Adopt].
 //   - horizon: a durable promise for all keys, slightly in the future. Promises below it need no
@@ -184,7 +184,8 @@
 // journal. Deletes and additions to the seen set continue while the journal has space, which is
 // between one and almost two segments of 4 MiB. State, snapshots and overwrites within the journal
 // may use the ballast. After that, Open, Close, reads and RegisterOrigin still work, although
-// RegisterOrigin needs the ballast on a copy-on-write file system such as btrfs.
+// RegisterOrigin needs the ballast on a copy-on-write file system such as btrfs. Atomic databases
+// share that journal space; see [Config].NeedsReserve.
 //
 // The index is limited to 32 GiB, of which the last GiB is also headroom. The index space of
 // removed keys counts as free only after the next Open. Archiving needs enough space for the files
@@ -218,9 +219,9 @@
 //
 // # Files
 //
-// In dependency order, with few references to earlier files: oldnames, overview, usage, archives,
+// In dependency order, with few references to earlier files: oldnames, overview, usage, archivetrim, archives,
 // restart, stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
-// backpressure, renewal, headroom, format, promises, headpromises, promisejournal, journalfs,
+// backpressure, renewal, reserve, headroom, format, promises, headpromises, promisejournal, journalfs,
 // loss, scrub, snapshot, ballast,
 // read, readfailures, dirty, store, entries, path, volume, space, cache, coalescer, keylocks,
 // opening, fs, history, record. Below them are the packages journal and index, which share only the

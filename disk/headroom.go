@@ -184,6 +184,8 @@ func (s *Store) findSpace() error {
 		return s.volume.setFull(err)
 	}
 	s.volume.clearFull()
+	s.reserve.isStuck.Store(false)
+	s.reserve.growth.Store(0)
 	return nil
 }
 
@@ -199,14 +201,20 @@ func (s *Store) trimSpares() error {
 // reclaimSpace is findSpace, but also makes a checkpoint if that would shorten the journal.
 func (s *Store) reclaimSpace() error {
 	err := s.findSpace()
-	minimum := 2*(s.segmentBytes+s.relogBytes()) + s.snapshotBytes.Load()
-	if err == nil || s.volume.failure() != nil || s.journal.Size() <= minimum && !s.needsFirstCheckpoint() {
+	if err == nil || s.volume.failure() != nil || !s.canShortenJournal() {
 		return err
 	}
-	if err := s.checkpoints.run(s.checkpoint); err != nil {
+	err = s.checkpoints.run(s.checkpoint)
+	s.reserve.isStuck.Store(err != nil)
+	if err != nil {
 		return err
 	}
 	return s.findSpace()
+}
+
+// canShortenJournal reports whether a full disk would gain from a checkpoint.
+func (s *Store) canShortenJournal() bool {
+	return s.journal.Size() > 2*(s.segmentBytes+s.relogBytes())+s.snapshotBytes.Load() || s.needsFirstCheckpoint()
 }
 
 // needsFirstCheckpoint reports whether renewals are filling a journal that has never had a

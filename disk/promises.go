@@ -106,7 +106,11 @@ func (s *Store) planPromises(
 			promised = s.promises.get(f.Key)
 		}
 		current, _ := s.index.Find(f.Key)
+		if replication.IsHeadKey(f.Key) {
+			outcomes[i].Err = s.checkCommitSpace(current.Meta.Size)
+		}
 		switch {
+		case outcomes[i].Err != nil:
 		case current.Damaged:
 			outcomes[i].Err = replication.ErrDamaged
 		case f.Version.Floor().Compare(promised) <= 0 || f.Version.Floor().Compare(current.Meta.Version) <= 0:

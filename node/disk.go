@@ -38,3 +38,13 @@ func (n *Node) publishDiskState(ctx context.Context) {
 		}
 	}
 }
+
+// needsReserve implements disk.Config.NeedsReserve. While the other members form a majority with working disks, heads
+// carry new data, which would use up the reserve within seconds.
+func (n *Node) needsReserve() bool {
+	view := n.members.View()
+	return !view.HasMajority(func(i int) bool {
+		m := &view.Members[i]
+		return m.ID != view.Self && m.Live && m.Synced && m.Disk.WriteError(false) == nil
+	})
+}

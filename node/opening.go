@@ -47,6 +47,7 @@ func (n *Node) openStore(ctx context.Context) (err error) {
 		DirtyBytes:      n.budget.Dirty,
 		Synced:          n.recordSync,
 		Opening:         r.report,
+		NeedsReserve:    n.needsReserve,
 	})
 	r.close()
 	if r.err != nil {

@@ -44,6 +44,23 @@ func TestAtomicDatabaseUnderFaults(t *testing.T) {
 	}
 }
 
+// These are the rows of the failure table in the manual that neither the test above, nor packages endurance and
+// recovery cover for atomic databases.
+func TestTransactionsUnderRarerFaults(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][]string{
+		{"packet loss", "all nodes partitioned"},
+		{"two disks full", "two disks read-only"},
+		{"slow sync", "EIO on sync", "corrupt values"},
+		{"clock that drifts and steps back"},
+	} {
+		t.Run(strings.ReplaceAll(names[0], " ", "-"), func(t *testing.T) {
+			t.Parallel()
+			newTestbed(t, faultNamed(t, names[0]), cluster.Options{}).checkTransactions(t, names)
+		})
+	}
+}
+
 // Nodes of the previous release forward fewer kinds of request, and confirm every record.
 func TestTransactionsInAMixedCluster(t *testing.T) {
 	t.Parallel()

@@ -3,9 +3,11 @@
 package fulldisk
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -61,5 +63,72 @@ func TestAFullClusterDrainsAndFlushesAnAtomicDatabase(t *testing.T) {
 	}
 	do("flushdb")
 	do(push...)
+	c.AwaitConverged(2 * time.Minute)
+}
+
+// The other file keeps taking all space that the nodes free, as a log would.
+func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := cluster.New(t, cluster.Options{Nodes: 3})
+	var volumes []*volume.Volume
+	for _, n := range c.Nodes()[1:] {
+		v := volume.New(t, volume.Kind{Type: "ext4", InMemory: true}, 80<<20)
+		t.Cleanup(n.KillIfRunning)
+		n.Data = filepath.Join(v.Dir, "data")
+		volumes = append(volumes, v)
+	}
+	c.Start()
+	must(t, c.Node(0).Retry("PUT", "/-/databases/9?atomic=true", "").Expect(200))
+	var clients []*redis.Client
+	for _, n := range c.Nodes() {
+		db := redis.NewClient(&redis.Options{Addr: n.Addr(), DB: 9, MaxRetries: -1, ReadTimeout: time.Minute})
+		defer db.Close()
+		clients = append(clients, db)
+	}
+	db := clients[0]
+	large := func(i int) string { return fmt.Sprintf("%0100000d", i) }
+	for i := range 30 {
+		c.Await(time.Minute, "a write", func() error { return db.MSet(ctx, i, "v", "large", large(0)).Err() })
+		must(t, db.RPush(ctx, "jobs", i).Err())
+	}
+	c.AwaitConverged(time.Minute)
+	stopFilling := sync.OnceFunc(cluster.Repeat(200*time.Millisecond, func() {
+		for _, v := range volumes {
+			_ = v.Fill(0) // the test waits for the effect
+		}
+	}))
+	defer stopFilling()
+	c.Await(time.Minute, "new data is rejected", func() error {
+		if err := db.Set(ctx, time.Now().String(), "v", 0).Err(); !strings.Contains(fmt.Sprint(err), "are full") {
+			return fmt.Errorf("got %v", err)
+		}
+		return nil
+	})
+	for i := range 30 {
+		db := clients[i%3]
+		must(t, errors.Join(db.Get(ctx, "large").Err(), db.Del(ctx, fmt.Sprint(i)).Err(), db.LPop(ctx, "jobs").Err()))
+	}
+
+	// Overwrites use up the reserve. Reads must continue, even if they share a round with rejected writes.
+	var load sync.WaitGroup
+	for _, db := range clients {
+		load.Go(func() {
+			defer cluster.Repeat(0, func() {
+				if err := db.Exists(ctx, "large").Err(); err != nil {
+					t.Errorf("read: %v", err)
+				}
+			})()
+			for i := range 60 {
+				_ = db.Set(ctx, "large", large(i), 0).Err()
+			}
+		})
+	}
+	load.Wait()
+	stopFilling()
+	for _, v := range volumes {
+		must(t, v.Empty())
+	}
+	c.Await(time.Minute, "writes resume", func() error { return db.RPush(ctx, "jobs", large(0)).Err() })
 	c.AwaitConverged(2 * time.Minute)
 }

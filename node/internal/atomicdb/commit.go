@@ -85,12 +85,7 @@ func (a *attempt) commit() (receipt, error) {
 }
 
 func (l *lane) isQueueReadOnly() bool {
-	for _, r := range l.queue {
-		if slices.ContainsFunc(r.transactions, func(t *Transaction) bool { return !t.ReadOnly }) {
-			return false
-		}
-	}
-	return len(l.queue) > 0
+	return len(l.queue) > 0 && !slices.ContainsFunc(l.queue, (*request).mayWrite)
 }
 
 // checkRead returns the outcome of a round that has not written. After a long pause, the tombstone that would
@@ -213,7 +208,7 @@ func (l *lane) finish(r *round, result receipt, settleErr error) {
 	l.queue = slices.DeleteFunc(slices.Delete(l.queue, 0, r.pass.started), (*request).isDone)
 	switch {
 	case r.pass.isHeadFull && settleErr != nil:
-		l.failAll(settleErr)
+		l.failUnlessReadable(settleErr)
 	case l.committed.State != Ready:
 		l.releaseWaiters(errNotReady(l.number, l.committed.State))
 	}
@@ -250,6 +245,21 @@ func (l *lane) fail(r *round, err error) {
 	if IsContended(rejection) { // the cluster is available, so parked waiters keep their places
 		l.failQueued(rejection)
 	} else {
-		l.failAll(rejection)
+		l.failUnlessReadable(rejection)
+	}
+}
+
+// failUnlessReadable is failAll, except that reads get a round of their own if the writes lack disk space.
+func (l *lane) failUnlessReadable(err error) {
+	var reads []*request
+	if isOutOfSpace(err) && !l.isQueueReadOnly() && l.ownReservation == (reservation{}) {
+		mustFail := func(r *request) bool { return r.mayWrite() || r.waiter != nil || r.isDone() }
+		reads = slices.DeleteFunc(slices.Clone(l.queue), mustFail)
+		l.queue = slices.DeleteFunc(l.queue, func(r *request) bool { return !mustFail(r) })
+	}
+	l.failAll(err)
+	if len(reads) > 0 {
+		l.queue = reads
+		l.runRound()
 	}
 }

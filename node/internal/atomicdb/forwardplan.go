@@ -32,6 +32,10 @@ func (l *lane) planBatch() (p batchPlan, ok bool) {
 	if !l.hasOwner() && (l.isQueueReadOnly() && !l.waiters.hasReadyKeys && !l.isDistant() || !l.findOwner()) {
 		return p, false
 	}
+	// If the owner cannot commit a batch, only another commit could end its term, so the batch's reads would fail too.
+	if err := l.cfg.Coordinator.Writable(); err != nil && isOutOfSpace(err) {
+		return p, false
+	}
 	p.requests = l.queue
 	if hasYielded && slices.ContainsFunc(l.queue, (*request).isPortable) { // they must not starve with the others
 		p.requests = slices.DeleteFunc(slices.Clone(l.queue), func(r *request) bool { return !r.isPortable() })

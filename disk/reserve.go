@@ -1,0 +1,82 @@
+package disk
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// journalReserve shares out the allocated part of the journal once the headroom is gone. An atomic database needs
+// it, because each delete commits a head, and a read may have to repair one. Its users stop in this order:
+//
+//  1. Write-backs, which keep the heads small, leave half a segment.
+//  2. Commits leave a quarter. They are stopped at their promises, because a head that only the members with space
+//     have stored would fail all reads until it is repaired.
+//  3. Heads leave an eighth to tombstones.
+//
+// Until the cluster needs this store, the last segment stays almost untouched. Heads may use the space before it,
+// because gossip takes a moment to report that another disk is full too.
+type journalReserve struct {
+	isNeeded func() bool // Config.NeedsReserve
+	// isStuck is set if the last checkpoint on the full disk has failed, so that waiting frees no segment.
+	isStuck atomic.Bool
+	// growth is what write-backs have added since the disk became full. A quarter of a segment is allowed, for the
+	// entries that were committed just before.
+	growth atomic.Int64
+}
+
+func (r *journalReserve) isOpen() bool { return r.isNeeded == nil || r.isNeeded() }
+
+// reserveBytes returns what the journal can take without new disk space.
+func (s *Store) reserveBytes() int64 {
+	used, further := s.journal.Capacity()
+	if !s.journal.IsPrepared() {
+		further = 0 // Capacity also counts a segment whose creation is about to fail
+	}
+	if further > 0 && s.canShortenJournal() && !s.reserve.isStuck.Load() {
+		further-- // the checkpoint needs a segment
+	}
+	return int64(1+further)*(s.segmentBytes-min(maxReservedBytes, s.segmentBytes/4)) - used
+}
+
+// admitToReserve accepts those of the rejected writes that may use the reserve.
+func (s *Store) admitToReserve(writes []*pendingWrite) {
+	left := s.reserveBytes()
+	isOpen := s.reserve.isOpen()
+	if !isOpen {
+		left -= s.segmentBytes * 3 / 4
+	}
+	for _, w := range writes {
+		r := w.record
+		size := int64(len(r.Key)+len(r.Value)) + typicalHeaderBytes
+		var growth int64
+		if w.growsDatabase() {
+			growth = size + fileOverhead
+		}
+		switch {
+		case w.err == nil:
+		case replication.IsHeadKey(r.Key) && left-size >= s.segmentBytes/8:
+		case isOpen && r.Version.IsWriteBack() && left-size >= s.segmentBytes/2 &&
+			growth <= max(0, s.segmentBytes/4-s.reserve.growth.Load()):
+			s.reserve.growth.Add(growth)
+		default:
+			continue
+		}
+		w.err = nil
+		left -= size
+	}
+}
+
+// checkCommitSpace returns an error if the successor of a head of the given size might not fit.
+func (s *Store) checkCommitSpace(headBytes int64) error {
+	err := s.volume.writable()
+	if !errors.Is(err, replication.ErrDiskFull) || !s.reserve.isOpen() {
+		return nil
+	}
+	need := s.segmentBytes/4 + min(headBytes, s.segmentBytes/2) // a flush shrinks even the largest head
+	if left, _ := s.renewalSpace(); max(left, s.reserveBytes()) < need {
+		return err
+	}
+	return nil
+}
