@@ -1,5 +1,5 @@
 // Package endurance tests that a cluster keeps serving while one node stays impaired. Unlike in package
-// faults, the fault is never healed.
+// faults, the fault lasts for the whole workload.
 //
 // Three members and one replica run with atomic databases, a secret, tokens, TLS and scheduled backups.
 // Applications use sessions, a job queue, locks, a cache with eviction, pub/sub and a watch. Each row of
@@ -10,6 +10,7 @@
 //   - no acknowledged write or delete is lost.
 //   - memory and disk use level off.
 //   - snakes status names the node if an operator has to act.
+//   - when a disk works again, its node returns automatically, although its values fill 60% of that disk.
 //
 // To compress time, the nodes keep tombstones for two seconds, and are built with a small index. All other
 // limits are those of a node with 1 GiB. The tests require Linux, root, loop devices, iproute2, nftables,

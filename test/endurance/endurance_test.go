@@ -19,10 +19,12 @@ import (
 // detection is the time in which the cluster must notice a fault. A hung disk takes the longest.
 const detection = 10 * time.Second
 
-// fault impairs one node permanently.
+// fault impairs one node for the whole workload.
 type fault struct {
 	name   string
 	inject func(b *testbed, node int)
+	// heal, if set, ends the fault after the workload. The node then has a small disk that its values fill to 60%.
+	heal func(b *testbed, node int)
 	// period, if set, is the time after which inject is called again.
 	period    time.Duration
 	network   cluster.Network
@@ -38,9 +40,9 @@ var faults = []fault{
 	{name: "dead", inject: func(b *testbed, node int) { b.Node(node).Kill() }, problem: "-down"},
 	{name: "frozen", inject: func(b *testbed, node int) { b.Node(node).Freeze() }, problem: "-down"},
 	{name: "restarting", inject: restartWith(), period: 10 * time.Second},
-	{name: "disk full", inject: fillDisk, period: time.Second, needsExt4: true, problem: "disk"},
-	{name: "disk failed", inject: failDisk, needsExt4: true, problem: "disk"},
-	{name: "disk hung", inject: hangDisk, needsExt4: true, problem: "disk"},
+	{name: "disk full", inject: fillDisk, heal: emptyDisk, period: time.Second, needsExt4: true, problem: "disk"},
+	{name: "disk failed", inject: failDisk, heal: reboot, needsExt4: true, problem: "disk"},
+	{name: "disk hung", inject: hangDisk, heal: thawDisk, needsExt4: true, problem: "disk"},
 	{name: "link cut", inject: func(b *testbed, node int) { b.Cut([]int{0}, []int{node}) }, keepsID: true, problem: "link"},
 	{name: "inbound blocked", inject: blockInbound, problem: "link|unreachable|-down"},
 	{name: "80 ms away", inject: delayLinks, network: cluster.Relayed, keepsID: true},
@@ -60,6 +62,8 @@ func restartWith(env ...string) func(*testbed, int) {
 
 func fillDisk(b *testbed, node int) { cluster.Must(b.t, b.volumes[node].Fill(0)) }
 
+func emptyDisk(b *testbed, node int) { cluster.Must(b.t, b.volumes[node].Empty()) }
+
 func failDisk(b *testbed, node int) {
 	cluster.Must(b.t, b.volumes[node].Forbid())
 	b.t.Cleanup(func() { // replays the journal before the file system is checked
@@ -67,6 +71,15 @@ func failDisk(b *testbed, node int) {
 		cluster.Must(b.t, b.volumes[node].Restore())
 	})
 }
+
+// reboot ends failDisk, because ext4 stays read-only until it is mounted again.
+func reboot(b *testbed, node int) {
+	b.Node(node).Kill()
+	cluster.Must(b.t, b.volumes[node].Restore())
+	b.Node(node).Launch()
+}
+
+func thawDisk(b *testbed, node int) { cluster.Must(b.t, b.volumes[node].Thaw()) }
 
 func hangDisk(b *testbed, node int) {
 	cluster.Must(b.t, b.volumes[node].Freeze())
@@ -133,6 +146,9 @@ func runRows(t *testing.T, rows ...row) {
 func (r row) run(b *testbed) {
 	name := b.Node(r.node).Name
 	id := b.idOf(name)
+	if r.heal != nil {
+		b.fillWithValues(r.node, 60)
+	}
 	w := b.startWorkload(r.node)
 	goal := w.churned.Load() + 3*int64(b.capacity())
 	r.inject(b, r.node)
@@ -163,6 +179,11 @@ func (r row) run(b *testbed) {
 	}
 	if got := b.idOf(name); r.keepsID && got != id {
 		b.t.Errorf("%s has the id %q, want %q as before the fault", name, got, id)
+	}
+	if r.heal != nil {
+		r.heal(b, r.node)
+		b.awaitHealthy()
+		w.checkNothingLost(r.node)
 	}
 }
 

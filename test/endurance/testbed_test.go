@@ -84,8 +84,7 @@ type testbed struct {
 
 // newVolume returns a tmpfs, or an ext4 file system if it must fail or hang. Syncs on a loop device take
 // much more CPU time.
-func newVolume(t *testing.T, needsExt4 bool) *volume.Volume {
-	const size = 400 << 20
+func newVolume(t *testing.T, needsExt4 bool, size int64) *volume.Volume {
 	if needsExt4 {
 		return volume.New(t, volume.Kind{Type: "ext4", Mount: "errors=remount-ro", InMemory: true}, size)
 	}
@@ -108,7 +107,11 @@ func startTestbed(t *testing.T, binary string, r row) *testbed {
 	}
 	tokens := writeFile(t, lines)
 	for i := range replica + 1 {
-		b.volumes = append(b.volumes, newVolume(t, r.needsExt4 && i == r.node))
+		size := int64(400 << 20)
+		if r.heal != nil && i == r.node {
+			size = 160 << 20
+		}
+		b.volumes = append(b.volumes, newVolume(t, r.needsExt4 && i == r.node, size))
 	}
 	b.Cluster = cluster.New(t, cluster.Options{
 		Nodes: replica + 1, Network: cmp.Or(r.network, cluster.Namespaces), Secret: true,
