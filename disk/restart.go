@@ -27,6 +27,20 @@ func (s *Store) NeedAfterArchive(keepsArchive bool) Need {
 	return need
 }
 
+// ShrinkJournal frees as much of the journal's disk space as possible. It returns the same errors as Apply.
+func (s *Store) ShrinkJournal() error {
+	if err := s.beginOperation(); err != nil {
+		return err
+	}
+	defer s.endOperation()
+	for range snapshotFileNames { // each snapshot keeps the segments after it
+		if err := s.checkpoints.run(s.checkpoint); err != nil {
+			return err
+		}
+	}
+	return s.volume.handleError(s.journal.TrimSpares())
+}
+
 // CheckDirectory returns an error unless the disk of a data directory has the given free space, and can
 // write and sync a file of the size of a journal segment. No Store may have the directory open.
 // CheckDirectory blocks while the disk hangs.

@@ -20,11 +20,13 @@ const diskRetryPause = 5 * time.Second
 type diskWait struct {
 	problem error // why the disk accepts no values, or nil
 	need    disk.Need
+	// keepsArchive is set if need includes a second copy of the data.
+	keepsArchive bool
 }
 
 // newDiskWait examines the disk of a removed node. It does not block if the disk hangs.
 func (n *Node) newDiskWait(keepsArchive bool) *diskWait {
-	w := &diskWait{problem: n.store.Writable(), need: n.store.NeedAfterArchive(keepsArchive)}
+	w := &diskWait{problem: n.store.Writable(), need: n.store.NeedAfterArchive(keepsArchive), keepsArchive: keepsArchive}
 	if w.problem == nil {
 		// A store that has only just been opened has not noticed yet that it is full.
 		if space := n.store.Space(); space.Size > 0 && space.Free == 0 {
@@ -58,17 +60,44 @@ func (n *Node) awaitDisk(ctx context.Context, state replication.Disk) error {
 	defer stop()
 	go func() { // not awaited, because a hung disk must not keep the process from exiting
 		defer stop()
+		isShrunk := false
+		var shrinkAt time.Time
 		for sleep.For(waiting, diskRetryPause) == nil {
 			if !n.isStoreClosed.Load() {
 				continue
 			}
-			err := disk.CheckDirectory(n.cfg.Data, need)
+			err := disk.CheckDirectory(n.cfg.Data, n.diskWait.need)
 			if err == nil {
 				n.logger.Info("the disk works again; rejoining the cluster")
 				return
+			}
+			if began := time.Now(); errors.Is(err, replication.ErrDiskFull) && !isShrunk && began.After(shrinkAt) {
+				shrinkErr := n.shrinkJournal(waiting)
+				isShrunk = shrinkErr == nil
+				shrinkAt = time.Now().Add(10 * time.Since(began)) // opening a large store is expensive
+				err = errors.Join(err, shrinkErr)
 			}
 			n.logger.Debug("the disk does not work yet", "error", err)
 		}
 	}()
 	return n.idleOutside(waiting, "disk", activity)
+}
+
+// shrinkJournal frees the journal of a node that waits for its disk, and updates the space that the node needs. On a
+// small disk, the journal itself may have taken that space.
+func (n *Node) shrinkJournal(ctx context.Context) error {
+	if space, _ := disk.SpaceAt(n.cfg.Data); space.Free == 0 {
+		return replication.ErrDiskFull // a checkpoint needs some space too
+	}
+	cfg := n.storeConfig()
+	cfg.Logger = nil // each attempt would report the full disk again
+	cfg.Opening = func(disk.OpenProgress) error { return ctx.Err() }
+	store, err := disk.Open(cfg)
+	if err != nil {
+		return err
+	}
+	if err = store.ShrinkJournal(); err == nil {
+		n.diskWait.need = store.NeedAfterArchive(n.diskWait.keepsArchive)
+	}
+	return errors.Join(err, store.Close())
 }

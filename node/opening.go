@@ -35,25 +35,30 @@ type startReporter struct {
 // progress there. If ctx is done, it returns ctx.Err().
 func (n *Node) openStore(ctx context.Context) (err error) {
 	r := &startReporter{node: n, ctx: ctx, next: time.Now().Add(startReportInterval)}
+	cfg := n.storeConfig()
+	cfg.Opening = r.report
+	n.store, err = disk.Open(cfg)
+	r.close()
+	if r.err != nil {
+		return r.err
+	}
+	return err
+}
+
+func (n *Node) storeConfig() disk.Config {
 	checkpointBytes := n.cfg.CheckpointBytes
 	if checkpointBytes == DefaultCheckpointBytes {
 		checkpointBytes = n.budget.CheckpointBytes()
 	}
-	n.store, err = disk.Open(disk.Config{
+	return disk.Config{
 		Dir:             n.cfg.Data,
 		Logger:          n.logger.Named("disk"),
 		CheckpointBytes: checkpointBytes,
 		CacheBytes:      n.budget.Cache,
 		DirtyBytes:      n.budget.Dirty,
 		Synced:          n.recordSync,
-		Opening:         r.report,
 		NeedsReserve:    n.needsReserve,
-	})
-	r.close()
-	if r.err != nil {
-		return r.err
 	}
-	return err
 }
 
 // report implements disk.Config.Opening.

@@ -33,6 +33,13 @@ func TestVacatedMemberRejoinsOnceItsDiskWorks(t *testing.T) {
 			w.awaitVacancy("failed")
 			w.limitFileSize(unix.RLIM_INFINITY)
 		},
+		"full of its own journal": func(w *workload) {
+			w.fillWithValues(lastMember, 5)
+			w.limitFileSize(200_000)
+			w.awaitVacancy("failed")
+			cluster.Must(w.t, w.volumes[lastMember].Fill(4<<20))
+			w.limitFileSize(unix.RLIM_INFINITY)
+		},
 		"hung": func(w *workload) {
 			hangDisk(w.testbed, lastMember)
 			w.awaitVacancy("is not responding")
