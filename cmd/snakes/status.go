@@ -405,7 +405,7 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 		fmt.Fprintln(t, strings.Join(slices.Concat([]string{name}, layout, cells), "\t"))
 	}
 	byName := func(a, b client.Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) }
-	nodes := slices.SortedFunc(maps.Values(members), byName)
+	nodes := verdict.WithoutRefilled(slices.SortedFunc(maps.Values(members), byName))
 	layoutNames, layoutOf := verdict.LayoutColumns(nodes)
 	printRow("NAME", layoutNames, "ADDRESS", "STATE", "FOR", "READY", "WRITES", "SEES", "KEYS", "BEHIND", "BLOCKS",
 		"SKEW", "DISK", "VERSION")
@@ -420,6 +420,9 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 			writes = yesOrNo(own.Writable)
 			sees = fmt.Sprintf("%d/%d", own.Alive, own.Known)
 			disk = formatDisk(own.Disk)
+			if size := own.Disk.Archived >> 20; size > 0 {
+				disk += fmt.Sprintf(", %dMiB in aside/", size)
+			}
 		}
 		printRow(m.Name, layoutOf(m), m.Address, formatState(m), verdict.Ago(now.Sub(m.Since)), ready, writes, sees,
 			fmt.Sprint(m.Keys),

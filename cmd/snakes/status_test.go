@@ -67,6 +67,15 @@ For troubleshooting, see node/docs/emergencies.md at https://github.com/protocol
 	}
 }
 
+func TestStatusShowsTheSizeOfArchivedData(t *testing.T) {
+	now := time.Now()
+	views := oneIsGone(now)
+	views[0].Members.Disk.Archived = 120 << 20
+	if got := formatStatus(newStatusReport(views, now), now); strings.Count(got, ", 120MiB in aside/") != 1 {
+		t.Errorf("got\n%s\nwant the size in one row", got)
+	}
+}
+
 func TestStatusDoesNotLabelAWarningOK(t *testing.T) {
 	now := time.Now()
 	views := oneIsGone(now)[:1]
