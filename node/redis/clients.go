@@ -191,7 +191,7 @@ func (s *Server) stats() command.Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stats.Clients = int64(len(s.sessions))
-	stats.Accepted = uint64(s.lastID)
+	stats.Accepted = s.accepted
 	stats.Rejected = s.rejected
 	stats.Received = s.received
 	stats.Sent = s.sent

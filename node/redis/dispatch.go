@@ -149,6 +149,10 @@ func (s *session) handle(args [][]byte) {
 		s.reject(name, command.Unknown(args))
 		return
 	}
+	if s.mayAbandon(cmd) {
+		s.conn.CloseAfterReplies()
+		return
+	}
 	s.presence.noteCommand(cmd)
 	s.sentinel.noteCommand(cmd)
 	if reply, ok := cmd.Check(args); !ok {

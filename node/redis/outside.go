@@ -15,7 +15,8 @@ import (
 // It replies with err and closes c, without blocking the caller. lookupToken is nil without tokens.
 //
 // Some libraries treat an error from a Sentinel as final instead of trying the next one. SENTINEL
-// therefore gets no reply, and an AUTH before it succeeds if the token is valid.
+// therefore gets no reply, and an AUTH before it succeeds if the token is valid. The same applies to
+// subscriptions, which libraries repeat only after a disconnect.
 func ServeOutside(c *clientconn.Conn, err error, lookupToken func(text string) token.Grant) {
 	go func() { // ends after lateLifetime and the time for the client to disconnect
 		_ = c.SetReadDeadline(time.Now().Add(lateLifetime)) // fails only on a closed connection
@@ -27,13 +28,21 @@ func ServeOutside(c *clientconn.Conn, err error, lookupToken func(text string) t
 			_, _ = c.Write(resp.Append(nil, resp.OK, 2)) // fails if the client has disconnected
 			args = readCommand(in)
 		}
-		if command.IsSentinel(args) {
+		if command.IsSentinel(args) || isSubscription(args) {
 			time.Sleep(hangUpDelay)
 			_ = c.Close() // there is no reply that a reset could discard
 			return
 		}
 		transport.Refuse(c, errreply.ForRead(err))
 	}()
+}
+
+func isSubscription(args [][]byte) bool {
+	if len(args) == 0 {
+		return false
+	}
+	cmd, found := command.Find(args[0])
+	return found && cmd.Group == "pubsub" && cmd.Has(command.WhileSubscribed)
 }
 
 // readCommand returns the next command, or nil after any error.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/errkind"
@@ -24,8 +25,8 @@ const fewMessageBytes = 16 << 10
 // kindPrefixes holds the prefix of the words "subscribe", "unsubscribe" and "message" in replies.
 var kindPrefixes = [...]string{pubsub.Channel: "", pubsub.Shard: "s", pubsub.Pattern: "p"}
 
-// errNoMaster means that the connection closes without a reply, see sentinelSession.Master.
-var errNoMaster = errors.New("this node cannot name the master")
+// errHangUp means that the connection closes without a reply, so that the client reconnects.
+var errHangUp = errors.New("this node cannot serve the subscription now")
 
 // CompilePattern returns a function that reports whether a channel matches a Redis glob pattern. It
 // implements pubsub.Config.Compile.
@@ -129,20 +130,19 @@ func (s *subscriptions) addMessages(sub subscription) (err error) {
 		return err
 	}
 	if session.isLate {
-		return replication.ErrClosed
-	}
-	if s.messages == nil {
+		err = replication.ErrClosed
+	} else if s.messages == nil {
 		s.messages, err = session.server.config.PubSub.NewSubscriber(session.client.Grant.Prefix, s.notify)
 	}
 	if err == nil {
 		err = s.messages.Subscribe(sub.kind, sub.name)
 	}
-	if _, isClosed := errors.AsType[pubsub.Reason](err); isClosed {
-		err = errkind.Errorf(errkind.ErrNoQuorum, "The subscription failed, because %v. Reconnect.", err)
-	}
-	if err != nil && errkind.IsRetryable(err, false) {
-		// Libraries that resubscribe automatically ignore the reply, and retry only after a disconnect.
+	if _, isClosed := errors.AsType[pubsub.Reason](err); isClosed || err != nil && errkind.IsRetryable(err, false) {
+		// After an error reply to its automatic resubscription, ioredis 5 exits, and ioredis 6 drops the subscriptions.
+		session.server.config.Log.Debug("closing a new subscriber", "client", session.client.Addr, "error", err)
+		time.Sleep(hangUpDelay) // some libraries reconnect without a pause
 		session.conn.CloseAfterReplies()
+		return errHangUp
 	}
 	return err
 }
@@ -215,7 +215,7 @@ func (s *subscriptions) confirmEach(
 		err := change(subscription{kind, string(name)})
 		s.recount()
 		switch {
-		case err == errNoMaster:
+		case err == errHangUp:
 			return resp.Reply{}
 		case err != nil:
 			return errreply.ForRead(err)

@@ -174,7 +174,7 @@ func TestPubSubWithoutAMajority(t *testing.T) {
 	pub.want(`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'x')" 0`, "-TRYAGAIN...")
 	pub.want("get k", "nil")
 	late := n.dial()
-	late.want("subscribe c", "-TRYAGAIN...")
+	late.send("subscribe c") // an error reply would make ioredis exit
 	late.wantEnd()
 
 	view.Store(&pubsub.View{Rosters: rosters, Peers: []string{"b"}})

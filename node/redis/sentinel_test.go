@@ -170,12 +170,13 @@ func TestStartingNodeSendsSentinelClientsElsewhere(t *testing.T) {
 	defer listener.Close()
 	lookupToken := func(text string) token.Grant { return map[string]token.Grant{"valid": {Role: token.Read}}[text] }
 	for lines, replies := range map[string][]string{
-		askMaster:                    nil,
-		"auth valid\r\n" + askMaster: {"OK"},
-		"auth wrong\r\n" + askMaster: {"-LOADING"},
-		"auth valid\r\nget a":        {"OK", "-LOADING"},
-		"ping":                       {"-LOADING"},
-		"*x":                         {"-LOADING"},
+		askMaster:                      nil,
+		"auth valid\r\n" + askMaster:   {"OK"},
+		"auth wrong\r\n" + askMaster:   {"-LOADING"},
+		"auth valid\r\nget a":          {"OK", "-LOADING"},
+		"ping":                         {"-LOADING"},
+		"auth valid\r\nsubscribe news": {"OK"},
+		"*x":                           {"-LOADING"},
 	} {
 		client := (&node{t: t, listener: listener}).dial()
 		accepted, err := listener.Accept()

@@ -58,6 +58,10 @@ type Config struct {
 	ToWall func(ms int64) int64
 	// Ready returns why clients should use another node, or nil.
 	Ready func() error
+	// OnProbe is called for each health check by PING that finds the node ready. It may be nil.
+	OnProbe func()
+	// Origin is a random number that makes the IDs of clients differ from those on other nodes.
+	Origin uint64
 	// IsMemberDown reports whether a member is unreachable. It must not block.
 	IsMemberDown func() bool
 	// Members returns the number of live members.
@@ -121,11 +125,13 @@ type Server struct {
 	slowLog     *slowlog.Log
 	monitors    monitors
 	blocked     atomic.Int64 // sessions in WAIT or WAITAOF
+	// switchEnd is when Sentinel clients have left this node after its last handover, or nil. See mayAbandon.
+	switchEnd atomic.Pointer[time.Time]
 
 	failedLines, slowLines requestlog.LineLimiter
 
 	mu             sync.Mutex // guards the fields below
-	lastID         int64
+	accepted       uint64
 	rejected       uint64 // connections above the limit
 	sessions       map[*session]struct{}
 	received, sent uint64 // bytes of the closed connections
@@ -237,14 +243,19 @@ func (s *Server) Serve(c *clientconn.Conn) {
 	case s.config.TLS && !c.HasTLS:
 		Refuse(c, errTLSRequired)
 	case s.stopping:
-		s.lastID++
-		go s.serveLate(newSession(s, c, s.lastID)) // ends after lateLifetime
+		go s.serveLate(newSession(s, c, s.nextID())) // ends after lateLifetime
 	default:
-		s.lastID++
-		session := newSession(s, c, s.lastID)
+		session := newSession(s, c, s.nextID())
 		s.sessions[session] = struct{}{}
 		s.running.Go(func() { s.run(session) })
 	}
+}
+
+// nextID returns the ID of a new client. Behind a load balancer, CLIENT KILL ID may reach another node, where the ID
+// must match no client. IDs have at most 14 digits, which even JavaScript and Lua print exactly. The caller holds s.mu.
+func (s *Server) nextID() int64 {
+	s.accepted++
+	return int64(s.config.Origin%(1<<46) + s.accepted)
 }
 
 // run serves a session until it ends. A panic closes the connection instead of stopping the node.
@@ -343,4 +354,10 @@ func (n nodeView) Status() command.NodeStatus {
 }
 
 // Ready implements command.Node.
-func (n nodeView) Ready() error { return n.server.config.Ready() }
+func (n nodeView) Ready() error {
+	err := n.server.config.Ready()
+	if err == nil && n.server.config.OnProbe != nil {
+		n.server.config.OnProbe()
+	}
+	return err
+}

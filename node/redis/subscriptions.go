@@ -146,7 +146,7 @@ func (w *masterWatcher) run() {
 	}
 }
 
-// add subscribes to Sentinel events. After errNoMaster the connection closes.
+// add subscribes to Sentinel events. After errHangUp the connection closes.
 func (s *sentinelSession) add(sub subscription) error {
 	if current := s.subscriber.list(); len(current) == maxSubscriptions && !slices.Contains(current, sub) {
 		return errreply.Error(fmt.Sprintf("%s a connection is limited to %d subscriptions that match Sentinel events",
@@ -155,7 +155,7 @@ func (s *sentinelSession) add(sub subscription) error {
 	if s.subscriber == nil {
 		master, ok := s.findMaster()
 		if !ok {
-			return errNoMaster
+			return errHangUp
 		}
 		s.subscriber = &subscriber{session: s.session, master: master}
 		defer s.session.server.watcher.add(s.subscriber)

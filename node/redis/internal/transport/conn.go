@@ -92,8 +92,14 @@ func Refuse(raw *clientconn.Conn, reply resp.Reply) {
 // linger waits until the client has closed its side, for at most lingerTime. Closing with unread
 // commands would send a reset, and the client could lose the last replies.
 func linger(raw *clientconn.Conn) {
-	if raw.CloseWrite() == nil && raw.SetReadDeadline(time.Now().Add(lingerTime)) == nil {
-		_, _ = io.CopyN(io.Discard, raw, 64<<20) // any error also ends the wait
+	if raw.CloseWrite() != nil {
+		return
+	}
+	// Conn.wake interrupts the read like the deadline does, but must not end the wait.
+	for end := time.Now().Add(lingerTime); time.Now().Before(end) && raw.SetReadDeadline(end) == nil; {
+		if _, err := io.CopyN(io.Discard, raw, 64<<20); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
 	}
 }
 
