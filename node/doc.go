@@ -96,7 +96,7 @@
 // Clients that still connect are served, but each response closes the connection, so that load
 // balancers open the next one elsewhere. Open watches are closed once and resume on another node.
 // The drain lasts until Undrain is called or the process exits, and is not persisted. Every
-// shutdown starts with a drain.
+// shutdown starts with a drain, and may wait for load balancers; see [Config].AwaitBalancers.
 //
 // # Leaving
 //

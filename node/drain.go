@@ -2,8 +2,11 @@ package node
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
 )
 
 // Drain directs clients and other members away from this node until Undrain or a restart. It
@@ -20,6 +23,24 @@ func (n *Node) Drain() error {
 		n.redis.EndConnections()
 	})
 	return nil
+}
+
+// awaitBalancers makes the health checks of a stopping node fail, and waits until load balancers have noticed. Unlike
+// Drain, it leaves connections open, because a load balancer would send their clients back to this node. For the same
+// reason, a Sentinel master keeps its role until the shutdown.
+func (n *Node) awaitBalancers() {
+	hasAlternative := slices.ContainsFunc(n.members.View().Others, func(m replication.Member) bool { return m.Live })
+	wait := min(n.status.Probes.TimeToNotice(), n.cfg.DrainTimeout/3)
+	if !hasAlternative || wait == 0 {
+		return
+	}
+	n.logger.Info("serving until load balancers have noticed the shutdown", "for", wait.Round(time.Millisecond))
+	n.drainMu.Lock()
+	n.keepsMasterRole.Store(n.status.Ready() == nil)
+	n.isDrained.Store(true)
+	n.membership.SetDraining(true)
+	n.drainMu.Unlock()
+	time.Sleep(wait)
 }
 
 // Undrain puts a drained node back into service. It implements api.Config.Operations.

@@ -24,6 +24,8 @@ func (n *Node) newRedisServer() *redis.Server {
 		Now:          n.replication.Replica.ClusterTime,
 		ToWall:       n.replication.Replica.Time.ToWall,
 		Ready:        n.status.Ready,
+		OnProbe:      n.status.Probes.NotePassed,
+		Origin:       n.origin,
 		Members:      n.countLive,
 		IsMemberDown: func() bool { return isMemberDown(n.members.View()) },
 		TLS:          n.certificate != nil,

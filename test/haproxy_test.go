@@ -106,6 +106,33 @@ func TestHAProxyFailsOverBothProtocols(t *testing.T) {
 	putThrough(c, web, url)
 }
 
+// The client connects for each request, as PHP does, and never retries.
+func TestSIGTERMFailsNoRequestBehindHAProxy(t *testing.T) {
+	t.Parallel()
+	cluster.NeedPrograms(t, "haproxy")
+	const waits = "until load balancers have noticed"
+	c, _ := startForSentinel(t)
+	address := startHAProxy(t, c, "")
+	putThrough(c, http.DefaultClient, "http://"+address+"/greeting")
+	time.Sleep(3 * time.Second) // the nodes recognize HAProxy by its third health check
+	stop := cluster.Repeat(10*time.Millisecond, func() {
+		if _, err := redisCommand(address, "incr", "counter"); err != nil {
+			t.Errorf("INCR: %v", err)
+		}
+	})
+	c.Node(0).Terminate()
+	c.Node(0).AwaitExit(time.Minute)
+	stop()
+	c.Node(1).Stop() // like Ctrl-C
+	c.Node(2).Terminate()
+	c.Node(2).AwaitExit(time.Minute)
+	for i, n := range c.Nodes() {
+		if got := strings.Contains(n.Log(), waits); got != (i == 0) {
+			t.Errorf("%s has waited for HAProxy: %t", n, got)
+		}
+	}
+}
+
 func TestHAProxyPassesTLSThrough(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "haproxy")

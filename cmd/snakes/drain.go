@@ -28,8 +28,8 @@ Load balancers notice a drain later than members do. --linger waits for them bef
 returns, even if the node rejects the request. The drain lasts until the node restarts or you run
 'snakes undrain'.
 
-Draining first is optional: SIGTERM also drains a node, but closes its port soon afterwards. No data
-is lost either way.`,
+Draining first is optional: SIGTERM also drains a node, and gives load balancers up to three seconds
+to notice. No data is lost either way.`,
 		Example: "  snakes drain --server http://127.0.0.1:9001\n" +
 			"  snakes drain --server http://127.0.0.1:9001 && systemctl restart snakes",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -241,6 +242,9 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 		signal.Notify(hangups, syscall.SIGHUP)
 		defer signal.Stop(hangups)
 		cfg.Reload = hangups
+	}
+	cfg.AwaitBalancers = func() bool { // the cause names the signal, and nobody wants to wait after Ctrl-C
+		return strings.HasPrefix(fmt.Sprint(context.Cause(cmd.Context())), syscall.SIGTERM.String())
 	}
 	limitMemory("/", cfg.Logger)
 	tuneCollector()

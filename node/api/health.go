@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/status"
@@ -21,7 +22,11 @@ func sendHealthy(w *web.Response) error {
 // getReady reports readiness in plain text, for operators and load balancers. Load balancers poll
 // frequently, so a 503 from this endpoint is not logged as a failure.
 func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
-	return a.sendReadiness(w, a.Status.Checks(), a.Status.Remarks(), a.Status.DescribeLinkProblems)
+	checks := a.Status.Checks()
+	if !slices.ContainsFunc(checks, func(c status.Check) bool { return c.Err != nil }) {
+		a.Status.Probes.NotePassed()
+	}
+	return a.sendReadiness(w, checks, a.Status.Remarks(), a.Status.DescribeLinkProblems)
 }
 
 // sendReadiness responds with 200 if all checks pass, and otherwise with 503. The body has one line

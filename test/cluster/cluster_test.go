@@ -113,7 +113,7 @@ func TestFailuresOfNodesFailTheTest(t *testing.T) {
 			n := fakeCluster(t, 1, Loopback, "dies badly").Node(0)
 			n.Start()
 			n.Stop()
-		}, "code 1 after SIGTERM, want 0"},
+		}, "code 1 after SIGINT, want 0"},
 		{"expected exit", func(t testing.TB) {
 			n := fakeCluster(t, 1, Loopback, "exits").Node(0)
 			n.Launch()

@@ -73,7 +73,7 @@ func runFake(mode string, args []string) error {
 	}
 	log.Println("fake node at", f.address)
 
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	server := http.Server{Addr: f.address, Handler: f}
 	failed := make(chan error, 1)

@@ -218,13 +218,17 @@ func (n *Node) KillIfRunning() {
 	}
 }
 
-// Stop sends SIGTERM and waits until the process has exited. It fails the test if the exit code is
-// not 0.
+// Stop shuts the node down gracefully, and fails the test if the exit code is not 0. It sends SIGINT,
+// because after SIGTERM the node would wait for a test that polls /-/ready as for a load balancer.
 func (n *Node) Stop() {
 	n.cluster.t.Helper()
-	n.Terminate()
+	p := n.requireRunning("stop")
+	p.exitExpected = true
+	if err := p.cmd.Process.Signal(os.Interrupt); err != nil {
+		n.cluster.t.Fatalf("stop %s: %v", n, err)
+	}
 	if code := n.AwaitExit(time.Minute); code != 0 {
-		n.cluster.t.Fatalf("%s exited with code %d after SIGTERM, want 0", n, code)
+		n.cluster.t.Fatalf("%s exited with code %d after SIGINT, want 0", n, code)
 	}
 }
 

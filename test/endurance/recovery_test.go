@@ -37,7 +37,10 @@ func TestVacatedMemberRejoinsOnceItsDiskWorks(t *testing.T) {
 			w.fillWithValues(lastMember, 5)
 			w.limitFileSize(200_000)
 			w.awaitVacancy("failed")
-			cluster.Must(w.t, w.volumes[lastMember].Fill(4<<20))
+			_, text, _ := strings.Cut(w.Node(lastMember).Log(), "once the disk works and has ")
+			var neededMiB int64
+			_, err := fmt.Sscan(text, &neededMiB)
+			cluster.Must(w.t, errors.Join(err, w.volumes[lastMember].Fill((neededMiB-2)<<20)))
 			w.limitFileSize(unix.RLIM_INFINITY)
 		},
 		"hung": func(w *workload) {
