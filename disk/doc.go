@@ -185,7 +185,7 @@
 // between one and almost two segments of 4 MiB. State, snapshots and overwrites within the journal
 // may use the ballast. After that, Open, Close, reads and RegisterOrigin still work, although
 // RegisterOrigin needs the ballast on a copy-on-write file system such as btrfs. Atomic databases
-// share that journal space; see [Config].NeedsReserve.
+// share that journal space; see [Store.LimitReserve].
 //
 // The index is limited to 32 GiB, of which the last GiB is also headroom. The index space of
 // removed keys counts as free only after the next Open. Archiving needs enough space for the files

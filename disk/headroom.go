@@ -184,8 +184,8 @@ func (s *Store) findSpace() error {
 		return s.volume.setFull(err)
 	}
 	s.volume.clearFull()
-	s.reserve.isStuck.Store(false)
-	s.reserve.growth.Store(0)
+	s.volume.reserve.isStuck.Store(false)
+	s.volume.reserve.growth.Store(0)
 	return nil
 }
 
@@ -205,7 +205,7 @@ func (s *Store) reclaimSpace() error {
 		return err
 	}
 	err = s.checkpoints.run(s.checkpoint)
-	s.reserve.isStuck.Store(err != nil)
+	s.volume.reserve.isStuck.Store(err != nil)
 	if err != nil {
 		return err
 	}

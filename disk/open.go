@@ -103,7 +103,6 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		stop:            make(chan struct{}),
 	}
 	s.limitDirtySet(cfg.DirtyBytes)
-	s.reserve.isNeeded = cfg.NeedsReserve
 	s.volume.onFull = s.wakeFlusher
 	s.freeSpace.query = cfg.querySpace
 	if cfg.querySpace == nil {

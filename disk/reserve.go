@@ -18,13 +18,17 @@ import (
 // Until the cluster needs this store, the last segment stays almost untouched. Heads may use the space before it,
 // because gossip takes a moment to report that another disk is full too.
 type journalReserve struct {
-	isNeeded func() bool // Config.NeedsReserve
+	isNeeded func() bool // see Store.LimitReserve
 	// isStuck is set if the last checkpoint on the full disk has failed, so that waiting frees no segment.
 	isStuck atomic.Bool
 	// growth is what write-backs have added since the disk became full. A quarter of a segment is allowed, for the
 	// entries that were committed just before.
 	growth atomic.Int64
 }
+
+// LimitReserve lets atomic databases use the journal's last space on a full disk only while isNeeded reports that they
+// depend on this store. isNeeded must not block. LimitReserve must be called before the first write.
+func (s *Store) LimitReserve(isNeeded func() bool) { s.volume.reserve.isNeeded = isNeeded }
 
 func (r *journalReserve) isOpen() bool { return r.isNeeded == nil || r.isNeeded() }
 
@@ -34,7 +38,7 @@ func (s *Store) reserveBytes() int64 {
 	if !s.journal.IsPrepared() {
 		further = 0 // Capacity also counts a segment whose creation is about to fail
 	}
-	if further > 0 && s.canShortenJournal() && !s.reserve.isStuck.Load() {
+	if further > 0 && s.canShortenJournal() && !s.volume.reserve.isStuck.Load() {
 		further-- // the checkpoint needs a segment
 	}
 	return int64(1+further)*(s.segmentBytes-min(maxReservedBytes, s.segmentBytes/4)) - used
@@ -43,7 +47,7 @@ func (s *Store) reserveBytes() int64 {
 // admitToReserve accepts those of the rejected writes that may use the reserve.
 func (s *Store) admitToReserve(writes []*pendingWrite) {
 	left := s.reserveBytes()
-	isOpen := s.reserve.isOpen()
+	isOpen := s.volume.reserve.isOpen()
 	if !isOpen {
 		left -= s.segmentBytes * 3 / 4
 	}
@@ -58,8 +62,8 @@ func (s *Store) admitToReserve(writes []*pendingWrite) {
 		case w.err == nil:
 		case replication.IsHeadKey(r.Key) && left-size >= s.segmentBytes/8:
 		case isOpen && r.Version.IsWriteBack() && left-size >= s.segmentBytes/2 &&
-			growth <= max(0, s.segmentBytes/4-s.reserve.growth.Load()):
-			s.reserve.growth.Add(growth)
+			growth <= max(0, s.segmentBytes/4-s.volume.reserve.growth.Load()):
+			s.volume.reserve.growth.Add(growth)
 		default:
 			continue
 		}
@@ -71,7 +75,7 @@ func (s *Store) admitToReserve(writes []*pendingWrite) {
 // checkCommitSpace returns an error if the successor of a head of the given size might not fit.
 func (s *Store) checkCommitSpace(headBytes int64) error {
 	err := s.volume.writable()
-	if !errors.Is(err, replication.ErrDiskFull) || !s.reserve.isOpen() {
+	if !errors.Is(err, replication.ErrDiskFull) || !s.volume.reserve.isOpen() {
 		return nil
 	}
 	need := s.segmentBytes/4 + min(headBytes, s.segmentBytes/2) // a flush shrinks even the largest head

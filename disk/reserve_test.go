@@ -16,8 +16,9 @@ func openFilled(t *testing.T, isNeeded bool) *Store {
 	space := Space{Free: 1 << 30, Size: 1 << 30}
 	s := mustOpen(t, Config{
 		fs: files, segmentBytes: 1 << 20,
-		querySpace: func() (Space, error) { return space, nil }, NeedsReserve: func() bool { return isNeeded },
+		querySpace: func() (Space, error) { return space, nil },
 	})
+	s.LimitReserve(func() bool { return isNeeded })
 	apply(t, s, put(headKey, 1, "head"))
 	_, err := s.Promise(headKey, at(2))
 	must(t, errors.Join(err, s.prepareSegment()))
@@ -40,7 +41,7 @@ func TestHeadsLeaveTheReserveAloneWhileOtherMembersHaveSpace(t *testing.T) {
 	s := openFilled(t, false)
 	for n := 3; !isRejectedAsFull(s, put(headKey, n, fmt.Sprintf("%020000d", n))); n++ {
 	}
-	s.reserve.isNeeded = func() bool { return true }
+	s.LimitReserve(func() bool { return true })
 	apply(t, s, put(headKey, 1000, strings.Repeat("h", int(s.segmentBytes/2))))
 }
 

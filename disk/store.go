@@ -45,9 +45,6 @@ type Config struct {
 	// concurrently. If it returns an error, Open soon returns that error and leaves the directory
 	// as if the process had been killed.
 	Opening func(OpenProgress) error
-	// NeedsReserve reports whether atomic databases depend on this store although its disk is full. Only
-	// then may they use the journal's last space. It must not block. nil means that they always do.
-	NeedsReserve func() bool
 
 	// The fields below are for tests. Zero means the default of the constant or function named.
 	fs           fileSystem // newOSFS(Dir)
@@ -100,7 +97,6 @@ type Store struct {
 	formatMark formatMark
 	// usedHeadroom is set once a value that adds no data has used the headroom.
 	usedHeadroom atomic.Bool
-	reserve      journalReserve
 
 	space          atomic.Pointer[Space]     // as of the last CheckDisk; nil before
 	freeIndexBytes func() int64              // space left in the index

@@ -33,6 +33,8 @@ type volume struct {
 	fullCount    atomic.Uint64 // how often there was no space
 	onFull       func()        // called when values start to be rejected; must not block
 
+	reserve journalReserve
+
 	ballastMu sync.Mutex // held while the ballast is created
 
 	// syncMu is held while names are synced, until a failure is known: the kernel reports it only

@@ -39,7 +39,7 @@ func (n *Node) publishDiskState(ctx context.Context) {
 	}
 }
 
-// needsReserve implements disk.Config.NeedsReserve. While the other members form a majority with working disks, heads
+// needsReserve is for disk.Store.LimitReserve. While the other members form a majority with working disks, heads
 // carry new data, which would use up the reserve within seconds.
 func (n *Node) needsReserve() bool {
 	view := n.members.View()

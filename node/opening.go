@@ -57,7 +57,6 @@ func (n *Node) storeConfig() disk.Config {
 		CacheBytes:      n.budget.Cache,
 		DirtyBytes:      n.budget.Dirty,
 		Synced:          n.recordSync,
-		NeedsReserve:    n.needsReserve,
 	}
 }
 

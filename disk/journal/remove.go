@@ -69,3 +69,10 @@ func (j *Journal) removeSpares(keep int) error {
 	}
 	return nil
 }
+
+// IsPrepared reports whether the next segment exists. It does not wait for the disk.
+func (j *Journal) IsPrepared() bool {
+	j.mu.RLock()
+	defer j.mu.RUnlock()
+	return j.next != nil
+}

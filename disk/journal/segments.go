@@ -182,13 +182,6 @@ func (j *Journal) publishSegment(s *segment) error {
 
 func segmentName(number uint64) string { return fmt.Sprintf("%016x", number) }
 
-// IsPrepared reports whether the next segment exists. It does not wait for the disk.
-func (j *Journal) IsPrepared() bool {
-	j.mu.RLock()
-	defer j.mu.RUnlock()
-	return j.next != nil
-}
-
 // Count returns the number of segments. A prepared next segment does not count.
 func (j *Journal) Count() int {
 	j.mu.RLock()
