@@ -26,7 +26,8 @@ type diskWait struct {
 
 // newDiskWait examines the disk of a removed node. It does not block if the disk hangs.
 func (n *Node) newDiskWait(keepsArchive bool) *diskWait {
-	w := &diskWait{problem: n.store.Writable(), need: n.store.NeedAfterArchive(keepsArchive), keepsArchive: keepsArchive}
+	w := &diskWait{problem: n.store.Writable(), keepsArchive: keepsArchive}
+	w.need = n.store.NeedAfterArchive(keepsArchive)
 	if w.problem == nil {
 		// A store that has only just been opened has not noticed yet that it is full.
 		if space := n.store.Space(); space.Size > 0 && space.Free == 0 {
