@@ -381,3 +381,20 @@ func TestJoinOnlyRequiresSeeds(t *testing.T) {
 		t.Errorf("got %v, want an error about seeds", err)
 	}
 }
+
+func TestWaitingForOtherNodesIsAWarningOnlyIfItLasts(t *testing.T) {
+	for _, size := range []int{0, 3} {
+		membertest.Simulate(t, func(t *testing.T) {
+			var log lines
+			newNetwork().start(t, seeds(newAddresses(2)...), sized(size), logging(&log))
+			time.Sleep(20 * time.Second)
+			if log.count("[WARN]") != 0 || log.count("seeds=") == 0 {
+				t.Errorf("size %d: want the reason, but no warning yet", size)
+			}
+			time.Sleep(time.Minute)
+			if log.count("[WARN]") == 0 {
+				t.Errorf("size %d: got no warning", size)
+			}
+		})
+	}
+}

@@ -234,7 +234,7 @@ func (m *Membership) reportWaiting(d *discovery, reason error) {
 	}
 	d.warnedAt = time.Now()
 	d.loggedWaiting = text
-	m.logger.Warn("waiting for a cluster instead of bootstrapping one; if no cluster exists, "+
+	m.logger.Log(d.waitLevel(), "waiting for a cluster instead of bootstrapping one; if no cluster exists, "+
 		"start one of the seeds once without --join and --join-only",
 		"reason", text, "cluster", m.cfg.Cluster, "seeds", m.seedAddresses())
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 // warnEvery is how often a node that has not joined a cluster logs the reason.
@@ -24,6 +26,15 @@ type discovery struct {
 	warnedAt      time.Time
 	loggedWaiting string    // the reason that reportWaiting logged last
 	exchangedAt   time.Time // the last state exchange of exchangeDuringMassJoin
+}
+
+// waitLevel returns the log level for a node that has no cluster. Nodes that start together wait for each other, so
+// that is normal at first.
+func (d *discovery) waitLevel() hclog.Level {
+	if time.Since(d.startedAt) < warnEvery {
+		return hclog.Info
+	}
+	return hclog.Warn
 }
 
 // runDiscovery dials the seeds and the members that are gone, in rounds, until ctx is done. It
@@ -120,7 +131,7 @@ func (m *Membership) warnIfNotJoined(d *discovery, result dialResult, problem er
 			"and it will not bootstrap a cluster because it was in one before; " +
 			"retrying indefinitely, but you may need to restart it with --join and the address of a member"
 	}
-	m.logger.Warn(message, "cluster", m.cfg.Cluster, "seeds", m.seedAddresses(), "error", problem)
+	m.logger.Log(d.waitLevel(), message, "cluster", m.cfg.Cluster, "seeds", m.seedAddresses(), "error", problem)
 }
 
 // awaitNextRound waits until the next round of dialing is due. The wait is shorter while this node

@@ -177,6 +177,11 @@ const (
 	// minAdviceChecks is the number of consecutive checks that must produce the same advice before
 	// it is logged. This avoids warnings while members that start together find each other.
 	minAdviceChecks = 3
+	// minTwoMembersChecks is minAdviceChecks for twoMembersAdvice. It leaves the time to start a third node by hand.
+	minTwoMembersChecks = 60
+
+	twoMembersAdvice = "this cluster has only two members, so reads and writes fail if either one stops; " +
+		"add a third member to tolerate one failure"
 )
 
 // logAdvice logs warnings about common setup problems until ctx is done.
@@ -196,7 +201,7 @@ func (n *Node) logAdvice(ctx context.Context) {
 			last = advice
 			checks = 1
 		}
-		if checks < minAdviceChecks || advice == logged {
+		if checks < minAdviceChecks || advice == twoMembersAdvice && checks < minTwoMembersChecks || advice == logged {
 			continue
 		}
 		logged = advice
@@ -235,8 +240,7 @@ func (n *Node) currentAdvice() string {
 		return "other members have different tokens; copy the current token file to all nodes"
 	}
 	if s.Joined() && s.Known() == 2 {
-		return "this cluster has only two members, so reads and writes fail if either one stops; " +
-			"add a third member to tolerate one failure"
+		return twoMembersAdvice
 	}
 	return ""
 }

@@ -56,3 +56,16 @@ func TestAMissingAbsoluteBackupDirectoryIsReportedUntilItExists(t *testing.T) {
 		return status.Last != nil && status.Failure == nil && status.DestinationError == ""
 	})
 }
+
+func TestCreatingTheListedDatabasesIsOneEvent(t *testing.T) {
+	t.Parallel()
+	r := run(t, Config{AtomicDatabases: []string{"0-15"}})
+	var events string
+	awaitTrue(t, "the event", func() bool {
+		events = r.ask(t, "GET", "/-/events?follow=0", "")
+		return strings.Contains(events, "created")
+	})
+	if strings.Count(events, "created") != 1 || !strings.Contains(events, `"databases":"0-15"`) {
+		t.Errorf("got %s", events)
+	}
+}

@@ -494,7 +494,7 @@ func measureSkews(views []nodeView) func(id string) string {
 // formatSkew formats a clock offset, such as "-1.5ms" or "7m0s".
 func formatSkew(d time.Duration) string {
 	if d.Abs() < time.Second {
-		return fmt.Sprintf("%.1fms", d.Seconds()*1000)
+		return fmt.Sprintf("%.1fms", d.Round(100*time.Microsecond).Seconds()*1000) // rounding first avoids -0.0
 	}
 	return d.Round(time.Second).String()
 }

@@ -125,7 +125,7 @@ func (a *API) formatTable(m client.Members) []byte {
 		behind := any("-")
 		if _, answered := a.Status.Monitor.Peer(member.ID); answered && member.ID != a.Self {
 			rtt = fmt.Sprintf("%.1fms", member.RTT)
-			skew = fmt.Sprintf("%.1fms", member.ClockSkew)
+			skew = strings.Replace(fmt.Sprintf("%.1fms", member.ClockSkew), "-0.0", "0.0", 1)
 			keys = member.Keys
 			behind = member.Behind
 		}

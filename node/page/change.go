@@ -29,6 +29,8 @@ type valuePage struct {
 	Draft    *draft // nil if the user may not write
 	ShowBoth bool   // the draft is not based on the current value, so both are shown
 
+	IsInvalidJSON bool // the form offers to save the draft anyway
+
 	IsNew     bool   // the form has a field for the key
 	NewKey    string // the content of that field
 	PlainOnly bool   // new keys must be alphanumeric
@@ -153,6 +155,11 @@ func (p *Page) submitValue(w *web.Response, r *http.Request) error {
 	query, err := v.Draft.query()
 	if err := cmp.Or(keyErr, err, v.Draft.checkCollection()); err != nil {
 		return p.showUnsaved(w, r, v, http.StatusBadRequest, "Nothing was saved. "+errkind.Detail(err))
+	}
+	if err := v.Draft.checkJSON(); err != nil && !fields.Has("anyway") {
+		v.IsInvalidJSON = true
+		return p.showUnsaved(w, r, v, http.StatusBadRequest,
+			"Nothing was saved. The text is not valid JSON: "+err.Error()+". Correct it, or save it anyway.")
 	}
 	return p.saveDraft(w, r, v, key, query)
 }

@@ -2,6 +2,8 @@ package page
 
 import (
 	"cmp"
+	"encoding/json"
+	"mime"
 	"net/http"
 	"net/url"
 	"strings"
@@ -91,6 +93,16 @@ func (d *draft) checkCollection() error {
 		return errkind.Errorf(errkind.ErrBadParameter, "The text is %v.", err)
 	}
 	return nil
+}
+
+// checkJSON returns an error if the content type of d is JSON, but its text is not.
+func (d *draft) checkJSON() error {
+	mediaType, _, _ := mime.ParseMediaType(d.Type) // an invalid type is not JSON
+	if d.KeepsValue || mediaType != "application/json" || json.Valid([]byte(d.Text)) {
+		return nil
+	}
+	_, err := indentJSON(d.Text) // names the line
+	return err
 }
 
 // query returns the query of the PUT that stores d.

@@ -196,3 +196,32 @@ func TestADisplayedTTLCanBeTyped(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidJSONIsSavedOnlyAfterAConfirmation(t *testing.T) {
+	node := threeMembers()
+	kept := keeping(node)
+	n := node.start(t)
+	kept.set("foo", `{}`, "application/json; charset=utf-8")
+	form := formIn(t, n.Request("GET", "/-/ui/value?key=foo", "").Text)
+	form.Set("text", "{,}")
+	page := post(n, "/-/ui/value", form).Text
+	expectText(t, page, "not valid JSON: line 1")
+	expectText(t, page, `<button name="anyway"`)
+	if got := string(kept.value.Value); got != "{}" {
+		t.Errorf("got %q before the confirmation", got)
+	}
+	form = formIn(t, page)
+	form.Set("anyway", "1")
+	post(n, "/-/ui/value", form)
+	if got := string(kept.value.Value); got != "{,}" {
+		t.Errorf("got %q after the confirmation", got)
+	}
+}
+
+func TestAWarningInTheHeadlineNamesItsCause(t *testing.T) {
+	node := threeMembers()
+	s := node.cluster.snapshot
+	s.Members, s.Rosters = s.Members[1:2], [][]string{{idA}}
+	node.Status.ClockUnsynchronised = func() bool { return true }
+	expectText(t, node.start(t).Request("GET", "/-/ui/", "").Text, `WARNING</h3><div role="status"><p>The clock of`)
+}

@@ -124,6 +124,9 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	s.Verdict.Problems = verdict.Condense(s.Verdict.Problems)
 	s.Protection = verdict.Protection(views)
 	s.LastBackup = verdict.LastBackup(views)
+	if headline(s.Verdict) == warning {
+		s.Verdict.Sentence = s.Verdict.Problems[0].What + " " + s.Verdict.Sentence
+	}
 	if s.Verdict.StatesFirstProblem() {
 		s.Verdict.Problems[0].What = "" // the sentence repeats it
 	}

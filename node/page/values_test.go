@@ -202,6 +202,7 @@ func TestWhatIsSavedUntouchedStaysAsItWas(t *testing.T) {
 			return
 		}
 		fields++
+		form.Set("anyway", "1") // most texts are not valid JSON
 		if a := post(n, "/-/ui/value", form); a.StatusCode != 200 || !strings.Contains(a.Text, "Saved.") {
 			t.Fatalf("got %d: %s", a.StatusCode, a.Text)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/dbhealth"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 )
@@ -42,6 +43,7 @@ type listedDatabase struct {
 
 	// Only the current attempt uses these fields.
 	isConfigured bool // this process has applied the settings
+	isUnreported bool // this process has created the database, and not logged that yet
 	retryAt      time.Time
 }
 
@@ -221,6 +223,27 @@ func (c *Catalogue) createListed(ctx context.Context) {
 			})
 		}
 		attempts.Wait()
+		c.reportCreated()
+	}
+}
+
+// reportCreated logs one event for the databases that this node has created, once no creation is being retried.
+func (c *Catalogue) reportCreated() {
+	var numbers []int
+	for number, listed := range c.listed {
+		if !listed.isConfigured && !listed.isOrdinary.Load() {
+			return
+		}
+		if listed.isUnreported {
+			numbers = append(numbers, number)
+		}
+	}
+	for _, number := range numbers {
+		c.listed[number].isUnreported = false
+	}
+	if numbers != nil {
+		slices.Sort(numbers)
+		c.cfg.Logger.Info("atomic databases created", "databases", verdict.RangeArgument(numbers))
 	}
 }
 
@@ -242,9 +265,7 @@ func (c *Catalogue) ensureListed(ctx context.Context, number int, listed *listed
 	}
 	switch {
 	case err == nil:
-		if isNew {
-			c.cfg.Logger.Info("atomic database created", "database", number, "redeliver", listed.Redeliver)
-		}
+		listed.isUnreported = listed.isUnreported || isNew
 		listed.isConfigured = true
 		listed.attemptedSince.Store(nil)
 		listed.isOrdinary.Store(false)
