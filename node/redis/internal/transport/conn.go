@@ -18,6 +18,9 @@ const (
 	drainTime = 2 * time.Second
 	// lingerTime is how long a client has to read the last replies.
 	lingerTime = 500 * time.Millisecond
+	// idleTime is how long after its last reply a connection closes without lingering. Pools do not notice that an
+	// idle connection closes, and would delay every shutdown.
+	idleTime = time.Second
 )
 
 // Handler processes the commands of a connection. Serve calls it from one goroutine.
@@ -61,6 +64,8 @@ type Conn struct {
 
 	deadline time.Time // the read deadline, apart from wake-ups; zero means none
 	received int       // bytes since the deadline was set
+
+	repliedAt time.Time // when the last batch was served or sent
 
 	hasMore   bool // see Handler.ServeBatch
 	closing   bool // no further command is executed
@@ -113,17 +118,24 @@ func (c *Conn) Serve(h Handler) {
 	for !c.closing && c.await() {
 		c.serveBatch()
 		c.serveSocket()
+		hasReplies := len(c.out) > 0
 		if c.send() != nil {
 			return // the client has disconnected or is not reading
 		}
+		if hasReplies {
+			c.repliedAt = time.Now()
+		}
 		c.noteSent()
 	}
-	linger(c.raw)
+	if !c.draining.Load() || time.Since(c.repliedAt) < idleTime {
+		linger(c.raw)
+	}
 }
 
 func (c *Conn) serveBatch() {
 	c.hasMore = c.handler.ServeBatch()
 	c.FlushPushes()
+	c.repliedAt = time.Now()
 }
 
 // serveSocket is the fast path of Serve, which needs fewer system calls per batch. It returns as soon
