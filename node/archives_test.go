@@ -63,3 +63,18 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 		t.Error("b is ready, and its archive is not settled")
 	}
 }
+
+func TestTheArchiveKeeperSeesASuspectDatabase(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Bind: loopback})
+	awaitTrue(t, "a cluster without suspects", func() bool {
+		hasSuspects, err := n.archives.HasSuspects(t.Context())
+		return err == nil && !hasSuspects
+	})
+	if err := n.databases.Recovery.MarkSuspect(t.Context(), 9); err != nil {
+		t.Fatal(err)
+	}
+	if hasSuspects, err := n.archives.HasSuspects(t.Context()); !hasSuspects {
+		t.Errorf("got no suspects, and the error %v", err)
+	}
+}

@@ -19,10 +19,10 @@ type replacement struct {
 }
 
 var replacements = []replacement{
-	{"new first, SIGTERM", true, (*cluster.Node).Stop},
+	{"new first, graceful", true, (*cluster.Node).Stop},
 	{"old first, SIGKILL", false, (*cluster.Node).Kill},
 	{"new first, SIGKILL", true, (*cluster.Node).Kill},
-	{"old first, SIGTERM", false, (*cluster.Node).Stop},
+	{"old first, graceful", false, (*cluster.Node).Stop},
 }
 
 // startSized starts a cluster with --cluster-size.
