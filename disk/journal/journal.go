@@ -119,7 +119,8 @@ type Journal struct {
 	end         int64 // where the next frame goes in current
 	previousEnd int64 // where the segment before current ended
 
-	used atomic.Int64 // a copy of end for other goroutines
+	used     atomic.Int64              // a copy of end for other goroutines
+	syncedAt atomic.Pointer[time.Time] // when the sync of the last frame began, or nil
 
 	prepareMu sync.Mutex // guards spares, and is held while next is created or taken
 	// spares lists the names of the spares. They are reused in the order of their removal. A power
@@ -204,7 +205,7 @@ func (j *Journal) joinBatch(entries []Entry) (*batch, int64) {
 		j.queue = append(j.queue, b)
 	}
 	offset := len(b.buffer)
-	b.buffer = slices.Grow(b.buffer, need+alignment) // once, and with space for the padding of sealFrame
+	b.buffer = slices.Grow(b.buffer, need+2*pageSize) // once, and with space for the padding of writePages
 	for _, e := range entries {
 		b.buffer = appendEntry(b.buffer, e)
 	}
@@ -277,7 +278,7 @@ func (j *Journal) writeBatch(b *batch, useReserved bool) error {
 	}
 	s := j.current // only the leader changes it
 	frame := sealFrame(b.buffer, s.checksumSeed(), j.end, j.previousEnd)
-	if _, err := s.file.WriteAt(frame, j.end); err != nil {
+	if err := s.writePages(frame, j.end); err != nil {
 		if j.isTemporary(err) { // replay ignores an incomplete frame, and the next frame overwrites it
 			return fmt.Errorf("%w: %w", ErrNotWritten, err)
 		}
@@ -292,6 +293,7 @@ func (j *Journal) writeBatch(b *batch, useReserved bool) error {
 		return j.setFailed(fmt.Errorf("sync journal: %w", err))
 	}
 	j.onSync(time.Since(began))
+	j.syncedAt.Store(&began)
 	b.buffer = frame
 	b.segment = s.number
 	b.offset = j.end

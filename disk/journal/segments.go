@@ -5,7 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"sync/atomic"
+	"time"
 )
 
 // segment is a segment whose file is open.
@@ -17,6 +20,21 @@ type segment struct {
 	// not write to it any more, because the kernel has to read a page in order to change a part of
 	// it.
 	unreadable atomic.Bool
+	// tail has the bytes of the last page that writePages has written, without the padding.
+	tail []byte
+}
+
+// writePages appends b, which it may overwrite, at offset. It writes whole pages, because the kernel would first read a
+// partly written page that is not cached. The exception is the last page that Open has found, and has just read.
+func (s *segment) writePages(b []byte, offset int64) error {
+	end := offset + int64(len(b))
+	b = slices.Insert(b, 0, s.tail...)
+	padding := max(0, min(-end&(pageSize-1), s.length-end))
+	if _, err := s.file.WriteAt(append(b, blank[:padding]...), offset-int64(len(s.tail))); err != nil {
+		return err
+	}
+	s.tail = append(s.tail[:0], b[max(0, len(b)-int(end%pageSize)):]...)
+	return nil
 }
 
 // startNext makes the next segment the current one. The caller must be the leader.
@@ -115,7 +133,7 @@ func (j *Journal) createSegment(s *segment) (err error) {
 		}
 	}
 	if err == nil { // on copy-on-write file systems this takes space, too
-		_, err = s.file.WriteAt(s.encode(), 0)
+		err = s.writePages(s.encode(), 0)
 	}
 	if err == nil {
 		err = s.file.Sync()
@@ -200,6 +218,14 @@ func (j *Journal) Segments() (oldest, current uint64) {
 func (j *Journal) End() Position {
 	_, current := j.Segments()
 	return Position{Segment: current, Offset: j.used.Load()}
+}
+
+// IdleTime returns the time since the last append. It is very long before the first one.
+func (j *Journal) IdleTime() time.Duration {
+	if at := j.syncedAt.Load(); at != nil {
+		return time.Since(*at)
+	}
+	return math.MaxInt64
 }
 
 // Size returns the total length of all segments in bytes. A prepared next segment does not count.
