@@ -171,11 +171,13 @@ func (s *Store) flushWhileQuiet() error {
 }
 
 // flushInChunks calls flushKeys for one chunk at a time, as long as proceed returns true. Under
-// load it pauses after each chunk for up to pauseFactor times the chunk's duration, and syncs the
-// files in portions.
+// load it pauses after each chunk for up to pauseFactor times the chunk's duration. Unless the
+// store is idle or closing, it syncs the files in portions, and leaves half of the disk's time to commits.
 func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Duration, proceed func() bool) error {
 	var full error
-	var unsynced portion
+	if len(keys) > portionFiles {
+		s.portions.restart()
+	}
 	load := s.newLoadMeter()
 	for chunk := range slices.Chunk(keys, flushChunk) {
 		began := time.Now()
@@ -188,18 +190,22 @@ func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Durat
 		if !proceed() {
 			return full
 		}
+		writeTime := time.Since(began)
+		var rest time.Duration
 		if load.isHigh() {
-			rest := float64(pauseFactor*time.Since(began)) * s.flushSlack()
+			rest = pauseFactor * writeTime
 			// A writer that finds no prepared segment stalls all others while it creates one.
 			if err := s.prepareSegment(); err != nil && !errors.Is(err, replication.ErrDiskFull) {
 				return err
 			}
-			syncTime, err := s.syncPortion(&unsynced, len(chunk))
-			if err != nil {
-				return err
-			}
-			s.pause(time.Duration(rest) - syncTime)
+		} else if s.journal.IdleTime() >= idleTime || !s.flushDeadline.IsZero() {
+			continue
 		}
+		syncTime, err := s.syncPortion(len(chunk), writeTime)
+		if err != nil {
+			return err
+		}
+		s.pause(time.Duration(float64(max(rest-syncTime, syncTime)) * s.flushSlack()))
 	}
 	return full
 }

@@ -194,13 +194,16 @@ func (d *dirtySet) keysUpTo(segment uint64) []string {
 const flushWindow = 4
 
 // keys returns the keys of the wanted records, from the oldest flushWindow to the newest, and by directory
-// within each.
+// within each. Values in memory share the first window, so that each block of inodes is written only once for them.
 func (d *dirtySet) keys(wanted func(*dirtyRecord) bool) (keys []string) {
 	windows := make(map[uint64][]string)
 	d.mu.Lock()
 	for key, u := range d.records {
 		if wanted(u) {
 			window := u.at.Segment / flushWindow
+			if u.value != nil {
+				window = 0
+			}
 			windows[window] = append(windows[window], key)
 		}
 	}
@@ -227,20 +230,26 @@ func (d *dirtySet) flushableCount() int {
 
 // readContent returns the file content of u, the dirty record of key.
 func (s *Store) readContent(key string, u *dirtyRecord) ([]byte, error) {
+	content, _, err := s.findContent(key, u)
+	return content, err
+}
+
+// findContent is like readContent, and also reports whether the journal could restore the file.
+func (s *Store) findContent(key string, u *dirtyRecord) (content []byte, isInJournal bool, err error) {
 	if u.value != nil {
-		return appendRecord(nil, u.toRecord(key)), nil
+		return appendRecord(nil, u.toRecord(key)), !u.keepValue, nil
 	}
-	content, err := s.readJournal(key, u.Meta, u.at)
+	content, err = s.readJournal(key, u.Meta, u.at)
 	if err == nil {
-		return content, nil
+		return content, true, nil
 	}
 	// The previous process may have written the file and exited before a checkpoint.
 	if content, failed := s.volume.fs.ReadFile(keyPath(key)); failed == nil {
 		if r, failed := parseRecord(content); failed == nil && r.Key == key && r.Version == u.Version {
-			return content, nil
+			return content, false, nil
 		}
 	}
-	return nil, err
+	return nil, false, err
 }
 
 // flush writes all dirty records to their files, and removes the files of deleted and dropped keys.
@@ -258,8 +267,8 @@ var errStopping = errors.New("store is closing")
 
 // flushKeys writes the dirty records of keys to their files, except those in later segments than
 // upTo. It syncs nothing: the journal keeps the records until a checkpoint has synced the files.
-// Files are overwritten in place. Only the next process can see a half-written one, and it writes
-// that file again before reading it.
+// Files are overwritten in place. Only the next process can see an empty or half-written one, and it
+// writes that file again before reading it.
 //
 // Files are removed first, which makes space for the others. When the disk is full, the remaining
 // records stay dirty, and flushKeys returns the error. Records whose files cannot be written for
@@ -318,14 +327,33 @@ func (s *Store) flushFile(key string, u *dirtyRecord) (content []byte, err error
 	if u.removesFile() {
 		return nil, s.removeFile(key)
 	}
-	content, err = s.readContent(key, u)
+	content, isInJournal, err := s.findContent(key, u)
 	if isBusy(err) {
 		return nil, err
 	}
 	if err != nil { // the error may be temporary; relogRecord handles a lasting one
 		return nil, fileError{fmt.Errorf("read journal: %w", err)}
 	}
+	// On a full disk, another process could take the freed blocks.
+	if s.portions.emptiesFiles.Load() && isInJournal && len(content) <= maxEmptiedBytes && !s.needsSpace() {
+		if err := s.volume.handleFileError(s.emptyFile(keyPath(key))); err != nil {
+			return content, err
+		}
+	}
 	return content, s.writeFile(key, content)
+}
+
+// emptyFile frees the blocks of a file, if it exists. The new content needs another handle, because ext4 and XFS
+// write a truncated file as soon as it is closed.
+func (s *Store) emptyFile(path string) error {
+	f, err := s.volume.fs.OpenFile(path, readWrite)
+	if err != nil {
+		return nil // overwriteFile creates the file or reports the error
+	}
+	began := time.Now()
+	err = cmp.Or(f.Truncate(0), f.Close())
+	s.portions.truncateTime.Add(int64(time.Since(began)))
+	return err
 }
 
 // removeFile removes the file of key, if it exists. Flushes of the key must not overlap with it.

@@ -118,8 +118,28 @@ func (o *osFS) List(dir string) ([]string, error) {
 	return names, errors.Join(err, d.Close())
 }
 
-// ReadFile implements fileSystem.
-func (o *osFS) ReadFile(name string) ([]byte, error) { return os.ReadFile(o.path(name)) }
+// ReadFile implements fileSystem. It keeps the access time where possible, because the kernel would later write the
+// inodes of all files that were read, in one burst.
+func (o *osFS) ReadFile(name string) ([]byte, error) {
+	f, err := openFile(o.path(name), readOnly|keepAccessTime, 0)
+	if errors.Is(err, fs.ErrPermission) { // only the owner of a file may use that flag
+		return os.ReadFile(o.path(name))
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer closeQuietly(f)
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	content := make([]byte, info.Size())
+	n, err := f.ReadAt(content, 0)
+	if err == io.EOF { // a flush has shortened the file
+		err = nil
+	}
+	return content[:n], err
+}
 
 // Mkdir implements fileSystem.
 func (o *osFS) Mkdir(dir string) error {

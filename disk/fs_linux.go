@@ -8,6 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// keepAccessTime is a flag for opening a file.
+const keepAccessTime = unix.O_NOATIME
+
 // dataFile is a file whose Sync omits metadata that is not needed to read it, such as times. With
 // them, each sync of the journal would also commit the log of the file system.
 type dataFile struct{ *os.File }

@@ -4,6 +4,8 @@ package disk
 
 import "os"
 
+const keepAccessTime = 0
+
 type dataFile struct{ *os.File }
 
 // findVolumeSync returns nil, so that files are synced one by one.

@@ -235,7 +235,7 @@ func TestFilesAreSyncedBeforeValuesAreRefused(t *testing.T) {
 	room := Space{}
 	s := mustOpen(t, Config{fs: files, segmentBytes: 64 << 10, querySpace: func() (Space, error) { return room, nil }})
 	apply(t, s, puts(100)...)
-	must(t, s.flushRound())
+	must(t, s.flush())
 	files.on = func(st step) error {
 		if st.op == "syncall" {
 			synced++

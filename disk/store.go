@@ -116,8 +116,9 @@ type Store struct {
 	cache               cache
 	readFailures        readFailures
 	loss                atomic.Pointer[Loss]
-	archiveReadFailures readFailures  // the same for files in archives, by path
-	flushing            coalescer     // runs flush
+	archiveReadFailures readFailures // the same for files in archives, by path
+	flushing            coalescer    // runs flush
+	portions            portions
 	writeTurns          turnQueue     // of writers that wait for the flusher
 	checkpointOffset    atomic.Int64  // how far in the journal checkpoints have flushed; see offsetAfter
 	flushWorkers        int           // number of files written at the same time

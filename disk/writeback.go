@@ -1,42 +1,114 @@
 package disk
 
-import "time"
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
 
-// Left alone, the kernel collects gigabytes of new files and then writes them for several seconds, during which
-// every sync of the journal is slow. Under load, the flusher therefore syncs its files in small portions.
+// Left alone, the kernel collects gigabytes of files and then writes them for several seconds, during which every
+// sync of the journal is slow. While the store is in use, the flusher therefore syncs its files in small portions.
 // Durability does not depend on these syncs.
 const (
-	// portionFiles is the usual size of a portion. Smaller ones rewrite the same directory blocks more often.
-	portionFiles = 512
+	// portionTime is how long the sync of a portion should take, and so how long a commit waits for one.
+	portionTime = 40 * time.Millisecond
+	// A portion has minPortionFiles to portionFiles. Smaller ones rewrite the same directory blocks more often.
+	minPortionFiles = 64
+	portionFiles    = 512
 	// Above largePortionFill, the rate matters more than latency, and portions have largePortionFiles.
 	largePortionFill  = 0.9
 	largePortionFiles = 4096
+	// idleTime is the time without a write after which no commit is expected.
+	idleTime = 5 * time.Second
 )
 
-// portion tracks the files that one flush has written since it last synced them.
-type portion struct {
-	files     int
-	notBefore time.Time
+// Overwriting a file in place is one random write. An emptied file gets new blocks next to those of the previous file,
+// so the kernel merges their writes. That is several times faster on a volume with few IOPS, but several times slower
+// where freeing a block is expensive. Each cycle of portions therefore starts with a small trial of each method.
+const (
+	trialInPlace  = 0
+	trialEmptied  = 1
+	cyclePortions = 32
+	// slowFileTime is the time to write and sync a file in place below which the other method is not tried.
+	slowFileTime = 250 * time.Microsecond
+	// maxEmptiedBytes is the size above which a file is a large write of its own.
+	maxEmptiedBytes = 64 << 10
+)
+
+// portions tracks the files that have been written since the last sync, by any number of flushes.
+type portions struct {
+	emptiesFiles atomic.Bool
+	truncateTime atomic.Int64 // of the current portion
+
+	mu          sync.Mutex // guards the fields below
+	files       int
+	writeTime   time.Duration // of those files
+	limit       int           // the size that the last sync suggests
+	notBefore   time.Time
+	step        int           // within the cycle
+	inPlaceTime time.Duration // per file, in the last trial
 }
 
-// syncPortion adds files to p, and syncs all files if p is complete. It returns how long that took.
-func (s *Store) syncPortion(p *portion, files int) (time.Duration, error) {
+// syncPortion adds files to the current portion, and syncs all files if that is complete. It returns how long the
+// sync took.
+func (s *Store) syncPortion(files int, writeTime time.Duration) (time.Duration, error) {
 	if s.flushWorkers > 1 { // each file has been synced already
 		return 0, nil
 	}
-	limit := portionFiles
-	if s.backlogFill() > largePortionFill {
-		limit = largePortionFiles
-	}
+	p := &s.portions
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.files += files
-	began := time.Now()
-	if p.files < limit || began.Before(p.notBefore) {
+	p.writeTime += writeTime
+	if !p.isComplete(s.flushSlack(), s.backlogFill() > largePortionFill) {
 		return 0, nil
 	}
+	began := time.Now()
 	err := s.syncFiles(false)
 	took := time.Since(began)
-	// A sync also writes the data of other processes. Portions grow if it is slow, so that the flusher keeps
-	// a third of its time.
-	*p = portion{notBefore: time.Now().Add(took / 2)}
+	p.noteSync(took)
 	return took, err
+}
+
+// isComplete reports whether the portion is due. A sync also writes the data of other processes, so it may be slow
+// however small the portion is. Portions therefore grow as the slack runs out.
+func (p *portions) isComplete(slack float64, isNearLimit bool) bool {
+	switch {
+	case p.step == trialInPlace, p.step == trialEmptied && p.emptiesFiles.Load():
+		return p.files >= minPortionFiles
+	case isNearLimit:
+		return p.files >= largePortionFiles && !time.Now().Before(p.notBefore)
+	}
+	return p.files >= max(p.limit, int(portionFiles*(1-slack)*(1-slack)))
+}
+
+// noteSync chooses the size and the method of the next portion.
+func (p *portions) noteSync(took time.Duration) {
+	files := time.Duration(p.files)
+	fileTime := (p.writeTime + took) / files
+	p.limit = int(max(minPortionFiles, min(files*portionTime/(took+1), 2*files, portionFiles)))
+	p.notBefore = time.Now().Add(took / 2) // the flusher keeps a third of its time
+	p.files = 0
+	p.writeTime = 0
+	switch p.step {
+	case trialInPlace:
+		p.inPlaceTime = fileTime
+		p.emptiesFiles.Store(fileTime > slowFileTime)
+	case trialEmptied:
+		p.emptiesFiles.Store(p.emptiesFiles.Load() && fileTime < p.inPlaceTime)
+	}
+	p.step = (p.step + 1) % cyclePortions
+	// The first condition corrects a trial that other processes have distorted.
+	if time.Duration(p.truncateTime.Swap(0)) > took || p.step == trialInPlace {
+		p.emptiesFiles.Store(false)
+	}
+}
+
+// restart begins a cycle. The last trials may not apply to other files, or to a volume that has since used up its
+// burst credits.
+func (p *portions) restart() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.step = trialInPlace
+	p.emptiesFiles.Store(false)
 }

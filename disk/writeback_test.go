@@ -1,62 +1,192 @@
 package disk
 
 import (
+	"errors"
 	"math"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/protocol7/snakes/replication"
 )
 
-func TestFilesAreSyncedInPortionsUnderLoad(t *testing.T) {
+// modelledDisk makes the steps of a flush take time on the fake clock, and counts them.
+type modelledDisk struct {
+	// A sync takes foreignTime, and for each file mergedTime if it was emptied, or else randomTime.
+	foreignTime, mergedTime, randomTime time.Duration
+	truncateTime                        time.Duration
+
+	emptied     int
+	lastEmptied string
+	pending     time.Duration
+	syncs       []time.Duration
+}
+
+func (d *modelledDisk) on(done step) error {
+	switch {
+	case done.op == "syncall":
+		d.syncs = append(d.syncs, d.foreignTime+d.pending)
+		time.Sleep(d.foreignTime + d.pending)
+		d.pending = 0
+	case !strings.HasPrefix(done.name, "keys/"):
+	case done.op == "truncate":
+		d.emptied++
+		d.lastEmptied = done.name
+		time.Sleep(d.truncateTime)
+	case done.op == "write" && done.name == d.lastEmptied:
+		d.pending += d.mergedTime
+	case done.op == "write":
+		d.pending += d.randomTime
+	}
+	return nil
+}
+
+func TestPortionsAdaptToTheDisk(t *testing.T) {
 	const (
-		keys     = 8 * portionFiles
-		fileTime = 100 * time.Microsecond
+		keys = 8 * portionFiles
+		µs   = time.Microsecond
 	)
+	fast := modelledDisk{mergedTime: 20 * µs, randomTime: 30 * µs, truncateTime: 200 * µs}
 	for name, row := range map[string]struct {
-		cfg       Config
-		isIdle    bool
-		syncTime  time.Duration
-		wantSyncs int
+		cfg    Config
+		disk   modelledDisk
+		isIdle bool
+		// backlog is the part of the limit that other records take.
+		backlog                float64
+		minSyncs, maxSyncs     int
+		minEmptied, maxEmptied int
+		maxMedianSync          time.Duration
 	}{
-		"under load":              {wantSyncs: 8},
-		"without load":            {isIdle: true},
+		"fast disk":               {disk: fast, minSyncs: 8, maxSyncs: 10},
+		"idle store":              {disk: fast, isIdle: true},
 		"files are synced singly": {cfg: Config{flushWorkers: 2}},
-		"slow syncs":              {syncTime: 7 * portionFiles * fileTime, wantSyncs: 3},
-		"backlog near its limit":  {cfg: Config{DirtyBytes: keys * dirtyRecordBytes}, wantSyncs: 1},
+		"few IOPS": {
+			disk:     modelledDisk{mergedTime: 400 * µs, randomTime: 2000 * µs},
+			minSyncs: 30, maxSyncs: 50, minEmptied: keys * 9 / 10, maxEmptied: keys, maxMedianSync: portionTime,
+		},
+		"few IOPS and slow discards": {
+			disk:     modelledDisk{randomTime: 400 * µs, truncateTime: 2000 * µs},
+			minSyncs: 30, maxSyncs: 50, minEmptied: 1, maxEmptied: keys / 10, maxMedianSync: portionTime,
+		},
+		"other writers, no slack": {
+			disk: modelledDisk{foreignTime: time.Second}, backlog: 0.8, minSyncs: 1, maxSyncs: 12, maxEmptied: keys,
+		},
+		"other writers, backlog near its limit": {
+			disk: modelledDisk{foreignTime: time.Second}, backlog: 1, maxSyncs: 3, maxEmptied: keys,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				files := newMemFS()
 				row.cfg.fs = files
-				row.cfg.noGoroutines = true
+				row.cfg.DirtyBytes = 100 * keys * dirtyRecordBytes
 				s := mustOpen(t, row.cfg)
-				applyMany(t, s, keys, 0, shortValue)
-				if s.throttleRecords > 0 {
-					s.pendingDrops.count.Add(keys) // keeps the backlog full
-					defer s.pendingDrops.count.Add(-keys)
-				}
-				syncs := 0
-				files.on = func(done step) error {
-					if done.op == "syncall" {
-						syncs++
-						time.Sleep(row.syncTime) // a slow disk on the fake clock
-					} else if done.op == "write" && strings.HasPrefix(done.name, "keys/") && row.syncTime > 0 {
-						time.Sleep(fileTime) // lets the fake clock advance between syncs
-					}
-					return nil
-				}
-				must(t, s.flushInChunks(s.dirty.flushableKeys(), math.MaxUint64, 0, func() bool {
-					if !row.isIdle {
-						s.operations.Add(flushChunk)
-					}
-					return true
-				}))
+				applyMany(t, s, keys, 10_000, shortValue)
+				must(t, s.flush())
+				applyMany(t, s, keys, 20_000, shortValue)
+				others := int64(row.backlog * float64(s.throttleRecords))
+				s.pendingDrops.count.Add(others)
+				defer s.pendingDrops.count.Add(-others)
+				time.Sleep(idleTime)
+				d := &row.disk
+				files.on = d.on
+				commit := func() bool { return row.isIdle || s.Probe() == nil }
+				must(t, s.flushInChunks(s.dirty.flushableKeys(), math.MaxUint64, 0, commit))
 				files.on = nil
-				if syncs != row.wantSyncs {
-					t.Errorf("got %d syncs for %d files, want %d", syncs, keys, row.wantSyncs)
+				if n := len(d.syncs); n < row.minSyncs || n > row.maxSyncs {
+					t.Fatalf("got %d syncs for %d files, want %d to %d", n, keys, row.minSyncs, row.maxSyncs)
+				}
+				if d.emptied < row.minEmptied || d.emptied > row.maxEmptied {
+					t.Errorf("%d files were emptied, want %d to %d", d.emptied, row.minEmptied, row.maxEmptied)
+				}
+				slices.Sort(d.syncs)
+				if row.maxMedianSync > 0 && d.syncs[len(d.syncs)/2] > row.maxMedianSync*5/4 {
+					t.Errorf("got syncs of %v, want about %v", d.syncs, row.maxMedianSync)
 				}
 			})
 		})
+	}
+}
+
+func TestSmallFlushesShareAPortion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files, s := openNew(t)
+		var d modelledDisk
+		files.on = d.on
+		for i := range minPortionFiles {
+			apply(t, s, put("key", i+1, "value"))
+			must(t, s.flushRound())
+		}
+		if len(d.syncs) != 1 {
+			t.Errorf("got %d syncs, want 1", len(d.syncs))
+		}
+	})
+}
+
+// openForEmptying returns a store that is about to empty the file of "key". Only the journal has the value "new".
+func openForEmptying(t *testing.T) (*memFS, *Store) {
+	files, s := openTiny(t)
+	apply(t, s, put("key", 1, "old"))
+	checkpointAll(t, s)
+	s.dirty.contentLimit = 0
+	apply(t, s, put("key", 2, "new"))
+	s.portions.emptiesFiles.Store(true)
+	return files, s
+}
+
+func TestAnEmptiedFileLosesNothing(t *testing.T) {
+	files, s := openForEmptying(t)
+	checkWhileEmpty := func() {
+		file, _, _ := files.find(keyPath("key"))
+		if len(file.data) > 0 {
+			t.Fatalf("the file has %q, want it to be empty", file.data)
+		}
+		checkValue(t, s, "while the file is empty", "key", "new")
+		for seed := range uint64(20) {
+			checkValue(t, mustOpen(t, tiny(files.clone().cut(seed))), "after a power cut", "key", "new")
+		}
+	}
+	files.on = func(next step) error {
+		if next.op != "write" || next.name != keyPath("key") {
+			return nil
+		}
+		checkWhileEmpty()
+		return syscall.ENOSPC
+	}
+	for range 3 {
+		if err := s.checkpoint(); !errors.Is(err, replication.ErrDiskFull) {
+			t.Fatalf("got %v from a checkpoint on a full disk, want ErrDiskFull", err)
+		}
+	}
+	checkWhileEmpty()
+	files.on = nil
+	must(t, s.findSpace())
+	checkpointAll(t, s)
+	checkValue(t, cutPower(t, files), "after the disk has space again", "key", "new")
+}
+
+func TestAFileIsNotEmptiedUnlessItCanBeRestored(t *testing.T) {
+	for name, prepare := range map[string]func(*memFS, *Store){
+		"full disk": func(_ *memFS, s *Store) { _ = s.volume.setFull(replication.ErrDiskFull) },
+		"unreadable journal": func(files *memFS, s *Store) {
+			must(t, s.writeFile("key", contentOf(put("key", 2, "new"))))
+			files.onRead = func(name string) error {
+				if strings.HasPrefix(name, journalDir) {
+					return syscall.EIO
+				}
+				return nil
+			}
+		},
+	} {
+		files, s := openForEmptying(t)
+		prepare(files, s)
+		var d modelledDisk
+		files.on = d.on
+		if err := s.flush(); err != nil || d.emptied > 0 || s.dirty.get("key") != nil {
+			t.Errorf("%s: got %v and %d emptied files, want a write in place", name, err, d.emptied)
+		}
 	}
 }

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 var late = mount{options: "noauto_da_alloc"}
 
 func TestAPowerCutLosesNothingAcknowledged(t *testing.T) {
-	mounts := map[string]mount{"default mount": {}, "noauto_da_alloc": late, "behind a FUSE server": {late.options, true}}
+	mounts := map[string]mount{"default mount": {}, "noauto_da_alloc": late, "behind a FUSE server": {options: late.options, mirrored: true}}
 	for name, d := range mounts {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, d, "data")

@@ -1,6 +1,7 @@
 package power
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -54,8 +55,9 @@ type rig struct {
 
 // mount describes how the node's file system is mounted.
 type mount struct {
-	options  string // mount options
-	mirrored bool   // the node accesses it through a FUSE server
+	options    string // mount options
+	mirrored   bool   // the node accesses it through a FUSE server
+	fileSystem string // "" means ext4
 }
 
 // newRig creates a rig whose node stores its data in the subdirectory data of a new file system.
@@ -68,7 +70,11 @@ func newRig(t testing.TB, d mount, data string) *rig {
 // newRigWith is newRig for a node that runs the given binary.
 func newRigWith(t testing.TB, d mount, data, binary string) *rig {
 	t.Helper()
-	v := volume.New(t, volume.Kind{Type: "ext4", Mount: d.options}, volumeBytes)
+	size := int64(volumeBytes)
+	if d.fileSystem == "xfs" {
+		size *= 2 // it needs 300 MB
+	}
+	v := volume.New(t, volume.Kind{Type: cmp.Or(d.fileSystem, "ext4"), Mount: d.options}, size)
 	r := &rig{volume: v, history: history.New(), syncs: map[string]int{}}
 	r.checkData = r.checkHistory
 	root := v.Dir
