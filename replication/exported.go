@@ -142,6 +142,8 @@ var (
 	ErrMemoryFull = kv.ErrMemoryFull
 	// ErrDiskHangs is returned by Store.Writable while the disk is unresponsive.
 	ErrDiskHangs = kv.ErrDiskHangs
+	// ErrResponseTimeout is the Err of a Cause whose replica has not responded in time.
+	ErrResponseTimeout = kv.ErrResponseTimeout
 	// ErrBadSpan is wrapped by the errors that functions return for an invalid Span.
 	ErrBadSpan = kv.ErrBadSpan
 	// ErrUnknownMarker is returned by DeletePrefix if this node cannot determine which writes

@@ -1,6 +1,7 @@
 package errkind
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/replication"
@@ -86,5 +87,19 @@ func TestQuorumDetailsSayWhatHappenedAndWhatCanPass(t *testing.T) {
 		"Read the key before you retry."
 	if got := describeQuorum(&replication.QuorumError{Need: 2, Alive: 3, Known: 3, Acks: 2, Written: unknown, Conditional: true}, true); got != overtaken {
 		t.Errorf("a conditional write with a quorum: got %s\nwant %s", got, overtaken)
+	}
+}
+
+func TestAQuorumErrorNamesASaturatedDisk(t *testing.T) {
+	for isSelf, want := range map[bool]string{
+		true:  "Nothing was written. The disk of a is saturated or stalled. Reduce the load, or add IOPS. Retry.",
+		false: "If a is running, its disk may be saturated. Missing: a. Start them if they have stopped, or retry.",
+	} {
+		e := &replication.QuorumError{Need: 2, Alive: 2, Known: 2, Written: replication.WrittenNo}
+		e.Receipt.Missing = []string{"a"}
+		e.Causes = []replication.Cause{{Name: "a", Self: isSelf, Err: replication.ErrResponseTimeout}}
+		if got := Detail(e); !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want it to end with %q", got, want)
+		}
 	}
 }

@@ -99,8 +99,10 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 		fmt.Fprintf(&b, " and %d responded in time", e.Acks)
 	}
 	b.WriteString("." + describeWriteOutcome(e.Written))
-	if len(e.Receipt.Missing) > 0 {
-		fmt.Fprintf(&b, " Missing: %s", strings.Join(e.Receipt.Missing, ", "))
+	slow, missing := describeSlowMembers(e)
+	b.WriteString(slow)
+	if len(missing) > 0 {
+		fmt.Fprintf(&b, " Missing: %s", strings.Join(missing, ", "))
 		if damaged := causedBy(e, replication.ErrDamaged); len(damaged) > 0 {
 			fmt.Fprintf(&b, "; the record cannot be read on the disk of %s", strings.Join(damaged, ", "))
 		}
@@ -116,6 +118,23 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 		fmt.Fprintf(&b, ", or lower the consistency level with ?%s=%s", parameter, level)
 	}
 	return b.String() + "."
+}
+
+// describeSlowMembers returns sentences about the members that have timed out, and the missing members that may have
+// stopped. This node is running, so it can only have waited for its disk.
+func describeSlowMembers(e *replication.QuorumError) (text string, missing []string) {
+	missing = slices.Clone(e.Receipt.Missing)
+	for _, cause := range e.Causes {
+		switch {
+		case !errors.Is(cause.Err, replication.ErrResponseTimeout):
+		case cause.Self:
+			text += fmt.Sprintf(" The disk of %s is saturated or stalled. Reduce the load, or add IOPS.", cause.Name)
+			missing = slices.DeleteFunc(missing, func(name string) bool { return name == cause.Name })
+		case e.Written != "":
+			text += fmt.Sprintf(" If %s is running, its disk may be saturated.", cause.Name)
+		}
+	}
+	return text, missing
 }
 
 // causedBy returns the names of the members that failed with err.
