@@ -23,6 +23,7 @@ import (
 	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/test/bench/machine"
 	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/test/volume"
 )
 
 // The main goroutine stays on the main thread, as startProcess requires.
@@ -89,14 +90,16 @@ const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 // minDuration is the shortest measurement that the flags accept.
 const minDuration = 100 * time.Millisecond
 
-var allParts = []string{"floor", "work", "apps", "pubsub", "keys", "latency", "queues", "soak", "sustained", "files"}
+var allParts = []string{
+	"floor", "work", "apps", "pubsub", "keys", "latency", "queues", "soak", "sustained", "files", "disks",
+}
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(output)
 	f.BoolVar(&s.quick, "quick", false, "measure only the main workloads, in less than two minutes")
 	f.StringVar(&s.partList, "parts", "floor,work,apps,pubsub,keys",
-		"parts to measure; also latency, queues, soak, sustained and files")
+		"parts to measure; also latency, queues, soak, sustained, files and disks")
 	f.StringVar(&s.only, "work", "", "measure only the workloads whose names in the results match this `regexp`")
 	f.StringVar(&s.sizeList, "sizes", "256,16384", "value sizes in bytes")
 	f.StringVar(&s.connectionList, "connections", "1,64", "numbers of connections")
@@ -105,7 +108,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.DurationVar(&s.duration, "duration", 3*time.Second, "duration of each round of a workload")
 	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
 	f.IntVar(&s.rounds, "rounds", 3, "rounds per system for the main workloads and those that -work selects")
-	f.IntVar(&s.keys, "keys", 30_000, `number of keys in the part "work", and their maximum in "latency"`)
+	f.IntVar(&s.keys, "keys", 30_000, `number of keys in the parts "work" and "disks", and their maximum in "latency"`)
 	f.IntVar(&s.many, "many", 1_000_000, `number of keys in the parts "keys", "sustained" and "files"`)
 	f.DurationVar(&s.fillTime, "fill", 6*time.Minute,
 		"time limit for storing -many keys; the run then continues with fewer")
@@ -164,6 +167,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	if err := b.checkSettings(flags.Args()); err != nil {
 		fmt.Fprintln(stderr, "bench:", err)
 		return errUsage
+	}
+	if slices.Contains(b.parts, "disks") {
+		volume.PrivateMounts()
 	}
 	if b.out != "" {
 		// Fail now rather than after the measurements.
@@ -278,7 +284,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	compares := func(part string) bool {
-		return slices.Contains([]string{"work", "apps", "pubsub", "latency", "queues"}, part)
+		return slices.Contains([]string{"work", "apps", "pubsub", "latency", "queues", "disks"}, part)
 	}
 	if slices.ContainsFunc(b.parts, compares) {
 		r.rivals, err = b.findRivals(ctx)
@@ -319,6 +325,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.sustained, err = b.measureSustained(ctx, binary)
 		case "files":
 			r.files, err = b.measureFiles(ctx)
+		case "disks":
+			r.disks, err = b.measureDisks(ctx, binary, r.rivals)
 		case "keys":
 			r.growth, err = b.measureGrowth(ctx, binary, uint64(b.many))
 		}

@@ -24,7 +24,7 @@ type report struct {
 	pubSub           *pubSubOutcome
 	queues, soak     *table
 	sustained, files *table
-	latency          *table
+	latency, disks   *table
 	growth           *growth
 	problems         []error // of parts that ended early
 }
@@ -86,6 +86,9 @@ func (r *report) Markdown() string {
 	}
 	if r.files != nil {
 		section("File creation", filesText, r.files)
+	}
+	if r.disks != nil {
+		section("A slow volume", disksText, r.disks)
 	}
 	if r.sustained != nil {
 		section("Sustained writes", sustainedText, r.sustained)

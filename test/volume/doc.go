@@ -1,5 +1,5 @@
 // Package volume creates file systems for nodes under test, so that tests can fill a node's disk,
-// make it fail, or cut its power.
+// make it slow or fail, or cut its power.
 //
 // Volume.Cut documents which data survives a power cut. The package requires Linux, root, loop
 // devices and the file system's mkfs. If one of these is missing, tests are skipped with the

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -43,6 +44,8 @@ type Kind struct {
 	// InMemory stores the file system in a tmpfs, so that its syncs do not depend on the speed of
 	// the machine's disk.
 	InMemory bool
+	// IsLimited allows Volume.Limit, and needs FUSE. It excludes Volume.DropSyncs.
+	IsLimited bool
 }
 
 // kinds has the commands that create and check each type of file system. mkfs must leave nothing
@@ -67,6 +70,8 @@ type Volume struct {
 	loop *os.File // loop device of file
 	kept *os.File // content after the next Restore; nil: that of file
 
+	limiter *limiter // nil without Kind.IsLimited
+
 	cutting sync.Mutex // locked during Cut
 	mu      sync.Mutex // guards power
 	power   Outage
@@ -86,12 +91,12 @@ func New(t testing.TB, kind Kind, size int64) *Volume {
 	if kind.InMemory {
 		mountTmpfs(t, dir)
 	}
-	v, err := createVolume(dir, kind, size)
+	v, err := Create(dir, kind, size)
 	if err != nil {
 		cluster.SkipMissing(t, "this test needs a separate file system and lacks %v", err)
 	}
 	t.Cleanup(func() {
-		if err := v.close(); err != nil {
+		if err := v.Close(); err != nil {
 			t.Errorf("close the file system: %v", err)
 		}
 	})
@@ -112,9 +117,9 @@ func mountTmpfs(t testing.TB, dir string) {
 	t.Cleanup(func() { cluster.Must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 }
 
-// createVolume creates and mounts a file system in dir, an empty directory. Its error names the
-// missing requirement.
-func createVolume(dir string, kind Kind, size int64) (_ *Volume, err error) {
+// Create creates and mounts a file system in dir, an empty directory. Its error names the
+// missing requirement. The caller must call Close.
+func Create(dir string, kind Kind, size int64) (_ *Volume, err error) {
 	if errNotPrivate != nil {
 		return nil, errNotPrivate
 	}
@@ -137,12 +142,17 @@ func createVolume(dir string, kind Kind, size int64) (_ *Volume, err error) {
 	if err := runTool(slices.Concat(kinds[kind.Type].make, kind.Format, []string{v.file.Name()})); err != nil {
 		return nil, err
 	}
+	if kind.IsLimited {
+		if v.limiter, err = newLimiter(v.file); err != nil {
+			return nil, err
+		}
+	}
 	return v, v.mount()
 }
 
 // attachLoopDevice returns a loop device for f. The kernel removes it once it is neither open nor
 // mounted.
-func attachLoopDevice(f *os.File) (*os.File, error) {
+func attachLoopDevice(f *os.File, flags uint32) (*os.File, error) {
 	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
@@ -165,7 +175,7 @@ func attachLoopDevice(f *os.File) (*os.File, error) {
 		if err != nil {
 			return nil, err
 		}
-		config := unix.LoopConfig{Fd: uint32(f.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}}
+		config := unix.LoopConfig{Fd: uint32(f.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR | flags}}
 		err = unix.IoctlLoopConfigure(int(device.Fd()), &config)
 		if err == nil {
 			return device, nil
@@ -180,7 +190,11 @@ func attachLoopDevice(f *os.File) (*os.File, error) {
 // mount mounts the file through a new loop device. The old one may have data in its cache that was
 // never written.
 func (v *Volume) mount() (err error) {
-	v.loop, err = attachLoopDevice(v.file)
+	if v.limiter != nil {
+		v.loop, err = attachLoopDevice(v.limiter.file, unix.LO_FLAGS_DIRECT_IO)
+	} else {
+		v.loop, err = attachLoopDevice(v.file, 0)
+	}
 	if err != nil {
 		return fmt.Errorf("a loop device (it needs root): %w", err)
 	}
@@ -347,9 +361,13 @@ func (v *Volume) Restore() error {
 	return v.mount()
 }
 
-// close unmounts the file system and checks it for damage. If a process still uses the file system,
-// close detaches it, so that its directory can be removed.
-func (v *Volume) close() error {
+// Close unmounts the file system and checks it for damage. If a process still uses the file system,
+// Close detaches it, so that its directory can be removed.
+func (v *Volume) Close() error {
+	if v.limiter != nil {
+		_ = v.Limit(Speed{}) // only saves time
+		defer v.limiter.file.Close()
+	}
 	err := v.unmount()
 	if err != nil {
 		return errors.Join(err, os.NewSyscallError("umount", unix.Unmount(v.Dir, unix.MNT_DETACH)), v.file.Close())
@@ -371,24 +389,33 @@ func runTool(command []string) error {
 // succeeded.
 var errNotPrivate = errors.New("a mount namespace: PrivateMounts was not called")
 
+// originalMounts is the mount namespace that this process had before PrivateMounts.
+var originalMounts *os.File
+
 // PrivateMounts re-executes this program in its own mount namespace, so that no mount outlives the
 // process. It must be the first call in TestMain. If it fails, it returns, and New skips each test
 // with the reason.
 func PrivateMounts() {
 	const mark = "SNAKES_PRIVATE_MOUNTS"
-	if os.Getenv(mark) != "" {
+	if fd, err := strconv.Atoi(os.Getenv(mark)); err == nil {
+		unix.CloseOnExec(fd)
+		originalMounts = os.NewFile(uintptr(fd), "mount namespace")
 		errNotPrivate = os.Unsetenv(mark)
 		return
 	}
 	// The thread is never unlocked, because after a later failure it has a different namespace from
 	// the other threads.
 	runtime.LockOSThread()
-	err := os.NewSyscallError("unshare", unix.Unshare(unix.CLONE_NEWNS))
+	original, err := unix.Open("/proc/self/ns/mnt", unix.O_RDONLY, 0) // stays open across execve
+	if err == nil {
+		err = os.NewSyscallError("unshare", unix.Unshare(unix.CLONE_NEWNS))
+	}
 	if err == nil {
 		err = os.NewSyscallError("make mounts private", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
 	}
 	if err == nil {
-		err = os.NewSyscallError("execve", unix.Exec("/proc/self/exe", os.Args, append(os.Environ(), mark+"=1")))
+		env := append(os.Environ(), mark+"="+strconv.Itoa(original))
+		err = os.NewSyscallError("execve", unix.Exec("/proc/self/exe", os.Args, env))
 	}
 	errNotPrivate = fmt.Errorf("a mount namespace (it needs root, and in a container more than that): %w", err)
 }

@@ -5,7 +5,9 @@ package volume
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -37,3 +39,22 @@ func TestEachKindIsWhatItSaysAndKeepsFiles(t *testing.T) {
 }
 
 var must = cluster.Must
+
+func TestALimitedVolumeDelaysColdReads(t *testing.T) {
+	const files = 50
+	v := New(t, Kind{Type: "ext4", IsLimited: true}, 64<<20)
+	for i := range files {
+		must(t, os.WriteFile(filepath.Join(v.Dir, strconv.Itoa(i)), []byte(strconv.Itoa(i)), 0o600))
+	}
+	must(t, v.Limit(Speed{IOPS: files, BytesPerSecond: 1e9}))
+	must(t, v.Restore())
+	began := time.Now()
+	for i := range files {
+		if got, err := os.ReadFile(filepath.Join(v.Dir, strconv.Itoa(i))); string(got) != strconv.Itoa(i) {
+			t.Errorf("got %q, %v for file %d", got, err, i)
+		}
+	}
+	if took := time.Since(began); took < time.Second-burstTime {
+		t.Errorf("%d reads at as many IOPS took only %v", files, took)
+	}
+}
