@@ -18,7 +18,7 @@ const (
 	PrefetchBatch = 128
 	// readsPerLoad is the number of concurrent reads of one caller, and readSlots that of the node. A network volume
 	// needs a few to reach its rate. More would only fill its queue, in which the syncs of the journal wait too.
-	readsPerLoad = 4
+	readsPerLoad = 8
 	readSlots    = 16
 	// A read takes a further slot for each slotBytes of its value, which limits the memory of all reads.
 	slotBytes = 1 << 20

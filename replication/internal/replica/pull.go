@@ -156,6 +156,11 @@ func (r *Replica) NextPage(pull, from uint64) (kv.Page, error) {
 		return kv.Page{}, fmt.Errorf("page from key %d of %d", from, total)
 	}
 	page := kv.Page{Next: from}
+	defer func() {
+		if page.Next > from { // the next page is loaded while the receiver stores this one
+			go r.Prefetcher.Load(p.keys[page.Next:min(total, 2*page.Next-from)], kv.DefaultSilence)
+		}
+	}()
 	bytes := 0
 	keys := p.keys[from:min(total, from+uint64(r.PageRecords))]
 	for i, key := range keys {
