@@ -40,6 +40,7 @@ const (
 	FullForwarding   Feature = "full-forwarding"
 	LargeValues      Feature = "large-values"
 	References       Feature = "references"
+	Renewals         Feature = "renewals"
 	Replicas         Feature = "replicas"
 	VolatileEviction Feature = "volatile-eviction"
 	SharedScripts    Feature = "shared-scripts"
@@ -67,6 +68,7 @@ var features = map[Feature]requirement{
 	FullForwarding:  {subject: "Forwarding blocking commands and HTTP requests needs", revision: revision160},
 	LargeValues:     {subject: "Values above 1 MiB in atomic databases need", revision: revision150, gigabytes: 1},
 	References:      {subject: "Sending each value of an atomic database only once needs", revision: revision170},
+	Renewals:        {subject: "Renewing a TTL without copying the value needs", revision: revision170},
 	Replicas:        {subject: "Replicas need", revision: revision150, isMembersOnly: true},
 	SharedScripts:   {subject: "Sharing scripts among all nodes needs", revision: revision160},
 	SharedPurging:   {subject: "Purging tombstones across restarts needs", revision: revision160},

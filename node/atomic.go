@@ -25,7 +25,7 @@ func (n *Node) createDatabases() error {
 		AllowsLarge:      n.largestValue() > n.cfg.MaxValue,
 		RemoveStopped:    n.membership.RemoveStoppedReplicas,
 		CheckFeature:     n.checkFeature,
-		MayOmit:          mayOmitValue,
+		MayOmit:          n.mayOmitValue,
 		OnZeroSwitch:     func(isAtomic bool) { n.redis.SwitchZero(isAtomic) }, // n.redis does not exist yet
 		Listed:           listed,
 		HasSeeds:         len(n.cfg.Join) > 0,
@@ -40,9 +40,11 @@ func (n *Node) createDatabases() error {
 	return n.databases.Catalogue.LoadPristine(n.store.Seen().Missing(new(seen.Set)) == 0)
 }
 
-// mayOmitValue implements atomicdb.Config.MayOmit. An atomic database 0 already prevents a downgrade, whereas the
-// other databases may outlast it.
-func mayOmitValue(number, size int) bool { return number == 0 && size >= replication.MinRenewalBytes }
+// mayOmitValue implements atomicdb.Config.MayOmit. Releases 1.5.0 and 1.6.0 read such heads but write them only in
+// database 0, so a downgrade through them leaves none for 1.4.0.
+func (n *Node) mayOmitValue(number, size int) bool {
+	return size >= replication.MinRenewalBytes && (number == 0 || n.checkFeature(membership.Renewals) == nil)
+}
 
 // acceptsReferences implements peer.ClientConfig.AcceptsReferences.
 func (n *Node) acceptsReferences(id string) bool {
