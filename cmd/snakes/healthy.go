@@ -54,8 +54,9 @@ func (r *remoteCommands) probe(ctx context.Context, path string, config *tls.Con
 	if len(servers) == 0 {
 		servers = []string{r.findLocalAddress(ctx, readOptions("/"+packageOptions))}
 	}
+	config.NextProtos = []string{client.HealthProtocol, "http/1.1"}
 	named := &http.Transport{TLSClientConfig: config}
-	fallback := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	fallback := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true, NextProtos: config.NextProtos}}
 	defer named.CloseIdleConnections()
 	defer fallback.CloseIdleConnections()
 	httpClient := &http.Client{Transport: tlsFallback{named, fallback}}

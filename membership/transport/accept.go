@@ -21,8 +21,7 @@ const (
 	arrayByte  = '*'  // the start of a command from a Redis client library
 )
 
-// acceptAll starts a goroutine for every connection that accept returns, until accept returns
-// net.ErrClosed.
+// acceptAll admits connections until accept returns net.ErrClosed.
 func (t *Transport) acceptAll(ctx context.Context, accept func() (*net.TCPConn, error)) {
 	var pause backoff
 	for {
@@ -37,17 +36,26 @@ func (t *Transport) acceptAll(ctx context.Context, accept func() (*net.TCPConn, 
 			continue
 		}
 		pause.reset()
-		connCtx, end := context.WithCancel(ctx)
-		at, evicted := t.unclaimed.add(end)
-		if evicted {
-			t.count(&t.stats.Evicted)
+		isLate := isAcceptedLate(tcp)
+		t.admit(ctx, tcp)
+		if isLate {
+			t.runBacklog(ctx)
 		}
-		t.connections.Go(func() {
-			defer end()
-			defer t.unclaimed.remove(at)
-			t.deliver(connCtx, tcp)
-		})
 	}
+}
+
+// admit starts the goroutine of a connection.
+func (t *Transport) admit(ctx context.Context, tcp *net.TCPConn) {
+	connCtx, end := context.WithCancel(ctx)
+	at, evicted := t.unclaimed.add(end)
+	if evicted {
+		t.count(&t.stats.Evicted)
+	}
+	t.connections.Go(func() {
+		defer end()
+		defer t.unclaimed.remove(at)
+		t.deliver(connCtx, tcp)
+	})
 }
 
 // deliver reads the first byte of tcp to choose its consumer, and waits until that consumer claims
@@ -95,7 +103,6 @@ func startsRequest(first byte) bool {
 	return isLetter || first == tlsByte || first == arrayByte || first == '\r' || first == '\n'
 }
 
-// BLANK
 // firstByte reads one byte and leaves tcp without a deadline. A timeout of 0 means no limit.
 func firstByte(tcp *net.TCPConn, timeout time.Duration) (byte, error) {
 	if timeout > 0 {

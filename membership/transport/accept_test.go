@@ -92,9 +92,8 @@ func TestIdleConnectionsBlockNobody(t *testing.T) {
 		dial(t, tr, "G") // claimed, and then idle at the expense of the server
 		wantAnswer(t, tr, "here")
 	}
-	if got := tr.Stats().Evicted; got < 100-32 {
-		t.Errorf("crowded: got %d, want at least %d", got, 100-32)
-	}
+	// The requests may have overtaken idle connections in the backlog.
+	eventually(t, "the excess is evicted", func() bool { return tr.Stats().Evicted >= 100-32 })
 	if got := tr.unclaimed.len(); got > 32 {
 		t.Errorf("unclaimed connections: got %d, want at most 32", got)
 	}

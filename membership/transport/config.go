@@ -31,8 +31,12 @@ type Config struct {
 
 	// MaxUnclaimed is the maximum number of unclaimed connections. A further connection evicts the
 	// oldest once that has waited 500 ms. Each costs a file descriptor and a goroutine. The default
-	// is 1024.
+	// is 1024. Under overload, as many again may wait to be admitted.
 	MaxUnclaimed int
+
+	// IsUrgent reports whether a connection that starts with the given bytes is admitted immediately under
+	// overload, as gossip is. It must not keep the bytes. By default no request connection is urgent.
+	IsUrgent func(first []byte) bool
 
 	// Allow reports whether gossip with remote is allowed, in both directions. If it is not,
 	// packets are silently dropped, dials fail, and accepted streams are closed. A node uses it to
@@ -60,6 +64,9 @@ func (c Config) Validate() error {
 func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	c.MaxUnclaimed = cmp.Or(c.MaxUnclaimed, defaultMaxUnclaimed)
+	if c.IsUrgent == nil {
+		c.IsUrgent = func([]byte) bool { return false }
+	}
 	if c.Allow == nil {
 		c.Allow = func(netip.AddrPort) bool { return true }
 	}

@@ -36,9 +36,9 @@
 // # Invariants
 //
 //   - A connection has one consumer at a time. A connection that is never claimed is closed.
-//   - No connection delays accepting another by more than 500 ms. Each unclaimed connection waits
-//     in its own goroutine. When there are Config.MaxUnclaimed of them, a new connection evicts the
-//     oldest as soon as that one has waited 500 ms.
+//   - No connection delays accepting another by more than 500 ms. Once admitted, an unclaimed
+//     connection waits in its own goroutine. When there are Config.MaxUnclaimed of them, a new
+//     connection evicts the oldest as soon as that one has waited 500 ms.
 //   - A stream counts as unclaimed until memberlist has closed it, because only then is it known
 //     whether a member sent it. Each stream may send 16 KiB, and all streams share a further 64
 //     MiB.
@@ -58,6 +58,19 @@
 // Packets that memberlist does not read in time stay in the kernel's receive buffer, and the kernel
 // drops any that do not fit. Gossip is retransmitted anyway, and a second queue would only make
 // packets staler. A packet that is not gossip is dropped and counted.
+//
+// # Overload
+//
+// Clients that time out and reconnect can keep a process busy with the handshakes of connections that
+// they have already left. On Linux, a connection that is accepted late therefore makes the following
+// ones wait in a backlog, where they cost no goroutine and no handshake:
+//
+//   - Gossip and the connections that Config.IsUrgent selects are admitted immediately.
+//   - The others are admitted slowly while the process lacks CPU time, so that open connections come
+//     first. Once the wait is long, the newest goes first, because its client has the most time left.
+//     Addresses with few waiting connections take precedence.
+//   - A connection is closed only if its client has left, or if it is the oldest of Config.MaxUnclaimed.
+//     Closing it earlier would make its client retry sooner.
 //
 // # Shutdown
 //

@@ -147,7 +147,7 @@ type Stats struct {
 	// Silent counts connections that were closed or timed out before their first byte.
 	Silent         uint64
 	Unknown        uint64 // connections closed because of their first byte
-	Evicted        uint64 // unclaimed connections evicted for newer ones
+	Evicted        uint64 // unclaimed connections evicted for newer ones, or abandoned in the backlog
 	AcceptErrors   uint64 // failures to accept, such as too many open files
 	Packets        uint64 // gossip packets delivered to memberlist
 	PacketsDropped uint64 // packets that were not gossip

@@ -7,4 +7,9 @@
 // seconds on an idle machine:
 //
 //	go test -tags system ./test/overload -run Crowds -crowds all -time 20s -v
+//
+// Other tests limit the CPU time of the nodes, and send a burst from clients that time out, reconnect
+// over TLS and retry. They need HAProxy:
+//
+//	go test -tags system ./test/overload -run Burst -v
 package overload

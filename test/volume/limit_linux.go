@@ -64,12 +64,12 @@ func newLimiter(image *os.File) (*limiter, error) {
 	if err := unix.Mount("volume", path, "fuse", 0, options); err != nil {
 		return nil, fmt.Errorf("a FUSE mount: %w", err)
 	}
-	// The server must outlive the file system, so it is outside this process's mount namespace and session. It exits
-	// when its file is unmounted.
+	// The server must outlive the file system, so it is outside this process's mount namespace and process group. It
+	// exits when its file is unmounted.
 	server := exec.Command("nsenter", "--mount=/proc/self/fd/5", "nice", "-n", "-15", self)
 	server.Env = append(os.Environ(), serverVariable+"=1")
 	server.ExtraFiles = []*os.File{fuse, image, originalMounts}
-	server.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	l := new(limiter)
 	if l.speeds, err = server.StdinPipe(); err == nil {
 		err = server.Start()

@@ -34,7 +34,8 @@ type connLimits struct {
 
 // connLimitsFor divides up the file descriptor limit: half for connections with requests, a little
 // more for reserved and spare ones, and an eighth for unclaimed ones. More than a quarter remains
-// for files, gossip and connections to other nodes.
+// for files, gossip and connections to other nodes. Under overload, the backlog of package transport
+// takes up to an eighth from that.
 func connLimitsFor(files int) connLimits {
 	connections := max(16, min(maxConnections, files/2))
 	return connLimits{
