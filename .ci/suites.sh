@@ -69,6 +69,7 @@ system_cpu='
   test/faults:Planted                   all
   test/power:OutlivesItsBase            all
   test/power:EachMissingSync            all
+  test/power:EmptiedFiles               all
   test/power:BehindFUSE                 all
   test/power:AbortedExt4                all
   test/deploy/release                   all
@@ -120,6 +121,7 @@ system_alone='
   test/faults:OnSlowDisks               all
   test                                  all
   test/overload:Cache                   all
+  test/overload:Burst                   all
   test/overload:MixedPressure           all
   test/overload                         all
   test/fairness                         all

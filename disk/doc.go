@@ -97,7 +97,7 @@
 //     a kill at any instruction and a power cut. This holds on Linux, on file systems that
 //     implement sync correctly. Package test/power tests it on ext4, both directly and behind a
 //     FUSE server. The same is expected on macOS. On Windows, directory entries cannot be synced.
-//   - If a key's file is partially written, its record is in a segment that is being kept. The
+//   - If a key's file is empty or partially written, its record is in a segment that is kept. The
 //     store never reads such a file, although a person might. On an idle store, files are up to
 //     date within a second.
 //   - Segments are removed oldest first. A segment is removed only when all of its contents are
