@@ -96,7 +96,8 @@ func TestTheCommentsInTheConfigurationLeadToAClosedCluster(t *testing.T) {
 	m.Run("sed -n 's/^#   //p' /etc/default/snakes > /srv/commands && head -n 1 /srv/commands | sh -e")
 	m.Run("sed -i -E -e '/^#SNAKES_(CLUSTER_SIZE|JOIN_ONLY)=/d' -e 's/^#SNAKES_/SNAKES_/' -e 's/^SNAKES_JOIN=.*/SNAKES_JOIN=127.0.0.1/' /etc/default/snakes && systemctl restart snakes")
 	m.Run(`$(tail -n 1 /srv/commands) --wait ready && $(tail -n 1 /srv/commands) | grep ', protected$'`)
-	fails(t, m, "snakes put greeting hello")
+	m.Run("snakes put greeting hello") // root finds the token of the local node
+	fails(t, m, "snakes put greeting hello --server 127.0.0.1:9000")
 	m.Run(`bash -c 'exec 3<> /dev/tcp/127.0.0.1/9000; printf "FLUSHALL\r\n" >&3; head -n 1 <&3' | grep '^-NOAUTH'`)
 }
 
