@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -129,16 +130,12 @@ func (o *osFS) ReadFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer closeQuietly(f)
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
+	var content bytes.Buffer
+	if info, err := f.Stat(); err == nil { // the size is only a hint
+		content.Grow(int(info.Size()) + bytes.MinRead)
 	}
-	content := make([]byte, info.Size())
-	n, err := f.ReadAt(content, 0)
-	if err == io.EOF { // a flush has shortened the file
-		err = nil
-	}
-	return content[:n], err
+	_, err = content.ReadFrom(f)
+	return content.Bytes(), err
 }
 
 // Mkdir implements fileSystem.
