@@ -79,9 +79,9 @@ type Transaction struct {
 	Run func(tx *Tx) error
 	// ReadOnly is a hint that Run does not write. For a Portable, it means that repeating Run is harmless.
 	ReadOnly bool
-	// Keys returns the keys that Run is known to read, as a hint for loading their files. It is never called during
+	// Keys has the keys that Run is known to read, as a hint for loading their files. It is never called during
 	// Run. If it is nil, as it must be for a waiter, the lane waits for all files of the transaction.
-	Keys func() []string
+	Keys KeySource
 	// Portable is nil unless the owner of the database may run the transaction instead of this node.
 	Portable Portable
 	// Policy confines the transaction of a client. It is nil if the caller has applied it already, as the callers of
@@ -117,7 +117,7 @@ type Transaction struct {
 	// hasWaited is set once it has waited for a value to expire on all members.
 	hasWaited bool
 	// misses counts the runs that have been aborted for a file.
-	misses int
+	misses uint16
 	// isCounted is set once its keys have been sampled.
 	isCounted bool
 	// isRemote is set if another node has forwarded it. earned is then the allowance that it takes back.

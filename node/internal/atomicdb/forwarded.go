@@ -28,7 +28,7 @@ type Remote struct {
 	// error, the transaction is handed back and runs on its own node.
 	Run      func(tx *Tx) (result []byte, err error)
 	ReadOnly bool
-	Keys     func() []string
+	Keys     KeySource
 	Policy   Policy
 	// IsVital, unless nil, reports whether the last result is the only copy of some data, such as a popped job. The
 	// mark then keeps it, so that it survives a crash of the owner.

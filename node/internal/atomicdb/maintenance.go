@@ -172,7 +172,7 @@ func (m *maintainer) expire(ctx context.Context, now replication.Instant) (hasMo
 	if len(keys) == 0 || m.head.State != Ready {
 		return false, nil
 	}
-	t := &Transaction{hasWaited: true, Keys: knownKeys(keys...), Run: func(tx *Tx) error {
+	t := &Transaction{hasWaited: true, Keys: KeyList(keys), Run: func(tx *Tx) error {
 		for _, key := range keys {
 			tx.GetToReplace(key) // deletes the value if it has expired
 		}

@@ -38,8 +38,14 @@ func isMiss(err error) bool {
 	return ok
 }
 
-// knownKeys returns a Transaction.Keys for a fixed list.
-func knownKeys(keys ...string) func() []string { return func() []string { return keys } }
+// KeySource names the keys that a transaction is known to read. Unlike a function, it needs no allocation.
+type KeySource interface{ KnownKeys() []string }
+
+// KeyList is a fixed KeySource.
+type KeyList []string
+
+// KnownKeys implements KeySource.
+func (l KeyList) KnownKeys() []string { return l }
 
 // readLocal is round.readLocal, except that it may abort the transaction with a miss, and may omit a flushed value.
 func (tx *Tx) readLocal(key string) (record, bool) {
@@ -105,7 +111,7 @@ func (e *Engine) loadKeys(limit time.Duration, transactions ...*Transaction) {
 	var keys []string
 	for _, t := range transactions {
 		if t.Keys != nil {
-			keys = append(keys, t.Keys()...)
+			keys = append(keys, t.Keys.KnownKeys()...)
 		}
 	}
 	e.cfg.Replica.Prefetcher.Load(keys, limit)

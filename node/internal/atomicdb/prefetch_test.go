@@ -78,7 +78,7 @@ func (v volume) Get(key string) (replication.Record, error) {
 	return v.Memory.Get(key)
 }
 
-func noKeys() []string { return nil }
+var noKeys atomicdb.KeyList
 
 func runColdTransactions(w *world) {
 	w.makeCold("9/", func() { time.Sleep(w.upTo(40 * time.Millisecond)) })
@@ -164,7 +164,7 @@ func TestKnownKeysAreLoadedConcurrently(t *testing.T) {
 		for i, wantRuns := range []int{2, 1} {
 			keys := all[40*i:][:40]
 			runs := 0
-			read := &atomicdb.Transaction{Keys: func() []string { return keys }, Run: func(tx *atomicdb.Tx) error {
+			read := &atomicdb.Transaction{Keys: atomicdb.KeyList(keys), Run: func(tx *atomicdb.Tx) error {
 				runs++
 				for _, key := range keys {
 					if got := string(tx.Get(key).Bytes); got != key {

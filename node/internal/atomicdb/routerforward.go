@@ -43,11 +43,11 @@ type keyUpdate struct {
 // execute runs u until it has an outcome.
 func (u *keyUpdate) execute(ctx context.Context) (receipt, error) {
 	if u.change != nil && u.kind != overwriting { // CanForward reads the record in the lane
-		u.engine.cfg.Replica.Prefetcher.Load(u.keys(), maxLoadTime)
+		u.engine.cfg.Replica.Prefetcher.Load(u.KnownKeys(), maxLoadTime)
 	}
 	for {
 		u.mustRepeat = false
-		t := &Transaction{Run: u.run, ReadOnly: u.change == nil, Keys: u.keys, Portable: u}
+		t := &Transaction{Run: u.run, ReadOnly: u.change == nil, Keys: u, Portable: u}
 		err := u.engine.do(ctx, NumberOf(u.key), t)
 		if err != nil || !u.mustRepeat {
 			u.next.Version.Timestamp = version.WriteBackAt(t.Stamp, version.ByClient)
@@ -56,7 +56,8 @@ func (u *keyUpdate) execute(ctx context.Context) (receipt, error) {
 	}
 }
 
-func (u *keyUpdate) keys() []string { return []string{u.key} }
+// KnownKeys implements KeySource.
+func (u *keyUpdate) KnownKeys() []string { return []string{u.key} }
 
 // run implements Transaction.Run.
 func (u *keyUpdate) run(tx *Tx) error {
@@ -139,7 +140,7 @@ func decodeSwap(r *fields.Reader, number int) Remote {
 	u.change = func(current record) (record, bool) {
 		return next, writes && (u.kind == overwriting || valueStamp(current) == expected)
 	}
-	return Remote{ReadOnly: !writes, Keys: u.keys, Run: func(tx *Tx) ([]byte, error) {
+	return Remote{ReadOnly: !writes, Keys: u, Run: func(tx *Tx) ([]byte, error) {
 		err := u.run(tx)
 		found := u.current
 		if u.writes {

@@ -14,7 +14,7 @@ import (
 func (e *Engine) ReadPaged(ctx context.Context, key string, read func(*collection.Paged)) replication.Result {
 	ctx = replication.EnsureDeadline(ctx)
 	var root record
-	t := &Transaction{ReadOnly: true, Keys: knownKeys(key), Run: func(tx *Tx) error {
+	t := &Transaction{ReadOnly: true, Keys: KeyList{key}, Run: func(tx *Tx) error {
 		root = currentRecord(tx, key)
 		if !collection.IsPaged(root.ContentType) {
 			return nil

@@ -165,7 +165,7 @@ func (e *Engine) deleteListed(
 		var transactions []*Transaction
 		for ; len(entries) > 0 && NumberOf(entries[0].Key) == number; entries = entries[1:] {
 			listed := entries[0]
-			transactions = append(transactions, &Transaction{Keys: knownKeys(listed.Key), Run: func(tx *Tx) error {
+			transactions = append(transactions, &Transaction{Keys: KeyList{listed.Key}, Run: func(tx *Tx) error {
 				if !onlyUnchanged || tx.load(listed.Key).stamp == listed.Version.Wall {
 					tx.Delete(listed.Key)
 				}

@@ -86,7 +86,7 @@ type transaction struct {
 func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, calls ...*pipeline.Call) *transaction {
 	t := &transaction{executor: e, names: names, reply: reply}
 	t.calls = append(t.oneCall[:0], calls...)
-	t.Transaction = atomicdb.Transaction{Run: t.run, ReadOnly: true, Keys: t.knownKeys, Policy: e.Policy}
+	t.Transaction = atomicdb.Transaction{Run: t.run, ReadOnly: true, Keys: t, Policy: e.Policy}
 	for _, c := range calls {
 		t.ReadOnly = t.ReadOnly && isRead(c)
 		for _, arg := range c.Args {
@@ -96,8 +96,8 @@ func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, c
 	return t
 }
 
-// knownKeys implements atomicdb.Transaction.Keys.
-func (t *transaction) knownKeys() []string {
+// KnownKeys implements atomicdb.KeySource.
+func (t *transaction) KnownKeys() []string {
 	known := slices.AppendSeq(slices.Clone(t.keysToWatch), maps.Keys(t.watches))
 	for _, c := range t.calls {
 		names, _ := c.Command.Keys(c.Args) // the command reports invalid arguments and keys

@@ -45,7 +45,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, request []byte) {
 		remote, err := d.Decode(9, request)
 		if remote.Keys != nil {
-			remote.Keys() // must not panic
+			remote.Keys.KnownKeys() // must not panic
 		}
 		if err == nil && remote.Run == nil {
 			t.Error("the transaction cannot run")
