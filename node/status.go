@@ -32,6 +32,7 @@ func (n *Node) createStatus() {
 		LinkProblems:        n.links.Problems,
 		Drained:             n.isDrained.Load,
 		ArchivedBytes:       n.archives.Bytes,
+		Probes:              new(status.Probes),
 		CheckMerged:         n.checkMerged,
 		CheckMemory:         n.checkReplicaMemory,
 		LeaveError:          n.stayReason,

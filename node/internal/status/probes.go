@@ -22,8 +22,11 @@ type Probes struct {
 	counted, last time.Time
 }
 
-// NotePassed records a health check that has found the node ready.
+// NotePassed records a health check that has found the node ready. p may be nil.
 func (p *Probes) NotePassed() {
+	if p == nil {
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()

@@ -31,7 +31,7 @@ type monitor interface {
 }
 
 // Reporter derives the status of a node from its components. Fields are required unless noted
-// otherwise. Apart from Probes it has no state of its own. It is safe for concurrent use.
+// otherwise. It has no state of its own, and is safe for concurrent use.
 type Reporter struct {
 	// Self is the id of this node. Name returns its name, which may change.
 	Self string
@@ -47,8 +47,8 @@ type Reporter struct {
 	WantsReplica bool
 	// Unit is the systemd unit that runs this node, if any, and Directory the data directory.
 	Unit, Directory string
-	// Probes records the health checks of both protocols.
-	Probes Probes
+	// Probes records the health checks of both protocols. It may be nil.
+	Probes *Probes
 
 	Cluster     cluster
 	Coordinator coordinator
