@@ -4,6 +4,7 @@ package atomicdb_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/test/seed"
 )
