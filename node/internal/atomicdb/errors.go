@@ -43,7 +43,8 @@ func asRead(err error) error {
 }
 
 var errContended = errkind.Errorf(errkind.ErrDatabaseBusy,
-	"The atomic database was too busy to run the request in time. Nothing was written. Retry the request.")
+	"The atomic database was too busy to run the request in time. Nothing was written. Retry the request. "+
+		"If this persists, check whether the disks or CPUs are saturated.")
 
 // IsContended reports whether a transaction has failed only because it did not get its turn in time.
 func IsContended(err error) bool { return errors.Is(err, errContended) }
