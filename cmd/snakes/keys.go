@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -28,7 +29,7 @@ With -o json, it prints one line with the value and its ETag, which you can pass
 			"  snakes get session42 --ttl 30m\n" +
 			"  snakes get greeting -o json | jq -r .etag",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+			err := r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				if cmd.Flags().Changed("ttl") {
 					c = c.Session() // so that Get returns the renewed value or a newer one
 					receipt, err := c.SetTTL(ctx, args[0], time.Duration(ttl.timeToLive), client.Condition{},
@@ -39,11 +40,26 @@ With -o json, it prints one line with the value and its ETag, which you can pass
 				}
 				return r.getValue(ctx, c, args[0], client.Level(level))
 			})
+			return suggestDatabase(err, args[0])
 		},
 	}
 	addLevelFlag(cmd.Flags(), &level, "read-level", "r", "respond to a read")
 	cmd.Flags().Var(&ttl, "ttl", "also set the TTL of the key, such as 30m; none removes the TTL (default: no change)")
 	return cmd
+}
+
+// suggestDatabase adds the name of the corresponding Redis key to the error for a missing key that has no database
+// number. It does not look that key up, because the request could be outside the scope of the token.
+func suggestDatabase(err error, key string) error {
+	// Without --keys any, a node reports a missing key such as user:1 as a bad key.
+	rejection, ok := errors.AsType[*client.Error](err)
+	isMissing := errors.Is(err, client.ErrNotFound) || ok && rejection.Code == "bad-key"
+	hasNumber := strings.HasPrefix(strings.TrimLeft(key, "0123456789"), "/")
+	if !isMissing || hasNumber {
+		return err
+	}
+	hint := fmt.Sprintf("For a Redis key in an atomic database, add the database number, as in %q.", "0/"+key)
+	return fmt.Errorf("%w\n%s", err, hint)
 }
 
 func (r *remoteCommands) getValue(ctx context.Context, c *client.Client, key string, level client.Level) error {
