@@ -12,8 +12,10 @@ on:
 permissions:
   contents: read
 
+# Only the runs of one pull request replace each other. A push checks just its own commits, so it needs a group of its
+# own: GitHub cancels the waiting run of a group when another one arrives, even without cancel-in-progress.
 concurrency:
-  group: ${{ github.event_name }}-${{ github.ref }}
+  group: ${{ github.event_name == 'pull_request' && github.ref || github.run_id }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
