@@ -44,8 +44,8 @@ func TestOnlyThePageOnUpgradesIsAboutEarlierReleases(t *testing.T) {
 		text, err := os.ReadFile(page)
 		must(t, err)
 		found := earlier.FindString(string(text))
-		if isIt := filepath.Base(page) == "upgrades.md"; (found != "") != isIt {
-			t.Errorf("%s: found %q, want it on upgrades.md alone", page, found)
+		if isIt := filepath.Base(page) == "earlier-upgrades.md"; (found != "") != isIt {
+			t.Errorf("%s: found %q, want it on earlier-upgrades.md alone", page, found)
 		}
 	}
 }

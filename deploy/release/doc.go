@@ -1,7 +1,7 @@
 // Release builds the files of a release: a binary for each platform, and a file with their
 // checksums.
 //
-//	go run ./deploy/release [-version 1.0.0] [-o dist] [-only linux/amd64,linux/arm64]
+//	go run ./deploy/release [-version X.Y.Z] [-o dist] [-only linux/amd64,linux/arm64]
 //
 // The binaries are statically linked and contain no paths from the build machine. Builds are
 // reproducible as long as the Go version is the same. Use the version in go.mod, or the one that
