@@ -11,9 +11,9 @@ import (
 
 // transfer is the body of a message to or from a peer.
 type transfer struct {
-	peer       string
-	size       int64
-	isIncoming bool
+	peer     string
+	size     int64
+	isPushed bool // it is a request of the peer
 }
 
 // track returns a reader of body that reports to transfers if the message is large and slow.
@@ -35,7 +35,7 @@ func (s *Server) trackRequest(r *http.Request, from string) *http.Request {
 		return r
 	}
 	tracked := *r
-	body := transfer{peer: from, size: r.ContentLength, isIncoming: true}
+	body := transfer{peer: from, size: r.ContentLength, isPushed: true}
 	tracked.Body = io.NopCloser(body.track(r.Body, s.Transfers))
 	return &tracked
 }
@@ -54,7 +54,7 @@ func (r *progressReader) Read(b []byte) (int, error) {
 	}
 	n, err := r.body.Read(b)
 	if n > 0 && time.Since(r.began) >= replication.SlowTransfer {
-		r.transfers.NoteProgress(r.peer, r.isIncoming)
+		r.transfers.NoteProgress(r.peer, r.isPushed)
 	}
 	return n, err
 }

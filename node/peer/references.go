@@ -117,7 +117,9 @@ type resolver struct {
 // complete returns the whole record of r, or errNoBase.
 func (s *resolver) complete(ctx context.Context, r *compactRecord) (replication.Record, error) {
 	if !s.findValues(r) && r.referredBytes() >= replication.LargeMessage && s.Transfers.IsReceiving() {
-		s.Transfers.Await(ctx, func() bool { return s.findValues(r) })
+		s.Transfers.Await(ctx, func() bool { // no head arrives after a newer one
+			return s.findValues(r) || s.loaded[atomicdb.HeadKeyOf(r.record.Key)].Compare(r.record.Version) > 0
+		})
 	}
 	if !s.hasValues(r) {
 		return replication.Record{}, errNoBase

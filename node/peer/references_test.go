@@ -2,8 +2,10 @@ package peer
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -79,6 +81,18 @@ func TestAnOlderPeerGetsNoReferences(t *testing.T) {
 	r := newReferringPair(t, headOf(1, firstEntry))
 	r.asking.AcceptsReferences = func(string) bool { return false }
 	r.checkWrite(t, []replication.Record{headOf(2, firstEntry)}, "write")
+}
+
+func TestAPeerWithLittleMemoryGetsWholeRecords(t *testing.T) {
+	var entries []headEntry
+	for i := range 1500 { // either half of the second head fits into the peer's memory for bodies, but not both
+		entries = append(entries, headEntry{fmt.Sprintf("1/%04d", i), uint64(1 + i/750), 'a'})
+	}
+	r := newReferringPair(t, headOf(1, entries[:750]...))
+	outcomes, err := r.asking.Write(within(t, time.Minute), idB, []replication.Record{headOf(2, entries...)})
+	if err != nil || outcomes[0].Err != nil {
+		t.Fatalf("got %v, %v", outcomes, err)
+	}
 }
 
 func encodeReferring(records ...replication.Record) []byte {
