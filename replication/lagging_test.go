@@ -2,6 +2,7 @@ package replication_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -56,6 +57,39 @@ func TestTheQueueOfALaggingMemberIsBounded(t *testing.T) {
 			}
 		}
 		a.wantNoneBlamed(t)
+	})
+}
+
+func TestACommitReachesABackloggedMemberOnceTheMajorityNeedsIt(t *testing.T) {
+	for name, fault := range map[string]link{"crash": refuses, "freeze": freezes} {
+		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			a.peers.set("b", takes(10*time.Millisecond))
+			a.peers.set("c", takes(60*time.Millisecond))
+			a.commitFor(t, 2*time.Second)
+			a.peers.set("c", takes(900*time.Millisecond))
+			a.commitFor(t, 700*time.Millisecond)
+			time.AfterFunc(5*time.Millisecond, func() { a.peers.set("b", fault) }) // between the two phases
+			a.commitFor(t, time.Millisecond)
+		})
+	}
+}
+
+func TestAnOldStallDoesNotShortenTheGracePeriod(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		a.peers.lost = func(ctx context.Context, call, id string) error {
+			if call == "write" && id == "c" {
+				return errors.Join(takes(200*time.Millisecond)(ctx), replication.ErrResponseLost)
+			}
+			return nil
+		}
+		a.commitFor(t, time.Millisecond)
+		wasOverdue := a.Pace("c").IsOverdue
+		time.Sleep(time.Minute)
+		if !wasOverdue || a.Pace("c").IsOverdue {
+			t.Errorf("c was overdue: %t, and a minute later it has the pace %+v", wasOverdue, a.Pace("c"))
+		}
 	})
 }
 

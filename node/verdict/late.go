@@ -15,7 +15,7 @@ func (c *cluster) lateProblems() (problems []Problem) {
 		switch {
 		case isDown(n.status().State):
 			continue
-		case len(awaiting) > 0 && n.status().Disk == "": // nothing waits for a full or failed disk
+		case len(awaiting) > 0:
 			problem = Problem{Code: CodeMemberAwaited, Word: OK, What: c.label(n) +
 				" is so far behind that it blocks the purging of tombstones, so atomic databases wait for it."}
 		case len(lagging) > 0:

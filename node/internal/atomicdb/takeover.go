@@ -31,7 +31,7 @@ func (l *lane) awaitOwner(b *sentBatch) bool {
 		pause = replication.PingInterval
 		l.cfg.Coordinator.Ping()
 		waited := time.Since(b.sentAt)
-		isSilent := l.cfg.Coordinator.Pace(b.owner).IsSilent
+		isSilent := l.cfg.Coordinator.Pace(b.owner).IsSilent || l.isDown(b.owner) // a down member gets no pings
 		h := l.peekHead()
 		hasCommitted := last != nil && h != nil && h != last && h.Ownership.Term == b.term
 		last = h
@@ -52,6 +52,11 @@ func (l *lane) awaitOwner(b *sentBatch) bool {
 	return b.response != nil
 }
 
+func (l *lane) isDown(id string) bool {
+	m, _ := l.cfg.Replica.Members.View().Member(id)
+	return !m.Live
+}
+
 // isDoneAfter waits for at most the given time until the batch has its response or has failed.
 func (b *sentBatch) isDoneAfter(limit time.Duration) bool {
 	timer := time.NewTimer(limit)
@@ -67,10 +72,11 @@ func (b *sentBatch) isDoneAfter(limit time.Duration) bool {
 // resultsDue returns until when the response is awaited if only that has the results.
 func (b *sentBatch) resultsDue() time.Time { return b.sentAt.Add(b.patience + 2*minPatience) }
 
-// awaitLateResponse reports whether the outcomes have arrived after all, because the owner was only slow.
-func (b *sentBatch) awaitLateResponse(c Coordinator) bool {
+// awaitLateResponse reports whether the outcomes have arrived after all, because the owner was only slow. It stops
+// waiting once isFutile returns true.
+func (b *sentBatch) awaitLateResponse(isFutile func() bool) bool {
 	for !b.isDoneAfter(replication.PingInterval) {
-		if c.IsIsolated() || time.Now().After(b.resultsDue()) {
+		if isFutile() || time.Now().After(b.resultsDue()) {
 			return false
 		}
 	}
@@ -81,7 +87,7 @@ func (b *sentBatch) awaitLateResponse(c Coordinator) bool {
 // client, so that no other client waits for it.
 func (b *sentBatch) setLateResults(c Coordinator, i int, marked outcome, receipt receipt) {
 	results := marked.results
-	if b.awaitLateResponse(c) && b.response.hasRun && len(b.response.outcomes[i].results) == len(results) {
+	if b.awaitLateResponse(c.IsIsolated) && b.response.hasRun && len(b.response.outcomes[i].results) == len(results) {
 		results = b.response.outcomes[i].results
 	}
 	for j, result := range results {
@@ -136,8 +142,13 @@ func (l *lane) takeOver(b *sentBatch) {
 	if isKnown {
 		outcomes = decodeOutcomes(m.Results, b.counts)
 	}
+	isOwnerDown := func() bool { // all clients of the lane wait meanwhile
+		l.cfg.Coordinator.Ping()
+		return l.isDown(b.owner)
+	}
 	switch {
-	case (outcomes == nil || b.lacksPollResults(outcomes)) && b.awaitLateResponse(l.cfg.Coordinator):
+	case outcomes == nil && b.awaitLateResponse(l.cfg.Coordinator.IsIsolated),
+		b.lacksPollResults(outcomes) && b.awaitLateResponse(isOwnerDown):
 		l.applyResponse(b)
 	case outcomes != nil:
 		l.applyOutcomes(b, outcomes, t.Receipt)

@@ -186,7 +186,8 @@ func (p *Publication) checkTimeouts(waited time.Duration) {
 // subscribers. The caller holds h.mu.
 func (h *Hub) awaits(l *link) bool {
 	pace := h.cfg.Monitor.Pace(l.id)
-	return !l.isSlow && (!pace.IsSilent && !pace.IsLagging || l.bytes > h.cfg.Memory/2)
+	isFallingBehind := len(l.queue) > 0 && time.Since(l.queue[0].started) > patience/2
+	return !l.isSlow && (!pace.IsSilent && (!pace.IsLagging || isFallingBehind) || l.bytes > h.cfg.Memory/2)
 }
 
 // isDoneAfter waits until p is done or has reached the given age, and reports whether it is done.

@@ -23,30 +23,46 @@ const (
 // Transfers tracks the slow transfers of large messages between this node and its peers, so that timeouts can tell them
 // from silence. The zero value is ready to use, and it is safe for concurrent use.
 type Transfers struct {
-	progressAt sync.Map // of time.Time, by the id of the peer
+	byPeer     sync.Map // of progress
 	receivedAt atomic.Pointer[time.Time]
 }
 
-// NoteProgress records that a part of a message has just been sent to a peer, or received from it.
-func (t *Transfers) NoteProgress(id string, isIncoming bool) {
+// progress is a period in which the transfers with a peer have been active.
+type progress struct{ first, last time.Time }
+
+func (t *Transfers) progressOf(id string) progress {
+	found, _ := t.byPeer.Load(id)
+	p, _ := found.(progress)
+	return p
+}
+
+// NoteProgress records that a part of a message has just been sent to a peer, or received from it. isPushed is set for
+// a request of that peer, which may be a write.
+func (t *Transfers) NoteProgress(id string, isPushed bool) {
 	now := time.Now()
-	t.progressAt.Store(id, now)
-	if isIncoming {
+	p := t.progressOf(id)
+	if now.Sub(p.last) >= progressTime {
+		p.first = now
+	}
+	p.last = now
+	t.byPeer.Store(id, p)
+	if isPushed {
 		t.receivedAt.Store(&now)
 	}
 }
 
 // ProgressAt returns the time of the last progress with a peer, or zero.
-func (t *Transfers) ProgressAt(id string) time.Time {
-	found, _ := t.progressAt.Load(id)
-	at, _ := found.(time.Time)
-	return at
+func (t *Transfers) ProgressAt(id string) time.Time { return t.progressOf(id).last }
+
+// IsBurst is IsActive, except for a link that has been saturated for longer than any one write may take.
+func (t *Transfers) IsBurst(id string) bool {
+	return t.IsActive(id) && time.Since(t.progressOf(id).first) < DefaultTimeout
 }
 
 // IsActive reports whether a transfer to or from a peer is making progress.
 func (t *Transfers) IsActive(id string) bool { return time.Since(t.ProgressAt(id)) < progressTime }
 
-// IsReceiving reports whether a transfer from any peer is making progress.
+// IsReceiving reports whether a request from any peer is making progress.
 func (t *Transfers) IsReceiving() bool {
 	at := t.receivedAt.Load()
 	return at != nil && time.Since(*at) < progressTime

@@ -50,7 +50,8 @@ func (c *Collector) awaitBlockers() {
 	last := c.last.Load()
 	var ids []string
 	for _, m := range view.Others {
-		if !m.Gone && last.blames(view, m.ID) && last.blocked[m.ID] > c.cfg.TombstoneLimit()/2 {
+		canStore := !m.Gone && m.Disk.WriteError(false) == nil
+		if canStore && last.blames(view, m.ID) && last.blocked[m.ID] > c.cfg.TombstoneLimit()/2 {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -70,14 +70,6 @@ func (s *Sender) writeTo(id string, records []kv.Record, until time.Time, t *Tur
 	if isBystander {
 		t = nil
 	}
-	if kv.IsHeadKey(records[0].Key) {
-		limited := s.limitBacklog(view, id, answer)
-		if limited == nil {
-			answer(nil, errBacklog)
-			return
-		}
-		answer = limited
-	}
 	s.Peers.BeginWrite(id, records, until, func(outcomes []kv.Outcome, err error) {
 		t.countReply()
 		if err == nil && len(outcomes) != len(records) {

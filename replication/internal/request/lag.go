@@ -72,6 +72,9 @@ func (l *lateness) lagOf(id string) *lag {
 		g.score = 0
 		g.isLagging = false
 	}
+	if g.isOverdue() && time.Since(g.laggedAt) >= kv.DefaultSilence { // this node may have sent no write since
+		g.overdueSince[writeCall] = time.Time{}
+	}
 	return g
 }
 

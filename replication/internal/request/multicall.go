@@ -152,6 +152,8 @@ func (s *Sender) WriteAll(records []kv.Record, options WriteOptions) *Multicall 
 		if vote.ID == m.r.Self && !s.Writer.admit(storable...) {
 			answer(nil, kv.ErrLocalQueueFull)
 			answer = nil
+		} else if vote.ID != m.r.Self && m.r.hasGrace {
+			answer = s.limitBacklog(m.r.began, vote.ID, answer)
 		}
 		answers = append(answers, answer)
 	}

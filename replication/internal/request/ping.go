@@ -52,7 +52,10 @@ func (s *Sender) ping() {
 			r.lookupAll(vote, pingKeys, func([]kv.Outcome) error { return nil })
 		}
 	}
-	isInFlight := func(vote *Vote) bool { return vote.Call != nil }
+	// If a member has replied to another call meanwhile, only the next ping can show that it has become silent.
+	isInFlight := func(vote *Vote) bool {
+		return vote.Call != nil && (vote.State != quorum.Silent || s.Pace(vote.ID).IsSilent)
+	}
 	handle := func(vote *Vote, got Reply) { vote.SetResult(got.Err) }
 	for r.Result() == quorum.VotePending || slices.ContainsFunc(awaited, isInFlight) {
 		if r.AwaitReply(context.Background(), handle) != nil {

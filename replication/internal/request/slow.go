@@ -63,23 +63,21 @@ func (s *Sender) HasSlowMember() bool {
 // IsTransferring reports whether a large message fills the link to a member that is not lagging anyway.
 func (s *Sender) IsTransferring() bool {
 	return slices.ContainsFunc(s.Members().View().Others, func(m quorum.Member) bool {
-		return s.Replica.Transfers.IsActive(m.ID) && !s.Pace(m.ID).IsLagging
+		return s.Replica.Transfers.IsBurst(m.ID) && !s.Pace(m.ID).IsLagging
 	})
 }
 
 // maxBacklog is how long a commit may be in flight to a lagging member before that member gets no further ones.
 const maxBacklog = 500 * time.Millisecond
 
-var errBacklog = fmt.Errorf("%w: that node is still busy with earlier writes", kv.ErrNotSent)
+// ErrBacklog is the result of a commit that a lagging member was not sent. Request.SendRecord sends it regardless.
+var ErrBacklog = fmt.Errorf("%w: that node is still busy with earlier writes", kv.ErrNotSent)
 
-// limitBacklog returns the function that receives the result of a commit for a member, or nil if the member is too far
-// behind to be sent that commit. It would expire in the queue, whereas a pull copies only the last write of each key.
+// limitBacklog returns the function that receives the result of a commit for a member. If the member is too far
+// behind, it fails the call and returns nil. The commit would expire in the queue, whereas a pull copies only the last
+// write of each key.
 func (s *Sender) limitBacklog(view *quorum.View, id string, answer answerFunc) answerFunc {
-	canStore := func(i int) bool {
-		m := &view.Members[i]
-		return m.ID != id && m.Live && s.WriteError(m, view.Self, false) == nil
-	}
-	if pace := s.Pace(id); !pace.IsLagging || pace.IsAwaited || !view.HasMajority(canStore) {
+	if pace := s.Pace(id); !pace.IsLagging || pace.IsAwaited {
 		return answer
 	}
 	since, isTimed := s.backlogs.LoadOrStore(id, time.Now())
@@ -93,5 +91,6 @@ func (s *Sender) limitBacklog(view *quorum.View, id string, answer answerFunc) a
 		return answer
 	}
 	s.lateness.observeMiss(view, id)
+	answer(nil, ErrBacklog)
 	return nil
 }
