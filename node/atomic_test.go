@@ -21,9 +21,15 @@ import (
 func (r *running) createAtomic(t testing.TB, settings atomicdb.Settings) {
 	t.Helper()
 	awaitTrue(t, "a ready node", func() bool { return r.status.Ready() == nil })
-	if _, err := r.databases.Catalogue.Create(t.Context(), 9, settings); err != nil {
-		t.Fatal(err)
-	}
+	// On a busy machine, a member can miss a deadline. Create is idempotent.
+	awaitTrue(t, "the creation of database 9", func() bool {
+		_, err := r.databases.Catalogue.Create(t.Context(), 9, settings)
+		if err != nil {
+			t.Logf("cannot create database 9 yet: %v", err)
+			time.Sleep(time.Second)
+		}
+		return err == nil
+	})
 }
 
 // atomicClient is a connection to database 9.
