@@ -141,6 +141,30 @@ func TestCommitsAwaitAMemberWhileItBlocksManyTombstones(t *testing.T) {
 	})
 }
 
+func TestCommitsAwaitALaggingMemberThatCannotPurgeItsOwnTombstones(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl["a"].config.TombstoneLimit = func() uint64 { return 4 }
+		cl["a"].peers.set("c", func(ctx context.Context) error {
+			if time.Now().Second()%2 == 0 { // a constant delay would count as distance
+				return nil
+			}
+			return takes(80 * time.Millisecond)(ctx)
+		})
+		a := collect(t, cl).node
+		inBackground(t, a.Monitor.Run)
+		for i := range 3 {
+			cl.put(t, "c", tombstone(fmt.Sprint("k", i), at(-10+i)))
+			for range 240 { // until the next tick of the collector
+				a.Ping()
+				time.Sleep(time.Second / 2)
+			}
+			if pace := a.Pace("c"); !pace.IsLagging || pace.IsAwaited != (i == 2) {
+				t.Errorf("with %d tombstones, c has the pace %+v", i+1, pace)
+			}
+		}
+	})
+}
+
 func TestALeaseLastsWhileALargeMessageIsArriving(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].reportProgress("b", 2*time.Second)

@@ -48,14 +48,23 @@ func (c *Collector) awaitBlockers() {
 	}
 	view := c.cfg.Members.View()
 	last := c.last.Load()
+	limit := c.cfg.TombstoneLimit() / 2
 	var ids []string
 	for _, m := range view.Others {
 		canStore := !m.Gone && m.Disk.WriteError(false) == nil
-		if canStore && last.blames(view, m.ID) && last.blocked[m.ID] > c.cfg.TombstoneLimit()/2 {
+		blocksThisNode := last.blames(view, m.ID) && last.blocked[m.ID] > limit
+		if canStore && (blocksThisNode || c.blocksItself(m.ID, limit)) {
 			ids = append(ids, m.ID)
 		}
 	}
 	c.cfg.Coordinator.SetAwaited(ids)
+}
+
+// blocksItself reports whether a lagging member has over limit tombstones more than this node. It purges them only
+// after its own pulls have finished, and its full index would make all nodes reject new keys.
+func (c *Collector) blocksItself(id string, limit uint64) bool {
+	peer, _ := c.monitor.Peer(id)
+	return c.cfg.Coordinator.Pace(id).IsLagging && peer.Tombstones > uint64(c.cfg.Store.TombstoneCount())+limit
 }
 
 // isWorking reports whether a node is live, and its disk accepts values.

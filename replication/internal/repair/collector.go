@@ -32,7 +32,8 @@ const (
 //
 // Config.PurgeEarly can shorten the wait, but never affects which tombstones are stable.
 type Collector struct {
-	cfg config
+	cfg     config
+	monitor *Monitor
 
 	// rounds are in progress, oldest first, and aged is the union of those that this process has
 	// finished. Only Run uses them.

@@ -30,7 +30,7 @@ type Repairs struct {
 func New(node replica.Config, replica *replica.Replica, coordinator *coordinator.Coordinator) *Repairs {
 	cfg := config{node, replica, coordinator}
 	m := newMonitor(cfg)
-	c := &Collector{cfg: cfg, aged: new(seen.Set)}
+	c := &Collector{cfg: cfg, monitor: m, aged: new(seen.Set)}
 	c.last.Store(new(survey))
 	return &Repairs{
 		Monitor: m, Syncer: newSyncer(cfg, m), Collector: c, expirer: expirer{cfg},
