@@ -45,6 +45,10 @@
 //     too. It needs a limit of more than 10,000 open files.
 //   - latency: the mean latency of snakes, the other build and etcd with delayed links between the
 //     servers. It needs root, and runs only if -parts names it.
+//   - failures: what the clients of two healthy servers notice when the third one is silent or slow.
+//     It has the same systems and requirements, and also writes the chart failure.svg.
+//   - copies: the share of the writes that a healthy cluster syncs on three disks before its reply.
+//     It has the same requirements.
 //   - queues: the rate of BullMQ with 100,000 waiting jobs, on snakes and Valkey in turns. It needs
 //     Node.js, with the package bullmq in NODE_PATH, and runs only if -parts names it.
 //   - soak: BullMQ at 500 jobs per second, after the disk of one member has failed. It has the
@@ -122,7 +126,7 @@
 //   - Yielding before a batch of prepare messages is sent saves few of those batches.
 //   - Reusing the per-command state of Redis pipelines saves little CPU time.
 //   - Raising GOMAXPROCS by one gains little.
-//   - These have no measurable effect: delaying syncs by 0.3 to 2 ms, sending more concurrent
-//     batches between nodes, and deferring the check for client disconnects. For Redis SET, neither
-//     does collecting garbage an eighth as often or changing how long a batch waits for clients.
+//   - These have no measurable effect on loopback: delaying syncs by 0.3 to 2 ms, and deferring the
+//     check for client disconnects. For Redis SET, neither does collecting garbage an eighth as often
+//     or changing how long a batch waits for clients.
 package main

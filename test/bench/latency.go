@@ -52,12 +52,7 @@ func (b *bench) measureLatency(ctx context.Context, binary string, rivals []riva
 	if len(workloads) == 0 {
 		return nil, fmt.Errorf("-work %s matches no workload", b.only)
 	}
-	programs := []rival{{name: "snakes", program: binary}}
-	for _, r := range rivals {
-		if r.version != "" && r.name != "valkey" {
-			programs = append(programs, r)
-		}
-	}
+	programs := distantPrograms(binary, rivals)
 	t := &table{header: []string{"link", "clients", "system", "ms", "round trips", "requests", "errors", "ping"}}
 	for _, milliseconds := range b.links {
 		run := linkRun{

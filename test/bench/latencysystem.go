@@ -5,6 +5,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,17 @@ import (
 type distantSystem struct {
 	*system
 	hosts *cluster.Hosts
+}
+
+// distantPrograms returns snakes and the available rivals that newDistantSystem supports.
+func distantPrograms(binary string, rivals []rival) []rival {
+	programs := []rival{{name: "snakes", program: binary}}
+	for _, r := range rivals {
+		if r.version != "" && r.name != "valkey" {
+			programs = append(programs, r)
+		}
+	}
+	return programs
 }
 
 // newDistantSystem returns etcd or a build of snakes, depending on name. It uses port and the next one.
@@ -112,7 +124,8 @@ func (s distantSystem) bestServer() (int, error) {
 // latencyClient is a connection to one server, in the protocol and database of a workload.
 type latencyClient struct {
 	requestConn
-	prefix string // of all keys
+	prefix  string        // of all keys
+	timeout time.Duration // of do, or 0 for appTimeout
 }
 
 func (s distantSystem) connect(ctx context.Context, server int, w latencyWorkload) (c latencyClient, err error) {
@@ -124,7 +137,7 @@ func (s distantSystem) connect(ctx context.Context, server int, w latencyWorkloa
 	case s.isEtcd():
 		c.requestConn, err = newEtcdConn(conn)
 	case w.usesHTTP:
-		c.requestConn = &httpConn{conn, bufio.NewReader(conn)}
+		c.requestConn = &httpConn{Conn: conn, reader: bufio.NewReader(conn)}
 		if w.isAtomic {
 			c.prefix = atomicDatabase + "/"
 		}
@@ -143,7 +156,8 @@ func (s distantSystem) connect(ctx context.Context, server int, w latencyWorkloa
 // do executes a read or a write. A missing key is an error.
 func (c latencyClient) do(r storeRequest) error {
 	r.key = c.prefix + r.key
-	if err := errors.Join(c.SetDeadline(time.Now().Add(appTimeout)), c.sendRequest(r)); err != nil {
+	deadline := time.Now().Add(cmp.Or(c.timeout, appTimeout))
+	if err := errors.Join(c.SetDeadline(deadline), c.sendRequest(r)); err != nil {
 		return err
 	}
 	status, body, err := c.readResponse()
@@ -165,6 +179,7 @@ func (c latencyClient) command(args ...string) ([]byte, error) {
 type httpConn struct {
 	net.Conn
 	reader *bufio.Reader
+	acks   string // the header Snakes-Acks of the last response
 }
 
 // sendRequest implements requestConn.
@@ -186,6 +201,7 @@ func (c *httpConn) readResponse() (status int, body []byte, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
+	c.acks = response.Header.Get("Snakes-Acks")
 	body, err = io.ReadAll(response.Body)
 	return response.StatusCode, body, errors.Join(err, response.Body.Close())
 }

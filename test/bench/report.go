@@ -25,6 +25,7 @@ type report struct {
 	queues, soak     *table
 	sustained, files *table
 	latency, disks   *table
+	failures, copies *table
 	growth           *growth
 	problems         []error // of parts that ended early
 }
@@ -77,6 +78,12 @@ func (r *report) Markdown() string {
 	}
 	if r.latency != nil {
 		section("Latency on a network", latencyText, r.latency)
+	}
+	if r.failures != nil {
+		section("Slow and silent members", failureText, r.failures)
+	}
+	if r.copies != nil {
+		section("Copies before the reply", copiesText, r.copies)
 	}
 	if r.queues != nil {
 		section("Job queues", queueText, r.queues)

@@ -39,6 +39,14 @@ func (h *Hosts) Shape(link Link) {
 	}
 }
 
+// ShapeHost sets the faults of the links from and to host i.
+func (h *Hosts) ShapeHost(i int, link Link) {
+	for other := range h.network.nodes {
+		h.network.shape(i, other, link)
+		h.network.shape(other, i, link)
+	}
+}
+
 // Address returns the IP address of host i.
 func (h *Hosts) Address(i int) string { return nodeAddress(i) }
 
