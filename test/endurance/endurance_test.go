@@ -46,6 +46,8 @@ var faults = []fault{
 	{name: "link cut", inject: func(b *testbed, node int) { b.Cut([]int{0}, []int{node}) }, keepsID: true, problem: "link"},
 	{name: "inbound blocked", inject: blockInbound, problem: "link|unreachable|-down"},
 	{name: "80 ms away", inject: delayLinks, network: cluster.Relayed, keepsID: true},
+	{name: "starved CPU", inject: starveCPU, keepsID: true},
+	{name: "narrow link", inject: narrowLink, keepsID: true},
 	{name: "clock ahead", inject: restartWith("CLOCK_OFFSET=1h"), keepsID: true, problem: "clock-skew"},
 	{name: "clock behind", inject: restartWith("CLOCK_OFFSET=-1h"), keepsID: true, problem: "clock-skew"},
 	{name: "small memory", inject: restartWith("GOMEMLIMIT=256MiB"), isReplicaOnly: true, problem: "memory|small"},
@@ -103,6 +105,13 @@ func delayLinks(b *testbed, node int) {
 		}
 	}
 }
+
+func starveCPU(b *testbed, node int) {
+	b.t.Cleanup(cluster.Throttle(b.Node(node).PID(), 20*time.Millisecond))
+}
+
+// narrowLink makes a large job take two seconds to reach a node.
+func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, 8) }
 
 // row is a fault and the node that has it.
 type row struct {

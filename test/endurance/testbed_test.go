@@ -138,13 +138,10 @@ func startTestbed(t *testing.T, binary string, r row) *testbed {
 	return b
 }
 
-// tuneRelayedLink keeps a delayed link from also being narrow. With small packets, the relay needs seconds
-// for the copies of a large job. So does BBR, which some hosts use instead of the default of Linux.
+// tuneRelayedLink enables jumbo frames, which save the relay CPU time.
 func tuneRelayedLink(t *testing.T, n *cluster.Node) {
-	for _, command := range []string{"link set eth0 mtu 9000", "route add 10.77.0.0/25 dev eth0 congctl cubic"} {
-		_, err := n.Exec("ip", strings.Fields(command)...)
-		cluster.Must(t, err)
-	}
+	_, err := n.Exec("ip", "link", "set", "eth0", "mtu", "9000")
+	cluster.Must(t, err)
 }
 
 // createCertificate creates a self-signed certificate for all nodes, and returns the path of its key.
