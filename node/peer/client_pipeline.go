@@ -90,7 +90,7 @@ func (p *Client) sendPiped(
 }
 
 // usablePipeline returns the slot's pipeline, or opens a new one if it is missing or unusable.
-// Concurrent callers dial independently, and the last one to finish retires the others' pipelines.
+// Concurrent callers dial independently, and all use the pipeline of the first one to finish.
 func (p *Client) usablePipeline(ctx context.Context, slot *pipelineSlot, id, address string) (*pipeline, error) {
 	want := pipelineParams{address, p.Hello(), p.current.Load()}
 	slot.mu.Lock()
@@ -117,8 +117,12 @@ func (p *Client) usablePipeline(ctx context.Context, slot *pipelineSlot, id, add
 	if err != nil {
 		return nil, err
 	}
-	if old := slot.current; old != nil {
-		old.retire()
+	if other := slot.current; other != nil {
+		if other.isUsable(want) {
+			l.retire()
+			return other, nil
+		}
+		other.retire()
 	}
 	slot.current = l
 	return l, nil
