@@ -285,7 +285,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	compares := func(part string) bool {
-		return slices.Contains([]string{"work", "apps", "pubsub", "latency", "failures", "copies", "queues", "disks"}, part)
+		withRivals := []string{"work", "apps", "pubsub", "latency", "failures", "copies", "queues", "disks"}
+		return slices.Contains(withRivals, part)
 	}
 	if slices.ContainsFunc(b.parts, compares) {
 		r.rivals, err = b.findRivals(ctx)
