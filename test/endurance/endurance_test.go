@@ -110,8 +110,9 @@ func starveCPU(b *testbed, node int) {
 	b.t.Cleanup(cluster.Throttle(b.Node(node).PID(), 20*time.Millisecond))
 }
 
-// narrowLink makes a large job take two seconds to reach a node.
-func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, 8) }
+// narrowLink makes a large job take much longer to reach a node than commits wait for it. The link is still wider than
+// the average traffic. Otherwise the small index would make commits wait for the node, and the others would shed load.
+func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, 25) }
 
 // row is a fault and the node that has it.
 type row struct {
