@@ -1,6 +1,7 @@
 package request
 
 import (
+	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
@@ -80,10 +81,25 @@ func (r *Request) timeoutOf(vote *Vote) (timeout time.Duration, isShort bool) {
 	case !r.hasGrace || vote.IsBystander:
 	case r.majority != nil:
 		timeout = r.majority.graceStart(vote.sent).Sub(vote.sent) + s.lateness.grace(vote.ID, r.majority.took, r.isPing)
-	case vote.IsArbiter: // it is asked alone, so this node's disk stands for the majority
+	case vote.IsArbiter && r.canSpare(vote): // it is asked alone, so this node's disk stands for the majority
 		timeout = s.lateness.grace(vote.ID, slowFactor*s.writeTimes.of(r.Self), false)
 	}
 	return min(timeout, full), timeout < full
+}
+
+// canSpare reports whether the available members form a majority without the given one.
+func (r *Request) canSpare(vote *Vote) bool {
+	q := quorum.Rule{View: r.view, Level: r.Level, Read: r.read} // Quorum could change votes while the request waits
+	return q.HasMajority(func(member int) bool { return q.Members[member].ID != vote.ID && q.CanAsk(member) })
+}
+
+// NeedsSkippedArbiter reports whether a further round can meet the level with an arbiter that has merely exceeded its
+// grace period. Another member has then failed since the arbiter was skipped.
+func (r *Request) NeedsSkippedArbiter() bool {
+	isSkipped := func(vote Vote) bool {
+		return vote.IsArbiter && vote.State == quorum.Silent && time.Since(vote.sent) < kv.DefaultSilence
+	}
+	return slices.ContainsFunc(r.Votes, isSkipped) && r.ResultIf(quorum.Pending) == quorum.VoteStalled
 }
 
 // observeLag records how long after the majority the reply to a call has arrived.
