@@ -299,7 +299,7 @@ type Member struct {
 	// Lagging is set while the member keeps responding much later than the majority, so that atomic databases and
 	// messages do not wait for it.
 	Lagging bool `json:"lagging,omitempty"`
-	// Awaited is set while the member lacks so many tombstones that atomic databases wait for it even if it is slow.
+	// Awaited is set while atomic databases wait for the member because it blocks the purging of tombstones.
 	Awaited bool `json:"awaited,omitempty"`
 	// MemoryFull is set while the node has no memory for new keys. Unless it is a replica, all
 	// nodes then reject them.
