@@ -22,11 +22,11 @@
 //	                                                          v             and at Close
 //	               all files synced, snapshot of the index written and synced, old segments removed
 //
-// This is the write path of an LSM tree, with key files instead of sorted runs. A record stays in
-// the journal until its file is known to be synced, and after a crash the next process writes the
-// file again. Until a record is flushed, Get reads it from memory, or from the journal if the dirty
-// set is large. Recently flushed or read values are cached. Under load, the flusher also syncs files
-// between checkpoints. That keeps latency even, but durability does not depend on it.
+// This is the write path of an LSM tree, with key files instead of sorted runs. A record stays in the
+// journal until its file is known to be synced, and after a crash the next process writes the file
+// again. Until a record is flushed, Get reads it from memory, or from the journal if the dirty set is
+// large. Recently flushed or read values are cached. While the store is in use, the flusher also syncs
+// files between checkpoints. That keeps latency even, but durability does not depend on it.
 //
 // # Terms
 //
@@ -69,7 +69,8 @@
 // # Layout
 //
 //	format              one line, "snakes data format 2", or 3 while the journal may contain renewals,
-//	                    or 4 with atomic databases; Open upgrades 1 and rejects anything else
+//	                    4 with atomic databases, or 5 with an atomic database 0;
+//	                    Open upgrades 1 and rejects anything else
 //	lock                locked by the process that has the directory open; contains its pid
 //	node                the node id, 32 hexadecimal digits
 //	keys/2c/foo         a record other than a tombstone: one header line, then the raw value
@@ -108,7 +109,7 @@
 //     segments separates them.
 //   - The format is durably 3 while any segment contains a renewal. Close restores format 2.
 //   - Archiving is atomic across crashes: Open completes an interrupted archive before it writes
-//     anything new. Nothing else changes the contents of aside.
+//     anything new. Only [Store.TrimArchive] deletes from an archive.
 //
 // Versions and the seen set:
 //

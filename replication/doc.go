@@ -112,14 +112,14 @@
 // # Failure handling
 //
 //   - Peers: a peer that rejects a call, hangs or sends an invalid reply costs only its own
-//     acknowledgement. It is reported to Members, and the default level counts it as down for the
-//     rest of the request: immediately if it rejected the call, and after DefaultSilence if it
-//     hangs. A request whose level depends on unresponsive peers waits for them until
-//     DefaultTimeout, or for less than two seconds if this node is cut off from the majority.
-//     A request whose level cannot be met at all fails immediately. A read or a
-//     prepare that has no reply after 50 ms contacts further replicas, if there are any. The
-//     default level does not wait for a member that is often late; see [Coordinator.OftenLate].
-//     Requests for a head wait only briefly beyond a majority; see [Pace].
+//     acknowledgement. It is reported to Members, and the default level counts it as down for the rest
+//     of the request: immediately if it rejected the call, and after DefaultSilence if it hangs. A
+//     request whose level depends on unresponsive peers waits for them until DefaultTimeout, or for
+//     less than two seconds if this node is partitioned from the majority. A request whose level cannot
+//     be met at all fails immediately. A read or a prepare that has no reply after 50 ms contacts
+//     further replicas, if there are any. The default level does not wait for a member that is often
+//     late; see [Coordinator.OftenLate]. Requests for a head wait only briefly beyond a majority; see
+//     [Pace].
 //   - Replicas that do not vote: no request of another node waits for one, and its disk and its
 //     clock affect no other node's decisions. Tombstones wait for it as for any learner.
 //   - Lost writes: after a network partition, the next exchange reveals the missing writes and the

@@ -18,8 +18,8 @@
 // sets SNAKES_PORT to tcp://... for a service named snakes; the node logs one line and ignores that
 // value. Any other invalid value is a fatal error.
 //
-// Secrets are passed as file paths, never as text, because other users can see a process's
-// arguments and environment. A node reloads its secret, token and certificate files when they
+// Except for SNAKES_PASSWORD, a node takes its secrets as file paths, because other users can see a
+// process's arguments and environment. A node reloads its secret, token and certificate files when they
 // change, and immediately on SIGHUP. A node without such files exits when its terminal is closed,
 // unless it was started with nohup. SIGHUP does not stop a node that runs without a terminal.
 //
@@ -35,10 +35,13 @@
 // passed "-", again as a guard against unset shell variables. A VALUE that starts with a dash must
 // follow "--".
 //
-// Data goes to standard output and messages go to standard error. With -o json, the API's response
-// is printed unchanged, and so is an error response on standard error. put and delete print nothing
-// if all members took part, and otherwise list the members that did not. On a terminal, a newline
-// is appended to a value that lacks one.
+// Without a server, commands find the node of this machine, its certificate and its token. That token
+// is sent to no other server; see localServer.
+//
+// Data goes to standard output and messages go to standard error. With -o json, the API's response is
+// printed unchanged, and so is an error response on standard error. put and delete print nothing if all
+// members took part, and otherwise list the members that did not. On a terminal, a newline is appended
+// to a value that lacks one.
 //
 // drain, undrain, leave and recover act on a single node, so they accept only one server. leave
 // polls the node and the other members until no member lists the node any more. --timeout limits
@@ -54,6 +57,6 @@
 //
 // # Signals
 //
-// The first SIGTERM or Ctrl-C starts a graceful shutdown, and the second exits immediately. A node
-// and the demo then exit with 0.
+// The first SIGTERM or Ctrl-C starts a graceful shutdown, and the second exits immediately. A node and
+// the demo then exit with 0. Only SIGTERM makes a node wait for its load balancers.
 package main

@@ -20,8 +20,8 @@
 //
 // # Protocol
 //
-// A node sends messages only while clients ask it for the master. [Elector.Master] then works as
-// follows:
+// Apart from the checks for a far or lagging master, a node sends messages only while clients ask it
+// for the master. [Elector.Master] then works as follows:
 //
 //  1. It sends a message to the master. If the master is ready and in the chosen term, and a survey
 //     has confirmed the choice within the last second, that is the result.

@@ -2,8 +2,8 @@
 // errors, and the messages of exchanges and pulls. It declares the [Store] interface, which keeps
 // records, and the [Peers] interface, which carries requests to other nodes. It implements neither.
 //
-// Its types are plain values and start no goroutines. Request timeouts are also defined here,
-// because all nodes of a cluster must agree on them.
+// Except for [Transfers], its types are plain values. They start no goroutines. Request timeouts are
+// also defined here, because all nodes of a cluster must agree on them.
 //
 // Invariants:
 //

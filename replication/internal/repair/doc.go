@@ -42,7 +42,8 @@
 //
 //  1. An exchange shows that a peer has seen a dot that this node lacks. The Syncer records the
 //     peer's seen set as pending, and waits half a second in case the write is still in flight.
-//     It does not wait if either node has just started or returned.
+//     It does not wait if either node has just started or returned. It waits longer while a large
+//     message is arriving.
 //  2. The Syncer opens a pull by sending its own seen set. The peer lists the keys whose current
 //     records are not in that set.
 //  3. The Syncer fetches those records page by page and applies them, pausing between pages while
