@@ -124,8 +124,12 @@ func TestDropsKeepUpWithSustainedWrites(t *testing.T) {
 		s, err := Open(Config{fs: slowFS{newMemFS(), 200 * time.Microsecond}, DirtyBytes: 4 << 20})
 		must(t, err)
 		defer s.Close()
+		var old []replication.Record
 		for i := 1; i <= tombstones; i++ {
-			apply(t, s, tombstone(fmt.Sprint("old", i), i))
+			old = append(old, tombstone(fmt.Sprint("old", i), i))
+		}
+		for _, outcome := range s.Apply(old) { // in one call, because memFS copies the segment after each sync
+			must(t, outcome.Err)
 		}
 		written := 0
 		writeBatch := func() {

@@ -18,6 +18,7 @@ import (
 )
 
 func TestAFileThatCannotBeWrittenStopsNothingElse(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("long", 50)
 	deep := filepath.Join(t.TempDir(), "data")
 	// So that the whole path is too long, as a name may be elsewhere.

@@ -118,6 +118,7 @@ func flipLast(t *testing.T, file string) {
 }
 
 func TestStoreConforms(t *testing.T) {
+	t.Parallel()
 	dirs := map[replication.Store]string{}
 	storetest.Suite{
 		Open: func(t *testing.T) replication.Store {
@@ -144,6 +145,7 @@ func TestStoreConforms(t *testing.T) {
 // TestStoreConformsAfterAKill is the same without Close: everything acknowledged is on disk.
 // Checkpoints are so frequent that segments come and go all the time.
 func TestStoreConformsAfterAKill(t *testing.T) {
+	t.Parallel()
 	disks := map[replication.Store]*memFS{}
 	storetest.Suite{
 		Open: func(t *testing.T) replication.Store {

@@ -45,6 +45,7 @@ func backupOf(t *testing.T, keys ...string) string {
 // client disconnects, and eight seconds into the pause another client overwrites or deletes the keys through
 // another node. Nothing that the first node does afterwards may change them.
 func TestNoPausedWriteTakesEffectLate(t *testing.T) {
+	t.Parallel()
 	const setIfMissing = `"if redis.call('get', KEYS[1]) ~= '1' then redis.call('set', KEYS[1], 2) end"`
 	for _, test := range []struct {
 		name, request string

@@ -389,6 +389,7 @@ func TestNodesSayThatTheyHaveOneName(t *testing.T) {
 }
 
 func TestTheBannerPromisesWhatHolds(t *testing.T) {
+	t.Parallel()
 	secret, data := secretFile(t, oldSecret), t.TempDir()
 	tokens := secretFile(t, "admin "+strings.Repeat("t", 40))
 	a := run(t, Config{})

@@ -107,6 +107,7 @@ func hanging(t *testing.T, first func(w http.ResponseWriter, r *http.Request)) s
 }
 
 func TestBackupAndRestoreEndWhenNothingMoves(t *testing.T) {
+	t.Parallel()
 	whole := aBackup(t, 64<<20)
 	file := filepath.Join(t.TempDir(), "keys.backup")
 	cluster.Must(t, os.WriteFile(file, whole, 0o600))

@@ -44,6 +44,7 @@ func leavingNode(t *testing.T, other string, left func()) string {
 }
 
 func TestLeaveWaitsUntilOthersCountTheNodeNoMore(t *testing.T) {
+	t.Parallel()
 	var told atomic.Bool
 	var looks atomic.Int32
 	other := fake(t, func(w http.ResponseWriter, r *http.Request) {
@@ -64,6 +65,7 @@ func TestLeaveWaitsUntilOthersCountTheNodeNoMore(t *testing.T) {
 }
 
 func TestLeaveSaysWhenItIsNotDone(t *testing.T) {
+	t.Parallel()
 	refuses := fake(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
 			membersOf(w, leavingID, true, "")

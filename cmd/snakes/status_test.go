@@ -227,6 +227,7 @@ func TestLocalNodeIsFoundByItsUnitItsOptionsAndItsData(t *testing.T) {
 // A node that hangs, listens on another address or has an untrusted certificate is already running,
 // so the advice must not be to start it.
 func TestStatusTakesNoRunningNodeForOneThatIsDown(t *testing.T) {
+	t.Parallel()
 	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but nothing responds
 	cluster.Must(t, err)
 	defer hanging.Close()

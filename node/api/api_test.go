@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"go.uber.org/goleak"
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
@@ -369,7 +371,12 @@ func noteUndescribed(w *web.Response, r *http.Request, p wire.Problem) bool {
 
 // TestMain fails if any test saw a problem that is not described.
 func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // the parallel tests mostly wait; a flag on the command line overrides this
 	code := m.Run()
+	if err := goleak.Find(); err != nil {
+		fmt.Println(err)
+		code = 1
+	}
 	undescribed.Range(func(what, _ any) bool {
 		fmt.Println("not described:", what)
 		code = 1

@@ -18,6 +18,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -234,6 +235,7 @@ func TestABatchOfWhichNothingCanBeDoneIsRefusedWhole(t *testing.T) {
 }
 
 func TestABatchTakesNoMoreMemoryThanThereIs(t *testing.T) {
+	webtest.Parallel(t)
 	config, coordinator := fakes()
 	value := bytes.Repeat([]byte("x"), 1<<20)
 	config.Store.(*fakeStore).size = int64(len(value))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/budget"
+	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -71,6 +72,7 @@ func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
 }
 
 func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
+	webtest.Parallel(t)
 	config, coordinator := fakes()
 	large := strings.Repeat("x", 1<<20)
 	a := New(config.Config)
@@ -141,6 +143,7 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 // A request that waits for memory already holds its value, so it must keep further requests from
 // reading theirs.
 func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
+	webtest.Parallel(t)
 	config, coordinator := fakes()
 	a := New(config.Config)
 	a.Limits.Reads, a.Limits.Responses = backpressure.NewRequestLimiter(3, 3), backpressure.NewLimiter(1<<20)
@@ -175,6 +178,7 @@ func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 // Conflicting values count against the memory limit like other values. While another reader holds
 // memory, a small one fits and a large one does not.
 func TestConflictingValuesWaitForMemory(t *testing.T) {
+	webtest.Parallel(t)
 	config, coordinator := fakes()
 	a := New(config.Config)
 	a.Limits.Reads = backpressure.NewRequestLimiter(budget.MaxOperations, 64<<20)

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
 	"github.com/protocol7/snakes/membership"
@@ -72,8 +71,7 @@ type pair struct {
 // asker returns a pair with only the client, for which node B is at address.
 func asker(t *testing.T, address string) *pair {
 	t.Helper()
-	ignore := goleak.IgnoreCurrent()
-	t.Cleanup(func() { goleak.VerifyNone(t, ignore) })
+	webtest.CheckLeaks(t)
 	p := &pair{news: &fakeNews{stamp: "s1"}, clock: version.NewClock(nil, version.Timestamp{}), address: address}
 	p.asking = askerOf(func() string { return p.address }, p.news, p.clock)
 	t.Cleanup(p.asking.Close)
@@ -119,6 +117,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 }
 
 func TestLargeAnswersToOtherNodesTakeTheirRoom(t *testing.T) {
+	webtest.Parallel(t)
 	p := newPair(t)
 	p.replica.fetch = func(key string) (replication.Record, error) {
 		return replication.Record{Key: key, Version: someVersion(1), Value: make([]byte, len(key)*backpressure.SmallBody)}, nil
@@ -139,6 +138,7 @@ func TestLargeAnswersToOtherNodesTakeTheirRoom(t *testing.T) {
 }
 
 func TestAnAnswerWithoutRoomDoesNotSayThatNothingWasSent(t *testing.T) {
+	webtest.Parallel(t)
 	p := newPair(t)
 	const all = 128 << 20
 	if err := p.asking.BodyMemory.Acquire(t.Context(), all); err != nil {

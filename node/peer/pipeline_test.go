@@ -24,6 +24,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -107,6 +108,38 @@ func TestManyQuestionsTakeOnePipelineOfTheirKind(t *testing.T) {
 	p.expect(t, 1, 0)
 	if _, err := p.asking.Write(t.Context(), idB, []replication.Record{recordOf(1)}); err != nil {
 		t.Error(err)
+	}
+	p.expect(t, 2, 0)
+}
+
+// The caller that finishes first may not have sent its request yet, so its pipeline must stay open.
+func TestConcurrentDialsKeepTheFirstPipeline(t *testing.T) {
+	p := newPiping(t, nil)
+	slot := new(pipelineSlot)
+	opened := make(chan *pipeline, 2)
+	open := func() {
+		l, err := p.asking.usablePipeline(t.Context(), slot, idB, p.address)
+		if err != nil {
+			t.Error(err)
+		}
+		opened <- l
+	}
+	p.roster.admit = func(membership.Hello) error {
+		if p.upgrades.Load() == 1 {
+			open() // overtakes the upgrade that is being admitted
+		}
+		return nil
+	}
+	open()
+	if t.Failed() {
+		return
+	}
+	first, second := <-opened, <-opened
+	if !first.isUsable(first.pipelineParams) {
+		t.Error("the slower dial has retired the first pipeline")
+	}
+	if second != first {
+		t.Error("the callers got different pipelines")
 	}
 	p.expect(t, 2, 0)
 }
@@ -400,6 +433,7 @@ func TestALateAnswerEndsTheUseOfAPipeline(t *testing.T) {
 
 // A request for which there is no memory is rejected, and later requests are still served.
 func TestAFullNodeRefusesOnItsPipelineToo(t *testing.T) {
+	webtest.Parallel(t)
 	room := backpressure.NewLimiter(backpressure.SmallBody + 1)
 	p := newPiping(t, func(config *ServerConfig) { config.BodyMemory = room })
 	if err := room.Acquire(t.Context(), 1); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/storetest"
 )
@@ -43,6 +44,7 @@ func (c narrowConn) Write(b []byte) (written int, err error) {
 }
 
 func TestBothEndsReportTheProgressOfASlowMessage(t *testing.T) {
+	webtest.Parallel(t)
 	for name, size := range map[string]int{"small": 1 << 10, "pipeline": 900 << 10, "HTTP": 1200 << 10} {
 		t.Run(name, func(t *testing.T) {
 			store := new(storetest.Memory)

@@ -130,6 +130,7 @@ func TestPipelineOnALargeCollectionIsOneUpdate(t *testing.T) {
 }
 
 func TestDecodedMembersCountAgainstTheMemoryLimit(t *testing.T) {
+	t.Parallel()
 	c := newCluster()
 	n := c.start(t, nil)
 	client := n.dial()

@@ -144,6 +144,7 @@ func TestInfoCountsByCommandAndByErrorCode(t *testing.T) {
 }
 
 func TestInfoCountsTheBytesOfOpenAndClosedConnections(t *testing.T) {
+	t.Parallel()
 	n := newCluster().start(t, nil)
 	client, operator := n.dial(), n.dial()
 	const size = 50_000

@@ -162,6 +162,7 @@ func TestNoMessageFollowsAFailedCommit(t *testing.T) {
 }
 
 func TestPubSubWithoutAMajority(t *testing.T) {
+	t.Parallel()
 	var view atomic.Pointer[pubsub.View]
 	view.Store(loneView)
 	n := newCluster().start(t, func(config *Config) { config.PubSub = newHub(t, view.Load) })

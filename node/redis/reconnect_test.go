@@ -46,6 +46,7 @@ func TestAStoppingNodeClosesANewSubscriberWithoutAReply(t *testing.T) {
 
 // A reset would make Node.js drop the replies that it has not read, and its libraries would resend those commands.
 func TestARepeatedStopDoesNotResetConnectionsEarly(t *testing.T) {
+	t.Parallel()
 	n := newCluster().start(t, func(*Config) {})
 	client := n.dial()
 	client.want("incr n", "1")

@@ -18,6 +18,7 @@ import (
 )
 
 func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
+	t.Parallel()
 	commands := []string{
 		"get K", "get K", "set K V", "set K V EX 100", "set K V NX", "set K V XX GET", "set K V EX no", "incr K", "append K V", "del K", "getdel K",
 		"strlen K", "exists K K J", "mget K J K", "del J K", "mset K V J V", "msetnx K V", "expire K 100", "ttl K", "persist K", "getex K PX 99000", "echo V",

@@ -144,6 +144,7 @@ func TestSentinelAcceptsAnyValidToken(t *testing.T) {
 }
 
 func TestStoppingNodeStillNamesTheMaster(t *testing.T) {
+	t.Parallel()
 	c := newCluster()
 	n, master := startSentinel(t, c, nil)
 	master.Store(&memberB)

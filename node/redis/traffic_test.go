@@ -248,6 +248,7 @@ func TestHalfClosedClientGetsItsReply(t *testing.T) {
 }
 
 func TestScanReturnsEveryKeyThatExistsThroughout(t *testing.T) {
+	t.Parallel()
 	for seed := range seed.Series(5) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := newCluster()

@@ -183,6 +183,7 @@ func TestARefusedClientCanReadTheAnswerAfterSendingAll(t *testing.T) {
 }
 
 func TestDrainingARefusedBodyEnds(t *testing.T) {
+	webtest.Parallel(t)
 	n := start(t, new(shelf), Config{})
 	c := n.Dial()
 	started := time.Now()
@@ -199,6 +200,7 @@ func TestDrainingARefusedBodyEnds(t *testing.T) {
 }
 
 func TestTheRestOfARefusedBodyIsNoRequest(t *testing.T) {
+	webtest.Parallel(t)
 	n := start(t, new(shelf), Config{})
 	const rest = "GET /foo HTTP/1.1\r\nHost: x\r\n\r\n"
 	c := n.Dial()

@@ -126,6 +126,7 @@ func TestRequestsAreLoggedOnceByTheirWeight(t *testing.T) {
 }
 
 func TestHeadersBeyondTheLimitAreRefused(t *testing.T) {
+	webtest.Parallel(t)
 	n := start(t, new(shelf), Config{})
 	if a := n.Raw("GET /foo HTTP/1.1", "X-Large: "+strings.Repeat("x", 2*MaxHeader)); a.StatusCode != 431 {
 		t.Errorf("got %d, want 431", a.StatusCode)

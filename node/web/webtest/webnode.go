@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"go.uber.org/goleak"
 )
 
 // Node is an HTTP server under test, which may be a whole node or only some of its routes.
@@ -25,8 +23,7 @@ type Node struct {
 // nil, it wraps the listener.
 func Start(t testing.TB, server *http.Server, listen func(net.Listener) net.Listener) *Node {
 	t.Helper()
-	ignore := goleak.IgnoreCurrent()
-	t.Cleanup(func() { goleak.VerifyNone(t, ignore) })
+	CheckLeaks(t)
 	at := httptest.NewUnstartedServer(nil)
 	at.Config = server
 	if listen != nil {

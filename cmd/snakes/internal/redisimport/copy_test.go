@@ -136,6 +136,7 @@ func TestAHungNodeIsReplacedByTheNext(t *testing.T) {
 }
 
 func TestAFailingClusterEndsTheCopy(t *testing.T) {
+	t.Parallel()
 	for reply, isExpected := range map[string]func(error) bool{
 		"-TRYAGAIN no quorum\r\n": func(err error) bool { return errors.Is(err, client.ErrQuorum) },
 		"":                        func(err error) bool { return errors.Is(err, client.ErrUnreachable) },
