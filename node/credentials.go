@@ -106,8 +106,7 @@ func (n *Node) isAlone() bool {
 func (n *Node) loadTokens() error {
 	tokens, err := token.Load(n.cfg.TokenFile)
 	if err == nil {
-		tokens.Replace(n.tokens.Load())
-		n.tokens.Store(tokens)
+		tokens.Replace(n.tokens.Load(), n.tokens.Store)
 	}
 	return err
 }

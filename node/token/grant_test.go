@@ -103,8 +103,14 @@ func TestReplaceRevokesTokensWhosePermissionsChange(t *testing.T) {
 			first, second := mustParse(t, "write "+reader+" db=1"), mustParse(t, "write "+reader+" db=1")
 			revoked := make(chan struct{}, 1)
 			defer first.Lookup(reader).OnRevoke(func() { revoked <- struct{}{} })()
-			second.Replace(first)
-			mustParse(t, strings.Replace(next, "T", reader, 1)).Replace(second)
+			publish := func(*Set) {
+				synctest.Wait()
+				if len(revoked) > 0 {
+					t.Errorf("%q: the token was revoked before the new set was published", next)
+				}
+			}
+			second.Replace(first, publish)
+			mustParse(t, strings.Replace(next, "T", reader, 1)).Replace(second, publish)
 			synctest.Wait()
 			if got := len(revoked) == 1; got != want {
 				t.Errorf("%q: revoked = %t, want %t", next, got, want)

@@ -204,13 +204,15 @@ func (s *Set) Grants() []Grant {
 	return grants
 }
 
-// Replace makes s the successor of old, which may be nil. It revokes the grants of old whose token
-// is missing from s or has a different role or scope in s; see [Grant.OnRevoke]. Replace must be
-// called before s is used.
-func (s *Set) Replace(old *Set) {
+// Replace makes s the successor of old, which may be nil, and calls publish when s may be used. It then revokes the
+// grants of old whose token is missing from s or has a different role or scope in s; see [Grant.OnRevoke]. A revoked
+// client therefore never finds its token still valid.
+func (s *Set) Replace(old *Set, publish func(*Set)) {
 	if old == nil {
+		publish(s)
 		return
 	}
+	var revoked []*validity
 	for _, t := range old.tokens {
 		next := s.find(t.hash)
 		if next != nil {
@@ -219,8 +221,12 @@ func (s *Set) Replace(old *Set) {
 		if next != nil && next.Role == t.grant.Role && next.Prefix == t.grant.Prefix {
 			next.validity = t.grant.validity
 		} else {
-			t.grant.validity.revoke()
+			revoked = append(revoked, t.grant.validity)
 		}
+	}
+	publish(s)
+	for _, v := range revoked {
+		v.revoke()
 	}
 }
 
