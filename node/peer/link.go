@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
@@ -29,8 +28,7 @@ type link struct {
 	// So do published messages and forwarded transactions.
 	writeSlot, lookupSlot, publishSlot, forwardSlot pipelineSlot
 
-	missedReferenceAt atomic.Pointer[time.Time] // see referenceBackoff
-
+	references  referenceBudget
 	window      window
 	headerCache headerCache // guarded by Client.mu
 }
@@ -50,8 +48,9 @@ func (p *Client) newLink(id string) *link {
 	single.calls = 1
 	single.width = fetchWidth
 
+	var l *link
 	write := func(ctx context.Context, batch []writeCall) ([][]replication.Outcome, error) {
-		return p.sendWrites(ctx, id, batch)
+		return p.sendWrites(ctx, l, id, batch)
 	}
 	lookup := func(ctx context.Context, keys []string) ([]replication.Outcome, error) {
 		began := time.Now()
@@ -78,7 +77,7 @@ func (p *Client) newLink(id string) *link {
 		}
 		return []replication.Record{record}, err
 	}
-	l := &link{
+	l = &link{
 		writes:       newBatcher(p, batched, writeCall.size, write),
 		lookups:      newBatcher(p, batched, keySize, lookup),
 		multiLookups: newBatcher(p, batched, keysSize, multiLookup),
@@ -114,15 +113,17 @@ func (p *Client) batchContext(bytes int) (context.Context, context.CancelFunc) {
 }
 
 // sendWrites sends all records of a batch to node id.
-func (p *Client) sendWrites(ctx context.Context, id string, batch []writeCall) ([][]replication.Outcome, error) {
+func (p *Client) sendWrites(
+	ctx context.Context, l *link, id string, batch []writeCall,
+) ([][]replication.Outcome, error) {
 	n := 0
 	for _, call := range batch {
 		n += len(call.records)
 	}
 	var outcomes []replication.Outcome
 	var err error
-	if mayCompact(batch) {
-		outcomes, err = p.sendCompact(ctx, id, batch, n)
+	if records := compactBatch(batch, n, p.minReferred(l, id, batch)); records != nil {
+		outcomes, err = p.sendCompact(ctx, l, id, batch, records)
 	} else {
 		outcomes, err = invokeForOutcomes(ctx, p, opWrite, id, writes{calls: batch}, n)
 	}

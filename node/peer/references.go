@@ -2,6 +2,9 @@ package peer
 
 import (
 	"context"
+	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -18,9 +21,17 @@ var opRefer = newMessage("refer", codeReferringRecords, maxPeerBody, codeOutcome
 const (
 	// minReferredBytes is the size of the smallest value that a reference replaces.
 	minReferredBytes = 256
-	// referenceBackoff is how long a peer gets small records whole after it has lacked a value. A peer that is behind
+	// minOmittedBytes is the least that references must save in a batch, for which the peer has to parse its head.
+	minOmittedBytes = 900
+	// referenceBackoff is how long a peer gets small values whole after it has lacked a value. A peer that is behind
 	// would otherwise need a second round trip for every batch, and stay behind.
 	referenceBackoff = 250 * time.Millisecond
+	// Rebuilding and verifying a record takes more CPU time than sending it over a fast link. To keep the peak
+	// throughput, small values are sent whole while the records of a link exceed referenceRate bytes per second, averaged
+	// over referenceBurst. Each record counts recordCost bytes more than its size.
+	referenceRate  = 12e6
+	referenceBurst = 50 * time.Millisecond
+	recordCost     = 2000
 	// minReference is the smallest encoded size of a reference.
 	minReference = 1 + 1 + 8
 )
@@ -36,25 +47,39 @@ type reference struct {
 // valueID identifies a write. A collision only makes the checksum fail.
 func valueID(key []byte, stamp int64) uint64 { return xxhash.Sum64(key) ^ uint64(stamp) }
 
-// addReferences replaces the values that the peer should have by references.
-func (r *compactRecord) addReferences() {
+// addReferences adds a reference for each value that the peer should have, and that has at least minSize bytes.
+func (r *compactRecord) addReferences(minSize int) {
 	whole := r.record.Value
 	switch {
-	case len(whole) < minReferredBytes:
+	case len(whole) < minSize:
 	case r.record.Version.IsWriteBack():
 		r.references = []reference{{size: len(whole), id: valueID([]byte(r.record.Key), r.record.Version.Wall)}}
 	case replication.IsHeadKey(r.record.Key):
 		end := 0
+		hasEntry := false
 		for v := range atomicdb.ValuesIn(whole) {
-			if v.IsRepeated && v.End-v.Start >= minReferredBytes {
+			isLineage := len(v.Key) == 0
+			if isLineage && len(whole) >= replication.LargeMessage {
+				continue // a peer that has skipped one head would need the large values again
+			}
+			if v.IsRepeated && v.End-v.Start >= minSize {
 				r.references = append(r.references, reference{v.Start - end, v.End - v.Start, valueID(v.Key, v.Stamp)})
 				end = v.End
+				hasEntry = !isLineage
 			}
 		}
+		if !hasEntry {
+			r.references = nil
+		}
 	}
+}
+
+// omitReferred removes the values that have references.
+func (r *compactRecord) omitReferred() {
 	if len(r.references) == 0 {
 		return
 	}
+	whole := r.record.Value
 	r.checksum = xxhash.Sum64(whole)
 	rest := make([]byte, 0, int64(len(whole))-r.referredBytes())
 	for _, ref := range r.references {
@@ -71,20 +96,51 @@ func (r *compactRecord) referredBytes() (size int64) {
 	return size
 }
 
-// referWhereUseful adds references to the records for node id, and reports whether there are any.
-func (p *Client) referWhereUseful(l *link, id string, records []compactRecord) (hasReferences bool) {
-	if p.AcceptsReferences == nil || !p.AcceptsReferences(id) {
-		return false
-	}
-	missedAt := l.missedReferenceAt.Load()
-	isBackingOff := missedAt != nil && time.Since(*missedAt) < referenceBackoff
-	for i := range records {
-		if r := &records[i]; !isBackingOff || len(r.record.Value) >= replication.LargeMessage {
-			r.addReferences()
-			hasReferences = hasReferences || len(r.references) > 0
+// referenceBudget decides which batches of a link get references to small values. It is safe for concurrent use.
+type referenceBudget struct {
+	mu         sync.Mutex // guards the fields below
+	missedAt   time.Time  // see referenceBackoff
+	spentUntil time.Time  // see referenceRate
+}
+
+// allows accounts for a batch of the given size. A link that is the bottleneck has no rate limit.
+func (b *referenceBudget) allows(size int, isLinkFull bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	debt := max(0, b.spentUntil.Sub(now))
+	b.spentUntil = now.Add(min(debt+time.Duration(size)*time.Second/referenceRate, 4*referenceBurst))
+	return now.Sub(b.missedAt) >= referenceBackoff && (debt <= referenceBurst || isLinkFull)
+}
+
+func (b *referenceBudget) noteMiss() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.missedAt = time.Now()
+}
+
+// minReferred returns the size of the smallest value of a batch for node id that gets a reference.
+func (p *Client) minReferred(l *link, id string, batch []writeCall) int {
+	size := 0
+	for _, call := range batch {
+		for i := range call.records {
+			if r := &call.records[i]; mayRefer(r, minReferredBytes) {
+				size += len(r.Value) + recordCost
+			}
 		}
 	}
-	return hasReferences
+	switch {
+	case size == 0 || p.AcceptsReferences == nil || !p.AcceptsReferences(id):
+		return math.MaxInt
+	case l.references.allows(size, p.Transfers.IsActive(id)):
+		return minReferredBytes
+	}
+	return replication.LargeMessage
+}
+
+// mayRefer reports whether r may contain a value of minSize bytes that the peer has in a head.
+func mayRefer(r *replication.Record, minSize int) bool {
+	return len(r.Value) >= minSize && (r.Version.IsWriteBack() || replication.IsHeadKey(r.Key)) && !r.IsRenewal()
 }
 
 func codeReferringRecords(c *codec, records *[]compactRecord) {
@@ -124,19 +180,28 @@ func (s *resolver) complete(ctx context.Context, r *compactRecord) (replication.
 	if !s.hasValues(r) {
 		return replication.Record{}, errNoBase
 	}
-	rest := r.record.Value
 	whole := r.record
-	whole.Value = make([]byte, 0, int64(len(rest))+r.referredBytes())
-	for _, ref := range r.references {
-		gap := min(ref.gap, len(rest))
-		whole.Value = append(append(whole.Value, rest[:gap]...), s.values[ref.id]...)
-		rest = rest[gap:]
-	}
-	whole.Value = append(whole.Value, rest...)
+	whole.Value = s.join(r)
 	if xxhash.Sum64(whole.Value) != r.checksum || whole.ValidForAll() != nil {
 		return replication.Record{}, errNoBase
 	}
 	return whole, nil
+}
+
+// join returns the value of r with its omitted parts. Like a decoded value, it may share memory with other records.
+func (s *resolver) join(r *compactRecord) []byte {
+	rest := r.record.Value
+	if len(rest) == 0 && len(r.references) == 1 {
+		return slices.Clip(s.values[r.references[0].id])
+	}
+	whole := make([]byte, 0, int64(len(rest))+r.referredBytes())
+	for _, ref := range r.references {
+		gap := min(ref.gap, len(rest))
+		whole = append(whole, rest[:gap]...)
+		whole = append(whole, s.values[ref.id]...)
+		rest = rest[gap:]
+	}
+	return append(whole, rest...)
 }
 
 // findValues looks for the values of r in the stored head and in the earlier heads of the request.

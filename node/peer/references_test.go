@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -32,7 +33,11 @@ func (e headEntry) writeBack() replication.Record {
 
 // headOf returns the head of database 1 after the given commit, whose number is also its stamp.
 func headOf(commit uint64, entries ...headEntry) replication.Record {
-	b := fields.AppendNumbers(fields.Append(nil, "{}"), commit, commit, 1, 0, uint64(len(entries)))
+	b := fields.AppendNumbers(fields.Append(nil, "{}"), commit, commit, 1, 32)
+	for age := range uint64(32) { // the lineage, with ids of two different lengths
+		b = fields.AppendNumbers(b, 1<<63+commit-age)
+	}
+	b = fields.AppendNumbers(b, uint64(len(entries)))
 	for _, e := range entries {
 		b = fields.AppendNumbers(fields.Append(b, e.key), commit-e.commit, commit-e.commit, 0, 0, 0)
 		b = fields.Append(fields.Append(b, "a/b"), e.value())
@@ -65,6 +70,8 @@ func TestAValueIsSentAgainOnlyIfThePeerLacksIt(t *testing.T) {
 	}{
 		"only new values":          {nil, records{first}, []string{"write"}},
 		"the previous head":        {records{first}, records{second, firstEntry.writeBack()}, once},
+		"the same head":            {records{second}, records{second}, once},
+		"a skipped head":           {records{first}, records{headOf(3, firstEntry)}, twice},
 		"a page":                   {records{second}, records{secondEntry.writeBack()}, once},
 		"a head in the same batch": {nil, records{first, second, secondEntry.writeBack()}, once},
 		"a replaced entry":         {records{first}, records{headOf(2, replaced), firstEntry.writeBack()}, once},
@@ -74,6 +81,48 @@ func TestAValueIsSentAgainOnlyIfThePeerLacksIt(t *testing.T) {
 		"a later write of the key": {nil, records{firstEntry.writeBack(), headOf(2, replaced), replaced.writeBack()}, twice},
 	} {
 		t.Run(name, func(t *testing.T) { newReferringPair(t, row.stored...).checkWrite(t, row.written, row.ops...) })
+	}
+}
+
+func TestReferencesToSmallValuesHaveARateLimit(t *testing.T) {
+	for name, row := range map[string]struct {
+		batchSize  int
+		isLinkFull bool
+		want       int // of 1,000 batches in a second
+	}{
+		"below the rate": {11_000, false, 1000},
+		"twice the rate": {24_000, false, 51},
+		"a full link":    {24_000, true, 1000},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var budget referenceBudget
+			got := 0
+			for range 1000 {
+				if budget.allows(row.batchSize, row.isLinkFull) {
+					got++
+				}
+				time.Sleep(time.Millisecond)
+			}
+			if got != row.want {
+				t.Errorf("%s: %d batches got references, want %d", name, got, row.want)
+			}
+			time.Sleep(200 * time.Millisecond)
+			if !budget.allows(row.batchSize, false) {
+				t.Errorf("%s: references have not resumed after the load", name)
+			}
+		})
+	}
+}
+
+func TestOnlyLargeValuesGetReferencesBeyondTheRateLimit(t *testing.T) {
+	p := newReferringPair(t).asking
+	var l link
+	l.references.spentUntil = time.Now().Add(time.Hour)
+	large := secondEntry.writeBack()
+	large.Value = make([]byte, replication.LargeMessage)
+	batch := []writeCall{{records: []replication.Record{firstEntry.writeBack(), large}}}
+	if got := omittedBytes(compactBatch(batch, 2, p.minReferred(&l, idB, batch))); got != replication.LargeMessage {
+		t.Errorf("%d bytes were omitted, want %d", got, replication.LargeMessage)
 	}
 }
 
@@ -99,7 +148,8 @@ func encodeReferring(records ...replication.Record) []byte {
 	var compacted []compactRecord
 	for i, r := range records {
 		compacted = append(compacted, compact(r))
-		compacted[i].addReferences()
+		compacted[i].addReferences(minReferredBytes)
+		compacted[i].omitReferred()
 	}
 	return encode(codeReferringRecords, compacted)
 }
@@ -127,7 +177,8 @@ func FuzzReferences(f *testing.F) {
 		s := resolver{Server: NewServer(config), unscanned: [][]byte{input}}
 
 		sent := compact(head)
-		sent.addReferences()
+		sent.addReferences(minReferredBytes)
+		sent.omitReferred()
 		if got, err := s.complete(t.Context(), &sent); err == nil && !cmp.Equal(got, head) {
 			t.Errorf("got %q, want %q", got.Value, input)
 		}

@@ -121,7 +121,7 @@ func TestARenewalReplacesAnUnreadableBase(t *testing.T) {
 func TestARenewalIsNotResentAfterItsDeadline(t *testing.T) {
 	r := newRenewingPair(t, newPair(t))
 	expired := writeCall{[]replication.Record{renewalOf(session(1), 2)}, time.Now()}
-	outcomes, err := r.asking.sendWrites(within(t, time.Minute), idB, []writeCall{expired})
+	outcomes, err := r.asking.sendWrites(within(t, time.Minute), new(link), idB, []writeCall{expired})
 	if err != nil || !errors.Is(outcomes[0][0].Err, context.DeadlineExceeded) || r.store.Len() != 0 {
 		t.Errorf("got %+v, %v and %d stored records, want an expired call and none", outcomes, err, r.store.Len())
 	}

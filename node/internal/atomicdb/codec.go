@@ -147,11 +147,20 @@ type EncodedValue struct {
 }
 
 // ValuesIn yields the values in the record of a head, in order, without decoding the rest. It stops at invalid input.
+// It first yields, without a key, the parts of the lineage that the head shares with the next and the previous one.
 func ValuesIn(encoded []byte) iter.Seq[EncodedValue] {
 	return func(yield func(EncodedValue) bool) {
 		d := fields.NewReader(encoded)
 		var h head
 		h.readHeader(d)
+		if ids := h.lineage; len(ids) == recentHeads {
+			end := len(encoded) - len(d.Rest())
+			kept := EncodedValue{nil, int64(ids[0]), end - sizeOf(ids), end - sizeOf(ids[recentHeads-1:]), false}
+			inherited := EncodedValue{nil, int64(ids[1]), end - sizeOf(ids[1:]), end, true}
+			if kept.Start < 0 || !yield(kept) || !yield(inherited) {
+				return
+			}
+		}
 		for range d.Count() {
 			key := d.Bytes()
 			e := readEntry(d, &h)
@@ -162,6 +171,15 @@ func ValuesIn(encoded []byte) iter.Seq[EncodedValue] {
 			}
 		}
 	}
+}
+
+// sizeOf returns the encoded size of numbers.
+func sizeOf(numbers []uint64) (size int) {
+	var buffer [binary.MaxVarintLen64]byte
+	for _, n := range numbers {
+		size += binary.PutUvarint(buffer[:], n)
+	}
+	return size
 }
 
 func readHold(d *fields.Reader) (held hold) {
