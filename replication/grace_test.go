@@ -86,3 +86,20 @@ func TestAnOvertakenPingNeitherMarksAMemberSilentNorDelaysTheNextPing(t *testing
 		}
 	})
 }
+
+func TestAnArbiterGetsTheFullTimeoutOnceTheMajorityNeedsIt(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		arbiter, proposer, third := headRoles(cl)
+		proposer.peers.set(arbiter.id, takes(300*time.Millisecond))
+		proposer.leaseHeadToRival(t)
+		third.leaseHeadToRival(t)
+		// The first round is rejected, and the crash happens while the second waits for the arbiter.
+		time.AfterFunc(80*time.Millisecond, func() {
+			proposer.peers.set(third.id, refuses)
+			proposer.members.live(third.id, false)
+		})
+		time.AfterFunc(200*time.Millisecond, func() { proposer.wantNoneBlamed(t) })
+		proposer.commitFor(t, time.Millisecond)
+		cl.wantHeld(t, headKey, "v", arbiter.id+proposer.id)
+	})
+}
