@@ -263,13 +263,13 @@ func TestOpenPullsAreFewAndDoNotOutliveTheirUse(t *testing.T) {
 		if !gone(others[0]) || gone(others[1]) || gone(second) {
 			t.Error("not the longest idle pull gave way to a new one")
 		}
-		time.Sleep(50 * time.Second)
+		time.Sleep(140 * time.Second)
 		if gone(others[5]) {
-			t.Error("a pull was gone within a minute")
+			t.Error("a pull was closed while its page could still be in transfer")
 		}
 		time.Sleep(20 * time.Second)
 		if gone(others[5]) || !gone(others[6]) {
-			t.Error("not the idle pull is gone after a minute, or another one is")
+			t.Error("not the idle pull is gone after its timeout, or another one is")
 		}
 	})
 }

@@ -22,9 +22,9 @@ const (
 	// has at most one. A peer whose pull was evicted opens a new one, and is offered only the
 	// records that it still lacks.
 	maxPulls = 16
-	// maxPullIdle is how long a pull stays open without a request for a page. It is well above any
-	// pause that a Syncer makes between two pages.
-	maxPullIdle = time.Minute
+	// maxPullIdle is how long a pull stays open without a request for a page. It is above the
+	// time that a Syncer allows for a page, plus its pause before the next one.
+	maxPullIdle = 150 * time.Second
 	// recordOverhead is added to the size of each record on a page.
 	recordOverhead = 64
 )
