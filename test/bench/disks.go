@@ -172,11 +172,19 @@ func (b *bench) runColdWorkloads(ctx context.Context, s *system, data appData) (
 	if err := errors.Join(sendOnce(ctx, s, "FLUSHDB"), runLoads(ctx, s, increments)); err != nil {
 		return nil, err
 	}
+	failed := 0
+	loads := map[string]*timedLoad{"random GET": gets, "cached GET": cached, "SET": sets, "INCR": increments}
+	for name, l := range loads {
+		if len(l.errs) > 0 {
+			b.logProgress("%s: %s failed %d times, first %v", s.name, name, len(l.errs), l.errs[0])
+		}
+		failed += len(l.errs)
+	}
 	return []string{
 		formatCount(float64(len(gets.calls)) / b.duration.Seconds()), formatDuration(cached.calls.quantile(0.5)),
 		formatDuration(sets.calls.quantile(0.5)), formatDuration(sets.calls.quantile(0.99)),
 		formatDuration(increments.calls.quantile(0.5)),
-		strconv.Itoa(gets.failed + cached.failed + sets.failed + increments.failed),
+		strconv.Itoa(failed),
 	}, nil
 }
 
@@ -189,7 +197,7 @@ type timedLoad struct {
 	started atomic.Int64
 	mu      sync.Mutex // guards the results
 	calls   latencies
-	failed  int
+	errs    []error
 }
 
 // runLoads runs loads concurrently, each with baseConnections, and sorts their latencies.
@@ -220,14 +228,14 @@ func (l *timedLoad) runClient(ctx context.Context, s *system, began time.Time) e
 			return errors.Join(ctx.Err(), c.conn.Close())
 		}
 		time.Sleep(time.Until(due)) // keeps the schedule
-		hasFailed := l.run(c) != nil
+		failure := l.run(c)
 		l.mu.Lock()
 		l.calls = append(l.calls, time.Since(due))
-		if hasFailed {
-			l.failed++
+		if failure != nil {
+			l.errs = append(l.errs, fmt.Errorf("after %v: %w", due.Sub(began).Round(time.Millisecond), failure))
 		}
 		l.mu.Unlock()
-		if hasFailed {
+		if failure != nil {
 			c.conn.Close()
 			c, err = dialApp(ctx, s, 0)
 		}
