@@ -174,7 +174,7 @@ func (c *Collector) dropTombstones(ctx context.Context, aged *seen.Set) error {
 		if !aged.Has(v.Dot) || len(s.blockers(v)) > 0 {
 			continue
 		}
-		isDropped, err := store.Drop(key, v)
+		isDropped, err := c.cfg.Replica.DropTombstone(key, v)
 		if err != nil {
 			return fmt.Errorf("key %q: %w", key, err)
 		}

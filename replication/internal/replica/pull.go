@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 const (
@@ -25,6 +26,9 @@ const (
 	// maxPullIdle is how long a pull stays open without a request for a page. It is above the
 	// time that a Syncer allows for a page, plus its pause before the next one.
 	maxPullIdle = 150 * time.Second
+	// maxTrackedKeys is the size of the largest pull that keeps the purged tombstones of its keys. If a larger one is
+	// incomplete, the next one is smaller.
+	maxTrackedKeys = 1 << 14
 	// recordOverhead is added to the size of each record on a page.
 	recordOverhead = 64
 )
@@ -44,8 +48,11 @@ type openPull struct {
 	keys       []string
 	isComplete bool
 
-	usedAt time.Time   // guarded by openPulls.mu
-	expiry *time.Timer // closes the pull after maxPullIdle
+	// purged has the version of each key's tombstone that was purged during the pull, or zero. It is empty above
+	// maxTrackedKeys.
+	purged map[string]version.Version // guarded by openPulls.mu
+	usedAt time.Time                  // guarded by openPulls.mu
+	expiry *time.Timer                // closes the pull after maxPullIdle
 }
 
 // OpenPull offers node from all records whose dots are not in remote, which is that node's seen
@@ -75,11 +82,18 @@ func (r *Replica) OpenPull(from string, remote *seen.Set) (kv.Pull, error) {
 	snapshot := r.Store.Seen()
 	keys, isComplete := r.Store.Lacking(remote)
 	// Read this set after the keys, so that it contains every tombstone that was dropped before
-	// they were listed. A tombstone that is dropped later makes its page incomplete.
+	// they were listed. A tombstone that is dropped later is still sent, or makes its page incomplete.
 	collected := r.SyncHistory.Collected()
 
 	id := rand.Uint64() // random, so that it differs from the ids of earlier processes
-	r.pulls.add(id, &openPull{to: from, keys: keys, isComplete: isComplete, usedAt: time.Now()})
+	p := &openPull{to: from, keys: keys, isComplete: isComplete, usedAt: time.Now()}
+	if len(keys) <= maxTrackedKeys {
+		p.purged = make(map[string]version.Version, len(keys))
+		for _, key := range keys {
+			p.purged[key] = version.Version{}
+		}
+	}
+	r.pulls.add(id, p)
 	return kv.Pull{ID: id, Seen: snapshot, Collected: collected, Keys: uint64(len(keys))}, nil
 }
 
@@ -140,6 +154,36 @@ func (o *openPulls) use(id uint64) (*openPull, error) {
 	return p, nil
 }
 
+// DropTombstone is Store.Drop, except that the open pulls that offer key still send its tombstone. The pulls of a slow
+// node could otherwise never be complete, and that node could purge no tombstones of its own.
+func (r *Replica) DropTombstone(key string, v version.Version) (isDropped bool, err error) {
+	if isDropped, err = r.Store.Drop(key, v); !isDropped {
+		return false, err
+	}
+	r.pulls.mu.Lock()
+	defer r.pulls.mu.Unlock()
+	for _, p := range r.pulls.byID {
+		if _, isOffered := p.purged[key]; isOffered {
+			p.purged[key] = v
+		}
+	}
+	return true, err
+}
+
+// offeredRecord returns the current record of a key of p, or else the tombstone that was purged during p.
+func (r *Replica) offeredRecord(p *openPull, key string) (kv.Record, error) {
+	record, err := r.Store.Get(key)
+	if !errors.Is(err, kv.ErrNotFound) {
+		return record, err
+	}
+	r.pulls.mu.Lock()
+	defer r.pulls.mu.Unlock()
+	if v := p.purged[key]; !v.IsZero() {
+		return kv.Record{Key: key, Version: v, Deleted: true}, nil
+	}
+	return record, err
+}
+
 // NextPage returns the page of a pull that starts at key number from. It returns the current record
 // of each key even if that is newer than the pull, because the older record no longer exists. The
 // first record of a page may exceed the size limit. A page can be requested more than once.
@@ -167,7 +211,7 @@ func (r *Replica) NextPage(pull, from uint64) (kv.Page, error) {
 		if i%PrefetchBatch == 0 {
 			r.Prefetcher.Load(keys[i:min(len(keys), i+PrefetchBatch)], kv.DefaultSilence)
 		}
-		record, err := r.Store.Get(key)
+		record, err := r.offeredRecord(p, key)
 		switch {
 		// A missing record may be a collected tombstone. The receiver has then seen it in the
 		// meantime, unless its data was rolled back. This node cannot tell these cases apart, and

@@ -1,0 +1,53 @@
+package replication_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/seen"
+)
+
+func TestAPullSendsATombstoneThatWasPurgedMeanwhile(t *testing.T) {
+	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
+		source := c.node.Replica
+		c.put(t, "a", record("k", "v", at(-10)))
+		pull := open(t, source, "b", new(seen.Set))
+		deletion := tombstone("k", at(-9))
+		c.put(t, "ab", deletion)
+		c.pull("b")
+		for range 20 {
+			time.Sleep(time.Minute) // the request below keeps the pull open
+			page, err := source.NextPage(pull.ID, 0)
+			if err != nil || page.Incomplete || len(page.Records) != 1 || page.Records[0].Meta() != deletion.Meta() {
+				t.Fatalf("got %+v and %v, want a complete page with the tombstone", page, err)
+			}
+		}
+		c.wantHeld(t, "k", "nothing", "a")
+	})
+}
+
+func TestAPullDoesNotYieldWhileTombstonesFillTheMemory(t *testing.T) {
+	const pageTime = time.Second
+	for limit, wantYields := range map[uint64]bool{0: false, 1: true} {
+		inCluster(t, "ab", setup{pageRecords: 10}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			b := cl["b"]
+			cl.put(t, "ab", tombstone("deleted", at(-1)))
+			a.peers.set("b", refuses)
+			a.put(t, 100, "k", "v")
+			b.peers.page = func(id string, pull, from uint64) (replication.Page, error) {
+				time.Sleep(pageTime) // a slow link on the fake clock
+				return b.peers.paged(id, pull, from)
+			}
+			b.config.TombstoneLimit = func() uint64 { return limit }
+			n := made(t, b.config)
+			n.Syncer.Busy = func() bool { return true }
+			inBackground(t, n.Run)
+			time.Sleep(20 * pageTime) // enough for ten pages only without pauses
+			if yields := n.Syncer.Stats().Complete == 0; yields != wantYields {
+				t.Errorf("with one tombstone and a limit of %d, the pull yields: %t", limit, yields)
+			}
+		})
+	}
+}
