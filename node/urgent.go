@@ -16,7 +16,7 @@ func isUrgent(first []byte) bool {
 	marks := []string{secret.Protocol, client.HealthProtocol}
 	if !bytes.HasPrefix(first, []byte(tlsHandshake)) {
 		first, _, _ = bytes.Cut(first, []byte("\n"))
-		marks = []string{" " + web.PeerPath, " /-/healthy", " /-/ready"}
+		marks = []string{" " + web.PeerPath, " /-/healthy", " /-/ready", "OPTIONS / "}
 	}
 	return slices.ContainsFunc(marks, func(mark string) bool { return bytes.Contains(first, []byte(mark)) })
 }

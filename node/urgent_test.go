@@ -23,6 +23,7 @@ func TestPeersAndHealthChecksAreUrgent(t *testing.T) {
 		hello(client.HealthProtocol, "http/1.1"):  true,
 		hello("http/1.1"):                         false,
 		"GET /-/ready HTTP/1.0\r\n":               true,
+		"OPTIONS / HTTP/1.0\r\n":                  true,
 		"HEAD /-/healthy HTTP/1.1\r\n":            true,
 		"POST /-/peer/status HTTP/1.1\r\n":        true,
 		"PUT /key HTTP/1.1\r\n\r\nGET /-/healthy": false,

@@ -104,8 +104,8 @@ func TestANodeServesDuringABurstAndRecovers(t *testing.T) {
 			after := offer(baseLoad, 5*time.Second) / baseLoad
 			t.Logf("capacity %.0f/s; at five times that load, %.0f%% of it; 10 s later, %.0f%% of the base load",
 				capacity, 100*during, 100*after)
-			if during < 0.25 || after < 0.9 {
-				t.Error("want at least 25% and 90%")
+			if during < 0.45 || after < 0.9 {
+				t.Error("want at least 45% and 90%")
 			}
 			if log := stopProxy(); strings.Contains(log, "Server ") {
 				t.Errorf("HAProxy has changed the state of a node:\n%s", log)
