@@ -110,9 +110,8 @@ func starveCPU(b *testbed, node int) {
 	b.t.Cleanup(cluster.Throttle(b.Node(node).PID(), 20*time.Millisecond))
 }
 
-// narrowLink makes a large job take much longer to reach a node than commits wait for it. The link is still wider than
-// the average traffic. Otherwise the small index would make commits wait for the node, and the others would shed load.
-func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, 25) }
+// narrowLink is narrower than the traffic, so commits skip the node until it blocks purging, and then wait for it.
+func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, 8) }
 
 // row is a fault and the node that has it.
 type row struct {
@@ -242,6 +241,11 @@ func checkLevel(t *testing.T, samples []usage) {
 			series = append(series, u[resource]>>10)
 		}
 		peak := slices.Max(series[:len(series)/2])
+		if strings.HasPrefix(resource, "disk") { // a node that skips writes takes longer to fill its journal
+			for _, u := range samples[:len(samples)/2] {
+				peak = max(peak, u["disk of n0"]>>10)
+			}
+		}
 		late := slices.Min(series[len(series)*3/4:])
 		if late > peak+peak/5 {
 			t.Errorf("the %s keeps growing, in KiB: %v", resource, series)

@@ -24,7 +24,10 @@ type Limiter struct {
 	// twice the current limit of Downstream, because further requests would only wait there. It
 	// always admits an eighth of its own size. Set Downstream before the first Acquire.
 	Downstream *Limiter
-	limit      atomic.Int64 // at most maxLimit; changed only with mu held
+	// IsHeldUp, if not nil, reports whether requests are slow for a reason that fewer requests would not remove. The
+	// whole size is then available, and Observe does not lower the limit. Set it before the first Acquire.
+	IsHeldUp func() bool
+	limit    atomic.Int64 // at most maxLimit; changed only with mu held
 
 	mu        sync.Mutex // guards the fields below
 	used      int64
@@ -106,6 +109,8 @@ const (
 	growthDivisor = 8
 )
 
+func (l *Limiter) isHeldUp() bool { return l.IsHeldUp != nil && l.IsHeldUp() }
+
 // Observe adapts the limit to the latency of a finished request of cost n, because the capacity of
 // a disk is not known in advance. It uses additive increase and multiplicative decrease, like TCP
 // (RFC 5681, section 3.1).
@@ -118,6 +123,7 @@ func (l *Limiter) Observe(n int64, began time.Time) {
 	defer l.mu.Unlock()
 	limit := l.limit.Load()
 	switch {
+	case took > targetLatency && l.isHeldUp():
 	case took > targetLatency && began.After(l.reducedAt): // earlier requests ran under the old limit
 		l.limit.Store(max(int64(float64(limit)*targetLatency.Seconds()/took.Seconds()), l.minCost))
 		l.reducedAt = time.Now()

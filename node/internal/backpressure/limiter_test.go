@@ -168,3 +168,30 @@ func TestBodiesAreTakenInNoFasterThanTheyAreWritten(t *testing.T) {
 		t.Error("a lone body was refused")
 	}
 }
+
+func TestRequestsThatAreHeldUpAreNoSignOfOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := NewRequestLimiter(80, 80).WithSlowStart()
+		var isHeldUp atomic.Bool
+		l.IsHeldUp = isHeldUp.Load
+		share := l.For(nil)
+		began := time.Now()
+		if !share.TryAcquire(10) || share.TryAcquire(1) {
+			t.Fatal("the initial limit is not 10")
+		}
+		time.AfterFunc(MaxWait/2, func() { isHeldUp.Store(true) })
+		if err := share.Acquire(t.Context(), 70); err != nil {
+			t.Fatalf("a request within the size got %v", err)
+		}
+		if share.Acquire(t.Context(), 1) == nil {
+			t.Fatal("a request beyond the size was admitted")
+		}
+		l.Observe(10, began)
+		l.Release(80)
+
+		isHeldUp.Store(false)
+		if !share.TryAcquire(1) || !share.TryAcquire(9) || share.TryAcquire(1) {
+			t.Error("the limit is no longer 10")
+		}
+	})
+}

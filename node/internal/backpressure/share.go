@@ -108,8 +108,9 @@ func (l *Limiter) await(ctx context.Context, w *waiter, wait time.Duration) erro
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.admitWaiters() // IsHeldUp may have changed
 	select {
-	case <-w.admitted: // between the timeout and the lock
+	case <-w.admitted:
 		return nil
 	default:
 	}
@@ -230,7 +231,7 @@ func (l *Limiter) allowance() int64 { return max(l.limit.Load()/allowanceDivisor
 // One allowance counts as idle for an application, because the requests that overtake it could
 // otherwise starve it.
 func (l *Limiter) hasRoom(app *Application, n int64) bool {
-	if l.used == 0 || l.used+n <= l.currentLimit() {
+	if l.used == 0 || l.used+n <= l.currentLimit() || l.used+n <= l.maxLimit && l.isHeldUp() {
 		return true
 	}
 	return app != nil && l.held[app] == 0 && l.used <= l.allowance()

@@ -16,6 +16,9 @@ func (c *Coordinator) Pace(id string) request.Pace { return c.sender.Pace(id) }
 // SetAwaited sets the members that commits wait for even if they are slow. ids must not be modified afterwards.
 func (c *Coordinator) SetAwaited(ids []string) { c.sender.SetAwaited(ids) }
 
+// IsHeldUp reports whether a live member does not keep up while a majority writes quickly.
+func (c *Coordinator) IsHeldUp() bool { return c.sender.IsHeldUp() }
+
 // IsIsolated reports whether this node has lacked a live majority for so long that it should release its clients.
 func (c *Coordinator) IsIsolated() bool { return c.replica.Members.View().IsIsolated() }
 

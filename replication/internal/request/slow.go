@@ -60,6 +60,17 @@ func (s *Sender) HasSlowMember() bool {
 	return false
 }
 
+// IsHeldUp reports whether a live member does not keep up while a majority writes quickly. The latency of writes that
+// wait for that member then says nothing about the capacity of the cluster.
+func (s *Sender) IsHeldUp() bool {
+	view := s.Members().View()
+	isBehind := func(m quorum.Member) bool { return m.Live && s.Pace(m.ID) != Pace{} }
+	return slices.ContainsFunc(view.Others, isBehind) && view.HasMajority(func(i int) bool {
+		m := view.Members[i]
+		return m.Live && !isBehind(m) && s.writeTimes.of(m.ID) < kv.DefaultSilence/slowFactor
+	})
+}
+
 // IsTransferring reports whether a large message fills the link to a member that is not lagging anyway.
 func (s *Sender) IsTransferring() bool {
 	return slices.ContainsFunc(s.Members().View().Others, func(m quorum.Member) bool {
