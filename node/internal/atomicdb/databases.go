@@ -35,6 +35,7 @@ type Coordinator interface {
 	IsIndexVerified() bool
 	Ping()
 	Pace(id string) replication.Pace
+	IsHeldUp() bool
 	IsIsolated() bool
 	IsTransferring() bool
 	Window() int

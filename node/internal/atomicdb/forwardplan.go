@@ -32,6 +32,10 @@ func (l *lane) planBatch() (p batchPlan, ok bool) {
 	if !l.hasOwner() && (l.isQueueReadOnly() && !l.waiters.hasReadyKeys && !l.isDistant() || !l.findOwner()) {
 		return p, false
 	}
+	if o := l.forwarding.ownership; l.cfg.Coordinator.Pace(o.Owner).IsAwaited { // it is too far behind to run a batch
+		l.competition.unfitTerm = o.Term
+		return p, false
+	}
 	// If the owner cannot commit a batch, only another commit could end its term, so the batch's reads would fail too.
 	if err := l.cfg.Coordinator.Writable(); err != nil && isOutOfSpace(err) {
 		return p, false

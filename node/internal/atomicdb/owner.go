@@ -272,7 +272,8 @@ func (r *round) chooseOwner(o *ownership) string {
 	nearest := ""
 	for _, m := range view.Others { // a replica chooses only if no member with clients has been faster
 		pace := r.cfg.Coordinator.Pace(m.ID)
-		isCandidate := (isOwnerUnfit || r.mayAppoint(2)) && canOwn(view, m.ID) && !pace.IsLagging && !pace.IsSilent
+		isBehind := pace.IsLagging || pace.IsAwaited || pace.IsSilent
+		isCandidate := (isOwnerUnfit || r.mayAppoint(2)) && canOwn(view, m.ID) && !isBehind
 		if isCandidate && (nearest == "" || r.cfg.Distance(m.ID) < r.cfg.Distance(nearest)) {
 			nearest = m.ID
 		}
