@@ -31,7 +31,10 @@ func (n *node) commitFor(t *testing.T, d time.Duration) (commits int) {
 // reportProgress makes n report a large incoming message from a peer for the given time.
 func (n *node) reportProgress(from string, d time.Duration) {
 	for at := time.Duration(0); at <= d; at += 100 * time.Millisecond {
-		time.AfterFunc(at, func() { n.Replica.Transfers.NoteProgress(from, true) })
+		time.AfterFunc(at, func() {
+			n.Replica.Transfers.NoteProgress(from)
+			n.Replica.Transfers.NoteRequest(1001) // the holder in measureLease
+		})
 	}
 }
 
@@ -170,6 +173,15 @@ func TestALeaseLastsWhileALargeMessageIsArriving(t *testing.T) {
 		cl["a"].reportProgress("b", 2*time.Second)
 		if got := measureLease(t, cl["a"].Replica); got < 2*time.Second || got > 3*time.Second {
 			t.Errorf("the lease lasted %v beside a transfer of two seconds", got)
+		}
+	})
+}
+
+func TestALargeMessageOfAnotherNodeExtendsNoLease(t *testing.T) {
+	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
+		cl["a"].Replica.Transfers.NoteRequest(7)
+		if got := measureLease(t, cl["a"].Replica); got > 300*time.Millisecond {
+			t.Errorf("the lease lasted %v", got)
 		}
 	})
 }

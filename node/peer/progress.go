@@ -6,14 +6,15 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/replication"
 )
 
 // transfer is the body of a message to or from a peer.
 type transfer struct {
-	peer     string
-	size     int64
-	isPushed bool // it is a request of the peer
+	peer   string
+	size   int64
+	origin uint64 // of the peer if it is a request of that peer, and otherwise 0
 }
 
 // track returns a reader of body that reports to transfers if the message is large and slow.
@@ -30,12 +31,12 @@ func (p *Client) trackBody(r *rawRequest) io.Reader {
 }
 
 // trackRequest returns r, or a copy whose body reports its progress.
-func (s *Server) trackRequest(r *http.Request, from string) *http.Request {
+func (s *Server) trackRequest(r *http.Request, from membership.Hello) *http.Request {
 	if r.ContentLength < replication.LargeMessage {
 		return r
 	}
 	tracked := *r
-	body := transfer{peer: from, size: r.ContentLength, isPushed: true}
+	body := transfer{peer: from.ID, size: r.ContentLength, origin: from.Origin}
 	tracked.Body = io.NopCloser(body.track(r.Body, s.Transfers))
 	return &tracked
 }
@@ -54,7 +55,10 @@ func (r *progressReader) Read(b []byte) (int, error) {
 	}
 	n, err := r.body.Read(b)
 	if n > 0 && time.Since(r.began) >= replication.SlowTransfer {
-		r.transfers.NoteProgress(r.peer, r.isPushed)
+		r.transfers.NoteProgress(r.peer)
+		if r.origin != 0 {
+			r.transfers.NoteRequest(r.origin)
+		}
 	}
 	return n, err
 }

@@ -89,7 +89,7 @@ func TestAPeerIsNotSilentWhileATransferMakesProgress(t *testing.T) {
 		client := NewClient(ClientConfig{})
 		defer client.Close()
 		since := time.Now()
-		client.Transfers.NoteProgress(idB, false)
+		client.Transfers.NoteProgress(idB)
 		if client.Silent(idB, since) {
 			t.Error("the peer is silent during a transfer")
 		}

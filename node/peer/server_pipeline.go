@@ -241,7 +241,7 @@ func (p *servedPipeline) readRequest(r *bufio.Reader) (q requestFrame, err error
 		q.reserved = length
 	}
 	body := make([]byte, length)
-	source := transfer{peer: p.from.ID, size: length, isPushed: true}.track(r, p.Transfers)
+	source := transfer{peer: p.from.ID, size: length, origin: p.from.Origin}.track(r, p.Transfers)
 	if _, err := io.ReadFull(source, body); err != nil {
 		p.BodyMemory.Release(q.reserved)
 		return q, err

@@ -25,6 +25,7 @@ const (
 type Transfers struct {
 	byPeer     sync.Map // of progress
 	receivedAt atomic.Pointer[time.Time]
+	byOrigin   sync.Map // the time of the last progress of each process's requests
 }
 
 // progress is a period in which the transfers with a peer have been active.
@@ -36,9 +37,8 @@ func (t *Transfers) progressOf(id string) progress {
 	return p
 }
 
-// NoteProgress records that a part of a message has just been sent to a peer, or received from it. isPushed is set for
-// a request of that peer, which may be a write.
-func (t *Transfers) NoteProgress(id string, isPushed bool) {
+// NoteProgress records that a part of a message has just been sent to a peer, or received from it.
+func (t *Transfers) NoteProgress(id string) {
 	now := time.Now()
 	p := t.progressOf(id)
 	if now.Sub(p.last) >= progressTime {
@@ -46,9 +46,22 @@ func (t *Transfers) NoteProgress(id string, isPushed bool) {
 	}
 	p.last = now
 	t.byPeer.Store(id, p)
-	if isPushed {
-		t.receivedAt.Store(&now)
+}
+
+// NoteRequest records that such a part belongs to a request, which may be a write, from the process origin.
+func (t *Transfers) NoteRequest(origin uint64) {
+	now := time.Now()
+	if !t.IsReceiving() {
+		t.byOrigin.Clear()
 	}
+	t.receivedAt.Store(&now)
+	t.byOrigin.Store(origin, now)
+}
+
+// IsReceivingFrom reports whether a request from the process origin is making progress.
+func (t *Transfers) IsReceivingFrom(origin uint64) bool {
+	at, found := t.byOrigin.Load(origin)
+	return found && time.Since(at.(time.Time)) < progressTime
 }
 
 // ProgressAt returns the time of the last progress with a peer, or zero.

@@ -95,11 +95,12 @@ func (l *leases) duration() time.Duration {
 	return max(LeaseTime, writesPerLease*time.Duration(l.writeLatency.Load()))
 }
 
-// isHeld reports whether a lease applies. It outlasts its expiry time while a large message is arriving, which may be
-// the promised record, until the round of its holder has timed out. The caller holds l.mu.
+// isHeld reports whether a lease applies. It outlasts its expiry time while a large message of its holder is arriving,
+// which may be the promised record, until the round of that holder has timed out. The caller holds l.mu.
 func (l *leases) isHeld(k *lease, now time.Time) bool {
-	return !k.promised.IsZero() && (now.Before(k.expires) ||
-		!k.hasArrived && now.Sub(k.expires) < kv.DefaultTimeout-LeaseTime && l.transfers.IsReceiving())
+	mayArrive := !k.hasArrived && now.Sub(k.expires) < kv.DefaultTimeout-LeaseTime
+	return !k.promised.IsZero() &&
+		(now.Before(k.expires) || mayArrive && l.transfers.IsReceivingFrom(k.promised.Origin))
 }
 
 // acquire grants the lease on a key to the coordinator that requests a promise, if the lease is
