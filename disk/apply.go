@@ -105,6 +105,8 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 	p.lock = s.keyLocks.lock(p.keys...)
 	defer p.lock.unlock()
 	s.planWrites(p)
+	reserved := s.reserveIncoming(p.toWrite)
+	defer s.incomingBytes.Add(-reserved)
 	s.rejectWithoutSpace(p.toWrite)
 	if err := s.logDrops(p.keys...); err != nil {
 		for _, w := range p.toWrite {

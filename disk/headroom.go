@@ -24,6 +24,8 @@ const (
 	// fileOverhead is the most that the file of a value takes besides the value: the rest of its
 	// last block, and the header line.
 	fileOverhead = 4 << 10
+	// minIncomingBytes is the space of a batch from which it is reserved before the batch is written.
+	minIncomingBytes = 32 << 10
 	// maxSpaceAge is the maximum age of the cached free space when a value is accepted. Later
 	// writes are subtracted.
 	maxSpaceAge = 10 * time.Millisecond
@@ -108,7 +110,25 @@ func (s *Store) headroom() (need, files uint64) {
 		segments++
 		files = 2 * files
 	}
-	return uint64(segments*s.segmentBytes + pending), files + uint64(waiting)
+	return uint64(segments*s.segmentBytes + pending + s.incomingBytes.Load()), files + uint64(waiting)
+}
+
+// reserveIncoming adds the space of a large batch to the headroom, and returns what the caller must subtract from
+// incomingBytes after the batch. It could otherwise take the space of the checkpoint that would shorten the journal.
+func (s *Store) reserveIncoming(writes []*pendingWrite) (bytes int64) {
+	for _, w := range writes {
+		if !w.record.IsRenewal() {
+			bytes += 2 * int64(len(w.record.Value)) // in the journal and in its file
+		}
+	}
+	if bytes < minIncomingBytes {
+		return 0
+	}
+	s.incomingBytes.Add(bytes)
+	if s.freeSpace.current(flushPause).Free < ampleBytes {
+		s.freeSpace.invalidate() // the journal may have grown by several such batches
+	}
+	return bytes
 }
 
 // pendingBytes returns how many files are still to be written, and how many bytes they and the next
@@ -200,8 +220,9 @@ func (s *Store) trimSpares() error {
 
 // reclaimSpace is findSpace, but also makes a checkpoint if that would shorten the journal.
 func (s *Store) reclaimSpace() error {
+	wasFull := !s.volume.hasSpace() // a large batch may need more space than findSpace demands
 	err := s.findSpace()
-	if err == nil || s.volume.failure() != nil || !s.canShortenJournal() {
+	if err == nil && !wasFull || s.volume.failure() != nil || !s.canShortenJournal() {
 		return err
 	}
 	err = s.checkpoints.run(s.checkpoint)

@@ -135,6 +135,7 @@ type Store struct {
 	keysDirectory      directory
 	flushDeadline      time.Time     // when the checkpoint of Close stops flushing; zero before
 	snapshotSegment    atomic.Uint64 // the last segment that the last snapshot covers
+	incomingBytes      atomic.Int64  // see reserveIncoming
 	snapshotBytes      atomic.Int64  // length of the last snapshot
 	checkpointCount    atomic.Uint64 // completed checkpoints
 	// checkpointedAt is the time of the last one in nanoseconds since 1970; 0 if there is none.
