@@ -170,9 +170,9 @@ func TestCommitsAwaitALaggingMemberThatCannotPurgeItsOwnTombstones(t *testing.T)
 
 func TestALeaseLastsWhileALargeMessageIsArriving(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
-		cl["a"].reportProgress("b", 2*time.Second)
-		if got := measureLease(t, cl["a"].Replica); got < 2*time.Second || got > 3*time.Second {
-			t.Errorf("the lease lasted %v beside a transfer of two seconds", got)
+		cl["a"].reportProgress("b", 4*time.Second)
+		if got := measureLease(t, cl["a"].Replica); got != 2*time.Second {
+			t.Errorf("the lease lasted %v beside a transfer of four seconds, want two", got)
 		}
 	})
 }

@@ -96,9 +96,9 @@ func (l *leases) duration() time.Duration {
 }
 
 // isHeld reports whether a lease applies. It outlasts its expiry time while a large message of its holder is arriving,
-// which may be the promised record, until the round of that holder has timed out. The caller holds l.mu.
+// which may be the promised record, but leaves the others time for their rounds. The caller holds l.mu.
 func (l *leases) isHeld(k *lease, now time.Time) bool {
-	mayArrive := !k.hasArrived && now.Sub(k.expires) < kv.DefaultTimeout-LeaseTime
+	mayArrive := !k.hasArrived && now.Sub(k.expires) < maxLeaseTime-l.duration()
 	return !k.promised.IsZero() &&
 		(now.Before(k.expires) || mayArrive && l.transfers.IsReceivingFrom(k.promised.Origin))
 }
