@@ -35,6 +35,7 @@ type Coordinator interface {
 	IsIndexVerified() bool
 	Ping()
 	Pace(id string) replication.Pace
+	Latency(id string) time.Duration
 	IsHeldUp() bool
 	IsIsolated() bool
 	IsTransferring() bool

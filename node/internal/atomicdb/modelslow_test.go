@@ -248,6 +248,29 @@ func TestAnOwnerThatWaitsForASlowMemberKeepsItsTerm(t *testing.T) {
 	})
 }
 
+// All distances stay equal here, as they do when a link becomes slower after it has been measured.
+func TestReplicasDoNotAppointAMemberThatHasBecomeFar(t *testing.T) {
+	for member := range 3 {
+		check(t, func(w *world) {
+			far := w.all()[member]
+			var replicas []*process
+			for range 2 {
+				m := w.newMachine()
+				m.isReplica = true
+				replicas = append(replicas, w.start(m, far.ledger.Roster()))
+			}
+			w.await(stuck, w.checkSynced)
+			w.create()
+			far.linkDelay.Store(int64(20 * time.Millisecond))
+			time.Sleep(time.Minute) // for status exchanges to measure the link
+			haveForwarded := func() bool { return replicas[0].forwarded()+replicas[1].forwarded() > 0 }
+			if w.compete(haveForwarded, replicas...) == far {
+				w.report(stuck, "the far member is the owner")
+			}
+		})
+	}
+}
+
 func TestCommitsWaitForADistantMember(t *testing.T) {
 	check(t, func(w *world) {
 		w.create()

@@ -269,12 +269,13 @@ func (r *round) chooseOwner(o *ownership) string {
 	if canOwn(view, view.Self) {
 		return view.Self
 	}
+	latency := r.cfg.Coordinator.Latency // unlike the distance, it follows a link that has become slower
 	nearest := ""
 	for _, m := range view.Others { // a replica chooses only if no member with clients has been faster
 		pace := r.cfg.Coordinator.Pace(m.ID)
 		isBehind := pace.IsLagging || pace.IsAwaited || pace.IsSilent
 		isCandidate := (isOwnerUnfit || r.mayAppoint(2)) && canOwn(view, m.ID) && !isBehind
-		if isCandidate && (nearest == "" || r.cfg.Distance(m.ID) < r.cfg.Distance(nearest)) {
+		if isCandidate && (nearest == "" || latency(m.ID) < latency(nearest)) {
 			nearest = m.ID
 		}
 	}

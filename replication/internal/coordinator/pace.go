@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"time"
 
 	"github.com/protocol7/snakes/replication/internal/request"
 )
@@ -12,6 +13,9 @@ func (c *Coordinator) OftenLate() []string { return c.sender.OftenLate() }
 
 // Pace returns how a member keeps up with the majority.
 func (c *Coordinator) Pace(id string) request.Pace { return c.sender.Pace(id) }
+
+// Latency returns the recent average round trip to a peer, or 0 if it is unknown.
+func (c *Coordinator) Latency(id string) time.Duration { return c.sender.Latency(id) }
 
 // SetAwaited sets the members that commits wait for even if they are slow. ids must not be modified afterwards.
 func (c *Coordinator) SetAwaited(ids []string) { c.sender.SetAwaited(ids) }

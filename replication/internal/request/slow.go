@@ -31,6 +31,9 @@ func (s *Sender) observePromises(id string, sent time.Time, outcomes []kv.Outcom
 	}
 }
 
+// Latency returns the recent average round trip to a peer, or 0 if it is unknown.
+func (s *Sender) Latency(id string) time.Duration { return s.roundTrips.of(id) }
+
 // isSlow reports whether the member with the given index is lagging or has a slow disk, and may be skipped.
 func (s *Sender) isSlow(q quorum.Rule, member int) bool {
 	switch pace := s.Pace(q.Members[member].ID); {
