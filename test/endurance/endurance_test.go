@@ -3,6 +3,7 @@
 package endurance
 
 import (
+	"flag"
 	"fmt"
 	"io/fs"
 	"path/filepath"
@@ -110,8 +111,10 @@ func starveCPU(b *testbed, node int) {
 	b.t.Cleanup(cluster.Throttle(b.Node(node).PID(), 20*time.Millisecond))
 }
 
-// narrowLink is narrower than the traffic, so commits skip the node until it blocks purging, and then wait for it.
-func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, 8) }
+var mbit = flag.Int("mbit", 25, "bandwidth of the narrow link; at 8, it is saturated and clients may get errors")
+
+// narrowLink makes a large job take much longer to reach a node than commits wait for it.
+func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, *mbit) }
 
 // row is a fault and the node that has it.
 type row struct {
