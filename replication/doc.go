@@ -71,9 +71,9 @@
 //   - I4: once faults and writes stop, all replicas converge. Every write is sent to all live
 //     members whose disks can accept it, not only to as many as the level needs, and the other
 //     members pull it. So does a lagging member that is too far behind to be sent a commit.
-//     At any moment, a node that has seen a dot has its record or a newer record
-//     of the key, or the dot belonged to a collected tombstone. If a disk violates this rule, the
-//     nodes detect it by comparing digests.
+//     At any moment, a node that has seen a dot has its record or a newer record of the key, or
+//     the dot belonged to a collected tombstone. If a disk violates this rule, the nodes detect
+//     it by comparing digests.
 //   - I5: deleted keys stay deleted. A tombstone is a record like any other, and is dropped only
 //     when no older write of the key is stored or in flight anywhere.
 //   - I6: a value is exactly the bytes that one Put wrote. It travels in one Record with its

@@ -27,8 +27,8 @@ const (
 	// would otherwise need a second round trip for every batch, and stay behind.
 	referenceBackoff = 250 * time.Millisecond
 	// Rebuilding and verifying a record takes more CPU time than sending it over a fast link. To keep the peak
-	// throughput, small values are sent whole while the records of a link exceed referenceRate bytes per second, averaged
-	// over referenceBurst. Each record counts recordCost bytes more than its size.
+	// throughput, small values are sent whole while the records of a link exceed referenceRate bytes per second,
+	// averaged over referenceBurst. Each record counts recordCost bytes more than its size.
 	referenceRate  = 12e6
 	referenceBurst = 50 * time.Millisecond
 	recordCost     = 2000

@@ -36,7 +36,6 @@ type Coordinator interface {
 	Ping()
 	Pace(id string) replication.Pace
 	Latency(id string) time.Duration
-	IsHeldUp() bool
 	IsIsolated() bool
 	IsTransferring() bool
 	Window() int

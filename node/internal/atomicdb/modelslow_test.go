@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -217,33 +216,6 @@ func TestAnAwaitedMemberLosesTheOwnership(t *testing.T) {
 		w.latencies(2*time.Second, w.all()...)
 		if w.pick().databases.Store.Owner(database) == behind.id {
 			w.report(stuck, "the member that blocks purging is still the owner")
-		}
-	})
-}
-
-func TestAnOwnerThatWaitsForASlowMemberKeepsItsTerm(t *testing.T) {
-	check(t, func(w *world) {
-		owner := w.startOwner()
-		slow := w.allBut(owner)[0]
-		for _, p := range w.allBut(slow) {
-			p.SetAwaited([]string{slow.id})
-		}
-		slow.slowDown(900 * time.Millisecond)
-		defer slow.heal()
-		var changes atomic.Int64
-		var watcher sync.WaitGroup
-		watcher.Go(func() {
-			for range 500 {
-				time.Sleep(10 * time.Millisecond)
-				if owner.databases.Store.Owner(database) != owner.id {
-					changes.Add(1)
-				}
-			}
-		})
-		w.latencies(5*time.Second, w.allBut(slow)...)
-		watcher.Wait()
-		if changes.Load() > 0 {
-			w.report(stuck, "the term of the owner has ended")
 		}
 	})
 }

@@ -45,9 +45,6 @@ func (l *lane) awaitOwner(b *sentBatch) bool {
 		case hasCommitted || !isSilent: // after a commit, this node's own link is more likely to have lost the ping
 			heardAt = time.Now()
 		}
-		if l.cfg.Coordinator.IsHeldUp() && l.cfg.Coordinator.Pace(b.owner) == (replication.Pace{}) {
-			b.patience = max(b.patience, maxPatience) // the owner may have to wait for the slow member
-		}
 		if waited >= b.patience || time.Since(heardAt) >= maxSilence {
 			return false
 		}
