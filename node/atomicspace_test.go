@@ -56,6 +56,7 @@ func TestAFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
 	if pushed > 1<<20+len(job) || n.countRecords(replication.PagePrefix) == 0 {
 		t.Fatalf("pushed %d bytes, want a paged list of at most 1 MiB", pushed)
 	}
+	time.Sleep(20 * time.Millisecond) // a quota reuses its last measurement of the store for 10 ms
 	if got := n.askAs(t, cacheToken, "PUT", "/9/new", "x"); !strings.HasPrefix(got, "507") {
 		t.Errorf("PUT: got %s, want 507", got)
 	}
