@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
@@ -188,12 +187,9 @@ func (s *resolver) complete(ctx context.Context, r *compactRecord) (replication.
 	return whole, nil
 }
 
-// join returns the value of r with its omitted parts. Like a decoded value, it may share memory with other records.
+// join returns the value of r with its omitted parts.
 func (s *resolver) join(r *compactRecord) []byte {
 	rest := r.record.Value
-	if len(rest) == 0 && len(r.references) == 1 {
-		return slices.Clip(s.values[r.references[0].id])
-	}
 	whole := make([]byte, 0, int64(len(rest))+r.referredBytes())
 	for _, ref := range r.references {
 		gap := min(ref.gap, len(rest))

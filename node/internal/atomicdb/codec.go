@@ -173,13 +173,9 @@ func ValuesIn(encoded []byte) iter.Seq[EncodedValue] {
 	}
 }
 
-// sizeOf returns the encoded size of numbers.
-func sizeOf(numbers []uint64) (size int) {
-	var buffer [binary.MaxVarintLen64]byte
-	for _, n := range numbers {
-		size += binary.PutUvarint(buffer[:], n)
-	}
-	return size
+// sizeOf returns the encoded size of ids of a lineage.
+func sizeOf(ids []uint64) int {
+	return len(fields.AppendNumbers(make([]byte, 0, recentHeads*binary.MaxVarintLen64), ids...))
 }
 
 func readHold(d *fields.Reader) (held hold) {
