@@ -145,6 +145,7 @@ func TestNodeThatHasLeftStaysDownWhereItIsToldTo(t *testing.T) {
 	}
 	n.Start()
 	c.AwaitMembers(time.Minute)
+	c.Await(time.Minute, "the archived data is merged", func() error { return n.Do("GET", "/-/ready", "").Expect(200) })
 	leave(t, n)
 	n.Launch()
 	n.AwaitExit(time.Minute) // the command allowed only one rejoin
