@@ -113,8 +113,8 @@ func (s *Store) headroom() (need, files uint64) {
 	return uint64(segments*s.segmentBytes + pending + s.incomingBytes.Load()), files + uint64(waiting)
 }
 
-// reserveIncoming adds the space of a large batch to the headroom, and returns what the caller must subtract from
-// incomingBytes after the batch. It could otherwise take the space of the checkpoint that would shorten the journal.
+// reserveIncoming adds the space of a large batch to the headroom, so that the batch cannot take the space of the next
+// checkpoint. The caller must subtract the result from incomingBytes after the batch.
 func (s *Store) reserveIncoming(writes []*pendingWrite) (bytes int64) {
 	for _, w := range writes {
 		if !w.record.IsRenewal() {

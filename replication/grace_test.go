@@ -70,17 +70,17 @@ func TestAnOvertakenPingNeitherMarksAMemberSilentNorDelaysTheNextPing(t *testing
 		a := cl["a"]
 		a.peers.set("c", freezes)
 		a.Ping()
-		time.Sleep(soon)
+		time.Sleep(soon) // stays within the grace period, on the fake clock
 		a.peers.set("c", takes(soon))
 		a.mustPut(t, "k", "v", replication.LevelAll)
 		a.peers.set("c", freezes)
-		time.Sleep(afterGrace)
+		time.Sleep(afterGrace) // lets the grace period expire
 		if a.Pace("c").IsSilent {
 			t.Fatal("c is silent, although it has responded since the ping was sent")
 		}
 
 		a.Ping()
-		time.Sleep(afterGrace)
+		time.Sleep(afterGrace) // lets the grace period expire
 		if !a.Pace("c").IsSilent {
 			t.Error("c is not silent, although it has not responded since the second ping")
 		}

@@ -263,7 +263,7 @@ func TestOpenPullsAreFewAndDoNotOutliveTheirUse(t *testing.T) {
 		if !gone(others[0]) || gone(others[1]) || gone(second) {
 			t.Error("not the longest idle pull gave way to a new one")
 		}
-		time.Sleep(140 * time.Second)
+		time.Sleep(140 * time.Second) // the longest page and the pause after it
 		if gone(others[5]) {
 			t.Error("a pull was closed while its page could still be in transfer")
 		}

@@ -101,12 +101,12 @@ func TestReferencesToSmallValuesHaveARateLimit(t *testing.T) {
 				if budget.allows(row.batchSize, row.isLinkFull) {
 					got++
 				}
-				time.Sleep(time.Millisecond)
+				time.Sleep(time.Millisecond) // sets the rate, on the fake clock
 			}
 			if got != row.want {
 				t.Errorf("%s: %d batches got references, want %d", name, got, row.want)
 			}
-			time.Sleep(200 * time.Millisecond)
+			time.Sleep(200 * time.Millisecond) // the longest time that a load is remembered
 			if !budget.allows(row.batchSize, false) {
 				t.Errorf("%s: references have not resumed after the load", name)
 			}

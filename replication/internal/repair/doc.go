@@ -47,7 +47,7 @@
 //  2. The Syncer opens a pull by sending its own seen set. The peer lists the keys whose current
 //     records are not in that set.
 //  3. The Syncer fetches those records page by page and applies them, pausing between pages while
-//     clients are active.
+//     clients are active, unless tombstones fill the memory.
 //  4. Once all pages are durable, it merges the peer's seen set into its own, which also covers
 //     the writes that were overwritten in the meantime. It records that it has pulled this set from
 //     that peer.
