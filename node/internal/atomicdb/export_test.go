@@ -33,6 +33,17 @@ func (s *Store) Owner(number int) string { return s.localHead(number, nil).Owner
 // Term is like Owner for the id of its term.
 func (s *Store) Term(number int) uint64 { return s.localHead(number, nil).Ownership.Term }
 
+// PlanMaintenance returns a function that commits like a maintainer that has seen the current head.
+func (e *Engine) PlanMaintenance(ctx context.Context, number int) (run func() error) {
+	ctx = forMaintenance(ctx, e.store.localHead(number, nil))
+	return func() error {
+		return e.administer(ctx, number, func(tx *Tx) error {
+			tx.changesHead = true
+			return nil
+		})
+	}
+}
+
 // RaiseStamp makes a database continue from the given stamp.
 func (e *Engine) RaiseStamp(ctx context.Context, number int, stamp int64) error {
 	return e.Do(ctx, number, func(tx *Tx) error {

@@ -223,6 +223,7 @@ func (l *lane) awaitWork() bool {
 			changed = l.cfg.Replica.Changed.Wait() // before the head is checked, so that no commit is missed
 		}
 		isTicked := l.readInbox()
+		l.dropObsoleteMaintenance()
 		l.checkWaitedKeys(isTicked)
 		due := l.writeBacks.poll()
 		if isTicked {

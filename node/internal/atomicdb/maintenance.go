@@ -3,6 +3,7 @@ package atomicdb
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -118,6 +119,7 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 		return false, m.lifecycle.removeHead(ctx, l.number)
 	}
 	m.lane.redeliverer.redeliver(ctx, m.head.holds, m.lane.cfg.Replica.Instant())
+	ctx = forMaintenance(ctx, h)
 	var trimErr error
 	if len(h.entries) > 0 && idle >= tickInterval || h.Reserved != (reservation{}) {
 		trimErr = m.trim(ctx, h)
@@ -125,6 +127,29 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())
 	sweepErr := m.continueSweep(ctx)
 	return hasMore || m.sweep != nil, errors.Join(trimErr, expiryErr, sweepErr)
+}
+
+type maintainedHeadKey struct{}
+
+// forMaintenance returns the context for the transactions that a maintainer has planned for the head h.
+func forMaintenance(ctx context.Context, h *head) context.Context {
+	return context.WithValue(ctx, maintainedHeadKey{}, h.id())
+}
+
+// dropObsoleteMaintenance fails the queued maintenance that has passed to an owner since it was planned. It cannot be
+// forwarded, so the clients of this lane would wait while it competes with that owner.
+func (l *lane) dropObsoleteMaintenance() {
+	l.queue = slices.DeleteFunc(l.queue, func(r *request) bool {
+		if r.transactions[0].Portable != nil {
+			return false
+		}
+		planned, isMaintenance := r.ctx.Value(maintainedHeadKey{}).(uint64)
+		if !isMaintenance || !l.hasActiveOwner() || l.forwarding.peeked.id() == planned {
+			return false
+		}
+		l.complete(r, errContended)
+		return true
+	})
 }
 
 // takeoverTime returns how long this node leaves an unchanged head to its writer. A head also stays unchanged while a

@@ -1,6 +1,7 @@
 package atomicdb_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -369,5 +370,15 @@ func runDeadAndSlow(w *world) {
 			return nil // the history has the error
 		})
 		w.withoutFaults(12*time.Second, append(clients, saboteur)...)
+	})
+}
+
+func TestLateMaintenanceDoesNotCompeteWithTheOwner(t *testing.T) {
+	withBusyOwner(t, func(w *world, _, sender *process) {
+		run := sender.databases.Engine.PlanMaintenance(context.Background(), database)
+		time.Sleep(time.Second) // the owner commits further heads
+		if err := run(); !atomicdb.IsContended(err) {
+			w.report(stuck, "the maintenance was not left to the owner: %v", err)
+		}
 	})
 }
