@@ -22,8 +22,8 @@ const (
 	minReferredBytes = 256
 	// minOmittedBytes is the least that references must save in a batch, for which the peer has to parse its head.
 	minOmittedBytes = 900
-	// referenceBackoff is how long a peer gets small values whole after it has lacked a value. A peer that is behind
-	// would otherwise need a second round trip for every batch, and stay behind.
+	// referenceBackoff is how long a peer gets small values whole once it lacks values repeatedly. A peer that is
+	// behind would otherwise need a second round trip for every batch, and stay behind.
 	referenceBackoff = 250 * time.Millisecond
 	// Rebuilding and verifying a record takes more CPU time than sending it over a fast link. To keep the peak
 	// throughput, small values are sent whole while the records of a link exceed referenceRate bytes per second,
@@ -97,9 +97,9 @@ func (r *compactRecord) referredBytes() (size int64) {
 
 // referenceBudget decides which batches of a link get references to small values. It is safe for concurrent use.
 type referenceBudget struct {
-	mu         sync.Mutex // guards the fields below
-	missedAt   time.Time  // see referenceBackoff
-	spentUntil time.Time  // see referenceRate
+	mu                    sync.Mutex // guards the fields below
+	missedAt, backedOffAt time.Time  // see referenceBackoff
+	spentUntil            time.Time  // see referenceRate
 }
 
 // allows accounts for a batch of the given size. A link that is the bottleneck has no rate limit.
@@ -109,12 +109,15 @@ func (b *referenceBudget) allows(size int, isLinkFull bool) bool {
 	now := time.Now()
 	debt := max(0, b.spentUntil.Sub(now))
 	b.spentUntil = now.Add(min(debt+time.Duration(size)*time.Second/referenceRate, 4*referenceBurst))
-	return now.Sub(b.missedAt) >= referenceBackoff && (debt <= referenceBurst || isLinkFull)
+	return now.Sub(b.backedOffAt) >= referenceBackoff && (debt <= referenceBurst || isLinkFull)
 }
 
 func (b *referenceBudget) noteMiss() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if time.Since(b.missedAt) < 2*referenceBackoff {
+		b.backedOffAt = time.Now()
+	}
 	b.missedAt = time.Now()
 }
 

@@ -114,6 +114,22 @@ func TestReferencesToSmallValuesHaveARateLimit(t *testing.T) {
 	}
 }
 
+func TestReferencesPauseOnlyAfterRepeatedMisses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var budget referenceBudget
+		for _, step := range []struct {
+			pause time.Duration
+			want  bool
+		}{{0, true}, {time.Second, true}, {time.Millisecond, false}, {referenceBackoff, false}, {time.Second, true}} {
+			time.Sleep(step.pause) // on the fake clock
+			budget.noteMiss()
+			if got := budget.allows(1000, false); got != step.want {
+				t.Errorf("after two misses %v apart, references are allowed: %t, want %t", step.pause, got, step.want)
+			}
+		}
+	})
+}
+
 func TestOnlyLargeValuesGetReferencesBeyondTheRateLimit(t *testing.T) {
 	p := newReferringPair(t).asking
 	var l link
