@@ -152,7 +152,7 @@ func (l *lane) applyResponse(b *sentBatch) (clients int) {
 	}
 	l.releases.adopt(true, true) // the owner commits them
 	l.competition.noteResponse(response.isShared)
-	if l.shouldReplace(b.owner, response.distance) {
+	if l.competition.mayReplace() && l.isFar(response.distance) {
 		l.competition.unfitTerm = b.term
 		f.avoidedTerm = b.term
 	}

@@ -32,7 +32,7 @@ func (l *lane) planBatch() (p batchPlan, ok bool) {
 	if !l.hasOwner() && (l.isQueueReadOnly() && !l.waiters.hasReadyKeys && !l.isDistant() || !l.findOwner()) {
 		return p, false
 	}
-	if o := l.forwarding.ownership; l.cfg.Coordinator.Pace(o.Owner).IsAwaited { // it is too far behind to run a batch
+	if o := l.forwarding.ownership; l.isBehind(o.Owner) {
 		l.competition.unfitTerm = o.Term
 		return p, false
 	}

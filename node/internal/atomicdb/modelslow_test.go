@@ -208,17 +208,30 @@ func TestCommitsSkipALaggingMemberUntilItRecovers(t *testing.T) {
 	})
 }
 
-func TestAnAwaitedMemberLosesTheOwnership(t *testing.T) {
-	check(t, func(w *world) {
-		behind := w.startOwner()
-		for _, p := range w.allBut(behind) {
-			p.SetAwaited([]string{behind.id})
-		}
-		w.latencies(2*time.Second, w.all()...)
-		if w.pick().databases.Store.Owner(database) == behind.id {
-			w.report(stuck, "the member that blocks purging is still the owner")
-		}
-	})
+// A node whose own pulls are slow awaits healthy members, and must not take their place.
+func TestAnAwaitedOwnerIsReplacedOnlyIfItIsSlowerThanOthers(t *testing.T) {
+	for _, isSlower := range []bool{false, true} {
+		check(t, func(w *world) {
+			owner := w.startOwner()
+			term := owner.databases.Store.Term(database)
+			for _, p := range w.allBut(owner) {
+				p.SetAwaited([]string{owner.id})
+				for _, other := range w.allBut(p) {
+					latency := 50 * time.Millisecond
+					if isSlower && other == owner {
+						latency *= 5
+					}
+					for range 32 {
+						p.ObserveLatency(other.id, latency)
+					}
+				}
+			}
+			w.latencies(2*time.Second, w.all()...)
+			if isReplaced := owner.databases.Store.Term(database) != term; isReplaced != isSlower {
+				w.report(stuck, "the owner was replaced: %t, want %t", isReplaced, isSlower)
+			}
+		})
+	}
 }
 
 // All distances stay equal here, as they do when a link becomes slower after it has been measured.

@@ -115,7 +115,7 @@ type competition struct {
 	committedAt time.Time
 	// hasForwarded is set until the next round, whose base may have only this node's transactions.
 	hasForwarded bool
-	// unfitTerm is the term of an owner that this node should replace, see shouldReplace.
+	// unfitTerm is the term of an owner that this node should replace, see isBehind and isFar.
 	unfitTerm uint64
 	// ownedAt is when this node last finished a round as the owner, and replacedAt when another one took its place.
 	ownedAt, replacedAt time.Time
@@ -282,10 +282,19 @@ func (r *round) chooseOwner(o *ownership) string {
 	return nearest
 }
 
-// shouldReplace reports whether an owner that has responded is lagging, or is far at the given distance.
-func (l *lane) shouldReplace(owner string, distance time.Duration) bool {
-	return time.Since(l.competition.replacedAt) >= replacedTime &&
-		(l.cfg.Coordinator.Pace(owner).IsLagging || l.isFar(distance))
+// mayReplace reports whether this node may replace an owner that responds, see replacedTime.
+func (c *competition) mayReplace() bool { return time.Since(c.replacedAt) >= replacedTime }
+
+// isBehind reports whether an owner keeps up so badly that it should be replaced before it gets another batch.
+func (l *lane) isBehind(owner string) bool {
+	c := l.cfg.Coordinator
+	pace := c.Pace(owner)
+	// A healthy owner is awaited too if this node's own pull from it is slow. No other member is much faster then.
+	isFaster := func(m replication.Member) bool {
+		return m.Live && !m.Replica && farFactor*c.Latency(m.ID) < c.Latency(owner)
+	}
+	return pace.IsLagging && l.competition.mayReplace() ||
+		pace.IsAwaited && slices.ContainsFunc(l.cfg.Replica.Members.View().Others, isFaster)
 }
 
 // isFar reports whether a member with the given distance from a majority should leave the ownership to this node.
