@@ -3,7 +3,6 @@
 package endurance
 
 import (
-	"flag"
 	"fmt"
 	"io/fs"
 	"path/filepath"
@@ -111,10 +110,11 @@ func starveCPU(b *testbed, node int) {
 	b.t.Cleanup(cluster.Throttle(b.Node(node).PID(), 20*time.Millisecond))
 }
 
-var mbit = flag.Int("mbit", 25, "bandwidth of the narrow link; at 8, it is saturated and clients may get errors")
-
 // narrowLink makes a large job take much longer to reach a node than commits wait for it.
-func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, *mbit) }
+func narrowLink(b *testbed, node int) { b.LimitBandwidth(node, 25) }
+
+// saturateLink leaves a node less bandwidth than the workload needs.
+func saturateLink(b *testbed, node int) { b.LimitBandwidth(node, 8) }
 
 // row is a fault and the node that has it.
 type row struct {
@@ -136,7 +136,10 @@ func allRows() (members, replicas []row) {
 	return members, replicas
 }
 
-func TestEveryLastingFault(t *testing.T) { runRows(t, slices.Concat(allRows())...) }
+func TestEveryLastingFault(t *testing.T) {
+	saturated := row{fault{name: "saturated link", inject: saturateLink, keepsID: true}, "member", lastMember}
+	runRows(t, append(slices.Concat(allRows()), saturated)...)
+}
 
 // The commit selects one row for each role. TestEveryLastingFault repeats a row by its name.
 func TestTwoLastingFaults(t *testing.T) {

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
@@ -71,12 +72,18 @@ func (c *Coordinator) writeBackBatch(
 	c.completeWriteBacks(records)
 	r.Start()
 	defer r.Stop()
+	r.SkipCongested(request.SizeOf(records))
 	for i, m := range r.Quorum().View.Members {
 		if vote := r.VoteOf(i); vote != nil && m.Live && vote.State == quorum.NotAsked {
 			r.SendRecords(vote, records)
 		}
 	}
 	for {
+		for i := range r.Votes {
+			if vote := &r.Votes[i]; errors.Is(vote.Err, request.ErrBacklog) && r.Result() < quorum.VotePending {
+				r.SendRecords(vote, records)
+			}
+		}
 		switch r.Result() {
 		case quorum.VoteWon:
 			return r.Receipt(version.Version{}), nil

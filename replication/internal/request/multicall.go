@@ -153,7 +153,7 @@ func (s *Sender) WriteAll(records []kv.Record, options WriteOptions) *Multicall 
 			answer(nil, kv.ErrLocalQueueFull)
 			answer = nil
 		} else if vote.ID != m.r.Self && m.r.hasGrace {
-			answer = s.limitBacklog(m.r.began, vote.ID, answer)
+			answer = s.limitBacklog(m.r.began, vote.ID, SizeOf(storable), answer)
 		}
 		answers = append(answers, answer)
 	}

@@ -1,7 +1,6 @@
 package request
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -79,32 +78,4 @@ func (s *Sender) IsTransferring() bool {
 	return slices.ContainsFunc(s.Members().View().Others, func(m quorum.Member) bool {
 		return s.Replica.Transfers.IsBurst(m.ID) && !s.Pace(m.ID).IsLagging
 	})
-}
-
-// maxBacklog is how long a commit may be in flight to a lagging member before that member gets no further ones.
-const maxBacklog = 500 * time.Millisecond
-
-// ErrBacklog is the result of a commit that a lagging member was not sent. Request.SendRecord sends it regardless.
-var ErrBacklog = fmt.Errorf("%w: that node is still busy with earlier writes", kv.ErrNotSent)
-
-// limitBacklog returns the function that receives the result of a commit for a member. If the member is too far
-// behind, it fails the call and returns nil. The commit would expire in the queue, whereas a pull copies only the last
-// write of each key.
-func (s *Sender) limitBacklog(view *quorum.View, id string, answer answerFunc) answerFunc {
-	if pace := s.Pace(id); !pace.IsLagging || pace.IsAwaited {
-		return answer
-	}
-	since, isTimed := s.backlogs.LoadOrStore(id, time.Now())
-	if !isTimed {
-		return func(outcomes []kv.Outcome, err error) {
-			s.backlogs.Delete(id)
-			answer(outcomes, err)
-		}
-	}
-	if time.Since(since.(time.Time)) < maxBacklog {
-		return answer
-	}
-	s.lateness.observeMiss(view, id)
-	answer(nil, ErrBacklog)
-	return nil
 }
