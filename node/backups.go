@@ -87,7 +87,7 @@ func (n *Node) runBackups(ctx context.Context) {
 		Recipients:  n.cfg.backupRecipients(),
 		Keys:        n.store.Len,
 		// A node with a full disk is degraded, but can still take a backup.
-		IsEligible: func() bool { return n.sentinelHealth() != sentinel.Unavailable && n.hasMajority() },
+		IsEligible: n.canTakeBackup,
 		Peers:      n.backupPeers,
 		View:       n.viewOfLivePeer,
 		Write:      source.WriteAll,
@@ -116,4 +116,9 @@ func (n *Node) viewOfLivePeer(ctx context.Context, id string) (client.Members, e
 		return client.Members{}, client.ErrUnreachable
 	}
 	return n.peers.Members(ctx, id)
+}
+
+// canTakeBackup reports whether this node is a synced member with a majority, in a cluster that has formed.
+func (n *Node) canTakeBackup() bool {
+	return n.sentinelHealth() != sentinel.Unavailable && n.hasMajority() && n.membership.Snapshot().Awaited == 0
 }

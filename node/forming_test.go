@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
-func TestAFounderAcceptsWritesOnlyOnceAMajorityHasJoined(t *testing.T) {
-	t.Parallel()
-	cfg := Config{Data: t.TempDir()}
-	a := run(t, cfg)
+// runFounder runs the first of three nodes that bootstrap a cluster together.
+func runFounder(t *testing.T, cfg Config) *running {
+	t.Helper()
+	cfg.Data = t.TempDir()
+	a := run(t, Config{Data: cfg.Data})
 	a.ask(t, "PUT", "/used", "v") // an unused node would discard its cluster
 	founders := fmt.Appendf(nil, `{"cluster":%q,"count":3}`, a.membership.Snapshot().ClusterID)
 	if err := a.store.SaveState("founders", founders); err != nil {
@@ -17,7 +19,23 @@ func TestAFounderAcceptsWritesOnlyOnceAMajorityHasJoined(t *testing.T) {
 	}
 	cfg.Join = []string{a.Address()}
 	a.stop(t)()
-	a = run(t, cfg)
+	return run(t, cfg)
+}
+
+func TestTheFirstBackupWaitsUntilTheClusterHasFormed(t *testing.T) {
+	t.Parallel()
+	a := runFounder(t, Config{BackupTo: t.TempDir(), BackupInterval: time.Second})
+	time.Sleep(time.Second) // the scheduler checks about 20 times
+	if failure := a.backups.Status().Failure; failure != nil {
+		t.Errorf("a backup has failed: %s", failure.Reason)
+	}
+	run(t, Config{Join: []string{a.Address()}})
+	awaitTrue(t, "a backup", func() bool { return a.backups.Status().Last != nil })
+}
+
+func TestAFounderAcceptsWritesOnlyOnceAMajorityHasJoined(t *testing.T) {
+	t.Parallel()
+	a := runFounder(t, Config{})
 	if got := a.ask(t, "PUT", "/k", "v"); !strings.HasPrefix(got, "503") {
 		t.Errorf("PUT: got %s, want 503", got)
 	}
