@@ -52,7 +52,7 @@ func newRemoteCommands(p program) *remoteCommands {
 func (r *remoteCommands) addFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&r.servers, "server", nil,
 		"`URL[,URL]` of the nodes or gateways to contact, with failover to the next if one does not respond (default "+
-			"$SNAKES_SERVER or "+client.DefaultServer+")")
+			"$SNAKES_SERVER, the node of this machine, or "+client.DefaultServer+")")
 	f.VarP(&r.output, "output", "o", "output format; json prints the API response unchanged")
 	f.DurationVar(&r.timeout, "timeout", 5*time.Second, "request timeout, as a `TIME` such as 10s; 0 means no timeout")
 	f.Lookup("timeout").DefValue = "5s, unless the command's help states otherwise" // only for the help
