@@ -21,12 +21,19 @@ import (
 func newHub(t testing.TB, view func() *pubsub.View) *pubsub.Hub {
 	fail := func(context.Context, string, []byte) ([]byte, error) { return nil, io.EOF }
 	hub := pubsub.New(pubsub.Config{
-		Self: "a", Origin: 1, View: view, SendBatch: fail, SendQuery: fail,
+		Self: "a", Origin: 1, View: view, SendBatch: fail, SendQuery: fail, Monitor: healthyMonitor{},
 		Compile: CompilePattern, MaxPayload: 1 << 20, Memory: 32 << 20, Log: hclog.NewNullLogger(),
 	})
 	t.Cleanup(hub.Close)
 	return hub
 }
+
+// healthyMonitor finds no member slow.
+type healthyMonitor struct{}
+
+func (healthyMonitor) Ping()                        {}
+func (healthyMonitor) Pace(string) replication.Pace { return replication.Pace{} }
+func (healthyMonitor) IsIsolated() bool             { return false }
 
 var loneView = &pubsub.View{Rosters: [][]string{{"a"}}}
 
