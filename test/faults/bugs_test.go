@@ -71,6 +71,7 @@ var bugs = []bug{
 		},
 		causes: []history.Anomaly{history.LostWrite, history.StaleRead},
 		fault:  "power cut of all after large writes", within: 100, mount: "noauto_da_alloc", load: 100,
+		args: []string{"--tombstone-age", "24h"}, // as above
 	},
 	{
 		name: "live list used as N",
