@@ -71,11 +71,11 @@ func (tx *Tx) readLocal(key string) (record, bool) {
 	return r.readLocal(key)
 }
 
-// mayMiss reports whether the transaction may leave its round. A long one stays, because repeating it for every
-// few files would delay the others more than an exclusive run does.
+// mayMiss reports whether the transaction may leave its round. A long or large one stays, because repeating it for
+// every few files would delay the others more than an exclusive run does.
 func (tx *Tx) mayMiss() bool {
 	t := tx.transaction
-	return t.Keys != nil && t.misses < maxMisses && !tx.round.isExclusive &&
+	return t.Keys != nil && t.misses < maxMisses && !tx.round.isExclusive && tx.readBytes < largeRound &&
 		(tx.uses < usesPerCheck || time.Since(tx.began) < 2*maxRoundTime)
 }
 

@@ -184,6 +184,32 @@ func TestKnownKeysAreLoadedConcurrently(t *testing.T) {
 	})
 }
 
+func TestALargeTransactionIsNotRepeatedForEachFile(t *testing.T) {
+	withCluster(t, func(t *testing.T, w *world, _ *sync.WaitGroup) {
+		keys := w.storeCold(12, 0)
+		for _, key := range keys {
+			must(0, w.doOn(w.all()[2], false, func(_ *process, tx *atomicdb.Tx) error {
+				tx.Put(key, text(strings.Repeat("v", 1_000_000)))
+				return nil
+			}))
+		}
+		time.Sleep(3 * time.Second)
+		w.makeCold(coldPrefix, func() { time.Sleep(20 * time.Millisecond) })
+		runs := 0
+		read := &atomicdb.Transaction{Keys: noKeys, Run: func(tx *atomicdb.Tx) error {
+			runs++
+			for _, key := range keys {
+				tx.Get(key)
+			}
+			return nil
+		}}
+		wantError(t, w.execute(w.all()[0], read), nil)
+		if runs > 7 {
+			t.Errorf("the transaction ran %d times, want it to be repeated only for its first 4 MiB", runs)
+		}
+	})
+}
+
 func TestAPipelineKeepsItsOrderAcrossMisses(t *testing.T) {
 	withCluster(t, func(t *testing.T, w *world, _ *sync.WaitGroup) {
 		keys := w.storeCold(100, 0)
