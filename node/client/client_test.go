@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/test/cluster"
 )
 
 func TestMain(m *testing.M) {
@@ -42,14 +43,7 @@ func serve(t *testing.T, h http.HandlerFunc) string {
 // refusing returns the URL of a server that refuses connections.
 func refusing(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return "http://" + l.Addr().String()
+	return "http://" + cluster.FreeAddress(t)
 }
 
 // hangingUp returns the URL of a server that reads requests and closes the connection on them.

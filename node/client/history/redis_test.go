@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/test/cluster"
 )
 
 func TestACountIsNeitherMissingNorTwice(t *testing.T) {
@@ -132,12 +133,7 @@ func TestConnectionIsNotReusedAfterTryAgain(t *testing.T) {
 }
 
 func TestACommandThatWasNotSentHadNoEffect(t *testing.T) {
-	server, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = server.Close()
-	e := Endpoint{URL: "http://" + server.Addr().String(), HTTP: &http.Client{}, Redis: &Pool{}}
+	e := Endpoint{URL: "http://" + cluster.FreeAddress(t), HTTP: &http.Client{}, Redis: &Pool{}}
 	if _, err := e.Do("INCR", "foo"); !errors.Is(err, ErrNotSent) {
 		t.Errorf("got %v", err)
 	}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/protocol7/snakes/test/cluster"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -221,8 +223,7 @@ func TestAServerThatSaysCloseIsConnectedAnew(t *testing.T) {
 }
 
 func TestADeadServerCostsOneFailureForEachConnection(t *testing.T) {
-	dead := httptest.NewServer(nil)
-	dead.Close()
+	dead := "http://" + cluster.FreeAddress(t)
 	const connections = 4
 	var arrived atomic.Int64
 	var all sync.WaitGroup
@@ -233,7 +234,7 @@ func TestADeadServerCostsOneFailureForEachConnection(t *testing.T) {
 		}
 		all.Wait() // otherwise the first connections might finish before the last has started
 	})
-	result := start(t, Config{Servers: []string{dead.URL, s.URL}, Connections: connections, Requests: 100}).Wait()
+	result := start(t, Config{Servers: []string{dead, s.URL}, Connections: connections, Requests: 100}).Wait()
 	if result.Failed["connection"] != 2 || result.Requests() != 98 {
 		t.Errorf("got %d requests, failed %v; want 98 and 2 connections", result.Requests(), result.Failed)
 	}
