@@ -487,9 +487,10 @@ func TestClientsGoFirstButSyncKeepsATenth(t *testing.T) {
 		"for a while":    {busyFor(500 * ms), 10 * ms, 500 * ms, 650 * ms},
 		"slow pages":     {always, 5000 * ms, 130_000 * ms, 133_000 * ms}, // with 9 s in between
 	} {
-		runInCluster(t, name, "ab", setup{pageRecords: 10}, func(t *testing.T, cl cluster) {
+		// The pull may start before b is synced. It then yields only if the others form a majority.
+		runInCluster(t, name, "abc", setup{pageRecords: 10}, func(t *testing.T, cl cluster) {
 			a, b := cl["a"], cl["b"]
-			a.peers.set("b", refuses)
+			a.peers.set("bc", refuses)
 			a.put(t, 100, "k", "v")
 			b.peers.page = func(id string, pull, from uint64) (replication.Page, error) {
 				time.Sleep(row.page)
