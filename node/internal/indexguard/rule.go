@@ -127,7 +127,10 @@ func (s situation) decide(all *applications) *decision {
 		d.isShort = d.isShort || a.isCache && a.memory.TombstoneBytes > d.cacheShare/earlyPurgeFraction
 		a.rejectsAll = true
 		switch {
-		case a.isCache && (isFull || bytes >= d.cacheShare):
+		case a.isCache && isFull:
+			cause := fmt.Sprintf("New keys of %s are rejected first, because it is a cache. ", a.status().Label())
+			a.rejection = s.errNoMemory(cause + s.describeFull())
+		case a.isCache && bytes >= d.cacheShare:
 			a.rejection = s.errCacheFull(a)
 		case isFull && (bytes == largest || bytes > marginFraction*margin):
 			a.rejection = s.errNoMemory(s.describeFull() + " " + blame(a))

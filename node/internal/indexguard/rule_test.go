@@ -219,6 +219,16 @@ func TestAFullMemberSetsTheLimit(t *testing.T) {
 	}
 }
 
+func TestACacheLearnsWhichMemberIsFull(t *testing.T) {
+	g := newGuard(t, 100_000, &fakeStore{live: folders{"1/": 1, "a/": 700}}, "db=1 evict=true", "prefix=a/")
+	full := replication.Member{Name: "small", Live: true, Disk: replication.MemoryFull}
+	g.Update(nil, &replication.View{Synced: true, Upgraded: true, Others: []replication.Member{full}})
+	err := g.Admit("1/new", false)
+	if err == nil || !strings.Contains(err.Error(), "Member small has no memory") {
+		t.Errorf("got %v, want an error that names the full member", err)
+	}
+}
+
 // The rule must also hold if the floods are so fast that no periodic update happens once memory is short.
 func TestFloodsLeaveMemoryForAQuietApplication(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
