@@ -142,6 +142,17 @@ func TestOnlyLargeValuesGetReferencesBeyondTheRateLimit(t *testing.T) {
 	}
 }
 
+func TestABatchGetsReferencesOnlyIfTheySaveEnough(t *testing.T) {
+	small := firstEntry.writeBack()
+	small.Value = make([]byte, minOmittedBytes/2)
+	for count, want := range map[int]int64{1: 0, 2: minOmittedBytes} {
+		batch := []writeCall{{records: slices.Repeat([]replication.Record{small}, count)}}
+		if got := omittedBytes(compactBatch(batch, count, minReferredBytes)); got != want {
+			t.Errorf("of %d values, %d bytes were omitted, want %d", count, got, want)
+		}
+	}
+}
+
 func TestAnOlderPeerGetsNoReferences(t *testing.T) {
 	r := newReferringPair(t, headOf(1, firstEntry))
 	r.asking.AcceptsReferences = func(string) bool { return false }
