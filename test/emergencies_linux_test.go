@@ -27,7 +27,8 @@ func emergencies() []emergency {
 		{
 			name: "a split", options: cluster.Options{Network: cluster.Namespaces, Secret: true},
 			happens: func(_ *testing.T, c *cluster.Cluster) { c.Cut([]int{0, 1}, []int{2}) },
-			first:   `^DEGRADED  \S+ failed at `, offers: `^curl .*/-/healthy`, leads: `curl: \((7|28)\)`,
+			first:   `^DEGRADED  \S+ failed at .*Connections time out`,
+			offers:  `^curl .*/-/healthy`, leads: `curl: \((7|28)\)`,
 			act: func(_ *testing.T, c *cluster.Cluster) { c.Heal() }, then: `^OK  All 3 members`,
 		},
 		{

@@ -67,8 +67,7 @@ type linkState struct {
 	probed   membership.Neighbour // the peer's state when the last probe started
 	probedAt time.Time            // when the last probe finished
 	// lastCause is the result of the last probe, and cause is the result that is reported. A
-	// failure is reported only after it occurs twice in a row, because a single response may just
-	// be late.
+	// failure is reported only once it is confirmed, because a single response may just be late.
 	lastCause, cause client.Cause
 	// back is the reason why the peer cannot reach this node, according to its last response.
 	back client.Cause
@@ -234,7 +233,10 @@ func (p *LinkProber) recordResult(to membership.Neighbour, found client.Cause, n
 	p.mu.Lock()
 	state := p.linkTo(to.ID)
 	before := state.cause
-	if found == "" || found == state.lastCause {
+	// The failure detector confirms silence. A second probe would take so long that the peer could be reported as
+	// failed without a cause, with the advice to start it.
+	isConfirmed := found == state.lastCause || found == client.CauseSilent && !to.Live
+	if found == "" || isConfirmed {
 		state.cause = found
 	}
 	state.probing = false

@@ -115,6 +115,18 @@ func TestTroubleIsWhatIsFoundTwice(t *testing.T) {
 	}
 }
 
+func TestOneProbeConfirmsOnlyTheSilenceOfASuspectPeer(t *testing.T) {
+	for cause, want := range map[client.Cause]int{client.CauseSilent: 1, client.CauseRefused: 0, client.CauseHangs: 0} {
+		peers := neighboursOf(1)
+		peers[0].Live = false
+		prober := newTestProber(&peers, nil, nil)
+		prober.recordResult(peers[0], cause, time.Now())
+		if got := prober.Problems(); len(got) != want {
+			t.Errorf("after one probe found %q: got %+v, want %d problems", cause, got, want)
+		}
+	}
+}
+
 // A peer that responds over TCP but not UDP is probed immediately, although it is live.
 func TestBlockedPacketsAreLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
