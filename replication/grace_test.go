@@ -41,6 +41,28 @@ func TestASlowArbiterIsAwaitedIfTheMajorityNeedsIt(t *testing.T) {
 	})
 }
 
+func TestProposersDoNotQueueAtAMemberThatBlocksPurging(t *testing.T) {
+	for _, blocksPurging := range []bool{false, true} {
+		inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+			arbiter, proposer, third := headRoles(cl)
+			proposer.peers.set(third.id, takes(time.Millisecond))
+			if blocksPurging {
+				proposer.SetAwaited([]string{arbiter.id})
+			}
+			arbiter.leaseHeadToRival(t)
+			if _, err := proposer.store.Promise(headKey, at(1)); err != nil { // rejects the first round
+				t.Fatal(err)
+			}
+			began := time.Now()
+			proposer.commitFor(t, time.Millisecond)
+			took := time.Since(began)
+			if hasQueued := took >= 50*time.Millisecond; hasQueued == blocksPurging {
+				t.Errorf("the commit took %v; the usual arbiter blocks purging: %t", took, blocksPurging)
+			}
+		})
+	}
+}
+
 func TestAProposerReturnsToASkippedArbiterIfAnotherMemberFails(t *testing.T) {
 	var latency atomic.Int64
 	latency.Store(int64(2 * soon)) // the proposer's own rejection follows the refused connection
