@@ -42,6 +42,25 @@ func TestValuesLeaveHeadroom(t *testing.T) {
 	}
 }
 
+func TestALargeValueNeedsSpaceForTheJournalAndItsFile(t *testing.T) {
+	const segment = 1 << 20
+	const size = 1 << 20
+	for spare, want := range map[uint64]error{size * 3 / 2: replication.ErrDiskFull, size * 5 / 2: nil} {
+		space := Space{Free: headroomSegments*segment + spare, Size: 1 << 40}
+		s := mustOpen(t, Config{
+			fs: newMemFS(), segmentBytes: segment,
+			querySpace: func() (Space, error) { return space, nil },
+		})
+		large := put("large", 1, strings.Repeat("v", size))
+		if err := s.Apply([]replication.Record{large})[0].Err; !errors.Is(err, want) {
+			t.Errorf("with %d bytes beyond the headroom: got %v, want %v", spare, err, want)
+		}
+		if reserved := s.incomingBytes.Load(); reserved != 0 {
+			t.Errorf("%d bytes are still reserved after the write", reserved)
+		}
+	}
+}
+
 // The index rejects values like a full disk, before it runs out of space for keys.
 func TestAFullIndexRefusesValues(t *testing.T) {
 	var room atomic.Int64
