@@ -164,7 +164,7 @@ func overlap(s span, stalls []span) time.Duration {
 // other processes saturate the disk or the CPU, a slow request is not the fault of a node.
 type machine struct {
 	stop   func()
-	stalls []span // writes that took over 100 ms; read only after stop
+	stalls []span // writes that finished over 100 ms late; read only after stop
 	err    error
 }
 
@@ -172,13 +172,16 @@ func watchMachine(t testing.TB) *machine {
 	m := &machine{}
 	f, err := os.Create(filepath.Join(t.TempDir(), "probe"))
 	must(t, err)
-	stop := cluster.Repeat(10*time.Millisecond, func() {
-		from := time.Now()
+	const pause = 10 * time.Millisecond
+	due := time.Now() // a saturated CPU delays the start of a write rather than its end
+	stop := cluster.Repeat(pause, func() {
 		_, err := f.WriteAt([]byte("x"), 0)
 		m.err = errors.Join(m.err, err, f.Sync())
-		if to := time.Now(); to.Sub(from) > 100*time.Millisecond {
-			m.stalls = append(m.stalls, span{from, to})
+		finished := time.Now()
+		if finished.Sub(due) > 100*time.Millisecond {
+			m.stalls = append(m.stalls, span{due, finished})
 		}
+		due = finished.Add(pause)
 	})
 	m.stop = func() { stop(); m.err = errors.Join(m.err, f.Close()) }
 	return m
