@@ -146,6 +146,7 @@ func TestReturningReplicaResurrectsNothing(t *testing.T) {
 	for range 3 { // the network loses some requests
 		story.steps = append(story.steps, step{after: 5 * time.Second, what: put, a: replica, key: "k", level: replication.LevelAll})
 	}
+	story.steps[0].after = settling // each lost request delays the replica's join by more than warmUp
 	story.steps = append(story.steps, step{after: 10 * time.Second, what: isolate, a: replica})
 	for range 3 {
 		story.steps = append(story.steps, step{after: 5 * time.Second, what: remove, key: "k", level: replication.LevelQuorum})
