@@ -33,7 +33,10 @@ func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
 			}
 			sent = append(sent, line)
 		}
-		slow, fast := newCluster().start(t, nil).dial(), newCluster().start(t, nil).dial()
+		now := time.Now() // the servers run TTL at different times
+		stopClock := func(config *Config) { config.Now = func() (time.Time, bool) { return now, true } }
+		slow := newCluster().start(t, stopClock).dial()
+		fast := newCluster().start(t, stopClock).dial()
 		if seed%2 == 1 { // reads are answered from memory
 			slow.want("readonly", "OK", "select 1", "OK")
 			fast.want("readonly", "OK", "select 1", "OK")
@@ -323,8 +326,9 @@ func TestValuesKeepTheirTypeWhileTheyAreTheSame(t *testing.T) {
 func TestClientsUseWallTime(t *testing.T) {
 	c := newCluster()
 	isKnown := true
-	client := c.start(t, func(config *Config) { config.Now = func() (time.Time, bool) { return time.Now(), isKnown } }).dial()
-	ends := time.UnixMilli(toWall(time.Now().Add(100*time.Second).UnixMilli())).Unix() + 1
+	now := time.Now()
+	client := c.start(t, func(config *Config) { config.Now = func() (time.Time, bool) { return now, isKnown } }).dial()
+	ends := time.UnixMilli(toWall(now.Add(100*time.Second).UnixMilli())).Unix() + 1
 	client.want(fmt.Sprintf("set a 1 EXAT %d", ends), "OK", "expiretime a", fmt.Sprint(ends), "ttl a", "10...", "append a x", "2", "expiretime a", fmt.Sprint(ends), "persist a", "1", "ttl a", "-1")
 	client.want("pexpireat a 9223372036854770000", "1")
 	client.want("pexpiretime a", "253402214400000", "persist a", "1") // HTTP has no later date
