@@ -163,6 +163,9 @@ func TestNoCheckpointKeepsItsSnapshot(t *testing.T) {
 	files, s := openNew(t)
 	fill(s.index, keys)
 	entries := slices.Collect(s.index.Scan(""))
+	for _, e := range entries { // the first overwrite grows the index even without a snapshot
+		s.index.Set(e)
+	}
 	for _, full := range []bool{false, true} {
 		files.on = failsWith(syscall.ENOSPC, func(st step) bool { return full && st.op == "write" && slices.Contains(snapshotFileNames[:], st.name) })
 		if err := s.checkpoints.run(s.checkpoint); errors.Is(err, replication.ErrDiskFull) != full || err != nil && !full {
