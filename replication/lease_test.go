@@ -141,3 +141,38 @@ func TestContendedUpdatesSucceedOnSlowDisks(t *testing.T) {
 		cl.wantHeld(t, "k", strconv.Itoa(len(cl)*increments), "abc")
 	})
 }
+
+func TestAPrepareThatOvertakesItsReleaseDoesNotSkipTheQueue(t *testing.T) {
+	for name, row := range map[string]struct {
+		hasWritten, hasRival, isRetry bool
+		want                          error
+	}{
+		"the next update": {hasWritten: true, hasRival: true, want: replication.ErrFenced},
+		"no rival":        {hasWritten: true},
+		"a retry":         {hasWritten: true, hasRival: true, isRetry: true},
+		"an unused turn":  {hasRival: true},
+	} {
+		runInCluster(t, name, "a", setup{}, func(t *testing.T, cl cluster) {
+			r := cl["a"].Replica
+			prepare := func(ballot version.Version, queues bool, want error) {
+				t.Helper()
+				_, err := r.HandlePromise(replication.PromiseRequest{Key: "k", Version: ballot, Queues: queues})
+				if !errors.Is(err, want) {
+					t.Fatalf("got %v, want %v", err, want)
+				}
+			}
+			prepare(at(1), false, nil)
+			if row.hasRival {
+				rival := at(2)
+				rival.Origin++
+				prepare(rival, true, replication.ErrFenced)
+			}
+			if row.hasWritten {
+				if err := r.Write([]replication.Record{record("k", "v", at(1))})[0].Err; err != nil {
+					t.Fatal(err)
+				}
+			}
+			prepare(at(3), row.isRetry, row.want)
+		})
+	}
+}

@@ -131,6 +131,8 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 	case isLeased && k.promised.Origin == origin && f.Version.Compare(k.promised) <= 0:
 		// The request was overtaken or duplicated. The store would reject it, which would release
 		// the lease of the current round.
+	case isLeased && k.promised.Origin == origin && k.hasArrived && !f.Queues && len(k.queue) > 0:
+		// The holder's next update has overtaken its release. Renewing the lease would starve the queue.
 	case isLeased && k.promised.Origin == origin: // the holder's next round renews the lease
 		k.promised = f.Version
 		k.hasArrived = false
