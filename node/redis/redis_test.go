@@ -33,7 +33,7 @@ func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
 			}
 			sent = append(sent, line)
 		}
-		now := time.Now() // the servers run TTL at different times
+		now := time.Now() // both servers must report the same TTL, although one replies later
 		stopClock := func(config *Config) { config.Now = func() (time.Time, bool) { return now, true } }
 		slow := newCluster().start(t, stopClock).dial()
 		fast := newCluster().start(t, stopClock).dial()
@@ -334,7 +334,7 @@ func TestClientsUseWallTime(t *testing.T) {
 	client.want("pexpiretime a", "253402214400000", "persist a", "1") // HTTP has no later date
 	client.want("set a 1 EX 50", "OK")
 	client.want(fmt.Sprintf(`eval "return math.abs(redis.call('time')[1] - %d) < 10" 0`, ends-100), "1")
-	if left := time.Until(time.UnixMilli(c.records["a"].Ends)); left < 49*time.Second || left > 50*time.Second {
+	if left := time.UnixMilli(c.records["a"].Ends).Sub(now); left < 49*time.Second || left > 50*time.Second {
 		t.Errorf("%v are left, want 50 s", left)
 	}
 	isKnown = false
