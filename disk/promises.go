@@ -107,7 +107,7 @@ func (s *Store) planPromises(
 		}
 		current, _ := s.index.Find(f.Key)
 		if replication.IsHeadKey(f.Key) {
-			outcomes[i].Err = s.checkCommitSpace(current.Meta.Size)
+			outcomes[i].Err = s.checkCommitSpace(f, current.Meta.Size)
 		}
 		switch {
 		case outcomes[i].Err != nil:

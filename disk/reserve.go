@@ -13,7 +13,7 @@ import (
 //  1. Write-backs, which keep the heads small, leave half a segment.
 //  2. Commits leave a quarter. They are stopped at their promises, because a head that only the members with space
 //     have stored would fail all reads until it is repaired.
-//  3. Heads leave an eighth to tombstones.
+//  3. Heads, and the promises of read repairs, leave an eighth to tombstones.
 //
 // Until the cluster needs this store, the last segment stays almost untouched. Heads may use the space before it,
 // because gossip takes a moment to report that another disk is full too.
@@ -72,13 +72,17 @@ func (s *Store) admitToReserve(writes []*pendingWrite) {
 	}
 }
 
-// checkCommitSpace returns an error if the successor of a head of the given size might not fit.
-func (s *Store) checkCommitSpace(headBytes int64) error {
+// checkCommitSpace returns an error if the head that follows a promise might not fit. headBytes is the size of the
+// current head.
+func (s *Store) checkCommitSpace(promise replication.PromiseRequest, headBytes int64) error {
 	err := s.volume.writable()
 	if !errors.Is(err, replication.ErrDiskFull) || !s.volume.reserve.isOpen() {
 		return nil
 	}
 	need := s.segmentBytes/4 + min(headBytes, s.segmentBytes/2) // a flush shrinks even the largest head
+	if promise.IsRepair {
+		need = s.segmentBytes/8 + int64(len(promise.Key)) + headBytes + typicalHeaderBytes
+	}
 	if left, _ := s.renewalSpace(); max(left, s.reserveBytes()) < need {
 		return err
 	}

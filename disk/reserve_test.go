@@ -68,6 +68,24 @@ func TestTheReserveStopsCommitsBeforeRepairsAndDeletes(t *testing.T) {
 	}
 }
 
+func TestReadRepairsGetPromisesForAsLongAsTheirHeadsFit(t *testing.T) {
+	s := openFilled(t, true)
+	n := 3
+	for _, isRepair := range []bool{false, true} {
+		first := n
+		for ; ; n++ {
+			promise := replication.PromiseRequest{Key: headKey, Version: at(n), IsRepair: isRepair}
+			if errors.Is(s.PromiseAll([]replication.PromiseRequest{promise})[0].Err, replication.ErrDiskFull) {
+				break
+			}
+			apply(t, s, put(headKey, n, fmt.Sprintf("%020000d", n)))
+		}
+		if n-first < 5 {
+			t.Errorf("got %d promises with IsRepair=%t, want at least 5", n-first, isRepair)
+		}
+	}
+}
+
 func TestNewDataStaysOutOfTheReserve(t *testing.T) {
 	s := openFilled(t, true)
 	value := strings.Repeat("v", 1000)

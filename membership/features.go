@@ -41,6 +41,7 @@ const (
 	LargeValues      Feature = "large-values"
 	References       Feature = "references"
 	Renewals         Feature = "renewals"
+	RepairPromises   Feature = "repair-promises"
 	Replicas         Feature = "replicas"
 	VolatileEviction Feature = "volatile-eviction"
 	SharedScripts    Feature = "shared-scripts"
@@ -69,6 +70,7 @@ var features = map[Feature]requirement{
 	LargeValues:     {subject: "Values above 1 MiB in atomic databases need", revision: revision150, gigabytes: 1},
 	References:      {subject: "Sending each value of an atomic database only once needs", revision: revision170},
 	Renewals:        {subject: "Renewing a TTL without copying the value needs", revision: revision170},
+	RepairPromises:  {subject: "Repairing an atomic database on full disks needs", revision: revision170},
 	Replicas:        {subject: "Replicas need", revision: revision150, isMembersOnly: true},
 	SharedScripts:   {subject: "Sharing scripts among all nodes needs", revision: revision160},
 	SharedPurging:   {subject: "Purging tombstones across restarts needs", revision: revision160},

@@ -46,10 +46,10 @@ func (n *Node) mayOmitValue(number, size int) bool {
 	return size >= replication.MinRenewalBytes && (number == 0 || n.checkFeature(membership.Renewals) == nil)
 }
 
-// acceptsReferences implements peer.ClientConfig.AcceptsReferences.
-func (n *Node) acceptsReferences(id string) bool {
+// memberSupports implements peer.ClientConfig.Supports.
+func (n *Node) memberSupports(id string, feature membership.Feature) bool {
 	m, _ := n.membership.Snapshot().Member(id)
-	return m.Supports(membership.References)
+	return m.Supports(feature)
 }
 
 // decodeForwarded implements atomicdb.Config.Decode. The Redis server is created after the databases.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/fields"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/storetest"
@@ -53,7 +54,7 @@ var (
 
 func newReferringPair(t *testing.T, stored ...replication.Record) *renewingPair {
 	r := newRenewingPair(t, newPair(t), stored...)
-	r.asking.AcceptsReferences = func(string) bool { return true }
+	r.asking.Supports = func(string, membership.Feature) bool { return true }
 	return r
 }
 
@@ -155,7 +156,7 @@ func TestABatchGetsReferencesOnlyIfTheySaveEnough(t *testing.T) {
 
 func TestAnOlderPeerGetsNoReferences(t *testing.T) {
 	r := newReferringPair(t, headOf(1, firstEntry))
-	r.asking.AcceptsReferences = func(string) bool { return false }
+	r.asking.Supports = func(string, membership.Feature) bool { return false }
 	r.checkWrite(t, []replication.Record{headOf(2, firstEntry)}, "write")
 }
 

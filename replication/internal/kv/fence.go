@@ -54,4 +54,7 @@ type PromiseRequest struct {
 	// Releases is true if the message requests no promise and instead releases the coordinator's
 	// lease, because a majority has the promised record or no record will follow.
 	Releases bool
+	// IsRepair is true if the coordinator will only rewrite the current record, for a read. A full
+	// disk grants such a promise for longer than others.
+	IsRepair bool
 }
