@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -79,7 +80,7 @@ func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *te
 		volumes = append(volumes, v)
 	}
 	c.Start()
-	must(t, c.Node(0).Retry("PUT", "/-/databases/9?atomic=true", "").Expect(200))
+	must(t, c.Node(0).Retry("PUT", "/-/databases/9?atomic=true&redeliver=true", "").Expect(200))
 	var clients []*redis.Client
 	for _, n := range c.Nodes() {
 		db := redis.NewClient(&redis.Options{Addr: n.Addr(), DB: 9, MaxRetries: -1, ReadTimeout: time.Minute})
@@ -90,7 +91,7 @@ func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *te
 	large := func(i int) string { return fmt.Sprintf("%0100000d", i) }
 	for i := range 30 {
 		c.Await(time.Minute, "a write", func() error { return db.MSet(ctx, i, "v", "large", large(0)).Err() })
-		must(t, db.RPush(ctx, "jobs", i).Err())
+		must(t, db.RPush(ctx, "jobs", slices.Repeat([]any{i}, 10)...).Err())
 	}
 	c.AwaitConverged(time.Minute)
 	stopFilling := sync.OnceFunc(cluster.Repeat(200*time.Millisecond, func() {
@@ -100,7 +101,7 @@ func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *te
 	}))
 	defer stopFilling()
 	c.Await(time.Minute, "new data is rejected", func() error {
-		if err := db.Set(ctx, time.Now().String(), "v", 0).Err(); !strings.Contains(fmt.Sprint(err), "are full") {
+		if err := db.RPush(ctx, time.Now().String(), "v").Err(); !strings.Contains(fmt.Sprint(err), "are full") {
 			return fmt.Errorf("got %v", err)
 		}
 		return nil
@@ -110,7 +111,8 @@ func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *te
 		must(t, errors.Join(db.Get(ctx, "large").Err(), db.Del(ctx, fmt.Sprint(i)).Err(), db.LPop(ctx, "jobs").Err()))
 	}
 
-	// Overwrites use up the reserve. Reads must continue, even if they share a round with rejected writes.
+	// Overwrites use up the reserve. Reads must continue, even if they share a round with rejected writes,
+	// or with the release of a popped job.
 	var load sync.WaitGroup
 	for _, db := range clients {
 		load.Go(func() {
@@ -121,6 +123,7 @@ func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *te
 			})()
 			for i := range 60 {
 				_ = db.Set(ctx, "large", large(i), 0).Err()
+				_ = db.LPop(ctx, "jobs").Err()
 			}
 		})
 	}

@@ -175,7 +175,7 @@ func (l *lane) adopt(r *round, began context.Context) {
 	if r.pass.next.Floor == r.base.Floor {
 		l.cache.validFor = l.committed.id()
 	}
-	l.releases.adopt(r.pass.writes, r.pass.hasReleased)
+	r.releases.adopt(r.pass.writes, r.pass.hasReleased)
 	l.writeBacks.noteHead(l.committed, began)
 	l.waiters.adopt(&r.pass.serving)
 	l.allowances.save()
@@ -232,6 +232,9 @@ func (l *lane) fail(r *round, err error) {
 	rejection := withoutEffect(err)
 	if r != nil && isUnknownOutcome(err) {
 		for _, p := range r.pass.progress {
+			if isOutOfSpace(rejection) && p.request.isPlainRead() {
+				continue // it runs again, see failUnlessReadable
+			}
 			for _, t := range p.request.transactions[:p.finished] {
 				t.Err = rejection
 				if t.Stamp != 0 {
@@ -246,20 +249,5 @@ func (l *lane) fail(r *round, err error) {
 		l.failQueued(rejection)
 	} else {
 		l.failUnlessReadable(rejection)
-	}
-}
-
-// failUnlessReadable is failAll, except that reads get a round of their own if the writes lack disk space.
-func (l *lane) failUnlessReadable(err error) {
-	var reads []*request
-	if isOutOfSpace(err) && !l.isQueueReadOnly() && l.ownReservation == (reservation{}) {
-		mustFail := func(r *request) bool { return r.mayWrite() || r.waiter != nil || r.isDone() }
-		reads = slices.DeleteFunc(slices.Clone(l.queue), mustFail)
-		l.queue = slices.DeleteFunc(l.queue, func(r *request) bool { return !mustFail(r) })
-	}
-	l.failAll(err)
-	if len(reads) > 0 {
-		l.queue = reads
-		l.runRound()
 	}
 }

@@ -91,6 +91,7 @@ type lane struct {
 	series      replication.Series
 	writeBacks  *writeBacks
 	releases    releases
+	readRetry   readRetry
 	pinsSeen    map[uint64]time.Time // when each pin of the head was first seen
 	allowances  *allowances
 	waiters     *waiters

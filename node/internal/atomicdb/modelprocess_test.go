@@ -201,7 +201,17 @@ func (v volume) Adopt(r replication.Record) replication.Outcome {
 }
 
 func (v volume) PromiseAll(requests []replication.PromiseRequest) outcomes {
-	return v.writeAll(len(requests), func() outcomes { return v.Memory.PromiseAll(requests) })
+	return v.writeAll(len(requests), func() outcomes {
+		all := make(outcomes, len(requests))
+		for i, r := range requests {
+			if v.p.w.lacksCommitSpace.Load() && !r.IsRepair {
+				all[i].Err = replication.ErrDiskFull
+				continue
+			}
+			all[i].Current, all[i].Err = v.Promise(r.Key, r.Version)
+		}
+		return all
+	})
 }
 
 func (v volume) Unite(s *seen.Set) error {

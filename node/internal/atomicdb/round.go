@@ -58,6 +58,8 @@ type round struct {
 	isExclusive    bool
 	// isDirect is set for a direct read. It has a cache of its own and no other state, and must not modify pass.next.
 	isDirect bool
+	// commitErr, unless nil, fails the transactions that need a commit. See readRetry.
+	commitErr error
 
 	queue       []*request
 	base        *head
@@ -128,11 +130,15 @@ func (a *attempt) newRound(base *head) *round {
 	if l.exclusive != nil {
 		exclusiveSlot = nil
 	}
+	released := &l.releases
+	if l.readRetry.cause != nil {
+		released = new(releases)
+	}
 	return &round{
 		cfg: l.cfg, number: l.number, prefix: l.prefix, maxRead: max(l.limits.maxRead, maxWrite), maxWrite: maxWrite,
 		maxValue: l.limits.maxValue(), readLocal: l.store.readLocal, ctx: a.ctx, memory: &a.memory,
-		exclusiveSlot: exclusiveSlot,
-		cache:         &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: &l.releases,
+		exclusiveSlot: exclusiveSlot, commitErr: l.readRetry.cause,
+		cache: &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: released,
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
 		competition: &l.competition, queue: l.queue, base: base, isNewHead: base != l.committed,
 		began: time.Now(), records: make(map[string]record), coverage: &l.coverage, missedAt: &l.missedAt,

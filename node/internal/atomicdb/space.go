@@ -45,6 +45,9 @@ func (tx *Tx) Growth() int64 { return tx.growth }
 // checkSpace returns an error if there is no space for the writes. Heads and write-backs may use the headroom
 // of a disk, so this is the only check.
 func (tx *Tx) checkSpace() error {
+	if err := tx.round.commitErr; err != nil && tx.needsCommit() {
+		return err
+	}
 	if tx.transaction.isInternal || !tx.changesHead {
 		return nil
 	}
