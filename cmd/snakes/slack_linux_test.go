@@ -24,6 +24,8 @@ func TestANodeHasTimerSlackAndKeepsItsName(t *testing.T) {
 	cluster.Must(t, os.Symlink(self, link))
 	cmd := exec.Command(link, "-p", "0", "-d", t.TempDir())
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=2") // even on a machine with one CPU
+	// testscript reduces os.Args[0] to its base name, and may have put a copy of this program in PATH.
+	cmd.Env = append(cmd.Env, "PATH="+filepath.Dir(link))
 	log, err := cmd.StderrPipe()
 	cluster.Must(t, err)
 	cluster.Must(t, cmd.Start())
