@@ -103,3 +103,13 @@ func TestAQuorumErrorNamesASaturatedDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedReadNamesAFullDisk(t *testing.T) {
+	e := &replication.QuorumError{Need: 2, Alive: 2, Known: 2, Acks: 1}
+	e.Receipt.Missing = []string{"a"}
+	e.Causes = []replication.Cause{{Name: "a", Err: replication.ErrDiskFull}}
+	const want = "Free disk space on a, which must store a record for this read. Retry"
+	if got := Detail(e); !strings.Contains(got, want) {
+		t.Errorf("got %q, want it to contain %q", got, want)
+	}
+}

@@ -99,7 +99,7 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 		fmt.Fprintf(&b, " and %d responded in time", e.Acks)
 	}
 	b.WriteString("." + describeWriteOutcome(e.Written))
-	slow, missing := describeSlowMembers(e)
+	slow, missing := describeRunningMembers(e)
 	b.WriteString(slow)
 	if len(missing) > 0 {
 		fmt.Fprintf(&b, " Missing: %s", strings.Join(missing, ", "))
@@ -120,12 +120,15 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 	return b.String() + "."
 }
 
-// describeSlowMembers returns sentences about the members that have timed out, and the missing members that may have
-// stopped. This node is running, so it can only have waited for its disk.
-func describeSlowMembers(e *replication.QuorumError) (text string, missing []string) {
+// describeRunningMembers returns sentences about the members that have timed out or lack space for a read repair, and
+// the missing members that may have stopped. This node is running, so it can only have waited for its disk.
+func describeRunningMembers(e *replication.QuorumError) (text string, missing []string) {
 	missing = slices.Clone(e.Receipt.Missing)
 	for _, cause := range e.Causes {
 		switch {
+		case errors.Is(cause.Err, replication.ErrDiskFull):
+			text += fmt.Sprintf(" Free disk space on %s, which must store a record for this read.", cause.Name)
+			missing = slices.DeleteFunc(missing, func(name string) bool { return name == cause.Name })
 		case !errors.Is(cause.Err, replication.ErrResponseTimeout):
 		case cause.Self:
 			text += fmt.Sprintf(" The disk of %s is saturated or stalled. Reduce the load, or add IOPS.", cause.Name)
