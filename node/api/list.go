@@ -25,7 +25,8 @@ type listQuery struct {
 }
 
 func parseListQuery(args arguments) (q listQuery, err error) {
-	q = listQuery{level: args.level, writes: args.seen, withValues: args.hasAny("values")}
+	q = listQuery{withValues: args.hasAny("values")}
+	q.level, q.writes = resolvePlaceholders(args.level, args.seen)
 	q.span.Prefix, err = parseKeyPrefix(args)
 	if err != nil {
 		return q, err

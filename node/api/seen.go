@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -31,6 +33,18 @@ func parseSeen(_, text string, into *arguments) error {
 			"seen must be a comma-separated list of at most %d ETags, but it has %d.", client.MaxSeen, len(into.seen))
 	}
 	return nil
+}
+
+// resolvePlaceholders returns the level and the writes for a read that must reflect writes. No node ever sees a
+// placeholder version, but it belongs to a commit, which every read at a majority reflects.
+func resolvePlaceholders(level replication.Level, writes []version.Version) (replication.Level, []version.Version) {
+	if !slices.ContainsFunc(writes, atomicdb.IsPlaceholder) {
+		return level, writes
+	}
+	if level == replication.LevelOne {
+		level = replication.LevelQuorum
+	}
+	return level, slices.DeleteFunc(slices.Clone(writes), atomicdb.IsPlaceholder)
 }
 
 // awaitWrites waits until this node has seen the writes. The error is meant for the client.

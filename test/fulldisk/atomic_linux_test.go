@@ -128,6 +128,16 @@ func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *te
 		})
 	}
 	load.Wait()
+	for _, n := range c.Nodes() {
+		// The full disks have no record of the last value, so a local read would return an older one.
+		last := n.Do("GET", "/9/large", "")
+		must(t, last.Expect(200))
+		local := n.Do("GET", "/9/large?r=1&seen="+strings.Trim(last.Header.Get("ETag"), `"`), "")
+		must(t, local.Expect(200))
+		if local.Body != last.Body {
+			t.Errorf("%s: a read with seen has returned another value", n)
+		}
+	}
 	stopFilling()
 	for _, v := range volumes {
 		must(t, v.Empty())

@@ -163,3 +163,24 @@ func TestAReadCommitsAnInterruptedHeadOnFullDisks(t *testing.T) {
 		}
 	})
 }
+
+func TestTheRouterReturnsAValueThatNoDiskCanWriteBack(t *testing.T) {
+	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
+		for _, member := range w.all() {
+			member.rejectWrites(otherKey)
+		}
+		wantError(t, w.setOn(p, otherKey, "committed"), nil)
+		got, _, err := p.router.Get(t.Context(), otherKey, replication.LevelDefault)
+		if err != nil || string(got.Value) != "committed" {
+			t.Errorf("got %q, %v, want the committed value", got.Value, err)
+		}
+
+		for _, member := range w.all() {
+			member.beforeApply.Store(nil)
+		}
+		later, _, err := p.router.Get(t.Context(), otherKey, replication.LevelDefault)
+		if err != nil || !later.Version.IsSameWrite(got.Version) {
+			t.Errorf("got the version %v, %v after the write-back, want one that matches %v", later.Version, err, got.Version)
+		}
+	})
+}

@@ -89,8 +89,13 @@ func (s *Store) completeRead(ctx context.Context, result replication.Result) rep
 	case result.Record.Deleted:
 		result.Receipt.Version = version.Version{}
 	default:
-		result.Receipt, result.Err = s.writeThrough(ctx, result.Record, replication.LevelQuorum)
-		result.Err = asRead(result.Err)
+		written, err := s.writeThrough(ctx, result.Record, replication.LevelQuorum)
+		if err != nil && isOutOfSpace(err) { // the value is committed even without its write-back
+			result.Receipt.Version = result.Record.Version
+			break
+		}
+		result.Receipt = written
+		result.Err = asRead(err)
 	}
 	return finishRead(result)
 }
@@ -134,8 +139,13 @@ func placeholderVersion(stamp int64, cause version.Cause) version.Version {
 	if stamp == 0 {
 		return version.Version{}
 	}
-	return version.Version{Timestamp: version.WriteBackAt(stamp, cause), Dot: version.Dot{Origin: 1, Counter: 1}}
+	return version.Version{Timestamp: version.WriteBackAt(stamp, cause), Dot: placeholderDot}
 }
+
+var placeholderDot = version.Dot{Origin: 1, Counter: 1}
+
+// IsPlaceholder reports whether v is the version of a committed value that had no write-back when it was read.
+func IsPlaceholder(v version.Version) bool { return v.IsWriteBack() && v.Dot == placeholderDot }
 
 // writeThrough writes a committed value back without waiting for the lane, because the client needs the
 // version of its record. The deadline of ctx must have started before the transaction.
