@@ -15,7 +15,6 @@ import (
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
 )
 
 // snapshotAttempts limits the attempts of a snapshot, including the first one without pins.
@@ -175,7 +174,7 @@ func (r *Recovery) newSnapshot(records *replication.Backup, scope backup.Scope, 
 		s.suspect[number] = h.State == Unreadable || r.IsSuspect(number)
 		for key, e := range h.entries {
 			if stored := e.record(key); h.State == Ready && h.isVisible(stored.Meta()) {
-				stored.Version.Dot = version.Dot{Origin: 1, Counter: 1} // a restore does not use the version
+				stored.Version.Dot = placeholderDot // a restore does not use the version
 				s.entries = append(s.entries, stored)
 			}
 		}
