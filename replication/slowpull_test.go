@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -47,6 +48,38 @@ func TestAPullDoesNotYieldWhileTombstonesFillTheMemory(t *testing.T) {
 			time.Sleep(20 * pageTime) // enough for ten pages only without pauses
 			if yields := n.Syncer.Stats().Complete == 0; yields != wantYields {
 				t.Errorf("with one tombstone and a limit of %d, the pull yields: %t", limit, yields)
+			}
+		})
+	}
+}
+
+func TestAPullDoesNotYieldToTheRequestThatWaitsForIt(t *testing.T) {
+	for name, request := range map[string]func(*node) error{
+		"backup": func(n *node) error {
+			backup, _, err := n.Backup(context.Background())
+			if err == nil {
+				backup.Close()
+			}
+			return err
+		},
+		"restore": func(n *node) error {
+			_, err := n.Restore(context.Background(), replication.RestoreOptions{AsNew: true, DryRun: true})
+			return err
+		},
+	} {
+		runInCluster(t, name, "ab", setup{pageRecords: 10}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			b := cl["b"]
+			b.peers.page = func(id string, pull, from uint64) (replication.Page, error) {
+				time.Sleep(200 * time.Millisecond) // a slow link on the fake clock
+				return b.peers.paged(id, pull, from)
+			}
+			b.syncer(t)
+			time.Sleep(5 * time.Second) // for the first exchanges
+			a.peers.set("b", refuses)
+			a.put(t, 100, "k", "v")
+			if err := request(b); err != nil {
+				t.Error(err)
 			}
 		})
 	}

@@ -96,9 +96,17 @@ func (c *Coordinator) BackupLocal() (*Backup, error) {
 	return b, nil
 }
 
-// catchUp waits until this node has every write that the members had seen at the time of the call.
-// The errors are those of Backup.
+// catchUp is awaitMembersWrites for a client. Pulls do not yield meanwhile, because they could pause for longer than
+// that client waits.
 func (c *Coordinator) catchUp(ctx context.Context) (kv.Receipt, error) {
+	c.urgent.Add(1)
+	defer c.urgent.Add(-1)
+	return c.awaitMembersWrites(ctx)
+}
+
+// awaitMembersWrites waits until this node has every write that the members had seen at the time of the call.
+// The errors are those of Backup.
+func (c *Coordinator) awaitMembersWrites(ctx context.Context) (kv.Receipt, error) {
 	r := c.sender.NewRequest(request.OpBackup, quorum.LevelQuorum)
 	if err := r.CheckStart(); err != nil {
 		return r.Receipt(version.Version{}), err

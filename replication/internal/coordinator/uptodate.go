@@ -58,6 +58,6 @@ func (c *Coordinator) CatchUp(ctx context.Context) error {
 		return err
 	}
 	defer c.leave()
-	_, err := c.catchUp(ctx)
+	_, err := c.awaitMembersWrites(ctx)
 	return err
 }
