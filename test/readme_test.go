@@ -130,6 +130,9 @@ func (p *pageNodes) awaitReady(ctx context.Context, command string) error {
 				missing = errors.Join(missing, fmt.Errorf("the node at port %d is not ready: %w", port, err))
 			}
 		}
+		if strings.Contains(command, " demo --atomic-db") { // a reader waits for its message, which follows the creation
+			missing = errors.Join(missing, p.checkDatabases(ctx, scheme, started))
+		}
 		for _, port := range readmePorts {
 			missing = errors.Join(missing, p.checkNewcomers(ctx, scheme, port))
 		}
@@ -138,6 +141,20 @@ func (p *pageNodes) awaitReady(ctx context.Context, command string) error {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
+}
+
+// checkDatabases returns an error if a node lacks a database of its --atomic-db.
+func (p *pageNodes) checkDatabases(ctx context.Context, scheme string, ports []int) error {
+	for _, port := range ports {
+		body, err := p.get(ctx, scheme, port, "/-/members")
+		if err != nil {
+			return err
+		}
+		if strings.Contains(string(body), `"missing_databases"`) {
+			return fmt.Errorf("the node at port %d lacks atomic databases: %s", port, body)
+		}
+	}
+	return nil
 }
 
 // checkNewcomers returns an error if the node at port knows members that do not count yet.
