@@ -128,11 +128,13 @@ func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *te
 		})
 	}
 	load.Wait()
+	var etag string
 	for _, n := range c.Nodes() {
 		// The full disks have no record of the last value, so a local read would return an older one.
 		last := n.Do("GET", "/9/large", "")
 		must(t, last.Expect(200))
-		local := n.Do("GET", "/9/large?r=1&seen="+strings.Trim(last.Header.Get("ETag"), `"`), "")
+		etag = strings.Trim(last.Header.Get("ETag"), `"`)
+		local := n.Do("GET", "/9/large?r=1&seen="+etag, "")
 		must(t, local.Expect(200))
 		if local.Body != last.Body {
 			t.Errorf("%s: a read with seen has returned another value", n)
@@ -144,4 +146,5 @@ func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *te
 	}
 	c.Await(time.Minute, "writes resume", func() error { return db.RPush(ctx, "jobs", large(0)).Err() })
 	c.AwaitConverged(2 * time.Minute)
+	must(t, c.Node(2).Retry("GET", "/-/keys?prefix=9/&seen="+etag, "").Expect(200))
 }
