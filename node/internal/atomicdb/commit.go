@@ -232,7 +232,7 @@ func (l *lane) fail(r *round, err error) {
 	rejection := withoutEffect(err)
 	if r != nil && isUnknownOutcome(err) {
 		for _, p := range r.pass.progress {
-			if isOutOfSpace(rejection) && p.request.isPlainRead() {
+			if isOutOfSpace(rejection) && p.request.isPlainRead() && !p.hasWritten() {
 				continue // it runs again, see failUnlessReadable
 			}
 			for _, t := range p.request.transactions[:p.finished] {

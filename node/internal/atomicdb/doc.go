@@ -88,7 +88,7 @@
 //   - A3: an entry leaves the head only when a majority has its write-back, so step 2 finds it.
 //   - A4: a round that has read a record with a stamp above its head must commit. That fails if a newer head
 //     exists, so no result mixes two states.
-//   - A5: a transaction whose commit may have succeeded never runs again, unless it is read-only.
+//   - A5: a transaction whose commit may have succeeded never runs again.
 //   - A6: a value expires only through a transaction that commits its deletion.
 //   - A7: a database accepts transactions only after every member has stored the head and finished its
 //     ordinary writes to the database. From then on, no member starts another one. For database 0, that

@@ -1,6 +1,10 @@
 package atomicdb
 
-import "github.com/protocol7/snakes/replication"
+import (
+	"slices"
+
+	"github.com/protocol7/snakes/replication"
+)
 
 // This file keeps reads working while the disks have no space for a commit.
 
@@ -17,6 +21,11 @@ type readRetry struct {
 
 // isPlainRead reports whether r neither writes nor blocks.
 func (r *request) isPlainRead() bool { return !r.mayWrite() && r.waiter == nil }
+
+// hasWritten reports whether the request has had an effect other than expiry. Transaction.ReadOnly is only a hint.
+func (p progress) hasWritten() bool {
+	return slices.ContainsFunc(p.request.transactions, func(t *Transaction) bool { return t.Stamp != 0 })
+}
 
 // failUnlessReadable is failAll, except that reads are retried if err is a lack of disk space.
 func (l *lane) failUnlessReadable(err error) {

@@ -117,6 +117,23 @@ func TestAReadSurvivesACommitThatOnlyOneDiskHasStored(t *testing.T) {
 	})
 }
 
+// Transaction.ReadOnly is only a hint, so A5 applies to such transactions too.
+func TestAReadOnlyTransactionThatHasWrittenKeepsItsUnknownOutcome(t *testing.T) {
+	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
+		time.Sleep(5 * time.Second)
+		for _, full := range w.all()[1:] {
+			full.rejectWrites(atomicdb.HeadKey(database))
+		}
+		err := w.doOn(p, true, func(_ *process, tx *atomicdb.Tx) error {
+			tx.Delete(checkedKey)
+			return nil
+		})
+		if !isUnknown(err) {
+			t.Errorf("got %v, want an unknown outcome", err)
+		}
+	})
+}
+
 // The read finds a write-back that is newer than its head, and cannot commit to resolve that (A4).
 func TestAReadSurvivesTheLastCommitBeforeTheDisksAreFull(t *testing.T) {
 	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
