@@ -248,6 +248,7 @@ func (m *Membership) dialAll(ctx context.Context) dialResult {
 		problems.add(target.String(), cause)
 		silent.add(target, cause, m.cfg.BootstrapAfter)
 	})
+	silent.keepTimeouts(m.silentSeeds.Load())
 	m.silentSeeds.Store(&silent)
 	alone := m.gossipList().NumMembers() == 1
 	// If all seeds were joined and none of them gossips, they are other addresses of this node.
@@ -271,6 +272,17 @@ func (s silentAddresses) add(address netip.AddrPort, cause string, timeout time.
 		timeout *= loadingFactor
 	}
 	s[address] = timeout
+}
+
+// keepTimeouts keeps the longer timeouts of the previous round, which may be nil. A member that is restarted while it
+// loads its data refuses connections for a moment.
+func (s silentAddresses) keepTimeouts(previous *silentAddresses) {
+	if previous == nil {
+		return
+	}
+	for address, timeout := range s {
+		s[address] = max(timeout, (*previous)[address])
+	}
 }
 
 // awaitsNewcomers reports whether there are recently enrolled nodes that this node knows only from

@@ -257,6 +257,23 @@ func TestNewNodesWaitForAMemberThatLoadsItsData(t *testing.T) {
 	})
 }
 
+func TestNewNodesKeepWaitingForAMemberThatRestartsWhileLoading(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		a := net.start(t, named("a"))
+		await(t, "1: a=alive", a)
+		a.kill()
+		closePort := saysNothing(t, net, a.address)
+		b := net.start(t, named("b"), seeds(a.address))
+		c := net.start(t, named("c"), seeds(a.address, b.address))
+		time.Sleep(8 * pace) // longer than BootstrapAfter and SettleFor
+		closePort()
+		time.Sleep(16 * pace) // for several rounds of dialing
+		a = net.restart(t, a)
+		await(t, "3: a=alive b=alive c=alive", a, b, c)
+	})
+}
+
 func TestALongSplitHeals(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		net.split(c)
