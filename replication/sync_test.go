@@ -42,6 +42,9 @@ func (n *node) syncer(t *testing.T) *replication.Syncer {
 // run calls syncer for all nodes.
 func (cl cluster) run(t *testing.T) {
 	t.Helper()
+	for _, n := range cl { // first, so that no exchange bypasses the monitor of a node that starts later
+		n.watching.Store(n.Monitor)
+	}
 	for _, n := range cl {
 		n.syncer(t)
 	}
