@@ -167,10 +167,11 @@ func TestANodeThatCannotJoinExplainsEachSeed(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
 	other := net.start(t, cluster("another"))
-	n := net.start(t, seeds("127.0.0.1:1", "127.0.0.1:2", "nobody.invalid:9000", other.address))
+	// The name with two dots fails without a DNS query, which could outlast the tests.
+	n := net.start(t, seeds("127.0.0.1:1", "127.0.0.1:2", "nobody..invalid:9000", other.address))
 	awaitApart(t, n, "127.0.0.1:1, 127.0.0.1:2: connection refused: nothing is listening there")
 	awaitApart(t, n, other.address+": it has a different cluster name")
-	awaitApart(t, n, "nobody.invalid:9000: ")
+	awaitApart(t, n, "nobody..invalid:9000: ")
 }
 
 func TestANodeThatIsItsOwnSeedBootstrapsACluster(t *testing.T) {
