@@ -37,12 +37,12 @@ func inOneRound(t *testing.T, w *world, p *process, clients ...func()) {
 	var running sync.WaitGroup
 	for _, client := range clients {
 		running.Go(func() {
-			time.Sleep(50 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond) // until the lane is busy
 			client()
 		})
 	}
 	wantError(t, w.doOn(p, true, func(*process, *atomicdb.Tx) error {
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) // until all clients are queued
 		return nil
 	}), nil)
 	running.Wait()
@@ -62,7 +62,7 @@ func TestFullDisksPostponeAReleaseAndServeReads(t *testing.T) {
 			wantReadable(t, w, p, "v")
 
 			w.lacksCommitSpace.Store(false)
-			time.Sleep(4 * atomicdb.HoldTime)
+			time.Sleep(4 * atomicdb.HoldTime) // a job that is still held would be redelivered by then
 			if got := must(w.getOn(p, logKey, true)); got != "" {
 				t.Errorf("a released job of %d bytes was redelivered", size)
 			}
@@ -84,7 +84,7 @@ func TestFullDisksFailOnlyTheReadsThatNeedACommit(t *testing.T) {
 					return nil
 				}), nil)
 				w.lacksCommitSpace.Store(true)
-				time.Sleep(4 * time.Second)
+				time.Sleep(4 * time.Second) // until the key has expired
 				var clients []func()
 				for range 10 {
 					clients = append(clients, func() { wantReadable(t, w, p, "v") }, func() {
@@ -105,7 +105,7 @@ func TestFullDisksFailOnlyTheReadsThatNeedACommit(t *testing.T) {
 
 func TestAReadSurvivesACommitThatOnlyOneDiskHasStored(t *testing.T) {
 	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // until the database is idle
 		for _, full := range w.all()[1:] {
 			full.rejectWrites(atomicdb.HeadKey(database))
 		}
@@ -120,7 +120,7 @@ func TestAReadSurvivesACommitThatOnlyOneDiskHasStored(t *testing.T) {
 // Transaction.ReadOnly is only a hint, so A5 applies to such transactions too.
 func TestAReadOnlyTransactionThatHasWrittenKeepsItsUnknownOutcome(t *testing.T) {
 	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // until the database is idle
 		for _, full := range w.all()[1:] {
 			full.rejectWrites(atomicdb.HeadKey(database))
 		}
@@ -137,7 +137,7 @@ func TestAReadOnlyTransactionThatHasWrittenKeepsItsUnknownOutcome(t *testing.T) 
 // The read finds a write-back that is newer than its head, and cannot commit to resolve that (A4).
 func TestAReadSurvivesTheLastCommitBeforeTheDisksAreFull(t *testing.T) {
 	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // until the database is idle
 		reader := w.all()[1]
 		overtake := sync.OnceFunc(func() {
 			reader.rejectWrites(atomicdb.HeadKey(database))
@@ -160,11 +160,11 @@ func TestAReadSurvivesTheLastCommitBeforeTheDisksAreFull(t *testing.T) {
 // Each member has another version of the head, and promises keep the newest one from spreading.
 func TestAReadCommitsAnInterruptedHeadOnFullDisks(t *testing.T) {
 	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // until the database is idle
 		w.lacksCommitSpace.Store(true)
 		head := must(p.memory.Get(atomicdb.HeadKey(database)))
 		next := func() version.Version {
-			time.Sleep(time.Millisecond)
+			time.Sleep(time.Millisecond) // for a later timestamp
 			return version.Version{Timestamp: version.Timestamp{Wall: time.Now().UnixNano()}, Dot: p.Replica.NewDot()}
 		}
 		versions := []version.Version{next(), next(), next()}
