@@ -20,8 +20,8 @@ func TestOnlyPeersThatSupportItReceiveTheRepairFlag(t *testing.T) {
 			return []replication.Outcome{{Err: replication.ErrNotFound}}
 		}
 		sent := []replication.PromiseRequest{{Key: "foo", Version: someVersion(1), IsRepair: true}}
-		_, err := answerOf(within(t, time.Minute), func(answer func([]replication.Outcome, error)) replication.Call {
-			return p.asking.BeginPromises(idB, sent, answer)
+		_, err := answerOf(within(t, time.Minute), func(callback func([]replication.Outcome, error)) replication.Call {
+			return p.asking.BeginPromises(idB, sent, callback)
 		})
 		if err != nil {
 			t.Fatal(err)
