@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -168,49 +167,6 @@ func findLoneSurrogate(text []byte) int {
 		i++
 	}
 	return -1
-}
-
-// jsonExpectations maps the context in an error of encoding/json to what was expected there.
-var jsonExpectations = map[string]string{
-	"looking for beginning of value":             "a JSON value",
-	"looking for beginning of object key string": "a field name in double quotes",
-	"after object key":                           "':'",
-	"after object key:value pair":                "',' or '}'",
-	"after array element":                        "',' or ']'",
-	"in string literal":                          `a closing quote, or an escape such as \n`,
-	"in string escape code":                      `an escape such as \n, or \\ for a backslash`,
-}
-
-var invalidCharacter = regexp.MustCompile(`^invalid character '.+?' (.*)$`)
-
-// explainSyntax returns the error for the invalid top-level value at start.
-func (p *pass) explainSyntax(start int, err error) error {
-	startLine := p.lineAt(start)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return errorAt(p.lineAt(len(bytes.TrimRight(p.text, jsonSpace))),
-			"unexpected end of file; expected the rest of the JSON value that starts on line %d", startLine)
-	}
-	// Unmarshal reports the offset relative to its input, which a Decoder does not guarantee.
-	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(p.text[start:], new(skippedValue)))
-	if !ok || syntax.Offset == 0 {
-		return errorAt(startLine, "%v", err)
-	}
-	at := start + int(syntax.Offset) - 1
-	found, _ := utf8.DecodeRune(p.text[at:])
-	line := p.lineAt(at)
-	problem := syntax.Error()
-	if match := invalidCharacter.FindStringSubmatch(problem); match != nil && jsonExpectations[match[1]] != "" {
-		problem = "unexpected " + strconv.QuoteRune(found) + "; expected " + jsonExpectations[match[1]]
-	}
-	switch {
-	case found == '/' || found == '#':
-		problem += " (JSON does not allow comments)"
-	case (found == '}' || found == ']') && bytes.HasSuffix(bytes.TrimRight(p.text[:at], jsonSpace), []byte(",")):
-		problem += " (JSON does not allow a trailing comma)"
-	case line != startLine:
-		problem += " (the top-level value starts on line " + strconv.Itoa(startLine) + ")"
-	}
-	return errorAt(line, "%s", problem)
 }
 
 // jsonFields are the members of an object, by their names in lower case.
