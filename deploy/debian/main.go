@@ -80,8 +80,16 @@ func buildPackage(ctx context.Context, version, arch, out string) error {
 	return err
 }
 
-// commitTime returns the time of the commit, which all files in the package get.
+// commitTime returns the time of the commit, which all files in the package get. A source archive
+// has no history, but git gives its files that time.
 func commitTime(ctx context.Context) (time.Time, error) {
+	if _, err := os.Stat(".git"); errors.Is(err, os.ErrNotExist) {
+		info, err := os.Stat("CHANGELOG.md")
+		if err != nil {
+			return time.Time{}, err
+		}
+		return info.ModTime().UTC(), nil
+	}
 	output, err := runCommand(ctx, nil, "git", "log", "-1", "--format=%ct")
 	if err != nil {
 		return time.Time{}, err
