@@ -14,7 +14,7 @@ declare -A areas=(
   [pubsub]='node/internal/pubsub/ node/internal/keyevents/ node/pubsub.go node/api/pubsub.go node/peer/
     node/client/check/'
   [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/release/ go.mod
-    node/secret/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
+    node/secret/ node/web/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
   [binaries]='deploy/release/ go.mod'
 )
 

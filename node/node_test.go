@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -415,6 +416,12 @@ func TestTheBannerPromisesWhatHolds(t *testing.T) {
 		{"open to clients", Config{Bind: "0.0.0.0", SecretFile: secret}, "can read, write and delete all keys", "--insecure"},
 		{"open on purpose", Config{Bind: "0.0.0.0", SecretFile: secret, OpenToClients: true}, "--open-to-clients --join", "can read, write"},
 	} {
+		probe, err := net.Listen("tcp", row.cfg.withDefaults().listenAddress())
+		if err != nil { // macOS lacks 127.0.0.2, and containers may lack ::1
+			t.Logf("%s: skipped: %v", row.name, err)
+			continue
+		}
+		_ = probe.Close()
 		var out strings.Builder
 		row.cfg.Output = &out
 		n := run(t, row.cfg)

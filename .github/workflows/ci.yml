@@ -60,6 +60,19 @@ jobs:
       - if: env.FULL == 'true'
         run: bash .ci/run all ${{ matrix.stage }}
 
+  macos:
+    name: unit (macOS)
+    runs-on: macos-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - run: go test ./...
+
   scheduled:
     name: ${{ matrix.stage }}
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -69,7 +82,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [fuzz, vuln]
+        stage: [newest, fuzz, vuln]
     steps:
       - uses: actions/checkout@v5
         with:
