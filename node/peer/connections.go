@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -172,6 +173,9 @@ func (c *connections) dialPeer(ctx context.Context, to *url.URL) (net.Conn, erro
 func (c *connections) logAuthFailure(ctx context.Context, id, address string, err error) {
 	if ctx.Err() != nil {
 		return // a timeout means that the peer is slow or frozen, not that its credentials are wrong
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(syscall.Errno)) {
+		return // the peer has died or closed the connection; a rejection would have come with a TLS alert
 	}
 	if _, logged := c.authFailures.LoadOrStore(cmp.Or(id, address), true); !logged {
 		c.logger.Warn(

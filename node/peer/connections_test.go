@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/protocol7/snakes/node/secret"
 )
 
@@ -107,5 +109,49 @@ func TestNothingIsSentOnceItIsGivenUp(t *testing.T) {
 				t.Errorf("the peer could read all that was under way, and then got %v, want a reset", err)
 			}
 		})
+	}
+}
+
+func TestOnlyARejectedHandshakeCausesAWarningAboutTheSecret(t *testing.T) {
+	t.Parallel()
+	newIdentity := func() *secret.Identity {
+		secrets, _ := secret.Parse([]byte(secret.Generate()))
+		identity, err := secret.NewIdentity(secrets, "cluster", "peer", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return identity
+	}
+	stranger := newIdentity()
+	closeAfter := func(sent string) func(*net.TCPConn) {
+		return func(conn *net.TCPConn) {
+			_, _ = io.WriteString(conn, sent)
+			_ = conn.CloseWrite()
+			_, _ = io.Copy(io.Discard, conn)
+		}
+	}
+	for name, serve := range map[string]func(*net.TCPConn){
+		"closed":       closeAfter(""),
+		"truncated":    closeAfter("\x16\x03"),
+		"reset":        func(conn *net.TCPConn) { _, _ = conn.Read(make([]byte, 1)) },
+		"other secret": func(conn *net.TCPConn) { _ = tls.Server(conn, stranger.Server()).Handshake() },
+	} {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer listener.Close()
+		go func() {
+			if conn, err := listener.Accept(); err == nil {
+				serve(conn.(*net.TCPConn))
+				_ = conn.Close()
+			}
+		}()
+		var log bytes.Buffer
+		c := newConnections(newIdentity(), hclog.New(&hclog.LoggerOptions{Output: &log}))
+		_, err = c.identifyNode(t.Context(), listener.Addr().String())
+		if want := errors.Is(err, secret.ErrOtherSecret); err == nil || (log.Len() > 0) != want {
+			t.Errorf("%s: got %v and the log %q; want a warning: %t", name, err, &log, want)
+		}
 	}
 }
