@@ -126,6 +126,8 @@ func (n *Node) sharedFlags() (flags string) {
 	addIf(c.SecretFile != "", "--secret-file "+c.SecretFile)
 	addIf(c.TokenFile != "", "--token-file "+c.TokenFile)
 	addIf(c.TLSCert != "", "--tls-cert "+c.TLSCert+" --tls-key "+c.TLSKey)
+	addIf(c.TLSCAKey != "", "--tls-ca-key "+c.TLSCAKey)
+	addIf(len(c.TLSSANs) > 0, "--tls-san "+verdict.Quote(strings.Join(c.extraHosts(), ",")))
 	addIf(c.isExposed(), "--insecure")
 	addIf(c.OpenToClients, "--open-to-clients")
 	addIf(c.Replica, "--replica")

@@ -86,8 +86,15 @@ type Config struct {
 	Password string
 	// TLSCert and TLSKey are the paths of a PEM-encoded certificate and its key. If they are set,
 	// clients must use TLS on the same port. They require SecretFile, because nodes use TLS with
-	// each other only if they have a secret. If they are empty, clients use plain HTTP.
+	// each other only if they have a secret.
 	TLSCert, TLSKey string
+	// TLSCAKey is an alternative to TLSCert and TLSKey. It is the path of a PEM file with the
+	// certificate and key of a CA, from which the node issues its own certificate. If all three are
+	// empty, clients use plain HTTP.
+	TLSCAKey string
+	// TLSSANs lists further host names and IP addresses for the certificate from TLSCAKey. Each
+	// element may be a comma-separated list.
+	TLSSANs []string
 	// AllowOrigins lists the origins, such as https://app.example.com, whose web pages may access
 	// keys from a browser (CORS). Each element may be a comma-separated list. "*" allows all
 	// origins and requires TokenFile. Empty allows none.
@@ -289,9 +296,7 @@ func (c Config) Validate() error {
 		"--token-file requires --secret-file: nodes need no token, so without a secret any client could pose as a node")
 	addIf(c.NonAtomic && c.TokenFile != "",
 		"--multi-key is for nodes without --token-file: add multi-key=non-atomic to the tokens that need it")
-	addIf((c.TLSCert == "") != (c.TLSKey == ""), "--tls-cert and --tls-key must be used together")
-	addIf(c.TLSCert != "" && c.TLSKey != "" && !c.hasSecret(),
-		"--tls-cert requires --secret-file: without a secret, other nodes connect to the same port without TLS")
+	c.checkTLS(addIf)
 	if c.usesPassword() {
 		_, err := token.FromPassword(c.Password, c.NonAtomic)
 		addIf(err != nil, "SNAKES_PASSWORD %v", err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // credentials holds the most recently loaded secrets, tokens and certificate. When Serve restarts a
@@ -24,7 +22,7 @@ import (
 type credentials struct {
 	secrets     atomic.Pointer[secret.Set] // zero if there are none
 	tokens      atomic.Pointer[token.Set]  // nil if there are none
-	certificate *web.Certificate           // nil if clients use plain HTTP
+	certificate certificateSource          // nil if clients use plain HTTP
 	files       []*watchedFiles
 }
 
@@ -34,16 +32,12 @@ type credentials struct {
 // Each file is hashed before it is read, so that reloadFiles detects a change between the two
 // steps. The reload functions log their errors in the field "file", which package events hides,
 // because the errors contain paths.
-func (n *Node) loadCredentials() (err error) {
+func (n *Node) loadCredentials() error {
 	if n.files != nil {
 		return nil
 	}
-	if n.cfg.TLSCert != "" {
-		n.files = append(n.files, watchFiles(os.ReadFile, (*Node).reloadCertificate, n.cfg.TLSCert, n.cfg.TLSKey))
-		n.certificate, err = web.LoadCertificate(n.cfg.TLSCert, n.cfg.TLSKey)
-		if err != nil {
-			return newFileError(err, true) // the two files may be in the middle of being replaced
-		}
+	if err := n.loadCertificate(); err != nil {
+		return newFileError(err, true) // the files may be in the middle of being replaced, or the clock wrong
 	}
 	if n.cfg.TokenFile != "" {
 		n.files = append(n.files, watchFiles(secret.ReadFile, (*Node).reloadTokens, n.cfg.TokenFile))
@@ -168,7 +162,7 @@ func (n *Node) newTLSConfig() *tls.Config {
 	peers := n.identity.Server()
 	var clients *tls.Config
 	if n.certificate != nil {
-		clients = n.certificate.TLSConfig()
+		clients = n.newClientTLSConfig()
 	}
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if slices.Contains(hello.SupportedProtos, secret.Protocol) {

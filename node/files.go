@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -138,12 +139,12 @@ func (n *Node) remindOfExpiry(reminded time.Time) time.Time {
 		return reminded
 	}
 	n.logger.Warn("TLS certificate expires soon or has expired; replace the certificate file",
-		"path", n.cfg.TLSCert, "until", lifetime.Ends)
+		"path", cmp.Or(n.cfg.TLSCAKey, n.cfg.TLSCert), "until", lifetime.Ends)
 	return now
 }
 
-// certificateLifetime returns the validity period of the certificate for clients, or nil if there
-// is none.
+// certificateLifetime returns the validity period of the certificate for clients or of its CA, or
+// nil if there is none.
 func (n *Node) certificateLifetime() *client.Lifetime {
 	if n.certificate == nil {
 		return nil
@@ -157,7 +158,8 @@ func (n *Node) reloadCertificate(logger hclog.Logger) error {
 		logger.Error("cannot reload the certificate; keeping the current certificate", "file", err)
 		return err
 	}
-	logger.Info("certificate loaded", "path", n.cfg.TLSCert, "until", n.certificateLifetime().Ends)
+	logger.Info("certificate loaded", "path", cmp.Or(n.cfg.TLSCAKey, n.cfg.TLSCert),
+		"until", n.certificateLifetime().Ends)
 	return nil
 }
 

@@ -54,7 +54,11 @@ func (n *Node) checkJoin(settings []string, isConclusive bool) error {
 		return nil
 	case n.settings.IsOpenUnconfirmed():
 		flags := "--token-file"
-		if !n.settings.TLS && slices.ContainsFunc(protected, func(s sharedSettings) bool { return s.TLS }) {
+		switch {
+		case n.settings.TLS:
+		case slices.ContainsFunc(protected, func(s sharedSettings) bool { return s.CA != "" }):
+			flags += " and --tls-ca-key"
+		case slices.ContainsFunc(protected, func(s sharedSettings) bool { return s.TLS }):
 			flags += ", --tls-cert and --tls-key"
 		}
 		return fmt.Errorf("the members require tokens, but this node would serve all keys without one; "+

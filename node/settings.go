@@ -14,7 +14,7 @@ import (
 // settings returns what the other nodes learn about c, which must have its defaults.
 func (c Config) settings(flags map[string]string) client.Settings {
 	return client.Settings{
-		Tokens: c.hasTokens(), TLS: c.TLSCert != "", Flags: flags,
+		Tokens: c.hasTokens(), TLS: c.TLSCert != "" || c.TLSCAKey != "", Flags: flags,
 		Exposed: c.isExposed(), OpenToClients: c.isOpenToClients(), OpenConfirmed: c.OpenToClients,
 	}
 }

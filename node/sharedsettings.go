@@ -39,6 +39,9 @@ func (n *Node) encodeSettings() string {
 		s.Verifiable = n.certificate.IsValidFor(n.Address())
 		s.CertificateMismatch = n.hasCertificateMismatch()
 	}
+	if ca, ok := n.certificate.(*web.Authority); ok {
+		s.CA = ca.Fingerprint()
+	}
 	return string(web.EncodeLine(s))
 }
 

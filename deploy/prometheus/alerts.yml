@@ -209,8 +209,8 @@ groups:
         expr: snakes_certificate_left_ratio < 0.3
         labels: {severity: ticket}
         annotations:
-          summary: "The TLS certificate of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its lifetime left."
-          action: "Replace the certificate file; the node reloads it automatically. Check why the certificate was not renewed."
+          summary: "The TLS certificate or CA of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its lifetime left."
+          action: "Replace the file of --tls-cert or --tls-ca-key; the node reloads it automatically. Clients must trust a new CA first."
       - alert: SnakesFileRefused
         expr: snakes_node_files_refused > 0
         for: 5m

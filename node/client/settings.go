@@ -6,6 +6,9 @@ type Settings struct {
 	// Tokens reports whether clients need a token, and TLS whether they must use TLS.
 	Tokens bool `json:"tokens,omitempty"`
 	TLS    bool `json:"tls,omitempty"`
+	// CA is the start of the SHA-256 fingerprint of the CA in --tls-ca-key, or empty without that flag.
+	// [Members].Certificate is then the validity period of the CA.
+	CA string `json:"ca,omitempty"`
 	// Exposed, OpenToClients and OpenConfirmed have the same meaning as in [Members].
 	Exposed       bool `json:"exposed,omitempty"`
 	OpenToClients bool `json:"open_to_clients,omitempty"`

@@ -59,8 +59,9 @@ var remedies = map[client.Cause]remedy{
 	},
 	client.CauseSecret: {
 		"they do not share a cluster secret",
-		"Start both nodes with the same --secret-file. Compare the file's checksum on each machine:",
-		command("sha256sum snakes.secret"),
+		"Start both nodes with the same --secret-file. " +
+			"To see whether a node has reloaded or rejected that file, run on its machine:",
+		command("snakes events"),
 	},
 	client.CauseClock: {
 		"their clocks are hours apart",

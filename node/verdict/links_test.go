@@ -86,7 +86,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{
 				"DEGRADED: c failed at " + since + ". They do not share a cluster secret. Reads and writes continue. They stop if one more fails.",
 			},
-			"sha256sum snakes.secret",
+			"snakes events",
 		},
 		{
 			"a machine without a network",

@@ -227,7 +227,7 @@ var settingProblems = []struct {
 		Code: CodeInsecure, Word: Insecure, What: "Any client that can connect to %s can read and write all keys.",
 		Do: "Generate a cluster secret, copy it to every machine, " +
 			"and start the nodes with --secret-file instead of --insecure:",
-		Command: "snakes secret snakes.secret",
+		Command: "snakes secret secret.txt",
 	}},
 	{func(v *client.Members) bool { return v.Protected && v.OpenToClients && !v.OpenConfirmed }, Problem{
 		Code: CodeOpenToClients,
@@ -269,7 +269,7 @@ func (c *cluster) settingProblems() (problems []Problem) {
 	return problems
 }
 
-// certificateProblems reports TLS certificates that have expired or will expire soon.
+// certificateProblems reports TLS certificates and CAs that have expired or will expire soon.
 func (c *cluster) certificateProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		lifetime := n.view.Certificate
@@ -281,16 +281,22 @@ func (c *cluster) certificateProblems() (problems []Problem) {
 			Code: CodeCertificateExpiring,
 			Word: OK,
 			Node: n.name(),
-			What: fmt.Sprintf("The TLS certificate of %s expires at %s.", c.label(n), expiry),
 			Do: "Replace the certificate file; the node reloads it automatically. " +
 				"To show the current certificate:",
 			Command: "openssl s_client -connect " + Quote(n.self.Address) +
 				" < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
 		}
+		subject := "The TLS certificate of " + c.label(n)
+		if s := n.reportedSettings(); s != nil && s.CA != "" {
+			subject = "The certificate authority of " + c.label(n)
+			p.Do = "Create a new CA, add its ca.pem to all clients, and then replace the file of --tls-ca-key:"
+			p.Command = "mkdir new && snakes secret --ca new/ca.key"
+		}
+		p.What = fmt.Sprintf("%s expires at %s.", subject, expiry)
 		if lifetime.Remaining(c.now) == 0 {
 			p.Code = CodeCertificateExpired
 			p.Word = Degraded
-			p.What = fmt.Sprintf("The TLS certificate of %s expired at %s, so clients reject it.", c.label(n), expiry)
+			p.What = fmt.Sprintf("%s expired at %s, so clients reject it.", subject, expiry)
 		}
 		problems = append(problems, p)
 	}

@@ -100,6 +100,9 @@ func comparedFlags(s *client.Settings) map[string]string {
 	if s.TLS {
 		flags["--tls-cert"] = "set"
 	}
+	if s.CA != "" {
+		flags["--tls-ca-key"] = "CA " + s.CA
+	}
 	return flags
 }
 
@@ -115,6 +118,9 @@ func (c *cluster) differingFlagProblems() (problems []Problem) {
 	isMissing := func(f map[string]string) bool { return !AreAtomic(c.bestView(), f["--atomic-db"]) }
 	if !slices.ContainsFunc(flags, isMissing) {
 		delete(all, "--atomic-db") // the flag only creates databases
+	}
+	if all["--tls-ca-key"] != "" {
+		delete(all, "--tls-cert") // a node without TLS also lacks the CA
 	}
 	for _, flag := range slices.Sorted(maps.Keys(all)) {
 		names := make(map[string][]string) // by value

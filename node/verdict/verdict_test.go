@@ -242,7 +242,7 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 		},
 		{"differs", func(m *client.Members) { m.Differs = true }, Degraded, "b has diverged: its records differ from those of most members, although it has seen the same writes.", "snakes status --wait ready --timeout 10m --server http://10.0.0.2:9000"},
 		{"damaged", func(m *client.Members) { m.Disk.Damaged = 2 }, Degraded, "b cannot read 2 of its records.", "snakes events --server http://10.0.0.2:9000"},
-		{"exposed", func(m *client.Members) { m.Exposed = true }, Insecure, "Any client that can connect to b can read and write all keys.", "snakes secret snakes.secret"},
+		{"exposed", func(m *client.Members) { m.Exposed = true }, Insecure, "Any client that can connect to b can read and write all keys.", "snakes secret secret.txt"},
 		{
 			"clock alone", func(m *client.Members) { m.ClockAlone = true }, OK,
 			"The clock of b is not synchronised: if the clock is wrong after all machines have been powered off, keys with a TTL expire too early or too late.", "timedatectl",
@@ -277,6 +277,13 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 				m.Certificate = &client.Lifetime{Begins: now.AddDate(0, 0, -61), Ends: now.AddDate(0, 0, 29)}
 			}, OK, "The TLS certificate of b expires at " + now.AddDate(0, 0, 29).Format(time.RFC3339) + ".",
 			"openssl s_client -connect 10.0.0.2:9000 < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
+		},
+		{
+			"an old CA", func(m *client.Members) {
+				m.Certificate = &client.Lifetime{Begins: now.AddDate(-9, 0, 0), Ends: now.AddDate(1, 0, 0)}
+				m.Members[1].Settings = &client.Settings{TLS: true, CA: "01"}
+			}, OK, "The certificate authority of b expires at " + now.AddDate(1, 0, 0).Format(time.RFC3339) + ".",
+			"mkdir new && snakes secret --ca new/ca.key",
 		},
 		{
 			"a certificate that has ended", func(m *client.Members) {

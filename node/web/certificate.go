@@ -63,14 +63,8 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(textfile.Normalize(cert), textfile.Normalize(key))
 }
 
-// TLSConfig returns the configuration of a server that presents the current certificate.
-func (c *Certificate) TLSConfig() *tls.Config {
-	return &tls.Config{
-		MinVersion:     tls.VersionTLS12,
-		NextProtos:     []string{"http/1.1"},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.current.Load(), nil },
-	}
-}
+// Current returns the certificate, whichever hosts it covers.
+func (c *Certificate) Current([]string) (*tls.Certificate, error) { return c.current.Load(), nil }
 
 // CurlAdvice returns the host name and the options with which curl on this machine can reach the
 // node at host. options is empty if the system trusts the certificate. Otherwise it names the
