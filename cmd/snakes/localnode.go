@@ -147,7 +147,7 @@ func (r *remoteCommands) explainLocalNode(ctx context.Context, server string, ca
 				"Otherwise start it again. If it exited unexpectedly, the last lines of its output show why.")
 		}
 	}
-	return r.printKnownMembers(ctx, found, asked.Scheme)
+	return r.printKnownMembers(ctx, found, asked.Scheme, cause)
 }
 
 // address returns the HOST:PORT on which the node is configured to listen. Unconfigured parts are
@@ -170,8 +170,8 @@ func acceptsConnections(ctx context.Context, address string) bool {
 }
 
 // printKnownMembers prints the cluster status from the members that the local node knew, or the
-// error of each member if none responds.
-func (r *remoteCommands) printKnownMembers(ctx context.Context, found localNode, scheme string) error {
+// error of each member if none responds. cause is the error of the request to the local node.
+func (r *remoteCommands) printKnownMembers(ctx context.Context, found localNode, scheme string, cause error) error {
 	if found.refused != "" {
 		fmt.Fprintf(r.stderr, "The member list is in %s, which belongs to another user. Try: sudo snakes status\n",
 			found.refused)
@@ -196,6 +196,9 @@ func (r *remoteCommands) printKnownMembers(ctx context.Context, found localNode,
 			why := strings.TrimPrefix(errorText(v.Err), fmt.Sprintf("%v: %s: ", client.ErrUnreachable, v.Server))
 			fmt.Fprintf(r.stderr, "  %s: %s\n", v.Server, why)
 		}
+		if i := slices.IndexFunc(views, func(v client.View) bool { return isUnauthorized(v.Err) }); i >= 0 {
+			fmt.Fprint(r.stderr, cmp.Or(r.local.advise(views[i].Err), r.local.advise(cause)))
+		}
 		return nil
 	}
 	fmt.Fprintln(r.stderr, "Status according to the other members:")
@@ -217,7 +220,7 @@ func (r *remoteCommands) surveyKnown(ctx context.Context, servers []string) ([]c
 	views, err := survey(servers, "")
 	var nodes []string
 	for _, v := range views {
-		if rejection, ok := errors.AsType[*client.Error](v.Err); ok && rejection.Code == "unauthorized" {
+		if isUnauthorized(v.Err) {
 			nodes = append(nodes, v.Server)
 		}
 	}

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -15,6 +18,7 @@ import (
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 // localDialTimeout limits connecting to the local node, including the TLS handshake.
@@ -25,11 +29,13 @@ type localServer struct {
 	url     url.URL
 	address string      // the HOST:PORT that dial connects to; url may have a name instead
 	tls     *tls.Config // nil for plain HTTP
-	// certFile is the node's certificate, if it is trusted without --cacert.
+	// certFile is the node's certificate or CA, if it is trusted without --cacert.
 	certFile string
 	// token is from tokenFile, which the options of the package name. Both are empty if the user has given a token or
 	// cannot read the file. The token may be sent only over a connection from dial.
 	token, tokenFile string
+	// tokenErr and certErr are the reasons why the node's token file and certificate are not used.
+	tokenErr, certErr error
 
 	own, others http.Transport
 }
@@ -42,13 +48,34 @@ func listenAddress(bind, port string) string {
 	return localNode{bind: bind, port: port}.address(&url.URL{Host: "127.0.0.1"})
 }
 
-// findLocalAddress returns the address of the local node. A server at the default address takes precedence.
+// findLocalAddress returns the address of the local node. A node at the default address takes precedence.
 func (p program) findLocalAddress(ctx context.Context, options map[string]string) string {
 	configured := p.configuredAddress(options)
-	if standard := listenAddress("", ""); configured != standard && acceptsConnections(ctx, standard) {
+	if standard := listenAddress("", ""); configured != standard && isNode(ctx, standard) {
 		return standard
 	}
 	return configured
+}
+
+// isNode reports whether the server at address is a snakes node. A node with TLS identifies itself
+// when it rejects the request.
+func isNode(ctx context.Context, address string) bool {
+	response := requestHealth(ctx, address)
+	return response != nil && response.Header.Get("Snakes-Node") != ""
+}
+
+// requestHealth requests /-/healthy without TLS, a token or a proxy. It returns the response with
+// its body closed, or nil.
+func requestHealth(ctx context.Context, address string) *http.Response {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	request, _ := http.NewRequestWithContext(ctx, http.MethodHead, "http://"+address+"/-/healthy", nil) // a valid URL
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return nil
+	}
+	_ = response.Body.Close() // it is empty
+	return response
 }
 
 // configuredAddress returns the address that the environment or else the options of the package set.
@@ -64,13 +91,17 @@ func (p program) nodeSetting(options map[string]string, name string) string {
 func (r *remoteCommands) findLocalServer(ctx context.Context, root string) *localServer {
 	options := readOptions(filepath.Join(root, packageOptions))
 	l := &localServer{address: listenAddress(options["SNAKES_BIND"], options["SNAKES_PORT"])}
-	if r.token == "" && r.configuredAddress(options) == l.address {
-		l.token, _ = token.ReadOne(options["SNAKES_TOKEN_FILE"]) // without one, the node asks for a token
+	if r.token == "" && options["SNAKES_TOKEN_FILE"] != "" && r.configuredAddress(options) == l.address {
+		l.token, l.tokenErr = token.ReadOne(options["SNAKES_TOKEN_FILE"])
 	}
 	if l.token != "" {
 		l.tokenFile = options["SNAKES_TOKEN_FILE"]
 	} else {
 		l.address = r.findLocalAddress(ctx, options)
+	}
+	if _, err := os.ReadFile(filepath.Join(root, packageOptions)); errors.Is(err, fs.ErrPermission) {
+		l.tokenErr = err
+		l.certErr = err
 	}
 	l.url = url.URL{Scheme: "http", Host: l.address}
 	r.configureTLS(ctx, l, options)
@@ -119,6 +150,41 @@ func (l *localServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
 	return l.own.RoundTrip(r)
+}
+
+// advise returns lines with the next step after the error err, if its cause lies in the files
+// or the state of the local node. Otherwise, or if l is nil, it returns "".
+func (l *localServer) advise(err error) string {
+	rejection, _ := errors.AsType[*client.Error](err)
+	switch {
+	case l == nil:
+		return ""
+	case isUnauthorized(err) && l.tokenErr != nil:
+		return adviseOnFile("token", l.tokenErr, "--token-file")
+	case rejection != nil && rejection.Status == http.StatusBadRequest && rejection.Code == "" && l.certErr != nil:
+		return adviseOnFile("certificate", l.certErr, "--server https://HOST:PORT and --cacert")
+	case isA[*tls.CertificateVerificationError](err) && l.certFile != "":
+		return fmt.Sprintf("The local node was checked against %s. "+
+			"That certificate has expired, or is not the one that the node has loaded. See its log.\n", l.certFile)
+	case errors.Is(err, client.ErrUnreachable) && isRefused(err) && l.token != "":
+		return "The local node is not running, and only that node receives its token automatically. " +
+			"To query the other members:\n  $ sudo snakes status --token-file " + verdict.Quote(l.tokenFile) + "\n"
+	}
+	return ""
+}
+
+func adviseOnFile(content string, err error, flags string) string {
+	fix := "Restore the file from another node"
+	if errors.Is(err, fs.ErrPermission) {
+		fix = "Run the command with sudo"
+	}
+	return fmt.Sprintf("Cannot use the local node's %s: %v. %s, or pass %s.\n", content, err, fix, flags)
+}
+
+// isUnauthorized reports whether a node has rejected a request for lack of a valid token.
+func isUnauthorized(err error) bool {
+	rejection, ok := errors.AsType[*client.Error](err)
+	return ok && rejection.Code == "unauthorized"
 }
 
 // CloseIdleConnections is called by http.Client.

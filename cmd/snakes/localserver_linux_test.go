@@ -1,16 +1,22 @@
 package main
 
 import (
+	"crypto/tls"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -19,6 +25,9 @@ const localToken = "the-token-of-the-local-node"
 // newEchoServer returns an unstarted server that responds with the URL and the credentials of a request.
 func newEchoServer(t *testing.T, host string) *httptest.Server {
 	listener, err := net.Listen("tcp", host+":0")
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		t.Skip(err)
+	}
 	cluster.Must(t, err)
 	echo := func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Snakes-Node", "echo")
@@ -29,8 +38,9 @@ func newEchoServer(t *testing.T, host string) *httptest.Server {
 	return s
 }
 
-// findPackaged returns commands that have found s through the options of the package.
-func findPackaged(t *testing.T, s *httptest.Server) *remoteCommands {
+// findPackaged returns commands that have found s through the options of the package. more has
+// further lines of the options.
+func findPackaged(t *testing.T, s *httptest.Server, more ...string) *remoteCommands {
 	root := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(root, name)
@@ -43,7 +53,7 @@ func findPackaged(t *testing.T, s *httptest.Server) *remoteCommands {
 	if s.TLS != nil {
 		options += "SNAKES_TLS_CERT=" + write("cert", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 	}
-	write(packageOptions, options)
+	write(packageOptions, options+"\n"+strings.Join(more, "\n"))
 	r := newRemoteCommands(program{getenv: func(string) string { return "" }})
 	r.local = r.findLocalServer(t.Context(), root)
 	return r
@@ -102,5 +112,73 @@ func TestTheLocalNodeIsVerifiedByANameInItsCertificate(t *testing.T) {
 	r.local.tls.RootCAs = nil
 	if got := fetchEcho(t, r, r.local.url.String(), "/key"); !strings.Contains(got, "failed to verify") {
 		t.Errorf("with an untrusted certificate: got %q", got)
+	}
+}
+
+func TestTheLocalNodeIsVerifiedByItsCA(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ca.key")
+	other := filepath.Join(t.TempDir(), "ca.key")
+	p := program{stderr: t.Output()}
+	cluster.Must(t, p.createAuthority(file, nil, ""))
+	cluster.Must(t, p.createAuthority(other, nil, ""))
+	ca, err := web.LoadAuthority(file)
+	cluster.Must(t, err)
+	certificate, err := ca.Current([]string{"127.0.0.1"})
+	cluster.Must(t, err)
+	s := newEchoServer(t, "127.0.0.1")
+	s.TLS = &tls.Config{Certificates: []tls.Certificate{*certificate}}
+	s.StartTLS()
+	check := func(file, want string) {
+		t.Helper()
+		r := findPackaged(t, s, "SNAKES_TLS_CERT=", "SNAKES_TLS_CA_KEY="+file)
+		c, err := r.newClient(r.local.url.String())
+		cluster.Must(t, err)
+		defer c.Close()
+		body, err := c.Raw(t.Context(), "/key")
+		if got := string(body) + r.local.advise(err); !strings.Contains(got, want) {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+	}
+	check(file, localToken)
+	check(other, "checked against "+web.PublicAuthorityFile(other))
+	cluster.Must(t, os.Rename(file, other))
+	check(other, localToken) // its ca.pem is outdated
+	check(file, localToken)  // only ca.pem is readable
+	cluster.Must(t, os.Remove(web.PublicAuthorityFile(file)))
+	check(file, "Cannot use the local node's certificate: open "+file)
+}
+
+func TestOtherProgramsAreNotTakenForANode(t *testing.T) {
+	own := newEchoServer(t, "127.0.0.1")
+	own.Start()
+	other := httptest.NewServer(http.RedirectHandler(own.URL, http.StatusFound))
+	defer other.Close()
+	for s, want := range map[*httptest.Server]bool{own: true, other: false} {
+		if got := isNode(t.Context(), s.Listener.Addr().String()); got != want {
+			t.Errorf("got %t, want %t", got, want)
+		}
+	}
+}
+
+func TestAnUnusableLocalTokenIsExplained(t *testing.T) {
+	s := newEchoServer(t, "127.0.0.1")
+	s.Start()
+	empty := filepath.Join(t.TempDir(), "tokens.txt")
+	cluster.Must(t, os.WriteFile(empty, nil, 0o600))
+	unauthorized := &client.Error{Code: "unauthorized"}
+	r := findPackaged(t, s)
+	s.Close()
+	c, err := r.newClient(r.local.url.String())
+	cluster.Must(t, err)
+	defer c.Close()
+	_, stopped := c.Raw(t.Context(), "/key")
+	for want, got := range map[string]string{
+		empty + " contains no token. Restore": findPackaged(t, s, "SNAKES_TOKEN_FILE="+empty).local.advise(unauthorized),
+		"with sudo":                           (&localServer{tokenErr: fs.ErrPermission}).advise(unauthorized),
+		"$ sudo snakes status --token-file " + r.local.tokenFile: r.local.advise(stopped),
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

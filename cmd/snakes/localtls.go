@@ -12,19 +12,30 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/web"
 )
 
 // configureTLS makes l use TLS if the node has a certificate. Without --cacert, it also adds the node's certificate
-// file to r.rootCAs.
+// or CA to r.rootCAs.
 func (r *remoteCommands) configureTLS(ctx context.Context, l *localServer, options map[string]string) {
-	file := r.nodeSetting(options, "SNAKES_TLS_CERT")
-	text, _ := os.ReadFile(file) // without the file, a node with TLS asks for https:// itself
-	leaf := firstCertificate(textfile.Normalize(text))
+	caKey := r.nodeSetting(options, "SNAKES_TLS_CA_KEY")
+	file := cmp.Or(caKey, r.nodeSetting(options, "SNAKES_TLS_CERT"))
+	if file == "" {
+		return
+	}
+	var certificate *x509.Certificate
+	certificate, l.certErr = readCertificate(file)
+	if caKey != "" && certificate != nil {
+		file = web.TrustFile(caKey, certificate)
+	} else if caKey != "" {
+		file = web.PublicAuthorityFile(caKey)
+		certificate, _ = readCertificate(file) // the error about the configured file is more useful
+	}
+	canVerify := certificate != nil || caKey != "" && r.rootCAs != nil
 	// The node may not have been restarted since TLS was configured.
-	if leaf == nil || servesPlainHTTP(ctx, l.url.String()) {
+	if !canVerify || servesPlainHTTP(ctx, l.address) {
 		return
 	}
 	if r.rootCAs == nil {
@@ -32,9 +43,13 @@ func (r *remoteCommands) configureTLS(ctx context.Context, l *localServer, optio
 		r.rootCAs, _ = systemRootsWith(file) // after an error, the system's roots apply
 	}
 	l.url.Scheme = "https"
+	if caKey != "" { // the node's certificate covers the address that it listens on
+		l.tls = &tls.Config{RootCAs: r.rootCAs, ServerName: l.url.Hostname()}
+		return
+	}
 	advertised := url.URL{Host: r.nodeSetting(options, "SNAKES_ADVERTISE")}
-	host := localHostIn(leaf, l.url.Hostname(), advertised.Hostname())
-	l.tls = &tls.Config{RootCAs: r.rootCAs, ServerName: cmp.Or(host, anyHostIn(leaf))}
+	host := localHostIn(certificate, l.url.Hostname(), advertised.Hostname())
+	l.tls = &tls.Config{RootCAs: r.rootCAs, ServerName: cmp.Or(host, anyHostIn(certificate))}
 	if host == "" {
 		return
 	}
@@ -56,14 +71,18 @@ func anyHostIn(certificate *x509.Certificate) string {
 	return ""
 }
 
-// firstCertificate returns the first certificate in a PEM file, or nil.
-func firstCertificate(text []byte) *x509.Certificate {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+// readCertificate returns the first certificate in a PEM file.
+func readCertificate(file string) (*x509.Certificate, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	for block, rest := pem.Decode(textfile.Normalize(text)); block != nil; block, rest = pem.Decode(rest) {
 		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return certificate
+			return certificate, nil
 		}
 	}
-	return nil
+	return nil, fmt.Errorf("no PEM certificate found in %s", file)
 }
 
 // localHostIn returns a host of this machine that a certificate covers, or "". Its other
@@ -90,14 +109,10 @@ func localHostIn(certificate *x509.Certificate, bound, advertised string) string
 	return ""
 }
 
-// servesPlainHTTP reports whether a node responds at server without TLS. It sends no token.
-func servesPlainHTTP(ctx context.Context, server string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	request, _ := http.NewRequestWithContext(ctx, http.MethodHead, server+"/-/healthy", nil) // the URL is valid
-	request.Close = true
-	response, err := http.DefaultClient.Do(request)
-	return err == nil && response.Body.Close() == nil && response.StatusCode != http.StatusBadRequest
+// servesPlainHTTP reports whether a server responds at address without TLS.
+func servesPlainHTTP(ctx context.Context, address string) bool {
+	response := requestHealth(ctx, address)
+	return response != nil && response.StatusCode != http.StatusBadRequest
 }
 
 // systemRootsWith returns the system's CA certificates together with those in a file.

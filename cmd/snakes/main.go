@@ -24,8 +24,6 @@ func main() {
 		raiseTimerSlack()
 	}
 	abortOnCrash()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal kills the process immediately
 	p := program{
 		args:    os.Args[1:],
 		getenv:  os.Getenv,
@@ -34,8 +32,30 @@ func main() {
 		stdout:  os.Stdout,
 		stderr:  os.Stderr,
 	}
-	os.Exit(p.run(ctx))
+	os.Exit(p.run(newSignalContext()))
 }
+
+// newSignalContext returns a context that SIGINT and SIGTERM cancel with a signalError. The cause
+// from signal.NotifyContext would identify the signal only in its text.
+func newSignalContext() context.Context {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	go func() {
+		cancel(signalError{<-signals})
+		signal.Stop(signals) // a second signal kills the process immediately
+	}()
+	return ctx
+}
+
+// signalError is a context.Canceled that a signal has caused.
+type signalError struct{ signal os.Signal }
+
+// Error implements error.
+func (e signalError) Error() string { return e.signal.String() + " signal received" }
+
+// Unwrap returns context.Canceled.
+func (signalError) Unwrap() error { return context.Canceled }
 
 // program holds the arguments, environment and standard streams of one invocation.
 type program struct {
@@ -72,6 +92,7 @@ func (p program) run(ctx context.Context) int {
 		_, _ = p.stderr.Write(e.Body) // there is nowhere else to report an error
 	} else {
 		fmt.Fprintln(p.stderr, "snakes:", errorText(err))
+		fmt.Fprint(p.stderr, remote.local.advise(err))
 	}
 	return exitCode(err)
 }

@@ -104,6 +104,10 @@ func (n *nodeCommand) addNetworkFlags() {
 	f.StringVar(&n.cfg.SecretFile, "secret-file", "",
 		"`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; "+
 			"reloaded when it changes")
+	f.StringVar(&n.cfg.TLSCAKey, "tls-ca-key", "",
+		"private `FILE` of 'snakes secret --ca', from which the node issues its TLS certificate; replaces --tls-cert")
+	f.StringArrayVar(&n.cfg.TLSSANs, "tls-san", nil,
+		"additional `NAME` or IP address for the certificate from --tls-ca-key; repeatable or comma-separated")
 	f.StringVar(&n.cfg.TLSCert, "tls-cert", "",
 		"`FILE` with the TLS certificate (PEM), which makes TLS mandatory for clients; "+
 			"requires --secret-file; reloaded when it changes")
@@ -243,8 +247,8 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 		defer signal.Stop(hangups)
 		cfg.Reload = hangups
 	}
-	cfg.AwaitBalancers = func() bool { // the cause names the signal, and nobody wants to wait after Ctrl-C
-		return strings.HasPrefix(fmt.Sprint(context.Cause(cmd.Context())), syscall.SIGTERM.String())
+	cfg.AwaitBalancers = func() bool { // nobody wants to wait after Ctrl-C
+		return errors.Is(context.Cause(cmd.Context()), signalError{syscall.SIGTERM})
 	}
 	limitMemory("/", cfg.Logger)
 	tuneCollector()
@@ -268,7 +272,7 @@ func (n *nodeCommand) warnOfMissingUnits(log hclog.Logger) {
 // handlesHangup reports whether SIGHUP makes the node reload its files. Otherwise the signal stops
 // the process, for example when its terminal is closed.
 func handlesHangup(cfg node.Config) bool {
-	return cfg.SecretFile != "" || cfg.TLSCert != "" || cfg.Notify != nil || !hasTerminal()
+	return cfg.SecretFile != "" || cfg.TLSCert != "" || cfg.TLSCAKey != "" || cfg.Notify != nil || !hasTerminal()
 }
 
 // explainStartError appends a suggested fix to a node's error. variables lists the environment

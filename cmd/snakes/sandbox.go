@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -24,7 +25,8 @@ var hiddenDirs = map[string]string{
 // "". Without a supervisor, it only checks for permission errors.
 func (p program) explainSandbox(err error, cfg node.Config) string {
 	const edit = `run "systemctl edit snakes" and, under [Service], add`
-	isDenied := errors.Is(err, syscall.EACCES) && !strings.Contains(err.Error(), "bind: ")
+	isPort := isA[*net.OpError](err)
+	isDenied := errors.Is(err, syscall.EACCES) && !isPort
 	if p.getenv("NOTIFY_SOCKET") == "" {
 		if isDenied && !errors.Is(err, node.ErrFile) { // as in a container whose volume belongs to root
 			return adviseOwner(cfg.Data)
@@ -38,7 +40,7 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 		return fmt.Sprintf("snakes.service can only write to /var/lib/snakes. "+
 			"Mount your disk there, or %s: ReadWritePaths=%s", edit, cfg.Data)
 	}
-	if errors.Is(err, syscall.EACCES) && strings.Contains(err.Error(), "bind: ") {
+	if errors.Is(err, syscall.EACCES) && isPort {
 		return fmt.Sprintf("Ports below 1024 need a capability: %s both AmbientCapabilities=CAP_NET_BIND_SERVICE "+
 			"and CapabilityBoundingSet=CAP_NET_BIND_SERVICE. They have no effect with PrivateUsers=yes.", edit)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"syscall"
@@ -21,7 +22,7 @@ func TestDataOfAnotherUserIsNamedWithThisOne(t *testing.T) {
 		}
 	}
 	for _, err := range []error{
-		nil, fmt.Errorf("listen: bind: %w", syscall.EACCES), fmt.Errorf("%w: secret: %w", node.ErrFile, syscall.EACCES), syscall.EROFS,
+		nil, &net.OpError{Op: "listen", Err: syscall.EACCES}, fmt.Errorf("%w: secret: %w", node.ErrFile, syscall.EACCES), syscall.EROFS,
 	} {
 		if got := p.explainSandbox(err, node.Config{Data: dir}); got != "" {
 			t.Errorf("%v: got %q, want nothing about the data", err, got)

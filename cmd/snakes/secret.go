@@ -5,15 +5,17 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/protocol7/snakes/node/secret"
+	"github.com/protocol7/snakes/node/web"
 )
 
 func newSecretCommand(p program) *cobra.Command {
 	var add, use, drop bool
-	var tokens string
+	var tokens, ca string
 	cmd := &cobra.Command{
 		Use: "secret [FILE]", Short: "Generate or rotate the cluster secret",
 		Long: `Generates a cluster secret and prints it, or writes it to a new FILE that only its owner can read.
@@ -22,6 +24,10 @@ Only nodes that have the same --secret-file can join the cluster.
 The secret does not authenticate clients. With --tokens, the command also creates a file for
 --token-file that contains one admin token. Without a token file, any client can read and write all
 keys.
+
+With --ca, it creates a certificate authority for TLS that is valid for ten years: a private file for
+--tls-ca-key, and ca.pem in the same directory for clients. The CA is independent of the secret, so
+omit FILE to create only a CA. Existing files are never overwritten.
 
 To rotate the secret without downtime, change FILE in three steps. After each step, copy FILE to all
 nodes and wait until 'snakes events' shows that every node has reloaded it.
@@ -32,8 +38,8 @@ nodes and wait until 'snakes events' shows that every node has reloaded it.
 
 FILE keeps its owner and mode, so that the nodes can still read it.`,
 		Example: `  snakes secret secret.txt
-  snakes secret secret.txt --tokens tokens.txt
-  snakes --secret-file secret.txt --token-file tokens.txt
+  snakes secret secret.txt --tokens tokens.txt --ca ca.key
+  snakes --secret-file secret.txt --token-file tokens.txt --tls-ca-key ca.key
   snakes secret --add secret.txt`,
 		Annotations: localCommand,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,6 +51,12 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 				return usageErrorf(cmd, "--add, --use-added and --drop-unused require a FILE")
 			case tokens != "" && (add || use || drop || len(args) == 0):
 				return usageErrorf(cmd, "--tokens only applies when creating a new secret FILE")
+			case ca != "" && (add || use || drop):
+				return usageErrorf(cmd, "--ca cannot be used while rotating the secret")
+			case filepath.Clean(ca) == web.PublicAuthorityFile(ca):
+				return usageErrorf(cmd, "--ca names the private file, such as ca.key; ca.pem is written next to it")
+			case ca != "":
+				return p.createAuthority(ca, args, tokens)
 			case add:
 				return p.changeSecrets(args[0], secret.Add, "has a new secret on its last line")
 			case use:
@@ -63,7 +75,42 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 	cmd.Flags().BoolVar(&use, "use-added", false, "activate the last secret in FILE by moving it to the first line")
 	cmd.Flags().BoolVar(&drop, "drop-unused", false, "remove all secrets from FILE except the active one")
 	cmd.Flags().StringVar(&tokens, "tokens", "", "also write an admin token to this new `FILE`")
+	cmd.Flags().StringVar(&ca, "ca", "", "write a certificate authority to this new private `FILE` and to ca.pem")
 	return cmd
+}
+
+// createAuthority writes a CA to the new file path and to ca.pem. If args names a file, it also
+// calls createSecret. After an error, none of the new files remain.
+func (p program) createAuthority(path string, args []string, tokens string) (err error) {
+	private, public, err := web.GenerateAuthority()
+	if err != nil {
+		return err
+	}
+	removeAfterError := func(path string) {
+		if err != nil {
+			err = errors.Join(err, os.Remove(path))
+		}
+	}
+	if err := secret.CreateFile(path, string(private)); err != nil {
+		return err
+	}
+	defer removeAfterError(path)
+	publicPath := web.PublicAuthorityFile(path)
+	if err := secret.CreateFile(publicPath, string(public)); err != nil {
+		return fmt.Errorf("%w; each CA needs its own directory", err)
+	}
+	defer removeAfterError(publicPath)
+	if err := os.Chmod(publicPath, 0o644); err != nil {
+		return err
+	}
+	if len(args) > 0 {
+		if err := p.createSecret(args[0], tokens); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(p.stderr, "wrote a certificate authority to %s and %s; "+
+		"start each node with --tls-ca-key %[1]s, and give clients only %[2]s\n", path, publicPath)
+	return nil
 }
 
 // createSecret writes a cluster secret to the new file path. Unless tokens is empty, it also writes
