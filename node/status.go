@@ -24,7 +24,6 @@ func (n *Node) createStatus() {
 		Coordinator:         n.replication,
 		Cluster:             n.membership,
 		Monitor:             n.replication.Monitor,
-		OftenLate:           n.replication.OftenLate,
 		Pace:                n.replication.Pace,
 		Store:               n.store,
 		Syncer:              n.replication.Syncer,

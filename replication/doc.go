@@ -70,7 +70,7 @@
 //     disks. A replica acknowledges a write only when it is durable.
 //   - I4: once faults and writes stop, all replicas converge. Every write is sent to all live
 //     members whose disks can accept it, not only to as many as the level needs, and the other
-//     members pull it. So does a lagging member that is too far behind to be sent a commit.
+//     members pull it. So does a lagging member that is too far behind to be sent a write.
 //     At any moment, a node that has seen a dot has its record or a newer record of the key, or
 //     the dot belonged to a collected tombstone. If a disk violates this rule, the nodes detect
 //     it by comparing digests.
@@ -114,12 +114,11 @@
 //
 //   - Peers: a peer that rejects a call, hangs or sends an invalid reply costs only its own
 //     acknowledgement. It is reported to Members, and the default level counts it as down for the rest
-//     of the request: immediately if it rejected the call, and after DefaultSilence if it hangs. A
+//     of the request: immediately if it rejected the call, and after a grace period if it hangs. A
 //     request whose level depends on unresponsive peers waits for them until DefaultTimeout, or for
 //     less than two seconds if this node is partitioned from the majority. A request whose level cannot
 //     be met at all fails immediately. A read or a prepare that has no reply after 50 ms contacts
-//     further replicas, if there are any. The default level does not wait for a member that is often
-//     late; see [Coordinator.OftenLate]. Requests for a head wait only briefly beyond a majority; see
+//     further replicas, if there are any. The default level does not wait for a lagging member; see
 //     [Pace].
 //   - Replicas that do not vote: no request of another node waits for one, and its disk and its
 //     clock affect no other node's decisions. Tombstones wait for it as for any learner.

@@ -96,20 +96,6 @@ func TestAnOldStallDoesNotShortenTheGracePeriod(t *testing.T) {
 	})
 }
 
-func TestPlainWritesAndExplicitLevelsWaitForALaggingMember(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		a := cl["a"]
-		a.peers.set("b", takes(time.Millisecond))
-		a.peers.set("c", takes(40*time.Millisecond))
-		a.commitFor(t, time.Second)
-		if !a.Pace("c").IsLagging {
-			t.Fatal("c is not lagging")
-		}
-		wantReceipt(t, a.mustPut(t, "k", "v", replication.LevelDefault), "3/3")
-		wantReceipt(t, a.mustPut(t, "k", "v", 3), "3/3")
-	})
-}
-
 func TestAMemberIsFoundLaggingWithoutRequests(t *testing.T) {
 	for slow, want := range map[string]bool{"": false, "c": true, "bc": false} {
 		inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {

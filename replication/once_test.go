@@ -186,27 +186,6 @@ func TestAWriteWhoseProbeFailsHasNoEffect(t *testing.T) {
 	}
 }
 
-func TestASlowProbeDoesNotShortenTheTimeoutOfTheWrite(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		a := cl["a"]
-		a.peers.set("b", takes(40*time.Millisecond))
-		a.peers.set("c", takes(replication.DefaultSilence-10*time.Millisecond))
-		wantReceipt(t, a.mustPut(t, "k", "v", replication.LevelDefault), "3/3")
-		a.wantNoneBlamed(t)
-	})
-}
-
-func TestAFrozenPeerDelaysAProbedWriteByOneTimeout(t *testing.T) {
-	for _, frozen := range []string{"b", "c"} {
-		runInCluster(t, frozen, "abc", setup{}, func(t *testing.T, cl cluster) {
-			cl.spoil(frozen, freezes)
-			began := time.Now()
-			wantReceipt(t, cl["a"].mustPut(t, "k", "v", replication.LevelDefault), "2/3 missing node-"+frozen)
-			wantTook(t, began, replication.DefaultSilence)
-		})
-	}
-}
-
 // Without a synced majority no probe can succeed. The write stays available, but if it meets a newer
 // record it can neither count that nor be stamped again.
 func TestAWriteWithoutASyncedMajority(t *testing.T) {

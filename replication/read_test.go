@@ -451,7 +451,7 @@ func TestReadAtAllWaitsForTheSlowAndAtDefaultDoesNot(t *testing.T) {
 		cl.put(t, "c", record("foo", "newer", at(-5)))
 		start = time.Now()
 		wantReceipt(t, wantRead(t, cl["a"], replication.LevelDefault, "new"), "2/3 missing node-c")
-		wantTook(t, start, replication.DefaultSilence)
+		wantTook(t, start, gracePeriod)
 	})
 }
 

@@ -72,22 +72,6 @@ func TestOneSlowDiskDoesNotSetThePaceOfAContendedKey(t *testing.T) {
 	}
 }
 
-func TestOnlyTheDefaultLevelOfAnUpdateSkipsASlowDisk(t *testing.T) {
-	inCluster(t, "abc", withSlowDisks("c", 200*time.Millisecond), func(t *testing.T, cl cluster) {
-		wantReceipt(t, cl["a"].mustPut(t, "k", "", replication.LevelDefault), "3/3") // measures the disks
-		for level, want := range map[replication.Level]string{replication.LevelDefault: "2/3", replication.LevelAll: "3/3"} {
-			value := level.String()
-			receipt, err := cl["a"].PutIf(t.Context(), "k", []byte(value), "", level, func(replication.Meta) bool { return true })
-			if err != nil {
-				t.Fatal(err)
-			}
-			wantReceipt(t, receipt, want)
-			time.Sleep(time.Second) // fake time, in which the slow disk stores the record
-			cl.wantHeld(t, "k", value, "abc")
-		}
-	})
-}
-
 // No write precedes the updates, so the first leases are granted before the latency is known.
 func TestManyClientsShareAKeyWhenAllDisksAreSlow(t *testing.T) {
 	const clients = 66

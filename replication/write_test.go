@@ -72,8 +72,8 @@ func TestOneBadPeerCostsItsOwnAcknowledgementAlone(t *testing.T) {
 		reported       bool // to Members, as having failed
 	}{
 		"refuses":       {func(cl cluster) { cl.spoil("c", refuses) }, soon, soon, true},
-		"is frozen":     {func(cl cluster) { cl.spoil("c", freezes) }, replication.DefaultSilence, 5 * time.Second, true},
-		"is slow":       {func(cl cluster) { cl.spoil("c", takes(2*time.Second)) }, replication.DefaultSilence, 2 * time.Second, true},
+		"is frozen":     {func(cl cluster) { cl.spoil("c", freezes) }, gracePeriod, 5 * time.Second, true},
+		"is slow":       {func(cl cluster) { cl.spoil("c", takes(2*time.Second)) }, gracePeriod, 2 * time.Second, true},
 		"says nothing":  {nonsense(), soon, soon, true},
 		"says too much": {nonsense(replication.Outcome{}, replication.Outcome{}), soon, soon, true},
 		"took nothing":  {nonsense(replication.Outcome{}), soon, soon, true},
@@ -97,6 +97,9 @@ func TestOneBadPeerCostsItsOwnAcknowledgementAlone(t *testing.T) {
 				}
 				wantReceipt(t, receipt, "2/3 missing node-c")
 				cl.wantHeld(t, "foo", "bar", "ab")
+				if row.byDefault == gracePeriod { // a member is down only after the full timeout
+					clientRequests["put"].repeatFor(t, cl["a"], replication.DefaultSilence)
+				}
 				if failures := cl["a"].members.failures.all(); (len(failures) > 0) != row.reported {
 					t.Errorf("reported as failed: got %q, want any %v", failures, row.reported)
 				}
@@ -134,17 +137,6 @@ func TestOneBadPeerCostsItsOwnAcknowledgementAlone(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestAfterTheFirstLossNobodyWaitsAgain(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		cl.spoil("c", freezes)
-		for _, want := range []time.Duration{replication.DefaultSilence, 0, 0} {
-			start := time.Now()
-			cl["a"].mustPut(t, "foo", "", replication.LevelDefault)
-			wantTook(t, start, want)
-		}
-	})
 }
 
 func TestIsolatedNodeOfThreeRefuses(t *testing.T) {
@@ -336,7 +328,9 @@ func TestSilentPeersDoNotKeepAWriteFromBeingStampedAnew(t *testing.T) {
 		for _, level := range []replication.Level{replication.LevelQuorum, replication.LevelDefault} {
 			start := time.Now()
 			receipt := cl["a"].mustPut(t, "foo", "new", level)
-			wantReceipt(t, receipt, "2/3 missing node-c")
+			if receipt.Acks != 2 {
+				t.Errorf("got %d acknowledgements, want 2", receipt.Acks)
+			}
 			cl.wantHeld(t, "foo", "new", "ab")
 			if got := time.Since(start); got > time.Second {
 				t.Errorf("took %v, want no more than the silence", got)
@@ -732,7 +726,7 @@ func TestAnAnswerThatWasNotHeardAccusesNobody(t *testing.T) {
 // A call that is queued behind others is slow, but the peer is not silent as long as it responds to
 // them.
 func TestASlowAnswerOfANodeThatAnswersOthersAccusesNobody(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("b", takes(1500*time.Millisecond))
 		for _, answers := range []bool{true, false} {
@@ -743,8 +737,7 @@ func TestASlowAnswerOfANodeThatAnswersOthersAccusesNobody(t *testing.T) {
 				}
 				return answers
 			}
-			a.mustPut(t, "foo", "bar", replication.LevelDefault)
-			wantTook(t, begun, replication.DefaultSilence)
+			a.mustPut(t, "foo", "bar", replication.LevelAll)
 			if got := len(a.members.failures.all()) > 0; got == answers {
 				t.Errorf("answers others %t: got failures %q", answers, a.members.failures.all())
 			}
@@ -759,6 +752,7 @@ func TestAnAnswerThatComesWithTheAccusationCounts(t *testing.T) {
 		a := cl["a"]
 		a.peers.set("b", takes(1500*time.Millisecond))
 		a.peers.answers = func(id string, _ time.Time) bool { return len(a.members.failures.all()) > 0 }
+		a.SetAwaited([]string{"b"}) // so that the write waits for the full timeout
 		a.mustPut(t, "foo", "bar", replication.LevelDefault)
 		if got := a.members.failures.all(); len(got) != 1 {
 			t.Errorf("got failures %q, want one", got)

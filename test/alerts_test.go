@@ -145,6 +145,13 @@ func TestAReplicaThatIsTooSmallPagesNobody(t *testing.T) {
 	}, true, firing{"SnakesNotReady", "small"})
 }
 
+func TestOnlyALastingLagFiresAnAlert(t *testing.T) {
+	t.Parallel()
+	const series = `snakes_peer_lagging{instance="a",peer="c"}`
+	checkAlerts(t, map[string]string{series: "0+0x60 1 1 1 0+0x1737"}, true)
+	checkAlerts(t, map[string]string{series: strings.Repeat("1 1 1 0 ", 450) + "1"}, true, firing{"SnakesMemberLagging", ""})
+}
+
 func TestASecondClusterPagesOnlyIfTheContactLasts(t *testing.T) {
 	t.Parallel()
 	checkAlerts(t, map[string]string{

@@ -25,6 +25,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}."
           action: "If {{ $labels.peer }} is running, check the network between the two nodes. GET /-/members on each node shows its view."
+      # The gauge drops whenever the clients pause, so the rule uses its average.
+      - alert: SnakesMemberLagging
+        expr: max by (job, peer) (avg_over_time(snakes_peer_lagging[10m])) > 0.5
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.peer }} cannot keep up, so writes are acknowledged without its copy."
+          action: "Run 'snakes status', which shows whether its disk or its link is the likely cause. Also check its CPU."
       # A replica that is too small affects only its own clients. SnakesNotReady reports it.
       - alert: SnakesNoWrites
         expr: snakes_node_writable == 0 unless snakes_node_replica == 1
@@ -117,7 +125,7 @@ groups:
         expr: snakes_peer_behind_seconds > 600
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.peer }} has been lagging behind {{ $labels.instance }} for {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.peer }} has been missing writes of {{ $labels.instance }} for {{ $value | humanizeDuration }}."
           action: "If the member is down, restart it or remove it with 'snakes forget'. If it is running, its log shows why it cannot catch up."
       - alert: SnakesPullsFail
         expr: sum by (instance) (increase(snakes_sync_pulls_total{result!="complete"}[10m])) > 3

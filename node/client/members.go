@@ -293,13 +293,13 @@ type Member struct {
 	// "failed" if the node is read-only until it restarts. It is empty otherwise, and always empty
 	// for nodes of the first release. Later releases may add values.
 	Disk string `json:"disk,omitempty"`
-	// Late is set while the member often responds late, so that requests at the default level through
-	// the responding node do not wait for it.
+	// Late is set in addition to Lagging if the member's link or CPU is the likely cause, and not its
+	// disk. Releases before 1.8.0 may set it alone.
 	Late bool `json:"late,omitempty"`
-	// Lagging is set while the member keeps responding much later than the majority, so that atomic databases and
-	// messages do not wait for it.
+	// Lagging is set while the member keeps responding much later than the majority, so that requests
+	// at the default level through the responding node do not wait for it.
 	Lagging bool `json:"lagging,omitempty"`
-	// Awaited is set while atomic databases wait for the member because it blocks the purging of tombstones.
+	// Awaited is set while writes wait for the member because it blocks the purging of tombstones.
 	Awaited bool `json:"awaited,omitempty"`
 	// MemoryFull is set while the node has no memory for new keys. Unless it is a replica, all
 	// nodes then reject them.

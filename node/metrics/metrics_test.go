@@ -34,6 +34,7 @@ type fake struct {
 	port     transport.Stats
 	requests replication.CoordinatorStats
 	refusal  error
+	lagging  string
 	peers    map[string]replication.PeerStatus
 	skew     error
 	sync     replication.SyncStats
@@ -80,6 +81,10 @@ func (f *fakeStore) Space() disk.Space                              { return f.r
 func (f *fakeMonitor) Peer(id string) (replication.PeerStatus, bool) {
 	status, known := f.peers[id]
 	return status, known
+}
+
+func (f *fakeCoordinator) Pace(id string) replication.Pace {
+	return replication.Pace{IsLagging: id == f.lagging}
 }
 
 // newFake returns the healthy node a, with peers b and c. Peer c has not responded yet.
@@ -156,6 +161,7 @@ snakes_journal_sync_duration_seconds_sum 0.004`},
 	{"the secret file cannot be read again", func(f *fake) { f.files = []string{"secret file"} }, `snakes_node_files_refused 1`},
 	{"this node's clock is wrong", func(f *fake) { f.skew = errors.New("behind") }, `snakes_clock_agrees 0`},
 	{"a second cluster appears", func(f *fake) { f.snapshot.Foreign = []string{"x:1"} }, `snakes_foreign_nodes 1`},
+	{"a member is lagging", func(f *fake) { f.lagging = idB }, `snakes_peer_lagging{peer="b"} 1`},
 	{"a member fails", func(f *fake) { m := f.member(idC); m.State, m.Live = membership.Failed, false }, `
 snakes_members{state="alive"} 2
 snakes_members{state="failed"} 1

@@ -29,6 +29,7 @@ type Sources struct {
 		Stats() replication.CoordinatorStats
 		Writable() error
 		ConflictStats() replication.ConflictStats
+		Pace(id string) replication.Pace
 	}
 	// Monitor tracks the state of the other members. Its Skew returns nil if this node's clock
 	// agrees with theirs.
@@ -191,6 +192,8 @@ func (s Sources) writePeers(w metricWriter, snapshot *membership.Snapshot) {
 		}
 		w.writeGauge("peer_live", "1 if requests are sent to the member, 0 while it is skipped.",
 			fromBool(m.Live), "peer", label)
+		w.writeGauge("peer_lagging", "1 while the member is so slow that writes are acknowledged without its copy.",
+			fromBool(s.Coordinator.Pace(m.ID).IsLagging), "peer", label)
 		status, known := s.Monitor.Peer(m.ID)
 		if !known {
 			continue // omit the series until the member has responded, because 0 would look healthy

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// lateAfter is how long a batch may be in flight before it counts as late and stops blocking
+	// overdueAfter is how long a batch may be in flight before it counts as overdue and stops blocking
 	// later batches. It equals the time that coordinators wait for an unresponsive peer. A shorter
 	// time would send more concurrent batches to a slow peer. A longer time would keep the first
 	// requests to a recovered peer waiting behind lost batches.
-	lateAfter = replication.DefaultSilence
+	overdueAfter = replication.DefaultSilence
 	// batchTimeout is the timeout of a batch. No read or write waits longer than this for a call.
-	// Together with lateAfter, it bounds the batches in flight to an unresponsive peer at 11, or
+	// Together with overdueAfter, it bounds the batches in flight to an unresponsive peer at 11, or
 	// maxBatches times as many if they are full.
 	batchTimeout = replication.DefaultStragglerTimeout
 	// batchCalls and batchBytes limit a batch to the amount that a Store appends to its journal in
@@ -35,7 +35,7 @@ const (
 	// queueCalls is the maximum number of queued calls per batcher, not counting those in flight.
 	// At this length, the calls themselves use about as much memory as their values are allowed to.
 	queueCalls = 16384
-	// checkInterval is the interval between checks for late batches and expired calls.
+	// checkInterval is the interval between checks for overdue batches and expired calls.
 	checkInterval = 50 * time.Millisecond
 )
 
@@ -43,7 +43,7 @@ const (
 type batchLimits struct {
 	calls      int // maximum number of calls in a batch
 	bytes      int // maximum size of a batch that has more than one call
-	width      int // maximum number of batches in flight, not counting late or oversized ones
+	width      int // maximum number of batches in flight, not counting overdue or oversized ones
 	queueCalls int // maximum number of queued calls
 	// maxBytes limits the total size of the calls that are queued or in flight. A call of any size
 	// is accepted if the queue is empty and the batches in flight are within the limit.
@@ -65,7 +65,7 @@ var errTooManyCalls = fmt.Errorf("%w: too many requests are queued for that node
 // calls. Calls that arrive while a batch is in flight are queued and form the next batch, so
 // batches grow with the load. On a long link, a window allows several small batches in flight.
 //
-// A batch that gets no response within lateAfter stops blocking the
+// A batch that gets no response within overdueAfter stops blocking the
 // queue. Calls that exceed the limits are rejected. A call can also expire or be abandoned by its
 // caller, which does not affect the other calls:
 //
@@ -121,8 +121,8 @@ type batch[Q, A any] struct {
 	calls   []*queuedCall[Q, A]
 	bytes   int
 	callers int       // number of calls that are not done
-	due     time.Time // when the batch becomes late
-	late    bool
+	due     time.Time // when the batch becomes overdue
+	overdue bool
 	// blocksQueue is set if a queued call must not overtake the batch through the window.
 	blocksQueue bool
 	// hasOnlyNotices is set if isNotice selects all calls. repeated has the notices that are sent before calls.
@@ -183,7 +183,7 @@ func (b *batcher[Q, A]) sendBatches() {
 		var notices []*queuedCall[Q, A]
 		for _, f := range b.batches {
 			switch {
-			case f.late:
+			case f.overdue:
 			case f.bytes > b.bytes: // a single large call is expected to be slow
 			case f.hasOnlyNotices && f.bytes <= b.bytes/2 && len(notices) == 0 && !b.areNotices(b.queue):
 				notices = append(notices, f.calls...)
@@ -232,7 +232,7 @@ func (b *batcher[Q, A]) takeBatch(now time.Time) *batch[Q, A] {
 		return true
 	})
 	next.callers = len(next.calls)
-	next.due = now.Add(lateAfter + replication.TransferTime(next.bytes))
+	next.due = now.Add(overdueAfter + replication.TransferTime(next.bytes))
 	b.queuedBytes -= next.bytes
 	return next
 }
@@ -317,11 +317,11 @@ func (c *queuedCall[Q, A]) fail(cause error) {
 
 func notSent(err error) error { return fmt.Errorf("%w: %w", replication.ErrNotSent, err) }
 
-// cancelUnused cancels a batch that is late and has no callers left. A batch that is not late keeps
+// cancelUnused cancels a batch that is overdue and has no callers left. A batch that is not overdue keeps
 // running even without callers, because cancelling it closes the connection, and reconnecting costs
 // more than reading the response.
 func (f *batch[Q, A]) cancelUnused() {
-	if f.late && f.callers == 0 {
+	if f.overdue && f.callers == 0 {
 		f.cancel()
 	}
 }
@@ -342,14 +342,14 @@ func (b *batcher[Q, A]) scheduleCheck() {
 	b.checking = true
 }
 
-// check marks overdue batches as late, sends the calls that they were blocking, and fails expired
+// check marks the overdue batches, sends the calls that they were blocking, and fails expired
 // calls.
 func (b *batcher[Q, A]) check() {
 	b.mu.Lock()
 	now := time.Now()
 	calls := slices.Clone(b.queue)
 	for _, f := range b.batches {
-		f.late = !now.Before(f.due)
+		f.overdue = !now.Before(f.due)
 		f.cancelUnused()
 		calls = append(calls, f.calls...)
 	}

@@ -257,7 +257,7 @@ func TestWhatIsTooMuchToWaitIsRefusedAtOnce(t *testing.T) {
 			if c := r.begin(strings.Repeat("l", 20)); !c.done {
 				taken++
 			}
-			time.Sleep(lateAfter + time.Millisecond) // that on its way is late
+			time.Sleep(overdueAfter + time.Millisecond) // that on its way is late
 		}
 		if taken != 2 {
 			t.Errorf("a node that is silent was given %d large calls, want 2: one more than fits", taken)
@@ -284,14 +284,14 @@ func TestABatchWithoutAnswerHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoad(t, defaultLimits(64<<20))
 		lost := r.begin("lost")
-		time.Sleep(lateAfter / 2)
+		time.Sleep(overdueAfter / 2)
 		next := r.begin("next")
-		time.Sleep(lateAfter/2 - time.Nanosecond)
+		time.Sleep(overdueAfter/2 - time.Nanosecond)
 		r.want(t, "before patience ends", "lost")
 		time.Sleep(time.Nanosecond)
 		r.want(t, "when patience ends", "lost", "next")
 		r.arrive(1, nil)
-		next.want(t, "NEXT", lateAfter/2)
+		next.want(t, "NEXT", overdueAfter/2)
 		soon := r.begin("soon")
 		r.want(t, "one is late", "lost", "next", "soon")
 		r.arrive(2, nil)
@@ -323,14 +323,14 @@ func TestNoticesDelayNoOtherCallAndAreNotOvertaken(t *testing.T) {
 func TestFewBatchesAreOnTheirWayToASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoad(t, defaultLimits(64<<20))
-		for range int(3 * batchTimeout / (lateAfter / 4)) {
+		for range int(3 * batchTimeout / (overdueAfter / 4)) {
 			r.begin("foo")
-			time.Sleep(lateAfter / 4)
+			time.Sleep(overdueAfter / 4)
 			synctest.Wait()
 			r.batcher.mu.Lock()
 			flying, queued := len(r.batcher.batches), len(r.queue)
 			r.batcher.mu.Unlock()
-			if most := int((batchTimeout + lateAfter - 1) / lateAfter); flying > most {
+			if most := int((batchTimeout + overdueAfter - 1) / overdueAfter); flying > most {
 				t.Fatalf("%d batches are on their way, want %d at most", flying, most)
 			}
 			if queued > 4 {
@@ -372,12 +372,12 @@ func TestABatchThatNobodyWaitsForEndsOnceItIsLate(t *testing.T) {
 		if err := ended(0); err != nil {
 			t.Errorf("nobody waits and it is not late: got %v, want that it goes on", err)
 		}
-		time.Sleep(lateAfter)
+		time.Sleep(overdueAfter)
 		if err := ended(0); !errors.Is(err, context.Canceled) {
 			t.Errorf("nobody waits and it is late: got %v, want that it ends", err)
 		}
 		a := r.begin("a")
-		time.Sleep(lateAfter)
+		time.Sleep(overdueAfter)
 		if err := ended(1); err != nil {
 			t.Errorf("one waits and it is late: got %v, want that it goes on", err)
 		}
@@ -469,21 +469,21 @@ func TestANodeIsSilentWhileItAnswersNothing(t *testing.T) {
 		want("a call that is in no batcher", time.Now(), true)
 		only := time.Now()
 		begin()
-		time.Sleep(lateAfter / 4)
+		time.Sleep(overdueAfter / 4)
 		answer(nil)
 		want("the only one has just been answered", only, false)
-		time.Sleep(lateAfter / 4)
+		time.Sleep(overdueAfter / 4)
 		want("a call that is in no batcher, after an old answer", time.Now(), true)
 		first := time.Now()
 		begin()
-		time.Sleep(lateAfter / 2)
+		time.Sleep(overdueAfter / 2)
 		second := time.Now()
 		begin()
 		want("nothing answered", first, true)
-		time.Sleep(lateAfter / 4)
+		time.Sleep(overdueAfter / 4)
 		answer(nil)
 		want("one was begun, then another answered", second, false)
-		time.Sleep(lateAfter / 4)
+		time.Sleep(overdueAfter / 4)
 		third := time.Now()
 		begin()
 		want("nothing answered since", third, true)
@@ -567,24 +567,24 @@ func nextCheck(d time.Duration) time.Duration {
 func TestACallEndsWhenItsTimeIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoad(t, defaultLimits(64<<20))
-		later := time.Now().Add(lateAfter + time.Second)
-		sent := r.at("sent", time.Now().Add(lateAfter/2))
-		soon, next, last := r.at("soon", time.Now().Add(lateAfter/3)), r.at("next", later), r.at("last", later.Add(time.Nanosecond))
-		time.Sleep(lateAfter / 2)
-		soon.wantError(t, context.DeadlineExceeded, nextCheck(lateAfter/3))
-		soon.wantError(t, replication.ErrNotSent, nextCheck(lateAfter/3))
+		later := time.Now().Add(overdueAfter + time.Second)
+		sent := r.at("sent", time.Now().Add(overdueAfter/2))
+		soon, next, last := r.at("soon", time.Now().Add(overdueAfter/3)), r.at("next", later), r.at("last", later.Add(time.Nanosecond))
+		time.Sleep(overdueAfter / 2)
+		soon.wantError(t, context.DeadlineExceeded, nextCheck(overdueAfter/3))
+		soon.wantError(t, replication.ErrNotSent, nextCheck(overdueAfter/3))
 		time.Sleep(checkInterval)
-		sent.wantError(t, context.DeadlineExceeded, nextCheck(lateAfter/2))
+		sent.wantError(t, context.DeadlineExceeded, nextCheck(overdueAfter/2))
 		if errors.Is(sent.err, replication.ErrNotSent) {
 			t.Errorf("over on its way: got %v, want no ErrNotSent", sent.err)
 		}
 		r.want(t, "a call is over", "sent")
-		time.Sleep(lateAfter/2 - checkInterval)
+		time.Sleep(overdueAfter/2 - checkInterval)
 		r.want(t, "a batch is late", "sent", "next,last")
 		time.Sleep(time.Second)
-		next.wantError(t, context.DeadlineExceeded, lateAfter+time.Second)
+		next.wantError(t, context.DeadlineExceeded, overdueAfter+time.Second)
 		time.Sleep(checkInterval)
-		last.wantError(t, context.DeadlineExceeded, lateAfter+time.Second+checkInterval)
+		last.wantError(t, context.DeadlineExceeded, overdueAfter+time.Second+checkInterval)
 		r.arrive(1, nil)
 		time.Sleep(batchTimeout)
 		if r.batcher.mu.Lock(); r.checking {

@@ -51,9 +51,9 @@ const (
 	maxStamp = 128
 	maxOp    = 16
 	// pipelineLateAfter is how long a request may be pending before its pipeline is replaced. It is
-	// slightly shorter than lateAfter, so that the batch that follows a late one uses a new
+	// slightly shorter than overdueAfter, so that the batch that follows an overdue one uses a new
 	// connection.
-	pipelineLateAfter = lateAfter - lateAfter/20
+	pipelineLateAfter = overdueAfter - overdueAfter/20
 	// upgradeBackoff is how long a peer gets only HTTP requests after a failed upgrade.
 	upgradeBackoff = time.Second
 )

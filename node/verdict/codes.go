@@ -51,14 +51,13 @@ const (
 	// CodeMemberNotQueried means that a member or replica is alive according to other nodes, but the
 	// command could not query it.
 	CodeMemberNotQueried Code = "member-not-queried"
-	// CodeMemberLate means that a member often responds late, so the default level does not wait for
-	// it.
+	// CodeMemberLate means that a member often responds late, probably because of its link or CPU.
 	CodeMemberLate Code = "member-late"
-	// CodeMemberLagging means that a member cannot keep up, so writes to atomic databases are
-	// acknowledged without its copy.
+	// CodeMemberLagging means that a member cannot keep up, so writes are acknowledged without its
+	// copy.
 	CodeMemberLagging Code = "member-lagging"
 	// CodeMemberAwaited means that a member is so far behind that it blocks the purging of tombstones,
-	// so writes to atomic databases wait for it.
+	// so writes wait for it.
 	CodeMemberAwaited Code = "member-awaited"
 	// CodeLinkBroken means that a node cannot reach another node.
 	CodeLinkBroken Code = "link-broken"

@@ -30,7 +30,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 	}
 	return slices.Concat(
 		problems,
-		c.lateProblems(),
+		c.lagProblems(),
 		c.memoryProblems(),
 		c.rosterProblems(),
 		c.sizeProblems(),

@@ -38,8 +38,7 @@
 //   - failed: plain requests that failed on nodes which the fault did not affect.
 //   - error window: the longest time without a successful plain read or write on such a node, as
 //     mean and maximum. It is 0 if the fault affects all nodes. Requests wait for a frozen or
-//     partitioned node for 950 ms, but do not fail. With slow syncs, a read first waits to repair
-//     the slow node and a write then waits for it again, which can more than double the window.
+//     partitioned node for one grace period, but do not fail.
 //   - time to recover: the time from the end of the fault until all nodes are ready and have the
 //     same data, as mean and maximum.
 //

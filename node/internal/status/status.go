@@ -68,8 +68,6 @@ type Reporter struct {
 	ArchivedBytes func() uint64
 	// LinkProblems returns the connectivity problems between this node and its peers.
 	LinkProblems func() []client.LinkProblem
-	// OftenLate returns the ids of the members that often respond late. It may be nil.
-	OftenLate func() []string
 	// Pace returns how a member keeps up with the majority. It may be nil.
 	Pace func(id string) replication.Pace
 	// Drained reports whether clients should choose other nodes.

@@ -86,7 +86,7 @@ func (r *Reporter) View() client.Members {
 		if m.ID == purging.Blocker {
 			member.BlockingSeconds = int64(purging.BlockerDelay.Seconds())
 		}
-		member.Late = r.OftenLate != nil && slices.Contains(r.OftenLate(), m.ID)
+		member.Late = r.Pace != nil && r.Pace(m.ID).LagsInLookups
 		member.Lagging = r.Pace != nil && r.Pace(m.ID).IsLagging
 		member.Awaited = r.Pace != nil && r.Pace(m.ID).IsAwaited
 		r.addMeasurements(&member)

@@ -18,7 +18,7 @@ import (
 // either would have stored it on a majority. The version that a majority has never decreases
 // (invariant I1).
 func (r *read) fallBackToCommitted(ctx context.Context) bool {
-	if ctx.Err() != nil || r.Level != quorum.LevelDefault && r.Level != quorum.LevelQuorum {
+	if ctx.Err() != nil || !r.Level.AcceptsMajority() {
 		return false
 	}
 	committed, found := r.Quorum().CommittedVersion(func(member int) (version.Version, bool) {

@@ -148,7 +148,7 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 	existing.Union(c.replica.Seen())
 	done.Began = existing
 	if from != nil {
-		done.Began = from.Delivered(done.Began) // this node may have been lagging
+		done.Began = from.Delivered(done.Began) // this node may have lacked some writes
 	}
 	if done.Began == nil {
 		return receipt, ErrUnknownMarker

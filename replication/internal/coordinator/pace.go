@@ -7,17 +7,13 @@ import (
 	"github.com/protocol7/snakes/replication/internal/request"
 )
 
-// OftenLate returns the ids of the members that the default level does not wait for, because their replies
-// are often late. The caller must not modify the result.
-func (c *Coordinator) OftenLate() []string { return c.sender.OftenLate() }
-
 // Pace returns how a member keeps up with the majority.
 func (c *Coordinator) Pace(id string) request.Pace { return c.sender.Pace(id) }
 
 // Latency returns the recent average round trip to a peer, or 0 if it is unknown.
 func (c *Coordinator) Latency(id string) time.Duration { return c.sender.Latency(id) }
 
-// SetAwaited sets the members that commits wait for even if they are slow. ids must not be modified afterwards.
+// SetAwaited sets the members that writes wait for even if they are lagging. ids must not be modified afterwards.
 func (c *Coordinator) SetAwaited(ids []string) { c.sender.SetAwaited(ids) }
 
 // IsHeldUp reports whether a live member does not keep up while a majority writes quickly.

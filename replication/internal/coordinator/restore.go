@@ -283,6 +283,7 @@ func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record) (delete
 	}
 	r := c.sender.NewRequest(op, quorum.LevelQuorum)
 	r.Op = request.OpRestore
+	r.SetPatient()
 	r.TransferTime = kv.TransferTime(request.SizeOf(records))
 	r.RequireLocal = true
 	if err := r.CheckStart(); err != nil {

@@ -143,15 +143,12 @@ func (c *Coordinator) newKeptRound(u *update, unlock func()) *sharedUpdate {
 		decided:  time.Now(),
 	}
 	s.record.Version = version.Version{Timestamp: kept.committed.Timestamp, Dot: c.replica.NewDot()}
-	if c.sender.HasSlowMember() {
-		s.level = quorum.LevelQuorum // slow members still get the record
-	}
 	return s
 }
 
 // runKeptRound sends the record of a round from newKeptRound.
 func (c *Coordinator) runKeptRound(s *sharedUpdate) {
-	sent := c.sendShares(c.appendShares(nil, s), request.WriteOptions{Until: s.deadline.At})
+	sent := c.sendShares(c.appendShares(nil, s), request.WriteOptions{Until: s.deadline.At, IsUpdate: true})
 	s.isStored = s.isStored && sent.HasSameView(s.promises)
 	c.finishUpdate(s)
 }

@@ -14,7 +14,7 @@ import (
 //	plain writes ──▶ lane ──▶ probe ────▶ versions ───────────▶ records ──▶ done
 //	updates ───────▶ lane ──▶ prepare ──▶ confirm the trials ──▶ records ──▶ done
 //	                             │                                  │
-//	                             └──── unusual or late replies ─────┴──▶ the write continues on its own
+//	                             └──── unusual or slow replies ─────┴──▶ the write continues on its own
 //
 // A write that continues on its own receives the replies to the messages that the round has sent for it,
 // so the round needs no retries and no error handling.

@@ -65,7 +65,7 @@ func (c *Coordinator) newSharedUpdate(t target) (s *sharedUpdate) {
 	if len(updates) != 1 || updates[0].skipsRead || !c.sender.CanStartWrite(t.level) {
 		return nil
 	}
-	if t.level != quorum.LevelDefault && t.level != quorum.LevelQuorum {
+	if !t.level.AcceptsMajority() {
 		return nil // other levels need the promises of all members, see proposer.prepare
 	}
 	unlock, isLocked := c.proposers.TryLock(t.key)
@@ -184,12 +184,11 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 		hasRival = hasRival || c.hasRival(s.base.Version)
 		mayKeepBallot = mayKeepBallot || s.update.series != nil && c.replica.Members.View().Upgraded
 	}
-	skipsSlow := c.sender.HasSlowMember()
 	promises := c.sender.PrepareAll(requests, request.PrepareOptions{
-		AskAll: hasRival || mayKeepBallot, IsPatient: mayKeepBallot, SkipsSlow: skipsSlow,
+		AskAll: hasRival || mayKeepBallot, IsPatient: mayKeepBallot,
 	})
 	decided := time.Now()
-	options := request.WriteOptions{Turn: t}
+	options := request.WriteOptions{Turn: t, IsUpdate: true}
 	confirmed := batch[:0]
 	shares := make([]*share, 0, len(batch))
 	for i, s := range batch {
@@ -202,9 +201,6 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 		}
 		if options.Until.IsZero() || s.deadline.At.Before(options.Until) {
 			options.Until = s.deadline.At
-		}
-		if skipsSlow {
-			s.level = quorum.LevelQuorum // slow members still get the record
 		}
 		confirmed = append(confirmed, s)
 		shares = c.appendShares(shares, s)

@@ -57,7 +57,7 @@ func (c *Coordinator) runWriteRound(batch []*sharedWrite, t *request.Turn) {
 			stamped = append(stamped, &s.share)
 		}
 	}
-	c.sendShares(stamped, request.WriteOptions{Probe: probe, Turn: t})
+	c.sendShares(stamped, request.WriteOptions{Turn: t})
 	for _, s := range batch {
 		close(s.done)
 	}
@@ -83,6 +83,7 @@ func (w *write) awaitRound(ctx context.Context) (receipt kv.Receipt, isDone bool
 			w.record.Version = s.record.Version
 			w.confirmed = s.probe.Confirmed
 			w.continueAs(s.follow())
+			w.IsLastChance = !w.confirmed
 			return kv.Receipt{}, false
 		}
 		w.restart()

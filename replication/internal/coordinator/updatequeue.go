@@ -20,7 +20,7 @@ import (
 type updateQueue struct {
 	mu sync.Mutex // guards byTarget and its values
 	// byTarget has an entry exactly while a goroutine or a shared round works on that target.
-	byTarget map[target]*backlog
+	byTarget map[target]*targetQueue
 }
 
 // target is what updates must have in common to share a round.
@@ -29,8 +29,8 @@ type target struct {
 	level quorum.Level
 }
 
-// backlog is the queue of one target.
-type backlog struct {
+// targetQueue is the queue of one target.
+type targetQueue struct {
 	updates []*update // oldest first
 	// clients is the number of updates that were queued when the last round ended.
 	clients int
@@ -46,9 +46,9 @@ func (q *updateQueue) add(u *update) (isFirst bool) {
 	b := q.byTarget[u.target]
 	if isFirst = b == nil; isFirst {
 		if q.byTarget == nil {
-			q.byTarget = make(map[target]*backlog)
+			q.byTarget = make(map[target]*targetQueue)
 		}
-		b = new(backlog)
+		b = new(targetQueue)
 		q.byTarget[u.target] = b
 	} else {
 		u.trial = trial{} // the updates before it make the result obsolete, and it may be large

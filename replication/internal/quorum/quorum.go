@@ -17,7 +17,7 @@ type Level int
 
 const (
 	// LevelDefault requires three replicas, or fewer if fewer members are available, but always at
-	// least a majority. A member is available if it is live, not often late and, for
+	// least a majority. A member is available if it is live, not lagging and, for
 	// reads, synced. View.DefaultLevel can override this level.
 	LevelDefault Level = 0
 	// LevelOne requires one replica.
@@ -67,6 +67,9 @@ func (l Level) String() string {
 	return strconv.Itoa(int(l))
 }
 
+// AcceptsMajority reports whether any majority can meet l, in a cluster of any size.
+func (l Level) AcceptsMajority() bool { return l == LevelDefault || l == LevelQuorum }
+
 // Majority returns the size of a majority of n members. Any two majorities share a member.
 func Majority(n int) int { return n/2 + 1 }
 
@@ -91,7 +94,7 @@ type VoteState uint8
 const (
 	NotAsked   VoteState = iota // has not been sent the request
 	Pending                     // is expected to reply
-	Silent                      // has not replied in time, but still may
+	Overdue                     // has not replied in time, but still may
 	Acked                       // has acknowledged the request
 	Superseded                  // has a newer record than it was sent; does not count as an acknowledgement
 	Failed                      // returned an error or an invalid reply
@@ -104,7 +107,7 @@ func (s VoteState) Result() VoteResult {
 		return VoteWon
 	case Pending:
 		return VotePending
-	case NotAsked, Silent:
+	case NotAsked, Overdue:
 		return VoteStalled
 	}
 	return VoteLost
@@ -116,7 +119,7 @@ type VoteResult uint8
 // The results of a request, ordered from worst to best.
 const (
 	VoteLost    VoteResult = iota // the level can no longer be met
-	VoteStalled                   // the level requires replicas that are silent
+	VoteStalled                   // the level requires replicas that are overdue
 	VotePending                   // the pending replicas can meet the level
 	VoteWon                       // the level is met
 )
@@ -132,8 +135,8 @@ type Rule struct {
 	*View
 	Level Level
 	Read  bool
-	// Late lists the ids of the members that are often late. LevelDefault does not count them as available.
-	Late []string
+	// Lagging lists the ids of the members that LevelDefault does not count as available.
+	Lagging []string
 }
 
 // EffectiveLevel returns the level that the request must meet. For LevelDefault, that is
@@ -189,8 +192,8 @@ func (q Rule) isUsable(i int) bool {
 	return m.Live && (m.Synced || !q.Read)
 }
 
-// isLate reports whether member i is in q.Late.
-func (q Rule) isLate(i int) bool { return len(q.Late) > 0 && slices.Contains(q.Late, q.Members[i].ID) }
+// IsLagging reports whether member i is in q.Lagging.
+func (q Rule) IsLagging(i int) bool { return slices.Contains(q.Lagging, q.Members[i].ID) }
 
 // CanReadSelf reports whether this node's own record can take part in a read. On a synced replica it can,
 // although it counts toward no level.
@@ -233,14 +236,14 @@ func (q Rule) Tally(roster []int, stateOf func(i int) VoteState) Tally {
 			t.Acks++
 		case Pending:
 			t.pending++
-		case Silent:
-			t.silent++
+		case Overdue:
+			t.overdue++
 		}
 		if q.isUsable(i) {
 			t.Alive++
 			// A member that became live after a write was sent never receives that write, so it
 			// must not raise the write's default level. A read can still query that member.
-			if state != Failed && state != Silent && (q.Read || state != NotAsked) && !q.isLate(i) {
+			if state != Failed && state != Overdue && (q.Read || state != NotAsked) && !q.IsLagging(i) {
 				available++
 			}
 		}
@@ -252,8 +255,8 @@ func (q Rule) Tally(roster []int, stateOf func(i int) VoteState) Tally {
 // Tally holds the counts of one roster for one request: its size (Known), the available members
 // (Alive), the acknowledgements that the level requires (Need), and the replicas in each state.
 type Tally struct {
-	Known, Alive, Need    int
-	Acks, pending, silent int
+	Known, Alive, Need     int
+	Acks, pending, overdue int
 }
 
 // Result returns the result of the request within this roster.
@@ -263,7 +266,7 @@ func (t Tally) Result() VoteResult {
 		return VoteWon
 	case t.Acks+t.pending >= t.Need:
 		return VotePending
-	case t.Acks+t.pending+t.silent >= t.Need:
+	case t.Acks+t.pending+t.overdue >= t.Need:
 		return VoteStalled
 	}
 	return VoteLost

@@ -15,7 +15,7 @@ import (
 
 // A picture has one character per replica; the replicas are called a, b, c, ... in order.
 //
-//   - acknowledged        ? asked, expected to answer     ~ asked and silent
+//   - acknowledged        ? asked, expected to answer     ~ asked and overdue
 //     < superseded          ! failed, though live           - live, not asked
 //     . not live            n live, not synced
 func picture(level Level, read bool, replicas string, rosters ...string) (Rule, func(id string) VoteState) {
@@ -32,7 +32,7 @@ func picture(level Level, read bool, replicas string, rosters ...string) (Rule, 
 	if len(rosters) == 0 {
 		view.Rosters = [][]string{everybody}
 	}
-	states := map[byte]VoteState{'+': Acked, '?': Pending, '~': Silent, '<': Superseded, '!': Failed}
+	states := map[byte]VoteState{'+': Acked, '?': Pending, '~': Overdue, '<': Superseded, '!': Failed}
 	return Rule{View: NewView(view, nil), Level: level, Read: read}, func(id string) VoteState {
 		if i := int(id[0] - 'a'); i < len(replicas) {
 			return states[replicas[i]]
@@ -197,7 +197,7 @@ func dumbOutlook(q Rule, of func(id string) VoteState) VoteResult {
 			live, acks := 0, 0
 			for _, id := range roster {
 				for _, m := range q.View.Members {
-					bad := of(id) == Failed || of(id) == Silent || of(id) == NotAsked && !q.Read
+					bad := of(id) == Failed || of(id) == Overdue || of(id) == NotAsked && !q.Read
 					if m.ID == id && m.Live && !bad && (m.Synced || !q.Read) {
 						live++
 					}
@@ -217,7 +217,7 @@ func dumbOutlook(q Rule, of func(id string) VoteState) VoteResult {
 		return VoteWon
 	case passes(Acked, Pending):
 		return VotePending
-	case passes(Acked, Pending, Silent):
+	case passes(Acked, Pending, Overdue):
 		return VoteStalled
 	}
 	return VoteLost

@@ -195,11 +195,11 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 // reportFailure reports a failed exchange to Members. A disk error counts as a response, and a
 // timeout is ignored if overload explains it.
 func (m *Monitor) reportFailure(id string, began time.Time, err error) {
-	isLate := errors.Is(err, context.DeadlineExceeded)
+	hasTimedOut := errors.Is(err, context.DeadlineExceeded)
 	switch {
 	case kv.IsDiskError(err):
 		m.cfg.Members.Responded(id)
-	case isLate && (m.cfg.Coordinator.IsOverloaded(began) || !m.cfg.Peers.Silent(id, began)):
+	case hasTimedOut && (m.cfg.Coordinator.IsOverloaded(began) || !m.cfg.Peers.Silent(id, began)):
 		// One of the two nodes is overloaded, so the peer is slow but not dead.
 	default:
 		m.cfg.Members.Failed(id, began, err)

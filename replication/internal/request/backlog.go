@@ -8,16 +8,16 @@ import (
 	"github.com/protocol7/snakes/replication/internal/quorum"
 )
 
-// This file limits what atomic databases send to a member that cannot keep up. That member pulls the rest.
+// This file limits the writes that are sent to a member that cannot keep up. That member pulls the rest.
 
-// maxBacklog is how long a commit may be in flight to a lagging member before that member gets no further ones.
+// maxBacklog is how long a write may be in flight to a lagging member before that member gets no further ones.
 const maxBacklog = 500 * time.Millisecond
 
-// ErrBacklog is the result of a commit that a lagging member was not sent. Request.SendRecord sends it regardless.
+// ErrBacklog is the result of a write that a lagging member was not sent. Request.SendRecord sends it regardless.
 var ErrBacklog = fmt.Errorf("%w: that node is still busy with earlier writes", kv.ErrNotSent)
 
-// limitBacklog returns the function that receives the result of a commit for a member. If the member is too far
-// behind, it fails the call and returns nil. The commit would expire in the queue, whereas a pull copies only the last
+// limitBacklog returns the function that receives the result of a write for a member. If the member is too far
+// behind, it fails the call and returns nil. The write would expire in the queue, whereas a pull copies only the last
 // write of each key.
 func (s *Sender) limitBacklog(view *quorum.View, id string, size int, answer answerFunc) answerFunc {
 	if s.isCongested(id, size) {
@@ -37,7 +37,7 @@ func (s *Sender) limitBacklog(view *quorum.View, id string, size int, answer ans
 	if time.Since(since.(time.Time)) < maxBacklog {
 		return answer
 	}
-	s.lateness.observeMiss(view, id)
+	s.paces.observeMiss(view, id, diskCall)
 	answer(nil, ErrBacklog)
 	return nil
 }

@@ -65,8 +65,7 @@ func (s *Sender) writeTo(id string, records []kv.Record, until time.Time, t *Tur
 	if until.IsZero() {
 		until = sent.Add(kv.DefaultStragglerTimeout + kv.TransferTime(SizeOf(records)))
 	}
-	view := s.Members().View()
-	isBystander := view.IsOtherReplica(id)
+	isBystander := s.Members().View().IsOtherReplica(id)
 	if isBystander {
 		t = nil
 	}
@@ -81,7 +80,6 @@ func (s *Sender) writeTo(id string, records []kv.Record, until time.Time, t *Tur
 			took := time.Since(sent)
 			s.latencies.observe(id, took)
 			s.observeWrite(id, took)
-			s.lateness.observe(view, id, writeCall, took-min(took, kv.TransferTime(SizeOf(records))))
 		}
 		s.Report(id, sent, cmp.Or(err, findInvalid(records, outcomes)))
 		if errors.Is(err, kv.ErrDiskFull) { // it concerns the whole call, so the records may be stored

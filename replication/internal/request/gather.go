@@ -13,8 +13,8 @@ const (
 	// request to a spare one (Dean and Barroso, "The Tail at Scale", 2013). It is longer than a
 	// lookup takes under load, and too short for a person to notice.
 	HedgeAfter = 50 * time.Millisecond
-	// lateFor is how long a replica that was late is contacted only after all others.
-	lateFor = time.Second
+	// hedgedFor is how long a replica that has caused a hedged request is contacted only after all others.
+	hedgedFor = time.Second
 )
 
 // Query defines the calls of a read and handles their replies.
@@ -65,7 +65,7 @@ func (r *Request) FinishGather(ctx context.Context, q Query) error {
 				continue
 			}
 		case quorum.VoteStalled:
-			if r.hasGrace && r.IsWorthRetrying() { // a promise blocks the repair, so the caller proposes the record
+			if r.hasGrace && r.HasPreempted() && r.IsWorthRetrying() { // a promise blocks the repair
 				return r.QuorumError("", nil)
 			}
 		case quorum.VoteLost:
@@ -77,7 +77,7 @@ func (r *Request) FinishGather(ctx context.Context, q Query) error {
 	}
 }
 
-// askOrHedge is askEnough, and also sends a hedged request if a replica has become late.
+// askOrHedge is askEnough, and also sends a hedged request if one is due.
 func (r *Request) askOrHedge(ctx context.Context, q Query) quorum.VoteResult {
 	result := r.askEnough(ctx, q)
 	if r.hedge && result == quorum.VotePending {
@@ -85,6 +85,14 @@ func (r *Request) askOrHedge(ctx context.Context, q Query) quorum.VoteResult {
 	}
 	r.hedge = false
 	return result
+}
+
+// hedgeAt returns when a call without a reply causes a hedged request.
+func (r *Request) hedgeAt(vote *Vote) time.Time {
+	if slices.Contains(r.lagging, vote.ID) {
+		return vote.sent
+	}
+	return vote.sent.Add(HedgeAfter)
 }
 
 // askEnough queries further replicas until the level can be met or none is left.
@@ -126,7 +134,7 @@ func (r *Request) askAnother(ctx context.Context, q Query) bool {
 }
 
 // nextPeer returns the peer to ask next, or nil if none is left. Peers are taken in round-robin order, or
-// by latency if the request prefers the nearest. Peers that were recently late follow, and those that are
+// by latency if the request prefers the nearest. Hedged, silent and lagging peers follow, and those that are
 // draining or not synced come last.
 func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 	first := 0
@@ -146,7 +154,7 @@ func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 		rank := 0
 		if members[i].Draining || !members[i].Synced {
 			rank = 2
-		} else if r.sender.wasLate(vote.ID) || slices.Contains(r.late, vote.ID) {
+		} else if r.sender.wasHedged(vote.ID) || rule.IsLagging(i) || r.sender.Pace(vote.ID).IsSilent {
 			rank = 1
 		}
 		if best == nil || rank < bestRank ||

@@ -15,7 +15,7 @@ import (
 // reference to the request, which calls may outlive.
 type inbox struct {
 	ready    wait.Signal              // signalled when the replies become due
-	majority atomic.Pointer[majority] // Request.majority, for the calls that outlive the request
+	majority atomic.Pointer[majority] // nil until a majority has replied, see grace.go
 
 	mu      sync.Mutex // guards the fields below
 	replies []Reply    // oldest first

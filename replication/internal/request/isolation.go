@@ -6,7 +6,7 @@ import (
 	"github.com/protocol7/snakes/replication/internal/quorum"
 )
 
-// isolationPause is how often a request that depends on silent members checks whether this node is isolated.
+// isolationPause is how often a request that depends on overdue members checks whether this node is isolated.
 const isolationPause = 50 * time.Millisecond
 
 // isIsolated reports whether the request should fail before its deadline, so that its client can use another node.
@@ -19,7 +19,7 @@ func (r *Request) isIsolated() bool {
 	}
 	stateOf := func(member int) quorum.VoteState {
 		state := r.StateOf(member)
-		if state == quorum.Silent && !q.Members[member].Live {
+		if state == quorum.Overdue && !q.Members[member].Live {
 			return quorum.Failed
 		}
 		return state

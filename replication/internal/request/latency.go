@@ -1,9 +1,12 @@
 package request
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/protocol7/snakes/replication/internal/quorum"
 )
 
 // latencies holds a moving average of the latency of each replica. The samples come from writes and
@@ -34,3 +37,25 @@ func (l *latencies) of(id string) time.Duration {
 	}
 	return 0
 }
+
+// ofMajority returns the highest average among the fastest majority of the members.
+func (l *latencies) ofMajority(view *quorum.View) time.Duration {
+	averages := make([]time.Duration, 0, 8)
+	for _, id := range view.LevelRosters()[0] {
+		averages = append(averages, l.of(id))
+	}
+	if len(averages) == 0 {
+		return 0
+	}
+	slices.Sort(averages)
+	return averages[quorum.Majority(len(averages))-1]
+}
+
+// observeWrite records that a replica, which may be this node, has finished a write.
+func (s *Sender) observeWrite(id string, took time.Duration) {
+	s.writeTimes.observe(id, max(0, took-s.roundTrips.of(id)))
+	s.paces.noteReply(id, diskCall)
+}
+
+// Latency returns the recent average round trip to a peer, or 0 if it is unknown.
+func (s *Sender) Latency(id string) time.Duration { return s.roundTrips.of(id) }

@@ -12,7 +12,7 @@ import (
 )
 
 // writePatience is how long a Multicall waits for replicas to store its records. It is shorter than
-// kv.DefaultSilence, so that only the requests that follow it have to detect silent replicas.
+// kv.DefaultSilence, so that only the requests that follow it wait for the full timeout.
 const writePatience = kv.DefaultSilence / 4
 
 // Multicall sends the messages of many requests with one call to each replica. A message is a record
@@ -82,8 +82,6 @@ type PrepareOptions struct {
 	AskAll bool
 	// IsPatient waits for as long as WriteAll does. It needs AskAll, because nothing is hedged meanwhile.
 	IsPatient bool
-	// SkipsSlow is Request.SkipsSlow.
-	SkipsSlow bool
 }
 
 // PrepareAll sends prepare messages to at least a majority. It normally waits for at most HedgeAfter.
@@ -94,7 +92,6 @@ func (s *Sender) PrepareAll(requests []kv.PromiseRequest, options PrepareOptions
 	if options.IsPatient {
 		m.r.Deadline = s.DeadlineIn(writePatience)
 	}
-	m.r.SkipsSlow = options.SkipsSlow
 	ask := func(vote *Vote) {
 		_, answer := m.begin(vote)
 		s.prepare(vote.ID, requests, answer)
@@ -111,10 +108,9 @@ type WriteOptions struct {
 	Level quorum.Level
 	// Until is when the calls to peers expire, or zero for the timeout of plain writes.
 	Until time.Time
-	// Probe is the probe that preceded the records, or nil. A replica that has not replied to it gets
-	// no extra time, so that a frozen replica delays a write only once.
-	Probe *Probe
-	Turn  *Turn
+	// IsUpdate is true unless the records are plain writes.
+	IsUpdate bool
+	Turn     *Turn
 }
 
 // WriteAll sends records to all live members, including learners and this node, as far as their disks can
@@ -122,8 +118,10 @@ type WriteOptions struct {
 func (s *Sender) WriteAll(records []kv.Record, options WriteOptions) *Multicall {
 	m := &Multicall{r: s.NewRequest(OpPut, options.Level)}
 	m.r.Deadline = s.DeadlineIn(writePatience)
-	for i := range records {
-		m.r.LimitWaitFor(records[i].Key)
+	if options.IsUpdate {
+		for i := range records {
+			m.r.AdaptToUpdate(records[i].Key)
+		}
 	}
 	isUniform := true
 	var answers []answerFunc
@@ -145,10 +143,6 @@ func (s *Sender) WriteAll(records []kv.Record, options WriteOptions) *Multicall 
 		l, answer := m.begin(vote)
 		l.records = storable
 		l.positions = positions
-		if options.Probe.isUnanswered(vote.ID) {
-			l.sent = options.Probe.Began
-			m.r.Deadline.At = l.sent.Add(writePatience)
-		}
 		if vote.ID == m.r.Self && !s.Writer.admit(storable...) {
 			answer(nil, kv.ErrLocalQueueFull)
 			answer = nil
@@ -296,7 +290,10 @@ func (m *Multicall) Snapshot() Request {
 // begins in the View of the Multicall, so it notices every roster change since the messages were sent.
 func (m *Multicall) Follow(i int, op string, level quorum.Level) Request {
 	r := m.r.sender.newRequestIn(m.r.began, op, level)
-	r.majority = m.r.majority
+	r.inbox = newInbox(r.view)
+	if m.r.inbox != nil {
+		r.inbox.majority.Store(m.r.inbox.majority.Load())
+	}
 	follow := func(l *leg) (f follower, isSent bool) {
 		f.position = l.positionOf(i)
 		if f.position == omitted {
@@ -304,6 +301,7 @@ func (m *Multicall) Follow(i int, op string, level quorum.Level) Request {
 		}
 		vote := r.voteByID(l.id)
 		f.call = r.BeginCall(vote)
+		f.call.isTimed = false // the leg is timed
 		vote.sent = l.sent
 		return f, true
 	}

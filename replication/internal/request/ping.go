@@ -35,7 +35,6 @@ func (s *Sender) ping() {
 	r := s.NewRequest(OpGet, quorum.LevelQuorum)
 	defer r.Stop()
 	r.hedges = false
-	r.hasGrace = true
 	r.isPing = true
 	r.Deadline = s.DeadlineIn(kv.DefaultSilence + PingInterval)
 	r.Local().SetResult(nil)
@@ -54,7 +53,7 @@ func (s *Sender) ping() {
 	}
 	// If a member has replied to another call meanwhile, only the next ping can show that it has become silent.
 	isInFlight := func(vote *Vote) bool {
-		return vote.Call != nil && (vote.State != quorum.Silent || s.Pace(vote.ID).IsSilent)
+		return vote.Call != nil && (vote.State != quorum.Overdue || s.Pace(vote.ID).IsSilent)
 	}
 	handle := func(vote *Vote, got Reply) { vote.SetResult(got.Err) }
 	for r.Result() == quorum.VotePending || slices.ContainsFunc(awaited, isInFlight) {
@@ -67,15 +66,15 @@ func (s *Sender) ping() {
 // CheckLagging reports whether a member is lagging, even if this node sends it no requests. If the recent status
 // exchanges suggest that, it pings the members for a few seconds. The caller must hold a count of s.Running.
 func (s *Sender) CheckLagging(ctx context.Context, id string) bool {
-	s.lateness.mu.Lock()
-	g := s.lateness.lagOf(id)
-	isSuspect := len(g.roundTrips) > 0 && slices.Max(g.roundTrips) > g.tolerance(0)
-	s.lateness.mu.Unlock()
+	s.paces.mu.Lock()
+	h := s.paces.of(id)
+	isSuspect := len(h.roundTrips) > 0 && slices.Max(h.roundTrips) > MinLag+lagTrips*h.distance
+	s.paces.mu.Unlock()
 	for began := time.Now(); isSuspect && !s.Pace(id).IsLagging; {
 		s.Ping()
-		s.lateness.mu.Lock()
-		limit := time.Duration((0.5 + g.score) * float64(time.Second)) // each stall justifies further pings
-		s.lateness.mu.Unlock()
+		s.paces.mu.Lock()
+		limit := time.Duration((0.5 + h.score) * float64(time.Second)) // each stall justifies further pings
+		s.paces.mu.Unlock()
 		isSuspect = time.Since(began) < limit && wait.Sleep(ctx, PingInterval) == nil
 	}
 	return s.Pace(id).IsLagging

@@ -71,15 +71,6 @@ func (p *Probe) isDegraded() bool {
 	return slices.ContainsFunc(view.Members, isCatchingUp) || slices.ContainsFunc(p.Votes, cannotServe)
 }
 
-// isUnanswered reports whether the replica with the given id was asked and has not replied. p may be nil.
-func (p *Probe) isUnanswered(id string) bool {
-	if p == nil {
-		return false
-	}
-	vote := p.voteByID(id)
-	return vote != nil && (vote.State == quorum.Pending || vote.State == quorum.Silent)
-}
-
 // FailLike marks the replicas that have failed a probe as failed for the same reason.
 func (r *Request) FailLike(p *Probe) {
 	for i := range r.Votes {

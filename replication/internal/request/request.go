@@ -32,7 +32,7 @@ type Request struct {
 	sender *Sender
 	Op     string
 	read   bool
-	// hedges is true if the request contacts one more replica when one is late.
+	// hedges is true if the request contacts one more replica when one is slow to reply.
 	hedges bool
 	// hedge is true if a hedged request is due now.
 	hedge bool
@@ -40,15 +40,20 @@ type Request struct {
 	prefersNearest bool
 	// RequireLocal is true if this node must be one of the replicas that respond.
 	RequireLocal bool
-	// SkipsSlow is true while prepare messages are not sent to slow members, see isSlow.
-	SkipsSlow bool
+	// SkipsLagging is true while prepare messages are not sent to lagging members.
+	SkipsLagging bool
 	// ReadsOwnRecord makes a synced replica query itself too, although its reply does not count.
 	ReadsOwnRecord bool
-	late           []string // see quorum.Rule.Late
-	// hasGrace limits the wait for the members beyond a majority, see grace.go. majority is nil until one has replied.
+	lagging        []string // see quorum.Rule.Lagging
+	// hasGrace limits the wait for the members beyond a majority, see grace.go.
 	hasGrace bool
-	majority *majority
-	isPing   bool
+	// IsLastChance is true if another round might not find out whether the record took effect. Only
+	// a majority of acknowledgements then starts the grace period, and rejections do not.
+	IsLastChance bool
+	// awaitsOwnDisk exempts this node from the grace period and from being skipped, so that a client
+	// can read its write here at level one. In larger clusters, any three members meet the level.
+	awaitsOwnDisk bool
+	isPing        bool
 
 	Level quorum.Level
 	Self  string
@@ -114,19 +119,23 @@ func (s *Sender) NewRequest(op string, level quorum.Level) Request {
 
 // newRequestIn is NewRequest for a request that began in the given View.
 func (s *Sender) newRequestIn(view *quorum.View, op string, level quorum.Level) Request {
+	effective := quorum.Rule{View: view, Level: level}.EffectiveLevel()
 	r := Request{
 		sender:         s,
 		Op:             op,
 		read:           op == OpGet || op == OpList || op == OpBackup,
 		hedges:         op == OpGet || op == OpList,
-		prefersNearest: op == OpGet && (quorum.Rule{View: view, Level: level}).EffectiveLevel() == quorum.LevelQuorum,
-		late:           s.OftenLate(),
+		prefersNearest: op == OpGet && effective == quorum.LevelQuorum,
+		hasGrace:       level.AcceptsMajority() && op != OpBackup,
 		Level:          level,
 		Self:           view.Self,
 		view:           view,
 		began:          view,
 		Votes:          make([]Vote, len(view.Members)),
 	}
+	r.lagging = s.paces.skipped(r.read)
+	r.SkipsLagging = len(r.lagging) > 0
+	r.awaitsOwnDisk = !r.read && effective == quorum.LevelDefault && len(view.Indexes[0]) == 3 && view.InForce(r.Self)
 	for i := range r.Votes {
 		vote := &r.Votes[i]
 		m := &view.Members[i]
@@ -142,6 +151,13 @@ func (s *Sender) newRequestIn(view *quorum.View, op string, level quorum.Level) 
 	return r
 }
 
+// SetPatient makes the request wait for slow members as if its level needed them. It must precede
+// the first call.
+func (r *Request) SetPatient() {
+	r.hasGrace = false
+	r.SkipsLagging = false
+}
+
 // Quorum returns the quorum rule for the current View. Call it again after each reply, which may
 // have revealed a roster change.
 func (r *Request) Quorum() quorum.Rule {
@@ -154,7 +170,7 @@ func (r *Request) Quorum() quorum.Rule {
 			}
 		}
 	}
-	return quorum.Rule{View: r.view, Level: r.Level, Read: r.read, Late: r.late}
+	return quorum.Rule{View: r.view, Level: r.Level, Read: r.read, Lagging: r.lagging}
 }
 
 // Local returns the vote of this node. If this node is not a member, the vote is not one of Votes.
@@ -211,7 +227,7 @@ func (r *Request) canPass() bool {
 // Result returns whether the request has met its level or still can.
 func (r *Request) Result() quorum.VoteResult {
 	result := r.Quorum().Evaluate(r.StateOf)
-	if r.RequireLocal {
+	if r.RequireLocal || r.awaitsOwnDisk && r.Local().State == quorum.Pending {
 		result = min(result, r.Local().State.Result())
 	}
 	return result
@@ -317,7 +333,7 @@ func (r *Request) Receipt(v version.Version) kv.Receipt {
 		m := &q.Members[member]
 		if state == quorum.Acked {
 			receipt.Acks++
-		} else if !m.Live || state == quorum.Failed || state == quorum.Silent {
+		} else if !m.Live || state == quorum.Failed || state == quorum.Overdue {
 			receipt.Missing = append(receipt.Missing, cmp.Or(m.Name, m.ID))
 		}
 	}

@@ -19,8 +19,8 @@ func TestSilenceTakesTwoChecks(t *testing.T) {
 		"checked too soon":       {waited: kv.DefaultSilence - last - 1, checks: []time.Duration{0}, want: quorum.Pending},
 		"checked once":           {waited: time.Minute, want: quorum.Pending},
 		"checked again at once":  {waited: time.Minute, checks: []time.Duration{0, last - 1}, want: quorum.Pending},
-		"checked again in time":  {waited: 950 * time.Millisecond, checks: []time.Duration{last}, want: quorum.Silent},
-		"checked again far late": {waited: time.Minute, checks: []time.Duration{time.Minute}, want: quorum.Silent},
+		"checked again in time":  {waited: 950 * time.Millisecond, checks: []time.Duration{last}, want: quorum.Overdue},
+		"checked again far late": {waited: time.Minute, checks: []time.Duration{time.Minute}, want: quorum.Overdue},
 	} {
 		r := Request{sender: new(Sender), Self: "a"}
 		vote := Vote{ID: "a", State: quorum.Pending, sent: now.Add(-tc.waited)}

@@ -13,7 +13,7 @@ type Vote struct {
 	ID    string // of the node
 	index int    // in Request.Votes
 	State quorum.VoteState
-	Err   error // the reason, if State is Failed or Silent
+	Err   error // the reason, if State is Failed or Overdue
 	// Current describes the replica's record of the key. It is valid if Reported is true.
 	Current  kv.Meta
 	Reported bool
@@ -28,11 +28,12 @@ type Vote struct {
 
 	// The fields below describe the most recent call.
 
-	Call         kv.Call       // the call in flight, if it is cancelled with the request
+	Call         kv.Call // the call in flight, if it is cancelled with the request
+	kind         callKind
 	sent         time.Time     // when it started
 	TransferTime time.Duration // see Request.TransferTime; the larger of the two applies
-	suspected    time.Time     // when it first seemed silent, see Request.checkOverdue
-	isLate       bool          // it has been in flight for HedgeAfter; set only if the request hedges
+	suspected    time.Time     // when it first seemed overdue, see Request.checkOverdue
+	isHedged     bool          // it has caused a hedged request
 	promoted     bool          // the replica has become a member since the call started
 }
 
@@ -57,7 +58,7 @@ func (vote *Vote) SetCurrent(current kv.Meta) {
 // request therefore contacts it again.
 func (vote *Vote) promote() {
 	vote.IsBystander = false
-	vote.promoted = vote.State == quorum.Pending || vote.State == quorum.Silent
+	vote.promoted = vote.State == quorum.Pending || vote.State == quorum.Overdue
 	if vote.State == quorum.Acked {
 		vote.SetResult(kv.ErrPromoted)
 	}

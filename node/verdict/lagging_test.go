@@ -26,3 +26,16 @@ func TestLaggingMemberIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestALaggingMemberIsReportedWithItsLikelyCause(t *testing.T) {
+	for isLate, cause := range map[bool]string{false: "Its disk", true: "Its network link"} {
+		all := views("a:+++|w", "b:+++|w", "c:+++|w")
+		all[0].Members.Members[2].Lagging = true
+		all[0].Members.Members[2].Late = isLate
+		problems := Of(all, now).Problems
+		if len(problems) == 0 || !strings.HasPrefix(problems[0].Do, cause) ||
+			(problems[len(problems)-1].Code == CodeMemberLate) != isLate {
+			t.Errorf("late: %t: got %+v, want the cause %q", isLate, problems, cause)
+		}
+	}
+}
