@@ -23,7 +23,7 @@
 //     record.
 //   - A read returns no record that a later read at the same level could miss. It first writes the
 //     record to as many replicas as the level needs (read repair).
-//   - A read only joins a round that has not been sent, see readRound.
+//   - A read only joins a round that has not been sent, see readRound and readProposal.
 //   - No write that a majority acknowledged is ordered between the record that an update read and
 //     the record that the update wrote.
 //   - An update takes effect at most once. It only joins a round whose prepare messages have not

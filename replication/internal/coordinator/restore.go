@@ -336,7 +336,7 @@ func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 			rejected = fmt.Errorf("%w: %s", kv.ErrFenced, why)
 		} else if ok { // the key was recently updated
 			var done decision
-			done, rejected = c.commit(context.Background(), records[i], quorum.LevelQuorum)
+			done, rejected = c.commit(context.Background(), records[i])
 			outcomes[i] = kv.Outcome{Current: done.current}
 		}
 		if errors.Is(rejected, kv.ErrInvalidResponse) {

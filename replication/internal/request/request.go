@@ -254,12 +254,19 @@ func (r *Request) HasPending() bool {
 	return slices.ContainsFunc(r.Votes, isAwaited)
 }
 
-// IsCommitted reports whether a majority has reported that it has the record at v.
-func (r *Request) IsCommitted(v version.Version) bool {
-	return r.Quorum().HasMajority(func(member int) bool {
-		vote := r.VoteOf(member)
-		return vote != nil && vote.State == quorum.Acked && vote.Current.Version == v
-	})
+// IsStoredAt reports whether the replicas that have reported the record at v are a majority, and
+// meet the given explicit level.
+func (r *Request) IsStoredAt(level quorum.Level, v version.Version) bool {
+	q := quorum.Rule{View: r.Quorum().View, Level: level}
+	if q.CheckMajority() != nil { // the roster has grown
+		q.Level = quorum.LevelQuorum
+	}
+	return q.Evaluate(func(member int) quorum.VoteState {
+		if vote := r.VoteOf(member); vote != nil && vote.Current.Version == v {
+			return vote.State
+		}
+		return quorum.Failed
+	}) == quorum.VoteWon
 }
 
 // ResultIf returns Result as if the preempted replicas had the given state.
