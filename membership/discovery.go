@@ -9,11 +9,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/membership/internal/formation"
 )
 
 // warnEvery is how often a node that has not joined a cluster logs the reason.
@@ -28,15 +29,6 @@ type discovery struct {
 	exchangedAt   time.Time // the last state exchange of exchangeDuringMassJoin
 }
 
-// waitLevel returns the log level for a node that has no cluster. Nodes that start together wait for each other, so
-// that is normal at first.
-func (d *discovery) waitLevel() hclog.Level {
-	if time.Since(d.startedAt) < warnEvery {
-		return hclog.Info
-	}
-	return hclog.Warn
-}
-
 // runDiscovery dials the seeds and the members that are gone, in rounds, until ctx is done. It
 // never stops dialing, because memberlist forgets a dead node and would not heal a long partition.
 // Each round also updates the advertised address, and may bootstrap a cluster.
@@ -46,19 +38,13 @@ func (m *Membership) runDiscovery(ctx context.Context) {
 	reportDiscovered := sync.OnceFunc(func() { close(m.discovered) })
 	for !m.isExiting.Load() {
 		m.updateAddress(ctx)
-		result := m.dialAll(ctx)
+		seeds := m.dialAll(ctx, &d)
 		m.dropStaleGossip()
 		m.exchangeDuringMassJoin(&d)
-		problem := m.explainProblem(d, result)
-		m.joinProblem.Store(&problem)
 		reportDiscovered()
 		joining := !m.Snapshot().Joined()
-		m.bootstrapIfAlone(&d, result)
-		waiting := m.bootstrapIfUnanimous(ctx, result)
-		m.reportWaiting(&d, waiting)
-		if waiting == nil {
-			m.warnIfNotJoined(&d, result, problem)
-		}
+		m.pollIfNeeded(ctx, seeds)
+		m.reportWaiting(&d)
 		if !m.awaitNextRound(ctx, joining) {
 			return
 		}
@@ -79,59 +65,37 @@ func (m *Membership) exchangeDuringMassJoin(d *discovery) {
 	}
 }
 
-// explainProblem returns the reason why this node cannot find a cluster, according to the last
-// round of dialing, or nil.
-func (m *Membership) explainProblem(d discovery, result dialResult) error {
-	problem := result.problem
-	if result.reached && !m.awaitsSeeds() {
-		problem = nil // one responding node is enough
+// reportWaiting updates Snapshot.Waiting, and logs why this node has no cluster. It logs at most
+// once in warnEvery, or once in Config.BootstrapAfter if the reason has changed.
+func (m *Membership) reportWaiting(d *discovery) {
+	decision := m.currentDecision()
+	reason := fmt.Sprint(decision.Reason)
+	message := "waiting for a cluster; retrying indefinitely"
+	waiting := ""
+	if decision.IsBlocked {
+		waiting = reason
+		message = "waiting for a cluster instead of bootstrapping one; if no cluster exists, " +
+			"start one of the seeds once without --join and --join-only"
 	}
-	if result.reached && time.Since(d.startedAt) >= m.cfg.BootstrapAfter {
-		problem = cmp.Or(m.explainMissingMembers(), problem)
+	if waiting != m.Snapshot().Waiting {
+		m.update(func() { m.waiting = waiting })
 	}
-	return problem
-}
-
-// bootstrapIfAlone bootstraps a cluster once all seeds have resolved to this node for
-// Config.BootstrapAfter.
-func (m *Membership) bootstrapIfAlone(d *discovery, result dialResult) {
-	switch {
-	case m.Snapshot().Joined() || !result.onlySelf || m.cfg.guardsBootstrap():
-		d.onlySelfSince = time.Time{}
-	case d.onlySelfSince.IsZero():
-		d.onlySelfSince = time.Now()
-	case time.Since(d.onlySelfSince) >= m.cfg.BootstrapAfter && !m.knowsOfCluster():
-		if err := m.bootstrap("all seeds refer to this node", 1); err != nil {
-			m.logger.Warn("cannot bootstrap a cluster", "error", err)
-		}
+	interval := warnEvery
+	if reason != d.loggedWaiting {
+		interval = m.cfg.BootstrapAfter
 	}
-}
-
-// warnIfNotJoined logs why this node is not in a cluster yet, at most once per warnEvery. A node
-// that has lost its cluster gets Config.BootstrapAfter to find it again before that alone causes a
-// warning.
-func (m *Membership) warnIfNotJoined(d *discovery, result dialResult, problem error) {
-	if m.Snapshot().Joined() || time.Since(d.warnedAt) <= warnEvery {
-		return
-	}
-	isLost := m.lostCluster() && time.Since(d.startedAt) >= m.cfg.BootstrapAfter
-	if !isLost && (result.onlySelf || result.reached && problem == nil) {
+	uptime := time.Since(d.startedAt)
+	isRoutine := !decision.IsBlocked && len(m.round.Load().Failures) == 0 && uptime < m.cfg.BootstrapAfter
+	if decision.Action != formation.Wait || isRoutine || time.Since(d.warnedAt) <= interval {
 		return
 	}
 	d.warnedAt = time.Now()
-	message := "no seed has responded as a node of this cluster yet; retrying indefinitely"
-	if m.keyring != nil {
-		message = "no seed has responded as a node of this cluster with an accepted secret yet; retrying indefinitely"
+	d.loggedWaiting = reason
+	level := hclog.Warn
+	if uptime < warnEvery { // nodes that start together wait for each other
+		level = hclog.Info
 	}
-	if result.reached {
-		message = "no cluster member has been reached yet; retrying indefinitely"
-	}
-	if m.lostCluster() {
-		message = "no seed has accepted this node yet, " +
-			"and it will not bootstrap a cluster because it was in one before; " +
-			"retrying indefinitely, but you may need to restart it with --join and the address of a member"
-	}
-	m.logger.Log(d.waitLevel(), message, "cluster", m.cfg.Cluster, "seeds", m.seedAddresses(), "error", problem)
+	m.logger.Log(level, message, "reason", reason, "cluster", m.cfg.Cluster, "seeds", m.seedAddresses())
 }
 
 // awaitNextRound waits until the next round of dialing is due. The wait is shorter while this node
@@ -160,45 +124,6 @@ func (m *Membership) awaitNextRound(ctx context.Context, joining bool) bool {
 	return true
 }
 
-// explainMissingMembers returns an error with advice if this node has reached other nodes, but none
-// of them can lead it to a cluster. Otherwise it returns nil.
-//
-// Such nodes are waiting for the members of a cluster. They are learners, or were removed, or have
-// been without a cluster for longer than any node delays bootstrapping. The members may return at
-// any time, so only an operator can decide to continue without them, either with a learner's data
-// or with a new cluster.
-func (m *Membership) explainMissingMembers() error {
-	if m.Snapshot().Joined() || m.lostCluster() {
-		return nil
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	var reached, learners []string
-	for _, p := range m.peers {
-		mayBootstrap := p.info.Cluster == "" && time.Since(p.metAt) < loadingFactor*m.cfg.BootstrapAfter
-		if p.gossiping && (p.info.Counted || mayBootstrap) {
-			return nil
-		}
-		if p.gossiping {
-			reached = append(reached, p.info.Address)
-		}
-		if p.gossiping && p.info.Cluster != "" {
-			learners = append(learners, p.info.Address)
-		}
-	}
-	if reached == nil {
-		return nil
-	}
-	slices.Sort(reached)
-	advice := "start this node once without --join, so that it bootstraps a new cluster"
-	if learners != nil {
-		advice = "continue with the data of a node that was joining them; " +
-			"for instructions, run: snakes status --server " + slices.Min(learners)
-	}
-	return fmt.Errorf("%s: also not a member, and waiting for the members of its cluster; "+
-		"start those members or, if they are permanently lost, %s", strings.Join(reached, ", "), advice)
-}
-
 // pingKnownMembers pings the saved members before gossip spreads this node's address. If one of
 // them knows another live process with the same node id, this process exits before it can disturb
 // the others.
@@ -211,25 +136,14 @@ func (m *Membership) pingKnownMembers(ctx context.Context) {
 	})
 }
 
-// dialResult is the result of one round of dialing.
-type dialResult struct {
-	reached  bool             // this node gossips with at least one other
-	onlySelf bool             // all seeds resolve to this node
-	problem  error            // the reason for each address that could not be joined
-	seeds    []netip.AddrPort // the addresses of all seeds
-}
-
 // dialAll runs one round of dialing. It tries to join the gossip at every address that dialTargets
-// returns, and records the addresses that failed in m.silentSeeds.
-func (m *Membership) dialAll(ctx context.Context) dialResult {
+// returns, records the outcome in m.round, and returns the addresses of the seeds.
+func (m *Membership) dialAll(ctx context.Context, d *discovery) []netip.AddrPort {
 	targets := m.dialTargets(ctx)
-	problems := targets.unresolved
-	allResolved := len(problems) == 0
-	silent := make(silentAddresses)
-	if !allResolved {
-		silent[netip.AddrPort{}] = m.cfg.BootstrapAfter
-	}
-	var mu sync.Mutex // guards problems and silent
+	previous := cmp.Or(m.round.Load(), new(formation.Round))
+	round := formation.Round{Failures: targets.unresolved}
+	hasSeedFailed := len(targets.unresolved) > 0
+	var mu sync.Mutex // guards round and hasSeedFailed
 	began := time.Now()
 	slots := make(chan struct{}, 8) // limits concurrent dials
 	forAll(targets.all, func(target netip.AddrPort) {
@@ -238,51 +152,31 @@ func (m *Membership) dialAll(ctx context.Context) dialResult {
 		if ctx.Err() != nil || m.hasMetSince(target, began) { // an earlier dial may have introduced it
 			return
 		}
-		err := m.dialNode(ctx, target, slices.Contains(targets.seeds, target))
+		isSeed := slices.Contains(targets.seeds, target)
+		err := m.dialNode(ctx, target, isSeed)
 		if err == nil {
 			return
 		}
-		cause := m.explainJoinError(ctx, target.String(), err)
+		failure := formation.Failure{Address: target.String()}
+		failure.Cause = m.explainJoinError(ctx, failure.Address, err)
+		// A member that is restarted while it loads its data refuses connections for a moment.
+		before, _ := previous.Failures.At(failure.Address)
+		failure.MayBeLoading = failure.Cause == closesConnection || before.MayBeLoading
 		mu.Lock()
 		defer mu.Unlock()
-		problems.add(target.String(), cause)
-		silent.add(target, cause, m.cfg.BootstrapAfter)
+		round.Failures = append(round.Failures, failure)
+		hasSeedFailed = hasSeedFailed || isSeed
 	})
-	silent.keepTimeouts(m.silentSeeds.Load())
-	m.silentSeeds.Store(&silent)
-	alone := m.gossipList().NumMembers() == 1
 	// If all seeds were joined and none of them gossips, they are other addresses of this node.
-	seedFailed := slices.ContainsFunc(targets.seeds, func(seed netip.AddrPort) bool { return silent[seed] > 0 })
-	mayBeSeeds := len(targets.seeds) > 0 && allResolved && !seedFailed && m.cfg.Nearby == nil
-	return dialResult{
-		reached:  !alone,
-		onlySelf: mayBeSeeds && (alone || m.hasOnlyWaitingReplicas(ctx, targets.seeds)),
-		problem:  problems.toError(),
-		seeds:    targets.seeds,
+	if len(targets.seeds) > 0 && !hasSeedFailed && m.cfg.Nearby == nil && m.hasOnlyWaitingReplicas(ctx, targets.seeds) {
+		d.onlySelfSince = cmp.Or(d.onlySelfSince, time.Now())
+		round.AloneFor = time.Since(d.onlySelfSince)
+	} else {
+		d.onlySelfSince = time.Time{}
 	}
-}
-
-// silentAddresses holds the addresses at which no node could be joined. Each value is the time
-// after this node's start for which awaitsSeeds waits for the address. The zero address represents
-// the seeds that did not resolve.
-type silentAddresses map[netip.AddrPort]time.Duration
-
-func (s silentAddresses) add(address netip.AddrPort, cause string, timeout time.Duration) {
-	if cause == closesConnection {
-		timeout *= loadingFactor
-	}
-	s[address] = timeout
-}
-
-// keepTimeouts keeps the longer timeouts of the previous round, which may be nil. A member that is restarted while it
-// loads its data refuses connections for a moment.
-func (s silentAddresses) keepTimeouts(previous *silentAddresses) {
-	if previous == nil {
-		return
-	}
-	for address, timeout := range s {
-		s[address] = max(timeout, (*previous)[address])
-	}
+	m.round.Store(&round)
+	notify(m.maintainSignal)
+	return targets.seeds
 }
 
 // awaitsNewcomers reports whether there are recently enrolled nodes that this node knows only from
@@ -342,9 +236,9 @@ func (m *Membership) seedAddresses() []string {
 
 // dialTargets are the addresses for one round of dialing.
 type dialTargets struct {
-	all        []netip.AddrPort // sorted and distinct, without the nodes that are already gossiping
-	seeds      []netip.AddrPort // the addresses of all seeds, possibly including this node's
-	unresolved problemsByCause  // seeds without a usable address
+	all        []netip.AddrPort   // sorted and distinct, without the nodes that are already gossiping
+	seeds      []netip.AddrPort   // the addresses of all seeds, possibly including this node's
+	unresolved formation.Failures // seeds without a usable address
 }
 
 // dialTargets returns the addresses to dial: members that are gone or marked with mustDial, seeds,
@@ -387,27 +281,29 @@ func (m *Membership) dialTargets(ctx context.Context) dialTargets {
 
 // resolveSeeds returns the addresses of all seeds. While this node is discovering, the nodes that
 // Config.Nearby finds count as seeds.
-func (m *Membership) resolveSeeds(ctx context.Context) (seeds []netip.AddrPort, unresolved problemsByCause) {
-	unresolved = make(problemsByCause)
+func (m *Membership) resolveSeeds(ctx context.Context) (seeds []netip.AddrPort, unresolved formation.Failures) {
+	fail := func(seed, cause string) {
+		unresolved = append(unresolved, formation.Failure{Address: seed, Cause: cause})
+	}
 	for _, seed := range m.seedAddresses() {
 		addresses, err := resolveAddress(ctx, seed)
 		if dnsErr, ok := errors.AsType[*net.DNSError](err); ok && dnsErr.IsNotFound {
-			unresolved.add(seed, "the host name does not resolve")
+			fail(seed, "the host name does not resolve")
 		} else if err != nil {
-			unresolved.add(seed, "no DNS server responds")
+			fail(seed, "no DNS server responds")
 		}
 		usable := slices.DeleteFunc(addresses, func(a netip.AddrPort) bool {
 			return !canConnect(m.cfg.Transport.Addr().Addr(), a.Addr())
 		})
 		if len(addresses) > 0 && len(usable) == 0 {
-			unresolved.add(seed, "its address family (IPv4 or IPv6) differs from the one this node listens on")
+			fail(seed, "its address family (IPv4 or IPv6) differs from the one this node listens on")
 		}
 		seeds = append(seeds, usable...)
 	}
 	if m.cfg.Nearby != nil && m.isDiscovering() {
 		addresses, err := m.cfg.Nearby(ctx)
 		if err != nil {
-			unresolved.add("mDNS discovery", err.Error())
+			fail("mDNS discovery", err.Error())
 		}
 		seeds = append(seeds, addresses...)
 	}

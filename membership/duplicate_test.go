@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
 )
 
@@ -36,7 +37,7 @@ func copyOf5(t *testing.T, c claim) *Membership {
 	}
 	m, _ := alone(t, seeds...)
 	if m.ledger.Roster().IsZero() && c.Others != hasNoCluster {
-		must(t, m.bootstrap("it ran before", 1))
+		must(t, m.bootstrap(formation.Decision{Founders: 1}))
 	}
 	if c.Others > 0 {
 		addMembers(t, m, "6")

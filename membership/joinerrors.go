@@ -2,8 +2,6 @@ package membership
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"strings"
 	"syscall"
 )
@@ -52,23 +50,4 @@ func (m *Membership) explainJoinError(ctx context.Context, address string, err e
 		return cause
 	}
 	return text
-}
-
-// problemsByCause maps the cause of a failure to the addresses that it affects.
-type problemsByCause map[string][]string
-
-func (r problemsByCause) add(address, why string) { r[why] = append(r[why], address) }
-
-// toError returns one error that lists all problems in a stable order, or nil if there are none.
-func (r problemsByCause) toError() error {
-	var all []string
-	for why, places := range r {
-		slices.Sort(places)
-		all = append(all, strings.Join(places, ", ")+": "+why)
-	}
-	if all == nil {
-		return nil
-	}
-	slices.Sort(all)
-	return errors.New(strings.Join(all, "; "))
 }

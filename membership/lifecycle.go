@@ -21,9 +21,9 @@ func (m *Membership) Start() error {
 	m.Snapshot()
 	m.mu.Lock()
 	m.stateChanges = nil // the states loaded from disk are not changes
+	m.startedAt = time.Now()
 	m.mu.Unlock()
 	m.started.Store(true)
-	m.startedAt = time.Now()
 	if err := m.startGossip(); err != nil {
 		m.stopMetrics()
 		return err
@@ -172,7 +172,9 @@ func (m *Membership) runMaintenance(ctx context.Context) {
 		if !isRunning {
 			return
 		}
-		m.findCluster(ctx)
+		if err := m.findCluster(ctx); err != nil {
+			m.logger.Warn("cannot bootstrap a cluster", "error", err)
+		}
 		m.maintainRoster(ctx, &work)
 		m.expireNewcomers()
 		m.avoidDuplicateName(ctx)

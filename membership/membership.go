@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/protocol7/snakes/membership/advertise"
+	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
 )
 
@@ -124,14 +124,13 @@ type Membership struct {
 	hasAtomicDatabase atomic.Bool
 	// isRemovalKnown is set once another node knows that this node was removed.
 	isRemovalKnown atomic.Bool
-	loggedWarnings sync.Map // see warnOnce
-	// joinProblem points to the result of explainProblem for the last round of dialing.
-	joinProblem atomic.Pointer[error]
-	unreachable atomic.Pointer[error]           // the last failure of isReachableFrom
-	silentSeeds atomic.Pointer[silentAddresses] // from the last round; nil before the first
-	founders    atomic.Pointer[founders]        // nil once the cluster has formed
-	createdAt   time.Time                       // when New was called
-	startedAt   time.Time                       // when Start was called
+	loggedWarnings sync.Map                        // see warnOnce
+	lastPoll       atomic.Pointer[formation.Poll]  // nil unless the last round needed one
+	unreachable    atomic.Pointer[error]           // the last failure of isReachableFrom
+	round          atomic.Pointer[formation.Round] // the last round of dialing; nil before the first
+	founders       atomic.Pointer[founders]        // nil once the cluster has formed
+	createdAt      time.Time                       // when New was called
+	startedAt      time.Time                       // when Start was called
 }
 
 // peer is this node's record of another node: its latest info, and all evidence about its liveness.
@@ -274,10 +273,8 @@ func New(cfg Config) (*Membership, error) {
 		return nil, err
 	}
 	m.wasAlone = len(m.ledger.Roster().Members()) <= 1 && !m.lostCluster()
-	if m.ledger.Roster().IsZero() && !cfg.hasSeeds() && !m.lostCluster() {
-		if err := m.bootstrap("no seeds were given", 1); err != nil {
-			return nil, err
-		}
+	if err := m.findCluster(context.Background()); err != nil { // there are no peers to join yet
+		return nil, err
 	}
 	return m, nil
 }
@@ -329,27 +326,10 @@ func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
 // the same name looks for a member at its address, because it may be that member and have lost its
 // data.
 func (m *Membership) JoinProblem() error {
-	known := m.Snapshot()
-	if err := cmp.Or(m.cfg.CannotJoin, known.Exclusion); err != nil {
-		return err
+	if reason := m.currentDecision().Reason; reason != nil {
+		return reason
 	}
-	if why := m.unreachable.Load(); why != nil && !known.Joined() {
-		return *why
-	}
-	if known.Waiting != "" {
-		return fmt.Errorf("no cluster member has been reached yet, and this node does not bootstrap a cluster: %s",
-			known.Waiting)
-	}
-	if !known.Joined() {
-		if why := m.joinProblem.Load(); why != nil && *why != nil {
-			return fmt.Errorf("no cluster member has been reached yet: %w", *why)
-		}
-		return errors.New("no cluster member has been reached yet")
-	}
-	if known.Known() == 1 && m.isAboutToJoin() {
-		return errors.New("this node is a single-node cluster and is still looking for the cluster to join")
-	}
-	if address, found := m.anyForeignNode(); found && known.Known() == 1 {
+	if address, found := m.anyForeignNode(); found && m.Snapshot().Known() == 1 {
 		return explainForeignNode(address)
 	}
 	return nil

@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
+	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/membership/transport"
 )
@@ -131,66 +132,12 @@ func (m *Membership) hears(digit string, i info, metAt time.Time) {
 	m.update(func() { m.peers[nodeID(digit)] = &peer{info: i, gossiping: true, metAt: metAt} })
 }
 
-func TestTheLowestIDBootstrapsOnceSettled(t *testing.T) {
-	long, now := time.Now().Add(-time.Hour), time.Now()
-	for name, c := range map[string]struct {
-		others map[string]time.Time // since when they gossip
-		want   bool
-	}{
-		"lowest":                      {map[string]time.Time{"6": long, "7": long}, true},
-		"not the lowest":              {map[string]time.Time{"4": long, "7": long}, false},
-		"lowest, but one just came":   {map[string]time.Time{"6": long, "7": now}, false},
-		"alone":                       {nil, false}, // runDiscovery decides that
-		"not the lowest, one just in": {map[string]time.Time{"4": now}, false},
-	} {
-		m, _ := alone(t, "127.0.0.1:9009")
-		for digit, since := range c.others {
-			m.hears(digit, info{Discovering: true}, since)
-		}
-		m.findCluster(t.Context())
-		if got := m.Snapshot().Joined(); got != c.want {
-			t.Errorf("%s: founded %v, want %v", name, got, c.want)
-		}
-	}
-}
-
-// Bootstrapping while a member is starting would create a second cluster.
-func TestNoNodeBootstrapsWhileSeedsMayBeStarting(t *testing.T) {
-	six, away := netip.MustParseAddrPort("127.0.0.1:9006"), netip.MustParseAddrPort("127.0.0.1:9007")
-	for name, c := range map[string]struct {
-		began   time.Duration // time since the start of this node
-		unheard *silentAddresses
-		learner bool
-		want    bool
-	}{
-		"all seeds are there":             {time.Second, &silentAddresses{}, false, true},
-		"it has yet to look":              {time.Second, nil, false, false},
-		"it looks for long":               {time.Hour, nil, false, true},
-		"a seed is away":                  {time.Second, &silentAddresses{away: time.Minute}, false, false},
-		"a seed is away for long":         {time.Hour, &silentAddresses{away: time.Minute}, false, true},
-		"a seed has come since":           {time.Second, &silentAddresses{six: time.Minute}, false, true},
-		"a learner waits for its members": {time.Hour, &silentAddresses{}, true, false},
-	} {
-		m, _ := alone(t, "127.0.0.1:9009")
-		m.startedAt = time.Now().Add(-c.began)
-		m.silentSeeds.Store(c.unheard)
-		m.hears("6", info{Discovering: true}, time.Now().Add(-time.Hour))
-		if c.learner {
-			m.hears("7", info{Cluster: nodeID("c")}, time.Now().Add(-time.Hour))
-		}
-		m.findCluster(t.Context())
-		if got := m.Snapshot().Joined(); got != c.want {
-			t.Errorf("%s: founded %v, want %v", name, got, c.want)
-		}
-	}
-}
-
 // Its old cluster may still be running elsewhere, even if the nodes that it meets have none.
 func TestTheLowestIDBootstrapsNothingIfItHadACluster(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	m.previousMembers = map[string]info{}
 	m.hears("6", info{Discovering: true}, time.Now().Add(-time.Hour))
-	if m.findCluster(t.Context()); m.Snapshot().Joined() {
+	if must(t, m.findCluster(t.Context())); m.Snapshot().Joined() {
 		t.Errorf("it bootstrapped a cluster")
 	}
 }
@@ -370,6 +317,7 @@ func TestJoinErrorsAreExplained(t *testing.T) {
 		},
 		{"dial tcp " + address + ": connect: no route to host", true, "no route to host"},
 		{"Remote state is encrypted and encryption is not configured", true, "it has a cluster secret, but this node has none"},
+		{"connection reset by peer", true, closesConnection},
 		{"EOF", true, "it has a different cluster name, or is still loading its data"},
 		{"remote state is not encrypted", true, "it has no cluster secret, but this node has one"},
 		{"remote state is not encrypted", false, "the service at that address is not a snakes node"},
@@ -490,36 +438,9 @@ func TestNewcomersKnownFromOthersAreDialedSoon(t *testing.T) {
 	}
 }
 
-// Otherwise two clusters of one with each other as seeds could each join the cluster of the other.
-func TestOfTwoClustersOfOneTheEmptyOneGivesWayOrElseTheHigherID(t *testing.T) {
-	for _, row := range []struct {
-		written, others bool // whether anything was written to each
-		digit           string
-		joins           bool
-	}{
-		{false, false, "4", true},
-		{false, false, "6", false},
-		{true, true, "4", true},
-		{true, true, "6", false},
-		{true, false, "4", false},
-		{true, false, "6", false},
-		{false, true, "4", true},
-		{false, true, "6", true},
-	} {
-		m, _ := alone(t, "127.0.0.1:9009")
-		m.cfg.Writes = func() uint64 { return map[bool]uint64{true: 1}[row.written] }
-		must(t, m.bootstrap("test", 1))
-		m.hears(row.digit, info{Cluster: nodeID("c"), Counted: true, Discovering: true, Written: row.others}, time.Now())
-		hosts, _, _ := m.joinCandidates(m.ledger.Roster())
-		if got := slices.Contains(hosts, joinCandidate{nodeID(row.digit), "127.0.0.1:900" + row.digit}); got != row.joins {
-			t.Errorf("%+v: node 5 joins the cluster of the other: %v", row, got)
-		}
-	}
-}
-
 func TestANodeWithSeedsPromotesNoLearnerBeforeItHasSettled(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
-	must(t, m.bootstrap("test", 1))
+	must(t, m.bootstrap(formation.Decision{Founders: 1}))
 	m.SetSynced(true)
 	m.cfg.Link = pinged(nodeID("6"))
 	learner := info{Cluster: m.Snapshot().ClusterID, Synced: true}
@@ -914,7 +835,7 @@ func TestARemovedNodeLooksForNoOtherCluster(t *testing.T) {
 	m.leaving.Store(true)
 	must(t, m.ledger.Join(roster.Roster{}, r))
 	m.hears("6", info{Cluster: nodeID("d"), Counted: true}, time.Now())
-	if hosts, _, _ := m.joinCandidates(r); len(hosts) != 0 {
+	if hosts := m.currentDecision().Hosts; len(hosts) != 0 {
 		t.Errorf("it would join %v", hosts)
 	}
 }
@@ -1224,25 +1145,6 @@ func TestGossipIsNotSentToANodeAtAReusedAddress(t *testing.T) {
 			conn.Close()
 		}
 		v.Transport.(*transport.Transport).Close()
-	}
-}
-
-// A seed that is loading its data accepts connections and then closes them.
-func TestOnlyALoadingSeedIsAwaitedForLong(t *testing.T) {
-	address := netip.MustParseAddrPort("10.0.0.9:9000")
-	for said, want := range map[string]time.Duration{
-		"EOF":                                time.Minute,
-		"connection reset by peer":           time.Minute,
-		"connection refused":                 5 * time.Second,
-		"cannot assign requested address":    5 * time.Second,
-		"no installed keys could decrypt it": 5 * time.Second, // it gossips, with another secret
-	} {
-		m, _ := alone(t)
-		s := make(silentAddresses)
-		s.add(address, m.explainJoinError(t.Context(), address.String(), errors.New(said)), m.cfg.BootstrapAfter)
-		if s[address] != want {
-			t.Errorf("%s: waits for %v, want %v", said, s[address], want)
-		}
 	}
 }
 

@@ -239,3 +239,40 @@ func (m *Membership) mergeInfo(id string, i info, raw string) *peer {
 	}
 	return p
 }
+
+// resetUnusedStandalone deletes the saved roster and members if this node has seeds, and so far
+// has only run as a single-node cluster without seeds and without writes. It reports
+// whether it did so.
+//
+// The Debian package starts such a cluster as soon as it is installed, before the machine is
+// configured. If the node kept that cluster, it would be ready without ever reaching a member, and
+// other new nodes would join it.
+func (m *Membership) resetUnusedStandalone() (bool, error) {
+	known := m.ledger.Knowledge()
+	isAlone := slices.Equal(known.Roster.Added, []string{m.cfg.ID}) &&
+		len(known.Roster.Removed) == 0 && len(known.Learners) == 0
+	if !m.cfg.hasSeeds() || !isAlone || m.cfg.Writes() > 0 {
+		return false, nil
+	}
+	infos, err := loadInfos(m.cfg.Storage.LoadState)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	// A sole member is discovering if it has seeds. It may then have bootstrapped its cluster for
+	// other nodes, which are waiting for it to return.
+	if self, saved := infos[m.cfg.ID]; !saved || len(infos) > 1 || self.Discovering {
+		return false, nil
+	}
+	// Remove the roster first. After a crash in between, the node looks as if it had lost its
+	// cluster, and so does not bootstrap one.
+	for _, name := range []string{rosterState, membersState} {
+		if err := m.cfg.Storage.RemoveState(name); err != nil {
+			return false, fmt.Errorf("discard the unused single-node cluster: %w", err)
+		}
+	}
+	m.logger.Info("discarded an unused single-node cluster; starting as an empty node")
+	return true, nil
+}

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
 )
 
@@ -59,7 +60,9 @@ func TestTheFounderPollsItsSeedsBeforeItBootstraps(t *testing.T) {
 			for _, digit := range []string{"6", "7"} {
 				m.hears(digit, info{Discovering: true}, time.Now().Add(-time.Hour))
 			}
-			err := m.bootstrapIfUnanimous(t.Context(), dialResult{seeds: []netip.AddrPort{netip.MustParseAddrPort(seed)}})
+			m.round.Store(new(formation.Round))
+			m.pollIfNeeded(t.Context(), []netip.AddrPort{netip.MustParseAddrPort(seed)})
+			err := m.JoinProblem()
 			if m.Snapshot().Joined() != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("%s: bootstrapped: %t, error: %v; want the reason %q", name, m.Snapshot().Joined(), err, c.want)
 			}
@@ -81,7 +84,7 @@ func TestTheWaitForFoundersSurvivesARestart(t *testing.T) {
 		}, 0},
 	} {
 		m, _ := alone(t, "127.0.0.1:9006")
-		must(t, m.bootstrap("test", 3))
+		must(t, m.bootstrap(formation.Decision{Founders: 3}))
 		test.before(m)
 		restarted, err := New(m.cfg)
 		must(t, err)

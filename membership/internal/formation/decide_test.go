@@ -1,0 +1,164 @@
+package formation
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	_ "github.com/protocol7/snakes/test/seed"
+)
+
+type change = func(*Facts)
+
+// factsWith describes the empty node 5 with seeds, an hour after its start, and applies changes.
+func factsWith(changes ...change) Facts {
+	f := Facts{
+		Flags: Flags{HasSeeds: true, BootstrapAfter: 5 * time.Second, SettleFor: time.Second},
+		Saved: Saved{ID: "5"}, Uptime: time.Hour, IsDiscovering: true, Round: &Round{},
+	}
+	for _, change := range changes {
+		change(&f)
+	}
+	return f
+}
+
+func meets(p Peer) change {
+	p.Name, p.Address, p.KnownFor = "n"+p.ID, "host"+p.ID, 2*time.Second
+	return func(f *Facts) { f.Peers = append(f.Peers, p) }
+}
+
+func empty(id string) change { return meets(Peer{ID: id, IsDiscovering: true}) }
+func member(id string) change {
+	return meets(Peer{ID: id, Cluster: "other", IsMember: true, IsJoinable: true})
+}
+func single(id string, hasWrites bool) change {
+	return meets(Peer{ID: id, Cluster: "of " + id, IsMember: true, IsDiscovering: true, HasWrites: hasWrites})
+}
+
+func silent(id string) change {
+	return func(f *Facts) {
+		f.Round.Failures = append(f.Round.Failures, Failure{Address: "host" + id, Cause: "refused"})
+	}
+}
+
+func inCluster(members int) change {
+	return func(f *Facts) { f.Cluster, f.Members, f.IsMember, f.IsDiscovering = "own", members, true, members == 1 }
+}
+
+func after(seconds time.Duration) change { return func(f *Facts) { f.Uptime = seconds * time.Second } }
+func aloneFor(seconds time.Duration) change {
+	return func(f *Facts) { f.Round.AloneFor = seconds * time.Second }
+}
+func polled(ids ...string) change { return func(f *Facts) { f.Poll = &Poll{Empty: ids} } }
+
+func noSeeds(f *Facts)   { f.HasSeeds = false }
+func notDialed(f *Facts) { f.Round = nil }
+func loading(f *Facts)   { f.Round.Failures[0].MayBeLoading = true }
+func justMet(f *Facts)   { f.Peers[0].KnownFor = 0 }
+func sized(f *Facts)     { f.ClusterSize = 3 }
+func joinOnly(f *Facts)  { f.JoinOnly = true }
+func written(f *Facts)   { f.HasWrites = true }
+func removed(f *Facts)   { f.HasLostCluster = true }
+func excluded(f *Facts)  { f.Exclusion = errors.New("failed a check") }
+func cloned(f *Facts)    { f.HasDiscarded, f.HasMetClone = true, true }
+
+func TestDecide(t *testing.T) {
+	for _, row := range []struct {
+		name  string
+		facts Facts
+		want  Action
+		text  string // part of the rule or the reason
+	}{
+		// The rows of "Bootstrapping and joining" in the manual.
+		{"empty, without --join", factsWith(noSeeds, notDialed, after(0)), Bootstrap, "no seeds"},
+		{"empty, reaches a member", factsWith(member("6"), silent("7"), after(0)), Join, ""},
+		{"empty, reaches only new nodes", factsWith(empty("6"), empty("7"), after(2)), Bootstrap, "lowest id"},
+		{"empty, lists only itself", factsWith(aloneFor(5)), Bootstrap, "refer to this node"},
+		{"empty, reaches no node", factsWith(silent("6"), silent("7")), Wait, "host6, host7: refused"},
+		{"member, without --join", factsWith(inCluster(3), noSeeds), Stay, "<nil>"},
+		{"single node, reaches another cluster", factsWith(inCluster(1), written, member("6")), Join, "still looking"},
+
+		// The rows of "Preventing a second cluster".
+		{"size, all confirm", factsWith(sized, empty("6"), empty("7"), polled("6", "7")), Bootstrap, "enough"},
+		{"size, not polled", factsWith(sized, empty("6"), empty("7")), Wait, "yet to confirm"},
+		{"size, one node votes twice", factsWith(sized, empty("6"), empty("7"), polled("5", "6", "6")), Wait, "2 of the 3"},
+		{"size, too few", factsWith(sized, empty("6")), Wait, "2 of the 3 empty nodes that --cluster-size"},
+		{"size, silent seed", factsWith(sized, empty("6"), empty("7"), silent("8")), Wait, "host8: refused"},
+		{"size, higher id", factsWith(sized, empty("4"), empty("7")), Wait, "n4 at host4 is to bootstrap"},
+		{"size, without --join", factsWith(sized, noSeeds), Bootstrap, "no seeds"},
+		{"join only", factsWith(joinOnly, empty("6"), polled("6")), Wait, "--join-only"},
+
+		// "Checks before joining".
+		{"excluded, retries", factsWith(excluded, member("6")), Join, "failed a check"},
+		{"excluded, members are gone", factsWith(excluded, empty("6")), Wait, "failed a check"},
+
+		{"lists only itself, briefly", factsWith(aloneFor(4)), Wait, ""},
+		{"higher id", factsWith(empty("4"), empty("7")), Wait, ""},
+		{"lower id only joins", factsWith(meets(Peer{ID: "4", JoinOnly: true})), Bootstrap, ""},
+		{"only a replica", factsWith(meets(Peer{ID: "6", IsReplica: true})), Wait, ""},
+		{"a node has just appeared", factsWith(empty("6"), justMet), Wait, ""},
+		{"first round is running", factsWith(empty("6"), notDialed, after(4)), Wait, ""},
+		{"first round is slow", factsWith(empty("6"), notDialed, after(5)), Bootstrap, ""},
+		{"silent seed, 4 s", factsWith(empty("6"), silent("7"), after(4)), Wait, "host7: refused"},
+		{"silent seed, 5 s", factsWith(empty("6"), silent("7"), after(5)), Bootstrap, ""},
+		{"silent seed has appeared", factsWith(empty("6"), silent("6"), after(2)), Bootstrap, ""},
+		{"closed connection, 59 s", factsWith(empty("6"), silent("7"), loading, after(59)), Wait, "host7"},
+		{"closed connection, 60 s", factsWith(empty("6"), silent("7"), loading, after(60)), Bootstrap, ""},
+		{"learner without members", factsWith(meets(Peer{ID: "6", Cluster: "other"})), Wait, "status --server host6"},
+		{"removed", factsWith(removed, noSeeds, empty("6")), Wait, "was in one before"},
+		{"clone that kept its id", factsWith(cloned, empty("4")), Bootstrap, "clones"},
+		{"no seed leads to the cluster", factsWith(meets(Peer{ID: "6", Cluster: "other", IsMember: true})), Wait, ""},
+		{"member, meets another cluster", factsWith(inCluster(3), member("6")), Stay, "<nil>"},
+		{"single node, before dialing", factsWith(inCluster(1), notDialed), Stay, "still looking"},
+		{"single nodes, higher id", factsWith(inCluster(1), single("4", false)), Join, ""},
+		{"single nodes, lower id", factsWith(inCluster(1), single("6", false)), Stay, "<nil>"},
+		{"single nodes with writes, higher id", factsWith(inCluster(1), written, single("4", true)), Join, ""},
+		{"single nodes with writes, lower id", factsWith(inCluster(1), written, single("6", true)), Stay, "<nil>"},
+		{"single nodes, only this has writes", factsWith(inCluster(1), written, single("4", false)), Stay, "<nil>"},
+		{"single nodes, only the other has writes", factsWith(inCluster(1), single("6", true)), Join, ""},
+	} {
+		if d := Decide(row.facts); d.Action != row.want || !strings.Contains(fmt.Sprint(d.Rule, d.Reason), row.text) {
+			t.Errorf("%s: got %+v, want %s with %q", row.name, d, row.want, row.text)
+		}
+	}
+}
+
+// Each run starts from facts that allow a bootstrap under one of the rules, and varies them.
+func TestEvidenceOfAClusterPreventsBootstrap(t *testing.T) {
+	allowed := [][]change{
+		{noSeeds}, {aloneFor(5)}, {empty("6")}, {cloned, empty("4")}, {sized, empty("6"), empty("7"), polled("6", "7")},
+	}
+	variations := []change{
+		noSeeds, sized, joinOnly, written, cloned, aloneFor(9), after(1), after(9), empty("3"), empty("8"), silent("2"),
+		polled("6", "7", "8"), meets(Peer{ID: "1", IsReplica: true}),
+	}
+	evidence := map[string]change{
+		"own cluster":    inCluster(1),
+		"former cluster": removed,
+		"failed check":   excluded,
+		"member":         member("9"),
+		"single node":    single("9", false),
+		"learner":        meets(Peer{ID: "9", Cluster: "other"}),
+		"replica":        meets(Peer{ID: "9", Cluster: "other", IsReplica: true}),
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		varied := rapid.SliceOfN(rapid.SampledFrom(variations), 0, 5).Draw(t, "variations")
+		for _, base := range allowed {
+			if d := Decide(factsWith(base...)); d.Action != Bootstrap {
+				t.Fatalf("without evidence: got %+v", d)
+			}
+			for name, add := range evidence {
+				f := factsWith(slices.Concat(base, varied, []change{add})...)
+				d := Decide(f)
+				if d.Action == Bootstrap || d.NeedsPoll || f.Cluster == "" && (d.Reason == nil || Objection(f) == "") {
+					t.Fatalf("%s: got %+v and the objection %q for %+v", name, d, Objection(f), f)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,125 @@
+package formation
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Facts is everything that a node knows when it decides.
+type Facts struct {
+	Flags
+	Saved
+	// Uptime is the time since the node started to look for a cluster.
+	Uptime time.Duration
+	// IsDiscovering reports whether the node has no cluster, or may abandon its cluster for another.
+	IsDiscovering bool
+	// IsExiting reports whether the process has released its node id.
+	IsExiting bool
+	// HasMetClone reports whether another process has claimed the same node id.
+	HasMetClone bool
+	// Exclusion is why the node has failed the checks before joining, and Unreachable reports that
+	// the members could not connect to it. The node retries in both cases.
+	Exclusion, Unreachable error
+	// Peers are the nodes that gossip with this one. They matter only while it is discovering.
+	Peers []Peer
+	// Round is the last round of dialing, or nil before the first has finished.
+	Round *Round
+	// Poll is nil unless the node has polled the others; see Decision.NeedsPoll.
+	Poll *Poll
+}
+
+// Flags is the relevant part of membership.Config, which describes the fields.
+type Flags struct {
+	HasSeeds, JoinOnly        bool
+	ClusterSize               int
+	BootstrapAfter, SettleFor time.Duration
+	CannotJoin                error
+}
+
+// Saved is what the data directory shows.
+type Saved struct {
+	// ID is the node id. Cluster is the id of its cluster, or "".
+	ID, Cluster string
+	// Members is the size of the roster, and IsMember reports whether the node is in it.
+	Members  int
+	IsMember bool
+	// HasWrites reports whether the data has seen any write.
+	HasWrites bool
+	// HasLostCluster reports whether the node was in a cluster before its data was archived.
+	HasLostCluster bool
+	// HasDiscarded reports whether the node has discarded an unused single-node cluster at startup.
+	HasDiscarded bool
+}
+
+// Peer is another node, as gossip describes it.
+type Peer struct {
+	ID, Name, Address string
+	// Cluster is the id of its cluster, or "". IsJoinable reports whether a seed leads to that cluster.
+	Cluster    string
+	IsJoinable bool
+	// These fields are what the peer has announced about itself.
+	IsMember, IsDiscovering, IsReplica, IsStopped, JoinOnly, HasWrites bool
+	// IsGone reports whether the peer has stopped or is presumed dead.
+	IsGone bool
+	// KnownFor is the time since it started gossiping with this node.
+	KnownFor time.Duration
+}
+
+// Round is the outcome of dialing all seeds once.
+type Round struct {
+	Failures Failures
+	// AloneFor is how long all seeds had been referring to the node itself when the round finished.
+	AloneFor time.Duration
+}
+
+// Poll is the outcome of requesting a vote from every seed and every peer. Gossip alone reports a
+// failure or a new cluster seconds late, and does not cover the seeds of other nodes.
+type Poll struct {
+	// Failures has the nodes that did not respond, have a cluster or have an [Objection].
+	Failures Failures
+	// Empty has the ids of the remaining nodes, except replicas. A node with several addresses repeats.
+	Empty []string
+	// Size is the largest number of founders that any of them requires.
+	Size int
+	// Took is the duration of the poll.
+	Took time.Duration
+}
+
+// Failure explains why the node at an address could not be joined or polled.
+type Failure struct {
+	// Address is an IP address and port, or a seed that did not resolve.
+	Address string
+	Cause   string
+	// MayBeLoading reports whether the address has accepted a connection and then closed it, as a
+	// member does while it loads its data.
+	MayBeLoading bool
+}
+
+// Failures is a list of failures in any order.
+type Failures []Failure
+
+// At returns the failure at an address, if there is one.
+func (all Failures) At(address string) (_ Failure, found bool) {
+	for _, f := range all {
+		if f.Address == address {
+			return f, true
+		}
+	}
+	return Failure{}, false
+}
+
+// String lists the addresses by cause, in a stable order.
+func (all Failures) String() string {
+	byCause := make(map[string][]string)
+	for _, f := range all {
+		byCause[f.Cause] = append(byCause[f.Cause], f.Address)
+	}
+	var groups []string
+	for cause, addresses := range byCause {
+		slices.Sort(addresses)
+		groups = append(groups, strings.Join(addresses, ", ")+": "+cause)
+	}
+	slices.Sort(groups)
+	return strings.Join(groups, "; ")
+}

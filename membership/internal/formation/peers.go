@@ -1,0 +1,104 @@
+package formation
+
+import (
+	"cmp"
+	"slices"
+)
+
+// loadingFactor multiplies the wait for an address with Failure.MayBeLoading. The wait is still
+// limited, because a node with a different cluster name behaves in the same way.
+const loadingFactor = 12
+
+// hosts returns the members of the clusters that this node may join.
+func (f Facts) hosts() (hosts []Peer) {
+	for _, p := range f.Peers {
+		switch {
+		case !f.IsDiscovering || !f.isInOtherCluster(p) || !p.IsMember:
+		case !p.IsDiscovering && !p.IsJoinable:
+			// Its cluster may be looking for a dead member whose address this node has inherited.
+		case !p.IsDiscovering || !f.IsMember || f.yieldsTo(p):
+			hosts = append(hosts, p)
+		}
+	}
+	slices.SortFunc(hosts, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
+	return hosts
+}
+
+func (f Facts) isInOtherCluster(p Peer) bool {
+	return !p.IsStopped && p.Cluster != "" && p.Cluster != f.Cluster
+}
+
+// yieldsTo reports whether this node abandons its single-node cluster for that of p, which is also
+// discovering. A cluster without writes yields to one with writes, and otherwise the higher id does.
+func (f Facts) yieldsTo(p Peer) bool {
+	if f.HasWrites != p.HasWrites {
+		return p.HasWrites
+	}
+	return p.ID < f.ID
+}
+
+// knowsOfCluster reports whether a cluster exists although there may be no member to join. The
+// members of a learner may be about to start, for example after a power cut.
+func (f Facts) knowsOfCluster() bool {
+	isLearner := func(p Peer) bool { return f.isInOtherCluster(p) && !p.IsMember }
+	return f.HasLostCluster || f.Exclusion != nil || slices.ContainsFunc(f.Peers, isLearner)
+}
+
+// founders returns the ids of this node and of the peers that would bootstrap a cluster with it.
+func (f Facts) founders() []string {
+	ids := []string{f.ID}
+	for _, p := range f.Peers {
+		if p.Cluster == "" && !p.IsStopped && !p.IsReplica {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+// elect returns the id of the node that is to bootstrap: the lowest one without JoinOnly.
+func (f Facts) elect(ids []string) string {
+	lowest := f.ID
+	for _, id := range ids {
+		if id < lowest && !f.peer(id).JoinOnly {
+			lowest = id
+		}
+	}
+	return lowest
+}
+
+// peer returns the zero value for a node that does not gossip.
+func (f Facts) peer(id string) Peer {
+	if i := slices.IndexFunc(f.Peers, func(p Peer) bool { return p.ID == id }); i >= 0 {
+		return f.Peers[i]
+	}
+	return Peer{}
+}
+
+// isSettled reports whether no node other than a replica has appeared within SettleFor.
+func (f Facts) isSettled() bool {
+	return !slices.ContainsFunc(f.Peers, func(p Peer) bool { return !p.IsReplica && p.KnownFor < f.SettleFor })
+}
+
+// failures returns the failures of the last round of dialing.
+func (f Facts) failures() Failures {
+	if f.Round == nil {
+		return nil
+	}
+	return f.Round.Failures
+}
+
+// unmet returns the failures at whose addresses no peer has appeared since.
+func (f Facts) unmet(failures Failures) Failures {
+	return slices.DeleteFunc(slices.Clone(failures), func(failure Failure) bool {
+		return slices.ContainsFunc(f.Peers, func(p Peer) bool { return p.Address == failure.Address && !p.IsGone })
+	})
+}
+
+// awaitsSeeds reports whether an unresponsive seed may still be a member that is starting.
+func (f Facts) awaitsSeeds() bool {
+	silent := f.unmet(f.failures())
+	if slices.ContainsFunc(silent, func(s Failure) bool { return s.MayBeLoading }) {
+		return f.Uptime < loadingFactor*f.BootstrapAfter
+	}
+	return (f.Round == nil || len(silent) > 0) && f.Uptime < f.BootstrapAfter
+}

@@ -1,0 +1,107 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/protocol7/snakes/membership/internal/formation"
+)
+
+// bootstrapVote is a node's response to another node that is about to bootstrap a cluster.
+type bootstrapVote struct {
+	// Objection is the reason why the responding node suspects that a cluster exists already, or
+	// "".
+	Objection string `json:"objection,omitempty"`
+}
+
+// pollIfNeeded polls the other nodes if only their votes are missing, and bootstraps a cluster if
+// they agree. seeds are the addresses from the round of dialing that has just finished.
+func (m *Membership) pollIfNeeded(ctx context.Context, seeds []netip.AddrPort) {
+	if !formation.Decide(m.facts(m.ledger.Roster())).NeedsPoll {
+		m.lastPoll.Store(nil)
+		return
+	}
+	poll := m.pollEmptyNodes(ctx, seeds)
+	m.lastPoll.Store(poll)
+	f := m.facts(m.ledger.Roster())
+	f.Poll = poll
+	if d := formation.Decide(f); d.Action == formation.Bootstrap {
+		if err := m.bootstrap(d); err != nil {
+			m.logger.Warn("cannot bootstrap a cluster", "error", err)
+		}
+	}
+}
+
+// pollEmptyNodes requests a vote from every seed and every gossiping node.
+func (m *Membership) pollEmptyNodes(ctx context.Context, seeds []netip.AddrPort) *formation.Poll {
+	began := time.Now()
+	addresses := m.gossipingAddresses()
+	for _, seed := range seeds {
+		addresses = append(addresses, seed.String())
+	}
+	slices.Sort(addresses)
+
+	var mu sync.Mutex // guards poll
+	var poll formation.Poll
+	forAll(slices.Compact(addresses), func(address string) {
+		id, a, err := m.pollEmptyNode(ctx, address)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			poll.Failures = append(poll.Failures, formation.Failure{Address: address, Cause: err.Error()})
+		}
+		if err != nil || a.Replica {
+			return
+		}
+		poll.Empty = append(poll.Empty, id)
+		if a.Sizing != nil {
+			poll.Size = max(poll.Size, a.Sizing.Size)
+		}
+	})
+	poll.Took = time.Since(began)
+	return &poll
+}
+
+// voteOnBootstrap returns this node's response to a poll.
+func (m *Membership) voteOnBootstrap() *bootstrapVote {
+	return &bootstrapVote{Objection: formation.Objection(m.facts(m.ledger.Roster()))}
+}
+
+// pollEmptyNode returns the id and the response of the node at address, or an error
+// unless that node confirms that it knows of no cluster. Releases before 1.3.0 send no vote, so
+// only their roster is checked.
+func (m *Membership) pollEmptyNode(ctx context.Context, address string) (id string, a response, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	defer cancel()
+	id, err = m.cfg.Link.Identify(ctx, address)
+	if err == nil {
+		a, err = m.call(ctx, id, address, message{Update: &rosterUpdate{}, Sizing: true, Vote: true})
+	}
+	switch {
+	case err != nil:
+		m.logger.Debug("no vote on bootstrapping a cluster", "address", address, "error", err)
+		return "", a, errors.New("no response")
+	case a.Update == nil || !a.Update.Knowledge.Roster.IsZero():
+		return "", a, errors.New("it belongs to a cluster")
+	case a.Vote != nil && a.Vote.Objection != "":
+		return "", a, fmt.Errorf("%.300s", a.Vote.Objection)
+	}
+	return id, a, nil
+}
+
+// gossipingAddresses returns the addresses of the other nodes that are not gone.
+func (m *Membership) gossipingAddresses() (addresses []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.peers {
+		if !p.isGone() {
+			addresses = append(addresses, p.info.Address)
+		}
+	}
+	return addresses
+}
