@@ -38,13 +38,15 @@ func (m *Membership) gossipFacts(r roster.Roster) formation.Facts {
 		IsDiscovering: m.wantsOtherCluster(r),
 		IsExiting:     m.isExiting.Load(),
 		Exclusion:     m.exclusion,
+		Unjoined:      m.unjoined,
 	}
 	for id, p := range m.peers {
 		if i := &p.info; f.IsDiscovering && p.gossiping {
 			f.Peers = append(f.Peers, formation.Peer{
 				ID: id, Name: i.Name, Address: i.Address, Cluster: i.Cluster, IsJoinable: m.joinable.ids[i.Cluster],
 				IsMember: i.Counted, IsDiscovering: i.Discovering, IsReplica: i.Replica, IsStopped: i.Stopped,
-				JoinOnly: i.JoinOnly, HasWrites: i.Written, IsGone: p.isGone(), KnownFor: time.Since(p.metAt),
+				JoinOnly: i.JoinOnly, HasWrites: i.Written, HasUnjoined: i.HasUnjoined,
+				IsGone: p.isGone(), KnownFor: time.Since(p.metAt),
 			})
 		}
 	}

@@ -107,9 +107,9 @@ type Config struct {
 	// error prevents the removal. It may be nil.
 	BeforeLoss func() error
 	// IsNode reports whether the server at a HOST:PORT is a snakes node of any cluster, and may
-	// send a request to find out. It is called to explain why a responding address cannot be
-	// joined. The default returns true.
-	IsNode func(ctx context.Context, address string) bool
+	// send a request to find out. An error means that this is unknown, which is the default. One of
+	// Seeds that is a node prevents a bootstrap until it has been joined.
+	IsNode func(ctx context.Context, address string) (bool, error)
 	// Logger receives log messages. The default discards them.
 	Logger hclog.Logger
 	// Now reads the wall clock. Default: time.Now.
@@ -305,7 +305,7 @@ func (c Config) withDefaults() Config {
 		c.CanSpare = func(context.Context) error { return nil }
 	}
 	if c.IsNode == nil {
-		c.IsNode = func(context.Context, string) bool { return true }
+		c.IsNode = func(context.Context, string) (bool, error) { return false, errors.ErrUnsupported }
 	}
 	if c.Writes == nil {
 		c.Writes = func() uint64 { return 0 }

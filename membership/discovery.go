@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -157,11 +158,14 @@ func (m *Membership) dialAll(ctx context.Context, d *discovery) []netip.AddrPort
 		if err == nil {
 			return
 		}
-		failure := formation.Failure{Address: target.String()}
-		failure.Cause = m.explainJoinError(ctx, failure.Address, err)
+		cause, isNode := m.explainJoinError(ctx, target.String(), err)
+		failure := formation.Failure{Address: target.String(), Seed: targets.listed[target.String()], Cause: cause}
 		// A member that is restarted while it loads its data refuses connections for a moment.
 		before, _ := previous.Failures.At(failure.Address)
 		failure.MayBeLoading = failure.Cause == closesConnection || before.MayBeLoading
+		if isNode && failure.Seed != "" {
+			m.addUnjoined(failure) // immediately, because other dials may outlast Config.BootstrapAfter
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		round.Failures = append(round.Failures, failure)
@@ -175,6 +179,7 @@ func (m *Membership) dialAll(ctx context.Context, d *discovery) []netip.AddrPort
 		d.onlySelfSince = time.Time{}
 	}
 	m.round.Store(&round)
+	m.clearSeeds(round.Failures, slices.Collect(maps.Keys(targets.listed)))
 	notify(m.maintainSignal)
 	return targets.seeds
 }
@@ -238,6 +243,7 @@ func (m *Membership) seedAddresses() []string {
 type dialTargets struct {
 	all        []netip.AddrPort   // sorted and distinct, without the nodes that are already gossiping
 	seeds      []netip.AddrPort   // the addresses of all seeds, possibly including this node's
+	listed     map[string]string  // the configured seed for each of those addresses, except from Config.Nearby
 	unresolved formation.Failures // seeds without a usable address
 }
 
@@ -271,19 +277,20 @@ func (m *Membership) dialTargets(ctx context.Context) dialTargets {
 	for _, replica := range sampleReplicas(goneReplicas) {
 		targets = append(targets, resolveOrNone(ctx, replica.Address)...)
 	}
-	seeds, unresolved := m.resolveSeeds(ctx)
-	m.recordSeedNodes(connected, seeds)
-	targets = slices.Concat(targets, seeds, m.nearbyStrangers(ctx))
+	t := m.resolveSeeds(ctx)
+	m.recordSeedNodes(connected, t.seeds)
+	targets = slices.Concat(targets, t.seeds, m.nearbyStrangers(ctx))
 	slices.SortFunc(targets, netip.AddrPort.Compare)
-	targets = slices.DeleteFunc(slices.Compact(targets), func(a netip.AddrPort) bool { return connected[a] != "" })
-	return dialTargets{all: targets, seeds: seeds, unresolved: unresolved}
+	t.all = slices.DeleteFunc(slices.Compact(targets), func(a netip.AddrPort) bool { return connected[a] != "" })
+	return t
 }
 
 // resolveSeeds returns the addresses of all seeds. While this node is discovering, the nodes that
 // Config.Nearby finds count as seeds.
-func (m *Membership) resolveSeeds(ctx context.Context) (seeds []netip.AddrPort, unresolved formation.Failures) {
+func (m *Membership) resolveSeeds(ctx context.Context) dialTargets {
+	t := dialTargets{listed: make(map[string]string)}
 	fail := func(seed, cause string) {
-		unresolved = append(unresolved, formation.Failure{Address: seed, Cause: cause})
+		t.unresolved = append(t.unresolved, formation.Failure{Address: seed, Seed: seed, Cause: cause})
 	}
 	for _, seed := range m.seedAddresses() {
 		addresses, err := resolveAddress(ctx, seed)
@@ -298,16 +305,19 @@ func (m *Membership) resolveSeeds(ctx context.Context) (seeds []netip.AddrPort, 
 		if len(addresses) > 0 && len(usable) == 0 {
 			fail(seed, "its address family (IPv4 or IPv6) differs from the one this node listens on")
 		}
-		seeds = append(seeds, usable...)
+		t.seeds = append(t.seeds, usable...)
+		for _, address := range usable {
+			t.listed[address.String()] = seed
+		}
 	}
 	if m.cfg.Nearby != nil && m.isDiscovering() {
 		addresses, err := m.cfg.Nearby(ctx)
 		if err != nil {
-			fail("mDNS discovery", err.Error())
+			t.unresolved = append(t.unresolved, formation.Failure{Address: "mDNS discovery", Cause: err.Error()})
 		}
-		seeds = append(seeds, addresses...)
+		t.seeds = append(t.seeds, addresses...)
 	}
-	return seeds, unresolved
+	return t
 }
 
 // nearbyRounds is the number of Config.RejoinEvery intervals between calls of Config.Nearby on a

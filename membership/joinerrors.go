@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"syscall"
 )
@@ -34,20 +35,28 @@ var joinErrors = []struct {
 // closesConnection explains an address that accepts a connection and then closes it.
 const closesConnection = "it has a different cluster name, or is still loading its data"
 
-// explainJoinError describes for operators why the node at address could not be joined.
-func (m *Membership) explainJoinError(ctx context.Context, address string, err error) string {
+// explainJoinError describes for operators why the node at address could not be joined. isNode
+// reports whether it has identified itself as a snakes node.
+func (m *Membership) explainJoinError(ctx context.Context, address string, err error) (cause string, isNode bool) {
 	for _, row := range joinErrors {
-		switch {
-		case !strings.Contains(err.Error(), row.text):
-		case row.responded && !m.cfg.IsNode(ctx, address):
-			return "the service at that address is not a snakes node"
-		default:
-			return row.explanation
+		if !strings.Contains(err.Error(), row.text) {
+			continue
 		}
+		if !row.responded {
+			return row.explanation, false
+		}
+		isNode, unknown := m.cfg.IsNode(ctx, address)
+		if !isNode && unknown == nil {
+			return "the service at that address is not a snakes node", false
+		}
+		return row.explanation, isNode
+	}
+	if !errors.Is(err, errCopy) && !errors.Is(err, errUnexpectedNode) { // neither is a node to join
+		isNode, _ = m.cfg.IsNode(ctx, address) // false if it is unknown
 	}
 	text := strings.Join(strings.Fields(err.Error()), " ") // memberlist puts errors on separate lines
 	if _, cause, found := strings.Cut(text, address+": "); found {
-		return cause
+		return cause, isNode
 	}
-	return text
+	return text, isNode
 }

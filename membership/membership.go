@@ -61,14 +61,15 @@ type Membership struct {
 	encodedState   encodedUpdate // the last result of State
 	suspicions     suspicions
 	joinable       joinableClusters
-	bootstrappedAt time.Time // when this process bootstrapped a cluster; zero if it did not
-	resumedAt      time.Time // see detectPause
-	admittedAt     time.Time // see Snapshot.Admitted
-	isAnnouncing   bool      // see Snapshot.Announcing
-	isSyncHidden   bool      // this replica is synced but does not announce it; see wouldPromoteReplica
-	waiting        string    // see Snapshot.Waiting
-	exclusion      error     // see Snapshot.Exclusion
-	foreign        []string  // see Snapshot.Foreign
+	bootstrappedAt time.Time          // when this process bootstrapped a cluster; zero if it did not
+	resumedAt      time.Time          // see detectPause
+	admittedAt     time.Time          // see Snapshot.Admitted
+	isAnnouncing   bool               // see Snapshot.Announcing
+	isSyncHidden   bool               // this replica is synced but does not announce it; see wouldPromoteReplica
+	waiting        string             // see Snapshot.Waiting
+	exclusion      error              // see Snapshot.Exclusion
+	foreign        []string           // see Snapshot.Foreign
+	unjoined       formation.Failures // see formation.Facts.Unjoined
 	// foreignContacts has the recent contacts with foreign nodes, by address.
 	foreignContacts map[string]foreignContact
 	// idKeptAt is the address of the process to which this one has yielded its node id, or "". It

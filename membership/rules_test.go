@@ -323,9 +323,9 @@ func TestJoinErrorsAreExplained(t *testing.T) {
 		{"remote state is not encrypted", false, "the service at that address is not a snakes node"},
 		{"something new\n\n", true, "something new"},
 	} {
-		m.cfg.IsNode = func(_ context.Context, asked string) bool { return asked == address && row.isNode }
+		m.cfg.IsNode = func(_ context.Context, asked string) (bool, error) { return asked == address && row.isNode, nil }
 		err := fmt.Errorf("1 error occurred:\n\t* Failed to join %s: %s", address, row.said)
-		if got := m.explainJoinError(t.Context(), address, err); got != row.want {
+		if got, _ := m.explainJoinError(t.Context(), address, err); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.said, got, row.want)
 		}
 	}

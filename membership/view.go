@@ -172,6 +172,7 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	}
 	self.Discovering = m.wantsOtherCluster(inForce)
 	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
+	self.HasUnjoined = len(m.unjoined) > 0 && inForce.IsZero()
 	self.Written = self.Written || m.cfg.Writes() > 0
 	if equalIgnoringTime(self, m.published) && m.published.At == m.lastInfoAt {
 		m.self = m.published // SetSynced may have set a flag that stays hidden

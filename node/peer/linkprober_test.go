@@ -284,9 +284,14 @@ func TestANodeIsToldFromOtherServers(t *testing.T) {
 	for address, want := range map[string]bool{
 		serve(newAnswering(config)): true, serve(http.NotFoundHandler()): false, ssh.Addr().String(): false,
 	} {
-		if got := p.IsNode(t.Context(), address); got != want {
-			t.Errorf("%s: got %t, want %t", address, got, want)
+		if got, err := p.IsNode(t.Context(), address); got != want || err != nil {
+			t.Errorf("%s: got %t and %v, want %t", address, got, err, want)
 		}
+	}
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	if got, err := p.IsNode(expired, ssh.Addr().String()); got || err == nil {
+		t.Errorf("after a timeout: got %t and %v, want false and an error", got, err)
 	}
 }
 

@@ -34,7 +34,7 @@ type Decision struct {
 	// ResumesDiscarded makes the node restore its discarded cluster instead of creating one.
 	ResumesDiscarded bool
 
-	// IsBlocked reports that no timeout ends the wait, so that an operator may have to override it.
+	// IsBlocked reports that a flag forbids a bootstrap, which an operator may have to override.
 	IsBlocked bool
 	// NeedsPoll reports that only Facts.Poll is missing for a bootstrap.
 	NeedsPoll bool
@@ -61,13 +61,18 @@ func Decide(f Facts) Decision {
 		return Decision{Action: Stay, Reason: f.explain()}
 	case f.knowsOfCluster():
 		return Decision{Action: Wait, Reason: f.explain()}
+	case f.describeUnjoined() != "":
+		return f.block("%s", f.describeUnjoined())
 	case !f.HasSeeds:
 		return f.bootstrap("no seeds were given")
-	case f.JoinOnly || f.ClusterSize > 0:
+	case f.isStrict():
 		return f.decideUnanimously()
 	}
 	return f.decideByTimeout()
 }
+
+// isStrict reports whether the flags rule out a bootstrap by timeout.
+func (f Flags) isStrict() bool { return f.JoinOnly || f.ClusterSize > 0 }
 
 // decideByTimeout assumes that no cluster exists if none has appeared for a while.
 func (f Facts) decideByTimeout() Decision {
@@ -138,7 +143,7 @@ func Objection(f Facts) string {
 	case f.Round == nil || len(f.failures()) > 0:
 		return "one of its seeds has not responded"
 	}
-	return ""
+	return f.describeUnjoined()
 }
 
 func (f Facts) bootstrap(rule string) Decision {
@@ -148,5 +153,5 @@ func (f Facts) bootstrap(rule string) Decision {
 func (f Facts) block(format string, args ...any) Decision {
 	reason := fmt.Errorf("%w, and this node does not bootstrap a cluster: %s",
 		errNoMember, fmt.Sprintf(format, args...))
-	return Decision{Action: Wait, Reason: cmp.Or(f.Unreachable, reason), IsBlocked: true}
+	return Decision{Action: Wait, Reason: cmp.Or(f.Unreachable, reason), IsBlocked: f.isStrict()}
 }

@@ -56,6 +56,7 @@ func aloneFor(seconds time.Duration) change {
 }
 func polled(ids ...string) change { return func(f *Facts) { f.Poll = &Poll{Empty: ids} } }
 
+func unjoined(f *Facts)  { f.Unjoined = Failures{{Address: "host9", Cause: "other secret"}} }
 func noSeeds(f *Facts)   { f.HasSeeds = false }
 func notDialed(f *Facts) { f.Round = nil }
 func loading(f *Facts)   { f.Round.Failures[0].MayBeLoading = true }
@@ -91,6 +92,10 @@ func TestDecide(t *testing.T) {
 		{"size, silent seed", factsWith(sized, empty("6"), empty("7"), silent("8")), Wait, "host8: refused"},
 		{"size, higher id", factsWith(sized, empty("4"), empty("7")), Wait, "n4 at host4 is to bootstrap"},
 		{"size, without --join", factsWith(sized, noSeeds), Bootstrap, "no seeds"},
+		{"seed is a node", factsWith(empty("6"), unjoined), Wait, "host9: other secret; correct that"},
+		{"seed is a node, first round is slow", factsWith(empty("6"), unjoined, notDialed), Wait, "host9"},
+		{"seed is a node, joined since", factsWith(empty("9"), unjoined), Bootstrap, ""},
+		{"seed is a node, another is a member", factsWith(member("6"), unjoined), Join, ""},
 		{"join only", factsWith(joinOnly, empty("6"), polled("6")), Wait, "--join-only"},
 
 		// "Checks before joining".
@@ -141,6 +146,8 @@ func TestEvidenceOfAClusterPreventsBootstrap(t *testing.T) {
 		"own cluster":    inCluster(1),
 		"former cluster": removed,
 		"failed check":   excluded,
+		"unjoined seed":  unjoined,
+		"seed of a peer": meets(Peer{ID: "9", HasUnjoined: true}),
 		"member":         member("9"),
 		"single node":    single("9", false),
 		"learner":        meets(Peer{ID: "9", Cluster: "other"}),
@@ -161,4 +168,25 @@ func TestEvidenceOfAClusterPreventsBootstrap(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAFailureRemainsUntilItsSeedIsJoinedOrUnlisted(t *testing.T) {
+	old := Failures{{Seed: "db", Address: "ip1"}}
+	for name, row := range map[string]struct {
+		now       Failures
+		addresses []string
+		want      int
+	}{
+		"still fails":                    {old, []string{"ip1"}, 1},
+		"joined":                         {nil, []string{"ip1"}, 0},
+		"joined, a second address fails": {Failures{{Seed: "db", Address: "ip2"}}, []string{"ip1", "ip2"}, 0},
+		"no longer resolves":             {Failures{{Seed: "db", Address: "db"}}, nil, 1},
+		"moved and fails":                {Failures{{Seed: "db", Address: "ip2"}}, []string{"ip2"}, 1},
+		"moved and joined":               {nil, []string{"ip2"}, 0},
+		"dialed, but not as a seed":      {Failures{{Address: "ip1"}}, nil, 0},
+	} {
+		if got := old.Remaining(row.now, row.addresses); len(got) != row.want {
+			t.Errorf("%s: got %d failures, want %d", name, len(got), row.want)
+		}
+	}
 }

@@ -62,6 +62,29 @@ func (f Facts) describeMissingMembers() string {
 		"start those members or, if they are permanently lost, %s", strings.Join(reached, ", "), advice)
 }
 
+// describeUnjoined returns "" unless this node or a peer has a seed that is a snakes node, and may
+// therefore be a member, but could not be joined.
+func (f Facts) describeUnjoined() string {
+	if seeds := f.unmet(f.Unjoined); len(seeds) > 0 {
+		advice := "correct that on either node, or remove the seed from --join and restart this node"
+		if !slices.ContainsFunc(seeds, func(s Failure) bool { return !s.MayBeLoading }) {
+			advice = "wait until it has started, correct --cluster, or restart this node without that seed"
+		}
+		return fmt.Sprintf("a seed is a snakes node that could not be joined: %s; %s", seeds, advice)
+	}
+	var peers []string
+	for _, p := range f.Peers {
+		if p.HasUnjoined && !p.IsStopped {
+			peers = append(peers, p.Address)
+		}
+	}
+	if peers == nil {
+		return ""
+	}
+	return "a seed of another new node is a snakes node that could not be joined; " +
+		"for the cause, run: snakes status --server " + slices.Min(peers)
+}
+
 func (f Facts) describeTooFew(met, size int) string {
 	return fmt.Sprintf("only %d of the %d empty nodes that --cluster-size requires have met", met, size)
 }

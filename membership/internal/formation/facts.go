@@ -25,6 +25,9 @@ type Facts struct {
 	Peers []Peer
 	// Round is the last round of dialing, or nil before the first has finished.
 	Round *Round
+	// Unjoined has the listed seeds that have identified themselves as snakes nodes but could not be
+	// joined, even if they have been silent since.
+	Unjoined Failures
 	// Poll is nil unless the node has polled the others; see Decision.NeedsPoll.
 	Poll *Poll
 }
@@ -59,7 +62,7 @@ type Peer struct {
 	Cluster    string
 	IsJoinable bool
 	// These fields are what the peer has announced about itself.
-	IsMember, IsDiscovering, IsReplica, IsStopped, JoinOnly, HasWrites bool
+	IsMember, IsDiscovering, IsReplica, IsStopped, JoinOnly, HasWrites, HasUnjoined bool
 	// IsGone reports whether the peer has stopped or is presumed dead.
 	IsGone bool
 	// KnownFor is the time since it started gossiping with this node.
@@ -90,7 +93,9 @@ type Poll struct {
 type Failure struct {
 	// Address is an IP address and port, or a seed that did not resolve.
 	Address string
-	Cause   string
+	// Seed is the configured seed that has led to Address, or "".
+	Seed  string
+	Cause string
 	// MayBeLoading reports whether the address has accepted a connection and then closed it, as a
 	// member does while it loads its data.
 	MayBeLoading bool
@@ -107,6 +112,18 @@ func (all Failures) At(address string) (_ Failure, found bool) {
 		}
 	}
 	return Failure{}, false
+}
+
+// Remaining returns the failures of seeds that a later round has not cleared. That round had the
+// failures now, and the seeds resolved to addresses. An address that its seed no longer resolves to
+// remains while the seed fails in any way, because DNS often drops a machine that is down.
+func (all Failures) Remaining(now Failures, addresses []string) Failures {
+	return slices.DeleteFunc(slices.Clone(all), func(old Failure) bool {
+		isListed := slices.Contains(addresses, old.Address)
+		return !slices.ContainsFunc(now, func(f Failure) bool {
+			return isListed && f.Address == old.Address || !isListed && f.Seed == old.Seed
+		})
+	})
 }
 
 // String lists the addresses by cause, in a stable order.

@@ -6,7 +6,7 @@ import (
 )
 
 // loadingFactor multiplies the wait for an address with Failure.MayBeLoading. The wait is still
-// limited, because a node with a different cluster name behaves in the same way.
+// limited, because other servers and mDNS results of other clusters behave in the same way.
 const loadingFactor = 12
 
 // hosts returns the members of the clusters that this node may join.
