@@ -69,6 +69,9 @@ func (m *Membership) findCluster(ctx context.Context) error {
 	if d.Action == formation.Bootstrap {
 		return m.bootstrap(d)
 	}
+	if d.EndsExclusion {
+		m.setExclusion(nil)
+	}
 	for _, host := range d.Hosts {
 		if m.joinCluster(ctx, before, host) {
 			break
@@ -94,7 +97,7 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 	if err := m.checkID(ctx, host.ID, host.Address, a.Update.Knowledge); err != nil {
 		return false
 	}
-	if !m.passesJoinCheck(ctx, host.ID, a) {
+	if !m.passesJoinCheck(ctx, host, a) {
 		return true
 	}
 	if m.needsCallBack() && !m.isReachableFrom(ctx, a.Update) {

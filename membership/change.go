@@ -268,8 +268,8 @@ func (m *Membership) maintenanceRank() (rank int, isMember bool) {
 	m.mu.Lock()
 	isNewCluster := !m.bootstrappedAt.IsZero() && m.cfg.hasSeeds() && time.Since(m.bootstrappedAt) < m.cfg.SettleFor
 	m.mu.Unlock()
-	if isNewCluster {
-		return 0, false // it may still abandon its new cluster for another
+	if isNewCluster || m.Snapshot().Exclusion != nil {
+		return 0, false // it may still abandon its cluster for another
 	}
 	for _, member := range m.Snapshot().Members {
 		if member.ID == m.cfg.ID {

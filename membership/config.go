@@ -79,6 +79,9 @@ type Config struct {
 	// Settings of the members that have responded. isConclusive is set if they are a majority of a cluster that has
 	// formed. The node retries after an error, except that Fatal delivers one that wraps ErrOtherHistory.
 	CheckJoin func(settings []string, isConclusive bool) error
+	// CheckMerge, if not nil, returns why this single-node cluster with writes must not merge into the cluster of
+	// the member id at address. It precedes CheckJoin, and an error has the same effect.
+	CheckMerge func(ctx context.Context, id, address string) error
 	// CannotJoin, if not nil, is why a replica must stay out of its cluster. It still gossips, so the members list it.
 	CannotJoin error
 	// HasAtomicDatabase reports whether nodes before release 1.4.0 must be rejected. It must not call the

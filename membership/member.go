@@ -101,7 +101,8 @@ type Snapshot struct {
 	// Waiting is the reason why this node does not bootstrap a cluster although it has found none
 	// to join. It is set only with Config.ClusterSize or Config.JoinOnly.
 	Waiting string
-	// Exclusion is the last result of Config.CheckJoin. While it is not nil, this node must serve no key.
+	// Exclusion is the last result of Config.CheckMerge or Config.CheckJoin. While it is not nil,
+	// this node must serve no key.
 	Exclusion error
 	// Awaited is the number of members that a new cluster lacks for a majority of the nodes that
 	// bootstrap it together. While it is positive, the cluster is forming and has no quorum.

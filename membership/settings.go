@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
 )
 
@@ -40,11 +41,11 @@ func (m *Membership) wasIn(cluster string) bool {
 	return false
 }
 
-// passesJoinCheck applies Config.CheckJoin to the cluster that the member host has described in a.
-func (m *Membership) passesJoinCheck(ctx context.Context, host string, a response) bool {
+// checkSettings applies Config.CheckJoin to the cluster that the member host has described in a.
+func (m *Membership) checkSettings(ctx context.Context, host string, a response) error {
 	r := a.Update.Knowledge.Roster
 	if m.cfg.CheckJoin == nil || m.wasIn(r.Cluster) {
-		return true
+		return nil
 	}
 	m.hostSettings[host] = a.Settings
 	var mu sync.Mutex // guards m.hostSettings and settings
@@ -64,14 +65,32 @@ func (m *Membership) passesJoinCheck(ctx context.Context, host string, a respons
 			settings = append(settings, last)
 		}
 	})
+	return m.cfg.CheckJoin(settings, a.Founders == nil && len(settings) > len(r.Members())/2)
+}
+
+// setExclusion sets Snapshot.Exclusion.
+func (m *Membership) setExclusion(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.exclusion = err
+	m.stale.Store(true) // update would start the next attempt immediately
+}
+
+// passesJoinCheck applies Config.CheckMerge and Config.CheckJoin. a is the response of host.
+func (m *Membership) passesJoinCheck(ctx context.Context, host formation.Peer, a response) bool {
+	var err error
+	if m.cfg.CheckMerge != nil && m.isOnlyMember() && m.cfg.Writes() > 0 {
+		limited, cancel := context.WithTimeout(ctx, 2*callTimeout)
+		defer cancel()
+		err = m.cfg.CheckMerge(limited, host.ID, host.Address)
+	}
+	if err == nil {
+		err = m.checkSettings(ctx, host.ID, a)
+	}
 	if ctx.Err() != nil {
 		return false // the members had no time to respond
 	}
-	err := m.cfg.CheckJoin(settings, a.Founders == nil && len(settings) > len(r.Members())/2)
-	m.mu.Lock()
-	m.exclusion = err
-	m.stale.Store(true) // update would start the next attempt immediately
-	m.mu.Unlock()
+	m.setExclusion(err)
 	if errors.Is(err, ErrOtherHistory) {
 		m.reportFatal(err)
 	} else if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/membership/membertest"
 )
 
 var errExcluded = errors.New("excluded by the test")
@@ -94,5 +95,30 @@ func TestAMemberVotesToRemoveASuspectOnlyIfItCannotReachIt(t *testing.T) {
 		if isVetoed() {
 			t.Error("the removal of a crashed member was vetoed")
 		}
+	})
+}
+
+func TestASingleNodeThatCannotMergeStaysOutUntilTheOthersJoinIt(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		single := net.start(t)
+		single.stop()
+		others := net.startEach(t, newAddresses(2), seeds(newAddresses(2)...))
+		awaitOneCluster(t, others...)
+		single = net.restart(t, single, seedsOf(others...), func(n *node) {
+			n.config.Writes = func() uint64 { return 1 }
+			n.config.CheckMerge = func(context.Context, string, string) error { return errExcluded }
+		})
+		awaitApart(t, single, errExcluded.Error())
+		for _, n := range others {
+			n.kill()
+		}
+		time.Sleep(longWait)
+		if single.Snapshot().Exclusion == nil || len(single.Fatal()) > 0 {
+			t.Fatal("the node does not stay out while the other cluster is silent")
+		}
+		fresh := net.start(t, at(others[0].address), seedsOf(single))
+		awaitOneCluster(t, single, fresh)
+		must(t, single.JoinProblem())
 	})
 }

@@ -38,6 +38,7 @@ const archiveReportDelay = 2 * time.Second
 //   - The node joins a different cluster than the one its data belongs to. It joins without the
 //     data and then writes the records that the new cluster has never had. Values that it accepted
 //     without a token while it was joining become conflicting values if the cluster requires tokens.
+//     A node with keys in a database that is atomic on either side does not join, and is not ready.
 //   - Another process runs on a copy of the data, and the data lists no other member. This happens
 //     with machines created from one image. One process keeps the node id, and the other joins as
 //     a new node, as in the previous case.
@@ -88,7 +89,7 @@ func Serve(ctx context.Context, cfg Config) error {
 			if err := n.awaitDisk(ctx, n.blockingDisk(err)); err != nil || ctx.Err() != nil {
 				return err
 			}
-		case !n.isArchived.Load():
+		case !n.isArchived.Load() && !errors.Is(err, errMergeCancelled):
 			return err
 		case ctx.Err() != nil:
 			return nil // the next process completes the restart
@@ -189,6 +190,7 @@ func (n *Node) planArchive(cause error) {
 	if !n.isServed || n.isLeaving.Load() {
 		return
 	}
+	n.merge.isPlanned = errors.Is(cause, membership.ErrOtherHistory)
 	// With an unmerged archive, a replica keeps its data, because updateReasons needs its trace.
 	discards := errors.Is(cause, membership.ErrReplicaRemoved) && n.isMerged.Load()
 	if errors.Is(cause, membership.ErrRemoved) {
@@ -248,6 +250,10 @@ func (n *Node) closeStore() error {
 	defer n.isStoreClosed.Store(true)
 	if n.archive == nil {
 		return n.store.Close()
+	}
+	if n.isMergeOutdated() {
+		n.logger.Warn("restarting without archiving the data", "reason", errMergeCancelled)
+		return errors.Join(errMergeCancelled, n.store.Close())
 	}
 	path, err := n.archiveData()
 	if err != nil {

@@ -1,8 +1,10 @@
 package verdict
 
+
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // addBootstrapAdvice completes the problem that n is in no cluster and does not bootstrap one.
@@ -16,6 +18,13 @@ func addBootstrapAdvice(p *Problem, n *node) {
 			"--join and --join-only. It bootstraps a new, empty cluster. To wait until this node has joined:",
 		Command: snakesCommand("status --wait ready --timeout 10m", n.url()),
 	}
+}
+
+// staysOut reports whether the responding node n serves no keys because it may not join another cluster. Its
+// writes then fail for the same reason as its join.
+func (n *node) staysOut() bool {
+	reason := unreadyReason(n.view, "joined")
+	return reason != "" && strings.Contains(unreadyReason(n.view, "default write level reachable"), reason)
 }
 
 // twoClustersProblems returns the problem that nodes are in contact with a different cluster of the

@@ -35,3 +35,14 @@ func TestTwoClustersAreAFailureAlthoughAllMembersAreAlive(t *testing.T) {
 		t.Errorf("got %+v, want SPLIT: %s", v, want)
 	}
 }
+
+func TestASingleNodeThatStaysOutHasOneProblem(t *testing.T) {
+	all := views("a:+|")
+	all[0].Members.Unready = []client.Unready{
+		{Check: "joined", Why: "it would drop keys"},
+		{Check: "default write level reachable", Why: "This node cannot join its cluster: it would drop keys."},
+	}
+	if v := Of(all, now); v.Serves != Nothing || len(v.Problems) != 1 || v.Problems[0].Code != CodeNotJoined {
+		t.Errorf("got %+v, want only the reason why it has not joined", v)
+	}
+}

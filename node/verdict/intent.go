@@ -5,11 +5,11 @@ package verdict
 func (c *cluster) intentProblems() (problems []Problem) {
 	v := c.bestView()
 	server := c.bestNode().url()
-	if len(c.fleet.nodes) == 1 && v.Known == 1 && c.bestNode().self.State != "joining" {
+	if len(c.fleet.nodes) == 1 && v.Known == 1 && c.bestNode().self.State != "joining" && !c.bestNode().staysOut() {
 		p := Problem{
 			Code: CodeSingleNode, Word: OK, What: "This is a single-node cluster.",
-			Do: "If it should be part of a larger cluster, restart it with --join and a member's address. " +
-				"It keeps its keys. Its events show any attempts to join:",
+			Do: "To grow it, let empty nodes join it. To merge it into another cluster, restart it with --join and " +
+				"a member's address; keys in atomic databases prevent that. Its events show any attempts to join:",
 			Command: snakesCommand("events", server),
 		}
 		if v.HasSeeds {

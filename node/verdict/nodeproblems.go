@@ -45,7 +45,7 @@ func (c *cluster) isExplained(n *node, check string) bool {
 	case "disk writable":
 		return c.lacksDisks()
 	case "default write level reachable":
-		return n.view.Alive < n.view.Quorum || isJoining || c.badDisks().Count() > 0
+		return n.view.Alive < n.view.Quorum || isJoining || n.staysOut() || c.badDisks().Count() > 0
 	}
 	return false
 }

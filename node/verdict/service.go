@@ -18,6 +18,8 @@ func (c *cluster) service() Service {
 	reads := c.countReadable() >= c.bestView().Quorum
 	writes := c.isWritable()
 	switch {
+	case c.bestNode().staysOut():
+		return Nothing
 	case reads && writes:
 		return ReadsAndWrites
 	case reads:

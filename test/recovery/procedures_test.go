@@ -185,7 +185,22 @@ func TestMergingASingleNodeIntoACluster(t *testing.T) {
 	other.Start()
 	b.run(other, "put", "key", "value")
 	single.Launch("--join", other.Addr())
-	b.wantSuspect(other)
+	b.Await(patience, "the node to stay out", func() error {
+		if status, _ := single.Exec(cluster.Binary(t), "status"); !strings.Contains(status, "would drop") {
+			return fmt.Errorf("got the status %s", status)
+		}
+		return nil
+	})
+	single.Stop()
+	single.Start()
+	backup := filepath.Join(t.TempDir(), "backup")
+	b.run(single, "backup", backup, "--yes")
+	single.Stop()
+	single.Wipe()
+	single.Start("--join", other.Addr())
+	b.AwaitMembers(patience)
+	b.run(other, "restore", backup)
+	b.wantIntact(other)
 }
 
 func TestAnUnreadableJournalOnASingleNode(t *testing.T) {

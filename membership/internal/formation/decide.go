@@ -25,6 +25,9 @@ type Decision struct {
 	// Reason explains to operators why the node is not in its cluster yet, or is nil if it is.
 	Reason error
 
+	// EndsExclusion reports that the node may serve its own cluster again.
+	EndsExclusion bool
+
 	// Hosts are the members to join, in the order in which to try them.
 	Hosts []Peer
 
@@ -58,7 +61,7 @@ func Decide(f Facts) Decision {
 	case len(hosts) > 0:
 		return Decision{Action: Join, Hosts: hosts, Reason: f.explain()}
 	case f.Cluster != "":
-		return Decision{Action: Stay, Reason: f.explain()}
+		return Decision{Action: Stay, Reason: f.explain(), EndsExclusion: f.Exclusion != nil && f.isJoinedByOthers()}
 	case f.knowsOfCluster():
 		return Decision{Action: Wait, Reason: f.explain()}
 	case f.describeUnjoined() != "":

@@ -99,6 +99,7 @@ func TestDecide(t *testing.T) {
 		{"join only", factsWith(joinOnly, empty("6"), polled("6")), Wait, "--join-only"},
 
 		// "Checks before joining".
+		{"single node, cannot merge", factsWith(inCluster(1), excluded, member("6")), Join, "failed a check"},
 		{"excluded, retries", factsWith(excluded, member("6")), Join, "failed a check"},
 		{"excluded, members are gone", factsWith(excluded, empty("6")), Wait, "failed a check"},
 
@@ -188,5 +189,15 @@ func TestAFailureRemainsUntilItsSeedIsJoinedOrUnlisted(t *testing.T) {
 		if got := old.Remaining(row.now, row.addresses); len(got) != row.want {
 			t.Errorf("%s: got %d failures, want %d", name, len(got), row.want)
 		}
+	}
+}
+
+func TestASingleNodeIsTheLastHost(t *testing.T) {
+	var ids string
+	for _, host := range Decide(factsWith(member("7"), single("1", true), member("6"))).Hosts {
+		ids += host.ID
+	}
+	if ids != "671" {
+		t.Errorf("got the order %s, want 671", ids)
 	}
 }

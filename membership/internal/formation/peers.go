@@ -20,8 +20,24 @@ func (f Facts) hosts() (hosts []Peer) {
 			hosts = append(hosts, p)
 		}
 	}
-	slices.SortFunc(hosts, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(hosts, func(a, b Peer) int {
+		switch { // a single node comes last, because it is going to merge or to stay out
+		case a.IsDiscovering == b.IsDiscovering:
+			return cmp.Compare(a.ID, b.ID)
+		case a.IsDiscovering:
+			return 1
+		}
+		return -1
+	})
 	return hosts
+}
+
+// isJoinedByOthers reports whether this node's cluster has other members or is about to get one. If the
+// cluster that excluded the node is gone too, an operator has chosen this one. Silence alone does
+// not show that.
+func (f Facts) isJoinedByOthers() bool {
+	isLearner := func(p Peer) bool { return p.Cluster == f.Cluster && !p.IsReplica && !p.IsGone }
+	return !f.IsDiscovering || slices.ContainsFunc(f.Peers, isLearner)
 }
 
 func (f Facts) isInOtherCluster(p Peer) bool {

@@ -1,0 +1,94 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/dbhealth"
+	"github.com/protocol7/snakes/node/verdict"
+)
+
+// errMergeCancelled makes Serve restart the node with its data.
+var errMergeCancelled = errors.New("a client has written to a database since the merge was checked")
+
+// pendingMerge is the state of a single-node cluster that is about to merge into another cluster.
+type pendingMerge struct {
+	// checked has the databases whose keys checkMerge has found mergeable. It is nil until then.
+	checked atomic.Pointer[[]int]
+	// isPlanned is set if the node stops in order to merge.
+	isPlanned bool
+}
+
+// checkMerge implements membership.Config.CheckMerge. mergeArchive cannot write keys from or to an atomic
+// database, so this node stays out if it has any.
+func (n *Node) checkMerge(ctx context.Context, id, address string) error {
+	used := n.usedDatabases()
+	lost := slices.DeleteFunc(slices.Clone(used), func(number int) bool { return !n.databases.Store.HasHead(number) })
+	if len(lost) == 0 && len(used) > 0 {
+		view, err := n.peers.MembersAt(ctx, id, address)
+		isSynced := slices.ContainsFunc(view.Members, func(m client.Member) bool { return m.ID == id && m.Synced })
+		if !isSynced {
+			n.logger.Debug("no list of atomic databases", "address", address, "error", err)
+			return fmt.Errorf("this node has keys to merge, and waits until the member at %s has caught up and "+
+				"reports its atomic databases; to stay a separate cluster, restart this node without --join", address)
+		}
+		isAtomic := atomicAfterJoin(&view, n.cfg.AtomicDatabases)
+		lost = slices.DeleteFunc(slices.Clone(used), func(number int) bool { return !isAtomic[number] })
+	}
+	if len(lost) > 0 {
+		return fmt.Errorf("joining the cluster at %s would drop this node's keys in %s (%s), so its data is untouched; "+
+			"either restart it without --join and let the other nodes join it with empty data directories, "+
+			"or back it up after that restart, move its data directory away, join, and restore the backup",
+			address, verdict.Count(len(lost), "atomic database", "atomic databases"), verdict.FormatRanges(lost))
+	}
+	n.merge.checked.Store(&used)
+	return nil
+}
+
+// usedDatabases returns the numbers of the databases with live keys under their prefixes, in ascending order.
+func (n *Node) usedDatabases() []int {
+	numbers := slices.AppendSeq(n.databases.Store.Local(), maps.Keys(n.store.Databases()))
+	slices.Sort(numbers)
+	return slices.DeleteFunc(slices.Compact(numbers), func(number int) bool {
+		return !n.databases.Store.HasLiveKeys(number, n.store.Usage(atomicdb.Prefix(number)).Keys)
+	})
+}
+
+// atomicAfterJoin returns the databases that are atomic in the cluster of view, or that its nodes or this one
+// are going to create. own is this node's --atomic-db.
+func atomicAfterJoin(view *client.Members, own []string) map[int]bool {
+	lists := slices.Clone(own)
+	for _, m := range view.Members {
+		if m.Settings != nil && m.Settings.Flags["--atomic-db"] != "" {
+			lists = append(lists, m.Settings.Flags["--atomic-db"])
+		}
+	}
+	isAtomic := make(map[int]bool)
+	for _, list := range lists {
+		listed, _ := atomicdb.ParseList([]string{list}) // each node has validated its flag
+		for number := range listed {
+			isAtomic[number] = true
+		}
+	}
+	for _, health := range dbhealth.Of(view) {
+		if health.State != dbhealth.Lost {
+			isAtomic[health.Number] = health.State != dbhealth.Ordinary
+		}
+	}
+	return isAtomic
+}
+
+// isMergeOutdated reports whether the result of checkMerge no longer holds. Clients can write until the node
+// has stopped.
+func (n *Node) isMergeOutdated() bool {
+	checked := n.merge.checked.Load()
+	return n.merge.isPlanned && checked != nil && slices.ContainsFunc(n.usedDatabases(), func(number int) bool {
+		return n.databases.Store.HasHead(number) || !slices.Contains(*checked, number)
+	})
+}

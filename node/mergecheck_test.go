@@ -1,0 +1,104 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// runWithDatabase runs a single node. With isAtomic, it creates database 1 without the flag.
+func runWithDatabase(t *testing.T, name string, isAtomic bool) *running {
+	n := run(t, Config{Name: name})
+	awaitTrue(t, "a ready node", func() bool { return n.status.Ready() == nil })
+	if isAtomic {
+		_, err := n.databases.Catalogue.Create(t.Context(), 1, atomicdb.Settings{})
+		cluster.Must(t, err)
+	}
+	return n
+}
+
+func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		isAtomicHere, isAtomicThere bool
+		flag                        []string
+		command, reply              string // after a key has been set
+		wantMerge                   bool
+	}{
+		"atomic here":          {isAtomicHere: true},
+		"atomic there":         {isAtomicThere: true},
+		"atomic after joining": {flag: []string{"0-3"}},
+		"ordinary":             {wantMerge: true},
+		"deleted":              {isAtomicHere: true, command: "del k", reply: ":1", wantMerge: true},
+		"flushed":              {isAtomicHere: true, command: "flushdb", reply: "+OK", wantMerge: true},
+		"expired":              {isAtomicHere: true, command: "pexpire k 900", reply: ":1", wantMerge: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			other := runWithDatabase(t, "other", row.isAtomicThere)
+			n := runWithDatabase(t, "single", row.isAtomicHere)
+			n.ask(t, "PUT", "/plain", "v")
+			conn := n.dialRedis(t)
+			conn.want("select 1", "+OK")
+			conn.want("set k v", "+OK")
+			if row.command != "" {
+				conn.want(row.command, row.reply)
+			}
+			n.stop(t)()
+			stop := serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.port, Join: []string{other.Address()}, AtomicDatabases: row.flag})
+			if row.wantMerge {
+				await(t, "the merged key", func() bool { return other.ask(t, "GET", "/plain", "") == "200 v" })
+				return
+			}
+			await(t, "the reason", func() bool {
+				return strings.Contains(ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 atomic database (1)")
+			})
+			for _, path := range []string{"/plain", "/plain?w=1", "/1/k"} {
+				if got := n.ask(t, "PUT", path, "late"); !strings.HasPrefix(got, "503") {
+					t.Errorf("PUT %s: got %s, want 503", path, got)
+				}
+			}
+			cluster.Must(t, stop())
+			if got := run(t, Config{Data: n.cfg.Data}).ask(t, "GET", "/1/k", ""); got != "200 v" {
+				t.Errorf("after a restart without --join: got %s, want the value", got)
+			}
+		})
+	}
+}
+
+// The second node has only the head, as after a crash before the write-back.
+func TestAKeyThatIsOnlyInTheHeadPreventsAMerge(t *testing.T) {
+	t.Parallel()
+	source := runWithDatabase(t, "source", true)
+	source.ask(t, "PUT", "/1/k", "v")
+	head, err := source.store.Get(atomicdb.HeadKey(1))
+	cluster.Must(t, err)
+	n, err := Open(Config{Data: t.TempDir()})
+	cluster.Must(t, err)
+	defer started(t, n)
+	cluster.Must(t, n.replication.Replica.Merge([]replication.Record{head})[0].Err)
+	if err := n.checkMerge(t.Context(), "", ""); !strings.Contains(fmt.Sprint(err), "would drop") {
+		t.Errorf("got %v, want that the merge is rejected", err)
+	}
+}
+
+func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
+	t.Parallel()
+	n := runWithDatabase(t, "single", true)
+	cluster.Must(t, n.checkMerge(t.Context(), "", ""))
+	n.ask(t, "PUT", "/1/k", "v")
+	n.isServed = true
+	n.rollbacks <- membership.ErrOtherHistory // stops the node with this cause
+	err := <-n.done
+	n.done <- nil
+	if archives, _ := filepath.Glob(filepath.Join(n.cfg.Data, "aside", "*")); !errors.Is(err, errMergeCancelled) || archives != nil {
+		t.Errorf("got %v and the archives %v, want a cancelled merge", err, archives)
+	}
+}
