@@ -102,7 +102,8 @@ func (m *Membership) awaitCanSpare(ctx context.Context) error {
 	return nil
 }
 
-// findMember returns the node with the given id, or the only enrolled node with the given name.
+// findMember returns the node with the given id, or the only enrolled node with the given name. A node
+// that is down takes precedence over its replacement.
 func (m *Membership) findMember(nameOrID string) (Member, error) {
 	var found []Member
 	for _, member := range m.Snapshot().Members {
@@ -112,6 +113,10 @@ func (m *Membership) findMember(nameOrID string) (Member, error) {
 		if member.Name == nameOrID && member.Enrolled {
 			found = append(found, member)
 		}
+	}
+	isUp := func(member Member) bool { return member.State != Failed && member.State != Stopped }
+	if down := slices.DeleteFunc(slices.Clone(found), isUp); len(down) == 1 {
+		return down[0], nil
 	}
 	switch len(found) {
 	case 0:

@@ -352,3 +352,13 @@ func TestANodeThatNeverJoinedMayBootstrapLater(t *testing.T) {
 		await(t, "1: a=alive", a)
 	})
 }
+
+func TestForgetPrefersADeadMemberToItsReplacement(t *testing.T) {
+	simulateTrio(t, func(t *testing.T, net *network, a, _, c *node) {
+		c.kill()
+		net.start(t, named("c"), seedsOf(a), unsynced())
+		await(t, "3: a=alive b=alive c=failed c=syncing", a)
+		must(t, a.Forget(t.Context(), "c", false))
+		await(t, "2: a=alive b=alive c=syncing", a)
+	})
+}

@@ -123,17 +123,25 @@ func describeForget(members client.Members, targets []client.Member, force bool)
 }
 
 // findMemberByNameOrID returns the matching member. It fails if the name is unknown or ambiguous.
+// A member that is down takes precedence over its replacement with the same name.
 func findMemberByNameOrID(members client.Members, nameOrID string) (client.Member, error) {
 	if m := findMember(members, nameOrID); m.ID != "" {
 		return m, nil
 	}
 	var found client.Member
+	var down []client.Member
 	var ids []string
 	for _, m := range members.Members {
 		if m.Name == nameOrID {
 			found = m
 			ids = append(ids, m.ID)
+			if m.State == "failed" || m.State == "stopped" {
+				down = append(down, m)
+			}
 		}
+	}
+	if len(down) == 1 {
+		return down[0], nil
 	}
 	switch len(ids) {
 	case 0:

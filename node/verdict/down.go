@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -177,6 +178,7 @@ func (c *cluster) noMajorityProblem(best *node) Problem {
 		Command: snakesCommand(fmt.Sprintf("status --wait alive=%d --timeout 10m", v.Quorum), best.url()),
 	}
 	lost := c.selectNodes(func(n *node) bool { return n.view == nil && isDown(n.status().State) })
+	isAnyRunning := slices.ContainsFunc(lost, c.isKnownToRun)
 	if c.isolation != nil {
 		p.What += " " + c.isolation.what
 		p.Do = c.isolation.do.Do
@@ -194,11 +196,30 @@ func (c *cluster) noMajorityProblem(best *node) Problem {
 			}
 		}
 	}
-	if len(lost) > 0 {
+	if len(lost) > 0 && !isAnyRunning {
 		p.LastResort = &Step{
 			"As a last resort, if a majority of the members is permanently lost, forget each lost member:",
 			snakesCommand("forget "+c.uniqueName(lost[0])+" --force", best.url()),
 		}
 	}
 	return p
+}
+
+// isKnownToRun reports whether a node responds at the address of n, although n counts as down and has sent
+// no view. It may be part of a majority with newer writes, which a forced removal would discard.
+func (c *cluster) isKnownToRun(n *node) bool {
+	isDiagnosed := false
+	for _, l := range c.brokenLinks() {
+		if l.to.ID != n.id {
+			continue
+		}
+		switch l.cause {
+		case client.CauseSecret, client.CauseClock, client.CauseRelease, client.CauseLarge:
+			return true
+		}
+		isDiagnosed = true
+	}
+	// The nodes need a few seconds for a diagnosis.
+	_, hasOtherCertificate := errors.AsType[*tls.CertificateVerificationError](n.err)
+	return !isDiagnosed && (hasOtherCertificate || n.rejectsToken())
 }
