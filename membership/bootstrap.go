@@ -13,7 +13,7 @@ func (m *Membership) facts(r roster.Roster) formation.Facts {
 	f := m.gossipFacts(r)
 	f.Flags = formation.Flags{
 		HasSeeds: m.cfg.hasSeeds(), JoinOnly: m.cfg.JoinOnly, CannotJoin: m.cfg.CannotJoin,
-		ClusterSize:    m.cfg.ClusterSize,
+		ClusterSize: m.cfg.ClusterSize, BootstrapExpect: m.cfg.BootstrapExpect,
 		BootstrapAfter: m.cfg.BootstrapAfter, SettleFor: m.cfg.SettleFor,
 	}
 	f.HasDiscarded = !m.discarded.IsZero()

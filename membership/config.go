@@ -126,7 +126,7 @@ type Config struct {
 	RejoinEvery time.Duration
 	// BootstrapAfter is how long a new node waits for unresponsive seeds, and how long all seeds
 	// must resolve to the node itself, before it bootstraps a cluster. The default is 5 s. With
-	// ClusterSize or JoinOnly, this timeout never leads to a new cluster.
+	// BootstrapExpect, ClusterSize or JoinOnly, this timeout never leads to a new cluster.
 	BootstrapAfter time.Duration
 	// SettleFor is how long the founder waits after the last new node has appeared before it
 	// bootstraps a cluster. A founder with seeds waits as long again before it promotes learners.
@@ -147,10 +147,11 @@ type Config struct {
 	// while the roster has that size. If nodes disagree, the largest size among the live nodes
 	// applies, except those of replicas. 0 means that this node proposes no such changes and does not
 	// object to them.
-	//
-	// A node with a size and seeds bootstraps a cluster only when that many nodes without a cluster
-	// have met, and all their seeds have responded.
 	ClusterSize int
+	// BootstrapExpect makes a node with seeds bootstrap a cluster only when that many nodes without a
+	// cluster have met, and all their seeds have responded. ClusterSize has the same effect, and the
+	// largest value among those nodes applies.
+	BootstrapExpect int
 	// JoinOnly prevents this node from ever bootstrapping a cluster. It requires Seeds or Nearby.
 	JoinOnly bool
 	// Replica keeps this node a learner, which never counts toward N. It implies JoinOnly. It has

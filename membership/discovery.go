@@ -40,6 +40,9 @@ func (m *Membership) runDiscovery(ctx context.Context) {
 	for !m.isExiting.Load() {
 		m.updateAddress(ctx)
 		seeds := m.dialAll(ctx, &d)
+		if ctx.Err() != nil {
+			return
+		}
 		m.dropStaleGossip()
 		m.exchangeDuringMassJoin(&d)
 		reportDiscovered()
@@ -171,6 +174,9 @@ func (m *Membership) dialAll(ctx context.Context, d *discovery) []netip.AddrPort
 		round.Failures = append(round.Failures, failure)
 		hasSeedFailed = hasSeedFailed || isSeed
 	})
+	if ctx.Err() != nil {
+		return nil // the seeds that were not dialed would count as joined
+	}
 	// If all seeds were joined and none of them gossips, they are other addresses of this node.
 	if len(targets.seeds) > 0 && !hasSeedFailed && m.cfg.Nearby == nil && m.hasOnlyWaitingReplicas(ctx, targets.seeds) {
 		d.onlySelfSince = cmp.Or(d.onlySelfSince, time.Now())
@@ -180,6 +186,7 @@ func (m *Membership) dialAll(ctx context.Context, d *discovery) []netip.AddrPort
 	}
 	m.round.Store(&round)
 	m.clearSeeds(round.Failures, slices.Collect(maps.Keys(targets.listed)))
+	m.clearSkipped(ctx, round.Failures, targets.listed)
 	notify(m.maintainSignal)
 	return targets.seeds
 }

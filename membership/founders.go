@@ -29,6 +29,9 @@ func (f *founders) awaited(r roster.Roster) int {
 
 // enterCluster replaces the roster before by r, the roster of a cluster with the founders f.
 func (m *Membership) enterCluster(before, r roster.Roster, f *founders) error {
+	if err := m.skipSilentSeeds(f.awaited(r) > 0); err != nil {
+		return err
+	}
 	if f.awaited(r) > 0 {
 		saved, _ := json.Marshal(f) // cannot fail: a string and a number
 		if err := m.cfg.Storage.SaveState(foundersState, saved); err != nil {

@@ -95,6 +95,7 @@ type Membership struct {
 	savedOthers map[string]info
 	absences    absences
 
+	skipped  skippedSeeds
 	settings atomic.Pointer[string] // see SetSettings
 	// hostSettings has the last settings of the members for Config.CheckJoin, by id. They are kept, so that a restart
 	// of a member does not let this node in. Only runMaintenance uses it.
@@ -232,6 +233,9 @@ func New(cfg Config) (*Membership, error) {
 		createdAt:       cfg.Now(),
 	}
 	m.settings.Store(&cfg.Settings)
+	if err := m.skipped.load(cfg.Storage); err != nil {
+		m.logger.Warn("cannot load the seeds without which the cluster was formed", "error", err)
+	}
 	m.stopOnce = sync.OnceFunc(m.shutDown)
 	m.suspicions.queue = memberlist.TransmitLimitedQueue{
 		RetransmitMult: memberlist.DefaultLANConfig().RetransmitMult,

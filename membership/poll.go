@@ -17,6 +17,8 @@ type bootstrapVote struct {
 	// Objection is the reason why the responding node suspects that a cluster exists already, or
 	// "".
 	Objection string `json:"objection,omitempty"`
+	// Expect is Config.BootstrapExpect. Releases before 1.8.0 ignore it.
+	Expect int `json:"expect,omitempty"`
 }
 
 // pollIfNeeded polls the other nodes if only their votes are missing, and bootstraps a cluster if
@@ -59,6 +61,9 @@ func (m *Membership) pollEmptyNodes(ctx context.Context, seeds []netip.AddrPort)
 			return
 		}
 		poll.Empty = append(poll.Empty, id)
+		if a.Vote != nil {
+			poll.Size = max(poll.Size, a.Vote.Expect)
+		}
 		if a.Sizing != nil {
 			poll.Size = max(poll.Size, a.Sizing.Size)
 		}
@@ -69,7 +74,7 @@ func (m *Membership) pollEmptyNodes(ctx context.Context, seeds []netip.AddrPort)
 
 // voteOnBootstrap returns this node's response to a poll.
 func (m *Membership) voteOnBootstrap() *bootstrapVote {
-	return &bootstrapVote{Objection: formation.Objection(m.facts(m.ledger.Roster()))}
+	return &bootstrapVote{Objection: formation.Objection(m.facts(m.ledger.Roster())), Expect: m.cfg.BootstrapExpect}
 }
 
 // pollEmptyNode returns the id and the response of the node at address, or an error

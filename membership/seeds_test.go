@@ -2,6 +2,8 @@ package membership_test
 
 import (
 	"context"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -67,4 +69,63 @@ func TestOnlyAListedSeedThatIsANodePreventsBootstrap(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASkippedSeedIsReportedUntilItJoinsOrIsUnlisted(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		all := newAddresses(4)
+		nodes := net.startEach(t, all[:2], seeds(all...))
+		a := nodes[0]
+		time.Sleep(a.config.BootstrapAfter + pace)
+		wantSkipped := func(when string, n *node, want ...string) {
+			t.Helper()
+			if got := slices.Sorted(slices.Values(n.Snapshot().SkippedSeeds)); !slices.Equal(got, want) {
+				t.Fatalf("%s: got the skipped seeds %v, want %v", when, got, want)
+			}
+		}
+		restart := func(listed ...string) {
+			a.stop()
+			a = net.restart(t, a, seeds(listed...))
+			time.Sleep(10 * pace)
+		}
+		wantSkipped("after the timeout", a, all[2:]...)
+		awaitOneCluster(t, nodes...)
+		wantSkipped("on the second founder", nodes[1], all[2:]...)
+		restart(all...)
+		wantSkipped("after a restart", a, all[2:]...)
+
+		var isExcluded atomic.Bool
+		c := net.start(t, at(all[2]), seeds(all...), excludedWhile(&isExcluded))
+		time.Sleep(10 * pace)
+		wantSkipped("while a seed only gossips", a, all[2:]...)
+		isExcluded.Store(false)
+		awaitOneCluster(t, a, nodes[1], c)
+		wantSkipped("after it has joined", a, all[3])
+		wantSkipped("on a later member", c)
+		time.Sleep(10 * pace)
+		must(t, c.Leave(t.Context()))
+		c.stop()
+		restart(all[:3]...)
+		wantSkipped("after one has left and the other is unlisted", a)
+	})
+}
+
+func expecting(nodes int) option { return func(n *node) { n.config.BootstrapExpect = nodes } }
+
+func TestBootstrapExpectWaitsForAllFoundersAndRemovesNoMember(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		all := newAddresses(3)
+		nodes := net.startEach(t, all[:2], expecting(3), seeds(all...))
+		watchClusters(t, longWait, "", nodes...)
+		nodes = append(nodes, net.start(t, at(all[2]), expecting(3), seeds(all...)))
+		nodes = append(nodes, net.start(t, expecting(3), seeds(all...)))
+		awaitOneCluster(t, nodes...)
+		nodes[3].kill()
+		time.Sleep(longWait)
+		if s := nodes[0].Snapshot(); s.Known() != 4 || s.SkippedSeeds != nil {
+			t.Errorf("got %s and the skipped seeds %v, want four members", nodes[0].picture(), s.SkippedSeeds)
+		}
+	})
 }

@@ -98,6 +98,9 @@ func (m *Membership) snapshotLocked() *Snapshot {
 			delete(m.states, id)
 		}
 	}
+	if s.Joined() {
+		s.SkippedSeeds = m.skipped.addresses(s.Members)
+	}
 	var before any
 	if last != nil {
 		before = last.snapshot.View

@@ -170,6 +170,10 @@ type Config struct {
 	// that are down, and members that are down are removed while there are more than ClusterSize
 	// (see membership.Config). Zero means that every new node increases the number of members.
 	ClusterSize int
+	// BootstrapExpect makes a new node with Join bootstrap a cluster only when that many empty nodes
+	// have met and all their seeds have responded. It never delays joining an existing cluster, and
+	// removes no member. Zero means that a silent seed is skipped after five seconds.
+	BootstrapExpect int
 	// JoinOnly prevents the node from bootstrapping a cluster: with an empty data directory, it
 	// waits until it reaches an existing one. It requires Join.
 	JoinOnly bool
@@ -319,6 +323,8 @@ func (c Config) Validate() error {
 	addIf(c.ClusterSize != 0 && c.ClusterSize < membership.MinMembers,
 		"--cluster-size %d is too small, because replacing a member requires a majority without it; use %d or more",
 		c.ClusterSize, membership.MinMembers)
+	addIf(c.BootstrapExpect < 0, "--bootstrap-expect %d is negative; use the number of initial members, such as 3",
+		c.BootstrapExpect)
 	addIf(c.JoinOnly && len(c.Join) == 0, "--join-only requires --join with the address of a member")
 	addIf(c.Replica && len(c.Join) == 0, "--replica requires --join with the address of a member")
 	addIf(!membership.IsValidZone(c.Zone),

@@ -78,6 +78,9 @@ func (n *nodeCommand) addNetworkFlags() {
 	f.StringArrayVar(&n.cfg.Join, "join", nil, "`ADDRESS` of a member to join: host, host:port, http://host:port or "+
 		"[v6]:port, or mdns to discover nodes on the local network; repeatable or comma-separated. "+
 		"A host name stands for all its addresses, and is resolved on every attempt")
+	f.IntVar(&n.cfg.BootstrapExpect, "bootstrap-expect", 0,
+		"with --join, bootstrap a new cluster only when this `NUMBER` of empty nodes have met "+
+			"and all --join addresses have responded")
 	f.BoolVar(&n.cfg.JoinOnly, "join-only", false,
 		"only join an existing cluster, and never bootstrap a new one; requires --join")
 	f.BoolVar(&n.cfg.Replica, "replica", false,

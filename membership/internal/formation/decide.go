@@ -74,8 +74,11 @@ func Decide(f Facts) Decision {
 	return f.decideByTimeout()
 }
 
+// expected returns the number of founders that the flags require, or 0.
+func (f Flags) expected() int { return max(f.ClusterSize, f.BootstrapExpect) }
+
 // isStrict reports whether the flags rule out a bootstrap by timeout.
-func (f Flags) isStrict() bool { return f.JoinOnly || f.ClusterSize > 0 }
+func (f Flags) isStrict() bool { return f.JoinOnly || f.expected() > 0 }
 
 // decideByTimeout assumes that no cluster exists if none has appeared for a while.
 func (f Facts) decideByTimeout() Decision {
@@ -108,8 +111,8 @@ func (f Facts) decideUnanimously() Decision {
 		return Decision{Action: Wait, Reason: errNoMember}
 	case f.JoinOnly:
 		return f.block("--join-only is set%s", silence)
-	case len(founders) < f.ClusterSize:
-		return f.block("%s%s", f.describeTooFew(len(founders), f.ClusterSize), silence)
+	case len(founders) < f.expected():
+		return f.block("%s%s", f.describeTooFew(len(founders), f.expected()), silence)
 	case silence != "":
 		return f.block("a cluster may exist at a seed that has not responded: %s", f.failures())
 	case !f.isSettled():
@@ -123,7 +126,7 @@ func (f Facts) decideUnanimously() Decision {
 		return d
 	}
 	voters := slices.Compact(slices.Sorted(slices.Values(append([]string{f.ID}, f.Poll.Empty...))))
-	switch size := max(f.ClusterSize, f.Poll.Size); {
+	switch size := max(f.expected(), f.Poll.Size); {
 	case len(f.Poll.Failures) > 0:
 		return f.block("not all nodes have confirmed that no cluster exists: %s", f.Poll.Failures)
 	case len(voters) < size:

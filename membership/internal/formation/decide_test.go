@@ -36,6 +36,7 @@ func empty(id string) change { return meets(Peer{ID: id, IsDiscovering: true}) }
 func member(id string) change {
 	return meets(Peer{ID: id, Cluster: "other", IsMember: true, IsJoinable: true})
 }
+
 func single(id string, hasWrites bool) change {
 	return meets(Peer{ID: id, Cluster: "of " + id, IsMember: true, IsDiscovering: true, HasWrites: hasWrites})
 }
@@ -51,12 +52,14 @@ func inCluster(members int) change {
 }
 
 func after(seconds time.Duration) change { return func(f *Facts) { f.Uptime = seconds * time.Second } }
+
 func aloneFor(seconds time.Duration) change {
 	return func(f *Facts) { f.Round.AloneFor = seconds * time.Second }
 }
 func polled(ids ...string) change { return func(f *Facts) { f.Poll = &Poll{Empty: ids} } }
 
 func unjoined(f *Facts)  { f.Unjoined = Failures{{Address: "host9", Cause: "other secret"}} }
+func expecting(f *Facts) { f.BootstrapExpect = 3 }
 func noSeeds(f *Facts)   { f.HasSeeds = false }
 func notDialed(f *Facts) { f.Round = nil }
 func loading(f *Facts)   { f.Round.Failures[0].MayBeLoading = true }
@@ -92,6 +95,10 @@ func TestDecide(t *testing.T) {
 		{"size, silent seed", factsWith(sized, empty("6"), empty("7"), silent("8")), Wait, "host8: refused"},
 		{"size, higher id", factsWith(sized, empty("4"), empty("7")), Wait, "n4 at host4 is to bootstrap"},
 		{"size, without --join", factsWith(sized, noSeeds), Bootstrap, "no seeds"},
+		{"expect, all confirm", factsWith(expecting, empty("6"), empty("7"), polled("6", "7")), Bootstrap, "enough"},
+		{"expect, too few", factsWith(expecting, empty("6")), Wait, "2 of the 3 empty nodes that --bootstrap-expect"},
+		{"expect, silent seed", factsWith(expecting, empty("6"), empty("7"), silent("8")), Wait, "host8: refused"},
+		{"expect, cluster of one", factsWith(expecting, single("6", true), notDialed, after(0)), Join, ""},
 		{"seed is a node", factsWith(empty("6"), unjoined), Wait, "host9: other secret; correct that"},
 		{"seed is a node, first round is slow", factsWith(empty("6"), unjoined, notDialed), Wait, "host9"},
 		{"seed is a node, joined since", factsWith(empty("9"), unjoined), Bootstrap, ""},
@@ -140,7 +147,7 @@ func TestEvidenceOfAClusterPreventsBootstrap(t *testing.T) {
 		{noSeeds}, {aloneFor(5)}, {empty("6")}, {cloned, empty("4")}, {sized, empty("6"), empty("7"), polled("6", "7")},
 	}
 	variations := []change{
-		noSeeds, sized, joinOnly, written, cloned, aloneFor(9), after(1), after(9), empty("3"), empty("8"), silent("2"),
+		noSeeds, sized, expecting, joinOnly, written, cloned, aloneFor(9), after(1), after(9), empty("3"), empty("8"), silent("2"),
 		polled("6", "7", "8"), meets(Peer{ID: "1", IsReplica: true}),
 	}
 	evidence := map[string]change{

@@ -86,5 +86,12 @@ func (f Facts) describeUnjoined() string {
 }
 
 func (f Facts) describeTooFew(met, size int) string {
-	return fmt.Sprintf("only %d of the %d empty nodes that --cluster-size requires have met", met, size)
+	source := "another node"
+	switch size {
+	case f.BootstrapExpect:
+		source = "--bootstrap-expect"
+	case f.ClusterSize:
+		source = "--cluster-size"
+	}
+	return fmt.Sprintf("only %d of the %d empty nodes that %s requires have met", met, size, source)
 }

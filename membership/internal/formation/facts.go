@@ -34,10 +34,10 @@ type Facts struct {
 
 // Flags is the relevant part of membership.Config, which describes the fields.
 type Flags struct {
-	HasSeeds, JoinOnly        bool
-	ClusterSize               int
-	BootstrapAfter, SettleFor time.Duration
-	CannotJoin                error
+	HasSeeds, JoinOnly           bool
+	ClusterSize, BootstrapExpect int
+	BootstrapAfter, SettleFor    time.Duration
+	CannotJoin                   error
 }
 
 // Saved is what the data directory shows.
@@ -89,16 +89,16 @@ type Poll struct {
 	Took time.Duration
 }
 
-// Failure explains why the node at an address could not be joined or polled.
+// Failure explains why the node at an address could not be joined or polled. Its JSON form is stored.
 type Failure struct {
 	// Address is an IP address and port, or a seed that did not resolve.
-	Address string
+	Address string `json:"address"`
 	// Seed is the configured seed that has led to Address, or "".
-	Seed  string
-	Cause string
+	Seed  string `json:"seed"`
+	Cause string `json:"-"`
 	// MayBeLoading reports whether the address has accepted a connection and then closed it, as a
 	// member does while it loads its data.
-	MayBeLoading bool
+	MayBeLoading bool `json:"-"`
 }
 
 // Failures is a list of failures in any order.

@@ -110,6 +110,18 @@ func (f Facts) unmet(failures Failures) Failures {
 	})
 }
 
+// SilentSeeds returns the configured seeds that have not responded. Until the first round of dialing
+// has finished, any of them may be silent.
+func (f Facts) SilentSeeds(configured []string) Failures {
+	silent := f.failures()
+	if f.Round == nil {
+		for _, seed := range configured {
+			silent = append(silent, Failure{Address: seed, Seed: seed})
+		}
+	}
+	return slices.DeleteFunc(f.unmet(silent), func(failure Failure) bool { return failure.Seed == "" })
+}
+
 // awaitsSeeds reports whether an unresponsive seed may still be a member that is starting.
 func (f Facts) awaitsSeeds() bool {
 	silent := f.unmet(f.failures())
