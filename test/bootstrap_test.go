@@ -3,8 +3,11 @@
 package test
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -83,4 +86,64 @@ func TestTwoClustersAreReportedOnBothSidesUntilRecovery(t *testing.T) {
 	c.Await(time.Minute, "the error to clear", func() error {
 		return errors.Join(checkStatus(t, kept[1], "two-clusters", false), checkMetric(kept[0], "snakes_foreign_nodes 0"))
 	})
+}
+
+// newProtectedTrio returns three stopped nodes with the production settings, and their --join.
+func newProtectedTrio(t *testing.T) (c *cluster.Cluster, seeds string) {
+	c = cluster.New(t, cluster.Options{Nodes: 3, Protected: true, Args: []string{"--atomic-db", "0-15", "--keys", "any"}})
+	return c, c.Node(0).Addr() + "," + c.Node(1).Addr() + "," + c.Node(2).Addr()
+}
+
+func TestGrowingToThreeNodesKeepsAllKeysInEveryStartOrder(t *testing.T) {
+	t.Parallel()
+	keys := []string{"plain", "0/atomic", "1/atomic", "99/ordinary"}
+	for _, order := range []string{"012", "021", "102", "201", "120", "210"} {
+		t.Run(order, func(t *testing.T) {
+			c, seeds := newProtectedTrio(t)
+			old := c.Node(0)
+			old.Start()
+			for _, key := range keys {
+				must(t, old.Retry("PUT", "/"+key, key).Expect(201))
+			}
+			old.Stop() // the others cannot reach a node that listens on localhost either
+			for i, digit := range order {
+				n := c.Node(int(digit - '0'))
+				if n == old && i == 2 {
+					c.Throughout(7*time.Second, "the new nodes waiting", func() error {
+						return c.Node(1).Get("-/ready").Expect(503)
+					})
+				}
+				n.Start("--join", seeds, "--bootstrap-expect", "3")
+				if strings.Contains(order[:i+1], "0") {
+					awaitReady(t, n, time.Minute)
+				}
+			}
+			c.AwaitMembers(time.Minute)
+			for _, n := range c.Nodes() {
+				for _, key := range keys {
+					must(t, n.Retry("GET", "/"+key, "").Expect(200, key))
+				}
+			}
+		})
+	}
+}
+
+func TestReplacementsWithAnOutdatedSecretWaitForTheSurvivor(t *testing.T) {
+	t.Parallel()
+	c, seeds := newProtectedTrio(t)
+	rotated := filepath.Join(t.TempDir(), "secret")
+	must(t, os.WriteFile(rotated, []byte(rand.Text()), 0o600))
+	c.Node(0).Start("--secret-file", rotated)
+	c.Node(1).Start("--join", seeds)
+	c.Node(2).Start("--join", seeds)
+	waiting := func() error {
+		want := "could not be joined: " + c.Node(0).Addr() + ": it has a different cluster secret"
+		if got := c.Node(1).Get("-/ready").Body; !strings.Contains(got, want) {
+			return fmt.Errorf("got %s, want %q", got, want)
+		}
+		return nil
+	}
+	c.Await(time.Minute, "the reason", waiting)
+	c.Node(0).Kill()
+	c.Throughout(8*time.Second, "the replacements waiting", waiting)
 }
