@@ -54,8 +54,7 @@
 //
 // # Life of a node
 //
-//  1. A new node without seeds bootstraps a cluster. With seeds, it dials them until it meets a
-//     member. If it meets only other new nodes, the one with the lowest id bootstraps.
+//  1. A new node dials its seeds until it meets a member or bootstraps a cluster.
 //  2. The node copies the member's roster and becomes a learner. The other nodes enroll it, and the
 //     caller starts to catch up.
 //  3. Once the learner is synced, the live member with the lowest id proposes to add it to the
@@ -71,9 +70,7 @@
 //     shutdowns and partitions alone never change it. There are two exceptions: [Membership.Forget]
 //     with force, and machines cloned from one image, whose rosters merge if nodes have joined more
 //     than one of the clones.
-//   - A node with seeds and [Config.ClusterSize] bootstraps a cluster only when that many nodes
-//     without a cluster have met and all their seeds have responded. A node with [Config.JoinOnly]
-//     never does. [Snapshot.Waiting] has the reason while a node waits.
+//   - Only package formation decides whether a node joins, bootstraps or waits.
 //   - A replica is neither a founder nor counted as one. No member of this release promotes it, and
 //     it announces that it is synced only while all members are of this release or a later one.
 //   - A new replica, and a node that rejoins after its removal, joins only once half of the running
@@ -104,7 +101,7 @@
 //     foreign nodes.
 //   - runPublisher publishes this node's info through gossip.
 //   - runDiscovery determines this node's advertised address, and dials nodes that should be
-//     gossiping with it but are not. It also makes the bootstrap decisions that depend on dialing.
+//     gossiping with it but are not. It also polls before a bootstrap.
 //   - runForgetting removes members that are down, if [Config.ForgetAfter] or [Config.ClusterSize]
 //     is set.
 //
