@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/protocol7/snakes/node/client"
 )
 
 // addBootstrapAdvice completes the problem that n is in no cluster and does not bootstrap one.
@@ -55,5 +57,27 @@ func (c *cluster) twoClustersProblems() []Problem {
 			"If the clusters are meant to be separate, remove these addresses from --join and forget any member " +
 			"that had them. To see the members and key counts of the other cluster:",
 		Command: snakesCommand("members", c.urlOf(first.ForeignNodes[0])),
+	}}
+}
+
+// skippedSeedProblems warns that the cluster was formed without seeds that may belong to an earlier one.
+func (c *cluster) skippedSeedProblems() []Problem {
+	var seeds []string
+	for _, n := range c.responding {
+		seeds = append(seeds, n.view.SkippedSeeds...)
+	}
+	if seeds == nil {
+		return nil
+	}
+	slices.Sort(seeds)
+	reporters := c.namesWhere(func(v *client.Members) bool { return len(v.SkippedSeeds) > 0 })
+	return []Problem{{
+		Code: CodeSeedSkipped,
+		Word: OK,
+		What: fmt.Sprintf("This cluster was formed without %s, which --join lists. It lacks any data stored there.",
+			joinNames(slices.Compact(seeds))),
+		Do: "Start the missing nodes with --join, or remove their addresses from --join on " + joinNames(reporters) +
+			". If they have data, keep clients away from this cluster until they have joined. To test an address:",
+		Command: curlCommand(c.urlOf(seeds[0]), "/-/healthy"),
 	}}
 }

@@ -46,3 +46,14 @@ func TestASingleNodeThatStaysOutHasOneProblem(t *testing.T) {
 		t.Errorf("got %+v, want only the reason why it has not joined", v)
 	}
 }
+
+func TestASkippedSeedIsOneWarning(t *testing.T) {
+	all := views("a:++|w", "b:++|w")
+	for i := range all {
+		all[i].Members.SkippedSeeds = []string{"10.0.0.9:9000"}
+	}
+	v := Of(all, now)
+	if v.Word != OK || v.Severity != SeverityWarning || !strings.Contains(v.Problems[0].What, "without 10.0.0.9:9000, which") {
+		t.Errorf("got %+v, want OK with a warning that names the seed", v)
+	}
+}

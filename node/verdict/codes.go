@@ -18,6 +18,8 @@ const (
 	CodePartition Code = "partition"
 	// CodeTwoClusters means that a node has met a different cluster with the same name.
 	CodeTwoClusters Code = "two-clusters"
+	// CodeSeedSkipped means that the cluster was formed without an address in --join.
+	CodeSeedSkipped Code = "seed-skipped"
 	// CodeRosterDisagreement means that the nodes have different member lists.
 	CodeRosterDisagreement Code = "roster-disagreement"
 	// CodeSizeDisagreement means that the nodes have different values of --cluster-size.
@@ -63,8 +65,8 @@ const (
 	CodeLinkBroken Code = "link-broken"
 	// CodeNotJoined means that a node has not joined its cluster.
 	CodeNotJoined Code = "not-joined"
-	// CodeBootstrapWaiting means that a new node has found no cluster, and --cluster-size or
-	// --join-only prevents it from bootstrapping one.
+	// CodeBootstrapWaiting means that a new node has found no cluster, and a flag prevents
+	// it from bootstrapping one.
 	CodeBootstrapWaiting Code = "bootstrap-waiting"
 	// CodeCatchingUp means that a node is still fetching data.
 	CodeCatchingUp Code = "catching-up"

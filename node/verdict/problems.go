@@ -33,6 +33,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.lagProblems(),
 		c.memoryProblems(),
 		c.rosterProblems(),
+		c.skippedSeedProblems(),
 		c.sizeProblems(),
 		c.roleProblems(),
 		c.zoneProblems(),

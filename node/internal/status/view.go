@@ -44,6 +44,7 @@ func (r *Reporter) View() client.Members {
 	}
 	body.BootstrapWaiting = s.Waiting != ""
 	body.WantsReplica = r.WantsReplica
+	body.SkippedSeeds = s.SkippedSeeds
 	body.ForeignNodes = s.Foreign
 	body.UnavailableFeatures = unavailableFeatures(s)
 	if r.TokenDigests != nil {
