@@ -42,7 +42,8 @@ func (n *Node) checkMerge(ctx context.Context, id, address string) error {
 		lost = slices.DeleteFunc(slices.Clone(used), func(number int) bool { return !isAtomic[number] })
 	}
 	if len(lost) > 0 {
-		return fmt.Errorf("joining the cluster at %s would drop this node's keys in %s (%s), so its data is untouched; "+
+		return fmt.Errorf("joining the cluster at %s would drop this node's keys in %s (%s), "+
+			"so its data is untouched; "+
 			"either restart it without --join and let the other nodes join it with empty data directories, "+
 			"or back it up after that restart, move its data directory away, join, and restore the backup",
 			address, verdict.Count(len(lost), "atomic database", "atomic databases"), verdict.FormatRanges(lost))
