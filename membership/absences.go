@@ -3,7 +3,10 @@ package membership
 import (
 	"encoding/json"
 	"maps"
+	"sync"
 	"time"
+
+	"github.com/protocol7/snakes/membership/roster"
 )
 
 // absencesState is the name under which Storage keeps absences.
@@ -12,8 +15,9 @@ const absencesState = "missed"
 // absences tracks the downtime of learners that are gone and of members that are down. It
 // accumulates only while this node is running, and is saved across restarts. It does not use the
 // wall clock, because a clock correction or a suspended machine would then remove a node that is
-// about to return. Membership.mu guards the fields.
+// about to return.
 type absences struct {
+	mu      sync.Mutex // guards the fields below
 	times   map[string]time.Duration
 	updated time.Time // when times was last updated
 	saved   map[string]time.Duration
@@ -21,52 +25,52 @@ type absences struct {
 
 // loadAbsences loads the saved absences. If that fails, counting restarts at zero, which only
 // delays removals.
-func (m *Membership) loadAbsences() {
-	m.absences.times = make(map[string]time.Duration)
-	b, err := m.cfg.Storage.LoadState(absencesState)
+func (k *rosterKeeper) loadAbsences() {
+	k.absences.times = make(map[string]time.Duration)
+	b, err := k.cfg.Storage.LoadState(absencesState)
 	if err == nil {
-		err = json.Unmarshal(b, &m.absences.times)
+		err = json.Unmarshal(b, &k.absences.times)
 	}
 	if err != nil {
-		m.logger.Debug("cannot load node downtimes", "error", err)
-		m.absences.times = make(map[string]time.Duration)
+		k.logger.Debug("cannot load node downtimes", "error", err)
+		k.absences.times = make(map[string]time.Duration)
 	}
-	m.absences.saved = maps.Clone(m.absences.times)
+	k.absences.saved = maps.Clone(k.absences.times)
 }
 
 // trackAbsentNodes adds the time since its last call to the downtime of each node that is gone, and
 // occasionally saves the result. A downtime grows only while there is a majority.
 // Otherwise, after a power cut, the nodes that start last would be removed as soon as enough
 // others were up.
-func (m *Membership) trackAbsentNodes() {
-	if self, _ := m.Snapshot().Member(m.cfg.ID); self.Replica {
+func (k *rosterKeeper) trackAbsentNodes() {
+	if self, _ := k.view.Snapshot().Member(k.cfg.ID); self.Replica {
 		return // it never removes a node, and nobody requests its downtimes
 	}
 	counts := make(map[string]bool) // for each absent node, whether its downtime grows
-	majority := m.checkCanChange() == nil
-	for _, member := range m.Snapshot().Members {
+	majority := k.proposer.checkCanChange() == nil
+	for _, member := range k.view.Snapshot().Members {
 		switch {
-		case m.isUnusableReplica(member):
+		case k.isUnusableReplica(member):
 			counts[member.ID] = majority
-		case !member.Enrolled || !m.isGone(member.ID):
+		case !member.Enrolled || !k.view.isGone(member.ID):
 		case !member.Counted:
 			counts[member.ID] = majority
-		case m.cfg.ClusterSize > 0:
+		case k.cfg.ClusterSize > 0:
 			counts[member.ID] = majority && member.State != Suspect
-		case m.cfg.ForgetAfter > 0 && member.State != Stopped:
+		case k.cfg.ForgetAfter > 0 && member.State != Stopped:
 			counts[member.ID] = majority && member.State == Failed
 		}
 	}
-	save := m.addAbsence(counts, time.Now())
+	save := k.addAbsence(counts, time.Now())
 	if save == nil {
 		return
 	}
 	b, err := json.Marshal(save)
 	if err == nil {
-		err = m.cfg.Storage.SaveState(absencesState, b)
+		err = k.cfg.Storage.SaveState(absencesState, b)
 	}
 	if err != nil {
-		m.logger.Debug("cannot save node downtimes", "error", err)
+		k.logger.Debug("cannot save node downtimes", "error", err)
 	}
 }
 
@@ -74,47 +78,57 @@ func (m *Membership) trackAbsentNodes() {
 // whether the time since the last call is added. The result is the state to save. It is nil if the
 // same nodes are absent, and no downtime has grown by 1/24 of the removal timeout since the last
 // save.
-func (m *Membership) addAbsence(counts map[string]bool, now time.Time) (save map[string]time.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (k *rosterKeeper) addAbsence(counts map[string]bool, now time.Time) (save map[string]time.Duration) {
+	k.absences.mu.Lock()
+	defer k.absences.mu.Unlock()
 	since := time.Duration(0)
-	if !m.absences.updated.IsZero() {
-		since = now.Sub(m.absences.updated)
+	if !k.absences.updated.IsZero() {
+		since = now.Sub(k.absences.updated)
 	}
-	m.absences.updated = now
-	maps.DeleteFunc(m.absences.times, func(id string, _ time.Duration) bool {
+	k.absences.updated = now
+	for vacancy := range counts { // a vacancy inherits the downtime of its member
+		if !roster.IsVacancy(vacancy) {
+			continue
+		}
+		for id, absence := range k.absences.times {
+			if _, absent := counts[id]; !absent && roster.IsVacancyOf(vacancy, id) {
+				k.absences.times[vacancy] = absence
+			}
+		}
+	}
+	maps.DeleteFunc(k.absences.times, func(id string, _ time.Duration) bool {
 		_, absent := counts[id]
 		return !absent
 	})
 	for id, count := range counts {
 		if count {
-			m.absences.times[id] += since
+			k.absences.times[id] += since
 		}
 	}
-	removal := m.cfg.LearnerTime
-	if m.cfg.ForgetAfter > 0 {
-		removal = min(removal, m.cfg.ForgetAfter)
+	removal := k.cfg.LearnerTime
+	if k.cfg.ForgetAfter > 0 {
+		removal = min(removal, k.cfg.ForgetAfter)
 	}
-	same := maps.EqualFunc(m.absences.times, m.absences.saved, func(now, before time.Duration) bool {
+	same := maps.EqualFunc(k.absences.times, k.absences.saved, func(now, before time.Duration) bool {
 		return now-before < removal/24
 	})
 	if same {
 		return nil
 	}
-	m.absences.saved = maps.Clone(m.absences.times)
-	return m.absences.saved
+	k.absences.saved = maps.Clone(k.absences.times)
+	return k.absences.saved
 }
 
 // absentFor returns the downtime of node id that this node has observed.
-func (m *Membership) absentFor(id string) time.Duration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.absences.times[id]
+func (k *rosterKeeper) absentFor(id string) time.Duration {
+	k.absences.mu.Lock()
+	defer k.absences.mu.Unlock()
+	return k.absences.times[id]
 }
 
 // resetAbsence restarts the downtime of node id at zero.
-func (m *Membership) resetAbsence(id string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.absences.times, id)
+func (k *rosterKeeper) resetAbsence(id string) {
+	k.absences.mu.Lock()
+	defer k.absences.mu.Unlock()
+	delete(k.absences.times, id)
 }

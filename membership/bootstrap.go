@@ -2,78 +2,93 @@ package membership
 
 import (
 	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// facts returns the input for formation.Decide, without a poll.
-func (m *Membership) facts(r roster.Roster) formation.Facts {
-	f := m.gossipFacts(r)
-	f.Flags = formation.Flags{
-		HasSeeds: m.cfg.hasSeeds(), JoinOnly: m.cfg.JoinOnly, CannotJoin: m.cfg.CannotJoin,
-		ClusterSize: m.cfg.ClusterSize, BootstrapExpect: m.cfg.BootstrapExpect,
-		BootstrapAfter: m.cfg.BootstrapAfter, SettleFor: m.cfg.SettleFor,
-	}
-	f.HasDiscarded = !m.discarded.IsZero()
-	f.HasMetClone = m.hasMetClone.Load()
-	f.Round = m.round.Load()
-	if why := m.unreachable.Load(); why != nil {
-		f.Unreachable = *why
-	}
-	return f
+// joiner collects the facts for formation.Decide, and executes and reports its decisions.
+type joiner struct {
+	*env
+	view      joinerView
+	messenger *messenger
+	clones    *cloneDetector
+
+	// discarded is the roster that resetUnusedStandalone has deleted, or zero. New sets it.
+	discarded   roster.Roster
+	round       atomic.Pointer[formation.Round] // the last round of dialing; nil before the first
+	lastPoll    atomic.Pointer[formation.Poll]  // nil unless the last round needed one
+	founders    atomic.Pointer[founders]        // nil once the cluster has formed
+	unjoined    atomicValue[formation.Failures] // see formation.Facts.Unjoined
+	unjoinedMu  sync.Mutex                      // serializes addUnjoined
+	unreachable atomicValue[error]              // the last failure of isReachableFrom
+	waiting     atomicValue[string]             // see Snapshot.Waiting
+	skipped     skippedSeeds
+	// hostSettings has the last settings of the members for Config.CheckJoin, by id. They are kept, so
+	// that a restart of a member does not let this node in. Only runMaintenance uses it.
+	hostSettings map[string]string
+	// loggedWaiting is the reason that reportWaiting logged last, at warnedAt.
+	loggedWaiting string
+	warnedAt      time.Time
 }
 
-// gossipFacts returns the facts about this node, whose roster is r, and about its peers.
-func (m *Membership) gossipFacts(r roster.Roster) formation.Facts {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f := formation.Facts{
-		Saved: formation.Saved{
-			ID: m.cfg.ID, Cluster: r.Cluster, Members: len(r.Members()), IsMember: r.Has(m.cfg.ID),
-			HasWrites: m.self.Written, HasLostCluster: m.lostCluster(),
-		},
-		Uptime:        time.Since(m.startedAt),
-		IsDiscovering: m.wantsOtherCluster(r),
-		IsExiting:     m.isExiting.Load(),
-		Exclusion:     m.exclusion,
-		Unjoined:      m.unjoined,
+// joinerView is the part of a Membership that joiner uses.
+type joinerView interface {
+	Hello() Hello
+	Snapshot() *Snapshot
+	gossipFacts(r roster.Roster) formation.Facts
+	gossipingAddresses() (addresses []string)
+	markBootstrapped()
+	mergeUpdateOrLog(n rosterUpdate)
+	peerOf(id string) (p peer, known bool)
+	refresh()
+	setExclusion(err error)
+	uptime() time.Duration
+}
+
+// facts returns the input for formation.Decide, without a poll.
+func (j *joiner) facts(r roster.Roster) formation.Facts {
+	f := j.view.gossipFacts(r)
+	f.Flags = formation.Flags{
+		HasSeeds: j.cfg.hasSeeds(), JoinOnly: j.cfg.JoinOnly, CannotJoin: j.cfg.CannotJoin,
+		ClusterSize: j.cfg.ClusterSize, BootstrapExpect: j.cfg.BootstrapExpect,
+		BootstrapAfter: j.cfg.BootstrapAfter, SettleFor: j.cfg.SettleFor,
 	}
-	for id, p := range m.peers {
-		if i := &p.info; f.IsDiscovering && p.gossiping {
-			f.Peers = append(f.Peers, formation.Peer{
-				ID: id, Name: i.Name, Address: i.Address, Cluster: i.Cluster, IsJoinable: m.joinable.ids[i.Cluster],
-				IsMember: i.Counted, IsDiscovering: i.Discovering, IsReplica: i.Replica, IsStopped: i.Stopped,
-				JoinOnly: i.JoinOnly, HasWrites: i.Written, HasUnjoined: i.HasUnjoined,
-				IsGone: p.isGone(), KnownFor: time.Since(p.metAt),
-			})
-		}
-	}
+	f.HasDiscarded = !j.discarded.IsZero()
+	f.HasMetClone = j.clones.hasMetClone.Load()
+	f.Unjoined = j.unjoined.Load()
+	f.Round = j.round.Load()
+	f.Unreachable = j.unreachable.Load()
 	return f
 }
 
 // currentDecision returns the decision to report to operators. It must not be executed, because it
 // includes an earlier poll.
-func (m *Membership) currentDecision() formation.Decision {
-	f := m.facts(m.ledger.Roster())
-	f.Poll = m.lastPoll.Load()
+func (j *joiner) currentDecision() formation.Decision {
+	f := j.facts(j.ledger.Roster())
+	f.Poll = j.lastPoll.Load()
 	return formation.Decide(f)
 }
 
 // findCluster joins or bootstraps a cluster if formation.Decide allows that without a poll. It
 // returns an error if a new cluster cannot be saved.
-func (m *Membership) findCluster(ctx context.Context) error {
-	before := m.ledger.Roster()
-	d := formation.Decide(m.facts(before))
+func (j *joiner) findCluster(ctx context.Context) error {
+	before := j.ledger.Roster()
+	d := formation.Decide(j.facts(before))
 	if d.Action == formation.Bootstrap {
-		return m.bootstrap(d)
+		return j.bootstrap(d)
 	}
 	if d.EndsExclusion {
-		m.setExclusion(nil)
+		j.view.setExclusion(nil)
 	}
 	for _, host := range d.Hosts {
-		if m.joinCluster(ctx, before, host) {
+		if j.joinCluster(ctx, before, host) {
 			break
 		}
 	}
@@ -83,66 +98,93 @@ func (m *Membership) findCluster(ctx context.Context) error {
 // joinCluster makes this node a learner in the cluster of host, and returns false if another host
 // should be tried. It fails if the local roster is no longer before. A node whose data has writes from
 // another cluster does not join, but reports a fatal error so that the caller can archive the data.
-func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host formation.Peer) bool {
-	a, err := m.call(ctx, host.ID, host.Address, message{Update: &rosterUpdate{}})
+func (j *joiner) joinCluster(ctx context.Context, before roster.Roster, host formation.Peer) bool {
+	a, err := j.messenger.call(ctx, host.ID, host.Address, message{Update: &rosterUpdate{}})
 	if err != nil || a.Update == nil || !a.Update.Knowledge.Roster.Has(host.ID) {
-		m.logger.Debug("no cluster to join", "id", host.ID, "address", host.Address, "error", err)
+		j.logger.Debug("no cluster to join", "id", host.ID, "address", host.Address, "error", err)
 		return false
 	}
 	r := a.Update.Knowledge.Roster
-	if r.HasRemoved(m.cfg.ID) {
-		m.reportFatal(ErrRemoved)
+	if r.HasRemoved(j.cfg.ID) {
+		j.exit.reportFatal(ErrRemoved)
 		return false
 	}
-	if err := m.checkID(ctx, host.ID, host.Address, a.Update.Knowledge); err != nil {
+	if err := j.clones.checkID(ctx, host.ID, host.Address, a.Update.Knowledge); err != nil {
 		return false
 	}
-	if !m.passesJoinCheck(ctx, host, a) {
+	if !j.passesJoinCheck(ctx, host, a) {
 		return true
 	}
-	if m.needsCallBack() && !m.isReachableFrom(ctx, a.Update) {
+	if j.needsCallBack() && !j.isReachableFrom(ctx, a.Update) {
 		return false
 	}
-	if !before.IsZero() && m.cfg.Writes() > 0 {
+	if !before.IsZero() && j.cfg.Writes() > 0 {
 		why := ErrOtherHistory
-		if !before.Has(m.cfg.ID) {
+		if !before.Has(j.cfg.ID) {
 			// A learner holds only copies of the members' data. That data may be stale, because the
 			// members do not have to wait for a removed learner before they purge tombstones.
 			why = ErrRemoved
 		}
-		m.reportFatal(why)
+		j.exit.reportFatal(why)
 		return false
 	}
-	if err := m.enterCluster(before, r, a.Founders); err != nil {
-		m.logger.Warn("cannot join the cluster", "id", host.ID, "error", err)
+	if err := j.enterCluster(before, r, a.Founders); err != nil {
+		j.logger.Warn("cannot join the cluster", "id", host.ID, "error", err)
 		return false
 	}
-	m.logger.Info("joined a cluster", "cluster_id", r.Cluster, "members", len(r.Members()), "address", host.Address)
-	m.mergeUpdateOrLog(*a.Update)
+	j.logger.Info("joined a cluster", "cluster_id", r.Cluster, "members", len(r.Members()), "address", host.Address)
+	j.view.mergeUpdateOrLog(*a.Update)
 	return true
 }
 
-// lostCluster reports whether this node was in a cluster but no longer has its roster. Such a node
-// never bootstraps a cluster, because the old one may still be running, and clients expect their
-// data there.
-func (m *Membership) lostCluster() bool {
-	return m.previousMembers != nil && m.ledger.Roster().IsZero()
-}
-
 // bootstrap makes this node the first member of a new cluster.
-func (m *Membership) bootstrap(d formation.Decision) error {
-	if r := m.discarded; d.ResumesDiscarded {
-		m.logger.Info("continuing the cluster of a cloned data directory", "cluster_id", r.Cluster)
-		return m.enterCluster(roster.Roster{}, r, &founders{Cluster: r.Cluster, Count: d.Founders})
+func (j *joiner) bootstrap(d formation.Decision) error {
+	if r := j.discarded; d.ResumesDiscarded {
+		j.logger.Info("continuing the cluster of a cloned data directory", "cluster_id", r.Cluster)
+		return j.enterCluster(roster.Roster{}, r, &founders{Cluster: r.Cluster, Count: d.Founders})
 	}
-	r := roster.New(m.cfg.ID)
-	if err := m.enterCluster(roster.Roster{}, r, &founders{Cluster: r.Cluster, Count: d.Founders}); err != nil {
+	r := roster.New(j.cfg.ID)
+	if err := j.enterCluster(roster.Roster{}, r, &founders{Cluster: r.Cluster, Count: d.Founders}); err != nil {
 		return err
 	}
-	m.update(func() {
-		m.bootstrappedAt = time.Now()
-		m.admittedAt = m.cfg.Now()
-	})
-	m.logger.Info("bootstrapped a cluster", "cluster_id", m.ledger.Roster().Cluster, "why", d.Rule)
+	j.view.markBootstrapped()
+	j.logger.Info("bootstrapped a cluster", "cluster_id", j.ledger.Roster().Cluster, "why", d.Rule)
 	return nil
+}
+
+// warnEvery is how often a node that has not joined a cluster logs the reason.
+const warnEvery = 30 * time.Second
+
+// reportWaiting updates Snapshot.Waiting, and logs why this node has no cluster. It logs at most
+// once in warnEvery, or once in Config.BootstrapAfter if the reason has changed.
+func (j *joiner) reportWaiting() {
+	decision := j.currentDecision()
+	reason := fmt.Sprint(decision.Reason)
+	message := "waiting for a cluster; retrying indefinitely"
+	waiting := ""
+	if decision.IsBlocked {
+		waiting = reason
+		message = "waiting for a cluster instead of bootstrapping one; if no cluster exists, " +
+			"start one of the seeds once without --join and --join-only"
+	}
+	if waiting != j.view.Snapshot().Waiting {
+		j.waiting.Store(waiting)
+		j.view.refresh()
+	}
+	interval := warnEvery
+	if reason != j.loggedWaiting {
+		interval = j.cfg.BootstrapAfter
+	}
+	uptime := j.view.uptime()
+	isRoutine := !decision.IsBlocked && len(j.round.Load().Failures) == 0 && uptime < j.cfg.BootstrapAfter
+	if decision.Action != formation.Wait || isRoutine || time.Since(j.warnedAt) <= interval {
+		return
+	}
+	j.warnedAt = time.Now()
+	j.loggedWaiting = reason
+	level := hclog.Warn
+	if uptime < warnEvery { // nodes that start together wait for each other
+		level = hclog.Info
+	}
+	j.logger.Log(level, message, "reason", reason, "cluster", j.cfg.Cluster, "seeds", j.seedAddresses())
 }

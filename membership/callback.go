@@ -11,28 +11,21 @@ import (
 
 // needsCallBack reports whether this node may join only once the members can reach it. They cannot pull from an
 // unreachable node, so it would block purging until they removed it, and would then copy all data again.
-func (m *Membership) needsCallBack() bool {
-	return m.cfg.Replica && m.ledger.Roster().IsZero() || m.lostCluster()
-}
-
-// callBack reports whether the sender of a message responds at its advertised address.
-func (m *Membership) callBack(ctx context.Context, h Hello) bool {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout/2) // the sender waits for callTimeout
-	defer cancel()
-	return m.isReachable(ctx, Member{ID: h.ID, Address: h.Address})
+func (j *joiner) needsCallBack() bool {
+	return j.cfg.Replica && j.ledger.Roster().IsZero() || j.lostCluster()
 }
 
 // isReachableFrom reports whether half of the responding members can reach this node. Otherwise a majority would
 // remove it again. Any request from a member counts too, because a distant one cannot finish its ping in time.
-func (m *Membership) isReachableFrom(ctx context.Context, cluster *rosterUpdate) bool {
+func (j *joiner) isReachableFrom(ctx context.Context, cluster *rosterUpdate) bool {
 	var reached, failed atomic.Int32
 	forAll(cluster.Knowledge.Roster.Members(), func(id string) {
-		i, err := decodeInfo(cluster.Infos[id], m.cfg.Now())
+		i, err := decodeInfo(cluster.Infos[id], j.cfg.Now())
 		if err != nil || roster.IsVacancy(id) {
 			return // there is no address to ask
 		}
-		a, err := m.call(ctx, id, i.Address, message{Ping: true, CallBack: true})
-		if p, _ := m.peerOf(id); err == nil && !a.Unreachable || !p.requestedAt.IsZero() {
+		a, err := j.messenger.call(ctx, id, i.Address, message{Ping: true, CallBack: true})
+		if p, _ := j.view.peerOf(id); err == nil && !a.Unreachable || !p.requestedAt.IsZero() {
 			reached.Add(1)
 		} else if err == nil {
 			failed.Add(1)
@@ -41,10 +34,11 @@ func (m *Membership) isReachableFrom(ctx context.Context, cluster *rosterUpdate)
 	if reached.Load() >= failed.Load() {
 		return reached.Load() > 0
 	}
-	err := UnreachableError("the members", m.Hello().Address)
-	if m.unreachable.Swap(&err) != nil { // the first ping may just have been slow
-		m.warnOnce("waiting to join the cluster", err)
+	err := UnreachableError("the members", j.view.Hello().Address)
+	if j.unreachable.Load() != nil { // the first ping may just have been slow
+		j.warnOnce("waiting to join the cluster", err)
 	}
+	j.unreachable.Store(err)
 	return false
 }
 

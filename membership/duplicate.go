@@ -5,10 +5,39 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/membership/roster"
 )
+
+// cloneDetector finds other processes with this node id, and decides which of them keeps it.
+type cloneDetector struct {
+	*env
+	view      cloneView
+	messenger *messenger
+
+	createdAt time.Time // when New was called
+	// wasAlone reports whether, at startup, the saved roster had no other member and the node had
+	// not lost a cluster. New sets it.
+	wasAlone bool
+	// hasMetClone is set once this process has compared its claim with that of a clone.
+	hasMetClone atomic.Bool
+	// idKeptAt is the address of the process to which this one has yielded its node id, or nil. It
+	// is saved as the address of that id, so that this machine can find the cluster as a new node.
+	idKeptAt atomic.Pointer[string]
+	// claimLock is held from computing this process's claim until it has yielded or decided not to.
+	// Otherwise it could yield and still send a claim to which the other process yields too.
+	claimLock sync.Mutex
+}
+
+// cloneView is the part of a Membership that cloneDetector uses.
+type cloneView interface {
+	anyPeer(is func(id string, p *peer) bool) bool
+	refresh()
+	uptime() time.Duration
+}
 
 // claim decides which of two processes keeps a node id that they share because they run on clones
 // of one data directory. Both processes compare the same two claims, so exactly one of them yields.
@@ -59,10 +88,10 @@ func (c claim) outranks(d claim) bool {
 
 // claim returns the current claim of this process. A claim never decreases while all members are
 // running, so only one process yields even if several comparisons run concurrently.
-func (m *Membership) claim() claim {
-	c := claim{Joins: m.cfg.hasSeeds(), Writes: m.cfg.Writes(), Since: m.createdAt.UnixNano(), Origin: m.cfg.Origin}
-	members := m.ledger.Roster()
-	if m.canChangeID() {
+func (d *cloneDetector) claim() claim {
+	c := claim{Joins: d.cfg.hasSeeds(), Writes: d.cfg.Writes(), Since: d.createdAt.UnixNano(), Origin: d.cfg.Origin}
+	members := d.ledger.Roster()
+	if d.canChangeID() {
 		if len(members.Members()) > 1 {
 			c.Others = hasNewcomers
 		} else if members.Cluster == "" && c.Joins {
@@ -71,7 +100,7 @@ func (m *Membership) claim() claim {
 		return c
 	}
 	c.Others = hasOthers
-	if m.anyPeer(func(id string, p *peer) bool { return !p.isGone() && !p.unresponsive && members.Has(id) }) {
+	if d.view.anyPeer(func(id string, p *peer) bool { return !p.isGone() && !p.unresponsive && members.Has(id) }) {
 		c.Others = hearsOthers
 	}
 	return c
@@ -89,8 +118,8 @@ var errExiting = errors.New("this process is exiting and has released its node i
 // process, reached through a router or a service name, in which case the result is nil. Otherwise
 // the two processes compare claims, and the result is errCopy. isSeed reports whether a node of
 // this cluster has the address as a seed.
-func (m *Membership) resolveDuplicate(ctx context.Context, address string, isSeed bool) error {
-	return m.compareClaims(ctx, address, isSeed, false)
+func (d *cloneDetector) resolveDuplicate(ctx context.Context, address string, isSeed bool) error {
+	return d.compareClaims(ctx, address, isSeed, false)
 }
 
 // yieldsToRival compares claims with the clone at address, which a third node is about to reject,
@@ -100,39 +129,33 @@ func (m *Membership) resolveDuplicate(ctx context.Context, address string, isSee
 // clones would exit, and no member would be left to promote the learners. A process whose roster
 // has other members never yields here, because those members remain and the clone may run on an old
 // backup.
-func (m *Membership) yieldsToRival(ctx context.Context, address string) bool {
-	if !m.wasAlone || !m.isOnlyMember() || !m.cfg.hasSeeds() || validAddress(address) != nil {
+func (d *cloneDetector) yieldsToRival(ctx context.Context, address string) bool {
+	if !d.wasAlone || !d.isOnlyMember() || !d.cfg.hasSeeds() || validAddress(address) != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout/4) // the caller waits for twice as long
 	defer cancel()
-	_ = m.compareClaims(ctx, address, false, true)
-	return m.isExiting.Load()
-}
-
-// isOnlyMember reports whether this node is the only member of its cluster. There may be learners.
-func (m *Membership) isOnlyMember() bool {
-	r := m.ledger.Roster()
-	return r.Has(m.cfg.ID) && len(r.Members()) == 1
+	_ = d.compareClaims(ctx, address, false, true)
+	return d.exit.isExiting.Load()
 }
 
 // compareClaims implements resolveDuplicate. isRefused means that a third node is rejecting the
 // other process. This process then does not yield to a standalone clone, which stays a separate
 // cluster after a rejection; see yieldID.
-func (m *Membership) compareClaims(ctx context.Context, address string, isSeed, isRefused bool) error {
-	m.claimLock.Lock()
-	own := m.claim()
-	isExiting := m.isExiting.Load()
-	m.claimLock.Unlock()
+func (d *cloneDetector) compareClaims(ctx context.Context, address string, isSeed, isRefused bool) error {
+	d.claimLock.Lock()
+	own := d.claim()
+	isExiting := d.exit.isExiting.Load()
+	d.claimLock.Unlock()
 	own.Invites = isSeed
 	if isExiting { // its claim may have grown since it yielded
 		return errCopy
 	}
-	a, err := m.call(ctx, m.cfg.ID, address, message{Update: &rosterUpdate{}, Claim: &own})
-	if err != nil || a.Origin == m.cfg.Origin {
+	a, err := d.messenger.call(ctx, d.cfg.ID, address, message{Update: &rosterUpdate{}, Claim: &own})
+	if err != nil || a.Origin == d.cfg.Origin {
 		return nil
 	}
-	m.hasMetClone.Store(true)
+	d.hasMetClone.Store(true)
 	other := a.Claim
 	if other == nil {
 		other = new(claim) // an older release never yields, like a process without seeds
@@ -140,30 +163,30 @@ func (m *Membership) compareClaims(ctx context.Context, address string, isSeed, 
 	if isRefused && !other.Joins && other.Others == 0 {
 		return errCopy
 	}
-	m.claimLock.Lock()
-	defer m.claimLock.Unlock()
+	d.claimLock.Lock()
+	defer d.claimLock.Unlock()
 	// Check the current claim too. It may have grown meanwhile, and made the other process yield.
-	if other.outranks(own) && other.outranks(m.claim()) {
-		m.yieldID(address, false)
+	if other.outranks(own) && other.outranks(d.claim()) {
+		d.yieldID(address, false)
 	}
 	return errCopy
 }
 
 // answerClaim handles the claim other from process h, and returns the claim of this process. This
 // process yields if other outranks it. The error is errExiting if it has already yielded.
-func (m *Membership) answerClaim(h Hello, other claim) (*claim, error) {
-	if h.ID != m.cfg.ID || h.Origin == m.cfg.Origin {
+func (d *cloneDetector) answerClaim(h Hello, other claim) (*claim, error) {
+	if h.ID != d.cfg.ID || h.Origin == d.cfg.Origin {
 		return nil, nil
 	}
-	m.claimLock.Lock()
-	defer m.claimLock.Unlock()
-	if m.isExiting.Load() {
+	d.claimLock.Lock()
+	defer d.claimLock.Unlock()
+	if d.exit.isExiting.Load() {
 		return nil, errExiting
 	}
-	m.hasMetClone.Store(true)
-	own := m.claim()
+	d.hasMetClone.Store(true)
+	own := d.claim()
 	if other.outranks(own) {
-		m.yieldID(h.Address, other.Invites)
+		d.yieldID(h.Address, other.Invites)
 	}
 	return &own, nil
 }
@@ -172,18 +195,20 @@ func (m *Membership) answerClaim(h Hello, other claim) (*claim, error) {
 // if it is unknown. A single-node cluster without seeds yields only if isInvited, which means that
 // a node of the other cluster has it as a seed. Otherwise it may be a copy that someone is
 // experimenting with.
-func (m *Membership) yieldID(address string, isInvited bool) {
+func (d *cloneDetector) yieldID(address string, isInvited bool) {
 	switch {
-	case !isInvited && !m.cfg.hasSeeds() && m.isOnlyMember():
-		m.warnOnce("another process is running on a copy of this data as a cluster member; "+
+	case !isInvited && !d.cfg.hasSeeds() && d.isOnlyMember():
+		d.warnOnce("another process is running on a copy of this data as a cluster member; "+
 			"this node remains a separate cluster unless it is started with --join",
 			errors.New(cmp.Or(address, "reported by another node")))
-	case m.canChangeID():
+	case d.canChangeID():
 		// Keep a known address, because later rejections from other nodes do not include one.
-		m.update(func() { m.idKeptAt = cmp.Or(m.idKeptAt, address) })
-		m.reportFatal(ErrCopy)
+		if address != "" && d.idKeptAt.CompareAndSwap(nil, &address) {
+			d.view.refresh()
+		}
+		d.exit.reportFatal(ErrCopy)
 	default:
-		m.reportFatal(ErrDuplicateID)
+		d.exit.reportFatal(ErrDuplicateID)
 	}
 }
 
@@ -195,19 +220,19 @@ const recentStart = time.Minute
 // canChangeID reports whether this machine can rejoin as a new node, because no other node depends
 // on its id. Its roster must have had no other member at startup. If members have joined since, the
 // process must be younger than recentStart.
-func (m *Membership) canChangeID() bool {
-	r := m.ledger.Roster()
-	return m.wasAlone && (!r.Has(m.cfg.ID) || len(r.Members()) == 1 || time.Since(m.startedAt) < recentStart)
+func (d *cloneDetector) canChangeID() bool {
+	r := d.ledger.Roster()
+	return d.wasAlone && (!r.Has(d.cfg.ID) || len(r.Members()) == 1 || d.view.uptime() < recentStart)
 }
 
 // checkID returns ErrDuplicateID if node id, whose knowledge is k, knows another live process with
 // this node's id. It must be called before k is merged, because the merge would add members to the
 // local roster and so raise this process's claim.
-func (m *Membership) checkID(ctx context.Context, id, address string, k roster.Knowledge) error {
-	if !k.Roster.Has(m.cfg.ID) && !slices.Contains(k.Learners, m.cfg.ID) {
+func (d *cloneDetector) checkID(ctx context.Context, id, address string, k roster.Knowledge) error {
+	if !k.Roster.Has(d.cfg.ID) && !slices.Contains(k.Learners, d.cfg.ID) {
 		return nil
 	}
-	if _, err := m.call(ctx, id, address, message{Ping: true}); errors.Is(err, ErrDuplicateID) {
+	if _, err := d.messenger.call(ctx, id, address, message{Ping: true}); errors.Is(err, ErrDuplicateID) {
 		return err
 	}
 	return nil

@@ -37,7 +37,7 @@ func copyOf5(t *testing.T, c claim) *Membership {
 	}
 	m, _ := alone(t, seeds...)
 	if m.ledger.Roster().IsZero() && c.Others != hasNoCluster {
-		must(t, m.bootstrap(formation.Decision{Founders: 1}))
+		must(t, m.joiner.bootstrap(formation.Decision{Founders: 1}))
 	}
 	if c.Others > 0 {
 		addMembers(t, m, "6")
@@ -47,7 +47,7 @@ func copyOf5(t *testing.T, c claim) *Membership {
 	if c.Others == hasNewcomers {
 		m.startedAt = time.Now()
 	}
-	m.cfg.Origin, m.createdAt = c.Origin, time.Unix(0, c.Since)
+	m.cfg.Origin, m.clones.createdAt = c.Origin, time.Unix(0, c.Since)
 	m.cfg.Writes = func() uint64 { return c.Writes }
 	return m
 }
@@ -55,7 +55,7 @@ func copyOf5(t *testing.T, c claim) *Membership {
 // end returns the fatal error of a process, or nil if there is none.
 func (m *Membership) end() error {
 	select {
-	case err := <-m.fatal:
+	case err := <-m.exit.fatal:
 		return err
 	default:
 		return nil
@@ -86,7 +86,7 @@ func TestOneOfTwoCopiesGivesWayWhicheverAsks(t *testing.T) {
 				asks, asked = other, stays
 			}
 			asks.cfg.Link = line{from: asks, to: asked}
-			if err := asks.resolveDuplicate(t.Context(), "127.0.0.1:9005", false); !errors.Is(err, errCopy) {
+			if err := asks.clones.resolveDuplicate(t.Context(), "127.0.0.1:9005", false); !errors.Is(err, errCopy) {
 				t.Errorf("%s: got %v, want errCopy", name, err)
 			}
 			if err := stays.end(); err != nil {
@@ -104,7 +104,7 @@ func TestOneOfTwoCopiesGivesWayWhicheverAsks(t *testing.T) {
 func TestACopyThatGaveWayNoLongerSpeaksForTheID(t *testing.T) {
 	stays, m := copyOf5(t, claim{Joins: true, Writes: 1, Origin: 9}), copyOf5(t, claim{Joins: true, Origin: 1})
 	m.cfg.Link = line{from: m, to: stays}
-	if err := m.resolveDuplicate(t.Context(), "127.0.0.1:9006", false); !errors.Is(err, errCopy) || !errors.Is(m.end(), ErrCopy) {
+	if err := m.clones.resolveDuplicate(t.Context(), "127.0.0.1:9006", false); !errors.Is(err, errCopy) || !errors.Is(m.end(), ErrCopy) {
 		t.Fatalf("got %v, want that the one with fewer writes gives way", err)
 	}
 	six := Hello{ID: nodeID("6"), ClusterID: m.Snapshot().ClusterID, Address: "127.0.0.1:9007", Origin: 6}
@@ -113,15 +113,15 @@ func TestACopyThatGaveWayNoLongerSpeaksForTheID(t *testing.T) {
 	}
 	m.startedAt = time.Now()
 	addMembers(t, m, "6")
-	if err := m.resolveDuplicate(t.Context(), "127.0.0.1:9006", false); !errors.Is(err, errCopy) || stays.end() != nil {
+	if err := m.clones.resolveDuplicate(t.Context(), "127.0.0.1:9006", false); !errors.Is(err, errCopy) || stays.end() != nil {
 		t.Errorf("it finds the other one again: got %v, want errCopy, and that the other one stays", err)
 	}
 	stays.cfg.Link = line{from: stays, to: m}
-	if _ = stays.resolveDuplicate(t.Context(), "127.0.0.1:9005", false); stays.end() != nil {
+	if _ = stays.clones.resolveDuplicate(t.Context(), "127.0.0.1:9005", false); stays.end() != nil {
 		t.Error("the other one finds it, after a node has joined it: the other one ends, want that it stays")
 	}
-	if m.Rejected(ErrDuplicateID); m.idKeptAt != "127.0.0.1:9006" {
-		t.Errorf("other nodes refuse it: it joins at %q, want the address of the one that keeps the id", m.idKeptAt)
+	if m.Rejected(ErrDuplicateID); *m.clones.idKeptAt.Load() != "127.0.0.1:9006" {
+		t.Errorf("other nodes refuse it: it joins at %q, want the address of the one that keeps the id", *m.clones.idKeptAt.Load())
 	}
 }
 
@@ -130,7 +130,7 @@ func TestACopyGivesWayOnlyToOneThatWouldEndWhenRefused(t *testing.T) {
 	for _, joins := range []bool{false, true} {
 		m := copyOf5(t, claim{Joins: true, Origin: 1})
 		m.cfg.Link = line{from: m, to: copyOf5(t, claim{Joins: joins, Writes: 1, Origin: 9})}
-		if got := m.yieldsToRival(t.Context(), "127.0.0.1:9006"); got != joins {
+		if got := m.clones.yieldsToRival(t.Context(), "127.0.0.1:9006"); got != joins {
 			t.Errorf("the other one has seeds %v: gives way %v, want the same", joins, got)
 		}
 	}
@@ -148,13 +148,13 @@ func TestACopyThatIsGivingWayMakesNoHigherClaim(t *testing.T) {
 		case 1: // sent to a
 			return 5
 		case 2: // compared with that of a
-			asks.Go(func() { _ = a.resolveDuplicate(t.Context(), "127.0.0.1:9005", false) })
+			asks.Go(func() { _ = a.clones.resolveDuplicate(t.Context(), "127.0.0.1:9005", false) })
 			time.Sleep(50 * time.Millisecond) // for an answer that does not wait
 			return 5
 		}
 		return 8
 	}
-	_ = b.resolveDuplicate(t.Context(), "127.0.0.1:9006", false)
+	_ = b.clones.resolveDuplicate(t.Context(), "127.0.0.1:9006", false)
 	asks.Wait()
 	if a.end() != nil || b.end() == nil {
 		t.Error("want that only the one with fewer writes gives way")
@@ -176,7 +176,7 @@ func TestADuplicateIsCalledAtAValidAddressOnly(t *testing.T) {
 func TestANodeThatDialsItselfContinues(t *testing.T) {
 	m := copyOf5(t, claim{Joins: true, Origin: 1})
 	m.cfg.Link = line{from: m, to: m}
-	if err := errors.Join(m.resolveDuplicate(t.Context(), "127.0.0.2:9005", false), m.end()); err != nil {
+	if err := errors.Join(m.clones.resolveDuplicate(t.Context(), "127.0.0.2:9005", false), m.end()); err != nil {
 		t.Errorf("got %v, want nil", err)
 	}
 }
@@ -185,7 +185,7 @@ func TestANodeThatDialsItselfContinues(t *testing.T) {
 func TestACopyOfAnOlderReleaseKeepsTheID(t *testing.T) {
 	m, old := copyOf5(t, claim{Joins: true, Writes: 9, Origin: 1}), copyOf5(t, claim{Joins: true, Origin: 2})
 	m.cfg.Link = line{from: m, to: old, old: true}
-	if err := m.resolveDuplicate(t.Context(), "127.0.0.1:9006", false); !errors.Is(err, errCopy) || !errors.Is(m.end(), ErrCopy) || old.end() != nil {
+	if err := m.clones.resolveDuplicate(t.Context(), "127.0.0.1:9006", false); !errors.Is(err, errCopy) || !errors.Is(m.end(), ErrCopy) || old.end() != nil {
 		t.Errorf("got %v, want that the newer one gives way", err)
 	}
 }
@@ -213,7 +213,7 @@ func TestACopyChecksItsIDBeforeItMergesTheRoster(t *testing.T) {
 	m.cfg.Link = insider{m}
 	m.update(func() {})
 	at := netip.MustParseAddrPort("127.0.0.1:9009")
-	if err := m.dialNode(t.Context(), at, false); !errors.Is(err, ErrDuplicateID) || !errors.Is(m.end(), ErrCopy) {
+	if err := m.dialer.dialNode(t.Context(), at, false); !errors.Is(err, ErrDuplicateID) || !errors.Is(m.end(), ErrCopy) {
 		t.Errorf("got %v, want ErrDuplicateID, and that it can join as a new node", err)
 	}
 }
@@ -223,7 +223,7 @@ func TestACopyOfAMemberIsNotJoined(t *testing.T) {
 	m := copyOf5(t, claim{Others: hearsOthers, Origin: 1})
 	m.cfg.Link = pinged(nodeID("6"))
 	// There is no gossip to join.
-	if err := m.dialNode(t.Context(), netip.MustParseAddrPort("127.0.0.1:9007"), true); err != nil {
+	if err := m.dialer.dialNode(t.Context(), netip.MustParseAddrPort("127.0.0.1:9007"), true); err != nil {
 		t.Errorf("got %v, want nil", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -27,81 +28,100 @@ var errOtherName = errors.New("node has a different cluster name")
 // foreignContact records when this node first and last had contact with a foreign node.
 type foreignContact struct{ first, last time.Time }
 
+// foreignNodes records and reports the recent contacts with foreign nodes.
+type foreignNodes struct {
+	*env
+	view      foreignView
+	messenger *messenger
+
+	mu       sync.Mutex                // guards contacts
+	contacts map[string]foreignContact // by address
+	reported atomicValue[[]string]     // see Snapshot.Foreign
+	loggedAt time.Time                 // the last error of reportForeignNodes
+}
+
+// foreignView is the part of a Membership that foreignNodes uses.
+type foreignView interface {
+	Snapshot() *Snapshot
+	refresh()
+}
+
 // recordForeignNode records a contact with the foreign node at address.
-func (m *Membership) recordForeignNode(address string) {
+func (f *foreignNodes) recordForeignNode(address string) {
 	if validAddress(address) != nil {
 		return
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	contact, known := m.foreignContacts[address]
-	if !known && len(m.foreignContacts) >= maxForeignNodes {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	contact, known := f.contacts[address]
+	if !known && len(f.contacts) >= maxForeignNodes {
 		return
 	}
 	contact.last = time.Now()
 	if !known {
 		contact.first = contact.last
 	}
-	m.foreignContacts[address] = contact
+	f.contacts[address] = contact
 }
 
 // pingStranger pings a node that is not enrolled in this cluster. If that node is foreign, both
 // sides record the contact, and the error is ErrOtherCluster.
-func (m *Membership) pingStranger(ctx context.Context, id, address string) error {
-	a, err := m.call(ctx, id, address, message{Ping: true, ClusterName: m.cfg.Cluster})
+func (f *foreignNodes) pingStranger(ctx context.Context, id, address string) error {
+	a, err := f.messenger.call(ctx, id, address, message{Ping: true, ClusterName: f.cfg.Cluster})
 	if a.OtherName {
 		return errOtherName
 	}
 	if errors.Is(err, ErrOtherCluster) {
-		m.recordForeignNode(address)
+		f.recordForeignNode(address)
 	}
 	return err
 }
 
 // anyForeignNode returns the address of a foreign node with which there was recent contact.
-func (m *Membership) anyForeignNode() (address string, found bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.foreignContacts) == 0 {
+func (f *foreignNodes) anyForeignNode() (address string, found bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.contacts) == 0 {
 		return "", false
 	}
-	return slices.Min(slices.Collect(maps.Keys(m.foreignContacts))), true
+	return slices.Min(slices.Collect(maps.Keys(f.contacts))), true
 }
 
 // reportForeignNodes updates Snapshot.Foreign, and logs an error every warnEvery while it is not
-// empty. loggedAt is the time of the last such error.
+// empty.
 //
 // A node is reported only after contacts in two rounds of dialing, because a single-node cluster
 // that is about to join this one is foreign for a moment.
-func (m *Membership) reportForeignNodes(loggedAt *time.Time) {
-	s := m.Snapshot()
+func (f *foreignNodes) reportForeignNodes() {
+	s := f.view.Snapshot()
 	var addresses []string
-	m.mu.Lock()
-	for address, contact := range m.foreignContacts {
+	f.mu.Lock()
+	for address, contact := range f.contacts {
 		hasJoined := slices.ContainsFunc(s.Members, func(member Member) bool {
 			return member.ID != s.Self && member.Live && member.Address == address
 		})
 		switch {
-		case hasJoined || time.Since(contact.last) >= foreignRounds*m.cfg.RejoinEvery:
-			delete(m.foreignContacts, address)
-		case s.Joined() && contact.last.Sub(contact.first) >= m.cfg.RejoinEvery/2:
+		case hasJoined || time.Since(contact.last) >= foreignRounds*f.cfg.RejoinEvery:
+			delete(f.contacts, address)
+		case s.Joined() && contact.last.Sub(contact.first) >= f.cfg.RejoinEvery/2:
 			addresses = append(addresses, address)
 		}
 	}
-	m.mu.Unlock()
+	f.mu.Unlock()
 	slices.Sort(addresses)
 	if !slices.Equal(addresses, s.Foreign) {
-		m.update(func() { m.foreign = addresses })
+		f.reported.Store(addresses)
+		f.view.refresh()
 	}
 	switch {
 	case len(addresses) == 0 && len(s.Foreign) > 0:
-		*loggedAt = time.Time{}
-		m.logger.Info("no more contact with another cluster of the same name")
-	case len(addresses) > 0 && time.Since(*loggedAt) >= warnEvery:
-		*loggedAt = time.Now()
-		m.logger.Error("two clusters have the same name and do not share data; choose one to keep, stop the nodes of "+
+		f.loggedAt = time.Time{}
+		f.logger.Info("no more contact with another cluster of the same name")
+	case len(addresses) > 0 && time.Since(f.loggedAt) >= warnEvery:
+		f.loggedAt = time.Now()
+		f.logger.Error("two clusters have the same name and do not share data; choose one to keep, stop the nodes of "+
 			"the other, move their data directories aside, and start them with --join and --join-only",
-			"cluster", m.cfg.Cluster, "cluster_id", s.ClusterID, "other_nodes", addresses)
+			"cluster", f.cfg.Cluster, "cluster_id", s.ClusterID, "other_nodes", addresses)
 	}
 }
 

@@ -28,28 +28,28 @@ func (f *founders) awaited(r roster.Roster) int {
 }
 
 // enterCluster replaces the roster before by r, the roster of a cluster with the founders f.
-func (m *Membership) enterCluster(before, r roster.Roster, f *founders) error {
-	if err := m.skipSilentSeeds(f.awaited(r) > 0); err != nil {
+func (j *joiner) enterCluster(before, r roster.Roster, f *founders) error {
+	if err := j.skipSilentSeeds(f.awaited(r) > 0); err != nil {
 		return err
 	}
 	if f.awaited(r) > 0 {
 		saved, _ := json.Marshal(f) // cannot fail: a string and a number
-		if err := m.cfg.Storage.SaveState(foundersState, saved); err != nil {
+		if err := j.cfg.Storage.SaveState(foundersState, saved); err != nil {
 			return fmt.Errorf("save the number of founders: %w", err)
 		}
-		m.founders.Store(f)
+		j.founders.Store(f)
 	}
-	return m.ledger.Join(before, r)
+	return j.ledger.Join(before, r)
 }
 
 // loadFounders resumes the wait after a restart. Starting without seeds overrides it.
-func (m *Membership) loadFounders() error {
-	saved, err := m.cfg.Storage.LoadState(foundersState)
+func (j *joiner) loadFounders() error {
+	saved, err := j.cfg.Storage.LoadState(foundersState)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
-	case !m.cfg.hasSeeds():
-		return m.cfg.Storage.RemoveState(foundersState)
+	case !j.cfg.hasSeeds():
+		return j.cfg.Storage.RemoveState(foundersState)
 	}
 	f := new(founders)
 	if err == nil {
@@ -58,19 +58,20 @@ func (m *Membership) loadFounders() error {
 	if err != nil {
 		return fmt.Errorf("load the state %q: %w", foundersState, err)
 	}
-	m.founders.Store(f)
+	j.founders.Store(f)
 	return nil
 }
 
 // forgetFounders ends the wait permanently once the cluster has formed, so that it may shrink later.
-func (m *Membership) forgetFounders() {
-	f := m.founders.Load()
-	if r := m.ledger.Roster(); f == nil || f.Cluster != r.Cluster || f.awaited(r) > 0 {
+func (j *joiner) forgetFounders() {
+	f := j.founders.Load()
+	if r := j.ledger.Roster(); f == nil || f.Cluster != r.Cluster || f.awaited(r) > 0 {
 		return
 	}
-	if err := m.cfg.Storage.RemoveState(foundersState); err != nil {
-		m.logger.Debug("cannot record that the cluster has formed", "error", err)
+	if err := j.cfg.Storage.RemoveState(foundersState); err != nil {
+		j.logger.Debug("cannot record that the cluster has formed", "error", err)
 		return // the next call retries
 	}
-	m.update(func() { m.founders.Store(nil) })
+	j.founders.Store(nil)
+	j.view.refresh()
 }

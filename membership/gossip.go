@@ -25,13 +25,13 @@ const maxPacket = 1200
 // lock held, so those only record facts and return.
 type gossipDelegate struct{ *Membership }
 
-func (m *Membership) memberlistConfig(v *gossipSession) (c *memberlist.Config, err error) {
-	address := m.address.Load()
+func (g *gossipPool) memberlistConfig(v *gossipSession) (c *memberlist.Config, err error) {
+	address := g.address.Load()
 	c = memberlist.DefaultLANConfig()
-	c.Name = m.cfg.ID
-	c.Label = m.cfg.Cluster
+	c.Name = g.cfg.ID
+	c.Label = g.cfg.Cluster
 	c.Transport = v
-	c.Keyring = m.keyring
+	c.Keyring = g.keyring
 	c.GossipVerifyIncoming = true // with keys, neither accept nor send plaintext
 	c.GossipVerifyOutgoing = true
 	c.AdvertiseAddr = address.IP.String()
@@ -39,15 +39,15 @@ func (m *Membership) memberlistConfig(v *gossipSession) (c *memberlist.Config, e
 	c.BindAddr = c.AdvertiseAddr
 	c.BindPort = c.AdvertisePort
 	c.UDPBufferSize = maxPacket - 100
-	c.ProbeInterval = m.cfg.ProbeInterval
-	c.ProbeTimeout = m.cfg.ProbeInterval / 2
+	c.ProbeInterval = g.cfg.ProbeInterval
+	c.ProbeTimeout = g.cfg.ProbeInterval / 2
 	// Gossip twice as often as memberlist's default, and to eight nodes instead of three, to speed
 	// up mass joins. Each update is sent the same number of times, only sooner, and nothing is sent
 	// while there are no updates.
-	c.GossipInterval = m.cfg.ProbeInterval / 10
+	c.GossipInterval = g.cfg.ProbeInterval / 10
 	c.GossipNodes = 8
-	c.PushPullInterval = 15 * m.cfg.ProbeInterval
-	c.GossipToTheDeadTime = 30 * m.cfg.ProbeInterval
+	c.PushPullInterval = 15 * g.cfg.ProbeInterval
+	c.GossipToTheDeadTime = 30 * g.cfg.ProbeInterval
 	c.EnableCompression = false // packets are small; compressed ones are still accepted
 	c.TCPTimeout = 2 * time.Second
 	c.DeadNodeReclaimTime = time.Nanosecond // a dead node may immediately return at another address
@@ -56,7 +56,7 @@ func (m *Membership) memberlistConfig(v *gossipSession) (c *memberlist.Config, e
 	c.Merge = v.delegate
 	c.Alive = v.delegate
 	c.Ping = v.delegate
-	c.MetricLabels, err = m.startMetrics()
+	c.MetricLabels, err = g.startMetrics()
 	if err != nil {
 		return nil, fmt.Errorf("measure gossip: %w", err)
 	}
@@ -188,7 +188,7 @@ func (g gossipDelegate) handleNode(n *memberlist.Node, gossiping bool) {
 	})
 	if first {
 		// The advertised address was chosen without knowing any peer, so determine it again.
-		notify(g.discoverSignal)
+		notify(g.dialer.discoverSignal)
 	}
 }
 
@@ -253,7 +253,7 @@ func (g gossipDelegate) NotifyMerge(nodes []*memberlist.Node) error {
 				return err
 			}
 			if i, parseErr := g.parseNode(n); parseErr == nil {
-				g.recordForeignNode(i.Address)
+				g.foreign.recordForeignNode(i.Address)
 			}
 			if !g.Snapshot().Joined() {
 				g.warnOnce("rejected members of a cluster that --join does not lead to; "+
@@ -266,11 +266,4 @@ func (g gossipDelegate) NotifyMerge(nodes []*memberlist.Node) error {
 	}
 	g.recordDiscoveringNodes(nodes)
 	return nil
-}
-
-// warnOnce logs a warning once per distinct error text, for errors that recur on every attempt.
-func (m *Membership) warnOnce(message string, err error) {
-	if _, before := m.loggedWarnings.LoadOrStore(err.Error(), true); !before {
-		m.logger.Warn(message, "error", err)
-	}
 }

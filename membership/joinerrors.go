@@ -37,7 +37,7 @@ const closesConnection = "it has a different cluster name, or is still loading i
 
 // explainJoinError describes for operators why the node at address could not be joined. isNode
 // reports whether it has identified itself as a snakes node.
-func (m *Membership) explainJoinError(ctx context.Context, address string, err error) (cause string, isNode bool) {
+func (d *dialer) explainJoinError(ctx context.Context, address string, err error) (cause string, isNode bool) {
 	for _, row := range joinErrors {
 		if !strings.Contains(err.Error(), row.text) {
 			continue
@@ -45,14 +45,14 @@ func (m *Membership) explainJoinError(ctx context.Context, address string, err e
 		if !row.responded {
 			return row.explanation, false
 		}
-		isNode, unknown := m.cfg.IsNode(ctx, address)
+		isNode, unknown := d.cfg.IsNode(ctx, address)
 		if !isNode && unknown == nil {
 			return "the service at that address is not a snakes node", false
 		}
 		return row.explanation, isNode
 	}
 	if !errors.Is(err, errCopy) && !errors.Is(err, errUnexpectedNode) { // neither is a node to join
-		isNode, _ = m.cfg.IsNode(ctx, address) // false if it is unknown
+		isNode, _ = d.cfg.IsNode(ctx, address) // false if it is unknown
 	}
 	text := strings.Join(strings.Fields(err.Error()), " ") // memberlist puts errors on separate lines
 	if _, cause, found := strings.Cut(text, address+": "); found {

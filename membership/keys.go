@@ -27,7 +27,7 @@ func newKeyring(keys [][]byte) (*memberlist.Keyring, error) {
 // SetKeys returns an error and changes nothing if a key is invalid, or if the Membership was
 // created without keys.
 func (m *Membership) SetKeys(keys [][]byte) error {
-	if m.keyring == nil || len(keys) == 0 {
+	if m.gossip.keyring == nil || len(keys) == 0 {
 		return errors.New("gossip encryption cannot be enabled or disabled while the node is running")
 	}
 	for i, key := range keys {
@@ -35,9 +35,13 @@ func (m *Membership) SetKeys(keys [][]byte) error {
 			return fmt.Errorf("key %d has %d bytes, want %d", i+1, len(key), keyBytes)
 		}
 	}
-	m.keyringMu.Lock()
-	defer m.keyringMu.Unlock()
-	return setKeys(m.keyring, keys)
+	return m.gossip.replaceKeys(keys)
+}
+
+func (g *gossipPool) replaceKeys(keys [][]byte) error {
+	g.keyringMu.Lock()
+	defer g.keyringMu.Unlock()
+	return setKeys(g.keyring, keys)
 }
 
 // setKeys replaces the keys in ring with keys, which must be valid, and makes the first one

@@ -77,7 +77,7 @@ func TestInvalidKeysAreRefused(t *testing.T) {
 		if err := m.SetKeys(keys); err == nil {
 			t.Errorf("SetKeys(%d keys): got no error", len(keys))
 		}
-		if got := m.keyring.GetKeys(); len(got) != 1 || !bytes.Equal(got[0], key(1)) {
+		if got := m.gossip.keyring.GetKeys(); len(got) != 1 || !bytes.Equal(got[0], key(1)) {
 			t.Errorf("SetKeys(%d keys) changed the keys and returned an error", len(keys))
 		}
 	}
@@ -122,7 +122,7 @@ func TestPacketsAreSmallEnoughForEveryNetwork(t *testing.T) {
 				must(t, err)
 				// So that clusters of one merge.
 				m.cfg.Seeds, m.self.Discovering = []string{"127.0.0.1:1"}, true
-				config, err := m.memberlistConfig(&gossipSession{delegate: gossipDelegate{m}, log: &memberlistLog{logger: m.logger}})
+				config, err := m.gossip.memberlistConfig(&gossipSession{delegate: gossipDelegate{m}, log: &memberlistLog{logger: m.logger}})
 				must(t, err)
 				config.Transport = measured{tr, &largest}
 				config.EnableCompression = false // as if nothing could be compressed

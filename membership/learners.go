@@ -14,7 +14,7 @@ func (m *Membership) runEnrollment(ctx context.Context) {
 	for m.awaitChange(ctx, m.enrollSignal) {
 		m.logStateChanges()
 		m.enrollLearners()
-		m.forgetFounders()
+		m.joiner.forgetFounders()
 	}
 	m.logStateChanges()
 }
@@ -56,18 +56,18 @@ func (m *Membership) enrollLearners() {
 }
 
 // nextChange returns the next change that r needs, if any.
-func (m *Membership) nextChange(ctx context.Context, r roster.Roster) (roster.Change, bool) {
-	if change, found := m.nextPromotion(ctx, r); found {
+func (k *rosterKeeper) nextChange(ctx context.Context, r roster.Roster) (roster.Change, bool) {
+	if change, found := k.nextPromotion(ctx, r); found {
 		return change, true
 	}
-	return m.nextGhostRemoval(ctx, r)
+	return k.nextGhostRemoval(ctx, r)
 }
 
 // nextPromotion returns the change that promotes the next synced learner. If the learner is the
 // successor of a member or fills a vacancy, the change also removes that id. Otherwise it may
 // remove a member that is down; see Config.ClusterSize.
-func (m *Membership) nextPromotion(ctx context.Context, r roster.Roster) (roster.Change, bool) {
-	s := m.Snapshot()
+func (k *rosterKeeper) nextPromotion(ctx context.Context, r roster.Roster) (roster.Change, bool) {
+	s := k.view.Snapshot()
 	if !hasSyncedMajority(s, r) {
 		return roster.Change{}, false
 	}
@@ -76,11 +76,11 @@ func (m *Membership) nextPromotion(ctx context.Context, r roster.Roster) (roster
 		if !isReady || r.Has(learner.ID) || r.HasRemoved(learner.ID) {
 			continue
 		}
-		gone, hold := m.predecessor(ctx, s, learner)
+		gone, hold := k.predecessor(ctx, s, learner)
 		if gone == "" && !hold {
-			gone, hold = m.displacedMember(ctx, s, r)
+			gone, hold = k.displacedMember(ctx, s, r)
 		}
-		if hold || !m.mayPromote(ctx, learner) {
+		if hold || !k.mayPromote(ctx, learner) {
 			continue
 		}
 		change := roster.Change{Add: learner.ID, Remove: gone}
@@ -102,15 +102,15 @@ func hasSyncedMajority(s *Snapshot, r roster.Roster) bool {
 // predecessor returns the id of the member that learner replaces by name or address, or else of a
 // vacancy, or "". hold means that the learner must wait until it is clear whether that member is
 // gone.
-func (m *Membership) predecessor(ctx context.Context, s *Snapshot, learner Member) (gone string, hold bool) {
+func (k *rosterKeeper) predecessor(ctx context.Context, s *Snapshot, learner Member) (gone string, hold bool) {
 	for _, member := range s.Members {
-		if !member.Counted || member.ID == m.cfg.ID || !replaces(learner, member, false) {
+		if !member.Counted || member.ID == k.cfg.ID || !replaces(learner, member, false) {
 			continue
 		}
-		if m.isGone(member.ID) || m.isReplaced(ctx, learner, member) {
+		if k.view.isGone(member.ID) || k.isReplaced(ctx, learner, member) {
 			return member.ID, false
 		}
-		if !m.isReachable(ctx, member) {
+		if !k.messenger.isReachable(ctx, member) {
 			return "", true // dead, but gossip has not noticed yet
 		}
 	}
@@ -120,37 +120,37 @@ func (m *Membership) predecessor(ctx context.Context, s *Snapshot, learner Membe
 // isReplaced reports whether a member must have exited although gossip still considers it alive.
 // That is the case if successor has its name and address, and no live node can reach it or has had
 // a recent sign of life from it.
-func (m *Membership) isReplaced(ctx context.Context, successor, member Member) bool {
-	if !replaces(successor, member, true) || m.canReach(ctx, member.ID) {
+func (k *rosterKeeper) isReplaced(ctx context.Context, successor, member Member) bool {
+	if !replaces(successor, member, true) || k.messenger.canReach(ctx, member.ID) {
 		return false
 	}
-	reached, sure := m.probeIndirectly(ctx, member.ID, len(m.Snapshot().Members))
+	reached, sure := k.messenger.probeIndirectly(ctx, member.ID, len(k.view.Snapshot().Members))
 	return sure && !reached
 }
 
 // nextGhostRemoval returns a change that removes a ghost, as defined in the package documentation.
 // A machine leaves a ghost whenever it is wiped before its node is promoted, and so does a node
 // that was only started as a trial. Tombstone collection would wait for these nodes forever.
-func (m *Membership) nextGhostRemoval(ctx context.Context, r roster.Roster) (roster.Change, bool) {
-	s := m.Snapshot()
+func (k *rosterKeeper) nextGhostRemoval(ctx context.Context, r roster.Roster) (roster.Change, bool) {
+	s := k.view.Snapshot()
 	for _, ghost := range s.Members {
 		if !ghost.Enrolled || r.HasRemoved(ghost.ID) {
 			continue
 		}
-		if m.isDepartedReplica(ghost) {
+		if k.isDepartedReplica(ghost) {
 			return roster.Change{Remove: ghost.ID}, true
 		}
-		if !m.isGone(ghost.ID) {
+		if !k.view.isGone(ghost.ID) {
 			continue
 		}
-		isExpired := !ghost.Counted && m.absentFor(ghost.ID) >= m.cfg.LearnerTime || m.isSurplusLearner(ghost, r)
+		isExpired := !ghost.Counted && k.absentFor(ghost.ID) >= k.cfg.LearnerTime || k.isSurplusLearner(ghost, r)
 		hasSuccessor := slices.ContainsFunc(s.Members, func(other Member) bool {
 			mayReplace := other.Counted || other.Replica && ghost.Replica
 			return other.ID != ghost.ID && mayReplace && other.Live && replaces(other, ghost, r.Has(ghost.ID))
 		})
 		// Two nodes may have the same name by chance. The presumed ghost then responds to a ping,
 		// even if gossip has not found it yet.
-		if (m.isAnonymous(ghost) || isExpired || hasSuccessor) && !m.isReachable(ctx, ghost) {
+		if (k.isAnonymous(ghost) || isExpired || hasSuccessor) && !k.messenger.isReachable(ctx, ghost) {
 			return roster.Change{Remove: ghost.ID}, true
 		}
 	}
@@ -164,8 +164,8 @@ const anonymousFor = 60
 // isAnonymous reports whether only the id of a learner has been known for anonymousFor. This
 // happens if the learner was wiped or disappeared after a single request, and every node that knew
 // its name exited before saving it.
-func (m *Membership) isAnonymous(learner Member) bool {
-	isOld := m.cfg.Now().Sub(learner.Since) >= anonymousFor*m.cfg.ProbeInterval
+func (k *rosterKeeper) isAnonymous(learner Member) bool {
+	isOld := k.cfg.Now().Sub(learner.Since) >= anonymousFor*k.cfg.ProbeInterval
 	return !learner.Counted && learner.Address == "" && isOld
 }
 
@@ -180,10 +180,4 @@ func replaces(successor, gone Member, strict bool) bool {
 		return sameName && sameAddress
 	}
 	return sameName || sameAddress && gone.State != Stopped
-}
-
-// isReachable reports whether a node responds to a ping now, regardless of gossip.
-func (m *Membership) isReachable(ctx context.Context, member Member) bool {
-	_, err := m.call(ctx, member.ID, member.Address, message{Ping: true})
-	return err == nil
 }

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -24,18 +23,18 @@ func (m *Membership) Start() error {
 	m.startedAt = time.Now()
 	m.mu.Unlock()
 	m.started.Store(true)
-	if err := m.startGossip(); err != nil {
-		m.stopMetrics()
+	if err := m.gossip.startGossip(); err != nil {
+		m.gossip.stopMetrics()
 		return err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	m.stop = stop
 	m.loops.Go(func() { m.runEnrollment(ctx) })
 	m.loops.Go(func() { m.runMaintenance(ctx) })
-	m.loops.Go(func() { m.runPublisher(ctx, m.broadcastInfo) })
-	m.loops.Go(func() { m.runDiscovery(ctx) })
+	m.loops.Go(func() { m.runPublisher(ctx, m.gossip.broadcastInfo) })
+	m.loops.Go(func() { m.dialer.runDiscovery(ctx) })
 	if m.cfg.ForgetAfter > 0 || m.cfg.ClusterSize > 0 {
-		m.loops.Go(func() { m.runForgetting(ctx) })
+		m.loops.Go(func() { m.keeper.runForgetting(ctx) })
 	}
 	return nil
 }
@@ -45,7 +44,7 @@ func (m *Membership) Start() error {
 // If other nodes are slow, the announcement takes up to two seconds, and a request in progress up
 // to four more.
 func (m *Membership) Stop() {
-	if m.session.Load() != nil {
+	if m.gossip.session.Load() != nil {
 		m.stopOnce()
 	}
 }
@@ -54,31 +53,15 @@ func (m *Membership) shutDown() {
 	m.stop()
 	switch removed := m.ledger.Roster().HasRemoved(m.cfg.ID); {
 	case removed:
-		m.announceLeaveAtStop()
-	case !m.isExiting.Load():
+		m.leaver.announceLeaveAtStop()
+	case !m.exit.isExiting.Load():
 		m.announceStop()
 	}
-	m.gossipLock.Lock() // because restartGossip replaces the session
-	err := errors.Join(m.session.Load().stop(), m.cfg.Transport.Shutdown())
-	m.gossipLock.Unlock()
-	if err != nil {
+	if err := m.gossip.stopGossip(); err != nil {
 		m.logger.Debug("gossip did not shut down cleanly", "error", err)
 	}
 	m.loops.Wait()
-	m.stopMetrics()
-}
-
-// announceLeaveAtStop makes a last attempt to inform another member that this node was removed.
-// This matters if the node is stopped during Leave, or has just completed an interrupted removal.
-// In a cluster of two, the remaining member cannot learn the outcome by itself, and would wait for
-// a majority forever.
-func (m *Membership) announceLeaveAtStop() {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
-	defer cancel()
-	if err := m.announceLeave(ctx); err != nil {
-		m.logger.Error("exiting before the other members learned that this node left; "+
-			"if they still list it, remove it with snakes forget --force", "error", err)
-	}
+	m.gossip.stopMetrics()
 }
 
 // announceStop announces this node's shutdown, directly to the live nodes and by gossip to the
@@ -86,7 +69,7 @@ func (m *Membership) announceLeaveAtStop() {
 func (m *Membership) announceStop() {
 	m.update(func() { m.self.Stopped = true })
 	m.sendOwnInfo()
-	for _, step := range []func(time.Duration) error{m.broadcastInfo, m.leaveGossip} {
+	for _, step := range []func(time.Duration) error{m.gossip.broadcastInfo, m.gossip.leaveGossip} {
 		if err := step(callTimeout / 2); err != nil {
 			m.logger.Debug("cannot broadcast shutdown", "error", err)
 		}
@@ -95,16 +78,14 @@ func (m *Membership) announceStop() {
 
 // sendOwnInfo sends this node's info to all live nodes, and waits up to callTimeout/2 for them.
 func (m *Membership) sendOwnInfo() {
-	m.mu.Lock()
-	self := m.self
-	m.mu.Unlock()
+	self := m.ownInfo()
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout/2)
 	defer cancel()
 	forAll(m.Snapshot().Members, func(member Member) {
 		if member.ID == m.cfg.ID || !member.Live {
 			return
 		}
-		if _, err := m.call(ctx, member.ID, member.Address, message{Self: &self}); err != nil {
+		if _, err := m.messenger.call(ctx, member.ID, member.Address, message{Self: &self}); err != nil {
 			m.logger.Debug("cannot send this node's metadata", "node", member.Name, "error", err)
 		}
 	})
@@ -123,7 +104,7 @@ func (m *Membership) runPublisher(ctx context.Context, broadcast func(timeout ti
 		m.mu.Lock()
 		at := m.self.At
 		m.mu.Unlock()
-		if at == sent || m.isExiting.Load() {
+		if at == sent || m.exit.isExiting.Load() {
 			continue
 		}
 		sent = at
@@ -139,47 +120,50 @@ func (m *Membership) runPublisher(ctx context.Context, broadcast func(timeout ti
 	}
 }
 
-// broadcastInfo passes this node's info to gossip. Calls are serialized, because memberlist's
-// UpdateNode reads the node's state without a lock.
-func (m *Membership) broadcastInfo(timeout time.Duration) error {
-	m.gossipLock.Lock()
-	defer m.gossipLock.Unlock()
-	return m.gossipList().UpdateNode(timeout)
-}
-
-func (m *Membership) leaveGossip(timeout time.Duration) error {
-	m.gossipLock.Lock()
-	defer m.gossipLock.Unlock()
-	session := m.session.Load()
-	if session.ended.Load() {
-		return nil // restartGossip has left and could not start again, and memberlist would panic
-	}
-	return session.list.Leave(timeout)
-}
-
 // runMaintenance runs the maintenance tasks after every change, and at least twice per probe
 // interval. It saves the members once more when ctx is done.
 func (m *Membership) runMaintenance(ctx context.Context) {
 	var saved savedInfos
 	var work pendingWork
-	var foreignLoggedAt time.Time
 	roundAt := time.Now()
 	for {
 		isRunning := m.awaitChange(ctx, m.maintainSignal)
 		roundAt = m.detectPause(roundAt)
 		m.saveMembers(&saved, !isRunning)
-		m.trackAbsentNodes()
+		m.keeper.trackAbsentNodes()
 		if !isRunning {
 			return
 		}
-		if err := m.findCluster(ctx); err != nil {
+		if err := m.joiner.findCluster(ctx); err != nil {
 			m.logger.Warn("cannot bootstrap a cluster", "error", err)
 		}
-		m.maintainRoster(ctx, &work)
+		m.keeper.maintainRoster(ctx, &work)
 		m.expireNewcomers()
 		m.avoidDuplicateName(ctx)
 		m.failRefusingNodes(ctx)
-		m.reportForeignNodes(&foreignLoggedAt)
+		m.foreign.reportForeignNodes()
 		m.rounds.Add(1)
 	}
+}
+
+// uptime returns the time since Start.
+func (m *Membership) uptime() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Since(m.startedAt)
+}
+
+// markBootstrapped records that this process has just bootstrapped a cluster.
+func (m *Membership) markBootstrapped() {
+	m.update(func() {
+		m.bootstrappedAt = time.Now()
+		m.admittedAt = m.cfg.Now()
+	})
+}
+
+// isNewCluster reports whether this node has seeds, and has bootstrapped within Config.SettleFor.
+func (m *Membership) isNewCluster() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.bootstrappedAt.IsZero() && m.cfg.hasSeeds() && time.Since(m.bootstrappedAt) < m.cfg.SettleFor
 }

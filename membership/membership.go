@@ -6,49 +6,41 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/protocol7/snakes/membership/advertise"
-	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
 )
 
 // Membership is one node's view of the cluster, and runs that node's side of the membership
 // protocols. All methods are safe for concurrent use.
 type Membership struct {
-	cfg    Config
-	logger hclog.Logger
-	ledger *roster.Ledger
+	*env
+
+	// Each part owns the state of one job, and uses the view below through its own interface.
+	// Snapshots read only the atomic fields of the parts, so no lock of a part is taken under mu.
+	messenger *messenger
+	gossip    *gossipPool
+	clones    *cloneDetector
+	foreign   *foreignNodes
+	proposer  *proposer
+	keeper    *rosterKeeper
+	leaver    *leaver
+	joiner    *joiner
+	dialer    *dialer
 
 	cached atomic.Pointer[cachedSnapshot]
 	// stale is set when state outside the ledger may have changed since cached was built.
-	stale atomic.Bool
-	// address is this node's advertised address. Only New and runDiscovery set it.
-	address atomic.Pointer[advertise.Address]
-	session atomic.Pointer[gossipSession] // nil before Start
-	keyring *memberlist.Keyring           // nil if gossip is not encrypted
-	// gossipLock is held while session is replaced or stopped, and during UpdateNode.
-	gossipLock chanLock
-	// hasMoved is set from when session is replaced until its peers have been dialed again. Only
-	// runDiscovery uses it.
-	hasMoved bool
-	// nearby is the last result of Config.Nearby since this node stopped discovering, and nearbyAt
-	// is its time. Only runDiscovery uses them.
-	nearby       []netip.AddrPort
-	nearbyAt     time.Time
-	keyringMu    sync.Mutex // held while keyring changes
-	measurements measurements
-	gossipedAt   atomic.Int64 // the info.At of this node that memberlist last reported
+	stale      atomic.Bool
+	gossipedAt atomic.Int64 // the info.At of this node that memberlist last reported
+	// hasAtomicDatabase is the last result of Config.HasAtomicDatabase.
+	hasAtomicDatabase atomic.Bool
 
-	// mu guards the fields from self to absences. It is never held during a call to memberlist,
+	// mu guards the fields from self to savedOthers. It is never held during a call to memberlist,
 	// which invokes callbacks with its own lock held.
 	mu        sync.Mutex
 	self      info
@@ -61,142 +53,27 @@ type Membership struct {
 	encodedState   encodedUpdate // the last result of State
 	suspicions     suspicions
 	joinable       joinableClusters
-	bootstrappedAt time.Time          // when this process bootstrapped a cluster; zero if it did not
-	resumedAt      time.Time          // see detectPause
-	admittedAt     time.Time          // see Snapshot.Admitted
-	isAnnouncing   bool               // see Snapshot.Announcing
-	isSyncHidden   bool               // this replica is synced but does not announce it; see wouldPromoteReplica
-	waiting        string             // see Snapshot.Waiting
-	exclusion      error              // see Snapshot.Exclusion
-	foreign        []string           // see Snapshot.Foreign
-	unjoined       formation.Failures // see formation.Facts.Unjoined
-	// foreignContacts has the recent contacts with foreign nodes, by address.
-	foreignContacts map[string]foreignContact
-	// idKeptAt is the address of the process to which this one has yielded its node id, or "". It
-	// is saved as the address of that id, so that this machine can find the cluster as a new node.
-	idKeptAt string
-
-	roster        roster.Roster // the roster in force, as of the last applyRoster
-	infoChanges   uint64        // counts changes of any info
-	rosterChanges uint64
-
-	// previousMembers are the other members of the cluster that this node was in before its data
-	// was archived. The node must rejoin them. The map is nil if the node was never in a cluster,
-	// and may otherwise be empty. New sets it.
-	previousMembers map[string]info
-	// wasAlone reports whether, at startup, the saved roster had no other member and the node had
-	// not lost a cluster. New sets it.
-	wasAlone bool
-	// discarded is the roster that resetUnusedStandalone has deleted, or zero. New sets it.
-	discarded roster.Roster
-	// hasMetClone is set once this process has compared its claim with that of a clone.
-	hasMetClone atomic.Bool
+	startedAt      time.Time     // when Start was called
+	bootstrappedAt time.Time     // when this process bootstrapped a cluster; zero if it did not
+	resumedAt      time.Time     // see detectPause
+	admittedAt     time.Time     // see Snapshot.Admitted
+	isAnnouncing   bool          // see Snapshot.Announcing
+	isSyncHidden   bool          // this replica is synced but does not announce it; see wouldPromoteReplica
+	exclusion      error         // see Snapshot.Exclusion
+	roster         roster.Roster // the roster in force, as of the last applyRoster
+	infoChanges    uint64        // counts changes of any info
+	rosterChanges  uint64
 	// savedOthers is the last non-empty set of other members and learners that was saved.
 	savedOthers map[string]info
-	absences    absences
-
-	skipped  skippedSeeds
-	settings atomic.Pointer[string] // see SetSettings
-	// hostSettings has the last settings of the members for Config.CheckJoin, by id. They are kept, so that a restart
-	// of a member does not let this node in. Only runMaintenance uses it.
-	hostSettings map[string]string
 
 	// Each of these channels wakes one goroutine.
-	maintainSignal, publishSignal, discoverSignal, enrollSignal, forgetSignal chan struct{}
+	maintainSignal, publishSignal, enrollSignal chan struct{}
 
-	discovered chan struct{} // closed when runDiscovery has dialed every address once
-	rounds     atomic.Uint64 // see Rounds
-	fatal      chan error
-	// isExiting is set after a fatal error. The process then no longer represents its node id.
-	isExiting atomic.Bool
-	// claimLock is held from computing this process's claim until it has yielded or decided not to.
-	// Otherwise it could yield and still send a claim to which the other process yields too.
-	claimLock sync.Mutex
-	started   atomic.Bool
-	stop      context.CancelFunc
-	stopOnce  func()
-	loops     sync.WaitGroup
-	leaveLock chanLock // held by Leave
-	// leaving is set while Leave runs. It defers the fatal ErrRemoved until Leave has informed
-	// another member.
-	leaving atomic.Bool
-	// claimsTurn is set while this node has or requests the turn to leave; see AwaitTurnToLeave.
-	claimsTurn atomic.Bool
-	// hasAtomicDatabase is the last result of Config.HasAtomicDatabase.
-	hasAtomicDatabase atomic.Bool
-	// isRemovalKnown is set once another node knows that this node was removed.
-	isRemovalKnown atomic.Bool
-	loggedWarnings sync.Map                        // see warnOnce
-	lastPoll       atomic.Pointer[formation.Poll]  // nil unless the last round needed one
-	unreachable    atomic.Pointer[error]           // the last failure of isReachableFrom
-	round          atomic.Pointer[formation.Round] // the last round of dialing; nil before the first
-	founders       atomic.Pointer[founders]        // nil once the cluster has formed
-	createdAt      time.Time                       // when New was called
-	startedAt      time.Time                       // when Start was called
-}
-
-// peer is this node's record of another node: its latest info, and all evidence about its liveness.
-// The node's state is derived from this record and the roster.
-type peer struct {
-	info info
-	// raw is the encoded form of info.
-	raw string
-	// settings is Member.Settings.
-	settings string
-	// origin identifies the process that sent the last request with this node id.
-	origin uint64
-
-	// metAt is when the node last started gossiping, ackedAt is when it last acknowledged a gossip
-	// probe, and requestedAt is when it last sent a request to this node. recoveredAt is when it
-	// last resumed gossiping or responding to requests.
-	metAt, ackedAt, requestedAt, recoveredAt time.Time
-
-	// gossiping reports whether memberlist considers the node alive or suspect.
-	gossiping bool
-	// unresponsive reports whether the last request got no response.
-	unresponsive bool
-	// firstRefusal and lastRefusal bound the period in which the node has refused connections. They
-	// are zero if it has recovered since. presumedDead is set by failRefusingNodes when it
-	// concludes that the process has exited.
-	firstRefusal, lastRefusal time.Time
-	presumedDead              bool
-	// suspectedAt is when a suspicion about the node was last accepted as new.
-	suspectedAt time.Time
-	// isLeaving reports whether the node is a replica that has stopped and asked to be removed.
-	isLeaving bool
-	// mustDial makes the next round of discovery dial the node even if it is gossiping.
-	mustDial bool
-}
-
-// isUDPBlocked reports whether the node responds to requests but not to gossip probes, in a cluster
-// of n nodes. Such a node can still be used, but its failures are detected late, and other nodes
-// may declare it dead. The time before the node recovered, or before this process resumed from a
-// pause, does not count.
-func (p *peer) isUDPBlocked(n int, probeInterval time.Duration, resumedAt time.Time) bool {
-	since := slices.MaxFunc([]time.Time{p.metAt, p.ackedAt, p.recoveredAt, resumedAt}, time.Time.Compare)
-	return p.gossiping && !p.unresponsive && time.Since(since) > time.Duration(5*n)*probeInterval
-}
-
-// peerOf returns a copy of the record of node id, and reports whether there is one.
-func (m *Membership) peerOf(id string) (p peer, known bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if p := m.peers[id]; p != nil {
-		return *p, true
-	}
-	return peer{}, false
-}
-
-// anyPeer reports whether any peer satisfies the predicate, which it calls with m.mu held.
-func (m *Membership) anyPeer(is func(id string, p *peer) bool) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for id, p := range m.peers {
-		if is(id, p) {
-			return true
-		}
-	}
-	return false
+	rounds   atomic.Uint64 // see Rounds
+	started  atomic.Bool
+	stop     context.CancelFunc
+	stopOnce func()
+	loops    sync.WaitGroup
 }
 
 // New returns a Membership with the state that is saved in cfg.Storage. It starts no goroutine and
@@ -213,27 +90,9 @@ func New(cfg Config) (*Membership, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	m := &Membership{
-		cfg:             cfg,
-		logger:          cfg.Logger.Named("membership"),
-		self:            info{Name: cfg.Name, Version: cfg.Version, Protocol: Protocol},
-		peers:           make(map[string]*peer),
-		states:          make(map[string]stateEntry),
-		foreignContacts: make(map[string]foreignContact),
-		hostSettings:    make(map[string]string),
-		maintainSignal:  make(chan struct{}, 1),
-		publishSignal:   make(chan struct{}, 1),
-		discoverSignal:  make(chan struct{}, 1),
-		enrollSignal:    make(chan struct{}, 1),
-		forgetSignal:    make(chan struct{}, 1),
-		fatal:           make(chan error, 1),
-		discovered:      make(chan struct{}),
-		gossipLock:      make(chanLock, 1),
-		leaveLock:       make(chanLock, 1),
-		createdAt:       cfg.Now(),
-	}
-	m.settings.Store(&cfg.Settings)
-	if err := m.skipped.load(cfg.Storage); err != nil {
+	m := assemble(cfg)
+	m.messenger.settings.Store(&cfg.Settings)
+	if err := m.joiner.skipped.load(cfg.Storage); err != nil {
 		m.logger.Warn("cannot load the seeds without which the cluster was formed", "error", err)
 	}
 	m.stopOnce = sync.OnceFunc(m.shutDown)
@@ -245,13 +104,13 @@ func New(cfg Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.keyring = keyring
+	m.gossip.keyring = keyring
 	if err := m.openLedger(); err != nil {
 		return nil, err
 	}
 	wasReset, err := m.resetUnusedStandalone()
 	if wasReset {
-		m.discarded = m.ledger.Roster()
+		m.joiner.discarded = m.ledger.Roster()
 		err = m.openLedger()
 	}
 	if err != nil {
@@ -266,27 +125,60 @@ func New(cfg Config) (*Membership, error) {
 	if err := m.loadMembers(); err != nil {
 		return nil, err
 	}
-	m.loadAbsences()
-	address, err := m.findAddress(context.Background())
+	m.keeper.loadAbsences()
+	address, err := m.gossip.findAddress(context.Background())
 	if err != nil {
 		return nil, fmt.Errorf("determine the address to advertise: %w", err)
 	}
-	m.address.Store(&address)
+	m.gossip.address.Store(&address)
 	maps.DeleteFunc(m.previousMembers, func(_ string, i info) bool { return i.Address == address.HostPort })
 	m.update(func() { m.self.Address = address.HostPort })
 	if err := m.checkClusterName(); err != nil {
 		return nil, err
 	}
-	m.wasAlone = len(m.ledger.Roster().Members()) <= 1 && !m.lostCluster()
-	if err := m.findCluster(context.Background()); err != nil { // there are no peers to join yet
+	m.clones.wasAlone = len(m.ledger.Roster().Members()) <= 1 && !m.lostCluster()
+	if err := m.joiner.findCluster(context.Background()); err != nil { // there are no peers to join yet
 		return nil, err
 	}
 	return m, nil
 }
 
+// assemble connects a Membership and its parts. Each part depends only on earlier ones.
+func assemble(cfg Config) *Membership {
+	e := &env{cfg: cfg, logger: cfg.Logger.Named("membership"), exit: exitSignal{fatal: make(chan error, 1)}}
+	m := &Membership{
+		env:            e,
+		self:           info{Name: cfg.Name, Version: cfg.Version, Protocol: Protocol},
+		peers:          make(map[string]*peer),
+		states:         make(map[string]stateEntry),
+		maintainSignal: make(chan struct{}, 1),
+		publishSignal:  make(chan struct{}, 1),
+		enrollSignal:   make(chan struct{}, 1),
+	}
+	m.messenger = &messenger{env: e, view: m}
+	m.gossip = &gossipPool{env: e, view: m, delegate: gossipDelegate{m}, gossipLock: make(chanLock, 1)}
+	m.clones = &cloneDetector{env: e, view: m, messenger: m.messenger, createdAt: cfg.Now()}
+	m.foreign = &foreignNodes{env: e, view: m, messenger: m.messenger, contacts: make(map[string]foreignContact)}
+	m.proposer = &proposer{env: e, view: m, messenger: m.messenger}
+	m.keeper = &rosterKeeper{
+		env: e, view: m, messenger: m.messenger, proposer: m.proposer,
+		forgetSignal: make(chan struct{}, 1),
+	}
+	m.leaver = &leaver{env: e, view: m, messenger: m.messenger, proposer: m.proposer, leaveLock: make(chanLock, 1)}
+	m.joiner = &joiner{
+		env: e, view: m, messenger: m.messenger, clones: m.clones,
+		hostSettings: make(map[string]string),
+	}
+	m.dialer = &dialer{
+		env: e, view: m, messenger: m.messenger, gossip: m.gossip, clones: m.clones, foreign: m.foreign,
+		joiner: m.joiner, discoverSignal: make(chan struct{}, 1), discovered: make(chan struct{}),
+	}
+	return m
+}
+
 // openLedger loads the saved roster, if there is one.
 func (m *Membership) openLedger() error {
-	if err := m.loadFounders(); err != nil {
+	if err := m.joiner.loadFounders(); err != nil {
 		return err
 	}
 	saved, err := m.cfg.Storage.LoadState(rosterState)
@@ -297,7 +189,7 @@ func (m *Membership) openLedger() error {
 		Self:    m.cfg.ID,
 		Saved:   saved,
 		Save:    func(b []byte) error { return m.cfg.Storage.SaveState(rosterState, b) },
-		Changed: func() { m.update(func() {}) },
+		Changed: m.refresh,
 	})
 	return err
 }
@@ -317,11 +209,11 @@ func (m *Membership) Snapshot() *Snapshot {
 // Fatal returns a channel that delivers an error if this process must stop using its node id. The
 // error is ErrDuplicateID, ErrCopy, ErrRemoved or ErrOtherHistory. A successful Leave also delivers
 // ErrRemoved.
-func (m *Membership) Fatal() <-chan error { return m.fatal }
+func (m *Membership) Fatal() <-chan error { return m.exit.fatal }
 
 // Discovered returns a channel that is closed after the first round of dialing, whether or not it
 // found another node.
-func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
+func (m *Membership) Discovered() <-chan struct{} { return m.dialer.discovered }
 
 // JoinProblem returns an error for operators if this node may not be in the cluster that it belongs
 // to.
@@ -331,10 +223,10 @@ func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
 // the same name looks for a member at its address, because it may be that member and have lost its
 // data.
 func (m *Membership) JoinProblem() error {
-	if reason := m.currentDecision().Reason; reason != nil {
+	if reason := m.joiner.currentDecision().Reason; reason != nil {
 		return reason
 	}
-	if address, found := m.anyForeignNode(); found && m.Snapshot().Known() == 1 {
+	if address, found := m.foreign.anyForeignNode(); found && m.Snapshot().Known() == 1 {
 		return explainForeignNode(address)
 	}
 	return nil
@@ -349,22 +241,10 @@ func (m *Membership) Rounds() uint64 { return m.rounds.Load() }
 func (m *Membership) Rejected(err error) {
 	switch {
 	case errors.Is(err, ErrRemoved):
-		m.isRemovalKnown.Store(true)
-		m.reportFatal(m.removalError(m.ledger.Roster()))
+		m.leaver.isRemovalKnown.Store(true)
+		m.exit.reportFatal(m.removalError(m.ledger.Roster()))
 	case errors.Is(err, ErrDuplicateID):
-		m.yieldID("", false)
-	}
-}
-
-// reportFatal delivers err through Fatal, unless an earlier error is still pending.
-func (m *Membership) reportFatal(err error) {
-	if m.leaving.Load() && errors.Is(err, ErrRemoved) {
-		return
-	}
-	m.isExiting.Store(true)
-	select {
-	case m.fatal <- err:
-	default: // one reason is sufficient
+		m.clones.yieldID("", false)
 	}
 }
 
@@ -429,9 +309,22 @@ func (m *Membership) update(change func()) {
 		change()
 		m.invalidateSnapshot()
 	}()
-	for _, loop := range []chan struct{}{m.enrollSignal, m.maintainSignal, m.publishSignal, m.forgetSignal} {
+	for _, loop := range []chan struct{}{m.enrollSignal, m.maintainSignal, m.publishSignal, m.keeper.forgetSignal} {
 		notify(loop)
 	}
+}
+
+// refresh is update for a change of state that m.mu does not guard.
+func (m *Membership) refresh() { m.update(func() {}) }
+
+// updateSelf is update for a change of this node's info.
+func (m *Membership) updateSelf(change func(*info)) { m.update(func() { change(&m.self) }) }
+
+// ownInfo returns this node's current info.
+func (m *Membership) ownInfo() info {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.self
 }
 
 func notify(ch chan struct{}) {
@@ -476,15 +369,6 @@ func (m *Membership) Failed(id string, sent time.Time, err error) {
 	}
 }
 
-// markRecovered records that the node is gossiping or responding again.
-func (p *peer) markRecovered() {
-	p.unresponsive = false
-	p.presumedDead = false
-	p.firstRefusal = time.Time{}
-	p.lastRefusal = time.Time{}
-	p.recoveredAt = time.Now()
-}
-
 // Responded reports that node id has responded to a request.
 //
 // A node that was unresponsive is dialed again, even if memberlist considers it alive. It may have
@@ -500,7 +384,7 @@ func (m *Membership) Responded(id string) {
 			p.markRecovered()
 		}
 	})
-	notify(m.discoverSignal) // gossip can probably reach it again, too
+	notify(m.dialer.discoverSignal) // gossip can probably reach it again, too
 }
 
 // isSynced reports whether this node has announced that it is synced. Only then may it take part in

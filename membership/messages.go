@@ -101,9 +101,6 @@ type Hello struct {
 	Protocol uint8
 }
 
-// callTimeout is the timeout for one message to another node.
-const callTimeout = time.Second
-
 // Admit decides whether to serve a request from another node. It returns ErrRemoved if the node was
 // removed, ErrOtherCluster if it belongs to another cluster, and ErrDuplicateID if another live
 // process has its id. To check the last case, Admit may ping that process for up to half a second.
@@ -120,7 +117,7 @@ func (m *Membership) Admit(ctx context.Context, h Hello) error {
 	case m.ledger.Roster().HasRemoved(h.ID):
 		return ErrRemoved
 	case h.ClusterID != "" && s.ClusterID != "" && h.ClusterID != s.ClusterID:
-		m.recordForeignNode(h.Address)
+		m.foreign.recordForeignNode(h.Address)
 		return ErrOtherCluster
 	}
 	if err := m.checkAtomicSupport(h.Protocol, h.Address); err != nil {
@@ -143,7 +140,7 @@ func (m *Membership) Hello() Hello {
 	return Hello{
 		ID:        m.cfg.ID,
 		ClusterID: m.Snapshot().ClusterID,
-		Address:   m.address.Load().HostPort,
+		Address:   m.gossip.address.Load().HostPort,
 		Origin:    m.cfg.Origin,
 		Protocol:  Protocol,
 	}
@@ -173,7 +170,7 @@ func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 	if before.info.Address != h.Address {
 		pingCtx, cancel := context.WithTimeout(ctx, callTimeout/2)
 		defer cancel()
-		a, err := m.call(pingCtx, h.ID, before.info.Address, message{Ping: true, Rival: h.Address})
+		a, err := m.messenger.call(pingCtx, h.ID, before.info.Address, message{Ping: true, Rival: h.Address})
 		if err == nil && a.Origin != h.Origin {
 			m.logger.Error("two processes have the same node id",
 				"id", h.ID, "address", before.info.Address, "refused", h.Address)
@@ -193,7 +190,7 @@ func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 			}
 		}
 	})
-	notify(m.discoverSignal)
+	notify(m.dialer.discoverSignal)
 	return nil
 }
 
@@ -207,7 +204,7 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	if request.countRequests() != 1 {
 		return nil, fmt.Errorf("%w: it must contain exactly one request", ErrBadMessage)
 	}
-	if m.isExiting.Load() && (request.Ping || request.Claim != nil) {
+	if m.exit.isExiting.Load() && (request.Ping || request.Claim != nil) {
 		return nil, errExiting
 	}
 	if request.ClusterName != "" && request.ClusterName != m.cfg.Cluster {
@@ -220,17 +217,18 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	} else if err := m.checkAtomicSupport(h.Protocol, h.Address); err != nil {
 		return nil, err
 	}
-	a := response{Origin: m.cfg.Origin, Fill: request.Fill, Replica: m.cfg.Replica, ClaimsTurn: m.claimsTurn.Load()}
+	a := response{Origin: m.cfg.Origin, Fill: request.Fill, Replica: m.cfg.Replica}
+	a.ClaimsTurn = m.leaver.claimsTurn.Load()
 	switch {
 	case request.Agree != nil:
 		if !m.isSynced() {
 			return nil, ErrNotSynced
 		}
-		if err := m.checkPromotion(request.Agree.Want); err != nil {
+		if err := m.keeper.checkPromotion(request.Agree.Want); err != nil {
 			return nil, err
 		}
 		if want := request.Agree.Want; want.Remove != h.ID {
-			if err := m.checkRemoval(ctx, want); err != nil {
+			if err := m.keeper.checkRemoval(ctx, want); err != nil {
 				return nil, err
 			}
 		}
@@ -241,7 +239,7 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 		a.Agree = &reply
 	case request.Update != nil:
 		if request.Claim != nil {
-			own, err := m.answerClaim(h, *request.Claim)
+			own, err := m.clones.answerClaim(h, *request.Claim)
 			if err != nil {
 				return nil, err
 			}
@@ -270,22 +268,22 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 		if err := validAddress(request.Duplicate); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrBadMessage, err)
 		}
-		_ = m.resolveDuplicate(ctx, request.Duplicate, true) // the sender does not need the outcome
+		_ = m.clones.resolveDuplicate(ctx, request.Duplicate, true) // the sender does not need the outcome
 	}
-	if request.Rival != "" && m.yieldsToRival(ctx, request.Rival) {
+	if request.Rival != "" && m.clones.yieldsToRival(ctx, request.Rival) {
 		return nil, errExiting
 	}
 	if request.Sizing {
-		a.Sizing = m.ownSizing()
+		a.Sizing = m.keeper.ownSizing()
 	}
 	if request.Vote {
-		a.Vote = m.voteOnBootstrap()
+		a.Vote = m.joiner.voteOnBootstrap()
 	}
 	m.recordSettings(h.ID, request.Settings)
-	a.Settings = *m.settings.Load()
-	a.Unreachable = request.CallBack && !m.callBack(ctx, h)
-	a.Founders = m.founders.Load()
-	a.Reached = request.Reach != "" && m.canReach(ctx, request.Reach)
+	a.Settings = *m.messenger.settings.Load()
+	a.Unreachable = request.CallBack && !m.messenger.callBack(ctx, h)
+	a.Founders = m.joiner.founders.Load()
+	a.Reached = request.Reach != "" && m.messenger.canReach(ctx, request.Reach)
 	return json.Marshal(a)
 }
 
@@ -298,59 +296,6 @@ func (m message) countRequests() int {
 		}
 	}
 	return n
-}
-
-// checkRemoval returns an error if want removes a node that this node considers alive. This
-// protects a member whose link to the proposer alone is broken.
-func (m *Membership) checkRemoval(ctx context.Context, want roster.Change) error {
-	if want.Remove == "" {
-		return nil
-	}
-	s := m.Snapshot()
-	member, known := s.Member(want.Remove)
-	if !known || m.isGone(member.ID) || m.isUnusableReplica(member) {
-		return nil
-	}
-	keepsSeats := !member.Counted || roster.IsVacancyOf(want.Add, member.ID)
-	if keepsSeats && m.mayVacate(member) {
-		return nil
-	}
-	// The member is gone for the proposer of a plain removal. Gossip may need seconds to confirm that here.
-	if member.Counted && want.Add == "" && !member.Live && !m.canReach(ctx, member.ID) {
-		return nil
-	}
-	// The proposer has already checked with all other members; see isReplaced.
-	successor, found := s.Member(want.Add)
-	if found && replaces(successor, member, true) && !m.canReach(ctx, member.ID) {
-		return nil
-	}
-	return fmt.Errorf("%w: %s is %s", ErrMemberAlive, member.Name, member.State)
-}
-
-// call sends a message to node id at address and returns its response, within callTimeout.
-func (m *Membership) call(ctx context.Context, id, address string, request message) (response, error) {
-	request.Settings = *m.settings.Load()
-	b, err := json.Marshal(request)
-	if err != nil {
-		return response{}, err
-	}
-	return m.callEncoded(ctx, id, address, b)
-}
-
-// callEncoded is call with an encoded message.
-func (m *Membership) callEncoded(ctx context.Context, id, address string, message []byte) (response, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	b, err := m.cfg.Link.Send(ctx, id, address, message)
-	if err != nil {
-		return response{}, err
-	}
-	var a response
-	if err := json.Unmarshal(b, &a); err != nil {
-		return response{}, fmt.Errorf("invalid response from a member: %w", err)
-	}
-	m.recordSettings(id, a.Settings)
-	return a, nil
 }
 
 // forAll calls do for all items concurrently, and waits for the calls to return.

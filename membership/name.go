@@ -31,7 +31,7 @@ func (m *Membership) avoidDuplicateName(ctx context.Context) {
 		}
 		settling := self.Counted && m.cfg.Now().Sub(other.Since) < newcomerTime*m.cfg.ProbeInterval
 		// An unreachable node may be this node's predecessor on the same machine.
-		if other.ID == self.ID || !same || settling || m.isGone(other.ID) || !m.isReachable(ctx, other) {
+		if other.ID == self.ID || !same || settling || m.isGone(other.ID) || !m.messenger.isReachable(ctx, other) {
 			continue
 		}
 		m.update(func() { m.self.Name = uniqueName(m.cfg.Name, m.cfg.ID) })

@@ -73,6 +73,6 @@ var fill = strings.Repeat("full", 400)
 // Check pings a node. The request and the response are padded to fill whole packets, so success
 // also proves that large packets arrive. The result does not affect the node's state.
 func (m *Membership) Check(ctx context.Context, id, address string) error {
-	_, err := m.call(ctx, id, address, message{Ping: true, Fill: fill})
+	_, err := m.messenger.call(ctx, id, address, message{Ping: true, Fill: fill})
 	return err
 }

@@ -23,26 +23,26 @@ type bootstrapVote struct {
 
 // pollIfNeeded polls the other nodes if only their votes are missing, and bootstraps a cluster if
 // they agree. seeds are the addresses from the round of dialing that has just finished.
-func (m *Membership) pollIfNeeded(ctx context.Context, seeds []netip.AddrPort) {
-	if !formation.Decide(m.facts(m.ledger.Roster())).NeedsPoll {
-		m.lastPoll.Store(nil)
+func (j *joiner) pollIfNeeded(ctx context.Context, seeds []netip.AddrPort) {
+	if !formation.Decide(j.facts(j.ledger.Roster())).NeedsPoll {
+		j.lastPoll.Store(nil)
 		return
 	}
-	poll := m.pollEmptyNodes(ctx, seeds)
-	m.lastPoll.Store(poll)
-	f := m.facts(m.ledger.Roster())
+	poll := j.pollEmptyNodes(ctx, seeds)
+	j.lastPoll.Store(poll)
+	f := j.facts(j.ledger.Roster())
 	f.Poll = poll
 	if d := formation.Decide(f); d.Action == formation.Bootstrap {
-		if err := m.bootstrap(d); err != nil {
-			m.logger.Warn("cannot bootstrap a cluster", "error", err)
+		if err := j.bootstrap(d); err != nil {
+			j.logger.Warn("cannot bootstrap a cluster", "error", err)
 		}
 	}
 }
 
 // pollEmptyNodes requests a vote from every seed and every gossiping node.
-func (m *Membership) pollEmptyNodes(ctx context.Context, seeds []netip.AddrPort) *formation.Poll {
+func (j *joiner) pollEmptyNodes(ctx context.Context, seeds []netip.AddrPort) *formation.Poll {
 	began := time.Now()
-	addresses := m.gossipingAddresses()
+	addresses := j.view.gossipingAddresses()
 	for _, seed := range seeds {
 		addresses = append(addresses, seed.String())
 	}
@@ -51,7 +51,7 @@ func (m *Membership) pollEmptyNodes(ctx context.Context, seeds []netip.AddrPort)
 	var mu sync.Mutex // guards poll
 	var poll formation.Poll
 	forAll(slices.Compact(addresses), func(address string) {
-		id, a, err := m.pollEmptyNode(ctx, address)
+		id, a, err := j.pollEmptyNode(ctx, address)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
@@ -73,23 +73,23 @@ func (m *Membership) pollEmptyNodes(ctx context.Context, seeds []netip.AddrPort)
 }
 
 // voteOnBootstrap returns this node's response to a poll.
-func (m *Membership) voteOnBootstrap() *bootstrapVote {
-	return &bootstrapVote{Objection: formation.Objection(m.facts(m.ledger.Roster())), Expect: m.cfg.BootstrapExpect}
+func (j *joiner) voteOnBootstrap() *bootstrapVote {
+	return &bootstrapVote{Objection: formation.Objection(j.facts(j.ledger.Roster())), Expect: j.cfg.BootstrapExpect}
 }
 
 // pollEmptyNode returns the id and the response of the node at address, or an error
 // unless that node confirms that it knows of no cluster. Releases before 1.3.0 send no vote, so
 // only their roster is checked.
-func (m *Membership) pollEmptyNode(ctx context.Context, address string) (id string, a response, err error) {
+func (j *joiner) pollEmptyNode(ctx context.Context, address string) (id string, a response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
-	id, err = m.cfg.Link.Identify(ctx, address)
+	id, err = j.cfg.Link.Identify(ctx, address)
 	if err == nil {
-		a, err = m.call(ctx, id, address, message{Update: &rosterUpdate{}, Sizing: true, Vote: true})
+		a, err = j.messenger.call(ctx, id, address, message{Update: &rosterUpdate{}, Sizing: true, Vote: true})
 	}
 	switch {
 	case err != nil:
-		m.logger.Debug("no vote on bootstrapping a cluster", "address", address, "error", err)
+		j.logger.Debug("no vote on bootstrapping a cluster", "address", address, "error", err)
 		return "", a, errors.New("no response")
 	case a.Update == nil || !a.Update.Knowledge.Roster.IsZero():
 		return "", a, errors.New("it belongs to a cluster")
@@ -97,16 +97,4 @@ func (m *Membership) pollEmptyNode(ctx context.Context, address string) (id stri
 		return "", a, fmt.Errorf("%.300s", a.Vote.Objection)
 	}
 	return id, a, nil
-}
-
-// gossipingAddresses returns the addresses of the other nodes that are not gone.
-func (m *Membership) gossipingAddresses() (addresses []string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, p := range m.peers {
-		if !p.isGone() {
-			addresses = append(addresses, p.info.Address)
-		}
-	}
-	return addresses
 }

@@ -61,8 +61,8 @@ func TestTheFounderPollsItsSeedsBeforeItBootstraps(t *testing.T) {
 			for _, digit := range []string{"6", "7"} {
 				m.hears(digit, info{Discovering: true}, time.Now().Add(-time.Hour))
 			}
-			m.round.Store(new(formation.Round))
-			m.pollIfNeeded(t.Context(), []netip.AddrPort{netip.MustParseAddrPort(seed)})
+			m.joiner.round.Store(new(formation.Round))
+			m.joiner.pollIfNeeded(t.Context(), []netip.AddrPort{netip.MustParseAddrPort(seed)})
 			err := m.JoinProblem()
 			if m.Snapshot().Joined() != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("%s: bootstrapped: %t, error: %v; want the reason %q", name, m.Snapshot().Joined(), err, c.want)
@@ -76,16 +76,16 @@ func TestTheWaitForFoundersSurvivesARestart(t *testing.T) {
 		before func(*Membership)
 		want   int
 	}{
-		"with seeds":    {func(m *Membership) { m.forgetFounders() }, 1},
+		"with seeds":    {func(m *Membership) { m.joiner.forgetFounders() }, 1},
 		"without seeds": {func(m *Membership) { m.cfg.Seeds = nil }, 0},
 		"formed and shrunk": {func(m *Membership) {
 			addMembers(t, m, "6")
-			m.forgetFounders()
+			m.joiner.forgetFounders()
 			must(t, m.ledger.Force(roster.Change{Remove: nodeID("6")}))
 		}, 0},
 	} {
 		m, _ := alone(t, "127.0.0.1:9006")
-		must(t, m.bootstrap(formation.Decision{Founders: 3}))
+		must(t, m.joiner.bootstrap(formation.Decision{Founders: 3}))
 		test.before(m)
 		restarted, err := New(m.cfg)
 		must(t, err)

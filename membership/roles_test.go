@@ -92,7 +92,7 @@ func TestTheResponseOfALearnerDecidesItsPromotion(t *testing.T) {
 		r := m.ledger.Roster()
 		m.hears("7", info{Cluster: r.Cluster, Synced: true}, time.Now())
 		must(t, m.Enroll(nodeID("7")))
-		if _, isPromoted := m.nextPromotion(t.Context(), r); isPromoted == isReplica {
+		if _, isPromoted := m.keeper.nextPromotion(t.Context(), r); isPromoted == isReplica {
 			t.Errorf("replica=%t: promoted=%t", isReplica, isPromoted)
 		}
 	}
@@ -181,8 +181,8 @@ func TestStopAfterGossipCouldNotRestart(t *testing.T) {
 	defer port.Close()
 	m, _ := alone(t)
 	m.cfg.Transport = port
-	must(t, m.startGossip())
-	defer m.stopMetrics()
-	must(t, m.session.Load().stop()) // as restartGossip does before it starts the next session
-	must(t, m.leaveGossip(time.Second))
+	must(t, m.gossip.startGossip())
+	defer m.gossip.stopMetrics()
+	must(t, m.gossip.session.Load().stop()) // as restartGossip does before it starts the next session
+	must(t, m.gossip.leaveGossip(time.Second))
 }

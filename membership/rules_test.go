@@ -137,7 +137,7 @@ func TestTheLowestIDBootstrapsNothingIfItHadACluster(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	m.previousMembers = map[string]info{}
 	m.hears("6", info{Discovering: true}, time.Now().Add(-time.Hour))
-	if must(t, m.findCluster(t.Context())); m.Snapshot().Joined() {
+	if must(t, m.joiner.findCluster(t.Context())); m.Snapshot().Joined() {
 		t.Errorf("it bootstrapped a cluster")
 	}
 }
@@ -325,7 +325,7 @@ func TestJoinErrorsAreExplained(t *testing.T) {
 	} {
 		m.cfg.IsNode = func(_ context.Context, asked string) (bool, error) { return asked == address && row.isNode, nil }
 		err := fmt.Errorf("1 error occurred:\n\t* Failed to join %s: %s", address, row.said)
-		if got, _ := m.explainJoinError(t.Context(), address, err); got != row.want {
+		if got, _ := m.dialer.explainJoinError(t.Context(), address, err); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.said, got, row.want)
 		}
 	}
@@ -409,7 +409,7 @@ func TestNewcomersKnownFromOthersAreDialedSoon(t *testing.T) {
 	m, _ := alone(t)
 	now := time.Now()
 	m.cfg.Now = func() time.Time { return now }
-	if m.awaitsNewcomers() {
+	if m.dialer.awaitsNewcomers() {
 		t.Error("it awaits somebody while there is nobody")
 	}
 	tells := rosterUpdate{
@@ -417,30 +417,30 @@ func TestNewcomersKnownFromOthersAreDialedSoon(t *testing.T) {
 		Infos:     encodeInfos(map[string]info{nodeID("6"): {Name: "node-6", Address: "127.0.0.1:9006"}}),
 	}
 	must(t, m.mergeUpdate(tells))
-	if !m.awaitsNewcomers() {
+	if !m.dialer.awaitsNewcomers() {
 		t.Error("it does not await the one that it was told of")
 	}
-	if at := netip.MustParseAddrPort("127.0.0.1:9006"); m.hasMetSince(at, time.Time{}) {
+	if at := netip.MustParseAddrPort("127.0.0.1:9006"); m.dialer.hasMetSince(at, time.Time{}) {
 		t.Error("it takes the one that it was told of for one that gossips")
 	}
 	now = now.Add(newcomerTime * m.cfg.ProbeInterval)
-	if m.awaitsNewcomers() {
+	if m.dialer.awaitsNewcomers() {
 		t.Errorf("it still awaits it after %v", newcomerTime*m.cfg.ProbeInterval)
 	}
 	now = now.Add(-newcomerTime * m.cfg.ProbeInterval)
 	m.hears("6", info{Cluster: m.Snapshot().ClusterID}, now)
 	at := netip.MustParseAddrPort("127.0.0.1:9006")
-	if m.awaitsNewcomers() || !m.hasMetSince(at, now.Add(-time.Second)) {
+	if m.dialer.awaitsNewcomers() || !m.dialer.hasMetSince(at, now.Add(-time.Second)) {
 		t.Error("it awaits the one that it hears")
 	}
-	if m.hasMetSince(at, now.Add(time.Second)) {
+	if m.dialer.hasMetSince(at, now.Add(time.Second)) {
 		t.Error("it takes the one that it has heard for long for one that it met since")
 	}
 }
 
 func TestANodeWithSeedsPromotesNoLearnerBeforeItHasSettled(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
-	must(t, m.bootstrap(formation.Decision{Founders: 1}))
+	must(t, m.joiner.bootstrap(formation.Decision{Founders: 1}))
 	m.SetSynced(true)
 	m.cfg.Link = pinged(nodeID("6"))
 	learner := info{Cluster: m.Snapshot().ClusterID, Synced: true}
@@ -448,7 +448,7 @@ func TestANodeWithSeedsPromotesNoLearnerBeforeItHasSettled(t *testing.T) {
 	m.enrollLearners()
 	var work pendingWork
 	counts := func() bool {
-		m.maintainRoster(t.Context(), &work)
+		m.keeper.maintainRoster(t.Context(), &work)
 		member, _ := m.Snapshot().Member(nodeID("6"))
 		return member.Counted
 	}
@@ -488,15 +488,15 @@ func TestAMemberDoesNotCompeteWhileAnotherMakesProgress(t *testing.T) {
 		m := secondInLine(t, pinged(nodeID("6")))
 		var work pendingWork
 		long := time.Now().Add(-time.Hour)
-		if m.maintainRoster(t.Context(), &work); work.since.IsZero() {
+		if m.keeper.maintainRoster(t.Context(), &work); work.since.IsZero() {
 			t.Fatal("there is nothing to do")
 		}
 		work.since = long
-		if m.maintainRoster(t.Context(), &work); !work.since.Equal(long) {
+		if m.keeper.maintainRoster(t.Context(), &work); !work.since.Equal(long) {
 			t.Errorf("nobody made anything of it, and it is forgotten since when")
 		}
 		addMembers(t, m, "7")
-		if m.maintainRoster(t.Context(), &work); work.since.Equal(long) || work.since.IsZero() {
+		if m.keeper.maintainRoster(t.Context(), &work); work.since.Equal(long) || work.since.IsZero() {
 			t.Errorf("the roster changed, and there is something to do since %v, want since now", work.since)
 		}
 	})
@@ -508,7 +508,7 @@ func TestAMemberPingsNewcomersOnlyWhenItIsItsTurn(t *testing.T) {
 	m := secondInLine(t, count)
 	var work pendingWork
 	for range 10 {
-		m.maintainRoster(t.Context(), &work)
+		m.keeper.maintainRoster(t.Context(), &work)
 	}
 	if count.asked > 1 || work.since.IsZero() {
 		t.Errorf("asked %d times, with work since %v, want once", count.asked, work.since)
@@ -517,7 +517,7 @@ func TestAMemberPingsNewcomersOnlyWhenItIsItsTurn(t *testing.T) {
 	before := count.asked
 	ended, end := context.WithCancel(t.Context()) // so that it does not continue until node 4 answers
 	end()
-	if m.maintainRoster(ended, &work); count.asked == before {
+	if m.keeper.maintainRoster(ended, &work); count.asked == before {
 		t.Error("it asks nobody when it is to act")
 	}
 }
@@ -530,7 +530,7 @@ func TestWhatIsAskedAboutOneRosterIsNotSentForTheNext(t *testing.T) {
 	m.hears("6", info{Cluster: m.Snapshot().ClusterID}, time.Now())
 	for _, base := range []string{"one", "one", "two"} {
 		ask := roster.Message{Base: base, Ballot: roster.Ballot{Round: 1, Node: nodeID("5")}}
-		if _, err := m.prepareProposal(ask)(t.Context(), nodeID("6")); err == nil {
+		if _, err := m.proposer.prepareProposal(ask)(t.Context(), nodeID("6")); err == nil {
 			t.Fatal("sent")
 		}
 	}
@@ -548,7 +548,7 @@ func TestALearnerThatDoesNotAnswerIsNotPromoted(t *testing.T) {
 	m.enrollLearners()
 	for link, want := range map[Link]bool{nobody{}: false, pinged(nodeID("6")): true} {
 		m.cfg.Link = link
-		if change, got := m.nextPromotion(t.Context(), m.ledger.Roster()); got != want {
+		if change, got := m.keeper.nextPromotion(t.Context(), m.ledger.Roster()); got != want {
 			t.Errorf("with %#v: got %+v, %v, want %v", link, change, got, want)
 		}
 	}
@@ -693,7 +693,7 @@ func TestAnUnresponsiveMemberIsDialedOnceItAnswers(t *testing.T) {
 		m.hears(digit, info{Counted: true}, time.Now())
 	}
 	dialed := func() string {
-		targets := m.dialTargets(t.Context())
+		targets := m.dialer.dialTargets(t.Context())
 		return fmt.Sprint(targets.all)
 	}
 	if got := dialed(); got != "[]" {
@@ -728,7 +728,7 @@ func TestOnlyALearnerThatIsGoneIsAGhost(t *testing.T) {
 		c.peer.info.Protocol = Protocol
 		must(t, m.Enroll(nodeID(digit)))
 		m.update(func() { m.peers[nodeID(digit)] = &c.peer })
-		change, found := m.nextGhostRemoval(t.Context(), m.ledger.Roster())
+		change, found := m.keeper.nextGhostRemoval(t.Context(), m.ledger.Roster())
 		if found != c.want || found && change != (roster.Change{Remove: nodeID(digit)}) {
 			t.Errorf("%+v: got %+v, %v, want %v", c.peer, change, found, c.want)
 		}
@@ -755,12 +755,12 @@ func TestAMemberThatIsGoneIsAGhostOnceAnotherHasItsNameAndAddress(t *testing.T) 
 		m.update(func() {
 			m.peers[nodeID("6")] = &peer{info: info{Protocol: Protocol, Name: c.name, Address: c.address, Counted: true}}
 		})
-		change, got := m.nextGhostRemoval(t.Context(), m.ledger.Roster())
+		change, got := m.keeper.nextGhostRemoval(t.Context(), m.ledger.Roster())
 		if got != c.want || got && change != (roster.Change{Remove: nodeID("6")}) {
 			t.Errorf("%s: got %+v, %v, want %v", name, change, got, c.want)
 		}
 		m.update(func() { m.peers[nodeID("6")].gossiping = true })
-		if change, got := m.nextGhostRemoval(t.Context(), m.ledger.Roster()); got {
+		if change, got := m.keeper.nextGhostRemoval(t.Context(), m.ledger.Roster()); got {
 			t.Errorf("%s, and gossiping: got %+v, want nothing", name, change)
 		}
 	}
@@ -776,14 +776,14 @@ func TestALearnerOfWhichOnlyTheIDIsKnownIsAGhostAfterAWhile(t *testing.T) {
 	wait := anonymousFor * m.cfg.ProbeInterval
 	for after, want := range map[time.Duration]bool{0: false, wait - 1: false, wait: true} {
 		m.cfg.Now = func() time.Time { return now.Add(after) }
-		change, got := m.nextGhostRemoval(t.Context(), m.ledger.Roster())
+		change, got := m.keeper.nextGhostRemoval(t.Context(), m.ledger.Roster())
 		if got != want || got && change != (roster.Change{Remove: nodeID("6")}) {
 			t.Errorf("after %v: got %+v, %v, want %v", after, change, got, want)
 		}
 	}
 	m.hears("6", info{Cluster: m.Snapshot().ClusterID}, now)
 	m.update(func() { m.peers[nodeID("6")].gossiping = false })
-	if change, got := m.nextGhostRemoval(t.Context(), m.ledger.Roster()); got {
+	if change, got := m.keeper.nextGhostRemoval(t.Context(), m.ledger.Roster()); got {
 		t.Errorf("its name is known now: got %+v, want nothing", change)
 	}
 }
@@ -806,23 +806,23 @@ func TestAbsenceCountsOnlyWhileThisNodeRuns(t *testing.T) {
 		{3*time.Hour + time.Minute, gone, 3*time.Hour + time.Minute},
 	}
 	for _, s := range steps {
-		if save := m.addAbsence(s.gone, began.Add(s.at)); save != nil {
+		if save := m.keeper.addAbsence(s.gone, began.Add(s.at)); save != nil {
 			b, err := json.Marshal(save)
 			must(t, errors.Join(err, m.cfg.Storage.SaveState(absencesState, b)))
 		}
-		if got := m.absentFor(six); got != s.want {
+		if got := m.keeper.absentFor(six); got != s.want {
 			t.Errorf("after %v: got %v, want %v", s.at, got, s.want)
 		}
 	}
-	m.loadAbsences()
-	m.absences.updated = time.Time{}
-	m.addAbsence(gone, began.Add(1000*time.Hour))
-	if got, want := m.absentFor(six), 3*time.Hour; got != want {
+	m.keeper.loadAbsences()
+	m.keeper.absences.updated = time.Time{}
+	m.keeper.addAbsence(gone, began.Add(1000*time.Hour))
+	if got, want := m.keeper.absentFor(six), 3*time.Hour; got != want {
 		t.Errorf("after a restart: got %v, want %v", got, want)
 	}
-	m.addAbsence(nil, began.Add(1001*time.Hour))
-	m.addAbsence(gone, began.Add(1002*time.Hour))
-	if got, want := m.absentFor(six), time.Hour; got != want {
+	m.keeper.addAbsence(nil, began.Add(1001*time.Hour))
+	m.keeper.addAbsence(gone, began.Add(1002*time.Hour))
+	if got, want := m.keeper.absentFor(six), time.Hour; got != want {
 		t.Errorf("it was back meanwhile: got %v, want %v", got, want)
 	}
 }
@@ -832,10 +832,10 @@ func TestAbsenceCountsOnlyWhileThisNodeRuns(t *testing.T) {
 func TestARemovedNodeLooksForNoOtherCluster(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	r := roster.Roster{Cluster: nodeID("c"), Added: []string{nodeID("4"), nodeID("5")}, Removed: []string{nodeID("5")}}
-	m.leaving.Store(true)
+	m.exit.leaving.Store(true)
 	must(t, m.ledger.Join(roster.Roster{}, r))
 	m.hears("6", info{Cluster: nodeID("d"), Counted: true}, time.Now())
-	if hosts := m.currentDecision().Hosts; len(hosts) != 0 {
+	if hosts := m.joiner.currentDecision().Hosts; len(hosts) != 0 {
 		t.Errorf("it would join %v", hosts)
 	}
 }
@@ -847,7 +847,7 @@ func TestARefusalCompletesLeave(t *testing.T) {
 	for _, change := range []roster.Change{{Add: nodeID("6")}, {Remove: nodeID("5")}} {
 		must(t, m.ledger.Force(change))
 	}
-	m.fatal = make(chan error, 1) // this node does not know yet
+	m.exit.fatal = make(chan error, 1) // this node does not know yet
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if err := m.Leave(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -1134,7 +1134,7 @@ func TestGossipIsNotSentToANodeAtAReusedAddress(t *testing.T) {
 	m, _ := alone(t)
 	for meant, link := range map[string]Link{nodeID("6"): pinged(nodeID("6")), nodeID("7"): pinged(nodeID("6")), nodeID("8"): nobody{}, "": pinged(nodeID("6"))} {
 		m.cfg.Link = link
-		v := &gossipSession{delegate: gossipDelegate{m}}
+		v := &gossipSession{link: m.cfg.Link}
 		v.Transport, err = transport.Listen(transport.Config{Bind: "127.0.0.1:0"})
 		must(t, err)
 		conn, err := v.DialAddressTimeout(memberlist.Address{Addr: listener.Addr().String(), Name: meant}, time.Second)

@@ -52,7 +52,7 @@ func (m *Membership) loadMembers() error {
 		}
 		// Only an IP address is restored, because a host name may resolve differently now.
 		if at, err := netip.ParseAddrPort(self.Address); err == nil {
-			m.address.Store(&advertise.Address{HostPort: self.Address, IP: at.Addr()})
+			m.gossip.address.Store(&advertise.Address{HostPort: self.Address, IP: at.Addr()})
 		}
 		delete(infos, m.cfg.ID)
 	}
@@ -126,8 +126,8 @@ func (m *Membership) saveMembers(last *savedInfos, isLast bool) {
 		delete(m.savedOthers, m.cfg.ID)
 	}
 	maps.Copy(infos, m.savedOthers)
-	if m.idKeptAt != "" {
-		infos[m.cfg.ID] = info{Address: m.idKeptAt}
+	if address := m.clones.idKeptAt.Load(); address != nil {
+		infos[m.cfg.ID] = info{Address: *address}
 	}
 	m.mu.Unlock()
 	canWait := !isLast &&

@@ -9,42 +9,54 @@ import (
 )
 
 // addUnjoined records the latest failure of a seed that is a snakes node, unless this node has a
-// cluster.
-func (m *Membership) addUnjoined(failure formation.Failure) {
-	if !m.ledger.Roster().IsZero() {
+// cluster. It must not run concurrently with recordRound.
+func (j *joiner) addUnjoined(failure formation.Failure) {
+	if !j.ledger.Roster().IsZero() {
 		return
 	}
 	isSame := func(f formation.Failure) bool { return f.Address == failure.Address }
-	m.update(func() { m.unjoined = append(slices.DeleteFunc(slices.Clone(m.unjoined), isSame), failure) })
+	j.unjoinedMu.Lock()
+	j.unjoined.Store(append(slices.DeleteFunc(slices.Clone(j.unjoined.Load()), isSame), failure))
+	j.unjoinedMu.Unlock()
+	j.view.refresh()
 }
 
-// clearSeeds forgets the failures that a round of dialing has cleared; see formation.Failures.Remaining.
-func (m *Membership) clearSeeds(now formation.Failures, addresses []string) {
-	m.mu.Lock()
-	before := m.unjoined
-	m.mu.Unlock()
-	if remaining := before.Remaining(now, addresses); len(remaining) < len(before) {
-		m.update(func() { m.unjoined = remaining })
+// recordRound stores the outcome of a round of dialing, and forgets the failures that it has cleared.
+// listed is dialTargets.listed.
+func (j *joiner) recordRound(ctx context.Context, round formation.Round, listed map[string]string) {
+	if previous := j.round.Load(); previous != nil {
+		// A member that is restarted while it loads its data refuses connections for a moment.
+		for i, failure := range round.Failures {
+			before, _ := previous.Failures.At(failure.Address)
+			round.Failures[i].MayBeLoading = failure.MayBeLoading || before.MayBeLoading
+		}
+	}
+	j.round.Store(&round)
+	j.unjoined.Store(j.unjoined.Load().Remaining(round.Failures, slices.Collect(maps.Keys(listed))))
+	j.clearSkipped(ctx, round.Failures, listed)
+	if j.ledger.Roster().IsZero() {
+		j.view.refresh()
 	}
 }
 
 // skipSilentSeeds records the seeds that have not responded, if this node is among the founders of
 // the cluster that it enters. Otherwise it clears the record.
-func (m *Membership) skipSilentSeeds(isFounder bool) error {
+func (j *joiner) skipSilentSeeds(isFounder bool) error {
 	var silent formation.Failures
 	if isFounder {
-		silent = m.facts(m.ledger.Roster()).SilentSeeds(m.cfg.Seeds)
+		silent = j.facts(j.ledger.Roster()).SilentSeeds(j.cfg.Seeds)
 	}
-	return m.skipped.change(func(formation.Failures) formation.Failures { return silent })
+	return j.skipped.change(func(formation.Failures) formation.Failures { return silent })
 }
 
-// clearSkipped is clearSeeds for the skipped seeds. A seed that only gossips has not joined yet.
-func (m *Membership) clearSkipped(ctx context.Context, now formation.Failures, listed map[string]string) {
-	if len(*m.skipped.seeds.Load()) == 0 {
+// clearSkipped forgets the skipped seeds that have joined or are no longer listed. A seed that only
+// gossips has not joined yet.
+func (j *joiner) clearSkipped(ctx context.Context, now formation.Failures, listed map[string]string) {
+	if len(*j.skipped.seeds.Load()) == 0 {
 		return
 	}
 	now = slices.Clone(now)
-	for _, member := range m.Snapshot().Members {
+	for _, member := range j.view.Snapshot().Members {
 		if member.Enrolled {
 			continue
 		}
@@ -52,11 +64,11 @@ func (m *Membership) clearSkipped(ctx context.Context, now formation.Failures, l
 			now = append(now, formation.Failure{Address: a.String(), Seed: listed[a.String()]})
 		}
 	}
-	err := m.skipped.change(func(seeds formation.Failures) formation.Failures {
+	err := j.skipped.change(func(seeds formation.Failures) formation.Failures {
 		return seeds.Remaining(now, slices.Collect(maps.Keys(listed)))
 	})
 	if err != nil {
-		m.logger.Debug("cannot record that a seed has joined", "error", err) // the next round retries
+		j.logger.Debug("cannot record that a seed has joined", "error", err) // the next round retries
 	}
-	m.update(func() {})
+	j.view.refresh()
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,25 +25,62 @@ type Locator interface {
 	Changed() bool
 }
 
+// gossipPool runs memberlist at this node's advertised address, and restarts it when that changes.
+type gossipPool struct {
+	*env
+	view gossipView
+
+	delegate gossipHandler
+	// address is this node's advertised address. Only New and runDiscovery set it.
+	address atomic.Pointer[advertise.Address]
+	session atomic.Pointer[gossipSession] // nil before Start
+	// gossipLock is held while session is replaced or stopped, and during UpdateNode.
+	gossipLock chanLock
+	// hasMoved is set from when session is replaced until its peers have been dialed again. Only
+	// runDiscovery uses it.
+	hasMoved     bool
+	keyring      *memberlist.Keyring // nil if gossip is not encrypted
+	keyringMu    sync.Mutex          // held while keyring changes
+	measurements measurements
+}
+
+// gossipView is the part of a Membership that gossipPool uses.
+type gossipView interface {
+	knownAddresses(ctx context.Context) []netip.AddrPort
+	updatePeers(change func(id string, p *peer))
+	updateSelf(change func(*info))
+}
+
+// gossipHandler receives the callbacks of memberlist.
+type gossipHandler interface {
+	memberlist.Delegate
+	memberlist.MergeDelegate
+	memberlist.AliveDelegate
+	memberlist.PingDelegate
+	handleNode(n *memberlist.Node, gossiping bool)
+}
+
 // gossipSession is one memberlist instance, which is bound to one advertised address. memberlist
 // cannot change its address, and peers reject a new address for a node that they consider alive.
 // When its address changes, a node therefore leaves the gossip pool and rejoins with a new session.
 type gossipSession struct {
 	Transport
-	delegate gossipDelegate
+	link     Link
+	delegate gossipHandler
 	list     *memberlist.Memberlist
 	log      *memberlistLog
 	ended    atomic.Bool
 }
 
 // startGossip starts a session at the current address.
-func (m *Membership) startGossip() error {
+func (g *gossipPool) startGossip() error {
 	s := &gossipSession{
-		Transport: m.cfg.Transport,
-		delegate:  gossipDelegate{m},
-		log:       &memberlistLog{logger: m.cfg.Logger.Named("memberlist")},
+		Transport: g.cfg.Transport,
+		delegate:  g.delegate,
+		link:      g.cfg.Link,
+		log:       &memberlistLog{logger: g.cfg.Logger.Named("memberlist")},
 	}
-	conf, err := m.memberlistConfig(s)
+	conf, err := g.memberlistConfig(s)
 	if err != nil {
 		return err
 	}
@@ -50,12 +88,12 @@ func (m *Membership) startGossip() error {
 	if err != nil {
 		return err
 	}
-	m.session.Store(s)
+	g.session.Store(s)
 	return nil
 }
 
 // gossipList returns the current memberlist.
-func (m *Membership) gossipList() *memberlist.Memberlist { return m.session.Load().list }
+func (g *gossipPool) gossipList() *memberlist.Memberlist { return g.session.Load().list }
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport. memberlist sends its full state over
 // the connection, so this first checks that the intended node is at the address. If the check
@@ -64,7 +102,7 @@ func (v *gossipSession) DialAddressTimeout(to memberlist.Address, timeout time.D
 	if to.Name != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout/2)
 		defer cancel()
-		if id, err := v.delegate.cfg.Link.Identify(ctx, to.Addr); err == nil && id != to.Name {
+		if id, err := v.link.Identify(ctx, to.Addr); err == nil && id != to.Name {
 			return nil, fmt.Errorf("dial %s: %w", to.Addr, errUnexpectedNode)
 		}
 	}
@@ -101,57 +139,39 @@ func (v *gossipSession) handleNode(n *memberlist.Node, gossiping bool) {
 }
 
 // findAddress returns the address that this node should advertise now.
-func (m *Membership) findAddress(ctx context.Context) (advertise.Address, error) {
+func (g *gossipPool) findAddress(ctx context.Context) (advertise.Address, error) {
 	var last netip.Addr
-	if p := m.address.Load(); p != nil {
+	if p := g.address.Load(); p != nil {
 		last = p.IP
 	}
 	var others []netip.Addr
-	for _, a := range m.knownAddresses(ctx) {
+	for _, a := range g.view.knownAddresses(ctx) {
 		others = append(others, a.Addr())
 	}
-	return m.cfg.Locator.Find(ctx, last, others)
-}
-
-// knownAddresses returns the addresses of all peers and previous members, or those of the seeds if
-// there are none.
-func (m *Membership) knownAddresses(ctx context.Context) []netip.AddrPort {
-	m.mu.Lock()
-	var addresses []string
-	for _, p := range m.peers {
-		addresses = append(addresses, p.info.Address)
-	}
-	for _, i := range m.previousMembers {
-		addresses = append(addresses, i.Address)
-	}
-	m.mu.Unlock()
-	if len(addresses) == 0 {
-		addresses = m.cfg.Seeds
-	}
-	return resolveAll(ctx, addresses)
+	return g.cfg.Locator.Find(ctx, last, others)
 }
 
 // updateAddress determines the advertised address again. If it has changed, updateAddress announces
 // it, and restarts gossip if the IP address or port differs.
-func (m *Membership) updateAddress(ctx context.Context) {
-	before := m.address.Load()
-	now, err := m.findAddress(ctx)
+func (g *gossipPool) updateAddress(ctx context.Context) {
+	before := g.address.Load()
+	now, err := g.findAddress(ctx)
 	if err != nil {
-		m.warnOnce("cannot determine the address to advertise; keeping the previous address", err)
+		g.warnOnce("cannot determine the address to advertise; keeping the previous address", err)
 		return
 	}
 	if now == *before {
 		return
 	}
-	m.logger.Info("advertised address changed", "address", now.HostPort, "ip", now.IP, "before", before.HostPort)
-	m.address.Store(&now)
-	m.update(func() { m.self.Address = now.HostPort })
+	g.logger.Info("advertised address changed", "address", now.HostPort, "ip", now.IP, "before", before.HostPort)
+	g.address.Store(&now)
+	g.view.updateSelf(func(self *info) { self.Address = now.HostPort })
 	if now.IP == before.IP && portOf(now) == portOf(*before) {
 		return
 	}
-	if err := m.restartGossip(ctx); err != nil {
-		m.logger.Error("cannot start gossip at the new address; retrying", "error", err)
-		m.address.Store(before)
+	if err := g.restartGossip(ctx); err != nil {
+		g.logger.Error("cannot start gossip at the new address; retrying", "error", err)
+		g.address.Store(before)
 	}
 }
 
@@ -161,47 +181,64 @@ func portOf(a advertise.Address) string {
 }
 
 // restartGossip replaces the session, and marks all gossiping peers to be dialed again.
-func (m *Membership) restartGossip(ctx context.Context) error {
-	m.gossipLock.Lock()
-	defer m.gossipLock.Unlock()
+func (g *gossipPool) restartGossip(ctx context.Context) error {
+	g.gossipLock.Lock()
+	defer g.gossipLock.Unlock()
 	if ctx.Err() != nil {
 		return nil // Stop announces the shutdown from the previous address
 	}
-	old := m.session.Load()
+	old := g.session.Load()
 	if !old.ended.Load() {
 		// Leave first. Otherwise peers accept the new address only after declaring the old one
 		// dead.
-		err := old.list.Leave(m.cfg.ProbeInterval / 2)
+		err := old.list.Leave(g.cfg.ProbeInterval / 2)
 		if err = errors.Join(err, old.stop()); err != nil {
-			m.logger.Debug("gossip did not shut down cleanly at the old address", "error", err)
+			g.logger.Debug("gossip did not shut down cleanly at the old address", "error", err)
 		}
 	}
-	if err := m.startGossip(); err != nil {
+	if err := g.startGossip(); err != nil {
 		return err
 	}
-	m.update(func() {
-		for _, p := range m.peers {
-			p.mustDial = p.mustDial || p.gossiping
-		}
-	})
-	m.hasMoved = true
+	g.view.updatePeers(func(_ string, p *peer) { p.mustDial = p.mustDial || p.gossiping })
+	g.hasMoved = true
 	return nil
 }
 
 // dropStaleGossip clears the gossiping flag of the peers that the previous session knew and the
 // current one does not.
-func (m *Membership) dropStaleGossip() {
-	if !m.hasMoved {
+func (g *gossipPool) dropStaleGossip() {
+	if !g.hasMoved {
 		return
 	}
-	m.hasMoved = false
+	g.hasMoved = false
 	met := make(map[string]bool)
-	for _, n := range m.gossipList().Members() {
+	for _, n := range g.gossipList().Members() {
 		met[n.Name] = true
 	}
-	m.update(func() {
-		for id, p := range m.peers {
-			p.gossiping = p.gossiping && met[id]
-		}
-	})
+	g.view.updatePeers(func(id string, p *peer) { p.gossiping = p.gossiping && met[id] })
+}
+
+// stopGossip stops the session and the transport.
+func (g *gossipPool) stopGossip() error {
+	g.gossipLock.Lock() // because restartGossip replaces the session
+	defer g.gossipLock.Unlock()
+	return errors.Join(g.session.Load().stop(), g.cfg.Transport.Shutdown())
+}
+
+// broadcastInfo passes this node's info to gossip. Calls are serialized, because memberlist's
+// UpdateNode reads the node's state without a lock.
+func (g *gossipPool) broadcastInfo(timeout time.Duration) error {
+	g.gossipLock.Lock()
+	defer g.gossipLock.Unlock()
+	return g.gossipList().UpdateNode(timeout)
+}
+
+func (g *gossipPool) leaveGossip(timeout time.Duration) error {
+	g.gossipLock.Lock()
+	defer g.gossipLock.Unlock()
+	session := g.session.Load()
+	if session.ended.Load() {
+		return nil // restartGossip has left and could not start again, and memberlist would panic
+	}
+	return session.list.Leave(timeout)
 }

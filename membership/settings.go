@@ -12,10 +12,10 @@ import (
 // SetSettings replaces Config.Settings. A member sends a change to the live nodes, and waits up to half a second for
 // them. The other nodes receive it with a later message.
 func (m *Membership) SetSettings(settings string) {
-	if *m.settings.Swap(&settings) == settings {
+	if *m.messenger.settings.Swap(&settings) == settings {
 		return
 	}
-	m.update(func() {})
+	m.refresh()
 	if m.ledger.Roster().Has(m.cfg.ID) {
 		m.sendOwnInfo()
 	}
@@ -31,41 +31,31 @@ func (m *Membership) recordSettings(id, settings string) {
 	}
 }
 
-// wasIn reports whether this node was in a cluster before its data was archived.
-func (m *Membership) wasIn(cluster string) bool {
-	for _, i := range m.previousMembers {
-		if i.Cluster == cluster {
-			return true
-		}
-	}
-	return false
-}
-
 // checkSettings applies Config.CheckJoin to the cluster that the member host has described in a.
-func (m *Membership) checkSettings(ctx context.Context, host string, a response) error {
+func (j *joiner) checkSettings(ctx context.Context, host string, a response) error {
 	r := a.Update.Knowledge.Roster
-	if m.cfg.CheckJoin == nil || m.wasIn(r.Cluster) {
+	if j.cfg.CheckJoin == nil || j.wasIn(r.Cluster) {
 		return nil
 	}
-	m.hostSettings[host] = a.Settings
-	var mu sync.Mutex // guards m.hostSettings and settings
+	j.hostSettings[host] = a.Settings
+	var mu sync.Mutex // guards j.hostSettings and settings
 	var settings []string
 	forAll(r.Members(), func(id string) {
 		var reply response
-		i, err := decodeInfo(a.Update.Infos[id], m.cfg.Now())
+		i, err := decodeInfo(a.Update.Infos[id], j.cfg.Now())
 		if err == nil && id != host && !i.Stopped && !roster.IsVacancy(id) {
-			reply, _ = m.call(ctx, id, i.Address, message{Update: &rosterUpdate{}}) // empty after an error
+			reply, _ = j.messenger.call(ctx, id, i.Address, message{Update: &rosterUpdate{}}) // empty after an error
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		if reply.Update != nil {
-			m.hostSettings[id] = reply.Settings
+			j.hostSettings[id] = reply.Settings
 		}
-		if last, known := m.hostSettings[id]; known {
+		if last, known := j.hostSettings[id]; known {
 			settings = append(settings, last)
 		}
 	})
-	return m.cfg.CheckJoin(settings, a.Founders == nil && len(settings) > len(r.Members())/2)
+	return j.cfg.CheckJoin(settings, a.Founders == nil && len(settings) > len(r.Members())/2)
 }
 
 // setExclusion sets Snapshot.Exclusion.
@@ -77,24 +67,24 @@ func (m *Membership) setExclusion(err error) {
 }
 
 // passesJoinCheck applies Config.CheckMerge and Config.CheckJoin. a is the response of host.
-func (m *Membership) passesJoinCheck(ctx context.Context, host formation.Peer, a response) bool {
+func (j *joiner) passesJoinCheck(ctx context.Context, host formation.Peer, a response) bool {
 	var err error
-	if m.cfg.CheckMerge != nil && m.isOnlyMember() && m.cfg.Writes() > 0 {
+	if j.cfg.CheckMerge != nil && j.isOnlyMember() && j.cfg.Writes() > 0 {
 		limited, cancel := context.WithTimeout(ctx, 2*callTimeout)
 		defer cancel()
-		err = m.cfg.CheckMerge(limited, host.ID, host.Address)
+		err = j.cfg.CheckMerge(limited, host.ID, host.Address)
 	}
 	if err == nil {
-		err = m.checkSettings(ctx, host.ID, a)
+		err = j.checkSettings(ctx, host.ID, a)
 	}
 	if ctx.Err() != nil {
 		return false // the members had no time to respond
 	}
-	m.setExclusion(err)
+	j.view.setExclusion(err)
 	if errors.Is(err, ErrOtherHistory) {
-		m.reportFatal(err)
+		j.exit.reportFatal(err)
 	} else if err != nil {
-		m.warnOnce("waiting to join the cluster", err)
+		j.warnOnce("waiting to join the cluster", err)
 	}
 	return err == nil
 }

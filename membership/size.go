@@ -26,10 +26,10 @@ type sizing struct {
 	Absences map[string]time.Duration `json:"absences,omitempty"`
 }
 
-func (m *Membership) ownSizing() *sizing {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return &sizing{Size: m.cfg.ClusterSize, Absences: maps.Clone(m.absences.times)}
+func (k *rosterKeeper) ownSizing() *sizing {
+	k.absences.mu.Lock()
+	defer k.absences.mu.Unlock()
+	return &sizing{Size: k.cfg.ClusterSize, Absences: maps.Clone(k.absences.times)}
 }
 
 // surveySizing combines the sizings of all live nodes except replicas. complete is false if a live
@@ -38,15 +38,15 @@ func (m *Membership) ownSizing() *sizing {
 // The result has the largest size, so that no member is removed that any node is configured to
 // keep. It has the longest absences, because a node that joined or restarted recently has counted
 // less.
-func (m *Membership) surveySizing(ctx context.Context, s *Snapshot) (all *sizing, complete bool) {
-	all = m.ownSizing()
+func (k *rosterKeeper) surveySizing(ctx context.Context, s *Snapshot) (all *sizing, complete bool) {
+	all = k.ownSizing()
 	complete = true
 	var mu sync.Mutex // guards all and complete
 	forAll(s.Members, func(member Member) {
-		if member.ID == m.cfg.ID || !member.Live || member.Replica {
+		if member.ID == k.cfg.ID || !member.Live || member.Replica {
 			return
 		}
-		a, err := m.call(ctx, member.ID, member.Address, message{Ping: true, Sizing: true})
+		a, err := k.messenger.call(ctx, member.ID, member.Address, message{Ping: true, Sizing: true})
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
@@ -62,18 +62,18 @@ func (m *Membership) surveySizing(ctx context.Context, s *Snapshot) (all *sizing
 }
 
 // isAboveSize reports whether a roster of n members is larger than this node's Config.ClusterSize.
-func (m *Membership) isAboveSize(n int) bool { return m.cfg.ClusterSize > 0 && n > m.cfg.ClusterSize }
+func (k *rosterKeeper) isAboveSize(n int) bool { return k.cfg.ClusterSize > 0 && n > k.cfg.ClusterSize }
 
 // isSurplusLearner reports whether member is a learner that is down although r has its intended size
 // without it. Replicas do not count toward the size, so they are never surplus.
-func (m *Membership) isSurplusLearner(member Member, r roster.Roster) bool {
+func (k *rosterKeeper) isSurplusLearner(member Member, r roster.Roster) bool {
 	isDown := member.State == Failed || member.State == Stopped
-	return isDown && !member.Counted && !member.Replica && m.isAboveSize(len(r.Members())+1)
+	return isDown && !member.Counted && !member.Replica && k.isAboveSize(len(r.Members())+1)
 }
 
 // longestDown returns the member of r that has been down longest according to all, if there is one.
 // It skips members that respond although gossip has not reported them yet.
-func (m *Membership) longestDown(
+func (k *rosterKeeper) longestDown(
 	ctx context.Context, s *Snapshot, r roster.Roster, all *sizing,
 ) (down Member, found bool) {
 	candidates := downMembers(s, r)
@@ -81,7 +81,7 @@ func (m *Membership) longestDown(
 		return cmp.Compare(all.Absences[b.ID], all.Absences[a.ID])
 	})
 	for _, member := range candidates {
-		if m.isGone(member.ID) && !m.isReachable(ctx, member) {
+		if k.view.isGone(member.ID) && !k.messenger.isReachable(ctx, member) {
 			return member, true
 		}
 	}
@@ -98,20 +98,20 @@ func downMembers(s *Snapshot, r roster.Roster) []Member {
 // displacedMember returns the id of the member that a learner replaces because r already has its
 // intended size, or "" if the roster grows. hold means that the learner must wait until it is clear
 // whether a member is down.
-func (m *Membership) displacedMember(ctx context.Context, s *Snapshot, r roster.Roster) (gone string, hold bool) {
+func (k *rosterKeeper) displacedMember(ctx context.Context, s *Snapshot, r roster.Roster) (gone string, hold bool) {
 	grown := len(r.Members()) + 1
-	if !m.isAboveSize(grown) {
+	if !k.isAboveSize(grown) {
 		return "", false
 	}
-	all, complete := m.surveySizing(ctx, s)
+	all, complete := k.surveySizing(ctx, s)
 	if grown <= all.Size {
 		return "", false
 	}
-	if down, found := m.longestDown(ctx, s, r, all); found {
+	if down, found := k.longestDown(ctx, s, r, all); found {
 		return down.ID, false
 	}
 	isUndecided := func(member Member) bool {
-		isRecent := m.cfg.Now().Sub(member.Since) < undecidedTime*m.cfg.ProbeInterval
+		isRecent := k.cfg.Now().Sub(member.Since) < undecidedTime*k.cfg.ProbeInterval
 		return member.Counted && member.State == Suspect && isRecent
 	}
 	return "", !complete || slices.ContainsFunc(s.Members, isUndecided)
@@ -119,16 +119,16 @@ func (m *Membership) displacedMember(ctx context.Context, s *Snapshot, r roster.
 
 // findSurplus returns a member to remove because it is down and r is larger than its intended size.
 // This node acts only once some member has been down for delay.
-func (m *Membership) findSurplus(ctx context.Context, r roster.Roster, delay time.Duration) (down Member, found bool) {
-	s := m.Snapshot()
+func (k *rosterKeeper) findSurplus(ctx context.Context, r roster.Roster, delay time.Duration) (_ Member, found bool) {
+	s := k.view.Snapshot()
 	n := len(r.Members())
-	isDue := func(member Member) bool { return m.absentFor(member.ID) >= delay }
-	if !m.isAboveSize(n) || !slices.ContainsFunc(downMembers(s, r), isDue) {
+	isDue := func(member Member) bool { return k.absentFor(member.ID) >= delay }
+	if !k.isAboveSize(n) || !slices.ContainsFunc(downMembers(s, r), isDue) {
 		return Member{}, false
 	}
-	all, complete := m.surveySizing(ctx, s)
+	all, complete := k.surveySizing(ctx, s)
 	if !complete || n <= all.Size {
 		return Member{}, false
 	}
-	return m.longestDown(ctx, s, r, all)
+	return k.longestDown(ctx, s, r, all)
 }

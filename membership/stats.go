@@ -33,7 +33,7 @@ func (m *Membership) Stats() Stats {
 	m.mu.Lock()
 	changes := m.rosterChanges
 	m.mu.Unlock()
-	return Stats{RosterChanges: changes, Gossip: m.measurements.all()}
+	return Stats{RosterChanges: changes, Gossip: m.gossip.measurements.all()}
 }
 
 // measurements holds memberlist's metrics for one Membership.
@@ -78,18 +78,18 @@ var (
 const measureLabel = "snakes"
 
 // startMetrics registers m with the sink, and returns the labels for memberlist's configuration.
-func (m *Membership) startMetrics() ([]metrics.Label, error) {
-	label := m.metricsLabel()
-	measuring.Store(label, &m.measurements)
+func (g *gossipPool) startMetrics() ([]metrics.Label, error) {
+	label := g.metricsLabel()
+	measuring.Store(label, &g.measurements)
 	return []metrics.Label{{Name: measureLabel, Value: label}}, measure()
 }
 
-func (m *Membership) stopMetrics() { measuring.Delete(m.metricsLabel()) }
+func (g *gossipPool) stopMetrics() { measuring.Delete(g.metricsLabel()) }
 
 // metricsLabel returns a label that is unique in this process, even if there is another node with
 // the same id.
-func (m *Membership) metricsLabel() string {
-	return m.cfg.ID + "-" + strconv.FormatUint(m.cfg.Origin, 16)
+func (g *gossipPool) metricsLabel() string {
+	return g.cfg.ID + "-" + strconv.FormatUint(g.cfg.Origin, 16)
 }
 
 // sink adds each sample to the measurements that its label identifies.

@@ -62,7 +62,7 @@ func TestWhichMemberALearnerReplaces(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m, learner := succession(t, c.name, c.port, c.others)
 			m.update(func() { c.member(m.peers[nodeID("6")]) })
-			gone, waits := m.predecessor(t.Context(), m.Snapshot(), learner)
+			gone, waits := m.keeper.predecessor(t.Context(), m.Snapshot(), learner)
 			if takes := gone == nodeID("6"); takes != c.takes || waits != c.waits {
 				t.Errorf("%+v: takes its place %v, waits %v", c, takes, waits)
 			}
@@ -85,7 +85,7 @@ func TestAMemberAgreesToAReplacementIfItReachesTheOldNodeNeither(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m, learner := succession(t, c.name, c.port, saysItIsGone)
 			m.update(func() { m.peers[nodeID("6")].requestedAt = time.Now().Add(-c.silent) })
-			err := m.checkRemoval(t.Context(), roster.Change{Add: learner.ID, Remove: nodeID("6")})
+			err := m.keeper.checkRemoval(t.Context(), roster.Change{Add: learner.ID, Remove: nodeID("6")})
 			if agrees := err == nil; agrees != c.agrees || !agrees && !errors.Is(err, ErrMemberAlive) {
 				t.Errorf("%+v: got %v", c, err)
 			}

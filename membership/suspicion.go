@@ -2,9 +2,7 @@ package membership
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -114,7 +112,7 @@ const (
 // refusalPeriod, and other nodes cannot reach them either.
 func (m *Membership) failRefusingNodes(ctx context.Context) {
 	forAll(m.refusingNodes(), func(id string) {
-		if reached, sure := m.probeIndirectly(ctx, id, indirectProbes); reached || !sure {
+		if reached, sure := m.messenger.probeIndirectly(ctx, id, indirectProbes); reached || !sure {
 			return // gossip will decide
 		}
 		m.update(func() {
@@ -145,40 +143,4 @@ func (m *Membership) refusingNodes() (ids []string) {
 // lastSignOfLife returns when the node last acknowledged a gossip probe or sent a request.
 func (p *peer) lastSignOfLife() time.Time {
 	return slices.MaxFunc([]time.Time{p.ackedAt, p.requestedAt}, time.Time.Compare)
-}
-
-// probeIndirectly makes up to limit random live nodes probe node id. reached is true if any of them
-// reached it, and sure is true if all of them responded. Replicas come last and need not respond,
-// because any number of them may have vanished.
-func (m *Membership) probeIndirectly(ctx context.Context, id string, limit int) (reached, sure bool) {
-	others := slices.DeleteFunc(slices.Clone(m.Snapshot().Members), func(member Member) bool {
-		return member.ID == id || member.ID == m.cfg.ID || !member.Live
-	})
-	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	replicas := slices.DeleteFunc(slices.Clone(others), func(member Member) bool { return !member.Replica })
-	others = append(slices.DeleteFunc(others, func(member Member) bool { return member.Replica }), replicas...)
-	var isReached, isUnsure atomic.Bool
-	forAll(others[:min(len(others), limit)], func(member Member) {
-		switch a, err := m.call(ctx, member.ID, member.Address, message{Reach: id}); {
-		case err != nil && !member.Replica:
-			isUnsure.Store(true)
-		case a.Reached:
-			isReached.Store(true)
-		}
-	})
-	return isReached.Load(), !isUnsure.Load()
-}
-
-// canReach performs an indirect probe. It reports whether node id has shown a sign of life within
-// the last probe interval, or responds to a ping.
-func (m *Membership) canReach(ctx context.Context, id string) bool {
-	p, known := m.peerOf(id)
-	recentSign := time.Since(p.lastSignOfLife()) < m.cfg.ProbeInterval // shorter than refusalPeriod
-	if !known || recentSign {
-		return recentSign
-	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout/2) // the requesting member waits for callTimeout
-	defer cancel()
-	member, known := m.Snapshot().Member(id)
-	return known && m.isReachable(ctx, member)
 }

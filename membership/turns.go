@@ -14,19 +14,23 @@ import (
 // lower id, and proceeds once nobody else has a claim. A member that does not respond has none.
 // That is safe, because turns only protect availability.
 func (m *Membership) AwaitTurnToLeave(ctx context.Context) error {
+	return m.leaver.awaitTurn(ctx)
+}
+
+func (l *leaver) awaitTurn(ctx context.Context) error {
 	for {
-		m.claimsTurn.Store(true)
-		rivals := m.findClaimants(ctx, m.Snapshot().Members)
+		l.claimsTurn.Store(true)
+		rivals := l.findClaimants(ctx, l.view.Snapshot().Members)
 		if len(rivals) == 0 {
 			return ctx.Err()
 		}
-		rivals = slices.DeleteFunc(rivals, func(rival Member) bool { return rival.ID > m.cfg.ID })
-		m.claimsTurn.Store(len(rivals) == 0)
+		rivals = slices.DeleteFunc(rivals, func(rival Member) bool { return rival.ID > l.cfg.ID })
+		l.claimsTurn.Store(len(rivals) == 0)
 		for {
-			if !pause(ctx, m.cfg.ProbeInterval/20) {
+			if !pause(ctx, l.cfg.ProbeInterval/20) {
 				return ctx.Err()
 			}
-			if rivals = m.findClaimants(ctx, rivals); len(rivals) == 0 {
+			if rivals = l.findClaimants(ctx, rivals); len(rivals) == 0 {
 				break
 			}
 		}
@@ -34,16 +38,16 @@ func (m *Membership) AwaitTurnToLeave(ctx context.Context) error {
 }
 
 // EndTurnToLeave lets other members leave after this node has decided to stay.
-func (m *Membership) EndTurnToLeave() { m.claimsTurn.Store(false) }
+func (m *Membership) EndTurnToLeave() { m.leaver.claimsTurn.Store(false) }
 
 // findClaimants returns the live members among candidates that claim the turn to leave.
-func (m *Membership) findClaimants(ctx context.Context, candidates []Member) (claimants []Member) {
+func (l *leaver) findClaimants(ctx context.Context, candidates []Member) (claimants []Member) {
 	var mu sync.Mutex // guards claimants
 	forAll(candidates, func(member Member) {
-		if member.ID == m.cfg.ID || !member.Counted || !member.Live {
+		if member.ID == l.cfg.ID || !member.Counted || !member.Live {
 			return
 		}
-		if a, err := m.call(ctx, member.ID, member.Address, message{Ping: true}); err == nil && a.ClaimsTurn {
+		if a, err := l.messenger.call(ctx, member.ID, member.Address, message{Ping: true}); err == nil && a.ClaimsTurn {
 			mu.Lock()
 			defer mu.Unlock()
 			claimants = append(claimants, member)

@@ -18,13 +18,13 @@ func isVacated(r roster.Roster, id string) bool {
 }
 
 // cannotStore reports whether a node says that its disk is full, failed or hung.
-func (m *Membership) cannotStore(member Member) bool {
-	return member.Disk != "" && (member.Disk == m.cfg.FullDisk || slices.Contains(m.cfg.BrokenDisks, member.Disk))
+func (k *rosterKeeper) cannotStore(member Member) bool {
+	return member.Disk != "" && (member.Disk == k.cfg.FullDisk || slices.Contains(k.cfg.BrokenDisks, member.Disk))
 }
 
 // mayVacate reports whether this node agrees that another one cannot receive or store tombstones. A
 // majority must agree, so one broken link is not enough.
-func (m *Membership) mayVacate(member Member) bool { return !member.Live || m.cannotStore(member) }
+func (k *rosterKeeper) mayVacate(member Member) bool { return !member.Live || k.cannotStore(member) }
 
 // Vacate invalidates the data of a node that is unreachable or cannot write, so that the other nodes
 // need not keep tombstones for it. The node's id is removed as by Forget, but a vacancy with its name
@@ -36,16 +36,20 @@ func (m *Membership) mayVacate(member Member) bool { return !member.Live || m.ca
 //
 // Errors: ErrMemberAlive, and ErrNoMajority as for Forget.
 func (m *Membership) Vacate(ctx context.Context, id string) error {
-	member, known := m.Snapshot().Member(id)
+	return m.keeper.vacate(ctx, id)
+}
+
+func (k *rosterKeeper) vacate(ctx context.Context, id string) error {
+	member, known := k.view.Snapshot().Member(id)
 	if !known {
 		return nil // another member has already removed it
 	}
-	err := m.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {
+	err := k.proposer.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {
 		change, needed := r.Vacate(id)
-		current, _ := m.Snapshot().Member(id)
-		return change, needed && m.mayVacate(current)
+		current, _ := k.view.Snapshot().Member(id)
+		return change, needed && k.mayVacate(current)
 	})
-	if err == nil && !m.ledger.Roster().HasRemoved(id) {
+	if err == nil && !k.ledger.Roster().HasRemoved(id) {
 		return fmt.Errorf("%w: %s", ErrMemberAlive, member.Name)
 	}
 	return err
@@ -69,9 +73,6 @@ func (m *Membership) describeVacancies(r roster.Roster) {
 			}
 			if entry := m.states[id]; entry.state == Failed || entry.state == Stopped {
 				m.states[vacancy] = entry
-			}
-			if absence := m.absences.times[id]; absence > 0 {
-				m.absences.times[vacancy] = absence
 			}
 		}
 	}

@@ -42,7 +42,7 @@ type cachedSnapshot struct {
 func (m *Membership) invalidateSnapshot() {
 	inForce := m.ledger.Roster()
 	if inForce.HasRemoved(m.cfg.ID) {
-		m.reportFatal(m.removalError(inForce))
+		m.exit.reportFatal(m.removalError(inForce))
 	}
 	m.applyRoster(inForce, m.cfg.Now())
 	m.stale.Store(true)
@@ -69,11 +69,11 @@ func (m *Membership) snapshotLocked() *Snapshot {
 		Admitted:   m.admittedAt,
 		Announcing: m.isAnnouncing,
 		Exclusion:  m.exclusion,
-		Foreign:    m.foreign,
-		Awaited:    m.founders.Load().awaited(known.Roster),
+		Foreign:    m.foreign.reported.Load(),
+		Awaited:    m.joiner.founders.Load().awaited(known.Roster),
 	}
 	if known.Roster.IsZero() {
-		s.Waiting = m.waiting
+		s.Waiting = m.joiner.waiting.Load()
 	}
 	for _, r := range m.ledger.Rosters() {
 		// The removal of a learner changes no quorum.
@@ -99,7 +99,7 @@ func (m *Membership) snapshotLocked() *Snapshot {
 		}
 	}
 	if s.Joined() {
-		s.SkippedSeeds = m.skipped.addresses(s.Members)
+		s.SkippedSeeds = m.joiner.skipped.addresses(s.Members)
 	}
 	var before any
 	if last != nil {
@@ -175,7 +175,7 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	}
 	self.Discovering = m.wantsOtherCluster(inForce)
 	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
-	self.HasUnjoined = len(m.unjoined) > 0 && inForce.IsZero()
+	self.HasUnjoined = len(m.joiner.unjoined.Load()) > 0 && inForce.IsZero()
 	self.Written = self.Written || m.cfg.Writes() > 0
 	if equalIgnoringTime(self, m.published) && m.published.At == m.lastInfoAt {
 		m.self = m.published // SetSynced may have set a flag that stays hidden
@@ -292,7 +292,7 @@ func (m *Membership) expireNewcomers() {
 	for _, member := range m.Snapshot().Members {
 		waits := member.State == Suspect || member.State == Syncing
 		if waits && now.Sub(member.Since) >= newcomerTime*m.cfg.ProbeInterval && m.isGone(member.ID) {
-			m.update(func() {})
+			m.refresh()
 			return
 		}
 	}
@@ -312,7 +312,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	if id == m.cfg.ID {
 		member.State = m.selfState(known.Roster)
 		member.Live = true
-		member.Settings = *m.settings.Load()
+		member.Settings = *m.messenger.settings.Load()
 		i.Synced = i.Synced || m.isSyncHidden
 	} else {
 		p, found := m.peers[id]
