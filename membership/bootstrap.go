@@ -54,6 +54,9 @@ type joinerView interface {
 
 // facts returns the input for formation.Decide, without a poll.
 func (j *joiner) facts(r roster.Roster) formation.Facts {
+	// Read the peers last. Otherwise a member that is dialed meanwhile would be neither a failure nor a peer.
+	round := j.round.Load()
+	unjoined := j.unjoined.Load()
 	f := j.view.gossipFacts(r)
 	f.Flags = formation.Flags{
 		HasSeeds: j.cfg.hasSeeds(), JoinOnly: j.cfg.JoinOnly, CannotJoin: j.cfg.CannotJoin,
@@ -62,8 +65,8 @@ func (j *joiner) facts(r roster.Roster) formation.Facts {
 	}
 	f.HasDiscarded = !j.discarded.IsZero()
 	f.HasMetClone = j.clones.hasMetClone.Load()
-	f.Unjoined = j.unjoined.Load()
-	f.Round = j.round.Load()
+	f.Unjoined = unjoined
+	f.Round = round
 	f.Unreachable = j.unreachable.Load()
 	return f
 }

@@ -32,7 +32,11 @@ func (j *joiner) recordRound(ctx context.Context, round formation.Round, listed 
 		}
 	}
 	j.round.Store(&round)
-	j.unjoined.Store(j.unjoined.Load().Remaining(round.Failures, slices.Collect(maps.Keys(listed))))
+	// A seed that gossips may have a cluster that this node has yet to join. The founder may not see it.
+	hasCluster := func(p formation.Peer) bool { return p.Cluster != "" }
+	if !slices.ContainsFunc(j.view.gossipFacts(j.ledger.Roster()).Peers, hasCluster) {
+		j.unjoined.Store(j.unjoined.Load().Remaining(round.Failures, slices.Collect(maps.Keys(listed))))
+	}
 	j.clearSkipped(ctx, round.Failures, listed)
 	if j.ledger.Roster().IsZero() {
 		j.view.refresh()

@@ -129,3 +129,20 @@ func TestBootstrapExpectWaitsForAllFoundersAndRemovesNoMember(t *testing.T) {
 		}
 	})
 }
+
+// The founder does not list the survivor, so it relies on the other node until that one is in the cluster.
+func TestASeedPreventsBootstrapUntilItsClusterIsJoined(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		survivor := net.start(t, keyed(1))
+		var isDelayed atomic.Bool
+		b := net.start(t, withID(2), keyed(2), seedsOf(survivor), identifying(true, nil), excludedWhile(&isDelayed))
+		founder := net.start(t, withID(1), keyed(2), seedsOf(b))
+		awaitApart(t, founder, "could not be joined")
+		survivor.kill()
+		survivor = net.restart(t, survivor, keyed(2))
+		watchClusters(t, longWait, survivor.Snapshot().ClusterID, b, founder)
+		isDelayed.Store(false)
+		awaitOneCluster(t, survivor, b, founder)
+	})
+}
