@@ -97,6 +97,20 @@ func TestAFrozenMemberDelaysARequestByOneGracePeriod(t *testing.T) {
 	}
 }
 
+// Taking and releasing a lock, for example, needs several requests in a row.
+func TestConsecutiveWritesShareTheWaitForAFrozenMember(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl.spoil("c", freezes)
+		began := time.Now()
+		for range 10 {
+			cl["a"].mustPut(t, "k", "v", replication.LevelDefault)
+		}
+		if took := time.Since(began); took > gracePeriod+2*replication.MinLag {
+			t.Errorf("the writes took %v together", took)
+		}
+	})
+}
+
 func TestTheDefaultLevelSkipsALaggingMemberUntilItRecovers(t *testing.T) {
 	for name, request := range clientRequests {
 		for cause, fault := range map[string]link{"starved": takes(70 * time.Millisecond), "lossy": losesEvery(3)} {

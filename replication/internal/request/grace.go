@@ -107,7 +107,8 @@ func (r *Request) grace(vote *Vote, majorityTook time.Duration) time.Duration {
 		return kv.DefaultTimeout
 	case h.isSilent():
 		return 0
-	case vote.kind == diskCall && (h.isOverdue() || h.isLagging):
+	case vote.kind == diskCall && (h.isOverdue() || h.isLagging),
+		h.isOverdue() && vote.sent.Sub(h.repliedAt[lookupCall]) >= extraGrace: // it has had its extra time
 		return allowance + lagTrips*h.distance
 	default:
 		return allowance + lagTrips*h.distance + extraGrace
