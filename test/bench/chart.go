@@ -19,6 +19,10 @@ const (
 	plotLeft, plotRight, plotTop, plotBottom = 56, 700, 44, 240
 )
 
+var curveStyles = []string{
+	`stroke="#1a7f37"`, `stroke="#0969da" stroke-dasharray="2 2"`, `stroke="#57606a" stroke-dasharray="6 3"`,
+}
+
 // curve is the round of a system that the chart shows.
 type curve struct {
 	system string
@@ -57,17 +61,17 @@ func drawChart(curves []curve) []byte {
 	for t := -leadTime; t <= chartEnd; t += time.Second {
 		add(`<text x="%d" y="%d" text-anchor="middle">%.0f</text>`, x(t), plotBottom+18, t.Seconds())
 	}
-	add(`<text x="%d" y="280" text-anchor="middle">Seconds since the owner or leader vanished</text>`,
+	add(`<text x="%d" y="280" text-anchor="middle">Seconds since the most important machine vanished</text>`,
 		(plotLeft+plotRight)/2)
 	for i, c := range curves {
-		style := []string{`stroke="#1a7f37"`, `stroke="#57606a" stroke-dasharray="6 3"`}[i%2]
+		style := curveStyles[i%len(curveStyles)]
 		var points []byte
 		for t := chartStep - leadTime; t <= chartEnd; t += chartStep {
 			points = fmt.Appendf(points, " %d,%d", x(t), y(c.waitAt(t)))
 		}
 		add(`<polyline fill="none" stroke-width="2" %s points="%s"/>`, style, points[1:])
-		add(`<path d="M%d 18h24" stroke-width="2" %s/>`, 530+95*i, style)
-		add(`<text x="%d" y="22">%s</text>`, 560+95*i, c.system)
+		add(`<path d="M70 %dh24" stroke-width="2" %s/>`, plotTop+14+18*i, style)
+		add(`<text x="100" y="%d">%s</text>`, plotTop+18+18*i, c.system)
 	}
 	add(`</svg>`)
 	return b.Bytes()

@@ -13,7 +13,7 @@ import (
 )
 
 const copiesText = `
-The share of the writes to an atomic database that a healthy cluster has synced on all three disks before its reply.
+The share of the writes that a healthy cluster has synced on all three disks before its reply.
 48 HTTP clients write through all nodes, first without pauses, and then at about half of that rate.`
 
 const copyWriters = 48
@@ -21,32 +21,35 @@ const copyWriters = 48
 // writeCounts is the result of runWriters.
 type writeCounts struct{ all, onThreeDisks, errors atomic.Int64 }
 
+func (c *writeCounts) formatShare() string {
+	return fmt.Sprintf("%.2f%%", 100*float64(c.onThreeDisks.Load())/float64(c.all.Load()))
+}
+
 // measureCopies runs the part "copies" without a delay, and with each of the links.
 func (b *bench) measureCopies(ctx context.Context, binary string, rivals []rival) (*table, error) {
-	t := &table{header: []string{"link", "system", "capacity", "writes/s", "three disks", "errors"}}
+	t := &table{header: []string{"link", "system", "capacity", "three disks", "writes/s", "three disks", "errors"}}
 	for _, milliseconds := range append([]int{0}, b.links...) {
-		for _, program := range distantPrograms(binary, rivals) {
-			if program.name == "etcd" {
+		for _, c := range contestantsOf(binary, rivals) {
+			if c.program.name == "etcd" {
 				continue
 			}
 			link := time.Duration(milliseconds) * time.Millisecond
-			err := b.onFreshHosts(ctx, program, link, func(s distantSystem) error {
-				full, err := runWriters(ctx, s, b.duration, 0)
+			err := b.onFreshHosts(ctx, c.program, link, func(s distantSystem) error {
+				full, err := runWriters(ctx, s, c.client.isAtomic, b.duration, 0)
 				if err != nil {
 					return err
 				}
 				duration := time.Duration(b.rounds) * b.duration
 				interval := 2 * copyWriters * b.duration / time.Duration(max(1, full.all.Load()))
-				half, err := runWriters(ctx, s, duration, interval)
-				t.addRow(fmt.Sprint(milliseconds, " ms"), program.name,
-					formatCount(float64(full.all.Load())/b.duration.Seconds()),
-					formatCount(float64(half.all.Load())/duration.Seconds()),
-					fmt.Sprintf("%.2f%%", 100*float64(half.onThreeDisks.Load())/float64(half.all.Load())),
+				half, err := runWriters(ctx, s, c.client.isAtomic, duration, interval)
+				t.addRow(fmt.Sprint(milliseconds, " ms"), c.String(),
+					formatCount(float64(full.all.Load())/b.duration.Seconds()), full.formatShare(),
+					formatCount(float64(half.all.Load())/duration.Seconds()), half.formatShare(),
 					fmt.Sprint(full.errors.Load()+half.errors.Load()))
 				return err
 			})
 			if err != nil {
-				return t, fmt.Errorf("%s with links of %d ms: %w", program.name, milliseconds, err)
+				return t, fmt.Errorf("%s with links of %d ms: %w", c, milliseconds, err)
 			}
 		}
 	}
@@ -54,7 +57,9 @@ func (b *bench) measureCopies(ctx context.Context, binary string, rivals []rival
 }
 
 // runWriters writes for the given duration. interval is the mean time from one request of a client to its next.
-func runWriters(ctx context.Context, s distantSystem, duration, interval time.Duration) (*writeCounts, error) {
+func runWriters(
+	ctx context.Context, s distantSystem, isAtomic bool, duration, interval time.Duration,
+) (*writeCounts, error) {
 	round, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
 	counts := new(writeCounts)
@@ -63,7 +68,7 @@ func runWriters(ctx context.Context, s distantSystem, duration, interval time.Du
 	var writers sync.WaitGroup
 	for i := range copyWriters {
 		writers.Go(func() {
-			c, err := s.connect(ctx, i, latencyWorkload{isAtomic: true, usesHTTP: true})
+			c, err := s.connect(ctx, i, latencyWorkload{isAtomic: isAtomic, usesHTTP: true})
 			if err != nil {
 				errs[i] = err
 				return

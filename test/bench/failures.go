@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -22,7 +23,8 @@ import (
 const failureText = `
 What the clients of the two healthy servers notice when the third one fails. "owner" is the owner of the atomic
 database, or the leader of etcd. "longest wait" includes retries, and is followed by its maximum over the rounds. "p90"
-is for the requests after the fifth second of a slowdown. Both are medians of the rounds.`
+is for the requests after the fifth second of a slowdown. Both are medians of the rounds. "HTTP" uses ordinary keys, for
+which the owner is a member like any other, and "atomic" uses the Redis protocol.`
 
 const (
 	// Each server has failureClients, which send about 200 requests per second together.
@@ -93,6 +95,28 @@ func (l *timeline) from(start time.Duration) (all latencies) {
 
 func (l *timeline) longest() time.Duration { return l.from(0).quantile(1) }
 
+// contestant is a program, and the kind of client that uses it.
+type contestant struct {
+	program rival
+	client  latencyWorkload
+}
+
+func (c contestant) String() string { return strings.TrimSpace(c.program.name + " " + c.client.name) }
+
+// contestantsOf returns each build of snakes with both kinds of database, and etcd.
+func contestantsOf(binary string, rivals []rival) (all []contestant) {
+	for _, program := range distantPrograms(binary, rivals) {
+		if program.name == "etcd" {
+			all = append(all, contestant{program: program})
+			continue
+		}
+		all = append(all,
+			contestant{program, latencyWorkload{name: "HTTP", usesHTTP: true}},
+			contestant{program, latencyWorkload{name: "atomic", isAtomic: true}})
+	}
+	return all
+}
+
 // measureFailures runs the chosen failures on snakes and its rivals, and draws the chart.
 func (b *bench) measureFailures(ctx context.Context, binary string, rivals []rival) (*table, error) {
 	t := &table{header: []string{"failure", "system", "longest wait", "maximum", "p90", "retries"}}
@@ -101,23 +125,23 @@ func (b *bench) measureFailures(ctx context.Context, binary string, rivals []riv
 		if !b.chosen.MatchString(f.name) {
 			continue
 		}
-		for _, program := range distantPrograms(binary, rivals) {
+		for _, c := range contestantsOf(binary, rivals) {
 			var rounds []*timeline
 			for range b.rounds {
-				err := b.onFreshHosts(ctx, program, 0, func(s distantSystem) error {
-					round, err := b.runFailure(ctx, s, f)
+				err := b.onFreshHosts(ctx, c.program, 0, func(s distantSystem) error {
+					round, err := b.runFailure(ctx, s, f, c.client)
 					rounds = append(rounds, round)
 					return err
 				})
 				if err != nil {
-					return t, fmt.Errorf("%s: %s: %w", f.name, program.name, err)
+					return t, fmt.Errorf("%s: %s: %w", f.name, c, err)
 				}
 			}
 			slices.SortFunc(rounds, func(a, b *timeline) int { return cmp.Compare(a.longest(), b.longest()) })
-			t.addRow(append([]string{f.name, program.name}, summarizeRounds(rounds)...)...)
+			t.addRow(append([]string{f.name, c.String()}, summarizeRounds(rounds)...)...)
 			b.logProgress("%v", t.rows[len(t.rows)-1])
-			if f.name == chartedFailure && program.name != "other" {
-				curves = append(curves, curve{program.name, rounds[len(rounds)/2]})
+			if f.name == chartedFailure && c.program.name != "other" {
+				curves = append(curves, curve{c.String(), rounds[len(rounds)/2]})
 			}
 		}
 	}
@@ -168,12 +192,12 @@ func (b *bench) onFreshHosts(
 }
 
 // runFailure runs clients on all servers, and injects a failure.
-func (b *bench) runFailure(ctx context.Context, s distantSystem, f failure) (*timeline, error) {
+func (b *bench) runFailure(ctx context.Context, s distantSystem, f failure, w latencyWorkload) (*timeline, error) {
 	victim, err := s.bestServer()
 	if err != nil {
 		return nil, err
 	}
-	keys, err := storeThroughOwner(ctx, s, victim)
+	keys, err := storeThroughOwner(ctx, s, victim, w)
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +216,8 @@ func (b *bench) runFailure(ctx context.Context, s distantSystem, f failure) (*ti
 	healthy := new(timeline)
 	var clients, victims sync.WaitGroup
 	for i := range nodes * failureClients {
-		c := retryingClient{system: s, server: i % nodes, keys: keys, hasShortTimeout: s.isEtcd() && f.isSilent}
+		c := retryingClient{system: s, server: i % nodes, workload: w, keys: keys}
+		c.hasShortTimeout = s.isEtcd() && f.isSilent
 		if c.server == victim {
 			victims.Go(func() { c.run(round, round, failsAt, new(timeline)) })
 		} else {
@@ -209,9 +234,9 @@ func (b *bench) runFailure(ctx context.Context, s distantSystem, f failure) (*ti
 	return healthy, cmp.Or(patience.Err(), err)
 }
 
-// storeThroughOwner stores keys through one server. On snakes, those commits make it the owner.
-func storeThroughOwner(ctx context.Context, s distantSystem, server int) (*sessions, error) {
-	c, err := s.connect(ctx, server, latencyWorkload{isAtomic: true})
+// storeThroughOwner stores keys through one server. In an atomic database, those commits make it the owner.
+func storeThroughOwner(ctx context.Context, s distantSystem, server int, w latencyWorkload) (*sessions, error) {
+	c, err := s.connect(ctx, server, w)
 	if err != nil {
 		return nil, err
 	}
@@ -227,6 +252,7 @@ func storeThroughOwner(ctx context.Context, s distantSystem, server int) (*sessi
 type retryingClient struct {
 	system          distantSystem
 	server          int
+	workload        latencyWorkload
 	keys            *sessions
 	hasShortTimeout bool
 	conn            latencyClient // zero while it is disconnected
@@ -256,7 +282,7 @@ func (c *retryingClient) run(ctx, round context.Context, failsAt time.Time, l *t
 
 func (c *retryingClient) try(ctx context.Context, request storeRequest) error {
 	if c.conn.requestConn == nil {
-		conn, err := c.system.connect(ctx, c.server, latencyWorkload{isAtomic: true})
+		conn, err := c.system.connect(ctx, c.server, c.workload)
 		if err != nil {
 			return err
 		}
