@@ -34,6 +34,7 @@
 // The linearizable mixes in linearizable_test.go race plain writes, updates, optimistic
 // transactions (WATCH and EXEC) and reads on a single key, with messages delayed for seconds and
 // skewed clocks. In one of them, proposers pause between their two phases while replicas restart.
+// In slowmembers_test.go, the members lag by turns.
 //
 // In the mixes of vacancy_test.go, nodes keep no tombstones for a member that has been absent for a
 // minute, and vacate its seat. The same file has scripted absences, which also check that

@@ -30,6 +30,9 @@ type passage struct {
 func (w *world) passage(from, to string) passage {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.faulty && w.hasSlowMembers {
+		return w.slowPassage(from, to)
+	}
 	delay := func() time.Duration {
 		most := 80 * time.Millisecond
 		switch {

@@ -49,7 +49,7 @@ func TestDiskThatHangsIsNamedAndNobodyWaitsForIt(t *testing.T) {
 		}
 		return nil
 	}
-	must(t, write("3/3"))
+	c.Await(time.Minute, "writes reach three disks", func() error { return write("3/3") })
 
 	t.Cleanup(func() { _ = volumes[2].Thaw() }) // fails if the volume is already thawed
 	must(t, volumes[2].Freeze())

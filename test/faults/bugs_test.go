@@ -257,9 +257,9 @@ var bugs = []bug{
 	{
 		name: "writes wait for an unresponsive member",
 		patch: patch{
-			file: "replication/internal/kv/deadline.go",
-			old:  "DefaultSilence = 950 * time.Millisecond",
-			new:  "DefaultSilence = 4 * time.Second",
+			file: "replication/internal/request/grace.go",
+			old:  "return min(timeout, full), timeout < full",
+			new:  "return max(timeout, 4*time.Second), false",
 		},
 		causes: []history.Anomaly{history.DefaultLevelOutage},
 		fault:  "frozen node", within: 40, mixed: "q", interval: wideInterval,

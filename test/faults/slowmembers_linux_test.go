@@ -3,8 +3,10 @@
 package faults
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -67,4 +69,50 @@ func (s *testbed) slowDownByTurns(t *testing.T, members int, load *history.Trans
 	hold(cluster.Throttle(s.Node(1).PID(), 10*time.Millisecond))
 	s.Node(0).Start()
 	s.Await(2*time.Minute, "all nodes are synced", s.checkMembers)
+}
+
+// starveOne lets each member in turn run for a tenth of the time.
+func starveOne(s *testbed, _ *rand.Rand) activeFault {
+	victim := s.rounds % members
+	return activeFault{
+		victims: []int{victim}, what: fmt.Sprintf("n%d starved", victim),
+		heal: cluster.Throttle(s.Node(victim).PID(), 10*time.Millisecond),
+	}
+}
+
+// starveOneAndKillAnother makes the majority depend on a member that is already lagging.
+func starveOneAndKillAnother(s *testbed, random *rand.Rand) activeFault {
+	starved := starveOne(s, random)
+	time.Sleep(2 * time.Second) // the first part of the fault
+	dead := (starved.victims[0] + 1) % members
+	s.Node(dead).Kill()
+	return activeFault{
+		victims: append(starved.victims, dead), what: fmt.Sprintf("%s, n%d killed", starved.what, dead),
+		heal: func() {
+			starved.heal()
+			s.Node(dead).Start()
+		},
+	}
+}
+
+func TestOrdinaryKeysWithSlowMembers(t *testing.T) {
+	t.Parallel()
+	for name, binary := range map[string]string{"one release": "", "two releases": buildPrevious(t)} {
+		t.Run(name, func(t *testing.T) {
+			f := fault{name: "slow members", hold: between(3*time.Second, 4*time.Second), inject: starveOne}
+			f.prepare = func(s *testbed, _ string) { s.Node(0).Binary = cmp.Or(binary, s.Node(0).Binary) }
+			s := newTestbed(t, f, cluster.Options{})
+			for i := range members + max(1, *rounds) {
+				if i == members {
+					f.inject = starveOneAndKillAnother
+				}
+				r := s.runRound(f, *seed+uint64(i))
+				if len(r.violations)+len(r.failed) > 0 {
+					t.Fatalf("seed %d: %s: %d failed requests, history in %s:\n  %s",
+						r.seed, r.what, len(r.failed), saveHistory(t, f, r), history.Summary(r.violations))
+				}
+				t.Logf("%s: %d operations, recovered after %v", r.what, r.operations, r.recovery)
+			}
+		})
+	}
 }
