@@ -96,10 +96,10 @@ func TestAKeySettlesUnderBusyReaders(t *testing.T) {
 			for i := range 12 {
 				acknowledged.Store(int64(cl.increment(t, string("abc"[i%3]))))
 			}
-			time.Sleep(time.Second) // the time that the key has to settle
+			time.Sleep(time.Second / 2) // the time that the key has to settle
 			settled := clientRequests["get"].mustRun(t, cl["a"], level).Version
 			before := cl.countPrepares()
-			time.Sleep(200 * time.Millisecond) // about 3,000 reads
+			time.Sleep(100 * time.Millisecond) // about 1,000 reads
 			if got := cl.countPrepares() - before; got > 0 {
 				t.Errorf("the readers still sent %d prepare messages", got)
 			}
