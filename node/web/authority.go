@@ -106,6 +106,9 @@ func LoadAuthority(file string) (*Authority, error) {
 // Load reloads the file. After an error, the previous CA stays in use.
 func (a *Authority) Load() error {
 	text, err := secret.ReadFile(a.file)
+	if err != nil && filepath.Clean(a.file) == PublicAuthorityFile(a.file) {
+		return fmt.Errorf("%s is the CA file for clients; pass the private file, such as ca.key", a.file)
+	}
 	if err != nil {
 		return fmt.Errorf("private CA file: %w", err)
 	}
