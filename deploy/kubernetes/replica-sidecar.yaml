@@ -32,6 +32,7 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             # Enable the same lines as in snakes.yaml. If only the members have tokens, this replica needs --open-to-clients.
             #tokens - {name: SNAKES_TOKEN_FILE, value: /etc/snakes/tokens.txt}
+            #CA - {name: SNAKES_TLS_CA_KEY, value: /etc/snakes/ca.key}
             #TLS - {name: SNAKES_TLS_CERT, value: /etc/snakes/tls.crt}
             #TLS - {name: SNAKES_TLS_KEY, value: /etc/snakes/tls.key}
           args:
@@ -51,6 +52,7 @@ spec:
             httpGet:
               path: /-/ready
               port: 9000
+              #CA scheme: HTTPS
               #TLS scheme: HTTPS
             periodSeconds: 2
             timeoutSeconds: 3
@@ -59,6 +61,7 @@ spec:
             httpGet:
               path: /-/healthy
               port: 9000
+              #CA scheme: HTTPS
               #TLS scheme: HTTPS
             periodSeconds: 10
             timeoutSeconds: 5

@@ -63,7 +63,7 @@ func newPod(t *testing.T, program string, lines ...string) *pod {
 	_ = listener.Close() // for the node
 	secrets := t.TempDir()
 	p := &pod{t: t, container: m.set.Spec.Template.Spec.Containers[0], program: program, address: address}
-	p.files = strings.NewReplacer("/etc/snakes", secrets, "/usr/bin/snakes", program, "$(POD_NAME).snakes-nodes.$(POD_NAMESPACE).svc", "localhost", "$(POD_NAME)", "snakes-0", m.set.Spec.ServiceName, address)
+	p.files = strings.NewReplacer("/etc/snakes", secrets, "/usr/bin/snakes", program, "$(POD_NAME).snakes-nodes.$(POD_NAMESPACE).svc", "localhost", "$(POD_NAMESPACE)", "default", "$(POD_NAME)", "snakes-0", m.set.Spec.ServiceName, address)
 	_, port, _ := net.SplitHostPort(address)
 	p.env = []string{"SNAKES_BIND=127.0.0.1", "SNAKES_PORT=" + port, "SNAKES_DATA=" + t.TempDir()}
 	for _, variable := range p.container.Env {
@@ -72,6 +72,12 @@ func newPod(t *testing.T, program string, lines ...string) *pod {
 		}
 	}
 	writeSecrets(t, secrets)
+	if output, err := p.command(program, "secret", "--ca", "/etc/snakes/ca.key").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	if err := os.Remove(filepath.Join(secrets, "ca.pem")); err != nil { // only clients get it
+		t.Fatal(err)
+	}
 	return p
 }
 
@@ -162,7 +168,7 @@ func buildProgram(t *testing.T) string {
 // authentication settings.
 func TestTheCommandsOfPodsWorkWithTokensAndTLS(t *testing.T) {
 	program := buildProgram(t)
-	for _, lines := range [][]string{nil, {"tokens"}, {"tokens", "TLS"}} {
+	for _, lines := range [][]string{nil, {"tokens"}, {"tokens", "TLS"}, {"tokens", "CA"}} {
 		t.Run(fmt.Sprint(lines), func(t *testing.T) {
 			t.Parallel()
 			p := newPod(t, program, lines...)

@@ -162,6 +162,9 @@ func TestPodsJoinProbeAndKeepTheSecret(t *testing.T) {
 	if stop := c.Lifecycle.PreStop.Exec.Command; !slices.Contains(stop, "--linger=10s") || !slices.Contains(stop, "--timeout=5s") {
 		t.Errorf("before it stops a pod runs %q, want it to wait 10 s for load balancers to notice", stop)
 	}
+	if got := m.set.Spec.MinReadySeconds; got <= 30 {
+		t.Errorf("an update continues after %d s, but DNS may return the old address of a pod for 30", got)
+	}
 	if *pod.TerminationGracePeriodSeconds < 30 {
 		t.Errorf("a pod has %d s to stop; draining takes 5, load balancers get 10, and --drain-timeout is 10", *pod.TerminationGracePeriodSeconds)
 	}
