@@ -116,7 +116,7 @@ func (p *pageNodes) awaitReady(ctx context.Context, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	scheme := "http"
-	if strings.Contains(command, "--tls-cert") || strings.Contains(p.env, "SNAKES_TLS_CERT=") {
+	if strings.Contains(command, "--tls-") || strings.Contains(p.env, "SNAKES_TLS_") {
 		scheme = "https"
 	}
 	started := portsOf(command)

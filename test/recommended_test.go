@@ -23,7 +23,6 @@ const recommendedToken = "the-token-of-the-operator"
 // one ends by reading the data back.
 func TestProceduresInTheRecommendedConfiguration(t *testing.T) {
 	t.Parallel()
-	cluster.NeedPrograms(t, "openssl")
 	runPages(t, []string{
 		"../node/docs/operations.md", "../node/docs/backups.md", "../node/docs/emergencies.md",
 		"../node/docs/migration.md", "testdata/checklist.md",
@@ -34,14 +33,13 @@ func TestProceduresInTheRecommendedConfiguration(t *testing.T) {
 // commands that name a node, so all others must find the local node's TLS settings themselves.
 func useRecommendedConfiguration(t *testing.T, o *readme.Options) {
 	path := func(name string) string { return filepath.Join(o.Dir, name) }
-	cert := path("cert.pem")
+	cert := path("ca.pem")
 	must(t, secret.Create(path("secret.txt")))
 	must(t, secret.CreateFile(path("tokens.txt"), "admin "+recommendedToken+"\n"))
-	must(t, exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-		"-subj", "/CN=node", "-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1", "-keyout", path("key.pem"), "-out", cert).Run())
+	must(t, exec.Command(cluster.Binary(t), "secret", "--ca", path("ca.key")).Run())
 	o.Env = append(o.Env, "SNAKES_BIND=127.0.0.1", "SNAKES_ATOMIC_DB=0:redeliver,1-15",
 		"SNAKES_SECRET_FILE="+path("secret.txt"), "SNAKES_TOKEN_FILE="+path("tokens.txt"),
-		"SNAKES_TLS_CERT="+cert, "SNAKES_TLS_KEY="+path("key.pem"))
+		"SNAKES_TLS_CA_KEY="+path("ca.key"))
 	address := regexp.MustCompile(`(http://)?localhost:900`)
 	credentials := strings.NewReplacer(
 		"export SNAKES_SERVER", "export SNAKES_CACERT="+cert+" SNAKES_SERVER",

@@ -129,7 +129,8 @@ func masterFirst(t *testing.T, c *cluster.Cluster, password string) []*cluster.N
 	return nodes
 }
 
-// settings returns the example from the manual, with the addresses of the nodes.
+// settings returns the example from the manual, with the addresses of the nodes and without TLS.
+// Package test/deploy/debian runs the examples with TLS.
 func (f framework) settings(t *testing.T, nodes []*cluster.Node) string {
 	page, err := os.ReadFile(failoverPage)
 	cluster.Must(t, err)
@@ -138,6 +139,7 @@ func (f framework) settings(t *testing.T, nodes []*cluster.Node) string {
 		t.Fatalf("%s has no example for %s", failoverPage, f.heading)
 	}
 	text := strings.ReplaceAll(string(match[1]), "TOKEN", frameworkAuth)
+	text = regexp.MustCompile(`= .* without TLS: (.*)`).ReplaceAllString(text, "= $1")
 	for i, n := range nodes {
 		address := regexp.MustCompile(`10\.0\.0\.` + strconv.Itoa(i+1) + `(\D+)9000`)
 		text = address.ReplaceAllString(text, n.Host+"${1}"+strconv.Itoa(n.Port))

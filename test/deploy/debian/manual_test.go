@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -35,7 +36,7 @@ func readPage(t *testing.T, name string) page {
 // run runs the commands of the page that are for one kind of machine.
 func (p page) run(on string, o readme.Options) {
 	p.t.Helper()
-	o.On, o.Timeout, o.Patience, o.Logf = on, time.Minute, time.Minute, p.t.Logf
+	o.On, o.Timeout, o.Patience, o.Logf = on, 2*time.Minute, time.Minute, p.t.Logf
 	if err := readme.Run(p.t.Context(), p.blocks, o); err != nil {
 		p.t.Errorf("on %s: %v", on, err)
 	}
@@ -51,7 +52,9 @@ func addSudo(m *machine.Machine) {
 // machine.
 type fleet struct {
 	machines []*machine.Machine
-	homes    []string // the operator's home on each, where scp copies to
+	spare    *machine.Machine // 10.0.0.4, which replaces one of them
+	client   *machine.Machine // 10.0.0.5, which runs the applications
+	homes    []string         // the operator's home on each, where scp copies to
 	checkout readme.Options
 }
 
@@ -59,6 +62,7 @@ type fleet struct {
 // without a network.
 func newFleet(t *testing.T) *fleet {
 	t.Helper()
+	cluster.NeedPrograms(t, "haproxy", "node", "npm", "nft", "redis-cli", "/usr/bin/python3")
 	needPackage(t)
 	own := t.TempDir()
 	f := new(fleet)
@@ -66,17 +70,23 @@ func newFleet(t *testing.T) *fleet {
 	cluster.Must(t, os.Mkdir(programs, 0o755))
 	cluster.Must(t, os.Symlink(cluster.Binary(t), filepath.Join(programs, "snakes")))
 	enter := "case ${1##*@} in\n"
-	for i := range 4 {
+	for i := range 5 {
 		home := filepath.Join(own, fmt.Sprintf("10.0.0.%d", i+1))
 		cluster.Must(t, os.Mkdir(home, 0o755))
-		m := machine.Boot(t, map[string]string{home: home})
+		mounts := map[string]string{home: home}
+		for _, name := range []string{"haproxy", "node"} { // they may be outside the default PATH
+			mounts["/usr/local/sbin/"+name], _ = exec.LookPath(name)
+		}
+		m := machine.Boot(t, mounts)
 		m.Run(fmt.Sprintf("hostname machine%d", i+1))
 		addSudo(m)
 		f.machines, f.homes = append(f.machines, m), append(f.homes, home)
 		enter += fmt.Sprintf("%s) shift; exec %s env -C %s bash -c \"$*\" ;;\n", filepath.Base(home), strings.Join(m.Enter(), " "), home)
 	}
 	machine.Connect(t, f.machines...)
-	f.machines = f.machines[:3] // the last one is for the procedure that adds a machine
+	f.spare = f.machines[3]
+	f.client = f.machines[4]
+	f.machines = f.machines[:3]
 	for name, script := range map[string]string{
 		"ssh": enter + "esac\necho \"no route to $1\" >&2\nexit 255\n",
 		"scp": "while [ \"${1#-}\" != \"$1\" ]; do shift; done\nto=${@: -1}\ncp \"${@:1:$#-1}\" " + own + "/\"${to%%:*}\"/\n",
@@ -98,8 +108,8 @@ func (f *fleet) on(i int) readme.Options {
 }
 
 // The test follows the manual on three machines: it creates a cluster with tokens and TLS, rotates
-// the secret and restarts all nodes. It also starts a stopped node with the command that status
-// suggests.
+// the secret and restarts all nodes. It starts a stopped node with the command that status suggests,
+// and finally loses and replaces machines while applications are connected.
 func TestTheManualOnThreeMachines(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
@@ -116,10 +126,11 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 		key: "401", "-X PUT -d x " + key: "401", "-X DELETE " + key: "401",
 		"https://10.0.0.1:9000/-/keys": "401", "-X DELETE 'https://10.0.0.1:9000/-/keys?all=1'": "401",
 	} {
-		got := f.machines[2].Run("curl --cacert /etc/snakes/cert.pem -s -o /dev/null -w '%{http_code}' " + request)
+		got := f.machines[2].Run("curl --cacert /etc/snakes/ca.pem -s -o /dev/null -w '%{http_code}' " + request)
 		equal(t, "a stranger's "+request, got, want)
 	}
 	f.awaitBackup(t)
+	f.checkCopyFromLostMachine(t, deployment)
 	deployment.run("workstation", f.checkout)
 	f.checkApplicationToken(t, "shop.token", "1/a", "2/a")
 	f.checkApplicationToken(t, "cache.token", "2/a", "1/a")
@@ -130,7 +141,7 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 		t.Errorf("the secret is not another one alone: %d lines", strings.Count(after, "\n"))
 	}
 	for _, home := range append([]string{f.checkout.Work}, f.homes...) {
-		for _, name := range []string{"secret.txt", "tokens.txt", "key.pem"} {
+		for _, name := range []string{"secret.txt", "tokens.txt", "ca.key"} {
 			if _, err := os.Stat(filepath.Join(home, name)); err == nil {
 				t.Errorf("%s was left in %s", name, home)
 			}
@@ -144,7 +155,7 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 		}
 	}
 	f.startAsStatusSays(t)
-	readPage(t, "operations.md").run("workstation", f.checkout)
+	f.failOverAndReplace(t)
 	equal(t, "the value in the end", f.machines[0].Run("snakes get 1/greeting --token-file /etc/snakes/tokens.txt"), "hello there")
 }
 
@@ -168,7 +179,7 @@ func (f *fleet) checkApplicationToken(t *testing.T, file, own, foreign string) {
 	t.Helper()
 	token, err := os.ReadFile(filepath.Join(f.checkout.Work, file))
 	cluster.Must(t, err)
-	put := "curl --cacert /etc/snakes/cert.pem -s -o /dev/null -w '%{http_code}' -X PUT -d x -H 'Authorization: Bearer " + strings.TrimSpace(string(token)) + "' https://10.0.0.3:9000/"
+	put := "curl --cacert /etc/snakes/ca.pem -s -o /dev/null -w '%{http_code}' -X PUT -d x -H 'Authorization: Bearer " + strings.TrimSpace(string(token)) + "' https://10.0.0.3:9000/"
 	cluster.Await(t, time.Minute, "the node to accept "+file, func() error {
 		if got := f.machines[2].Run(put + own); got != "201" {
 			return errors.New(got)
