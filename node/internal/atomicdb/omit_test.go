@@ -1,8 +1,12 @@
 package atomicdb
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/protocol7/snakes/replication"
 )
 
 // touch writes a key with its current value, and returns the content type of the head that has the entry.
@@ -91,4 +95,46 @@ func TestAnEntryWhoseValueIsLostAffectsOnlyItsKey(t *testing.T) {
 		n.must(n.set("new", "lost"))
 		n.wantSnapshot("lost=new other=other", nil)
 	})
+}
+
+// fixedMajority is a coordinator whose majority has the given records.
+type fixedMajority struct {
+	Coordinator
+	newest []record
+}
+
+func (m fixedMajority) Confirm(context.Context, []replication.KeyVersion) ([]record, error) {
+	return m.newest, nil
+}
+
+// All values have the same size, so only their stamps distinguish them.
+func TestFetchOmittedAcceptsOnlyTheOmittedValue(t *testing.T) {
+	const key = "9/key"
+	omitting := &entry{stamp: 30, omitted: omission{since: 20, size: 5}}
+	at := func(stamp int64, value string) []record {
+		return []record{(&entry{stamp: stamp, value: []byte(value)}).record(key)}
+	}
+	for name, c := range map[string]struct {
+		local, majority []record
+		want            string
+		wantErr         error
+	}{
+		"current local record":   {local: at(20, "right"), want: "right"},
+		"renewed local record":   {local: at(30, "right"), want: "right"},
+		"stale local record":     {local: at(19, "stale"), majority: at(20, "right"), want: "right"},
+		"newer local record":     {local: at(31, "newer"), majority: at(25, "right"), want: "right"},
+		"stale majority":         {local: at(19, "stale"), majority: at(19, "stale"), wantErr: errUnreadableKey(key)},
+		"newer majority":         {local: at(19, "stale"), majority: at(31, "newer"), wantErr: errReplaced},
+		"majority without a key": {local: at(19, "stale"), wantErr: errUnreadableKey(key)},
+	} {
+		withBackupNode(t, func(t *testing.T, n *backupNode) {
+			_, _, err := n.Node.WriteBack(t.Context(), c.local, replication.LevelQuorum)
+			n.must(err)
+			store := &Store{cfg: &Config{Replica: n.Replica, Coordinator: fixedMajority{newest: c.majority}}}
+			got, err := store.fetchOmitted(t.Context(), key, omitting)
+			if string(got) != c.want || fmt.Sprint(err) != fmt.Sprint(c.wantErr) {
+				t.Errorf("%s: got %q, %v, want %q, %v", name, got, err, c.want, c.wantErr)
+			}
+		})
+	}
 }
