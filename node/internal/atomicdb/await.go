@@ -50,7 +50,7 @@ func (e *Engine) awaitOnce(ctx context.Context, number int, t *Transaction, w *w
 	if l != nil {
 		defer context.AfterFunc(ctx, func() { l.cancel(r) })()
 	}
-	<-r.done
+	r.await()
 	return r
 }
 

@@ -29,10 +29,7 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 	}
 	for {
 		e.lane(number).submit(r)
-		<-r.done
-		if r.awaitResults != nil {
-			r.awaitResults()
-		}
+		r.await()
 		transactions = transactions[r.finished:]
 		if len(transactions) == 0 {
 			return

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/fields"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 // While nodes compete for a database, a lane sends its queue to the owner as one batch, instead of running a round:
@@ -66,6 +67,8 @@ type sentBatch struct {
 	requests    []*request
 	patience    time.Duration
 	counts      []int // of the transactions that were sent, for each request
+	// expiresAt is when the owner can no longer start the batch, even if its clock is behind.
+	expiresAt time.Time
 
 	done chan struct{} // closed once response is set
 	// response is nil if the owner may have run the batch without reporting the outcomes.
@@ -139,6 +142,7 @@ func (l *lane) newBatch(plan batchPlan, o ownership) (*sentBatch, []byte) {
 		}
 	}
 	b.deadline = now.Add(timeLeft).UnixMilli()
+	b.expiresAt = time.Now().Add(timeLeft - minTimeLeft + version.MaxAhead)
 	return b, encodeBatch(b.ticket, slices.Collect(maps.Keys(l.releases.ids)), b.counts, body)
 }
 

@@ -61,9 +61,8 @@ func (e *Engine) HandleForwarded(message []byte) ([]byte, error) {
 		return nil, err
 	}
 	view := e.cfg.Replica.Members.View()
-	now, hasTime := e.cfg.Replica.ClusterTime()
-	timeLeft := time.UnixMilli(t.deadline).Sub(now)
-	if !hasTime || timeLeft < minTimeLeft || !view.Synced || !e.store.HasHead(t.number) {
+	timeLeft := t.timeLeft(e.cfg.Replica)
+	if timeLeft < minTimeLeft || !view.Synced || !e.store.HasHead(t.number) {
 		return nil, nil // the sender ends the term
 	}
 	b := &receivedBatch{ticket: t}
@@ -95,6 +94,15 @@ func (e *Engine) HandleForwarded(message []byte) ([]byte, error) {
 	return b.response.encode(), nil
 }
 
+// timeLeft returns the time until the deadline of a batch, or 0 if the cluster time is unknown.
+func (t ticket) timeLeft(replica *replication.Replica) time.Duration {
+	now, hasTime := replica.ClusterTime()
+	if !hasTime {
+		return 0
+	}
+	return time.UnixMilli(t.deadline).Sub(now)
+}
+
 func (e *Engine) newRemote(batch ticket, sent sentTransaction) *remoteTransaction {
 	remote, err := e.decodeRequest(batch, sent.request)
 	t := new(remoteTransaction)
@@ -124,6 +132,11 @@ func (r *round) runBatch(q *request) error {
 	b.isRepeated = o.markOf(b.origin).Serial >= b.serial
 	r.pass.progress = append(r.pass.progress, progress{request: q})
 	if b.isRepeated || o.Term != b.term || o.Owner != r.cfg.Replica.Members.View().Self {
+		return nil
+	}
+	// The round may have been delayed. The sender may then have reported a failure, and the base may
+	// already contain the next write of its client.
+	if b.timeLeft(r.cfg.Replica) < minTimeLeft {
 		return nil
 	}
 	outcomes, err := r.runStages(b.stages)

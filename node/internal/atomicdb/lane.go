@@ -41,7 +41,7 @@ type request struct {
 	delay    time.Duration
 	// isTurnedAway is set if no transaction has run, because the database is reserved.
 	isTurnedAway bool
-	// awaitResults, unless nil, must be called by the client. It sets the outcomes of the finished transactions.
+	// awaitResults, unless nil, returns once the outcomes of the finished transactions are final.
 	awaitResults func()
 }
 
@@ -349,6 +349,14 @@ func (l *lane) arrived() int {
 	l.inbox.Lock()
 	defer l.inbox.Unlock()
 	return len(l.inbox.requests)
+}
+
+// await waits until the client of a submitted request may use its outcomes.
+func (r *request) await() {
+	<-r.done
+	if r.awaitResults != nil {
+		r.awaitResults()
+	}
 }
 
 func (r *request) isDone() bool { return isClosed(r.done) }

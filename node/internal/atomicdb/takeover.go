@@ -173,6 +173,9 @@ func (l *lane) failUnresolved(b *sentBatch, cause error) {
 			}
 		}
 		r.finished = len(sent)
+		if cause != nil {
+			r.awaitResults = func() { time.Sleep(time.Until(b.expiresAt)) }
+		}
 		l.complete(r, errContended)
 	}
 }
