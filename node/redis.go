@@ -19,6 +19,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		Version:      n.cfg.Version,
 		Port:         n.port,
 		Coordinator:  n.router,
+		Copies:       n.replication,
 		Databases:    n.databases,
 		Store:        n.store,
 		Now:          n.replication.Replica.ClusterTime,

@@ -24,9 +24,11 @@ import (
 	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/keyevents"
+	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
 	"github.com/protocol7/snakes/test/resptest"
 )
@@ -213,17 +215,20 @@ func (c *cluster) Flush(ctx context.Context, prefix string, skip func(string) bo
 // endlessFlush is a key at which Flush blocks until it is cancelled.
 const endlessFlush = "zzz"
 
-func (c *cluster) Inspect(_ context.Context, key string) (found replication.Inspection, err error) {
+func (c *cluster) AcknowledgedWrites(context.Context) (*seen.Set, error) {
 	defer c.mu.Unlock()
-	err = c.begin("inspect", key)
-	for i := range 3 {
-		copied := replication.Copy{State: replication.CopyAbsent}
-		if i < c.acks {
-			copied = replication.Copy{State: replication.CopyPresent, Version: c.records[key].Version}
+	return new(seen.Set), c.begin("barrier", "")
+}
+
+func (c *cluster) AwaitCopies(ctx context.Context, _ *seen.Set, need int) int {
+	for {
+		c.mu.Lock()
+		copies := c.acks
+		c.mu.Unlock()
+		if copies >= need || sleep.For(ctx, time.Millisecond) != nil {
+			return copies
 		}
-		found.Copies = append(found.Copies, copied)
 	}
-	return found, err
 }
 
 func (c *cluster) Lookup(key string) (replication.Meta, error) {
@@ -292,7 +297,7 @@ func (c *cluster) newServer(t testing.TB, change func(*Config)) *Server {
 	t.Helper()
 	m := metrics.New("")
 	config := Config{
-		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Store: clusterStore{keys: c},
+		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Copies: c, Store: clusterStore{keys: c},
 		Now: func() (time.Time, bool) { return time.Now(), true }, ToWall: toWall, Ready: func() error { return nil }, Members: func() int { return 3 }, IsMemberDown: func() bool { return false }, MaxValue: 1 << 20,
 		Budget: budget.Divide(4 << 30),
 		Limits: backpressure.Limits{

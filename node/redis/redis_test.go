@@ -267,11 +267,12 @@ func TestPlainConnectionIsRefusedWithTLS(t *testing.T) {
 	client.wantEnd()
 }
 
-func TestWaitCountsCopiesOfTheLastWrite(t *testing.T) {
+func TestWaitCountsCopies(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	client.want("wait 5 1", "2", "set a 1", "OK", "wait 2 0", "2", "waitaof 1 2 0", "[1 2]", "wait x 0", "-ERR...", "wait 1 -1", "-ERR timeout is negative")
 	c.acks = 2
+	client.want("flushdb", "OK", "waitaof 0 2 1", "[1 1]")
 	client.want("set a 2", "OK", "wait 1 0", "1", "wait 2 20", "1")
 	time.AfterFunc(20*time.Millisecond, func() {
 		c.mu.Lock()

@@ -50,6 +50,8 @@ type Config struct {
 
 	Coordinator access.Backend
 	Store       access.LocalStore
+	// Copies serves WAIT and WAITAOF.
+	Copies pipeline.CopyCounter
 	// Databases runs the commands of atomic databases. If it is zero, there are none.
 	Databases atomicdb.Databases
 	// Now returns the cluster time, by which values expire, and whether this node knows it. ToWall converts
@@ -198,7 +200,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 		},
 		pipeline: pipeline.Config{
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
-			Inspect: coordinator.Inspect, Metrics: c.Metrics,
+			Copies: c.Copies, WriteBackAll: c.Databases.Engine.WriteBackAll, Metrics: c.Metrics,
 		},
 		ordinary: executor.Config{
 			Coordinator: coordinator, Store: store, Internal: c.Coordinator, Clock: clock, MaxValue: c.MaxValue,

@@ -23,6 +23,9 @@ import (
 // flushGrace is how long FLUSHDB and FLUSHALL continue after their connection has started to drain.
 const flushGrace = time.Second
 
+// minWait is the shortest timeout of WAIT, which needs a few round trips to count copies.
+const minWait = 100 * time.Millisecond
+
 var defaultSettings = command.Settings{Protocol: 2}
 
 // session is the state of one connection. Only its goroutine uses it, except where noted and for
@@ -70,7 +73,6 @@ type session struct {
 
 	transaction transaction
 	calls       []*call // commands whose replies are pending, in order
-	flushes     uint64  // FLUSHDB and FLUSHALL calls, see writeCount
 	batchStart  uint64  // writeCount at the start of the batch
 
 	// draining is cancelled when the connection must end. Any goroutine may call cancel.
@@ -171,7 +173,7 @@ func (s *session) readLevel() replication.Level {
 }
 
 // writeCount increases whenever a command of this connection may have written or published.
-func (s *session) writeCount() uint64 { return s.pipeline.WriteCount() + s.flushes + s.outbox.sent }
+func (s *session) writeCount() uint64 { return s.pipeline.WriteCount() + s.outbox.sent }
 
 // Reset implements command.Session.
 func (s *session) Reset() {
@@ -196,7 +198,7 @@ func (s *session) ReserveReply(n int64) error { return s.pipeline.Replies.Reserv
 
 // AwaitCopies implements command.Session.
 func (s *session) AwaitCopies(need int, timeout time.Duration) int {
-	ctx, cancel := context.WithTimeout(s.draining, timeout)
+	ctx, cancel := context.WithTimeout(s.draining, max(timeout, minWait))
 	defer cancel()
 	ctx, stop := s.untilClientLeaves(ctx)
 	defer stop()
@@ -236,7 +238,7 @@ func (s *session) Flush(all bool) error {
 	if err != nil && deleted == 0 && !errreply.MayHaveTakenEffect(err) {
 		return err
 	}
-	s.flushes++
+	s.recordFlush(all)
 	switch {
 	case err == nil:
 		return nil
@@ -244,4 +246,16 @@ func (s *session) Flush(all bool) error {
 		err = replication.ErrClosed
 	}
 	return errreply.Error("ERR only some of the keys were deleted: " + errreply.Describe(err))
+}
+
+// recordFlush accounts for a flush that may have deleted keys.
+func (s *session) recordFlush(all bool) {
+	s.pipeline.RecordWrite(0)
+	if store := s.server.config.Databases.Store; store != nil {
+		for _, number := range store.Local() {
+			if all || number == s.client.Database {
+				s.pipeline.RecordDatabase(number)
+			}
+		}
+	}
 }

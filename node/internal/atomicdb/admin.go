@@ -31,3 +31,9 @@ func (e *Engine) settle(ctx context.Context, number int) (h *head, _ error) {
 	err := e.do(ctx, number, t)
 	return h, err
 }
+
+// WriteBackAll waits until a majority has all committed writes of a database as records.
+func (e *Engine) WriteBackAll(ctx context.Context, number int) error {
+	_, err := e.settle(ctx, number)
+	return err
+}

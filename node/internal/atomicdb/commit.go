@@ -76,7 +76,8 @@ func (a *attempt) commit() (receipt, error) {
 		return result, a.checkRead()
 	}
 	if isOvertaken(err) {
-		return a.resolve(err)
+		result, err = a.resolve(err)
+		return onMajority(result), err
 	}
 	if errors.Is(err, errYielded) {
 		return result, errOvertaken

@@ -90,6 +90,13 @@ func isOvertaken(err error) bool {
 	return isUnknownOutcome(err) && (missed.Acks >= missed.Need || missed.Err == errYielded)
 }
 
+// onMajority turns the receipt of a later head into that of an earlier commit. The later head may no
+// longer have the entries, so only a majority is known to have them (A3).
+func onMajority(later receipt) receipt {
+	later.Acks = min(later.Acks, later.N/2+1)
+	return later
+}
+
 // resolve returns the outcome of an overtaken commit: nil, errOvertaken, or unknown if the heads do not show it.
 func (a *attempt) resolve(unknown error) (receipt, error) {
 	l := a.lane

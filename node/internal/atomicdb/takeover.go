@@ -151,13 +151,15 @@ func (l *lane) takeOver(b *sentBatch) {
 		b.lacksPollResults(outcomes) && b.awaitLateResponse(isOwnerDown):
 		l.applyResponse(b)
 	case outcomes != nil:
-		l.applyOutcomes(b, outcomes, t.Receipt)
+		l.applyOutcomes(b, outcomes, onMajority(t.Receipt))
 	default:
 		l.failUnresolved(b, err)
 	}
 }
 
-// failUnresolved fails the requests of a batch that may have written. cause may be nil.
+// failUnresolved fails the requests of a batch that may have written. cause is why the term could
+// not be ended, or nil. While the term lasts, the owner may still start the batch, so the clients get
+// their errors only after it has expired. Otherwise it could overtake their next writes.
 func (l *lane) failUnresolved(b *sentBatch, cause error) {
 	for i, r := range b.requests {
 		sent := r.transactions[:b.counts[i]]

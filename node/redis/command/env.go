@@ -79,7 +79,7 @@ type Session interface {
 	// it. See keyevents.Notifier.
 	KeyEvents() keyevents.Flags
 	EnableKeyEvents(keyevents.Flags) error
-	// AwaitCopies waits until need nodes have the connection's last write or the timeout expires, and
+	// AwaitCopies waits until need nodes have the connection's writes or the timeout expires, and
 	// returns how many nodes have it.
 	AwaitCopies(need int, timeout time.Duration) int
 }

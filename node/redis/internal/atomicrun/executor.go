@@ -243,7 +243,10 @@ func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 		case t.Err != nil:
 			t.fail()
 		case t.Stamp != 0:
-			p.RecordWrite(atomicdb.HeadKey(number), t.Receipt)
+			p.RecordWrite(t.Receipt.Acks)
+		}
+		if t.Stamp != 0 {
+			p.RecordDatabase(number)
 		}
 		if engine, held := e.Engine, t.held; t.Err == nil && held != 0 {
 			e.OnDelivered(func() { engine.Release(number, held) })

@@ -199,6 +199,7 @@ func (r *rename) writeCopy(ctx context.Context, value replication.Record) error 
 		r.copied = value
 		r.copied.Version = receipt.Version
 		r.task.receipt = receipt
+		r.task.receipt.Acks = min(receipt.Acks, receipt.N/2+1) // the source may be deleted on only a majority
 		r.task.written = true
 		return nil
 	}

@@ -62,7 +62,7 @@ func (e *Executor) record(t *task) {
 		}
 	}
 	if t.written {
-		e.Pipeline.RecordWrite(t.key, t.receipt)
+		e.Pipeline.RecordWrite(t.receipt.Acks)
 	}
 	if t.err != nil && t.mayHaveWritten() {
 		e.Pipeline.RecordUncertainWrite()

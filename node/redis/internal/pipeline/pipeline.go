@@ -21,9 +21,10 @@ const longWait = replication.RequestTimeout - 2*time.Second
 type Config struct {
 	// Reads and Writes limit the operations in flight, and Responses the memory for replies.
 	Reads, Writes, Responses admission.Limit
-	// Inspect returns the state of a key on each member.
-	Inspect func(ctx context.Context, key string) (replication.Inspection, error)
-	Metrics *metrics.Commands
+	Copies                   CopyCounter
+	// WriteBackAll is atomicdb.Engine.WriteBackAll.
+	WriteBackAll func(ctx context.Context, database int) error
+	Metrics      *metrics.Commands
 }
 
 // Pipeline accounts for the commands of one connection. It is not safe for concurrent use.
@@ -48,7 +49,7 @@ type Pipeline struct {
 	stage                      uint64        // the number of the last stage
 	elapsed                    time.Duration // its duration
 	writeCount, uncertainCount uint64
-	lastWrite                  lastWrite
+	copies                     copies
 }
 
 // New returns the pipeline of a new connection, on a node whose values have at most maxValue bytes. The caller
@@ -151,7 +152,7 @@ func (p *Pipeline) RecordStep(trace *Trace, isWrite, hasFailed bool, waited time
 
 // RecordUncertainWrite accounts for an operation that has failed although it may have written.
 func (p *Pipeline) RecordUncertainWrite() {
-	p.writeCount++
+	p.RecordWrite(0)
 	p.uncertainCount++
 }
 
@@ -168,7 +169,6 @@ func (p *Pipeline) EndBatch() {
 	p.Replies.used.Store(0)
 	p.Replies.shortage = nil
 	p.WantsLargeBatches = false
-	p.lastWrite.isInBatch = false
 	p.batch = nil
 	p.Trace = nil // it would keep its command in memory
 }

@@ -1,65 +1,82 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
-	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/replication/seen"
 )
 
-// pollInterval is how often AwaitCopies queries the members.
-const pollInterval = 50 * time.Millisecond
+// retryPause is how long AwaitCopies pauses after it has failed to reach a majority.
+const retryPause = 50 * time.Millisecond
 
-// lastWrite is the write for which WAIT waits: the one with the fewest copies in the last batch that
-// wrote.
-type lastWrite struct {
-	key       string
-	version   version.Version
-	copies    int  // 0 if the connection has not written
-	isInBatch bool // the write belongs to the current batch, and WAIT has not waited for it yet
+// CopyCounter counts the nodes that have a set of writes. Package replication documents its methods.
+type CopyCounter interface {
+	AcknowledgedWrites(ctx context.Context) (*seen.Set, error)
+	AwaitCopies(ctx context.Context, writes *seen.Set, need int) int
 }
 
-// RecordWrite accounts for an operation that has written a key.
-func (p *Pipeline) RecordWrite(key string, receipt replication.Receipt) {
+// copies tracks how many nodes have the writes of a connection, without remembering their keys.
+//
+// The acknowledgements of the writes usually satisfy WAIT. Otherwise it waits for a barrier: the set
+// of all writes that the cluster has acknowledged so far, like a replication offset in Redis. The
+// barrier is kept, so that repeated calls with short timeouts make progress.
+type copies struct {
+	barrier *seen.Set // or nil
+	// ofBarrier is the lowest known number of copies among the connection's writes in the barrier, and
+	// ofRecent among its later writes. Each is 0 if there are no such writes.
+	ofBarrier, ofRecent int
+	// databases lists the atomic databases of the later writes.
+	databases []int
+}
+
+// fewest returns the lower of two numbers of copies, where 0 means that there is no write.
+func fewest(a, b int) int { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// RecordWrite accounts for an operation that has written. acks is the number of nodes that have
+// acknowledged it, or 0 if that is unknown.
+func (p *Pipeline) RecordWrite(acks int) {
 	p.writeCount++
-	switch w := &p.lastWrite; {
-	case !w.isInBatch || receipt.Acks < w.copies:
-		*w = lastWrite{key, receipt.Version, receipt.Acks, true}
-	case key == w.key:
-		w.version = receipt.Version
+	p.copies.ofRecent = fewest(p.copies.ofRecent, max(1, acks))
+}
+
+// RecordDatabase must be called for each atomic database in which an operation may have written.
+func (p *Pipeline) RecordDatabase(number int) {
+	if !slices.Contains(p.copies.databases, number) {
+		p.copies.databases = append(p.copies.databases, number)
 	}
 }
 
-// AwaitCopies waits until need members have the connection's last write or ctx ends, and returns how
-// many have it. It returns 0 if the connection has not written.
+// AwaitCopies waits until each write of the connection is on need nodes or ctx ends, and returns the
+// lowest number of copies. It returns 0 if the connection has not written.
 func (p *Pipeline) AwaitCopies(ctx context.Context, need int) int {
-	w := &p.lastWrite
-	w.isInBatch = false
-	for w.copies > 0 && w.copies < need {
-		w.copies = max(w.copies, p.countCopies(w))
-		if w.copies >= need || ctx.Err() != nil {
+	c := &p.copies
+	for c.ofRecent > 0 && c.ofRecent < need && p.advanceBarrier(ctx) != nil {
+		if sleep.For(ctx, retryPause) != nil {
 			break
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollInterval):
-		}
 	}
-	return w.copies
+	if c.ofBarrier > 0 && c.ofBarrier < need {
+		c.ofBarrier = max(c.ofBarrier, p.config.Copies.AwaitCopies(ctx, c.barrier, need))
+	}
+	return fewest(c.ofBarrier, c.ofRecent)
 }
 
-// countCopies returns how many members have w or a newer version of its key.
-func (p *Pipeline) countCopies(w *lastWrite) (copies int) {
-	inspection, err := p.config.Inspect(context.Background(), w.key)
-	if err != nil {
-		return 0 // the caller keeps the count that it already has
-	}
-	for _, c := range inspection.Copies {
-		hasRecord := c.State == replication.CopyPresent || c.State == replication.CopyDeleted
-		if hasRecord && c.Version.Compare(w.version) >= 0 {
-			copies++
+// advanceBarrier makes the barrier include all writes of the connection. A node can have a later head
+// of an atomic database without an earlier write, so the barrier needs the write-backs.
+func (p *Pipeline) advanceBarrier(ctx context.Context) error {
+	c := &p.copies
+	for _, number := range c.databases {
+		if err := p.config.WriteBackAll(ctx, number); err != nil {
+			return err
 		}
 	}
-	return copies
+	barrier, err := p.config.Copies.AcknowledgedWrites(ctx)
+	if err == nil {
+		*c = copies{barrier: barrier, ofBarrier: fewest(c.ofBarrier, c.ofRecent)}
+	}
+	return err
 }
