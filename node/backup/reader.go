@@ -187,7 +187,7 @@ func (b *Reader) readEnd() error {
 	case err == nil:
 		return damaged(b.offset, "unexpected data after the trailer")
 	case !errors.Is(err, io.EOF):
-		return fmt.Errorf("read the backup: %w", err)
+		return fmt.Errorf("read the backup at byte %d: %w", b.offset, err)
 	}
 	b.trailer = trailer
 	return io.EOF
@@ -315,7 +315,7 @@ func (b *Reader) readFull(p []byte) (int, error) {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return n, damaged(b.offset, "unexpected end of file")
 	case err != nil:
-		return n, fmt.Errorf("read the backup: %w", err)
+		return n, fmt.Errorf("read the backup at byte %d: %w", b.offset, err)
 	}
 	return n, nil
 }

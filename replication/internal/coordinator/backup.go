@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
@@ -46,7 +47,7 @@ type Backup struct {
 // Backup is safe for concurrent use.
 func (c *Coordinator) Backup(ctx context.Context) (*Backup, kv.Receipt, error) {
 	b, receipt, err := c.backup(ctx)
-	if err != nil {
+	if err != nil && !strings.HasPrefix(err.Error(), request.OpBackup+": ") { // a request names its operation
 		err = fmt.Errorf("%s: %w", request.OpBackup, err)
 	}
 	return b, receipt, err
