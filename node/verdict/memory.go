@@ -61,6 +61,13 @@ func (c *cluster) throttledProblem(n *node, t client.Throttled) Problem {
 	}
 	tombstones := Count(int(t.Tombstones), "tombstone", "tombstones")
 	switch {
+	case t.Evicts && n.view.Index.Rejecting:
+		return Problem{
+			Code: CodeEvictionBehind, Word: OK, Node: n.name(),
+			What: fmt.Sprintf("%s rejects new keys of %s, because a node is out of memory and caches are "+
+				"rejected first.", c.label(n), t.Label()),
+			Do: "Delete keys of the largest application, or restart the nodes with more memory.",
+		}
 	case t.Evicts:
 		return Problem{
 			Code: CodeEvictionBehind, Word: OK, Node: n.name(),

@@ -83,3 +83,14 @@ func TestARejectedApplicationGetsTheAdviceForItsCause(t *testing.T) {
 		}
 	}
 }
+
+func TestACacheOnAFullNodeIsNotBlamed(t *testing.T) {
+	for isFull, want := range map[bool]string{false: "fill its share", true: "a node is out of memory"} {
+		all := views("a:+++|w", "b:+++|w", "c:+++|w")
+		all[0].Members.Index.Rejecting = isFull
+		all[0].Members.Throttled = []client.Throttled{{Database: new(2), Bytes: 100, Evicts: true}}
+		if got := Of(all, now).Problems; len(got) != 1 || got[0].Code != CodeEvictionBehind || !strings.Contains(got[0].What, want) {
+			t.Errorf("got %+v, want %q", got, want)
+		}
+	}
+}
