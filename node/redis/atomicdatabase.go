@@ -37,7 +37,9 @@ func (d *atomicDatabase) Start(c *call) {
 	}
 	if d.prepare(c) && !d.blockIfNeeded(c) {
 		d.executor.Add(d.session.names(), &c.Call)
-		d.expectMessages(c)
+		if c.Script != nil {
+			d.Publish(c)
+		}
 	}
 }
 
@@ -53,10 +55,17 @@ func (d *atomicDatabase) prepare(c *call) bool {
 	return c.Reply.Kind != resp.Error
 }
 
-// expectMessages adds a script to the outbox.
-func (d *atomicDatabase) expectMessages(c *call) {
-	if c.Script != nil {
-		d.session.outbox.expect(c, func(resp.Reply) []pubsub.Message { return c.Script.Messages })
+// Publish implements database.
+func (d *atomicDatabase) Publish(c *call) { d.executor.Then(func() { d.sendMessages(c) }) }
+
+// sendMessages starts to send the messages of a call, if it has any. The earlier commands must have run.
+func (d *atomicDatabase) sendMessages(c *call) {
+	o := &d.session.outbox
+	switch {
+	case c.Command.Publish != nil:
+		o.sendEntry(o.newEntry(c, nil))
+	case c.Script != nil:
+		o.sendEntry(o.newEntry(c, func(resp.Reply) []pubsub.Message { return c.Script.Messages }))
 	}
 }
 
@@ -98,42 +107,57 @@ func (d *atomicDatabase) addWatchedKeys(t *transaction, names [][]byte) (keys []
 	return keys, nil
 }
 
-// Exec implements database. The commands that access no keys follow the commit, because the transaction may run
-// more than once.
+// Exec implements database. A block usually stays pending like a single command, so that it shares the
+// commit of its pipeline.
 func (d *atomicDatabase) Exec(commands []queuedCommand) resp.Reply {
 	s := d.session
 	if err := d.checkExec(commands); err != nil {
 		return errreply.ForRead(err)
 	}
-	trace := s.pipeline.Trace // of EXEC
+	exec := s.handling
+	isDeferred := s.transaction.canDefer()
 	calls := make([]*call, len(commands))
 	var prepared []*pipeline.Call
 	for i, q := range commands {
-		if q.Has(command.LoadsScripts) {
+		if q.Has(command.LoadsScripts) || isDeferred && q.Keyless != nil {
 			calls[i] = s.start(q.Command, q.args)
-		} else if q.AccessesKeys() {
+		} else if q.AccessesKeys() || q.Publish != nil {
 			calls[i] = new(s.newCall(q.Command, q.args))
 			s.showToMonitors(q.Command, q.args)
-			if d.prepare(calls[i]) {
+			if q.Publish == nil && d.prepare(calls[i]) {
 				prepared = append(prepared, &calls[i].Call)
 			}
 		}
 	}
-	reply := d.executor.Exec(s.names(), prepared, s.transaction.watches.keys)
-	for _, c := range prepared { // many fast commands can also delay all other clients
-		trace.Ran += c.Trace.Ran
-	}
-	if reply.Kind != resp.Array {
-		return reply
-	}
-	for i, q := range commands { // the outbox needs the order of the commands
-		if calls[i] == nil {
-			calls[i] = s.start(q.Command, q.args)
+	d.executor.AddBlock(s.names(), prepared, s.transaction.watches.keys, func(outcome resp.Reply) {
+		for _, c := range prepared { // many fast commands can also delay all other clients
+			exec.Trace.Ran += c.Trace.Ran
+			exec.Trace.Took = c.Trace.Took
 		}
-		d.expectMessages(calls[i])
+		exec.Reply = outcome
+		if outcome.Kind == resp.Array {
+			d.finishBlock(commands, calls)
+			exec.join = func([]resp.Reply) resp.Reply { return s.transaction.collectReplies(calls, true) }
+		}
+	})
+	if isDeferred {
+		return resp.Reply{}
 	}
-	s.outbox.send()
-	return s.transaction.collectReplies(calls, true)
+	d.Run()
+	return exec.result()
+}
+
+// finishBlock runs the commands of a committed block that have no call yet, and sends its messages.
+// Those commands act on the connection or the node, and the transaction may have run more than once.
+func (d *atomicDatabase) finishBlock(commands []queuedCommand, calls []*call) {
+	for i, q := range commands {
+		if calls[i] == nil {
+			calls[i] = d.session.start(q.Command, q.args)
+		}
+	}
+	for _, c := range calls {
+		d.sendMessages(c)
+	}
 }
 
 // checkExec returns why commands cannot run as one transaction, or nil.

@@ -15,11 +15,14 @@ import (
 type database interface {
 	// Start starts a command. It has its reply after the next call of Run.
 	Start(c *call)
+	// Publish starts a command that sends messages, which must follow the commands before it.
+	Publish(c *call)
 	// Run runs the commands that have been started.
 	Run()
 	// Watch executes WATCH.
 	Watch(names [][]byte) resp.Reply
-	// Exec executes the commands of a MULTI block, and returns the reply to EXEC.
+	// Exec executes the commands of a MULTI block, and returns the reply to EXEC. If that is zero, the
+	// next call of Run sets the reply of session.handling instead.
 	Exec(commands []queuedCommand) resp.Reply
 }
 
@@ -37,7 +40,7 @@ func (s *session) chooseDatabase(isWrite bool) error {
 	case s.ordinary.isInExec || s.ordinary.isInScript:
 		return atomicrun.ErrOtherDatabase
 	}
-	s.database.Run() // the commands of a connection take effect in order
+	s.outbox.send() // the commands and messages of a connection take effect in order
 	s.database = next
 	return nil
 }

@@ -176,7 +176,7 @@ func (s *session) handle(args [][]byte) {
 		}
 		return
 	}
-	if cmd.Barrier {
+	if cmd.Barrier && !(cmd.Has(command.RunsQueue) && s.transaction.canDefer()) {
 		s.completeCalls(true)
 	}
 	if !s.ordinary.replyFromCache(cmd, args) {
@@ -225,7 +225,7 @@ func (s *session) startCall(cmd *command.Command, args [][]byte) *call {
 			s.database.Start(c)
 		}
 	case cmd.Publish != nil:
-		s.outbox.start(c)
+		s.database.Publish(c)
 	case cmd.Handle != nil:
 		s.runHandler(c)
 	default:
@@ -243,7 +243,9 @@ func (s *session) runHandler(c *call) {
 		defer s.presence.noteBlocked()()
 	}
 	started := time.Now()
+	s.handling = c
 	c.Reply = c.Command.Handle(&s.env, c.Args)
+	s.handling = nil
 	c.Trace.Took = time.Since(started)
 	if isTimed(c.Command) {
 		c.Trace.Ran = c.Trace.Took

@@ -24,8 +24,6 @@
 //
 // Database 0 has other keys once it is atomic. zero.go keeps a connection from continuing across that switch.
 //
-// Both kinds call the same handlers, and admit and time their work through internal/pipeline.
-//
 // Package command is the registry of commands and holds their handlers. Package resp encodes the
 // protocol, script runs Lua, and internal/keyspace maps databases and key names to stored keys.
 //
@@ -38,8 +36,7 @@
 // node has subscribers, one goroutine checks the master and publishes its changes.
 //
 // Package node/internal/pubsub delivers published messages. pubsub.go connects a session to it. PUBLISH
-// waits in the session's outbox (publish.go) until earlier writes, the transaction or the script have been
-// committed.
+// (publish.go) waits until earlier writes, the transaction or the script have been committed.
 //
 // # Invariants
 //

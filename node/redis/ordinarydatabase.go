@@ -36,6 +36,14 @@ func (d *ordinaryDatabase) Start(c *call) {
 	}
 }
 
+// Publish implements database.
+func (d *ordinaryDatabase) Publish(c *call) {
+	d.session.outbox.expect(c, nil)
+	if !d.session.transaction.isOpen() {
+		d.session.outbox.send()
+	}
+}
+
 // Run implements database.
 func (d *ordinaryDatabase) Run() { d.executor.Run() }
 

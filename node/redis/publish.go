@@ -20,7 +20,8 @@ const (
 		" the messages of these scripts are too large in total; publish fewer at a time")
 )
 
-// outbox holds the commands that may publish, until the writes before them have been committed.
+// outbox sends the messages of a connection. In an ordinary database, it holds the commands that may
+// publish until the writes before them have been committed.
 type outbox struct {
 	session *session
 	entries []outgoing // in the order of the commands
@@ -33,25 +34,19 @@ type outbox struct {
 
 // outgoing is a PUBLISH or a script.
 type outgoing struct {
-	call    *call
-	scope   string
-	message pubsub.Message // of PUBLISH
+	call  *call
+	scope string
 	// ofScript returns the messages of a script that has the given reply. It is nil for PUBLISH.
 	ofScript func(reply resp.Reply) []pubsub.Message
 }
 
-// start starts PUBLISH or SPUBLISH. The messages of a pipeline are in flight together.
-func (o *outbox) start(c *call) {
-	entry := outgoing{call: c, scope: o.session.client.Grant.Prefix, message: c.Command.Publish(c.Args)}
-	o.entries = append(o.entries, entry)
-	if !o.session.transaction.isOpen() {
-		o.send()
-	}
+func (o *outbox) newEntry(c *call, ofScript func(resp.Reply) []pubsub.Message) outgoing {
+	return outgoing{call: c, scope: o.session.client.Grant.Prefix, ofScript: ofScript}
 }
 
-// expect adds a script to the outbox.
-func (o *outbox) expect(c *call, messages func(resp.Reply) []pubsub.Message) {
-	o.entries = append(o.entries, outgoing{call: c, scope: o.session.client.Grant.Prefix, ofScript: messages})
+// expect adds a command to the outbox.
+func (o *outbox) expect(c *call, ofScript func(resp.Reply) []pubsub.Message) {
+	o.entries = append(o.entries, o.newEntry(c, ofScript))
 }
 
 // send runs the pending commands, and then starts to send the messages. The result of each
@@ -59,18 +54,23 @@ func (o *outbox) expect(c *call, messages func(resp.Reply) []pubsub.Message) {
 func (o *outbox) send() {
 	o.session.database.Run()
 	for _, entry := range o.entries {
-		if entry.ofScript != nil {
-			o.sendForScript(entry)
-			continue
-		}
-		c := entry.call
-		if p, err := o.beginPublication(entry.scope, entry.message); err != nil {
-			c.Reply = errreply.ForRead(err)
-		} else {
-			c.join = func([]resp.Reply) resp.Reply { return awaitPublication(p) }
-		}
+		o.sendEntry(entry)
 	}
 	o.reset()
+}
+
+// sendEntry starts to send the messages of a command. The messages of a pipeline are in flight together.
+func (o *outbox) sendEntry(entry outgoing) {
+	if entry.ofScript != nil {
+		o.sendForScript(entry)
+		return
+	}
+	c := entry.call
+	if p, err := o.beginPublication(entry.scope, c.Command.Publish(c.Args)); err != nil {
+		c.Reply = errreply.ForRead(err)
+	} else {
+		c.join = func([]resp.Reply) resp.Reply { return awaitPublication(p) }
+	}
 }
 
 // finish sends the messages of a transaction that has run. If the transaction has failed, only

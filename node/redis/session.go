@@ -73,6 +73,7 @@ type session struct {
 
 	transaction transaction
 	calls       []*call // commands whose replies are pending, in order
+	handling    *call   // the call whose handler has just been started, or nil
 	batchStart  uint64  // writeCount at the start of the batch
 
 	// draining is cancelled when the connection must end. Any goroutine may call cancel.

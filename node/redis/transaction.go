@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
@@ -51,6 +52,14 @@ type queuedCommand struct {
 }
 
 func (t *transaction) isOpen() bool { return t.queue != nil }
+
+// canDefer reports whether the open block may be committed together with the commands around it. That
+// excludes a block that holds request memory, and commands that depend on the state of the connection.
+func (t *transaction) canDefer() bool {
+	needsSession := func(q queuedCommand) bool { return q.Handle != nil && q.Keyless == nil }
+	return t.isOpen() && t.session.database == &t.session.atomic && t.memory.Held() == 0 &&
+		!slices.ContainsFunc(t.queue.commands, needsSession)
+}
 
 // poison makes an open transaction abort, and frees its commands.
 func (t *transaction) poison() {

@@ -101,7 +101,13 @@ func (s *testbed) createAtomic(t *testing.T) (nodes []history.Endpoint) {
 func (s *testbed) checkTransactions(t *testing.T, names []string) {
 	s.load = new(history.Clients) // no other requests are pending
 	load := &history.Transactions{Nodes: s.createAtomic(t), Pause: 100 * time.Millisecond, Seed: *seed}
+	pipelines, stopPipelines := s.startPipelines(t, load.Nodes)
+	defer stopPipelines()
 	backups := s.runTransactions(t, load, names)
+	stopPipelines()
+	for _, p := range pipelines {
+		s.Await(time.Minute, "the keys of the pipelines can be read", p.check)
+	}
 	s.Await(time.Minute, "the final state can be read", func() error {
 		wrong, err := load.Check(load.Nodes[0])
 		if len(wrong) > 0 {

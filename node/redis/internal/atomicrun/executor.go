@@ -68,6 +68,8 @@ type transaction struct {
 	// body returns the reply. It has the contract of atomicdb.Transaction.Run.
 	body  func(*runner) (resp.Reply, error)
 	reply *resp.Reply
+	// followers are the functions that Executor.Then has queued behind the transaction.
+	followers []func()
 
 	// WATCH reads the states of keysToWatch, and a block checks watches.
 	kind        kind
@@ -162,6 +164,17 @@ func (e *Executor) add(t *transaction) {
 	}
 }
 
+// Then calls f once the pending transactions have their outcomes, or immediately if there are none.
+// Later transactions may share their commit, but the pipeline accounts for those only after f.
+func (e *Executor) Then(f func()) {
+	if len(e.pending) == 0 {
+		f()
+		return
+	}
+	last := e.pending[len(e.pending)-1]
+	last.followers = append(last.followers, f)
+}
+
 // estimateReply returns the expected size of the reply to a command.
 func (t *transaction) estimateReply(c *pipeline.Call) int64 {
 	cmd := c.Command
@@ -253,6 +266,9 @@ func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 		}
 		for _, c := range t.calls {
 			p.RecordStep(&c.Trace, !t.ReadOnly, t.reply.IsFailure || errkind.IsExpected(t.Err), elapsed)
+		}
+		for _, f := range t.followers {
+			f()
 		}
 	}
 }

@@ -44,13 +44,12 @@ func (e *Executor) newWatch(names *keyspace.Database, keys []string) *transactio
 	return t
 }
 
-// Exec runs calls as one transaction. It returns an array if they have taken effect, a null array if a watched key
-// has changed, and otherwise an error.
-func (e *Executor) Exec(names *keyspace.Database, calls []*pipeline.Call, watches Watches) resp.Reply {
+// AddBlock queues calls as one transaction, and passes its outcome to done as in Then. That is an array
+// if the calls have taken effect, a null array if a watched key has changed, and otherwise an error.
+func (e *Executor) AddBlock(names *keyspace.Database, calls []*pipeline.Call, watches Watches, done func(resp.Reply)) {
 	t := e.newBlock(names, calls, watches)
 	e.add(t)
-	e.Run()
-	return *t.reply
+	e.Then(func() { done(*t.reply) })
 }
 
 func (e *Executor) newBlock(names *keyspace.Database, calls []*pipeline.Call, watches Watches) *transaction {

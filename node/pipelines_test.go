@@ -1,0 +1,135 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+)
+
+// wantPipeline sends commands in one write, and checks their replies. Both are separated by ", ".
+func (c atomicClient) wantPipeline(commands, replies string) {
+	c.t.Helper()
+	c.send(strings.Split(commands, ", ")...)
+	for want := range strings.SplitSeq(replies, ", ") {
+		c.wantNext(want)
+	}
+}
+
+func (r *rivals) commits() uint64 {
+	return r.nodes[0].databases.Engine.Stats()[9].Commits + r.nodes[1].databases.Engine.Stats()[9].Commits
+}
+
+// throughEachNode runs a scenario through the owner and through a node that forwards to it. The
+// subscriber listens to the channel that is named like the key.
+func (r *rivals) throughEachNode(scenario func(node int, key string, subscriber atomicClient)) {
+	r.untilForwarded(1, func(sender int, key string) {
+		for _, node := range []int{sender, 1 - sender} {
+			key := fmt.Sprint(key, "n", node)
+			subscriber := r.dial(1-node, adminToken)
+			subscriber.want("subscribe "+key, "[subscribe "+key+" 1]")
+			scenario(node, key, subscriber)
+			_ = subscriber.Close()
+		}
+	})
+}
+
+func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
+	t.Parallel()
+	const steps = 100
+	r := startRivals(t, atomicdb.Settings{})
+	for step, reply := range map[string]string{
+		"incr NAME, publish NAME #":                    "#, ...",
+		"multi, incr NAME, publish NAME #, ping, exec": "OK, QUEUED, QUEUED, QUEUED, [# ... PONG]",
+	} {
+		r.throughEachNode(func(node int, key string, subscriber atomicClient) {
+			repeat := func(text string) (all []string) {
+				for i := range steps {
+					expanded := strings.NewReplacer("NAME", key, "#", fmt.Sprint(i+1)).Replace(text)
+					all = append(all, strings.Split(expanded, ", ")...)
+				}
+				return all
+			}
+			before := r.commits()
+			r.admin[node].send(repeat(step)...)
+			for _, want := range repeat("[message NAME #]") {
+				subscriber.wantNext(want)
+			}
+			r.admin[1-node].want("get "+key, fmt.Sprint(steps))
+			for _, want := range repeat(reply) {
+				r.admin[node].wantNext(want)
+			}
+			if got := r.commits() - before; got > steps/2 {
+				t.Errorf("%d times %q took %d commits", steps, step, got)
+			}
+		})
+	}
+}
+
+func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{})
+	const (
+		begin       = "multi, incr NAME, publish NAME discarded, "
+		beginQueued = "OK, QUEUED, QUEUED, "
+	)
+	for failure, replies := range map[string]string{
+		begin + "setrange NAME 400000000 x, exec":   beginQueued + "QUEUED, -TOOLARGE ...",
+		begin + "nosuch, exec":                      beginQueued + "-ERR ..., -EXECABORT ...",
+		begin + "select 1, exec":                    beginQueued + "QUEUED, -CROSSSLOT ...",
+		begin + "discard":                           beginQueued + "OK",
+		"watch NAME, set NAME 1, " + begin + "exec": "OK, OK, " + beginQueued + "nil",
+		"multi, incr outsideOfTheScope, exec":       "OK, QUEUED, [-NOPERM ...",
+	} {
+		r.throughEachNode(func(node int, key string, subscriber atomicClient) {
+			subscriber = r.dial(1-node, shopToken) // each scope has its own channels
+			subscriber.want("subscribe "+key, "[subscribe "+key+" 1]")
+			commands := "multi, incr NAME, publish NAME 1, exec, publish NAME 2, " + failure +
+				", multi, incr NAME, publish NAME 3, exec"
+			r.dial(node, shopToken).wantPipeline(strings.ReplaceAll(commands, "NAME", key),
+				beginQueued+"[1 ...], ..., "+replies+", "+beginQueued+"[2 ...]")
+			for i := range 3 {
+				subscriber.wantNext(fmt.Sprintf("[message %s %d]", key, i+1))
+			}
+		})
+	}
+}
+
+func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, atomicdb.Settings{})
+	const script = "eval redis.call([[incr]],KEYS[1])redis.call([[publish]],KEYS[1],ARGV[1]) 1 NAME "
+	const commands = script + "1, publish NAME 2, multi, publish NAME 3, " + script + "4, exec, " +
+		"multi, publish NAME 5, client getname, exec, incr NAME, select 1, publish NAME 6, " + script + "7, " +
+		"select 9, incr NAME, publish NAME 8, blpop nothing 0"
+	r.throughEachNode(func(node int, key string, subscriber atomicClient) {
+		c := r.dial(node, adminToken)
+		defer c.Close()
+		c.send(strings.Split(strings.ReplaceAll(commands, "NAME", key), ", ")...)
+		for i := range 8 {
+			subscriber.wantNext(fmt.Sprintf("[message %s %d]", key, i+1))
+		}
+	})
+}
+
+func TestAMessageWaitsForTheWritesBeforeIt(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Bind: loopback})
+	n.createAtomic(t, atomicdb.Settings{})
+	subscriber, other := n.dialAtomic(t), n.dialAtomic(t)
+	subscriber.want("subscribe news", "[subscribe news 1]")
+	other.want("set warm 1", "OK")
+	for _, commands := range []string{"incr k, publish news late", "multi, incr k, publish news late, exec"} {
+		writer := n.dialAtomic(t)
+		whileOccupied := sync.OnceFunc(func() {
+			writer.send(strings.Split(commands, ", ")...)
+			awaitTrue(t, "the admission of the write", func() bool { return n.limits.Writes.Used() > 0 })
+			other.want("publish news lone", "1")
+			subscriber.wantNext("[message news lone]")
+		})
+		n.transact(t, func(*atomicdb.Tx) { whileOccupied() })
+		subscriber.wantNext("[message news late]")
+	}
+}

@@ -1,0 +1,32 @@
+package atomicrun
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/pipeline"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/replication"
+)
+
+// A message is withheld if the pipeline has counted an uncertain write, which must be an earlier one.
+func TestThenSeesOnlyTheFailuresOfEarlierTransactions(t *testing.T) {
+	e := &Executor{Config: new(Config), Pipeline: pipeline.New(nil, 0)}
+	var got []uint64
+	note := func() { got = append(got, e.Pipeline.UncertainCount()) }
+	e.Then(note)
+	for i, err := range []error{nil, &replication.QuorumError{Written: replication.WrittenUnknown}} {
+		e.AddBlock(new(keyspace.Database), nil, nil, func(resp.Reply) { note() })
+		e.Then(note)
+		e.pending[i].Stamp = 1
+		e.pending[i].Err = err
+	}
+	if len(got) != 1 {
+		t.Errorf("%d functions ran before the commit, want 1", len(got))
+	}
+	e.finish(0, e.pending...)
+	if want := []uint64{0, 0, 0, 1, 1}; !slices.Equal(got, want) {
+		t.Errorf("got %v uncertain writes, want %v", got, want)
+	}
+}
