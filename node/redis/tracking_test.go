@@ -39,3 +39,10 @@ func TestTrackingFlushesTheCacheAMinuteAfterItsFirstRead(t *testing.T) {
 		}
 	})
 }
+
+// Frappe continues without its local cache only after this error of Redis.
+func TestRedirectFailsLikeAnUnknownClientID(t *testing.T) {
+	const want = "-ERR The client ID you want redirect to does not exist: snakes does not support REDIRECT..."
+	client := newCluster().start(t, nil).dial()
+	client.want("client tracking on redirect 7 NOLOOP", want, "client tracking on NOLOOP REDIRECT 7", want)
+}

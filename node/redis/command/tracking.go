@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -32,6 +33,11 @@ func (c *Client) setTracking(state []byte, options [][]byte) resp.Reply {
 		c.HasOpted = false
 		return resp.OK
 	}
+	if slices.ContainsFunc(options, func(option []byte) bool { return isOption(option, "redirect") }) {
+		// Clients such as Frappe match the start of this error, and then continue without their cache.
+		return resp.Errorf("ERR The client ID you want redirect to does not exist: " +
+			"snakes does not support REDIRECT; use tracking over RESP3 instead").Lacking(resp.Tracking)
+	}
 	mode := TrackAll
 	for _, option := range options {
 		switch name := lowerName(option); {
@@ -39,7 +45,7 @@ func (c *Client) setTracking(state []byte, options [][]byte) resp.Reply {
 			mode = TrackOptIn
 		case name == "optout" && mode != TrackOptIn:
 			mode = TrackOptOut
-		case name == "bcast", name == "prefix", name == "redirect", name == "noloop":
+		case name == "bcast", name == "prefix", name == "noloop":
 			return resp.Errorf("ERR CLIENT TRACKING supports the options OPTIN and OPTOUT, but not %s",
 				bytes.ToUpper(option)).Lacking(resp.Tracking)
 		default:
