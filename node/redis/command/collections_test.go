@@ -72,6 +72,7 @@ func TestEveryCommandChecksTheType(t *testing.T) {
 	// The other commands are valid with a key followed by ones. An empty line marks a command for any type.
 	lines := map[string]string{
 		"set": "set k v get", "setex": "", "psetex": "", "setnx": "", "mget": "", "mset": "", "msetnx": "",
+		"delex":   "delex k ifne v",
 		"hgetdel": "hgetdel k fields 1 f", "linsert": "linsert k after a b", "lmove": "lmove k k left left",
 		"lmpop": "lmpop 1 k left", "zmpop": "zmpop 1 k min", "zlexcount": "zlexcount k - +",
 		"zrangebylex": "zrangebylex k - +", "zrevrangebylex": "zrevrangebylex k + -", "zremrangebylex": "zremrangebylex k - +",

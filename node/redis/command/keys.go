@@ -26,6 +26,30 @@ func delIfEq(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 	return del(entry, args, now)
 }
 
+func delIfNe(entry *Entry, args [][]byte, now time.Time) resp.Reply {
+	if !entry.Exists || bytes.Equal(entry.Value, args[2]) {
+		return resp.Number(0)
+	}
+	return del(entry, args, now)
+}
+
+// delEx executes DELEX key [IFEQ value | IFNE value].
+func delEx(entry *Entry, args [][]byte, now time.Time) resp.Reply {
+	switch {
+	case len(args) == 2:
+		return del(entry, args, now)
+	case len(args) != 4:
+		return wrongArityOf(args)
+	case isOption(args[2], "ifeq"):
+		return onString(delIfEq)(entry, args[1:], now)
+	case isOption(args[2], "ifne"):
+		return onString(delIfNe)(entry, args[1:], now)
+	case isOption(args[2], "ifdeq"), isOption(args[2], "ifdne"):
+		return resp.Errorf("%s DELEX cannot compare digests; use IFEQ or IFNE", CodeUnsupported)
+	}
+	return errSyntax
+}
+
 func exists(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	return resp.OneIf(entry.Exists)
 }

@@ -141,6 +141,11 @@ var stringCommands = []Command{
 		Since: "9.0.0", Group: "string", Summary: "Deletes the key if it has the given value",
 	},
 	{
+		Name: "delex", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
+		Apply: delEx,
+		Since: "8.4.0", Group: "string", Summary: "Deletes the key, optionally depending on its value",
+	},
+	{
 		Name: "mget", Arity: -2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: allKeys,
 		Plan: eachKey(get, joinList), Traits: MetersReply,
 		Since: "1.0.0", Group: "string", Summary: "Returns several values",

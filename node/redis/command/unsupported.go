@@ -63,7 +63,7 @@ var unsupported = byCommand(map[resp.Feature]string{
 		georadiusbymember_ro geosearch geosearchstore`,
 	resp.Functions:     "fcall fcall_ro",
 	resp.Serialization: "dump migrate restore",
-	resp.OtherCommand:  "delex digest lcs move msetex sort sort_ro swapdb xackdel xdelex",
+	resp.OtherCommand:  "digest lcs move msetex sort sort_ro swapdb xackdel xdelex",
 })
 
 // absent holds further commands that snakes lacks. Clients expect "ERR unknown command" for them, but

@@ -142,6 +142,9 @@ const argumentBytes = 24
 func (s *session) apply(m *lua.Machine, args [][]byte, isReplyUsed bool) resp.Reply {
 	c, found := command.Find(args[0])
 	if !found {
+		if s.isForwarded { // the node of the client may run a later release
+			s.atomic.abort(m, errNeedsNode)
+		}
 		if reply, ok := command.Unsupported(args[0]); ok {
 			return reply
 		}

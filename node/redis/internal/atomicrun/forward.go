@@ -33,6 +33,10 @@ const (
 	kindBlock
 	kindBlocking // a blocking command
 	kindRetry    // the same with the plan of command.Wait.Retry
+
+	// withDelex is added to the kind of a request whose script calls DELEX. An owner before release 1.8.0
+	// hands an unknown kind back, whereas it would fail in the middle of the script.
+	withDelex kind = 1 << 6
 )
 
 const (
@@ -81,7 +85,11 @@ func (t *transaction) CanForward() bool {
 // AppendRequest implements atomicdb.Portable.
 func (t *transaction) AppendRequest(b []byte) []byte {
 	start := len(b)
-	b = fields.AppendNumbers(fields.Append(b, t.executor.Identity), uint64(t.kind), uint64(len(t.keysToWatch)))
+	k := t.kind
+	if slices.ContainsFunc(t.calls, func(c *pipeline.Call) bool { return c.Script != nil && c.Script.NamesDelex() }) {
+		k |= withDelex
+	}
+	b = fields.AppendNumbers(fields.Append(b, t.executor.Identity), uint64(k), uint64(len(t.keysToWatch)))
 	for _, key := range t.keysToWatch {
 		b = fields.Append(b, key)
 	}
@@ -157,7 +165,7 @@ func (d Decoder) Decode(number int, request []byte) (atomicdb.Remote, error) {
 	if err != nil {
 		return atomicdb.Remote{}, err
 	}
-	k := kind(r.Number())
+	k := kind(r.Number()) &^ withDelex
 	keys := fields.List(r, func(r *fields.Reader) string { return string(r.Bytes()) })
 	var watches Watches
 	if count := r.Count(); count > 0 {
