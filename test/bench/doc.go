@@ -45,6 +45,7 @@
 //     too. It needs a limit of more than 10,000 open files.
 //   - latency: the mean latency of snakes, the other build and etcd with delayed links between the
 //     servers. It needs root, and runs only if -parts names it.
+//   - pipelines: MULTI blocks and messages on one connection, over those links.
 //   - failures: what the clients of two healthy servers notice when the third one is silent or slow.
 //     It has the same systems and requirements, and also writes the chart failure.svg.
 //   - copies: the share of the writes that a healthy cluster syncs on three disks before its reply.

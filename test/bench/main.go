@@ -91,7 +91,7 @@ const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 const minDuration = 100 * time.Millisecond
 
 var allParts = []string{
-	"floor", "work", "apps", "pubsub", "keys", "latency", "failures", "copies",
+	"floor", "work", "apps", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
 	"queues", "soak", "sustained", "files", "disks",
 }
 
@@ -100,11 +100,11 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.SetOutput(output)
 	f.BoolVar(&s.quick, "quick", false, "measure only the main workloads, in less than two minutes")
 	f.StringVar(&s.partList, "parts", "floor,work,apps,pubsub,keys",
-		"parts to measure; also latency, failures, copies, queues, soak, sustained, files and disks")
+		"parts to measure; also latency, pipelines, failures, copies, queues, soak, sustained, files and disks")
 	f.StringVar(&s.only, "work", "", "measure only the workloads whose names in the results match this `regexp`")
 	f.StringVar(&s.sizeList, "sizes", "256,16384", "value sizes in bytes")
 	f.StringVar(&s.connectionList, "connections", "1,64", "numbers of connections")
-	f.StringVar(&s.linkList, "links", "2,20", `round-trip times in milliseconds for the parts "latency" and "copies"`)
+	f.StringVar(&s.linkList, "links", "2,20", `round-trip times in milliseconds for "latency", "pipelines" and "copies"`)
 	f.UintVar(&s.pause, "pause", 4, `mean pause of concurrent clients in the part "latency", in round trips`)
 	f.DurationVar(&s.duration, "duration", 3*time.Second, "duration of each round of a workload")
 	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
@@ -285,7 +285,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	compares := func(part string) bool {
-		withRivals := []string{"work", "apps", "pubsub", "latency", "failures", "copies", "queues", "disks"}
+		withRivals := []string{"work", "apps", "pubsub", "latency", "pipelines", "failures", "copies", "queues", "disks"}
 		return slices.Contains(withRivals, part)
 	}
 	if slices.ContainsFunc(b.parts, compares) {
@@ -319,6 +319,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.pubSub, err = b.measurePubSub(ctx, binary, r.rivals)
 		case "latency":
 			r.latency, err = b.measureLatency(ctx, binary, r.rivals)
+		case "pipelines":
+			r.pipelines, err = b.measurePipelines(ctx, binary, r.rivals)
 		case "failures":
 			r.failures, err = b.measureFailures(ctx, binary, r.rivals)
 		case "copies":

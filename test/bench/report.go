@@ -25,6 +25,7 @@ type report struct {
 	queues, soak     *table
 	sustained, files *table
 	latency, disks   *table
+	pipelines        *table
 	failures, copies *table
 	growth           *growth
 	problems         []error // of parts that ended early
@@ -78,6 +79,9 @@ func (r *report) Markdown() string {
 	}
 	if r.latency != nil {
 		section("Latency on a network", latencyText, r.latency)
+	}
+	if r.pipelines != nil {
+		section("One shared connection", pipelineText, r.pipelines)
 	}
 	if r.failures != nil {
 		section("Slow and silent members", failureText, r.failures)

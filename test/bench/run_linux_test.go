@@ -71,6 +71,25 @@ func TestLatencyIncludesTheDelayOfTheLinks(t *testing.T) {
 	}
 }
 
+func TestPipelinesReportEachKindOfRequest(t *testing.T) {
+	if _, err := cluster.NewPrivateNetwork(t); err != nil {
+		cluster.SkipMissing(t, "%v", err)
+	}
+	var stdout, stderr bytes.Buffer
+	err := run(t.Context(), []string{
+		"-parts", "pipelines", "-links", "2", "-duration", "100ms", "-warmup", "100ms", "-rounds", "1",
+		"-valkey", "", "-etcd", "", "-other", "", "-dir", t.TempDir(), "-out", "", "-binary", buildSnakes(t),
+	}, &stdout, &stderr)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, stderr.String())
+	}
+	for _, request := range pipelinedRequests {
+		if !regexp.MustCompile(`\| +` + request + ` +\| +[1-9]`).MatchString(stdout.String()) {
+			t.Errorf("no rate for %q:\n%s", request, stdout.String())
+		}
+	}
+}
+
 func buildSnakes(t *testing.T) string {
 	t.Helper()
 	cluster.TrackSources(t)
