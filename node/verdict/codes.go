@@ -99,8 +99,8 @@ const (
 	// CodeTooManyKeys means that new keys of one application are rejected, because its keys take too
 	// much memory.
 	CodeTooManyKeys Code = "too-many-keys"
-	// CodeEvictionBehind means that new keys of a cache are rejected, because eviction frees memory
-	// too slowly.
+	// CodeEvictionBehind means that new keys of a cache are rejected, because eviction is too slow
+	// or a node is full.
 	CodeEvictionBehind Code = "eviction-behind"
 	// CodeTooManyTombstones means that new keys of one application are rejected, because its
 	// tombstones take too much memory.
