@@ -104,7 +104,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.StringVar(&s.only, "work", "", "measure only the workloads whose names in the results match this `regexp`")
 	f.StringVar(&s.sizeList, "sizes", "256,16384", "value sizes in bytes")
 	f.StringVar(&s.connectionList, "connections", "1,64", "numbers of connections")
-	f.StringVar(&s.linkList, "links", "2,20", `round-trip times in milliseconds for "latency", "pipelines" and "copies"`)
+	f.StringVar(&s.linkList, "links", "2,20", "round-trip times in milliseconds for the parts with delayed links")
 	f.UintVar(&s.pause, "pause", 4, `mean pause of concurrent clients in the part "latency", in round trips`)
 	f.DurationVar(&s.duration, "duration", 3*time.Second, "duration of each round of a workload")
 	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
@@ -285,7 +285,9 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	compares := func(part string) bool {
-		withRivals := []string{"work", "apps", "pubsub", "latency", "pipelines", "failures", "copies", "queues", "disks"}
+		withRivals := []string{
+			"work", "apps", "pubsub", "latency", "pipelines", "failures", "copies", "queues", "disks",
+		}
 		return slices.Contains(withRivals, part)
 	}
 	if slices.ContainsFunc(b.parts, compares) {
