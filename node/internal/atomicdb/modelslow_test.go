@@ -285,13 +285,15 @@ func TestAnIsolatedNodeReleasesItsClients(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			check(t, func(w *world) {
 				p := w.startOwner()
+				limit := 2 * time.Second
 				if !isOwner {
 					p = w.allBut(p)[0]
+					limit = 5 * time.Second // the forwarded batch has to expire
 				}
 				p.vanish()
 				began := time.Now()
 				_, err := w.increment(p, "9/n", 0)
-				if took := time.Since(began); err == nil || took > 2*time.Second || !isOwner && !isUnknown(err) {
+				if took := time.Since(began); err == nil || took > limit || !isOwner && !isUnknown(err) {
 					w.report(stuck, "the write returned %v after %v", err, took)
 				}
 			})
