@@ -153,14 +153,20 @@ func (s *Store) flushUntilCheckpoint() error {
 }
 
 // flushWhileQuiet is like flush, but stops when the write rate rises again. Otherwise writers would
-// compete with it for CPU time until all files of the previous burst are written.
+// compete with it for CPU time until all files of the previous burst are written. During a rest, it
+// only removes files, so that deletes free their space without delay.
 func (s *Store) flushWhileQuiet() error {
 	if err := s.logDrops(); err != nil {
 		return err // logged drops are in the dirty set
 	}
 	s.dirty.takeAdded() // count only records that are added from now on
+	listKeys := s.dirty.flushableKeys
+	if s.isResting() {
+		listKeys = s.dirty.removableKeys
+		s.wakeFlusher()
+	}
 	checked := time.Now()
-	return s.flushInChunks(s.dirty.flushableKeys(), math.MaxUint64, pauseFactor, func() bool {
+	return s.flushInChunks(listKeys(), math.MaxUint64, pauseFactor, func() bool {
 		if time.Since(checked) < flushPause {
 			return true
 		}

@@ -75,6 +75,11 @@ func (u *dirtyRecord) contentBytes() int64 {
 // removesFile reports whether the file of the key must be removed.
 func (u *dirtyRecord) removesFile() bool { return u.Deleted || u.dropped }
 
+// isFlushable reports whether the record is not waiting for a retry.
+func (u *dirtyRecord) isFlushable() bool {
+	return u.failure == nil || time.Since(u.failure.lastTry) >= flushRetryPause
+}
+
 // toRecord returns the record, whose value must be in memory. key is its key.
 func (u *dirtyRecord) toRecord(key string) replication.Record {
 	return replication.Record{Key: key, Version: u.Version, ContentType: u.contentType, Ends: u.Ends, Value: u.value}
@@ -177,11 +182,12 @@ func (d *dirtySet) remove(key string, u *dirtyRecord) {
 	}
 }
 
-// flushableKeys returns the keys to flush. It omits keys that are waiting for a retry.
-func (d *dirtySet) flushableKeys() []string {
-	return d.keys(func(u *dirtyRecord) bool {
-		return u.failure == nil || time.Since(u.failure.lastTry) >= flushRetryPause
-	})
+// flushableKeys returns the keys to flush.
+func (d *dirtySet) flushableKeys() []string { return d.keys((*dirtyRecord).isFlushable) }
+
+// removableKeys returns the flushable keys whose files must be removed.
+func (d *dirtySet) removableKeys() []string {
+	return d.keys(func(u *dirtyRecord) bool { return u.removesFile() && u.isFlushable() })
 }
 
 // keysUpTo returns the keys whose records are in the given segment or earlier ones.

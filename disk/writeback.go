@@ -22,6 +22,19 @@ const (
 	idleTime = 5 * time.Second
 )
 
+// A light load would keep a slow disk busy with those syncs. While no flush is due, the flusher
+// therefore rests after them, and a key that is overwritten meanwhile needs only one file write.
+const (
+	// restTime is as long as the kernel delays its own writeback. It does not depend on the duration of
+	// the sync, because a volume with few IOPS may serve a short burst quickly.
+	restTime = 30 * time.Second
+	// slowSyncTime is the shortest sync that causes a rest.
+	slowSyncTime = 5 * time.Millisecond
+	// A rest ends early at a backlog of maxRestRecords, or after restIdleTime without a write.
+	maxRestRecords = 2048
+	restIdleTime   = 500 * time.Millisecond
+)
+
 // Overwriting a file in place is one random write. An emptied file gets new blocks next to those of the previous file,
 // so the kernel merges their writes. That is several times faster on a volume with few IOPS, but several times slower
 // where freeing a block is expensive. Each cycle of portions therefore starts with a small trial of each method.
@@ -45,6 +58,7 @@ type portions struct {
 	writeTime   time.Duration // of those files
 	limit       int           // the size that the last sync suggests
 	notBefore   time.Time
+	restUntil   time.Time
 	step        int           // within the cycle
 	inPlaceTime time.Duration // per file, in the last trial
 }
@@ -70,6 +84,16 @@ func (s *Store) syncPortion(files int, writeTime time.Duration) (time.Duration, 
 	return took, err
 }
 
+// isResting reports whether files should be written only if a flush is due.
+func (s *Store) isResting() bool {
+	if s.flushBacklog() >= maxRestRecords || s.journal.IdleTime() >= restIdleTime {
+		return false
+	}
+	s.portions.mu.Lock()
+	defer s.portions.mu.Unlock()
+	return time.Now().Before(s.portions.restUntil)
+}
+
 // isComplete reports whether the portion is due. A sync also writes the data of other processes, so it may be slow
 // however small the portion is. Portions therefore grow as the slack runs out.
 func (p *portions) isComplete(slack float64, isNearLimit bool) bool {
@@ -88,6 +112,9 @@ func (p *portions) noteSync(took time.Duration) {
 	fileTime := (p.writeTime + took) / files
 	p.limit = int(max(minPortionFiles, min(files*portionTime/(took+1), 2*files, portionFiles)))
 	p.notBefore = time.Now().Add(took / 2) // the flusher keeps a third of its time
+	if took >= slowSyncTime && time.Now().After(p.restUntil) {
+		p.restUntil = time.Now().Add(restTime)
+	}
 	p.files = 0
 	p.writeTime = 0
 	switch p.step {

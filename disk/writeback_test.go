@@ -2,6 +2,7 @@ package disk
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -124,6 +125,53 @@ func TestSmallFlushesShareAPortion(t *testing.T) {
 			t.Errorf("got %d syncs, want 1", len(d.syncs))
 		}
 	})
+}
+
+func TestALightLoadLeavesASlowDiskMostlyIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files, s := openNew(t)
+		d := modelledDisk{mergedTime: 4 * time.Millisecond, randomTime: 4 * time.Millisecond}
+		files.on = d.on
+		began := time.Now()
+		for i := range 2000 {
+			apply(t, s, put(fmt.Sprint("k", i%100), i+1, "value"))
+			time.Sleep(20 * time.Millisecond)
+			must(t, s.flushRound())
+		}
+		var busy time.Duration
+		for _, took := range d.syncs {
+			busy += took
+		}
+		if total := time.Since(began); busy == 0 || busy > total/12 {
+			t.Errorf("syncs of files took %v of %v, want at most a twelfth", busy, total)
+		}
+	})
+}
+
+func TestARestDelaysOnlyWritesThatAreNotDue(t *testing.T) {
+	for name, endRest := range map[string]func(*testing.T, *Store){
+		"idle store":    func(*testing.T, *Store) { time.Sleep(restIdleTime) },
+		"large backlog": func(t *testing.T, s *Store) { applyMany(t, s, maxRestRecords, 10, shortValue) },
+		"full disk":     func(_ *testing.T, s *Store) { _ = s.volume.setFull(replication.ErrDiskFull) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, s := openNew(t)
+			apply(t, s, put("deleted", 1, "value"))
+			must(t, s.flushRound())
+			s.portions.restUntil = time.Now().Add(restTime)
+			apply(t, s, tombstone("deleted", 2), put("written", 3, "value"))
+			<-s.flushSignal
+			must(t, s.flushRound())
+			if left := s.dirty.flushableKeys(); !slices.Equal(left, []string{"written"}) || len(s.flushSignal) == 0 {
+				t.Fatalf("got the dirty keys %q and %d signals, want the write and another round", left, len(s.flushSignal))
+			}
+			endRest(t, s)
+			must(t, s.flushRound())
+			if s.dirty.get("written") != nil {
+				t.Errorf("%s: the file was not written", name)
+			}
+		})
+	}
 }
 
 // openForEmptying returns a store that is about to empty the file of "key". Only the journal has the value "new".
