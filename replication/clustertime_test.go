@@ -150,3 +150,72 @@ func TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp(t *testing.T) {
 		})
 	}
 }
+
+func wantCorrectTime(t *testing.T, n *node) {
+	t.Helper()
+	if now, known := n.Replica.ClusterTime(); !known || time.Until(now).Abs() > time.Second {
+		t.Errorf("%s: got a time that is %v ahead, known %v; want 0s, true", n.id, time.Until(now), known)
+	}
+}
+
+// Learners adopt the cluster time before they are synced, so earlier readings of their clocks are void.
+func TestClockReadingsFromBeforeALearnerWasSyncedDoNotCount(t *testing.T) {
+	skew := map[string]time.Duration{"b": 2 * time.Hour, "c": 2 * time.Hour, "d": 2 * time.Hour}
+	inCluster(t, "abcde", setup{jumps: new(atomic.Int64), skew: skew, blank: "bcde"}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		a.members.rosters("a")
+		a.members.synced("bcde", false)
+		a.syncer(t)
+		time.Sleep(5 * time.Second) // a measures every clock
+		a.peers.set("bcd", refuses)
+		a.members.synced("bcde", true)
+		time.Sleep(4 * time.Second) // a measures only the clock of e again
+		wantCorrectTime(t, a)
+	})
+}
+
+func TestALearnerExpiresNothingByItsOwnClock(t *testing.T) {
+	with := setup{jumps: new(atomic.Int64), skew: map[string]time.Duration{"b": 2 * time.Hour}, blank: "b"}
+	inCluster(t, "ab", with, func(t *testing.T, cl cluster) {
+		for _, n := range cl {
+			n.members.rosters("a")
+			n.members.synced("b", false)
+		}
+		cl.putFor(t, "a", "k", "v", time.Hour)
+		for _, id := range []string{"b", "a"} {
+			if got := cl.shows(t, id, "k", replication.LevelDefault); got != "v" {
+				t.Errorf("%s returns %s, want v", id, got)
+			}
+		}
+	})
+}
+
+// The learner may hear that the member is synced only after their first exchange.
+func TestALearnerAdoptsTheTimeOfTheOnlyMember(t *testing.T) {
+	for _, ahead := range []time.Duration{time.Hour, -time.Hour} {
+		with := setup{jumps: new(atomic.Int64), skew: map[string]time.Duration{"b": ahead, "c": ahead}, blank: "bc"}
+		runInCluster(t, ahead.String(), "abc", with, func(t *testing.T, cl cluster) {
+			b := cl["b"]
+			b.members.rosters("a")
+			b.members.synced("ab", false)
+			b.syncer(t)
+			time.Sleep(3 * time.Second)
+			wantCorrectTime(t, b)
+		})
+	}
+}
+
+func TestARestartDoesNotConfirmTheTimeOfAJoiningNode(t *testing.T) {
+	inCluster(t, "a", setup{jumps: new(atomic.Int64), boot: "1", blank: "a"}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		a.members.rosters()
+		_, stop := a.catchUp()
+		time.Sleep(3 * time.Second)
+		stop()
+		a.Close()
+		a.start(t)
+		if a.Replica.Time.IsAgreed() {
+			t.Error("its time counts as agreed")
+		}
+	})
+}

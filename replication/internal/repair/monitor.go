@@ -106,8 +106,10 @@ func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 		ids = appendStaleClocks(ids, m.byID, now)
 	}
 	for _, id := range ids {
-		m.byID[id].isAsking = true
-		m.byID[id].isUrgent = false
+		p := m.byID[id]
+		p.isAsking = true
+		p.isUrgent = false
+		p.clock.askedAs = peerRole{isSynced: p.isSynced, isMember: p.counts}
 	}
 	return ids
 }

@@ -30,6 +30,19 @@ type peerClock struct {
 	// at lastAt.
 	ahead, lastAhead    time.Duration
 	confirmedAt, lastAt replica.Reading
+	// askedAs is the peer's role when the latest exchange started, and measuredAs is the same for the
+	// latest exchange that succeeded.
+	askedAs, measuredAs peerRole
+}
+
+// peerRole determines whether a peer's clock counts.
+type peerRole struct{ isSynced, isMember bool }
+
+// clockRole returns the role that p had before its clock was measured and still has. An earlier
+// measurement may show the time of a learner that had not adopted the cluster time yet.
+func (p *peer) clockRole() peerRole {
+	was := p.clock.measuredAs
+	return peerRole{isSynced: was.isSynced && p.isSynced, isMember: was.isMember && p.counts}
 }
 
 // now returns the best estimate of the peer's clock at a reading of this node's clocks.
@@ -102,6 +115,7 @@ func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading
 	remote := answered.Add(rtt / 2)
 	measured := replica.ClockRange{Earliest: answered, Latest: answered.Add(rtt), Up: local.Up}
 	p.clock.bounds = p.clock.bounds.Refine(measured)
+	p.clock.measuredAs = p.clock.askedAs
 	if rtt <= maxSkewRTT {
 		p.clock.at = local
 		if p.clock.confirmedAt == (replica.Reading{}) {
@@ -170,7 +184,7 @@ func (m *Monitor) boundClocks(local replica.Reading) {
 //   - In a cluster of two, a node that has just rebooted adopts the other node's time. Otherwise
 //     both use the earlier time, so that no value expires early.
 //   - A learner's clock counts only once the learner is synced. Otherwise two new machines could
-//     outvote the only member.
+//     outvote the only member. The learners of that member adopt its time and ignore each other.
 //
 // The caller holds m.mu.
 func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, margin time.Duration) {
@@ -178,29 +192,37 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 	clock := m.cfg.Replica.Time
 	own := clock.Uncorrected(local.Up)
 	median, peers := m.medianSkew(local, func(p *peer) (time.Duration, bool) {
+		role := p.clockRole()
 		// Only a difference beyond the measurement error counts, so that the result does not
 		// jitter.
-		return p.clock.bounds.At(local.Up).Nearest(own).Sub(own), p.isSynced || p.counts && !current.Synced
+		return p.clock.bounds.At(local.Up).Nearest(own).Sub(own), role.isSynced || role.isMember && !current.Synced
 	})
 	skew := remote.Sub(own)
 	isPair := len(current.Others) == 1
 	agrees := skew.Abs() <= margin
+	role := p.clockRole()
 	switch {
+	case isPair && !current.Counts(current.Self):
+		if role.isMember {
+			clock.Correct(p.clock.bounds.Nearest(own).Sub(own))
+			clock.SetAgreed()
+		}
+		return
 	case peers >= 2:
 		clock.Correct(median)
 	case agrees:
 		if isPair {
 			clock.Correct(0)
 		}
-	case isPair && p.isSynced && !clock.IsAgreed():
+	case isPair && role.isSynced && !clock.IsAgreed():
 		clock.Correct(skew)
-	case isPair && (p.isSynced || !clock.IsAgreed()):
+	case isPair && (role.isSynced || !clock.IsAgreed()):
 		clock.Correct(min(0, skew))
 	default:
 		return
 	}
 	// A member whose clock agrees need not be synced, because after a power cut no member is.
-	if peers >= 2 || p.isSynced || agrees && p.counts {
+	if peers >= 2 || role.isSynced || agrees && role.isMember {
 		clock.SetAgreed()
 	}
 }
@@ -214,7 +236,8 @@ func (m *Monitor) followMembers(local replica.Reading) {
 	var skews []time.Duration
 	for _, member := range view.Others {
 		// A member that is not synced may have just rebooted with a wrong clock.
-		if p := m.byID[member.ID]; p != nil && member.Synced && p.clock.isFresh(local) {
+		p := m.byID[member.ID]
+		if p != nil && member.Synced && p.clockRole().isSynced && p.clock.isFresh(local) {
 			skews = append(skews, p.clock.bounds.At(local.Up).Nearest(own).Sub(own))
 		}
 	}

@@ -68,6 +68,10 @@ func (r *Replica) KeepTime(ctx context.Context) {
 		if _, known := r.ClusterTime(); !known || !isDue {
 			continue
 		}
+		// A restart within the same boot trusts the saved time, which no member has confirmed yet.
+		if r.Members.View().Joining() && !r.Time.IsAgreed() {
+			continue
+		}
 		now.boot = r.boot
 		if r.SyncHistory.saveTime(now) {
 			last = now
