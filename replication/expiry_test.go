@@ -556,12 +556,16 @@ func TestNoReplacementBringsBackAnEarlierEnd(t *testing.T) {
 // The value expires while the watch waits for its turn.
 func TestAWatchInACrowdIsNotToldOfWhatHasEnded(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		for range 5000 { // each is served slightly later than the previous one
-			defer watching(t, cl["a"], "", nil).Close()
+		var crowd sync.WaitGroup
+		defer crowd.Wait()
+		for range 1000 { // each is served slightly later than the previous one
+			other := watching(t, cl["a"], "", nil)
+			crowd.Go(func() { other.next(time.Second) })
 		}
 		w := watching(t, cl["a"], "", nil)
 		defer w.Close()
-		cl.putFor(t, "a", "k", "v", 500*time.Millisecond)
+		cl.putFor(t, "a", "k", "v", 100*time.Millisecond)
+		synctest.Wait() // the others have taken their turns
 		for w.next(3 * time.Second) {
 		}
 		if len(w.told) > 0 {

@@ -678,8 +678,8 @@ func TestWatchesShareTheirLooks(t *testing.T) {
 		synctest.Wait()
 		crowd(marker, "", "foo", "zoo", "fun", "zen")
 		synctest.Wait()
-		if asked := store.asked.Load(); asked != 1 {
-			t.Errorf("150 watches with the same marker looked %d times, want once for all", asked)
+		if asked := store.asked.Load(); asked != 2 {
+			t.Errorf("150 watches with the same marker looked %d times, want once per hub", asked)
 		}
 		crowd(nil, "", "fun", "zen")
 		crowd(nil, "f", "fun")
@@ -687,8 +687,8 @@ func TestWatchesShareTheirLooks(t *testing.T) {
 		store.asked.Store(0)
 		written(t, a, record("fun", "v", at(-7)), record("zen", "v", at(-6)))
 		watchers.Wait()
-		if asked := store.asked.Load(); asked != 1 {
-			t.Errorf("250 watches looked %d times, want once for all", asked)
+		if asked := store.asked.Load(); asked != 2 {
+			t.Errorf("250 watches looked %d times, want once per hub", asked)
 		}
 
 		began := make([]*watcher, 10)

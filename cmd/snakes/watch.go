@@ -146,10 +146,15 @@ func (w *watcher) checkFlags(cmd *cobra.Command, hasCommand bool) error {
 // printChanges prints events until ctx is done or --limit changes have been printed.
 func (w *watcher) printChanges(ctx context.Context, c *client.Client, what client.Watch) error {
 	changes := 0
+	isComplete := false
 	for e, err := range c.Watch(ctx, what) {
 		if err != nil {
 			return err
 		}
+		if e.Type == client.Complete && isComplete {
+			continue // every reconnect repeats it
+		}
+		isComplete = e.Type == client.Complete || isComplete && e.Type != client.Reset
 		if err := w.printEvent(e); err != nil {
 			return err
 		}

@@ -154,6 +154,11 @@ func (s *watchStream) addNext(ctx context.Context) bool {
 		if s.updateMarker() != before { // keys outside the watch have changed
 			s.AddID(s.marker)
 		}
+	case errors.Is(err, replication.ErrBehind):
+		s.AddField("", "This node cannot reach a majority of the members. Resume on another node.") // a comment
+		s.AddID(s.updateMarker())
+		_ = s.Flush() // the stream is closed in either case
+		return false
 	case err != nil:
 		s.api.Log.Warn("watch aborted", "request_id", s.requestID, "error", err)
 		return false // the client resumes, on this node or another one

@@ -20,7 +20,7 @@ const (
 )
 
 // Step is the next set of changes for all watches that have delivered the same writes. It is built
-// once for all of them and is immutable afterwards, except for the field that watchHub.mu guards.
+// once for all of them and is immutable afterwards, except for the fields that watchHub.mu guards.
 type Step struct {
 	// Before and After are the sets of writes that a watch has delivered before and after the step.
 	Before, After *seen.Set
@@ -42,6 +42,7 @@ type Step struct {
 	built          chan struct{} // closed when all fields except encoded are set
 	builtAt        time.Time
 	size           int // len(Changes); guarded by watchHub.mu
+	turns          int // how many watches have been scheduled to deliver it; guarded by watchHub.mu
 
 	once    sync.Once
 	encoded any

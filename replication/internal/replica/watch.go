@@ -78,21 +78,23 @@ type Marker interface {
 //
 // A Watch is not safe for concurrent use.
 type Watch struct {
-	replica *Replica
-	scope   Scope
+	replica  *Replica
+	hub      *watchHub
+	scope    Scope
+	openedAt time.Time
+	wake     wait.Signal // signalled once when the watch stops being idle
 	// delivered is the set of writes that were delivered or are out of scope. It is nil while
 	// marker is set. It is replaced, never modified.
 	delivered *seen.Set
 	// marker is the position to resume from, and becomes nil once this node has seen all its
-	// writes. If that has not happened by deadline, the watch is reset.
-	marker   Marker
-	deadline time.Time
+	// writes. If that has not happened within markerTimeout, the watch is reset.
+	marker Marker
 	// backlog is the node's seen set at the time the watch resumed or was reset. It becomes nil
 	// once all of it is delivered; see Batch.Complete.
 	backlog *seen.Set
-	latest  uint64        // Step.latest of the step that was delivered last
-	delay   time.Duration // how long this watch waits after a step is built
-	scan    *scan         // nil unless the watch is scanning all keys
+	latest  uint64    // Step.latest of the step that was delivered last
+	final   *seen.Set // the writes to deliver before the watch ends, or nil; see mustEnd
+	scan    *scan     // nil unless the watch is scanning all keys
 }
 
 // scan is the position of a watch that scans all keys. It holds no list of the remaining keys,
@@ -123,8 +125,8 @@ func (r *Replica) Watch(scope Scope, marker Marker) (*Watch, error) {
 	if r.SyncState.Phase() != Current {
 		return nil, fmt.Errorf("watch: %w", kv.ErrBehind)
 	}
-	w := &Watch{replica: r, scope: scope, marker: marker, deadline: time.Now().Add(markerTimeout)}
-	w.delay, w.latest = r.watchHub.addWatch()
+	w := &Watch{replica: r, scope: scope, marker: marker, openedAt: time.Now(), wake: make(wait.Signal, 1)}
+	r.watchHub.addWatch(w)
 	if known := r.Seen(); marker == nil {
 		w.delivered = known
 	} else {
@@ -134,15 +136,16 @@ func (r *Replica) Watch(scope Scope, marker Marker) (*Watch, error) {
 }
 
 // Close releases the watch, which must not be used afterwards.
-func (w *Watch) Close() { w.replica.watchHub.removeWatch() }
+func (w *Watch) Close() { w.hub.removeWatch(w) }
 
 // Delivered returns the position after the batches that Next has returned, or nil while the watch waits
 // for the writes in its marker. The set is valid on any node and must not be modified.
 func (w *Watch) Delivered() *seen.Set { return w.delivered }
 
 // Next waits for the next batch and returns it. After an error of ctx, it can be called again
-// without losing changes. Other errors wrap ErrNotReady if this node is no longer synced, or
-// ErrDamaged if it does not know all its keys. The client can then resume on another node.
+// without losing changes. Other errors wrap ErrNotReady if this node is no longer synced, ErrBehind if
+// it is cut off from the majority, or ErrDamaged if it does not know all its keys.
+// The client can then resume on another node.
 func (w *Watch) Next(ctx context.Context) (Batch, error) {
 	for {
 		if err := ctx.Err(); err != nil {
@@ -150,6 +153,9 @@ func (w *Watch) Next(ctx context.Context) (Batch, error) {
 		}
 		if err := w.replica.CheckSynced(); err != nil {
 			return Batch{}, fmt.Errorf("watch: %w", err)
+		}
+		if w.mustEnd() {
+			return Batch{}, fmt.Errorf("watch: no majority is reachable: %w", kv.ErrBehind)
 		}
 		next := w.deliverStep
 		switch {
@@ -184,7 +190,7 @@ func (w *Watch) awaitMarker(ctx context.Context) (Batch, error) {
 			}
 			tried = known
 		}
-		left := time.Until(w.deadline)
+		left := markerTimeout - time.Since(w.openedAt)
 		if left <= 0 {
 			return w.reset("the marker is too old, or has writes that this node does not know"), nil
 		}
@@ -196,10 +202,10 @@ func (w *Watch) awaitMarker(ctx context.Context) (Batch, error) {
 
 // readMarker calls Marker.Delivered. That can take milliseconds, so it counts as a scan.
 func (w *Watch) readMarker(ctx context.Context, known *seen.Set) (*seen.Set, error) {
-	if err := w.replica.watchHub.beginScan(ctx); err != nil {
+	if err := w.hub.beginScan(ctx); err != nil {
 		return nil, err
 	}
-	defer w.replica.watchHub.endScan()
+	defer w.hub.endScan()
 	return w.marker.Delivered(known), nil
 }
 
@@ -222,12 +228,16 @@ func (w *Watch) isBacklogDelivered() bool {
 	return true
 }
 
-// deliverStep waits for the next step and returns its changes in scope. The batch is empty if the
-// step cannot be used.
+// deliverStep waits for the next step and returns its changes in scope. The batch is empty if there
+// is no usable step yet.
 func (w *Watch) deliverStep(ctx context.Context) (Batch, error) {
-	s, err := w.replica.watchHub.nextStep(ctx, w.delivered, w.latest)
-	if err == nil {
-		err = wait.Sleep(ctx, time.Until(s.builtAt.Add(w.delay)))
+	s, err := w.hub.nextStep(ctx, w)
+	if s == nil || err != nil {
+		return Batch{}, err
+	}
+	first, end := s.findScope(w.scope)
+	if first < end {
+		err = wait.Sleep(ctx, time.Until(w.hub.takeTurn(s)))
 	}
 	switch {
 	case err != nil:
@@ -236,10 +246,9 @@ func (w *Watch) deliverStep(ctx context.Context) (Batch, error) {
 		w.scan = new(scan)
 		return Batch{}, nil
 	case w.replica.IsExpired(s.expiresAt): // checked after the wait, in which a value may have expired
-		w.replica.watchHub.removeStep(s)
+		w.hub.removeStep(s)
 		return Batch{}, nil
 	}
-	first, end := s.findScope(w.scope)
 	b := Batch{Changes: s.Changes[first:end], Step: s, First: first}
 	if w.delivered.Hash() != s.Before.Hash() {
 		// The watch is joining others that are slightly behind it, so omit the changes that it has
@@ -256,10 +265,10 @@ func (w *Watch) deliverStep(ctx context.Context) (Batch, error) {
 // deliverScan returns the changes among the next keys of a scan. The number of concurrent scans is
 // limited, to leave CPU time for other requests.
 func (w *Watch) deliverScan(ctx context.Context) (Batch, error) {
-	if err := w.replica.watchHub.beginScan(ctx); err != nil {
+	if err := w.hub.beginScan(ctx); err != nil {
 		return Batch{}, err
 	}
-	defer w.replica.watchHub.endScan()
+	defer w.hub.endScan()
 	if w.scan.seen == nil {
 		w.scan.seen = w.replica.Seen()
 	}
@@ -277,7 +286,7 @@ func (w *Watch) deliverScan(ctx context.Context) (Batch, error) {
 			w.scan.seen = uniteSets(w.delivered, w.scan.seen)
 		}
 		w.delivered = w.scan.seen
-		w.latest = w.replica.watchHub.latestStep()
+		w.latest = w.hub.latestStep()
 		w.scan = nil
 		b.Complete = w.isBacklogDelivered()
 	}

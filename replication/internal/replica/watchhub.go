@@ -15,62 +15,82 @@ import (
 
 const (
 	// minStepInterval is the minimum time between two steps. It batches changes under load, and
-	// limits a hot key to a hundred events per second. Each open watch adds watchInterval. The
-	// watches deliver a step at staggered times, so that thousands of them leave CPU time for other
-	// requests.
+	// limits a hot key to a hundred events per second. The watches that a step concerns deliver it
+	// watchInterval apart, so that thousands of them leave CPU time for other requests. The next step
+	// waits for them.
 	minStepInterval = 10 * time.Millisecond
 	watchInterval   = 200 * time.Microsecond
 	// stepPauseFactor is the minimum time between two steps, as a multiple of the time that the
 	// last step took to build.
 	stepPauseFactor = 10
+	// crowdSize is the number of watches with the same scope beyond which they use a second hub. A
+	// change of a popular key then does not delay the watches of other keys.
+	crowdSize = 16
 )
 
-// watchHub lets all watches of a node share the search for changes. Like the synced watchers of
+// watchHub lets watches share the search for changes. Like the synced watchers of
 // etcd, watches that have delivered the same writes get the same Step. Recent steps are cached for
 // slow clients. It is safe for concurrent use.
 //
-// The hub runs no goroutine. One of the watches acts as the poller and waits for writes, and one
-// builds each step.
+// A watch that has delivered the target is idle. It sleeps until a step concerns it, and its position
+// advances with the target. The hub runs no goroutine. One of the idle watches acts as the poller,
+// which waits for writes and advances the target.
 type watchHub struct {
-	replica *Replica
-	scans   chan struct{} // semaphore that limits how many watches read records concurrently
-	poller  chan struct{} // semaphore held by the watch that waits for writes
-	moved   wait.Notifier // broadcasts when target changes
+	replica   *Replica
+	scans     chan struct{} // semaphore that limits how many watches read records concurrently
+	poller    chan struct{} // semaphore held by the watch that waits for writes
+	checkedAt time.Time     // when the poller last checked for a network partition; guarded by poller
 
-	mu      sync.Mutex // guards the fields below; not held while records are read
-	watches int        // number of open watches; at 0, the steps are dropped
-	steps   stepCache
-	latest  uint64        // number of the last step
-	target  *seen.Set     // the writes that watches should deliver now; nil without watches
-	movedAt time.Time     // when target was read
-	took    time.Duration // how long the last step took to build
+	mu       sync.Mutex    // guards the fields below and the positions of idle watches; not held while records are read
+	watches  map[Scope]int // the numbers of open watches; without any, the steps are dropped
+	idle     idleWatches
+	steps    stepCache
+	latest   uint64        // number of the last step
+	target   *seen.Set     // the writes that watches should deliver now; nil without watches
+	movedAt  time.Time     // when target advanced
+	lastTurn time.Time     // when the last scheduled watch delivers its changes
+	took     time.Duration // how long the last step took to build
 }
 
-func newWatchHub(r *Replica) *watchHub {
-	return &watchHub{
-		replica: r,
-		scans:   make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
-		poller:  make(chan struct{}, 1),
+// newWatchHubs returns the two hubs of a node, which share the limit on scans.
+func newWatchHubs(r *Replica) (regular, crowd *watchHub) {
+	scans := make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+	newHub := func() *watchHub {
+		return &watchHub{
+			replica: r,
+			scans:   scans,
+			poller:  make(chan struct{}, 1),
+			watches: make(map[Scope]int),
+			idle:    make(idleWatches),
+		}
 	}
+	return newHub(), newHub()
 }
 
-// addWatch registers a watch. It returns the delay with which the watch delivers each step, and the
-// number of the last step.
-func (h *watchHub) addWatch() (delay time.Duration, latest uint64) {
+// addWatch assigns w to this hub, or to the hub for crowds if this one has enough watches of its scope.
+func (h *watchHub) addWatch(w *Watch) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.watches++
+	if crowd := h.replica.crowdHub; h != crowd && h.watches[w.scope] >= crowdSize {
+		crowd.addWatch(w)
+		return
+	}
+	h.watches[w.scope]++
 	if h.target == nil {
 		h.target = h.replica.Seen()
 	}
-	return time.Duration(h.watches-1) * watchInterval, h.latest
+	w.hub = h
+	w.latest = h.latest
 }
 
-func (h *watchHub) removeWatch() {
+func (h *watchHub) removeWatch(w *Watch) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.watches--
-	if h.watches == 0 {
+	h.watches[w.scope]--
+	if h.watches[w.scope] == 0 {
+		delete(h.watches, w.scope)
+	}
+	if len(h.watches) == 0 {
 		h.steps = nil
 		h.target = nil
 	}
@@ -96,52 +116,70 @@ func (h *watchHub) latestStep() uint64 {
 	return h.latest
 }
 
-// nextStep waits for the next step of a watch that has delivered the given writes. The watch must
-// have read all records that it delivered before step latest+1 started.
-func (h *watchHub) nextStep(ctx context.Context, delivered *seen.Set, latest uint64) (*Step, error) {
-	for {
-		moved := h.moved.Wait() // before the target is read, so that no change is missed
-		s, target := h.findStep(delivered, latest)
-		if s != nil {
-			return s, h.awaitStep(ctx, s)
-		}
+// nextStep returns the next step of a watch, which must have read all records that it delivered before
+// step w.latest+1 started. If there is none, it waits until the watch is woken, and returns nil.
+func (h *watchHub) nextStep(ctx context.Context, w *Watch) (*Step, error) {
+	if s := h.findStep(w); s != nil {
+		return s, h.awaitStep(ctx, s)
+	}
+	for ctx.Err() == nil {
 		select {
+		case <-w.wake:
+			return nil, nil
 		case h.poller <- struct{}{}:
-			err := h.awaitWrites(ctx, target)
-			<-h.poller
-			if err != nil {
-				return nil, err
+			for len(w.wake) == 0 && ctx.Err() == nil {
+				h.poll(ctx)
 			}
-		case <-moved:
+			<-h.poller
 		case <-ctx.Done():
-			return nil, ctx.Err()
 		}
 	}
+	h.mu.Lock()
+	h.idle.wakeWatch(w, h.target)
+	h.mu.Unlock()
+	<-w.wake
+	return nil, ctx.Err()
 }
 
-// findStep returns the next step of a watch, which may not be built yet, and the current target.
-// The step is nil if the watch has delivered all of the target.
-func (h *watchHub) findStep(delivered *seen.Set, latest uint64) (s *Step, target *seen.Set) {
+// findStep returns the next step of a watch, which may not be built yet. If the watch has delivered
+// all of the target, it becomes idle and the step is nil.
+func (h *watchHub) findStep(w *Watch) *Step {
 	seenHash := h.replica.Store.SeenHash()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.target.Missing(delivered) == 0 {
-		return nil, h.target
+	if h.target.Missing(w.delivered) == 0 {
+		h.idle.add(w)
+		return nil
 	}
-	s = h.steps.find(delivered, latest, seenHash)
-	if s == nil {
-		h.latest++
-		s = &Step{
-			number:   h.latest,
-			seenHash: seenHash,
-			Before:   delivered,
-			After:    h.replica.Seen(),
-			built:    make(chan struct{}),
-		}
-		h.steps = append(h.steps, s)
-		h.steps.trim()
+	if s := h.steps.find(w.delivered, w.latest, seenHash); s != nil {
+		return s
 	}
-	return s, h.target
+	return h.addStep(w.delivered, seenHash)
+}
+
+// addStep caches a step that is not built yet. The caller holds h.mu.
+func (h *watchHub) addStep(before *seen.Set, seenHash uint64) *Step {
+	h.latest++
+	s := &Step{
+		number:   h.latest,
+		seenHash: seenHash,
+		Before:   before,
+		After:    h.replica.Seen(),
+		built:    make(chan struct{}),
+	}
+	h.steps = append(h.steps, s)
+	h.steps.trim()
+	return s
+}
+
+// takeTurn returns when the calling watch may deliver its changes in s.
+func (h *watchHub) takeTurn(s *Step) time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	turn := s.builtAt.Add(time.Duration(s.turns) * watchInterval)
+	s.turns++
+	h.lastTurn = later(h.lastTurn, turn)
+	return turn
 }
 
 // removeStep evicts a step, so that no further watch delivers it.
@@ -151,37 +189,57 @@ func (h *watchHub) removeStep(s *Step) {
 	h.steps = slices.DeleteFunc(h.steps, func(other *Step) bool { return other == s })
 }
 
-// awaitWrites waits until this node has seen writes beyond target and the next step is due, and
-// then advances the target. It returns immediately if the target has already advanced. The caller
+// poll advances the target if a step is due, and otherwise waits for up to cutOffPoll. The caller
 // holds h.poller.
-func (h *watchHub) awaitWrites(ctx context.Context, target *seen.Set) error {
-	h.mu.Lock()
-	hasMoved := h.target != target
-	next := h.movedAt.Add(max(minStepInterval+time.Duration(h.watches)*watchInterval, stepPauseFactor*h.took))
-	h.mu.Unlock()
-	if hasMoved {
-		return nil
+func (h *watchHub) poll(ctx context.Context) {
+	changed := h.replica.Changed.Wait() // before the hash is read, so that no write is missed
+	seenHash := h.replica.Store.SeenHash()
+	isCutOff := false
+	if time.Since(h.checkedAt) >= cutOffPoll {
+		h.checkedAt = time.Now()
+		isCutOff = h.replica.isCutOff()
 	}
-	for {
-		changed := h.replica.Changed.Wait() // before the hash is read, so that no write is missed
-		if h.replica.Store.SeenHash() != target.Hash() {
-			break
-		}
+	h.mu.Lock()
+	if isCutOff {
+		h.idle.wakeAll(h.target)
+	}
+	hasWrites := seenHash != h.target.Hash()
+	pause := time.Until(later(h.movedAt.Add(max(minStepInterval, stepPauseFactor*h.took)), h.lastTurn))
+	h.mu.Unlock()
+	switch {
+	case isCutOff:
+	case !hasWrites:
 		select {
-		case <-ctx.Done():
-			return ctx.Err()
 		case <-changed:
+		case <-time.After(cutOffPoll):
+		case <-ctx.Done():
 		}
+	case pause > 0:
+		_ = wait.Sleep(ctx, min(pause, cutOffPoll)) // the caller checks ctx
+	default:
+		h.advanceTarget(ctx, seenHash)
 	}
-	if err := wait.Sleep(ctx, time.Until(next)); err != nil {
-		return err
-	}
+}
+
+// advanceTarget builds the step from the target to the present, and wakes the idle watches that it
+// concerns. The caller holds h.poller.
+func (h *watchHub) advanceTarget(ctx context.Context, seenHash uint64) {
 	h.mu.Lock()
-	h.target = h.replica.Seen()
-	h.movedAt = time.Now()
+	s := h.addStep(h.target, seenHash)
 	h.mu.Unlock()
-	h.moved.Broadcast()
-	return nil
+	if h.awaitStep(ctx, s) != nil {
+		return // the next poller starts again
+	}
+	concernsAll := s.isTooLarge || h.replica.CheckSynced() != nil
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if concernsAll {
+		h.idle.wakeAll(s.Before)
+	} else {
+		h.idle.wakeConcerned(s)
+	}
+	h.target = s.After
+	h.movedAt = time.Now()
 }
 
 // awaitStep waits until s is built. The first waiting watch that may read records builds it.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/wait"
+	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/storetest"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -73,5 +75,30 @@ func TestStepsThatAreKeptForSlowWatchesAreLimited(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAStepWakesExactlyTheWatchesThatItConcerns(t *testing.T) {
+	names := []string{"", "a", "b", "ab", "ba", "abc"}
+	for _, key := range names[1:] {
+		idle := make(idleWatches)
+		var watches []*Watch
+		for _, name := range names {
+			for _, isExact := range []bool{false, name != ""} {
+				w := &Watch{scope: Scope{name, isExact}, delivered: new(seen.Set), wake: make(wait.Signal, 1)}
+				watches = append(watches, w)
+				idle.add(w)
+			}
+		}
+		idle.wakeConcerned(&Step{Before: new(seen.Set), Changes: []kv.KeyVersion{{Key: key}}})
+		for _, w := range watches {
+			if isWoken := len(w.wake) > 0; isWoken != w.scope.contains(key) {
+				t.Errorf("change of %s, scope %+v: woken is %v", key, w.scope, isWoken)
+			}
+		}
+		idle.wakeAll(new(seen.Set))
+		if len(idle) > 0 {
+			t.Errorf("the index still has %v", idle)
+		}
 	}
 }
