@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -214,7 +215,11 @@ func (l *Lock) Unlock(ctx context.Context) error {
 
 // keepRenewed renews the lock until ctx is done or the lock is lost.
 func (l *Lock) keepRenewed(ctx context.Context) {
-	for sleep.For(ctx, time.Until(l.Until().Add(-l.ttl*2/3))) == nil {
+	// The first renewal comes early by a random time. Otherwise locks that were acquired together would
+	// be renewed in bursts, during which the requests of other clients queue up.
+	early := mathrand.N(l.ttl * 3 / 10)
+	for sleep.For(ctx, time.Until(l.Until().Add(-l.ttl*2/3-early))) == nil {
+		early = 0
 		if err := l.renewAndUpdate(ctx, l.Until().Add(-l.ttl/4), func(*lockState) {}); err != nil {
 			if ctx.Err() == nil {
 				close(l.lost)

@@ -34,6 +34,9 @@ type lockWaiter struct {
 	reason     error     // the last known obstacle; nil if the lock was free
 	nextExpiry time.Time // when the first holder loses the lock unless it renews
 
+	backoff     crowdBackoff
+	hasLostRace bool // another waiter has written first during the current attempt
+
 	outageSince      time.Time // the start of the current outage, or zero
 	isOutageReported bool      // LockConfig.Outage was called for this outage
 }
@@ -50,6 +53,7 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 	}()
 	var changes chan error // fed by watchKey; nil until the watch starts
 	pause := lockPause
+	began := time.Now()
 	for {
 		err := w.tryOnce(ctx)
 		switch {
@@ -81,6 +85,9 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 		case <-ctx.Done():
 			return &waitError{w.reason, ctx.Err()}
 		case err := <-changes:
+			if err == nil {
+				err = w.skipChanges(ctx, changes, w.backoff.nextPause(time.Since(began)))
+			}
 			if err != nil {
 				return err
 			}
@@ -89,11 +96,42 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 	}
 }
 
+// skipChanges waits until the lock has not changed for the given time, but at most busyFactor times as
+// long. The next attempt reads the latest state.
+func (w *lockWaiter) skipChanges(ctx context.Context, changes <-chan error, pause time.Duration) error {
+	end := time.After(busyFactor * pause)
+	for {
+		select {
+		case <-ctx.Done():
+			return &waitError{w.reason, ctx.Err()}
+		case err := <-changes:
+			if err != nil {
+				return err
+			}
+		case <-time.After(pause):
+			return nil
+		case <-end:
+			return nil
+		}
+	}
+}
+
 // tryOnce takes the lock if it is free. Otherwise the error is ErrLockHeld or errReserved. Other
 // errors are those of Client.Update.
 func (w *lockWaiter) tryOnce(ctx context.Context) error {
 	w.isTaking = false
-	err := w.updateState(ctx, w.takePlace)
+	began := time.Now()
+	isRetry := false
+	w.hasLostRace = false
+	err := w.updateState(ctx, func(s *lockState) error {
+		// An announcement that has only collided with the holder's write indicates no other waiter.
+		w.hasLostRace = w.hasLostRace || isRetry && (w.isTaking || s.Awaited)
+		isRetry = true
+		return w.takePlace(s)
+	})
+	if w.hasLostRace {
+		w.backoff.recordLostRace(time.Since(began))
+	}
 	if err == nil && !w.isTaking {
 		return ErrLockHeld
 	}
@@ -206,6 +244,9 @@ func (w *lockWaiter) findFreePlace(s *lockState) (free *lockPlace, number int) {
 	for i, p := range s.allPlaces() {
 		if p.Holder != nil {
 			expiry, isNew := w.others.observeRenewal(*p.Holder)
+			if isNew {
+				w.backoff.recordNewHolder()
+			}
 			if isNew && w.cfg.Waits != nil {
 				w.cfg.Waits(p.Holder.String())
 			}
@@ -229,7 +270,8 @@ func (w *lockWaiter) findFreePlace(s *lockState) (free *lockPlace, number int) {
 func (w *lockWaiter) announceWaiting(s *lockState) error {
 	isListed := len(s.Places) == 0 || len(s.Waiting) >= maxWaiting ||
 		slices.ContainsFunc(s.Waiting, func(h holder) bool { return h.ID == w.self.ID })
-	if w.cfg.NoWait || s.Awaited && isListed {
+	// The losers of a race would all race again. The winner's write causes their next attempt.
+	if w.cfg.NoWait || w.hasLostRace || s.Awaited && isListed {
 		return ErrLockHeld
 	}
 	s.Awaited = true
