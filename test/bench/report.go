@@ -27,6 +27,7 @@ type report struct {
 	latency, disks   *table
 	pipelines        *table
 	failures, copies *table
+	crowds           *table
 	growth           *growth
 	problems         []error // of parts that ended early
 }
@@ -97,6 +98,9 @@ func (r *report) Markdown() string {
 	}
 	if r.files != nil {
 		section("File creation", filesText, r.files)
+	}
+	if r.crowds != nil {
+		section("Locks and watches", crowdsText, r.crowds)
 	}
 	if r.disks != nil {
 		section("A slow volume", disksText, r.disks)
