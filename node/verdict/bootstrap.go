@@ -1,6 +1,5 @@
 package verdict
 
-
 import (
 	"fmt"
 	"slices"
