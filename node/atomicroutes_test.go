@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/replication"
@@ -194,6 +195,14 @@ func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
 	awaitTrue(t, "pages", func() bool { return b.countRecords(replication.PagePrefix) > 0 })
 	b.stop(t)()
 
+	// A node does not start such a merge, but finishes one that an earlier release has started.
+	store, err := disk.Open(disk.Config{Dir: b.cfg.Data})
+	if err == nil {
+		_, err = store.Archive(disk.ArchiveOptions{Reason: reasonJoined, NewID: true})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	serve(t, Config{Name: "b", AnyKeys: true, Data: b.cfg.Data, Port: b.port, Join: []string{a.Address()}})
 	awaitTrue(t, "the merge", func() bool {
 		return a.ask(t, "GET", "/ordinary", "") == "200 b" && strings.HasPrefix(b.ask(t, "GET", "/-/ready", ""), "200")
