@@ -125,3 +125,21 @@ func TestAnArbiterGetsTheFullTimeoutOnceTheMajorityNeedsIt(t *testing.T) {
 		cl.wantHeld(t, headKey, "v", arbiter.id+proposer.id)
 	})
 }
+
+func TestALaterHeadDoesNotCountAsAThirdCopy(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		a.peers.write = func(id string, records []replication.Record) []replication.Outcome {
+			if id == "c" {
+				cl.put(t, "c", record(headKey, "later", at(60)))
+			}
+			return cl[id].Replica.Write(records)
+		}
+		next := func(replication.Record) (replication.Record, bool) { return replication.Record{}, true }
+		receipt, err := a.UpdateHead(t.Context(), headKey, new(replication.Series), next)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantReceipt(t, receipt, "2/3")
+	})
+}
