@@ -47,10 +47,15 @@ type Backup struct {
 // Backup is safe for concurrent use.
 func (c *Coordinator) Backup(ctx context.Context) (*Backup, kv.Receipt, error) {
 	b, receipt, err := c.backup(ctx)
-	if err != nil && !strings.HasPrefix(err.Error(), request.OpBackup+": ") { // a request names its operation
-		err = fmt.Errorf("%s: %w", request.OpBackup, err)
+	return b, receipt, nameOperation(request.OpBackup, err)
+}
+
+// nameOperation prefixes err, which may be nil, with op unless a request has already done so.
+func nameOperation(op string, err error) error {
+	if err == nil || strings.HasPrefix(err.Error(), op+": ") {
+		return err
 	}
-	return b, receipt, err
+	return fmt.Errorf("%s: %w", op, err)
 }
 
 func (c *Coordinator) backup(ctx context.Context) (*Backup, kv.Receipt, error) {

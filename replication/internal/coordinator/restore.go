@@ -94,7 +94,7 @@ func (c *Coordinator) Restore(ctx context.Context, options RestoreOptions) (*Res
 		missed.Written = kv.WrittenNo
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", request.OpRestore, err)
+		return nil, nameOperation(request.OpRestore, err)
 	}
 	return r, nil
 }
@@ -114,7 +114,7 @@ func (r *Restore) Counts() Restored { return r.counts }
 // may have written some of the records.
 func (r *Restore) Apply(ctx context.Context, records []kv.Record) error {
 	if err := r.c.enter(); err != nil {
-		return fmt.Errorf("%s: %w", request.OpRestore, err)
+		return nameOperation(request.OpRestore, err)
 	}
 	defer r.c.leave()
 	err := ctx.Err()
@@ -128,10 +128,7 @@ func (r *Restore) Apply(ctx context.Context, records []kv.Record) error {
 	if e, ok := errors.AsType[*kv.QuorumError](err); ok && r.wrote {
 		e.Written = kv.WrittenUnknown
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", request.OpRestore, err)
-	}
-	return nil
+	return nameOperation(request.OpRestore, err)
 }
 
 // CatchUp waits for the writes that the members have, unless this node has seen all writes in saved.

@@ -160,7 +160,7 @@ func (s *Snapshot) save(key string, isDelete bool) {
 		return
 	}
 	if old.at, err = s.values.add(record); err != nil {
-		s.fail(fmt.Errorf("save a value that was overwritten during the backup: %w", err))
+		s.fail(fmt.Errorf("save a value that was overwritten meanwhile: %w", err))
 		return
 	}
 	s.saved.ReplaceOrInsert(old)
