@@ -97,7 +97,7 @@ func newFleet(t *testing.T) *fleet {
 	cluster.Must(t, os.Mkdir(checkout, 0o755))
 	f.checkout = readme.Options{Dir: own, Work: checkout, Path: programs, Rewrite: func(command string) string {
 		command = strings.Replace(command, "go install ./cmd/snakes", "command -v snakes > /dev/null", 1)
-		return strings.Replace(command, "go run ./deploy/debian -version 1.7.0", "mkdir dist && cp "+filepath.Join(dir, filepath.Base(current))+" dist/snakes_1.7.0-1_amd64.deb && echo made", 1)
+		return strings.Replace(command, "go run ./deploy/debian -version 1.8.0", "mkdir dist && cp "+filepath.Join(dir, filepath.Base(current))+" dist/snakes_1.7.0-1_amd64.deb && echo made", 1)
 	}}
 	return f
 }
