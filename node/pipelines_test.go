@@ -83,8 +83,8 @@ func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 		"watch NAME, set NAME 1, " + begin + "exec": "OK, OK, " + beginQueued + "nil",
 		"multi, incr outsideOfTheScope, exec":       "OK, QUEUED, [-NOPERM ...",
 	} {
-		r.throughEachNode(func(node int, key string, subscriber atomicClient) {
-			subscriber = r.dial(1-node, shopToken) // each scope has its own channels
+		r.throughEachNode(func(node int, key string, _ atomicClient) {
+			subscriber := r.dial(1-node, shopToken) // each scope has its own channels
 			subscriber.want("subscribe "+key, "[subscribe "+key+" 1]")
 			commands := "multi, incr NAME, publish NAME 1, exec, publish NAME 2, " + failure +
 				", multi, incr NAME, publish NAME 3, exec"

@@ -246,8 +246,8 @@ var bugs = []bug{
 		name: "members that gossip has forgotten are not dialed",
 		patch: patch{
 			file: "membership/discovery.go",
-			old:  "|| m.hasMetSince(target, began) {",
-			new:  "|| m.hasMetSince(target, began) || m.Snapshot().Joined() {",
+			old:  "|| d.hasMetSince(target, began) {",
+			new:  "|| d.hasMetSince(target, began) || d.view.Snapshot().Joined() {",
 		},
 		// All nodes are partitioned, because 'snakes check' accepts that a minority stays
 		// unavailable.
