@@ -180,6 +180,17 @@ func TestWritesSkipASlowDiskUnlessItBlocksPurging(t *testing.T) {
 	}
 }
 
+func TestASkippedWriteThatTimesOutDoesNotMarkARespondingMemberDown(t *testing.T) {
+	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		cl.spoil("c", freezes)
+		a.mustPut(t, "k", "v", replication.LevelDefault)
+		cl.spoil("c", takes(soon))
+		clientRequests["list"].repeatFor(t, a, replication.DefaultStragglerTimeout+time.Second)
+		a.wantNoneBlamed(t)
+	})
+}
+
 func TestAReadWaitsOneGracePeriodForTheRepairOfAThirdCopy(t *testing.T) {
 	inCluster(t, "abc", withSlowDisks("c", 800*time.Millisecond), func(t *testing.T, cl cluster) {
 		cl.put(t, "ab", record("foo", "new", at(-1)))

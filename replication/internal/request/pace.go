@@ -98,6 +98,13 @@ func (p *paces) noteReply(id string, kind callKind) {
 	}
 }
 
+// hasRepliedSince reports whether a member has replied to any call after t.
+func (p *paces) hasRepliedSince(id string, t time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.of(id).repliedAt[lookupCall].After(t)
+}
+
 // noteOverdue records that a call has exceeded its grace period, and returns since when the member
 // has been overdue.
 func (p *paces) noteOverdue(id string, kind callKind, sent time.Time) (since time.Time) {
