@@ -49,6 +49,9 @@ func (e *Executor) newWatch(names *keyspace.Database, keys []string) *transactio
 func (e *Executor) AddBlock(names *keyspace.Database, calls []*pipeline.Call, watches Watches, done func(resp.Reply)) {
 	t := e.newBlock(names, calls, watches)
 	e.add(t)
+	if len(e.pending) > 1 { // MULTI and EXEC leave a batch less space for the commands
+		e.Pipeline.WantsLargeBatches = true
+	}
 	e.Then(func() { done(*t.reply) })
 }
 

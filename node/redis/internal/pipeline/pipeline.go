@@ -33,7 +33,7 @@ type Pipeline struct {
 	// Trace, if not nil, belongs to the command that is being started.
 	Trace *Trace
 	// WantsLargeBatches is set if several commands of the batch have shared the work on a large value, which
-	// each batch has to read or rewrite.
+	// each batch has to read or rewrite, or if a MULTI block has shared its commit.
 	WantsLargeBatches bool
 
 	config *Config
