@@ -154,7 +154,7 @@ func bytesOfAWatch(t *testing.T, watches int) int {
 // If each watch encoded its own events, it would take forty times as much.
 func TestAWatchCostsLittleMoreThanItsConnection(t *testing.T) {
 	const most = budget.WatchBytes * 3 / 2 // stacks grow by doubling, some of them
-	got := bytesOfAWatch(t, 800) // the result includes a share of the steps of both hubs
+	got := bytesOfAWatch(t, 800)           // the result includes a share of the steps of both hubs
 	if t.Logf("%d bytes a watch", got); got > most {
 		t.Errorf("a watch takes %d bytes, want at most %d", got, most)
 	}
