@@ -135,7 +135,7 @@ func TestALightLoadLeavesASlowDiskMostlyIdle(t *testing.T) {
 		began := time.Now()
 		for i := range 2000 {
 			apply(t, s, put(fmt.Sprint("k", i%100), i+1, "value"))
-			time.Sleep(20 * time.Millisecond)
+			time.Sleep(20 * time.Millisecond) // fifty writes per second
 			must(t, s.flushRound())
 		}
 		var busy time.Duration
@@ -150,7 +150,7 @@ func TestALightLoadLeavesASlowDiskMostlyIdle(t *testing.T) {
 
 func TestARestDelaysOnlyWritesThatAreNotDue(t *testing.T) {
 	for name, endRest := range map[string]func(*testing.T, *Store){
-		"idle store":    func(*testing.T, *Store) { time.Sleep(restIdleTime) },
+		"idle store":    func(*testing.T, *Store) { time.Sleep(restIdleTime) }, // until the store counts as idle
 		"large backlog": func(t *testing.T, s *Store) { applyMany(t, s, maxRestRecords, 10, shortValue) },
 		"full disk":     func(_ *testing.T, s *Store) { _ = s.volume.setFull(replication.ErrDiskFull) },
 	} {

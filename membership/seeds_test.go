@@ -63,7 +63,7 @@ func TestOnlyAListedSeedThatIsANodePreventsBootstrap(t *testing.T) {
 			net := newNetwork()
 			defer saysNothing(t, net, all[2])()
 			nodes := net.startEach(t, all[:2], row.find, row.identify)
-			time.Sleep(longWait)
+			time.Sleep(longWait) // beyond every bootstrap timeout
 			if got := nodes[0].Snapshot().Joined(); got != row.wantCluster {
 				t.Errorf("%s: bootstrapped: got %t, want %t", name, got, row.wantCluster)
 			}
@@ -77,7 +77,7 @@ func TestASkippedSeedIsReportedUntilItJoinsOrIsUnlisted(t *testing.T) {
 		all := newAddresses(4)
 		nodes := net.startEach(t, all[:2], seeds(all...))
 		a := nodes[0]
-		time.Sleep(a.config.BootstrapAfter + pace)
+		time.Sleep(a.config.BootstrapAfter + pace) // until the silent seeds are skipped
 		wantSkipped := func(when string, n *node, want ...string) {
 			t.Helper()
 			if got := slices.Sorted(slices.Values(n.Snapshot().SkippedSeeds)); !slices.Equal(got, want) {
@@ -87,7 +87,7 @@ func TestASkippedSeedIsReportedUntilItJoinsOrIsUnlisted(t *testing.T) {
 		restart := func(listed ...string) {
 			a.stop()
 			a = net.restart(t, a, seeds(listed...))
-			time.Sleep(10 * pace)
+			time.Sleep(10 * pace) // for several rounds of dialing
 		}
 		wantSkipped("after the timeout", a, all[2:]...)
 		awaitOneCluster(t, nodes...)
@@ -97,13 +97,13 @@ func TestASkippedSeedIsReportedUntilItJoinsOrIsUnlisted(t *testing.T) {
 
 		var isExcluded atomic.Bool
 		c := net.start(t, at(all[2]), seeds(all...), excludedWhile(&isExcluded))
-		time.Sleep(10 * pace)
+		time.Sleep(10 * pace) // for several rounds of dialing
 		wantSkipped("while a seed only gossips", a, all[2:]...)
 		isExcluded.Store(false)
 		awaitOneCluster(t, a, nodes[1], c)
 		wantSkipped("after it has joined", a, all[3])
 		wantSkipped("on a later member", c)
-		time.Sleep(10 * pace)
+		time.Sleep(10 * pace) // for several rounds of dialing
 		must(t, c.Leave(t.Context()))
 		c.stop()
 		restart(all[:3]...)
@@ -123,7 +123,7 @@ func TestBootstrapExpectWaitsForAllFoundersAndRemovesNoMember(t *testing.T) {
 		nodes = append(nodes, net.start(t, expecting(3), seeds(all...)))
 		awaitOneCluster(t, nodes...)
 		nodes[3].kill()
-		time.Sleep(longWait)
+		time.Sleep(longWait) // long enough for an unwanted removal
 		if s := nodes[0].Snapshot(); s.Known() != 4 || s.SkippedSeeds != nil {
 			t.Errorf("got %s and the skipped seeds %v, want four members", nodes[0].picture(), s.SkippedSeeds)
 		}

@@ -113,7 +113,7 @@ func TestASingleNodeThatCannotMergeStaysOutUntilTheOthersJoinIt(t *testing.T) {
 		for _, n := range others {
 			n.kill()
 		}
-		time.Sleep(longWait)
+		time.Sleep(longWait) // the exclusion must outlast every timeout
 		if single.Snapshot().Exclusion == nil || len(single.Fatal()) > 0 {
 			t.Fatal("the node does not stay out while the other cluster is silent")
 		}

@@ -199,7 +199,7 @@ func TestALearnerAdoptsTheTimeOfTheOnlyMember(t *testing.T) {
 			b.members.rosters("a")
 			b.members.synced("ab", false)
 			b.syncer(t)
-			time.Sleep(3 * time.Second)
+			time.Sleep(3 * time.Second) // for several status exchanges
 			wantCorrectTime(t, b)
 		})
 	}
@@ -210,7 +210,7 @@ func TestARestartDoesNotConfirmTheTimeOfAJoiningNode(t *testing.T) {
 		a := cl["a"]
 		a.members.rosters()
 		_, stop := a.catchUp()
-		time.Sleep(3 * time.Second)
+		time.Sleep(3 * time.Second) // for several status exchanges
 		stop()
 		a.Close()
 		a.start(t)

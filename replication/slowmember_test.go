@@ -69,7 +69,7 @@ func (request clientRequest) mustRun(t *testing.T, n *node, level replication.Le
 // repeatFor repeats the request at the default level, and returns its highest latency.
 func (request clientRequest) repeatFor(t *testing.T, n *node, d time.Duration) (longest time.Duration) {
 	t.Helper()
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(50 * time.Millisecond) { // a light load
 		began := time.Now()
 		request.mustRun(t, n, replication.LevelDefault)
 		longest = max(longest, time.Since(began))
@@ -249,7 +249,7 @@ type queueingStore struct {
 }
 
 func (s queueingStore) Apply(records []replication.Record) []replication.Outcome {
-	time.Sleep(time.Duration(1+s.random.IntN(4)) * 100 * time.Millisecond)
+	time.Sleep(time.Duration(1+s.random.IntN(4)) * 100 * time.Millisecond) // the latency of the disk
 	return s.Store.Apply(records)
 }
 

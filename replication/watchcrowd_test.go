@@ -60,9 +60,9 @@ func TestACrowdOfWatchesIsPaced(t *testing.T) {
 		}
 		for i := range 100 {
 			written(t, a, record("hot", "v", at(i)))
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond) // the interval between writes
 		}
-		time.Sleep(250 * time.Millisecond)
+		time.Sleep(250 * time.Millisecond) // until the last change is delivered
 		synctest.Wait()
 		events := 0
 		for _, w := range crowd {
@@ -125,7 +125,7 @@ func TestOnlyANodeThatIsCutOffFromAMajorityEndsItsWatches(t *testing.T) {
 			}
 			synctest.Wait()
 			a.members.live(row.absent, false)
-			time.Sleep(row.absence)
+			time.Sleep(row.absence) // the duration of the fault
 			a.members.live(row.absent, true)
 			running.Wait()
 		})
@@ -144,8 +144,8 @@ func TestANodeThatIsCutOffLetsWatchesCatchUp(t *testing.T) {
 		}
 		slow := watching(t, a, "", nil)
 		a.members.live("bc", false)
-		a.members.View() // starts the time without a majority
-		time.Sleep(time.Minute)
+		a.members.View()        // starts the time without a majority
+		time.Sleep(time.Minute) // the partition lasts
 		written(t, a, record("first", "v", at(1)))
 		want(slow, "[first]")
 

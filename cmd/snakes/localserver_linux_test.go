@@ -26,7 +26,7 @@ const localToken = "the-token-of-the-local-node"
 func newEchoServer(t *testing.T, host string) *httptest.Server {
 	listener, err := net.Listen("tcp", host+":0")
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		t.Skip(err)
+		t.Skipf("this machine lacks a second loopback address: %v", err)
 	}
 	cluster.Must(t, err)
 	echo := func(w http.ResponseWriter, r *http.Request) {

@@ -25,7 +25,7 @@ func withSlowKey(t *testing.T, f func(t *testing.T, k *oneKey, c *client.Client,
 			if r.Method == http.MethodPut {
 				writes.Add(1)
 			}
-			time.Sleep(requestTime)
+			time.Sleep(requestTime) // the latency of the server
 			w.Header().Set("Snakes-Node", "a")
 			k.ServeHTTP(w, r)
 		})}
@@ -46,7 +46,7 @@ func TestFewWaitersOfACrowdRaceForEachTurn(t *testing.T) {
 		for range waiters {
 			running.Go(func() {
 				l := lock(t, c, time.Hour)
-				time.Sleep(5 * requestTime)
+				time.Sleep(5 * requestTime) // holds the lock
 				unlock(t, l)
 			})
 		}
@@ -82,12 +82,12 @@ func TestAWaiterWinsAgainstClientsThatNeverPause(t *testing.T) {
 		others.Go(func() {
 			defer cancel()
 			for turn := range 60 {
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // until the waiter is idle
 				k.change(free)
 				if turn < 10 {
-					time.Sleep(requestTime * 3 / 2)
+					time.Sleep(requestTime * 3 / 2) // the rival is faster than a read and a swap
 				} else {
-					time.Sleep(2*requestTime + time.Nanosecond)
+					time.Sleep(2*requestTime + time.Nanosecond) // the rival is just slower than that
 				}
 				k.mu.Lock()
 				isFree := k.value == free
@@ -113,10 +113,10 @@ func TestLocksThatAreAcquiredTogetherAreRenewedApart(t *testing.T) {
 			l := lock(t, c, 30*time.Second)
 			second := 0
 			for writes.Store(0); writes.Load() == 0; second++ {
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // polls for the first renewal
 			}
 			firstRenewals[second] = true
-			time.Sleep(25 * time.Second)
+			time.Sleep(25 * time.Second) // for two more renewals
 			if second > 11 || writes.Load() != 3 {
 				t.Errorf("got the first of %d renewals after %d s, want one every 10 s", writes.Load(), second)
 			}

@@ -73,14 +73,14 @@ func TestCertificatesAreRenewedUntilTheCAExpires(t *testing.T) {
 		a := loadTestAuthority(t, private)
 		expiry := time.Now().AddDate(10, 0, 0)
 		const skew = 170 * day
-		for ; time.Until(expiry) > skew; time.Sleep(100 * day) {
+		for ; time.Until(expiry) > skew; time.Sleep(100 * day) { // steps through the lifetime of the CA
 			wantTrusted(t, a, public, "db", time.Now().Add(-skew))
 			wantTrusted(t, a, public, "db", time.Now().Add(skew))
 		}
 		if _, got := a.Lifetime(); !got.Equal(expiry) {
 			t.Errorf("got the expiry time %v, want that of the CA, %v", got, expiry)
 		}
-		time.Sleep(time.Until(expiry) + time.Second)
+		time.Sleep(time.Until(expiry) + time.Second) // until the CA has expired
 		if err := a.Load(); !strings.Contains(fmt.Sprint(err), "ca.key: the CA expired on 2010-01-01") || a.IsValidFor("db:1") {
 			t.Errorf("got %v, want an expired CA", err)
 		}
@@ -108,7 +108,7 @@ func TestANodeWithAWrongClockIssuesValidCertificates(t *testing.T) {
 	now := time.Now()
 	synctest.Test(t, func(t *testing.T) { // its clock starts in 2000
 		wantTrusted(t, a, public, "db", now)
-		time.Sleep(time.Until(now.AddDate(2, 0, 0)))
+		time.Sleep(time.Until(now.AddDate(2, 0, 0))) // moves the clock two years ahead
 		currentLeaf(t, a, "db")
 	})
 	wantTrusted(t, a, public, "db", now) // the clock has been set back by two years

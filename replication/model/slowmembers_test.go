@@ -22,7 +22,7 @@ func (w *world) slowDownByTurns() {
 		for _, p := range w.all() {
 			p.Ping()
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) // one tick
 	}
 }
 

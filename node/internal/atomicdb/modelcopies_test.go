@@ -35,7 +35,7 @@ func TestAMemberCountsAsACopyOnlyOnceItHasTheWrite(t *testing.T) {
 				must(0, p.databases.Engine.WriteBackAll(p.life, database))
 			}
 			writes := must(p.AcknowledgedWrites(p.life))
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) // so that the next write gets a later head
 			must(w.increment(p, "9/later", 0))
 			count := func() int {
 				ctx, cancel := context.WithTimeout(p.life, 10*time.Second)

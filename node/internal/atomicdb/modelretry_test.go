@@ -20,7 +20,7 @@ func (p *process) writeValue(key, value string) error {
 
 // wantFinalValue reports a violation unless all nodes return want, once late messages have arrived.
 func (w *world) wantFinalValue(key, want string) {
-	time.Sleep(10 * time.Second)
+	time.Sleep(10 * time.Second) // until any delayed write would have run
 	for _, p := range w.all() {
 		if r, _, err := p.router.Get(p.life, key, replication.LevelDefault); err != nil || string(r.Value) != want {
 			w.report(lateWrite, "%s returns %q, %v, want %q", p, r.Value, err, want)
@@ -74,7 +74,7 @@ func TestAPausedOwnerDoesNotStartAFailedWrite(t *testing.T) {
 			w.report(stuck, "the write returned %v", err)
 		}
 		close(resume)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // lets the resumed owner run
 		(<-partition)()
 		w.wantLength(owner, "9/key", 0)
 	})
@@ -86,7 +86,7 @@ func TestOnlyForwardedWritesFailLate(t *testing.T) {
 		w.isolate(sender)
 		w.background.Go(func() { _ = sender.writeValue("9/forwarded", "v") })
 		for range 8 {
-			time.Sleep(500 * time.Millisecond)
+			time.Sleep(500 * time.Millisecond) // spreads the requests over time
 			began := time.Now()
 			if err := sender.writeValue("9/key", "v"); err == nil || time.Since(began) > 2*time.Second {
 				w.report(stuck, "a later write returned %v after %v", err, time.Since(began))
