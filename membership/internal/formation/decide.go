@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Action is what a node does next.
+// Action is the next step of a node.
 type Action string
 
 // The actions.
@@ -52,7 +52,7 @@ var (
 	errLooking  = errors.New("this node is a single-node cluster and is still looking for the cluster to join")
 )
 
-// Decide returns what a node should do next. It does not modify f.
+// Decide returns the next step of a node. It does not modify f.
 func Decide(f Facts) Decision {
 	hosts := f.hosts()
 	switch {

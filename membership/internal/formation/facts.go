@@ -40,7 +40,7 @@ type Flags struct {
 	CannotJoin                   error
 }
 
-// Saved is what the data directory shows.
+// Saved is the state in the data directory.
 type Saved struct {
 	// ID is the node id. Cluster is the id of its cluster, or "".
 	ID, Cluster string
@@ -61,7 +61,7 @@ type Peer struct {
 	// Cluster is the id of its cluster, or "". IsJoinable reports whether a seed leads to that cluster.
 	Cluster    string
 	IsJoinable bool
-	// These fields are what the peer has announced about itself.
+	// The peer has announced these fields.
 	IsMember, IsDiscovering, IsReplica, IsStopped, JoinOnly, HasWrites, HasUnjoined bool
 	// IsGone reports whether the peer has stopped or is presumed dead.
 	IsGone bool

@@ -40,7 +40,7 @@ func (c *Collector) vacateBlockers(ctx context.Context, passed time.Duration) {
 	}
 }
 
-// awaitBlockers bounds the tombstones that are kept for members that are merely slow. Commits wait for each one that
+// awaitBlockers bounds the tombstones that are kept for members that are merely slow. Writes wait for each one that
 // blocks more than half of Config.TombstoneLimit, so that it receives all further tombstones and can catch up.
 func (c *Collector) awaitBlockers() {
 	if c.cfg.TombstoneLimit == nil {

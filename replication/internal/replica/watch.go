@@ -144,7 +144,7 @@ func (w *Watch) Delivered() *seen.Set { return w.delivered }
 
 // Next waits for the next batch and returns it. After an error of ctx, it can be called again
 // without losing changes. Other errors wrap ErrNotReady if this node is no longer synced, ErrBehind if
-// it is cut off from the majority, or ErrDamaged if it does not know all its keys.
+// it is partitioned from the majority, or ErrDamaged if it does not know all its keys.
 // The client can then resume on another node.
 func (w *Watch) Next(ctx context.Context) (Batch, error) {
 	for {
