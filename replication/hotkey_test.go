@@ -68,6 +68,42 @@ func TestAReadOfAllMembersRepairsAMemberThatHasMadeAPromise(t *testing.T) {
 	})
 }
 
+// The second read is blocked while the proposal of the first awaits its last replies.
+func TestABlockedReadSeesAWriteThatCompletedBeforeItStarted(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		cl.put(t, "ab", record("k", "old", at(-1)))
+		cl.promise(t, "c")
+		stored := make(chan struct{}, 2)
+		var isDelayed atomic.Bool
+		isDelayed.Store(true)
+		a.peers.lost = func(ctx context.Context, what, _ string) error {
+			if what != "write" || a.countCalls("fence") == 0 || !isDelayed.Load() {
+				return nil
+			}
+			select {
+			case stored <- struct{}{}:
+			default:
+			}
+			return takes(500 * time.Millisecond)(ctx)
+		}
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(func() { clientRequests["get"].mustRun(t, a, replication.LevelAll) })
+		<-stored
+		<-stored
+		isDelayed.Store(false)
+
+		cl.put(t, "ab", record("k", "new", at(70)))
+		if _, err := cl["c"].store.Promise("k", at(80)); err != nil {
+			t.Fatal(err)
+		}
+		if got, _, err := a.Get(t.Context(), "k", replication.LevelAll); err != nil || string(got.Value) != "new" {
+			t.Errorf("got %q and the error %v, want the value that a majority had before the read", got.Value, err)
+		}
+	})
+}
+
 func TestAKeySettlesUnderBusyReaders(t *testing.T) {
 	jittery := func(ctx context.Context) error { return takes(5*soon + rand.N(5*soon))(ctx) }
 	for _, level := range readLevels {
