@@ -1,18 +1,11 @@
 // Package repair keeps this node's data consistent with its peers in the background (anti-entropy).
 // It serves no client requests. replication/CATCHUP.md explains the protocol with examples, and
-// package replication defines the terms.
-//
-// Every write has a unique identifier, its dot, and every node keeps the set of dots that it has
-// seen. A node that has seen a dot has its record or a newer record of the same key. Comparing two
-// seen sets therefore shows which writes a node lacks, without reading any keys.
+// package replication defines the terms that are not listed here.
 //
 // # Terms
 //
 //   - Config, Members, View: the node's [replica.Config], its interface to package membership, and
 //     the snapshot of the cluster that this interface returns.
-//   - synced: the node has caught up, so its replies count for reads.
-//   - old copy: data that was rolled back, such as a disk restored from a snapshot.
-//   - generation: a number that increases whenever a node discards its data.
 //   - missed write: a write whose dot this node has not seen.
 //   - lost record: a record whose dot this node has seen, but that is corrupt or missing.
 //   - fenced record: a record that the local replica rejects because it has promised a higher
@@ -55,10 +48,8 @@
 // If all writes of the pending set arrive in time, as they normally do, no request is sent, and the
 // set counts as pulled from that peer.
 //
-// A tombstone is stable once this node has pulled it from every other node, in either way or through
-// the relay. The Collector drops it after it has been stable on some node for Config.TombstoneAge, when
-// no older write can be in flight. While memory is short and all nodes are healthy, a fifth of that
-// age is enough; see Config.PurgeEarly.
+// A tombstone becomes stable in either way, or through the relay. "Collecting tombstones" in
+// replication/DESIGN.md explains when the Collector drops it.
 //
 // # Invariants
 //
