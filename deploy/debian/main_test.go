@@ -1,7 +1,10 @@
 package main
 
 import (
+	"bytes"
+	"crypto/md5"
 	"errors"
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -15,5 +18,18 @@ func TestASourceArchiveNeedsNoGitHistory(t *testing.T) {
 	}
 	if got, err := commitTime(t.Context()); !got.Equal(want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+}
+
+// Otherwise the upgrade to the next release would take the template for an edited configuration, and keep it.
+func TestPostinstRecognizesTheTemplate(t *testing.T) {
+	template, templateErr := os.ReadFile("default")
+	script, scriptErr := os.ReadFile("postinst")
+	if err := errors.Join(templateErr, scriptErr); err != nil {
+		t.Fatal(err)
+	}
+	template = bytes.ReplaceAll(template, []byte("\r\n"), []byte("\n")) // in a checkout on Windows
+	if sum := fmt.Appendf(nil, "%x", md5.Sum(template)); !bytes.Contains(script, sum) {
+		t.Errorf("add the checksum %s to is_template in postinst", sum)
 	}
 }

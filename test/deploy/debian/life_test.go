@@ -93,7 +93,7 @@ func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 func TestTheCommentsInTheConfigurationLeadToAClosedCluster(t *testing.T) {
 	t.Parallel()
 	m := install(t)
-	m.Run("sed -n 's/^#   //p' /etc/default/snakes > /srv/commands && head -n 1 /srv/commands | sh -e")
+	m.Run("sed -n 's/^#   //p' /etc/default/snakes > /srv/commands && head -n -1 /srv/commands | sh -e")
 	m.Run("sed -i -E -e '/^#SNAKES_(CLUSTER_SIZE|JOIN_ONLY)=/d' -e 's/^#SNAKES_/SNAKES_/' -e 's/^SNAKES_JOIN=.*/SNAKES_JOIN=127.0.0.1/' /etc/default/snakes && systemctl restart snakes")
 	m.Run(`$(tail -n 1 /srv/commands) --wait ready && $(tail -n 1 /srv/commands) | grep ', protected$'`)
 	m.Run("snakes put greeting hello") // root finds the token of the local node

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -58,6 +59,9 @@ type fleet struct {
 	checkout readme.Options
 }
 
+// buildCommand matches the manual's command that builds the package, and its version.
+var buildCommand = regexp.MustCompile(`go run \./deploy/debian -version (\S+)`)
+
 // newFleet returns machines without the package. On the operator's machine scp and ssh reach them
 // without a network.
 func newFleet(t *testing.T) *fleet {
@@ -97,7 +101,8 @@ func newFleet(t *testing.T) *fleet {
 	cluster.Must(t, os.Mkdir(checkout, 0o755))
 	f.checkout = readme.Options{Dir: own, Work: checkout, Path: programs, Rewrite: func(command string) string {
 		command = strings.Replace(command, "go install ./cmd/snakes", "command -v snakes > /dev/null", 1)
-		return strings.Replace(command, "go run ./deploy/debian -version 1.8.0", "mkdir dist && cp "+filepath.Join(dir, filepath.Base(current))+" dist/snakes_1.7.0-1_amd64.deb && echo made", 1)
+		built := filepath.Join(dir, filepath.Base(current))
+		return buildCommand.ReplaceAllString(command, "mkdir dist && cp "+built+" dist/snakes_${1}-1_amd64.deb && echo made")
 	}}
 	return f
 }
