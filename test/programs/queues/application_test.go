@@ -38,6 +38,7 @@ type job struct {
 	kind           string
 	submitted      time.Time
 	isAcknowledged bool
+	hasFailed      bool // the producer has reported an error
 	runs           int
 }
 
@@ -106,6 +107,7 @@ func (a *application) record(line string) {
 		a.checkRun(id, j)
 	case j != nil && (event == "queued" || event == "failed"):
 		j.isAcknowledged = event == "queued"
+		j.hasFailed = event == "failed"
 	default:
 		if event == "exited" {
 			a.restarts++

@@ -3,6 +3,7 @@
 package queues
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -72,6 +73,30 @@ func TestConsumerGroupLibrariesFailOverFromAKilledNode(t *testing.T) {
 	w.awaitProgress()
 	w.stop()
 	w.awaitSafeJobs()
+}
+
+// A write with an unknown outcome gets ERR. phpredis returns false for that code and for WRONGTYPE,
+// which Laravel does not check. Only WRONGTYPE can be provoked without a race.
+func TestLaravelReportsAnEnqueueThatGetsAnError(t *testing.T) {
+	t.Parallel()
+	b := startSnakes(t)
+	b.startHAProxy()
+	if reply := b.send("127.0.0.1:6379/9", "set", "queues:default", "a string"); reply != "OK\n" {
+		t.Fatalf("SET returned %q", reply)
+	}
+	producer := laravel
+	producer.kinds = onlyImmediate
+	a := b.startProducer(producer)
+	a.submit(1)
+	b.Await(patience, "the enqueue has a result", func() error {
+		if len(a.find(func(j *job) bool { return j.isAcknowledged || j.hasFailed })) == 0 {
+			return errors.New("the producer has printed no result")
+		}
+		return nil
+	})
+	if lost := a.missing("immediate"); len(lost) > 0 {
+		t.Errorf("Laravel has acknowledged %q, which the cluster rejected", lost)
+	}
 }
 
 func TestTwentyFaultsLoseNoJob(t *testing.T) {

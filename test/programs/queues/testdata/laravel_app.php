@@ -1,7 +1,7 @@
 <?php
 error_reporting(E_ALL & ~E_DEPRECATED);
-foreach (['Queue', 'Redis', 'Events'] as $library) {
-    require_once "Illuminate/$library/autoload.php";
+foreach (['Predis', 'Illuminate/Queue', 'Illuminate/Redis', 'Illuminate/Events'] as $library) {
+    require_once "$library/autoload.php";
 }
 
 // SETTINGS
@@ -29,7 +29,7 @@ class Reporter implements Illuminate\Contracts\Debug\ExceptionHandler
 function connect(array $redis, array $queue): Illuminate\Queue\QueueManager
 {
     $capsule = new Illuminate\Queue\Capsule\Manager();
-    $capsule->getContainer()->instance('redis', new Illuminate\Redis\RedisManager(null, 'phpredis', ['jobs' => $redis]));
+    $capsule->getContainer()->instance('redis', new Illuminate\Redis\RedisManager(null, $redis['client'], $redis));
     $capsule->addConnection($queue);
     return $capsule->getQueueManager();
 }
