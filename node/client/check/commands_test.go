@@ -101,11 +101,11 @@ func TestRunFindsWhatIsWrongWithCommands(t *testing.T) {
 // themselves, or change.
 func TestRunFindsWhatServersDoWrong(t *testing.T) {
 	isKey := func(q *http.Request) bool { return !strings.HasPrefix(q.URL.Path, "/-/") }
-	refuseWith := func(problem string) func(http.ResponseWriter, *http.Request) bool {
+	refuseWith := func(status int, problem string) func(http.ResponseWriter, *http.Request) bool {
 		return func(w http.ResponseWriter, q *http.Request) bool {
 			refuses := isKey(q) && q.Method == http.MethodPut && rand.IntN(10) == 0
 			if refuses {
-				w.WriteHeader(http.StatusServiceUnavailable)
+				w.WriteHeader(status)
 				_, _ = w.Write([]byte(problem))
 			}
 			return refuses
@@ -137,8 +137,9 @@ func TestRunFindsWhatServersDoWrong(t *testing.T) {
 			}
 			return lies
 		}, "was deleted in an earlier round"},
-		"writes are refused":           {refuseWith(`{"written":false}`), "not served, although a majority was available"},
-		"nothing, but have much to do": {refuseWith(`{"type":"urn:snakes:error:overloaded","written":false}`), ""},
+		"writes are refused":           {refuseWith(503, `{"written":false}`), "not served, although a majority was available"},
+		"nothing, but have much to do": {refuseWith(503, `{"type":"urn:snakes:error:overloaded","written":false}`), ""},
+		"disks are full between polls": {refuseWith(507, `{"type":"urn:snakes:error:disk-full","written":false}`), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
