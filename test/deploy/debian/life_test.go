@@ -92,13 +92,14 @@ func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 
 func TestTheCommentsInTheConfigurationLeadToAClosedCluster(t *testing.T) {
 	t.Parallel()
+	cluster.NeedPrograms(t, "redis-cli")
 	m := install(t)
 	m.Run("sed -n 's/^#   //p' /etc/default/snakes > /srv/commands && head -n -1 /srv/commands | sh -e")
 	m.Run("sed -i -E -e '/^#SNAKES_(CLUSTER_SIZE|JOIN_ONLY)=/d' -e 's/^#SNAKES_/SNAKES_/' -e 's/^SNAKES_JOIN=.*/SNAKES_JOIN=127.0.0.1/' /etc/default/snakes && systemctl restart snakes")
 	m.Run(`$(tail -n 1 /srv/commands) --wait ready && $(tail -n 1 /srv/commands) | grep ', protected$'`)
 	m.Run("snakes put greeting hello") // root finds the token of the local node
-	fails(t, m, "snakes put greeting hello --server 127.0.0.1:9000")
-	m.Run(`bash -c 'exec 3<> /dev/tcp/127.0.0.1/9000; printf "FLUSHALL\r\n" >&3; head -n 1 <&3' | grep '^-NOAUTH'`)
+	m.Run("snakes put greeting hello --server https://127.0.0.1:9000 --cacert /etc/snakes/ca.pem 2>&1 | grep -i token")
+	m.Run("redis-cli --tls --cacert /etc/snakes/ca.pem -p 9000 flushall | grep ^NOAUTH")
 }
 
 // The package scripts must also work where no service manager runs, such as in a container.
