@@ -79,7 +79,7 @@
 //
 // # Interpreting the results
 //
-// The figures of the current release are in README.md. Short rounds vary widely
+// README.md has the published figures. Short rounds vary widely
 // on a small virtual machine, and even more between machines, so compare systems only within
 // one run. The load generator and all servers share the same cores, so the figures are not suitable
 // for capacity planning.
