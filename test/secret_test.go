@@ -183,7 +183,7 @@ func rotationCommands(t *testing.T) (commands []string) {
 	t.Helper()
 	page, err := os.ReadFile("../node/docs/security.md")
 	must(t, err)
-	_, section, _ := strings.Cut(string(page), "three steps")
+	_, section, _ := strings.Cut(string(page), "\n### Rotating the cluster secret\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	for line := range strings.Lines(section) {
 		if command, found := strings.CutPrefix(line, "$ "); found && strings.HasPrefix(command, "snakes secret ") {
