@@ -17,7 +17,7 @@ const (
 	SenderPerson
 	// SenderService is a service account, such as that of a proxy.
 	SenderService
-	// SenderElsewhere means that no local socket is the other end of the connection.
+	// SenderElsewhere means that no local process has the other end of the connection open.
 	SenderElsewhere
 	// SenderHidden means that the user is not mapped into this process's user namespace. It may be
 	// a person or a service.

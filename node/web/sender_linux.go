@@ -61,17 +61,15 @@ func mapsAllUsers(table string) bool {
 	return mapped >= math.MaxUint32 // the last of the 2^32 ids means "no user"
 }
 
-// timeWait is the TCP state TIME_WAIT, in which a socket no longer has an owner.
-const timeWait = "06"
-
 // findSocketOwner returns the user id of the socket in table with the given source and destination.
+// It skips sockets without an inode. Their process has closed them, and Linux may list them as root's.
 func findSocketOwner(table io.Reader, from, to netip.AddrPort) (uid int, found bool) {
 	lines := bufio.NewScanner(table)
 	for lines.Scan() {
 		// The first fields are the index, local address, remote address and state. The user is the
-		// eighth.
+		// eighth, and the inode the tenth.
 		fields := strings.Fields(lines.Text())
-		if len(fields) < 8 || fields[3] == timeWait || !isAddress(fields[1], from) || !isAddress(fields[2], to) {
+		if len(fields) < 10 || fields[9] == "0" || !isAddress(fields[1], from) || !isAddress(fields[2], to) {
 			continue
 		}
 		uid, err := strconv.Atoi(fields[7])

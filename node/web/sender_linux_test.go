@@ -32,7 +32,11 @@ func TestTheKernelNamesTheUserOfAConnection(t *testing.T) {
 			if got := findSocketUser(from, netip.AddrPortFrom(to.Addr(), to.Port()^1)); got != SenderElsewhere {
 				t.Errorf("listening at %s, %s, another port: got %v, want no socket", listen, dial, got)
 			}
-			_, _, _ = client.Close(), server.Close(), l.Close()
+			_ = client.Close()
+			if got := findSocketUser(from, to); got != SenderElsewhere {
+				t.Errorf("listening at %s, %s, closed by the client: got %v, want no owner", listen, dial, got)
+			}
+			_, _ = server.Close(), l.Close()
 		}
 	}
 }
