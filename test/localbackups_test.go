@@ -59,6 +59,9 @@ func TestBackupsInADirectoryOnEachMachine(t *testing.T) {
 	holder.Start("--join", survivor.Addr())
 	awaitBackup(second)
 
+	if _, stderr, code := execSnakes(t, survivor, "restore", t.TempDir()); code != 1 || !strings.Contains(stderr, survivor.Name+" took the newest backup") {
+		t.Errorf("with an empty directory: got the exit code %d and %s", code, stderr)
+	}
 	_, stderr, code := execSnakes(t, survivor, "restore", first, "--as-new", "--yes")
 	_, command, _ := strings.Cut(stderr, "$ snakes ")
 	if code != 1 || !strings.Contains(stderr, survivor.Name+" has a newer backup") {

@@ -154,6 +154,9 @@ already been restored.
 				options.AsNew = true
 			}
 			in, err := r.openBackup(cmd, args[0], source)
+			if errors.As(err, new(noBackupError)) && source.before == "" && !backupstore.IsURL(args[0]) {
+				return fmt.Errorf("%w%s", err, r.describeBackupHolder(cmd))
+			}
 			if err != nil {
 				return err
 			}

@@ -141,8 +141,8 @@ func (r *remoteCommands) chooseBackup(
 		return "", err
 	}
 	if len(entries) == 0 {
-		return "", fmt.Errorf("%s is a directory without backups that snakes has named; specify a file",
-			store.Location(""))
+		return "", noBackupError{fmt.Errorf("%s is a directory without backups that snakes has named; specify a file",
+			store.Location(""))}
 	}
 	limit := ""
 	if !before.IsZero() {
@@ -164,8 +164,8 @@ func (r *remoteCommands) chooseBackup(
 		fmt.Fprint(r.stderr, describeLoss(entry, entries[i+1:], scope), describeLastGood(entry, entries[i+1:]))
 		return entry.String(), nil
 	}
-	return "", fmt.Errorf("%s has no intact backup%s; list the backups with 'snakes backups'",
-		store.Location(""), limit)
+	return "", noBackupError{fmt.Errorf("%s has no intact backup%s; list the backups with 'snakes backups'",
+		store.Location(""), limit)}
 }
 
 // checkOneCluster rejects backups of several clusters, because after a disaster the newest one belongs
