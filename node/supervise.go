@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/sleep"
@@ -62,13 +63,15 @@ func (n *Node) handleReload() {
 // statusLine returns a one-line summary of this node's readiness and the number of live members.
 func (n *Node) statusLine() string {
 	s := n.membership.Snapshot()
-	if !s.Joined() {
-		return fmt.Sprintf("Joining at %s: no member of cluster %s has been reached yet", n.Address(), n.cfg.Cluster)
+	err := n.status.Ready()
+	reason := strings.Join(strings.Fields(fmt.Sprint(err)), " ") // a line break would start another variable
+	if err != nil && !s.Joined() {
+		return fmt.Sprintf("Joining at %s: %s", n.Address(), reason)
 	}
 	members := fmt.Sprintf("%d of %s alive in cluster %s",
 		s.Alive(), verdict.Count(s.Known(), "member", "members"), n.cfg.Cluster)
-	if err := n.status.Ready(); err != nil {
-		return fmt.Sprintf("Not ready at %s: %v; %s", n.Address(), err, members)
+	if err != nil {
+		return fmt.Sprintf("Not ready at %s: %s; %s", n.Address(), reason, members)
 	}
 	return fmt.Sprintf("Ready at %s; %s", n.Address(), members)
 }

@@ -136,7 +136,7 @@ func TestNodeThatFindsNobodyIsReadyAndSaysThatItLooks(t *testing.T) {
 	m := newManager(t)
 	n := m.node([]string{"--join", "127.0.0.1:1"})
 	n.Launch()
-	m.awaitStatus(m.awaitLine(0, "READY=1"), "Joining at "+n.Addr()+": no member of cluster ")
+	m.awaitStatus(m.awaitLine(0, "READY=1"), "Joining at "+n.Addr()+": no cluster member has been reached yet: 127.0.0.1:1")
 	if r := n.Do(http.MethodGet, "/-/ready", ""); r.Status != http.StatusServiceUnavailable {
 		t.Errorf("/-/ready: got %d, want 503: the unit is up, the node not ready", r.Status)
 	}
