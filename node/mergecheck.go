@@ -42,21 +42,29 @@ func (n *Node) checkMerge(ctx context.Context, id, address string) error {
 		lost = slices.DeleteFunc(slices.Clone(used), func(number int) bool { return !isAtomic[number] })
 	}
 	if len(lost) > 0 {
+		restore := "restore the backup"
+		if lost[0] == 0 && !n.databases.Store.HasHead(0) {
+			restore += " (database 0 with --db 0 --into 0)"
+		}
 		return fmt.Errorf("joining the cluster at %s would drop this node's keys in %s (%s), "+
 			"so its data is untouched; "+
 			"either restart it without --join and let the other nodes join it with empty data directories, "+
-			"or back it up after that restart, move its data directory away, join, and restore the backup",
-			address, verdict.Count(len(lost), "atomic database", "atomic databases"), verdict.FormatRanges(lost))
+			"or back it up after that restart, move its data directory away, join, and %s",
+			address, verdict.Count(len(lost), "atomic database", "atomic databases"), verdict.FormatRanges(lost), restore)
 	}
 	n.merge.checked.Store(&used)
 	return nil
 }
 
 // usedDatabases returns the numbers of the databases with live keys under their prefixes, in ascending order.
+// Keys without a number count for database 0 only if Redis clients use them, because HTTP clients keep seeing them.
 func (n *Node) usedDatabases() []int {
 	numbers := slices.AppendSeq(n.databases.Store.Local(), maps.Keys(n.store.Databases()))
 	slices.Sort(numbers)
 	return slices.DeleteFunc(slices.Compact(numbers), func(number int) bool {
+		if number == 0 && n.databases.Catalogue.HasSharedRedisKeys() {
+			return false
+		}
 		return !n.databases.Store.HasLiveKeys(number, n.store.Usage(atomicdb.Prefix(number)).Keys)
 	})
 }

@@ -15,7 +15,7 @@ import (
 
 // runWithDatabase runs a single node. With isAtomic, it creates database 1 without the flag.
 func runWithDatabase(t *testing.T, name string, isAtomic bool) *running {
-	n := run(t, Config{Name: name})
+	n := run(t, Config{Name: name, AnyKeys: true})
 	awaitTrue(t, "a ready node", func() bool { return n.status.Ready() == nil })
 	if isAtomic {
 		_, err := n.databases.Catalogue.Create(t.Context(), 1, atomicdb.Settings{})
@@ -100,5 +100,42 @@ func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
 	n.done <- nil
 	if archives, _ := filepath.Glob(filepath.Join(n.cfg.Data, "aside", "*")); !errors.Is(err, errMergeCancelled) || archives != nil {
 		t.Errorf("got %v and the archives %v, want a cancelled merge", err, archives)
+	}
+}
+
+func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		httpKey                  string
+		commands                 [][2]string
+		isAtomicThere, wantMerge bool
+	}{
+		"written by Redis": {"/1/k", [][2]string{{"set k v", "+OK"}}, true, false},
+		"stays ordinary":   {"/1/k", [][2]string{{"set k v", "+OK"}}, false, true},
+		"deleted":          {"/1/k", [][2]string{{"set k v", "+OK"}, {"del k", ":1"}}, true, true},
+		"written by HTTP":  {"/k", [][2]string{{"exists k", ":1"}, {"select 1", "+OK"}, {"set k v", "+OK"}}, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			other := runWithDatabase(t, "other", false)
+			if row.isAtomicThere {
+				_, err := other.databases.Catalogue.Create(t.Context(), 0, atomicdb.Settings{})
+				cluster.Must(t, err)
+			}
+			n := runWithDatabase(t, "single", false)
+			n.ask(t, "PUT", row.httpKey, "v")
+			conn := n.dialRedis(t)
+			for _, c := range row.commands {
+				conn.want(c[0], c[1])
+			}
+			n.stop(t)()
+			serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.port, Join: []string{other.Address()}})
+			await(t, "the outcome", func() bool {
+				if row.wantMerge {
+					return other.ask(t, "GET", row.httpKey, "") == "200 v"
+				}
+				return strings.Contains(ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 atomic database (0)")
+			})
+		})
 	}
 }

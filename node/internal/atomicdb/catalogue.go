@@ -24,7 +24,9 @@ type Catalogue struct {
 	listed      map[int]*listedDatabase // the map never changes
 	// isPristine is set while no Redis client can have written to a shared database 0 through this node.
 	isPristine atomic.Bool
-	hadZero    bool // only reportZeroSwitch uses it
+	// isSharedWriteSaved is set once sharedWritesState is known to exist.
+	isSharedWriteSaved atomic.Bool
+	hadZero            bool // only reportZeroSwitch uses it
 }
 
 // Info describes a database.

@@ -28,6 +28,10 @@ const (
 // pristineState names the entry in Config.State that exists while Catalogue.isPristine is set.
 const pristineState = "pristine"
 
+// sharedWritesState names the entry in Config.State that exists once a Redis client has written to the shared
+// database 0 of a single-node cluster.
+const sharedWritesState = "redis-zero"
+
 var errSharedKeys = errkind.Errorf(errkind.ErrSharedKeys,
 	"Database 0 has keys. If it becomes atomic, they stay where they are for HTTP clients, but Redis clients "+
 		"stop seeing them. Confirm that with force.")
@@ -45,7 +49,45 @@ func (c *Catalogue) BeginSharedWrite(ctx context.Context) (end func(isUnknown bo
 	if err == nil && number != None {
 		err = errNotReady(0, Creating)
 	}
+	if err == nil && !c.isSharedWriteSaved.Load() {
+		c.saveSharedWrite()
+	}
 	return w.End, err
+}
+
+// saveSharedWrite creates sharedWritesState if this node is the only member. Larger clusters never merge, and
+// their writes must not wait for this node's disk.
+func (c *Catalogue) saveSharedWrite() {
+	if !c.cfg.Replica.Members.View().IsOnlyMember() {
+		return
+	}
+	_, err := c.cfg.State.LoadState(sharedWritesState)
+	if err != nil {
+		err = c.cfg.State.SaveState(sharedWritesState, nil)
+	}
+	if err != nil { // the write may be a delete that frees disk space, and the next one retries
+		c.cfg.Logger.Warn("cannot record that Redis clients use database 0", "error", err)
+		return
+	}
+	c.isSharedWriteSaved.Store(true)
+}
+
+// HasSharedRedisKeys reports whether an atomic database 0 would hide keys from the Redis clients of this single
+// node: they have written to the shared database, and a key without a number is live.
+func (c *Catalogue) HasSharedRedisKeys() bool {
+	if _, err := c.cfg.State.LoadState(sharedWritesState); errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	if c.store.HasHead(0) && !c.isBeingCreated(0) {
+		return false // they are hidden already
+	}
+	now := c.cfg.Replica.Instant()
+	for key, meta := range c.store.localRecords("") {
+		if NumberOf(key) == None && !replication.IsInternalKey(key) && !meta.Deleted && !now.IsExpired(meta.Ends) {
+			return true
+		}
+	}
+	return false
 }
 
 // IsZeroShared reports whether this node knows that database 0 is ordinary and is not about to be created. c may
