@@ -33,6 +33,10 @@ type joiner struct {
 	// hostSettings has the last settings of the members for Config.CheckJoin, by id. They are kept, so
 	// that a restart of a member does not let this node in. Only runMaintenance uses it.
 	hostSettings map[string]string
+	// silentSince has the time of the first missing response of the other members, by id.
+	silentSince map[string]time.Time
+	// savedExclusion is the content of excludedState, or "" if that state does not exist.
+	savedExclusion string
 	// loggedWaiting is the reason that reportWaiting logged last, at warnedAt.
 	loggedWaiting string
 	warnedAt      time.Time
@@ -88,7 +92,7 @@ func (j *joiner) findCluster(ctx context.Context) error {
 		return j.bootstrap(d)
 	}
 	if d.EndsExclusion {
-		j.view.setExclusion(nil)
+		j.recordExclusion(nil)
 	}
 	for _, host := range d.Hosts {
 		if j.joinCluster(ctx, before, host) {

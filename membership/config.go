@@ -75,10 +75,9 @@ type Config struct {
 	// Settings is a short text that this node sends with its messages and responses, because gossip has no space
 	// for it; see Member.Settings.
 	Settings string
-	// CheckJoin, if not nil, returns why this node must not join a cluster that it has never been in. It receives the
-	// Settings of the members that have responded. isConclusive is set if they are a majority of a cluster that has
-	// formed. The node retries after an error, except that Fatal delivers one that wraps ErrOtherHistory.
-	CheckJoin func(settings []string, isConclusive bool) error
+	// CheckJoin, if not nil, returns why this node must not join a cluster that it has never been in. The node
+	// retries after an error, except that Fatal delivers one that wraps ErrOtherHistory.
+	CheckJoin func(JoinSurvey) error
 	// CheckMerge, if not nil, returns why this single-node cluster with writes must not merge into the cluster of
 	// the member id at address. It precedes CheckJoin, and an error has the same effect.
 	CheckMerge func(ctx context.Context, id, address string) error

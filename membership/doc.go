@@ -75,7 +75,8 @@
 //     it announces that it is synced only while all members are of this release or a later one.
 //   - A new replica, and a node that rejoins after its removal, joins only once half of the running
 //     members can reach it. Members before release 1.6.0 do not check that.
-//   - A node that [Config.CheckJoin] has excluded neither joins nor bootstraps a cluster.
+//   - A node that [Config.CheckJoin] has excluded neither joins nor bootstraps a cluster. The exclusion of a
+//     single-node cluster survives a restart with seeds.
 //   - Only enrolled nodes are ever live. A node of this cluster is enrolled when it gossips, and
 //     before [Membership.Admit] accepts a request from it. It is then listed until it is removed,
 //     even while it is away. A snapshot also lists discovering nodes and nodes that are about to be

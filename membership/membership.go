@@ -126,6 +126,7 @@ func New(cfg Config) (*Membership, error) {
 		return nil, err
 	}
 	m.keeper.loadAbsences()
+	m.joiner.loadExclusion()
 	address, err := m.gossip.findAddress(context.Background())
 	if err != nil {
 		return nil, fmt.Errorf("determine the address to advertise: %w", err)
@@ -167,7 +168,7 @@ func assemble(cfg Config) *Membership {
 	m.leaver = &leaver{env: e, view: m, messenger: m.messenger, proposer: m.proposer, leaveLock: make(chanLock, 1)}
 	m.joiner = &joiner{
 		env: e, view: m, messenger: m.messenger, clones: m.clones,
-		hostSettings: make(map[string]string),
+		hostSettings: make(map[string]string), silentSince: make(map[string]time.Time),
 	}
 	m.dialer = &dialer{
 		env: e, view: m, messenger: m.messenger, gossip: m.gossip, clones: m.clones, foreign: m.foreign,

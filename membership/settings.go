@@ -1,9 +1,12 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
@@ -31,6 +34,21 @@ func (m *Membership) recordSettings(id, settings string) {
 	}
 }
 
+// silenceIntervals is the number of probe intervals for which the join check awaits a member that does not
+// gossip. A new node cannot tell a paused or restarting member from a dead one any sooner.
+const silenceIntervals = 30
+
+// JoinSurvey is what a new node has learned from the members, for Config.CheckJoin.
+type JoinSurvey struct {
+	// Settings has the Config.Settings of the members that have responded.
+	Settings []string
+	// IsConclusive is set if those members are a majority of a cluster that has formed.
+	IsConclusive bool
+	// Awaited has the sorted names of the members that may still respond. It is empty if the survey would not be
+	// conclusive even with their responses.
+	Awaited []string
+}
+
 // checkSettings applies Config.CheckJoin to the cluster that the member host has described in a.
 func (j *joiner) checkSettings(ctx context.Context, host string, a response) error {
 	r := a.Update.Knowledge.Roster
@@ -38,8 +56,8 @@ func (j *joiner) checkSettings(ctx context.Context, host string, a response) err
 		return nil
 	}
 	j.hostSettings[host] = a.Settings
-	var mu sync.Mutex // guards j.hostSettings and settings
-	var settings []string
+	var mu sync.Mutex // guards j.hostSettings, j.silentSince and survey
+	var survey JoinSurvey
 	forAll(r.Members(), func(id string) {
 		var reply response
 		i, err := decodeInfo(a.Update.Infos[id], j.cfg.Now())
@@ -52,10 +70,27 @@ func (j *joiner) checkSettings(ctx context.Context, host string, a response) err
 			j.hostSettings[id] = reply.Settings
 		}
 		if last, known := j.hostSettings[id]; known {
-			settings = append(settings, last)
+			survey.Settings = append(survey.Settings, last)
+		} else if !roster.IsVacancy(id) && j.mayStillRespond(id) {
+			survey.Awaited = append(survey.Awaited, cmp.Or(i.Name, id))
 		}
 	})
-	return j.cfg.CheckJoin(settings, a.Founders == nil && len(settings) > len(r.Members())/2)
+	isEnough := func(responses int) bool { return a.Founders == nil && responses > len(r.Members())/2 }
+	survey.IsConclusive = isEnough(len(survey.Settings))
+	if !isEnough(len(survey.Settings) + len(survey.Awaited)) {
+		survey.Awaited = nil
+	}
+	slices.Sort(survey.Awaited)
+	return j.cfg.CheckJoin(survey)
+}
+
+// mayStillRespond reports whether the join check should await a member that has not responded.
+func (j *joiner) mayStillRespond(id string) bool {
+	if j.silentSince[id].IsZero() {
+		j.silentSince[id] = time.Now()
+	}
+	p, _ := j.view.peerOf(id)
+	return !p.isGone() || time.Since(j.silentSince[id]) < silenceIntervals*j.cfg.ProbeInterval
 }
 
 // setExclusion sets Snapshot.Exclusion.
@@ -80,7 +115,7 @@ func (j *joiner) passesJoinCheck(ctx context.Context, host formation.Peer, a res
 	if ctx.Err() != nil {
 		return false // the members had no time to respond
 	}
-	j.view.setExclusion(err)
+	j.recordExclusion(err)
 	if errors.Is(err, ErrOtherHistory) {
 		j.exit.reportFatal(err)
 	} else if err != nil {

@@ -3,6 +3,8 @@ package membership_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,12 +15,12 @@ import (
 
 var errExcluded = errors.New("excluded by the test")
 
-// excludedWhile keeps a node out while isWrong is set and the responses of the members are conclusive.
+// excludedWhile keeps a node out while isWrong is set and the responses of the members are or may become conclusive.
 func excludedWhile(isWrong *atomic.Bool) option {
 	isWrong.Store(true)
 	return func(n *node) {
-		n.config.CheckJoin = func(_ []string, isConclusive bool) error {
-			if isWrong.Load() && isConclusive {
+		n.config.CheckJoin = func(survey membership.JoinSurvey) error {
+			if isWrong.Load() && (survey.IsConclusive || len(survey.Awaited) > 0) {
 				return errExcluded
 			}
 			return nil
@@ -54,6 +56,20 @@ func TestTheJoinCheckIsInconclusiveWithoutAMajority(t *testing.T) {
 		c.kill()
 		d := net.start(t, named("d"), seedsOf(a), excludedWhile(new(atomic.Bool)))
 		until(t, func() string { return unless(d.Snapshot().Joined(), "got %v", d.JoinProblem()) })
+	})
+}
+
+func TestTheJoinCheckAwaitsASlowMemberBesideADeadOne(t *testing.T) {
+	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
+		c.kill()
+		net.split(b)
+		d := net.start(t, named("d"), seedsOf(a), excludedWhile(new(atomic.Bool)))
+		time.Sleep(25 * pace) // several requests time out
+		net.heal()
+		time.Sleep(longWait) // on the fake clock
+		if d.Snapshot().Joined() || !errors.Is(d.JoinProblem(), errExcluded) {
+			t.Fatalf("got %s and %v", d.picture(), d.JoinProblem())
+		}
 	})
 }
 
@@ -120,5 +136,38 @@ func TestASingleNodeThatCannotMergeStaysOutUntilTheOthersJoinIt(t *testing.T) {
 		fresh := net.start(t, at(others[0].address), seedsOf(single))
 		awaitOneCluster(t, single, fresh)
 		must(t, single.JoinProblem())
+	})
+}
+
+func TestAnExclusionSurvivesRestartsUntilOneWithoutSeeds(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		single := net.start(t)
+		single.stop()
+		others := net.startEach(t, newAddresses(2), seeds(newAddresses(2)...))
+		awaitOneCluster(t, others...)
+		cannotMerge := func(n *node) {
+			n.config.Writes = func() uint64 { return 1 }
+			n.config.CheckMerge = func(context.Context, string, string) error { return errExcluded }
+		}
+		single = net.restart(t, single, seedsOf(others...), cannotMerge)
+		awaitApart(t, single, errExcluded.Error())
+		for _, n := range others {
+			n.kill()
+		}
+		for i, start := range []struct {
+			seeds        []*node
+			wantExcluded bool
+		}{{others, true}, {others, true}, {nil, false}, {others, false}} {
+			single.kill()
+			single = net.restart(t, single, seedsOf(start.seeds...), cannotMerge)
+			for range 2 {
+				got := single.Snapshot().Exclusion
+				if strings.Contains(fmt.Sprint(got), errExcluded.Error()) != start.wantExcluded {
+					t.Fatalf("restart %d: got %v, want an exclusion: %t", i, got, start.wantExcluded)
+				}
+				time.Sleep(longWait) // on the fake clock
+			}
+		}
 	})
 }

@@ -71,6 +71,10 @@ func (n *Node) printBanner() {
 
 // printWarnings warns of unauthenticated network access, and of settings that have no effect.
 func (n *Node) printWarnings() {
+	if n.settings.BootstrapExpectIgnored {
+		n.logger.Warn("--bootstrap-expect has no effect without --join, so this node bootstraps a new cluster " +
+			"whenever its data directory is empty; add --join with the addresses of all members")
+	}
 	if n.cfg.isExposed() {
 		fmt.Fprintf(n.cfg.Output,
 			"WARNING: --insecure: any client that can connect to %s can read and write all keys.\n", n.address)
@@ -244,5 +248,5 @@ func (n *Node) currentAdvice() string {
 	if s.Joined() && s.Known() == 2 {
 		return twoMembersAdvice
 	}
-	return ""
+	return n.trustAdvice()
 }

@@ -36,6 +36,22 @@ func (n *Node) loadCertificate() (err error) {
 	return err
 }
 
+// findCertificateHosts checks that the CA permits the hosts that clients are directed to, and starts collecting
+// the other hosts of this node. The port must be open.
+func (n *Node) findCertificateHosts() error {
+	ca, ok := n.certificate.(*web.Authority)
+	if !ok {
+		return nil
+	}
+	host, _, _ := net.SplitHostPort(n.address) // always valid
+	if err := ca.Require(append(n.cfg.extraHosts(), host)); err != nil {
+		return newFileError(err, true)
+	}
+	seeds, _ := n.cfg.Seeds() // Validate has checked them
+	n.hosts.start(n.transport.Addr().Addr(), host, seeds)
+	return nil
+}
+
 // newClientTLSConfig returns the configuration for accepting clients. It ignores the server name
 // that a client requests, so that no client can obtain a certificate for a name of its choice.
 func (n *Node) newClientTLSConfig() *tls.Config {
@@ -44,11 +60,12 @@ func (n *Node) newClientTLSConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		NextProtos: []string{"http/1.1"},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			name, address := identify()
 			host, _, _ := net.SplitHostPort(address) // always valid
 			machine, _ := os.Hostname()              // empty after an error
-			return n.certificate.Current(slices.Concat(fixed, []string{name, host, machine}))
+			local, _, _ := net.SplitHostPort(hello.Conn.LocalAddr().String())
+			return n.certificate.Current(slices.Concat(fixed, n.hosts.including(local), []string{name, host, machine}))
 		},
 	}
 }
@@ -70,6 +87,22 @@ func (c Config) extraHosts() (hosts []string) {
 		hosts = append(hosts, strings.Trim(host, "[]"))
 	}
 	return hosts
+}
+
+// reportedSANs returns client.Settings.SANs.
+func (c Config) reportedSANs() []string {
+	if c.TLSCAKey == "" {
+		return nil
+	}
+	hosts := []string{}
+	for _, host := range c.extraHosts() {
+		if ip := net.ParseIP(host); ip != nil {
+			host = ip.String()
+		}
+		hosts = append(hosts, strings.ToLower(strings.TrimSuffix(host, ".")))
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
 }
 
 // checkTLS calls addIf for each rule about the TLS settings.

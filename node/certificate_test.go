@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -83,5 +84,18 @@ func TestTheCAIsReplacedWithoutClosingConnections(t *testing.T) {
 	cluster.Await(t, time.Minute, "both nodes to use the new CA", checkCluster)
 	if reply, err := redis.NewConn(conn).Do("echo", "open"); string(reply) != "open" {
 		t.Errorf("on the old connection: got %q, %v", reply, err)
+	}
+}
+
+func TestSettingsReportSANsAndAnIgnoredBootstrapExpect(t *testing.T) {
+	for want, cfg := range map[string]Config{
+		`[]string(nil) true`:                  {BootstrapExpect: 3},
+		`[]string{} false`:                    {TLSCAKey: "ca.key", BootstrapExpect: 3, Join: []string{"db1"}},
+		`[]string{"::1", "lb.example"} false`: {TLSCAKey: "ca.key", TLSSANs: []string{"LB.example., [0::1]", "lb.example"}},
+	} {
+		s := parseSettings(string(web.EncodeLine(cfg.settings(nil))))
+		if got := fmt.Sprintf("%#v %t", s.SANs, s.BootstrapExpectIgnored); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }

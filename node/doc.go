@@ -44,6 +44,7 @@
 //   - The Tracker of package backups, and its Scheduler if scheduled backups are configured.
 //   - leaveWhenOutgrown, on a replica under Serve.
 //   - notifyStatus and feedWatchdog, if there is a supervisor.
+//   - With a CA, one for each name in Config.Join until it resolves to this node. These start with the port.
 //
 // All except the server exit when their context is done. More goroutines start while the node runs:
 //

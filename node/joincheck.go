@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/token"
@@ -42,13 +43,16 @@ func (n *Node) trackAnonymousWrites() error {
 }
 
 // checkJoin implements membership.Config.CheckJoin.
-func (n *Node) checkJoin(settings []string, isConclusive bool) error {
+func (n *Node) checkJoin(survey membership.JoinSurvey) error {
 	var protected []sharedSettings
-	for _, text := range settings {
+	for _, text := range survey.Settings {
 		if member := parseSettings(text); member.Tokens {
 			protected = append(protected, member)
 		}
 	}
+	digests := n.tokenDigests()
+	mayMatch := func(s sharedSettings) bool { return !token.DigestsDiffer(digests, s.Digests) }
+	isContradicted := !n.cfg.Replica && !slices.ContainsFunc(protected, mayMatch)
 	switch {
 	case protected == nil:
 		return nil
@@ -63,10 +67,17 @@ func (n *Node) checkJoin(settings []string, isConclusive bool) error {
 		}
 		return fmt.Errorf("the members require tokens, but this node would serve all keys without one; "+
 			"restart it with %s as on the members, or with --open-to-clients", flags)
-	case isConclusive && !n.cfg.Replica && isOutvoted(n.tokenDigests(), protected):
+	case isContradicted && survey.IsConclusive && isOutvoted(digests, protected):
 		return errOtherTokens
+	case isContradicted && len(survey.Awaited) > 0:
+		return fmt.Errorf("the tokens of this node differ from those of the members that have responded, so it "+
+			"waits for a response from %s; copy the current token file to this node's --token-file",
+			strings.Join(survey.Awaited, ", "))
 	case n.mayHaveAnonymousWrites && n.writeCount() > 0:
 		return errAnonymousWrites
+	case isContradicted:
+		n.logger.Warn("joining with different tokens, because too few members confirm which are current; " +
+			"copy the current token file to all nodes")
 	}
 	return nil
 }

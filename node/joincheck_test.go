@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -95,5 +96,24 @@ func TestANodeRelaysOnlyTheViewsOfKnownNodes(t *testing.T) {
 	stranger := runShared(t, sharedTokens)
 	if got := nodes[0].askAs(t, shopToken, "GET", "/-/members?address="+stranger.Address(), ""); !strings.HasPrefix(got, "404") {
 		t.Errorf("got %s for a node of another cluster", got)
+	}
+}
+
+func TestOnlyAContradictedNodeWaitsForSlowMembers(t *testing.T) {
+	t.Parallel()
+	n := runWithTokens(t, Config{}, sharedTokens)
+	same := n.encodeSettings()
+	other := runWithTokens(t, Config{}, evictingTokens).encodeSettings()
+	for name, row := range map[string]struct {
+		survey membership.JoinSurvey
+		want   string
+	}{
+		"confirmed":    {membership.JoinSurvey{Settings: []string{other, same}, Awaited: []string{"b"}}, "<nil>"},
+		"contradicted": {membership.JoinSurvey{Settings: []string{other}, Awaited: []string{"b"}}, "a response from b"},
+		"no majority":  {membership.JoinSurvey{Settings: []string{other}}, "<nil>"},
+	} {
+		if got := fmt.Sprint(n.checkJoin(row.survey)); !strings.Contains(got, row.want) {
+			t.Errorf("%s: got %s, want %s", name, got, row.want)
+		}
 	}
 }

@@ -16,6 +16,7 @@ func (c Config) settings(flags map[string]string) client.Settings {
 	return client.Settings{
 		Tokens: c.hasTokens(), TLS: c.TLSCert != "" || c.TLSCAKey != "", Flags: flags,
 		Exposed: c.isExposed(), OpenToClients: c.isOpenToClients(), OpenConfirmed: c.OpenToClients,
+		SANs: c.reportedSANs(), BootstrapExpectIgnored: c.BootstrapExpect > 1 && len(c.Join) == 0,
 	}
 }
 

@@ -51,25 +51,29 @@ type liveNode struct {
 	shared sharedSettings
 }
 
-// parsedSnapshot caches the result of liveNodes.
+// parsedSnapshot caches what is derived from the settings in a snapshot.
 type parsedSnapshot struct {
 	source *membership.Snapshot
 	nodes  []liveNode
+	tls    tlsAgreement
 }
 
 // liveNodes returns the live nodes, including this one. The caller must not modify the result.
-func (n *Node) liveNodes() (nodes []liveNode) {
+func (n *Node) liveNodes() []liveNode { return n.parseSnapshot().nodes }
+
+func (n *Node) parseSnapshot() *parsedSnapshot {
 	s := n.membership.Snapshot()
 	if last := n.parsed.Load(); last != nil && last.source == s {
-		return last.nodes
+		return last
 	}
+	parsed := &parsedSnapshot{source: s, tls: compareTLS(s)}
 	for _, m := range s.Members {
 		if m.Live {
-			nodes = append(nodes, liveNode{m, parseSettings(m.Settings)})
+			parsed.nodes = append(parsed.nodes, liveNode{m, parseSettings(m.Settings)})
 		}
 	}
-	n.parsed.Store(&parsedSnapshot{s, nodes})
-	return nodes
+	n.parsed.Store(parsed)
+	return parsed
 }
 
 // countNodes returns the number of live nodes for which is returns true.

@@ -9,6 +9,11 @@ type Settings struct {
 	// CA is the start of the SHA-256 fingerprint of the CA in --tls-ca-key, or empty without that flag.
 	// [Members].Certificate is then the validity period of the CA.
 	CA string `json:"ca,omitempty"`
+	// SANs has the values of --tls-san, sorted and in lower case. It is nil without --tls-ca-key, and for releases
+	// before 1.9.0.
+	SANs []string `json:"tls_sans,omitzero"`
+	// BootstrapExpectIgnored reports that --bootstrap-expect has no effect, because the node lacks --join.
+	BootstrapExpectIgnored bool `json:"bootstrap_expect_ignored,omitempty"`
 	// Exposed, OpenToClients and OpenConfirmed have the same meaning as in [Members].
 	Exposed       bool `json:"exposed,omitempty"`
 	OpenToClients bool `json:"open_to_clients,omitempty"`

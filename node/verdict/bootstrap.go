@@ -80,3 +80,18 @@ func (c *cluster) skippedSeedProblems() []Problem {
 		Command: curlCommand(c.urlOf(seeds[0]), "/-/healthy"),
 	}}
 }
+
+// ignoredExpectProblems warns of the nodes that have --bootstrap-expect without --join.
+func (c *cluster) ignoredExpectProblems() (problems []Problem) {
+	for _, n := range c.running() {
+		if s := n.reportedSettings(); s != nil && s.BootstrapExpectIgnored {
+			problems = append(problems, Problem{
+				Code: CodeBootstrapExpectIgnored, Word: OK, Node: n.name(),
+				What: fmt.Sprintf("%s would bootstrap a second cluster after losing its data, because "+
+					"--bootstrap-expect has no effect without --join.", c.label(n)),
+				Do: "Restart the node with the addresses of all members in --join.",
+			})
+		}
+	}
+	return problems
+}

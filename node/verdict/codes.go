@@ -20,6 +20,9 @@ const (
 	CodeTwoClusters Code = "two-clusters"
 	// CodeSeedSkipped means that the cluster was formed without an address in --join.
 	CodeSeedSkipped Code = "seed-skipped"
+	// CodeBootstrapExpectIgnored means that a node has --bootstrap-expect without --join, so it would bootstrap a
+	// second cluster after losing its data.
+	CodeBootstrapExpectIgnored Code = "bootstrap-expect-ignored"
 	// CodeRosterDisagreement means that the nodes have different member lists.
 	CodeRosterDisagreement Code = "roster-disagreement"
 	// CodeSizeDisagreement means that the nodes have different values of --cluster-size.

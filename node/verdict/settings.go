@@ -139,8 +139,49 @@ func (c *cluster) differingFlagProblems() (problems []Problem) {
 			Code: CodeSettingsDiffer, Word: OK,
 			What: fmt.Sprintf("The outcome of a request depends on the node, because %s differs: %s.",
 				flag, strings.Join(reports, "; ")),
-			Do: "Restart the nodes that differ with the same " + flag + " as the others.",
+			Do: adviseOnFlag(flag, names),
 		})
+	}
+	return problems
+}
+
+// adviseOnFlag returns the remedy for a flag that differs. names has the names of the nodes by their value.
+func adviseOnFlag(flag string, names map[string][]string) string {
+	if flag != "--tls-ca-key" {
+		return "Restart the nodes that differ with the same " + flag + " as the others."
+	}
+	advice := "Copy the private CA file (ca.key) that clients trust to the path in --tls-ca-key on the other nodes, " +
+		"which reload it. If you are replacing the CA, that is the new file."
+	if without := names["not set"]; without != nil {
+		advice += " Then restart " + joinNames(without) + " with that flag."
+	}
+	return advice
+}
+
+// missingSANProblems reports the members that lack a --tls-san of at least two others. A name that only one member
+// has is probably its own.
+func (c *cluster) missingSANProblems() (problems []Problem) {
+	members := slices.DeleteFunc(c.members(), func(n *node) bool {
+		return n.reportedSettings() == nil || n.reportedSettings().SANs == nil
+	})
+	counts := make(map[string]int)
+	for _, n := range members {
+		for _, host := range n.reportedSettings().SANs {
+			counts[host]++
+		}
+	}
+	for _, n := range members {
+		missing := slices.DeleteFunc(slices.Sorted(maps.Keys(counts)), func(host string) bool {
+			return counts[host] < 2 || slices.Contains(n.reportedSettings().SANs, host)
+		})
+		if len(missing) > 0 {
+			problems = append(problems, Problem{
+				Code: CodeSettingsDiffer, Word: OK, Node: n.name(),
+				What: fmt.Sprintf("Clients that connect to %s may reject %s, because its --tls-san differs from "+
+					"that of the other members.", joinNames(missing), c.label(n)),
+				Do: "Restart the node with the additional flag --tls-san " + Quote(strings.Join(missing, ",")) + ".",
+			})
+		}
 	}
 	return problems
 }

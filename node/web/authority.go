@@ -85,8 +85,9 @@ type Authority struct {
 	file string
 	ca   atomic.Pointer[tls.Certificate] // never nil once it is loaded
 
-	mu   sync.Mutex // guards last
-	last issued
+	mu       sync.Mutex // guards last and required
+	last     issued
+	required []string // see Require
 }
 
 // issued is a server certificate together with its inputs.
@@ -103,6 +104,33 @@ func LoadAuthority(file string) (*Authority, error) {
 	return a, a.Load()
 }
 
+// Require returns an error unless the CA may certify hosts. Load then rejects a CA that may not.
+func (a *Authority) Require(hosts []string) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.required = hosts
+	return a.checkUsable(a.ca.Load())
+}
+
+// checkUsable returns an error if clients would reject the certificates of ca. The caller holds a.mu.
+func (a *Authority) checkUsable(ca *tls.Certificate) error {
+	_, err := issue(ca, a.required, time.Now())
+	advice := "use a CA that may sign server certificates, such as one from 'snakes secret --ca FILE'"
+	if isForbiddenName(err) {
+		advice = "use names that the CA permits in --advertise and --tls-san, or another CA"
+	}
+	// A machine may boot with a wrong date, so the date only decides whether to replace a CA.
+	if current := a.ca.Load(); err == nil && current != nil &&
+		!slices.EqualFunc(current.Certificate, ca.Certificate, bytes.Equal) {
+		err = checkDates(ca, time.Now())
+		advice = "reload the node when the CA is valid"
+	}
+	if err != nil {
+		return fmt.Errorf("private CA file %s cannot issue a valid certificate: %w; %s", a.file, err, advice)
+	}
+	return nil
+}
+
 // Load reloads the file. After an error, the previous CA stays in use.
 func (a *Authority) Load() error {
 	text, err := secret.ReadFile(a.file)
@@ -115,6 +143,11 @@ func (a *Authority) Load() error {
 	ca, err := parseAuthority(textfile.Normalize(text))
 	if err != nil {
 		return fmt.Errorf("private CA file %s: %w; use a file from 'snakes secret --ca FILE'", a.file, err)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.checkUsable(ca); err != nil {
+		return err
 	}
 	a.ca.Store(ca)
 	return nil
@@ -129,6 +162,8 @@ func parseAuthority(text []byte) (*tls.Certificate, error) {
 		return nil, err
 	case !ca.Leaf.IsCA:
 		return nil, errors.New("its certificate is not a CA")
+	case ca.Leaf.KeyUsage != 0 && ca.Leaf.KeyUsage&x509.KeyUsageCertSign == 0:
+		return nil, errors.New("its key usage lacks keyCertSign, so it cannot sign certificates")
 	case time.Now().After(ca.Leaf.NotAfter):
 		return nil, fmt.Errorf("the CA expired on %s, and this machine's date is %s",
 			ca.Leaf.NotAfter.Format(time.DateOnly), time.Now().UTC().Format(time.DateOnly))
@@ -156,8 +191,8 @@ func (a *Authority) CurlAdvice(host string) (name, options string) {
 	return host, "--cacert " + TrustFile(a.file, a.ca.Load().Leaf) + " "
 }
 
-// Current returns a certificate for those of hosts that satisfy [IsCertifiable]. It issues a new
-// one if the hosts or the CA have changed, or if the clock has moved by a day in either direction.
+// Current returns a certificate for those of hosts that satisfy [IsCertifiable] and that the CA permits.
+// It issues a new one if the hosts or the CA have changed, or if the clock has moved by a day in either direction.
 func (a *Authority) Current(hosts []string) (*tls.Certificate, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -165,6 +200,9 @@ func (a *Authority) Current(hosts []string) (*tls.Certificate, error) {
 	now := time.Now().Round(0) // the monotonic clock would hide a correction of the date
 	if ca != a.last.ca || !slices.Equal(hosts, a.last.hosts) || now.Sub(a.last.at).Abs() >= renewalAge {
 		certificate, err := issue(ca, hosts, now)
+		if isForbiddenName(err) {
+			certificate, err = issue(ca, permittedHosts(ca, hosts), now)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("issue a certificate from %s: %w", a.file, err)
 		}
@@ -173,6 +211,7 @@ func (a *Authority) Current(hosts []string) (*tls.Certificate, error) {
 	return a.last.certificate, nil
 }
 
+// issue returns a certificate that it has verified, except for the dates.
 func issue(ca *tls.Certificate, hosts []string, now time.Time) (*tls.Certificate, error) {
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "snakes node"},
@@ -200,11 +239,14 @@ func issue(ca *tls.Certificate, hosts []string, now time.Time) (*tls.Certificate
 		return nil, err
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key.Public(), ca.PrivateKey)
+	if err != nil {
+		return nil, err
+	}
 	chain := [][]byte{der}
 	if !bytes.Equal(ca.Leaf.RawIssuer, ca.Leaf.RawSubject) { // clients know only the root
 		chain = append(chain, ca.Certificate...)
 	}
-	return &tls.Certificate{Certificate: chain, PrivateKey: key}, err
+	return &tls.Certificate{Certificate: chain, PrivateKey: key}, verifyIssued(ca, der)
 }
 
 var dnsName = regexp.MustCompile(`^(\*\.)?\w([\w-]*\w)?(\.\w([\w-]*\w)?)*\.?$`)

@@ -153,7 +153,10 @@ func FuzzAuthority(f *testing.F) {
 		if err != nil {
 			return
 		}
-		certificate, err := issue(ca, []string{host}, time.Now())
+		if _, err := issue(ca, nil, time.Now()); err != nil {
+			return // Load rejects this CA
+		}
+		certificate, err := issue(ca, permittedHosts(ca, []string{host}), time.Now())
 		if err == nil {
 			_, err = x509.ParseCertificate(certificate.Certificate[0])
 		}

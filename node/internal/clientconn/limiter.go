@@ -58,6 +58,8 @@ type Limiter struct {
 	// HasHungUp reports whether the client has closed its side of a connection. The default queries the
 	// kernel, so it must be replaced for connections that are not TCP sockets.
 	HasHungUp func(net.Conn) bool
+	// FailedHandshakes counts the TLS handshakes that have failed, for example because of the certificate.
+	FailedHandshakes atomic.Uint64
 
 	mu    sync.Mutex // guards conns, owned and freed
 	conns map[*Tracked]struct{}

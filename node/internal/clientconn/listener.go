@@ -49,7 +49,7 @@ func (l listener) Accept() (net.Conn, error) {
 	case l.config == nil || !transport.OpensTLS(tcp):
 		return conn, nil
 	}
-	return &tlsConn{tls.Server(conn, l.config), l.logger}, nil
+	return &tlsConn{tls.Server(conn, l.config), l.limiter, l.logger}, nil
 }
 
 // Close implements net.Listener.
@@ -62,7 +62,8 @@ func (l listener) Close() error {
 // close connections that negotiate a protocol that it does not know.
 type tlsConn struct {
 	*tls.Conn
-	logger hclog.Logger
+	limiter *Limiter
+	logger  hclog.Logger
 }
 
 // ConnectionState completes the handshake within HeaderTime and returns its result. net/http calls
@@ -71,6 +72,7 @@ type tlsConn struct {
 func (c *tlsConn) ConnectionState() tls.ConnectionState {
 	_ = c.SetDeadline(time.Now().Add(HeaderTime)) // fails only on a closed connection
 	if err := c.Handshake(); err != nil {
+		c.limiter.FailedHandshakes.Add(1)
 		c.logger.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
 	}
 	_ = c.SetDeadline(time.Time{}) // as above

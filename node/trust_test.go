@@ -1,0 +1,80 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/sentinel"
+)
+
+func TestAMemberWithOtherTLSSettingsIsNotTheSentinelMaster(t *testing.T) {
+	t.Parallel()
+	current, _ := newCA(t)
+	old, _ := newCA(t)
+	for name, files := range map[string][]string{
+		"another CA":    {old, current, current},
+		"no TLS":        {"", current, current},
+		"TLS only here": {current, "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var nodes []*running
+			cfg := Config{Bind: loopback, SecretFile: secretFile(t, oldSecret)}
+			for i, file := range files {
+				cfg.Name, cfg.TLSCAKey = fmt.Sprint("n", i), file
+				nodes = append(nodes, run(t, cfg))
+				cfg.Join = []string{nodes[0].Address()}
+			}
+			for _, n := range nodes {
+				awaitTrue(t, "three members", func() bool { return n.status.Ready() == nil && n.status.View().Alive == 3 })
+			}
+			odd := nodes[0] // the most senior member
+			isPassedOver := func() bool {
+				if odd.status.Ready() != nil || odd.trustAdvice() == "" || odd.sentinelHealth() != sentinel.Degraded {
+					return false
+				}
+				master, err := nodes[1].elector.Master()
+				return err == nil && master.ID != odd.id
+			}
+			awaitTrue(t, "another master", isPassedOver)
+			nodes[2].stop(t)()
+			awaitTrue(t, "another master while a member is down", func() bool { return odd.status.View().Alive == 2 && isPassedOver() })
+
+			before := odd.connections.FailedHandshakes.Load()
+			if _, err := tls.Dial("tcp", odd.Address(), &tls.Config{RootCAs: x509.NewCertPool()}); err == nil {
+				t.Fatal("a client without roots has accepted the node")
+			}
+			awaitTrue(t, "the failed handshake", func() bool { return odd.connections.FailedHandshakes.Load() > before })
+		})
+	}
+}
+
+func TestAMasterKeepsItsRoleWhileClientsAcceptBothCAs(t *testing.T) {
+	// In each step, the node is like the majority (=), unlike it (x) or undecided (?). M marks the master, and ! a
+	// failed handshake.
+	for steps, wantDistrusted := range map[string]bool{
+		"=M xM xM":     false,
+		"=M! ?M xM":    false,
+		"=M xM! xM":    true,
+		"=M xM! =M xM": false,
+		"= x":          true,
+		"= x xM":       true,
+		"?M xM":        true,
+		"?!":           false,
+	} {
+		var trust clientTrust
+		var failures uint64
+		var got bool
+		for step := range strings.FieldsSeq(steps) {
+			failures += uint64(strings.Count(step, "!"))
+			agreement := map[byte]tlsAgreement{'=': tlsLikeMajority, 'x': tlsUnlikeMajority, '?': tlsUndecided}[step[0]]
+			got = trust.update(agreement, strings.Contains(step, "M"), failures)
+		}
+		if got != wantDistrusted {
+			t.Errorf("%s: got %t, want %t", steps, got, wantDistrusted)
+		}
+	}
+}
