@@ -42,7 +42,7 @@ func TestHeaderTimeoutOnTLSStartsWithTheFirstByte(t *testing.T) {
 			defer near.Close()
 			defer far.Close()
 			client := tls.Client(near, &tls.Config{InsecureSkipVerify: true})
-			server := &tlsConn{tls.Server(far, &tls.Config{Certificates: example.TLS.Certificates, SessionTicketsDisabled: true}), hclog.NewNullLogger()}
+			server := &tlsConn{tls.Server(far, &tls.Config{Certificates: example.TLS.Certificates, SessionTicketsDisabled: true}), NewLimiter(), hclog.NewNullLogger()}
 			go func() {
 				if client.Handshake() == nil {
 					time.Sleep(time.Hour)
