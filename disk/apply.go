@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/disk/internal/headroom"
 	"github.com/protocol7/snakes/disk/journal"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -105,8 +106,7 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 	p.lock = s.keyLocks.lock(p.keys...)
 	defer p.lock.unlock()
 	s.planWrites(p)
-	reserved := s.reserveIncoming(p.toWrite)
-	defer s.incomingBytes.Add(-reserved)
+	defer s.releaseIncoming(s.reserveIncoming(p.toWrite))
 	s.rejectWithoutSpace(p.toWrite)
 	if err := s.logDrops(p.keys...); err != nil {
 		for _, w := range p.toWrite {
@@ -134,6 +134,14 @@ type pendingWrite struct {
 
 // loggedBytes returns how many bytes of the value the journal entry contains.
 func (w *pendingWrite) loggedBytes() int { return len(w.record.Value) - len(w.reused) }
+
+// replacesValue reports whether the key has a value, whose file exists or is in the backlog.
+func (w *pendingWrite) replacesValue() bool {
+	return !w.stored.Meta.Version.IsZero() && !w.stored.Meta.Deleted && !w.stored.Damaged
+}
+
+// createsFile reports whether the write may need another inode.
+func (w *pendingWrite) createsFile() bool { return !w.record.Deleted && !w.replacesValue() }
 
 // applyPlan holds the state of one applyBatch call.
 type applyPlan struct {
@@ -239,19 +247,19 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 	if err == nil {
 		return
 	}
-	var left, leftForGrowth int64
+	var left headroom.Decision
 	if errors.Is(err, replication.ErrDiskFull) {
-		left, leftForGrowth = s.renewalSpace()
+		left = s.decideSpace(maxSpaceAge)
 	}
 	for _, w := range writes {
-		size := 2*int64(len(w.record.Value)) + fileOverhead // in the journal and in its file
+		size := 2*int64(len(w.record.Value)) + headroom.FileOverhead // in the journal and in its file
 		switch {
 		case w.record.Deleted:
-		case w.growsDatabase() && size > leftForGrowth:
+		case w.growsDatabase() && size > left.ForGrowth:
 			w.err = err
-		case !w.record.AddsData(w.stored.Meta) && size <= left:
-			left -= size
-			leftForGrowth -= size
+		case !w.record.AddsData(w.stored.Meta) && size <= left.ForRenewals:
+			left.ForRenewals -= size
+			left.ForGrowth -= size
 			s.usedHeadroom.Store(true)
 		default:
 			w.err = err
@@ -259,6 +267,7 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 	}
 	if errors.Is(err, replication.ErrDiskFull) {
 		s.admitToReserve(writes)
+		s.limitNewFiles(writes, err)
 	}
 }
 
@@ -382,7 +391,7 @@ func (b *batchBuffer) release() {
 // publishWrite publishes w, whose entry is durable at the given position.
 func (s *Store) publishWrite(w *pendingWrite, at journal.Position) {
 	r := w.record
-	u := &dirtyRecord{Meta: r.Meta(), at: at, contentType: r.ContentType}
+	u := &dirtyRecord{Meta: r.Meta(), at: at, contentType: r.ContentType, hasFile: w.replacesValue()}
 	switch {
 	case w.reused != nil:
 		u.at = w.stored.At

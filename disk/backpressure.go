@@ -50,7 +50,8 @@ func (s *Store) flushSlack() float64 {
 	if isJournalLong || !s.volume.hasSpace() {
 		return 0
 	}
-	return min(max((delayFill-s.backlogFill())/(delayFill-hurryFill), 0), 1)
+	fill := max(s.backlogFill(), s.decideSpace(flushPause).Pressure)
+	return min(max((delayFill-fill)/(delayFill-hurryFill), 0), 1)
 }
 
 // waitForFlush delays a batch of records with the given total length while the backlog is near its limit.

@@ -60,6 +60,8 @@ func (v *volume) clearFull() {
 	found := v.full != nil
 	v.full = nil
 	v.mu.Unlock()
+	v.reserve.isStuck.Store(false)
+	v.reserve.growth.Store(0)
 	if found {
 		v.logger.Info("disk has free space again")
 	}

@@ -106,10 +106,12 @@ func (s *Store) canDelayFlush() bool {
 }
 
 // mustFlush reports whether the whole dirty set must be flushed now: it is too large, including the
-// pending drops that will join it, or the disk is full, so that waiting gains nothing.
+// pending drops that will join it, or disk space is scarce.
 func (s *Store) mustFlush() bool { return s.flushBacklog() >= s.maxDirtyRecords || s.needsSpace() }
 
-func (s *Store) needsSpace() bool { return !s.volume.hasSpace() || s.isSpaceScarce() }
+func (s *Store) needsSpace() bool {
+	return !s.volume.hasSpace() || s.decideSpace(flushPause).IsScarce()
+}
 
 func (s *Store) isCheckpointDue() bool { return s.bytesSinceCheckpoint() >= s.checkpointThreshold() }
 
@@ -120,11 +122,11 @@ func (s *Store) flushBacklog() int {
 
 // flushRound flushes, prepares a segment and makes a checkpoint, each only if it is due.
 func (s *Store) flushRound() error {
-	var err error
+	err := s.trimSpares()
 	switch {
-	case s.needsSpace():
+	case !s.volume.hasSpace() || s.decideSpace(flushPause).IsShort():
 		err = s.reclaimSpace()
-	case s.isCheckpointDue():
+	case err != nil, s.isCheckpointDue():
 	case s.mustFlush():
 		err = s.flushUntilCheckpoint()
 	default:
@@ -148,7 +150,7 @@ func (s *Store) flushUntilCheckpoint() error {
 	if err := s.logDrops(); err != nil {
 		return err // logged drops are in the dirty set
 	}
-	proceed := func() bool { return !s.isCheckpointDue() && !s.needsSpace() }
+	proceed := func() bool { return !s.isCheckpointDue() && s.volume.hasSpace() }
 	return s.flushInChunks(s.dirty.flushableKeys(), math.MaxUint64, checkpointPauseFactor, proceed)
 }
 
@@ -172,7 +174,7 @@ func (s *Store) flushWhileQuiet() error {
 		}
 		checked = time.Now()
 		// If it stops, the new writes have already woken the flusher for another round.
-		return s.dirty.takeAdded() < busyWrites
+		return s.dirty.takeAdded() < busyWrites && s.volume.hasSpace()
 	})
 }
 
@@ -200,12 +202,12 @@ func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Durat
 		var rest time.Duration
 		if load.isHigh() {
 			rest = pauseFactor * writeTime
-			// A writer that finds no prepared segment stalls all others while it creates one.
-			if err := s.prepareSegment(); err != nil && !errors.Is(err, replication.ErrDiskFull) {
-				return err
-			}
 		} else if s.journal.IdleTime() >= idleTime || !s.flushDeadline.IsZero() {
 			continue
+		}
+		// A writer that finds no prepared segment stalls all others while it creates one.
+		if err := s.prepareSegment(); err != nil && !errors.Is(err, replication.ErrDiskFull) {
+			return err
 		}
 		syncTime, err := s.syncPortion(len(chunk), writeTime)
 		if err != nil {
@@ -291,8 +293,8 @@ func (s *Store) runCheckpoint(removeAll bool) error {
 		return errPostponed
 	}
 	s.loadReplayed()
-	if err := s.checkCheckpointSpace(); err != nil {
-		return err
+	if !s.decideSpace(maxSpaceAge).CanCheckpoint {
+		return fmt.Errorf("%w: no space for a checkpoint", replication.ErrDiskFull)
 	}
 	snapshot, err := s.rotateJournal()
 	if err != nil {

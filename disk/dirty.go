@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/disk/internal/headroom"
 	"github.com/protocol7/snakes/disk/journal"
 	"github.com/protocol7/snakes/replication"
 )
@@ -26,6 +27,8 @@ type dirtySet struct {
 	contentBytes int64 // of the content kept in memory
 	valueBytes   int64 // of all values
 	added        int   // records added since the last takeAdded
+	removals     int   // records that remove a file
+	overwrites   int   // values with hasFile
 
 	// replayed counts the values that Open found in the journal and that are not in records yet;
 	// see loadReplayed.
@@ -49,12 +52,13 @@ const defaultDirtyContentBytes = 32 << 20
 // load. Config.DirtyBytes may lower it.
 const defaultMaxDirtyRecords = 1 << 18
 
-// dirtyRecord describes the pending write or removal of a key's file. It is immutable.
+// dirtyRecord describes the pending write or removal of a key's file. It is immutable, except for hasFile.
 type dirtyRecord struct {
 	replication.Meta // a tombstone has no file; see relogTombstones
 
 	dropped   bool // the record was dropped; Meta has only its version
 	keepValue bool // keep the value whatever the limit, because the journal may lose it earlier
+	hasFile   bool // the key is known to have a file; guarded by dirtySet.mu
 	// at is the position of the record's entry, or of its base if it is a renewal.
 	at    journal.Position
 	value []byte // nil if only the journal has it
@@ -88,6 +92,11 @@ func (u *dirtyRecord) toRecord(key string) replication.Record {
 func (d *dirtySet) put(key string, u *dirtyRecord) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if old := d.records[key]; old != nil {
+		u.hasFile = old.hasFile
+	} else if d.replayed.records > 0 { // the previous record may be dirty too
+		u.hasFile = false
+	}
 	d.replace(key, u)
 	d.added++
 }
@@ -116,6 +125,11 @@ func (d *dirtySet) replace(key string, u *dirtyRecord) {
 func (d *dirtySet) count(u *dirtyRecord, n int) {
 	d.contentBytes += int64(n) * u.contentBytes()
 	d.valueBytes += int64(n) * u.Size
+	if u.removesFile() {
+		d.removals += n
+	} else if u.hasFile {
+		d.overwrites += n
+	}
 	if u.failure == nil {
 		return
 	}
@@ -170,12 +184,23 @@ func (d *dirtySet) get(key string) *dirtyRecord {
 	return d.records[key]
 }
 
-// remove removes u, unless a newer record has replaced it.
+// createsFile reports whether flushing u may take an inode.
+func (d *dirtySet) createsFile(u *dirtyRecord) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !u.removesFile() && !u.hasFile
+}
+
+// remove removes u after its flush. A newer record that has replaced u stays.
 func (d *dirtySet) remove(key string, u *dirtyRecord) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.records[key] == u {
+	if current := d.records[key]; current == u {
 		d.replace(key, nil)
+	} else if current != nil {
+		d.count(current, -1)
+		current.hasFile = !u.removesFile()
+		d.count(current, 1)
 	}
 	if len(d.records) == 0 {
 		d.records = nil // a map does not shrink
@@ -190,6 +215,11 @@ func (d *dirtySet) removableKeys() []string {
 	return d.keys(func(u *dirtyRecord) bool { return u.removesFile() && u.isFlushable() })
 }
 
+// writableKeys returns the flushable keys whose files must be written.
+func (d *dirtySet) writableKeys() []string {
+	return d.keys(func(u *dirtyRecord) bool { return !u.removesFile() && u.isFlushable() })
+}
+
 // keysUpTo returns the keys whose records are in the given segment or earlier ones.
 func (d *dirtySet) keysUpTo(segment uint64) []string {
 	return d.keys(func(u *dirtyRecord) bool { return u.at.Segment <= segment })
@@ -200,14 +230,15 @@ func (d *dirtySet) keysUpTo(segment uint64) []string {
 const flushWindow = 4
 
 // keys returns the keys of the wanted records, from the oldest flushWindow to the newest, and by directory
-// within each. Values in memory share the first window, so that each block of inodes is written only once for them.
+// within each. Removals and values in memory share the first window, so that each block of inodes is written only
+// once for them.
 func (d *dirtySet) keys(wanted func(*dirtyRecord) bool) (keys []string) {
 	windows := make(map[uint64][]string)
 	d.mu.Lock()
 	for key, u := range d.records {
 		if wanted(u) {
 			window := u.at.Segment / flushWindow
-			if u.value != nil {
+			if u.value != nil || u.removesFile() {
 				window = 0
 			}
 			windows[window] = append(windows[window], key)
@@ -225,6 +256,18 @@ func (d *dirtySet) totals() (records int, size int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.records) + d.replayed.records, d.valueBytes + d.replayed.valueBytes
+}
+
+// backlog returns the totals that determine how much space flushing needs.
+func (d *dirtySet) backlog() headroom.Backlog {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return headroom.Backlog{
+		Records:    int64(len(d.records) + d.replayed.records),
+		Removals:   int64(d.removals),
+		Overwrites: int64(d.overwrites),
+		ValueBytes: d.valueBytes + d.replayed.valueBytes,
+	}
 }
 
 // flushableCount returns the number of records that are not journal-only.
@@ -308,6 +351,9 @@ func (s *Store) flushKey(key string, removals bool, upTo uint64) error {
 		return nil
 	}
 	if err == nil {
+		if s.dirty.createsFile(u) {
+			s.freeSpace.takeFile()
+		}
 		s.cacheFlushed(key, u, content)
 		s.dirty.remove(key, u)
 	}
@@ -369,7 +415,7 @@ func (s *Store) removeFile(key string) error {
 
 // writeFile overwrites the file of key in place. Flushes of the key must not overlap with it.
 func (s *Store) writeFile(key string, content []byte) error {
-	s.writtenBytes.Add(int64(len(content)) + fileOverhead)
+	s.writtenBytes.Add(int64(len(content)) + headroom.FileOverhead)
 	return s.volume.handleFileError(s.overwriteFile(keyPath(key), content))
 }
 
@@ -380,6 +426,7 @@ func (s *Store) overwriteFile(path string, content []byte) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		dir, _ := splitPath(path)
 		if err = s.volume.fs.Mkdir(dir); err == nil {
+			s.freeSpace.takeFile()
 			f, err = s.volume.fs.OpenFile(path, inPlace)
 		}
 	}

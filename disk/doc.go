@@ -176,7 +176,8 @@
 //
 // Values must leave headroom, in both bytes and inodes. A value that would use the headroom is
 // rejected with ErrDiskFull and changes nothing. All other operations continue, and deleting keys
-// frees space immediately. The store checks the free space every second.
+// frees space as their files are removed. The store checks the free space every second. Package
+// internal/headroom has the rules.
 //
 // A value that adds no data, such as a TTL renewal, may use the headroom. It must leave the
 // ballast, the next journal segment and the space for a checkpoint to deletes.

@@ -2,28 +2,23 @@ package disk
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/protocol7/snakes/disk/internal/headroom"
 	"github.com/protocol7/snakes/replication"
 )
 
-// Values must leave headroom on the disk for the next checkpoint and for the journal entries of
-// deletes, which free more space than they take. A disk that only this node uses therefore never
-// fills completely, and every acknowledged record has space for its file. This also holds on
-// copy-on-write file systems, where preallocation has no effect. The ballast protects against other
-// programs that fill the disk.
+// This file measures the disk space, and acts on the decisions of package headroom.
+
 const (
-	headroomSegments = 2
-	headroomFiles    = uint64(64)
 	// headroomIndexBytes is the headroom in the index, which is limited to 32 GiB. Deleting a key
 	// that is new to this node takes space there, too. Below minIndexBytes the index accepts
 	// nothing.
 	headroomIndexBytes = 1 << 30
 	minIndexBytes      = 64 << 20
-	// fileOverhead is the most that the file of a value takes besides the value: the rest of its
-	// last block, and the header line.
-	fileOverhead = 4 << 10
 	// minIncomingBytes is the space of a batch from which it is reserved before the batch is written.
 	minIncomingBytes = 32 << 10
 	// maxSpaceAge is the maximum age of the cached free space when a value is accepted. Later
@@ -66,105 +61,102 @@ func (l *freeSpaceCache) invalidate() {
 	l.queried = time.Time{}
 }
 
-// checkHeadroom returns an error if values would use up the headroom, counting the files that are
-// still to be written. It returns nil if the free space is unknown. If the disk was full, it
-// demands more headroom, so that the result does not change with each key.
-//
-// Bytes written since the last sync of the files count twice, because btrfs only accounts for them
-// at the sync.
-func (s *Store) checkHeadroom(age time.Duration) error {
-	if s.freeIndexBytes() < headroomIndexBytes {
-		return fmt.Errorf("%w: the key index is limited to 32 GiB, and its last %d bytes are reserved for deletes; "+
-			"restart the node to free the space of removed keys", replication.ErrDiskFull, headroomIndexBytes)
-	}
-	return s.checkHeadroomOf(1, age)
+// takeFile subtracts an inode that a flush has just taken, because its record is about to leave the backlog.
+func (l *freeSpaceCache) takeFile() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.space.FreeFiles -= min(1, l.space.FreeFiles)
 }
 
-// isSpaceScarce reports whether the headroom takes half of the free space. Files are then written
-// immediately, so that later values need not wait for them.
-func (s *Store) isSpaceScarce() bool { return s.checkHeadroomOf(2, flushPause) != nil }
+// decideSpace returns what may be written, given the free space as of at most age ago.
+func (s *Store) decideSpace(age time.Duration) headroom.Decision {
+	return s.decideWith(func() Space { return s.freeSpace.current(age) })
+}
 
-// checkHeadroomOf is checkHeadroom for a disk with 1/divisor of the free space.
-func (s *Store) checkHeadroomOf(divisor uint64, age time.Duration) error {
-	space := s.freeSpace.current(age)
-	if space.Size == 0 {
-		return nil
+func (s *Store) decideWith(space func() Space) headroom.Decision {
+	used, allocated := s.journal.Capacity()
+	// A write counts as incoming, then in the backlog, and then on the disk. Reading in that order cannot miss it.
+	state := headroom.State{
+		Incoming:      headroom.Amount{Bytes: s.incomingBytes.Load(), Files: s.incomingFiles.Load()},
+		Backlog:       s.dirty.backlog(),
+		UnsyncedBytes: s.unsyncedBytes(),
+		Free:          space().amount(),
+		Journal: headroom.Journal{
+			Bytes:         s.journal.Size(),
+			SegmentBytes:  s.segmentBytes,
+			UsedBytes:     used,
+			Allocated:     int64(allocated),
+			HasCheckpoint: s.snapshotSegment.Load() > 0,
+		},
+		Values:        int64(s.Len()),
+		SnapshotBytes: s.snapshotBytes.Load(),
+		RelogBytes:    s.relogBytes(),
+		BallastBytes:  int64(s.volume.ballastBytes),
+		HasBallast:    s.volume.keepsBallast(),
+		IsFull:        s.volume.writable() != nil,
+		HasRenewed:    s.usedHeadroom.Load(),
 	}
-	need, files := s.headroom()
-	switch {
-	case space.Free/divisor < need:
-		return fmt.Errorf("%w: the last %d bytes are reserved for deletes", replication.ErrDiskFull, need)
-	case space.Files > 0 && space.FreeFiles/divisor < files:
-		return fmt.Errorf("%w: the last %d inodes are reserved for deletes", replication.ErrDiskFull, files)
+	return headroom.Decide(state)
+}
+
+// amount returns the free space, which is unlimited where it is unknown.
+func (s Space) amount() headroom.Amount {
+	free := headroom.Amount{Bytes: headroom.Unlimited, Files: headroom.Unlimited}
+	if s.Size > 0 {
+		free.Bytes = int64(min(s.Free, headroom.Unlimited))
+	}
+	if s.Size > 0 && s.Files > 0 {
+		free.Files = int64(min(s.FreeFiles, headroom.Unlimited))
+	}
+	return free
+}
+
+// checkHeadroom returns an error if values would use up the headroom of the index or the disk.
+func (s *Store) checkHeadroom(age time.Duration) error {
+	switch d := s.decideSpace(age); {
+	case s.freeIndexBytes() < headroomIndexBytes:
+		return fmt.Errorf("%w: the key index is limited to 32 GiB, and its last %d bytes are reserved for deletes; "+
+			"restart the node to free the space of removed keys", replication.ErrDiskFull, headroomIndexBytes)
+	case d.LacksBytes:
+		return fmt.Errorf("%w: the last %d bytes are reserved for deletes", replication.ErrDiskFull, d.Need.Bytes)
+	case d.LacksFiles:
+		return fmt.Errorf("%w: the last %d inodes are reserved for deletes", replication.ErrDiskFull, d.Need.Files)
 	}
 	return nil
 }
 
-// headroom returns how many bytes and files values must leave free now, including the files that
-// are still to be written.
-func (s *Store) headroom() (need, files uint64) {
-	waiting, pending := s.pendingBytes()
-	segments := int64(headroomSegments)
-	files = headroomFiles
-	if s.volume.writable() != nil {
-		segments++
-		files = 2 * files
-	}
-	return uint64(segments*s.segmentBytes + pending + s.incomingBytes.Load()), files + uint64(waiting)
+// headroom returns how many bytes and files values must leave free now. It does no I/O.
+func (s *Store) headroom() (bytes, files uint64) {
+	need := s.decideWith(func() Space { return Space{} }).Need
+	return uint64(need.Bytes), uint64(need.Files)
 }
 
-// reserveIncoming adds the space of a large batch to the headroom, so that the batch cannot take the space of the next
-// checkpoint. The caller must subtract the result from incomingBytes after the batch.
-func (s *Store) reserveIncoming(writes []*pendingWrite) (bytes int64) {
+// reserveIncoming adds the new files of a batch to the headroom, and its bytes if it is large, so that the batch
+// cannot take the space of the next checkpoint. The caller must pass the result to releaseIncoming after the batch.
+func (s *Store) reserveIncoming(writes []*pendingWrite) (need headroom.Amount) {
 	for _, w := range writes {
 		if !w.record.IsRenewal() {
-			bytes += 2 * int64(len(w.record.Value)) // in the journal and in its file
+			need.Bytes += 2 * int64(len(w.record.Value)) // in the journal and in its file
+		}
+		if w.createsFile() {
+			need.Files++
+			need.Bytes += headroom.FileOverhead
 		}
 	}
-	if bytes < minIncomingBytes {
-		return 0
+	s.incomingFiles.Add(need.Files)
+	if need.Bytes < minIncomingBytes {
+		return headroom.Amount{Files: need.Files}
 	}
-	s.incomingBytes.Add(bytes)
+	s.incomingBytes.Add(need.Bytes)
 	if s.freeSpace.current(flushPause).Free < ampleBytes {
 		s.freeSpace.invalidate() // the journal may have grown by several such batches
 	}
-	return bytes
+	return need
 }
 
-// pendingBytes returns how many files are still to be written, and how many bytes they and the next
-// checkpoint need.
-func (s *Store) pendingBytes() (files int, bytes int64) {
-	files, size := s.dirty.totals()
-	return files, s.snapshotBytes.Load() + s.relogBytes() + size + int64(files)*fileOverhead + s.unsyncedBytes()
-}
-
-// renewalSpace returns how many bytes a full disk has left for values that add no data, such as TTL
-// renewals. Checkpoints free their space again, so they may use the headroom. They must leave the
-// ballast, the space for pending files and a snapshot, and one journal segment. Without that
-// segment no checkpoint could start, and deletes would have no journal space.
-//
-// forGrowth is a further limit for write-backs that add data. No checkpoint frees their space, so they
-// must also leave half a segment for heads and renewals, and the segment that the first checkpoint takes.
-func (s *Store) renewalSpace() (left, forGrowth int64) {
-	space := s.freeSpace.current(maxSpaceAge)
-	waiting, pending := s.pendingBytes()
-	if !s.volume.keepsBallast() || space.Files > 0 && space.FreeFiles < headroomFiles/2+uint64(waiting) {
-		return 0, 0
-	}
-	free := int64(min(space.Free, ampleBytes)) - pending
-	used, further := s.journal.Capacity()
-	// withSegments returns the space that is left once n further segments exist.
-	withSegments := func(n int) int64 { return free - int64(max(0, n-further))*s.segmentBytes }
-	forGrowth = withSegments(1) - s.segmentBytes/2
-	if s.snapshotSegment.Load() == 0 {
-		forGrowth -= s.segmentBytes
-	}
-	if space.Files > 0 { // each value counts as at least fileOverhead
-		files := int64(min(space.FreeFiles, ampleFiles)) - int64(waiting) - int64(headroomFiles*3/4)
-		forGrowth = min(forGrowth, files*fileOverhead)
-	}
-	// Renewals either fit well into the current segment, or may use up the next one.
-	return max(min(withSegments(1), s.segmentBytes*3/4-used), withSegments(2)), forGrowth
+func (s *Store) releaseIncoming(reserved headroom.Amount) {
+	s.incomingBytes.Add(-reserved.Bytes)
+	s.incomingFiles.Add(-reserved.Files)
 }
 
 // checkValueSpace returns an error if there is no space for values. If the disk is known to be
@@ -180,19 +172,25 @@ func (s *Store) checkValueSpace() error {
 	return s.findSpace()
 }
 
-// findSpace flushes the dirty set and returns nil if values can be accepted. After the disk was
-// full, this takes three things: every record is flushed, the ballast exists, and there is
-// headroom.
-func (s *Store) findSpace() error {
-	err := s.trimSpares()
-	if err == nil {
-		err = s.flushing.run(s.flush)
+// findSpace flushes until values can be accepted, and otherwise marks the disk as full and returns an error.
+func (s *Store) findSpace() error { return s.spaceSearches.run(s.searchSpace) }
+
+// searchSpace is run by s.spaceSearches. Writers may be waiting, so it flushes no more than necessary.
+func (s *Store) searchSpace() error {
+	if err := s.trimSpares(); err != nil {
+		return err
 	}
-	if err == nil {
-		err = s.volume.restoreBallast()
+	// If writes fail although space is reported, as under a quota, only a complete flush proves that there is space.
+	trustsReport := s.volume.hasSpace() || s.wasShort || s.decideSpace(0).IsShort()
+	defer func() { s.wasShort = s.decideSpace(maxSpaceAge).IsShort() }()
+	if trustsReport {
+		if isFound, err := s.flushUntilCovered(); isFound || err != nil {
+			return err
+		}
 	}
+	err := s.flushing.run(s.flush)
 	if err == nil {
-		err = s.prepareSegment()
+		err = s.restoreReserves()
 	}
 	if err == nil && s.unsyncedBytes() > 0 && s.checkHeadroom(0) != nil {
 		err = s.syncFiles(false)
@@ -204,14 +202,48 @@ func (s *Store) findSpace() error {
 		return s.volume.setFull(err)
 	}
 	s.volume.clearFull()
-	s.volume.reserve.isStuck.Store(false)
-	s.volume.reserve.growth.Store(0)
 	return nil
+}
+
+// flushUntilCovered flushes growing portions, removals first, and accepts values as soon as the reported space covers
+// the remaining records. It leaves the last portion to its caller.
+func (s *Store) flushUntilCovered() (isCovered bool, err error) {
+	var keys []string
+	for n := minPortionFiles; ; n = min(2*n, largePortionFiles) {
+		if s.checkHeadroom(0) == nil && s.restoreReserves() == nil && s.checkHeadroom(0) == nil {
+			s.volume.clearFull()
+			s.wakeFlusher()
+			return true, nil
+		}
+		if keys == nil {
+			s.loadReplayed()
+			keys = slices.Concat(s.dirty.removableKeys(), s.dirty.writableKeys())
+		}
+		if len(keys) <= n {
+			return false, nil
+		}
+		err := s.flushing.runAlone(func() error { return s.flushKeys(keys[:n], math.MaxUint64) })
+		if err == nil && s.decideSpace(0).LacksBytes {
+			err = s.syncFiles(false) // file systems may report freed blocks only after a sync
+		}
+		if err != nil {
+			return false, err
+		}
+		keys = keys[n:]
+	}
+}
+
+// restoreReserves creates the ballast and the next segment of the journal, unless they exist.
+func (s *Store) restoreReserves() error {
+	if err := s.volume.restoreBallast(); err != nil {
+		return err
+	}
+	return s.prepareSegment()
 }
 
 // trimSpares removes the journal's spare segments if space is scarce. They only improve speed.
 func (s *Store) trimSpares() error {
-	if s.volume.hasSpace() && !s.isSpaceScarce() {
+	if !s.needsSpace() {
 		return nil
 	}
 	defer s.freeSpace.invalidate()
@@ -222,7 +254,7 @@ func (s *Store) trimSpares() error {
 func (s *Store) reclaimSpace() error {
 	wasFull := !s.volume.hasSpace() // a large batch may need more space than findSpace demands
 	err := s.findSpace()
-	if err == nil && !wasFull || s.volume.failure() != nil || !s.canShortenJournal() {
+	if err == nil && !wasFull || s.volume.failure() != nil || !s.decideSpace(maxSpaceAge).ShouldCheckpoint {
 		return err
 	}
 	err = s.checkpoints.run(s.checkpoint)
@@ -231,34 +263,4 @@ func (s *Store) reclaimSpace() error {
 		return err
 	}
 	return s.findSpace()
-}
-
-// canShortenJournal reports whether a full disk would gain from a checkpoint.
-func (s *Store) canShortenJournal() bool {
-	return s.journal.Size() > 2*(s.segmentBytes+s.relogBytes())+s.snapshotBytes.Load() || s.needsFirstCheckpoint()
-}
-
-// needsFirstCheckpoint reports whether renewals are filling a journal that has never had a
-// checkpoint. The first checkpoint takes a segment and frees none, so it must run while there is
-// space for the segment that the second one needs.
-func (s *Store) needsFirstCheckpoint() bool {
-	return s.usedHeadroom.Load() && s.snapshotSegment.Load() == 0 &&
-		s.freeSpace.current(maxSpaceAge).Free >= uint64(s.segmentBytes)
-}
-
-// checkCheckpointSpace returns an error if there is no space for a checkpoint's relogged entries
-// and its snapshot. It returns nil if the free space is unknown. A checkpoint that cannot be
-// completed would take journal space from deletes, and each attempt would take more.
-func (s *Store) checkCheckpointSpace() error {
-	relogged := s.relogBytes()
-	snapshot := s.snapshotBytes.Load()
-	if relogged <= s.segmentBytes/2 && snapshot <= int64(s.volume.ballastBytes) {
-		return nil // the next segment exists, and so does the ballast
-	}
-	space := s.freeSpace.current(maxSpaceAge)
-	need := relogged + snapshot
-	if space.Size > 0 && space.Free < uint64(need) {
-		return fmt.Errorf("%w: a checkpoint needs %d bytes", replication.ErrDiskFull, need)
-	}
-	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/protocol7/snakes/disk/internal/headroom"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -27,8 +28,8 @@ func TestValuesLeaveHeadroom(t *testing.T) {
 		"two segments":               {Space{Free: 2 << 20, Size: large}, 0, true},
 		"two segments and some":      {Space{Free: 3 << 20, Size: large}, 0, false},
 		"some that others wait for":  {Space{Free: 3 << 20, Size: large}, 300, true},
-		"few files":                  {Space{Free: large, Size: large, FreeFiles: headroomFiles, Files: 1 << 20}, 1, true},
-		"files that others wait for": {Space{Free: large, Size: large, FreeFiles: headroomFiles + 100, Files: 1 << 20}, 101, true},
+		"few files":                  {Space{Free: large, Size: large, FreeFiles: headroom.Files, Files: 1 << 20}, 1, true},
+		"files that others wait for": {Space{Free: large, Size: large, FreeFiles: headroom.Files + 100, Files: 1 << 20}, 101, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			room := Space{}
@@ -46,7 +47,7 @@ func TestALargeValueNeedsSpaceForTheJournalAndItsFile(t *testing.T) {
 	const segment = 1 << 20
 	const size = 1 << 20
 	for spare, want := range map[uint64]error{size * 3 / 2: replication.ErrDiskFull, size * 5 / 2: nil} {
-		space := Space{Free: headroomSegments*segment + spare, Size: 1 << 40}
+		space := Space{Free: headroom.Segments*segment + spare, Size: 1 << 40}
 		s := mustOpen(t, Config{
 			fs: newMemFS(), segmentBytes: segment,
 			querySpace: func() (Space, error) { return space, nil },
@@ -328,7 +329,7 @@ func TestRenewalsUseTheHeadroomAndLeaveSpaceForDeletes(t *testing.T) {
 	must(t, err)
 	room = Space{Free: segment, Size: 1 << 40}
 	s.freeSpace.invalidate()
-	if left, _ := s.renewalSpace(); left > 0 {
+	if left := s.decideSpace(0).ForRenewals; left > 0 {
 		t.Errorf("got %d bytes for renewals, although the next journal segment needs them", left)
 	}
 	apply(t, s, tombstone("session", 100))

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/protocol7/snakes/disk/internal/headroom"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -38,7 +39,7 @@ func (s *Store) reserveBytes() int64 {
 	if !s.journal.IsPrepared() {
 		further = 0 // Capacity also counts a segment whose creation is about to fail
 	}
-	if further > 0 && s.canShortenJournal() && !s.volume.reserve.isStuck.Load() {
+	if further > 0 && s.decideSpace(maxSpaceAge).ShouldCheckpoint && !s.volume.reserve.isStuck.Load() {
 		further-- // the checkpoint needs a segment
 	}
 	return int64(1+further)*(s.segmentBytes-min(maxReservedBytes, s.segmentBytes/4)) - used
@@ -56,7 +57,7 @@ func (s *Store) admitToReserve(writes []*pendingWrite) {
 		size := int64(len(r.Key)+len(r.Value)) + typicalHeaderBytes
 		var growth int64
 		if w.growsDatabase() {
-			growth = size + fileOverhead
+			growth = size + headroom.FileOverhead
 		}
 		switch {
 		case w.err == nil:
@@ -72,6 +73,28 @@ func (s *Store) admitToReserve(writes []*pendingWrite) {
 	}
 }
 
+// limitNewFiles fails the accepted writes that would leave less than half of the reserved inodes. Write-backs that add
+// data stop earlier, because a delete may need a file for its garbage marker. Heads are exempt, because a database
+// cannot be flushed without one.
+func (s *Store) limitNewFiles(writes []*pendingWrite, full error) {
+	concurrent := s.incomingFiles.Load()
+	for _, w := range writes {
+		if w.createsFile() {
+			concurrent--
+		}
+	}
+	left := s.decideSpace(maxSpaceAge).SpareFiles - concurrent
+	for _, w := range writes {
+		switch {
+		case w.err != nil, !w.createsFile(), replication.IsHeadKey(w.record.Key):
+		case left <= 0, left <= headroom.Files/4 && w.growsDatabase():
+			w.err = full
+		default:
+			left--
+		}
+	}
+}
+
 // checkCommitSpace returns an error if the head that follows a promise might not fit. headBytes is the size of the
 // current head.
 func (s *Store) checkCommitSpace(promise replication.PromiseRequest, headBytes int64) error {
@@ -83,7 +106,7 @@ func (s *Store) checkCommitSpace(promise replication.PromiseRequest, headBytes i
 	if promise.IsRepair {
 		need = s.segmentBytes/8 + int64(len(promise.Key)) + headBytes + typicalHeaderBytes
 	}
-	if left, _ := s.renewalSpace(); max(left, s.reserveBytes()) < need {
+	if max(s.decideSpace(maxSpaceAge).ForRenewals, s.reserveBytes()) < need {
 		return err
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/protocol7/snakes/disk/internal/headroom"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -95,7 +96,7 @@ func TestNewDataStaysOutOfTheReserve(t *testing.T) {
 	stored := int64(0)
 	for n := 4; n < 100; n++ {
 		if !isRejectedAsFull(s, writeBack(fmt.Sprint("9/", n), n, value)) {
-			stored += int64(len(value)) + fileOverhead
+			stored += int64(len(value)) + headroom.FileOverhead
 		}
 	}
 	if stored == 0 || stored > s.segmentBytes/4 {

@@ -3,11 +3,9 @@ package disk
 import (
 	"fmt"
 
+	"github.com/protocol7/snakes/disk/internal/headroom"
 	"github.com/protocol7/snakes/replication"
 )
-
-// keyDirs is the number of directories for record files.
-const keyDirs = 256
 
 // Need is an amount of free disk space.
 type Need struct {
@@ -19,7 +17,7 @@ type Need struct {
 // keepsArchive, that includes a second copy of the current values. It does no I/O.
 func (s *Store) NeedAfterArchive(keepsArchive bool) Need {
 	bytes, files := s.headroom()
-	need := Need{Bytes: bytes + uint64(headroomSegments*s.segmentBytes), Files: files + keyDirs}
+	need := Need{Bytes: bytes + uint64(headroom.Segments*s.segmentBytes), Files: files + headroom.KeyDirs}
 	if keepsArchive {
 		need.Bytes += uint64(s.Usage("").Bytes)
 		need.Files += uint64(max(0, s.index.Len()-s.index.TombstoneCount()))

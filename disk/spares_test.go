@@ -59,7 +59,7 @@ func TestSparesGiveTheirSpaceBack(t *testing.T) {
 		"not while there is plenty": {func(t *testing.T, s *Store, files *memFS, _ *Space) *memFS {
 			must(t, s.findSpace())
 			return files
-		}, 6}, // the segments between two checkpoints, less the current one and the next
+		}, 7}, // the segments between two checkpoints, less the current one
 		"when space is scarce": {func(t *testing.T, s *Store, files *memFS, room *Space) *memFS {
 			must(t, s.prepareSegment())
 			*room = Space{Free: 3 * uint64(s.segmentBytes), Size: 1 << 40}

@@ -103,6 +103,8 @@ type Store struct {
 	checkStarted   atomic.Pointer[time.Time] // when the current CheckDisk began; nil if there is none
 
 	freeSpace     freeSpaceCache
+	spaceSearches coalescer    // runs searchSpace, which alone uses wasShort
+	wasShort      bool         // the reported space was insufficient after the last search
 	writtenBytes  atomic.Int64 // bytes written to key files since Open, about
 	syncedBytes   atomic.Int64 // value of writtenBytes when the last syncFiles began
 	syncMu        sync.Mutex   // held by syncFiles
@@ -136,6 +138,7 @@ type Store struct {
 	flushDeadline      time.Time     // when the checkpoint of Close stops flushing; zero before
 	snapshotSegment    atomic.Uint64 // the last segment that the last snapshot covers
 	incomingBytes      atomic.Int64  // see reserveIncoming
+	incomingFiles      atomic.Int64  // likewise
 	snapshotBytes      atomic.Int64  // length of the last snapshot
 	checkpointCount    atomic.Uint64 // completed checkpoints
 	// checkpointedAt is the time of the last one in nanoseconds since 1970; 0 if there is none.

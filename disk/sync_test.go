@@ -365,9 +365,13 @@ func TestNothingMissesARecordThatIsNotInTheIndexYet(t *testing.T) {
 		},
 	} {
 		synced := make(chan bool, 2) // by the record, and by the checkpoint
-		s := mustOpen(t, Config{fs: newMemFS(), Synced: func(time.Duration) { synced <- true }})
+		var s *Store
+		var first sync.Once
+		s = mustOpen(t, Config{fs: newMemFS(), Synced: func(time.Duration) {
+			first.Do(s.dirty.mu.Lock) // which Apply needs next
+			synced <- true
+		}})
 		var all sync.WaitGroup
-		s.dirty.mu.Lock() // which Apply needs next
 		all.Go(func() { apply(t, s, put("foo", 1, "v")) })
 		<-synced
 		all.Go(func() {

@@ -122,7 +122,7 @@ type Journal struct {
 	used     atomic.Int64              // a copy of end for other goroutines
 	syncedAt atomic.Pointer[time.Time] // when the sync of the last frame began, or nil
 
-	prepareMu sync.Mutex // guards spares, and is held while next is created or taken
+	prepareMu sync.RWMutex // guards spares, and is held while next is created or taken
 	// spares lists the names of the spares. They are reused in the order of their removal. A power
 	// cut may undo their renaming, and then only the oldest segments may have been overwritten.
 	spares []string

@@ -81,10 +81,10 @@ func (j *Journal) Prepare() error {
 // need no new disk space. It does not wait for the disk. While segments are being created or
 // removed, it assumes that one is available.
 func (j *Journal) Capacity() (used int64, further int) {
-	if !j.prepareMu.TryLock() {
+	if !j.prepareMu.TryRLock() {
 		return j.used.Load(), 1
 	}
-	defer j.prepareMu.Unlock()
+	defer j.prepareMu.RUnlock()
 	further = len(j.spares)
 	if j.next != nil {
 		further++
