@@ -270,3 +270,24 @@ func TestTheSweepAfterAFlushReadsNoValues(t *testing.T) {
 		}
 	})
 }
+
+func TestTheSweepReadsValuesForABackupOutsideTheLane(t *testing.T) {
+	withCluster(t, func(t *testing.T, w *world, _ *sync.WaitGroup) {
+		keys := w.storeCold(400, 0)
+		p := w.all()[0]
+		backup := must(p.BackupLocal())
+		defer backup.Close()
+		w.makeCold(coldPrefix, func() { time.Sleep(80 * time.Millisecond) })
+		wantError(t, new(sender).send(p, (*atomicdb.Tx).Flush), nil)
+		for range 300 {
+			wantProgress(t, w, p)
+			time.Sleep(20 * time.Millisecond)
+		}
+		w.awaitRecords(1) // although nobody reads the backup
+		for _, key := range keys {
+			if got := must(backup.Get(key)); string(got.Value) != key {
+				t.Fatalf("the backup has %q for %s", got.Value, key)
+			}
+		}
+	})
+}

@@ -3,6 +3,7 @@ package atomicdb
 import (
 	"context"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -17,6 +18,9 @@ const (
 	// maxSweptTrees limits the trees of one sweep.
 	maxSweptTrees = 4000
 )
+
+// maxPreserveTime is how long one step reads files for a backup. Other maintenance waits meanwhile.
+const maxPreserveTime = 500 * time.Millisecond
 
 // sweep deletes the records that have become unreachable, in batches. It ends early after another flush,
 // whose sweep covers them.
@@ -83,6 +87,10 @@ func (s *sweep) step(ctx context.Context) (isDone bool, _ error) {
 	keys, err := list(ctx)
 	if err != nil {
 		return false, err
+	}
+	// A running backup needs the old values. All clients of the database would wait while a commit reads them.
+	if !s.engine.cfg.Replica.Preserve(keys, maxPreserveTime) {
+		return false, nil
 	}
 	t := &Transaction{isInternal: true, isUrgent: s.markers != nil, hasWaited: true}
 	t.Run = func(tx *Tx) error {

@@ -8,11 +8,15 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/google/btree"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 )
+
+// snapshotStallTime is how long a snapshot that nobody reads may keep its temporary file on a full disk.
+const snapshotStallTime = 10 * time.Second
 
 // Snapshot is a copy-on-write view of the store. Before a write changes a key that the reader has
 // not passed yet, the writer saves the key's record. One goroutine may read a Snapshot.
@@ -32,7 +36,9 @@ type Snapshot struct {
 	passed   string // the last key that was read
 	saved    *btree.BTreeG[savedRecord]
 	values   spool
-	err      error // set once the snapshot has failed or is closed
+	readAt   time.Time   // of the last Get
+	watchdog *time.Timer // runs checkStall once values has a file
+	err      error       // set once the snapshot has failed or is closed
 }
 
 // savedRecord is the state of a key before a write. Its Meta is zero if there was no record.
@@ -70,10 +76,46 @@ func (o *openSnapshots) setOpen(s *Snapshot, isOpen bool) {
 // beforeApply saves the records that records may replace.
 func (o *openSnapshots) beforeApply(records []kv.Record) {
 	for _, s := range o.all() {
+		if len(records) >= readsPerLoad {
+			keys := make([]string, len(records))
+			for i := range records {
+				keys[i] = records[i].Key
+			}
+			s.preserve(keys, time.Now().Add(kv.DefaultTimeout))
+		}
 		for i := range records {
 			s.save(records[i].Key, records[i].Deleted)
 		}
 	}
+}
+
+// Preserve saves the records of keys in the open snapshots, so that later writes of those keys need not read any
+// files. It returns false if that takes longer than limit. Another call then continues the work.
+func (r *Replica) Preserve(keys []string, limit time.Duration) (isDone bool) {
+	deadline := time.Now().Add(limit)
+	for _, s := range r.snapshots.all() {
+		if !s.preserve(keys, deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+// preserve saves the records of keys until the deadline, and reads their files concurrently.
+func (s *Snapshot) preserve(keys []string, deadline time.Time) (isDone bool) {
+	s.mu.Lock()
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !s.needs(key, false) })
+	s.mu.Unlock()
+	for batch := range slices.Chunk(keys, PrefetchBatch) {
+		s.replica.Prefetcher.Load(batch, time.Until(deadline))
+		for _, key := range batch {
+			s.save(key, false)
+			if time.Now().After(deadline) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // OpenSnapshot starts a snapshot. The caller must freeze it before reading, and must close it.
@@ -82,6 +124,7 @@ func (r *Replica) OpenSnapshot() *Snapshot {
 		replica: r,
 		saved:   btree.NewG(32, func(a, b savedRecord) bool { return a.Key < b.Key }),
 		values:  spool{store: r.Store},
+		readAt:  time.Now(),
 	}
 	r.snapshots.setOpen(s, true)
 	return s
@@ -120,6 +163,23 @@ func (s *Snapshot) fail(err error) {
 	s.replica.snapshots.setOpen(s, false)
 	s.saved.Clear(false)
 	s.values.close()
+	if s.watchdog != nil {
+		s.watchdog.Stop()
+	}
+}
+
+// checkStall fails the snapshot if its reader has stalled while the disk is full.
+func (s *Snapshot) checkStall() {
+	err := s.replica.Store.Writable()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.err != nil:
+	case errors.Is(err, kv.ErrDiskFull) && time.Since(s.readAt) >= snapshotStallTime:
+		s.fail(fmt.Errorf("no progress for %v, and the temporary file needs disk space: %w", snapshotStallTime, err))
+	default:
+		s.watchdog.Reset(time.Second)
+	}
 }
 
 // needs reports whether the record of key must be saved before a write. The caller holds s.mu.
@@ -164,6 +224,9 @@ func (s *Snapshot) save(key string, isDelete bool) {
 		return
 	}
 	s.saved.ReplaceOrInsert(old)
+	if s.values.file != nil && s.watchdog == nil {
+		s.watchdog = time.AfterFunc(time.Second, s.checkStall)
+	}
 }
 
 // Entries yields the keys and metadata of the snapshot in ascending order, including tombstones. It
@@ -222,6 +285,7 @@ func (s *Snapshot) Get(key string) (kv.Record, error) {
 	record, err := s.replica.Store.Get(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.readAt = time.Now()
 	old, isSaved := s.saved.Get(savedKey(key))
 	switch {
 	case s.err != nil:
