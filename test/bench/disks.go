@@ -26,6 +26,9 @@ const (
 	overwriteRate = 200
 	// overwriteRounds times the default -duration is long enough for a checkpoint.
 	overwriteRounds = 100
+	// readRounds is long enough to cache the inodes, and flushRounds to cover the removal of the files.
+	readRounds  = 10
+	flushRounds = 40
 	// volumeBytesPerKey and minVolumeBytes give the size of a volume.
 	volumeBytesPerKey = 16 << 10
 	minVolumeBytes    = 2 << 30
@@ -41,7 +44,7 @@ empty page cache, so snakes reads each value on first use, whereas Valkey loads 
 func (b *bench) measureDisks(ctx context.Context, binary string, rivals []rival) (*table, error) {
 	t := &table{header: []string{
 		"system", "restart", "memory", "random GET/s", "cached GET meanwhile, p50",
-		"200 overwrites/s, p50", "p99", "INCR after FLUSHDB, p50", "failed requests",
+		"200 overwrites/s, p50", "p99", "INCR after FLUSHDB, p50", "maximum", "failed requests",
 	}}
 	for _, r := range append([]rival{{name: "snakes", program: binary}}, rivals...) {
 		if r.program == "" || r.name == "etcd" {
@@ -158,14 +161,14 @@ func checkNoBacklog(ctx context.Context, s *system) error {
 
 // runColdWorkloads returns the cells of the table that follow the memory.
 func (b *bench) runColdWorkloads(ctx context.Context, s *system, data appData) ([]string, error) {
-	probe := func(command string) *timedLoad {
+	probe := func(command string, rounds time.Duration) *timedLoad {
 		run := func(c *appClient) error { return check(c.add(command, "hot").roundTrip()) }
-		return &timedLoad{rate: probeRate, duration: b.duration, run: run}
+		return &timedLoad{rate: probeRate, duration: rounds * b.duration, run: run}
 	}
-	gets := &timedLoad{duration: b.duration, run: pipelineGets(data, 1)}
-	cached := probe("GET")
+	gets := &timedLoad{duration: readRounds * b.duration, run: pipelineGets(data, 1)}
+	cached := probe("GET", readRounds)
 	sets := &timedLoad{rate: overwriteRate, duration: overwriteRounds * b.duration, run: pipelineSets(data, 1)}
-	increments := probe("INCR")
+	increments := probe("INCR", flushRounds)
 	if err := errors.Join(runLoads(ctx, s, gets, cached), runLoads(ctx, s, sets)); err != nil {
 		return nil, err
 	}
@@ -181,9 +184,9 @@ func (b *bench) runColdWorkloads(ctx context.Context, s *system, data appData) (
 		failed += len(l.errs)
 	}
 	return []string{
-		formatCount(float64(len(gets.calls)) / b.duration.Seconds()), formatDuration(cached.calls.quantile(0.5)),
+		formatCount(float64(len(gets.calls)) / gets.duration.Seconds()), formatDuration(cached.calls.quantile(0.5)),
 		formatDuration(sets.calls.quantile(0.5)), formatDuration(sets.calls.quantile(0.99)),
-		formatDuration(increments.calls.quantile(0.5)),
+		formatDuration(increments.calls.quantile(0.5)), formatDuration(increments.calls.quantile(1)),
 		strconv.Itoa(failed),
 	}, nil
 }
