@@ -9,6 +9,8 @@ import (
 // Delivery returns how many bytes the client's machine has acknowledged, and how many further ones have been
 // written. Their sum may be too high, but never too low. ok is false if the connection is closed. Any
 // goroutine may call it.
+//
+// If the kernel does not provide these figures, as under gVisor, all written bytes count as acknowledged.
 func (c *Conn) Delivery() (acknowledged, pending uint64, ok bool) {
 	inner := c.Conn
 	if c.tracked != nil {
@@ -22,7 +24,7 @@ func (c *Conn) Delivery() (acknowledged, pending uint64, ok bool) {
 	if err != nil {
 		return 0, 0, false
 	}
-	_ = raw.Control(func(fd uintptr) { // after an error, ok stays false
+	err = raw.Control(func(fd uintptr) {
 		queued, err := unix.IoctlGetUint32(int(fd), unix.SIOCOUTQ)
 		if err != nil {
 			return
@@ -31,8 +33,7 @@ func (c *Conn) Delivery() (acknowledged, pending uint64, ok bool) {
 		if err == nil {
 			acknowledged = info.Bytes_acked
 			pending = uint64(queued)
-			ok = true
 		}
 	})
-	return acknowledged, pending, ok
+	return acknowledged, pending, err == nil
 }
