@@ -186,7 +186,7 @@ func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
 		"hset hash after 1")
 	c.wantNext("1")
 	c.wantNext("-TOOLARGE ...")
-	c.wantNext("-ERR the script exceeded its memory limit...")
+	c.wantNext(unserved + "the script exceeded its memory limit...")
 	c.wantNext("1")
 	c.wantExec("-TOOLARGE ...", "flushdb", "setrange big 2000000 x")
 	c.want("hmget hash before lost after", "[1 nil 1]")

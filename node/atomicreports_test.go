@@ -45,8 +45,8 @@ func TestScriptsAboveTheLimitsAreReportedInAnAtomicDatabase(t *testing.T) {
 	n.createAtomic(t, atomicdb.Settings{})
 	c := n.dialAtomic(t)
 	const script = `eval "local n = 0 for i = 1, 200 do n = n + #string.rep('r', 500000 + i) end" 0`
-	c.want(script, "-ERR the script exceeded its memory limit...")
-	c.wantExec("-ERR the script exceeded its memory limit...", script)
+	c.want(script, unserved+"the script exceeded its memory limit...")
+	c.wantExec(unserved+"the script exceeded its memory limit...", script)
 	for _, name := range []string{"eval", "exec"} {
 		isReported := func(r client.RedisRejection) bool {
 			return r.Command == name && r.Feature == resp.LargeTransactions.String()

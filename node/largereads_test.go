@@ -54,7 +54,7 @@ func TestAnOversizedReplyFailsBeforeAnExclusiveRun(t *testing.T) {
 	// Maintenance commits too, and so does a read that takes seconds, but an exclusive run always does.
 	awaitTrue(t, "a failure without a commit", func() bool {
 		before := n.databases.Engine.Stats()[9].Commits
-		c.want("xrange a - +", "-ERR the reply would exceed ...")
+		c.want("xrange a - +", unserved+"the reply would exceed ...")
 		return n.databases.Engine.Stats()[9].Commits == before
 	})
 	if got := strings.Count(c.do("xreadgroup", "group", "g", "c", "streams", "a", ">"), "a-field"); got != 9 {

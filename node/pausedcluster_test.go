@@ -141,7 +141,8 @@ func (n *pausableNode) serve(t *testing.T) {
 		Metrics: registry, Log: log, EventLog: log,
 	})
 	commands := redis.New(redis.Config{
-		Name: name, MaxValue: 1 << 20, Limits: handlers.Limits, Budget: budget.Divide(16 << 30), Coordinator: coordinator, Store: store,
+		Writable: func() error { return nil },
+		Name:     name, MaxValue: 1 << 20, Limits: handlers.Limits, Budget: budget.Divide(16 << 30), Coordinator: coordinator, Store: store,
 		Now: n.Replica.ClusterTime, ToWall: clock.ToWall,
 		Ready: func() error { return nil }, IsMemberDown: func() bool { return isMemberDown(n.view.Load()) },
 		Metrics: registry.NewCommands(command.Names()), Log: log, EventLog: log, NonAtomic: true,

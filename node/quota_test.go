@@ -150,10 +150,10 @@ func TestNonAtomicCommandsFollowTheirToken(t *testing.T) {
 	n.dialAs(t, writerToken).want(
 		"rpush a x y", ":2",
 		"eval redis.call('set','b',1)redis.call('mset','c',1,'d',1)redis.call('set','e',1) 0",
-		"-ERR only some of the keys were written: The token cache has reached its limit...",
+		unserved+"only some of the keys were written: The token cache has reached its limit...",
 		"keys *", "a b c d",
 		"copy a e", oom,
-		"eval return(redis.call('rpoplpush','a','e')) 0", "-ERR only some of the keys were written...",
+		"eval return(redis.call('rpoplpush','a','e')) 0", unserved+"only some of the keys were written...",
 		"lrange a 0 -1", "x y",
 		"copy a a db 1", "-NOPERM...",
 		"eval redis.pcall('mset','e',1,'f',1)return(redis.call('del','c','d')) 0", ":2",

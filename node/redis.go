@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"time"
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/clientconn"
@@ -25,6 +26,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		Now:          n.replication.Replica.ClusterTime,
 		ToWall:       n.replication.Replica.Time.ToWall,
 		Ready:        n.status.Ready,
+		Writable:     n.checkWritable,
 		OnProbe:      n.status.Probes.NotePassed,
 		Origin:       n.origin,
 		Members:      n.countLive,
@@ -60,6 +62,14 @@ func (n *Node) newRedisServer() *redis.Server {
 		Log:      n.cfg.Logger.Named("redis"),
 		EventLog: n.logger.Named("http"),
 	})
+}
+
+// checkWritable implements redis.Config.Writable.
+func (n *Node) checkWritable() error {
+	if time.Since(n.members.View().Since) < replication.DefaultSilence {
+		return nil // a write would wait for the roster change to finish
+	}
+	return n.replication.Coordinator.Writable()
 }
 
 // scriptPeers implements script.Peers.List.

@@ -155,7 +155,7 @@ func TestSmallCommandsCannotCauseUnboundedWork(t *testing.T) {
 	client.do("sadd", "large", strings.Repeat("a", 500<<10))
 	client.want("sscan large 0 match *"+strings.Repeat("a", 1000)+"b", "-TOOLARGE...", "sscan large 0 match *b", `["0" []]`)
 	client.want("srandmember small -100001", "-TOOLARGE...", "readonly", "OK")
-	client.want("srandmember small -100000", "-ERR the reply would exceed...") // the cache must not bypass the limit
+	client.want("srandmember small -100000", unserved+"the reply would exceed...") // the cache must not bypass the limit
 }
 
 func TestATransactionMayHaveManySmallRepliesAboutALargeValue(t *testing.T) {
@@ -178,7 +178,7 @@ func TestATransactionMayHaveManySmallRepliesAboutALargeValue(t *testing.T) {
 
 func TestAnOversizedReplyDoesNotFailTheRestOfAPipeline(t *testing.T) {
 	client := newCluster().start(t, nil).dial()
-	const tooLarge = "-ERR the reply would exceed 67108864 bytes; request less data at a time"
+	const tooLarge = unserved + "the reply would exceed 67108864 bytes; request less data at a time"
 	client.send("sadd s "+strings.Repeat("a", 1000), "srandmember s -100000", "sadd s b")
 	client.send("scard s")
 	for i, want := range []string{":1", tooLarge, ":1", ":2"} {

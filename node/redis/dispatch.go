@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
@@ -57,6 +58,7 @@ func (s *session) ServeBatch() (hasMore bool) {
 	s.updateGrant()
 	s.isDebug = s.server.config.Log.IsDebug()
 	s.batchStart = s.writeCount()
+	s.isWritable = false
 	s.outbox.uncertainBefore = s.pipeline.UncertainCount()
 	for !hasMore {
 		if s.presence.isKilled.Load() {
@@ -178,6 +180,10 @@ func (s *session) handle(args [][]byte) {
 	}
 	if cmd.Barrier && !(cmd.Has(command.RunsQueue) && s.transaction.canDefer()) {
 		s.completeCalls(true)
+		s.sendEarly(0)
+		if s.pipeline.IsStopped() {
+			return
+		}
 	}
 	if !s.ordinary.replyFromCache(cmd, args) {
 		if c := s.start(cmd, args); s.blocked == nil {
@@ -267,12 +273,23 @@ func (s *session) completeCalls(isFollowed bool) {
 	s.zero.leave()
 	// go-redis resends a whole pipeline if its first reply is retryable (pipelineReadCmds in redis.go).
 	// That is safe only if no command of the pipeline has written or is still to come.
-	isRetrySafe := !isFollowed && s.writeCount() == s.batchStart
+	isRetrySafe := !isFollowed && s.delivered == 0 && s.writeCount() == s.batchStart
 	if isRetrySafe && len(s.calls) > 0 && errreply.IsRetryable(s.calls[0].result()) {
 		s.conn.AwaitPendingInput()
 	}
-	isRetrySafe = isRetrySafe && !s.conn.HasPendingInput()
-	for _, c := range s.calls {
+	s.deliverUpTo(len(s.calls), isRetrySafe && !s.conn.HasPendingInput())
+	s.delivered = 0
+	s.calls = s.calls[:0]
+	if cap(s.calls) > maxKeptCalls {
+		s.calls = nil
+	}
+}
+
+// deliverUpTo queues the replies of the calls before position, which must have run, and frees those calls.
+func (s *session) deliverUpTo(position int, isRetrySafe bool) {
+	for ; s.delivered < position; s.delivered++ {
+		c := s.calls[s.delivered]
+		s.calls[s.delivered] = nil
 		reply := c.result()
 		s.closeIfNotReady(reply)
 		if !isRetrySafe {
@@ -281,16 +298,38 @@ func (s *session) completeCalls(isFollowed bool) {
 		s.deliver(c, reply)
 	}
 	s.flushTally()
-	clear(s.calls)
-	s.calls = s.calls[:0]
-	if cap(s.calls) > maxKeptCalls {
-		s.calls = nil
+}
+
+// sendEarly sends the replies of the calls before position in the middle of a batch, if they are large. If the
+// client disconnects or loses its permissions meanwhile, it stops the pipeline and closes the connection.
+func (s *session) sendEarly(position int) {
+	if !s.pipeline.Replies.IsBackedUp() {
+		return
 	}
+	s.deliverUpTo(position, false)
+	started := time.Now()
+	err := s.conn.Flush()
+	s.pipeline.Replies.Release()
+	s.pipeline.EndWait(time.Since(started))
+	// A client could otherwise keep its permissions for long by reading slowly.
+	switch grant := s.server.grantOf(s.token); {
+	case err != nil || s.presence.isKilled.Load():
+		err = clientconn.ErrAbandoned
+	case grant.Role < s.client.Grant.Role || grant.Prefix != s.client.Grant.Prefix:
+		err = errRevoked
+	default:
+		return
+	}
+	s.conn.CloseAfterReplies()
+	s.pipeline.Stop(err)
 }
 
 // deliver queues a reply unless CLIENT REPLY suppresses it. The zero Reply is never sent.
 func (s *session) deliver(c *call, reply resp.Reply) {
 	s.account(c, reply)
+	if reply.Kind == resp.Error || reply.Kind == resp.Array {
+		reply = s.adaptErrors(c, reply)
+	}
 	switch {
 	case reply.Kind == 0:
 	case reply.Kind == resp.Push: // the confirmation of a subscription is never suppressed

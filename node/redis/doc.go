@@ -51,7 +51,11 @@
 //   - TRYAGAIN and LOADING mean that nothing was written, either by the command or by the rest of its
 //     batch, because client libraries retry the command or the whole pipeline. An unknown outcome is ERR.
 //     The connection stays open, because libraries also retry after a disconnect. Only a node that is
-//     not ready closes it after TRYAGAIN, once the whole pipeline has been answered.
+//     not ready closes it after TRYAGAIN, once the whole pipeline has been answered. The other exception
+//     is transaction.failRejected.
+//   - An ERR that is not the client's fault has resp.Reply.IsUnserved or IsFailure, so that phpredis raises an
+//     exception for it (phpredis.go).
+//   - In an atomic database, large replies are sent before further transactions of the connection run.
 //   - Connections, memory and operations in flight count against the same limits as HTTP requests.
 //   - A command needs the same role as the equivalent HTTP request. It reaches keys only through
 //     the view of its token, which applies the same scope and size limit.

@@ -299,7 +299,8 @@ func (c *cluster) newServer(t testing.TB, change func(*Config)) *Server {
 	config := Config{
 		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Copies: c, Store: clusterStore{keys: c},
 		Now: func() (time.Time, bool) { return time.Now(), true }, ToWall: toWall, Ready: func() error { return nil }, Members: func() int { return 3 }, IsMemberDown: func() bool { return false }, MaxValue: 1 << 20,
-		Budget: budget.Divide(4 << 30),
+		Writable: func() error { return nil },
+		Budget:   budget.Divide(4 << 30),
 		Limits: backpressure.Limits{
 			Reads: backpressure.NewRequestLimiter(512, 64<<20), Writes: backpressure.NewRequestLimiter(512, 64<<20), Requests: backpressure.NewLimiter(64 << 20), Responses: backpressure.NewLimiter(64 << 20),
 		},

@@ -60,14 +60,14 @@ func TestFlushStopsWhenTheConnectionDrains(t *testing.T) {
 	client := n.dial()
 	client.want("mset a 1 "+endlessFlush+" 1", "OK")
 	c.setFails(func(string, string) error { n.EndConnections(); return nil })
-	client.want("flushdb", "-ERR only some of the keys were deleted...")
+	client.want("flushdb", unserved+"only some of the keys were deleted...")
 	client.wantEnd()
 }
 
 func TestFailedFlushIsRetryableOnlyIfItDeletedNothing(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
-	for written, want := range map[replication.Written]string{"": "-TRYAGAIN...", replication.WrittenUnknown: "-ERR only some..."} {
+	for written, want := range map[replication.Written]string{"": "-TRYAGAIN...", replication.WrittenUnknown: unserved + "only some..."} {
 		c.setFails(func(string, string) error {
 			return &replication.QuorumError{Need: 2, Alive: 1, Known: 3, Written: written}
 		})

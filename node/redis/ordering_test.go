@@ -127,7 +127,7 @@ func TestTransactionStopsAtAFailedWrite(t *testing.T) {
 	failWith(replication.WrittenUnknown)
 	client.want("multi", "OK", "set first 1", "QUEUED", "set data 1", "QUEUED", "set flag 1", "QUEUED", "flushall", "QUEUED")
 	client.send("exec")
-	if got := client.reply(); !strings.HasPrefix(got, "[OK -ERR") || strings.Count(got, "-ERR not executed") != 2 {
+	if got := client.reply(); !strings.HasPrefix(got, "[OK -ERR") || strings.Count(got, unserved+"not executed") != 2 {
 		t.Errorf("got %s, want OK, an error, and two skipped commands", got)
 	}
 	client.want("mget first flag", `["1" nil]`)

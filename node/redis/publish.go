@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	errAfterUncertainWrite = errreply.Error("ERR the message was not published, " +
+	errAfterUncertainWrite = errreply.Unserved("ERR the message was not published, " +
 		"because an earlier write of the pipeline has an unknown outcome")
 	errTooManyMessages = errreply.Error(command.CodeTooLarge +
 		" the messages of these scripts are too large in total; publish fewer at a time")
@@ -145,7 +145,7 @@ func (o *outbox) sendForScript(entry outgoing) {
 		if failure == nil {
 			return reply
 		}
-		return resp.Errorf("ERR the script has run, but its messages may not have been published: %s",
+		return resp.Unservedf("ERR the script has run, but its messages may not have been published: %s",
 			errreply.Describe(failure))
 	}
 }

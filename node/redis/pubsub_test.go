@@ -163,7 +163,7 @@ func TestNoMessageFollowsAFailedCommit(t *testing.T) {
 	pub.want("multi", "OK", "incr k", "QUEUED", "publish c multi", "QUEUED", "exec", "-...")
 	pub.want(script, "-...")
 	c.setFails(func(string, string) error { return errkind.ErrInternal })
-	pub.want("set k 1", "-ERR...", "publish c pipeline", "-ERR the message was not published...")
+	pub.want("set k 1", "-ERR...", "publish c pipeline", unserved+"the message was not published...")
 	pub.want("publish c later", "1")
 	sub.wantMessages("c", "later")
 }
@@ -186,8 +186,8 @@ func TestPubSubWithoutAMajority(t *testing.T) {
 	late.wantEnd()
 
 	view.Store(&pubsub.View{Rosters: rosters, Peers: []string{"b"}})
-	pub.want("publish c x", "-ERR A majority of the members did not acknowledge...")
-	pub.want(`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'x')" 0`, "-ERR the script has run, but...")
+	pub.want("publish c x", unserved+"A majority of the members did not acknowledge...")
+	pub.want(`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'x')" 0`, unserved+"the script has run, but...")
 }
 
 func TestScopesHaveSeparateChannels(t *testing.T) {

@@ -93,10 +93,10 @@ func TestErrorCodeSaysWhetherToRetry(t *testing.T) {
 		{"incr a", errors.New("open /data/key: no"), "-ERR "},
 		{"incr a", replication.ErrClosed, "-LOADING "},
 		{"incr a", &replication.QuorumError{Written: replication.WrittenUnknown, Err: replication.ErrClosed}, "-ERR "},
-		{"mset a 1 c 2", replication.ErrClosed, "-ERR only some of the keys were written: "},
+		{"mset a 1 c 2", replication.ErrClosed, unserved + "only some of the keys were written: "},
 		{"scan 0", replication.ErrNotReady, "-TRYAGAIN"},
 		{"del a b", quorum(replication.WrittenNo), "-TRYAGAIN"},
-		{"mset a 1 c 2", quorum(replication.WrittenNo), "-ERR only some of the keys were written: "},
+		{"mset a 1 c 2", quorum(replication.WrittenNo), unserved + "only some of the keys were written: "},
 		{"mget a c", quorum(""), "-TRYAGAIN"},
 	} {
 		c := newCluster()
@@ -139,9 +139,9 @@ func TestNoRetryAfterAPossibleWrite(t *testing.T) {
 	}
 	client.want("multi", "OK", "incr none", "QUEUED", "exec", "-TRYAGAIN...")
 	// go-redis resends a whole pipeline if its first reply allows that.
-	client.want("incr none", "-ERR this command had no effect...", "incr c", "1")
-	client.want("incr none", "-ERR this command had no effect...", "dbsize", "2", "incr c", "2")
-	client.want("incr none", "-ERR this command had no effect...", "flushdb", "OK")
+	client.want("incr none", unserved+"this command had no effect...", "incr c", "1")
+	client.want("incr none", unserved+"this command had no effect...", "dbsize", "2", "incr c", "2")
+	client.want("incr none", unserved+"this command had no effect...", "flushdb", "OK")
 	client.want("incr none", "-TRYAGAIN...", "get none", "-TRYAGAIN...")
 	client.want("del none some", "-ERR...", "del some none", "-ERR...", "mset none 1 some 1", "-ERR...")
 }
@@ -158,7 +158,7 @@ func TestSplitPipelineIsNotRetryable(t *testing.T) {
 		return errkind.ErrOverloaded
 	})
 	client.send("incr none")
-	if first, second := client.reply(), client.reply(); !strings.HasPrefix(first, "-ERR this command had no effect") || second != "1" {
+	if first, second := client.reply(), client.reply(); !strings.HasPrefix(first, unserved+"this command had no effect") || second != "1" {
 		t.Errorf("got %s and %s, want no TRYAGAIN, and 1", first, second)
 	}
 	client.want("get b", `"1"`)

@@ -78,29 +78,29 @@ func TestRenameWithFailuresAndConcurrentWrites(t *testing.T) {
 		{
 			"the outcome of the copy is unknown", "rename a b",
 			map[int]step{1: fail(unknown)},
-			"-ERR the source key is unchanged, and the destination may have been written...", `["1" "old"]`,
+			unserved + "the source key is unchanged, and the destination may have been written...", `["1" "old"]`,
 		},
 		{"the delete is rejected", "rename a b", map[int]step{2: fail(rejected)}, "-TRYAGAIN...", `["1" "old"]`},
 		{
 			"the outcome of the delete is unknown", "rename a b",
 			map[int]step{2: fail(unknown)},
-			"-ERR the destination was written, and the source key may still exist...", `["1" "1"]`,
+			unserved + "the destination was written, and the source key may still exist...", `["1" "1"]`,
 		},
 		{
 			"the copy cannot be undone", "rename a b",
 			map[int]step{2: fail(rejected), 3: fail(rejected)},
-			"-ERR the source key was not deleted, and the destination may hold a copy...", `["1" "1"]`,
+			unserved + "the source key was not deleted, and the destination may hold a copy...", `["1" "1"]`,
 		},
 		{"the source is deleted", "rename a b", map[int]step{2: store(deleted("a"))}, "-ERR no such key", `[nil "old"]`},
 		{
 			"both keys are deleted", "rename a b",
 			map[int]step{2: store(deleted("a"), deleted("b"))},
-			"-ERR the source key was not deleted...", `[nil nil]`,
+			unserved + "the source key was not deleted...", `[nil nil]`,
 		},
 		{
 			"a rename on release 1.3.0, which takes no lock, wins", "rename a b",
 			map[int]step{2: store(value("b", "1"), deleted("a"))},
-			"-ERR the source key was not deleted...", `[nil "1"]`,
+			unserved + "the source key was not deleted...", `[nil "1"]`,
 		},
 		{"the source changes", "rename a b", map[int]step{2: store(value("a", "2"))}, "OK", `[nil "2"]`},
 		{

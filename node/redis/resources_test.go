@@ -131,7 +131,7 @@ func TestATransactionOfCommandCallsIsBounded(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	_, last := client.stream(transactionOf(calls, "command")...)
 	runtime.ReadMemStats(&after)
-	if !strings.Contains(last, "-ERR the reply would exceed") {
+	if !strings.Contains(last, unserved+"the reply would exceed") {
 		t.Errorf("got %.100s, want errors beyond the reply limit", last)
 	}
 	// This includes the client. Building each reply anew takes several gigabytes.
@@ -190,7 +190,7 @@ func TestAPipelineThatTakesTooLongIsSplitInsteadOfRejected(t *testing.T) {
 	t.Parallel()
 	client := newCluster().start(t, nil).dial()
 	endless := `eval "redis.call('get', KEYS[1]) while true do end" 1 a`
-	const tooLong = "-ERR the script exceeded its CPU time limit..."
+	const tooLong = unserved + "the script exceeded its CPU time limit..."
 	client.want("incr a", "1", endless, tooLong, endless, tooLong, "incr a", "2", "get a", `"2"`)
 }
 

@@ -131,7 +131,7 @@ func TestScriptStopsWhenTheClusterFails(t *testing.T) {
 		outcome             replication.Written
 	}{
 		{"bad a", "-TRYAGAIN...", "[]", replication.WrittenNo},
-		{"a bad b", "-ERR the script's earlier writes remain...", `["a"]`, replication.WrittenNo},
+		{"a bad b", unserved + "the script's earlier writes remain...", `["a"]`, replication.WrittenNo},
 		{"bad a", "-ERR...", "[]", replication.WrittenUnknown},
 		{"a bad b", "-ERR...", `["a"]`, replication.WrittenUnknown},
 	} {

@@ -60,6 +60,8 @@ type Config struct {
 	ToWall func(ms int64) int64
 	// Ready returns why clients should use another node, or nil.
 	Ready func() error
+	// Writable returns the error that a write of new data is already known to get, or nil. It must not block.
+	Writable func() error
 	// OnProbe is called for each health check by PING that finds the node ready. It may be nil.
 	OnProbe func()
 	// Origin is a random number that makes the IDs of clients differ from those on other nodes.

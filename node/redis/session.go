@@ -75,6 +75,8 @@ type session struct {
 	calls       []*call // commands whose replies are pending, in order
 	handling    *call   // the call whose handler has just been started, or nil
 	batchStart  uint64  // writeCount at the start of the batch
+	delivered   int     // the number of calls whose replies sendEarly has sent
+	isWritable  bool    // Config.Writable has succeeded in this batch
 
 	// draining is cancelled when the connection must end. Any goroutine may call cancel.
 	draining context.Context
@@ -100,6 +102,8 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	s.ordinary.executor = executor.Executor{Pipeline: s.pipeline, ReadLevel: replication.LevelQuorum}
 	s.atomic.session = s
 	s.atomic.executor = atomicrun.Executor{Pipeline: s.pipeline, Env: &s.env, OnDelivered: s.conn.OnDelivered}
+	s.atomic.executor.Position = func() int { return len(s.calls) }
+	s.atomic.executor.SendEarly = s.sendEarly
 	s.database = &s.ordinary
 	s.zero.open(s)
 	s.outbox.session = s
@@ -246,7 +250,7 @@ func (s *session) Flush(all bool) error {
 	case ctx.Err() != nil:
 		err = replication.ErrClosed
 	}
-	return errreply.Error("ERR only some of the keys were deleted: " + errreply.Describe(err))
+	return errreply.Unserved("ERR only some of the keys were deleted: " + errreply.Describe(err))
 }
 
 // recordFlush accounts for a flush that may have deleted keys.

@@ -94,7 +94,7 @@ func TestRepliesHaveALimit(t *testing.T) {
 	}
 	long := `eval "return string.rep('x', 30000000)" 0`
 	client.send(long, long, long, "multi", long, long, "exec", "multi", long, long, long, "exec")
-	x, tooMuch := "$30000000", "-ERR the reply would exceed 67108864 bytes; request less data at a time"
+	x, tooMuch := "$30000000", unserved+"the reply would exceed 67108864 bytes; request less data at a time"
 	for i, want := range []string{
 		x, x, x,
 		"+OK", "+QUEUED", "+QUEUED", fmt.Sprint([]string{x, x}),
@@ -122,7 +122,7 @@ func TestALargeReplyIsRefused(t *testing.T) {
 	for i := range names {
 		names[i] = fmt.Sprint("k", i)
 	}
-	client.want("mget "+strings.Join(names, " "), "-ERR the reply would exceed 67108864 bytes...")
+	client.want("mget "+strings.Join(names, " "), unserved+"the reply would exceed 67108864 bytes...")
 	for range 70 { // separate commands are not limited together
 		client.send("get k1")
 	}
@@ -311,7 +311,7 @@ func TestCommandsCannotBlockAKeyForLong(t *testing.T) {
 		t.Errorf("got %d operations, want some", got)
 	}
 	endless := `eval "redis.call('get', KEYS[1]) while true do end" 1 a`
-	client.want("multi", "OK", endless, "QUEUED", endless, "QUEUED", endless, "QUEUED", "incr a", "QUEUED", "exec", "-ERR the commands on this key took too long...", "get a", `"40"`)
+	client.want("multi", "OK", endless, "QUEUED", endless, "QUEUED", endless, "QUEUED", "incr a", "QUEUED", "exec", unserved+"the commands on this key took too long...", "get a", `"40"`)
 }
 
 func TestKeysOfADatabase(t *testing.T) {

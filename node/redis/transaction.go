@@ -44,6 +44,10 @@ type queue struct {
 	length   int64
 	bytes    int64
 	poisoned bool // a command was rejected, so EXEC aborts
+	// failure is why the cluster could not have committed the block, or nil. See rejectEarly.
+	failure     error
+	isPipelined bool           // the client has sent further commands without reading that failure
+	traits      command.Traits // of the writes that needsSpace has seen
 }
 
 type queuedCommand struct {
@@ -83,6 +87,9 @@ func (t *transaction) enqueue(cmd *command.Command, args [][]byte) error {
 	q.length++
 	for _, arg := range args {
 		q.bytes += int64(len(arg)) + argOverhead
+	}
+	if err := t.rejectEarly(queuedCommand{cmd, args}); err != nil {
+		return err
 	}
 	if limit := server.maxCommand(); q.bytes > limit {
 		return errreply.Error(fmt.Sprintf("%s the commands of a transaction must not exceed %d bytes in total",
@@ -153,6 +160,9 @@ func (t *transaction) Exec() resp.Reply {
 }
 
 func (t *transaction) exec(commands []queuedCommand) resp.Reply {
+	if t.queue.failure != nil {
+		return t.failRejected()
+	}
 	if t.queue.poisoned {
 		return resp.Errorf("EXECABORT Transaction discarded because of previous errors.")
 	}

@@ -2,5 +2,5 @@
 // keys frees space.
 //
 // Each node has its own file system; see package volume. The tests require Linux, root, loop
-// devices, and mkfs for ext4, xfs and btrfs.
+// devices, mkfs for ext4, xfs and btrfs, and PHP with phpredis.
 package fulldisk

@@ -2,6 +2,7 @@ package atomicdb
 
 import (
 	"maps"
+	"sync"
 	"time"
 )
 
@@ -23,6 +24,10 @@ type allowances struct {
 	// now is the time of the pass, and lasting the amount that needs no pop and does not expire.
 	now     time.Time
 	lasting int64
+
+	// mu guards savedLasting and the changes to saved, for Engine.SharedAllowance.
+	mu           sync.Mutex
+	savedLasting int64
 }
 
 type allowance struct {
@@ -48,7 +53,26 @@ func (a *allowances) beginPass(now time.Time, settings Settings) {
 }
 
 // save keeps the changes of a pass that has succeeded.
-func (a *allowances) save() { maps.Copy(a.saved, a.changed) }
+func (a *allowances) save() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.Copy(a.saved, a.changed)
+	a.savedLasting = a.lasting
+}
+
+// SharedAllowance returns how many bytes the clients with a policy may still add to a database without space.
+func (e *Engine) SharedAllowance(number int, policy Policy) int64 {
+	l := e.lane(number)
+	if l == nil {
+		return 0
+	}
+	scope, _ := policy.Scope()
+	a := l.allowances
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	committed := allowances{saved: a.saved, now: time.Now(), lasting: a.savedLasting}
+	return committed.get(scope).bytes
+}
 
 func (a *allowances) get(scope string) allowance {
 	current, found := a.changed[scope]

@@ -132,6 +132,9 @@ func (s *directReads) run(ctx context.Context, base *head, transactions []*Trans
 		if tx.Catch(func() error { return t.Run(tx) }) != nil || r.hasSeenNewer || r.loadedBytes > maxDirectBytes {
 			return nil
 		}
+		if t.isBackedUp() && len(transactions) > 1 {
+			return nil
+		}
 		tx.countKeys()
 	}
 	return r

@@ -37,13 +37,16 @@ const (
 )
 
 // Sender is the client of a transaction that may wait for longer than the deadline of a request, and that may
-// get an exclusive run. Its methods are called by the goroutine that has called [Engine.Execute].
+// get an exclusive run. BeginWait and Name are called by the goroutine that has called [Engine.Execute].
 type Sender interface {
 	// BeginWait is called before each such wait. The sender must then not hold anything that the clients of other
 	// databases need.
 	BeginWait()
 	// Name returns the same text for each repetition of the transaction.
 	Name() string
+	// IsBackedUp reports whether the sender must pass on its results before another transaction runs; see
+	// ErrBackedUp. It may be called in the lane.
+	IsBackedUp() bool
 }
 
 // errNeedsExclusive aborts a transaction that must be repeated in an exclusive run.

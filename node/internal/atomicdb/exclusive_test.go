@@ -27,8 +27,9 @@ type sender struct {
 
 var errDisappeared = errors.New("the client has disconnected")
 
-func (s *sender) BeginWait()   { s.waits.Add(1) }
-func (s *sender) Name() string { return s.name }
+func (s *sender) BeginWait()       { s.waits.Add(1) }
+func (s *sender) IsBackedUp() bool { return false }
+func (s *sender) Name() string     { return s.name }
 
 func (s *sender) HasHungUp() bool { return s.hasLeft.Load() }
 

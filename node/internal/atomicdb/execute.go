@@ -2,10 +2,17 @@ package atomicdb
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/protocol7/snakes/replication"
 )
+
+// ErrBackedUp means that a transaction has had no effect because of Sender.IsBackedUp, and must be executed again.
+// The first transaction of a call never gets it, and all after the first one with it do.
+var ErrBackedUp = errors.New("the results of earlier transactions must be sent first")
+
+func (t *Transaction) isBackedUp() bool { return t.Sender != nil && t.Sender.IsBackedUp() }
 
 // Execute runs transactions in order, and sets their outcomes. If the cluster fails one of them, the later
 // ones fail without running. Cancelling ctx does not interrupt a round, because the lane may be using the caller's
@@ -35,6 +42,9 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 			return
 		}
 		err := r.err
+		if err == nil && r.finished > 0 && transactions[0].isBackedUp() {
+			err = ErrBackedUp
+		}
 		if err == nil && r.finished > 0 && r.exclusive == nil { // the rest of a pipeline waits for an exclusive run
 			step, err = replication.NextStep(step)
 		}

@@ -243,7 +243,7 @@ func (r *round) runRequest(q *request) error {
 	}
 	p := progress{request: q}
 	for _, t := range q.transactions {
-		if p.finished > 0 && !r.hasRoomFor(t) {
+		if p.finished > 0 && (!r.hasRoomFor(t) || t.isBackedUp()) {
 			break
 		}
 		if r.pass.isStalled && !t.ReadOnly && !t.isInternal {

@@ -259,8 +259,9 @@ func TestBackupsKnowAllRecordsOfADatabase(t *testing.T) {
 
 type patientSender struct{}
 
-func (patientSender) BeginWait()   {}
-func (patientSender) Name() string { return "large" }
+func (patientSender) BeginWait()       {}
+func (patientSender) IsBackedUp() bool { return false }
+func (patientSender) Name() string     { return "large" }
 
 func TestSnapshotsAndExclusiveRunsWaitForEachOther(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {

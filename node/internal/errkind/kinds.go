@@ -250,6 +250,14 @@ func Of(err error) Kind {
 // WireName returns the name of err's kind in messages between nodes.
 func WireName(err error) string { return Of(err).wireName }
 
+// WireNames returns the names of all kinds, so that tests can check that a protocol handles each.
+func WireNames() (names []string) {
+	for _, k := range kinds {
+		names = append(names, k.wireName)
+	}
+	return append(names, internal.wireName)
+}
+
 // ErrorByWireName returns the error for a name that [WireName] has returned on another node. It
 // returns ErrInternal if this release does not know the name.
 func ErrorByWireName(name string) error {

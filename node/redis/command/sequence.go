@@ -93,7 +93,7 @@ func planListMove(_ *Env, args [][]byte) Plan {
 			return element
 		}
 		if r.IsUncertain() || r.Call(from.prefix()+"push", source, element.Text).Kind == resp.Error {
-			return resp.Errorf("ERR an element was removed from the source and may be lost: %s", pushed.Text)
+			return resp.Unservedf("ERR an element was removed from the source and may be lost: %s", pushed.Text)
 		}
 		return pushed
 	})

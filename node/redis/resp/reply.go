@@ -49,6 +49,9 @@ type Reply struct {
 	Kind Kind
 	// IsFailure marks an error that the node or the cluster has caused, not the client. It is not sent.
 	IsFailure bool
+	// IsUnserved marks an error for a valid command, even one that is not worth logging as a failure, such as a
+	// limit of the node. It is not sent.
+	IsUnserved bool
 	// Lacks is the missing feature that caused an error. It is also set on the reply of a script that
 	// caught such an error. It is not sent.
 	Lacks   Feature
@@ -64,6 +67,13 @@ var OK = Reply{Kind: Status, Text: []byte("OK")}
 // client libraries use to classify errors. Line breaks are replaced by spaces.
 func Errorf(format string, args ...any) Reply {
 	return Reply{Kind: Error, Text: oneLine(fmt.Appendf(nil, format, args...))}
+}
+
+// Unservedf is Errorf for a valid command that the node could not serve.
+func Unservedf(format string, args ...any) Reply {
+	reply := Errorf(format, args...)
+	reply.IsUnserved = true
+	return reply
 }
 
 // StatusText returns a status reply. Line breaks are replaced by spaces.

@@ -1,9 +1,11 @@
 package script
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"time"
 
@@ -77,6 +79,19 @@ func (e *Engine) Parse(ctx context.Context, args [][]byte, misses *Misses) (*Cal
 // Hash returns the SHA-1 of the script.
 func (c *Call) Hash() string { return c.script.hash }
 
+// literalCall matches a call with a literal command name, and captures that name.
+var literalCall = regexp.MustCompile(`call\s*\(\s*["'](\w+)["']`)
+
+// NamedCommands returns the commands that the source calls by a literal name. A run may skip them, or call others.
+func (c *Call) NamedCommands() (commands []*command.Command) {
+	for _, match := range literalCall.FindAllStringSubmatch(c.script.body, -1) {
+		if cmd, found := command.Find([]byte(match[1])); found {
+			commands = append(commands, cmd)
+		}
+	}
+	return commands
+}
+
 func (e *Engine) newCall(args, keys [][]byte) *Call {
 	return &Call{Rejection: command.ErrCrossSlot, engine: e, keys: keys, args: args[3+len(keys):], seed: rand.Uint64()}
 }
@@ -110,6 +125,8 @@ func (s *session) run(ctx context.Context) (reply resp.Reply, err error) {
 			s.hasSucceeded = true
 		})
 	})
+	// The error of a call has become a Lua value, which the script may have raised or returned.
+	reply.IsUnserved = reply.Kind == resp.Error && s.unserved != nil && bytes.HasPrefix(reply.Text, s.unserved)
 	return reply, err
 }
 

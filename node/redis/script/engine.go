@@ -114,7 +114,7 @@ func (e *Engine) register(
 	ctx context.Context, source []byte, sources *cache[*script],
 ) (*script, *lua.Program, resp.Reply) {
 	if len(source) > maxSource {
-		reply := resp.Errorf("ERR the script is %d bytes long, and the limit is %d", len(source), maxSource)
+		reply := resp.Unservedf("ERR the script is %d bytes long, and the limit is %d", len(source), maxSource)
 		return nil, nil, reply.Lacking(resp.LargeScripts)
 	}
 	hash := hashOf(source)
@@ -161,9 +161,9 @@ const (
 func (e *Engine) abortReply(s *script, err error, state string) resp.Reply {
 	if errors.Is(err, lua.ErrInternal) {
 		e.config.Log.Error("script failed", "script", s.hash, "error", err)
-		return resp.Errorf("ERR %v; see the node's log", lua.ErrInternal)
+		return resp.Unservedf("ERR %v; see the node's log", lua.ErrInternal)
 	}
-	reply := resp.Errorf("ERR %v; %s", err, state)
+	reply := resp.Unservedf("ERR %v; %s", err, state)
 	if _, isLimit := errors.AsType[*lua.LimitError](err); isLimit || err == errTooManyCalls || err == errTooLong {
 		reply.Lacks = resp.LargeScripts
 	}

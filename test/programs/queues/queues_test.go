@@ -75,8 +75,8 @@ func TestConsumerGroupLibrariesFailOverFromAKilledNode(t *testing.T) {
 	w.awaitSafeJobs()
 }
 
-// A write with an unknown outcome gets ERR. phpredis returns false for that code and for WRONGTYPE,
-// which Laravel does not check. Only WRONGTYPE can be provoked without a race.
+// The manual's example uses Predis, which raises an exception for every error. phpredis returns false for
+// WRONGTYPE, as it does with Valkey.
 func TestLaravelReportsAnEnqueueThatGetsAnError(t *testing.T) {
 	t.Parallel()
 	b := startSnakes(t)

@@ -47,6 +47,10 @@ type Executor struct {
 	Env *command.Env
 	// OnDelivered calls notify once the client has received the replies of the current batch.
 	OnDelivered func(notify func())
+	// Position returns the position of the command that is being added. SendEarly sends the replies before such a
+	// position if they are backed up.
+	Position  func() int
+	SendEarly func(position int)
 
 	pending []*transaction // all in one database
 	runner  runner         // is reused by each run
@@ -70,6 +74,8 @@ type transaction struct {
 	reply *resp.Reply
 	// followers are the functions that Executor.Then has queued behind the transaction.
 	followers []func()
+	next      *transaction // in the same stage, or nil
+	position  int          // see Executor.Position
 
 	// WATCH reads the states of keysToWatch, and a block checks watches.
 	kind        kind
@@ -112,7 +118,7 @@ func (t *transaction) KnownKeys() []string {
 // run implements atomicdb.Transaction.Run.
 func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 	e := t.executor
-	t.refund()
+	t.discardRun()
 	r := &e.runner
 	defer func() { *r = runner{} }() // an idle connection must not keep the round in memory
 	*r = runner{Config: e.Config, transaction: t, tx: tx, env: e.Env, now: e.Clock.Read()}
@@ -132,7 +138,7 @@ func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 // chargeReply accounts for the memory of the reply, and of the messages that have arrived with it.
 func (t *transaction) chargeReply(messageBytes int64) error {
 	size := pipeline.ReplySize(*t.reply) + messageBytes
-	err := t.executor.Pipeline.Replies.Charge(size)
+	err := t.executor.Pipeline.Replies.ChargeAlone(size)
 	if err == nil {
 		t.replyBytes = size
 	}
@@ -143,6 +149,23 @@ func (t *transaction) refund() {
 	t.executor.Pipeline.Replies.Refund(t.replyBytes)
 	t.replyBytes = 0
 }
+
+// discardRun frees the replies of an earlier run of t and of the transactions behind it, which will all run again.
+func (t *transaction) discardRun() {
+	if t.replyBytes == 0 {
+		return
+	}
+	for ; t != nil; t = t.next {
+		t.refund()
+		*t.reply = resp.Reply{}
+		for _, c := range t.calls {
+			c.Reply = resp.Reply{}
+		}
+	}
+}
+
+// IsBackedUp implements atomicdb.Sender.
+func (t *transaction) IsBackedUp() bool { return t.executor.Pipeline.Replies.IsBackedUp() }
 
 // Add queues a command as a transaction of its own. It has its reply after the next call of Run.
 func (e *Executor) Add(names *keyspace.Database, c *pipeline.Call) { e.add(e.newCommand(names, c)) }
@@ -158,6 +181,10 @@ func (e *Executor) add(t *transaction) {
 	if n := len(e.pending); n == pipeline.MaxStage || n > 0 && t.names.Number != e.pending[0].names.Number {
 		e.Run()
 	}
+	if n := len(e.pending); n > 0 {
+		e.pending[n-1].next = t
+	}
+	t.position = e.Position()
 	e.pending = append(e.pending, t)
 	for _, c := range t.calls {
 		e.Pipeline.Replies.Expected += t.estimateReply(c)
@@ -198,20 +225,30 @@ func (t *transaction) estimateReply(c *pipeline.Call) int64 {
 	return local.Size
 }
 
-// Run runs the pending transactions as one stage.
+// Run runs the pending transactions. They are one stage, unless their replies have to be sent in between.
 func (e *Executor) Run() {
-	stage := e.pending
-	if len(stage) == 0 {
-		return
-	}
+	rest := e.pending
 	e.pending = nil
-	started := time.Now()
-	if err := e.admitAndExecute(stage); err != nil {
-		for _, t := range stage {
-			t.Err = err
+	for len(rest) > 0 {
+		e.SendEarly(rest[0].position)
+		started := time.Now()
+		if err := e.admitAndExecute(rest); err != nil {
+			for _, t := range rest {
+				t.Err = err
+			}
 		}
+		done := slices.IndexFunc(rest, func(t *transaction) bool { return t.Err == atomicdb.ErrBackedUp })
+		if done < 0 {
+			done = len(rest)
+		}
+		for _, t := range rest[done:] {
+			t.discardRun()
+			t.Err = nil
+		}
+		e.finish(time.Since(started), rest[:done]...)
+		clear(rest[:done]) // frees their replies once those are sent
+		rest = rest[done:]
 	}
-	e.finish(time.Since(started), stage...)
 }
 
 func (e *Executor) admitAndExecute(stage []*transaction) error {

@@ -12,7 +12,7 @@ import (
 
 // A message is withheld if the pipeline has counted an uncertain write, which must be an earlier one.
 func TestThenSeesOnlyTheFailuresOfEarlierTransactions(t *testing.T) {
-	e := &Executor{Config: new(Config), Pipeline: pipeline.New(nil, 0)}
+	e := &Executor{Position: func() int { return 0 }, Config: new(Config), Pipeline: pipeline.New(nil, 0)}
 	var got []uint64
 	note := func() { got = append(got, e.Pipeline.UncertainCount()) }
 	e.Then(note)

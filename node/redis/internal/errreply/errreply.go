@@ -20,7 +20,16 @@ func (e Error) Error() string { return string(e) }
 // Reply returns e as a reply.
 func (e Error) Reply() resp.Reply { return resp.Errorf("%s", string(e)) }
 
-// rejection is an Error, or a Limit.
+// Unserved is like Error for a valid command that the node could not serve.
+type Unserved string
+
+// Error implements error.
+func (e Unserved) Error() string { return string(e) }
+
+// Reply returns e as a reply.
+func (e Unserved) Reply() resp.Reply { return resp.Unservedf("%s", string(e)) }
+
+// rejection is an Error, an Unserved or a Limit.
 type rejection interface {
 	error
 	Reply() resp.Reply
@@ -36,7 +45,7 @@ type Limit struct {
 func (l Limit) Error() string { return string(l.Text) }
 
 // Reply returns l as a reply.
-func (l Limit) Reply() resp.Reply { return l.Text.Reply().Lacking(l.Lacks) }
+func (l Limit) Reply() resp.Reply { return Unserved(l.Text).Reply().Lacking(l.Lacks) }
 
 // Is makes a script that has run out of time or memory an errkind.ErrTransactionSize.
 func (l Limit) Is(target error) bool {
@@ -69,6 +78,7 @@ func For(err error, isWrite bool) resp.Reply {
 	}
 	reply := resp.Errorf("%s %s", code, Describe(err))
 	reply.IsFailure = errkind.Of(err).Class.IsServerError() && !errkind.IsExpected(err)
+	reply.IsUnserved = errkind.Of(err).Class != errkind.Invalid
 	return reply
 }
 
@@ -105,5 +115,22 @@ func NotRetryable(reply resp.Reply, reason string) resp.Reply {
 	}
 	_, text, _ := bytes.Cut(reply.Text, []byte(" "))
 	reply.Text = resp.Errorf("ERR %s: %s", reason, text).Text
+	reply.IsUnserved = true
+	return reply
+}
+
+// raisingPrefix makes phpredis raise an exception. It returns false for all other ERR replies than those that start
+// with "ERR AUTH" (redis_error_throw in its library.c). A new code would break released versions of snakes check and
+// snakes import.
+const raisingPrefix = "ERR AUTHORITATIVE reply not available: "
+
+// ForPhpredis adds raisingPrefix to an ERR reply that is not the client's fault, and returns other replies
+// unchanged. A reply that another node has forwarded has only IsFailure.
+func ForPhpredis(reply resp.Reply) resp.Reply {
+	if reply.IsUnserved || reply.IsFailure {
+		if text, found := bytes.CutPrefix(reply.Text, []byte("ERR ")); found {
+			reply.Text = append([]byte(raisingPrefix), text...)
+		}
+	}
 	return reply
 }

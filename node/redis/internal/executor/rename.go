@@ -271,7 +271,7 @@ func (r *rename) interrupted(state string, cause error) error {
 	if !errors.Is(cause, errDestinationChanged) {
 		reason = errreply.Describe(cause)
 	}
-	return errreply.Error("ERR " + state + ": " + reason)
+	return errreply.Unserved("ERR " + state + ": " + reason)
 }
 
 func hasValue(r replication.Record) bool { return !r.Deleted && !r.Version.IsZero() }

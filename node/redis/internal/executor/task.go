@@ -14,7 +14,7 @@ import (
 // a proposer's lease lasts at least 250 ms.
 const maxApplyTime = 100 * time.Millisecond
 
-const errTooSlow = errreply.Error("ERR the commands on this key took too long together and none was applied; " +
+const errTooSlow = errreply.Unserved("ERR the commands on this key took too long together and none was applied; " +
 	"send fewer at a time")
 
 // task is a sequence of steps on one key, which becomes one coordinator operation.

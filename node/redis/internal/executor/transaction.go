@@ -18,7 +18,7 @@ import (
 const tombstoneHorizon = replication.MinTombstoneAge / 2
 
 // ErrSkipped is the error of the commands in a transaction that follow a failed one.
-const ErrSkipped = errreply.Error("ERR not executed, because an earlier command of the transaction failed")
+const ErrSkipped = errreply.Unserved("ERR not executed, because an earlier command of the transaction failed")
 
 // Watch is the state of a key at the time of WATCH.
 type Watch struct {

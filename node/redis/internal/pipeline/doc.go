@@ -8,5 +8,5 @@
 //  2. [Pipeline.Admit] waits for the node's limit on reads or writes, runs the stage, and adapts the limit.
 //  3. [Pipeline.EndStage] and the Record methods account for the results.
 //
-// A batch is the commands whose replies are sent together. It consists of any number of stages.
+// A batch is the commands whose replies are sent together, unless they are large. It consists of any number of stages.
 package pipeline

@@ -42,6 +42,7 @@ type Pipeline struct {
 	batch context.Context
 	// isAbandoned is set if the client has left during a long wait.
 	isAbandoned bool
+	stopped     error // see Stop
 	// admitted is what the running stage holds of admittedBy.
 	admitted   int64
 	admittedBy backpressure.Share
@@ -89,6 +90,15 @@ func (p *Pipeline) EndWait(waited time.Duration) {
 	}
 }
 
+// Stop makes all further stages and writes fail with err.
+func (p *Pipeline) Stop(err error) {
+	p.stopped = err
+	p.isAbandoned = true
+}
+
+// IsStopped reports whether Stop has been called.
+func (p *Pipeline) IsStopped() bool { return p.stopped != nil }
+
 // Admit calls run within the node's limit on reads or writes, or returns why it cannot. The stage has count
 // operations, and size returns the number of bytes that each of them handles.
 //
@@ -97,6 +107,9 @@ func (p *Pipeline) EndWait(waited time.Duration) {
 func (p *Pipeline) Admit(
 	isWrite bool, count int, size func(i int) int64, run func(context.Context) time.Time,
 ) (err error) {
+	if p.stopped != nil {
+		return p.stopped
+	}
 	limit := p.config.Reads
 	ctx := context.Background()
 	if isWrite {
@@ -165,9 +178,7 @@ func (p *Pipeline) UncertainCount() uint64 { return p.uncertainCount }
 
 // EndBatch releases the memory of the replies, which have been sent.
 func (p *Pipeline) EndBatch() {
-	p.Replies.memory.ShrinkTo(0)
-	p.Replies.used.Store(0)
-	p.Replies.shortage = nil
+	p.Replies.Release()
 	p.WantsLargeBatches = false
 	p.batch = nil
 	p.Trace = nil // it would keep its command in memory

@@ -14,14 +14,17 @@ import (
 const (
 	// MaxBatchBytes is how many bytes of replies a pipeline accumulates before they are sent.
 	MaxBatchBytes = 1 << 20
+	// maxBacklog is the size of the replies above which they are sent even in the middle of a batch. It is larger
+	// than MaxBatchBytes, because that costs a further commit.
+	maxBacklog = 4 << 20
 	// minReplyLimit limits the replies of one command or transaction, unless values may be larger.
 	minReplyLimit = 64 << 20
 	// SmallReply is larger than the reply to any command that changes the state of a connection.
 	SmallReply = 4 << 10
 )
 
-// Replies accounts for the replies that have not been sent yet. Only Charge, Refund and CheckSize are safe for
-// concurrent use.
+// Replies accounts for the replies that have not been sent yet. Only Charge, ChargeAlone, Refund, CheckSize and
+// IsBackedUp are safe for concurrent use.
 type Replies struct {
 	// Expected estimates the size of the replies of the pending commands.
 	Expected int64
@@ -41,6 +44,25 @@ func (b *Replies) Charge(size int64) error {
 		return b.ErrTooLarge()
 	}
 	return nil
+}
+
+// ChargeAlone is Charge with a limit that ignores the other replies. The caller bounds those with IsBackedUp.
+func (b *Replies) ChargeAlone(size int64) error {
+	err := b.CheckSize(size)
+	if err == nil {
+		b.used.Add(size)
+	}
+	return err
+}
+
+// IsBackedUp reports whether the replies must be sent before another transaction runs.
+func (b *Replies) IsBackedUp() bool { return b.used.Load() > maxBacklog }
+
+// Release frees the memory of the replies, which have been sent.
+func (b *Replies) Release() {
+	b.memory.ShrinkTo(0)
+	b.used.Store(0)
+	b.shortage = nil
 }
 
 // Refund undoes Charge.
@@ -81,7 +103,7 @@ func (b *Replies) Reserve(expected int64) error {
 
 // ErrTooLarge returns the error for replies that exceed the limit.
 func (b *Replies) ErrTooLarge() error {
-	return errreply.Error(fmt.Sprintf("ERR the reply would exceed %d bytes; request less data at a time", b.limit))
+	return errreply.Unserved(fmt.Sprintf("ERR the reply would exceed %d bytes; request less data at a time", b.limit))
 }
 
 // ReplySize returns the approximate memory usage of a reply.

@@ -16,6 +16,8 @@ const (
 	// readAheadStep.
 	maxReadAhead  = 32 << 20
 	readAheadStep = 64 << 10
+	// pollPause is the time between two reads ahead that cannot block.
+	pollPause = 5 * time.Millisecond
 	// pipelineGap is the usual maximum delay between two segments of a pipeline.
 	pipelineGap = time.Millisecond
 )
@@ -92,8 +94,25 @@ func (r *readAhead) read(p []byte) int {
 	return n
 }
 
-// fill reads from raw until it runs out of memory, or is woken up after ctx is done.
-func (r *readAhead) fill(ctx context.Context, raw *clientconn.Conn) {
+// readWhileWriting waits for input. It may return without any.
+func (c *Conn) readWhileWriting(p []byte) (int, error) {
+	read := c.raw.Read
+	if c.socket != nil { // serveSocket locks other readers out, so the socket has to be polled
+		read = c.socket.Read
+	}
+	n, err := read(p)
+	switch {
+	case errors.Is(err, clientconn.ErrNothingArrived):
+		time.Sleep(pollPause)
+		return 0, nil
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return n, c.raw.SetReadDeadline(time.Time{}) // the write timeout bounds this wait
+	}
+	return n, err
+}
+
+// fill calls read until it runs out of memory, or is woken up after ctx is done.
+func (r *readAhead) fill(ctx context.Context, read readerFunc) {
 	r.data = bytes.Clone(r.data) // frees the part that has been consumed
 	defer func() { r.memory.ShrinkTo(int64(len(r.data))) }()
 	r.memory.ShrinkTo(int64(len(r.data)))
@@ -103,12 +122,9 @@ func (r *readAhead) fill(ctx context.Context, raw *clientconn.Conn) {
 			if ctx.Err() != nil {
 				return
 			}
-			n, err := raw.Read(buffer[:left])
+			n, err := read(buffer[:left])
 			r.data = append(r.data, buffer[:n]...)
 			left = left - n
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				err = raw.SetReadDeadline(time.Time{}) // the write timeout bounds this wait
-			}
 			if err != nil {
 				return // the next read returns the error again
 			}

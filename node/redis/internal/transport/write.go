@@ -60,9 +60,27 @@ func (c *Conn) FlushPushes() {
 	}
 }
 
-// send writes the queued replies. While the write is blocked, it reads ahead.
+// send writes the replies at the end of a batch.
 func (c *Conn) send() error {
 	defer c.releaseReplies()
+	return c.write()
+}
+
+// Flush writes the queued replies in the middle of a batch. After an error the connection is closed.
+func (c *Conn) Flush() error {
+	err := c.write()
+	c.out = c.out[:0]
+	if err != nil {
+		c.closing = true
+		c.deliveries.unsent = nil
+		_ = c.raw.CloseWrite() // no reply may follow a partial one; it fails if the client is gone
+	}
+	c.noteSent()
+	return err
+}
+
+// write writes the queued replies. While the write is blocked, it reads ahead.
+func (c *Conn) write() error {
 	if len(c.out) == 0 {
 		return nil
 	}
@@ -72,7 +90,7 @@ func (c *Conn) send() error {
 	reading.Add(1)
 	stalled := time.AfterFunc(stallTime, func() {
 		defer reading.Done()
-		c.readAhead.fill(ctx, c.raw)
+		c.readAhead.fill(ctx, c.readWhileWriting)
 	})
 	_, err := c.raw.Write(c.out)
 	if !stalled.Stop() {
