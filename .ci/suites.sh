@@ -100,6 +100,7 @@ system_wait='
   test/faults                           all
   test/deploy/debian                    all
   test/deploy/upgrade:OlderReleases     all
+  test/deploy/upgrade:WrongClocks       all
   test/deploy/upgrade:Skip              all
   test/recovery:Resynchronizing         all
   test/fulldisk                         storage

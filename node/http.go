@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/internal/lockqueue"
 	"github.com/protocol7/snakes/node/page"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/token"
@@ -40,6 +41,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		Store:            n.store,
 		Operations:       n,
 		Changes:          n.replication.Replica,
+		Locks:            lockqueue.New(n.replication.Replica),
 		PubSub:           n.hub,
 		Metrics:          n.metrics,
 		Events:           namedEvents{n.events, n.membership.Snapshot},

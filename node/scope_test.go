@@ -205,6 +205,11 @@ var routeExamples = map[string][]string{
 	"GET /-/conflicts/{key}": {"/-/conflicts/$PATH"},
 	"GET /-/inspect/{key}":   {"/-/inspect/$PATH"},
 
+	"GET /-/locks/{key}":    {"/-/locks/$PATH"},
+	"POST /-/locks/{key}":   {"/-/locks/$PATH", "/-/locks/new$PATH?wait=1s"},
+	"PUT /-/locks/{key}":    {"/-/locks/$PATH?holder=01234567890123456789"},
+	"DELETE /-/locks/{key}": {"/-/locks/$PATH?holder=01234567890123456789"},
+
 	"GET /-/databases": {"/-/databases"},
 	"GET /-/members":   {"/-/members", "/-/members?format=text"},
 	"GET /-/events":    {"/-/events?follow=0"},

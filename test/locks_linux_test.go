@@ -4,6 +4,7 @@ package test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,6 +59,38 @@ func TestALockHasOneHolderWhileNodesFail(t *testing.T) {
 	done := make(chan struct{})
 	go func() { running.Wait(); close(done) }()
 	failInTurn(c, done)
+}
+
+// Neither the TTL nor the wait is over during this test, so only a notification can end the requests.
+func TestLockWaitersNoticeIsolationAndRelease(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces})
+	c.Start()
+	replica := startReplicas(t, c, 1)[0]
+	const lock = "/-/locks/job?holder=01234567890123456789"
+	must(t, c.Node(0).Retry("POST", lock+"&ttl=1h", "").Expect(200))
+	wait := func(n *cluster.Node, send func(string, string, string, ...string) cluster.Response) <-chan cluster.Response {
+		response := make(chan cluster.Response, 1)
+		go func() { response <- send("POST", "/-/locks/job?wait=1h&host="+n.Host, "") }()
+		c.Await(time.Minute, "a waiter", func() error {
+			r := c.Node(0).Get("job")
+			if _, list, _ := strings.Cut(r.Body, "waiting"); !strings.Contains(list, n.Host) {
+				return fmt.Errorf("got %s", r)
+			}
+			return nil
+		})
+		return response
+	}
+	isolated := wait(c.Node(2), c.Node(2).Do)
+	c.Cut([]int{2}, []int{0, 1, 3})
+	began := time.Now()
+	must(t, (<-isolated).Expect(503))
+	t.Logf("the isolated node responded after %v", time.Since(began))
+	next := wait(replica, replica.Retry)
+	began = time.Now()
+	must(t, c.Node(1).Retry("DELETE", lock, "").Expect(204))
+	must(t, (<-next).Expect(200))
+	t.Logf("the stale entry was skipped after %v", time.Since(began))
 }
 
 func isLost(l *client.Lock) bool {

@@ -28,6 +28,14 @@ const nginxFile = "../deploy/nginx/snakes.conf"
 // address. If certificate has the paths of a certificate and its key, nginx uses TLS.
 func startNginx(t *testing.T, certificate []string, upstreams ...string) string {
 	t.Helper()
+	address, text := configureNginx(t, certificate, upstreams...)
+	runNginx(t, address, text)
+	return address
+}
+
+// configureNginx returns the address and the configuration for startNginx.
+func configureNginx(t *testing.T, certificate []string, upstreams ...string) (address, text string) {
+	t.Helper()
 	address, passwords, text := cluster.FreeAddress(t), filepath.Join(t.TempDir(), "htpasswd"), readFile(t, nginxFile)
 	must(t, os.WriteFile(passwords, []byte("ann:{PLAIN}password\n"), 0o600))
 	changes := map[string]string{
@@ -49,8 +57,7 @@ func startNginx(t *testing.T, certificate []string, upstreams ...string) string 
 		}
 		text = strings.Replace(text, from, to, 1)
 	}
-	runNginx(t, address, text)
-	return address
+	return address, text
 }
 
 // runNginx starts nginx with text in its http block, and returns once it responds at address.
@@ -139,6 +146,11 @@ func TestNginxLetsThroughKeysAndViewsAlone(t *testing.T) {
 		{"DELETE", "/foo", "", 204},
 		{"GET", "/foo", "", 404},
 		{"GET", "/foo?r=0", "", 400},
+		{"POST", "/-/locks/job?holder=01234567890123456789", "", 200},
+		{"POST", "/-/locks/job", "", 409},
+		{"GET", "/-/locks/job", "", 200},
+		{"PUT", "/-/locks/job?holder=01234567890123456789", "", 200},
+		{"DELETE", "/-/locks/job?holder=01234567890123456789", "", 204},
 		{"GET", "/-/members", "", 200},
 		{"GET", "/-/members?format=text", "", 200},
 		{"GET", "/-/ready", "", 200},
@@ -168,7 +180,7 @@ func TestNginxLetsThroughKeysAndViewsAlone(t *testing.T) {
 		"POST /foo/../-/leave", "POST //-/leave", "POST /-//leave", "POST /-/./leave", "POST /-/ui/../leave", "POST /-/ui/%2e%2e/leave", "POST /%2d/leave",
 		"POST /-/leave?/foo", "POST /-/leave#/../../foo", "POST /-/leave%00", "DELETE /-/members/../members/" + member.ID, "GET /foo/../-/metrics", "GET /-/ui/../metrics",
 		"PUT /-", "PUT /-/x", "DELETE /a/../-/members/x", "GET /a//b", "GET /a/./b", "GET /a/..", "GET /..", "DELETE /%2D/members/x", "GET /a%2Fb", "GET /%2E%2E/-/metrics", "GET /%2e%2e/-/metrics",
-		"GET /a%2fb", "POST /%2d%2Fleave",
+		"POST /-/locks/../leave", "POST /-/locks/a/../../leave", "POST /-/locks/%2e%2e/leave", "GET /a%2fb", "POST /%2d%2Fleave",
 		"POST http://localhost/-/leave", "POST http://localhost/foo/../-/leave",
 	} {
 		method, target, _ := strings.Cut(request, " ")
@@ -370,12 +382,14 @@ func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
 	refusing, large := strings.TrimPrefix(refuses.URL, "http://"), strings.Repeat("x", 1<<19)
 	c := cluster.Start(t, 1)
 	for _, row := range []struct {
-		method, header, tag, body string
-		status                    int // the status of a successful request
+		method, target, header, tag, body string
+		status                            int // the status of a successful request
 	}{
-		{"PUT", "If-None-Match", "*", "some value", 201},
-		{"PUT", "If-Match", "*", large, 201},
-		{"DELETE", "If-Match", "*", "", 204},
+		{"PUT", "/foo", "If-None-Match", "*", "some value", 201},
+		{"PUT", "/foo", "If-Match", "*", large, 201},
+		{"DELETE", "/foo", "If-Match", "*", "", 204},
+		{"POST", "/-/locks/job?holder=01234567890123456789", "Accept", "*/*", "", 200},
+		{"DELETE", "/-/locks/job?holder=01234567890123456789", "Accept", "*/*", "", 204},
 	} {
 		for name, way := range map[string]struct {
 			upstreams []string
@@ -388,7 +402,7 @@ func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
 			arrived.Store(0)
 			address := startNginx(t, nil, way.upstreams...)
 			send := func(password bool) int {
-				r, err := http.NewRequest(row.method, "http://"+address+"/foo", strings.NewReader(row.body))
+				r, err := http.NewRequest(row.method, "http://"+address+row.target, strings.NewReader(row.body))
 				must(t, err)
 				r.Header.Set(row.header, row.tag)
 				if password {
@@ -405,6 +419,21 @@ func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
 			if status := send(true); status != way.status || arrived.Load() > 1 {
 				t.Errorf("%s: %s: got %d, want %d, and it was sent %d times", name, row.method, status, way.status, arrived.Load())
 			}
+		}
+	}
+}
+
+// The timeout for other requests is shortened to less than the wait.
+func TestNginxLetsARequestWaitForALock(t *testing.T) {
+	t.Parallel()
+	cluster.NeedPrograms(t, "nginx")
+	n := cluster.Start(t, 1).Node(0)
+	must(t, n.Do("POST", "/-/locks/job?ttl=1h", "").Expect(200))
+	for _, first := range []string{n.Addr(), cluster.FreeAddress(t)} {
+		address, text := configureNginx(t, nil, first, n.Addr())
+		runNginx(t, address, strings.Replace(text, " 30s;", " 200ms;", 1))
+		if status, body := throughNginx(t, address, "POST", "/-/locks/job?wait=1s", "", true); status != 409 {
+			t.Errorf("got %d %s, want 409", status, body)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/lockqueue"
 	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/internal/sizes"
 	"github.com/protocol7/snakes/node/internal/status"
@@ -100,6 +101,8 @@ type Config struct {
 	Quotas *access.Quotas
 	// Databases are the atomic databases. It may be zero if no request concerns one.
 	Databases atomicdb.Databases
+	// Locks holds the requests that wait for locks. It may be nil if no request concerns a lock.
+	Locks *lockqueue.Queues
 	// Backups records the backups of all keys that clients download. It may be nil.
 	Backups backupTracker
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may

@@ -44,11 +44,7 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	var value []byte
 	if !renews {
-		limit := a.MaxValue
-		if a.MaxValueOf != nil {
-			limit = a.MaxValueOf(args.key)
-		}
-		value, err = w.Body(r, limit, a.Limits.Requests)
+		value, err = w.Body(r, a.maxValueFor(args.key), a.Limits.Requests)
 		if err != nil {
 			return err
 		}
@@ -71,6 +67,7 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	w.SetAcks(receipt)
 	if err != nil {
+		a.announceDirectClient(w, r, args.key, value, err)
 		return a.explainFailure(w, condition, err)
 	}
 	setCanonicalPath(w, r, "Location", args.key)
@@ -79,6 +76,14 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	w.Set("Content-Length", "0")
 	w.WriteHeader(http.StatusCreated)
 	return nil
+}
+
+// maxValueFor returns the size limit for the value of key.
+func (a *API) maxValueFor(key string) int64 {
+	if a.MaxValueOf != nil {
+		return a.MaxValueOf(key)
+	}
+	return a.MaxValue
 }
 
 // writeValue writes v if the condition is met.
@@ -136,6 +141,12 @@ func (a *API) deleteKey(w *web.Response, r *http.Request, args arguments) error 
 	return nil
 }
 
+// mistakenRoutes maps the paths that other servers use for their status to the routes of a node.
+var mistakenRoutes = map[string]string{
+	"health": "/-/healthy", "healthy": "/-/healthy", "healthz": "/-/healthy", "ready": "/-/ready", "readyz": "/-/ready",
+	"metrics": "/-/metrics", "members": "/-/members",
+}
+
 // getKey handles GET and HEAD. It ignores date-based preconditions, because a resolution of one
 // second cannot distinguish versions. It also ignores Range, and always sends the whole value.
 func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
@@ -156,6 +167,9 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 			// This is the ETag of the delete. A client that passes it in seen never gets the
 			// deleted value.
 			w.Set("Etag", formatETag(receipt.Version))
+		}
+		if path := mistakenRoutes[key]; path != "" {
+			return errkind.Errorf(err, "The key does not exist. The node's own endpoint is GET %s", path)
 		}
 	}
 	if err != nil {

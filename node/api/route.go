@@ -103,6 +103,8 @@ func (a *API) NotFound(r *http.Request, allow string) error {
 		return errkind.Errorf(errkind.ErrMethod, "This path allows %s.", allow)
 	case web.IsPeer(r):
 		return errkind.Errorf(errkind.ErrNoResource, "This path does not exist.")
+	case path == "/-/locks" || path == "/-/locks/":
+		return errkind.Errorf(errkind.ErrNoResource, "The name of the lock is missing. Use /-/locks/NAME.")
 	case strings.HasPrefix(path, "/-/"):
 		return errkind.Errorf(errkind.ErrNoResource, "This path does not exist. GET /-/ lists the available endpoints.")
 	}
@@ -194,6 +196,10 @@ func (r *Route) parseQuery(request *http.Request, args *arguments) error {
 	}
 	var err error
 	args.several, err = web.ParseQuery(request, known...)
+	if err != nil && (r.Path == web.KeyPath || r.Path == valuePath) && request.URL.Query().Has("wait") {
+		return errkind.Errorf(errkind.ErrBadParameter, "A request for a key does not support wait. "+
+			"To wait for a change, use GET /-/watch?key=KEY. To wait for a lock, use POST /-/locks/KEY?wait=30s")
+	}
 	return err
 }
 
@@ -235,6 +241,14 @@ func parseFlag(name, text string, _ *arguments) error {
 		return errkind.Errorf(errkind.ErrBadParameter, "%s must be 1 or omitted, not %q.", name, web.Truncate(text))
 	}
 	return nil
+}
+
+// parseValuesFlag is parseFlag, but also accepts true.
+func parseValuesFlag(name, text string, into *arguments) error {
+	if strings.EqualFold(text, "true") {
+		return nil
+	}
+	return parseFlag(name, text, into)
 }
 
 // parsePretty parses a boolean that is true without a value.

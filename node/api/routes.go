@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -28,6 +29,7 @@ var routes []Route
 
 func init() {
 	addRoutes("Keys", keyRoutes, withKeyParameter(keyRoutes), stateRoutes, manyKeysRoutes)
+	addRoutes("Locks", lockRoutes)
 	addRoutes("Pub/sub", pubSubRoutes)
 	addRoutes("Atomic databases", databaseRoutes)
 	addRoutes("The cluster", clusterRoutes)
@@ -86,8 +88,11 @@ var (
 			"the key's [name](formats.md#names), taken literally",
 	}
 	afterKey   = keyParameter("after", "the `next` field of the previous page")
-	withValues = flagParameter("values", "`1` includes the values")
-	pageLimit  = Parameter{
+	withValues = Parameter{
+		Name: "values", Description: "`1` or `true` includes the values", parse: parseValuesFlag,
+		Schema: schema{"type": "string", "enum": []string{"1"}},
+	}
+	pageLimit = Parameter{
 		Name:        "limit",
 		Description: "maximum number of keys per page",
 		Schema:      schema{"type": "integer", "minimum": 1, "maximum": replication.MaxSpan, "default": defaultLimit},
@@ -331,6 +336,69 @@ var stateRoutes = []Route{
 		},
 		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full", "precondition-failed"},
 		serve:  (*API).unlockState,
+	},
+}
+
+const lockPath = "/-/locks/{key}"
+
+var (
+	lockHolderID = Parameter{Name: "holder", Description: "the `holder` field of the lock's grant", Required: true}
+	lockErrors   = []string{"not-a-lock", "quorum", "not-ready", "disk-full", "memory-full", "quota-exceeded"}
+)
+
+var lockRoutes = []Route{
+	{
+		Name:        "acquireLock",
+		Path:        lockPath,
+		Methods:     postMethod,
+		Role:        token.Write,
+		Summary:     "acquire a lock",
+		Description: "See [Locks](../locks.md).",
+		Query: []Parameter{
+			{Name: "ttl", Description: "how long the lock is held without a renewal (default `15s`)"},
+			{Name: "wait", Description: "how long to wait for the lock, up to `1h` (default 0)"},
+			{Name: "holder", Description: "a new random ID, such as a UUID, which makes the request safe to retry"},
+			{Name: "waited", Description: "the time since the first attempt, to keep the place in the queue"},
+			{Name: "purpose", Description: "a description for other clients"},
+			{Name: "host", Description: "the client's host name (default: its address)"},
+			{Name: "pid", Description: "the client's process ID", Schema: schema{"type": "integer", "minimum": 0}},
+		},
+		Responses: okResponse("the lock was acquired", jsonOf(wire.LockGrant{})),
+		Errors:    append([]string{"lock-held", "too-large"}, lockErrors...),
+		serve:     (*API).acquireLock,
+	},
+	{
+		Name:      "renewLock",
+		Path:      lockPath,
+		Methods:   []string{http.MethodPut},
+		Role:      token.Write,
+		Summary:   "renew a lock",
+		Query:     []Parameter{lockHolderID},
+		Responses: okResponse("the TTL has restarted", jsonOf(wire.LockGrant{})),
+		Errors:    append([]string{"lock-lost"}, lockErrors...),
+		serve:     (*API).renewLock,
+	},
+	{
+		Name:      "releaseLock",
+		Path:      lockPath,
+		Methods:   []string{http.MethodDelete},
+		Role:      token.Write,
+		Summary:   "release a lock",
+		Query:     []Parameter{lockHolderID},
+		Responses: emptyResponse("the lock was released"),
+		Errors:    append([]string{"lock-lost"}, lockErrors...),
+		serve:     (*API).releaseLock,
+	},
+	{
+		Name:      "getLock",
+		Path:      lockPath,
+		Methods:   getMethods,
+		Role:      token.Read,
+		Summary:   "show the holder of a lock",
+		Query:     []Parameter{pretty},
+		Responses: okResponse("the state of the lock", jsonOf(lockStatus{})),
+		Errors:    append([]string{"not-a-lock"}, readErrors...),
+		serve:     (*API).getLock,
 	},
 }
 

@@ -45,7 +45,7 @@ func (a *API) lockState(w *web.Response, r *http.Request, args arguments) error 
 	if id == "" {
 		return errkind.Errorf(errkind.ErrBadParameter,
 			"LOCK is for OpenTofu and Terraform state, and its body must be JSON with an ID field. "+
-				"For other locks, use 'snakes lock'.")
+				"For other locks, use POST /-/locks/NAME or 'snakes lock'.")
 	}
 	lock, err := a.updateLock(w, r, args.key, func(lock []byte) (next []byte) {
 		if lock == nil {

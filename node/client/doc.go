@@ -67,6 +67,11 @@
 // so clocks do not need to be synchronized. If no client is waiting, the lock's key expires no
 // earlier than a minute after the TTL.
 //
+// For a lock with one holder, a node does the waiting and measuring, through the routes under
+// /-/locks/. These requests are safe to repeat, so most try the next server after 500 ms, like reads.
+// If an older node or a proxy rejects them, the client changes the key with conditional writes, as
+// it always does for a semaphore.
+//
 // # Errors
 //
 // An error response is returned as an [*Error], which also matches one of the sentinel errors, such

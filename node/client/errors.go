@@ -61,6 +61,9 @@ var (
 	errGateway  = errors.New("a gateway responded, but no node behind it did")
 )
 
+// errMaybeExecuted accompanies ErrUnreachable if a server may have received a write.
+var errMaybeExecuted = errors.New("the request may have been executed")
+
 // sentinels maps values of [Error].Code to their sentinel errors.
 var sentinels = map[string]error{
 	"":                    ErrNotSnakes,
@@ -76,6 +79,9 @@ var sentinels = map[string]error{
 	"memory-full":         ErrMemoryFull,
 	"disk-full":           ErrDiskFull,
 	"quota-exceeded":      ErrQuota,
+	"lock-held":           ErrLockHeld,
+	"lock-lost":           ErrLockLost,
+	"not-a-lock":          ErrNotLock,
 }
 
 // Written is the outcome of a write that returned an error. It is empty if the error has no

@@ -52,7 +52,7 @@ type attempt struct {
 	isAmbiguous bool
 }
 
-// failover is one call that tries the servers in turn. Writes have one attempt in flight at a time.
+// failover is one call that tries the servers in turn. Only a hedged request has several attempts in flight.
 type failover struct {
 	c       *Client
 	q       request
@@ -105,7 +105,8 @@ func (c *Client) open(ctx context.Context, q request) (response, error) {
 				} else {
 					a.response.stream = cancelOnClose{a.response.stream, cancel}
 				}
-				a.response.isRetry = q.isWrite() && (f.maybeDone || a.isAmbiguous)
+				a.response.isRetry = q.isWrite() && (f.maybeDone || a.isAmbiguous || len(f.running) > 0)
+				a.response.server = a.server
 				return *a.response, nil
 			}
 			cancel()
@@ -124,7 +125,7 @@ func (c *Client) open(ctx context.Context, q request) (response, error) {
 func (q request) isWrite() bool { return q.method != http.MethodGet && !q.isReadOnly }
 
 // isHedged reports whether q may be in flight at several servers.
-func (q request) isHedged() bool { return !q.isWrite() && !q.isCostly }
+func (q request) isHedged() bool { return q.isRepeatable || !q.isWrite() && !q.isCostly }
 
 // startNext sends the request to the next server.
 func (f *failover) startNext(ctx context.Context) {
@@ -190,7 +191,7 @@ func (f *failover) result(ctx context.Context) (response, error) {
 		err = errors.Join(append(f.causes, ended)...)
 	}
 	if f.q.isWrite() && f.maybeDone {
-		return response{}, fmt.Errorf("%w, but the request may have been executed: %w", ErrUnreachable, err)
+		return response{}, fmt.Errorf("%w, but %w: %w", ErrUnreachable, errMaybeExecuted, err)
 	}
 	return response{}, fmt.Errorf("%w: %w", ErrUnreachable, err)
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/lockstate"
 	"github.com/protocol7/snakes/node/internal/sleep"
 )
 
@@ -22,12 +23,15 @@ const (
 	MaxLockTTL     = 24 * time.Hour
 )
 
+// MaxLockHolders is the maximum number of processes that can hold a lock concurrently.
+const MaxLockHolders = 100
+
 var (
 	// ErrLockHeld is returned by [Client.Lock] if another process holds the lock. It is returned
 	// immediately with [LockConfig].NoWait, and otherwise when the context is done.
 	ErrLockHeld = errors.New("the lock is held by another client")
 	// ErrNotLock is returned by [Client.Lock] if the key has a value that is not a lock.
-	ErrNotLock = errors.New("the key's value is not a lock")
+	ErrNotLock = lockstate.ErrNotLock
 	// ErrLockLost is returned by [Lock.Unlock] if the lock had already been lost.
 	ErrLockLost = errors.New("the lock was lost")
 )
@@ -44,7 +48,7 @@ type LockConfig struct {
 	Holders int
 	// Purpose is a human-readable description of the lock's use.
 	Purpose string
-	// Waits, if not nil, is called by Lock for each process that it has to wait for. holder
+	// Waits, if not nil, is called by Lock for each process that it sees while it waits. holder
 	// describes that process and the time at which it acquired the lock.
 	Waits func(holder string)
 	// Outage, if not nil, is called by Lock once per outage, when no server has served its requests
@@ -69,16 +73,17 @@ type Lock struct {
 	client  *Client
 	name    string
 	ttl     time.Duration
-	self    holder
+	self    lockstate.Holder
 	holders int   // the number of slots
 	place   int   // this process's slot, starting at 1
 	token   int64 // the fencing token of the slot
-	others  renewalTracker
+	others  lockstate.Tracker
 
 	cancel     context.CancelFunc // stops keepRenewed
 	background sync.WaitGroup
 	lost       chan struct{}
 
+	isDirect   atomic.Bool // this process writes the key itself instead of using the lock routes
 	unlockSent atomic.Bool // Unlock has sent a write that frees the lock
 	isUnlocked atomic.Bool // such a write has succeeded
 
@@ -86,52 +91,12 @@ type Lock struct {
 	renewed time.Time  // when the last acknowledged write was sent
 }
 
-// holder is a process that holds a lock or waits for it. The algorithm uses ID, Renewals and TTL.
-// The other fields are informational.
-type holder struct {
-	ID       string    `json:"id"` // random, for one call of Client.Lock
-	Host     string    `json:"host"`
-	PID      int       `json:"pid"`
-	Purpose  string    `json:"purpose,omitempty"`
-	Since    time.Time `json:"since"`
-	TTL      duration  `json:"ttl"`
-	Renewals int       `json:"renewals"`
-}
-
-// String describes the holder for LockConfig.Waits.
-func (h *holder) String() string {
-	purpose := ""
-	if h.Purpose != "" {
-		purpose = " for " + h.Purpose
-	}
-	return printable(fmt.Sprintf("held by process %d on %s%s since %s",
-		h.PID, h.Host, purpose, h.Since.Local().Format(time.DateTime)))
-}
-
-// startingNow returns a copy of h with Since set to the current time.
-func (h holder) startingNow() *holder {
-	h.Since = time.Now().Round(time.Millisecond)
-	return &h
-}
-
-// duration is a time.Duration that is written as text, such as 15s.
-type duration time.Duration
-
-// MarshalText implements encoding.TextMarshaler.
-func (d duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (d *duration) UnmarshalText(text []byte) error {
-	parsed, err := time.ParseDuration(string(text))
-	*d = duration(parsed)
-	return err
-}
-
 // Lock waits until the lock is free and acquires it. This process holds the lock until it calls
 // [Lock.Unlock] or loses the lock. name is a key that must be used only for this lock.
 //
-// Lock watches the key until ctx is done, even during an outage. If a holder dies, Lock takes over
-// once that holder's TTL has expired. Waiting processes acquire the lock in no particular order.
+// Lock waits until ctx is done, even during an outage. If a holder dies, Lock takes over
+// once that holder's TTL has expired. Waiters acquire the lock in order of arrival. There is no order
+// with several Holders, or if the lock routes are unavailable, as on nodes before 1.9.0.
 //
 // When ctx is done, the error matches both the context's error and the reason why the lock was not
 // acquired: ErrLockHeld, or an error from Get or PutIf such as ErrQuorum. Lock can also return
@@ -155,9 +120,12 @@ func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, 
 		ttl:     cfg.TTL,
 		lost:    make(chan struct{}),
 		holders: holders,
-		others:  make(renewalTracker),
+		others:  make(lockstate.Tracker),
 	}
-	l.self = holder{ID: rand.Text(), Host: host, PID: os.Getpid(), Purpose: cfg.Purpose, TTL: duration(cfg.TTL)}
+	l.self = lockstate.Holder{
+		ID: rand.Text(), Host: host, PID: os.Getpid(), Purpose: cfg.Purpose, TTL: lockstate.Duration(cfg.TTL),
+	}
+	l.isDirect.Store(holders > 1)
 	if err := (&lockWaiter{Lock: l, cfg: cfg}).acquireLock(ctx); err != nil {
 		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
@@ -170,7 +138,8 @@ func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, 
 // Token returns the fencing token, which is higher than the tokens of all earlier holders of the
 // same place (see [Lock.Place]). It is the time in microseconds at which the lock was acquired, or
 // the previous token plus one if that is higher. Tokens therefore keep increasing even if the key
-// is deleted or restored from a backup, unless the clock of the next holder is behind.
+// is deleted or restored from a backup, unless the clock of the granting node is behind. With several
+// holders, or without the lock routes, the clock of the next holder is used.
 func (l *Lock) Token() int64 { return l.token }
 
 // Place returns the slot that this process holds, from 1 to [LockConfig].Holders. No two processes
@@ -199,10 +168,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	if l.isUnlocked.Load() {
 		return nil
 	}
-	err := l.renewAndUpdate(ctx, l.Until(), func(s *lockState) {
-		l.unlockSent.Store(true)
-		s.freePlace(l.self.ID)
-	})
+	err := l.retryUntil(ctx, l.Until(), l.release)
 	switch {
 	case err == nil, errors.Is(err, ErrLockLost) && l.unlockSent.Load(): // an earlier attempt freed the lock
 		l.isUnlocked.Store(true)
@@ -220,7 +186,7 @@ func (l *Lock) keepRenewed(ctx context.Context) {
 	early := mathrand.N(l.ttl * 3 / 10)
 	for sleep.For(ctx, time.Until(l.Until().Add(-l.ttl*2/3-early))) == nil {
 		early = 0
-		if err := l.renewAndUpdate(ctx, l.Until().Add(-l.ttl/4), func(*lockState) {}); err != nil {
+		if err := l.retryUntil(ctx, l.Until().Add(-l.ttl/4), l.renew); err != nil {
 			if ctx.Err() == nil {
 				close(l.lost)
 			}
@@ -229,45 +195,66 @@ func (l *Lock) keepRenewed(ctx context.Context) {
 	}
 }
 
-// renewAndUpdate renews the lock and applies change to its state, retrying until deadline. The
-// error is ErrLockLost if this process no longer holds the lock.
-func (l *Lock) renewAndUpdate(ctx context.Context, deadline time.Time, change func(*lockState)) error {
+// retryUntil calls attempt until it succeeds, finds the lock lost, or the deadline has passed.
+func (l *Lock) retryUntil(ctx context.Context, deadline time.Time, attempt func(context.Context) error) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for {
-		var sent time.Time
-		err := l.updateState(ctx, func(s *lockState) error {
-			own, _ := s.findPlace(l.self.ID)
-			if own == nil {
-				return ErrLockLost
-			}
-			own.Holder.Renewals++
-			l.freeExpired(s)
-			change(s)
-			sent = time.Now()
-			return nil
-		})
-		if err == nil {
-			l.mu.Lock()
-			l.renewed = sent
-			l.mu.Unlock()
-			return nil
-		}
-		if errors.Is(err, ErrLockLost) || errors.Is(err, ErrNotLock) || sleep.For(ctx, lockPause) != nil {
+		err := attempt(ctx)
+		if err == nil || errors.Is(err, ErrLockLost) || errors.Is(err, ErrNotLock) || sleep.For(ctx, lockPause) != nil {
 			return err
 		}
 	}
 }
 
+// renew makes one attempt to restart the TTL.
+func (l *Lock) renew(ctx context.Context) error {
+	sent := time.Now()
+	err := l.withFallback(ctx, l.renewAtNode, func(ctx context.Context) error {
+		return l.updateOwn(ctx, func(s *lockstate.State) {
+			s.Renew(l.self.ID)
+			sent = time.Now()
+		})
+	})
+	if err == nil {
+		l.mu.Lock()
+		l.renewed = sent
+		l.mu.Unlock()
+	}
+	return err
+}
+
+// release makes one attempt to free the lock.
+func (l *Lock) release(ctx context.Context) error {
+	return l.withFallback(ctx, l.releaseAtNode, func(ctx context.Context) error {
+		return l.updateOwn(ctx, func(s *lockstate.State) {
+			l.unlockSent.Store(true)
+			s.FreePlace(l.self.ID)
+		})
+	})
+}
+
+// updateOwn is updateState for a holder. The error is ErrLockLost if this process has no slot.
+func (l *Lock) updateOwn(ctx context.Context, change func(*lockstate.State)) error {
+	return l.updateState(ctx, func(s *lockstate.State) error {
+		if own, _ := s.FindPlace(l.self.ID); own == nil {
+			return ErrLockLost
+		}
+		l.freeExpired(s)
+		change(s)
+		return nil
+	})
+}
+
 // freeExpired frees the slots of other holders whose TTL has elapsed. The remaining holders must do
 // this, because the key does not expire while any of them renews it.
-func (l *Lock) freeExpired(s *lockState) {
-	l.others.removeGone(s)
-	for _, p := range s.allPlaces() {
+func (l *Lock) freeExpired(s *lockstate.State) {
+	l.others.RemoveGone(s)
+	for _, p := range s.AllPlaces() {
 		if p.Holder == nil || p.Holder.ID == l.self.ID {
 			continue
 		}
-		if expiry, _ := l.others.observeRenewal(*p.Holder); !time.Now().Before(expiry) {
+		if expiry, _ := l.others.ObserveRenewal(*p.Holder); !time.Now().Before(expiry) {
 			p.Holder = nil
 		}
 	}
@@ -277,29 +264,31 @@ func (l *Lock) freeExpired(s *lockState) {
 // responds within a second. A failure of the server itself is detected only by this timeout.
 const lockTimeout = 2500 * time.Millisecond
 
-// lockExpiryDelay is the minimum time for which a lock's key outlives the TTL of its holder.
-// Waiting processes take over before then. If there are none, the key expires, so that later
-// processes find the lock free. Nodes of release 1.0.0 expire keys by their own clocks, whose error
-// must be below this delay.
-const lockExpiryDelay = time.Minute
+// attemptTimeout is lockTimeout, or less for a short TTL.
+func (l *Lock) attemptTimeout() time.Duration { return min(lockTimeout, max(l.ttl/4, lockTimeout/2)) }
 
 // updateState applies change to the state of the lock with a conditional write. If change fails,
 // its error is returned. After any other error, the new state may have been written.
-func (l *Lock) updateState(ctx context.Context, change func(*lockState) error) error {
-	ctx, cancel := context.WithTimeout(ctx, min(lockTimeout, max(l.ttl/4, lockTimeout/2)))
+func (l *Lock) updateState(ctx context.Context, change func(*lockstate.State) error) error {
+	ctx, cancel := context.WithTimeout(ctx, l.attemptTimeout())
 	defer cancel()
 	_, err := l.client.Update(ctx, l.name, func(old *Value) (Value, error) {
-		s := newLockState(l.holders)
+		s := lockstate.New(l.holders)
 		if old != nil {
 			var err error
-			if s, err = parseLockStateFor(l.holders, old.Data); err != nil {
+			if s, err = lockstate.ParseFor(l.holders, old.Data); err != nil {
 				return Value{}, err
 			}
 		}
 		if err := change(&s); err != nil {
 			return Value{}, err
 		}
-		return s.encodeValue()
+		ttl, keep := s.KeyTTL()
+		if keep {
+			ttl = KeepTTL
+		}
+		data, err := s.Encode()
+		return Value{Data: data, ContentType: lockstate.ContentType, TTL: ttl}, err
 	})
 	return err
 }

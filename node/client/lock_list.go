@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/lockstate"
 )
 
 // LockProcess is a process that holds or waits for a lock.
@@ -15,7 +17,7 @@ type LockProcess struct {
 	// Purpose is the Purpose from the process's [LockConfig].
 	Purpose string `json:"purpose,omitempty"`
 	// Since is the time at which the process acquired the lock or started waiting, by its own
-	// clock.
+	// clock or that of the granting node.
 	Since time.Time `json:"since"`
 	// Place and Token are set if the process holds the lock.
 	Place int   `json:"place,omitempty"`
@@ -46,14 +48,14 @@ func (c *Client) ListLock(ctx context.Context, name string) (LockList, error) {
 		list.Holders = append(list.Holders, state)
 		return list, nil
 	}
-	var s lockState
+	var s lockstate.State
 	if err == nil {
-		s, err = parseLockState(value.Data)
+		s, err = lockstate.Parse(value.Data)
 	}
 	if err != nil {
 		return list, fmt.Errorf("list lock %s: %w", name, err)
 	}
-	for i, p := range s.allPlaces() {
+	for i, p := range s.AllPlaces() {
 		list.Places++
 		if p.Holder != nil {
 			process := newLockProcess(*p.Holder)
@@ -61,6 +63,9 @@ func (c *Client) ListLock(ctx context.Context, name string) (LockList, error) {
 			process.Token = p.Token
 			list.Holders = append(list.Holders, process)
 		}
+	}
+	if len(s.Places) == 0 {
+		return list, nil // its list has one entry per node, not per process
 	}
 	for _, h := range s.Waiting {
 		list.Waiting = append(list.Waiting, newLockProcess(h))
@@ -85,6 +90,6 @@ func parseStateLock(text []byte) (p LockProcess, isState bool) {
 	}, true
 }
 
-func newLockProcess(h holder) LockProcess {
+func newLockProcess(h lockstate.Holder) LockProcess {
 	return LockProcess{Host: printable(h.Host), PID: h.PID, Purpose: printable(h.Purpose), Since: h.Since}
 }

@@ -60,6 +60,10 @@ func (k *oneKey) refuses(code string) {
 }
 
 func (k *oneKey) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/-/locks/") { // like a node before 1.9.0
+		answerProblem(w, http.StatusNotFound, "not-found")
+		return
+	}
 	if r.URL.Path == "/-/watch" {
 		k.watch(w, r)
 		return

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/lockstate"
 	"github.com/protocol7/snakes/node/internal/sleep"
 )
 
@@ -16,8 +17,8 @@ const (
 	// maxLockPause.
 	lockPause    = 50 * time.Millisecond
 	maxLockPause = 500 * time.Millisecond
-	// lockPrecedence is how long a newly arrived process leaves a free lock to earlier waiters.
-	lockPrecedence = 250 * time.Millisecond
+	// maxWaiting is the maximum number of waiting processes that a semaphore's value lists.
+	maxWaiting = 20
 )
 
 // errReserved is an ErrLockHeld for a free lock that is being left to earlier waiters.
@@ -26,13 +27,17 @@ var errReserved = fmt.Errorf("%w: other clients have waited longer and go first"
 // lockWaiter is a process that waits for a lock.
 type lockWaiter struct {
 	*Lock
-	cfg        LockConfig
-	hasRead    bool      // a server has returned the state of the lock
-	isTaking   bool      // the last write tried to acquire the lock, not just announce a wait
-	maybeTaken bool      // an acquiring write may have been applied, or may still be
-	hasWaited  bool      // this process need not leave a free lock to others
-	reason     error     // the last known obstacle; nil if the lock was free
-	nextExpiry time.Time // when the first holder loses the lock unless it renews
+	cfg          LockConfig
+	began        time.Time
+	maybeGranted bool      // a request to the lock routes has had no definite result
+	hasRead      bool      // a server has returned the state of the lock
+	isTaking     bool      // the last write tried to acquire the lock, not just announce a wait
+	maybeTaken   bool      // an acquiring write may have been applied, or may still be
+	hasWaited    bool      // this process need not leave a free lock to others
+	reason       error     // the last known obstacle; nil if the lock was free
+	nextExpiry   time.Time // when the first holder loses the lock unless it renews
+
+	reported []string // the IDs of the current holders for which LockConfig.Waits was called
 
 	backoff     crowdBackoff
 	hasLostRace bool // another waiter has written first during the current attempt
@@ -47,15 +52,15 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 	defer w.background.Wait()
 	defer stop()
 	defer func() {
-		if err != nil && w.maybeTaken {
+		if err != nil && (w.maybeTaken || w.maybeGranted) {
 			w.undoAcquire(context.WithoutCancel(ctx))
 		}
 	}()
 	var changes chan error // fed by watchKey; nil until the watch starts
 	pause := lockPause
-	began := time.Now()
+	w.began = time.Now()
 	for {
-		err := w.tryOnce(ctx)
+		err := w.withFallback(ctx, w.acquireAtNode, w.tryOnce)
 		switch {
 		case err == nil:
 			return nil
@@ -63,7 +68,9 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 			return &waitError{cmp.Or(w.reason, err), ctx.Err()}
 		case errors.Is(err, errReserved):
 			w.endOutage()
-			pause = lockPrecedence
+			pause = lockstate.Precedence
+		case errors.Is(err, ErrLockHeld) && !w.cfg.NoWait && !w.isDirect.Load():
+			pause = lockPause
 		case errors.Is(err, ErrLockHeld) && !w.cfg.NoWait:
 			w.endOutage()
 			pause = time.Until(w.nextExpiry)
@@ -86,7 +93,7 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 			return &waitError{w.reason, ctx.Err()}
 		case err := <-changes:
 			if err == nil {
-				err = w.skipChanges(ctx, changes, w.backoff.nextPause(time.Since(began)))
+				err = w.skipChanges(ctx, changes, w.backoff.nextPause(time.Since(w.began)))
 			}
 			if err != nil {
 				return err
@@ -123,7 +130,7 @@ func (w *lockWaiter) tryOnce(ctx context.Context) error {
 	began := time.Now()
 	isRetry := false
 	w.hasLostRace = false
-	err := w.updateState(ctx, func(s *lockState) error {
+	err := w.updateState(ctx, func(s *lockstate.State) error {
 		// An announcement that has only collided with the holder's write indicates no other waiter.
 		w.hasLostRace = w.hasLostRace || isRetry && (w.isTaking || s.Awaited)
 		isRetry = true
@@ -190,9 +197,15 @@ func (e *waitError) Unwrap() []error { return []error{e.reason, e.ended} }
 func (w *lockWaiter) undoAcquire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
+	if w.maybeGranted {
+		// If the waiter has only cancelled its request, the node undoes a late grant itself.
+		if err := w.releaseAtNode(ctx); !w.maybeTaken && (err == nil || errors.Is(err, ErrLockLost)) {
+			return
+		}
+	}
 	for {
-		err := w.updateState(ctx, func(s *lockState) error {
-			s.freePlace(w.self.ID)
+		err := w.updateState(ctx, func(s *lockstate.State) error {
+			s.FreePlace(w.self.ID)
 			return nil
 		})
 		if err == nil || isPermanent(err) || errors.Is(err, ErrNotLock) || sleep.For(ctx, lockPause) != nil {
@@ -204,10 +217,10 @@ func (w *lockWaiter) undoAcquire(ctx context.Context) {
 // takePlace assigns a slot in s to this process. If none is free, it registers the process as
 // waiting, or returns ErrLockHeld if that changes nothing. It returns errReserved if the lock is
 // being left to earlier waiters.
-func (w *lockWaiter) takePlace(s *lockState) error {
+func (w *lockWaiter) takePlace(s *lockstate.State) error {
 	w.hasRead = true
 	w.isTaking = false
-	place, number := s.findPlace(w.self.ID)
+	place, number := s.FindPlace(w.self.ID)
 	if place == nil {
 		place, number = w.findFreePlace(s)
 	}
@@ -215,16 +228,15 @@ func (w *lockWaiter) takePlace(s *lockState) error {
 	case place == nil:
 		w.hasWaited = true
 		w.reason = ErrLockHeld
+		w.reportHolders(s)
 		return w.announceWaiting(s)
 	case place.Holder != nil && place.Holder.ID == w.self.ID: // taken before, but the response was lost
-		place.Holder.Renewals++
-	case place.Holder == nil && s.Awaited && !w.hasWaited:
+		s.Renew(w.self.ID)
+	case place.Holder == nil && (s.Awaited || len(s.Waiting) > 0) && !w.hasWaited:
 		w.hasWaited = true
 		return errReserved
 	default:
-		// The stored token may be outdated if the key was restored from a backup.
-		token := max(place.Token+1, time.Now().UnixMicro())
-		*place = lockPlace{Token: token, Holder: w.self.startingNow()}
+		s.Grant(place, w.self)
 		s.Awaited = false
 		s.Waiting = nil
 	}
@@ -238,17 +250,14 @@ func (w *lockWaiter) takePlace(s *lockState) error {
 
 // findFreePlace returns a free slot and its number, or else a slot whose holder has expired, or
 // else nil. It also sets nextExpiry.
-func (w *lockWaiter) findFreePlace(s *lockState) (free *lockPlace, number int) {
+func (w *lockWaiter) findFreePlace(s *lockstate.State) (free *lockstate.Place, number int) {
 	w.nextExpiry = time.Time{}
-	w.others.removeGone(s)
-	for i, p := range s.allPlaces() {
+	w.others.RemoveGone(s)
+	for i, p := range s.AllPlaces() {
 		if p.Holder != nil {
-			expiry, isNew := w.others.observeRenewal(*p.Holder)
+			expiry, isNew := w.others.ObserveRenewal(*p.Holder)
 			if isNew {
 				w.backoff.recordNewHolder()
-			}
-			if isNew && w.cfg.Waits != nil {
-				w.cfg.Waits(p.Holder.String())
 			}
 			if time.Now().Before(expiry) {
 				if w.nextExpiry.IsZero() || expiry.Before(w.nextExpiry) {
@@ -265,18 +274,30 @@ func (w *lockWaiter) findFreePlace(s *lockState) (free *lockPlace, number int) {
 	return free, number
 }
 
+// reportHolders calls LockConfig.Waits for the new holders in s, which has no free slot.
+func (w *lockWaiter) reportHolders(s *lockstate.State) {
+	var ids []string
+	for _, p := range s.AllPlaces() {
+		ids = append(ids, p.Holder.ID)
+		if w.cfg.Waits != nil && !slices.Contains(w.reported, p.Holder.ID) {
+			w.cfg.Waits(printable(p.Holder.String()))
+		}
+	}
+	w.reported = ids
+}
+
 // announceWaiting records in s that this process is waiting. The error is ErrLockHeld if no change
 // is needed.
-func (w *lockWaiter) announceWaiting(s *lockState) error {
+func (w *lockWaiter) announceWaiting(s *lockstate.State) error {
 	isListed := len(s.Places) == 0 || len(s.Waiting) >= maxWaiting ||
-		slices.ContainsFunc(s.Waiting, func(h holder) bool { return h.ID == w.self.ID })
+		slices.ContainsFunc(s.Waiting, func(h lockstate.Holder) bool { return h.ID == w.self.ID })
 	// The losers of a race would all race again. The winner's write causes their next attempt.
 	if w.cfg.NoWait || w.hasLostRace || s.Awaited && isListed {
 		return ErrLockHeld
 	}
 	s.Awaited = true
 	if !isListed {
-		s.Waiting = append(s.Waiting, *w.self.startingNow())
+		s.Waiting = append(s.Waiting, *w.self.StartingNow())
 	}
 	return nil
 }

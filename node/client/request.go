@@ -32,6 +32,8 @@ type request struct {
 	onlyOnce bool
 	// isReadOnly is set if the request writes nothing although its method is not GET.
 	isReadOnly bool
+	// isRepeatable is set for a write that may run at two servers concurrently.
+	isRepeatable bool
 	// isCostly is set for a read that must not run at two servers concurrently.
 	isCostly bool
 	// isStreamed is set if the caller reads and closes the body of a successful response.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 )
 
@@ -12,6 +13,7 @@ const nodeHeader = "Snakes-Node"
 
 // response is an HTTP response from a server.
 type response struct {
+	server  *url.URL // set by Client.open for a final response
 	status  int
 	header  http.Header
 	request *http.Request

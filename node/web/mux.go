@@ -172,7 +172,8 @@ func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 // sendError responds with the problem for err. Nothing must have been written to w.
 func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	w.Err = err
-	w.Quiet = r.Context().Err() != nil || errkind.IsExpected(err) // the client may have disconnected
+	// The client may have disconnected, or have asked to wait for a lock.
+	w.Quiet = r.Context().Err() != nil || errkind.IsExpected(err) || errors.Is(err, errkind.ErrLockHeld)
 	if errors.Is(err, errkind.ErrOverloaded) && m.OnOverload != nil {
 		m.OnOverload()
 	}

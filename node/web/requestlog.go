@@ -1,6 +1,7 @@
 package web
 
 import (
+	"errors"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
@@ -35,14 +37,15 @@ func (m *Mux) logRequest(w *Response, r *http.Request, started time.Time) {
 }
 
 // countClient counts a client's request under its token. Requests that succeed without a token,
-// such as health checks, are left out if the node has tokens. A missing key and a failed
-// precondition are results, not errors.
+// such as health checks, are left out if the node has tokens. A missing key, a failed
+// precondition and a held lock are results, not errors.
 func (m *Mux) countClient(w *Response) {
 	if w.Grant.Role == token.None && w.status != http.StatusUnauthorized {
 		return
 	}
 	traffic := metrics.Traffic{Requests: 1}
-	isResult := w.status == http.StatusNotFound || w.status == http.StatusPreconditionFailed
+	isResult := w.status == http.StatusNotFound || w.status == http.StatusPreconditionFailed ||
+		errors.Is(w.Err, errkind.ErrLockHeld)
 	if w.status >= http.StatusBadRequest && !isResult {
 		traffic.Errors = 1
 	}

@@ -88,6 +88,12 @@ type Stream struct {
 func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done func()) {
 	w.conn.LimitSendBuffer()
 	w.StartStreaming(eventStream)
+	ctx, done = w.WaitContext(r)
+	return &Stream{out: w.Writer()}, ctx, done
+}
+
+// WaitContext returns the context for a request that stays open. Its results are those of Stream.
+func (w *Response) WaitContext(r *http.Request) (ctx context.Context, done func()) {
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := w.mux.OnShutdown(cancel)
 	stopRevoke := w.Grant.OnRevoke(cancel)
@@ -98,7 +104,7 @@ func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done
 		release()
 		cancel()
 	}
-	return &Stream{out: w.Writer()}, ctx, done
+	return ctx, done
 }
 
 // Flush sends the buffered events. An error means that the client has disconnected, or has read

@@ -158,6 +158,18 @@ func TestEachPlantedBugIsFound(t *testing.T) { findEachBug(t, searchInRounds) }
 // TestCheckFindsEachPlantedBug tests 'snakes check' with the same bugs.
 func TestCheckFindsEachPlantedBug(t *testing.T) { findEachBug(t, searchWithCheck) }
 
+// Only 'snakes check' takes locks through the lock routes.
+func TestPlantedBugInTheLockRoutesIsFound(t *testing.T) {
+	t.Parallel()
+	ignoresTTL := patch{file: "node/internal/lockstate/claim.go", old: "freeAt.Add(time.Duration(s.Holder.TTL))", new: "o.since"}
+	f := faultNamed(t, "short pauses")
+	y := newTally([]history.Anomaly{history.BrokenLock})
+	searchWithCheck(t, newTestbed(t, f, cluster.Options{Binary: ignoresTTL.build(t)}), []fault{f}, 10, y)
+	if len(y.found) == 0 {
+		t.Errorf("no broken lock was found; ignored: %v", y.ignored)
+	}
+}
+
 func TestNoControlCountsAsAPlantedBug(t *testing.T) { passEachControl(t, searchInRounds) }
 
 func TestCheckCountsNoControlAsAPlantedBug(t *testing.T) { passEachControl(t, searchWithCheck) }

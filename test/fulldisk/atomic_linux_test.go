@@ -37,6 +37,8 @@ func TestAFullClusterDrainsAndFlushesAnAtomicDatabase(t *testing.T) {
 		c.Await(time.Minute, fmt.Sprint(args[0]), func() error { return db.Do(t.Context(), args...).Err() })
 	}
 	do("set", "small", "x")
+	const lock = "/-/locks/9/job?holder=01234567890123456789"
+	must(t, c.Node(1).Retry("POST", lock+"&ttl=1h", "").Expect(200))
 	push := []any{"rpush", "waiting"}
 	for range 20 {
 		push = append(push, value)
@@ -57,6 +59,11 @@ func TestAFullClusterDrainsAndFlushesAnAtomicDatabase(t *testing.T) {
 		return nil
 	})
 
+	c.Await(time.Minute, "a renewal", func() error { return c.Node(1).Do("PUT", lock, "").Expect(200) })
+	c.Await(time.Minute, "a release", func() error {
+		c.Node(1).Do("DELETE", lock, "")
+		return c.Node(1).Do("PUT", lock, "").Expect(409)
+	})
 	do("del", "small")
 	for range 100 {
 		do("lmove", "waiting", "active", "left", "right")

@@ -84,7 +84,13 @@ func testDeletingFreesSpace(t *testing.T, d disk) {
 		volumes = append(volumes, v)
 	}
 	c.Start()
+	const lock = "/-/locks/job?holder=01234567890123456789"
+	must(t, c.Node(0).Retry("POST", lock+"&ttl=1h", "").Expect(200))
 	keys := putUntilFull(t, c)
+	must(t, c.Node(1).Retry("PUT", lock, "").Expect(200))
+	if r := c.Node(2).Retry("DELETE", lock, ""); r.Status != 409 { // a retry finds the lock released
+		must(t, r.Expect(204))
+	}
 	t.Logf("full with %d keys", len(keys))
 	expectReads := func() {
 		t.Helper()

@@ -54,6 +54,12 @@ func TestTheOpenAPIDocumentIsValidAndTrue(t *testing.T) {
 		{"DELETE /-/value?key=ann", "", "", 204},
 		{"DELETE /-/keys?prefix=an", "", "", 200},
 		{"HEAD /-/watch", "", "", 200}, // the answer to a GET has no end
+		{"GET /-/locks/job", "", "", 200},
+		{"POST /-/locks/job?ttl=1m&wait=1s&pid=7&holder=01234567890123456789", "", "", 200},
+		{"POST /-/locks/job", "", "", 409},
+		{"GET /-/locks/job", "", "", 200},
+		{"PUT /-/locks/job?holder=01234567890123456789", "", "", 200},
+		{"DELETE /-/locks/job?holder=01234567890123456789", "", "", 204},
 		{"POST /-/publish?channel=news", "text/plain", "hello", 200},
 		{"HEAD /-/subscribe?channel=news", "", "", 200},
 		{"GET /-/members", "", "", 200},

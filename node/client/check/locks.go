@@ -16,6 +16,9 @@ const (
 	// maxHold is the longest time that a client holds the lock, and pauses afterwards, at
 	// DefaultLoad.
 	maxHold = 200 * time.Millisecond
+	// One in noWaitOdds acquisitions does not wait, and one in renewalOdds lasts until a renewal.
+	noWaitOdds  = 4
+	renewalOdds = 30
 )
 
 // lockers are clients, one per server, that compete for one lock.
@@ -48,14 +51,22 @@ func startLockers[C any](ctx context.Context, l *lockers, clients []C, hold func
 	}
 }
 
-// holdLock acquires the lock, holds it briefly and releases it.
+// holdLock acquires the lock, holds it briefly and releases it. The client uses the lock routes if
+// its node has them.
 func (l *lockers) holdLock(ctx context.Context, c *client.Client) {
-	lock, err := c.Lock(ctx, l.name, client.LockConfig{TTL: lockTTL, Purpose: "snakes check", Outage: func(error) {}})
+	lock, err := c.Lock(ctx, l.name, client.LockConfig{
+		TTL: lockTTL, Purpose: "snakes check", NoWait: rand.N(noWaitOdds) == 0, Outage: func(error) {},
+	})
 	if err != nil {
-		return // ctx is done
+		return // ctx is done, or the lock was not free
 	}
 	l.recordHolder(lock)
 	pause(ctx, rand.N(l.maxHold))
+	if until := lock.Until(); rand.N(renewalOdds) == 0 {
+		for lock.Until().Equal(until) && time.Now().Before(until) && ctx.Err() == nil {
+			pause(ctx, maxHold)
+		}
+	}
 	l.clearHolder(lock)
 	releasing, cancel := context.WithTimeout(context.Background(), lockTTL)
 	defer cancel()

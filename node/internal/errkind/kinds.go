@@ -66,6 +66,13 @@ var (
 	ErrTransactionSize = fmt.Errorf("transaction is %w", ErrTooLarge)
 )
 
+// These errors reject a request for a lock.
+var (
+	ErrLockHeld = errors.New("lock is held")
+	ErrLockLost = errors.New("lock is lost")
+	ErrNotLock  = errors.New("not a lock")
+)
+
 // ErrOverloaded means that the node rejected a request without starting it. A peer treats it like a
 // request that was never sent: it had no effect, and the node is not considered failed.
 var ErrOverloaded = fmt.Errorf("overloaded: %w", replication.ErrNotSent)
@@ -196,6 +203,11 @@ var kinds = []Kind{
 		"This node is overloaded and did not execute the request. Retry later or on another member."),
 	newKind(ErrPrecondition, "precondition", PreconditionFailed, "precondition-failed", "Precondition failed", ""),
 	newKind(ErrNotANumber, "no-number", Conflict, "conflict", "Not a number", ""),
+	newKind(ErrLockHeld, "lock-held", Conflict, "lock-held", "Lock is held", ""),
+	newKind(ErrLockLost, "lock-lost", Conflict, "lock-lost", "Not the holder",
+		"This holder does not have the lock. It was released, has expired, or was granted with another ID."),
+	newKind(ErrNotLock, "not-a-lock", Conflict, "not-a-lock", "Not a lock",
+		"The value of this key is not a lock for one holder. Use another name, or 'snakes lock' for a semaphore."),
 	newKind(ErrUnsupported, "unsupported", Unsupported, "unsupported", "Unsupported", ""),
 	newKind(context.Canceled, "canceled", Timeout, "timeout", "Request canceled",
 		"The request was canceled before it completed. Retry it."),

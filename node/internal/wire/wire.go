@@ -40,3 +40,18 @@ type Result struct {
 	Acks     string          `json:"snakes-acks,omitempty"`
 	Error    json.RawMessage `json:"error,omitempty"`
 }
+
+// LockGrant is the response to the acquisition or renewal of a lock.
+type LockGrant struct {
+	Holder string `json:"holder"`
+	Token  int64  `json:"token"`
+	// ValidFor is the number of seconds for which the lock is held, counted from when the client
+	// sent the request.
+	ValidFor float64 `json:"valid_for"`
+}
+
+// The events in the streamed response to an acquisition.
+const (
+	LockWaiting = "waiting" // the data is the last known lockstate.Holder, or null
+	LockGranted = "granted" // the data is a LockGrant
+)

@@ -1,0 +1,139 @@
+package lockqueue
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/lockstate"
+)
+
+// lingerTime is how long an empty queue keeps its observation of a holder. A client can therefore
+// replace a dead holder with several waits that are shorter than the TTL.
+const lingerTime = 5 * time.Second
+
+// Replica is the node's copy of the data. Package replication implements it and documents its methods.
+type Replica interface {
+	NotifyKey(key string, changed chan struct{}) (stop func())
+	CheckCurrent() error
+}
+
+// Queues holds the waiting requests of a node. It is safe for concurrent use.
+type Queues struct {
+	replica Replica
+
+	mu    sync.Mutex // guards byKey and all fields of its queues
+	byKey map[string]*queue
+}
+
+// queue is the state of one lock.
+type queue struct {
+	waiters []*waiter // in order of arrival
+	seen    lockstate.Observation
+	// holder is the last holder that the present waiters have seen, or nil.
+	holder *lockstate.Holder
+	linger *time.Timer // removes the empty queue; may be nil
+}
+
+// New returns empty queues.
+func New(replica Replica) *Queues {
+	return &Queues{replica: replica, byKey: make(map[string]*queue)}
+}
+
+// Cancel stops the requests that wait for key with the given holder ID. A proxy may keep such a request
+// open after its client has left.
+func (qs *Queues) Cancel(key, id string) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if q := qs.byKey[key]; q != nil {
+		for _, w := range q.waiters {
+			if w.Claim.Client.ID == id {
+				w.isCancelled.Store(true)
+				w.signal()
+			}
+		}
+	}
+}
+
+// enter adds w to the queue of its key. A request without a wait only shares the queue's observation.
+func (qs *Queues) enter(w *waiter) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	q := cmp.Or(qs.byKey[w.Key], new(queue))
+	w.queue = q
+	if w.isOverdue() {
+		return
+	}
+	qs.byKey[w.Key] = q
+	if q.linger != nil {
+		q.linger.Stop()
+	}
+	at := len(q.waiters)
+	for at > 0 && w.Claim.Client.Since.Before(q.waiters[at-1].Claim.Client.Since) {
+		at--
+	}
+	q.waiters = slices.Insert(q.waiters, at, w)
+}
+
+// leave removes w from its queue, and reports whether it was the last waiter.
+func (qs *Queues) leave(w *waiter, isGranted bool) (wasLast bool) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	q := w.queue
+	at := slices.Index(q.waiters, w)
+	if at < 0 {
+		return false
+	}
+	q.waiters = slices.Delete(q.waiters, at, at+1)
+	switch {
+	case len(q.waiters) > 0:
+		q.waiters[0].signal()
+	case isGranted || q.seen.Holder() == nil:
+		delete(qs.byKey, w.Key)
+	default:
+		q.holder = nil
+		key := w.Key // the timer must not retain the request
+		q.linger = time.AfterFunc(lingerTime, func() {
+			qs.mu.Lock()
+			defer qs.mu.Unlock()
+			if qs.byKey[key] == q && len(q.waiters) == 0 {
+				delete(qs.byKey, key)
+			}
+		})
+	}
+	return len(q.waiters) == 0
+}
+
+// position returns the claim of w at its present place, and the fields seen and holder of its queue.
+func (qs *Queues) position(w *waiter) (lockstate.Claim, lockstate.Observation, *lockstate.Holder) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	claim := w.Claim
+	others := w.queue.waiters
+	claim.IsFirst = len(others) > 0 && others[0] == w
+	if claim.IsFirst {
+		others = others[1:]
+	}
+	if len(others) > 0 {
+		claim.Next = &others[0].Claim.Client
+	}
+	return claim, w.queue.seen, w.queue.holder
+}
+
+// observe records a committed state. It wakes the waiters that turn out to hold the lock, and all that
+// have yet to report a holder to their clients.
+func (qs *Queues) observe(q *queue, s lockstate.State) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	q.seen = q.seen.After(s)
+	if s.Holder == nil || len(q.waiters) == 0 {
+		return
+	}
+	for _, w := range q.waiters {
+		if q.holder == nil || w.Claim.Client.ID == s.Holder.ID {
+			w.signal()
+		}
+	}
+	q.holder = s.Holder
+}

@@ -1,0 +1,29 @@
+// Package lockstate defines the value of a lock and the rules for changing it. The Go client and the
+// node share it. It does no I/O, and depends only on the standard library.
+//
+// A lock is one key, which is changed only by atomic updates. Usually a node makes them on behalf of
+// a client, see package lockqueue. A direct client makes them itself with conditional writes. Clients
+// before 1.9.0, users of semaphores and clients that cannot reach the lock routes are direct.
+//
+// # Invariants
+//
+//   - A holder is replaced only after its ID and count of renewals have stayed the same for its TTL,
+//     on the monotonic clock of one observer. The holder counts its TTL from before its write.
+//   - Only committed values are observed. A failed renewal can leave a count on one replica that a
+//     later renewal uses again.
+//   - Each write that restarts a TTL changes the count. Nodes start it at a random number, because
+//     clients may reuse an ID.
+//   - Only a grant or a renewal extends the life of a held lock's key.
+//   - State.Waiting and State.Awaited are hints. They delay a grant for a bounded time, and never
+//     allow one.
+//
+// # Order of waiters
+//
+// Each node lists its first waiter in the value, by its arrival in cluster time. The first node in
+// that list takes a free lock immediately, and lists its next waiter in the same write. The others
+// allow turnTime for each entry ahead of theirs, and then drop those entries as stale.
+//
+// Direct clients ignore the list, and are slower than nodes. If State.Awaited is set, nodes
+// therefore leave the next turn to them, unless they have had the last one. A node also sets that
+// flag for a direct client whose write has lost a race.
+package lockstate

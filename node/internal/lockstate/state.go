@@ -1,0 +1,156 @@
+package lockstate
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// ErrNotLock means that a value is not a lock, or not one for the requested number of holders.
+var ErrNotLock = errors.New("the key's value is not a lock")
+
+// ContentType is the content type of a lock's value.
+const ContentType = "application/json"
+
+// expiryDelay is the minimum time for which a lock's key outlives the TTL of its holder.
+// Waiting processes take over before then. If there are none, the key expires, so that later
+// processes find the lock free. Nodes of release 1.0.0 expire keys by their own clocks, whose error
+// must be below this delay.
+const expiryDelay = time.Minute
+
+// State is the JSON value of a lock. It is kept while the lock is free, so that tokens keep
+// increasing.
+//
+// A semaphore has Places and no top-level Token. Older clients, which support only a single holder,
+// therefore reject it.
+type State struct {
+	Place // the only slot of a single-holder lock
+	// Awaited is set if a direct client may be waiting, or should defer to other waiters.
+	Awaited bool    `json:"awaited,omitempty"`
+	Places  []Place `json:"places,omitempty"`
+	// Waiting lists some of the waiters. Those of a semaphore add themselves. A single-holder lock
+	// lists the first waiter of each node, under the node's ID. A direct client clears the list when
+	// it acquires a slot, so that processes that have exited do not stay in it.
+	Waiting []Holder `json:"waiting,omitempty"`
+
+	// isRenewed is set by Grant and Renew. No other change may extend the life of a dead holder's key.
+	isRenewed bool
+}
+
+// Place is a slot of a lock, which one process at a time can hold.
+type Place struct {
+	// Token is the fencing token of the current or most recent holder.
+	Token  int64   `json:"token,omitempty"`
+	Holder *Holder `json:"holder,omitempty"`
+}
+
+// New returns a lock that has never had a holder.
+func New(holders int) State {
+	first := Place{Token: time.Now().UnixMicro()}
+	if holders == 1 {
+		return State{Place: first}
+	}
+	return State{Places: slices.Repeat([]Place{first}, holders)}
+}
+
+// Parse parses the value of a lock. The error is ErrNotLock.
+func Parse(text []byte) (s State, err error) {
+	if json.Unmarshal(text, &s) != nil || (s.Token == 0) == (len(s.Places) == 0) {
+		return State{}, fmt.Errorf("%w; use another name", ErrNotLock)
+	}
+	return s, nil
+}
+
+// ParseFor parses the value of a lock for the given number of holders. If the lock is
+// free, its number of places is adjusted. The error is ErrNotLock.
+func ParseFor(holders int, text []byte) (State, error) {
+	s, err := Parse(text)
+	if err != nil {
+		return s, err
+	}
+	switch places := len(s.AllPlaces()); {
+	case places == holders && (holders == 1) == (len(s.Places) == 0):
+		return s, nil
+	case len(s.Places) == 0 || holders == 1 || s.isHeld():
+		return State{}, fmt.Errorf("%w for %d holders, but a lock for %d; "+
+			"all clients must use the same number of holders", ErrNotLock, holders, places)
+	}
+	token := time.Now().UnixMicro() // raised below if necessary, because tokens must never decrease
+	for _, p := range s.Places {
+		token = max(token, p.Token)
+	}
+	return State{Places: slices.Repeat([]Place{{Token: token}}, holders)}, nil
+}
+
+// AllPlaces returns pointers to all slots of s.
+func (s *State) AllPlaces() []*Place {
+	if len(s.Places) == 0 {
+		return []*Place{&s.Place}
+	}
+	all := make([]*Place, len(s.Places))
+	for i := range s.Places {
+		all[i] = &s.Places[i]
+	}
+	return all
+}
+
+// FindPlace returns the slot of the holder id and its number, starting at 1. It returns nil if that
+// holder has no slot.
+func (s *State) FindPlace(id string) (*Place, int) {
+	for i, p := range s.AllPlaces() {
+		if p.Holder != nil && p.Holder.ID == id {
+			return p, i + 1
+		}
+	}
+	return nil, 0
+}
+
+func (s *State) isHeld() bool {
+	return slices.ContainsFunc(s.AllPlaces(), func(p *Place) bool { return p.Holder != nil })
+}
+
+// FreePlace frees the slot of the holder id, if it has one.
+func (s *State) FreePlace(id string) {
+	if p, _ := s.FindPlace(id); p != nil {
+		p.Holder = nil
+	}
+}
+
+// Encode returns the value to store.
+func (s *State) Encode() ([]byte, error) {
+	text, err := json.Marshal(s)
+	return append(text, '\n'), err
+}
+
+// KeyTTL returns the TTL of the key after a write, or 0 for none. The key expires expiryDelay or
+// more after all holders have lost the lock. If keep is true, the write must instead preserve the
+// key's expiry time.
+func (s *State) KeyTTL() (ttl time.Duration, keep bool) {
+	for _, p := range s.AllPlaces() {
+		if p.Holder != nil {
+			own := time.Duration(p.Holder.TTL)
+			ttl = max(ttl, own+max(own, expiryDelay))
+		}
+	}
+	return ttl, s.isHeld() && !s.isRenewed
+}
+
+// Grant assigns the slot p of s to h, with a new fencing token.
+func (s *State) Grant(p *Place, h Holder) {
+	// The stored token may be outdated if the key was restored from a backup.
+	p.Token = max(p.Token+1, time.Now().UnixMicro())
+	p.Holder = h.StartingNow()
+	s.isRenewed = true
+}
+
+// Renew restarts the TTL of the holder id, and reports whether it has a slot.
+func (s *State) Renew(id string) bool {
+	p, _ := s.FindPlace(id)
+	if p != nil {
+		p.Holder.Renewals++
+		s.isRenewed = true
+	}
+	return p != nil
+}

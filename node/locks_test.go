@@ -1,0 +1,278 @@
+package node
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/wire"
+)
+
+const someHolder = "holder=0123456789+abcdefghij"
+
+func (r *running) lockClient(t testing.TB, others ...*running) *client.Client {
+	t.Helper()
+	servers := []string{r.Address()}
+	for _, other := range others {
+		servers = append(servers, other.Address())
+	}
+	c, err := client.New(client.Config{Servers: servers})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func (r *running) acquireLock(t testing.TB, target string) (grant wire.LockGrant) {
+	t.Helper()
+	got := r.ask(t, "POST", "/-/locks/"+target, "")
+	if err := json.Unmarshal([]byte(strings.TrimPrefix(got, "200 ")), &grant); err != nil {
+		t.Fatalf("%s: got %s", target, got)
+	}
+	return grant
+}
+
+func TestLockRoutes(t *testing.T) {
+	t.Parallel()
+	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+		const reader, limited = "token-of-a-reading-app", "token-of-a-limited-app"
+		n := runShared(t, sharedTokens+"read "+reader+"\nwrite "+limited+" name=small db=9 max-size=1MiB\n")
+		prepare(n.running)
+		for _, step := range [][2]string{
+			{"GET ", `200 {"held":false}`},
+			{"PUT ?" + someHolder, "409 lock-lost"},
+			{"POST ?holder=", "400 20 to 128"},
+			{"POST ?holder=me", "400 20 to 128"},
+			{"POST ?ttl=", "400 from 1s to 24h"},
+			{"POST ?ttl=2d", "400 from 1s to 24h"},
+			{"POST ?wait=61m", "400 from 0s to 1h"},
+			{"POST ?wait=-1s", "400 from 0s to 1h"},
+			{"POST ?pid=x", "400 process ID"},
+			{"POST ?purpose=" + strings.Repeat("x", 256), "400 255 bytes"},
+			{"POST  ttl=5s", "400 in the URL"},
+			{"POST ?ttl=3600&wait=0&purpose=backup&" + someHolder, `200 "holder":"0123456789+abcdefghij"`},
+			{"POST ?ttl=1s&" + someHolder, `200 "valid_for":360`},
+			{"POST ", "409 held by 127.0.0.1 for backup"},
+			{"POST ?wait=0.1", "409 lock-held"},
+			{"DELETE ", "400 pass the holder"},
+			{"DELETE ?holder=", "400 pass the holder"},
+			{"PUT ?holder=null", "400 pass the holder"},
+			{"DELETE ?" + someHolder + "x", "409 lock-lost"},
+			{"GET ", `200 "host":"127.0.0.1","purpose":"backup"`},
+		} {
+			n.wantResponse(t, limited, strings.Replace(step[0], " ", " /-/locks/9/job", 1), step[1])
+		}
+		for _, step := range [][3]string{
+			{reader, "GET /-/locks/9/job", `200 "held":true`},
+			{reader, "DELETE /-/locks/9/job?" + someHolder, "403"},
+			{adminToken, "PUT /9/large " + strings.Repeat("x", 1<<20), "201"},
+			{limited, "POST /-/locks/9/large", "409 not-a-lock"},
+			{adminToken, "PUT /9/empty", "201"},
+			{limited, "POST /-/locks/9/empty?wait=1h", "409 not-a-lock"},
+			{adminToken, "POST /-/locks/", "404 name of the lock"},
+		} {
+			n.wantResponse(t, step[0], step[1], step[2])
+		}
+		awaitTrue(t, "the size limit", func() bool {
+			return strings.HasPrefix(n.askAs(t, limited, "POST", fmt.Sprint("/-/locks/9/", time.Now().UnixNano()), ""), "507")
+		})
+		n.wantResponse(t, limited, "PUT /-/locks/9/job?"+someHolder, `200 "valid_for":3600}`)
+		n.wantResponse(t, limited, "DELETE /-/locks/9/job?"+someHolder, "204")
+		n.wantResponse(t, limited, "DELETE /-/locks/9/job?"+someHolder, "409 lock-lost")
+	})
+}
+
+func TestLockWaitersKeepTheirPlaceWhenANodeIsDrained(t *testing.T) {
+	t.Parallel()
+	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+		a, b := runTwo(t, Config{AnyKeys: true})
+		prepare(a)
+		awaitTrue(t, "a ready node", func() bool { return b.status.Ready() == nil })
+		grant := a.acquireLock(t, "9/job?ttl=1h")
+		order := make(chan int, 2)
+		var lastArrival time.Time
+		var waiters sync.WaitGroup
+		for i, c := range []*client.Client{b.lockClient(t, a), a.lockClient(t)} {
+			time.Sleep(time.Duration(i) * 2 * time.Second) // separates the arrivals
+			lastArrival = time.Now()
+			waits := make(chan string, 10)
+			waiters.Go(func() {
+				l, err := c.Lock(t.Context(), "9/job", client.LockConfig{Waits: func(holder string) { waits <- holder }})
+				order <- i
+				if err == nil {
+					err = l.Unlock(t.Context())
+				}
+				if err != nil {
+					t.Error(err)
+				}
+			})
+			<-waits
+		}
+		if list, err := a.lockClient(t).ListLock(t.Context(), "9/job"); err != nil || len(list.Holders) != 1 || len(list.Waiting) != 0 {
+			t.Errorf("got the list %+v, %v", list, err)
+		}
+		type entry struct{ Since time.Time }
+		listed := func() []entry {
+			var value struct{ Waiting []entry }
+			_ = json.Unmarshal([]byte(strings.TrimPrefix(a.ask(t, "GET", "/9/job", ""), "200 ")), &value)
+			return value.Waiting
+		}
+		if err := b.Drain(); err != nil {
+			t.Fatal(err)
+		}
+		awaitTrue(t, "both waiters at one node", func() bool {
+			entries := listed()
+			return len(entries) == 1 && entries[0].Since.Before(lastArrival.Add(-100*time.Millisecond))
+		})
+		a.ask(t, "DELETE", "/-/locks/9/job?holder="+grant.Holder, "")
+		waiters.Wait()
+		if first, value := <-order, a.ask(t, "GET", "/9/job", ""); first != 0 || strings.Contains(value, "waiting") {
+			t.Errorf("waiter %d was first, and the value is %s", first, value)
+		}
+	})
+}
+
+func TestGrantIncludesTheWaitInItsValidity(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{})
+	dead := n.acquireLock(t, "job?ttl=1s")
+	sent := time.Now()
+	grant := n.acquireLock(t, "job?ttl=5s&wait=1m")
+	if most := time.Since(sent).Seconds() + 5; grant.ValidFor < 5.9 || grant.ValidFor > most || grant.Token <= dead.Token {
+		t.Errorf("got %+v after %+v, want it valid for 6 to %.3f s", grant, dead, most)
+	}
+}
+
+func TestWaitersDoNotExtendTheLifeOfALock(t *testing.T) {
+	t.Parallel()
+	c := run(t, Config{}).lockClient(t)
+	for holders := 1; holders <= 2; holders++ {
+		key := fmt.Sprint("job", holders)
+		cfg := client.LockConfig{Holders: holders, TTL: time.Hour, Waits: func(string) { t.Error("waiting for a free slot") }}
+		for range holders {
+			l, err := c.Lock(t.Context(), key, cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Unlock(t.Context())
+		}
+		if _, err := c.SetTTL(t.Context(), key, 10*time.Minute, client.Condition{}, client.Default); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		result := make(chan error)
+		go func() {
+			_, err := c.Lock(ctx, key, client.LockConfig{Holders: holders})
+			result <- err
+		}()
+		awaitTrue(t, "a waiter", func() bool {
+			value, _, _ := c.Get(ctx, key, client.Default)
+			return strings.Contains(string(value.Data), "waiting")
+		})
+		cancel()
+		err := <-result
+		value, _, _ := c.Get(t.Context(), key, client.Default)
+		if left := time.Until(value.Ends); !errors.Is(err, context.Canceled) || left < 0 || left > 10*time.Minute {
+			t.Errorf("%d holders: got %v, and the key expires in %v", holders, err, left)
+		}
+	}
+}
+
+func TestOnlyWaitingForALockCountsAsAWatch(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{})
+	for n.limits.Watches.For(nil).TryAcquire(1) {
+	}
+	n.acquireLock(t, "job?wait=1m")
+	if got := n.ask(t, "POST", "/-/locks/job?wait=1m", ""); !strings.Contains(got, "overloaded") {
+		t.Errorf("got %s, want 503", got)
+	}
+}
+
+func TestErrorsPointToTheIntendedRoute(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	for _, step := range [][2]string{
+		{"GET /health", "404 /-/healthy"},
+		{"GET /metrics", "404 /-/metrics"},
+		{"GET /members", "404 /-/members"},
+		{"PUT /health fine", "201"},
+		{"GET /health?wait=true", "400 /-/watch"},
+		{"PUT /-/value?key=health&wait=5s x", "400 /-/locks/"},
+		{"GET /-/keys?values=true", "200 fine"},
+		{"GET /-/watch?values=true", "200 fine"},
+		{"GET /-/keys?values=false", "400"},
+		{"DELETE /-/keys?all=false", "400"},
+		{"DELETE /-/keys?all=true", "400"},
+		{"GET /health", "200 fine"},
+	} {
+		n.wantResponse(t, adminToken, step[0], step[1])
+	}
+}
+
+func TestLostRaceOfAnOlderLockClientRequestsATurn(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	outdated := fmt.Sprintf(`"%v"`, n.put(t, "job", `{"token":7}`).Version)
+	n.wantResponse(t, adminToken, "POST /-/locks/job", "200")
+	const attempt = `{"token":8,"holder":{"id":"A","host":"h","pid":1,"since":"2026-01-01T00:00:00Z","ttl":"15s","renewals":0}}` + "\n"
+	for _, body := range []string{`{"token":8}` + "\n", `{"token":8,"holder":{}}`, strings.Replace(attempt, ":0}", ":1}", 1), attempt} {
+		response := n.request(t, adminToken, "PUT", "/job", body, "If-Match", outdated)
+		response.Body.Close()
+		value := n.askAs(t, adminToken, "GET", "/job", "")
+		if response.StatusCode != 412 || strings.Contains(value, "awaited") != (body == attempt) {
+			t.Errorf("after %s: got %d, and the value %s", body, response.StatusCode, value)
+		}
+	}
+}
+
+// BenchmarkWaitingRequests reports the memory of 5,000 requests, and how much of it remains afterwards.
+// Both include the clients' sockets.
+func BenchmarkWaitingRequests(b *testing.B) {
+	const count = 5000
+	inUse := func() float64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&stats)
+		return float64(stats.HeapAlloc+stats.StackInuse) / count
+	}
+	for _, row := range [][2]string{{"watches", "GET /-/watch?key=job"}, {"waiters", "POST /-/locks/job?wait=1h"}} {
+		b.Run(row[0], func(b *testing.B) {
+			n := run(b, Config{})
+			n.acquireLock(b, "job?ttl=1h")
+			for b.Loop() {
+				before, goroutines := inUse(), runtime.NumGoroutine()
+				var conns []net.Conn
+				for range count {
+					conn, err := net.Dial("tcp", n.Address())
+					if err != nil {
+						b.Fatal(err)
+					}
+					conns = append(conns, conn)
+					fmt.Fprint(conn, row[1], " HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n")
+					if line, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, "200") {
+						b.Fatal(line, err)
+					}
+				}
+				b.ReportMetric(inUse()-before, "B/request")
+				for _, conn := range conns {
+					conn.Close()
+				}
+				clear(conns)
+				awaitTrue(b, "the requests to finish", func() bool { return runtime.NumGoroutine() < goroutines+10 })
+				b.ReportMetric(inUse()-before, "B-left/request")
+			}
+		})
+	}
+}
