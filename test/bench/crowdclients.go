@@ -18,6 +18,9 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
+// lockRenewal is how often the Go clients of both systems renew a lock with the default TTL.
+const lockRenewal = client.DefaultLockTTL / 3
+
 // newCrowd returns n clients that are spread over the servers of s. They connect on first use.
 func newCrowd(s *system, n int) ([]crowdClient, error) {
 	clients := make([]crowdClient, n)
@@ -51,6 +54,20 @@ func (c snakesCrowdClient) lock(ctx context.Context, name string) (func(context.
 		return nil, err
 	}
 	return l.Unlock, nil
+}
+
+func (c snakesCrowdClient) hold(ctx context.Context, name string, onHeld func()) error {
+	l, err := c.Lock(ctx, name, client.LockConfig{})
+	if err != nil {
+		return err
+	}
+	onHeld()
+	select {
+	case <-l.Lost():
+		return client.ErrLockLost
+	case <-ctx.Done():
+		return l.Unlock(ctx) // only stops the renewals
+	}
 }
 
 func (c snakesCrowdClient) watch(ctx context.Context, key string, onEvent func()) error {
@@ -91,9 +108,7 @@ func (c *etcdCrowdClient) put(ctx context.Context, key string) error {
 
 func (c *etcdCrowdClient) lock(ctx context.Context, name string) (func(context.Context) error, error) {
 	if c.lease == 0 {
-		c.lease = 1 + rand.Uint64N(1<<62)
-		grant := protoMessage{}.number(1, etcdLeaseSeconds).number(2, c.lease)
-		if err := c.call(ctx, "etcdserverpb.Lease/LeaseGrant", grant, nil); err != nil {
+		if err := c.grantLease(ctx, etcdLeaseSeconds); err != nil {
 			return nil, err
 		}
 	}
@@ -101,6 +116,23 @@ func (c *etcdCrowdClient) lock(ctx context.Context, name string) (func(context.C
 		return c.call(ctx, "v3lockpb.Lock/Unlock", protoMessage{}.text(1, fmt.Sprintf("%s/%x", name, c.lease)), nil)
 	}
 	return unlock, c.call(ctx, "v3lockpb.Lock/Lock", protoMessage{}.text(1, name).number(2, c.lease), nil)
+}
+
+func (c *etcdCrowdClient) grantLease(ctx context.Context, seconds uint64) error {
+	c.lease = 1 + rand.Uint64N(1<<62)
+	return c.call(ctx, "etcdserverpb.Lease/LeaseGrant", protoMessage{}.number(1, seconds).number(2, c.lease), nil)
+}
+
+func (c *etcdCrowdClient) hold(ctx context.Context, name string, onHeld func()) error {
+	if err := c.grantLease(ctx, uint64(client.DefaultLockTTL.Seconds())); err != nil {
+		return err
+	}
+	_, err := c.lock(ctx, name)
+	onHeld()
+	for pause := rand.N(lockRenewal); err == nil && sleepFor(ctx, pause) == nil; pause = lockRenewal {
+		err = c.call(ctx, "etcdserverpb.Lease/LeaseKeepAlive", protoMessage{}.number(1, c.lease), nil)
+	}
+	return err
 }
 
 func (c *etcdCrowdClient) watch(ctx context.Context, key string, onEvent func()) error {

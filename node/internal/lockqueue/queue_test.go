@@ -29,8 +29,8 @@ type testbed struct {
 	writes      int
 	followers   map[chan struct{}]bool
 	afterWrite  func() error // is called once, and gives the result of the update
-isFull bool // the value cannot grow
-onWait func(*lockstate.Holder)
+	isFull      bool         // the value cannot grow
+	onWait      func(*lockstate.Holder)
 	isolation   error
 }
 
@@ -80,12 +80,12 @@ func (b *testbed) Update(_ context.Context, change func(*lockstate.State) bool) 
 		if s, err = lockstate.Parse(b.value); !change(&s) {
 			return
 		}
-next, _ := s.Encode()
-if b.isFull && len(next) > len(b.value) {
-err = replication.ErrDiskFull
-return
-}
-b.value = next
+		next, _ := s.Encode()
+		if b.isFull && len(next) > len(b.value) {
+			err = replication.ErrDiskFull
+			return
+		}
+		b.value = next
 		b.writes++
 		after, b.afterWrite = b.afterWrite, nil
 		for c := range b.followers {
@@ -243,21 +243,23 @@ func TestCancelAndIsolationEndTheWait(t *testing.T) {
 }
 
 func TestWaitContinuesOnAFullDisk(t *testing.T) {
-simulate(t, func(b *testbed) {
-b.want(0, "dead", 0, nil)
-b.isFull = true
-b.want(1, "me", time.Hour, nil)
-})
+	simulate(t, func(b *testbed) {
+		b.want(0, "dead", 0, nil)
+		b.isFull = true
+		b.want(1, "me", time.Hour, nil)
+	})
 }
 
 func TestHolderIsReportedBeforeTheFirstWriteAndThenRegularly(t *testing.T) {
-simulate(t, func(b *testbed) {
-began := b.want(0, "holder", 0, nil).Start
-var reports []string
-b.onWait = func(h *lockstate.Holder) { reports = append(reports, fmt.Sprint(h.ID, " ", time.Since(began), b.writes)) }
-b.want(1, "me", 6*time.Second, errkind.ErrLockHeld)
-if want := []string{"holder 0s 1", "holder 2.5s 2", "holder 5s 2"}; !slices.Equal(reports, want) {
-b.Errorf("got %q, want %q", reports, want)
-}
-})
+	simulate(t, func(b *testbed) {
+		began := b.want(0, "holder", 0, nil).Start
+		var reports []string
+		b.onWait = func(h *lockstate.Holder) {
+			reports = append(reports, fmt.Sprint(h.ID, " ", time.Since(began), b.writes))
+		}
+		b.want(1, "me", 6*time.Second, errkind.ErrLockHeld)
+		if want := []string{"holder 0s 1", "holder 2.5s 2", "holder 5s 2"}; !slices.Equal(reports, want) {
+			b.Errorf("got %q, want %q", reports, want)
+		}
+	})
 }

@@ -59,7 +59,7 @@ type waiter struct {
 
 	retryAt     time.Time // when to update the lock, if this waiter may; zero before the first time
 	reportAt    time.Time // when OnWait is due
-lacksSpace bool // the node could not be listed, so this waiter continues without an order
+	lacksSpace  bool      // the node could not be listed, so this waiter continues without an order
 	hasReported bool      // OnWait was called with a holder
 }
 
@@ -143,7 +143,7 @@ func (w *waiter) scheduleUpdate(claim lockstate.Claim, seen lockstate.Observatio
 func (w *waiter) update(ctx context.Context) (Grant, error) {
 	var outcome lockstate.Outcome
 	apply := func(s *lockstate.State) bool {
-outcome = w.applyClaim(ctx, s)
+		outcome = w.applyClaim(ctx, s)
 		return outcome != lockstate.Unchanged
 	}
 	var unknown error
@@ -154,10 +154,10 @@ outcome = w.applyClaim(ctx, s)
 			unknown = err
 			continue
 		}
-if err != nil && errkind.Of(err).Class == errkind.NoSpace && outcome == lockstate.Listed {
-w.lacksSpace = true
-return w.update(ctx)
-}
+		if err != nil && errkind.Of(err).Class == errkind.NoSpace && outcome == lockstate.Listed {
+			w.lacksSpace = true
+			return w.update(ctx)
+		}
 		if err != nil {
 			return Grant{}, cmp.Or(unknown, err)
 		}
@@ -175,19 +175,19 @@ return w.update(ctx)
 
 // applyClaim is Claim.Apply, but omits the changes that this request must not write.
 func (w *waiter) applyClaim(ctx context.Context, s *lockstate.State) (outcome lockstate.Outcome) {
-if !w.isWanted(ctx) {
-return lockstate.Unchanged
-}
-stored := *s
-claim, seen, holder := w.queues.position(w)
-outcome, w.retryAt = claim.Apply(s, seen)
-// A client with a short timeout needs to learn of the holder before a slow disk has stored the list.
-reportsFirst := w.OnWait != nil && holder == nil && s.Holder != nil
-if outcome == lockstate.Listed && (reportsFirst || w.lacksSpace) {
-*s = stored
-return lockstate.Unchanged
-}
-return outcome
+	if !w.isWanted(ctx) {
+		return lockstate.Unchanged
+	}
+	stored := *s
+	claim, seen, holder := w.queues.position(w)
+	outcome, w.retryAt = claim.Apply(s, seen)
+	// A client with a short timeout needs to learn of the holder before a slow disk has stored the list.
+	reportsFirst := w.OnWait != nil && holder == nil && s.Holder != nil
+	if outcome == lockstate.Listed && (reportsFirst || w.lacksSpace) {
+		*s = stored
+		return lockstate.Unchanged
+	}
+	return outcome
 }
 
 // undo releases a grant that no client has received. After an error, the lock is free when its TTL ends.
