@@ -9,7 +9,7 @@ import (
 
 // Protocol is the revision of the protocol between nodes that this release implements. All features of a
 // release share one revision.
-const Protocol = revision170
+const Protocol = revision190
 
 // The protocol revisions, named after the releases that introduced them.
 const (
@@ -18,10 +18,12 @@ const (
 	revision150 = 4
 	revision160 = 5
 	revision170 = 6
+	revision190 = 7
 )
 
 var releases = map[uint8]string{
 	revision130: "1.3.0", revision140: "1.4.0", revision150: "1.5.0", revision160: "1.6.0", revision170: "1.7.0",
+	revision190: "1.9.0",
 }
 
 // Feature is a capability that the cluster may use only while its nodes support it; see [Snapshot.Check]. The
@@ -46,6 +48,7 @@ const (
 	VolatileEviction Feature = "volatile-eviction"
 	SharedScripts    Feature = "shared-scripts"
 	SharedPurging    Feature = "shared-purging"
+	StoredTokens     Feature = "stored-tokens"
 )
 
 // requirement is what a feature needs of each node.
@@ -74,6 +77,7 @@ var features = map[Feature]requirement{
 	Replicas:        {subject: "Replicas need", revision: revision150, isMembersOnly: true},
 	SharedScripts:   {subject: "Sharing scripts among all nodes needs", revision: revision160},
 	SharedPurging:   {subject: "Purging tombstones across restarts needs", revision: revision160},
+	StoredTokens:    {subject: "Stored tokens need", revision: revision190},
 
 	VolatileEviction: {subject: "Eviction with evict=volatile needs", revision: revision160},
 }

@@ -16,7 +16,7 @@ type Access struct {
 type Quota struct {
 	// Name is the name of the token, or its role if it has none.
 	Name string `json:"name"`
-	// MaxSize is the limit as the token file has it, such as "2GB". MaxBytes is its value.
+	// MaxSize is the limit as it was configured, such as "2GB". MaxBytes is its value.
 	MaxSize  string `json:"max_size"`
 	MaxBytes int64  `json:"max_bytes"`
 	// Bytes is the disk space that the keys in the scope use.
@@ -30,10 +30,12 @@ func (q Quota) IsReached() bool { return q.Bytes >= q.MaxBytes && !q.IsEvicting 
 
 // TokenUsage describes how the clients of one node use a token.
 type TokenUsage struct {
-	// Line is the line of the token in the node's token file. Name may be empty.
+	// Line is the line of the token in the node's token file, or 0 for a stored token. Name may be empty.
 	Line int    `json:"line"`
 	Name string `json:"name,omitempty"`
 	Role string `json:"role"`
+	// ID is empty unless the cluster stores the token.
+	ID string `json:"id,omitempty"`
 	// LastUsed is zero if no client has sent the token since the node started.
 	LastUsed time.Time `json:"last_used,omitzero"`
 	// Connections is the number of open Redis connections, watches and other streams.

@@ -108,6 +108,11 @@ type RestoreOptions struct {
 	Into int
 	// IntoZero is like Into, for an atomic database 0.
 	IntoZero bool
+	// Tokens also adds the stored tokens of the backup's cluster, even those that were revoked since. If Keys is set,
+	// it adds only the tokens whose scopes lie within those keys. It requires release 1.9.0.
+	Tokens bool
+	// OnlyTokens is like Tokens, but restores no keys.
+	OnlyTokens bool
 }
 
 // RestoredGroup is the outcome of a restore for one Redis database or top-level prefix. The counts
@@ -151,6 +156,10 @@ type Restored struct {
 	Shortened uint64 `json:"shortened,omitempty"`
 	// Unreadable is the number of selected records that the backup lacks, because no node could read them.
 	Unreadable uint64 `json:"unreadable,omitempty"`
+	// Tokens lists the stored tokens that were added, or would be added in a dry run.
+	Tokens []StoredToken `json:"tokens,omitempty"`
+	// TokensOmitted is set if the backup is from another cluster and has stored tokens, which were not requested.
+	TokensOmitted bool `json:"tokens_omitted,omitempty"`
 	// Keys is the number of selected values in the backup, Bytes is their total size, and Deletions
 	// is the number of selected tombstones.
 	Keys      uint64 `json:"keys"`
@@ -197,6 +206,12 @@ func (c *Client) Restore(ctx context.Context, body io.Reader, options RestoreOpt
 	}
 	if options.Replace {
 		query.Set("replace", "1")
+	}
+	if options.Tokens {
+		query.Set("tokens", "1")
+	}
+	if options.OnlyTokens {
+		query.Set("tokens", "only")
 	}
 	isMoved := options.Into != 0 || options.IntoZero
 	if isMoved {

@@ -121,10 +121,12 @@ type Members struct {
 	Stays string `json:"stays,omitempty"`
 	// Access has the permissions of the client's token. It is nil for releases before 1.3.0.
 	Access *Access `json:"access,omitempty"`
-	// TokenDigests has a fingerprint of the responding node's tokens for each of its cluster secrets,
+	// TokenDigests has a fingerprint of the responding node's file tokens for each of its cluster secrets,
 	// in the form SECRETID:DIGEST. It is empty if the node has no token file or runs a release before
 	// 1.3.0.
 	TokenDigests []string `json:"token_digests,omitempty"`
+	// HasStoredTokens is set if the responding node knows of a token that the cluster stores.
+	HasStoredTokens bool `json:"has_stored_tokens,omitempty"`
 	// Tokens has the use of each token on the responding node. It is empty if the client's token has
 	// a scope.
 	Tokens []TokenUsage `json:"tokens,omitempty"`

@@ -12,7 +12,7 @@ import (
 // digestBytes is enough to tell the token files of a cluster apart.
 const digestBytes = 8
 
-// Digest returns a fingerprint of the tokens and their grants. It does not depend on the order of
+// Digest returns a fingerprint of the file tokens and their grants. It does not depend on the order of
 // the lines, comments or the spelling of attributes. Without key, the fingerprint cannot be used to
 // test a guess of the tokens.
 //
@@ -21,11 +21,14 @@ func (s *Set) Digest(key []byte) string {
 	if digest, found := s.digests.Load(string(key)); found {
 		return digest.(string)
 	}
-	lines := make([]string, len(s.tokens))
-	for i, t := range s.tokens {
+	var lines []string
+	for _, t := range s.tokens {
+		if t.grant.IsStored() {
+			continue
+		}
 		grant := t.grant
 		grant.maxSizeText = ""
-		lines[i] = fmt.Sprintf("%x %s %s\n", t.hash, grant.Role, strings.Join(grant.Attributes(), " "))
+		lines = append(lines, fmt.Sprintf("%x %s %s\n", t.hash, grant.Role, strings.Join(grant.Attributes(), " ")))
 	}
 	slices.Sort(lines)
 	digest := keyedHash(key, "key id") + ":" + keyedHash(key, strings.Join(lines, ""))

@@ -1,7 +1,8 @@
 // Package token reads and edits token files, and maps a client's access token to its [Grant].
 //
 // The caller extracts the token from a request and decides which role the request requires. Package
-// node/internal/access enforces scopes and size limits. A token file has one line per token:
+// node/internal/access enforces scopes and size limits, and package node/internal/tokenstore adds the
+// tokens that the cluster stores. A token file has one line per token:
 //
 //	admin M8hJ0iQ1vS7n4uFz6LkTtRxPp3aGdWeB
 //	write 2Wc5yDpYxSbcX8eA9rXcw3q1GZbYV0kq name=shop db=1 max-size=2GiB
@@ -14,7 +15,7 @@
 //
 //   - Only hashes of tokens are kept in memory. No error and no fmt output contains any part of a
 //     token.
-//   - The time that an unsuccessful lookup takes does not depend on the stored tokens.
+//   - The time that an unsuccessful lookup takes does not depend on the valid tokens.
 //
 // # Invalid files
 //

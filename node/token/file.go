@@ -13,9 +13,9 @@ import (
 	"github.com/protocol7/snakes/node/textfile"
 )
 
-// Entry describes a token in a file, without revealing the token itself.
+// Entry describes a token, without revealing the token itself.
 type Entry struct {
-	// Line is its line number, starting at 1.
+	// Line is its line number, starting at 1. It is 0 for a stored token.
 	Line int
 	Grant
 }
@@ -59,7 +59,7 @@ func List(path string) ([]Entry, error) {
 	return set.Entries(), nil
 }
 
-// Entries returns the tokens in the order of the file.
+// Entries returns the tokens in the order of the file, followed by the stored tokens.
 func (s *Set) Entries() []Entry {
 	entries := make([]Entry, len(s.tokens))
 	for i, t := range s.tokens {

@@ -59,6 +59,7 @@ type Grant struct {
 	// because release 1.5.0 hands back those with an unknown field.
 	OnlyVolatile bool `json:",omitempty"`
 
+	id          string    // empty unless the cluster stores the token
 	namesZero   bool      // the scope was configured as db=0, and not as prefix=0/
 	maxSizeText string    // MaxSize in its configured unit; empty if that is the unit of textfile.FormatSize
 	validity    *validity // nil if the grant is not from a Set
@@ -71,6 +72,15 @@ type validity struct {
 	revoke context.CancelFunc
 	usage  *usage
 }
+
+// ID returns the ID of a stored token, or "" for any other token.
+func (g Grant) ID() string { return g.id }
+
+// IsStored reports whether the grant is that of a token that the cluster stores.
+func (g Grant) IsStored() bool { return g.id != "" }
+
+// IsRevoked reports whether the event of [Grant.OnRevoke] has happened.
+func (g Grant) IsRevoked() bool { return g.validity != nil && g.validity.ctx.Err() != nil }
 
 // MaxSizeText returns MaxSize in the unit in which it was configured.
 func (g Grant) MaxSizeText() string { return cmp.Or(g.maxSizeText, textfile.FormatSize(g.MaxSize)) }
@@ -117,7 +127,7 @@ func ParseDatabase(text string) (number int, ok bool) {
 	return number, number != NoDatabase && strconv.Itoa(number) == text
 }
 
-// OnRevoke calls f in a new goroutine when the token is removed from the token file, or when its
+// OnRevoke calls f in a new goroutine when the token is revoked or removed, or when its
 // role or scope changes, unless stop is called first. If that has already happened, it calls f
 // immediately.
 func (g Grant) OnRevoke(f func()) (stop func() bool) {

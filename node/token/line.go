@@ -22,6 +22,9 @@ var errLayout = errors.New("must be a role (monitor, read, write or admin) follo
 	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX, max-size=SIZE, evict=true|volatile, " +
 	"multi-key=non-atomic and bulk-delete=deny")
 
+// IsName reports whether text can be the name of a token.
+func IsName(text string) bool { return validName.MatchString(text) }
+
 // ParseRole returns the role with the given name, ignoring case. It returns None for other names.
 func ParseRole(name string) Role {
 	return Role(max(0, slices.Index(roleNames, strings.ToLower(name))))
@@ -80,10 +83,15 @@ func cutAttribute(word string) (name, value string, ok bool) {
 // "db", "prefix", "max-size", "evict", "multi-key" and "bulk-delete". The error names the invalid
 // attribute but not its value.
 func NewGrant(role Role, attributes map[string]string) (Grant, error) {
+	for attribute := range attributes {
+		if !slices.Contains(attributeNames, attribute) {
+			return Grant{}, fmt.Errorf("the attribute %q is unknown", attribute)
+		}
+	}
 	g := Grant{Role: role, namesZero: attributes["db"] == "0"}
 	name, hasName := attributes["name"]
 	g.Name = name
-	if hasName && !validName.MatchString(name) {
+	if hasName && !IsName(name) {
 		return Grant{}, errors.New("name must be 1 to 64 ASCII letters, digits, dots, hyphens and underscores, " +
 			"starting with a letter or digit")
 	}

@@ -19,11 +19,12 @@ const (
 	// MinBytes and MaxBytes limit the length of a token.
 	MinBytes = 16
 	MaxBytes = 1024
-	// MaxTokens limits the number of tokens, because each request is compared with all of them.
+	// MaxTokens limits the tokens of a file, and also the stored tokens, because each request is compared with all
+	// of them.
 	MaxTokens = 100
 )
 
-// Set holds the tokens of a file. Except for Replace, its methods are safe for concurrent use.
+// Set holds the tokens that a node accepts. Except for Replace, its methods are safe for concurrent use.
 type Set struct {
 	digests sync.Map // the results of Digest, by key
 
@@ -33,9 +34,9 @@ type Set struct {
 
 // hashedToken is a token with its grant. Only its hash is kept.
 type hashedToken struct {
-	hash  [sha256.Size]byte
+	hash  Hash
 	grant Grant
-	line  int
+	line  int // 0 for a stored token
 }
 
 // Load returns the tokens in the file at path, which other users must not be able to read. Errors
@@ -86,9 +87,7 @@ func Parse(text []byte) (*Set, error) {
 		if set.find(hash) != nil {
 			return nil, fmt.Errorf("line %d has a duplicate token", number)
 		}
-		grant.validity = &validity{usage: new(usage)}
-		grant.validity.ctx, grant.validity.revoke = context.WithCancel(context.Background())
-		set.tokens = append(set.tokens, hashedToken{hash, grant, number})
+		set.add(hashedToken{hash, grant, number})
 	}
 	switch {
 	case len(set.tokens) == 0:
@@ -98,6 +97,14 @@ func Parse(text []byte) (*Set, error) {
 	}
 	set.scopes = scopesOf(set.Grants())
 	return set, nil
+}
+
+// add appends a token to a set that has not been published yet.
+func (s *Set) add(t hashedToken) {
+	v := &validity{usage: new(usage)}
+	v.ctx, v.revoke = context.WithCancel(context.Background())
+	t.grant.validity = v
+	s.tokens = append(s.tokens, t)
 }
 
 // ReadOne returns the token that a client sends from the file at path; see [Extract]. That is the
@@ -169,7 +176,7 @@ func Extract(line string) string {
 
 // hashToken returns the hash of a token. It ignores quotes around the token, which some tools keep
 // when they read it from an environment file.
-func hashToken(token string) [sha256.Size]byte { return sha256.Sum256([]byte(textfile.Unquote(token))) }
+func hashToken(token string) Hash { return sha256.Sum256([]byte(textfile.Unquote(token))) }
 
 // Lookup returns the grant of a token, or the zero Grant if the token is not in s. It compares the
 // token with all tokens in constant time, and records the use; see [Grant.Usage].
@@ -187,7 +194,7 @@ func (s *Set) Lookup(text string) Grant {
 }
 
 // find returns the grant of the token with the given hash, or nil.
-func (s *Set) find(hash [sha256.Size]byte) *Grant {
+func (s *Set) find(hash Hash) *Grant {
 	i := slices.IndexFunc(s.tokens, func(t hashedToken) bool { return t.hash == hash })
 	if i < 0 {
 		return nil
@@ -195,7 +202,7 @@ func (s *Set) find(hash [sha256.Size]byte) *Grant {
 	return &s.tokens[i].grant
 }
 
-// Grants returns the grants of all tokens, in the order of the file.
+// Grants returns the grants of all tokens, in the order of [Set.Entries].
 func (s *Set) Grants() []Grant {
 	grants := make([]Grant, len(s.tokens))
 	for i, t := range s.tokens {

@@ -44,9 +44,11 @@ var (
 	// ErrMaybeAlive means that the member to forget does not respond, but is not marked as failed
 	// yet.
 	ErrMaybeAlive = errors.New("member may be alive")
+	// ErrTokenState means that the nodes or the existing tokens do not allow a change of the stored tokens.
+	ErrTokenState = errors.New("stored tokens were not changed")
 )
 
-// These errors are for pub/sub, which needs a majority but has no consistency levels.
+// These errors are for pub/sub and stored tokens, which need a majority but have no consistency levels.
 var (
 	// ErrNoQuorum means that the node rejected a request because it cannot reach a majority.
 	ErrNoQuorum = errors.New("no majority is reachable")
@@ -179,6 +181,7 @@ var kinds = []Kind{
 
 	newKind(ErrDatabaseBusy, "database-busy", Unavailable, "not-ready", "Database is busy", ""),
 	newKind(ErrDatabaseState, "database-state", Conflict, "conflict", "Not possible in this database", ""),
+	newKind(ErrTokenState, "token-state", Conflict, "conflict", "Tokens not changed", ""),
 	newKind(ErrSharedKeys, "shared-keys", Conflict, "shared-keys", "Database 0 has keys", ""),
 	newKind(ErrNoQuorum, "no-quorum", Unavailable, "not-ready", "No majority of members", ""),
 	newKind(ErrUnconfirmed, "unconfirmed", Unavailable, "quorum", "Message not acknowledged", ""),

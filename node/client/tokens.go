@@ -1,0 +1,119 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+const tokensPath = "/-/tokens"
+
+// StoredToken describes a token that the cluster stores, without revealing it.
+type StoredToken struct {
+	// ID distinguishes tokens with the same name. It is not secret.
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Role is monitor, read or write.
+	Role string `json:"role"`
+	// Attributes are as in [TokenOptions].
+	Attributes map[string]string `json:"attributes"`
+	Created    time.Time         `json:"created"`
+}
+
+// TokenList lists the stored tokens in the order in which they were added.
+type TokenList struct {
+	Tokens []StoredToken `json:"tokens"`
+}
+
+// TokenOptions are the options of [Client.CreateToken].
+type TokenOptions struct {
+	// Role is monitor, read or write. The default is write.
+	Role string
+	// Attributes restrict the token. The keys are "db", "prefix", "max-size", "evict", "multi-key" and "bulk-delete",
+	// and the values are written as in a token file.
+	Attributes map[string]string
+}
+
+// CreatedToken is the result of [Client.CreateToken].
+type CreatedToken struct {
+	StoredToken
+	// Token is the secret that the application sends. The cluster cannot show it again.
+	Token string `json:"token"`
+	// Unconfirmed names the nodes that did not confirm the change. They apply it when they reach a majority.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
+}
+
+// RevokedToken is the result of [Client.RevokeToken].
+type RevokedToken struct {
+	StoredToken
+	// Unconfirmed names the nodes that did not confirm the change. Until they reach a majority, they may accept the
+	// token for requests that need none.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	// InFiles names the nodes whose token file has the same name or the same token. That token remains valid there.
+	InFiles []string `json:"in_files,omitempty"`
+}
+
+// Tokens returns the stored tokens. It requires the admin role, a majority and release 1.9.0.
+func (c *Client) Tokens(ctx context.Context) ([]StoredToken, error) {
+	var list TokenList
+	_, err := c.do(ctx, request{
+		verb:   "list tokens",
+		method: http.MethodGet,
+		path:   tokensPath,
+		want:   http.StatusOK,
+		result: &list,
+	})
+	return list.Tokens, err
+}
+
+// CreateToken generates a token for an application, which every reachable node accepts when the call returns. It
+// takes about three seconds if a node is down. It requires the admin role and a majority.
+//
+// The error is an [*Error] with the code "conflict" if the node requires no tokens, if a node runs a release before
+// 1.9.0, or if the cluster already stores 100 tokens.
+func (c *Client) CreateToken(ctx context.Context, name string, o TokenOptions) (created CreatedToken, err error) {
+	query := url.Values{"name": {name}}
+	if o.Role != "" {
+		query.Set("role", o.Role)
+	}
+	for attribute, value := range o.Attributes {
+		query.Add(attribute, value)
+	}
+	_, err = c.do(ctx, request{
+		verb:     "create token",
+		method:   http.MethodPost,
+		path:     tokensPath,
+		query:    query,
+		want:     http.StatusCreated,
+		result:   &created,
+		onlyOnce: true,
+	})
+	return created, err
+}
+
+// RevokeToken revokes the stored token with the given name and ID, one of which may be empty. Once it has returned,
+// no new request that needs a majority succeeds with that token. It takes about three seconds if a node is down. It
+// requires the admin role and a majority.
+//
+// The error is [ErrNotFound] if no token matches, which also completes an interrupted revocation. It is an [*Error]
+// with the code "conflict" if several tokens match, or if only a token file has that name.
+func (c *Client) RevokeToken(ctx context.Context, name, id string) (revoked RevokedToken, err error) {
+	query := make(url.Values)
+	if name != "" {
+		query.Set("name", name)
+	}
+	if id != "" {
+		query.Set("id", id)
+	}
+	_, err = c.do(ctx, request{
+		verb:     "revoke token",
+		method:   http.MethodDelete,
+		path:     tokensPath,
+		query:    query,
+		want:     http.StatusOK,
+		result:   &revoked,
+		onlyOnce: true,
+	})
+	return revoked, err
+}
