@@ -3,11 +3,21 @@ package node
 import (
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/tokenstore"
 	"github.com/protocol7/snakes/node/token"
 )
 
 // createAccess creates the state about tokens that all protocols share.
 func (n *Node) createAccess() {
+	n.storedTokens = tokenstore.New(tokenstore.Config{
+		Tokens:      &n.tokens,
+		Coordinator: n.replication,
+		Disk:        n.store,
+		Cluster:     n.membership.Snapshot,
+		Send:        n.peers.SendTokens,
+		Uptime:      newUptime(),
+		Logger:      n.logger.Named("tokens"),
+	})
 	n.quotas = access.NewQuotas(n.store, n.logger.Named("http"))
 	n.evictor = n.newEvictor()
 	n.quotas.Cache = func(prefix string) access.Cache { return n.evictor.Cache(prefix) }

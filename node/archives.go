@@ -16,6 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/internal/tokenstore"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/replication"
 )
@@ -148,6 +149,13 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 		case err != nil:
 			return err
 		case seen.Has(record.Version.Dot), n.databases.Catalogue.IsEmptyListed(record):
+			continue
+		case tokenstore.IsKey(record.Key) && archive.Reason != reasonRolledBack:
+			// A cloned machine has the ID of this cluster, so its record could undo a revocation.
+			if !tokenstore.IsEmpty(record.Value) {
+				n.logger.Warn("the archived data has other stored tokens, which are not merged; "+
+					"see snakes token list --stored for the valid ones", "path", archive.Path)
+			}
 			continue
 		}
 		// The cluster has continued without a removed node, so it needs nothing from that data.

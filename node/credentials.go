@@ -41,9 +41,11 @@ func (n *Node) loadCredentials() error {
 	}
 	if n.cfg.TokenFile != "" {
 		n.files = append(n.files, watchFiles(secret.ReadFile, (*Node).reloadTokens, n.cfg.TokenFile))
-		if err := n.loadTokens(); err != nil {
+		tokens, err := token.Load(n.cfg.TokenFile)
+		if err != nil {
 			return newFileError(err, false)
 		}
+		n.tokens.Store(tokens)
 	}
 	if err := n.loadPassword(); err != nil {
 		return err
@@ -97,10 +99,11 @@ func (n *Node) isAlone() bool {
 	return !slices.ContainsFunc(s.Members, func(m membership.Member) bool { return m.ID != s.Self && m.Live })
 }
 
+// loadTokens replaces the file tokens of a running node.
 func (n *Node) loadTokens() error {
 	tokens, err := token.Load(n.cfg.TokenFile)
 	if err == nil {
-		tokens.Replace(n.tokens.Load(), n.tokens.Store)
+		n.storedTokens.SetFile(tokens)
 	}
 	return err
 }

@@ -38,6 +38,7 @@
 //   - The Elector of package sentinel, which tracks how long this node has been healthy.
 //   - Databases.Run of package atomicdb, with one goroutine for the maintenance of each database, and
 //     one that creates the databases of Config.AtomicDatabases.
+//   - Store.Run of package tokenstore, which follows and confirms the stored tokens.
 //   - Evictor.Run of package eviction if there are tokens, with one goroutine for each cache.
 //   - Interruptions.Watch of package clientconn, which detects pauses and the loss of the majority.
 //   - The Notifier of package keyevents, which verifies that this node receives all writes.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/internal/lockqueue"
+	"github.com/protocol7/snakes/node/internal/tokenstore"
 	"github.com/protocol7/snakes/node/page"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/token"
@@ -23,7 +24,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 	n.api = api.New(api.Config{
 		Self:             n.id,
 		Name:             n.membership.Name,
-		Guard:            n.newGuard(),
+		Guard:            n.newGuard(n.storedTokens.Confirm),
 		MaxValue:         n.cfg.MaxValue,
 		LargestValue:     n.largestValue(),
 		MaxValueOf:       n.maxValueOf,
@@ -35,6 +36,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		Quotas:           n.quotas,
 		ReadPaged:        n.databases.Engine.ReadPaged,
 		Databases:        n.databases,
+		Tokens:           n.storedTokens,
 		Backups:          n.backups,
 		Coordinator:      n.router,
 		Cluster:          n.membership,
@@ -63,6 +65,7 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		PubSub:     n.hub,
 		Forwarded:  n.databases.Engine.HandleForwarded,
 		Scripts:    n.redis.HandleScriptQuery,
+		Tokens:     n.storedTokens.HandleNotice,
 		View:       n.status.View,
 		BodyMemory: n.peerBodies,
 		Links:      n.links,
@@ -99,7 +102,7 @@ func (n *Node) checkRequest(w *web.Response, r *http.Request) error {
 }
 
 // newGuard returns the access control for client requests.
-func (n *Node) newGuard() api.Guard {
+func (n *Node) newGuard(confirm tokenstore.ConfirmFunc) api.Guard {
 	host, _, _ := net.SplitHostPort(n.address) // always valid
 	g := api.Guard{
 		TLS:          n.certificate != nil,
@@ -107,6 +110,7 @@ func (n *Node) newGuard() api.Guard {
 		LoopbackOnly: isLoopback(n.cfg.Bind),
 		Exposed:      n.cfg.isExposed(),
 		LookupToken:  n.tokenLookup(),
+		ConfirmToken: confirm,
 	}
 	g.Origins, _ = api.ParseOrigins(n.cfg.AllowOrigins) // checked by Config.Validate
 	if machine, err := os.Hostname(); err == nil {
@@ -132,7 +136,7 @@ func (n *Node) serveWhileStopping(rw http.ResponseWriter, r *http.Request) {
 // reports the node as healthy but not ready, with check as the failing readiness check and reason
 // as its message. All other authorized requests fail with the error from reject.
 func (n *Node) newOutsideHandler(check string, reject, reason func() error) http.Handler {
-	guard := n.newGuard()
+	guard := n.newGuard(tokenstore.Unavailable(reject))
 	rejectAll := func(handle web.HandleFunc) {
 		register := func(path string, role token.Role, _ web.Handler, methods ...string) {
 			handle(path, role, func(*web.Response, *http.Request) error { return reject() }, methods...)

@@ -60,9 +60,7 @@ func TestANewMemberWaitsForTheCurrentTokenFileButAReplicaDoesNot(t *testing.T) {
 	replica := runWithTokens(t, cfg, evictingTokens)
 	cluster.Must(t, os.WriteFile(n.tokenFile, []byte(sharedTokens), 0o600))
 	awaitTrue(t, "ready nodes", func() bool { return n.status.Ready() == nil && replica.status.Ready() == nil })
-	if got := n.countOtherTokenFiles() + replica.countOtherTokenFiles(); got != 0 {
-		t.Errorf("got %d differing token files, want none", got)
-	}
+	awaitTrue(t, "the replica as the only node with another file", func() bool { return n.countOtherTokenFiles() == 1 })
 }
 
 func TestANodeDoesNotEvictAgainstAMajority(t *testing.T) {

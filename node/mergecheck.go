@@ -15,7 +15,7 @@ import (
 )
 
 // errMergeCancelled makes Serve restart the node with its data.
-var errMergeCancelled = errors.New("a client has written to a database since the merge was checked")
+var errMergeCancelled = errors.New("a client has written to a database or created a token since the merge was checked")
 
 // pendingMerge is the state of a single-node cluster that is about to merge into another cluster.
 type pendingMerge struct {
@@ -28,6 +28,11 @@ type pendingMerge struct {
 // checkMerge implements membership.Config.CheckMerge. mergeArchive cannot write keys from or to an atomic
 // database, so this node stays out if it has any.
 func (n *Node) checkMerge(ctx context.Context, id, address string) error {
+	if n.storedTokens.HasTokens() {
+		return fmt.Errorf("joining the cluster at %s would drop this node's stored tokens, so its data is untouched; "+
+			"either restart it without --join and let the other nodes join it with empty data directories, "+
+			"or revoke the tokens after that restart, and join again", address)
+	}
 	used := n.usedDatabases()
 	lost := slices.DeleteFunc(slices.Clone(used), func(number int) bool { return !n.databases.Store.HasHead(number) })
 	if len(lost) == 0 && len(used) > 0 {
@@ -97,6 +102,9 @@ func atomicAfterJoin(view *client.Members, own []string) map[int]bool {
 // has stopped.
 func (n *Node) isMergeOutdated() bool {
 	checked := n.merge.checked.Load()
+	if n.merge.isPlanned && checked != nil && n.storedTokens.HasTokens() {
+		return true
+	}
 	return n.merge.isPlanned && checked != nil && slices.ContainsFunc(n.usedDatabases(), func(number int) bool {
 		return n.databases.Store.HasHead(number) || !slices.Contains(*checked, number)
 	})

@@ -33,6 +33,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		IsMemberDown: func() bool { return isMemberDown(n.members.View()) },
 		TLS:          n.certificate != nil,
 		LookupToken:  n.tokenLookup(),
+		ConfirmToken: n.storedTokens.Confirm,
 		Quotas:       n.quotas,
 		MaxValue:     n.cfg.MaxValue,
 		LargestValue: n.largestArgument(),

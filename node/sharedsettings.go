@@ -94,14 +94,11 @@ func (n *Node) countOpenNodes() int {
 	return n.countNodes(func(m liveNode) bool { return m.shared.IsOpenUnconfirmed() })
 }
 
-// countOtherTokenFiles returns the number of members whose tokens differ from those of this node. The tokens of a
-// replica are not compared.
+// countOtherTokenFiles returns the number of live nodes whose token file differs from that of this node.
 func (n *Node) countOtherTokenFiles() int {
 	self, _ := n.membership.Snapshot().Member(n.id)
 	own := parseSettings(self.Settings).Digests
-	return n.countNodes(func(m liveNode) bool {
-		return self.Counted && m.Counted && token.DigestsDiffer(own, m.shared.Digests)
-	})
+	return n.countNodes(func(m liveNode) bool { return token.DigestsDiffer(own, m.shared.Digests) })
 }
 
 // hasCertificateMismatch reports whether clients can verify a healthy member at its advertised address, but not

@@ -39,6 +39,7 @@ func (n *Node) createStatus() {
 		FileProblems:        n.fileProblems,
 		Tokens:              n.tokenEntries,
 		TokenDigests:        n.tokenDigests,
+		HasStoredTokens:     n.storedTokens.HasTokens,
 		ExpiryLag:           n.replication.ExpiryLag,
 		ClockUnsynchronised: n.reliesOnOwnClock,
 		TLS:                 n.certificate != nil,

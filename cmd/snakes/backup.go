@@ -112,6 +112,7 @@ is verified in any case.`,
 
 func (r *remoteCommands) newRestoreCommand() *cobra.Command {
 	var options client.RestoreOptions
+	var tokens *choice
 	var source sourceFlags
 	cmd := &cobra.Command{
 		Use: "restore FILE|-", Short: "Restore keys from a backup",
@@ -131,6 +132,9 @@ what would be written in each Redis database and top-level prefix, and how many 
 deleted. --into restores the database that --db selects under another number, as new writes, so that
 you can inspect it before you replace anything.
 
+A restore does not change the stored tokens. After the loss of a cluster, --tokens lists those of the
+backup, and adds them after a confirmation, once the keys are restored. --tokens=only restores no keys.
+
 FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX selects its newest backup,
 or with --before the newest one from before that time. Without --before, the command fails if the
 cluster has a newer scheduled backup that the directory lacks.
@@ -145,6 +149,11 @@ already been restored.
   snakes restore s3://my-bucket/snakes --before 2h --db 1 --as-new
   snakes restore monday.backup --db 9 --into 8`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			options.Tokens = tokens.value != "false"
+			options.OnlyTokens = tokens.value == "only"
+			if options.Tokens && cmd.Flags().Changed("into") {
+				return usageErrorf(cmd, "--tokens cannot be combined with --into, because a token keeps its database")
+			}
 			if cmd.Flags().Changed("into") {
 				hasSource := source.scope.DatabaseZero || token.DatabaseOf(source.scope.Prefix) != token.NoDatabase
 				if !hasSource || !isDatabaseNumber(options.Into) {
@@ -180,9 +189,14 @@ already been restored.
 						return err
 					}
 				}
+				if options.Tokens && !options.DryRun && !r.yes {
+					if err := r.confirmTokens(cmd, c, in, name, options.Keys); err != nil {
+						return err
+					}
+				}
 				// In a script, --replace is its own confirmation.
 				isDestructive := options.AsNew || options.Replace && cli.IsTerminal(r.stdin)
-				if isDestructive && !options.DryRun && !r.yes {
+				if isDestructive && !options.OnlyTokens && !options.DryRun && !r.yes {
 					if err := r.confirmRestore(cmd, c, in, name, options); err != nil {
 						return err
 					}
@@ -200,6 +214,7 @@ already been restored.
 	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "store the values as new writes, overwriting current values")
 	cmd.Flags().BoolVar(&options.Replace, "replace", false, "delete the current keys of the restored atomic databases")
 	cmd.Flags().IntVar(&options.Into, "into", 0, "restore the database that --db selects under this `NUMBER`")
+	tokens = addTokensFlag(cmd)
 	source.addTo(cmd, "restore")
 	return cmd
 }
@@ -239,7 +254,7 @@ func (r *remoteCommands) confirmRestore(
 // checkHasKeys returns an error if none of the selected records is a value, unless the user has named
 // a file to merge. Such a merge still applies deletions.
 func (f *backupFile) checkHasKeys(keys uint64, options client.RestoreOptions) error {
-	if keys > 0 || !options.AsNew && !f.isChosen {
+	if keys > 0 || options.OnlyTokens || !options.AsNew && !f.isChosen {
 		return nil
 	}
 	selection := ""
@@ -254,14 +269,23 @@ func (r *remoteCommands) reportRestore(in *backupFile, restored client.Restored,
 	if err := in.checkHasKeys(restored.Keys, options); err != nil && len(restored.Replaced) == 0 {
 		return err
 	}
+	if options.OnlyTokens {
+		return r.printResult(restored.Body, describeRestoredTokens(restored))
+	}
 	err := r.printRestored(restored)
+	if options.Tokens && !r.wantsJSON() {
+		err = cmp.Or(err, r.print([]byte(describeRestoredTokens(restored))))
+	}
+	if restored.TokensOmitted {
+		fmt.Fprintln(r.stderr, "the stored tokens of the backup were not added; to add them, pass --tokens=only")
+	}
 	if in.hasUnusedIdentity() {
 		fmt.Fprintln(r.stderr, "warning: the backup is not encrypted, so --identity was not used")
 	}
 	switch {
 	case restored.Keys == 0:
 		fmt.Fprintln(r.stderr, "warning: the backup has no keys to restore")
-	case restored.Written == 0 && in.isChosen:
+	case restored.Written == 0 && len(restored.Tokens) == 0 && in.isChosen:
 		fmt.Fprintln(r.stderr, "warning: this backup changes nothing; to go further back,", chooseAdvice)
 	}
 	return err

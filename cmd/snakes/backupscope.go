@@ -56,7 +56,7 @@ func addSavedLevelFlag(cmd *cobra.Command, level *string) {
 func explainOldNode(err error) error {
 	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == "bad-parameter" {
 		return fmt.Errorf("%w\nNothing was changed. --db, --prefix and -r require a node of 1.3.0 or later, "+
-			"--replace one of 1.4.0 or later, and --into one of 1.5.0 or later", err)
+			"--replace one of 1.4.0 or later, --into one of 1.5.0 or later, and --tokens one of 1.9.0 or later", err)
 	}
 	return err
 }

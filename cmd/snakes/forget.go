@@ -10,6 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 func (r *remoteCommands) newForgetCommand() *cobra.Command {
@@ -23,7 +24,7 @@ asks for confirmation, unless --yes is given. Several nodes are removed in the o
 
 --force removes the member without a majority. Use it only if the other members are permanently
 lost, never if they are merely unreachable. If they are still running, the cluster may split into
-two that continue independently.`,
+two that continue independently. It can also undo recent writes, including the revocation of a token.`,
 		Example: "  snakes forget laptop-9002\n  snakes forget node-4 node-5",
 		Args: func(cmd *cobra.Command, args []string) error {
 			return checkArguments("NAME-OR-ID")(cmd, args[:min(len(args), 1)])
@@ -62,6 +63,9 @@ func (r *remoteCommands) forgetMembers(ctx context.Context, namesOrIDs []string,
 				return err
 			}
 			fmt.Fprintf(r.stderr, "%s was forgotten\n", target.Name)
+		}
+		if force && members.HasStoredTokens {
+			fmt.Fprintln(r.stderr, "warning:", verdict.RecoveryRevivesTokens)
 		}
 		return nil
 	})
@@ -118,6 +122,9 @@ func describeForget(members client.Members, targets []client.Member, force bool)
 	if force {
 		text += "\n--force does not require a majority. If other members are still running, " +
 			"the cluster may split in two."
+	}
+	if force && members.HasStoredTokens {
+		text += "\n" + verdict.RecoveryRevivesTokens
 	}
 	return text
 }

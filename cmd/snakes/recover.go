@@ -18,8 +18,8 @@ func (r *remoteCommands) newRecoverCommand() *cobra.Command {
 finish syncing because the members that it needs are permanently lost. If those members can return,
 start them instead.
 
-Data that only the lost members had is gone: acknowledged writes may be undone, and deleted keys may
-reappear.
+Data that only the lost members had is gone: acknowledged writes may be undone, and deleted keys and
+revoked tokens may reappear.
 
 On a node that is already synced, the command only clears the 'snakes status' warning that writes
 may be missing because part of the journal is unreadable.`,
@@ -36,7 +36,7 @@ may be missing because part of the journal is unreadable.`,
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
 				effect := fmt.Sprintf("The node at %s will continue without the data that only dead members have. "+
-					"That data will be lost.", c.Servers()[0])
+					"That data will be lost. This can undo the recent revocation of a token.", c.Servers()[0])
 				if err := r.confirm(cmd.Context(), effect); err != nil {
 					return err
 				}

@@ -14,7 +14,7 @@ const (
 	redisServerHint = "snakes takes neither the command line nor the configuration file of redis-server. " +
 		"Run it without a command; 'snakes --help' lists its flags."
 	durabilityHint = "Remove it: snakes syncs every write to disk. For snapshots, use --backup-to."
-	evictionHint   = "To limit a cache, give it a token: snakes token add NAME --db 0 --max-size SIZE --evict"
+	evictionHint   = "To limit a cache, give it a token: snakes token create NAME --db 0 --max-size SIZE --evict"
 	replicaHint    = "To add a node to a cluster, use --join HOST:PORT."
 )
 

@@ -17,37 +17,37 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// tokenFlags maps each flag of 'snakes token' to the action that it applies to.
-var tokenFlags = [][2]string{
-	{"role", "add"},
-	{"db", "add"},
-	{"prefix", "add"},
-	{"max-size", "add"},
-	{"evict", "add"},
-	{"multi-key", "add"},
-	{"bulk-delete", "add"},
-	{"line", "remove"},
+// tokenAttributes are the flags that correspond to the attributes of a token.
+var tokenAttributes = []string{"db", "prefix", "max-size", "evict", "multi-key", "bulk-delete"}
+
+// tokenFlags lists the flags of 'snakes token' with the actions that they apply to.
+var tokenFlags = []struct{ names, actions []string }{
+	{append([]string{"role"}, tokenAttributes...), []string{"add", "create"}},
+	{[]string{"line"}, []string{"remove"}},
+	{[]string{"id"}, []string{"revoke"}},
+	{[]string{"stored"}, []string{"list"}},
 }
 
-// tokenCommand edits a token file.
+// tokenCommand changes the stored tokens, or edits a token file.
 type tokenCommand struct {
 	*remoteCommands
-	role string
-	line int
+	role     string
+	line     int
+	id       string
+	isStored bool
 }
 
 func (r *remoteCommands) newTokenCommand() *cobra.Command {
 	t := &tokenCommand{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use: "token add|list|remove|usage [NAME]", Short: "Manage access tokens, and show which are in use",
-		Long: `Edits the token file of the nodes. The file is given by --token-file or SNAKES_TOKEN_FILE, or else
-is the one that /etc/default/snakes names. It keeps its owner, mode and comments. After a change,
-copy it to all nodes, which reload it without a restart.
+		Use: "token create|revoke|list|usage|add|remove [NAME]", Short: "Manage access tokens, and show which are in use",
+		Long: `The cluster stores the tokens of applications, so you create or revoke one through any node. That
+needs an admin token and a majority of the members. The default --timeout for it is 15s.
 
-  add NAME     generates a token for the application NAME, appends it to the file and prints it
-  list         shows the name, role, scope and size limit of each token, but not the token itself
-  remove NAME  revokes a token
-  usage [NAME] asks the running members when each token was last used; only this action uses --server
+  create NAME    generates a token for the application NAME, and prints it once
+  list --stored  shows the ID, name, role, scope and size limit of each stored token
+  revoke NAME    revokes a stored token on all nodes
+  usage [NAME]   shows when each token was last used on each node
 
 --db and --prefix restrict a token to a Redis database or to the keys with a prefix. --max-size
 limits the disk space that those keys may use. With --evict, they are a cache: old keys are deleted
@@ -55,19 +55,29 @@ when space or memory runs out, so keep no locks or queues there. --evict=volatil
 with a TTL. --bulk-delete deny forbids FLUSHDB, FLUSHALL and deleting by prefix. A monitor token can
 read metrics and status, but no keys.
 
-To rotate a token, add another one with the same name, and switch the application to it. Once usage
-shows that the old one is idle, remove it with --line.`,
-		Example: `  snakes token add shop --db 1 --max-size 2GiB --token-file tokens.txt
-  snakes token add cache --db 2 --max-size 2GiB --evict --token-file tokens.txt
-  snakes token add web --role read --prefix config/web/ --token-file tokens.txt
-  snakes token add prometheus --role monitor --token-file tokens.txt
-  snakes token list --token-file tokens.txt
-  snakes token remove shop --token-file tokens.txt`,
-		ValidArgs: []string{"add", "list", "remove", "usage"},
+To rotate a token, create another one with the same name, and switch the application to it. Once
+usage shows that the old one is idle, revoke it with --id.
+
+Admin tokens are in each node's token file, which can have other tokens too. The following actions
+edit the file in --token-file or SNAKES_TOKEN_FILE, or else the one that /etc/default/snakes names.
+It keeps its owner, mode and comments. Copy it to all nodes, which reload it without a restart.
+
+  add NAME       like create, but appends the token to the file
+  list           shows the tokens in the file
+  remove NAME    removes a token from the file; --line selects one of several`,
+		Example: `  snakes token create shop --db 1 --max-size 2GiB > shop.token
+  snakes token create cache --db 2 --max-size 2GiB --evict
+  snakes token create web --role read --prefix config/web/
+  snakes token create prometheus --role monitor
+  snakes token list --stored
+  snakes token revoke shop
+  snakes token add operator --role admin --token-file tokens.txt`,
+		ValidArgs: []string{"create", "revoke", "list", "usage", "add", "remove"},
 		Args:      t.checkArguments,
 		RunE:      t.run,
 	}
-	cmd.Flags().StringVar(&t.role, "role", "write", "the `ROLE` of the new token: monitor, read, write or admin")
+	cmd.Flags().StringVar(&t.role, "role", "write",
+		"the `ROLE` of the new token: monitor, read, write or, in a file, admin")
 	cmd.Flags().String("db", "", "restrict the new token to the Redis database with this `NUMBER`, from 0 to 9999")
 	cmd.Flags().String("prefix", "", "restrict the new token to keys that start with this `TEXT`")
 	cmd.Flags().String("max-size", "",
@@ -79,35 +89,42 @@ shows that the old one is idle, remove it with --line.`,
 	cmd.Flags().Var(&choice{"allow", []string{"allow", "deny"}}, "bulk-delete",
 		"whether the new token may run FLUSHDB and FLUSHALL, and delete by prefix")
 	cmd.Flags().IntVar(&t.line, "line", 0, "remove the token on the line with this `NUMBER`, as shown by list")
-	for _, flag := range tokenFlags {
-		if flag[1] == "add" {
-			cmd.Flag(flag[0]).Value = &once{Value: cmd.Flag(flag[0]).Value}
-		}
+	cmd.Flags().StringVar(&t.id, "id", "", "revoke the token with this `ID`, as shown by list --stored")
+	cmd.Flags().BoolVar(&t.isStored, "stored", false, "list the tokens that the cluster stores instead of a file")
+	for _, name := range append([]string{"role", "id"}, tokenAttributes...) {
+		cmd.Flag(name).Value = &once{Value: cmd.Flag(name).Value}
 	}
 	return cmd
 }
 
 func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || !slices.Contains(cmd.ValidArgs, args[0]) {
-		return usageErrorf(cmd, "the first argument must be add, list, remove or usage")
+		return usageErrorf(cmd, "the first argument must be create, revoke, list, usage, add or remove")
 	}
 	action := args[0]
 	names := len(args) - 1
-	for _, flag := range tokenFlags {
-		if cmd.Flags().Changed(flag[0]) && action != flag[1] {
-			return usageErrorf(cmd, "--%s only applies to 'snakes token %s'", flag[0], flag[1])
+	for _, flags := range tokenFlags {
+		i := slices.IndexFunc(flags.names, cmd.Flags().Changed)
+		if i >= 0 && !slices.Contains(flags.actions, action) {
+			return usageErrorf(cmd, "--%s only applies to 'snakes token %s'",
+				flags.names[i], strings.Join(flags.actions, "' and '"))
 		}
 	}
+	isNew := action == "add" || action == "create"
 	switch {
 	case action == "usage" && names > 1:
 		return usageErrorf(cmd, "usage takes at most one argument, the NAME of a token")
 	case action == "list" && names > 0:
 		return usageErrorf(cmd, "list takes no arguments; pass the file with --token-file")
-	case action == "add" && names == 2 && cmd.Flags().Changed("evict") && slices.Contains(args, "volatile"):
+	case isNew && names == 2 && cmd.Flags().Changed("evict") && slices.Contains(args, "volatile"):
 		return usageErrorf(cmd, "write --evict=volatile, with an equals sign")
-	case action == "add" && names != 1:
+	case isNew && names != 1:
 		return usageErrorf(cmd,
-			"add takes one argument, the NAME of the application; pass everything else as flags, such as --db 1")
+			"%s takes one argument, the NAME of the application; pass everything else as flags, such as --db 1", action)
+	case action == "create" && token.ParseRole(t.role) == token.Admin:
+		return usageErrorf(cmd, "the cluster stores no admin tokens; add one to the token file with 'snakes token add'")
+	case action == "revoke" && (names > 1 || t.id == "" && (names == 0 || cmd.Flags().Changed("id"))):
+		return usageErrorf(cmd, "revoke takes the NAME of a token, --id ID, or both")
 	case action == "remove" && (names > 1 || names == 0 && !cmd.Flags().Changed("line")):
 		return usageErrorf(cmd, "remove takes the NAME of a token, --line NUMBER, or both")
 	}
@@ -116,7 +133,16 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 
 func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
 	name := strings.Join(args[1:], "")
-	if args[0] == "usage" {
+	switch {
+	case args[0] == "create":
+		return t.create(cmd, name)
+	case args[0] == "revoke":
+		return t.revoke(cmd, name)
+	case t.isStored:
+		return t.listStored(cmd)
+	case args[0] == "list" && cmd.Flags().Changed("server"):
+		return usageErrorf(cmd, "--server only applies to list with --stored, which shows the tokens of the cluster")
+	case args[0] == "usage":
 		return t.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 			return t.printTokenUsage(ctx, c, name)
 		})
@@ -137,13 +163,14 @@ func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
 	return t.list(path)
 }
 
-func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
+// parseGrant returns the permissions and the attributes of a new token.
+func (t *tokenCommand) parseGrant(cmd *cobra.Command, name string) (token.Grant, map[string]string, error) {
 	role := token.ParseRole(t.role)
 	if role == token.None {
-		return usageErrorf(cmd, "--role must be monitor, read, write or admin, not %q", t.role)
+		return token.Grant{}, nil, usageErrorf(cmd, "--role must be monitor, read, write or admin, not %q", t.role)
 	}
 	attributes := map[string]string{"name": name}
-	for _, attribute := range []string{"db", "prefix", "max-size", "evict", "multi-key", "bulk-delete"} {
+	for _, attribute := range tokenAttributes {
 		if flag := cmd.Flag(attribute); flag.Changed {
 			attributes[attribute] = flag.Value.String()
 		}
@@ -153,9 +180,14 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 	}
 	grant, err := token.NewGrant(role, attributes)
 	if err != nil {
-		return usageErrorf(cmd, "%v", err)
+		return token.Grant{}, nil, usageErrorf(cmd, "%v", err)
 	}
-	if err := t.confirmUnscopedEviction(cmd.Context(), grant); err != nil {
+	return grant, attributes, t.confirmUnscopedEviction(cmd.Context(), grant)
+}
+
+func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
+	grant, _, err := t.parseGrant(cmd, name)
+	if err != nil {
 		return err
 	}
 	text, created, err := token.Add(path, grant)
@@ -169,8 +201,12 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 	if created {
 		next = "the file is new, so copy it to all nodes and start each with --token-file " + path
 	}
-	fmt.Fprintf(t.stderr, "added %s (role %s, %s) to %s; %s\n", name, role, describeScope(grant), path, next)
-	return t.warnOfEviction(path, grant)
+	fmt.Fprintf(t.stderr, "added %s (role %s, %s) to %s; %s\n", name, grant.Role, describeScope(grant), path, next)
+	entries, err := token.List(path)
+	for _, e := range entries {
+		t.warnOfEviction(grant, e.Grant, fmt.Sprint("line ", e.Line))
+	}
+	return err
 }
 
 // confirmUnscopedEviction warns if a new token would make the whole cluster a cache. It asks only on a terminal, so
@@ -192,21 +228,17 @@ func (t *tokenCommand) confirmUnscopedEviction(ctx context.Context, g token.Gran
 }
 
 // warnOfEviction prints a warning if the new token shares its scope with a write token that has
-// another setting of --evict.
-func (t *tokenCommand) warnOfEviction(path string, added token.Grant) error {
-	entries, err := token.List(path)
-	for _, e := range entries {
-		switch {
-		case added.Role != token.Write || e.Role != token.Write || e.Prefix != added.Prefix:
-		case e.Evict != added.Evict:
-			fmt.Fprintf(t.stderr, "warning: %s (line %d) has the same scope, and only one of the two has --evict; "+
-				"the keys of both can be evicted\n", e.Label(), e.Line)
-		case e.OnlyVolatile != added.OnlyVolatile:
-			fmt.Fprintf(t.stderr, "warning: %s (line %d) has the same scope, and only one of the two has "+
-				"--evict=volatile; keys without a TTL can be evicted too\n", e.Label(), e.Line)
-		}
+// another setting of --evict. where is the line or the ID of that token.
+func (t *tokenCommand) warnOfEviction(added, other token.Grant, where string) {
+	switch {
+	case added.Role != token.Write || other.Role != token.Write || other.Prefix != added.Prefix:
+	case other.Evict != added.Evict:
+		fmt.Fprintf(t.stderr, "warning: %s (%s) has the same scope, and only one of the two has --evict; "+
+			"the keys of both can be evicted\n", other.Label(), where)
+	case other.OnlyVolatile != added.OnlyVolatile:
+		fmt.Fprintf(t.stderr, "warning: %s (%s) has the same scope, and only one of the two has "+
+			"--evict=volatile; keys without a TTL can be evicted too\n", other.Label(), where)
 	}
-	return err
 }
 
 func (t *tokenCommand) remove(path, name string) error {
@@ -244,13 +276,17 @@ func (t *tokenCommand) list(path string) error {
 	table := tabwriter.NewWriter(t.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "LINE\tNAME\tROLE\tSCOPE\tMAX-SIZE")
 	for _, e := range entries {
-		limit := "-"
-		if e.MaxSize != 0 {
-			limit = e.MaxSizeText()
-		}
+		limit := describeLimit(e.Grant)
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", e.Line, cmp.Or(e.Name, "-"), e.Role, describeScope(e.Grant), limit)
 	}
 	return table.Flush()
+}
+
+func describeLimit(g token.Grant) string {
+	if g.MaxSize == 0 {
+		return "-"
+	}
+	return g.MaxSizeText()
 }
 
 // describeScope describes the keys that a token can access, and its other restrictions except the size limit.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -47,7 +48,8 @@ func (r *remoteCommands) printTokenUsage(ctx context.Context, c *client.Client, 
 		return cmp.Or(errors.Join(missing...), errors.New("no token has that name; omit it to see all tokens"))
 	}
 	slices.SortFunc(rows, func(a, b tokenUsageRow) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Line, b.Line), strings.Compare(a.Node, b.Node))
+		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Line, b.Line), strings.Compare(a.ID, b.ID),
+			strings.Compare(a.Node, b.Node))
 	})
 	return cmp.Or(r.printResult(rows, formatTokenUsage(rows, time.Now())), errors.Join(missing...))
 }
@@ -70,7 +72,11 @@ func checkTokenUsage(v client.View) error {
 func formatTokenUsage(rows []tokenUsageRow, now time.Time) string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NAME\tLINE\tROLE\tNODE\tCONNECTIONS\tLAST USED")
+	selector := "LINE"
+	if slices.ContainsFunc(rows, func(row tokenUsageRow) bool { return row.ID != "" }) {
+		selector = "ID/LINE"
+	}
+	fmt.Fprintf(table, "NAME\t%s\tROLE\tNODE\tCONNECTIONS\tLAST USED\n", selector)
 	for _, row := range rows {
 		lastUsed := verdict.Ago(now.Sub(row.LastUsed)) + " ago"
 		switch {
@@ -79,7 +85,8 @@ func formatTokenUsage(rows []tokenUsageRow, now time.Time) string {
 		case row.LastUsed.IsZero():
 			lastUsed = "not since the node started"
 		}
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%d\t%s\n", cli.Printable(cmp.Or(row.Name, "-")), row.Line,
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d\t%s\n",
+			cli.Printable(cmp.Or(row.Name, "-")), cli.Printable(cmp.Or(row.ID, strconv.Itoa(row.Line))),
 			cli.Printable(row.Role), cli.Printable(row.Node), row.Connections, lastUsed)
 	}
 	_ = table.Flush() // writing to a strings.Builder does not fail

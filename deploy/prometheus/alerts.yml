@@ -154,7 +154,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The keys of token {{ $labels.token }} use {{ $value | humanizePercentage }} of its max-size on {{ $labels.instance }}."
-          action: "At the limit, the application cannot add data. Delete keys, give them a TTL, or raise max-size in the token file."
+          action: "At the limit, the application cannot add data. Delete keys, give them a TTL, or use a token with a higher max-size."
       # Manual backups count too. Without a schedule, one is expected every day once the first has been taken.
       - alert: SnakesBackupOverdue
         expr: min(snakes_backup_age_seconds) > 2 * (max(snakes_backup_interval_seconds > 0) or vector(86400))
@@ -239,7 +239,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "The tokens of {{ $labels.instance }} differ from those of other members, so a revoked token may still work."
+          summary: "The token file of {{ $labels.instance }} differs from that of other nodes, so a revoked token may still work."
           action: "Copy the current token file to all nodes, which reload it automatically."
       - alert: SnakesClockOff
         expr: snakes_clock_agrees == 0

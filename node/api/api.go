@@ -18,6 +18,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/internal/sizes"
 	"github.com/protocol7/snakes/node/internal/status"
+	"github.com/protocol7/snakes/node/internal/tokenstore"
 	"github.com/protocol7/snakes/node/marker"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
@@ -103,6 +104,8 @@ type Config struct {
 	Databases atomicdb.Databases
 	// Locks holds the requests that wait for locks. It may be nil if no request concerns a lock.
 	Locks *lockqueue.Queues
+	// Tokens changes the stored tokens. It may be nil if no request concerns them.
+	Tokens *tokenstore.Store
 	// Backups records the backups of all keys that clients download. It may be nil.
 	Backups backupTracker
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may

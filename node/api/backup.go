@@ -159,6 +159,10 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	if err != nil {
 		return err
 	}
+	tokens, err := a.newTokenRestorer(args)
+	if err != nil {
+		return err
+	}
 	options.AsNew = options.AsNew || into != atomicdb.None // a version belongs to one key
 	// Reject only multipart forms, and accept any other content type.
 	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); rejectMultipart(mediaType) != nil {
@@ -172,7 +176,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	w.Quiet = true
 	in := w.Reader(r)
-	restorer := &restorer{to: restore, body: in, fromWall: a.FromWall}
+	restorer := &restorer{to: restore, tokens: tokens, body: in, fromWall: a.FromWall}
 	restorer.atomic = atomicRestorer{databases: a.Databases, replace: args.hasAny("replace"), dryRun: options.DryRun}
 	from, err := backup.NewReader(in)
 	if err == nil {
@@ -204,6 +208,10 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		return err
 	}
 	in.ClearDeadline()
+	addedTokens, err := a.restoreTokens(r.Context(), w, restorer, options.DryRun)
+	if err != nil {
+		return err
+	}
 	header := from.Header()
 	fields := []any{
 		"cluster", header.Cluster, "time", header.Time, "written", counts.Written, "present", counts.Present,
@@ -248,6 +256,9 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		Shortened:  restorer.renumbering.Nameless(),
 		HTTPOnly:   restorer.httpOnly,
 		Unreadable: restorer.countUnreadable(from),
+
+		Tokens:        addedTokens,
+		TokensOmitted: restorer.tokens.areOmitted,
 	}))
 }
 

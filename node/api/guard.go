@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/tokenstore"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 )
@@ -20,6 +21,8 @@ type Guard struct {
 	// LookupToken returns the grant of a token. If it is nil, every client may read and write, and
 	// admin requests must come from this machine.
 	LookupToken func(text string) token.Grant
+	// ConfirmToken checks the result of LookupToken against the cluster. It may be nil without stored tokens.
+	ConfirmToken tokenstore.ConfirmFunc
 	// Hosts lists this node's own host names in lower case, in addition to the loopback names.
 	Hosts []string
 	// LoopbackOnly is set if the node listens only on loopback. Requests for other host names are
@@ -63,6 +66,9 @@ func (g *Guard) Check(w *web.Response, r *http.Request) error {
 func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 	need := w.RequiredRole(r.Method, r)
 	w.Grant = g.grantOf(r)
+	if err := g.confirmToken(w, r, need, initialNeed(r, need)); err != nil {
+		return err
+	}
 	switch {
 	case w.Grant.Role >= need:
 		return nil
@@ -73,6 +79,29 @@ func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 		return nil
 	}
 	return g.refuseRemoteAdmin(r)
+}
+
+// initialNeed returns the need of a request as far as it is known before parsing. The routes of the API raise it later,
+// whereas the web UI accesses keys at the default consistency level.
+func initialNeed(r *http.Request, role token.Role) tokenstore.Need {
+	if role >= token.Read && IsPage(r) {
+		return tokenstore.NeedsMajority
+	}
+	return tokenstore.ReadsLocally
+}
+
+// confirmToken updates w.Grant for a request that requires the given role. It returns an error if the token is
+// invalid, or if this node cannot determine that.
+func (g *Guard) confirmToken(w *web.Response, r *http.Request, role token.Role, need tokenstore.Need) (err error) {
+	if g.ConfirmToken == nil || role == token.None {
+		return nil
+	}
+	text, _ := tokenOf(r)
+	w.Grant, err = g.ConfirmToken(r.Context(), text, w.Grant, need)
+	if err == nil && w.Grant.Role == token.None {
+		return refuseToken(w, r, role)
+	}
+	return err
 }
 
 // refuseRemoteAdmin returns the error for an admin request to a node without tokens that is not from

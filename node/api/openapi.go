@@ -199,7 +199,7 @@ func (all schemas) mediaTypes(c *Content) mediaTypes {
 // routes that require a role.
 var (
 	commonErrors        = []string{"bad-parameter", "misdirected", "internal", "overloaded"}
-	authorizationErrors = []string{"unauthorized", "forbidden"}
+	authorizationErrors = []string{"unauthorized", "forbidden", "not-ready"}
 )
 
 // problems returns all errors that the route can return, in the order of the API reference.

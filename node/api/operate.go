@@ -6,6 +6,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -73,6 +74,10 @@ func (a *API) repairNode(w *web.Response, r *http.Request, args arguments) error
 	if a.Store.Stats().Lost != before {
 		return a.sendAccepted(w, "The loss is accepted. This node no longer reports that writes may be missing.")
 	}
-	return a.sendAccepted(w, "This node continues without the data that only unavailable members had. "+
-		"It counts as synced once it has fetched the data of the live members. GET /-/ready reports when it is ready.")
+	detail := "This node continues without the data that only unavailable members had. " +
+		"It counts as synced once it has fetched the data of the live members. GET /-/ready reports when it is ready."
+	if a.LookupToken != nil { // the record may not have arrived yet
+		detail += " " + verdict.RecoveryRevivesTokens
+	}
+	return a.sendAccepted(w, detail)
 }

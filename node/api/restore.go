@@ -75,6 +75,7 @@ func (r *restorer) selectKeys(ctx context.Context, from *backup.Reader, scope ba
 type restorer struct {
 	to          *replication.Restore
 	atomic      atomicRestorer
+	tokens      tokenRestorer
 	scope       backup.Scope
 	renumbering atomicdb.Renumbering
 	body        *web.BodyReader
@@ -96,6 +97,9 @@ type restorer struct {
 // run restores the records of from in batches. It reads the next batch only after the previous one
 // is written, so the client cannot send faster than the members can write.
 func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
+	if r.tokens.omitsKeys {
+		return r.tokens.find(from)
+	}
 	if err := r.atomic.begin(ctx, from); err != nil {
 		return err
 	}
@@ -109,7 +113,7 @@ func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
 			return r.finish(ctx, from)
 		case err != nil:
 			return err
-		case !r.scope.Contains(record.Key):
+		case r.tokens.skips(from, record), !r.scope.Contains(record.Key):
 			continue
 		}
 		isRestorable, err := from.IsRestorable(record)

@@ -36,6 +36,8 @@ type Route struct {
 	Responses []Response
 	// Errors lists the error codes that the other fields do not already imply.
 	Errors []string
+	// isLocal is set if the route needs no majority, so that a stored token needs no confirmation.
+	isLocal bool
 	// serve handles the request. If it returns an error, it must not have started the response.
 	serve func(a *API, w *web.Response, r *http.Request, args arguments) error
 }
@@ -125,6 +127,11 @@ func (r *Route) serveRequest(a *API, w *web.Response, request *http.Request) err
 	}
 	if err := a.checkScope(args.key); err != nil {
 		return err
+	}
+	if w.Grant.IsStored() {
+		if err := a.confirmToken(w, request, r.Role, r.needOf(a, request, args)); err != nil {
+			return err
+		}
 	}
 	if r.Role >= token.Write && args.key != "" {
 		if err := a.checkWritable(w, request, args); err != nil {

@@ -32,6 +32,7 @@ func init() {
 	addRoutes("Locks", lockRoutes)
 	addRoutes("Pub/sub", pubSubRoutes)
 	addRoutes("Atomic databases", databaseRoutes)
+	addRoutes("Tokens", tokenRoutes)
 	addRoutes("The cluster", clusterRoutes)
 	addRoutes("The node", nodeRoutes)
 	addRoutes("Operating", operatorRoutes)
@@ -452,6 +453,7 @@ var manyKeysRoutes = []Route{
 		Body:        jsonOf([]operation{}),
 		Responses:   okResponse("one result per operation, in request order", jsonOf([]result{})),
 		Errors:      readErrors,
+		isLocal:     true, // each operation is checked separately
 		serve:       (*API).doBatch,
 	},
 	{
@@ -470,6 +472,7 @@ var manyKeysRoutes = []Route{
 		}},
 		Responses: okResponse("an endless stream of events with JSON data", eventsOf(event{})),
 		Errors:    []string{"bad-key", "bad-header", "not-ready"},
+		isLocal:   true,
 		serve:     (*API).watchKeys,
 	},
 	{
@@ -505,6 +508,7 @@ var manyKeysRoutes = []Route{
 		Query:     []Parameter{pretty},
 		Responses: okResponse("the copies, even if no member has the key", jsonOf(client.Inspection{})),
 		Errors:    []string{"not-ready"},
+		isLocal:   true,
 		serve:     (*API).inspectKey,
 	},
 	{
@@ -516,6 +520,7 @@ var manyKeysRoutes = []Route{
 		Description: "See [Finding the cause of load](../operations.md#finding-the-cause-of-load).",
 		Query:       []Parameter{pretty},
 		Responses:   okResponse("up to 100 keys, with the busiest first", jsonOf(client.HotKeys{})),
+		isLocal:     true,
 		serve:       (*API).getHotKeys,
 	},
 }
@@ -538,7 +543,8 @@ var clusterRoutes = []Route{
 		Errors: []string{"not-found"},
 		Responses: append(okResponse("the cluster as this node sees it", jsonOf(client.Members{})),
 			okResponse("with `format=text`, the table", textBody)...),
-		serve: (*API).getMembers,
+		isLocal: true,
+		serve:   (*API).getMembers,
 	},
 	{
 		Name:    "forgetMember",
@@ -561,6 +567,7 @@ var clusterRoutes = []Route{
 		Role:      token.Monitor,
 		Summary:   "get a digest for comparing the data of nodes",
 		Responses: okResponse("a checksum of all keys and their versions", jsonOf(Digest{})),
+		isLocal:   true,
 		serve:     (*API).getDigest,
 	},
 }
@@ -627,6 +634,7 @@ var nodeRoutes = []Route{
 		Summary:     "get this node's Prometheus metrics",
 		Description: "See [Metrics](../operations.md#metrics).",
 		Responses:   okResponse("metrics", textBody),
+		isLocal:     true,
 		serve:       (*API).getMetrics,
 	},
 	{
@@ -640,6 +648,7 @@ var nodeRoutes = []Route{
 		Query:     []Parameter{enumParameter("follow", "`0` closes the stream after the past events", "0", "1")},
 		Header:    []Parameter{lastEventID},
 		Responses: okResponse("a stream of events with JSON data", eventsOf(client.LogEvent{})),
+		isLocal:   true,
 		serve:     (*API).getEvents,
 	},
 	{
@@ -650,6 +659,7 @@ var nodeRoutes = []Route{
 		Summary:     "get this node's log level",
 		Description: "See [Logs](../operations.md#logs).",
 		Responses:   okResponse("the log level", textBody),
+		isLocal:     true,
 		serve:       (*API).getLogLevel,
 	},
 	{
@@ -692,6 +702,8 @@ var operatorRoutes = []Route{
 			flagParameter("dry-run", "`1` counts the records without writing them"),
 			flagParameter("as-new", "`1` writes the values with new versions, so that they replace newer values"),
 			flagParameter("replace", "`1` allows deleting the current keys of atomic databases"),
+			enumParameter("tokens", "`1` also adds the backup's stored tokens, and `only` restores nothing else",
+				"1", "only"),
 			{
 				Name:        "into",
 				Description: "the number under which to restore the database that `db` selects; implies `as-new`",

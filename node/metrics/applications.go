@@ -20,8 +20,8 @@ const (
 	// OtherDatabases is the number under which all further databases are reported together.
 	OtherDatabases = -1
 	// maxTokenCounters limits the number of per-token counters, because token names can change with
-	// every reload. It is enough for a full token file and both protocols.
-	maxTokenCounters = 256
+	// every reload. It is enough for a full token file, all stored tokens and both protocols.
+	maxTokenCounters = 512
 )
 
 // Names for clients that have no token name. Except for DefaultUser, no token can have them.

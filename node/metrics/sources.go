@@ -155,7 +155,7 @@ func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	w.writeGauge("nodes_open_to_clients",
 		"Live nodes that serve the network without tokens and without --open-to-clients, although a member has tokens.",
 		float64(s.OpenNodes()))
-	w.writeGauge("members_with_other_tokens", "Live members whose tokens differ from those of this member.",
+	w.writeGauge("members_with_other_tokens", "Live members and replicas whose token file differs from this node's.",
 		float64(s.OtherTokenFiles()))
 	w.writeGauge("members_known", "Number of members in the roster (N).", float64(snapshot.Known()))
 	w.writeGauge("members_quorum", "Number of members that form a majority of N.",

@@ -151,7 +151,8 @@ func (p *Page) askForget(m *membership.Member) dialog {
 	if p.api.Cluster.Snapshot().Alive() <= known/2 {
 		question.Force = "Forget it without a majority. Too few members are alive to agree to the removal. " +
 			"Do this only if the missing members are permanently lost. " +
-			"If any of them is still running, the cluster may split in two."
+			"If any of them is still running, the cluster may split in two. " +
+			"It can also undo recent writes, including the revocation of a token."
 		question.Command = p.command("forget " + p.uniqueName(m) + " --force")
 	}
 	return question

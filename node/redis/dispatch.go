@@ -56,6 +56,7 @@ func (s *session) ServeBatch() (hasMore bool) {
 		s.blocked.serve()
 	}
 	s.updateGrant()
+	s.unconfirmed = nil
 	s.isDebug = s.server.config.Log.IsDebug()
 	s.batchStart = s.writeCount()
 	s.isWritable = false
@@ -75,6 +76,7 @@ func (s *session) ServeBatch() (hasMore bool) {
 		hasMore = s.pipeline.Replies.IsFull() || s.blocked != nil
 	}
 	s.completeCalls(s.blocked != nil)
+	s.watchGrant()
 	s.publish()
 	s.conn.SetLargeBatches(s.pipeline.WantsLargeBatches)
 	return hasMore
@@ -177,6 +179,12 @@ func (s *session) handle(args [][]byte) {
 			s.calls = append(s.calls, &call{Call: pipeline.Call{Reply: queued}, isQueued: true})
 		}
 		return
+	}
+	if s.client.Grant.IsStored() && s.needsMajority(cmd) {
+		if err := s.confirmToken(); err != nil {
+			s.rejectUnconfirmed(cmd, args, err)
+			return
+		}
 	}
 	if cmd.Barrier && !(cmd.Has(command.RunsQueue) && s.transaction.canDefer()) {
 		s.completeCalls(true)

@@ -15,7 +15,7 @@ import (
 var errOtherSettings = errors.New("the transaction comes from a node with other limits")
 
 // identity is what decides the result of a forwarded transaction, apart from its commands. The grant travels instead
-// of the token, so the token file of the client's node applies.
+// of the token, so the client's node alone decides whether it is valid.
 type identity struct {
 	Grant     token.Grant
 	MaxValue  int64
@@ -65,7 +65,7 @@ func (s *Server) remoteView(encoded []byte) (*view, error) {
 	if string(s.encodeIdentity(theirs.Grant)) != string(encoded) {
 		return nil, errOtherSettings
 	}
-	if c.views == nil || len(c.views) >= token.MaxTokens {
+	if c.views == nil || len(c.views) >= 2*token.MaxTokens { // of a file and of the cluster
 		c.views = make(map[string]*view)
 	}
 	v := s.views.For(theirs.Grant)

@@ -13,7 +13,7 @@ const (
 		"the password must be an access token, and the username is ignored.")
 )
 
-// updateGrant looks up the connection's token again, because the token file can change at any time.
+// updateGrant looks up the connection's token again, because the tokens can change at any time.
 //
 // If the scope has moved to another database, the connection closes after the current batch. The client
 // then reconnects and starts in the new database, instead of receiving NOPERM forever.
@@ -36,11 +36,10 @@ func (s *session) updateGrant() {
 func (s *session) useGrant(grant token.Grant) {
 	s.subscriptions.checkGrant(grant)
 	s.checkMonitor(grant)
-	if s.releaseGrant != nil {
-		s.releaseGrant()
-	}
+	s.dropGrant()
 	s.releaseGrant = grant.Hold()
 	s.client.Grant = grant
+	s.unconfirmed = nil
 	s.view = s.server.views.For(grant)
 	s.pipeline.Configure(&s.view.pipeline)
 	s.ordinary.executor.Config = &s.view.ordinary
@@ -48,6 +47,24 @@ func (s *session) useGrant(grant token.Grant) {
 	s.requests.Limit = &s.view.requests
 	s.readAhead.Limit = &s.view.readAhead
 	s.conn.SetAuthenticated(grant.Role != token.None)
+}
+
+// dropGrant ends the use of the current grant, if there is one.
+func (s *session) dropGrant() {
+	if s.releaseGrant != nil {
+		s.releaseGrant()
+	}
+	if s.stopWatching != nil {
+		s.stopWatching()
+		s.stopWatching = nil
+	}
+}
+
+// watchGrant makes a revocation start a batch on a connection that only listens, so that updateGrant closes it.
+func (s *session) watchGrant() {
+	if s.stopWatching == nil && (s.subscriptions.IsSubscribed() || s.monitor.Load() != nil) {
+		s.stopWatching = s.client.Grant.OnRevoke(s.conn.WakeFeed)
+	}
 }
 
 // authorize returns an error unless the connection has at least the given role.
@@ -65,7 +82,10 @@ func (s *session) authorize(need token.Role) error {
 
 // Authenticate implements command.Session. A scoped token also selects its database.
 func (s *session) Authenticate(password []byte) error {
-	grant := s.server.grantOf(string(password))
+	grant, err := s.confirmPassword(string(password))
+	if err != nil {
+		return err
+	}
 	if grant.Role == token.None {
 		return errWrongPass
 	}

@@ -16,6 +16,9 @@ func (s *session) EnableKeyEvents(flags keyevents.Flags) error {
 	if err := s.authorize(token.Read); err != nil {
 		return err
 	}
+	if err := s.confirmToken(); err != nil {
+		return err
+	}
 	ctx, err := s.pipeline.BeginWrite()
 	if err != nil {
 		return err

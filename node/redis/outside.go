@@ -15,8 +15,8 @@ import (
 // It replies with err and closes c, without blocking the caller. lookupToken is nil without tokens.
 //
 // Some libraries treat an error from a Sentinel as final instead of trying the next one. SENTINEL
-// therefore gets no reply, and an AUTH before it succeeds if the token is valid. The same applies to
-// subscriptions, which libraries repeat only after a disconnect.
+// therefore gets no reply, and an AUTH before it succeeds if the token may be valid. The same applies to
+// subscriptions, which libraries repeat only after a disconnect. No command is executed in any case.
 func ServeOutside(c *clientconn.Conn, err error, lookupToken func(text string) token.Grant) {
 	go func() { // ends after lateLifetime and the time for the client to disconnect
 		_ = c.SetReadDeadline(time.Now().Add(lateLifetime)) // fails only on a closed connection
@@ -24,7 +24,8 @@ func ServeOutside(c *clientconn.Conn, err error, lookupToken func(text string) t
 		in.Stranger = true
 		args := readCommand(in)
 		password, isAuth := command.AuthPassword(args)
-		if isAuth && lookupToken != nil && lookupToken(string(password)).Role != token.None {
+		text := string(password)
+		if isAuth && lookupToken != nil && (token.LooksStored(text) || lookupToken(text).Role != token.None) {
 			_, _ = c.Write(resp.Append(nil, resp.OK, 2)) // fails if the client has disconnected
 			args = readCommand(in)
 		}

@@ -64,11 +64,17 @@ func (s *subscriptions) isOnlySentinel() bool {
 
 // Count implements command.PubSub.
 func (s *subscriptions) Count(kind pubsub.Kind, channels [][]byte) ([]int, error) {
+	if err := s.session.confirmToken(); err != nil {
+		return nil, err
+	}
 	return s.session.server.config.PubSub.Count(s.session.client.Grant.Prefix, kind, channels)
 }
 
 // List implements command.PubSub.
 func (s *subscriptions) List(kind pubsub.Kind, pattern []byte) ([]string, error) {
+	if err := s.session.confirmToken(); err != nil {
+		return nil, err
+	}
 	return s.session.server.config.PubSub.List(s.session.client.Grant.Prefix, kind, pattern)
 }
 
@@ -131,7 +137,10 @@ func (s *subscriptions) addMessages(sub subscription) (err error) {
 	}
 	if session.isLate {
 		err = replication.ErrClosed
-	} else if s.messages == nil {
+	} else {
+		err = session.confirmToken()
+	}
+	if err == nil && s.messages == nil {
 		s.messages, err = session.server.config.PubSub.NewSubscriber(session.client.Grant.Prefix, s.notify)
 	}
 	if err == nil {
@@ -276,6 +285,9 @@ func (s *subscriptions) checkGrant(grant token.Grant) {
 	s.session.tracker.flushSoon()
 	if s.messages != nil && (grant.Role < token.Read || grant.Prefix != s.messages.Scope()) {
 		s.closeMessages()
+		s.session.conn.CloseAfterReplies()
+	}
+	if s.IsSubscribed() && grant.Role == token.None { // to Sentinel events
 		s.session.conn.CloseAfterReplies()
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/keyevents"
 	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/internal/requestlog"
+	"github.com/protocol7/snakes/node/internal/tokenstore"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
@@ -81,6 +82,8 @@ type Config struct {
 	TLS bool
 	// LookupToken returns what the holder of a token may do. If it is nil, clients need no token.
 	LookupToken func(text string) token.Grant
+	// ConfirmToken checks the result of LookupToken against the cluster. It may be nil without stored tokens.
+	ConfirmToken tokenstore.ConfirmFunc
 	// NonAtomic is the [token.Grant.NonAtomic] of all clients if there are no tokens.
 	NonAtomic bool
 	// Quotas measures the scopes of tokens. It may be nil if no token has a size limit.

@@ -51,7 +51,9 @@ type session struct {
 
 	requests, readAhead admission.Account
 
-	releaseGrant func() // ends the token.Grant.Hold of client.Grant
+	releaseGrant func()      // ends the token.Grant.Hold of client.Grant
+	stopWatching func() bool // ends watchGrant; nil unless that is active
+	unconfirmed  error       // why confirmToken has failed in this batch, or nil
 
 	presence presence
 	tally    tally
@@ -143,7 +145,7 @@ func (s *session) drain() {
 func (s *session) release() {
 	s.cancel()
 	s.zero.leave()
-	s.releaseGrant()
+	s.dropGrant()
 	s.server.watcher.remove(s)
 	s.subscriptions.closeMessages()
 	s.tracker.close()

@@ -46,6 +46,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.missingSANProblems(),
 		c.fleet.fileProblems(),
 		c.fleet.tokenFileProblems(),
+		c.fleet.storedTokenProblems(),
 		c.fleet.quotaProblems(),
 		c.fleet.unscopedEvictionProblems(),
 		c.releaseProblems(),

@@ -15,6 +15,36 @@ import (
 const copyTokenFile = "Copy the current token file to all nodes, which reload it automatically. " +
 	"To see the tokens that each node has loaded:"
 
+// RecoveryRevivesTokens is the warning about stored tokens for a recovery without a majority.
+const RecoveryRevivesTokens = "A forced recovery can undo the recent revocation of a token. " +
+	"Afterwards, check 'snakes token list --stored'."
+
+// storedTokenProblems reports the nodes whose release rejects the tokens that the cluster stores.
+func (c *cluster) storedTokenProblems() []Problem {
+	for _, n := range c.responding {
+		for _, f := range n.view.UnavailableFeatures {
+			if !n.view.HasStoredTokens || f.Name != "stored-tokens" {
+				continue
+			}
+			outdated := c.selectNodes(func(other *node) bool { // the feature also waits for unknown releases
+				return slices.Contains(f.Nodes, other.name()) && other.status().Protocol != 0
+			})
+			if outdated == nil {
+				continue
+			}
+			return []Problem{{
+				Code: CodeStoredTokensRejected,
+				Word: Degraded,
+				What: fmt.Sprintf("Applications cannot use their stored tokens on nodes before release 1.9.0: %s.",
+					joinNames(namesOf(outdated))),
+				Do:      "Upgrade those nodes, or move the tokens to the token file. To list the stored tokens:",
+				Command: snakesCommand("token list --stored", n.url()),
+			}}
+		}
+	}
+	return nil
+}
+
 // tokenFileProblems reports nodes that have loaded different tokens.
 func (c *cluster) tokenFileProblems() []Problem {
 	var groups [][]*node
@@ -72,7 +102,7 @@ func (c *cluster) quotaProblems() (problems []Problem) {
 				Word: OK,
 				What: fmt.Sprintf("The application %s cannot add data: its keys use %s, and its limit is max-size=%s.",
 					q.Name, textfile.FormatSizeLike(q.Bytes, q.MaxSize), q.MaxSize),
-				Do:      "Delete some of its keys, or raise max-size in the token file. To see the busiest keys:",
+				Do:      "Delete some of its keys, or give it a token with a higher max-size. To see the busiest keys:",
 				Command: snakesCommand("top", n.url()),
 			})
 		}
@@ -87,13 +117,17 @@ func (c *cluster) unscopedEvictionProblems() []Problem {
 			if !t.EvictsEverywhere {
 				continue
 			}
+			remedy := fmt.Sprintf("add db=NUMBER or prefix=PREFIX to line %d of the token file of %s, "+
+				"and copy the file to all nodes.", t.Line, n.name())
+			if t.ID != "" {
+				remedy = fmt.Sprintf("create a token with --db or --prefix, and revoke the one with the ID %s.", t.ID)
+			}
 			return []Problem{{
 				Code: CodeUnscopedEviction,
 				Word: OK,
 				What: fmt.Sprintf("The token %s has eviction but no scope, so keys of all databases can be evicted, "+
 					"even if the token is never used.", cmp.Or(t.Name, t.Role)),
-				Do: fmt.Sprintf("Unless the whole cluster is a cache, add db=NUMBER or prefix=PREFIX to line %d "+
-					"of the token file of %s, and copy the file to all nodes.", t.Line, n.name()),
+				Do: "Unless the whole cluster is a cache, " + remedy,
 			}}
 		}
 	}

@@ -99,6 +99,8 @@ func (n *Node) Do(method, pathAndQuery, body string, headers ...string) Response
 	}
 	if n.cluster.options.Protected {
 		req.URL.Scheme = "https"
+	}
+	if n.cluster.options.Protected || n.cluster.options.Password {
 		req.Header.Set("Authorization", "Bearer "+adminToken)
 	}
 	for _, h := range headers {

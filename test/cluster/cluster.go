@@ -77,6 +77,8 @@ type Options struct {
 	// Protected gives the nodes a secret, a token file and a TLS certificate, which Node.Do and
 	// Node.Exec then use. It works only on Loopback.
 	Protected bool
+	// Password gives the nodes an admin token, which Node.Do and Node.Exec then use. It needs Secret.
+	Password bool
 
 	// Args are added to the command line of each node.
 	Args []string
@@ -139,6 +141,9 @@ func New(t testing.TB, o Options) *Cluster {
 		if out, err := exec.Command(c.options.Binary, "secret", c.secretFile()).CombinedOutput(); err != nil {
 			t.Fatalf("generate a secret: %v\n%s", err, out)
 		}
+	}
+	if o.Password {
+		c.options.Env = append([]string{"SNAKES_PASSWORD=" + adminToken}, o.Env...)
 	}
 	if o.Protected {
 		c.protect()

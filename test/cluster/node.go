@@ -129,6 +129,9 @@ func (n *Node) Exec(program string, args ...string) (string, error) {
 	cmd := exec.Command(program, args...)
 	cmd.Dir = n.cluster.dir
 	cmd.Env = cleanEnvironment([]string{"SNAKES_SERVER=127.0.0.1:" + strconv.Itoa(n.Port)})
+	if n.cluster.options.Password {
+		cmd.Env = append(cmd.Env, "SNAKES_TOKEN="+adminToken)
+	}
 	if n.cluster.options.Protected {
 		cmd.Env = append(cmd.Env, "SNAKES_SERVER=https://"+n.Addr(), "SNAKES_TOKEN="+adminToken,
 			"SNAKES_CACERT="+filepath.Join(n.cluster.dir, "SNAKES_TLS_CERT"))

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// adminToken is the token of a cluster with Options.Protected.
+// adminToken is the token of a cluster with Options.Protected or Options.Password.
 const adminToken = "the-admin-token-of-a-test"
 
 // protect creates the files for Options.Protected, and adds them to the environment of the nodes.

@@ -99,7 +99,7 @@ type Views[V any] struct {
 	views map[token.Grant]V
 }
 
-// maxViews bounds the cache, which otherwise grows each time the token file changes.
+// maxViews bounds the cache, which otherwise grows each time the tokens change.
 const maxViews = 10 * token.MaxTokens
 
 // For returns the view for a grant.

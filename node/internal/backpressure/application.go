@@ -7,7 +7,7 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// maxApplications bounds the registry, which otherwise grows each time the token file changes.
+// maxApplications bounds the registry, which otherwise grows each time the tokens change.
 const maxApplications = 10 * token.MaxTokens
 
 // Applications maps tokens to applications. The zero value is ready for use, and it is safe for

@@ -25,7 +25,7 @@ type matchBudget struct {
 }
 
 // budgetOf returns the budget of a scope. It is never removed, because a client could otherwise
-// refill it by reconnecting. Scopes come from the token file, so there are few. The caller holds
+// refill it by reconnecting. Scopes come from the tokens, so there are few. The caller holds
 // h.mu.
 func (h *Hub) budgetOf(scope string) *matchBudget {
 	if h.budgets[scope] == nil {

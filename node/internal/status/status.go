@@ -91,6 +91,8 @@ type Reporter struct {
 	// Tokens returns the loaded tokens, and TokenDigests their fingerprints. Either may be nil.
 	Tokens       func() []token.Entry
 	TokenDigests func() []string
+	// HasStoredTokens reports whether the cluster stores a token. It may be nil.
+	HasStoredTokens func() bool
 	// RedisRejections returns the recently rejected Redis commands. It may be nil.
 	RedisRejections func() []client.RedisRejection
 	// LargeCollections returns the collections that are close to their size limit. It may be nil.

@@ -22,6 +22,7 @@ func (r *Reporter) AddTokens(view *client.Members, viewer token.Grant) {
 	}
 	for _, e := range r.Tokens() {
 		usage := client.TokenUsage{Line: e.Line, Name: e.Name, Role: e.Role.String(), IsCaller: e.Grant == viewer}
+		usage.ID = e.ID()
 		usage.EvictsEverywhere = e.Evict && e.Prefix == ""
 		usage.LastUsed, usage.Connections = e.Usage()
 		view.Tokens = append(view.Tokens, usage)

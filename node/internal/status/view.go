@@ -50,6 +50,7 @@ func (r *Reporter) View() client.Members {
 	if r.TokenDigests != nil {
 		body.TokenDigests = r.TokenDigests()
 	}
+	body.HasStoredTokens = r.HasStoredTokens != nil && r.HasStoredTokens()
 	if r.Index != nil {
 		body.Index = r.Index()
 	}

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// tokenTimeout is the default --timeout for stored tokens. A change waits three seconds for a node that is down.
+const tokenTimeout = 15 * time.Second
+
+// withStoredTokens calls f with a client and the current stored tokens.
+func (t *tokenCommand) withStoredTokens(
+	cmd *cobra.Command, f func(context.Context, *client.Client, []client.StoredToken) error,
+) error {
+	if !cmd.Flags().Changed("timeout") {
+		t.timeout = tokenTimeout
+	}
+	return t.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+		stored, err := c.Tokens(ctx)
+		if errors.Is(err, client.ErrNotFound) {
+			return errors.New("the node does not support stored tokens; upgrade all nodes to 1.9.0 or later")
+		}
+		if err != nil {
+			return err
+		}
+		return f(ctx, c, stored)
+	})
+}
+
+func (t *tokenCommand) create(cmd *cobra.Command, name string) error {
+	grant, attributes, err := t.parseGrant(cmd, name)
+	if err != nil {
+		return err
+	}
+	delete(attributes, "name")
+	options := client.TokenOptions{Role: grant.Role.String(), Attributes: attributes}
+	return t.withStoredTokens(cmd, func(ctx context.Context, c *client.Client, others []client.StoredToken) error {
+		created, err := c.CreateToken(ctx, name, options)
+		if err != nil {
+			return err
+		}
+		id := cli.Printable(created.ID)
+		if err := t.printResult(created, created.Token+"\n"); err != nil {
+			return fmt.Errorf("%w\nThe new token cannot be shown again. To revoke it: snakes token revoke --id %s",
+				err, id)
+		}
+		fmt.Fprintf(t.stderr, "created %s (role %s, %s) with the ID %s\n", name, grant.Role, describeScope(grant), id)
+		t.warnOfUnconfirmed(created.Unconfirmed, "the token works there as soon as a majority is reachable")
+		for _, other := range others {
+			if g, err := grantOf(other); err == nil {
+				t.warnOfEviction(grant, g, "ID "+cli.Printable(other.ID))
+			}
+		}
+		return nil
+	})
+}
+
+func (t *tokenCommand) revoke(cmd *cobra.Command, name string) error {
+	if token.LooksStored(name) || token.LooksStored(t.id) {
+		return usageErrorf(cmd, "revoke takes the name or the ID of a token, not the token itself; "+
+			"to see them, run: snakes token list --stored")
+	}
+	return t.withStoredTokens(cmd, func(ctx context.Context, c *client.Client, _ []client.StoredToken) error {
+		revoked, err := c.RevokeToken(ctx, name, t.id)
+		if err != nil {
+			return err
+		}
+		name := cli.Printable(revoked.Name)
+		fmt.Fprintf(t.stderr, "revoked %s (ID %s)\n", name, cli.Printable(revoked.ID))
+		t.warnOfUnconfirmed(revoked.Unconfirmed,
+			"until a majority is reachable, the token may still work there for requests that need none")
+		if err := t.printResult(revoked, ""); err != nil || len(revoked.InFiles) == 0 {
+			return err
+		}
+		return fmt.Errorf("the token file of %s also has a token for %s, which remains valid; "+
+			"run 'snakes token remove %[2]s' on those machines", cli.Printable(strings.Join(revoked.InFiles, ", ")), name)
+	})
+}
+
+func (t *tokenCommand) warnOfUnconfirmed(nodes []string, effect string) {
+	if len(nodes) > 0 {
+		fmt.Fprintf(t.stderr, "warning: %s did not confirm the change; %s\n",
+			cli.Printable(strings.Join(nodes, ", ")), effect)
+	}
+}
+
+func (t *tokenCommand) listStored(cmd *cobra.Command) error {
+	return t.withStoredTokens(cmd, func(_ context.Context, _ *client.Client, stored []client.StoredToken) error {
+		return t.printResult(client.TokenList{Tokens: stored}, formatStoredTokens(stored))
+	})
+}
+
+// grantOf returns the permissions of a stored token. It fails for an attribute of a later release.
+func grantOf(t client.StoredToken) (token.Grant, error) {
+	attributes := map[string]string{"name": t.Name}
+	maps.Copy(attributes, t.Attributes)
+	return token.NewGrant(token.ParseRole(t.Role), attributes)
+}
+
+func formatStoredTokens(stored []client.StoredToken) string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "ID\tNAME\tROLE\tSCOPE\tMAX-SIZE\tCREATED")
+	for _, t := range stored {
+		grant, err := grantOf(t)
+		scope := describeScope(grant)
+		if err != nil {
+			scope = err.Error()
+		}
+		cells := []string{t.ID, t.Name, t.Role, scope, describeLimit(grant), t.Created.UTC().Format(time.RFC3339)}
+		for i, cell := range cells {
+			cells[i] = cli.Printable(cell)
+		}
+		fmt.Fprintln(table, strings.Join(cells, "\t"))
+	}
+	_ = table.Flush() // writing to a strings.Builder does not fail
+	return text.String()
+}
