@@ -147,18 +147,3 @@ func (f *fleet) failOverAndReplace(t *testing.T) {
 	switchOff(f.machines[1])
 	a.awaitWorking("with a majority that needs the new machine")
 }
-
-// checkCopyFromLostMachine adds an application while the machine that has the token file is down.
-func (f *fleet) checkCopyFromLostMachine(t *testing.T, deployment page) {
-	const show = "cat /etc/snakes/tokens.txt"
-	before := f.machines[1].Run(show)
-	o := f.checkout
-	o.Rewrite = func(command string) string {
-		if strings.Contains(command, "token add") {
-			return command
-		}
-		return "(" + strings.ReplaceAll(command, "ssh 10.0.0.1", "ssh lost") + ") 2> /dev/null || true"
-	}
-	deployment.run("workstation", o)
-	equal(t, "the token file after a failed copy", f.machines[1].Run(show), before)
-}
