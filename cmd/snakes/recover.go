@@ -36,7 +36,7 @@ may be missing because part of the journal is unreadable.`,
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
 				effect := fmt.Sprintf("The node at %s will continue without the data that only dead members have. "+
-					"That data will be lost. This can undo the recent revocation of a token.", c.Servers()[0])
+					"That data will be lost.\nThis can undo the recent revocation of a token.", c.Servers()[0])
 				if err := r.confirm(cmd.Context(), effect); err != nil {
 					return err
 				}
