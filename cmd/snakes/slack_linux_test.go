@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/process"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -35,12 +36,12 @@ func TestANodeHasTimerSlackAndKeepsItsName(t *testing.T) {
 	}()
 	_, err = log.Read(make([]byte, 1)) // the first line comes after the second start
 	cluster.Must(t, err)
-	process := fmt.Sprintf("/proc/%d/", cmd.Process.Pid)
-	if name, err := os.ReadFile(process + "comm"); err != nil || string(name) != "snakes\n" {
+	dir := fmt.Sprintf("/proc/%d/", cmd.Process.Pid)
+	if name, err := os.ReadFile(dir + "comm"); err != nil || string(name) != "snakes\n" {
 		t.Errorf("the process is called %q, %v, want snakes", name, err)
 	}
-	want := fmt.Sprint(timerSlack.Nanoseconds())
-	slack, err := os.ReadFile(process + "timerslack_ns")
+	want := fmt.Sprint(process.TimerSlack.Nanoseconds())
+	slack, err := os.ReadFile(dir + "timerslack_ns")
 	if errors.Is(err, syscall.EPERM) {
 		cluster.SkipMissing(t, "only processes with CAP_SYS_NICE can read the slack of others")
 	}

@@ -2,14 +2,13 @@ package budget
 
 import (
 	"cmp"
-	"fmt"
 	"math"
-	"os"
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 const (
@@ -135,11 +134,8 @@ func (b Budget) TransactionCommands() int64 { return min(max(100_000, b.Memory/(
 func ProcessMemory() int64 {
 	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	limit := debug.SetMemoryLimit(-1) // a negative argument only reads the limit
-	// In a system container, the limit may show only in this file. Other systems than Linux lack it.
-	meminfo, _ := os.ReadFile("/proc/meminfo")
-	var total int64
-	if _, err := fmt.Sscanf(string(meminfo), "MemTotal: %d kB", &total); err == nil && total > 0 {
-		limit = min(limit, total<<10)
+	if total, err := textfile.ReadMemTotal("/proc/meminfo"); err == nil {
+		limit = min(limit, total)
 	}
 	return availableMemory(provider, limit)
 }

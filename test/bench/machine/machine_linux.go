@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 // This describes the machine that the caller runs on, and the file system of dir, which has the
@@ -22,16 +24,12 @@ func This(dir string) (Machine, error) {
 	}
 	m.Kernel = "Linux " + unix.ByteSliceToString(name.Release[:]) + " " + runtime.GOARCH
 	cpu, cpuErr := os.ReadFile("/proc/cpuinfo")
-	memory, memoryErr := os.ReadFile("/proc/meminfo")
+	memory, memoryErr := textfile.ReadMemTotal("/proc/meminfo")
 	if err := errors.Join(cpuErr, memoryErr); err != nil {
 		return m, err
 	}
 	m.Processor = Field(cpu, "model name", "unknown processor")
-	var kib float64
-	if _, err := fmt.Sscan(Field(memory, "MemTotal", ""), &kib); err != nil {
-		return m, fmt.Errorf("/proc/meminfo: %w", err)
-	}
-	m.Memory = fmt.Sprintf("%.0f GiB", kib/(1<<20))
+	m.Memory = fmt.Sprintf("%.0f GiB", float64(memory)/(1<<30))
 	var err error
 	m.FileSystem, err = FileSystem(dir)
 	return m, err

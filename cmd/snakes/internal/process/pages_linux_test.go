@@ -1,4 +1,4 @@
-package main
+package process
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+	"time"
 	"unsafe"
 
 	"github.com/protocol7/snakes/test/cluster"
@@ -50,7 +51,7 @@ func growsInLargePages(t *testing.T) {
 	garbage = nil
 	runtime.GC() // its memory becomes part of the heap's growth
 	tuneCollector()
-	cluster.Await(t, patience, "large pages for half as much as is in use", func() error {
+	cluster.Await(t, time.Minute, "large pages for half as much as is in use", func() error {
 		runtime.GC()
 		asked, inUse := largePagesNear(t, &live[0])
 		if asked < minLargeHeap/2 {

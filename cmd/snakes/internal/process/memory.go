@@ -1,8 +1,6 @@
-package main
+package process
 
 import (
-	"fmt"
-	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -11,11 +9,19 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 // minReserve is the headroom above Go's memory limit. It covers kernel memory charged to the
 // process, such as inodes and socket buffers, and heap overshoot during a collection.
 const minReserve = 32_000_000
+
+// TuneMemory sets the memory limit, and adapts the garbage collector to it. It must be called once.
+func TuneMemory(logger hclog.Logger) {
+	limitMemory("/", logger)
+	tuneCollector()
+}
 
 // goMemoryLimit returns nine tenths of memory, or as little as three quarters to leave minReserve.
 func goMemoryLimit(memory uint64) uint64 { return memory - max(memory/10, min(minReserve, memory/4)) }
@@ -28,7 +34,9 @@ func limitMemory(root string, logger hclog.Logger) {
 	most := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	available := func() (uint64, error) {
 		memory, err := most()
-		memory = min(memory, readMemTotal(filepath.Join(root, "proc/meminfo")))
+		if total, err := textfile.ReadMemTotal(filepath.Join(root, "proc/meminfo")); err == nil {
+			memory = min(memory, uint64(total))
+		}
 		high, found := findMemoryHigh(filepath.Join(root, "proc/self/cgroup"), filepath.Join(root, "sys/fs/cgroup"))
 		if found && (err != nil || high < memory) {
 			return goMemoryLimit(high), nil
@@ -67,14 +75,4 @@ func findMemoryHigh(groups, root string) (high uint64, found bool) {
 		}
 	}
 	return 0, false
-}
-
-// readMemTotal returns the memory in a meminfo file, or no limit. In a system container whose cgroup is hidden, only
-// that file shows the limit, whereas sysinfo(2) reports the host.
-func readMemTotal(file string) (bytes uint64) {
-	text, _ := os.ReadFile(file) // only Linux has it
-	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &bytes); err != nil || bytes == 0 {
-		return math.MaxInt64
-	}
-	return bytes << 10
 }

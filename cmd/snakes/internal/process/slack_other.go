@@ -1,9 +1,9 @@
 //go:build !linux
 
-package main
+package process
 
-// raiseTimerSlack does nothing, because timer slack is specific to Linux.
-func raiseTimerSlack() {}
+// RaiseTimerSlack does nothing, because timer slack is specific to Linux.
+func RaiseTimerSlack() {}
 
 // canUseHugePages returns false: only Linux is known to provide them to processes without
 // privileges.

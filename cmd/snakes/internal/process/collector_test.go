@@ -1,4 +1,4 @@
-package main
+package process
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"runtime/metrics"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -41,7 +42,7 @@ func TestTheHeapGrowsByItsSizeOrTheMinimumHeadroom(t *testing.T) {
 	c, stable := cases[i], 0
 	data := make([]byte, c.data<<20)
 	tuneCollector()
-	cluster.Await(t, patience, "the expected headroom after three collections in a row", func() error {
+	cluster.Await(t, time.Minute, "the expected headroom after three collections in a row", func() error {
 		runtime.GC()
 		goal := []metrics.Sample{{Name: "/gc/heap/goal:bytes"}}
 		metrics.Read(goal)

@@ -1,4 +1,4 @@
-package main
+package process
 
 import (
 	"os"
@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timerSlack is how long the kernel may delay a node's timers.
-const timerSlack = time.Millisecond
+// TimerSlack is how long the kernel may delay a node's timers.
+const TimerSlack = time.Millisecond
 
-// raiseTimerSlack re-executes the program with the timer slack set to timerSlack. If that fails, it
+// RaiseTimerSlack re-executes the program with the timer slack set to TimerSlack. If that fails, it
 // returns and the process continues unchanged.
 //
 // The Go runtime's monitor thread (sysmon in runtime/proc.go) polls for slow system calls every 20
@@ -21,11 +21,11 @@ const timerSlack = time.Millisecond
 // busy node's CPU time. A thread inherits its slack from its creator, and sysmon starts before
 // main. The slack does survive execve(2), however; see prctl(2).
 //
-// With a single CPU, raiseTimerSlack does nothing. There, sysmon must not be late, because it lets
+// With a single CPU, RaiseTimerSlack does nothing. There, sysmon must not be late, because it lets
 // other goroutines run while one waits for the disk.
 //
 // It must be called first in main, because signals that were already received would be lost.
-func raiseTimerSlack() {
+func RaiseTimerSlack() {
 	if runtime.GOMAXPROCS(0) == 1 {
 		return
 	}
@@ -46,18 +46,18 @@ func raiseTimerSlack() {
 	}
 }
 
-// setTimerSlack raises the slack of this thread to timerSlack, and reports whether it did. It
+// setTimerSlack raises the slack of this thread to TimerSlack, and reports whether it did. It
 // returns false if the slack is already that high: then this is the second execution.
 func setTimerSlack() bool {
 	before, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	if err != nil || before == 0 || time.Duration(before) >= timerSlack { // real-time threads have 0
+	if err != nil || before == 0 || time.Duration(before) >= TimerSlack { // real-time threads have 0
 		return false
 	}
 	// The following call checks the result.
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0)
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(TimerSlack), 0, 0, 0)
 	now, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	// If the slack had not changed, the program would re-execute itself forever.
-	return err == nil && time.Duration(now) == timerSlack
+	return err == nil && time.Duration(now) == TimerSlack
 }
 
 // findExecutable returns the path of this program. If the program was started through a link, it
