@@ -193,8 +193,7 @@ func (r *remoteCommands) printKnownMembers(ctx context.Context, found localNode,
 	if err != nil {
 		fmt.Fprintln(r.stderr, "None of the addresses known to the local node returned a status:")
 		for _, v := range views {
-			why := strings.TrimPrefix(errorText(v.Err), fmt.Sprintf("%v: %s: ", client.ErrUnreachable, v.Server))
-			fmt.Fprintf(r.stderr, "  %s: %s\n", v.Server, why)
+			fmt.Fprintf(r.stderr, "  %s: %s\n", v.Server, errorText(v.Cause()))
 		}
 		if i := slices.IndexFunc(views, func(v client.View) bool { return isUnauthorized(v.Err) }); i >= 0 {
 			fmt.Fprint(r.stderr, cmp.Or(r.local.advise(views[i].Err), r.local.advise(cause)))

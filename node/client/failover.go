@@ -160,7 +160,7 @@ func (f *failover) recordFailure(ctx context.Context, a attempt) (tryNext bool) 
 		f.rejection = a.response
 		f.isFromGateway = isGateway
 	}
-	f.causes = append(f.causes, fmt.Errorf("%s: %w", a.server.Redacted(), a.err))
+	f.causes = append(f.causes, &serverError{a.server, a.err})
 	f.maybeDone = f.maybeDone || a.isAmbiguous || isGateway
 	mayBeFrozen := errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), errIdle)
 	cannotFailOver := f.q.onlyOnce && a.isAmbiguous
@@ -178,6 +178,15 @@ func (f *failover) recordFailure(ctx context.Context, a attempt) (tryNext bool) 
 	}
 	return true
 }
+
+// serverError is the reason why one server gave no final response.
+type serverError struct {
+	server *url.URL
+	err    error
+}
+
+func (e *serverError) Error() string { return fmt.Sprintf("%s: %v", e.server.Redacted(), e.err) }
+func (e *serverError) Unwrap() error { return e.err }
 
 // result returns the outcome of a call in which no server gave a final response.
 func (f *failover) result(ctx context.Context) (response, error) {

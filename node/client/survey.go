@@ -29,6 +29,14 @@ type View struct {
 	Err error
 }
 
+// Cause returns Err without the name of the server, for a message that already has it.
+func (v View) Cause() error {
+	if e, ok := errors.AsType[*serverError](v.Err); ok && e.err != nil {
+		return e.err
+	}
+	return v.Err
+}
+
 // Survey requests the member list from all servers, and then from all members that they list. This
 // reveals nodes that cannot see each other. The views are in the order of the servers, followed by
 // the other members sorted by name. Each node has one view, even if two servers lead to it. A node

@@ -8,6 +8,10 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
+// ExclusionPrefix starts the reason why a node that may not join its cluster serves no keys. Released nodes and
+// commands exchange it, so it must not change.
+const ExclusionPrefix = "This node cannot join its cluster: "
+
 // addBootstrapAdvice completes the problem that n is in no cluster and does not bootstrap one.
 func addBootstrapAdvice(p *Problem, n *node) {
 	p.Code = CodeBootstrapWaiting
@@ -24,8 +28,8 @@ func addBootstrapAdvice(p *Problem, n *node) {
 // staysOut reports whether the responding node n serves no keys because it may not join another cluster. Its
 // writes then fail for the same reason as its join.
 func (n *node) staysOut() bool {
-	reason := unreadyReason(n.view, "joined")
-	return reason != "" && strings.Contains(unreadyReason(n.view, "default write level reachable"), reason)
+	isExcluded := strings.HasPrefix(unreadyReason(n.view, "default write level reachable"), ExclusionPrefix)
+	return isExcluded && unreadyReason(n.view, "joined") != ""
 }
 
 // twoClustersProblems returns the problem that nodes are in contact with a different cluster of the

@@ -1,9 +1,6 @@
 package verdict
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // Severity is how urgently a problem, or the cluster, needs attention. Unlike the [Word], it does
 // not affect exit codes.
@@ -56,6 +53,11 @@ func (p Problem) Label() string {
 // StatesFirstProblem reports whether v.Sentence already describes the first problem, so that a
 // display only needs to add the advice for that problem.
 func (v Verdict) StatesFirstProblem() bool {
-	return len(v.Problems) > 0 && (v.Word == Split ||
-		strings.Contains(v.Sentence, strings.TrimSuffix(v.Problems[0].What, ".")))
+	switch v.Word {
+	case OK:
+		return false
+	case NoWrites:
+		return len(v.Problems) > 0 && v.Sides == nil && v.Problems[0].Code != CodeNoResponse
+	}
+	return len(v.Problems) > 0
 }

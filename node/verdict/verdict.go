@@ -141,7 +141,7 @@ func noResponse(views []client.View) Verdict {
 	return v
 }
 
-// summarize returns the Sentence for v, whose other fields must be set.
+// summarize returns the Sentence for v, whose other fields must be set. StatesFirstProblem has the same cases.
 func (c *cluster) summarize(v Verdict) string {
 	switch v.Word {
 	case OK:

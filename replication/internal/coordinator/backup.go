@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
@@ -52,10 +51,13 @@ func (c *Coordinator) Backup(ctx context.Context) (*Backup, kv.Receipt, error) {
 
 // nameOperation prefixes err, which may be nil, with op unless a request has already done so.
 func nameOperation(op string, err error) error {
-	if err == nil || strings.HasPrefix(err.Error(), op+": ") {
+	if missed, ok := errors.AsType[*kv.QuorumError](err); err == nil || ok && missed.Op == op {
 		return err
 	}
-	return fmt.Errorf("%s: %w", op, err)
+	if named, ok := errors.AsType[*request.OpError](err); ok && named.Op == op {
+		return err
+	}
+	return &request.OpError{Op: op, Err: err}
 }
 
 func (c *Coordinator) backup(ctx context.Context) (*Backup, kv.Receipt, error) {

@@ -3,7 +3,6 @@ package request
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -393,7 +392,7 @@ func (r *Request) QuorumError(written kv.Written, err error) *kv.QuorumError {
 // is a *QuorumError.
 func (r *Request) CheckStart() error {
 	if err := r.Quorum().CheckReady(); err != nil {
-		return fmt.Errorf("%s: %w", r.Op, err)
+		return &OpError{Op: r.Op, Err: err}
 	}
 	// A node with a failed disk must not coordinate writes, because it cannot store which dots it has
 	// used. For reads Local has no error yet.
