@@ -2,10 +2,15 @@ package page
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/verdict"
 )
+
+// caOption names the CA file of the production set-up. snakes and curl have the same flag.
+const caOption = " --cacert ca.pem"
 
 // command returns the command line that runs a snakes subcommand against this node.
 func (p *Page) command(command string) string { return "snakes " + command + p.commandOptions() }
@@ -13,10 +18,28 @@ func (p *Page) command(command string) string { return "snakes " + command + p.c
 func (p *Page) commandOptions() string {
 	self, _ := p.api.Cluster.Snapshot().Member(p.api.Self)
 	options := " --server " + client.ServerURL(self.Address, p.api.TLS)
+	if p.api.TLS {
+		options += caOption
+	}
 	if p.api.LookupToken != nil {
 		options += " --token-file FILE"
 	}
 	return options
+}
+
+// addCAOption completes the commands of problems that connect over TLS.
+func addCAOption(problems []verdict.Problem) {
+	complete := func(command *string) {
+		if strings.Contains(*command, "https://") {
+			*command += caOption
+		}
+	}
+	for i := range problems {
+		complete(&problems[i].Command)
+		if step := problems[i].LastResort; step != nil {
+			complete(&step.Command)
+		}
+	}
 }
 
 // keyCommand returns the command line for a subcommand that takes a key. The only part of a key

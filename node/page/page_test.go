@@ -371,7 +371,7 @@ func TestThePageLeadsToOthersAsTheyAreAsked(t *testing.T) {
 	}
 	awaitPage(node.start(t), `<a href="https://127.0.0.1:9001/-/ui/">node-b</a>`, `<a href="http://127.0.0.1:9003/-/ui/">zoe</a>`, "snakes leave --server http://127.0.0.1:9000")
 	node.TLS = true
-	if got, want := node.page().command("leave"), "snakes leave --server https://127.0.0.1:9000"; got != want {
+	if got, want := node.page().command("leave"), "snakes leave --server https://127.0.0.1:9000 --cacert ca.pem"; got != want {
 		t.Errorf("the command for a node with a certificate is %q, want %q", got, want)
 	}
 }

@@ -122,12 +122,13 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	}
 	s.Verdict = verdict.Of(views, s.Now)
 	s.Verdict.Problems = verdict.Condense(s.Verdict.Problems)
+	addCAOption(s.Verdict.Problems)
 	s.Protection = verdict.Protection(views)
 	s.LastBackup = verdict.LastBackup(views)
 	if headline(s.Verdict) == warning {
 		s.Verdict.Sentence = s.Verdict.Problems[0].What + " " + s.Verdict.Sentence
 	}
-	if s.Verdict.StatesFirstProblem() {
+	if headline(s.Verdict) == warning || s.Verdict.StatesFirstProblem() {
 		s.Verdict.Problems[0].What = "" // the sentence repeats it
 	}
 	s.Actions = p.listActions(s)
