@@ -15,7 +15,7 @@ func TestAcceptedValuesOutliveALowerLimit(t *testing.T) {
 	largest := strings.Repeat("j", 9<<20) // a sorted set stores it twice, which exceeds the usual limit on writes
 	check := func(c atomicClient, want string, command ...string) {
 		t.Helper()
-		if got := c.do(command...); !strings.HasPrefix(got, want) {
+		if got := c.doRetrying(command...); !strings.HasPrefix(got, want) {
 			t.Fatalf("%.60q: got %.300s, want %.20s", command, got, want)
 		}
 	}

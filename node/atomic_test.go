@@ -92,6 +92,9 @@ func (c atomicClient) want(line, want string) {
 	c.t.Helper()
 	c.send(line)
 	c.wantNext(want)
+	if want == "OK" && (strings.HasPrefix(line, "select ") || strings.HasPrefix(line, "auth ")) {
+		c.setup = append(c.setup, line)
+	}
 }
 
 func (c atomicClient) do(args ...string) string {

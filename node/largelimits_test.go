@@ -30,7 +30,7 @@ func TestAtomicDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 		{"eval", "redis.call('hset', 'job', 'result', ARGV[1]) redis.call('xadd', 'events', '*', 'result', ARGV[1])", "0", value},
 		{"publish", "results", value},
 	} {
-		if got := c.do(command...); strings.HasPrefix(got, "-") {
+		if got := c.doRetrying(command...); strings.HasPrefix(got, "-") {
 			t.Errorf("%s: got %.300s", command[0], got)
 		}
 	}
@@ -41,7 +41,7 @@ func TestAtomicDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	}
 	other := b.dialAtomic(t)
 	for _, read := range []string{"get string", "get http", "hget job data", "lpop list"} {
-		if got := other.do(strings.Fields(read)...); got != value {
+		if got := other.doRetrying(strings.Fields(read)...); got != value {
 			t.Errorf("%s: got %d bytes: %.100s", read, len(got), got)
 		}
 	}
@@ -49,7 +49,7 @@ func TestAtomicDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	c.want("select 8", "OK")
 	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", DefaultMaxValue))
 	c.want("config get atomic-max-bulk-len", fmt.Sprintf("[atomic-max-bulk-len %d]", atomicdb.LargeValue))
-	if got := c.do("set", "string", value); !strings.HasPrefix(got, "-TOOLARGE") {
+	if got := c.doRetrying("set", "string", value); !strings.HasPrefix(got, "-TOOLARGE") {
 		t.Errorf("got %.300s in an ordinary database", got)
 	}
 	if got := a.ask(t, "PUT", "/8/http", value); !strings.HasPrefix(got, "413") {
@@ -62,7 +62,7 @@ func TestASmallNodeOrTheFlagKeepsTheLimitOnValues(t *testing.T) {
 	for _, cfg := range []Config{{Memory: smallNode}, {Memory: largeNode, MaxValue: DefaultMaxValue}} {
 		n := run(t, cfg)
 		n.createAtomic(t, atomicdb.Settings{})
-		if got := n.dialAtomic(t).do("set", "k", strings.Repeat("v", DefaultMaxValue+1)); !strings.HasPrefix(got, "-TOOLARGE") {
+		if got := n.dialAtomic(t).doRetrying("set", "k", strings.Repeat("v", DefaultMaxValue+1)); !strings.HasPrefix(got, "-TOOLARGE") {
 			t.Errorf("got %.300s with %d bytes of memory", got, cfg.Memory)
 		}
 	}
@@ -76,12 +76,26 @@ func TestAScriptAboveTheUsualLimitsRunsOnceAndInOrder(t *testing.T) {
 	n := run(t, Config{Memory: largeNode})
 	n.createAtomic(t, atomicdb.Settings{})
 	c := n.dialAtomic(t)
-	c.want("setrange value 999999 v", "1000000")
-	c.send("incr runs", readMuch, "incr runs")
-	for _, want := range []string{"1", "2", "3"} {
-		c.wantNext(want)
+	c.retry("setrange value 999999 v", "1000000")
+	// A busy node may reject the script and run its neighbours, so each attempt starts from zero.
+	got := c.untilServed(func() string {
+		c.retry("set runs 0", "OK")
+		c.send("incr runs", readMuch, "incr runs")
+		replies := fmt.Sprintln(c.next(), c.next(), c.next())
+		if strings.Contains(replies, "-TRYAGAIN") || strings.Contains(replies, "this command had no effect") {
+			return "-TRYAGAIN " + replies
+		}
+		return replies
+	})
+	got += c.untilServed(func() string {
+		c.want("multi", "OK")
+		c.want("incr runs", "QUEUED")
+		c.want(readMuch, "QUEUED")
+		return c.do("exec")
+	})
+	if want := "1 2 3\n[4 5]"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
-	c.wantExec("[4 5]", "incr runs", readMuch)
 }
 
 func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
@@ -93,9 +107,9 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 		n := run(t, Config{Name: "a", Memory: memory})
 		n.createAtomic(t, atomicdb.Settings{})
 		c := n.dialAtomic(t)
-		c.want("setrange value 999999 v", "1000000")
-		hash := c.do("script", "load", "redis.call('incr', 'runs') while true do redis.call('get', 'value') end")
-		reply := c.do("evalsha", hash, "0")
+		c.retry("setrange value 999999 v", "1000000")
+		hash := c.doRetrying("script", "load", "redis.call('incr', 'runs') while true do redis.call('get', 'value') end")
+		reply := c.doRetrying("evalsha", hash, "0")
 		reported := n.rejections.Recent()
 		if len(reported) != 1 || reported[0].Feature != resp.LargeTransactions.String() {
 			t.Fatalf("got the rejections %+v", reported)
@@ -108,7 +122,7 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 		if strings.Contains(strings.ToLower(reply), "retry") {
 			t.Errorf("the reply advises a retry: %s", reply)
 		}
-		c.want("get runs", "nil")
+		c.retry("get runs", "nil")
 	}
 }
 
@@ -116,7 +130,7 @@ func TestAnEndlessLoopGetsNoHigherLimits(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
 	n.createAtomic(t, atomicdb.Settings{})
-	got := n.dialAtomic(t).do("eval", "while true do string.rep('v', 1e6) end", "0")
+	got := n.dialAtomic(t).doRetrying("eval", "while true do string.rep('v', 1e6) end", "0")
 	if !strings.Contains(got, "memory limit of 50331648 bytes") {
 		t.Errorf("got %s", got)
 	}

@@ -15,6 +15,8 @@ type redisClient struct {
 	t testing.TB
 	net.Conn
 	in *bufio.Reader
+	// setup has the AUTH and SELECT commands that atomicClient repeats on a new connection.
+	setup []string
 }
 
 func newRedisClient(t testing.TB, conn net.Conn, err error) *redisClient {
@@ -24,7 +26,7 @@ func newRedisClient(t testing.TB, conn net.Conn, err error) *redisClient {
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
-	return &redisClient{t, conn, bufio.NewReader(conn)}
+	return &redisClient{t: t, Conn: conn, in: bufio.NewReader(conn)}
 }
 
 func (r *running) dialRedis(t testing.TB) *redisClient {

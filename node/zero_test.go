@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -28,16 +29,43 @@ func (r *running) dialZero(t testing.TB) atomicClient {
 // retry repeats a command for as long as it fails with TRYAGAIN, and checks its reply.
 func (c atomicClient) retry(line, want string) {
 	c.t.Helper()
-	var got string
-	cluster.Await(c.t, time.Minute, line, func() error {
+	got := c.untilServed(func() string {
 		c.send(line)
-		if got = c.next(); strings.HasPrefix(got, "-TRYAGAIN") {
-			return errors.New(got)
-		}
-		return nil
+		return c.next()
 	})
 	if got != want {
 		c.t.Errorf("%s: got %s, want %s", line, got, want)
+	}
+}
+
+// doRetrying is like do, but repeats the command for as long as it fails with TRYAGAIN.
+func (c atomicClient) doRetrying(args ...string) string {
+	c.t.Helper()
+	return c.untilServed(func() string { return c.do(args...) })
+}
+
+// untilServed returns the first reply of request that is not TRYAGAIN. It retries on a new connection, because a node
+// that is not ready closes the old one.
+func (c atomicClient) untilServed(request func() string) (reply string) {
+	c.t.Helper()
+	cluster.Await(c.t, time.Minute, "a reply other than TRYAGAIN", func() error {
+		if reply = request(); !strings.HasPrefix(reply, "-TRYAGAIN") {
+			return nil
+		}
+		c.reconnect()
+		return errors.New(reply)
+	})
+	return reply
+}
+
+func (c atomicClient) reconnect() {
+	setup := c.setup
+	conn, err := net.Dial("tcp", c.RemoteAddr().String())
+	c.Close()
+	*c.redisClient = *newRedisClient(c.t, conn, err)
+	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
+	for _, line := range setup {
+		c.want(line, "OK")
 	}
 }
 
@@ -161,6 +189,9 @@ func TestListedDatabasesWaitForAllMembersAndHideNoData(t *testing.T) {
 		others = append(others, run(t, configs[i]))
 	}
 	awaitStates(t, "3: alive alive alive", a, others[0], others[1])
+	for _, n := range others { // a member that stops before it is synced cannot return without the third
+		awaitTrue(t, "a synced member", func() bool { return n.replication.Syncer.Synced() && n.status.Ready() == nil })
+	}
 	a.dialZero(t).retry("mset session 1 1/session 2", "OK")
 	others[1].stop(t)()
 	others[0].stop(t)()
@@ -175,9 +206,12 @@ func TestListedDatabasesWaitForAllMembersAndHideNoData(t *testing.T) {
 	c.retry("incr session", "2")
 	c.retry("incr 1/session", "3")
 	c.want("set 2/first 1", "-TRYAGAIN ...")
+	c.reconnect()
 	c.want("select 2", "OK")
-	c.want("set first 1", "-TRYAGAIN ...")
-	c.want("brpop jobs 1", "-TRYAGAIN ...")
+	for _, line := range []string{"set first 1", "brpop jobs 1"} {
+		c.want(line, "-TRYAGAIN ...")
+		c.reconnect()
+	}
 	c.retry("get first", "nil")
 	b.awaitResponse(t, http.MethodPut, "/2/first", "1", "Database 2 is not atomic yet")
 	for path, want := range map[string]string{
