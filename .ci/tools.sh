@@ -39,7 +39,7 @@ install_system_tools() {
 # install_tools_for_all installs the further tools of the system suites that are marked "all".
 install_tools_for_all() {
   local status=0
-  install_debian tclsh:tcl lintian:lintian buildah:buildah adduser:adduser dbus-daemon:dbus || status=1
+  install_debian tclsh:tcl lintian:lintian buildah:buildah skopeo:skopeo adduser:adduser dbus-daemon:dbus || status=1
   install_libraries podman crun netavark aardvark-dns iptables || status=1
   install_conda docker-compose docker-compose || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \

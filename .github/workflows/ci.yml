@@ -8,6 +8,7 @@ on:
   schedule:
     - cron: "17 3 * * 1"
   workflow_dispatch:
+  workflow_call: # by release.yml
 
 permissions:
   contents: read
@@ -21,7 +22,8 @@ concurrency:
 env:
   # Scheduled and manual runs select every check and use a fresh seed.
   FULL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
-  CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+  # A tag has no base, so it runs every regular check.
+  CI_BASE: ${{ github.ref_type == 'tag' && 'none' || github.event.pull_request.base.sha || github.event.before }}
 
 jobs:
   stage:

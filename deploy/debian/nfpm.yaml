@@ -15,7 +15,7 @@ description: |
   snakes serves HTTP and the Redis protocol on one port. Every node stores
   every key, accepts reads and writes, and discovers the other nodes from one
   seed address. Each HTTP request can choose its consistency level.
-depends: [adduser, "init-system-helpers (>= 1.52)"]
+depends: [adduser, "init-system-helpers (>= 1.52)", procps] # the unit reloads with /bin/kill from procps
 recommends: [curl]
 contents:
   - {src: "${FILES}/snakes", dst: /usr/bin/snakes, expand: true, file_info: {mode: 0755}}

@@ -8,5 +8,7 @@
 // "snakes version" prints.
 //
 // The default version is the first release listed in CHANGELOG.md, or dev if that release has no
-// number yet.
+// number yet. A Linux binary replaces those of other versions in the output directory.
+//
+// build-all.sh also builds the packages, the image and the release notes.
 package main

@@ -85,7 +85,27 @@ func buildRelease(ctx context.Context, version, out string, wanted []string) err
 	if err := os.WriteFile(filepath.Join(built, "SHA256SUMS"), sums.Bytes(), 0o644); err != nil {
 		return err
 	}
+	if err := removeLinuxBinaries(out, wanted); err != nil {
+		return err
+	}
 	return copyFiles(built, out)
+}
+
+// removeLinuxBinaries removes the earlier builds for these targets, because the Dockerfile could select one of them.
+func removeLinuxBinaries(dir string, wanted []string) error {
+	for _, target := range wanted {
+		processor, isLinux := strings.CutPrefix(target, "linux/")
+		if !isLinux {
+			continue
+		}
+		names, _ := fs.Glob(os.DirFS(dir), "snakes-*-linux-"+processor) // the pattern is valid
+		for _, name := range names {
+			if err := os.Remove(filepath.Join(dir, name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // copyFiles copies the files of a directory into another.

@@ -25,3 +25,21 @@ func TestAReleaseIsTheFirstOneInTheChangelog(t *testing.T) {
 		t.Errorf("CHANGELOG.md begins with %q, want a release, or Unreleased", first)
 	}
 }
+
+func TestOnlyTheLinuxBinariesOfTheBuiltTargetsAreReplaced(t *testing.T) {
+	t.Chdir(t.TempDir())
+	isKept := map[string]bool{"snakes-1.0.0-linux-amd64": false, "snakes-1.0.0-linux-arm64": true, "snakes-1.0.0-darwin-arm64": true}
+	for name := range isKept {
+		if err := os.WriteFile(name, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := removeLinuxBinaries(".", []string{"linux/amd64", "darwin/arm64"}); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range isKept {
+		if _, err := os.Stat(name); (err == nil) != want {
+			t.Errorf("%s: got %v, want kept=%t", name, err, want)
+		}
+	}
+}

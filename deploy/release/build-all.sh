@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Builds everything that a release publishes into dist/TAG. See "Making a release" in CONTRIBUTING.md.
+#
+#   deploy/release/build-all.sh TAG           needs Go and buildah
+#   deploy/release/build-all.sh TAG --check   only checks that the tag matches the version
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+if [[ $# -lt 1 || $# -gt 2 || ${2:---check} != --check ]]; then
+  echo "usage: $0 TAG [--check]" >&2
+  exit 2
+fi
+tag=$1
+repository=https://github.com/${GITHUB_REPOSITORY:-protocol7/snakes}
+version=$(sed -n '/^## /{s/^## \([^[:space:]]*\).*/\1/p;q}' CHANGELOG.md)
+source_version=$(sed -n 's/^const sourceVersion = "\(.*\)".*/\1/p' cmd/snakes/version.go)
+if [[ $tag != "v$version" || $tag != "v$source_version" ]]; then
+  echo "the tag $tag does not match the version: CHANGELOG.md has $version, and cmd/snakes/version.go has $source_version" >&2
+  exit 1
+fi
+[[ $# -eq 1 ]] || exit 0
+type -P go buildah >/dev/null || { echo "install Go and buildah first" >&2; exit 1; }
+
+out=dist/$tag
+work=$(mktemp -d)
+# The images get their own storage, so that the user's images stay untouched.
+buildah=(buildah --storage-driver vfs --root "$work/storage" --runroot "$work/run")
+trap '"${buildah[@]}" rmi --all --force >/dev/null; rm -rf "$work"' EXIT
+rm -rf "$out"
+
+go run ./deploy/release -o "$out/files"
+mkdir -p "$work/context/dist" "$work/context/deploy"
+cp "$out"/files/snakes-*-linux-* "$work/context/dist"
+cp -r deploy/container "$work/context/deploy"
+for arch in amd64 arm64; do
+  go run ./deploy/debian -arch "$arch" -o "$out/files"
+  # The OCI format has no health checks. The label links the image to its repository.
+  "${buildah[@]}" build --quiet --format docker --isolation chroot --platform "linux/$arch" --manifest snakes \
+    --label "org.opencontainers.image.source=$repository" -f "$work/context/deploy/container/Dockerfile" "$work/context"
+done
+"${buildah[@]}" manifest push --quiet --all --format v2s2 snakes "dir:$out/image"
+(cd "$out/files" && sha256sum snakes* >SHA256SUMS)
+
+# The page of a release needs absolute links.
+awk '/^## /{ sections++; next } sections == 1' CHANGELOG.md |
+  sed -E "s,\]\(([^):]+)\),]($repository/blob/$tag/\1),g" >"$out/notes.md"
+echo "built $out"

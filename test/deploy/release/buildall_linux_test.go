@@ -1,0 +1,81 @@
+//go:build system
+
+package release
+
+import (
+	"debug/elf"
+	"encoding/json"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+const buildAll = "deploy/release/build-all.sh"
+
+func TestATagMustMatchTheVersion(t *testing.T) {
+	output, err := exec.Command(filepath.Join(root, buildAll), "v0.0.1", "--check").CombinedOutput()
+	if err == nil || !strings.Contains(string(output), "does not match") {
+		t.Errorf("got %v: %s", err, output)
+	}
+}
+
+func TestOneCommandBuildsAllThatIsPublished(t *testing.T) {
+	cluster.NeedPrograms(t, "buildah", "skopeo", "dpkg-deb")
+	source := copied(t)
+	version := regexp.MustCompile(`(?m)^## (\S+)`).FindStringSubmatch(read(t, filepath.Join(source, "CHANGELOG.md")))[1]
+	run(t, source, nil, buildAll, "v"+version)
+	out := filepath.Join(source, "dist", "v"+version)
+	files := filepath.Join(out, "files")
+	if got := run(t, files, nil, "sha256sum", "--check", "SHA256SUMS"); strings.Count(got, ": OK\n") != 8 {
+		t.Errorf("got\n%swant six binaries and two packages", got)
+	}
+	notes := read(t, filepath.Join(out, "notes.md"))
+	if !strings.Contains(notes, "/blob/v"+version+"/node/docs/upgrades.md") || strings.Contains(notes, "\n## ") {
+		t.Errorf("got the notes %.500q, want one section with absolute links", notes)
+	}
+	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
+		unpacked := t.TempDir()
+		run(t, files, nil, "dpkg-deb", "--extract", "snakes_"+version+"-1_"+arch+".deb", unpacked)
+		for kind, binary := range map[string]string{
+			"binary":  filepath.Join(files, "snakes-"+version+"-linux-"+arch),
+			"package": filepath.Join(unpacked, "usr/bin/snakes"),
+			"image":   filepath.Join(unpackImage(t, filepath.Join(out, "image"), arch), "usr/bin/snakes"),
+		} {
+			t.Run(arch+" "+kind, func(t *testing.T) {
+				file, err := elf.Open(binary)
+				cluster.Must(t, err)
+				defer file.Close()
+				if file.Machine != machine {
+					t.Fatalf("got a binary for %v", file.Machine)
+				}
+				if arch == runtime.GOARCH {
+					c := cluster.New(t, cluster.Options{Nodes: 1, Binary: binary})
+					c.Start()
+					cluster.Must(t, c.Node(0).Retry("PUT", "/greeting", "hello").Expect(201))
+					cluster.Must(t, c.Node(0).Retry("GET", "/greeting", "").Expect(200, "hello"))
+				}
+			})
+		}
+	}
+}
+
+// unpackImage selects the image for an architecture as a pull does, and returns its root directory.
+func unpackImage(t *testing.T, images, arch string) string {
+	image := t.TempDir()
+	run(t, "", nil, "skopeo", "--override-arch", arch, "copy", "dir:"+images, "dir:"+image)
+	if config := run(t, "", nil, "skopeo", "inspect", "--config", "--raw", "dir:"+image); !strings.Contains(config, `"Healthcheck"`) {
+		t.Errorf("the image for %s has no health check: %s", arch, config)
+	}
+	var manifest struct{ Layers []struct{ Digest string } }
+	cluster.Must(t, json.Unmarshal([]byte(read(t, filepath.Join(image, "manifest.json"))), &manifest))
+	dir := t.TempDir()
+	for _, layer := range manifest.Layers {
+		run(t, image, nil, "tar", "-C", dir, "-xf", strings.TrimPrefix(layer.Digest, "sha256:"))
+	}
+	return dir
+}
