@@ -145,6 +145,11 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 	if after := f.secret(t); after == before || strings.Count(after, "\n") != 1 {
 		t.Errorf("the secret is not another one alone: %d lines", strings.Count(after, "\n"))
 	}
+	saved := t.TempDir()
+	cluster.Must(t, exec.Command("tar", "-C", saved, "-xf", filepath.Join(f.checkout.Work, "credentials.tar")).Run())
+	if !strings.HasPrefix(f.secret(t), readText(t, saved, "secret.txt")) {
+		t.Error("credentials.tar lacks the new secret")
+	}
 	for _, home := range append([]string{f.checkout.Work}, f.homes...) {
 		for _, name := range []string{"secret.txt", "tokens.txt", "ca.key"} {
 			if _, err := os.Stat(filepath.Join(home, name)); err == nil {
