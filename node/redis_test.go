@@ -25,7 +25,7 @@ func newRedisClient(t testing.TB, conn net.Conn, err error) *redisClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(3 * time.Minute)) // for the whole test, which may poll for a minute
 	return &redisClient{t: t, Conn: conn, in: bufio.NewReader(conn)}
 }
 

@@ -241,7 +241,7 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 	n.wantStatus(t, adminToken, "GET /-/members", 200)
 
 	for _, lines := range []string{
-		"get k", "set k v", "scan 0", "watch k", "multi; incr k; exec", "eval return(1) 0", "publish a b", "pubsub channels",
+		"get k", "set k v", "scan 0", "watch k", "multi; get k; exec", "eval return(1) 0", "publish a b", "pubsub channels",
 		"config set notify-keyspace-events KA", "readonly; set k v", "readonly; select 1; get k", "auth a-wrong-token",
 	} {
 		c := n.dialAs(t, shop)

@@ -106,7 +106,6 @@ func TestBusiestKeysOfBothProtocolsAreShownWithinTheScope(t *testing.T) {
 			t.Fatalf("got %+v, want two keys", n.api.HotKeys(10))
 		}
 		n.askAs(t, webToken, "POST", "/-/batch", reads)
-		_ = shop.SetDeadline(time.Now().Add(time.Minute)) // the loop can outlast the initial deadline
 		for range 100 {
 			shop.want("get cart", "x")
 		}

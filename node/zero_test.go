@@ -21,9 +21,7 @@ import (
 // dialZero returns a connection to database 0.
 func (r *running) dialZero(t testing.TB) atomicClient {
 	t.Helper()
-	c := atomicClient{r.dialRedis(t)}
-	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
-	return c
+	return atomicClient{r.dialRedis(t)}
 }
 
 // retry repeats a command for as long as it fails with TRYAGAIN, and checks its reply.
@@ -63,7 +61,6 @@ func (c atomicClient) reconnect() {
 	conn, err := net.Dial("tcp", c.RemoteAddr().String())
 	c.Close()
 	*c.redisClient = *newRedisClient(c.t, conn, err)
-	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
 	for _, line := range setup {
 		c.want(line, "OK")
 	}

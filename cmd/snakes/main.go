@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
-	"github.com/protocol7/snakes/cmd/snakes/internal/process"
+	"github.com/protocol7/snakes/cmd/snakes/internal/tuning"
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
 )
@@ -22,9 +22,9 @@ import (
 func main() {
 	runsNodes := len(os.Args) < 2 || strings.HasPrefix(os.Args[1], "-") || os.Args[1] == "demo"
 	if runsNodes { // the other commands are short-lived
-		process.RaiseTimerSlack()
+		tuning.RaiseTimerSlack()
 	}
-	process.AbortOnCrash()
+	tuning.AbortOnCrash()
 	p := program{
 		args:    os.Args[1:],
 		getenv:  os.Getenv,

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/protocol7/snakes/cmd/snakes/internal/process"
+	"github.com/protocol7/snakes/cmd/snakes/internal/tuning"
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node"
 )
@@ -254,7 +254,7 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 	cfg.AwaitBalancers = func() bool { // nobody wants to wait after Ctrl-C
 		return errors.Is(context.Cause(cmd.Context()), signalError{syscall.SIGTERM})
 	}
-	process.TuneMemory(cfg.Logger)
+	tuning.TuneMemory(cfg.Logger)
 	err = explainStartError(node.Serve(cmd.Context(), cfg), cfg.Data, used)
 	if hint := n.explainSandbox(err, cfg); hint != "" {
 		return fmt.Errorf("%w\n%s", err, hint)

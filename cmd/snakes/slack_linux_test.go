@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/protocol7/snakes/cmd/snakes/internal/process"
+	"github.com/protocol7/snakes/cmd/snakes/internal/tuning"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -40,7 +40,7 @@ func TestANodeHasTimerSlackAndKeepsItsName(t *testing.T) {
 	if name, err := os.ReadFile(dir + "comm"); err != nil || string(name) != "snakes\n" {
 		t.Errorf("the process is called %q, %v, want snakes", name, err)
 	}
-	want := fmt.Sprint(process.TimerSlack.Nanoseconds())
+	want := fmt.Sprint(tuning.TimerSlack.Nanoseconds())
 	slack, err := os.ReadFile(dir + "timerslack_ns")
 	if errors.Is(err, syscall.EPERM) {
 		cluster.SkipMissing(t, "only processes with CAP_SYS_NICE can read the slack of others")

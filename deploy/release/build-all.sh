@@ -43,5 +43,5 @@ done
 
 # The page of a release needs absolute links.
 awk '/^## /{ sections++; next } sections == 1' CHANGELOG.md |
-  sed -E "s,\]\(([^):]+)\),]($repository/blob/$tag/\1),g" >"$out/notes.md"
+  sed -E "s,\]\(([^):]+)\),]($repository/blob/$tag/\1),g" >"$out/notes.txt"
 echo "built $out"

@@ -34,7 +34,7 @@ func TestOneCommandBuildsAllThatIsPublished(t *testing.T) {
 	if got := run(t, files, nil, "sha256sum", "--check", "SHA256SUMS"); strings.Count(got, ": OK\n") != 8 {
 		t.Errorf("got\n%swant six binaries and two packages", got)
 	}
-	notes := read(t, filepath.Join(out, "notes.md"))
+	notes := read(t, filepath.Join(out, "notes.txt"))
 	if !strings.Contains(notes, "/blob/v"+version+"/node/docs/upgrades.md") || strings.Contains(notes, "\n## ") {
 		t.Errorf("got the notes %.500q, want one section with absolute links", notes)
 	}

@@ -1,5 +1,5 @@
 //go:build !unix
 
-package process
+package tuning
 
 func disableCoreDumps() {} // this platform has no SIGABRT

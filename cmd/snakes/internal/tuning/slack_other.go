@@ -1,6 +1,6 @@
 //go:build !linux
 
-package process
+package tuning
 
 // RaiseTimerSlack does nothing, because timer slack is specific to Linux.
 func RaiseTimerSlack() {}

@@ -1,4 +1,4 @@
-package process
+package tuning
 
 import (
 	"fmt"
@@ -20,13 +20,13 @@ func TestTheHeapGrowsByItsSizeOrTheMinimumHeadroom(t *testing.T) {
 	const variable = "SNAKES_TEST_HEADROOM"
 	cases := []struct {
 		gogc         string
-		data         int // MiB, in addition to about 2 MiB of the process itself
+		data         int // MiB
 		lowest, most uint64
 	}{
-		{"", 0, 8, 12},
-		{"", 8, 10, 14},
-		{"", 20, 20, 26},
-		{"200", 20, 56, 70}, // twice the heap including the ballast
+		{"", 2, 8, 12},
+		{"", 10, 10, 14},
+		{"", 22, 20, 26},
+		{"200", 22, 56, 70}, // twice the heap including the ballast
 	}
 	i, err := strconv.Atoi(os.Getenv(variable))
 	if err != nil {
