@@ -20,7 +20,7 @@ import (
 // sentinelDrivers maps headings in failover.md to the programs that run their examples. Each program
 // stores the lines of its input, and prints what it reads back.
 var sentinelDrivers = map[string]string{
-	"Django": "django_cache.py", "Express": "express_session.mjs", "ioredis": "ioredis_client.mjs",
+	"Django": "django_cache.py", "Express": "express_session.mjs", "ioredis": "ioredis_client.mjs", "Rails": "rails_cache.rb",
 }
 
 // applications is the machine that runs HAProxy and the clients of the production set-up.
@@ -77,7 +77,7 @@ func (a *applications) start(driver, source string) {
 	a.write(driver, strings.ReplaceAll(source, "TOKEN", a.token))
 	a.write(driver+".in", "")
 	a.write(driver+".out", "")
-	interpreter := map[string]string{".py": "/usr/bin/python3", ".mjs": "node"}[filepath.Ext(driver)]
+	interpreter := map[string]string{".py": "/usr/bin/python3", ".mjs": "node", ".rb": "ruby"}[filepath.Ext(driver)]
 	a.run(fmt.Sprintf("systemd-run --same-dir sh -c 'tail -f %s.in | %s %[1]s > %[1]s.out 2>&1'", driver, interpreter))
 	a.drivers = append(a.drivers, driver)
 }

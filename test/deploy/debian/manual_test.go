@@ -66,7 +66,7 @@ var buildCommand = regexp.MustCompile(`go run \./deploy/debian -version (\S+)`)
 // without a network.
 func newFleet(t *testing.T) *fleet {
 	t.Helper()
-	cluster.NeedPrograms(t, "haproxy", "node", "npm", "nft", "redis-cli", "/usr/bin/python3")
+	cluster.NeedPrograms(t, "haproxy", "node", "npm", "nft", "redis-cli", "ruby", "/usr/bin/python3")
 	needPackage(t)
 	own := t.TempDir()
 	f := new(fleet)

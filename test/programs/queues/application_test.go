@@ -44,7 +44,7 @@ type job struct {
 
 func (b *testbed) startProducer(l library) *application {
 	a := &application{library: l, bed: b, dir: b.t.TempDir(), jobs: make(map[string]*job)}
-	command := l.install(b.t)
+	command := l.install(b.t, b.caFile)
 	stdin, input, err := os.Pipe()
 	cluster.Must(b.t, err)
 	a.input = input

@@ -5,6 +5,8 @@ package queues
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log"
@@ -37,7 +39,14 @@ func TestMain(m *testing.M) {
 }
 
 func connection(database int, password string) asynq.RedisFailoverClientOpt {
+	var config *tls.Config
+	if path := os.Getenv("QUEUE_CA"); path != "" {
+		ca, _ := os.ReadFile(path) // without it, no handshake succeeds
+		config = &tls.Config{RootCAs: x509.NewCertPool()}
+		config.RootCAs.AppendCertsFromPEM(ca)
+	}
 	return asynq.RedisFailoverClientOpt{
+		TLSConfig:        config,
 		MasterName:       "snakes",
 		SentinelAddrs:    []string{subnet + "1:9000", subnet + "2:9000", subnet + "3:9000"},
 		SentinelPassword: password,

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/test/cluster"
@@ -47,20 +48,24 @@ var (
 	brpopWithoutRedelivery = library{name: "BRPOP without redelivery", kinds: onlyImmediate, burst: 200}
 )
 
-// install prepares the driver, and returns its command line.
-func (l library) install(t *testing.T) []string {
+// install prepares the driver, and returns its command line. caFile is empty without TLS.
+func (l library) install(t *testing.T, caFile string) []string {
 	if l.driver == "" {
 		self, err := os.Executable()
 		cluster.Must(t, err)
-		return []string{self}
+		return []string{"env", "QUEUE_CA=" + caFile, self}
 	}
 	page := readFile(t, "../../../node/docs/queues.md")
 	example := regexp.MustCompile("(?s)\n### " + l.name + "\n.*?```\\w+\n(.*?)```").FindStringSubmatch(page)
 	if example == nil {
 		t.Fatalf("the manual has no settings for %s", l.name)
 	}
+	settings := strings.ReplaceAll(localize(example[1]), "ca.pem", caFile)
+	if caFile == "" {
+		settings = regexp.MustCompile(`= .* without TLS: (.*)`).ReplaceAllString(settings, "= $1")
+	}
 	source := readFile(t, filepath.Join("testdata", l.driver))
-	source = regexp.MustCompile(`(?m)^(#|//) SETTINGS$`).ReplaceAllLiteralString(source, cmp.Or(l.settings, localize(example[1])))
+	source = regexp.MustCompile(`(?m)^(#|//) SETTINGS$`).ReplaceAllLiteralString(source, cmp.Or(l.settings, settings))
 	path := writeFile(t, l.driver, source)
 
 	var interpreter string

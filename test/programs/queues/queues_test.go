@@ -47,6 +47,14 @@ func TestLibrariesFailOverFromAKilledNode(t *testing.T) {
 	}
 }
 
+func TestSentinelExamplesFailOverWithTLS(t *testing.T) {
+	t.Parallel()
+	b := startWithTLS(t)
+	w := b.startWorkload(bullMQ, asynqLibrary, sidekiq, celery, rq)
+	b.servers[b.awaitMaster()].Kill()
+	w.awaitProgress()
+}
+
 func TestLibrariesLoseNoJobInAMixedCluster(t *testing.T) {
 	t.Parallel()
 	b := startMixedCluster(t)

@@ -40,6 +40,7 @@ type testbed struct {
 	*cluster.Cluster
 	t       *testing.T
 	servers []server
+	caFile  string // empty without TLS
 }
 
 // server controls the processes of one machine.
@@ -58,6 +59,18 @@ func newTestbed(t *testing.T) *testbed {
 
 func startSnakes(t *testing.T, tokenOptions ...string) *testbed {
 	return newTestbed(t).startNodes(tokenOptions...)
+}
+
+// startWithTLS is startSnakes with certificates as in the production set-up.
+func startWithTLS(t *testing.T) *testbed {
+	b := newTestbed(t)
+	key := filepath.Join(t.TempDir(), "ca.key")
+	cluster.Must(t, exec.Command(cluster.Binary(t), "secret", "--ca", key).Run())
+	b.caFile = filepath.Join(filepath.Dir(key), "ca.pem")
+	for _, n := range b.Nodes() {
+		n.Env = append(n.Env, "SNAKES_TLS_CA_KEY="+key)
+	}
+	return b.startNodes()
 }
 
 // startMixedCluster is startSnakes with the previous release on the node that succeeds the first master.
@@ -85,6 +98,9 @@ func (b *testbed) startNodes(tokenOptions ...string) *testbed {
 	}
 	b.awaitMaster()
 	create := []string{"db", "create", "--atomic", "--token-file", writeFile(t, "admin", adminToken)}
+	if b.caFile != "" {
+		create = append(create, "--cacert", b.caFile, "--server", "https://"+b.Node(0).Addr())
+	}
 	for _, database := range [][]string{{"8"}, {"9", "--redeliver"}} {
 		b.Await(patience, "the database is created", func() error {
 			_, err := b.Node(0).Exec(cluster.Binary(t), slices.Concat(create, database)...)
@@ -110,6 +126,9 @@ func (b *testbed) startHAProxy() {
 // send sends one command from the applications' machine. It returns the reply or the error as text.
 func (b *testbed) send(address string, command ...string) string {
 	args := []string{"--no-auth-warning", "-u", "redis://default:" + adminToken + "@" + address}
+	if b.caFile != "" {
+		args = append(args, "--tls", "--cacert", b.caFile)
+	}
 	reply, err := b.Node(appMachine).Exec("redis-cli", append(args, command...)...)
 	if err != nil {
 		return err.Error()
