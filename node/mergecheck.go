@@ -55,7 +55,8 @@ func (n *Node) checkMerge(ctx context.Context, id, address string) error {
 			"so its data is untouched; "+
 			"either restart it without --join and let the other nodes join it with empty data directories, "+
 			"or back it up after that restart, move its data directory away, join, and %s",
-			address, verdict.Count(len(lost), "atomic database", "atomic databases"), verdict.FormatRanges(lost), restore)
+			address, verdict.Count(len(lost), "atomic database", "atomic databases"),
+			verdict.FormatRanges(lost), restore)
 	}
 	n.merge.checked.Store(&used)
 	return nil
