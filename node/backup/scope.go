@@ -123,7 +123,7 @@ func isDatabase(text string) bool {
 }
 
 // SettingsGroup is the group of the settings that are stored in the cluster.
-const SettingsGroup = replication.InternalPrefix + "config/"
+const SettingsGroup = replication.SettingPrefix
 
 // Grouper assigns keys to the groups by which backups and restores are summarized. The zero value
 // is ready to use. It is not safe for concurrent use.

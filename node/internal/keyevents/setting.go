@@ -13,7 +13,7 @@ import (
 
 // settingKey is the key of the setting. Its value is a JSON object that maps each scope to an
 // object, which maps each token label to its flags.
-const settingKey = replication.InternalPrefix + "config/notify-keyspace-events"
+const settingKey = replication.SettingPrefix + "notify-keyspace-events"
 
 type storedSetting map[string]map[string]string
 

@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-const keyPrefix = replication.InternalPrefix + "config/tokens/"
+const keyPrefix = replication.SettingPrefix + "tokens/"
 
 // Key returns the key of a cluster's record. A backup of another cluster therefore cannot replace it.
 func Key(clusterID string) string { return keyPrefix + clusterID }
