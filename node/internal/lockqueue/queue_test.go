@@ -216,7 +216,7 @@ func TestShortWaitsReplaceADeadHolder(t *testing.T) {
 }
 
 // A failed renewal has reached one replica, and a later renewal commits the same count.
-func TestUncommittedRenewalDoesNotStartTheTTL(t *testing.T) {
+func TestTTLCountsFromTheCommittedRenewal(t *testing.T) {
 	simulate(t, func(b *testbed) {
 		began := b.want(0, "holder", 0, nil).Start
 		s, _ := b.Peek()

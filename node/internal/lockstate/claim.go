@@ -3,6 +3,7 @@ package lockstate
 import (
 	"bytes"
 	"cmp"
+	"hash/crc32"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -123,6 +124,10 @@ func (c Claim) Apply(s *State, o Observation) (outcome Outcome, retryAt time.Tim
 		freeAt = freeAt.Add(time.Duration(s.Holder.TTL))
 	}
 	delay := time.Duration(rank) * turnTime
+	isOwnClient := func(h Holder) bool { return h.Renewals == fingerprint(c.Client.ID) }
+	if i := slices.IndexFunc(s.Waiting[:rank], isOwnClient); i >= 0 { // the client has come from that node
+		delay = time.Duration(i) * turnTime
+	}
 	if s.Awaited && !(o.followsDirect && c.IsFirst) {
 		delay += Precedence
 	}
@@ -160,7 +165,7 @@ func (c Claim) list(s *State, first *Holder) (rank int) {
 	if first != nil {
 		// Clients before 1.9.0 show these entries as waiting processes.
 		host := first.Host[:min(len(first.Host), maxListedHost)]
-		entry := Holder{ID: c.Node, Host: host, PID: first.PID, Since: first.Since}
+		entry := Holder{ID: c.Node, Host: host, PID: first.PID, Since: first.Since, Renewals: fingerprint(first.ID)}
 		rank, _ = slices.BinarySearchFunc(entries, entry, compareEntries)
 		entries = slices.Insert(entries, rank, entry)
 	}
@@ -169,6 +174,9 @@ func (c Claim) list(s *State, first *Holder) (rank int) {
 }
 
 func (c Claim) isOwnEntry(h Holder) bool { return h.ID == c.Node }
+
+// fingerprint identifies the client of an entry, in the field Renewals, which a waiter does not need.
+func fingerprint(id string) int { return int(crc32.ChecksumIEEE([]byte(id)) >> 1) }
 
 func compareEntries(a, b Holder) int {
 	return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.ID, b.ID))

@@ -89,6 +89,17 @@ func TestWaitingBehindADirectHolderMakesItDefer(t *testing.T) {
 	}
 }
 
+func TestWaiterDoesNotDeferToItsEntryOfAFailedNode(t *testing.T) {
+	s := stateWith(t, heldByNode)
+	claim := newClaim(MaxWait)
+	claim.Apply(&s, Observation{})
+	s.FreePlace("other")
+	claim.Node = "b"
+	if outcome, _ := claim.Apply(&s, Observation{}); outcome != Granted || len(s.Waiting) > 0 {
+		t.Errorf("got outcome %d and %+v", outcome, s)
+	}
+}
+
 // Older clients ignore the token, and would replace the second holder early.
 func TestAReusedIDLooksLikeARenewal(t *testing.T) {
 	first, second := New(1), New(1)
@@ -123,7 +134,7 @@ func TestClaimsNeverReplaceALiveHolderAndKeepTheValueSmall(t *testing.T) {
 					heldUntil = time.Now().Add(time.Second)
 				}
 				seen[node] = seen[node].After(s)
-				if text, _ = s.Encode(); len(text) > 1600 {
+				if text, _ = s.Encode(); len(text) > 1700 {
 					t.Fatalf("the value has %d bytes", len(text))
 				}
 			}
