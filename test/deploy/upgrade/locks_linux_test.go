@@ -83,6 +83,8 @@ func contendUnderFaults(t *testing.T, c *cluster.Cluster, key string, rounds int
 	var turns map[string]int
 	awaitTurns := func() {
 		before := countTurns(t, path)
+		began := time.Now()
+		defer func() { t.Logf("waited %v for a turn of each client", time.Since(began).Round(time.Millisecond)) }()
 		c.Await(2*time.Minute, "a turn for each client", func() error {
 			turns = countTurns(t, path)
 			served := 0
