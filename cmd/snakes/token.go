@@ -40,7 +40,8 @@ type tokenCommand struct {
 func (r *remoteCommands) newTokenCommand() *cobra.Command {
 	t := &tokenCommand{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use: "token create|revoke|list|usage|add|remove [NAME]", Short: "Manage access tokens, and show which are in use",
+		Use:   "token create|revoke|list|usage|add|remove [NAME]",
+		Short: "Manage access tokens, and show which are in use",
 		Long: `The cluster stores the tokens of applications, so you create or revoke one through any node. That
 needs an admin token and a majority of the members. The default --timeout for it is 15s.
 

@@ -84,7 +84,8 @@ func (t *tokenCommand) revoke(cmd *cobra.Command, name string) error {
 			return err
 		}
 		return fmt.Errorf("the token file of %s also has a token for %s, which remains valid; "+
-			"run 'snakes token remove %[2]s' on those machines", cli.Printable(strings.Join(revoked.InFiles, ", ")), name)
+			"run 'snakes token remove %[2]s' on those machines",
+			cli.Printable(strings.Join(revoked.InFiles, ", ")), name)
 	})
 }
 
