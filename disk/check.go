@@ -33,6 +33,7 @@ func (s *Store) CheckDisk() {
 	if space := s.freeSpace.current(0); space.Size > 0 {
 		s.space.Store(&space)
 	}
+	s.trimStaging()
 	switch {
 	case s.volume.writable() != nil: // until restart, or until runFlusher finds space
 	case s.checkHeadroom(0) != nil:

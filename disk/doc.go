@@ -221,7 +221,8 @@
 //
 // # Files
 //
-// In dependency order, with few references to earlier files: oldnames, overview, usage, archivetrim, archives,
+// In dependency order, with few references to earlier files: order, staging, scratch,
+// oldnames, overview, usage, archivetrim, archives,
 // restart, stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
 // backpressure, renewal, reserve, headroom, format, promises, headpromises, promisejournal, journalfs,
 // loss, scrub, snapshot, ballast,

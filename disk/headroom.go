@@ -241,8 +241,9 @@ func (s *Store) restoreReserves() error {
 	return s.prepareSegment()
 }
 
-// trimSpares removes the journal's spare segments if space is scarce. They only improve speed.
+// trimSpares removes the journal's spare segments and the staging file if space is scarce. They only improve speed.
 func (s *Store) trimSpares() error {
+	s.trimStaging()
 	if !s.needsSpace() {
 		return nil
 	}

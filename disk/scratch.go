@@ -5,12 +5,17 @@ import "github.com/protocol7/snakes/replication"
 // CreateScratch creates a temporary file in the data directory, which its Close or the next [Open]
 // removes. Writes to the file fail while the disk has no space for values.
 func (s *Store) CreateScratch() (replication.Scratch, error) {
-	name := s.volume.stagedName("scratch")
-	f, err := s.volume.fs.OpenFile(name, createNew)
+	f, err := s.createScratch()
 	if err != nil {
 		return nil, err
 	}
-	return scratchFile{f, s, name}, nil
+	return f, nil
+}
+
+func (s *Store) createScratch() (scratchFile, error) {
+	name := s.volume.stagedName("scratch")
+	f, err := s.volume.fs.OpenFile(name, createNew)
+	return scratchFile{f, s, name}, err
 }
 
 type scratchFile struct {
@@ -21,6 +26,7 @@ type scratchFile struct {
 
 // WriteAt implements io.WriterAt.
 func (f scratchFile) WriteAt(p []byte, offset int64) (int, error) {
+	f.store.trimStaging()
 	if err := f.store.Writable(); err != nil {
 		return 0, err
 	}

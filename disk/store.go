@@ -144,6 +144,10 @@ type Store struct {
 	// checkpointedAt is the time of the last one in nanoseconds since 1970; 0 if there is none.
 	checkpointedAt atomic.Int64
 
+	staging    atomic.Pointer[stagingFile] // see CreateStaging
+	orderMu    sync.Mutex                  // held by DiskOrder, to limit its memory and disk requests
+	adjacentMu sync.Mutex                  // held by ReadAdjacent, so that copies leave CPU time to clients
+
 	stateMu sync.Mutex // held while state files are used
 
 	// use is held for reading by operations on files, for writing by Close. It guards closed.

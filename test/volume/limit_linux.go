@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -203,4 +204,13 @@ func (s *fuseServer) reply(r fuseRequest, err error, fields ...any) {
 	}
 	binary.NativeEndian.PutUint32(message, uint32(len(message)))
 	_, _ = unix.Write(s.fuse, message) // fails if the request has been aborted
+}
+
+// Reads returns the number of read requests that the device has completed, after the kernel has merged them.
+func (v *Volume) Reads() (count int, err error) {
+	stat, err := os.ReadFile("/sys/block/" + filepath.Base(v.loop.Name()) + "/stat")
+	if err == nil {
+		_, err = fmt.Sscan(string(stat), &count)
+	}
+	return count, err
 }
