@@ -84,3 +84,22 @@ func TestAPullDoesNotYieldToTheRequestThatWaitsForIt(t *testing.T) {
 		})
 	}
 }
+
+func TestANewNodeActsOnAChangedViewWithoutPolling(t *testing.T) {
+	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
+		cl.know("a", "b", "ab")
+		b := cl["b"]
+		b.members.synced("a", false)
+		b.config.State = new(states)
+		n := made(t, b.config)
+		inBackground(t, n.Run)
+		time.Sleep(350 * time.Millisecond) // between two polls on the fake clock
+		before := n.Syncer.Synced()
+		b.members.synced("a", true)
+		n.ViewChanged()
+		time.Sleep(20 * time.Millisecond)
+		if after := n.Syncer.Synced(); before || !after {
+			t.Errorf("synced before its source: %t, and after it: %t", before, after)
+		}
+	})
+}

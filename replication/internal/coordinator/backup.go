@@ -253,13 +253,15 @@ func (b *Backup) Seen() *seen.Set {
 }
 
 // Records yields the records once, including tombstones, in ascending key order. It holds only a
-// few records in memory at a time, and fetches a locally corrupt record from another member.
+// few megabytes of values at a time, and fetches a locally corrupt record from another member.
 //
 // If no member has a readable copy, Records yields a record that has only its key, with an error that
 // wraps ErrDamaged, and continues. Any other error comes from ctx or the disk, has no key, ends the
 // iteration and invalidates the backup.
 func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 	return func(yield func(kv.Record, error) bool) {
+		stop := b.snapshot.Stage(ctx, b.Entries())
+		defer stop()
 		for e, err := range b.prefetchedEntries {
 			if err != nil {
 				yield(kv.Record{}, err)
@@ -287,7 +289,7 @@ func (b *Backup) prefetchedEntries(yield func(kv.Entry, error) bool) {
 	var batch []kv.Entry
 	var keys []string
 	yieldBatch := func() bool {
-		b.c.replica.Prefetcher.Load(keys, kv.DefaultSilence)
+		b.snapshot.Prefetch(keys)
 		for _, e := range batch {
 			if !yield(e, nil) {
 				return false

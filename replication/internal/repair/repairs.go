@@ -38,6 +38,12 @@ func New(node replica.Config, replica *replica.Replica, coordinator *coordinator
 	}
 }
 
+// ViewChanged makes a node that is catching up act on a new View without waiting for its next poll. It does not block.
+func (r *Repairs) ViewChanged() {
+	r.Monitor.wake.Send()
+	r.Syncer.wake.Send()
+}
+
 // Run runs the background tasks until ctx is done, and waits for them to exit. It must be called
 // only once.
 func (r *Repairs) Run(ctx context.Context) {

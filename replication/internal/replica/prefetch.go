@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -79,6 +80,18 @@ func (p *Prefetcher) Load(keys []string, limit time.Duration) {
 		case <-timeout:
 			return
 		}
+	}
+}
+
+// loadBatches is Load for a full copy. Keys in disk order share requests, and it then blocks while the disk hangs.
+func (p *Prefetcher) loadBatches(keys []string, isDiskOrder bool) {
+	if !isDiskOrder {
+		p.Load(keys, kv.DefaultSilence)
+		return
+	}
+	for batch := range slices.Chunk(keys, PrefetchBatch) {
+		p.store.(kv.OrderedStore).ReadAdjacent(batch)
+		p.Load(batch, kv.DefaultSilence)
 	}
 }
 

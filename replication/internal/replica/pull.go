@@ -26,6 +26,8 @@ const (
 	// maxPullIdle is how long a pull stays open without a request for a page. It is above the
 	// time that a Syncer allows for a page, plus its pause before the next one.
 	maxPullIdle = 150 * time.Second
+	// maxPageReadTime ends a page early on a slow disk, well before the receiver times out.
+	maxPageReadTime = 4 * time.Second
 	// maxTrackedKeys is the size of the largest pull that keeps the purged tombstones of its keys. If a larger one is
 	// incomplete, the next one is smaller.
 	maxTrackedKeys = 1 << 14
@@ -42,10 +44,9 @@ type openPulls struct {
 // openPull is the state of a pull on the source node.
 type openPull struct {
 	to string // id of the receiving node
-	// keys are the offered keys, and isComplete is false if corrupt records hide some. Both are
-	// immutable. A page depends only on its position and the current records, so a request for it
-	// can be retried.
-	keys       []string
+	// keys are the offered keys, and isComplete is false if corrupt records hide some. A page depends
+	// only on its position and the current records, so a request for it can be retried.
+	keys       pullKeys
 	isComplete bool
 
 	// purged has the version of each key's tombstone that was purged during the pull, or zero. It is empty above
@@ -86,7 +87,12 @@ func (r *Replica) OpenPull(from string, remote *seen.Set) (kv.Pull, error) {
 	collected := r.SyncHistory.Collected()
 
 	id := rand.Uint64() // random, so that it differs from the ids of earlier processes
-	p := &openPull{to: from, keys: keys, isComplete: isComplete, usedAt: time.Now()}
+	p := &openPull{to: from, keys: pullKeys{sorted: keys}, isComplete: isComplete, usedAt: time.Now()}
+	// A synced receiver has watches and subscribers, and lacks only scattered files.
+	receiver, _ := r.Members.View().Member(from)
+	if store, ok := r.Store.(kv.OrderedStore); ok && !receiver.Synced && len(keys) >= minOrderedKeys {
+		p.keys.reorder(store)
+	}
 	if len(keys) <= maxTrackedKeys {
 		p.purged = make(map[string]version.Version, len(keys))
 		for _, key := range keys {
@@ -136,6 +142,7 @@ func (o *openPulls) closeFor(node string) {
 func (o *openPulls) remove(id uint64) {
 	if p := o.byID[id]; p != nil {
 		p.expiry.Stop()
+		p.keys.close()
 		delete(o.byID, id)
 	}
 }
@@ -195,21 +202,29 @@ func (r *Replica) NextPage(pull, from uint64) (kv.Page, error) {
 	if err != nil {
 		return kv.Page{}, err
 	}
-	total := uint64(len(p.keys))
+	total := uint64(len(p.keys.sorted))
 	if from > total {
 		return kv.Page{}, fmt.Errorf("page from key %d of %d", from, total)
+	}
+	began := time.Now()
+	count := r.PageRecords
+	if !p.keys.awaitOrder() {
+		count = min(count, earlyPageKeys)
 	}
 	page := kv.Page{Next: from}
 	defer func() {
 		if page.Next > from { // the next page is loaded while the receiver stores this one
-			go r.Prefetcher.Load(p.keys[page.Next:min(total, 2*page.Next-from)], kv.DefaultSilence)
+			go r.Prefetcher.loadBatches(p.keys.at(int(page.Next), int(page.Next-from)))
 		}
 	}()
 	bytes := 0
-	keys := p.keys[from:min(total, from+uint64(r.PageRecords))]
+	keys, isDiskOrder := p.keys.at(int(from), count)
 	for i, key := range keys {
+		if i > 0 && time.Since(began) > maxPageReadTime {
+			break
+		}
 		if i%PrefetchBatch == 0 {
-			r.Prefetcher.Load(keys[i:min(len(keys), i+PrefetchBatch)], kv.DefaultSilence)
+			r.Prefetcher.loadBatches(keys[i:min(len(keys), i+PrefetchBatch)], isDiskOrder)
 		}
 		record, err := r.offeredRecord(p, key)
 		switch {

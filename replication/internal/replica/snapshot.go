@@ -29,6 +29,7 @@ const snapshotStallTime = 10 * time.Second
 // If a record cannot be saved, the snapshot fails and the write continues.
 type Snapshot struct {
 	replica *Replica
+	staging *staging // nil without Stage; only the reader uses this field
 
 	mu       sync.Mutex // guards the fields below
 	isFrozen bool
@@ -282,7 +283,11 @@ func (s *Snapshot) page(span kv.Span) (kv.RangeResult, error) {
 // Get returns the record of key, with the errors of Store.Get.
 func (s *Snapshot) Get(key string) (kv.Record, error) {
 	// The store comes first: if it has a later record, the earlier one has been saved by then.
-	record, err := s.replica.Store.Get(key)
+	var err error
+	record, isStaged := s.staging.get(s.replica.Store, key)
+	if !isStaged {
+		record, err = s.replica.Store.Get(key)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.readAt = time.Now()

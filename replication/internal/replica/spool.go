@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"hash/crc32"
 
@@ -12,10 +13,11 @@ const spoolMemory = 4 << 20
 
 // spool is an append-only log of values, whose end is in memory. It is not safe for concurrent use.
 type spool struct {
-	store   kv.Store
-	file    kv.Scratch // nil until it is needed
-	flushed int64      // bytes in file
-	buffer  []byte
+	store       kv.Store
+	file        kv.Scratch // nil until it is needed
+	flushed     int64      // bytes in file
+	buffer      []byte
+	bufferBytes int // replaces spoolMemory unless it is 0
 }
 
 // spooled locates a content type and the value that follows it.
@@ -31,7 +33,7 @@ func (s *spool) add(r kv.Record) (at spooled, err error) {
 	s.buffer = append(append(s.buffer, r.ContentType...), r.Value...)
 	at = spooled{s.flushed + int64(start), int32(len(r.ContentType)), crc32.ChecksumIEEE(s.buffer[start:])}
 	disk, hasDisk := s.store.(kv.ScratchStore)
-	if len(s.buffer) < spoolMemory || !hasDisk {
+	if len(s.buffer) < cmp.Or(s.bufferBytes, spoolMemory) || !hasDisk {
 		return at, nil
 	}
 	if s.file == nil {
