@@ -101,6 +101,7 @@
 //     ghosts, saves infos and downtimes, marks nodes that refuse connections as failed, and reports
 //     foreign nodes.
 //   - runPublisher publishes this node's info through gossip.
+//   - runAnnouncer notifies the nodes of a small cluster directly when this node has caught up.
 //   - runDiscovery determines this node's advertised address, and dials nodes that should be
 //     gossiping with it but are not. It also polls before a bootstrap.
 //   - runForgetting removes members that are down, if [Config.ForgetAfter] or [Config.ClusterSize]

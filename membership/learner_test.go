@@ -278,3 +278,24 @@ func TestTheOtherOfTwoMembersKnowsAtOnceThatANodeIsSynced(t *testing.T) {
 		}
 	})
 }
+
+func TestASmallClusterNeedsNoGossipToLearnThatANodeIsSynced(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		a := net.start(t, named("a"))
+		b := net.start(t, named("b"), seedsOf(a))
+		c := net.start(t, named("c"), seedsOf(a), unsynced())
+		await(t, "2: a=alive b=alive c=syncing", a, b, c)
+		c.SetSynced(true)
+		await(t, "3: a=alive b=alive c=alive", a, b, c)
+		for range 5 {
+			c.SetSynced(false)
+			time.Sleep(5037 * time.Millisecond) // on the fake clock, and out of step with gossip
+			c.SetSynced(true)
+			time.Sleep(10 * time.Millisecond)
+			if m, _ := b.Snapshot().Member(c.id); !m.Synced {
+				t.Fatalf("b sees %+v", m)
+			}
+		}
+	})
+}

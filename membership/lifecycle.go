@@ -32,6 +32,7 @@ func (m *Membership) Start() error {
 	m.loops.Go(func() { m.runEnrollment(ctx) })
 	m.loops.Go(func() { m.runMaintenance(ctx) })
 	m.loops.Go(func() { m.runPublisher(ctx, m.gossip.broadcastInfo) })
+	m.loops.Go(func() { m.runAnnouncer(ctx) })
 	m.loops.Go(func() { m.dialer.runDiscovery(ctx) })
 	if m.cfg.ForgetAfter > 0 || m.cfg.ClusterSize > 0 {
 		m.loops.Go(func() { m.keeper.runForgetting(ctx) })
@@ -68,7 +69,7 @@ func (m *Membership) shutDown() {
 // others.
 func (m *Membership) announceStop() {
 	m.update(func() { m.self.Stopped = true })
-	m.sendOwnInfo()
+	m.sendOwnInfo(context.Background())
 	for _, step := range []func(time.Duration) error{m.gossip.broadcastInfo, m.gossip.leaveGossip} {
 		if err := step(callTimeout / 2); err != nil {
 			m.logger.Debug("cannot broadcast shutdown", "error", err)
@@ -77,9 +78,9 @@ func (m *Membership) announceStop() {
 }
 
 // sendOwnInfo sends this node's info to all live nodes, and waits up to callTimeout/2 for them.
-func (m *Membership) sendOwnInfo() {
+func (m *Membership) sendOwnInfo(ctx context.Context) {
 	self := m.ownInfo()
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
 	defer cancel()
 	forAll(m.Snapshot().Members, func(member Member) {
 		if member.ID == m.cfg.ID || !member.Live {
@@ -89,6 +90,23 @@ func (m *Membership) sendOwnInfo() {
 			m.logger.Debug("cannot send this node's metadata", "node", member.Name, "error", err)
 		}
 	})
+}
+
+// maxAnnouncedTo is the size of the largest cluster in which a node that has caught up notifies all others directly.
+// While a larger one forms, those messages would cost more time than gossip takes.
+const maxAnnouncedTo = 9
+
+// runAnnouncer sends this node's info to all nodes on each announceSignal. It has its own goroutine, so that an
+// unresponsive node delays nothing else.
+func (m *Membership) runAnnouncer(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.announceSignal:
+			m.sendOwnInfo(ctx)
+		}
+	}
 }
 
 // runPublisher calls broadcast whenever this node's info has changed. broadcast is broadcastInfo,

@@ -67,7 +67,7 @@ type Membership struct {
 	savedOthers map[string]info
 
 	// Each of these channels wakes one goroutine.
-	maintainSignal, publishSignal, enrollSignal chan struct{}
+	maintainSignal, publishSignal, enrollSignal, announceSignal chan struct{}
 
 	rounds   atomic.Uint64 // see Rounds
 	started  atomic.Bool
@@ -153,6 +153,7 @@ func assemble(cfg Config) *Membership {
 		peers:          make(map[string]*peer),
 		states:         make(map[string]stateEntry),
 		maintainSignal: make(chan struct{}, 1),
+		announceSignal: make(chan struct{}, 1),
 		publishSignal:  make(chan struct{}, 1),
 		enrollSignal:   make(chan struct{}, 1),
 	}
@@ -266,7 +267,9 @@ func (m *Membership) SetSynced(synced bool) {
 		m.isAnnouncing = announces
 	})
 	if announces || synced && m.isNeededForMajority() {
-		m.sendOwnInfo()
+		m.sendOwnInfo(context.Background())
+	} else if synced && !m.cfg.Replica && len(m.Snapshot().Members) <= maxAnnouncedTo {
+		notify(m.announceSignal)
 	}
 	if announces {
 		m.update(func() { m.isAnnouncing = false })

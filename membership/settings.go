@@ -20,7 +20,7 @@ func (m *Membership) SetSettings(settings string) {
 	}
 	m.refresh()
 	if m.ledger.Roster().Has(m.cfg.ID) {
-		m.sendOwnInfo()
+		m.sendOwnInfo(context.Background())
 	}
 }
 

@@ -706,6 +706,9 @@ func TestStatsAreInSeconds(t *testing.T) {
 	net := newNetwork()
 	a := net.start(t, named("a"))
 	await(t, "2: a=alive b=alive", a, net.start(t, named("b"), seedsOf(a)))
+	for began := time.Now(); a.Stats().Gossip["gossip"].Count == 0 && time.Since(began) < time.Minute; {
+		time.Sleep(10 * time.Millisecond) // a cluster can form before its first round of gossip
+	}
 	if got := a.Stats().Gossip["gossip"]; got.Sum <= 0 || got.Sum/float64(got.Count) > 1 {
 		t.Errorf("rounds of gossip: got %+v, want far less than a second on average", got)
 	}
@@ -716,6 +719,7 @@ func TestMetricsOfMemberlistAreDividedByNode(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		a := newNetwork().start(t, named("a"))
 		b, c, d := trio(t, newNetwork())
+		time.Sleep(2 * time.Second) // on the fake clock; a cluster can form before its first round of gossip
 		for _, n := range []*node{b, c, d} {
 			if n.Stats().Gossip["udp.sent"].Sum == 0 {
 				t.Errorf("%s: got no packets, want some", n.config.Name)
