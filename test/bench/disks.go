@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,8 +14,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/protocol7/snakes/test/volume"
 )
 
 const (
@@ -44,7 +41,7 @@ empty page cache, so snakes reads each value on first use, whereas Valkey loads 
 func (b *bench) measureDisks(ctx context.Context, binary string, rivals []rival) (*table, error) {
 	t := &table{header: []string{
 		"system", "restart", "memory", "random GET/s", "cached GET meanwhile, p50",
-		"200 overwrites/s, p50", "p99", "INCR after FLUSHDB, p50", "maximum", "failed requests",
+		"200 overwrites/s, p50", "p99", "INCR after FLUSHDB, p50", "maximum", "failed requests", "backup", "new node",
 	}}
 	for _, r := range append([]rival{{name: "snakes", program: binary}}, rivals...) {
 		if r.program == "" || r.name == "etcd" {
@@ -61,14 +58,9 @@ func (b *bench) measureDisks(ctx context.Context, binary string, rivals []rival)
 }
 
 func (b *bench) measureOnVolume(ctx context.Context, r rival) (row []string, err error) {
-	dir, err := os.MkdirTemp(b.dir, "volume")
+	v, err := b.createVolume()
 	if err != nil {
 		return nil, err
-	}
-	kind := volume.Kind{Type: "ext4", IsLimited: true}
-	v, err := volume.Create(dir, kind, minVolumeBytes+int64(b.keys)*volumeBytesPerKey)
-	if err != nil {
-		return nil, fmt.Errorf("this part lacks %w", err)
 	}
 	defer func() { err = errors.Join(err, v.Close()) }()
 	s, err := newSingleServer(r, v.Dir)
@@ -80,23 +72,20 @@ func (b *bench) measureOnVolume(ctx context.Context, r rival) (row []string, err
 	if err := fillAndStop(ctx, s, data); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(v.Restore(), v.Limit(volume.Small)); err != nil { // mounting it again empties its cache
+	copies, err := b.measureColdCopies(ctx, r, s, v)
+	if err != nil {
 		return nil, err
 	}
-	began := time.Now()
-	if err := s.restartServer(0); err != nil {
+	restart, err := restartCold(ctx, s, v)
+	if err != nil {
 		return nil, err
 	}
-	if err := waitFor(ctx, coldStartLimit, "the restart", func() error { return s.ready(ctx, s.servers) }); err != nil {
-		return nil, err
-	}
-	restart := time.Since(began)
 	memory, err := s.largestMemory()
 	if err != nil {
 		return nil, err
 	}
 	row, err = b.runColdWorkloads(ctx, s, data)
-	return append([]string{r.name, formatDuration(restart), fmt.Sprintf("%d MB", memory/1e6)}, row...), err
+	return slices.Concat([]string{r.name, formatDuration(restart), fmt.Sprintf("%d MB", memory/1e6)}, row, copies), err
 }
 
 // newSingleServer returns a system with only the first server of r.

@@ -58,8 +58,9 @@
 //     runs only if -parts names it.
 //   - files: the rate at which a bare program creates the files of those keys. It has the same
 //     requirements.
-//   - disks: cold reads, overwrites and FLUSHDB on one server with a volume of 500 IOPS, for snakes,
-//     the other build and Valkey. It needs root and FUSE, and runs only if -parts names it.
+//   - disks: a cold backup, a cold join, cold reads, overwrites and FLUSHDB on one server with a volume
+//     of 500 IOPS, for snakes, the other build and Valkey. It needs root and FUSE, and runs only if
+//     -parts names it.
 //   - crowds: lock turns, writes beside held locks, and watch delivery, with etcd, if -parts names it.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,
 //     restart time and status requests.
