@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -101,6 +102,7 @@ func TestRunFindsWhatIsWrongWithCommands(t *testing.T) {
 // themselves, or change.
 func TestRunFindsWhatServersDoWrong(t *testing.T) {
 	isKey := func(q *http.Request) bool { return !strings.HasPrefix(q.URL.Path, "/-/") }
+	isLockRoute := func(q *http.Request) bool { return strings.HasPrefix(q.URL.Path, "/-/locks/") }
 	refuseWith := func(status int, problem string) func(http.ResponseWriter, *http.Request) bool {
 		return func(w http.ResponseWriter, q *http.Request) bool {
 			refuses := isKey(q) && q.Method == http.MethodPut && rand.IntN(10) == 0
@@ -123,7 +125,18 @@ func TestRunFindsWhatServersDoWrong(t *testing.T) {
 			}
 			return lies
 		}, "absent (404)"},
-		"a lock is free for all": {func(_ http.ResponseWriter, q *http.Request) bool {
+		"each server has its own lock": {func(_ http.ResponseWriter, q *http.Request) bool {
+			if isLockRoute(q) {
+				_, port, _ := net.SplitHostPort(q.Host)
+				q.URL.Path += port
+			}
+			return false
+		}, "lock checklock"},
+		"a lock is free for all": {func(w http.ResponseWriter, q *http.Request) bool {
+			if isLockRoute(q) { // clients then use conditional writes
+				http.NotFound(w, q)
+				return true
+			}
 			if strings.HasSuffix(q.URL.Path, "lock") {
 				q.Header.Del("If-Match")
 				q.Header.Del("If-None-Match")
