@@ -40,7 +40,7 @@ type Journal struct {
 type State struct {
 	// Free is what the file system reports.
 	Free Amount
-	// Incoming is what the batches need that are not acknowledged yet.
+	// Incoming is the space that unacknowledged batches need.
 	Incoming Amount
 	Backlog  Backlog
 	Journal  Journal
