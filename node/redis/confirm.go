@@ -26,17 +26,27 @@ func (s *session) needsMajority(cmd *command.Command) bool {
 	return cmd.Role >= token.Write || cmd.AccessesKeys()
 }
 
-// confirmToken returns an error unless the connection's token may be used for a command that needs a majority. After
-// an error, the rest of the batch fails without waiting again.
+// tokenCheck is the result of confirmToken in the current batch. All commands of a batch have arrived before it
+// starts, so one check covers them. The zero value means that the token has not been checked.
+type tokenCheck struct {
+	isDone bool
+	err    error
+}
+
+// expire makes the next command check the token again. It is called whenever the client may have prolonged the batch.
+// A failed check stays valid, so that the rest of the batch does not wait again.
+func (c *tokenCheck) expire() { c.isDone = c.err != nil }
+
+// confirmToken returns an error unless the connection's token may be used for a command that needs a majority.
 func (s *session) confirmToken() error {
-	if s.unconfirmed != nil || !s.client.Grant.IsStored() {
-		return s.unconfirmed
+	if s.tokenCheck.isDone || !s.client.Grant.IsStored() {
+		return s.tokenCheck.err
 	}
 	grant, err := s.confirm(s.token, s.client.Grant, tokenstore.NeedsMajority)
 	if err == nil && grant.Role == token.None {
 		err = errNoAuth
 	}
-	s.unconfirmed = err
+	s.tokenCheck = tokenCheck{isDone: true, err: err}
 	return err
 }
 

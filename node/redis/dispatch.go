@@ -56,7 +56,7 @@ func (s *session) ServeBatch() (hasMore bool) {
 		s.blocked.serve()
 	}
 	s.updateGrant()
-	s.unconfirmed = nil
+	s.tokenCheck = tokenCheck{}
 	s.isDebug = s.server.config.Log.IsDebug()
 	s.batchStart = s.writeCount()
 	s.isWritable = false
@@ -260,6 +260,7 @@ func (s *session) runHandler(c *call) {
 	s.handling = c
 	c.Reply = c.Command.Handle(&s.env, c.Args)
 	s.handling = nil
+	s.tokenCheck.expire()
 	c.Trace.Took = time.Since(started)
 	if isTimed(c.Command) {
 		c.Trace.Ran = c.Trace.Took
@@ -320,6 +321,7 @@ func (s *session) sendEarly(position int) {
 	s.pipeline.Replies.Release()
 	s.pipeline.EndWait(time.Since(started))
 	// A client could otherwise keep its permissions for long by reading slowly.
+	s.tokenCheck.expire()
 	switch grant := s.server.grantOf(s.token); {
 	case err != nil || s.presence.isKilled.Load():
 		err = clientconn.ErrAbandoned

@@ -39,7 +39,7 @@ func (s *session) useGrant(grant token.Grant) {
 	s.dropGrant()
 	s.releaseGrant = grant.Hold()
 	s.client.Grant = grant
-	s.unconfirmed = nil
+	s.tokenCheck = tokenCheck{}
 	s.view = s.server.views.For(grant)
 	s.pipeline.Configure(&s.view.pipeline)
 	s.ordinary.executor.Config = &s.view.ordinary

@@ -53,7 +53,7 @@ type session struct {
 
 	releaseGrant func()      // ends the token.Grant.Hold of client.Grant
 	stopWatching func() bool // ends watchGrant; nil unless that is active
-	unconfirmed  error       // why confirmToken has failed in this batch, or nil
+	tokenCheck   tokenCheck
 
 	presence presence
 	tally    tally
