@@ -124,6 +124,36 @@ func TestABackupIsCompleteWhateverHappensToStaging(t *testing.T) {
 	}
 }
 
+// The keys fit into the memory limit, but the read-ahead for their values would not.
+func TestABackupDoesNotStageMoreThanThePageCacheCanServe(t *testing.T) {
+	const valueSize = 4 << 10
+	for limit, wantStaged := range map[int64]bool{orderedKeys * valueSize / 8: true, orderedKeys * valueSize / 32: false} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newReversedStore(0)
+			for i, key := range store.keys {
+				store.Apply([]replication.Record{record(key, strings.Repeat("v", valueSize), at(orderedKeys+i+1))})
+			}
+			node := made(t, replication.Config{
+				Store: store, State: new(states), Members: newMembers("a", "a"), Peers: new(peers), Origin: 1,
+				Clock: version.NewClock(nil, version.Timestamp{}), StagingBytes: limit,
+			})
+			backup, err := node.BackupLocal()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer backup.Close()
+			for _, err := range backup.Records(t.Context()) {
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			if staged := store.adjacent.Load(); wantStaged != (staged > 0) {
+				t.Errorf("with %d bytes, got %d staged values, want some: %t", limit, staged, wantStaged)
+			}
+		})
+	}
+}
+
 func backUpWithStaging(t *testing.T, event string) {
 	store := newReversedStore(map[string]time.Duration{"slow": time.Hour}[event])
 	store.isFull.Store(event == "no space")

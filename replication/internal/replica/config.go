@@ -81,8 +81,8 @@ type Config struct {
 	// hangs. Further writes fail locally, as on an overloaded peer, and this node pulls them later.
 	// A write of any size is accepted if the queue is empty, and one above 4 MiB does not count.
 	LocalQueueBytes int64
-	// StagingBytes limits the memory for the keys that a backup reads in disk order. The default is
-	// 128 MiB. Further keys take one disk request each.
+	// StagingBytes limits the memory for the keys that a backup reads in disk order, and likewise the
+	// page cache for their values. The default is 128 MiB. Further keys take one disk request each.
 	StagingBytes int64
 	// Loss identifies the last event in which Store lost acknowledged writes, and is empty if there
 	// was none. After a new loss, this node does not count for reads until it has caught up, like a

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// maxStagedValue is the size above which writing a value and reading it again costs more than one disk request.
-	maxStagedValue = 16 << 10
+	// maxStagedValue is the size above which writing a value and reading it again saves too little, because network
+	// volumes also limit the bandwidth.
+	maxStagedValue = 8 << 10
 	// defaultStagingBytes is the default of Config.StagingBytes.
 	defaultStagingBytes = 128 << 20
 	// stagedKeyBytes is the memory for a staged key, apart from its text.
@@ -24,6 +25,9 @@ const (
 	// stagedRunBytes of values are sorted by key at a time. The reader of the snapshot then advances through each such
 	// run sequentially, so the kernel reads ahead.
 	stagedRunBytes = 4 << 20
+	// runCacheBytes is the page cache that one run needs for that read-ahead. With less, the runs evict each other,
+	// and reading them saturates the disk.
+	runCacheBytes = 256 << 10
 	// stagedWriteBytes is the size of one write to the file, for which commits may have to wait.
 	stagedWriteBytes = 512 << 10
 	// stagingWait is how long the reader leaves the disk to staging before each batch. It must keep sending some
@@ -59,7 +63,8 @@ func (s *Snapshot) Stage(ctx context.Context, entries iter.Seq2[kv.Entry, error]
 	g := &staging{seed: maphash.MakeSeed(), done: make(chan struct{})}
 	var size, memory int64
 	for e, err := range entries {
-		if err != nil || memory >= r.stagingBytes { // the reader gets the same error
+		cache := size / (stagedRunBytes / runCacheBytes)
+		if err != nil || max(memory, cache) >= r.stagingBytes { // the reader gets the same error
 			break
 		}
 		if !e.Deleted && e.Size <= maxStagedValue {
