@@ -16,8 +16,6 @@ const (
 	// Keys are sorted only if minColdSamples of coldSamples random ones would be read from the disk.
 	coldSamples    = 64
 	minColdSamples = 8
-	// locateWorkers is the number of files that are located concurrently.
-	locateWorkers = 4
 )
 
 // DiskOrder returns the indexes of keys in the order in which [Store.ReadAdjacent] needs the fewest disk requests. It
@@ -39,16 +37,17 @@ func (s *Store) DiskOrder(ctx context.Context, keys []string) []int32 {
 		files[i] = located{start: int64(sha256.Sum256([]byte(key))[0]), index: int32(i)}
 	}
 	slices.SortFunc(files, byStart)
-	err := forEach(slices.Collect(slices.Chunk(files, flushChunk)), locateWorkers, func(chunk []located) error {
-		for i, f := range chunk {
-			var e extent.Extent
-			if path, ok := s.smallFile(keys[f.index]); ok {
-				e = extent.Locate(path)
-			}
-			chunk[i] = located{e.Start, int32(e.End - e.Start), f.index}
+	// The files are located one at a time, because concurrent lookups would take the CPUs from clients.
+	for i, f := range files {
+		if ctx.Err() != nil {
+			return nil
 		}
-		return ctx.Err()
-	})
+		var e extent.Extent
+		if path, ok := s.smallFile(keys[f.index]); ok {
+			e = extent.Locate(path)
+		}
+		files[i] = located{e.Start, int32(e.End - e.Start), f.index}
+	}
 	slices.SortFunc(files, byStart)
 	order := make([]int32, len(files))
 	adjacent := 0
@@ -58,7 +57,7 @@ func (s *Store) DiskOrder(ctx context.Context, keys []string) []int32 {
 			adjacent++
 		}
 	}
-	if err != nil || adjacent < len(files)/4 {
+	if adjacent < len(files)/4 {
 		return nil
 	}
 	return order
