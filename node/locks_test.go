@@ -127,6 +127,8 @@ func TestLockWaitersKeepTheirPlaceWhenANodeIsDrained(t *testing.T) {
 			_ = json.Unmarshal([]byte(strings.TrimPrefix(a.ask(t, "GET", "/9/job", ""), "200 ")), &value)
 			return value.Waiting
 		}
+		// Until the second waiter is listed, the entry of b alone would satisfy the condition below.
+		awaitTrue(t, "a waiter at each node", func() bool { return len(listed()) == 2 })
 		if err := b.Drain(); err != nil {
 			t.Fatal(err)
 		}
