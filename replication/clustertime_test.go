@@ -182,10 +182,11 @@ func TestALearnerExpiresNothingByItsOwnClock(t *testing.T) {
 			n.members.synced("b", false)
 		}
 		cl.putFor(t, "a", "k", "v", time.Hour)
-		for _, id := range []string{"b", "a"} {
-			if got := cl.shows(t, id, "k", replication.LevelDefault); got != "v" {
-				t.Errorf("%s returns %s, want v", id, got)
-			}
+		if _, _, err := cl["b"].Get(t.Context(), "k", replication.LevelDefault); !errors.Is(err, replication.ErrClusterTimeUnknown) {
+			t.Errorf("b returns %v, want that the time is unknown", err)
+		}
+		if got := cl.shows(t, "a", "k", replication.LevelDefault); got != "v" {
+			t.Errorf("a returns %s, want v", got)
 		}
 	})
 }

@@ -170,6 +170,57 @@ func TestAReadOfAnEndedValueMakesNoRecordUp(t *testing.T) {
 
 // At consistency level one, the node returns its values, unless they have expired by its clock or
 // expired during its previous run.
+// No node runs its background tasks, so no tombstone is written, and the restarted node compares no clocks.
+func TestAnExpiredValueIsNotServedBeforeTheTimeIsKnown(t *testing.T) {
+	start := func(t *testing.T) (cluster, *node) {
+		cl := newCluster(t, "abc", setup{jumps: new(atomic.Int64)})
+		a := cl["a"]
+		_, stop := a.catchUp()
+		time.Sleep(4 * time.Second) // fake time, in which the node compares clocks
+		cl.putFor(t, "a", "short", "v", 10*time.Second)
+		cl.putFor(t, "a", "long", "v", time.Hour)
+		stop()
+		a.Close()
+		time.Sleep(time.Minute) // fake time, in which the short value expires
+		a.start(t)
+		return cl, a
+	}
+	t.Run("the time stays unknown", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			cl, a := start(t)
+			for _, level := range []replication.Level{replication.LevelOne, replication.LevelQuorum} {
+				if got, _, err := a.Get(t.Context(), "short", level); !errors.Is(err, replication.ErrClusterTimeUnknown) {
+					t.Errorf("at %v: got %q, %v, want that the time is unknown", level, got.Value, err)
+				}
+				if got := cl.shows(t, "a", "long", level); got != "v" {
+					t.Errorf("at %v: got %s for a value that has not expired", level, got)
+				}
+			}
+			take := func(current replication.Record) (replication.Record, bool) {
+				return replication.Record{Deleted: true}, !current.Deleted
+			}
+			_, err := a.Update(t.Context(), "short", replication.LevelQuorum, take)
+			if !errors.Is(err, replication.ErrClusterTimeUnknown) {
+				t.Errorf("update: got %v, want that the time is unknown", err)
+			}
+		})
+	})
+	// A read first joins a shared round, and then queries the replicas on its own.
+	const roundTrip = 50 * time.Millisecond
+	for name, delay := range map[string]time.Duration{"first": roundTrip / 2, "second": roundTrip * 3 / 2} {
+		t.Run("the time becomes known in the "+name+" round trip", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cl, a := start(t)
+				cl.spoil("bc", takes(roundTrip))
+				time.AfterFunc(delay, a.Replica.Time.SetAgreed)
+				if got := cl.shows(t, "a", "short", replication.LevelQuorum); got != "gone" {
+					t.Errorf("got %s, want a missing key", got)
+				}
+			})
+		})
+	}
+}
+
 func TestANodeThatDoesNotKnowTheTimeShowsWhatItHas(t *testing.T) {
 	for name, row := range map[string]struct {
 		ahead       time.Duration // its clock after the restart

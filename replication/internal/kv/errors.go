@@ -188,7 +188,8 @@ func (e *UnseenError) Unwrap() error {
 }
 
 // ErrClusterTimeUnknown is returned by Write if this node does not know the cluster time. Since its machine
-// booted, the node has compared clocks with no other member, or only with one that disagrees.
+// booted, the node has compared clocks with no other member, or only with one that disagrees. Reads and updates
+// then fail with it too if they find a value that has expired by this node's clock.
 var ErrClusterTimeUnknown = errors.New("cluster time is unknown: this node has compared clocks with too few members")
 
 // LossError is the Err of an Outcome for a record that was not applied because of a conflict.
