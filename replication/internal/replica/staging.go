@@ -25,8 +25,8 @@ const (
 	// stagedRunBytes of values are sorted by key at a time. The reader of the snapshot then advances through each such
 	// run sequentially, so the kernel reads ahead.
 	stagedRunBytes = 4 << 20
-	// runCacheBytes is the page cache that one run needs for that read-ahead. With less, the runs evict each other,
-	// and reading them saturates the disk.
+	// runCacheBytes is the page cache that one run needs for that read-ahead. With less, the kernel evicts those
+	// pages before they are used, and the repeated reads saturate the disk.
 	runCacheBytes = 256 << 10
 	// stagedWriteBytes is the size of one write to the file, for which commits may have to wait.
 	stagedWriteBytes = 512 << 10
