@@ -168,8 +168,6 @@ func TestAReadOfAnEndedValueMakesNoRecordUp(t *testing.T) {
 	})
 }
 
-// At consistency level one, the node returns its values, unless they have expired by its clock or
-// expired during its previous run.
 // No node runs its background tasks, so no tombstone is written, and the restarted node compares no clocks.
 func TestAnExpiredValueIsNotServedBeforeTheTimeIsKnown(t *testing.T) {
 	start := func(t *testing.T) (cluster, *node) {
@@ -196,6 +194,10 @@ func TestAnExpiredValueIsNotServedBeforeTheTimeIsKnown(t *testing.T) {
 					t.Errorf("at %v: got %s for a value that has not expired", level, got)
 				}
 			}
+			// The node's clock may be ahead, so omitting the key could hide a live value.
+			if got := cl.lists(t, "a", replication.LevelQuorum); got != 2 {
+				t.Errorf("a listing has %d keys, want both", got)
+			}
 			take := func(current replication.Record) (replication.Record, bool) {
 				return replication.Record{Deleted: true}, !current.Deleted
 			}
@@ -221,6 +223,8 @@ func TestAnExpiredValueIsNotServedBeforeTheTimeIsKnown(t *testing.T) {
 	}
 }
 
+// At consistency level one, the node returns its values, unless they have expired by its clock or
+// expired during its previous run.
 func TestANodeThatDoesNotKnowTheTimeShowsWhatItHas(t *testing.T) {
 	for name, row := range map[string]struct {
 		ahead       time.Duration // its clock after the restart

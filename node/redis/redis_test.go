@@ -89,6 +89,7 @@ func TestErrorCodeSaysWhetherToRetry(t *testing.T) {
 		{"incr a", quorum(replication.WrittenUnknown), "-ERR "},
 		{"incr a", replication.ErrClusterTimeUnknown, "-TRYAGAIN "},
 		{"get a", quorum(""), "-TRYAGAIN "},
+		{"get a", &replication.QuorumError{Err: replication.ErrClusterTimeUnknown}, "-TRYAGAIN This node cannot determine"},
 		{"get a", replication.ErrNotReady, "-TRYAGAIN "},
 		{"incr a", errors.New("open /data/key: no"), "-ERR "},
 		{"incr a", replication.ErrClosed, "-LOADING "},

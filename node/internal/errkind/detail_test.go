@@ -113,3 +113,23 @@ func TestAFailedReadNamesAFullDisk(t *testing.T) {
 		t.Errorf("got %q, want it to contain %q", got, want)
 	}
 }
+
+func TestAnUnknownTimeIsNotReportedAsMissingMembers(t *testing.T) {
+	const cause = "This node cannot determine whether the value has expired, " +
+		"because it has compared its clock with too few members."
+	const advice = " Retry, or use another node. If the error persists, synchronize the clocks."
+	for written, want := range map[replication.Written]string{
+		"":                    cause + advice,
+		replication.WrittenNo: cause + " Nothing was written." + advice,
+	} {
+		err := &replication.QuorumError{
+			Need: 2, Alive: 3, Known: 3, Acks: 2, Written: written, Err: replication.ErrClusterTimeUnknown,
+		}
+		if got := Detail(err); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+		if !IsRetryable(err, written != "") {
+			t.Errorf("%q is not retryable", want)
+		}
+	}
+}

@@ -84,6 +84,11 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 		return "The write timed out before it could be applied, because its key is busy or this node was paused " +
 			"or is overloaded. Nothing was written. Retry the write."
 	}
+	if errors.Is(e.Err, replication.ErrClusterTimeUnknown) {
+		return "This node cannot determine whether the value has expired, " +
+			"because it has compared its clock with too few members." + describeWriteOutcome(e.Written) +
+			" Retry, or use another node. If the error persists, synchronize the clocks."
+	}
 	var b strings.Builder
 	if e.JustExpired {
 		b.WriteString("This value has expired, and only a majority can determine whether it was deleted or renewed. ")
