@@ -154,5 +154,8 @@ func runUnit(t testing.TB, dir, skipped, unit string, port int, flags []string) 
 	run.Args = append(run.Args, flags...)
 	run.Dir = dir
 	output, _ := run.CombinedOutput() // a failure is in the output
+	if ctx.Err() != nil {
+		t.Errorf("%s timed out, so its remaining tests did not run", unit)
+	}
 	return regexp.MustCompile(`\x1b\[[0-9;]*m`).ReplaceAll(output, nil)
 }
