@@ -81,11 +81,15 @@ func plainReply(r resptest.Reply) string {
 // wantNext checks the next reply. "..." in want matches any text.
 func (c atomicClient) wantNext(want string) {
 	c.t.Helper()
-	got := c.next()
-	start, end, isPattern := strings.Cut(want, "...")
-	if got != want && !(isPattern && strings.HasPrefix(got, start) && strings.HasSuffix(got, end)) {
+	if got := c.next(); !matchesReply(got, want) {
 		c.t.Errorf("got %.300s, want %s", got, want)
 	}
+}
+
+// matchesReply reports whether got equals want, in which "..." stands for any text.
+func matchesReply(got, want string) bool {
+	start, end, isPattern := strings.Cut(want, "...")
+	return got == want || isPattern && strings.HasPrefix(got, start) && strings.HasSuffix(got, end)
 }
 
 func (c atomicClient) want(line, want string) {

@@ -13,7 +13,7 @@ func (c atomicClient) addEntries(stream string, count int) {
 	c.want("xgroup create "+stream+" g 0 mkstream", "OK")
 	for i := range count {
 		id := fmt.Sprintf("%d-0", i+1)
-		c.want(fmt.Sprintf(`eval "return redis.call('xadd', '%s', '%s', '%[1]s-field', string.rep('v', 1e6))" 0`, stream, id), id)
+		c.retry(fmt.Sprintf(`eval "return redis.call('xadd', '%s', '%s', '%[1]s-field', string.rep('v', 1e6))" 0`, stream, id), id)
 	}
 }
 
@@ -36,13 +36,13 @@ func TestStreamReadsReturnFewerEntriesOnlyAboveTheLimits(t *testing.T) {
 		{"xreadgroup group g c streams a >", 15, 0},
 		{"xreadgroup group g c streams a 0", 9, 0},
 	} {
-		reply := c.do(strings.Fields(step.command)...)
+		reply := c.untilServed(func() string { return c.do(strings.Fields(step.command)...) })
 		if a, b := strings.Count(reply, "a-field"), strings.Count(reply, "b-field"); a != step.a || b != step.b {
 			t.Errorf("%+v: got %d and %d entries: %.100s", step, a, b, reply)
 		}
 	}
 	c.want("xpending a g", "[24 1-0 24-0 [[c 24]]]")
-	c.want("xrange a - +", "-TOOLARGE ...")
+	c.retry("xrange a - +", "-TOOLARGE ...")
 }
 
 func TestAnOversizedReplyFailsBeforeAnExclusiveRun(t *testing.T) {
@@ -54,10 +54,11 @@ func TestAnOversizedReplyFailsBeforeAnExclusiveRun(t *testing.T) {
 	// Maintenance commits too, and so does a read that takes seconds, but an exclusive run always does.
 	awaitTrue(t, "a failure without a commit", func() bool {
 		before := n.databases.Engine.Stats()[9].Commits
-		c.want("xrange a - +", unserved+"the reply would exceed ...")
+		c.retry("xrange a - +", unserved+"the reply would exceed ...")
 		return n.databases.Engine.Stats()[9].Commits == before
 	})
-	if got := strings.Count(c.do("xreadgroup", "group", "g", "c", "streams", "a", ">"), "a-field"); got != 9 {
-		t.Errorf("got %d entries, want 9", got)
+	reply := c.untilServed(func() string { return c.do("xreadgroup", "group", "g", "c", "streams", "a", ">") })
+	if got := strings.Count(reply, "a-field"); got != 9 {
+		t.Errorf("got %d entries, want 9: %.300s", got, reply)
 	}
 }

@@ -31,8 +31,8 @@ func (c atomicClient) retry(line, want string) {
 		c.send(line)
 		return c.next()
 	})
-	if got != want {
-		c.t.Errorf("%s: got %s, want %s", line, got, want)
+	if !matchesReply(got, want) {
+		c.t.Errorf("%s: got %.300s, want %s", line, got, want)
 	}
 }
 
