@@ -118,6 +118,8 @@ system_wait='
 system_alone='
   test/endurance:TwoLasting             cluster redis
   test/endurance                        all
+  test/programs/queues:BacklogOf        all
+  test/redis:ValkeysOwn                 all
   test/recovery:Million                 all
   test/faults:OnSlowDisks               all
   test                                  all
