@@ -39,7 +39,7 @@ type request struct {
 	finished int
 	err      error
 	delay    time.Duration
-	// isTurnedAway is set if no transaction has run, because the database is reserved.
+	// isTurnedAway is set if no transaction has run, because the database is reserved or the lane awaits an owner.
 	isTurnedAway bool
 	// awaitResults, unless nil, returns once the outcomes of the finished transactions are final.
 	awaitResults func()

@@ -29,6 +29,7 @@ func (l *lane) awaitOwner(b *sentBatch) bool {
 	var last *head
 	for pause := replication.MinLag + 3*l.cfg.Distance(b.owner); !b.isDoneAfter(pause); {
 		pause = replication.PingInterval
+		l.turnAwayBatches()
 		l.cfg.Coordinator.Ping()
 		waited := time.Since(b.sentAt)
 		isSilent := l.cfg.Coordinator.Pace(b.owner).IsSilent || l.isDown(b.owner) // a down member gets no pings
@@ -50,6 +51,20 @@ func (l *lane) awaitOwner(b *sentBatch) bool {
 		}
 	}
 	return b.response != nil
+}
+
+// turnAwayBatches returns the batches in the inbox to their senders, which then run a round. While the owner changes,
+// nodes can take each other for the owner, and would wait in a cycle. The last batch of any cycle is still in an inbox,
+// so it has not run. A batch in the queue must stay, because it may be part of a commit with an unknown outcome.
+func (l *lane) turnAwayBatches() {
+	l.inbox.Lock()
+	defer l.inbox.Unlock()
+	for _, r := range l.inbox.requests {
+		if r.batch != nil {
+			l.turnAway(r)
+		}
+	}
+	l.inbox.requests = slices.DeleteFunc(l.inbox.requests, (*request).isDone)
 }
 
 func (l *lane) isDown(id string) bool {
