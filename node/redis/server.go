@@ -294,7 +294,7 @@ func (s *Server) EndConnections() {
 	defer s.mu.Unlock()
 	for session := range s.sessions {
 		if !session.subscriptions.isOnlySentinel() {
-			session.drain()
+			session.retire()
 		}
 	}
 }
@@ -306,7 +306,7 @@ func (s *Server) Stop() {
 	defer s.mu.Unlock()
 	s.stopping = true
 	for session := range s.sessions {
-		session.drain()
+		session.retire()
 	}
 }
 

@@ -55,7 +55,11 @@ func (c *Conn) IsAboveLimit() bool { return c.tracked.IsAboveLimit() }
 
 // CloseWrite shuts down the sending side. The client can still read the data sent so far.
 func (c *Conn) CloseWrite() error {
-	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
+	err := c.Conn.(interface{ CloseWrite() error }).CloseWrite()
+	if err == nil && c.HasTLS && c.tracked != nil {
+		return c.tracked.CloseWrite() // TLS has sent only its alert, which neither ends a Cork nor shows in a proxy
+	}
+	return err
 }
 
 // Read implements net.Conn.

@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// drainTime is how long a draining connection waits for the rest of a pipeline.
-	drainTime = 2 * time.Second
 	// lingerTime is how long a client has to read the last replies.
 	lingerTime = 500 * time.Millisecond
 	// idleTime is how long after its last reply a connection closes without lingering. Pools do not notice that an
@@ -32,11 +30,13 @@ type Handler interface {
 	RepliesSent()
 	// HoldsMemory reports whether the handler keeps reserved memory between batches.
 	HoldsMemory() bool
+	// InTransaction reports whether the client has started a transaction that a disconnect would fail.
+	InTransaction() bool
 	// Protocol returns the RESP version in which to encode replies.
 	Protocol() int
 }
 
-// Conn is a Redis connection. Only Push, Idle, HasHungUp, Drain and Abort are safe for concurrent use.
+// Conn is a Redis connection. Only Push, Idle, HasHungUp, Drain, Retire and Abort are safe for concurrent use.
 type Conn struct {
 	// Feed, unless nil, queues further messages whenever the pushed messages are queued. See WakeFeed.
 	Feed func()
@@ -71,6 +71,9 @@ type Conn struct {
 	closing   bool // no further command is executed
 	draining  atomic.Bool
 	drainedBy time.Time // zero until the serving goroutine has noticed the drain
+	// lastCallEnd is set before draining. It points to the zero time after Drain, and otherwise to the
+	// time until which a retiring connection accepts a new command.
+	lastCallEnd atomic.Pointer[time.Time]
 }
 
 // New returns a Conn that reserves the memory for commands from requests, and the memory for reading
@@ -119,6 +122,9 @@ func (c *Conn) Serve(h Handler) {
 		c.serveBatch()
 		c.serveSocket()
 		hasReplies := len(c.out) > 0
+		if hasReplies && c.isRetiring() {
+			c.endWithReplies()
+		}
 		if c.send() != nil {
 			return // the client has disconnected or is not reading
 		}
@@ -156,7 +162,7 @@ func (c *Conn) serveSocket() {
 			}
 		}()
 		for {
-			if len(c.out) > 0 {
+			if len(c.out) > 0 && !c.draining.Load() {
 				c.out = c.out[:copy(c.out, c.out[socket.Write(c.out):])]
 			}
 			hasWork := len(c.out) > 0 || c.hasMore || c.pushes.isPending()
@@ -192,7 +198,7 @@ func (c *Conn) await() bool {
 		c.setDeadline(time.Time{})
 	}
 	for {
-		if c.draining.Load() && !c.awaitsRestOfPipeline() {
+		if c.draining.Load() && !c.awaitsMoreInput() {
 			return false
 		}
 		if c.pushes.isPending() {
@@ -212,16 +218,6 @@ func (c *Conn) await() bool {
 }
 
 func (c *Conn) holdsMemory() bool { return c.requests.Held() > 0 || c.handler.HoldsMemory() }
-
-// awaitsRestOfPipeline reports whether a draining connection should keep reading. A client library
-// that receives only some replies of a pipeline resends all of its commands.
-func (c *Conn) awaitsRestOfPipeline() bool {
-	if c.drainedBy.IsZero() {
-		c.drainedBy = time.Now().Add(drainTime)
-	}
-	c.setDeadline(c.drainedBy)
-	return c.HasPendingInput() && time.Now().Before(c.drainedBy)
-}
 
 func (c *Conn) setDeadline(t time.Time) {
 	c.deadline = t
@@ -246,12 +242,6 @@ func (c *Conn) HasHungUp() bool { return c.raw.HasHungUp() }
 
 // CloseAfterReplies closes the connection once the replies of the current batch have been sent.
 func (c *Conn) CloseAfterReplies() { c.closing = true }
-
-// Drain closes the connection once the commands that have started to arrive have been answered.
-func (c *Conn) Drain() {
-	c.draining.Store(true)
-	c.wake()
-}
 
 // Abort closes the connection without further replies. The client notices immediately, but Abort may
 // block until the current batch has finished.

@@ -28,9 +28,10 @@ func (e echo) ServeBatch() bool {
 	return false
 }
 
-func (echo) RepliesSent()      {}
-func (echo) HoldsMemory() bool { return false }
-func (e echo) Protocol() int   { return e.protocol }
+func (echo) RepliesSent()        {}
+func (echo) HoldsMemory() bool   { return false }
+func (echo) InTransaction() bool { return false }
+func (e echo) Protocol() int     { return e.protocol }
 
 // wrapped hides the socket of a connection, as TLS does, which disables the fast path.
 type wrapped struct{ net.Conn }
@@ -58,11 +59,15 @@ func connect(t *testing.T, hideSocket bool) (*Conn, net.Conn) {
 	if hideSocket {
 		accepted = wrapped{accepted}
 	}
+	return newConn(&clientconn.Conn{Conn: accepted}), client
+}
+
+func newConn(raw *clientconn.Conn) *Conn {
 	newAccount := func() *admission.Account {
 		return &admission.Account{Limit: &admission.Limit{Share: backpressure.NewLimiter(64 << 20).For(nil)}}
 	}
 	limits := resp.Limits{Value: 1 << 20, Command: 1 << 20}
-	return New(&clientconn.Conn{Conn: accepted}, limits, newAccount(), newAccount()), client
+	return New(raw, limits, newAccount(), newAccount())
 }
 
 func message(n int) resp.Reply {

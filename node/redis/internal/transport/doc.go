@@ -3,7 +3,7 @@
 //
 // One goroutine runs [Conn.Serve]. Whenever data has arrived, it lets the [Handler] process all
 // complete commands as one batch, and then sends their replies in one write. Other goroutines may call
-// [Conn.Push], [Conn.WakeFeed], [Conn.Drain] and [Conn.Abort].
+// [Conn.Push], [Conn.WakeFeed], [Conn.Drain], [Conn.Retire] and [Conn.Abort].
 //
 // # Wake-ups
 //
@@ -13,6 +13,13 @@
 //
 // While that goroutine waits for a plain TCP client, a [Feeder] can send messages without waking it.
 // Whatever the Feeder cannot send immediately stays queued, and it then wakes the goroutine.
+//
+// # Planned disconnects
+//
+// RESP cannot announce that a connection will close, and a command that crosses the close fails. The
+// only safe moment is while the client waits for a reply. [Conn.Retire] therefore waits briefly for a
+// command, and on Linux sends the reply and the FIN in one segment. A library that checks its socket
+// before each command then reconnects without an error.
 //
 // # Slow clients
 //
