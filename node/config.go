@@ -221,9 +221,10 @@ type Config struct {
 	// members, and the rest is for requests in progress. A value below 0.6 s shortens only the wait
 	// for requests.
 	DrainTimeout time.Duration
-	// AwaitBalancers, if not nil, is called when the node's context is done. If it returns true and a
-	// load balancer has been checking the node, the node fails those checks but keeps serving, for up
-	// to three seconds or a third of DrainTimeout. A node without live peers never waits.
+	// AwaitBalancers, if not nil, is called when the node is drained and when its context is done. If it
+	// returns true and a load balancer has been checking the node, the node fails those checks but keeps
+	// its clients, for up to three seconds or a third of DrainTimeout. A node without live peers never
+	// waits. It must be safe for concurrent use.
 	AwaitBalancers func() bool
 	// Now returns the wall clock time, which timestamps writes and is compared with the clocks of
 	// other members. If nil, time.Now is used. It must be safe for concurrent use.

@@ -9,51 +9,117 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Drain directs clients and other members away from this node until Undrain or a restart. It
-// implements api.Config.Operations.
+// drainState is the progress of a drain. Draining and stopping take the same steps: fail the health
+// checks, wait until load balancers have noticed, and then move the clients. A load balancer would send
+// clients that are disconnected earlier back to this node.
+type drainState struct {
+	noticedAt time.Time   // when load balancers have noticed; valid while the node is drained
+	move      *time.Timer // moves the clients at noticedAt; nil unless that is pending
+	isFinal   bool        // the node is about to stop, and its shutdown moves the clients
+}
+
+func (d *drainState) cancelMove() {
+	if d.move != nil {
+		d.move.Stop()
+		d.move = nil
+	}
+}
+
+// Drain directs clients and other members away from this node until Undrain or a restart. If the node
+// waits for load balancers, it disconnects its clients after Drain has returned; see
+// Config.AwaitBalancers. It implements api.Config.Operations.
 func (n *Node) Drain() error {
+	mayWait := n.mayAwaitBalancers()
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()
-	n.stepDown(context.Background(), func() {
-		if !n.isDrained.Swap(true) {
-			n.logger.Info("drained: clients and members use other nodes, until a restart or undrain")
+	if n.drain.isFinal || n.drain.move != nil {
+		return nil
+	}
+	if !n.isDrained.Load() {
+		n.logger.Info("drained: clients and members use other nodes, until a restart or undrain")
+	}
+	wait := n.failHealthChecks(mayWait)
+	if wait <= 0 {
+		n.moveClients()
+		return nil
+	}
+	var move *time.Timer
+	move = time.AfterFunc(wait, func() {
+		n.drainMu.Lock()
+		defer n.drainMu.Unlock()
+		if n.drain.move == move && !n.isStopping.Load() {
+			n.drain.move = nil
+			n.moveClients()
 		}
-		n.membership.SetDraining(true)
-		n.streams.Disconnect() // their clients resume on other nodes
-		n.redis.EndConnections()
 	})
+	n.drain.move = move
 	return nil
 }
 
-// awaitBalancers makes the health checks of a stopping node fail, and waits until load balancers have noticed. Unlike
-// Drain, it leaves connections open, because a load balancer would send their clients back to this node. For the same
-// reason, a Sentinel master keeps its role until the shutdown.
+// awaitBalancers starts the drain of a stopping node, and waits until load balancers have noticed it.
 func (n *Node) awaitBalancers() {
-	hasAlternative := slices.ContainsFunc(n.members.View().Others, func(m replication.Member) bool { return m.Live })
-	wait := min(n.status.Probes.TimeToNotice(), n.cfg.DrainTimeout/3)
-	if !hasAlternative || wait == 0 {
+	if !n.mayAwaitBalancers() {
 		return
 	}
-	n.logger.Info("serving until load balancers have noticed the shutdown", "for", wait.Round(time.Millisecond))
 	n.drainMu.Lock()
-	n.keepsMasterRole.Store(n.status.Ready() == nil)
-	n.isDrained.Store(true)
-	n.membership.SetDraining(true)
+	n.drain.isFinal = true
+	n.drain.cancelMove()
+	wait := n.failHealthChecks(true)
 	n.drainMu.Unlock()
 	time.Sleep(wait)
 }
 
-// Undrain puts a drained node back into service. It implements api.Config.Operations.
+// mayAwaitBalancers reports whether waiting is allowed, and whether clients have another node to go to.
+func (n *Node) mayAwaitBalancers() bool {
+	return n.cfg.AwaitBalancers != nil && n.cfg.AwaitBalancers() &&
+		slices.ContainsFunc(n.members.View().Others, func(m replication.Member) bool { return m.Live })
+}
+
+// failHealthChecks makes the node unready, and returns how long load balancers still need to notice.
+// A Sentinel master keeps its role until its clients move. The caller holds drainMu.
+func (n *Node) failHealthChecks(mayWait bool) (wait time.Duration) {
+	if n.isDrained.Load() {
+		return time.Until(n.drain.noticedAt)
+	}
+	n.keepsMasterRole.Store(n.status.Ready() == nil)
+	n.isDrained.Store(true)
+	n.membership.SetDraining(true)
+	if mayWait {
+		wait = min(n.status.Probes.TimeToNotice(), n.cfg.DrainTimeout/3)
+	}
+	if wait > 0 {
+		n.logger.Info("serving until load balancers have noticed the drain", "for", wait.Round(time.Millisecond))
+	}
+	n.drain.noticedAt = time.Now().Add(wait)
+	return wait
+}
+
+// moveClients disconnects the clients, which resume on other nodes. The caller holds drainMu.
+func (n *Node) moveClients() {
+	n.stepDown(context.Background(), func() {
+		n.keepsMasterRole.Store(false)
+		n.streams.Disconnect()
+		n.redis.EndConnections()
+	})
+}
+
+// Undrain puts a drained node back into service, and cancels a pending disconnect of its clients. It
+// implements api.Config.Operations.
 func (n *Node) Undrain() error {
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()
 	if n.isLeaving.Load() {
 		return errkind.ErrLeaving
 	}
+	if n.drain.isFinal {
+		return replication.ErrClosed
+	}
+	n.drain.cancelMove()
 	if n.isDrained.Swap(false) {
 		n.logger.Info("undrained: clients and members may use this node again")
 	}
 	n.membership.SetDraining(false)
+	n.keepsMasterRole.Store(false)
 	return nil
 }
 

@@ -20,16 +20,15 @@ func (r *remoteCommands) newDrainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drain", Short: "Move traffic away from a node before a restart",
 		Long: `Marks the node at --server as not ready, so that load balancers and the other members use other
-nodes, and waits until the other members have seen the change. Client connections and watches are
-closed so that they fail over. The node remains a member, stores replicated writes, and still serves
-any requests that reach it.
+nodes, and waits until the other members have seen the change. The node gives load balancers up to
+three seconds to notice, and then closes client connections and watches so that they fail over. It
+remains a member, stores replicated writes, and still serves any requests that reach it.
 
-Load balancers notice a drain later than members do. --linger waits for them before the command
-returns, even if the node rejects the request. The drain lasts until the node restarts or you run
+The command does not wait for load balancers. --linger waits for them before the command returns,
+even if the node rejects the request. The drain lasts until the node restarts or you run
 'snakes undrain'.
 
-Draining first is optional: SIGTERM also drains a node, and gives load balancers up to three seconds
-to notice. No data is lost either way.`,
+Draining first is optional, because SIGTERM takes the same steps. No data is lost either way.`,
 		Example: "  snakes drain --server http://127.0.0.1:9001\n" +
 			"  snakes drain --server http://127.0.0.1:9001 && systemctl restart snakes",
 		RunE: func(cmd *cobra.Command, _ []string) error {

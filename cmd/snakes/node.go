@@ -252,7 +252,8 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 		cfg.Reload = hangups
 	}
 	cfg.AwaitBalancers = func() bool { // nobody wants to wait after Ctrl-C
-		return errors.Is(context.Cause(cmd.Context()), signalError{syscall.SIGTERM})
+		cause := context.Cause(cmd.Context())
+		return cause == nil || errors.Is(cause, signalError{syscall.SIGTERM})
 	}
 	tuning.TuneMemory(cfg.Logger)
 	err = explainStartError(node.Serve(cmd.Context(), cfg), cfg.Data, used)
