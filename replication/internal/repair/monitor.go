@@ -59,7 +59,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		for _, id := range m.beginExchanges(now, isRound) {
 			running.Go(func() { m.exchangeWith(ctx, id) })
 		}
-		m.updateClockBounds()
+		m.refreshClocks()
 		if skew, peers := m.wallSkew(); peers >= 2 || peers > 0 && m.cfg.Members.View().IsReplica() {
 			m.cfg.Replica.Time.SetSkew(skew)
 		}

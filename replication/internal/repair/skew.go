@@ -30,6 +30,8 @@ type peerClock struct {
 	// at lastAt.
 	ahead, lastAhead    time.Duration
 	confirmedAt, lastAt replica.Reading
+	// hasWall is set if ahead was confirmed since the peer was last silent.
+	hasWall bool
 	// askedAs is the peer's role when the latest exchange started, and measuredAs is the same for the
 	// latest exchange that succeeded.
 	askedAs, measuredAs peerRole
@@ -136,12 +138,27 @@ func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading
 	m.boundClocks(local)
 }
 
-// updateClockBounds renews the range of the members' clocks between exchanges.
-func (m *Monitor) updateClockBounds() {
+// refreshClocks updates the state that is derived from the clocks between exchanges.
+func (m *Monitor) refreshClocks() {
 	local := m.cfg.Replica.Time.Read()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.cfg.Replica.ReviseUnknownTime()
 	m.boundClocks(local)
+	m.reportWallOffsets()
+}
+
+// reportWallOffsets reports the confirmed wall clocks of the members that respond. The caller holds m.mu.
+func (m *Monitor) reportWallOffsets() {
+	view := m.cfg.Members.View()
+	var offsets []time.Duration
+	for id, p := range m.byID {
+		p.clock.hasWall = p.clock.hasWall && !p.isSilent()
+		if p.clock.hasWall && view.Counts(id) {
+			offsets = append(offsets, p.clock.ahead)
+		}
+	}
+	m.cfg.Replica.Time.SetWallOffsets(view, offsets)
 }
 
 // boundClocks reports the clocks of the recently measured members, from which the expiry margin is
@@ -256,7 +273,7 @@ func (m *Monitor) followMembers(local replica.Reading) {
 // clock must not have been set between them. Requests right after a pause are ignored, because repeated
 // pauses can delay two of them equally. The caller holds m.mu.
 func (m *Monitor) recordWall(p *peer, wall time.Time) {
-	if p.clock.at == (replica.Reading{}) {
+	if p.clock.bounds.IsZero() {
 		return
 	}
 	local := m.cfg.Replica.Time.Read()
@@ -269,6 +286,7 @@ func (m *Monitor) recordWall(p *peer, wall time.Time) {
 	}
 	if (ahead-p.clock.lastAhead).Abs() <= replica.ExpiryMargin && !local.WallSteppedSince(p.clock.lastAt) {
 		p.clock.ahead = ahead
+		p.clock.hasWall = true
 		p.clock.confirmedAt = local
 	}
 	p.clock.lastAhead = ahead

@@ -36,6 +36,11 @@ type ClusterTime struct {
 	members ClockRange
 	// skew is how far the median wall clock is ahead of this node's, or 0 if that is unknown.
 	skew time.Duration
+	// agreedAhead is the result of AgreedOffset, and hasWallMajority is set while a majority supports it.
+	agreedAhead     time.Duration
+	hasWallMajority bool
+	// wasWallSet and wasKnown record the events that Replica.ReviseUnknownTime depends on.
+	wasWallSet, wasKnown bool
 	// isAgreed is the result of IsAgreed.
 	isAgreed bool
 	// isFollower is true on a replica; see SetFollower.
@@ -52,23 +57,28 @@ const maxReadTime = time.Millisecond
 func openClusterTime(cfg Config, saved savedTime) *ClusterTime {
 	// Round strips the monotonic reading, so that the time is comparable with other nodes' clocks.
 	readWall := func() time.Time { return cfg.Now().Round(0) }
-	t := &ClusterTime{wall: readWall, uptime: cfg.Uptime, ahead: saved.ahead}
-	local := t.Read()
-	wall := local.Wall
-	uptime := local.Up
+	t := &ClusterTime{wall: readWall, uptime: cfg.Uptime, ahead: saved.ahead, agreedAhead: saved.agreedAhead}
+	uptime := t.uptime()
 	if cfg.Boot != noBoot && saved.boot == cfg.Boot && uptime >= saved.uptime {
 		t.base = saved.at.Add(-saved.uptime)
 		t.isAgreed = true
 		t.steady.reset(t.base, uptime)
 		return t
 	}
-	now := wall.Add(-saved.ahead)
-	if now.Before(saved.at) { // for example, on a machine without a battery-backed clock
-		now = saved.at
-	}
-	t.setAhead(now.Add(-uptime), wall.Sub(now))
-	t.steady.reset(t.base, uptime)
+	t.estimate(saved.ahead, saved.at)
 	return t
+}
+
+// estimate sets the cluster time from a wall clock that is assumed to be ahead by the given duration, but not
+// to a time before earliest. The caller holds t.mu.
+func (t *ClusterTime) estimate(ahead time.Duration, earliest time.Time) {
+	local := t.Read()
+	now := local.Wall.Add(-ahead)
+	if now.Before(earliest) { // for example, on a machine without a battery-backed clock
+		now = earliest
+	}
+	t.setAhead(now.Add(-local.Up), local.Wall.Sub(now))
+	t.steady.reset(t.base, local.Up)
 }
 
 // Reading is a simultaneous reading of this machine's wall clock and uptime.
@@ -215,7 +225,7 @@ func (t *ClusterTime) IsAgreed() bool {
 
 // followWall returns by how much the wall clock was set since the last call. A change of up to
 // ExpiryMargin counts as an adjustment by NTP: the local clock follows it, and followWall returns
-// 0. A larger change does not affect the cluster time.
+// 0. A larger change does not affect the cluster time, except through Replica.ReviseUnknownTime.
 func (t *ClusterTime) followWall() (set time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -229,6 +239,7 @@ func (t *ClusterTime) followWall() (set time.Duration) {
 		return 0
 	}
 	t.skew = 0
+	t.wasWallSet = true
 	t.setAhead(t.base, t.ahead+set)
 	return set
 }
