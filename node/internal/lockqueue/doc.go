@@ -5,6 +5,9 @@
 // the cost of a turn does not depend on the number of waiters. Two other kinds of request act without
 // being first: one whose wait is over, and a retry whose ID already holds the lock.
 //
+// All requests for a lock share one observation of its holder. It outlasts them by a minute, so that a
+// client that polls replaces a dead holder as soon as a waiter would.
+//
 // The package starts no goroutines, and keeps nothing that safety depends on. A client whose node
 // fails repeats its request on another node, with the time that it has waited.
 //

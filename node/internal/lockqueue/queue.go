@@ -1,17 +1,13 @@
 package lockqueue
 
 import (
-	"cmp"
+	"container/list"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/lockstate"
 )
-
-// lingerTime is how long an empty queue keeps its observation of a holder. A client can therefore
-// replace a dead holder with several waits that are shorter than the TTL.
-const lingerTime = 5 * time.Second
 
 // Replica is the node's copy of the data. Package replication implements it and documents its methods.
 type Replica interface {
@@ -23,17 +19,22 @@ type Replica interface {
 type Queues struct {
 	replica Replica
 
-	mu    sync.Mutex // guards byKey and all fields of its queues
+	mu    sync.Mutex // guards the fields below and all fields of the queues
 	byKey map[string]*queue
+	idle  list.List // the queues without requests, least recently used first
 }
 
 // queue is the state of one lock.
 type queue struct {
-	waiters []*waiter // in order of arrival
-	seen    lockstate.Observation
+	key      string
+	requests int       // in progress, including those without a wait
+	waiters  []*waiter // in order of arrival
+	seen     lockstate.Observation
 	// holder is the last holder that the present waiters have seen, or nil.
 	holder *lockstate.Holder
-	linger *time.Timer // removes the empty queue; may be nil
+	// While the queue has no requests, idle is its entry in Queues.idle, and linger removes it.
+	idle   *list.Element
+	linger *time.Timer
 }
 
 // New returns empty queues.
@@ -57,17 +58,14 @@ func (qs *Queues) Cancel(key, id string) {
 }
 
 // enter adds w to the queue of its key. A request without a wait only shares the queue's observation.
+// The caller must call leave and then release.
 func (qs *Queues) enter(w *waiter) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
-	q := cmp.Or(qs.byKey[w.Key], new(queue))
+	q := qs.retain(w.Key)
 	w.queue = q
 	if w.isOverdue() {
 		return
-	}
-	qs.byKey[w.Key] = q
-	if q.linger != nil {
-		q.linger.Stop()
 	}
 	at := len(q.waiters)
 	for at > 0 && w.Claim.Client.Since.Before(q.waiters[at-1].Claim.Client.Since) {
@@ -77,7 +75,7 @@ func (qs *Queues) enter(w *waiter) {
 }
 
 // leave removes w from its queue, and reports whether it was the last waiter.
-func (qs *Queues) leave(w *waiter, isGranted bool) (wasLast bool) {
+func (qs *Queues) leave(w *waiter) (wasLast bool) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
 	q := w.queue
@@ -86,21 +84,10 @@ func (qs *Queues) leave(w *waiter, isGranted bool) (wasLast bool) {
 		return false
 	}
 	q.waiters = slices.Delete(q.waiters, at, at+1)
-	switch {
-	case len(q.waiters) > 0:
+	if len(q.waiters) > 0 {
 		q.waiters[0].signal()
-	case isGranted || q.seen.Holder() == nil:
-		delete(qs.byKey, w.Key)
-	default:
+	} else {
 		q.holder = nil
-		key := w.Key // the timer must not retain the request
-		q.linger = time.AfterFunc(lingerTime, func() {
-			qs.mu.Lock()
-			defer qs.mu.Unlock()
-			if qs.byKey[key] == q && len(q.waiters) == 0 {
-				delete(qs.byKey, key)
-			}
-		})
 	}
 	return len(q.waiters) == 0
 }

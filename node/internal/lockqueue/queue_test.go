@@ -37,13 +37,13 @@ type testbed struct {
 // simulate runs test in fake time, and then checks that the nodes keep nothing.
 func simulate(t *testing.T, test func(*testbed)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &testbed{T: t, value: []byte(`{"token":7}`), followers: make(map[chan struct{}]bool)}
+		b := &testbed{T: t, value: []byte(`{"token":7}` + "\n"), followers: make(map[chan struct{}]bool)}
 		b.nodes = [3]*Queues{New(b), New(b), New(b)}
 		test(b)
 		time.Sleep(lingerTime)
 		synctest.Wait()
 		for _, n := range b.nodes {
-			if len(n.byKey)+len(b.followers) > 0 || b.isolation == nil && strings.Contains(string(b.value), "waiting") {
+			if len(n.byKey)+n.idle.Len()+len(b.followers) > 0 || b.isolation == nil && strings.Contains(string(b.value), "waiting") {
 				t.Errorf("%d queues and %d followers are left, and the value is %s", len(n.byKey), len(b.followers), b.value)
 			}
 		}

@@ -71,9 +71,10 @@ func (qs *Queues) Acquire(ctx context.Context, r Request) (grant Grant, err erro
 	qs.enter(w)
 	defer func() {
 		isWritable := err == nil || errors.Is(err, errkind.ErrLockHeld) || errors.Is(err, context.Canceled)
-		if qs.leave(w, err == nil) && isWritable {
+		if qs.leave(w) && isWritable {
 			w.withdraw()
 		}
+		qs.release(w.queue, err == nil)
 	}()
 	return w.await(ctx)
 }

@@ -73,6 +73,13 @@ func (o Observation) After(s State) Observation {
 	return o
 }
 
+// Compact returns o with only the fields that are needed to replace its holder, which must not be nil.
+func (o Observation) Compact() Observation {
+	h := o.state.Holder
+	o.state = State{Place: Place{o.state.Token, &Holder{ID: h.ID, TTL: h.TTL, Renewals: h.Renewals}}}
+	return o
+}
+
 // IsSameRenewal reports whether a and b have the same ID and count of renewals, or are both nil.
 func IsSameRenewal(a, b *Holder) bool {
 	return a == b || a != nil && b != nil && a.ID == b.ID && a.Renewals == b.Renewals
