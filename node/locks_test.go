@@ -225,7 +225,7 @@ func TestErrorsPointToTheIntendedRoute(t *testing.T) {
 func TestLostRaceOfAnOlderLockClientRequestsATurn(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
-	outdated := fmt.Sprintf(`"%v"`, n.put(t, "job", `{"token":7}`).Version)
+	outdated := fmt.Sprintf(`"%v"`, n.put(t, "job", `{"token":7}`+"\n").Version)
 	n.wantResponse(t, adminToken, "POST /-/locks/job", "200")
 	const attempt = `{"token":8,"holder":{"id":"A","host":"h","pid":1,"since":"2026-01-01T00:00:00Z","ttl":"15s","renewals":0}}` + "\n"
 	for _, body := range []string{`{"token":8}` + "\n", `{"token":8,"holder":{}}`, strings.Replace(attempt, ":0}", ":1}", 1), attempt} {
@@ -277,4 +277,58 @@ func BenchmarkWaitingRequests(b *testing.B) {
 			}
 		})
 	}
+}
+
+func TestReleasedLockExpiresAfterItsTTLAndItsToken(t *testing.T) {
+	t.Parallel()
+	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+		n := run(t, Config{AnyKeys: true})
+		prepare(n)
+		c := n.lockClient(t)
+		for key, row := range map[string]struct{ storedAhead, want time.Duration }{
+			"9/new":   {0, 41 * time.Minute},
+			"9/old":   {-time.Hour, 41 * time.Minute},
+			"9/ahead": {2 * time.Hour, 121 * time.Minute},
+		} {
+			began := time.Now()
+			if row.storedAhead != 0 {
+				n.ask(t, "PUT", "/"+key, fmt.Sprintf(`{"token":%d}`, began.Add(row.storedAhead).UnixMicro()))
+			}
+			grant := n.acquireLock(t, key+"?ttl=40m")
+			n.ask(t, "DELETE", "/-/locks/"+key+"?holder="+grant.Holder, "")
+			value, _, err := c.Get(t.Context(), key, client.Default)
+			if err != nil || value.Ends.Sub(began) < row.want-2*time.Second || time.Until(value.Ends) > row.want+time.Second {
+				t.Errorf("%s: got %s, which expires at %v, and %v; want a TTL of %v", key, value.Data, value.Ends, err, row.want)
+			}
+		}
+		semaphore, err := c.Lock(t.Context(), "9/semaphore", client.LockConfig{Holders: 2})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := semaphore.Unlock(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		n.dialAtomic(t).want("ttl semaphore", "-1")
+	})
+}
+
+func TestLockingLeavesOtherJSONAlone(t *testing.T) {
+	t.Parallel()
+	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+		n := run(t, Config{AnyKeys: true})
+		prepare(n)
+		for record, holders := range map[string]int{
+			`{"user":"ann","token":482913}`: 1,
+			`{"token":482913}`:              1,
+			`{"places":[{"city":"Oslo"}]}`:  2,
+		} {
+			n.ask(t, "PUT", "/9/ann", record)
+			response := n.ask(t, "POST", "/-/locks/9/ann", "")
+			_, err := n.lockClient(t).Lock(t.Context(), "9/ann", client.LockConfig{Holders: holders, NoWait: true})
+			after := n.ask(t, "GET", "/9/ann", "")
+			if !strings.Contains(response, "not-a-lock") || !errors.Is(err, client.ErrNotLock) || after != "200 "+record {
+				t.Errorf("%s: got %s and %v, and then the value %s", record, response, err, after)
+			}
+		}
+	})
 }

@@ -111,6 +111,10 @@ func (f *fakeCoordinator) UpdateUnbatched(
 	return f.Update(ctx, key, level, change)
 }
 
+func (f *fakeCoordinator) AgreedWall() (time.Time, time.Duration, bool) {
+	return time.Unix(0, 0).Add(f.sinceEpoch), 0, true
+}
+
 func (f *fakeCoordinator) ExpiryAfter(ttl time.Duration) (int64, error) {
 	return (f.sinceEpoch + ttl).Milliseconds(), f.noTime
 }

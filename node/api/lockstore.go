@@ -37,12 +37,10 @@ func (l lockStore) Update(ctx context.Context, change func(*lockstate.State) boo
 	}
 	var rejection error
 	update := access.Update{Key: l.key, Change: func(current replication.Record) (next replication.Record, write bool) {
-		s, rejection = parseLock(current)
-		if rejection != nil || !change(&s) {
-			return next, false
+		if s, rejection = parseLock(current); rejection == nil {
+			next, write, rejection = l.apply(&s, current, change)
 		}
-		next, rejection = l.encode(s, current)
-		return next, rejection == nil
+		return next, write
 	}}
 	write := func(ctx context.Context) (replication.Receipt, error) { return l.api.Coordinator.Update(ctx, update) }
 	_, err = l.api.limitUpdate(l.w, l.r.WithContext(ctx), l.key, write)
@@ -68,17 +66,34 @@ func (l lockStore) updateOwn(id string, change func(*lockstate.State)) (lockstat
 	return s, err
 }
 
-// encode returns the record with s that replaces current.
-func (l lockStore) encode(s lockstate.State, current replication.Record) (next replication.Record, err error) {
-	next = replication.Record{ContentType: lockstate.ContentType, Ends: current.Ends}
+// apply applies change to s, the lock in current, and returns the record that replaces current.
+func (l lockStore) apply(
+	s *lockstate.State, current replication.Record, change func(*lockstate.State) bool,
+) (next replication.Record, write bool, err error) {
+	now, timeErr := l.api.Coordinator.ExpiryAfter(0)
+	wall, offset, isWallCurrent := l.api.Coordinator.AgreedWall()
+	s.TokenTime = wall
+	stored := s.Token
+	if current.Version.IsZero() || current.Deleted {
+		stored = 0
+		s.Token = wall.UnixMicro()
+		current.Ends = now // even a write that only lists waiters creates a key that expires
+	}
+	switch {
+	case !change(s):
+		return next, false, nil
+	case timeErr != nil && (s.IsRenewed() || stored == 0):
+		return next, false, timeErr
+	case s.Token != stored && !isWallCurrent:
+		return next, false, errkind.Errorf(replication.ErrClusterTimeUnknown, "This node cannot issue a fencing "+
+			"token until it has compared its clock with a majority. Retry in a few seconds, or use another node.")
+	}
+	next = replication.Record{ContentType: lockstate.ContentType, Ends: s.KeyExpiry(current.Ends, now, offset)}
 	next.Value, err = s.Encode()
 	if size := len(next.Value); size > len(current.Value) && int64(size) > l.api.maxValueFor(l.key) {
-		return next, errkind.Errorf(errkind.ErrTooLarge, "The lock needs %d bytes, which exceeds --max-value.", size)
+		err = errkind.Errorf(errkind.ErrTooLarge, "The lock needs %d bytes, which exceeds --max-value.", size)
 	}
-	if ttl, keep := s.KeyTTL(); err == nil && !keep {
-		next.Ends, err = l.api.expiryAfter(ttl)
-	}
-	return next, err
+	return next, err == nil, err
 }
 
 // announceDirectClient requests a turn for a lock client whose conditional write of value has failed

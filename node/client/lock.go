@@ -138,8 +138,9 @@ func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, 
 // Token returns the fencing token, which is higher than the tokens of all earlier holders of the
 // same place (see [Lock.Place]). It is the time in microseconds at which the lock was acquired, or
 // the previous token plus one if that is higher. Tokens therefore keep increasing even if the key
-// is deleted or restored from a backup, unless the clock of the granting node is behind. With several
-// holders, or without the lock routes, the clock of the next holder is used.
+// expires, is deleted or is restored from a backup, unless the clock is behind the last token. Nodes use
+// the time on which most members agree. With several holders, or without the lock routes, the clock of
+// the next holder is used.
 func (l *Lock) Token() int64 { return l.token }
 
 // Place returns the slot that this process holds, from 1 to [LockConfig].Holders. No two processes

@@ -27,7 +27,7 @@ type LockProcess struct {
 // LockList lists the processes that hold or wait for a lock.
 type LockList struct {
 	// Places is the number of processes that can hold the lock concurrently. It is 0 if the lock
-	// has never been held.
+	// has never been held, or its key has expired.
 	Places  int           `json:"places"`
 	Holders []LockProcess `json:"holders"`
 	// Waiting lists up to 20 of the processes that wait for a lock with several places. A process

@@ -93,7 +93,7 @@ func TestALockForSeveralIsNoPlainLock(t *testing.T) {
 		t.Errorf("with another number while it is free: got %+v, %v", fewer, err)
 	}
 	unlock(t, fewer)
-	k.change(`{"token":7}`)
+	k.change(`{"token":7}` + "\n")
 	if _, err := lockPlace(t, c, 3, time.Hour); !errors.Is(err, client.ErrNotLock) {
 		t.Errorf("a plain lock: got %v", err)
 	}

@@ -203,7 +203,7 @@ func TestALockWhoseAnswerWasLostIsHeld(t *testing.T) {
 func TestWhoGivesUpDoesNotGetTheLockLater(t *testing.T) {
 	for name, before := range map[string]string{
 		"no value":      "",
-		"free":          `{"token":7}`,
+		"free":          `{"token":7}` + "\n",
 		"a dead holder": `{"token":7,"awaited":true,"holder":{"id":"dead","ttl":"1ms"}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -227,7 +227,7 @@ func TestWhoGivesUpDoesNotGetTheLockLater(t *testing.T) {
 // Without waiters, the key expires after its holder has died. The key of a free lock does not
 // expire.
 func TestALockThatNobodyWaitsForEndsByItself(t *testing.T) {
-	for ttl, want := range map[time.Duration]string{time.Second: "1m1s", time.Hour: "2h0m0s"} {
+	for ttl, want := range map[time.Duration]string{time.Second: "1m1s", time.Hour: "1h1m0s"} {
 		k, c := newKey(t)
 		l := lock(t, c, ttl)
 		if got := k.lives(); got != want {
@@ -303,8 +303,8 @@ func TestFencingTokenGrowsWhenTheStoredOneIsOutdatedOrAhead(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, _ *machine, c *client.Client) {
 		first := lock(t, c, time.Second)
 		unlock(t, first)
-		time.Sleep(time.Second) // fake time
-		k.change(`{"token":7}`) // as after a restore
+		time.Sleep(time.Second)        // fake time
+		k.change(`{"token":7}` + "\n") // as after a restore
 		next := lock(t, c, time.Second)
 		unlock(t, next)
 		if next.Token() <= first.Token() {

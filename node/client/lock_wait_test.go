@@ -36,7 +36,7 @@ func TestALockIsWaitedForThroughAnOutage(t *testing.T) {
 		k.change(held)
 		time.AfterFunc(5*time.Second, m.stop)
 		time.AfterFunc(5*time.Minute, m.start)
-		time.AfterFunc(6*time.Minute, func() { k.change(`{"token":7}`) })
+		time.AfterFunc(6*time.Minute, func() { k.change(`{"token":7}` + "\n") })
 		began := time.Now()
 		l := lock(t, c, time.Hour)
 		if took := time.Since(began); took < 6*time.Minute || took > 6*time.Minute+time.Second || l.Token() <= 7 {

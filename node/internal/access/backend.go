@@ -33,6 +33,8 @@ type Backend interface {
 type ClusterStatus interface {
 	// ExpiryAfter returns the expiry time for a TTL that starts now.
 	ExpiryAfter(ttl time.Duration) (int64, error)
+	// AgreedWall returns the wall time on which the members agree, and its offset from the cluster time.
+	AgreedWall() (wall time.Time, offset time.Duration, isCurrent bool)
 	// ConflictStats returns the totals of this node's conflicting values.
 	ConflictStats() replication.ConflictStats
 	// WriterName returns the name of the node that coordinated a write, or "" if it is unknown.

@@ -22,7 +22,7 @@ const (
 
 func stateWith(t *testing.T, fields string) State {
 	t.Helper()
-	s, err := ParseFor(1, []byte(strings.TrimSuffix(`{"token":7,`+fields, ",")+"}"))
+	s, err := ParseFor(1, []byte(strings.TrimSuffix(`{"token":7,`+fields, ",")+"}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func TestClaimsNeverReplaceALiveHolderAndKeepTheValueSmall(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		steps := rapid.SliceOfN(rapid.IntRange(0, 1<<20), 50, 200).Draw(r, "steps")
 		synctest.Test(t, func(t *testing.T) {
-			text := []byte(`{"token":7}`)
+			text := []byte(`{"token":7}` + "\n")
 			var seen [13]Observation
 			var heldUntil time.Time
 			for _, n := range steps {

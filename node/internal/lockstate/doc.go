@@ -13,7 +13,12 @@
 //     later renewal uses again.
 //   - Each write that restarts a TTL changes the count. Nodes start it at a random number, because
 //     clients may reuse an ID.
-//   - Only a grant or a renewal extends the life of a held lock's key.
+//   - Only a grant or a renewal extends the life of a held lock's key. The key outlives the TTL by at
+//     least a minute. Its expiry time never shortens an observation, because a clock error of seconds
+//     could then give two holders.
+//   - A node takes tokens from the wall time on which the members agree, and lets a free lock's key expire
+//     only a minute after that time has passed the token. A direct client takes tokens from its own clock,
+//     so it removes the key's TTL when it releases the lock.
 //   - State.Waiting and State.Awaited are hints. They delay a grant for a bounded time, and never
 //     allow one.
 //

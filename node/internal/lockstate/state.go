@@ -1,6 +1,8 @@
 package lockstate
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,14 +16,10 @@ var ErrNotLock = errors.New("the key's value is not a lock")
 // ContentType is the content type of a lock's value.
 const ContentType = "application/json"
 
-// expiryDelay is the minimum time for which a lock's key outlives the TTL of its holder.
-// Waiting processes take over before then. If there are none, the key expires, so that later
-// processes find the lock free. Nodes of release 1.0.0 expire keys by their own clocks, whose error
-// must be below this delay.
-const expiryDelay = time.Minute
+// minTimestamp and maxTimestamp are the tokens of the years 2001 and 2286.
+const minTimestamp, maxTimestamp = 1e15, 1e16
 
-// State is the JSON value of a lock. It is kept while the lock is free, so that tokens keep
-// increasing.
+// State is the JSON value of a lock. Parse rejects unknown fields, so adding one is a format change.
 //
 // A semaphore has Places and no top-level Token. Older clients, which support only a single holder,
 // therefore reject it.
@@ -35,6 +33,8 @@ type State struct {
 	// it acquires a slot, so that processes that have exited do not stay in it.
 	Waiting []Holder `json:"waiting,omitempty"`
 
+	// TokenTime is the time from which Grant takes a token. Zero means the clock of this process.
+	TokenTime time.Time `json:"-"`
 	// isRenewed is set by Grant and Renew. No other change may extend the life of a dead holder's key.
 	isRenewed bool
 }
@@ -55,12 +55,32 @@ func New(holders int) State {
 	return State{Places: slices.Repeat([]Place{first}, holders)}
 }
 
-// Parse parses the value of a lock. The error is ErrNotLock.
+// Parse parses the value of a lock. It returns ErrNotLock for other data, which a write would destroy.
 func Parse(text []byte) (s State, err error) {
-	if json.Unmarshal(text, &s) != nil || (s.Token == 0) == (len(s.Places) == 0) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if decoder.Decode(&s) != nil || len(bytes.TrimSpace(text[decoder.InputOffset():])) > 0 || !s.isLock(text) {
 		return State{}, fmt.Errorf("%w; use another name", ErrNotLock)
 	}
 	return s, nil
+}
+
+// isLock reports whether s, which was decoded from text, has the form that all releases write.
+func (s *State) isLock(text []byte) bool {
+	for _, p := range s.AllPlaces() {
+		if p.Token <= 0 || p.Holder != nil && (p.Holder.ID == "" || p.Holder.TTL <= 0) {
+			return false
+		}
+	}
+	if len(s.Places) > 0 {
+		return s.Place == Place{}
+	}
+	if s.Holder != nil || s.Awaited || len(s.Waiting) > 0 || s.Token >= minTimestamp && s.Token < maxTimestamp {
+		return true
+	}
+	// A value such as {"token":482913} is a lock only if it was written with a clock that was never set.
+	encoded, _ := s.Encode() // after an error it differs from text
+	return bytes.Equal(encoded, text)
 }
 
 // ParseFor parses the value of a lock for the given number of holders. If the lock is
@@ -124,23 +144,13 @@ func (s *State) Encode() ([]byte, error) {
 	return append(text, '\n'), err
 }
 
-// KeyTTL returns the TTL of the key after a write, or 0 for none. The key expires expiryDelay or
-// more after all holders have lost the lock. If keep is true, the write must instead preserve the
-// key's expiry time.
-func (s *State) KeyTTL() (ttl time.Duration, keep bool) {
-	for _, p := range s.AllPlaces() {
-		if p.Holder != nil {
-			own := time.Duration(p.Holder.TTL)
-			ttl = max(ttl, own+max(own, expiryDelay))
-		}
-	}
-	return ttl, s.isHeld() && !s.isRenewed
-}
+// IsRenewed reports whether Grant or Renew has restarted a TTL since s was parsed.
+func (s *State) IsRenewed() bool { return s.isRenewed }
 
 // Grant assigns the slot p of s to h, with a new fencing token.
 func (s *State) Grant(p *Place, h Holder) {
 	// The stored token may be outdated if the key was restored from a backup.
-	p.Token = max(p.Token+1, time.Now().UnixMicro())
+	p.Token = max(p.Token+1, cmp.Or(s.TokenTime, time.Now()).UnixMicro())
 	p.Holder = h.StartingNow()
 	s.isRenewed = true
 }
