@@ -105,8 +105,9 @@ func (tx *Tx) get(key string) *item {
 	if it.Ends == 0 {
 		return it
 	}
-	tx.requireTime()
 	switch {
+	case tx.now.IsInDoubt(it.Ends):
+		tx.Abort(replication.ErrClusterTimeUnknown)
 	case tx.now.CanExpire(it.Ends):
 		tx.write(it, Value{})
 		it.cause = version.ByExpiry
@@ -127,10 +128,11 @@ func (tx *Tx) requireTime() {
 // Put replaces the value of a key, or deletes the key if v does not exist.
 func (tx *Tx) Put(key string, v Value) {
 	tx.authorize(Policy.CheckWrite, key)
-	if v.Ends != 0 {
+	it := tx.load(key)
+	if v.Ends != 0 && v.Ends != it.Ends {
 		tx.requireTime()
 	}
-	if it := tx.load(key); v.Exists || it.Exists {
+	if v.Exists || it.Exists {
 		tx.write(it, v)
 		tx.changesHead = true
 	}
