@@ -20,3 +20,10 @@ func (n *Node) hasExpiringValues() bool {
 	}
 	return false
 }
+
+// isTimeUnknown reports whether this node has caught up but does not know the cluster time. Readiness ignores
+// that state, because it can affect all members that have survived a power failure.
+func (n *Node) isTimeUnknown() bool {
+	_, isKnown := n.replication.Replica.ClusterTime()
+	return !isKnown && n.replication.Replica.CheckSynced() == nil
+}

@@ -42,6 +42,7 @@ func (n *Node) createStatus() {
 		HasStoredTokens:     n.storedTokens.HasTokens,
 		ExpiryLag:           n.replication.ExpiryLag,
 		ClockUnsynchronised: n.reliesOnOwnClock,
+		TimeUnknown:         n.isTimeUnknown,
 		TLS:                 n.certificate != nil,
 		Exposed:             n.cfg.isExposed(),
 		Index:               n.index.Usage,

@@ -242,6 +242,14 @@ var settingProblems = []struct {
 			"Otherwise generate a token and start the nodes with --token-file:",
 		Command: CreateTokenFile,
 	}},
+	{func(v *client.Members) bool { return v.TimeUnknown }, Problem{
+		Code: CodeTimeUnknown,
+		Word: OK,
+		What: "Locks and writes with a TTL fail on %s: the cluster time is unknown, " +
+			"because no other member's clock has agreed since the machine booted.",
+		Do:      "Correct the clocks, or start the members that are down. To check a machine's clock:",
+		Command: "timedatectl status",
+	}},
 	{func(v *client.Members) bool { return v.ClockAlone }, Problem{
 		Code: CodeClockUnsynchronized, Word: OK, What: "The clock of %s is not synchronised: " + ClockRisk + ".",
 		Do:      "Run an NTP client such as chrony. To check whether the clock is synchronised:",

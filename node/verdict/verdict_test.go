@@ -244,6 +244,10 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 		{"damaged", func(m *client.Members) { m.Disk.Damaged = 2 }, Degraded, "b cannot read 2 of its records.", "snakes events --server http://10.0.0.2:9000"},
 		{"exposed", func(m *client.Members) { m.Exposed = true }, Insecure, "Any client that can connect to b can read and write all keys.", "snakes secret secret.txt"},
 		{
+			"unknown time", func(m *client.Members) { m.TimeUnknown = true }, OK,
+			"Locks and writes with a TTL fail on b: the cluster time is unknown, because no other member's clock has agreed since the machine booted.", "timedatectl status",
+		},
+		{
 			"clock alone", func(m *client.Members) { m.ClockAlone = true }, OK,
 			"The clock of b is not synchronised: if the clock is wrong after all machines have been powered off, keys with a TTL expire too early or too late.", "timedatectl",
 		},

@@ -102,6 +102,8 @@ type Reporter struct {
 	// ClockUnsynchronised reports whether this node stores values with a TTL while its clock is not
 	// synchronised.
 	ClockUnsynchronised func() bool
+	// TimeUnknown reports whether this node has caught up but does not know the cluster time. It may be nil.
+	TimeUnknown func() bool
 	// Index returns the memory use of the index. ExpiryLag returns the time since the oldest value
 	// that is awaiting removal expired. Either may be nil.
 	Index     func() client.Index

@@ -43,6 +43,7 @@ func (r *Reporter) View() client.Members {
 		Differs:       r.Syncer.HasDiverged(),
 	}
 	body.BootstrapWaiting = s.Waiting != ""
+	body.TimeUnknown = r.TimeUnknown != nil && r.TimeUnknown()
 	body.WantsReplica = r.WantsReplica
 	body.SkippedSeeds = s.SkippedSeeds
 	body.ForeignNodes = s.Foreign
