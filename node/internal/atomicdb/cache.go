@@ -22,8 +22,8 @@ type item struct {
 	cause version.Cause
 	// isHidden is set if the key has a live record that counts as missing.
 	isHidden bool
-	// isUnreadable is set if the key exists, but Value lacks its content because the record is corrupt. Such
-	// an item is never reused, because the record may be repaired at any time.
+	// isUnreadable is set if the key exists, but Value lacks its content because the record is corrupt or about
+	// to be deleted. Such an item is never reused, because the record may be repaired at any time.
 	isUnreadable bool
 	// epoch is the cache's epoch in which the item was current.
 	epoch uint64

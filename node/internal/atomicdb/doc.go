@@ -35,6 +35,7 @@
 //     owner even without a rival, so that rare and distant writers need no round (forwardplan.go, distant.go).
 //   - An entry that changes only an expiry time may omit its value (omit.go).
 //   - A transaction whose file is slow to arrive has a miss. It waits outside the lane, and runs again (prefetch.go).
+//     With many such files, it gets a preload, after which it deletes them without reading (preload.go, delete.go).
 //
 // # Other terms of the engine
 //

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/replication"
 )
 
 // Engine runs the transactions of all atomic databases on this node, with one lane for each. It is safe for
@@ -79,8 +80,8 @@ type Transaction struct {
 	Run func(tx *Tx) error
 	// ReadOnly is a hint that Run does not write. For a Portable, it means that repeating Run is harmless.
 	ReadOnly bool
-	// Keys has the keys that Run is known to read, as a hint for loading their files. It is never called during
-	// Run. If it is nil, as it must be for a waiter, the lane waits for all files of the transaction.
+	// Keys has the keys that Run is known to read, as a hint for loading their files. If it is nil, as it must be
+	// for a waiter, the lane waits for all files of the transaction.
 	Keys KeySource
 	// Portable is nil unless the owner of the database may run the transaction instead of this node.
 	Portable Portable
@@ -118,6 +119,8 @@ type Transaction struct {
 	hasWaited bool
 	// misses counts the runs that have been aborted for a file.
 	misses uint16
+	// preloaded is nil before Engine.preload. It then describes the local records that are not the root of a tree.
+	preloaded map[string]replication.Meta
 	// isCounted is set once its keys have been sampled.
 	isCounted bool
 	// isRemote is set if another node has forwarded it. earned is then the allowance that it takes back.

@@ -71,7 +71,9 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 func (e *Engine) awaitTurn(caller context.Context, number int, last, next *request) (err error) {
 	t := next.transactions[0]
 	time.Sleep(last.delay) // zero unless the round has postponed the transaction
-	if file, ok := t.Err.(miss); ok {
+	if (isMiss(t.Err) || t.Err == errNeedsExclusive) && t.needsPreload(e.cfg.Replica.Store) {
+		e.preload(t)
+	} else if file, ok := t.Err.(miss); ok {
 		e.loadKeys(maxLoadTime, next.transactions...)
 		<-file
 	}

@@ -56,6 +56,14 @@ func (e *Engine) RaiseStamp(ctx context.Context, number int, stamp int64) error 
 // ExceedLimit aborts the transaction as if it had read too much.
 func (tx *Tx) ExceedLimit() { tx.chargeRead(tx.round.maxRead + 1) }
 
+// KeptBytes returns the size of the old values that the round keeps in memory.
+func (tx *Tx) KeptBytes() (bytes int) {
+	for _, it := range tx.read {
+		bytes += len(it.Bytes) + len(it.recorded.value) + len(tx.round.records[it.key].Value)
+	}
+	return bytes
+}
+
 // IgnoreMissedHeads continues the coverage with the base of the round.
 func (tx *Tx) IgnoreMissedHeads() {
 	if c := tx.round.coverage; c != nil && c.head != nil {

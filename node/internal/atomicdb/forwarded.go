@@ -171,8 +171,8 @@ func (r *round) runStages(stages [][]*remoteTransaction) ([]outcome, error) {
 			if err := r.runTransaction(&t.Transaction); err != nil {
 				return nil, err
 			}
-			// A miss is handed back when time runs short, because only its own node can renew the deadline.
-			if isMiss(t.Err) && replication.TimeLeft(r.ctx) > 2*minTimeLeft {
+			// A miss is handed back if the wait may outlast the deadline, which only its own node can renew.
+			if isMiss(t.Err) && replication.TimeLeft(r.ctx) > 2*minTimeLeft && !t.needsPreload(r.cfg.Replica.Store) {
 				break
 			}
 			if t.Err != nil {

@@ -29,6 +29,7 @@ type limits struct {
 	maxWrite, maxRead int64
 	// largeRounds is a semaphore for the rounds that use more than largeRound bytes.
 	largeRounds   chan struct{}
+	preloads      chan struct{} // a semaphore, see preloadSlots
 	exclusiveRuns exclusiveRuns
 	cached        atomic.Int64 // bytes in all caches
 }
@@ -40,6 +41,7 @@ func newLimits(cfg *Config) *limits {
 		maxWrite:      maxWrite,
 		maxRead:       max(maxWrite, min(readLimit, cfg.WorkBytes)),
 		largeRounds:   make(chan struct{}, max(1, min(8, cfg.WorkBytes/readLimit))),
+		preloads:      make(chan struct{}, preloadSlots),
 		exclusiveRuns: exclusiveRuns{slot: make(chan struct{}, 1), rejected: make(map[runName]rejectedRun)},
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 // portable is a transaction of the model that other nodes can run. Its results reach the client only as bytes.
 type portable struct {
+	keys       atomicdb.KeyList
 	request    string
 	isReadOnly bool
 	isVital    bool
@@ -51,7 +52,7 @@ func (p *process) decode(_ int, request []byte) (atomicdb.Remote, error) {
 	found, _ := p.w.portables.Load(string(request))
 	t := found.(*portable)
 	isVital := func() bool { return t.isVital }
-	return atomicdb.Remote{ReadOnly: t.isReadOnly, Keys: noKeys, IsVital: isVital, Run: func(tx *atomicdb.Tx) ([]byte, error) {
+	return atomicdb.Remote{ReadOnly: t.isReadOnly, Keys: t.keys, IsVital: isVital, Run: func(tx *atomicdb.Tx) ([]byte, error) {
 		p.w.count("forwarded runs")
 		return []byte(strings.Join(append([]string{"results"}, t.run(tx)...), ",")), nil
 	}}, nil

@@ -68,15 +68,18 @@ func (tx *Tx) readLocal(key string) (record, bool) {
 			return record{Key: key}, false
 		}
 	}
-	return r.readLocal(key)
+	began := time.Now()
+	local, isReadable := r.readLocal(key)
+	tx.chargeDiskTime(time.Since(began))
+	return local, isReadable
 }
 
 // mayMiss reports whether the transaction may leave its round. A long or large one stays, because repeating it for
-// every few files would delay the others more than an exclusive run does.
+// every few files would delay the others more than an exclusive run does. It leaves only for its preload.
 func (tx *Tx) mayMiss() bool {
 	t := tx.transaction
-	return t.Keys != nil && t.misses < maxMisses && !tx.round.isExclusive && tx.readBytes < largeRound &&
-		(tx.uses < usesPerCheck || time.Since(tx.began) < 2*maxRoundTime)
+	isShort := tx.readBytes < largeRound && (tx.uses < usesPerCheck || time.Since(tx.began) < 2*maxRoundTime)
+	return t.Keys != nil && t.misses < maxMisses && !tx.round.isExclusive && (isShort || tx.needsPreload())
 }
 
 // needsRollback reports whether the transaction may have changed the head or a cached value.

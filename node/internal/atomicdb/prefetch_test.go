@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 type coldFiles struct {
 	prefix string
 	wait   func() // is called during each read
+	// isUncached makes every read of a file slow, and not only the first one.
+	isUncached atomic.Bool
 
 	mu                   sync.Mutex // guards the fields below
 	cached               map[string]bool
@@ -72,7 +75,7 @@ func (v volume) Get(key string) (replication.Record, error) {
 		f.wait()
 		f.mu.Lock()
 		f.running--
-		f.cached[file] = true
+		f.cached[file] = !f.isUncached.Load()
 		f.mu.Unlock()
 	}
 	return v.Memory.Get(key)

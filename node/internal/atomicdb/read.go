@@ -10,6 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 const (
@@ -30,6 +31,11 @@ func (tx *Tx) load(key string) *item {
 		r.cache.add(it)
 		r.loadedBytes += it.size
 	}
+	return tx.noteRead(it)
+}
+
+// noteRead accounts for an item unless the transaction has used it before, and returns it.
+func (tx *Tx) noteRead(it *item) *item {
 	if it.readBy == tx.serial {
 		return it
 	}
@@ -38,7 +44,7 @@ func (tx *Tx) load(key string) *item {
 	tx.read = append(tx.read, it)
 	tx.largestRead = max(tx.largestRead, it.size)
 	tx.chargeRead(it.size + entryOverhead)
-	if len(tx.read) > exclusiveKeyLimit && r.isExclusive {
+	if len(tx.read) > exclusiveKeyLimit && tx.round.isExclusive {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
 			"A command, transaction or script may use at most %d keys and pages. Nothing was written.",
 			exclusiveKeyLimit))
@@ -48,7 +54,7 @@ func (tx *Tx) load(key string) *item {
 
 func (tx *Tx) chargeRead(bytes int64) {
 	tx.readBytes += bytes
-	tx.checkRead(tx.readBytes)
+	tx.checkRead(tx.readBytes - tx.freedBytes)
 }
 
 // ChargeMembers accounts for the memory of the members that the caller has just decoded from the value of key.
@@ -161,8 +167,12 @@ func (r *round) noteRecord(stored record) {
 	if !r.isDirect { // a direct read has only one pass
 		r.records[stored.Key] = stored
 	}
-	r.newest = max(r.newest, stored.Version.Wall)
-	if stored.Version.IsWriteBack() && stored.Version.Wall > r.base.stamp {
+	r.noteVersion(stored.Version)
+}
+
+func (r *round) noteVersion(v version.Version) {
+	r.newest = max(r.newest, v.Wall)
+	if v.IsWriteBack() && v.Wall > r.base.stamp {
 		r.hasSeenNewer = true
 	}
 }

@@ -57,6 +57,9 @@ type Tx struct {
 	readBytes, writeBytes int64
 	largestRead           int64         // the size of the largest value or page in read
 	replyBytes            int64         // see NoteReply
+	freedBytes            int64         // the part of readBytes that Delete has freed
+	diskTime              time.Duration // see maxDiskTime
+	preloadCheck          *bool         // the result of needsPreload, or nil
 	memberBytes           int64         // see ChargeMembers
 	confirmTime           time.Duration // see maxConfirmTime
 	uses                  int           // see checkPace
@@ -101,7 +104,11 @@ func (tx *Tx) GetToReplace(key string) *Value { return &tx.get(key).Value }
 // get returns the item of a key, which it deletes if it has expired.
 func (tx *Tx) get(key string) *item {
 	tx.authorize(Policy.CheckRead, key)
-	it := tx.load(key)
+	return tx.expire(tx.load(key))
+}
+
+// expire deletes an item if it has expired, and returns it.
+func (tx *Tx) expire(it *item) *item {
 	if it.Ends == 0 {
 		return it
 	}
@@ -111,7 +118,7 @@ func (tx *Tx) get(key string) *item {
 	case tx.now.CanExpire(it.Ends):
 		tx.write(it, Value{})
 		it.cause = version.ByExpiry
-		tx.dropHolds(key)
+		tx.dropHolds(it.key)
 	case tx.now.IsExpired(it.Ends) && !tx.transaction.hasWaited:
 		// The clocks of other members may not have reached the expiry time.
 		tx.Abort(postponement(max(time.Millisecond, tx.now.ExpiryWait(it.Ends))))
@@ -136,14 +143,6 @@ func (tx *Tx) Put(key string, v Value) {
 		tx.write(it, v)
 		tx.changesHead = true
 	}
-}
-
-// Delete deletes a key together with its holds, and reports whether it existed.
-func (tx *Tx) Delete(key string) (existed bool) {
-	existed = tx.GetToReplace(key).Exists
-	tx.Put(key, Value{})
-	tx.DropHolds(key)
-	return existed
 }
 
 // Rename moves an existing value, with its pages and holds, to another key.

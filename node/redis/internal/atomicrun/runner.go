@@ -158,8 +158,13 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	if cmd.Has(command.Timed) && !r.now.Known {
 		r.tx.Abort(replication.ErrClusterTimeUnknown)
 	}
+	if cmd.Has(command.Deletes) {
+		existed := r.tx.Delete(key)
+		r.trace.AddLookup(existed)
+		return apply(&command.Entry{Exists: existed}, args, r.now.Wall)
+	}
 	var v *atomicdb.Value
-	if cmd.Has(command.Deletes) || cmd.Blind != nil && cmd.Blind(args) {
+	if cmd.Blind != nil && cmd.Blind(args) {
 		v = r.tx.GetToReplace(key)
 	} else {
 		v = r.tx.Get(key)
