@@ -15,8 +15,8 @@ import (
 //  1. Write-backs, which keep the heads small, leave half a segment.
 //  2. Commits leave a quarter. They are stopped at their promises, because a head that only the members with space
 //     have stored would fail all reads until it is repaired.
-//  3. Heads, and the promises of read repairs, leave an eighth to tombstones. So do settings that do not grow, so
-//     that a token can still be revoked.
+//  3. Heads, and the promises of read repairs, leave an eighth to tombstones. So do settings, so that tokens can still
+//     be changed and confirmed.
 //
 // Until the cluster needs this store, the last segment stays almost untouched. Heads may use the space before it,
 // because gossip takes a moment to report that another disk is full too.
@@ -61,10 +61,10 @@ func (s *Store) admitToReserve(writes []*pendingWrite) {
 		if w.growsDatabase() {
 			growth = size + headroom.FileOverhead
 		}
-		isRemoval := strings.HasPrefix(r.Key, replication.SettingPrefix) && !r.AddsData(w.stored.Meta)
+		isSetting := strings.HasPrefix(r.Key, replication.SettingPrefix)
 		switch {
 		case w.err == nil:
-		case (replication.IsHeadKey(r.Key) || isRemoval) && left-size >= s.segmentBytes/8:
+		case (replication.IsHeadKey(r.Key) || isSetting) && left-size >= s.segmentBytes/8:
 		case isOpen && r.Version.IsWriteBack() && left-size >= s.segmentBytes/2 &&
 			growth <= max(0, s.segmentBytes/4-s.volume.reserve.growth.Load()):
 			s.volume.reserve.growth.Add(growth)

@@ -40,7 +40,7 @@ const (
 	// InternalPrefix is the prefix of all internal keys.
 	InternalPrefix = kv.InternalPrefix
 	// SettingPrefix is the prefix of the internal keys that hold settings of the cluster, such as its tokens.
-	SettingPrefix = InternalPrefix + "config/"
+	SettingPrefix = kv.SettingPrefix
 	// InternalPrefixEnd is the lowest string that sorts after all internal keys.
 	InternalPrefixEnd = kv.InternalPrefixEnd
 	// DeletedType is the content type of a delete that lost a conflict and is kept as an empty

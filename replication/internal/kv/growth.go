@@ -1,5 +1,10 @@
 package kv
 
+import "strings"
+
+// SettingPrefix is the prefix of the internal keys that hold settings of the cluster, such as its tokens.
+const SettingPrefix = InternalPrefix + "config/"
+
 // renewalUnit is the granularity, in bytes, with which the sizes of a value before and after a TTL
 // renewal are compared. A lock counts its renewals in its value, which therefore grows by a digit
 // now and then.
@@ -28,6 +33,8 @@ func (m Meta) AddsData(current Meta) bool {
 
 // AddsData is Meta.AddsData, except that the records of an atomic database never count as adding data. Even
 // a delete makes its head grow, so the database itself rejects the transactions for which there is no space.
+// Settings are exempt too. They are small, and every request can depend on a read that has to repair one.
 func (r Record) AddsData(current Meta) bool {
-	return !r.Version.IsWriteBack() && !IsHeadKey(r.Key) && r.Meta().AddsData(current)
+	isSetting := strings.HasPrefix(r.Key, SettingPrefix)
+	return !isSetting && !r.Version.IsWriteBack() && !IsHeadKey(r.Key) && r.Meta().AddsData(current)
 }
