@@ -5,10 +5,6 @@ on:
   push:
     branches: [main]
   pull_request:
-  schedule:
-    - cron: "17 3 * * 1"
-  workflow_dispatch:
-  workflow_call: # by release.yml
 
 permissions:
   contents: read
@@ -19,48 +15,16 @@ concurrency:
   group: ${{ github.event_name == 'pull_request' && github.ref || github.run_id }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
-env:
-  # Scheduled and manual runs select every check and use a fresh seed.
-  FULL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
-  # A tag has no base, so it runs every regular check.
-  CI_BASE: ${{ github.ref_type == 'tag' && 'none' || github.event.pull_request.base.sha || github.event.before }}
-
 jobs:
   stage:
-    name: ${{ matrix.stage }}
-    runs-on: ubuntu-latest
-    timeout-minutes: 150
-    container:
-      image: golang:1.26-bookworm
-      # The tests create network namespaces, mount loop devices and boot systemd.
-      options: --privileged --init --volume /dev:/dev
     strategy:
       fail-fast: false
       matrix:
         stage: [lint, unit, e2e, api, system, race, platforms]
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # the compatibility checks build earlier releases
-          persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Install bzip2 and xz for the tool archives
-        run: apt-get update -qq && apt-get install -qq -y bzip2 xz-utils
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      - uses: actions/cache@v4
-        with:
-          path: |
-            ~/.cache/go-build
-            ~/.cache/snakes-ci
-            /go/pkg/mod
-          key: ${{ matrix.stage }}-${{ hashFiles('**/go.sum', '.ci/tools.sh') }}
-          restore-keys: ${{ matrix.stage }}-
-      - if: env.FULL != 'true'
-        run: bash .ci/run ${{ matrix.stage }}
-      - if: env.FULL == 'true'
-        run: bash .ci/run all ${{ matrix.stage }}
+    uses: ./.github/workflows/stage.yml
+    with:
+      arguments: ${{ matrix.stage }}
+      privileged: ${{ contains(fromJSON('["e2e", "system", "race"]'), matrix.stage) }}
 
   macos:
     name: unit (macOS)
@@ -74,20 +38,3 @@ jobs:
         with:
           go-version: stable
       - run: go test ./...
-
-  scheduled:
-    name: ${{ matrix.stage }}
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    container: golang:1.26-bookworm
-    strategy:
-      fail-fast: false
-      matrix:
-        stage: [newest, fuzz, vuln]
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run all ${{ matrix.stage }}

@@ -27,6 +27,7 @@ contents:
   - {src: "${FILES}/_snakes", dst: /usr/share/zsh/vendor-completions/_snakes, expand: true, file_info: {mode: 0644}}
   - {src: "${FILES}/snakes.fish", dst: /usr/share/fish/vendor_completions.d/snakes.fish, expand: true, file_info: {mode: 0644}}
   - {src: deploy/debian/copyright, dst: /usr/share/doc/snakes/copyright, file_info: {mode: 0644}}
+  - {src: "${FILES}/LICENSES.txt", dst: /usr/share/doc/snakes/LICENSES.txt, expand: true, file_info: {mode: 0644}} # of all linked code
   - {src: "${FILES}/changelog.gz", dst: /usr/share/doc/snakes/changelog.gz, expand: true, file_info: {mode: 0644}}
   - {src: "${FILES}/changelog.Debian.gz", dst: /usr/share/doc/snakes/changelog.Debian.gz, expand: true, file_info: {mode: 0644}}
   - {src: deploy/debian/lintian-overrides, dst: /usr/share/lintian/overrides/snakes, file_info: {mode: 0644}}

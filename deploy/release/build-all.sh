@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds everything that a release publishes into dist/TAG. See "Making a release" in CONTRIBUTING.md.
 #
-#   deploy/release/build-all.sh TAG           needs Go and buildah
+#   deploy/release/build-all.sh TAG           needs Go, buildah and Helm
 #   deploy/release/build-all.sh TAG --check   only checks that the tag matches the version
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -11,7 +11,8 @@ if [[ $# -lt 1 || $# -gt 2 || ${2:---check} != --check ]]; then
   exit 2
 fi
 tag=$1
-repository=https://github.com/${GITHUB_REPOSITORY:-protocol7/snakes}
+project=${GITHUB_REPOSITORY:-protocol7/snakes}
+repository=https://github.com/$project
 version=$(sed -n '/^## /{s/^## \([^[:space:]]*\).*/\1/p;q}' CHANGELOG.md)
 source_version=$(sed -n 's/^const sourceVersion = "\(.*\)".*/\1/p' cmd/snakes/version.go)
 if [[ $tag != "v$version" || $tag != "v$source_version" ]]; then
@@ -19,7 +20,7 @@ if [[ $tag != "v$version" || $tag != "v$source_version" ]]; then
   exit 1
 fi
 [[ $# -eq 1 ]] || exit 0
-type -P go buildah >/dev/null || { echo "install Go and buildah first" >&2; exit 1; }
+type -P go buildah helm >/dev/null || { echo "install Go, buildah and Helm first" >&2; exit 1; }
 
 out=dist/$tag
 work=$(mktemp -d)
@@ -30,7 +31,7 @@ rm -rf "$out"
 
 go run ./deploy/release -o "$out/files"
 mkdir -p "$work/context/dist" "$work/context/deploy"
-cp "$out"/files/snakes-*-linux-* "$work/context/dist"
+cp "$out"/files/{snakes-*-linux-*,LICENSES.txt} "$work/context/dist"
 cp -r deploy/container "$work/context/deploy"
 for arch in amd64 arm64; do
   go run ./deploy/debian -arch "$arch" -o "$out/files"
@@ -39,7 +40,13 @@ for arch in amd64 arm64; do
     --label "org.opencontainers.image.source=$repository" -f "$work/context/deploy/container/Dockerfile" "$work/context"
 done
 "${buildah[@]}" manifest push --quiet --all --format v2s2 snakes "dir:$out/image"
-(cd "$out/files" && sha256sum snakes* >SHA256SUMS)
+
+# In a checkout, the chart uses an image that the user has built.
+cp -r deploy/helm/snakes "$work/chart"
+cp LICENSE "$work/chart"
+sed -i "s|^  repository: snakes$|  repository: ghcr.io/${project,,}|" "$work/chart/values.yaml"
+helm package "$work/chart" --version "$version" --app-version "$version" --destination "$out/files"
+(cd "$out/files" && sha256sum LICENSES.txt snakes* >SHA256SUMS)
 
 # The page of a release needs absolute links.
 awk '/^## /{ sections++; next } sections == 1' CHANGELOG.md |

@@ -40,8 +40,15 @@ func main() {
 	version := flag.String("version", "", "version to build (default: the first version in CHANGELOG.md)")
 	out := flag.String("o", "dist", "output directory")
 	only := flag.String("only", strings.Join(targets, ","), "comma-separated OS/architecture pairs to build for")
+	onlyLicenses := flag.Bool("licenses", false, "write only "+licensesFile)
 	flag.Parse()
-	if err := buildRelease(ctx, *version, *out, strings.Split(*only, ",")); err != nil {
+	var err error
+	if wanted := strings.Split(*only, ","); *onlyLicenses {
+		err = writeLicenses(ctx, *out, wanted)
+	} else {
+		err = buildRelease(ctx, *version, *out, wanted)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}
@@ -83,6 +90,9 @@ func buildRelease(ctx context.Context, version, out string, wanted []string) err
 		sums.WriteString(line)
 	}
 	if err := os.WriteFile(filepath.Join(built, "SHA256SUMS"), sums.Bytes(), 0o644); err != nil {
+		return err
+	}
+	if err := writeLicenses(ctx, built, wanted); err != nil {
 		return err
 	}
 	if err := removeLinuxBinaries(out, wanted); err != nil {
@@ -156,11 +166,18 @@ func buildProgram(ctx context.Context, version, out, target string) (string, err
 	if system == "windows" {
 		name += ".exe"
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto",
+	cmd := goCommand(ctx, target, "build", "-trimpath", "-buildvcs=auto",
 		"-ldflags", "-s -w -X main.version="+version, "-o", filepath.Join(out, name), "./cmd/snakes")
-	cmd.Env = append(os.Environ(), append(slices.Clone(buildEnvironment), "GOOS="+system, "GOARCH="+processor)...)
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return "", errors.Join(err, errors.New(strings.TrimSpace(string(output))))
 	}
 	return name, nil
+}
+
+// goCommand returns a go command with the settings of a release for one target.
+func goCommand(ctx context.Context, target string, args ...string) *exec.Cmd {
+	system, processor, _ := strings.Cut(target, "/")
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Env = append(os.Environ(), append(slices.Clone(buildEnvironment), "GOOS="+system, "GOARCH="+processor)...)
+	return cmd
 }
