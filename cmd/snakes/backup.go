@@ -162,6 +162,9 @@ already been restored.
 				options.IntoZero = options.Into == 0
 				options.AsNew = true
 			}
+			source.chooseCluster = func(entries []backupstore.Entry) (backupstore.Owner, error) {
+				return r.confirmLostCluster(cmd.Context(), entries, options.DryRun)
+			}
 			in, err := r.openBackup(cmd, args[0], source)
 			if errors.As(err, new(noBackupError)) && source.before == "" && !backupstore.IsURL(args[0]) {
 				return fmt.Errorf("%w%s", err, r.describeBackupHolder(cmd))
@@ -268,6 +271,10 @@ func (f *backupFile) checkHasKeys(keys uint64, options client.RestoreOptions) er
 func (r *remoteCommands) reportRestore(in *backupFile, restored client.Restored, options client.RestoreOptions) error {
 	if err := in.checkHasKeys(restored.Keys, options); err != nil && len(restored.Replaced) == 0 {
 		return err
+	}
+	if options.Tokens {
+		defer fmt.Fprintln(r.stderr, "a backup lacks the tokens that were created after it; "+
+			"check 'snakes token list --stored', and create the missing ones again")
 	}
 	if options.OnlyTokens {
 		return r.printResult(restored.Body, describeRestoredTokens(restored))

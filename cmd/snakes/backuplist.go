@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,7 +135,7 @@ func parseBefore(text string, now time.Time) (time.Time, error) {
 // considers only the backups that started earlier.
 func (r *remoteCommands) chooseBackup(
 	ctx context.Context, store backupstore.Store, before time.Time, identities backupstore.Identities,
-	scope backup.Scope,
+	flags sourceFlags,
 ) (string, error) {
 	entries, err := backupstore.Catalog(ctx, store)
 	if err != nil {
@@ -144,13 +145,21 @@ func (r *remoteCommands) chooseBackup(
 		return "", noBackupError{fmt.Errorf("%s is a directory without backups that snakes has named; specify a file",
 			store.Location(""))}
 	}
+	all := slices.Clone(entries)
 	limit := ""
 	if !before.IsZero() {
 		limit = " from before " + before.UTC().Format(time.RFC3339)
 		entries = slices.DeleteFunc(entries, func(e backupstore.Entry) bool { return !e.Time.Before(before) })
 	}
-	if err := checkOneCluster(store, entries); err != nil {
-		return "", err
+	if ambiguity := checkOneCluster(store, entries); ambiguity != nil {
+		if flags.chooseCluster == nil {
+			return "", ambiguity
+		}
+		owner, err := flags.chooseCluster(all)
+		if owner == "" || err != nil {
+			return "", cmp.Or(err, ambiguity)
+		}
+		entries = slices.DeleteFunc(entries, func(e backupstore.Entry) bool { return e.Owner != owner })
 	}
 	for i, entry := range entries {
 		switch err := checkEntry(ctx, store, entry, identities); {
@@ -161,7 +170,7 @@ func (r *remoteCommands) chooseBackup(
 			return "", fmt.Errorf("%s: %w", store.Location(entry.String()), err)
 		}
 		fmt.Fprintf(r.stderr, "using the newest backup%s, %s\n", limit, store.Location(entry.String()))
-		fmt.Fprint(r.stderr, describeLoss(entry, entries[i+1:], scope), describeLastGood(entry, entries[i+1:]))
+		fmt.Fprint(r.stderr, describeLoss(entry, entries[i+1:], flags.scope), describeLastGood(entry, entries[i+1:]))
 		return entry.String(), nil
 	}
 	return "", noBackupError{fmt.Errorf("%s has no intact backup%s; list the backups with 'snakes backups'",

@@ -23,6 +23,8 @@ type sourceFlags struct {
 	identityFiles []string
 	before        string
 	scope         backup.Scope
+	// chooseCluster, unless nil, selects one of several clusters by their backups, or returns "".
+	chooseCluster func([]backupstore.Entry) (backupstore.Owner, error)
 }
 
 // addTo adds the flags to cmd. verb is what the command does with the keys.
@@ -100,7 +102,7 @@ func (r *remoteCommands) openBackup(cmd *cobra.Command, location string, flags s
 	f := &backupFile{name: location, identities: identities, store: store, isChosen: store != nil && name == ""}
 	switch {
 	case f.isChosen:
-		name, err = r.chooseBackup(ctx, store, before, identities, flags.scope)
+		name, err = r.chooseBackup(ctx, store, before, identities, flags)
 	case flags.before != "":
 		err = usageErrorf(cmd, "--before needs a directory or an S3 prefix with backups, but got %s", location)
 	case location == "-":

@@ -4,6 +4,8 @@ import "time"
 
 // BackupStatus describes the backups that a node knows of. It is zero for releases before 1.3.0.
 type BackupStatus struct {
+	// Owner starts the file names of the cluster's backups. It is empty for releases before 1.10.0.
+	Owner string `json:"owner,omitempty"`
 	// Interval is the node's --backup-interval in seconds, or 0 if it takes no scheduled backups.
 	Interval float64 `json:"interval_seconds,omitempty"`
 	// Settings is zero if the node takes no scheduled backups, and for releases before 1.4.0.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/metrics"
 )
@@ -135,6 +136,7 @@ func (t *Tracker) Status() client.BackupStatus {
 	t.lock()
 	defer t.mu.Unlock()
 	status := client.BackupStatus{
+		Owner:         string(backupstore.OwnerOf(t.cfg.Cluster())),
 		Interval:      t.cfg.Interval.Seconds(),
 		Settings:      t.cfg.Settings,
 		Running:       t.isRunning,
