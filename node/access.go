@@ -17,6 +17,11 @@ func (n *Node) createAccess() {
 		Send:        n.peers.SendTokens,
 		Uptime:      newUptime(),
 		Logger:      n.logger.Named("tokens"),
+		Usage: func(prefix string) (int64, bool) {
+			cluster := n.membership.Snapshot()
+			self, _ := cluster.Member(cluster.Self)
+			return n.store.Usage(prefix).Bytes, self.Synced
+		},
 	})
 	n.quotas = access.NewQuotas(n.store, n.logger.Named("http"))
 	n.evictor = n.newEvictor()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -66,9 +67,12 @@ func (r *remoteCommands) findNewerBackup(
 	return newest, holder, err
 }
 
-// formatGivenFlags returns the flags that the user has set, each after a space.
-func formatGivenFlags(cmd *cobra.Command) (text string) {
+// formatGivenFlags returns the flags that the user has set, except for the omitted ones, each after a space.
+func formatGivenFlags(cmd *cobra.Command, omitted ...string) (text string) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		if slices.Contains(omitted, flag.Name) {
+			return
+		}
 		values := []string{flag.Value.String()}
 		if list, ok := flag.Value.(pflag.SliceValue); ok {
 			values = list.GetSlice()

@@ -22,9 +22,10 @@ var tokenAttributes = []string{"db", "prefix", "max-size", "evict", "multi-key",
 
 // tokenFlags lists the flags of 'snakes token' with the actions that they apply to.
 var tokenFlags = []struct{ names, actions []string }{
-	{append([]string{"role"}, tokenAttributes...), []string{"add", "create"}},
+	{[]string{"role", "db", "prefix", "evict", "multi-key", "bulk-delete"}, []string{"add", "create"}},
+	{[]string{"max-size"}, []string{"add", "create", "update"}},
 	{[]string{"line"}, []string{"remove"}},
-	{[]string{"id"}, []string{"revoke"}},
+	{[]string{"id"}, []string{"revoke", "rotate", "update"}},
 	{[]string{"stored"}, []string{"list"}},
 }
 
@@ -40,13 +41,15 @@ type tokenCommand struct {
 func (r *remoteCommands) newTokenCommand() *cobra.Command {
 	t := &tokenCommand{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use:   "token create|revoke|list|usage|add|remove [NAME]",
+		Use:   "token create|rotate|update|revoke|list|usage|add|remove [NAME]",
 		Short: "Manage access tokens, and show which are in use",
 		Long: `The cluster stores the tokens of applications, so you create or revoke one through any node. That
 needs an admin token and a majority of the members. The default --timeout for it is 15s.
 
   create NAME    generates a token for the application NAME, and prints it once
   list --stored  shows the ID, name, role, scope and size limit of each stored token
+  rotate NAME    generates a second token with the same role and attributes
+  update NAME    sets --max-size for the write tokens with that name; none removes the limit
   revoke NAME    revokes a stored token on all nodes
   usage [NAME]   shows when each token was last used on each node
 
@@ -56,8 +59,8 @@ when space or memory runs out, so keep no locks or queues there. --evict=volatil
 with a TTL. --bulk-delete deny forbids FLUSHDB, FLUSHALL and deleting by prefix. A monitor token can
 read metrics and status, but no keys.
 
-To rotate a token, create another one with the same name, and switch the application to it. Once
-usage shows that the old one is idle, revoke it with --id.
+After rotate, switch the application to the new token. Once usage shows that the old one is idle,
+revoke it with the command that rotate has printed.
 
 Admin tokens are in each node's token file, which can have other tokens too. The following actions
 edit the file in --token-file or SNAKES_TOKEN_FILE, or else the one that /etc/default/snakes names.
@@ -67,13 +70,15 @@ It keeps its owner, mode and comments. Copy it to all nodes, which reload it wit
   list           shows the tokens in the file
   remove NAME    removes a token from the file; --line selects one of several`,
 		Example: `  snakes token create shop --db 1 --max-size 2GiB > shop.token
-  snakes token create cache --db 2 --max-size 2GiB --evict
+  snakes token create shop-cache --db 2 --max-size 1GiB --evict
   snakes token create web --role read --prefix config/web/
   snakes token create prometheus --role monitor
   snakes token list --stored
+  snakes token rotate shop > new.token
+  snakes token update shop --max-size 4GiB
   snakes token revoke shop
   snakes token add operator --role admin --token-file tokens.txt`,
-		ValidArgs: []string{"create", "revoke", "list", "usage", "add", "remove"},
+		ValidArgs: []string{"create", "rotate", "update", "revoke", "list", "usage", "add", "remove"},
 		Args:      t.checkArguments,
 		RunE:      t.run,
 	}
@@ -90,7 +95,7 @@ It keeps its owner, mode and comments. Copy it to all nodes, which reload it wit
 	cmd.Flags().Var(&choice{"allow", []string{"allow", "deny"}}, "bulk-delete",
 		"whether the new token may run FLUSHDB and FLUSHALL, and delete by prefix")
 	cmd.Flags().IntVar(&t.line, "line", 0, "remove the token on the line with this `NUMBER`, as shown by list")
-	cmd.Flags().StringVar(&t.id, "id", "", "revoke the token with this `ID`, as shown by list --stored")
+	cmd.Flags().StringVar(&t.id, "id", "", "select the token with this `ID`, as shown by list --stored")
 	cmd.Flags().BoolVar(&t.isStored, "stored", false, "list the tokens that the cluster stores instead of a file")
 	for _, name := range append([]string{"role", "id"}, tokenAttributes...) {
 		cmd.Flag(name).Value = &once{Value: cmd.Flag(name).Value}
@@ -100,7 +105,7 @@ It keeps its owner, mode and comments. Copy it to all nodes, which reload it wit
 
 func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || !slices.Contains(cmd.ValidArgs, args[0]) {
-		return usageErrorf(cmd, "the first argument must be create, revoke, list, usage, add or remove")
+		return usageErrorf(cmd, "the first argument must be create, rotate, update, revoke, list, usage, add or remove")
 	}
 	action := args[0]
 	names := len(args) - 1
@@ -112,6 +117,7 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 		}
 	}
 	isNew := action == "add" || action == "create"
+	selectsStored := action == "revoke" || action == "rotate" || action == "update"
 	switch {
 	case action == "usage" && names > 1:
 		return usageErrorf(cmd, "usage takes at most one argument, the NAME of a token")
@@ -124,8 +130,13 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 			"%s takes one argument, the NAME of the application; pass everything else as flags, such as --db 1", action)
 	case action == "create" && token.ParseRole(t.role) == token.Admin:
 		return usageErrorf(cmd, "the cluster stores no admin tokens; add one to the token file with 'snakes token add'")
-	case action == "revoke" && (names > 1 || t.id == "" && (names == 0 || cmd.Flags().Changed("id"))):
-		return usageErrorf(cmd, "revoke takes the NAME of a token, --id ID, or both")
+	case selectsStored && (names > 1 || t.id == "" && (names == 0 || args[1] == "" || cmd.Flags().Changed("id"))):
+		return usageErrorf(cmd, "%s takes the NAME of a token, --id ID, or both", action)
+	case selectsStored && (slices.ContainsFunc(args, token.LooksStored) || token.LooksStored(t.id)):
+		return usageErrorf(cmd, "%s takes the name or the ID of a token, not the token itself; "+
+			"to see them, run: snakes token list --stored", action)
+	case action == "update" && !cmd.Flags().Changed("max-size"):
+		return usageErrorf(cmd, "update needs --max-size, with a size such as 4GiB or with none")
 	case action == "remove" && (names > 1 || names == 0 && !cmd.Flags().Changed("line")):
 		return usageErrorf(cmd, "remove takes the NAME of a token, --line NUMBER, or both")
 	}
@@ -137,6 +148,10 @@ func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case args[0] == "create":
 		return t.create(cmd, name)
+	case args[0] == "rotate":
+		return t.rotate(cmd, name)
+	case args[0] == "update":
+		return t.update(cmd, name)
 	case args[0] == "revoke":
 		return t.revoke(cmd, name)
 	case t.isStored:
@@ -154,6 +169,8 @@ func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
 	path := cmp.Or(t.tokenFile, t.setting("SNAKES_TOKEN_FILE"),
 		readOptions(filepath.Join("/", packageOptions))["SNAKES_TOKEN_FILE"])
 	switch {
+	case path == "" && args[0] == "list":
+		return usageErrorf(cmd, "no token file is configured; pass --token-file FILE, or --stored for stored tokens")
 	case path == "":
 		return usageErrorf(cmd, "no token file is configured; pass --token-file FILE")
 	case args[0] == "add":
@@ -205,7 +222,7 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 	fmt.Fprintf(t.stderr, "added %s (role %s, %s) to %s; %s\n", name, grant.Role, describeScope(grant), path, next)
 	entries, err := token.List(path)
 	for _, e := range entries {
-		t.warnOfEviction(grant, e.Grant, fmt.Sprint("line ", e.Line))
+		t.warnOfMismatch(grant, e.Grant, fmt.Sprint("line ", e.Line))
 	}
 	return err
 }
@@ -228,9 +245,14 @@ func (t *tokenCommand) confirmUnscopedEviction(ctx context.Context, g token.Gran
 	return t.confirm(ctx, "This makes the whole cluster a cache.")
 }
 
-// warnOfEviction prints a warning if the new token shares its scope with a write token that has
-// another setting of --evict. where is the line or the ID of that token.
-func (t *tokenCommand) warnOfEviction(added, other token.Grant, where string) {
+// warnOfMismatch prints a warning if the new token has more rights than another one of its name, or if it shares its
+// scope with a write token that has another setting of --evict. where is the line or the ID of that token.
+func (t *tokenCommand) warnOfMismatch(added, other token.Grant, where string) {
+	if added.Name == other.Name && added.Exceeds(other) {
+		fmt.Fprintf(t.stderr, "warning: the new token has more rights than the other one of that name "+
+			"(%s, role %s, %s); 'snakes token rotate' keeps the attributes of a stored token\n",
+			where, other.Role, strings.Join(other.Attributes(), " "))
+	}
 	switch {
 	case added.Role != token.Write || other.Role != token.Write || other.Prefix != added.Prefix:
 	case other.Evict != added.Evict:
@@ -274,6 +296,7 @@ func (t *tokenCommand) list(path string) error {
 	if err != nil {
 		return err
 	}
+	defer fmt.Fprintln(t.stderr, "this is only the token file; for the tokens that the cluster stores, pass --stored")
 	table := tabwriter.NewWriter(t.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "LINE\tNAME\tROLE\tSCOPE\tMAX-SIZE")
 	for _, e := range entries {

@@ -44,33 +44,39 @@ func (t *tokenCommand) create(cmd *cobra.Command, name string) error {
 		return err
 	}
 	delete(attributes, "name")
-	options := client.TokenOptions{Role: grant.Role.String(), Attributes: attributes}
 	return t.withStoredTokens(cmd, func(ctx context.Context, c *client.Client, others []client.StoredToken) error {
-		created, err := c.CreateToken(ctx, name, options)
-		if err != nil {
+		if err := t.createStored(ctx, c, grant, attributes); err != nil {
 			return err
 		}
-		id := cli.Printable(created.ID)
-		if err := t.printResult(created, created.Token+"\n"); err != nil {
-			return fmt.Errorf("%w\nThe new token cannot be shown again. To revoke it: snakes token revoke --id %s",
-				err, id)
-		}
-		fmt.Fprintf(t.stderr, "created %s (role %s, %s) with the ID %s\n", name, grant.Role, describeScope(grant), id)
-		t.warnOfUnconfirmed(created.Unconfirmed, "the token works there as soon as a majority is reachable")
 		for _, other := range others {
 			if g, err := grantOf(other); err == nil {
-				t.warnOfEviction(grant, g, "ID "+cli.Printable(other.ID))
+				t.warnOfMismatch(grant, g, "ID "+cli.Printable(other.ID))
 			}
 		}
 		return nil
 	})
 }
 
-func (t *tokenCommand) revoke(cmd *cobra.Command, name string) error {
-	if token.LooksStored(name) || token.LooksStored(t.id) {
-		return usageErrorf(cmd, "revoke takes the name or the ID of a token, not the token itself; "+
-			"to see them, run: snakes token list --stored")
+// createStored creates and prints a token. attributes are those of grant, without the name.
+func (t *tokenCommand) createStored(
+	ctx context.Context, c *client.Client, grant token.Grant, attributes map[string]string,
+) error {
+	options := client.TokenOptions{Role: grant.Role.String(), Attributes: attributes}
+	created, err := c.CreateToken(ctx, grant.Name, options)
+	if err != nil {
+		return err
 	}
+	id := cli.Printable(created.ID)
+	if err := t.printResult(created, created.Token+"\n"); err != nil {
+		return fmt.Errorf("%w\nThe new token cannot be shown again. To revoke it: snakes token revoke --id %s",
+			err, id)
+	}
+	fmt.Fprintf(t.stderr, "created %s (role %s, %s) with the ID %s\n", grant.Name, grant.Role, describeScope(grant), id)
+	t.warnOfUnconfirmed(created.Unconfirmed, "the token works there as soon as a majority is reachable")
+	return nil
+}
+
+func (t *tokenCommand) revoke(cmd *cobra.Command, name string) error {
 	return t.withStoredTokens(cmd, func(ctx context.Context, c *client.Client, _ []client.StoredToken) error {
 		revoked, err := c.RevokeToken(ctx, name, t.id)
 		if err != nil {
@@ -84,7 +90,7 @@ func (t *tokenCommand) revoke(cmd *cobra.Command, name string) error {
 			return err
 		}
 		return fmt.Errorf("the token file of %s also has a token for %s, which remains valid; "+
-			"run 'snakes token remove %[2]s' on those machines",
+			"unless the application still needs it, run 'snakes token remove %[2]s' on those machines",
 			cli.Printable(strings.Join(revoked.InFiles, ", ")), name)
 	})
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/protocol7/snakes/node/client"
@@ -20,6 +21,11 @@ var tokenAttributes = []Parameter{
 	enumParameter("evict", "`true` or `volatile` makes the scope a cache", "true", "volatile", "false"),
 	enumParameter("multi-key", "`non-atomic` allows several keys without atomicity", "non-atomic", "reject"),
 	enumParameter("bulk-delete", "`deny` forbids flushes and deleting by prefix", "deny", "allow"),
+}
+
+var tokenSelection = []Parameter{
+	{Name: "name", Description: "the name of the token"},
+	{Name: "id", Description: "the ID of the token, instead of its name or in addition to it"},
 }
 
 var tokenRoutes = []Route{
@@ -53,19 +59,32 @@ var tokenRoutes = []Route{
 		serve:  (*API).createToken,
 	},
 	{
+		Name:    "updateToken",
+		Path:    tokensPath,
+		Methods: []string{http.MethodPut},
+		Role:    token.Admin,
+		Summary: "change the size limit of stored tokens",
+		Description: "Changes all write tokens with the same name and scope. " +
+			"Fails with 409 if the name has several scopes, or if only a token file has it.",
+		Query: append([]Parameter{
+			{Name: "max-size", Description: "the new limit, such as `4GiB`, or `none`", Required: true},
+			flagParameter("force", "`1` allows a limit below the current usage, and `none` for a cache"),
+		}, tokenSelection...),
+		Responses: okResponse("the changed tokens", jsonOf(client.UpdatedTokens{})),
+		Errors:    []string{"not-found", "conflict", "needs-force", "quorum", "not-ready"},
+		serve:     (*API).updateToken,
+	},
+	{
 		Name:        "revokeToken",
 		Path:        tokensPath,
 		Methods:     []string{http.MethodDelete},
 		Role:        token.Admin,
 		Summary:     "revoke a stored token",
 		Description: "Fails with 409 if several tokens match, or if only a token file has that name.",
-		Query: []Parameter{
-			{Name: "name", Description: "the name of the token"},
-			{Name: "id", Description: "the ID of the token, instead of its name or in addition to it"},
-		},
-		Responses: okResponse("the revoked token", jsonOf(client.RevokedToken{})),
-		Errors:    []string{"not-found", "conflict", "quorum", "not-ready"},
-		serve:     (*API).revokeToken,
+		Query:       tokenSelection,
+		Responses:   okResponse("the revoked token", jsonOf(client.RevokedToken{})),
+		Errors:      []string{"not-found", "conflict", "quorum", "not-ready"},
+		serve:       (*API).revokeToken,
 	},
 }
 
@@ -101,12 +120,38 @@ func (a *API) createToken(w *web.Response, r *http.Request, args arguments) erro
 	return w.Send(http.StatusCreated, "application/json", web.EncodeLine(created))
 }
 
-func (a *API) revokeToken(w *web.Response, r *http.Request, args arguments) error {
+// selectedToken returns the values of tokenSelection.
+func selectedToken(args arguments) (name, id string, _ error) {
 	name, hasName := args.lookup("name")
 	id, hasID := args.lookup("id")
 	if !hasName && !hasID || hasName && !token.IsName(name) || hasID && !token.IsID(id) {
-		return errkind.Errorf(errkind.ErrBadParameter,
+		return "", "", errkind.Errorf(errkind.ErrBadParameter,
 			"Select the token with a valid name, with its id of eight hexadecimal digits, or with both.")
+	}
+	return name, id, nil
+}
+
+func (a *API) updateToken(w *web.Response, r *http.Request, args arguments) error {
+	name, id, err := selectedToken(args)
+	if err != nil {
+		return err
+	}
+	change := client.TokenUpdate{Force: args.hasAny("force")}
+	change.MaxSize, _ = args.lookup("max-size")
+	updated, err := a.Tokens.Resize(r.Context(), name, id, change)
+	if err != nil {
+		return err
+	}
+	for _, t := range updated.Tokens {
+		a.logTokenChange(w, "token updated", t, "max_size", cmp.Or(t.Attributes["max-size"], "none"))
+	}
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(updated))
+}
+
+func (a *API) revokeToken(w *web.Response, r *http.Request, args arguments) error {
+	name, id, err := selectedToken(args)
+	if err != nil {
+		return err
 	}
 	revoked, err := a.Tokens.Revoke(r.Context(), name, id)
 	if err != nil {
@@ -117,7 +162,8 @@ func (a *API) revokeToken(w *web.Response, r *http.Request, args arguments) erro
 }
 
 // logTokenChange records an event. The field "token" hides it from other applications.
-func (a *API) logTokenChange(w *web.Response, message string, t client.StoredToken) {
+func (a *API) logTokenChange(w *web.Response, message string, t client.StoredToken, details ...any) {
 	w.Quiet = true // the request is slow while a node is down
-	a.EventLog.Info(message, "token", t.Name, "id", t.ID, "role", t.Role, "by", w.Grant.Label())
+	fields := []any{"token", t.Name, "id", t.ID, "role", t.Role, "by", w.Grant.Label()}
+	a.EventLog.Info(message, append(fields, details...)...)
 }

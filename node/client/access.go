@@ -44,4 +44,6 @@ type TokenUsage struct {
 	IsCaller bool `json:"is_caller,omitempty"`
 	// EvictsEverywhere is set if the token has eviction but no scope, so that the keys of all databases are a cache.
 	EvictsEverywhere bool `json:"evicts_everywhere,omitempty"`
+	// EvictedBy is set for a write token without eviction. It names a token with the same scope that has eviction.
+	EvictedBy string `json:"evicted_by,omitempty"`
 }

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -54,6 +56,23 @@ type RevokedToken struct {
 	InFiles []string `json:"in_files,omitempty"`
 }
 
+// TokenUpdate is the change that [Client.UpdateToken] makes.
+type TokenUpdate struct {
+	// MaxSize is the new size limit, such as "4GiB", or "none".
+	MaxSize string
+	// Force allows a limit below the current usage, and "none" for a cache.
+	Force bool
+}
+
+// UpdatedTokens is the result of [Client.UpdateToken].
+type UpdatedTokens struct {
+	Tokens []StoredToken `json:"tokens"`
+	// Unconfirmed names the nodes that did not confirm the change. They apply it when they reach a majority.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	// InFiles names the nodes whose token file has the same name. That token keeps its limit.
+	InFiles []string `json:"in_files,omitempty"`
+}
+
 // Tokens returns the stored tokens. It requires the admin role, a majority and release 1.9.0.
 func (c *Client) Tokens(ctx context.Context) ([]StoredToken, error) {
 	var list TokenList
@@ -99,6 +118,46 @@ func (c *Client) CreateToken(ctx context.Context, name string, o TokenOptions) (
 // The error is [ErrNotFound] if no token matches, which also completes an interrupted revocation. It is an [*Error]
 // with the code "conflict" if several tokens match, or if only a token file has that name.
 func (c *Client) RevokeToken(ctx context.Context, name, id string) (revoked RevokedToken, err error) {
+	_, err = c.do(ctx, request{
+		verb:     "revoke token",
+		method:   http.MethodDelete,
+		path:     tokensPath,
+		query:    selectToken(name, id),
+		want:     http.StatusOK,
+		result:   &revoked,
+		onlyOnce: true,
+	})
+	return revoked, err
+}
+
+// UpdateToken changes the size limit of the stored token with the given name and ID, one of which may be empty, and of
+// all other write tokens with its name and scope. The limit also applies to open connections. It requires the admin
+// role, a majority and release 1.10.0.
+//
+// The error is [ErrNotFound] if no token matches. It is an [*Error] with the code "needs-force" if the change needs
+// [TokenUpdate.Force], and with "conflict" if the name has several scopes or is only in a token file.
+func (c *Client) UpdateToken(ctx context.Context, name, id string, u TokenUpdate) (updated UpdatedTokens, err error) {
+	query := selectToken(name, id)
+	query.Set("max-size", u.MaxSize)
+	if u.Force {
+		query.Set("force", "1")
+	}
+	_, err = c.do(ctx, request{
+		verb:     "update token",
+		method:   http.MethodPut,
+		path:     tokensPath,
+		query:    query,
+		want:     http.StatusOK,
+		result:   &updated,
+		onlyOnce: true,
+	})
+	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusMethodNotAllowed {
+		err = fmt.Errorf("the node cannot update tokens; upgrade it to 1.10.0 or later: %w", err)
+	}
+	return updated, err
+}
+
+func selectToken(name, id string) url.Values {
 	query := make(url.Values)
 	if name != "" {
 		query.Set("name", name)
@@ -106,14 +165,5 @@ func (c *Client) RevokeToken(ctx context.Context, name, id string) (revoked Revo
 	if id != "" {
 		query.Set("id", id)
 	}
-	_, err = c.do(ctx, request{
-		verb:     "revoke token",
-		method:   http.MethodDelete,
-		path:     tokensPath,
-		query:    query,
-		want:     http.StatusOK,
-		result:   &revoked,
-		onlyOnce: true,
-	})
-	return revoked, err
+	return query
 }

@@ -95,6 +95,7 @@ type lookup struct {
 // for other members.
 func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	own := api.RestrictView(p.api.Status.View(), grant)
+	p.api.Status.AddTokens(&own, grant)
 	s := state{
 		Members: own,
 		Now:     time.Now(),

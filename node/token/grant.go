@@ -100,6 +100,14 @@ func (g Grant) Covers(other Grant) bool {
 	return g.ReachesAll() || other.Role >= Read && g.Reaches(other.Prefix)
 }
 
+// Exceeds reports whether the token permits anything that other does not.
+func (g Grant) Exceeds(other Grant) bool {
+	hasMoreSpace := other.MaxSize != 0 && (g.MaxSize == 0 || g.MaxSize > other.MaxSize)
+	return g.Role > other.Role ||
+		g.Role >= Read && (!other.Reaches(g.Prefix) || g.NonAtomic && !other.NonAtomic) ||
+		g.Role >= Write && (hasMoreSpace || other.DenyBulkDelete && !g.DenyBulkDelete)
+}
+
 // Database returns the Redis database that contains the scope. That is 0 for a scope without a number.
 func (g Grant) Database() int { return max(0, DatabaseOf(g.Prefix)) }
 

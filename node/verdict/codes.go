@@ -163,6 +163,9 @@ const (
 	// CodeUnscopedEviction means that a token has eviction but no scope, so keys of all databases can
 	// be evicted.
 	CodeUnscopedEviction Code = "unscoped-eviction"
+	// CodeSharedEviction means that two write tokens have the same scope and only one has eviction, so
+	// the keys of both can be evicted.
+	CodeSharedEviction Code = "shared-eviction"
 	// CodeQuotaReached means that an application has reached its size limit.
 	CodeQuotaReached Code = "quota-reached"
 	// CodeClockSkew means that a node's clock differs too much from the others.

@@ -49,6 +49,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.fleet.storedTokenProblems(),
 		c.fleet.quotaProblems(),
 		c.fleet.unscopedEvictionProblems(),
+		c.fleet.sharedEvictionProblems(),
 		c.releaseProblems(),
 		c.featureProblems(),
 		c.intentProblems(),
@@ -345,7 +346,7 @@ func (c *cluster) releaseProblems() []Problem {
 		return nil
 	}
 	var reports []string
-	for _, release := range slices.Sorted(maps.Keys(names)) {
+	for _, release := range slices.SortedFunc(maps.Keys(names), compareReleases) {
 		reports = append(reports, fmt.Sprintf("%s on %s", release, joinNames(names[release])))
 	}
 	return []Problem{{

@@ -102,7 +102,8 @@ func (c *cluster) quotaProblems() (problems []Problem) {
 				Word: OK,
 				What: fmt.Sprintf("The application %s cannot add data: its keys use %s, and its limit is max-size=%s.",
 					q.Name, textfile.FormatSizeLike(q.Bytes, q.MaxSize), q.MaxSize),
-				Do:      "Delete some of its keys, or give it a token with a higher max-size. To see the busiest keys:",
+				Do: "Delete some of its keys, or raise max-size with 'snakes token update' or in the token file. " +
+					"To see the busiest keys:",
 				Command: snakesCommand("top", n.url()),
 			})
 		}
@@ -132,4 +133,27 @@ func (c *cluster) unscopedEvictionProblems() []Problem {
 		}
 	}
 	return nil
+}
+
+// sharedEvictionProblems reports each application without eviction whose scope is also that of a cache.
+func (c *cluster) sharedEvictionProblems() (problems []Problem) {
+	reported := make(map[string]bool)
+	for _, n := range c.responding {
+		for _, t := range n.view.Tokens {
+			name := cmp.Or(t.Name, t.Role)
+			if t.EvictedBy == "" || reported[name] {
+				continue
+			}
+			reported[name] = true
+			problems = append(problems, Problem{
+				Code: CodeSharedEviction,
+				Word: OK,
+				What: fmt.Sprintf("The keys of %s can be evicted: the token %s has eviction and the same scope.",
+					name, t.EvictedBy),
+				Do:      "Give the cache a token for its own database, and revoke its current one. To see the tokens:",
+				Command: snakesCommand("token usage", n.url()),
+			})
+		}
+	}
+	return problems
 }

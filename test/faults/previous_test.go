@@ -38,6 +38,11 @@ func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
 	}
 }
 
+func TestStoredTokensUnderFaultsBesideAnOldNode(t *testing.T) {
+	t.Parallel()
+	testStoredTokens(t, buildPrevious(t))
+}
+
 // buildPrevious returns the binary of the previous release.
 func buildPrevious(t *testing.T) string {
 	binary, _, err := release.Build(t.Context(), release.Previous().Version, t.TempDir())

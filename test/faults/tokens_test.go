@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build e2e || system
 
 package faults
 
@@ -133,12 +133,12 @@ func (k *tokenClients) revoke(n *cluster.Node) {
 	k.isRevoked.Store(true)
 }
 
-// Each round rotates a token while a member and the replica have a fault, and fall behind by thousands of keys.
-func TestStoredTokensUnderFaults(t *testing.T) {
-	t.Parallel()
+// testStoredTokens runs the member with the faults on the given binary, or on this release if that is empty.
+func testStoredTokens(t *testing.T, binary string) {
 	c := cluster.New(t, cluster.Options{
 		Nodes: 3, Network: cluster.Namespaces, Secret: true, Password: true, Args: []string{"--keys", "any", "--atomic-db", "1"},
 	})
+	c.Node(2).Binary = binary
 	c.Start()
 	join := []string{"--join", c.Node(0).Addr()}
 	victims := []*cluster.Node{c.Node(2), c.AddNode("--replica")}
@@ -179,11 +179,19 @@ func TestStoredTokensUnderFaults(t *testing.T) {
 		if !slices.Contains(next.Unconfirmed, victims[0].Name) || !slices.Contains(next.Unconfirmed, victims[1].Name) {
 			t.Errorf("got the unconfirmed nodes %q, want both with the fault", next.Unconfirmed)
 		}
+		resize := fmt.Sprintf("/-/tokens?id=%s&max-size=%dGiB&force=1", next.ID, 1+round)
+		cluster.Must(t, c.Node(0).Retry("PUT", resize, "").Expect(200))
 		current.revoke(c.Node(0))
 		fault.end()
 		current.await(tokenRejected)
 		current.stop()
 		next.await(tokenAccepted)
+		for _, n := range victims {
+			view := n.Retry("GET", "/-/members", "", "Authorization: Bearer "+next.Token)
+			if !strings.Contains(view.Body, fmt.Sprintf(`"max_size":"%dGiB"`, 1+round)) {
+				t.Errorf("%s has missed the new size limit: %s", n, view)
+			}
+		}
 		current = next
 	}
 

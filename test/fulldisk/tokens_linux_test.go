@@ -14,8 +14,8 @@ import (
 	"github.com/protocol7/snakes/test/volume"
 )
 
-func TestATokenIsRevokedOnFullDisks(t *testing.T) {
-	t.Parallel()
+// startWithToken returns a protected cluster, a stored token, and a function that fills the disk of a node.
+func startWithToken(t *testing.T) (_ *cluster.Cluster, _ client.CreatedToken, fill func(node int)) {
 	d := disks["ext4"]
 	c := cluster.New(t, cluster.Options{Nodes: 3, Protected: true, Args: []string{"--checkpoint-size", "4MiB"}})
 	var volumes []*volume.Volume
@@ -30,8 +30,27 @@ func TestATokenIsRevokedOnFullDisks(t *testing.T) {
 	response := c.Node(0).Retry("POST", "/-/tokens?name=shop", "")
 	must(t, response.Expect(201))
 	must(t, json.Unmarshal([]byte(response.Body), &created))
-	for _, v := range volumes {
-		must(t, d.fill(v))
+	return c, created, func(node int) { must(t, d.fill(volumes[node])) }
+}
+
+func TestATokenCreatedBesideAFullDiskSurvivesAStoppedMember(t *testing.T) {
+	t.Parallel()
+	c, created, fill := startWithToken(t)
+	fill(2)
+	c.Await(time.Minute, "a full disk", func() error { return c.Node(2).Put("k"+rand.Text()+"?w=3", value).Expect(507) })
+	must(t, c.Node(0).Retry("POST", "/-/tokens?name=other", "").Expect(201))
+	c.Node(1).Stop()
+	for _, n := range []*cluster.Node{c.Node(0), c.Node(2)} {
+		must(t, n.Retry("GET", "/-/tokens", "").Expect(200)) // reads the record as a confirmation does
+		must(t, n.Retry("GET", "/missing", "", "Authorization: Bearer "+created.Token).Expect(404))
+	}
+}
+
+func TestATokenIsRevokedOnFullDisks(t *testing.T) {
+	t.Parallel()
+	c, created, fill := startWithToken(t)
+	for i := range c.Nodes() {
+		fill(i)
 	}
 	expect := func(status int) {
 		t.Helper()
@@ -43,6 +62,7 @@ func TestATokenIsRevokedOnFullDisks(t *testing.T) {
 		}
 	}
 	expect(404)
+	must(t, c.Node(2).Retry("PUT", "/-/tokens?name=shop&max-size=1GiB", "").Expect(200)) // the record grows
 	must(t, c.Node(1).Retry("DELETE", "/-/tokens?id="+created.ID, "").Expect(200))
 	expect(401)
 }

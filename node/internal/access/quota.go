@@ -183,7 +183,7 @@ func (p *Policy) reject(growth int64, shouldWarn bool) error {
 	if growth > p.Grant.MaxSize {
 		return errkind.Errorf(errkind.ErrQuota,
 			"%s is limited to max-size=%s, and this value alone needs more disk space. "+
-				"Use a token with a higher limit.", p.subject(), limit)
+				"Raise the limit.", p.subject(), limit)
 	}
 	if p.cache != nil {
 		return errkind.Errorf(errkind.ErrQuota, "%s has reached its limit of max-size=%s, so it cannot add data. %s",
@@ -191,7 +191,7 @@ func (p *Policy) reject(growth int64, shouldWarn bool) error {
 	}
 	return errkind.Errorf(errkind.ErrQuota,
 		"%s has reached its limit of max-size=%s, so it cannot add data. "+
-			"Delete keys, or use a token with a higher limit.", p.subject(), limit)
+			"Delete keys, or raise the limit.", p.subject(), limit)
 }
 
 // CheckGrowth admits a transaction of an atomic database that increases the usage of the scope by growth

@@ -46,6 +46,8 @@ var (
 	ErrMaybeAlive = errors.New("member may be alive")
 	// ErrTokenState means that the nodes or the existing tokens do not allow a change of the stored tokens.
 	ErrTokenState = errors.New("stored tokens were not changed")
+	// ErrNeedsForce means that a change of a size limit could harm an application, and has not been confirmed.
+	ErrNeedsForce = errors.New("the change needs a confirmation")
 )
 
 // These errors are for pub/sub and stored tokens, which need a majority but have no consistency levels.
@@ -182,6 +184,7 @@ var kinds = []Kind{
 	newKind(ErrDatabaseBusy, "database-busy", Unavailable, "not-ready", "Database is busy", ""),
 	newKind(ErrDatabaseState, "database-state", Conflict, "conflict", "Not possible in this database", ""),
 	newKind(ErrTokenState, "token-state", Conflict, "conflict", "Tokens not changed", ""),
+	newKind(ErrNeedsForce, "needs-force", Conflict, "needs-force", "Confirm the change with force=1", ""),
 	newKind(ErrSharedKeys, "shared-keys", Conflict, "shared-keys", "Database 0 has keys", ""),
 	newKind(ErrNoQuorum, "no-quorum", Unavailable, "not-ready", "No majority of members", ""),
 	newKind(ErrUnconfirmed, "unconfirmed", Unavailable, "quorum", "Message not acknowledged", ""),

@@ -122,10 +122,10 @@ func (c *Cache) step(ctx context.Context, scope token.Scope) (hasExcess, isBehin
 	switch {
 	case e.isUnevictable:
 		c.obstacle.Store(new("The space is taken by keys in the narrower scopes of other tokens, " +
-			"which are never evicted. Delete some of them, or use a token with a higher limit."))
+			"which are never evicted. Delete some of them, or raise the limit."))
 	case e.lacksVolatile:
 		c.obstacle.Store(new("The space is taken by keys without a TTL, which evict=volatile never evicts. " +
-			"Delete some of them, give them a TTL, or use a token with a higher limit."))
+			"Delete some of them, give them a TTL, or raise the limit."))
 		if time.Since(c.warnedAt) >= warningInterval {
 			c.warnedAt = time.Now()
 			c.cfg.Logger.Warn("cache is full of keys without a TTL, which evict=volatile never evicts",

@@ -20,10 +20,20 @@ func (r *Reporter) AddTokens(view *client.Members, viewer token.Grant) {
 		}
 		return
 	}
-	for _, e := range r.Tokens() {
+	entries := r.Tokens()
+	caches := make(map[string]string) // labels by scope
+	for _, e := range entries {
+		if e.Evict {
+			caches[e.Prefix] = e.Label()
+		}
+	}
+	for _, e := range entries {
 		usage := client.TokenUsage{Line: e.Line, Name: e.Name, Role: e.Role.String(), IsCaller: e.Grant == viewer}
 		usage.ID = e.ID()
 		usage.EvictsEverywhere = e.Evict && e.Prefix == ""
+		if e.Role == token.Write && !e.Evict {
+			usage.EvictedBy = caches[e.Prefix]
+		}
 		usage.LastUsed, usage.Connections = e.Usage()
 		view.Tokens = append(view.Tokens, usage)
 		if e.MaxSize == 0 {

@@ -119,17 +119,19 @@ func (s *Store) Revoke(ctx context.Context, name, id string) (client.RevokedToke
 			"No stored token matches. The token %s in the token file of %s remains valid. "+
 				"Run 'snakes token remove %[1]s' on those machines.", name, strings.Join(inFiles, ", "))
 	}
-	// The name is not repeated, because it may be a token.
-	return client.RevokedToken{}, errkind.Errorf(errkind.ErrNoResource,
-		"No stored token matches. To see the names and IDs, run: snakes token list --stored")
+	return client.RevokedToken{}, errNoMatch
 }
+
+// errNoMatch does not repeat the name, because that may be a token.
+var errNoMatch = errkind.Errorf(errkind.ErrNoResource,
+	"No stored token matches. To see the names and IDs, run: snakes token list --stored")
 
 // remove takes the entry with the given name and ID out of entries. removed is nil if there is none.
 func remove(entries []entry, name, id string) (kept []entry, removed *entry, _ error) {
 	kept = []entry{}
 	var ids []string
 	for _, e := range entries {
-		if (name == "" || name == e.name()) && (id == "" || strings.EqualFold(id, e.id())) {
+		if e.matches(name, id) {
 			removed = &e
 			ids = append(ids, e.id())
 		} else {
@@ -184,8 +186,8 @@ func (s *Store) Restore(
 	return describeAll(missing), nil
 }
 
-// update commits a change that either adds or removes entries, and returns the resulting record. change may be
-// called several times, and the last call counts.
+// update commits a change of the entries, and returns the resulting record. change may be called several times,
+// and the last call counts.
 func (s *Store) update(ctx context.Context, change func([]entry) ([]entry, error)) (replication.Record, error) {
 	key, err := s.joinedKey()
 	if err != nil {
@@ -216,7 +218,7 @@ func changeValue(value []byte, change func([]entry) ([]entry, error)) ([]byte, e
 		return nil, err
 	}
 	after, err := change(before)
-	if err != nil || len(after) == len(before) {
+	if err != nil || len(before)+len(after) == 0 { // a missing record stays missing
 		return value, err
 	}
 	return json.Marshal(after)

@@ -25,7 +25,7 @@
 //   - A file token never waits, and neither does a local read with a known token.
 //   - No stored token has the admin role, even if the record says so.
 //   - Only Run reads the record, so the number of reads does not depend on the number of requests.
-//   - A revocation makes the record smaller, so full disks accept it. The record is never deleted.
+//   - Full disks accept the record, because a read may have to repair it there. The record is never deleted.
 //
 // # Hazards
 //

@@ -25,7 +25,7 @@ type notice struct {
 	Key     string `json:"key"`
 	Version []byte `json:"version,omitempty"` // omitted if the record does not exist
 	Value   []byte `json:"value"`
-	// Name and Hash describe a revoked token, which the node looks for in its token file.
+	// Name and Hash describe a revoked or changed token, which the node looks for in its token file.
 	Name string     `json:"name,omitempty"`
 	Hash token.Hash `json:"sha256,omitzero"`
 }

@@ -55,6 +55,11 @@ func (e entry) hash() token.Hash { return token.Hash(e.Hash) }
 func (e entry) id() string       { return e.hash().ID() }
 func (e entry) name() string     { return e.Attributes["name"] }
 
+// matches reports whether the token has the given name and ID, either of which may be empty.
+func (e entry) matches(name, id string) bool {
+	return (name == "" || name == e.name()) && (id == "" || strings.EqualFold(id, e.id()))
+}
+
 // grant returns the permissions of the token. It fails for an attribute of a later release, which may be a
 // restriction. Such an entry stays in the record.
 func (e entry) grant() (token.Grant, error) {

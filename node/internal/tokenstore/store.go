@@ -38,6 +38,8 @@ type Config struct {
 	Coordinator Coordinator
 	Disk        Disk
 	Cluster     func() *membership.Snapshot
+	// Usage returns the disk space of the keys with a prefix on this node, and whether the node has all data.
+	Usage func(prefix string) (bytes int64, isComplete bool)
 	// Send delivers a message to [Store.HandleNotice] on another node, and returns the response.
 	Send func(ctx context.Context, id string, message []byte) ([]byte, error)
 	// Uptime is a clock that includes suspended time. The default is the monotonic clock.

@@ -66,3 +66,25 @@ func TestStoredTokensNeedUpgradedNodesAndSurviveADowngrade(t *testing.T) {
 	cluster.Must(t, old.Retry("PUT", "/k", "v", shop).Expect(201))
 	cluster.Must(t, old.Retry("PUT", "/k", "v", leaked).Expect(401))
 }
+
+func TestTokensAreRotatedAndUpdatedInAMixedCluster(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Options{Nodes: 3, Protected: true})
+	old := c.Node(2)
+	old.Binary = build(t, "1.9.0")
+	c.Start()
+	cluster.Must(t, old.Retry("POST", "/-/tokens?name=shop&max-size=8KiB", "").Expect(201))
+	output, err := old.Exec(cluster.Binary(t), "token", "rotate", "shop")
+	cluster.Must(t, err)
+	shop := "Authorization: Bearer " + regexp.MustCompile(`snk_\S+`).FindString(output)
+	large := strings.Repeat("v", 20_000)
+	cluster.Must(t, old.Retry("PUT", "/k", large, shop).Expect(507))
+
+	update := []string{"token", "update", "shop", "--max-size", "1MiB"}
+	if output, err := old.Exec(cluster.Binary(t), update...); err == nil || !strings.Contains(output, "upgrade it to 1.10.0") {
+		t.Errorf("the update through the old node: got %q, %v", output, err)
+	}
+	_, err = c.Node(0).Exec(cluster.Binary(t), update...)
+	cluster.Must(t, err)
+	cluster.Must(t, old.Retry("PUT", "/k", large, shop).Expect(201))
+}
