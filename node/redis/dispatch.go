@@ -159,6 +159,9 @@ func (s *session) handle(args [][]byte) {
 	}
 	s.presence.noteCommand(cmd)
 	s.sentinel.noteCommand(cmd)
+	if cmd.Has(command.Selects) && !s.transaction.isOpen() { // it may be rejected before its handler runs
+		s.client.BeginSelect(args)
+	}
 	if reply, ok := cmd.Check(args); !ok {
 		s.reject(cmd.Name, reply)
 		return

@@ -154,6 +154,9 @@ func (t *transaction) Exec() resp.Reply {
 		for _, q := range commands {
 			keys, _ := q.Keys(q.args) // none if the key count is invalid
 			t.names = t.names.With(keys...)
+			if client := &t.session.client; q.Has(command.Selects) && q.ChangesContext(q.args, client.Database) {
+				client.BeginSelect(q.args)
+			}
 		}
 	}
 	return t.names.AddTo(reply)

@@ -84,6 +84,7 @@ func hello(env *Env, args [][]byte) resp.Reply {
 func bulk(text string) resp.Reply { return resp.Value([]byte(text)) }
 
 func selectDatabase(env *Env, args [][]byte) resp.Reply {
+	env.Client.BeginSelect(args)
 	number, err := strconv.Atoi(string(args[1]))
 	switch {
 	case err != nil:
@@ -96,7 +97,16 @@ func selectDatabase(env *Env, args [][]byte) resp.Reply {
 			g.Database())
 	}
 	env.Client.Database = number
+	env.Client.LacksDatabase = false
 	return resp.OK
+}
+
+// BeginSelect blocks flushes until a SELECT succeeds. Some clients ignore its error, and would flush the database that
+// is still selected. Database 0 is exempt, because libraries select it if the URL has no number.
+func (c *Client) BeginSelect(args [][]byte) {
+	if len(args) != 2 || string(args[1]) != "0" {
+		c.LacksDatabase = true
+	}
 }
 
 func readOnly(env *Env, _ [][]byte) resp.Reply {

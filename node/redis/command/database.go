@@ -132,15 +132,19 @@ func parseScanOptions(args [][]byte, of collection.Type) (o scanOptions, problem
 	return o, resp.Reply{}
 }
 
-func flushDB(env *Env, args [][]byte) resp.Reply  { return flush(env.Session, args, false) }
-func flushAll(env *Env, args [][]byte) resp.Reply { return flush(env.Session, args, true) }
+func flushDB(env *Env, args [][]byte) resp.Reply  { return flush(env, args, false) }
+func flushAll(env *Env, args [][]byte) resp.Reply { return flush(env, args, true) }
 
 // flush executes FLUSHDB or FLUSHALL [ASYNC | SYNC]. Both modes are synchronous.
-func flush(s Session, args [][]byte, all bool) resp.Reply {
+func flush(env *Env, args [][]byte, all bool) resp.Reply {
 	if len(args) > 2 || len(args) == 2 && !isOption(args[1], "async") && !isOption(args[1], "sync") {
 		return errSyntax
 	}
-	if err := s.Flush(all); err != nil {
+	if env.Client.LacksDatabase {
+		return resp.Errorf("NOPERM nothing was flushed, because a SELECT failed and this connection is still in "+
+			"database %d; select that database, or connect with a second token for the other one", env.Client.Database)
+	}
+	if err := env.Session.Flush(all); err != nil {
 		return errreply.ForWrite(err)
 	}
 	return resp.OK

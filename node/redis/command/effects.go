@@ -53,6 +53,8 @@ const (
 	RunsQueue
 	// Watches marks commands whose rejection makes the next EXEC abort.
 	Watches
+	// Selects marks SELECT, whose rejection blocks flushes.
+	Selects
 	// ConfiguresClient marks CLIENT, which can change client-side caching and which a Sentinel lacks.
 	ConfiguresClient
 	// KeepsOptIn marks commands that do not use up CLIENT CACHING.

@@ -37,6 +37,8 @@ type Settings struct {
 	// Protocol is the RESP version, 2 or 3.
 	Protocol int
 	Database int
+	// LacksDatabase is set while the client has asked for a database that it did not get; see [Client.BeginSelect].
+	LacksDatabase bool
 	// Name is set by CLIENT SETNAME, Library and LibraryVersion by CLIENT SETINFO.
 	Name, Library, LibraryVersion string
 	// LocalReads is set by READONLY.

@@ -418,7 +418,7 @@ var connectionCommands = []Command{
 	},
 	{
 		Name: "select", Arity: 2, Flags: Fast, Role: token.Monitor,
-		Handle: selectDatabase, ChangesContext: selectsOther,
+		Handle: selectDatabase, Traits: Selects, ChangesContext: selectsOther,
 		Since: "1.0.0", Group: "connection", Summary: "Selects a database",
 	},
 	{
