@@ -24,10 +24,18 @@ const haproxyFile = "../deploy/haproxy/haproxy.cfg"
 // address. caFile is empty unless the nodes use TLS.
 func startHAProxy(t *testing.T, c *cluster.Cluster, caFile string) string {
 	t.Helper()
-	address, text := cluster.FreeAddress(t), readFile(t, haproxyFile)
+	address, text := configureHAProxy(t, caFile, c.Node(0).Addr(), c.Node(1).Addr(), c.Node(2).Addr())
+	runHAProxy(t, address, text)
+	return address
+}
+
+// configureHAProxy returns an address and the configuration for it. Fewer than three upstreams are repeated.
+func configureHAProxy(t *testing.T, caFile string, upstreams ...string) (address, text string) {
+	t.Helper()
+	address, text = cluster.FreeAddress(t), readFile(t, haproxyFile)
 	changes := map[string]string{"bind 127.0.0.1:6379": "bind " + address, "user haproxy": "", "group haproxy": ""}
-	for i, n := range c.Nodes() {
-		changes[fmt.Sprintf("10.0.0.%d:9000", i+1)] = n.Addr()
+	for i := range 3 {
+		changes[fmt.Sprintf("10.0.0.%d:9000", i+1)] = upstreams[i%len(upstreams)]
 	}
 	if caFile != "" {
 		changes["# default-server check-ssl"], changes["/etc/haproxy/snakes-ca.pem"] = "default-server check-ssl", caFile
@@ -38,6 +46,12 @@ func startHAProxy(t *testing.T, c *cluster.Cluster, caFile string) string {
 		}
 		text = strings.ReplaceAll(text, from, to)
 	}
+	return address, text
+}
+
+// runHAProxy starts HAProxy, and returns once it accepts connections at address.
+func runHAProxy(t *testing.T, address, text string) {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
 	must(t, os.WriteFile(file, []byte(text), 0o600))
 	cmd := exec.Command("haproxy", "-db", "-f", file)
@@ -45,7 +59,7 @@ func startHAProxy(t *testing.T, c *cluster.Cluster, caFile string) string {
 	cmd.Stderr = cmd.Stdout
 	must(t, cmd.Start())
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() }) // the exit status only reports the kill
-	return address
+	awaitListener(t, "HAProxy", address)
 }
 
 // putThrough waits until several writes in a row succeed, which covers every node in the rotation.

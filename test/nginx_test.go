@@ -99,7 +99,12 @@ func runNginxAs(t *testing.T, user, address, text string) {
 			t.Logf("nginx:\n%s%s", readFile(t, output.Name()), logged)
 		}
 	})
-	cluster.Await(t, time.Minute, "nginx to answer", func() error {
+	awaitListener(t, "nginx", address)
+}
+
+func awaitListener(t *testing.T, name, address string) {
+	t.Helper()
+	cluster.Await(t, time.Minute, name+" to answer", func() error {
 		conn, err := net.Dial("tcp", address)
 		if err != nil {
 			return err
@@ -173,14 +178,15 @@ func TestNginxLetsThroughKeysAndViewsAlone(t *testing.T) {
 	must(t, err)
 	member, _ := other.Find(c.Node(1))
 	for _, request := range []string{
-		"GET /", "GET /-/", "GET /-/metrics", "GET /-/digest", "GET /-/keys", "GET /-/watch", "GET /-/events", "GET /-/inspect/foo", "GET /-/backup",
+		"GET /", "GET /-/", "GET /-/metrics", "GET /-/digest", "DELETE /-/keys?prefix=f", "GET /-/events", "GET /-/inspect/foo", "GET /-/backup",
 		"POST /-/leave", "POST /-/restore", "POST /-/repair?accept-loss=1", "PUT /-/log-level", "DELETE /-/members/" + member.ID,
-		"DELETE /-/members/" + member.Name + "?force=1", "POST /-/peer/fetch", "POST /-/peer/write", "POST /-/members", "POST /-/ui/", "POST /-/ui/forget", "POST /-/ui/value/../leave", "POST /-/ui/keys", "POST /foo",
+		"DELETE /-/members/" + member.Name + "?force=1", "POST /-/peer/fetch", "POST /-/peer/write", "POST /-/members", "POST /-/ui/", "POST /-/ui/forget", "POST /-/ui/value/../leave", "POST /-/ui/keys",
 		// Other spellings of the same paths.
 		"POST /foo/../-/leave", "POST //-/leave", "POST /-//leave", "POST /-/./leave", "POST /-/ui/../leave", "POST /-/ui/%2e%2e/leave", "POST /%2d/leave",
 		"POST /-/leave?/foo", "POST /-/leave#/../../foo", "POST /-/leave%00", "DELETE /-/members/../members/" + member.ID, "GET /foo/../-/metrics", "GET /-/ui/../metrics",
 		"PUT /-", "PUT /-/x", "DELETE /a/../-/members/x", "GET /a//b", "GET /a/./b", "GET /a/..", "GET /..", "DELETE /%2D/members/x", "GET /a%2Fb", "GET /%2E%2E/-/metrics", "GET /%2e%2e/-/metrics",
 		"POST /-/locks/../leave", "POST /-/locks/a/../../leave", "POST /-/locks/%2e%2e/leave", "GET /a%2fb", "POST /%2d%2Fleave",
+		"POST /-/batch/../leave", "DELETE /-/value/../keys?prefix=f", "DELETE /-/lock/../keys?prefix=f", "POST /-/redis/0/../../leave",
 		"POST http://localhost/-/leave", "POST http://localhost/foo/../-/leave",
 	} {
 		method, target, _ := strings.Cut(request, " ")
