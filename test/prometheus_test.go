@@ -106,7 +106,7 @@ func checkExpression(text, expression string) error {
 		return fmt.Errorf("no metric in %s", expression)
 	}
 	for _, m := range metrics {
-		labels := slices.DeleteFunc(askedLabel.FindAllString(m[2], -1), func(l string) bool { return strings.HasPrefix(l, "job=") })
+		labels := slices.DeleteFunc(askedLabel.FindAllString(m[2], -1), func(l string) bool { return strings.Contains(l, `="$`) })
 		if !slices.ContainsFunc(strings.Split(text, "\n"), func(line string) bool {
 			lacks := func(label string) bool { return !strings.Contains(line, label) }
 			return (strings.HasPrefix(line, m[1]+"{") || strings.HasPrefix(line, m[1]+" ")) && !slices.ContainsFunc(labels, lacks)

@@ -1,4 +1,5 @@
-# Alerting rules for a snakes cluster. Prometheus must scrape /-/metrics on every node as job "snakes".
+# Alerting rules for snakes. Prometheus must scrape /-/metrics on every node as job "snakes".
+# The targets of different clusters must differ in one of the labels cluster, namespace and service.
 # Severity "page" needs attention immediately; "ticket" needs attention within the week.
 groups:
   - name: snakes
@@ -10,13 +11,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not responding."
           action: "Restart the node; it rejoins and catches up automatically. If it is permanently lost, start a replacement with the same name and --join, or run: snakes forget NAME"
-      # Nodes that are down export no metrics, so no other alert pages for this. It also fires if the target list is empty.
+      # Nodes that are down export no metrics, so no other alert pages for this. It also fires if the target list is empty,
+      # and for an hour after the targets of one of several clusters have disappeared.
       - alert: SnakesAllDown
-        expr: absent(up{job="snakes"} == 1)
+        expr: (group by (cluster, namespace, service) (max_over_time(up{job="snakes"}[1h])) unless on (cluster, namespace, service) up{job="snakes"} == 1) or absent(group(max_over_time(up{job="snakes"}[1h])))
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "No snakes node is responding, or Prometheus has no snakes targets."
+          summary: "No node of a snakes cluster is responding, or Prometheus has no targets for it."
           action: "Run 'snakes status' on a node's machine. If the nodes are running, check the Prometheus targets page for scrape errors."
       - alert: SnakesMemberOut
         expr: snakes_peer_live == 0
@@ -27,7 +29,7 @@ groups:
           action: "If {{ $labels.peer }} is running, check the network between the two nodes. GET /-/members on each node shows its view."
       # The gauge drops whenever the clients pause, so the rule uses its average.
       - alert: SnakesMemberLagging
-        expr: max by (job, peer) (avg_over_time(snakes_peer_lagging[10m])) > 0.5
+        expr: max by (cluster, namespace, service, job, peer) (avg_over_time(snakes_peer_lagging[10m])) > 0.5
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -57,7 +59,7 @@ groups:
           action: "GET /-/ready on the node shows the reason."
       # Restarting a node may fail a few requests, which clients retry. SnakesNoWrites fires sooner if all writes fail.
       - alert: SnakesQuorumMissed
-        expr: sum by (instance) (rate(snakes_quorum_requests_total{outcome=~"too_few|unknown"}[5m])) / sum by (instance) (rate(snakes_quorum_requests_total[5m])) > 0.01
+        expr: sum by (cluster, namespace, service, instance) (rate(snakes_quorum_requests_total{outcome=~"too_few|unknown"}[5m])) / sum by (cluster, namespace, service, instance) (rate(snakes_quorum_requests_total[5m])) > 0.01
         for: 10m
         labels: {severity: page}
         annotations:
@@ -109,7 +111,7 @@ groups:
           summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind in removing expired keys."
           action: "Clients do not see these keys, but they take memory and disk space. Check whether the disks or CPUs are saturated."
       - alert: SnakesSlowDisk
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(snakes_journal_sync_duration_seconds_bucket[5m]))) > 0.25
+        expr: histogram_quantile(0.99, sum by (cluster, namespace, service, instance, le) (rate(snakes_journal_sync_duration_seconds_bucket[5m]))) > 0.25
         for: 10m
         labels: {severity: ticket}
         annotations:
@@ -128,7 +130,7 @@ groups:
           summary: "{{ $labels.peer }} has been missing writes of {{ $labels.instance }} for {{ $value | humanizeDuration }}."
           action: "If the member is down, restart it or remove it with 'snakes forget'. If it is running, its log shows why it cannot catch up."
       - alert: SnakesPullsFail
-        expr: sum by (instance) (increase(snakes_sync_pulls_total{result!="complete"}[10m])) > 3
+        expr: sum by (cluster, namespace, service, instance) (increase(snakes_sync_pulls_total{result!="complete"}[10m])) > 3
         for: 10m
         labels: {severity: ticket}
         annotations:
@@ -136,7 +138,7 @@ groups:
           action: "The node's log shows the peer and the reason. The result 'incomplete' means that the peer has a corrupt record."
       # Departed replicas are removed after ten minutes, and do not trigger this.
       - alert: SnakesPurgingBlocked
-        expr: max by (peer) (snakes_purging_blocked_seconds) > 900
+        expr: max by (cluster, namespace, service, peer) (snakes_purging_blocked_seconds) > 900
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.peer }} has blocked the purging of tombstones for {{ $value | humanizeDuration }}, so memory use grows on all nodes."
@@ -154,36 +156,36 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The keys of token {{ $labels.token }} use {{ $value | humanizePercentage }} of its max-size on {{ $labels.instance }}."
-          action: "At the limit, the application cannot add data. Delete keys, give them a TTL, or use a token with a higher max-size."
+          action: "At the limit, the application cannot add data. Delete keys, give them a TTL, or raise max-size with 'snakes token update' or in the token file."
       # Manual backups count too. Without a schedule, one is expected every day once the first has been taken.
       - alert: SnakesBackupOverdue
-        expr: min(snakes_backup_age_seconds) > 2 * (max(snakes_backup_interval_seconds > 0) or vector(86400))
+        expr: min by (cluster, namespace, service) (snakes_backup_age_seconds) > 2 * (max by (cluster, namespace, service) (snakes_backup_interval_seconds > 0) or 86400 * group by (cluster, namespace, service) (snakes_backup_age_seconds))
         labels: {severity: ticket}
         annotations:
           summary: "The last successful backup is {{ $value | humanizeDuration }} old."
           action: "'snakes events --all' shows why backups fail. They need a majority of the members and a working destination."
       - alert: SnakesBackupFailed
-        expr: sum by (instance) (increase(snakes_backups_total{result="failed"}[1h])) > 0
+        expr: sum by (cluster, namespace, service, instance) (increase(snakes_backups_total{result="failed"}[1h])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "A backup failed on {{ $labels.instance }} in the last hour."
           action: "The node's events and log show the reason. 'snakes status' shows whether a later backup succeeded."
       - alert: SnakesDatabaseSuspect
-        expr: max by (db) (snakes_atomic_suspect) > 0
+        expr: max by (cluster, namespace, service, db) (snakes_atomic_suspect) > 0
         labels: {severity: ticket}
         annotations:
           summary: "Atomic database {{ $labels.db }} may contain parts of transactions after a recovery."
           action: "Restore it from an earlier backup, or check its data and run 'snakes db accept {{ $labels.db }}'."
       # A restore also closes its database while it runs. Silence this alert for a planned restore that takes longer.
       - alert: SnakesDatabaseUnavailable
-        expr: max by (db) (snakes_atomic_unavailable) > 0
+        expr: max by (cluster, namespace, service, db) (snakes_atomic_unavailable) > 0
         for: 2m
         labels: {severity: page}
         annotations:
           summary: "Atomic database {{ $labels.db }} is unavailable to clients."
           action: "'snakes status' shows the reason. Repeat an interrupted restore, or start the member that its creation waits for."
       - alert: SnakesDatabaseStalled
-        expr: max by (db) (snakes_atomic_stalled) > 0
+        expr: max by (cluster, namespace, service, db) (snakes_atomic_stalled) > 0
         for: 1m
         labels: {severity: page}
         annotations:
@@ -191,7 +193,7 @@ groups:
           action: "Write-backs need a majority of members with free disk space. 'snakes status' shows what is missing."
       # This includes an application at its size limit. Other alerts page for the causes that affect everyone.
       - alert: SnakesRedisFailures
-        expr: sum by (instance) (rate(snakes_redis_failures_total[5m])) / sum by (instance) (rate(snakes_redis_command_duration_seconds_count[5m])) > 0.01
+        expr: sum by (cluster, namespace, service, instance) (rate(snakes_redis_failures_total[5m])) / sum by (cluster, namespace, service, instance) (rate(snakes_redis_command_duration_seconds_count[5m])) > 0.01
         for: 10m
         labels: {severity: ticket}
         annotations:
@@ -199,14 +201,14 @@ groups:
           action: "'INFO errorstats' shows the errors. 'snakes status' shows members that are down, unavailable databases and reached limits."
       # Healthy clients cause a few errors, such as NOSCRIPT. The second condition ignores idle databases.
       - alert: SnakesRedisErrors
-        expr: sum by (db) (rate(snakes_database_errors_total[5m])) / sum by (db) (rate(snakes_database_commands_total[5m])) > 0.05 and sum by (db) (rate(snakes_database_errors_total[5m])) > 0.1
+        expr: sum by (cluster, namespace, service, db) (rate(snakes_database_errors_total[5m])) / sum by (cluster, namespace, service, db) (rate(snakes_database_commands_total[5m])) > 0.05 and sum by (cluster, namespace, service, db) (rate(snakes_database_errors_total[5m])) > 0.1
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the commands in database {{ $labels.db }} get an error."
           action: "'INFO errorstats' and 'INFO commandstats' show the errors and the commands. 'snakes status' lists unsupported commands and size limits."
       - alert: SnakesRedisSlow
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(snakes_redis_command_duration_seconds_bucket[5m]))) > 0.5
+        expr: histogram_quantile(0.99, sum by (cluster, namespace, service, instance, le) (rate(snakes_redis_command_duration_seconds_bucket[5m]))) > 0.5
         for: 10m
         labels: {severity: ticket}
         annotations:

@@ -41,7 +41,8 @@ func TestDashboardHasDataWhileBullMQRuns(t *testing.T) {
 		}
 	}
 	cluster.Must(t, json.Unmarshal([]byte(readFile(t, "../../../deploy/prometheus/dashboard.json")), &dashboard))
-	variables := strings.NewReplacer("$job", "snakes", "$instance", ".*", "$__rate_interval", "1m")
+	variables := strings.NewReplacer("$job", "snakes", "$cluster", "", "$namespace", "", "$service", "",
+		"$instance", ".*", "$__rate_interval", "1m")
 	checked := 0
 	for _, panel := range dashboard.Panels {
 		if !slices.Contains(queuePanels, panel.Title) {
