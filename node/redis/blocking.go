@@ -55,6 +55,8 @@ func (b *blockedCall) serve() {
 	case errors.Is(err, context.Canceled), err == errClientLeft:
 		s.conn.CloseAfterReplies()
 		return
+	case s.request != nil: // an HTTP library would repeat the whole request after a disconnect
+		b.Reply = errreply.For(err, s.request.hasWritten())
 	case atomicdb.IsContended(err),
 		errkind.Of(err).Class == errkind.Unavailable && !errors.Is(err, errkind.ErrDatabaseBusy):
 		// All queue libraries reconnect after a closed connection, whereas an error reply stops some workers.
@@ -72,7 +74,11 @@ func (b *blockedCall) serve() {
 func (b *blockedCall) await() (err error) {
 	s := b.session
 	executor := &s.atomic.executor
-	if len(b.Keys) > manyKeys {
+	var overload error
+	if s.request != nil {
+		overload = s.request.AdmitWait(b.memory())
+	}
+	if len(b.Keys) > manyKeys && (s.request == nil || overload != nil) {
 		memory := s.requests.NewReservation()
 		if err := memory.Grow(int64(len(b.Keys)) * watchBytes); err != nil {
 			return err
@@ -83,6 +89,12 @@ func (b *blockedCall) await() (err error) {
 	defer cancel()
 	defer s.client.Grant.OnRevoke(cancel)()
 	wait := *b.Plan.Wait
+	if overload != nil { // an available element needs no wait
+		if err := executor.Try(ctx, &b.Blocking); err != atomicdb.ErrWouldBlock {
+			return err
+		}
+		return overload
+	}
 	if wait.Retry != nil {
 		// The position to wait from must come from a run that has been confirmed.
 		if err := executor.Try(ctx, &b.Blocking); err != atomicdb.ErrWouldBlock {
@@ -97,7 +109,7 @@ func (b *blockedCall) await() (err error) {
 		defer stop()
 	}
 	unblock := s.presence.noteBlocked()
-	s.conn.Block(func() { err = executor.Await(waiting, &b.Blocking) }, cancel)
+	s.stream.Block(func() { err = executor.Await(waiting, &b.Blocking) }, cancel)
 	unblock()
 	switch {
 	case err != context.Canceled:
@@ -113,6 +125,15 @@ func (b *blockedCall) await() (err error) {
 	}
 	b.Reply = resp.Reply{Kind: resp.NullArray}
 	return nil
+}
+
+// memory returns the approximate memory usage of the command while it waits.
+func (b *blockedCall) memory() int64 {
+	size := len(b.Keys) * watchBytes
+	for _, arg := range b.Args {
+		size += len(arg) + argOverhead
+	}
+	return int64(size)
 }
 
 // checkClient implements atomicrun.Blocking.CheckClient.

@@ -65,7 +65,7 @@ func (s *session) ServeBatch() (hasMore bool) {
 		if s.presence.isKilled.Load() {
 			s.conn.CloseAfterReplies()
 		}
-		args, err := s.conn.Next()
+		args, err := s.stream.Next()
 		if err != nil {
 			s.rejectInput(err)
 		} else if args != nil {
@@ -287,9 +287,9 @@ func (s *session) completeCalls(isFollowed bool) {
 	// That is safe only if no command of the pipeline has written or is still to come.
 	isRetrySafe := !isFollowed && s.delivered == 0 && s.writeCount() == s.batchStart
 	if isRetrySafe && len(s.calls) > 0 && errreply.IsRetryable(s.calls[0].result()) {
-		s.conn.AwaitPendingInput()
+		s.stream.AwaitPendingInput()
 	}
-	s.deliverUpTo(len(s.calls), isRetrySafe && !s.conn.HasPendingInput())
+	s.deliverUpTo(len(s.calls), isRetrySafe && !s.stream.HasPendingInput())
 	s.delivered = 0
 	s.calls = s.calls[:0]
 	if cap(s.calls) > maxKeptCalls {
@@ -320,7 +320,7 @@ func (s *session) sendEarly(position int) {
 	}
 	s.deliverUpTo(position, false)
 	started := time.Now()
-	err := s.conn.Flush()
+	err := s.stream.Flush()
 	s.pipeline.Replies.Release()
 	s.pipeline.EndWait(time.Since(started))
 	// A client could otherwise keep its permissions for long by reading slowly.
@@ -345,6 +345,8 @@ func (s *session) deliver(c *call, reply resp.Reply) {
 	}
 	switch {
 	case reply.Kind == 0:
+	case s.request != nil:
+		s.request.addResult(c)
 	case reply.Kind == resp.Push: // the confirmation of a subscription is never suppressed
 		s.client.SkipNext = false
 		s.conn.Reply(reply)

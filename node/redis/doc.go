@@ -22,6 +22,9 @@
 //   - In an atomic database, internal/atomicrun makes each command, script or MULTI block one transaction
 //     of package node/internal/atomicdb.
 //
+// An HTTP request with commands gets a session of its own (request.go), which takes them from JSON instead of the
+// transport. Each of its commands gets a reply, even where a Redis client would be disconnected.
+//
 // Database 0 has other keys once it is atomic. zero.go keeps a connection from continuing across that switch.
 //
 // Package command is the registry of commands and holds their handlers. Package resp encodes the

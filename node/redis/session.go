@@ -28,12 +28,24 @@ const minWait = 100 * time.Millisecond
 
 var defaultSettings = command.Settings{Protocol: 2}
 
+// stream carries the commands and replies of a session. It is a transport.Conn, which documents the methods, or the
+// request of an HTTP client.
+type stream interface {
+	Next() ([][]byte, error)
+	HasPendingInput() bool
+	AwaitPendingInput()
+	Flush() error
+	Block(wait, onClose func())
+}
+
 // session is the state of one connection. Only its goroutine uses it, except where noted and for
 // transport.Conn.FeedFew.
 type session struct {
 	server   *Server
 	raw      *clientconn.Conn
 	conn     *transport.Conn
+	stream   stream
+	request  *request // nil unless the session serves an HTTP request
 	pipeline *pipeline.Pipeline
 	env      command.Env
 
@@ -99,6 +111,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 		selected: view.keyspace.Database(0, replication.LevelQuorum),
 	}
 	s.conn = transport.New(raw, limits, &s.requests, &s.readAhead)
+	s.stream = s.conn
 	s.transaction = transaction{session: s, memory: s.requests.NewReservation()}
 	s.ordinary.session = s
 	s.ordinary.executor = executor.Executor{Pipeline: s.pipeline, ReadLevel: replication.LevelQuorum}

@@ -175,6 +175,9 @@ func (t *transaction) exec(commands []queuedCommand) resp.Reply {
 	if err := t.session.chooseDatabase(true); err != nil {
 		return errreply.ForRead(err)
 	}
+	if s := t.session; s.request != nil && s.database != &s.atomic {
+		return s.request.refuseOrdinary()
+	}
 	return t.session.database.Exec(commands)
 }
 

@@ -71,9 +71,12 @@ const (
 	// ForSentinels marks commands that StackExchange.Redis may send to a Sentinel. On its connections to a master,
 	// it starts with CLIENT and CONFIG.
 	ForSentinels
+	// NeedsConnection marks commands that an HTTP request cannot run. They use the state of a connection, or inspect
+	// or configure the node, which a web page must not do.
+	NeedsConnection
 
 	// subscribes is for SUBSCRIBE, UNSUBSCRIBE and their variants.
-	subscribes = WhileSubscribed | WhileStopping | ForSentinels
+	subscribes = WhileSubscribed | WhileStopping | ForSentinels | NeedsConnection
 )
 
 // Has reports whether the command has any of the given traits.

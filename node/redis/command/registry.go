@@ -368,43 +368,43 @@ var scriptCommands = []Command{
 var transactionCommands = []Command{
 	{
 		Name: "multi", Arity: 1, Flags: NoScript | Fast, Role: token.Read,
-		Handle: multi, Immediate: true, Traits: KeepsOptIn,
+		Handle: multi, Immediate: true, Traits: KeepsOptIn | NeedsConnection,
 		Since: "1.2.0", Group: "transactions", Summary: "Starts a transaction",
 	},
 	{
 		Name: "exec", Arity: 1, Flags: NoScript, Role: token.Read,
-		Handle: exec, Barrier: true, Immediate: true, Traits: RunsQueue,
+		Handle: exec, Barrier: true, Immediate: true, Traits: RunsQueue | NeedsConnection,
 		Since: "1.2.0", Group: "transactions", Summary: "Executes a transaction",
 	},
 	{
 		Name: "discard", Arity: 1, Flags: NoScript | Fast, Role: token.Read,
-		Handle: discard, Immediate: true,
+		Handle: discard, Immediate: true, Traits: NeedsConnection,
 		Since: "2.0.0", Group: "transactions", Summary: "Discards a transaction",
 	},
 	{
 		Name: "watch", Arity: -2, Flags: NoScript | Fast, Role: token.Read, KeyArgs: allKeys,
-		Handle: watch, Barrier: true, Immediate: true, Traits: Watches,
+		Handle: watch, Barrier: true, Immediate: true, Traits: Watches | NeedsConnection,
 		Since: "2.2.0", Group: "transactions", Summary: "Aborts the next transaction if a key changes",
 	},
 	{
 		Name: "unwatch", Arity: 1, Flags: NoScript | Fast, Role: token.Read,
-		Handle: unwatch,
-		Since:  "2.2.0", Group: "transactions", Summary: "Cancels WATCH",
+		Handle: unwatch, Traits: NeedsConnection,
+		Since: "2.2.0", Group: "transactions", Summary: "Cancels WATCH",
 	},
 }
 
 var connectionCommands = []Command{
 	{
 		Name: "auth", Arity: -2, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: auth, Barrier: true, Traits: WhileStopping | ForSentinels, ChangesContext: mayAuthenticate(1),
-		HasSecret: always,
-		Since:     "1.0.0", Group: "connection", Summary: "Authenticates with a token",
+		Handle: auth, Barrier: true, Traits: WhileStopping | ForSentinels | NeedsConnection,
+		ChangesContext: mayAuthenticate(1), HasSecret: always,
+		Since: "1.0.0", Group: "connection", Summary: "Authenticates with a token",
 	},
 	{
 		Name: "hello", Arity: -1, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: hello, Barrier: true, Traits: WhileStopping | ForSentinels, ChangesContext: mayAuthenticate(2),
-		HasSecret: always,
-		Since:     "6.0.0", Group: "connection", Summary: "Selects the protocol version",
+		Handle: hello, Barrier: true, Traits: WhileStopping | ForSentinels | NeedsConnection,
+		ChangesContext: mayAuthenticate(2), HasSecret: always,
+		Since: "6.0.0", Group: "connection", Summary: "Selects the protocol version",
 	},
 	{
 		Name: "ping", Arity: -1, Flags: Fast, Role: token.None, // health checks have no token
@@ -418,42 +418,42 @@ var connectionCommands = []Command{
 	},
 	{
 		Name: "select", Arity: 2, Flags: Fast, Role: token.Monitor,
-		Handle: selectDatabase, Traits: Selects, ChangesContext: selectsOther,
+		Handle: selectDatabase, Traits: Selects | NeedsConnection, ChangesContext: selectsOther,
 		Since: "1.0.0", Group: "connection", Summary: "Selects a database",
 	},
 	{
 		Name: "quit", Arity: -1, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: quit, Barrier: true, Immediate: true, Traits: WhileSubscribed | WhileStopping,
+		Handle: quit, Barrier: true, Immediate: true, Traits: WhileSubscribed | WhileStopping | NeedsConnection,
 		Since: "1.0.0", Group: "connection", Summary: "Closes the connection",
 	},
 	{
 		Name: "reset", Arity: 1, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: reset, Barrier: true, Immediate: true, Traits: WhileSubscribed,
+		Handle: reset, Barrier: true, Immediate: true, Traits: WhileSubscribed | NeedsConnection,
 		Since: "6.2.0", Group: "connection", Summary: "Resets the connection",
 	},
 	{
 		Name: "client", Arity: -2, Flags: NoScript, Role: token.Monitor,
-		Handle: client, Barrier: true, Traits: ConfiguresClient | KeepsOptIn | WhileStopping,
+		Handle: client, Barrier: true, Traits: ConfiguresClient | KeepsOptIn | WhileStopping | NeedsConnection,
 		Since: "2.4.0", Group: "connection", Summary: "Inspects and configures the connection",
 	},
 	{
 		Name: "readonly", Arity: 1, Flags: Fast, Role: token.Read,
-		Handle: readOnly, Barrier: true,
+		Handle: readOnly, Barrier: true, Traits: NeedsConnection,
 		Since: "3.0.0", Group: "cluster", Summary: "Serves reads from this node only",
 	},
 	{
 		Name: "readwrite", Arity: 1, Flags: Fast, Role: token.Read,
-		Handle: readWrite, Barrier: true,
+		Handle: readWrite, Barrier: true, Traits: NeedsConnection,
 		Since: "3.0.0", Group: "cluster", Summary: "Cancels READONLY",
 	},
 	{
 		Name: "wait", Arity: 3, Role: token.Read,
-		Handle: wait, Barrier: true, Traits: Waits, InScript: waitInScript,
+		Handle: wait, Barrier: true, Traits: Waits | NeedsConnection, InScript: waitInScript,
 		Since: "3.0.0", Group: "generic", Summary: "Waits until other nodes have the last write",
 	},
 	{
 		Name: "waitaof", Arity: 4, Role: token.Read,
-		Handle: waitAOF, Barrier: true, Traits: Waits, InScript: waitAOFInScript,
+		Handle: waitAOF, Barrier: true, Traits: Waits | NeedsConnection, InScript: waitAOFInScript,
 		Since: "7.2.0", Group: "generic", Summary: "Waits until other nodes have the last write on disk",
 	},
 }
@@ -471,23 +471,23 @@ var serverCommands = []Command{
 	},
 	{
 		Name: "config", Arity: -2, Flags: NoScript, Role: token.Monitor,
-		Handle: config, HasSecret: setsPassword,
+		Handle: config, HasSecret: setsPassword, Traits: NeedsConnection,
 		Since: "2.0.0", Group: "server", Summary: "Returns configuration parameters",
 	},
 	{
 		Name: "slowlog", Arity: -2, Flags: NoScript, Role: token.Monitor,
-		Handle: slowLog, Barrier: true,
+		Handle: slowLog, Barrier: true, Traits: NeedsConnection,
 		Since: "2.2.12", Group: "server", Summary: "Returns the slow commands of the node",
 	},
 	{
 		Name: "monitor", Arity: 1, Flags: NoScript | NoMulti, Role: token.Read,
-		Handle: monitor, Barrier: true, Traits: Monitors,
+		Handle: monitor, Barrier: true, Traits: Monitors | NeedsConnection,
 		Since: "1.0.0", Group: "server", Summary: "Streams the commands of the node's clients",
 	},
 	{
 		Name: "latency", Arity: -2, Flags: NoScript, Role: token.Monitor,
-		Handle: latency,
-		Since:  "2.8.13", Group: "server", Summary: "Reports no latency events",
+		Handle: latency, Traits: NeedsConnection,
+		Since: "2.8.13", Group: "server", Summary: "Reports no latency events",
 	},
 	{
 		Name: "time", Arity: 1, Flags: Fast, Role: token.Monitor,

@@ -64,8 +64,8 @@ func (p Peer) runID() string { return p.ID + "00000000" }
 var sentinelCommands = []Command{
 	{
 		Name: "sentinel", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: sentinel, Barrier: true, Traits: WhileStopping | ForSentinels, HasSecret: setsPassword,
-		Since: "2.8.4", Group: "sentinel", Summary: "Returns the node that clients should use",
+		Handle: sentinel, Barrier: true, Traits: WhileStopping | ForSentinels | NeedsConnection,
+		HasSecret: setsPassword, Since: "2.8.4", Group: "sentinel", Summary: "Returns the node that clients should use",
 	},
 	{
 		Name: "role", Arity: 1, Flags: NoScript | Fast, Role: token.Monitor,

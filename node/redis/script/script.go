@@ -59,6 +59,7 @@ func newScript(hash, source string) (*script, resp.Reply) {
 			case "no-writes":
 				s.readOnly = true
 			case "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys":
+			case "allow-key-locking": // an extension of Upstash, which @upstash/ratelimit sends
 			default:
 				return nil, resp.Errorf("ERR Unexpected flag in script shebang: %s", flag)
 			}

@@ -1,0 +1,158 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/redisjson"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// maxBatchMemory is the memory for commands at which a batch of an HTTP request ends.
+	maxBatchMemory = 256 << 10
+	// requestGrace is how long a request may run before a drain or a disconnect stops it between two batches.
+	requestGrace = 2 * time.Second
+)
+
+const errNeedsConnection = errreply.Error("ERR this command needs a Redis connection; " +
+	"over HTTP, use /multi-exec or a script for transactions, and /-/subscribe for messages")
+
+var errInterrupted = errkind.Errorf(replication.ErrClosed,
+	"The command had no effect, because this node is draining, stopping or isolated. Retry on another node.")
+
+// request is the stream of a session that serves one HTTP request.
+type request struct {
+	*redisjson.Request
+	session *session
+
+	batchMemory  int64
+	writesBefore uint64             // session.writeCount before the batch
+	results      []redisjson.Result // of the batch; the pipeline accounts for their memory
+	needsExec    bool               // the EXEC of a transaction is still to come
+	isAnswered   bool               // the response has all its results
+	interruption error              // the error for the commands that have no result when the session closes
+	refusal      error              // replaces the whole response
+}
+
+// BodyLimits returns the maximum size of a request for ServeRequest, and the limiter for its memory. That is not the
+// limiter for commands, because a request would then wait for its own body.
+func (s *Server) BodyLimits() (int64, *backpressure.Limiter) { return s.maxCommand(), s.readAhead }
+
+// ServeRequest runs the commands of an HTTP request in a session of their own, which does not count as a connection.
+// Blocking commands stop when ctx is done. After an error, no command has run and no response has been sent.
+func (s *Server) ServeRequest(ctx context.Context, in *redisjson.Request) error {
+	session := newSession(s, in.Conn.ForRequest(), 0)
+	defer session.release()
+	defer session.conn.ReleaseRequests()
+	defer context.AfterFunc(ctx, session.cancel)()
+	r := &request{Request: in, session: session, interruption: errInterrupted}
+	if err := r.begin(); err != nil {
+		return err
+	}
+	total := r.Commands.Left
+	for !r.isAnswered && !session.conn.IsClosing() && (r.HasPendingInput() || session.blocked != nil) {
+		r.serveBatch()
+	}
+	if r.refusal != nil {
+		return r.refusal
+	}
+	r.answerRest(total)
+	if r.Response.Close() == nil { // partial JSON is useless, so it never counts as delivered
+		session.conn.AwaitDeliveries(r.Response.Sink.Flush)
+	}
+	return nil
+}
+
+// begin does what a Redis client does with AUTH, SELECT and MULTI.
+func (r *request) begin() error {
+	s := r.session
+	s.request = r
+	s.stream = r
+	s.client.Library = "http" // a client without a name is treated as phpredis
+	s.token = r.Token
+	s.useGrant(s.server.grantOf(r.Token))
+	selectDatabase, _ := command.Find([]byte("select"))
+	if reply := selectDatabase.Handle(&s.env, [][]byte{nil, []byte(r.Database)}); reply.Kind == resp.Error {
+		return errkind.Errorf(errkind.ErrForbidden,
+			"NOPERM this token can access only database %[1]d; use /-/redis/%[1]d", s.client.Grant.Database())
+	}
+	if r.Form == redisjson.Transaction {
+		s.transaction.Multi()
+		r.needsExec = true
+	}
+	return nil
+}
+
+// serveBatch runs the next batch, encodes its results and releases its memory.
+func (r *request) serveBatch() {
+	s := r.session
+	r.batchMemory = 0
+	r.writesBefore = s.writeCount()
+	s.ServeBatch()
+	s.conn.ReleaseRequests()
+	if len(r.results) > 0 {
+		r.failIfRetryable(r.results[0])
+	}
+	if r.Flush() != nil || s.draining.Err() != nil && time.Since(s.client.Connected) > requestGrace {
+		s.conn.CloseAfterReplies()
+	}
+	s.RepliesSent()
+}
+
+// Next implements stream.
+func (r *request) Next() ([][]byte, error) {
+	conn := r.session.conn
+	if conn.IsClosing() || !r.HasPendingInput() || r.batchMemory >= maxBatchMemory {
+		return nil, nil
+	}
+	if r.Commands.Left == 0 {
+		r.needsExec = false
+		return [][]byte{[]byte("exec")}, nil
+	}
+	next := r.Commands.Next()
+	size := int64(len(next.JSON) + next.Count*argOverhead)
+	if limit := r.session.server.maxCommand(); size > limit {
+		return nil, &resp.Refusal{Err: fmt.Errorf("%w: a command must not exceed %d bytes", resp.ErrTooLong, limit)}
+	}
+	memory := size + int64(len(next.JSON)) + commandOverhead // unescaping needs a temporary copy
+	r.batchMemory += memory
+	if r.batchMemory > backpressure.SmallBody {
+		if err := conn.Reserve(memory); err != nil {
+			r.interruption = err // each further command would wait as well
+			conn.CloseAfterReplies()
+			return nil, nil
+		}
+	}
+	args, err := next.Args()
+	if err != nil {
+		return nil, &resp.Refusal{Err: errreply.Error("ERR " + err.Error())}
+	}
+	if cmd, found := command.Find(args[0]); found && cmd.Has(command.NeedsConnection) {
+		return nil, &resp.Refusal{Err: errNeedsConnection, Command: cmd.Name}
+	}
+	return args, nil
+}
+
+// HasPendingInput implements stream.
+func (r *request) HasPendingInput() bool { return r.Commands.Left > 0 || r.needsExec }
+
+// AwaitPendingInput implements stream. The whole request has already arrived.
+func (r *request) AwaitPendingInput() {}
+
+// Block implements stream. The HTTP server notices a disconnect, and cancels the session.
+func (r *request) Block(wait, _ func()) { wait() }
+
+// refuseOrdinary fails a transaction in an ordinary database, where it would not be atomic.
+func (r *request) refuseOrdinary() resp.Reply {
+	r.refusal = errkind.Errorf(errkind.ErrDatabaseState,
+		"A transaction needs an atomic database. Run 'snakes db create %s --atomic', or use /pipeline.", r.Database)
+	r.isAnswered = true
+	return errreply.ForRead(r.refusal)
+}
