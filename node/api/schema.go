@@ -33,8 +33,10 @@ func (all schemas) schemaOf(t reflect.Type) schema {
 		return schema{"type": "string"}
 	case reflect.Bool:
 		return schema{"type": "boolean"}
-	case reflect.Int, reflect.Int64, reflect.Uint64:
+	case reflect.Int:
 		return schema{"type": "integer"}
+	case reflect.Int64, reflect.Uint64:
+		return schema{"type": "integer", "format": "int64"} // generators default to 32 bits
 	case reflect.Float64:
 		return schema{"type": "number"}
 	case reflect.Interface:
