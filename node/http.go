@@ -53,6 +53,8 @@ func (n *Node) createHTTPServers(clock *version.Clock) {
 		ToWall:           n.replication.Replica.Time.ToWall,
 		FromWall:         n.replication.Replica.Time.FromWall,
 		RedisConnections: n.redis.Clients,
+		Redis:            n.redis,
+		WorkerWatches:    min(n.limits.Watches.Size(), int64(n.connections.Connections)) / 2,
 	})
 	n.page = page.New(n.api, n.peers.Members)
 	config := peer.ServerConfig{

@@ -179,9 +179,9 @@ func (n *sharedNode) askAs(t testing.TB, text, method, target, body string) stri
 //
 // A request with $PATH, $KEY or $NAME must be rejected with 403, except by the web UI.
 var routeExamples = map[string][]string{
-	"GET /{key}":    {"/$PATH", "/$PATH?r=one"},
+	"GET /{key}":    {"/$PATH", "/$PATH?r=one", "/$PATH?wait=1s"},
 	"PUT /{key}":    {"/$PATH x", "/$PATH?ttl=1h x", "/$PATH?ttl=1h&value=keep", "/$PATH?ID=a x", "/new$PATH x"},
-	"POST /{key}":   {"/$PATH?add=1", "/new$PATH?add=1"},
+	"POST /{key}":   {"/$PATH?add=1", "/new$PATH?add=1", "/$PATH?ID=a {}"},
 	"DELETE /{key}": {"/$PATH"},
 	"LOCK /{key}":   {`/$PATH {"ID":"a"}`},
 	"UNLOCK /{key}": {"/$PATH"},
@@ -209,6 +209,17 @@ var routeExamples = map[string][]string{
 	"POST /-/locks/{key}":   {"/-/locks/$PATH", "/-/locks/new$PATH?wait=1s"},
 	"PUT /-/locks/{key}":    {"/-/locks/$PATH?holder=01234567890123456789"},
 	"DELETE /-/locks/{key}": {"/-/locks/$PATH?holder=01234567890123456789"},
+
+	"GET /-/lock":    {"/-/lock?key=$KEY", "/-/lock?name=$NAME"},
+	"POST /-/lock":   {"/-/lock?key=$KEY", "/-/lock?name=new$NAME"},
+	"PUT /-/lock":    {"/-/lock?key=$KEY&holder=01234567890123456789"},
+	"DELETE /-/lock": {"/-/lock?key=$KEY&holder=01234567890123456789"},
+
+	"POST /-/redis/{number}": {`/-/redis/10 ["MGET","k","$RAW"]`, `/-/redis/0 ["SET","$RAW","x"]`, `/-/redis/2 ["FLUSHDB"]`},
+	"POST /-/redis/{number}/pipeline": {
+		`/-/redis/0/pipeline [["GET","$RAW"],["KEYS","*"]]`, `/-/redis/1/pipeline [["SELECT",10],["GET","k"],["FLUSHALL"]]`,
+	},
+	"POST /-/redis/{number}/multi-exec": {`/-/redis/10/multi-exec [["GET","k"]]`},
 
 	"GET /-/databases": {"/-/databases"},
 	"GET /-/members":   {"/-/members", "/-/members?format=text"},

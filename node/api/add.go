@@ -27,6 +27,9 @@ type addition struct {
 // addToKey atomically adds to a counter and responds with the sum. It uses POST because proxies and
 // client libraries may retry a PUT that got no response (RFC 9110, section 9.2.2).
 func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
+	if mayPostState(r, args) {
+		return a.putKey(w, r, args)
+	}
 	add, err := a.parseAddition(w, r, args)
 	if err != nil {
 		return err
@@ -73,10 +76,8 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (a
 		}
 	}
 	text, present := args.lookup("add")
-	if !present { // probably curl -d or -F without -X PUT
-		allow := strings.Join([]string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete}, ", ")
-		w.Set("Allow", allow)
-		return add, a.NotFound(r, allow)
+	if !present {
+		return add, a.rejectPost(w, r)
 	}
 	add.number, err = strconv.ParseInt(text, 10, 64)
 	switch {
@@ -84,6 +85,8 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (a
 		return add, errkind.Errorf(errkind.ErrBadParameter,
 			"add must be an integer from %d to %d, such as 1 or -5, not %q.",
 			math.MinInt64, math.MaxInt64, web.Truncate(text))
+	case args.hasAny("ID"):
+		return add, errkind.Errorf(errkind.ErrBadParameter, "ID is only for Terraform state. Omit it if you use add.")
 	case r.ContentLength != 0:
 		return add, errkind.Errorf(errkind.ErrBadParameter,
 			"A request with add must not have a body. Pass the amount in the add parameter only. Nothing was written.")
@@ -92,6 +95,13 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (a
 			"add is atomic and does not support conditions. Omit If-Match and If-None-Match.")
 	}
 	return add, nil
+}
+
+// rejectPost returns the error for a POST without add, which is probably curl -d or -F without -X PUT.
+func (a *API) rejectPost(w *web.Response, r *http.Request) error {
+	allow := strings.Join([]string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete}, ", ")
+	w.Set("Allow", allow)
+	return a.NotFound(r, allow)
 }
 
 // addTo returns the current record with the amount added. A missing key counts as 0. The error is

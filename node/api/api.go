@@ -111,6 +111,10 @@ type Config struct {
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may
 	// be nil.
 	RedisConnections func(viewer token.Grant) []RedisConnection
+	// Redis runs Redis commands. It may be nil if no request has any.
+	Redis redisServer
+	// WorkerWatches is the part of Limits.Watches that waiting Redis commands may use.
+	WorkerWatches int64
 	// ToWall converts an expiry time from cluster time to wall time, and FromWall is its inverse.
 	// See replication.ClusterTime.
 	ToWall, FromWall func(ends int64) int64
@@ -134,6 +138,7 @@ type shared struct {
 	unrestricted *API
 	views        access.Views[*API]
 
+	workers *backpressure.Limiter // see Config.WorkerWatches
 	markers marker.Cache
 	sizes   sizes.Finder
 	// openDeletion is the most recent bulk deletion that the client has yet to continue.
@@ -146,6 +151,7 @@ func New(config Config) *API {
 	a := &API{Config: config, shared: new(shared)}
 	a.applyPolicy(config.Quotas.Policy(token.Grant{Role: token.Admin}))
 	a.unrestricted = a
+	a.workers = backpressure.NewLimiter(config.WorkerWatches)
 	a.sizes.Store = config.Store
 	a.views.Quotas = config.Quotas
 	a.views.New = a.newView

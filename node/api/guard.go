@@ -214,19 +214,28 @@ func refuseToken(w *web.Response, r *http.Request, need token.Role) error {
 		"This request requires a token with the %s role, but the token has the %s role.", need, role)
 }
 
-// tokenOf returns the token of r. Only the web UI accepts it as the password of basic
-// authentication, because browsers send that automatically, even on behalf of other sites.
+// tokenOf returns the token of r. Browsers send the password of basic authentication automatically,
+// even on behalf of other sites, so theirs counts only in the web UI. Other clients may also use a
+// password for a key, because Terraform has no other way to send a token.
 func tokenOf(r *http.Request) (text string, present bool) {
-	if IsPage(r) {
-		if _, password, ok := r.BasicAuth(); ok {
-			return password, true
-		}
-	}
 	scheme, text, found := strings.Cut(r.Header.Get("Authorization"), " ")
-	if !found || !strings.EqualFold(scheme, "Bearer") { // RFC 9110, section 11.1
-		return "", false
+	if found && strings.EqualFold(scheme, "Bearer") { // RFC 9110, section 11.1
+		return text, true
 	}
-	return text, true
+	path := web.Path(r)
+	isForKey := path == valuePath || !strings.HasPrefix(path, "/-/")
+	if _, password, ok := r.BasicAuth(); ok && (IsPage(r) || isForKey && !mayBeBrowser(r)) {
+		return password, true
+	}
+	return "", false
+}
+
+// mayBeBrowser reports whether r has any sign of a browser. No single sign suffices: browsers omit
+// Sec-Fetch-Site over plain HTTP and Origin in most GET requests, and users can change User-Agent.
+func mayBeBrowser(r *http.Request) bool {
+	h := r.Header
+	return h["Origin"] != nil || h["Sec-Fetch-Site"] != nil || h["Referer"] != nil || h["Accept-Language"] != nil ||
+		strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
 // PagePath is the path of the web UI, and the prefix of all its resources.

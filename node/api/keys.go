@@ -52,6 +52,9 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 			return err
 		}
 	}
+	if r.Method == http.MethodPost && !isState(value, args) {
+		return a.rejectPost(w, r)
+	}
 	// Check the state lock only now, because reading the body may have taken a long time.
 	if id, isLocked := args.lookup("ID"); isLocked {
 		if rejected, err := a.rejectUnlessHolder(w, r, args.key, id); rejected || err != nil {
@@ -151,7 +154,7 @@ var mistakenRoutes = map[string]string{
 // second cannot distinguish versions. It also ignores Range, and always sends the whole value.
 func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 	key := args.key
-	record, receipt, err := a.readValue(w, r, key, args.level, args.seen)
+	record, receipt, err := a.readOrAwait(w, r, args)
 	next := 0
 	if err == nil && collection.IsPaged(record.ContentType) && r.Context().Value(wantsRoot{}) == nil {
 		var first replication.Result

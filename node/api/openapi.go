@@ -91,7 +91,7 @@ func (r *Route) toOperation(all schemas) schema {
 	}
 	var parameters []schema
 	if before, variable := r.splitPath(); variable {
-		name := strings.Trim(r.Path[len(before):], "{}")
+		name, _, _ := strings.Cut(r.Path[len(before)+1:], "}")
 		parameters = append(parameters, schema{
 			"name":     name,
 			"in":       "path",
@@ -138,9 +138,12 @@ func (r *Route) responses(all schemas) schema {
 	for _, a := range r.Responses {
 		status := strconv.Itoa(a.Status)
 		response, exists := responses[status].(schema)
-		if !exists || response["$ref"] != nil {
+		if isProblem := response["$ref"] != nil; !exists || isProblem {
 			response = schema{"description": stripLinks(a.Description)}
 			responses[status] = response
+			if isProblem && a.Body.Value != nil {
+				response["content"] = all.mediaTypes(&Content{Type: "application/problem+json", Value: wire.Problem{}})
+			}
 		}
 		if len(a.Header) > 0 {
 			described := make(schema)
@@ -214,7 +217,7 @@ func (r *Route) problems() []problem {
 // ownErrors returns the error codes that are specific to the route.
 func (r *Route) ownErrors() []string {
 	codes := slices.Clone(r.Errors)
-	if strings.HasSuffix(r.Path, "{key}") || r.Path == valuePath {
+	if strings.HasSuffix(r.Path, "{key}") || r.hasKeyParameter() {
 		codes = append(codes, "bad-key")
 	}
 	if r.Body != nil {

@@ -55,7 +55,7 @@ func reference(t *testing.T) []byte {
 			section = r.Section
 			fmt.Fprintf(b, "\n## %s\n\n| request | description | parameters and headers | responses | errors |\n|---|---|---|---|---|\n", section)
 		}
-		if r.Path != valuePath {
+		if !r.hasKeyParameter() {
 			writeRoute(b, r, shared)
 		}
 	}
@@ -69,7 +69,7 @@ func reference(t *testing.T) []byte {
 func sharedParameters() (shared []Parameter) {
 	uses := make(map[string]int)
 	for _, r := range routes {
-		if r.Path == valuePath {
+		if r.hasKeyParameter() {
 			continue
 		}
 		for _, p := range slices.Concat(r.Query, r.Header) {
@@ -100,8 +100,8 @@ func writeSharedParameters(b *bytes.Buffer, shared []Parameter) {
 
 func writeRoute(b *bytes.Buffer, r *Route, shared []Parameter) {
 	request := "`" + r.Methods[0] + " " + strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID", "{number}", "NUMBER").Replace(r.Path) + "`"
-	if r.Path == web.KeyPath {
-		request += "<br>or `" + r.Methods[0] + " " + valuePath + "?key=KEY`"
+	if twin := map[string]string{web.KeyPath: valuePath, lockPath: lockByKeyPath}[r.Path]; findRoute(r.Methods[0], twin) != nil {
+		request += "<br>or `" + r.Methods[0] + " " + twin + "?key=KEY`"
 	}
 	if r.Role > token.None {
 		request += "<br>" + r.Role.String()

@@ -17,7 +17,7 @@ type Route struct {
 	// Name is the OpenAPI operationId. Generated clients name their functions after it, so it must
 	// never change.
 	Name string
-	// Path is matched exactly, except that its last segment may be {key}, {member} or {number}.
+	// Path is matched exactly, except that one segment may be {key}, {member} or {number}.
 	Path    string
 	Methods []string
 	// Role is the lowest role that may send the request.
@@ -96,6 +96,10 @@ func (a *API) Routes(handle web.HandleFunc) {
 func (a *API) NotFound(r *http.Request, allow string) error {
 	path := web.Path(r)
 	switch {
+	case web.IsRedis(r) && allow != "":
+		return explainCommandPath(errkind.ErrMethod, r)
+	case web.IsRedis(r):
+		return explainCommandPath(errkind.ErrNoResource, r)
 	case path == "/" && (r.Method == http.MethodPut || r.Method == http.MethodDelete): // the key is missing; see below
 	case allow != "" && r.Method == http.MethodPost && !strings.HasPrefix(path, "/-/"): // curl -d or -F
 		return errkind.Errorf(errkind.ErrMethod,
@@ -118,6 +122,9 @@ func (r *Route) splitPath() (prefix string, hasVariable bool) {
 	prefix, _, hasVariable = strings.Cut(r.Path, "{")
 	return prefix, hasVariable
 }
+
+// hasKeyParameter reports whether the route takes its key as a query parameter.
+func (r *Route) hasKeyParameter() bool { return r.Path == valuePath || r.Path == lockByKeyPath }
 
 // serveRequest parses and checks a request, and calls the route's handler.
 func (r *Route) serveRequest(a *API, w *web.Response, request *http.Request) error {
@@ -161,7 +168,7 @@ func (r *Route) parseRequest(a *API, request *http.Request) (args arguments, err
 			}
 		}
 	}
-	if r.Path != valuePath {
+	if !r.hasKeyParameter() {
 		return args, nil
 	}
 	args.key, err = args.parseKey()
@@ -203,9 +210,10 @@ func (r *Route) parseQuery(request *http.Request, args *arguments) error {
 	}
 	var err error
 	args.several, err = web.ParseQuery(request, known...)
-	if err != nil && (r.Path == web.KeyPath || r.Path == valuePath) && request.URL.Query().Has("wait") {
-		return errkind.Errorf(errkind.ErrBadParameter, "A request for a key does not support wait. "+
-			"To wait for a change, use GET /-/watch?key=KEY. To wait for a lock, use POST /-/locks/KEY?wait=30s")
+	isKeyRoute := r.Path == web.KeyPath || r.Path == valuePath
+	if err != nil && isKeyRoute && !isKnown("wait") && request.URL.Query().Has("wait") {
+		return errkind.Errorf(errkind.ErrBadParameter, "A write does not support wait. "+
+			"To wait for a change, use GET /KEY?wait=60s. To wait for a lock, use POST /-/locks/KEY?wait=30s")
 	}
 	return err
 }

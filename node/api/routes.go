@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/redisjson"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
@@ -28,8 +29,9 @@ import (
 var routes []Route
 
 func init() {
-	addRoutes("Keys", keyRoutes, withKeyParameter(keyRoutes), stateRoutes, manyKeysRoutes)
-	addRoutes("Locks", lockRoutes)
+	addRoutes("Keys", keyRoutes, withKeyParameter(keyRoutes, valuePath), stateRoutes, manyKeysRoutes)
+	addRoutes("Redis commands", redisRoutes)
+	addRoutes("Locks", lockRoutes, withKeyParameter(lockRoutes, lockByKeyPath))
 	addRoutes("Pub/sub", pubSubRoutes)
 	addRoutes("Atomic databases", databaseRoutes)
 	addRoutes("Tokens", tokenRoutes)
@@ -45,13 +47,16 @@ func addRoutes(section string, tables ...[]Route) {
 	}
 }
 
-// valuePath is the path of the routes that take the key as a query parameter.
-const valuePath = "/-/value"
+// These are the paths of the routes that take the key as a query parameter.
+const (
+	valuePath     = "/-/value"
+	lockByKeyPath = "/-/lock"
+)
 
 // withKeyParameter returns copies of the routes that take the key as a query parameter. Generated
 // clients need them, because keys may contain slashes and OpenAPI path variables may not (OpenAPI
 // 3.1.0, Path Templating).
-func withKeyParameter(routes []Route) []Route {
+func withKeyParameter(routes []Route, path string) []Route {
 	key := keyParameter("key", "the key, which may contain slashes")
 	// The key stays required, so that the signatures of generated clients do not change. It may be
 	// empty if a name is given.
@@ -59,8 +64,8 @@ func withKeyParameter(routes []Route) []Route {
 	routes = slices.Clone(routes)
 	for i := range routes {
 		r := &routes[i]
-		r.Name = strings.Replace(r.Name, "Key", "Value", 1)
-		r.Path = valuePath
+		r.Name = strings.NewReplacer("Key", "Value", "Lock", "LockByKey").Replace(r.Name)
+		r.Path = path
 		r.Query = append([]Parameter{key, keyName}, r.Query...)
 	}
 	return routes
@@ -200,7 +205,11 @@ var keyRoutes = []Route{
 		Methods: getMethods,
 		Role:    token.Read,
 		Summary: "read a value",
-		Query:   []Parameter{readLevel, seenWrites},
+		Query: []Parameter{readLevel, seenWrites, {
+			Name: "wait",
+			Description: "how long to [wait](../watching.md#waiting-for-one-change), up to `1h`, " +
+				"while the value matches `If-None-Match`, or without that header while the key is missing",
+		}},
 		Header: []Parameter{
 			{Name: "If-Match", Description: "respond with 412 unless the value has this ETag"},
 			{Name: "If-None-Match", Description: "respond with 304 if the value has this ETag"},
@@ -267,6 +276,11 @@ var keyRoutes = []Route{
 				Description: "time to live, such as `90s`, `30m` or `7d`; ignored if the value already has a TTL",
 			},
 			writeLevel,
+			{
+				Name: "ID",
+				Description: "as for PUT; a POST without `add` that has a " +
+					"[Terraform state](../locks.md#opentofu-and-terraform) is handled as a PUT",
+			},
 		},
 		Responses: okResponse("the new value", textBody, "Expires", "Snakes-Acks", "Snakes-Seen"),
 		Errors: []string{
@@ -338,6 +352,37 @@ var stateRoutes = []Route{
 		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full", "precondition-failed"},
 		serve:  (*API).unlockState,
 	},
+}
+
+var redisRoutes = []Route{
+	redisRoute("runCommand", redisjson.Single, `run a Redis command: ["LPUSH","jobs","TEXT"]`, []any{}, commandReply{}),
+	redisRoute("runPipeline", redisjson.Pipeline, "run an array of commands in order", [][]any{}, []commandReply{}),
+	redisRoute("runTransaction", redisjson.Transaction, "run an array of commands atomically",
+		[][]any{}, []commandReply{}, "conflict"),
+}
+
+func redisRoute(name string, form redisjson.Form, summary string, body, result any, errors ...string) Route {
+	failure := jsonOf(commandReply{})
+	return Route{
+		Name:    name,
+		Path:    web.RedisPath + "/{number}" + string(form),
+		Methods: postMethod,
+		Role:    token.Read,
+		Summary: summary,
+		Description: "The required role is checked for each command. The error of a command is not a problem " +
+			"document. See [Redis commands in JSON](#redis-commands-in-json).",
+		Header: []Parameter{enumParameter("Upstash-Encoding", "`base64` encodes the strings of all results", "base64")},
+		Body:   jsonOf(body),
+		Responses: []Response{
+			{Status: http.StatusOK, Description: "one reply per command", Body: jsonOf(result)},
+			{Status: http.StatusBadRequest, Description: "the request was rejected", Body: failure},
+			{Status: http.StatusServiceUnavailable, Description: "the node could not serve it", Body: failure},
+			{Status: http.StatusInsufficientStorage, Description: "the error is `OOM`", Body: failure},
+		},
+		Errors:  errors,
+		isLocal: true, // the session checks each command
+		serve:   (*API).runCommands,
+	}
 }
 
 const lockPath = "/-/locks/{key}"

@@ -15,7 +15,7 @@ import (
 
 // This file implements state locking for the "http" backend of OpenTofu and Terraform
 // (internal/backend/remote-state/http/client.go in both projects). The client sends LOCK with a
-// JSON body that contains an ID, passes that ID as a parameter of each PUT, and sends the JSON
+// JSON body that contains an ID, passes that ID as a parameter of each write, and sends the JSON
 // again with UNLOCK. A forced unlock has either no body or JSON with the ID that the operator gave.
 // Clients do not renew their locks, so a lock has no TTL. It is stored under a separate key, with
 // the body of LOCK as its value.
@@ -32,6 +32,18 @@ func lockID(text []byte) string {
 	var lock struct{ ID string }
 	_ = json.Unmarshal(text, &lock) // invalid JSON has no ID
 	return lock.ID
+}
+
+// mayPostState reports whether a POST looks like the one with which Terraform saves its state.
+func mayPostState(r *http.Request, args arguments) bool {
+	return !args.hasAny("add", "ttl") && (args.hasAny("ID") || r.Header["Content-Md5"] != nil)
+}
+
+// isState reports whether the body of such a POST is a state, rather than a mistaken counter request. It must be a
+// JSON object. Without a lock, it also needs a lineage, which even an encrypted state has.
+func isState(body []byte, args arguments) bool {
+	var state *struct{ Lineage *string }
+	return json.Unmarshal(body, &state) == nil && state != nil && (state.Lineage != nil || args.hasAny("ID"))
 }
 
 // lockState handles LOCK. It responds with 200, or with 423 and the current lock if another client

@@ -32,16 +32,11 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 	if err != nil {
 		return err
 	}
-	release, err := a.admitWatch(w)
+	watch, stop, err := a.openWatch(w, scope, from)
 	if err != nil {
 		return err
 	}
-	defer release()
-	watch, err := a.Changes.Watch(scope, from)
-	if err != nil {
-		return err
-	}
-	defer watch.Close()
+	defer stop()
 	stream, ctx, done := w.Stream(r)
 	defer done()
 	if r.Method == http.MethodHead {
@@ -66,6 +61,24 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 		}
 	}
 	return nil // the client has disconnected, or the node has closed the stream
+}
+
+// openWatch starts a watch within the node's limit. After a success, the caller must call stop.
+func (a *API) openWatch(
+	w *web.Response, scope replication.Scope, from replication.Marker,
+) (watch *replication.Watch, stop func(), err error) {
+	release, err := a.admitWatch(w)
+	if err != nil {
+		return nil, nil, err
+	}
+	if watch, err = a.Changes.Watch(scope, from); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return watch, func() {
+		watch.Close()
+		release()
+	}, nil
 }
 
 // admitWatch counts a watch or subscription towards the node's limit until release is called.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,6 +51,8 @@ type responseKind struct {
 type responseMetrics struct {
 	count    prometheus.Counter
 	duration prometheus.Observer // shared by all statuses of this method and path
+	// timedFailures counts the server errors among the requests in duration.
+	timedFailures atomic.Uint64
 }
 
 // NewHTTP registers and returns the metrics for HTTP requests. paths are the allowed values of the
@@ -78,6 +81,9 @@ func (m *Metrics) NewHTTP(paths []string) *HTTP {
 	return h
 }
 
+// Untimed is the duration of a request that is counted, but left out of the latency histogram.
+const Untimed time.Duration = -1
+
 // Observe records a completed request. A path that was not passed to NewHTTP is counted as "other".
 // For known labels, Observe is lock-free and does not allocate after the first request.
 func (h *HTTP) Observe(method, path string, status int, took time.Duration) {
@@ -87,7 +93,12 @@ func (h *HTTP) Observe(method, path string, status int, took time.Duration) {
 		series = h.metricsFor(kind)
 	}
 	series.count.Inc()
-	series.duration.Observe(took.Seconds())
+	if took != Untimed {
+		series.duration.Observe(took.Seconds())
+		if status >= http.StatusInternalServerError {
+			series.timedFailures.Add(1)
+		}
+	}
 }
 
 // metricsFor replaces unknown label values with "other" and returns the metrics for the result.
@@ -142,11 +153,7 @@ func (h *HTTP) KeyRequests() (reads, writes Requests) {
 		if kind.method == http.MethodGet || kind.method == http.MethodHead {
 			into = &reads
 		}
-		var m dto.Metric
-		err := series.count.Write(&m) // never fails for a counter
-		if err == nil && kind.status >= http.StatusInternalServerError {
-			into.Failed += uint64(m.GetCounter().GetValue())
-		}
+		into.Failed += series.timedFailures.Load()
 		if !timed[series.duration] {
 			timed[series.duration] = true
 			into.addDurations(series.duration)

@@ -111,6 +111,9 @@ func (w *Response) ReserveMemory(ctx context.Context, l *backpressure.Limiter, n
 	return nil
 }
 
+// ReleaseMemory releases the memory of Body or ReserveMemory before the request has finished.
+func (w *Response) ReleaseMemory() { w.memory.release() }
+
 // ReadBounded reads size bytes from src, or all of src if size is negative. It returns
 // [errkind.ErrTooLarge] if that is more than limit.
 //

@@ -182,6 +182,9 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	}
 	if errkind.IsRetryable(err, r.Method != http.MethodGet && r.Method != http.MethodHead) {
 		w.Header().Set("Retry-After", "1")
+		if !errors.Is(err, errkind.ErrOverloaded) {
+			w.DisconnectToRetry(r)
+		}
 		if isEventSource(r) {
 			w.askToReconnect(r, err)
 			return
@@ -196,6 +199,13 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	p := newProblem(err, r.Method)
 	p.Node = m.Name()
 	p.RequestID = w.ID
+	if IsRedis(r) {
+		p.Error = p.Detail
+		p.Written = false // only a panic can fail a request after its commands have started
+		if p.Status == http.StatusInternalServerError {
+			p.Written = string(replication.WrittenUnknown)
+		}
+	}
 	if m.RenderError != nil && m.RenderError(w, r, p) {
 		return
 	}

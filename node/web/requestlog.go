@@ -18,10 +18,14 @@ import (
 
 func (m *Mux) logRequest(w *Response, r *http.Request, started time.Time) {
 	took := time.Since(started)
-	if !IsPeer(r) {
+	if !IsPeer(r) && !w.IsCounted {
 		m.countClient(w)
 	}
-	level := m.countRequest(r.Method, w.Pattern, w.status, took, w.Quiet)
+	latency := took
+	if w.IsWaiting {
+		latency = metrics.Untimed
+	}
+	level := m.countRequest(r.Method, w.Pattern, w.status, latency, w.Quiet)
 	if level == hclog.NoLevel {
 		return
 	}

@@ -38,6 +38,11 @@ type Response struct {
 	Application *backpressure.Application
 	// Quiet suppresses the warning for a slow response or a status above 500.
 	Quiet bool
+	// IsWaiting marks a request that takes as long as its client chooses. It is never logged as slow, and stays out
+	// of the latency metrics.
+	IsWaiting bool
+	// IsCounted is set if the handler has counted the request in the traffic of its token.
+	IsCounted bool
 	// Indent makes Send indent a JSON body.
 	Indent bool
 	// Err is the error that the response reports, for the log.
@@ -154,6 +159,9 @@ func (w *Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	}
 	return conn, buffered, err
 }
+
+// Conn returns the connection of the request.
+func (w *Response) Conn() *clientconn.Tracked { return w.conn }
 
 // PreventEviction keeps the connection open even if there are too many. It is for connections from
 // other members.

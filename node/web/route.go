@@ -17,7 +17,7 @@ import (
 type Handler func(w *Response, r *http.Request) error
 
 // HandleFunc registers the handler of a path for some methods, and the minimum role that these
-// requests need. The path is exact, except that its last segment may be a variable in braces, as in
+// requests need. The path is exact, except that one segment may be a variable in braces, as in
 // "/-/inspect/{key}".
 type HandleFunc func(path string, role token.Role, h Handler, methods ...string)
 
@@ -88,7 +88,7 @@ func (t *routeTable) requiredRole(method, path, pattern string) token.Role {
 	switch {
 	case method == http.MethodOptions: // it describes the other methods
 		return t.requiredRole(http.MethodGet, path, pattern)
-	case method == http.MethodGet, method == http.MethodHead:
+	case method == http.MethodGet, method == http.MethodHead, isRedisPath(path):
 		return token.Read
 	case strings.HasPrefix(path+"/", "/-/"):
 		return token.Admin

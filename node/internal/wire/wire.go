@@ -19,6 +19,8 @@ type Problem struct {
 	*QuorumFacts
 	// Written is false or "unknown" for a write, and absent otherwise.
 	Written any `json:"written,omitempty"`
+	// Error repeats Detail for Redis commands, because Upstash's libraries read no other field.
+	Error string `json:"error,omitempty"`
 }
 
 // QuorumFacts are the additional fields of a Problem for a quorum error.
