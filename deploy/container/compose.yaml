@@ -1,4 +1,4 @@
-# A three-node cluster on 127.0.0.1, ports 9000 to 9002:
+# A three-node cluster on 127.0.0.1, ports 9000 to 9002. This command also builds the image if it is missing:
 #
 #   docker compose -f deploy/container/compose.yaml up --detach
 #
@@ -7,6 +7,7 @@
 name: snakes
 x-node: &node
   image: snakes
+  pull_policy: never
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -25,6 +26,8 @@ x-environment: &environment
 services:
   node1:
     <<: *node
+    # One service builds the image for all three.
+    build: {context: ../.., dockerfile: deploy/container/Dockerfile.source}
     environment: {<<: *environment, SNAKES_NAME: node1}
     ports: ["127.0.0.1:9000:9000/tcp"]
     volumes: ["node1:/var/lib/snakes"]

@@ -13,13 +13,15 @@ import (
 	"github.com/protocol7/snakes/test/deploy/machine"
 )
 
-// startPodman builds the image and starts the API of Podman. The settings suit a machine whose root is an overlay,
-// and whose hard limits may be low.
-const startPodman = `set -e
+// configurePodman writes settings that suit a machine whose root is an overlay, and whose hard limits may be low.
+const configurePodman = `set -e
 printf '[storage]\ndriver="vfs"\ngraphroot="/srv/storage"\nrunroot="/run/storage"\n' > /etc/containers/storage.conf
-printf '[containers]\ncgroups="disabled"\ndefault_ulimits=["nofile=4096:4096","nproc=4096:4096"]\n' > /etc/containers/containers.conf
-buildah bud --format docker --isolation chroot --pull-never -f /srv/source/deploy/container/Dockerfile -t docker.io/library/snakes /srv/source
-systemd-run --property Delegate=yes --property DefaultDependencies=no podman system service --time 0 unix:///run/compose.sock`
+printf '[containers]\ncgroups="disabled"\ndefault_ulimits=["nofile=4096:4096","nproc=4096:4096"]\n' > /etc/containers/containers.conf`
+
+// startPodman starts the API of Podman.
+const startPodman = `set -e
+systemd-run --property Delegate=yes --property DefaultDependencies=no podman system service --time 0 unix:///run/compose.sock
+timeout 60 sh -c 'until [ -S /run/compose.sock ]; do sleep 0.1; done'`
 
 func TestTheComposeFilesServeRedisClients(t *testing.T) {
 	cluster.NeedPrograms(t, "podman", "docker-compose", "redis-cli")
@@ -28,6 +30,8 @@ func TestTheComposeFilesServeRedisClients(t *testing.T) {
 	must(t, err)
 	must(t, exec.Command("cp", program, dir).Run())
 	m := machine.Boot(t, map[string]string{source: dir})
+	m.Run(configurePodman)
+	m.Run("buildah bud --format docker --isolation chroot --pull-never -f /srv/source/deploy/container/Dockerfile -t docker.io/library/snakes /srv/source")
 	m.Run(startPodman)
 	await := func(line, want string) {
 		t.Helper()
@@ -38,7 +42,6 @@ func TestTheComposeFilesServeRedisClients(t *testing.T) {
 			return nil
 		})
 	}
-	await("ls /run", "compose.sock")
 	const password = "the-password-of-the-test"
 	const compose = "DOCKER_HOST=unix:///run/compose.sock REDIS_PASSWORD=" + password + " " +
 		source + "/docker-compose -f " + source + "/deploy/container/"

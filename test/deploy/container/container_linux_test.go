@@ -111,7 +111,7 @@ func TestImageHoldsTheProgramAndRunsAsNobody(t *testing.T) {
 		}
 		return err
 	}))
-	if want := []string{"usr/bin/snakes", "var/lib/snakes/README"}; !slices.Equal(files, want) {
+	if want := []string{"usr/bin/snakes", "usr/share/doc/snakes/LICENSES.txt", "var/lib/snakes/README"}; !slices.Equal(files, want) {
 		t.Errorf("files of the image: got %q, want %q", files, want)
 	}
 	run(t, dir, append(startStorage(t, dir), c.Env...), c.Healthcheck.Test[1:])
