@@ -95,7 +95,7 @@ func TestTheCommentsInTheConfigurationLeadToAClosedCluster(t *testing.T) {
 	cluster.NeedPrograms(t, "redis-cli")
 	m := install(t)
 	m.Run("sed -n 's/^#   //p' /etc/default/snakes > /srv/commands && head -n -1 /srv/commands | sh -e")
-	m.Run("sed -i -E -e '/^#SNAKES_(CLUSTER_SIZE|JOIN_ONLY)=/d' -e 's/^#SNAKES_/SNAKES_/' -e 's/^SNAKES_JOIN=.*/SNAKES_JOIN=127.0.0.1/' /etc/default/snakes && systemctl restart snakes")
+	m.Run("sed -i -E -e '/^#SNAKES_(BOOTSTRAP_EXPECT|CLUSTER_SIZE|JOIN_ONLY)=/d' -e 's/^#SNAKES_/SNAKES_/' -e 's/^SNAKES_JOIN=.*/SNAKES_JOIN=127.0.0.1/' /etc/default/snakes && systemctl restart snakes")
 	m.Run(`$(tail -n 1 /srv/commands) --wait ready && $(tail -n 1 /srv/commands) | grep ', protected$'`)
 	m.Run("snakes put greeting hello") // root finds the token of the local node
 	m.Run("snakes put greeting hello --server https://127.0.0.1:9000 --cacert /etc/snakes/ca.pem 2>&1 | grep -i token")

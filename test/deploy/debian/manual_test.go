@@ -138,7 +138,7 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 	cluster.Must(t, os.Rename(filepath.Join(f.homes[1], "shop.token"), filepath.Join(f.checkout.Work, "shop.token")))
 	deployment.run("workstation", f.checkout)
 	f.checkApplicationToken(t, "shop.token", "1/a", "2/a")
-	f.checkApplicationToken(t, "cache.token", "2/a", "1/a")
+	f.checkApplicationToken(t, "shop-cache.token", "2/a", "1/a")
 
 	before := f.secret(t)
 	readPage(t, "security.md").run("checkout", f.checkout)
