@@ -83,7 +83,10 @@ is_selected() {
   local package=$1 area
   shift
   if $everything || [ $# -eq 0 ]; then return 0; fi
-  if [ "$1" = all ]; then return 1; fi
+  if [ "$1" = all ]; then
+    [[ $# -eq 2 && -n $base ]] && area_changed "$2"
+    return
+  fi
   for area; do
     if area_changed "$area"; then return 0; fi
   done

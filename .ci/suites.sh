@@ -15,6 +15,7 @@ declare -A areas=(
     node/client/check/'
   [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/release/ go.mod
     node/secret/ node/web/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
+  [chart]='deploy/helm/ test/deploy/kubernetes/ node/docs/kubernetes.md'
   [binaries]='deploy/release/ go.mod'
 )
 
@@ -24,7 +25,8 @@ declare -A areas=(
 #   PACKAGE        all other tests of the package in that tier
 #
 # A suite also runs if its own package or test/cluster changed. A suite without areas always runs,
-# and one marked "all" runs only with .ci/run all.
+# and one marked "all" runs only with .ci/run all. With "all AREA", it also runs if that area differs
+# from a base commit, but not merely because there is no base commit.
 #
 # Each tier has three lanes. They run one after another, so that builds never compete with clusters
 # that expect timely replies. Suites start in the order of their list, so put the longest first.
@@ -83,6 +85,7 @@ system_cpu='
   test/power:APowerCutLosesNothing      storage
   test/release                          cluster redis packaging
   replication                           cluster
+  test/deploy/manifests:Chart
   test/deploy/manifests                 packaging
   test/power                            storage
 '
@@ -116,6 +119,7 @@ system_wait='
 '
 
 system_alone='
+  test/deploy/kubernetes                all chart
   test/endurance:TwoLasting             cluster redis
   test/endurance                        all
   test/programs/queues:BacklogOf        all

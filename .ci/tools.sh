@@ -33,6 +33,7 @@ install_system_tools() {
   local status=0
   install_e2e_tools || status=1
   install_debian mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs systemd-analyze:systemd || status=1
+  install_conda helm kubernetes-helm=4.2 || status=1
   return $status
 }
 
@@ -41,12 +42,27 @@ install_tools_for_all() {
   local status=0
   install_debian tclsh:tcl lintian:lintian buildah:buildah skopeo:skopeo adduser:adduser dbus-daemon:dbus || status=1
   install_libraries podman crun netavark aardvark-dns iptables || status=1
+  unpack_debian runc usr/sbin/runc || status=1
   install_conda docker-compose docker-compose || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
     php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore php-illuminate-queue \
-    php-illuminate-events php-symfony-messenger ruby-sidekiq || status=1
+    php-illuminate-events php-illuminate-session php-symfony-messenger ruby-sidekiq || status=1
   install_conda celery celery=5.6 rq=2.4 redis-py=7.4 || status=1
   fetch_valkey_source || status=1
+  return $status
+}
+
+# install_kubernetes installs the programs of the cluster in test/deploy/kubernetes.
+install_kubernetes() {
+  local status=0
+  install_debian buildah:buildah catatonit:catatonit dbus-daemon:dbus || status=1
+  install_libraries containernetworking-plugins || status=1
+  unpack_debian containerd usr/bin/{containerd,containerd-shim-runc-v2,ctr} || status=1
+  unpack_debian runc usr/sbin/runc || status=1
+  install_conda etcd etcd=3.4 || status=1
+  install_conda coredns coredns=1.8 || status=1
+  install_conda kubelet kubernetes-{server,node,client}=1.34 || status=1
+  [ ! -d "$tools/kubelet" ] || ln -s -f "$tools"/kubelet/bin/kube* "$tools/bin/" || status=1
   return $status
 }
 

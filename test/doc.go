@@ -34,6 +34,9 @@
 //	xfsprogs, btrfs-progs             full disks on other file systems (fulldisk)
 //	root, systemd, dbus               the unit, on temporary copies of the machine (deploy)
 //	lintian, buildah                  the Debian package and the container image (deploy)
-//	podman, docker-compose            the Compose files (deploy)
+//	podman, docker-compose, runc      the Compose files (deploy)
+//	helm                              rendering the chart (deploy/manifests)
+//	Kubernetes, etcd, CoreDNS         the chart on real pods (deploy/kubernetes)
+//	containerd, runc, CNI, catatonit  the runtime of those pods
 //	the full git history              clusters with earlier releases (deploy/upgrade)
 package test

@@ -1,8 +1,8 @@
 //go:build system
 
-// Package manifests tests deploy/kubernetes and deploy/container/compose.yaml. It decodes each file
-// strictly, as the API server and docker compose do, and checks that its parts are consistent. It
-// is a separate module, so that snakes does not inherit its dependencies.
+// Package manifests tests deploy/kubernetes, deploy/helm and deploy/container/compose.yaml. It decodes
+// each file strictly, as the API server and docker compose do, and checks that its parts are
+// consistent. It is a separate module, so that snakes does not inherit its dependencies.
 package manifests
 
 import (
@@ -15,6 +15,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
+	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
@@ -27,11 +28,13 @@ const (
 	compose    = "../../../deploy/container/compose.yaml"
 )
 
-// manifests are the objects in the file for Kubernetes.
+// manifests are the objects of the plain manifest or of a rendered chart.
 type manifests struct {
 	services map[string]core.Service
 	budget   policy.PodDisruptionBudget
 	set      apps.StatefulSet
+	secret   core.Secret
+	monitor  monitoring.ServiceMonitor
 }
 
 func read(t *testing.T, path string) []byte {
@@ -62,6 +65,12 @@ func decode(t *testing.T, content []byte) (manifests, error) {
 			err = yaml.UnmarshalStrict(document, &m.budget)
 		case "apps/v1 StatefulSet":
 			err = yaml.UnmarshalStrict(document, &m.set)
+		case "v1 Secret":
+			err = yaml.UnmarshalStrict(document, &m.secret)
+		case "v1 ServiceAccount":
+			err = yaml.UnmarshalStrict(document, new(core.ServiceAccount))
+		case "monitoring.coreos.com/v1 ServiceMonitor":
+			err = yaml.UnmarshalStrict(document, &m.monitor)
 		default:
 			t.Errorf("a document is of %s %q", kind.APIVersion, kind.Kind)
 		}
