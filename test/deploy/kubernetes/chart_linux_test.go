@@ -104,7 +104,7 @@ func runSecondRelease(t *testing.T, n namespace, production, password string) {
 	n.awaitCluster(production, 3)
 	n.expectRejection(upgrade("staging", "existingSecret="), "would change all passwords")
 	n.run("helm uninstall staging stray")
-	n.run("kubectl delete pvc,secret -l app.kubernetes.io/instance=staging")
+	n.run("kubectl delete pvc,secret -l app.kubernetes.io/name=snakes,app.kubernetes.io/instance=staging")
 	n.expectRejection("kubectl get pvc data-staging-snakes-0", "not found")
 }
 
