@@ -38,6 +38,7 @@ func TestAbandonedWritesAreNotExecutedBehindProxies(t *testing.T) {
 			{"delete", "DELETE", "/delete", ""},
 			{"add", "POST", "/add?add=1", ""},
 			{"batch", "POST", "/-/batch", `[{"put":"batch","value":"7"}]`},
+			{"command", "POST", "/-/redis/0", `["SET","command","7"]`},
 		} {
 			keys = append(keys, row.key)
 			clients.Go(func() { abandon(t, address, row.method, row.target, row.body) })
@@ -77,9 +78,14 @@ func TestDepartedWaitersGetNothingBehindProxies(t *testing.T) {
 		const held = "/-/locks/job?holder=01234567890123456789"
 		must(t, sendThrough(address, "POST", held+"&ttl=10m", "").Expect(http.StatusOK))
 		abandon(t, address, "POST", "/-/locks/job?wait=5m&ttl=10m", "")
+		abandon(t, address, "POST", "/-/redis/1", `["BLPOP","jobs",0]`)
 		// This wait also gives the disconnects time to reach the node.
 		must(t, sendThrough(address, "POST", "/-/locks/job?wait=1s", "").Expect(http.StatusConflict))
 		must(t, sendThrough(address, "DELETE", held, "").Expect(http.StatusNoContent))
 		must(t, sendThrough(address, "POST", "/-/locks/job?wait=20s", "").Expect(http.StatusOK))
+		must(t, sendThrough(address, "POST", "/-/redis/1", `["LPUSH","jobs","invoice"]`).Expect(http.StatusOK))
+		if r := sendThrough(address, "POST", "/-/redis/1", `["BLPOP","jobs",5]`); !strings.Contains(r.Body, "invoice") {
+			t.Errorf("the next worker got %s, want the job", r)
+		}
 	})
 }

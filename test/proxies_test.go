@@ -100,11 +100,17 @@ func TestApplicationRequestsThroughProxies(t *testing.T) {
 			{"GET", "/-/keys?prefix=1/", "", "1/visits"},
 			{"POST", "/-/batch", `[{"get":"visits"}]`, `"20"`},
 			{"LOCK", "/state", `{"ID":"1"}`, ""},
+			{"POST", "/state?ID=1", `{"serial":7}`, ""},
 			{"UNLOCK", "/state", `{"ID":"1"}`, ""},
+			{"GET", "/state", "", `{"serial":7}`},
+			{"POST", "/-/lock?key=jobs/daily", "", "holder"},
+			{"POST", "/-/redis/1", `["INCR","visits"]`, `{"result":31}`},
+			{"POST", "/-/redis/1/pipeline", `[["INCR","visits"]]`, `[{"result":32}]`},
+			{"POST", "/-/redis/1/multi-exec", `[["INCR","visits"],["INCR","b"]]`, `[{"result":33},{"result":1}]`},
 		} {
 			r := sendThrough(address, row.method, row.target, row.body)
-			if r.Status != http.StatusOK || !strings.Contains(r.Body, row.want) {
-				t.Errorf("%s %s: got %s, want 200 and %q", row.method, row.target, r, row.want)
+			if r.Status/100 != 2 || !strings.Contains(r.Body, row.want) {
+				t.Errorf("%s %s: got %s, want success and %q", row.method, row.target, r, row.want)
 			}
 			if row.method == "GET" {
 				continue
@@ -115,6 +121,28 @@ func TestApplicationRequestsThroughProxies(t *testing.T) {
 				t.Errorf("%s %s from another site: got %s, want 403", row.method, row.target, r)
 			}
 		}
+	})
+}
+
+func TestWaitingRequestsThroughProxies(t *testing.T) {
+	forEachProxy(t, func(t *testing.T, proxy string) {
+		n, address := startBehindProxy(t, proxy)
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		for _, row := range []struct{ method, target, body string }{
+			{"GET", "/news?wait=50s", ""},
+			{"GET", "/-/value?key=1/news&wait=50s", ""},
+			{"POST", "/-/redis/1", `["BLMOVE","jobs","active","RIGHT","LEFT",50]`},
+		} {
+			clients.Go(func() {
+				if r := sendThrough(address, row.method, row.target, row.body); !strings.Contains(r.Body, "hello") {
+					t.Errorf("%s %s: got %s, want the later value", row.method, row.target, r)
+				}
+			})
+		}
+		must(t, sendThrough(address, "POST", "/-/redis/1", `["BLPOP","jobs",1]`).Expect(http.StatusOK))
+		must(t, n.Put("news", "hello").Expect(http.StatusCreated))
+		must(t, n.Do("POST", "/-/redis/1/pipeline", `[["SET","news","hello"],["LPUSH","jobs","hello"]]`).Expect(http.StatusOK))
 	})
 }
 
