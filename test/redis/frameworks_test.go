@@ -37,6 +37,8 @@ var (
 		{"ioredis", "node", "ioredis_client.mjs"},
 	}
 	frameworksWithoutTokens = []framework{{"Laravel", "php", "laravel_cache.php"}}
+	// frameworkDatabases has the databases in which each driver stores a key. Caches belong in database 2.
+	frameworkDatabases = map[string]string{"Django": "12", "Rails": "2", "Laravel": "2", "Express": "1", "ioredis": "1"}
 )
 
 func TestSentinelSettingsOfTheManualSurviveAKill(t *testing.T) {
@@ -96,8 +98,14 @@ func testFrameworks(t *testing.T, dir, password string, frameworks ...framework)
 			c.Await(time.Minute, frameworks[i].heading+" writes and reads", roundTrip)
 		}
 	}
-	if keys, err := ask(nodes[1], password, "keys", "1/*"); len(strings.Fields(keys)) != len(frameworks) {
-		t.Errorf("database 1 has the keys %q, %v; want one for each framework", keys, err)
+	for _, database := range []string{"1", "2"} {
+		want := 0
+		for _, f := range frameworks {
+			want += strings.Count(frameworkDatabases[f.heading], database)
+		}
+		if keys, err := ask(nodes[1], password, "keys", database+"/*"); err != nil || strings.Count(keys, database+"/") != want {
+			t.Errorf("database %s has the keys %q, %v; want %d", database, keys, err, want)
+		}
 	}
 }
 
@@ -138,7 +146,7 @@ func (f framework) settings(t *testing.T, nodes []*cluster.Node) string {
 	if match == nil {
 		t.Fatalf("%s has no example for %s", failoverPage, f.heading)
 	}
-	text := strings.ReplaceAll(string(match[1]), "TOKEN", frameworkAuth)
+	text := strings.NewReplacer("CACHE_TOKEN", frameworkAuth, "TOKEN", frameworkAuth).Replace(string(match[1]))
 	text = regexp.MustCompile(`= .* without TLS: (.*)`).ReplaceAllString(text, "= $1")
 	for i, n := range nodes {
 		address := regexp.MustCompile(`10\.0\.0\.` + strconv.Itoa(i+1) + `(\D+)9000`)

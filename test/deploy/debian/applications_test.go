@@ -28,7 +28,7 @@ type applications struct {
 	t       *testing.T
 	machine *machine.Machine
 	home    string
-	token   string
+	tokens  *strings.Replacer // of the placeholders in the examples
 	drivers []string
 	round   int
 }
@@ -40,10 +40,13 @@ func readText(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-// startApplications follows step 4 of the production set-up. The clients get only ca.pem and a token.
+// startApplications follows step 4 of the production set-up. The clients get only ca.pem and their tokens.
 func (f *fleet) startApplications(t *testing.T) *applications {
 	a := &applications{t: t, machine: f.client, home: f.homes[len(f.homes)-1]}
-	a.token = strings.TrimSpace(readText(t, f.checkout.Work, "shop.token"))
+	a.tokens = strings.NewReplacer(
+		"CACHE_TOKEN", strings.TrimSpace(readText(t, f.checkout.Work, "shop-cache.token")),
+		"TOKEN", strings.TrimSpace(readText(t, f.checkout.Work, "shop.token")),
+	)
 	a.write("ca.pem", readText(t, f.checkout.Work, "ca.pem"))
 	install := exec.Command("npm", "install", "--prefix", a.home, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
 		"express-session@1.19.0", "connect-redis@9.0.0", "redis@5.12.5", "ioredis@6.2.0", "@valkey/valkey-glide@2.5.3")
@@ -74,7 +77,7 @@ func (a *applications) run(line string) string {
 
 // start runs a driver until the test ends, with its input and output in files.
 func (a *applications) start(driver, source string) {
-	a.write(driver, strings.ReplaceAll(source, "TOKEN", a.token))
+	a.write(driver, a.tokens.Replace(source))
 	a.write(driver+".in", "")
 	a.write(driver+".out", "")
 	interpreter := map[string]string{".py": "/usr/bin/python3", ".mjs": "node", ".rb": "ruby"}[filepath.Ext(driver)]
@@ -108,8 +111,9 @@ func (a *applications) awaitWorking(situation string) {
 func (a *applications) checkCertificate(host, port string) {
 	a.t.Helper()
 	url := "https://" + host + ":" + port
-	equal(a.t, "curl", a.run("curl -sS --cacert ca.pem --oauth2-bearer '"+a.token+"' "+url+"/1/greeting"), "hello there")
-	equal(a.t, "redis-cli", a.run("REDISCLI_AUTH="+a.token+" redis-cli --tls --cacert ca.pem -h "+host+" -p "+port+" get greeting"), "hello there")
+	token := a.tokens.Replace("TOKEN")
+	equal(a.t, "curl", a.run("curl -sS --cacert ca.pem --oauth2-bearer '"+token+"' "+url+"/1/greeting"), "hello there")
+	equal(a.t, "redis-cli", a.run("REDISCLI_AUTH="+token+" redis-cli --tls --cacert ca.pem -h "+host+" -p "+port+" get greeting"), "hello there")
 	a.run(`/usr/bin/python3 -c 'import ssl, sys, urllib.request
 context = ssl.create_default_context(cafile="ca.pem")
 context.verify_flags |= ssl.VERIFY_X509_STRICT
