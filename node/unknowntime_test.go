@@ -1,0 +1,77 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/sentinel"
+	"github.com/protocol7/snakes/node/verdict"
+)
+
+// rebootAnHourAhead starts a stopped node as if its machine had booted with a clock that is an hour ahead.
+func rebootAnHourAhead(t *testing.T, stopped, seed *running) *running {
+	t.Helper()
+	store, err := disk.Open(disk.Config{Dir: stopped.cfg.Data})
+	if err != nil {
+		t.Fatal(err)
+	}
+	saved := fmt.Appendf(nil, "%d 0 0 earlier-boot", time.Now().Add(time.Hour).UnixMilli())
+	if err := errors.Join(store.SaveState("cluster-time", saved), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return run(t, Config{Name: stopped.Name(), Data: stopped.cfg.Data, AnyKeys: true, Join: []string{seed.Address()}})
+}
+
+func TestNodeWithUnknownTimeServesOnlyValuesThatAreLiveByItsClock(t *testing.T) {
+	t.Parallel()
+	a, b, c := runThree(t, Config{AnyKeys: true})
+	a.createAtomic(t, atomicdb.Settings{})
+	databases := []string{"8", "9"} // ordinary and atomic
+	for _, db := range databases {
+		a.awaitResponse(t, "PUT", "/"+db+"/live?ttl=2h", "1", "20")
+		a.awaitResponse(t, "PUT", "/"+db+"/doubtful?ttl=30m", "1", "20")
+	}
+	awaitTrue(t, "an agreed time", b.replication.Replica.Time.IsAgreed)
+	c.stop(t)()
+	a.stop(t)()
+	a = rebootAnHourAhead(t, a, b)
+	a.awaitProblem(t, verdict.CodeTimeUnknown, "fail on a")
+	awaitTrue(t, "ready nodes", func() bool { return a.status.Ready() == nil && b.status.Ready() == nil })
+
+	redis := a.dialRedis(t)
+	_ = redis.SetDeadline(time.Now().Add(3 * time.Minute))
+	for _, db := range databases {
+		for _, step := range [][4]string{
+			{"GET", "/%s/live", "", "200 1"},
+			{"GET", "/%s/live?r=1", "", "200 1"},
+			{"PUT", "/%s/live?ttl=keep", "2", "201"},
+			{"PUT", "/%s/plain", "1", "201"},
+			{"GET", "/%s/doubtful", "", "cannot determine"},
+			{"GET", "/%s/doubtful?r=1", "", "cannot determine"},
+			{"PUT", "/%s/new?ttl=1h", "1", "cannot determine"},
+			{"POST", "/-/locks/%s/job", "", "cannot determine"},
+		} {
+			a.awaitResponse(t, step[0], fmt.Sprintf(step[1], db), step[2], step[3])
+		}
+		const rejected = "-TRYAGAIN This node cannot determine..."
+		redis.want("select "+db, "+OK", "get live", "2", "incr live", ":3", "exists live", ":1",
+			"get doubtful", rejected, "exists doubtful", rejected, "set doubtful 2 nx", rejected,
+			"set new 1 ex 60", rejected, "expire live 60", rejected)
+		b.awaitResponse(t, "GET", "/"+db+"/doubtful", "", "200 1")
+		b.acquireLock(t, db+"/job")
+	}
+
+	if got := a.sentinelHealth(); got != sentinel.Degraded {
+		t.Errorf("got the Sentinel health %d, want %d", got, sentinel.Degraded)
+	}
+	_, port, _ := net.SplitHostPort(b.Address())
+	awaitTrue(t, "b as the master", func() bool {
+		return strings.HasSuffix(redis.do("sentinel", "get-master-addr-by-name", "snakes"), port)
+	})
+}
