@@ -33,6 +33,9 @@ type Node struct {
 	// Hosts, unless empty, is a file that the next process sees as /etc/hosts. It may be rewritten
 	// while the process runs. It requires Linux and root.
 	Hosts string
+	// BootID, unless empty, is a file that the next process sees as the kernel's boot ID. New content
+	// simulates a reboot. It requires Linux and root.
+	BootID string
 	// Crashes allows a panic or fatal error in the node's log, for tests that crash it on purpose.
 	Crashes bool
 
@@ -91,9 +94,11 @@ func (n *Node) Launch(args ...string) {
 	}
 	defer log.Close()
 	line := append([]string{cmp.Or(n.Binary, n.cluster.options.Binary)}, n.commandLine(args)...)
-	if n.Hosts != "" {
-		const script = `mount --bind "$0" /etc/hosts && exec "$@"`
-		line = append([]string{"unshare", "--mount", "sh", "-c", script, n.Hosts}, line...)
+	for target, file := range map[string]string{"/etc/hosts": n.Hosts, "/proc/sys/kernel/random/boot_id": n.BootID} {
+		if file != "" {
+			script := `mount --bind "$0" ` + target + ` && exec "$@"`
+			line = append([]string{"unshare", "--mount", "sh", "-c", script, file}, line...)
+		}
 	}
 	if n.group != "" {
 		line = inControlGroup(n.group, line)
