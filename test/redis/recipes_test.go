@@ -52,12 +52,13 @@ func (r recipes) application(f framework, language string) func(args ...string) 
 func TestCacheRecipesKeepSessionsAndJobs(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "/usr/bin/python3", "ruby", "php")
-	t.Run("atomic", func(t *testing.T) { testCacheRecipes(t, "1-2") })
-	t.Run("ordinary", func(t *testing.T) { testCacheRecipes(t, "9") })
+	t.Run("atomic cache", func(t *testing.T) { testCacheRecipes(t, "1-2") })
+	t.Run("ordinary cache", func(t *testing.T) { testCacheRecipes(t, "1") })
 }
 
 func testCacheRecipes(t *testing.T, atomic string) {
-	c := cluster.New(t, cluster.Options{Nodes: 3, Secret: true, Password: true, Args: []string{"--atomic-db", atomic}})
+	args := []string{"--bind", "127.0.0.1", "--atomic-db", atomic}
+	c := cluster.New(t, cluster.Options{Nodes: 3, Secret: true, Password: true, Args: args})
 	c.Start()
 	n := c.Node(0)
 	snakes := func(command string) string {

@@ -4,6 +4,12 @@ foreach (['Support', 'Container', 'Redis', 'Cache', 'Queue', 'Session'] as $libr
     require_once "Illuminate/$library/autoload.php";
 }
 
+// Laravel's own function needs further packages, to read .env.
+function env(string $name): string
+{
+    return getenv($name);
+}
+
 $redis = [
 // SETTINGS
 ]['redis'];
