@@ -102,7 +102,7 @@ selected_suites() {
     is_selected "${suite%:*}" $suite_areas || continue
     tests=$(sed -n "s|^$suite ||p" <<<"$assigned" | paste -s -d '|')
     echo "$1 $lane ${suite%:*} $tests"
-  done
+  done | sed -n "${CI_SHARD%/*}~${CI_SHARD#*/}p"
 }
 
 # check_suites TIER verifies that each test of the tier belongs to exactly one listed suite, that
