@@ -311,7 +311,7 @@ func TestFencingTokenGrowsWhenTheStoredOneIsOutdatedOrAhead(t *testing.T) {
 			t.Errorf("got token %d after %d", next.Token(), first.Token())
 		}
 		ahead := time.Now().Add(time.Hour).UnixMicro()
-		k.change(fmt.Sprintf(`{"token":%d}`, ahead))
+		k.change(fmt.Sprintf(`{"token":%d}`+"\n", ahead))
 		last := lock(t, c, time.Second)
 		unlock(t, last)
 		if last.Token() != ahead+1 {
