@@ -9,6 +9,9 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
+// maxLastCall is how long an idle connection behind a load balancer waits for a command to end with.
+const maxLastCall = 500 * time.Millisecond
+
 // drainState is the progress of a drain. Draining and stopping take the same steps: fail the health
 // checks, wait until load balancers have noticed, and then move the clients. A load balancer would send
 // clients that are disconnected earlier back to this node.
@@ -49,6 +52,7 @@ func (n *Node) Drain() error {
 		defer n.drainMu.Unlock()
 		if n.drain.move == move && !n.isStopping.Load() {
 			n.drain.move = nil
+			n.startLastCall()
 			n.moveClients()
 		}
 	})
@@ -66,7 +70,21 @@ func (n *Node) awaitBalancers() {
 	n.drain.cancelMove()
 	wait := n.failHealthChecks(true)
 	n.drainMu.Unlock()
-	time.Sleep(wait)
+	if wait > 0 {
+		time.Sleep(wait)
+		time.Sleep(n.startLastCall())
+	}
+}
+
+// startLastCall starts to end the Redis connections once load balancers have noticed the drain, and returns
+// how long idle ones stay open. A Sentinel master skips this step, because its clients wait for the handover.
+func (n *Node) startLastCall() time.Duration {
+	if n.keepsMasterRole.Load() {
+		return 0
+	}
+	lastCall := min(maxLastCall, n.cfg.DrainTimeout/20)
+	n.redis.EndConnectionsWithin(lastCall)
+	return lastCall
 }
 
 // mayAwaitBalancers reports whether waiting is allowed, and whether clients have another node to go to.
@@ -81,7 +99,7 @@ func (n *Node) failHealthChecks(mayWait bool) (wait time.Duration) {
 	if n.isDrained.Load() {
 		return time.Until(n.drain.noticedAt)
 	}
-	n.keepsMasterRole.Store(n.status.Ready() == nil)
+	n.keepsMasterRole.Store(n.elector.IsMaster() && n.status.Ready() == nil)
 	n.isDrained.Store(true)
 	n.membership.SetDraining(true)
 	if mayWait {

@@ -12,9 +12,16 @@ import (
 )
 
 // runBehindBalancer returns a member of a cluster of two that has recognized a load balancer, and a client.
-func runBehindBalancer(t *testing.T, cfg Config) (*running, *redisClient) {
+func runBehindBalancer(t *testing.T, cfg Config, isMaster bool) (*running, *redisClient) {
 	t.Helper()
-	a, _ := runTwo(t, cfg)
+	a, b := runTwo(t, cfg)
+	if isMaster {
+		await(t, "a Sentinel master", func() bool {
+			a, b = b, a
+			_, err := a.elector.Master()
+			return err == nil && a.elector.IsMaster()
+		})
+	}
 	client := a.dialRedis(t)
 	client.ask("echo hello")
 	await(t, "a load balancer", func() bool {
@@ -50,7 +57,7 @@ func (c *redisClient) wantEndAfter(earliest time.Time) {
 
 func TestDrainKeepsClientsUntilBalancersHaveNoticed(t *testing.T) {
 	t.Parallel()
-	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers})
+	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers}, true)
 	noticedAt := time.Now().Add(a.status.Probes.TimeToNotice())
 	if a.startDrain(t).move == nil || !a.keepsMasterRole.Load() {
 		t.Error("the clients have moved before Drain returned")
@@ -65,10 +72,24 @@ func TestDrainKeepsClientsUntilBalancersHaveNoticed(t *testing.T) {
 	}
 }
 
+func TestIdleConnectionsBehindABalancerGetALastCall(t *testing.T) {
+	t.Parallel()
+	for _, stops := range []bool{false, true} {
+		a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers}, false)
+		noticedAt := time.Now().Add(a.status.Probes.TimeToNotice())
+		if stops {
+			a.end()
+		} else {
+			a.startDrain(t)
+		}
+		client.wantEndAfter(noticedAt.Add(maxLastCall))
+	}
+}
+
 func TestDrainWaitsOnlyIfConfigured(t *testing.T) {
 	t.Parallel()
 	for _, awaits := range []func() bool{nil, func() bool { return false }} {
-		a, client := runBehindBalancer(t, Config{AwaitBalancers: awaits})
+		a, client := runBehindBalancer(t, Config{AwaitBalancers: awaits}, false)
 		if a.startDrain(t).move != nil {
 			t.Error("the node waits for load balancers")
 		}
@@ -78,7 +99,7 @@ func TestDrainWaitsOnlyIfConfigured(t *testing.T) {
 
 func TestUndrainCancelsThePendingDisconnect(t *testing.T) {
 	t.Parallel()
-	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers})
+	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers}, true)
 	drain := a.startDrain(t)
 	if err := a.Undrain(); err != nil {
 		t.Fatal(err)
@@ -95,7 +116,7 @@ func TestUndrainCancelsThePendingDisconnect(t *testing.T) {
 
 func TestAStopContinuesTheWaitOfADrain(t *testing.T) {
 	t.Parallel()
-	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers, DrainTimeout: 6 * time.Second})
+	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers, DrainTimeout: 6 * time.Second}, false)
 	drain := a.startDrain(t)
 	a.end()
 	await(t, "the stop", func() bool { return a.currentDrain().isFinal })

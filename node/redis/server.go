@@ -286,19 +286,6 @@ func (s *Server) logPanic(value any, stack []byte) {
 	s.config.Log.Error("panic in command", "panic", value, "stack", string(stack))
 }
 
-// EndConnections closes each open connection once it has answered the commands in progress. Clients
-// send further commands on a new connection, which may reach another node. Connections that have
-// subscribed only to Sentinel events stay open.
-func (s *Server) EndConnections() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for session := range s.sessions {
-		if !session.subscriptions.isOnlySentinel() {
-			session.retire()
-		}
-	}
-}
-
 // Stop ends all connections without waiting for them. New connections can only ask for the Sentinel
 // master.
 func (s *Server) Stop() {
@@ -306,7 +293,7 @@ func (s *Server) Stop() {
 	defer s.mu.Unlock()
 	s.stopping = true
 	for session := range s.sessions {
-		session.retire()
+		session.retire(shortLastCall)
 	}
 }
 

@@ -2,12 +2,8 @@ package transport
 
 import "time"
 
-const (
-	// drainTime is how long a draining connection waits for the rest of a pipeline or transaction.
-	drainTime = 2 * time.Second
-	// LastCallTime is how long a retiring connection waits for another command.
-	LastCallTime = 40 * time.Millisecond
-)
+// drainTime is how long a draining connection waits for the rest of a pipeline or transaction.
+const drainTime = 2 * time.Second
 
 // Drain closes the connection once the commands that have started to arrive have been answered.
 func (c *Conn) Drain() {
@@ -16,10 +12,11 @@ func (c *Conn) Drain() {
 	c.wake()
 }
 
-// Retire is like Drain for a planned move of the client, which may first finish its transaction or send
-// one more batch. The connection then ends together with a reply. It never delays a Drain.
-func (c *Conn) Retire() {
-	c.lastCallEnd.CompareAndSwap(nil, new(time.Now().Add(LastCallTime)))
+// Retire is like Drain for a planned move of the client, which may first finish its transaction, or send
+// one more batch within lastCall. The connection then ends together with a reply. Retire has no effect
+// after Drain or another Retire.
+func (c *Conn) Retire(lastCall time.Duration) {
+	c.lastCallEnd.CompareAndSwap(nil, new(time.Now().Add(lastCall)))
 	c.draining.Store(true)
 	c.wake()
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
+const lastCall = 40 * time.Millisecond
+
 // scripted is an echo with the commands multi and exec. The command retire retires its connection.
 type scripted struct {
 	echo
@@ -24,7 +26,7 @@ func (s *scripted) ServeBatch() bool {
 		name := string(args[0])
 		s.isOpen = name == "multi" || s.isOpen && name != "exec"
 		if name == "retire" {
-			s.conn.Retire()
+			s.conn.Retire(lastCall)
 		}
 		s.conn.Reply(resp.StatusText(name))
 	}
@@ -49,14 +51,14 @@ func TestWhenADrainingConnectionEnds(t *testing.T) {
 		steps, replies string
 		after          time.Duration
 	}{
-		"idle":                      {"a; Retire", "+a", LastCallTime},
+		"idle":                      {"a; Retire", "+a", lastCall},
 		"one more command":          {"a; Retire 10ms b; 10ms c;", "+a +b", 10*time.Millisecond + pipelineGap},
 		"a command in progress":     {"retire; 10ms a;", "+retire", pipelineGap},
 		"a split command":           {"Retire a;b 1s c; d;", "+a +bc", time.Second},
 		"a pipeline in two packets": {"Retire a; b; 10ms c;", "+a +b", pipelineGap},
 		"a transaction":             {"multi; Retire 500ms a; 500ms exec; b;", "+multi +a +exec", time.Second},
 		"an endless transaction":    {"multi; Retire 1500ms a; 1s exec;", "+multi +a", drainTime},
-		"retiring twice":            {"Retire 30ms Retire", "", LastCallTime},
+		"retiring twice":            {"Retire 30ms Retire", "", lastCall},
 		"a drain":                   {"multi; Drain exec;", "+multi", 0},
 		"a drain while retiring":    {"multi; Retire Drain exec;", "+multi", 0},
 		"retiring during a drain":   {"multi;a Drain Retire b; exec;", "+multi +ab", 0},
@@ -82,7 +84,7 @@ func TestWhenADrainingConnectionEnds(t *testing.T) {
 					case err == nil:
 						time.Sleep(pause)
 					case step == "Retire":
-						conn.Retire()
+						conn.Retire(lastCall)
 					case step == "Drain":
 						conn.Drain()
 					default:
