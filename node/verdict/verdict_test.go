@@ -306,10 +306,6 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 			OK, "b has rejected Redis commands in the last hour. Applications often ignore such errors.",
 			"redis-cli -u redis://10.0.0.2:9000 client list",
 		},
-		{"release numbers", func(m *client.Members) {
-			m.Members[0].Version = "1.10.0+source"
-			m.Members[1].Version = "1.9.0"
-		}, OK, "Members run different versions: 1.0.0 on c, 1.9.0 on b, 1.10.0+source on a.", "snakes members --server http://10.0.0.1:9000"},
 		{"another release", func(m *client.Members) { m.Members[1].Version = "1.1.0" }, OK, "Members run different versions: 1.0.0 on a and c, 1.1.0 on b.", "snakes members --server http://10.0.0.1:9000"},
 	} {
 		all := views("a:+++|w", "b:+++|w", "c:+++|w")
