@@ -20,6 +20,7 @@ var abandonedWrites = map[string]string{
 	"redismulti": "MULTI\r\nSET redismulti 7\r\nEXEC\r\n",
 	"redisflush": "FLUSHALL\r\n",
 	"httpput":    "PUT /httpput HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n7",
+	"httpredis":  "POST /-/redis/0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 21\r\n\r\n" + `["SET","httpredis",7]`,
 	"httpdelete": "DELETE /httpdelete HTTP/1.1\r\nHost: localhost\r\n\r\n",
 }
 

@@ -20,7 +20,7 @@ func TestOpenTofuLocksItsState(t *testing.T) {
 		cluster.SkipMissing(t, "this test needs OpenTofu: %v", err)
 	}
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startWithApplicationToken(t)
 	_, text, _ := strings.Cut(readFile(t, "../node/docs/locks.md"), "```hcl\n")
 	text, _, _ = strings.Cut(text, "```")
 	dir := t.TempDir()
@@ -34,6 +34,7 @@ resource "terraform_data" "a" {
 	run := func(args ...string) (output string, err error) {
 		cmd := exec.Command(tofu, append(args, "-no-color")...)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CHECKPOINT_DISABLE=1", "TF_IN_AUTOMATION=1")
+		cmd.Env = append(cmd.Env, "TF_HTTP_USERNAME=any", "TF_HTTP_PASSWORD="+applicationToken)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
@@ -48,5 +49,8 @@ resource "terraform_data" "a" {
 	}
 	if out, err := run("plan", "-detailed-exitcode"); err != nil { // 2: there are changes
 		t.Errorf("plan after it: %v\n%s", err, out)
+	}
+	if out, err := run("destroy", "-auto-approve", "-lock=false"); err != nil {
+		t.Errorf("destroy without a lock: %v\n%s", err, out)
 	}
 }

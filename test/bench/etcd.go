@@ -131,6 +131,11 @@ func (c *etcdConn) sendRequest(r storeRequest) error {
 			message = protowire.AppendVarint(protowire.AppendTag(message, 7, protowire.VarintType), 1)
 		}
 	}
+	return c.sendCall(call, message)
+}
+
+// sendCall starts a call of the KV service. The first five bytes of message are for its length.
+func (c *etcdConn) sendCall(call string, message []byte) error {
 	binary.BigEndian.PutUint32(message[1:], uint32(len(message)-5))
 
 	c.stream += 2

@@ -90,7 +90,7 @@ func TestPipelinesReportEachKindOfRequest(t *testing.T) {
 	}
 }
 
-func buildSnakes(t *testing.T) string {
+func buildSnakes(t testing.TB) string {
 	t.Helper()
 	cluster.TrackSources(t)
 	binary := filepath.Join(t.TempDir(), "snakes")

@@ -103,8 +103,12 @@ func (s *testbed) checkTransactions(t *testing.T, names []string) {
 	load := &history.Transactions{Nodes: s.createAtomic(t), Pause: 100 * time.Millisecond, Seed: *seed}
 	pipelines, stopPipelines := s.startPipelines(t, load.Nodes)
 	defer stopPipelines()
+	overHTTP, stopHTTP := s.startHTTPClients(t)
+	defer stopHTTP()
 	backups := s.runTransactions(t, load, names)
 	stopPipelines()
+	stopHTTP()
+	s.Await(time.Minute, "the keys of the HTTP clients can be read", overHTTP.check)
 	for _, p := range pipelines {
 		s.Await(time.Minute, "the keys of the pipelines can be read", p.check)
 	}

@@ -44,6 +44,7 @@ const (
 func TestGeneratedClientsStoreWhatTheyAreGiven(t *testing.T) {
 	c, address := aNode(t)
 	_, document := send(t, request(t, "http://"+address, "GET /-/openapi.json", "", ""))
+	send(t, request(t, "http://"+address, "PUT /-/databases/9?atomic=true", "", ""))
 	for _, g := range generators {
 		name, _, _ := strings.Cut(g.fetch, " ")
 		t.Run(name, func(t *testing.T) {

@@ -33,6 +33,8 @@ func TestMain(m *testing.M) {
 		driveList(connection(9, token))
 	case brpopWithoutRedelivery.name:
 		driveList(connection(8, adminToken))
+	case httpQueue.name:
+		driveHTTPQueue()
 	default:
 		os.Exit(cluster.Main(m))
 	}

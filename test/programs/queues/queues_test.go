@@ -35,7 +35,7 @@ func TestLibrariesFailOverFromAKilledNode(t *testing.T) {
 	t.Parallel()
 	b := startSnakes(t)
 	b.startHAProxy()
-	w := b.startWorkload(bullMQ, asynqLibrary, sidekiq, celery, rq, laravel, brpop)
+	w := b.startWorkload(bullMQ, asynqLibrary, sidekiq, celery, rq, laravel, brpop, httpQueue)
 	b.servers[b.awaitMaster()].Kill()
 	w.awaitProgress()
 	w.stop()
@@ -59,7 +59,7 @@ func TestLibrariesLoseNoJobInAMixedCluster(t *testing.T) {
 	t.Parallel()
 	b := startMixedCluster(t)
 	b.startHAProxy()
-	w := b.startWorkload(bullMQ, asynqLibrary, laravel, brpop)
+	w := b.startWorkload(bullMQ, asynqLibrary, laravel, brpop, httpQueue)
 	for _, fault := range []string{"kill", "pause", "machine loss"} {
 		master := b.awaitMaster()
 		for _, a := range w.applications {
@@ -111,7 +111,7 @@ func TestTwentyFaultsLoseNoJob(t *testing.T) {
 	t.Parallel()
 	b := startSnakes(t)
 	b.startHAProxy()
-	w := b.startWorkload(bullMQ, asynqLibrary, sidekiq, celery, rq, laravel, brpop, brpopWithoutRedelivery)
+	w := b.startWorkload(bullMQ, asynqLibrary, sidekiq, celery, rq, laravel, brpop, brpopWithoutRedelivery, httpQueue)
 	w.runTwentyFaults()
 	w.awaitSafeJobs()
 }
