@@ -20,7 +20,7 @@ const workerCost = 2
 // redisServer runs Redis commands. Package redis documents its methods.
 type redisServer interface {
 	BodyLimits() (size int64, memory *backpressure.Limiter)
-	ServeRequest(ctx context.Context, r *redisjson.Request) error
+	ServeRequest(r *redisjson.Request) error
 }
 
 // commandReply describes the JSON of a redisjson.Result.
@@ -48,8 +48,9 @@ type commandRequest struct {
 	w          *web.Response
 	r          *http.Request
 	bodyBytes  int64
-	waitCost   int64 // what admitWait has acquired
-	hasStarted bool  // the headers have been sent
+	waitCost   int64  // what AdmitWait has acquired
+	endWatch   func() // nil before OnInterrupt
+	hasStarted bool   // the headers have been sent
 }
 
 func (a *API) runCommands(w *web.Response, r *http.Request, _ arguments) error {
@@ -60,11 +61,9 @@ func (a *API) runCommands(w *web.Response, r *http.Request, _ arguments) error {
 	c.Token, _ = tokenOf(r)
 	c.Conn = w.Conn()
 	c.Response = redisjson.Response{Sink: c, IsBase64: strings.EqualFold(r.Header.Get("Upstash-Encoding"), "base64")}
-	c.AdmitWait = c.admitWait
-	defer c.releaseWait()
-	ctx, done := w.WaitContext(r)
-	defer done()
-	return a.Redis.ServeRequest(ctx, &c.Request)
+	c.Host = c
+	defer c.release()
+	return a.Redis.ServeRequest(&c.Request)
 }
 
 // parse reads the path and the body.
@@ -109,9 +108,18 @@ func commandExample(r *http.Request, database string, form redisjson.Form) strin
 	return "Example: curl -d '" + body + "' " + host + web.RedisPath + "/" + database + string(form)
 }
 
-// admitWait implements redisjson.Request.AdmitWait. It moves all memory of the request to the share of the watches,
+// OnInterrupt implements redisjson.Host.
+func (c *commandRequest) OnInterrupt(cancel func()) {
+	if c.endWatch == nil {
+		var ctx context.Context
+		ctx, c.endWatch = c.w.WaitContext(c.r)
+		context.AfterFunc(ctx, cancel)
+	}
+}
+
+// AdmitWait implements redisjson.Host. It moves all memory of the request to the share of the watches,
 // so that other requests never wait for it.
-func (c *commandRequest) admitWait(bytes int64) error {
+func (c *commandRequest) AdmitWait(bytes int64) error {
 	workers := c.api.workers.For(c.w.Application)
 	cost := workerCost + (c.bodyBytes+bytes)/budget.WatchBytes
 	more := cost - c.waitCost
@@ -131,7 +139,10 @@ func (c *commandRequest) admitWait(bytes int64) error {
 		"or fewer with large bodies or many watches. Retry later or on another member.", workers.Size()/workerCost)
 }
 
-func (c *commandRequest) releaseWait() {
+func (c *commandRequest) release() {
+	if c.endWatch != nil {
+		c.endWatch()
+	}
 	if c.waitCost > 0 {
 		c.api.workers.For(c.w.Application).Release(c.waitCost)
 		c.api.Limits.Watches.For(c.w.Application).Release(c.waitCost)

@@ -76,7 +76,7 @@ func (b *blockedCall) await() (err error) {
 	executor := &s.atomic.executor
 	var overload error
 	if s.request != nil {
-		overload = s.request.AdmitWait(b.memory())
+		overload = s.request.Host.AdmitWait(b.memory())
 	}
 	if len(b.Keys) > manyKeys && (s.request == nil || overload != nil) {
 		memory := s.requests.NewReservation()

@@ -77,7 +77,9 @@ func (s *session) ServeBatch() (hasMore bool) {
 	}
 	s.completeCalls(s.blocked != nil)
 	s.watchGrant()
-	s.publish()
+	if s.request == nil {
+		s.publish()
+	}
 	s.conn.SetLargeBatches(s.pipeline.WantsLargeBatches)
 	return hasMore
 }

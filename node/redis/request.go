@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -46,18 +45,19 @@ type request struct {
 func (s *Server) BodyLimits() (int64, *backpressure.Limiter) { return s.maxCommand(), s.readAhead }
 
 // ServeRequest runs the commands of an HTTP request in a session of their own, which does not count as a connection.
-// Blocking commands stop when ctx is done. After an error, no command has run and no response has been sent.
-func (s *Server) ServeRequest(ctx context.Context, in *redisjson.Request) error {
-	session := newSession(s, in.Conn.ForRequest(), 0)
+// After an error, no command has run and no response has been sent.
+func (s *Server) ServeRequest(in *redisjson.Request) error {
+	session := newUnlistedSession(s, in.Conn.ForRequest(), in.Token)
 	defer session.release()
 	defer session.conn.ReleaseRequests()
-	defer context.AfterFunc(ctx, session.cancel)()
 	r := &request{Request: in, session: session, interruption: errInterrupted}
 	if err := r.begin(); err != nil {
 		return err
 	}
 	total := r.Commands.Left
+	r.serveBatch()
 	for !r.isAnswered && !session.conn.IsClosing() && (r.HasPendingInput() || session.blocked != nil) {
+		r.Host.OnInterrupt(session.cancel)
 		r.serveBatch()
 	}
 	if r.refusal != nil {
@@ -76,8 +76,6 @@ func (r *request) begin() error {
 	s.request = r
 	s.stream = r
 	s.client.Library = "http" // a client without a name is treated as phpredis
-	s.token = r.Token
-	s.useGrant(s.server.grantOf(r.Token))
 	selectDatabase, _ := command.Find([]byte("select"))
 	if reply := selectDatabase.Handle(&s.env, [][]byte{nil, []byte(r.Database)}); reply.Kind == resp.Error {
 		return errkind.Errorf(errkind.ErrForbidden,
@@ -134,8 +132,11 @@ func (r *request) Next() ([][]byte, error) {
 	if err != nil {
 		return nil, &resp.Refusal{Err: errreply.Error("ERR " + err.Error())}
 	}
-	if cmd, found := command.Find(args[0]); found && cmd.Has(command.NeedsConnection) {
+	switch cmd, found := command.Find(args[0]); {
+	case found && cmd.Has(command.NeedsConnection):
 		return nil, &resp.Refusal{Err: errNeedsConnection, Command: cmd.Name}
+	case found && cmd.Has(command.VisitsAllKeys): // a flush can take minutes
+		r.Host.OnInterrupt(r.session.cancel)
 	}
 	return args, nil
 }

@@ -97,18 +97,23 @@ type session struct {
 	cancel   context.CancelFunc
 }
 
+// newSession returns the session of a new connection.
 func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
+	s := newUnlistedSession(server, raw, "")
+	s.client.ID = id
+	s.client.LocalAddr = raw.LocalAddr().String()
+	s.publish()
+	return s
+}
+
+// newUnlistedSession returns a session with the grant of a token, but without what CLIENT LIST needs.
+func newUnlistedSession(server *Server, raw *clientconn.Conn, token string) *session {
 	limits := resp.Limits{Command: server.maxCommand()}
 	limits.Value = max(server.config.MaxValue, server.config.LargestValue, keyspace.MaxName) // see checkSizes
-	grant := server.grantOf("")
-	view := server.views.For(grant)
 	s := &session{
 		server: server, raw: raw, pipeline: pipeline.New(raw, server.config.MaxValue),
-		client: command.Client{
-			ID: id, Addr: raw.RemoteAddr().String(), LocalAddr: raw.LocalAddr().String(), Connected: time.Now(),
-			Settings: defaultSettings,
-		},
-		selected: view.keyspace.Database(0, replication.LevelQuorum),
+		client: command.Client{Addr: raw.RemoteAddr().String(), Connected: time.Now(), Settings: defaultSettings},
+		token:  token,
 	}
 	s.conn = transport.New(raw, limits, &s.requests, &s.readAhead)
 	s.stream = s.conn
@@ -134,8 +139,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 		Activity: activity{s},
 	}
 	s.draining, s.cancel = context.WithCancel(context.Background())
-	s.useGrant(grant)
-	s.publish()
+	s.useGrant(server.grantOf(token))
 	return s
 }
 
@@ -169,7 +173,7 @@ func (s *session) release() {
 
 // names returns the key names of the selected database, at the connection's consistency level.
 func (s *session) names() *keyspace.Database {
-	isCurrent := s.selected.Number == s.client.Database && s.selected.Level == s.readLevel() &&
+	isCurrent := s.selected != nil && s.selected.Number == s.client.Database && s.selected.Level == s.readLevel() &&
 		(s.client.Database != 0 || s.zero.isAtomic() == (s.selected.Prefix() != ""))
 	if !isCurrent || s.selected.Keyspace != &s.view.keyspace {
 		s.selected = s.namesOf(s.client.Database)

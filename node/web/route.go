@@ -72,6 +72,9 @@ func (t *routeTable) findPattern(r *http.Request) string {
 	if Path(r) == "" { // "GET http://host:port"
 		return "/"
 	}
+	if rest, found := strings.CutPrefix(Path(r), RedisPath+"/"); found && rest != "" && !strings.Contains(rest, "/") {
+		return RedisPath + "/{number}" // for a single command, the router's regular expressions would be noticeable
+	}
 	var match mux.RouteMatch
 	if !t.router.Match(r, &match) {
 		return ""

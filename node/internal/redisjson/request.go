@@ -20,7 +20,15 @@ type Request struct {
 	Token, Database string
 	Conn            *clientconn.Tracked
 	Response        Response
+	Host            Host
+}
+
+// Host is the HTTP server of a Request. Short requests call neither method.
+type Host interface {
+	// OnInterrupt arranges for cancel to be called when the client disconnects, its token is revoked, or the node is
+	// drained or stops. Only the first call counts.
+	OnInterrupt(cancel func())
 	// AdmitWait is called before a blocking command waits. bytes is the memory that the command keeps meanwhile.
 	// After an error, the command must not wait.
-	AdmitWait func(bytes int64) error
+	AdmitWait(bytes int64) error
 }
