@@ -209,7 +209,7 @@ func TestErrorsPointToTheIntendedRoute(t *testing.T) {
 		{"GET /metrics", "404 /-/metrics"},
 		{"GET /members", "404 /-/members"},
 		{"PUT /health fine", "201"},
-		{"GET /health?wait=true", "400 /-/watch"},
+		{"GET /health?wait=true", "400 such as 30s"},
 		{"PUT /-/value?key=health&wait=5s x", "400 /-/locks/"},
 		{"GET /-/keys?values=true", "200 fine"},
 		{"GET /-/watch?values=true", "200 fine"},

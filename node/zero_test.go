@@ -293,6 +293,7 @@ func TestScopesInAnAtomicDatabaseZero(t *testing.T) {
 	c.retry("msetnx a 1 1/b 2", "1")
 	c.retry("keys *", "[1/b a]")
 	c.want("select 1", "-NOPERM ...")
+	c.want("select 0", "OK") // allows flushes again
 	c.wantExec("[OK 0]", "flushall", "dbsize")
 	c = a.dialZero(t)
 	c.want("auth "+shop, "OK")

@@ -410,7 +410,8 @@ func TestABrowserShowsATokenAsAPassword(t *testing.T) {
 	if a := as("POST", "/-/ui/leave", "the-token-for-admins"); a.StatusCode != 200 || left != 1 {
 		t.Errorf("who may act: got %d", a.StatusCode)
 	}
-	if a := as("GET", "/foo", "the-token-for-admins"); a.StatusCode != 401 {
+	browser := append(password("the-token-for-admins"), "User-Agent", "Mozilla/5.0")
+	if a := n.Request("GET", "/foo", "", browser...); a.StatusCode != 401 {
 		t.Errorf("a password for a key: got %d, want 401: browsers send it by themselves", a.StatusCode)
 	}
 }

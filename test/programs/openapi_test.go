@@ -83,6 +83,7 @@ func TestTheOpenAPIDocumentIsValidAndTrue(t *testing.T) {
 		{"DELETE /-/databases/9", "", "", 204},
 		{"GET /-/tokens", "", "", 200},
 		{"POST /-/tokens?name=shop&db=1", "", "", 409},
+		{"PUT /-/tokens?name=shop&max-size=1GiB", "", "", 404},
 		{"DELETE /-/tokens?name=shop", "", "", 404},
 		{"GET /-/hot-keys", "", "", 200},
 		{"GET /-/digest", "", "", 200},
