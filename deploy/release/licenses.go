@@ -31,14 +31,15 @@ type component struct {
 
 // listedPackage is the part of the output of go list that locates the licences of a package.
 type listedPackage struct {
-	Dir, Root string
-	Module    *struct{ Path, Version, Dir string } // nil in the standard library
+	Dir, ImportPath string
+	Module          *struct{ Path, Version, Dir string } // nil in the standard library
 }
 
 func (p listedPackage) component() component {
 	switch m := p.Module; {
 	case m == nil:
-		return component{"The Go runtime and standard library", "https://go.dev/dl/", p.Root}
+		root := strings.TrimSuffix(p.Dir, filepath.FromSlash("/src/"+p.ImportPath))
+		return component{"The Go runtime and standard library", "https://go.dev/dl/", root}
 	case m.Version == "":
 		return component{name: m.Path, root: m.Dir}
 	default:
@@ -50,7 +51,7 @@ func (p listedPackage) component() component {
 func writeLicenses(ctx context.Context, out string, wanted []string) error {
 	var packages []listedPackage
 	for _, target := range wanted {
-		cmd := goCommand(ctx, target, "list", "-deps", "-json=Dir,Root,Module", "./cmd/snakes")
+		cmd := goCommand(ctx, target, "list", "-deps", "-json=Dir,ImportPath,Module", "./cmd/snakes")
 		cmd.Stderr = os.Stderr
 		output, err := cmd.Output()
 		for in := json.NewDecoder(bytes.NewReader(output)); err == nil && in.More(); {

@@ -25,6 +25,9 @@ func TestLicensesCoverTheLinkedCode(t *testing.T) {
 		"github.com/klauspost/compress":       {"--- s2/LICENSE ---"},
 	} {
 		_, rest, _ := strings.Cut(string(content), "=\n"+name)
+		if strings.Contains(rest, "=\n"+name) {
+			t.Errorf("%s has several sections", name)
+		}
 		section, _, _ := strings.Cut(rest, strings.Repeat("=", 80))
 		for _, want := range wanted {
 			if !strings.Contains(section, want) {
@@ -39,7 +42,7 @@ func TestLicensesCoverTheLinkedCode(t *testing.T) {
 
 func TestAComponentWithoutALicenseFailsTheBuild(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := formatLicenses([]listedPackage{{Dir: dir, Root: dir}}); err == nil || !strings.Contains(err.Error(), "no licence") {
+	if _, err := formatLicenses([]listedPackage{{Dir: dir}}); err == nil || !strings.Contains(err.Error(), "no licence") {
 		t.Errorf("got the error %v", err)
 	}
 }
