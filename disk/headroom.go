@@ -77,10 +77,11 @@ func (s *Store) decideWith(space func() Space) headroom.Decision {
 	used, allocated := s.journal.Capacity()
 	// A write counts as incoming, then in the backlog, and then on the disk. Reading in that order cannot miss it.
 	state := headroom.State{
-		Incoming:      headroom.Amount{Bytes: s.incomingBytes.Load(), Files: s.incomingFiles.Load()},
-		Backlog:       s.dirty.backlog(),
-		UnsyncedBytes: s.unsyncedBytes(),
-		Free:          space().amount(),
+		Incoming:        headroom.Amount{Bytes: s.incomingBytes.Load(), Files: s.incomingFiles.Load()},
+		Backlog:         s.dirty.backlog(),
+		UnsyncedBytes:   s.unsyncedBytes(),
+		UnsyncedJournal: s.volume.unsyncedJournal.Load(),
+		Free:            space().amount(),
 		Journal: headroom.Journal{
 			Bytes:         s.journal.Size(),
 			SegmentBytes:  s.segmentBytes,
@@ -192,7 +193,7 @@ func (s *Store) searchSpace() error {
 	if err == nil {
 		err = s.restoreReserves()
 	}
-	if err == nil && s.unsyncedBytes() > 0 && s.checkHeadroom(0) != nil {
+	if err == nil && s.unsyncedBytes()+s.volume.unsyncedJournal.Load() > 0 && s.checkHeadroom(0) != nil {
 		err = s.syncFiles(false)
 	}
 	if err != nil {

@@ -35,6 +35,9 @@ func TestValuesLeaveHeadroom(t *testing.T) {
 			room := Space{}
 			s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: 1 << 20, querySpace: func() (Space, error) { return room, nil }})
 			apply(t, s, puts(test.waiting)...)
+			if err := s.syncFiles(false); err != nil {
+				t.Fatal(err)
+			}
 			room = test.room
 			if err := s.checkHeadroom(0); errors.Is(err, replication.ErrDiskFull) != test.wantFull {
 				t.Errorf("got %v, want full %v", err, test.wantFull)
@@ -59,6 +62,32 @@ func TestALargeValueNeedsSpaceForTheJournalAndItsFile(t *testing.T) {
 		if reserved := s.incomingBytes.Load(); reserved != 0 {
 			t.Errorf("%d bytes are still reserved after the write", reserved)
 		}
+	}
+}
+
+func TestJournalWritesThatTakeNoSpaceCauseNoRejection(t *testing.T) {
+	space := Space{Free: 3 << 20, Size: 1 << 40}
+	s := mustOpen(t, Config{
+		fs: newMemFS(), segmentBytes: 1 << 20, noGoroutines: true,
+		querySpace: func() (Space, error) { return space, nil },
+	})
+	scratch, err := s.createScratch()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeQuietly(scratch)
+	shortages := 0
+	for i := range 1000 { // each commit rewrites a page
+		apply(t, s, put("hot", i+1, "value"))
+		if s.decideSpace(0).IsShort() {
+			shortages++
+		}
+		if _, err := scratch.WriteAt([]byte("x"), 0); err != nil {
+			t.Fatalf("scratch file after %d commits: %v", i+1, err)
+		}
+	}
+	if shortages == 0 || shortages > 10 {
+		t.Errorf("%d commits required a sync of all files, want about one per free MiB", shortages)
 	}
 }
 

@@ -36,7 +36,11 @@ func (j journalFiles) List() ([]string, error) { return j.v.fs.List(j.name) }
 
 // Create implements journal.Directory.
 func (j journalFiles) Create(name string) (journal.File, error) {
-	return j.v.fs.OpenFile(joinPath(j.name, name), createNew)
+	f, err := j.v.fs.OpenFile(joinPath(j.name, name), createNew)
+	if err != nil {
+		return nil, err
+	}
+	return countedFile{f, j.v}, nil
 }
 
 // Open implements journal.Directory.
@@ -45,7 +49,7 @@ func (j journalFiles) Open(name string) (journal.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return allocatedFile{f, j.v}, nil
+	return allocatedFile{countedFile{f, j.v}, j.v}, nil
 }
 
 // Rename implements journal.Directory.
@@ -61,6 +65,19 @@ func (j journalFiles) SyncNames() error { return j.dir.Sync() }
 
 // Close implements journal.Directory.
 func (j journalFiles) Close() error { return j.dir.Close() }
+
+// countedFile counts its writes. Even an overwrite can take space, because btrfs keeps a partly overwritten extent.
+type countedFile struct {
+	file
+	v *volume
+}
+
+// WriteAt implements journal.File.
+func (f countedFile) WriteAt(b []byte, offset int64) (int, error) {
+	n, err := f.file.WriteAt(b, offset)
+	f.v.unsyncedJournal.Add(int64(n))
+	return n, err
+}
 
 // allocatedFile is a preallocated file. If the file system needs new space to overwrite it, the
 // ballast is released.

@@ -30,7 +30,8 @@ func (f scratchFile) WriteAt(p []byte, offset int64) (int, error) {
 	if err := f.store.Writable(); err != nil {
 		return 0, err
 	}
-	if err := f.store.checkHeadroom(maxSpaceAge); err != nil {
+	// At a lower pressure, the shortage may only be unsynced journal writes, which the flusher resolves.
+	if err := f.store.checkHeadroom(maxSpaceAge); err != nil && f.store.decideSpace(maxSpaceAge).Pressure > 1 {
 		return 0, err
 	}
 	return f.file.WriteAt(p, offset)

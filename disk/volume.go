@@ -33,7 +33,8 @@ type volume struct {
 	fullCount    atomic.Uint64 // how often there was no space
 	onFull       func()        // called when values start to be rejected; must not block
 
-	reserve journalReserve
+	reserve         journalReserve
+	unsyncedJournal atomic.Int64 // bytes written to both journals since the last Store.syncFiles began
 
 	ballastMu sync.Mutex // held while the ballast is created
 

@@ -48,6 +48,9 @@ type State struct {
 	Values int64
 	// UnsyncedBytes were written since the last sync. They count again, because btrfs reports them only after it.
 	UnsyncedBytes int64
+	// UnsyncedJournal is the number of bytes written to journals since that sync. They mostly take no new space, so
+	// they count only for LacksBytes, which makes the store sync and decide again.
+	UnsyncedJournal int64
 	// The next checkpoint writes a snapshot of SnapshotBytes, and appends RelogBytes to the journal.
 	SnapshotBytes, RelogBytes int64
 	// BallastBytes is the size of the ballast, which exists if HasBallast is set.
@@ -64,7 +67,7 @@ type State struct {
 type Decision struct {
 	// Need is what must be free for values to be accepted.
 	Need Amount
-	// LacksBytes and LacksFiles report that less is free.
+	// LacksBytes and LacksFiles report that less may be free.
 	LacksBytes, LacksFiles bool
 	// Pressure is the part of the free bytes or inodes that is needed. The flusher must hurry as it approaches 1.
 	Pressure float64
@@ -85,7 +88,7 @@ type Decision struct {
 func (d Decision) IsShort() bool { return d.LacksBytes || d.LacksFiles }
 
 // IsScarce reports whether files must be written without delay, so that later values need not wait for them.
-func (d Decision) IsScarce() bool { return d.Pressure > 0.5 }
+func (d Decision) IsScarce() bool { return d.Pressure > 0.5 || d.IsShort() }
 
 // Decide returns what a store in the given state may write.
 func Decide(s State) (d Decision) {
@@ -103,7 +106,7 @@ func Decide(s State) (d Decision) {
 		d.Need.Bytes += segment
 		d.Need.Files += Files
 	}
-	d.LacksBytes = s.Free.Bytes < d.Need.Bytes
+	d.LacksBytes = s.Free.Bytes-s.UnsyncedJournal < d.Need.Bytes
 	d.LacksFiles = s.Free.Files < d.Need.Files
 	d.Pressure = max(ratio(d.Need.Bytes, s.Free.Bytes), ratio(d.Need.Files, s.Free.Files))
 

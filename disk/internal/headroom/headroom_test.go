@@ -37,6 +37,8 @@ func TestSpaceForValues(t *testing.T) {
 		{"a large value", "no bytes", func(s *State) { s.Incoming.Bytes = 11 * segment }},
 		{"directories of a new store", "no files", func(s *State) { s.Values, s.Incoming.Files = 0, 800 }},
 		{"unsynced files", "no bytes", func(s *State) { s.UnsyncedBytes = 11 * segment }},
+		{"journal writes that fit", "ample", func(s *State) { s.UnsyncedJournal = 10 * segment }},
+		{"more of them", "no bytes", func(s *State) { s.UnsyncedJournal = 11 * segment }},
 		{"margin of bytes", "no bytes", func(s *State) { s.IsFull, s.Free.Bytes = true, Segments*segment }},
 		{"margin of files", "no files", func(s *State) { s.IsFull, s.Free.Files = true, Files }},
 		{"unknown space", "ample", func(s *State) { s.Free, s.Backlog.Records = Amount{Unlimited, Unlimited}, 1e9 }},
@@ -101,7 +103,7 @@ func TestInvariants(t *testing.T) {
 			Journal:    Journal{upTo(9) * segment, segment, upTo(segment), upTo(3), upTo(1) == 0},
 			Values:     upTo(5000),
 			RelogBytes: upTo(segment), SnapshotBytes: upTo(segment), UnsyncedBytes: upTo(segment),
-			HasBallast: upTo(3) < 3, IsFull: upTo(1) == 0, HasRenewed: upTo(1) == 0,
+			HasBallast: upTo(3) < 3, IsFull: upTo(1) == 0, HasRenewed: upTo(1) == 0, UnsyncedJournal: upTo(segment),
 		}
 		d := Decide(s)
 		if !d.IsShort() && s.Free.Files-newFiles-s.Incoming.Files < Files {
