@@ -228,7 +228,7 @@ func tamperCalls(name string, nodes int, calls, verb string) fault {
 			return activeFault{victims: victims, what: fmt.Sprintf("%s of %v: %s", calls, victims, how), heal: func() {
 				for i, v := range victims {
 					if i > 0 {
-						s.AwaitMembers(settleLimit) // keep a majority available
+						awaitConnected(s, s.allBut(victims[i:]...)) // keep a majority available
 					}
 					s.Node(v).KillIfRunning()
 					cluster.Must(s.t, stops[i]())
@@ -237,6 +237,25 @@ func tamperCalls(name string, nodes int, calls, verb string) fault {
 			}}
 		},
 	}
+}
+
+// awaitConnected waits until the given nodes see each other alive and synced. It ignores the other
+// nodes, which may rightly be suspected while a fault slows them down.
+func awaitConnected(s *testbed, nodes []int) {
+	s.Await(settleLimit, fmt.Sprintf("the nodes %v to see each other", nodes), func() error {
+		for _, observer := range nodes {
+			members, err := s.Node(observer).Members()
+			if err != nil {
+				return err
+			}
+			for _, i := range nodes {
+				if m, _ := members.Find(s.Node(i)); m.State != "alive" || !m.Synced {
+					return fmt.Errorf("%s sees %s", s.Node(observer), members)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // attachStrace attaches strace to a process and returns when it is attached.
