@@ -309,6 +309,22 @@ func TestADistantReplicaIsNotStarved(t *testing.T) {
 	t.Run("slower link", func(t *testing.T) { checkDistantReplica(t, time.Millisecond) })
 }
 
+// A replica cannot forward writes without the cluster time, and its first measurements may predate synced members.
+func TestReplicaLearnsTheTimeSoonAfterTheMembersAreSynced(t *testing.T) {
+	for range 30 { // the choice of peers is random
+		check(t, func(w *world) {
+			m := w.newMachine()
+			m.isReplica = true
+			replica := w.start(m, w.pick().ledger.Roster())
+			w.await(stuck, w.checkSynced)
+			time.Sleep(2 * time.Second)
+			if _, isKnown := replica.Replica.ClusterTime(); !isKnown {
+				w.report(stuck, "the replica does not know the cluster time")
+			}
+		})
+	}
+}
+
 func checkDistantReplica(t *testing.T, measured time.Duration) {
 	check(t, func(w *world) {
 		member := w.pick()

@@ -85,6 +85,7 @@ func (m *Monitor) Run(ctx context.Context) {
 // now, and marks their exchanges as in flight.
 func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 	view := m.cfg.Members.View()
+	needsTime := view.IsReplica() && !m.cfg.Replica.Time.IsAgreed()
 	local := m.cfg.Replica.Seen()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -99,6 +100,9 @@ func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 			p.counts = view.Counts(member.ID)
 			p.isSynced = member.Synced
 			p.isReplica = member.Replica
+			if needsTime && p.counts && p.isSynced && !p.clock.askedAs.isSynced {
+				p.isUrgent = true // the last measurement of its clock does not count, see clockRole
+			}
 		}
 	}
 	ids := choosePeers(m.byID, now, isRound, view.IsReplica())
