@@ -43,6 +43,15 @@ func TestDecodedMembersAreLimited(t *testing.T) {
 		reads = append(reads, fmt.Sprint("llen ", i))
 	}
 	c := a.dialAtomic(t)
-	c.wantExec("-TOOLARGE ...", reads...)
+	reply := c.untilServed(func() string {
+		c.want("multi", "OK")
+		for _, read := range reads {
+			c.want(read, "QUEUED")
+		}
+		return c.do("exec")
+	})
+	if !strings.HasPrefix(reply, "-TOOLARGE ") {
+		t.Errorf("got %s, want TOOLARGE", reply)
+	}
 	c.want("llen 0", "200000")
 }

@@ -39,6 +39,7 @@ func (n *fakeNode) expect(t *testing.T, text string, need Need, want decision, m
 func inCluster(t *testing.T, test func(t *testing.T, a, b *fakeNode)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t.Context())
+		synctest.Wait() // a node that starts late would find the tokens of the test, and confirm them
 		test(t, c.nodes[0], c.nodes[1])
 	})
 }
