@@ -317,7 +317,7 @@ func TestReplicaLearnsTheTimeSoonAfterTheMembersAreSynced(t *testing.T) {
 			m.isReplica = true
 			replica := w.start(m, w.pick().ledger.Roster())
 			w.await(stuck, w.checkSynced)
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) // fake time; the next round of exchanges is due within 1.25 s
 			if _, isKnown := replica.Replica.ClusterTime(); !isKnown {
 				w.report(stuck, "the replica does not know the cluster time")
 			}
