@@ -427,7 +427,7 @@ func (s *Store) syncFiles(others bool) error {
 		return err
 	}
 	before := s.writtenBytes.Load()
-	segments := s.volume.unsyncedJournal.Load()
+	journalBytes := s.volume.unsyncedJournal.Load()
 	err := s.keysDirectory.SyncAll(others)
 	if at, ok := errors.AsType[*fs.PathError](err); ok && at.Op == "open" && isTemporary(err) {
 		return err // no sync has been tried
@@ -437,7 +437,7 @@ func (s *Store) syncFiles(others bool) error {
 	}
 	s.freeSpace.invalidate()
 	s.syncedBytes.Store(before)
-	s.volume.unsyncedJournal.Add(-segments)
+	s.volume.unsyncedJournal.Add(-journalBytes)
 	return nil
 }
 

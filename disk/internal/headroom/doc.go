@@ -17,6 +17,7 @@
 //     checkpoint appends it to the journal again.
 //   - An overwrite needs bytes, because the file system may copy on write, but no inode.
 //   - A batch counts before it is accepted.
+//   - Unsynced journal writes count against new values, but not against renewals.
 //   - Writes that may use the headroom leave half of its inodes.
 //   - More free space never allows less.
 package headroom
