@@ -89,7 +89,9 @@ func connectFrom(t *testing.T, from, to *cluster.Node, request string) *net.TCPC
 	must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	must(t, conn.SetDeadline(time.Now().Add(3*time.Minute)))
-	greeting := "PING\r\n"
+	// A client without a library name may be phpredis. Its MULTI block would be rejected before EXEC, with
+	// another error, if it arrived before the node had regained its majority.
+	greeting := "CLIENT SETINFO LIB-NAME test\r\n"
 	if strings.Contains(request, "HTTP/") {
 		greeting = "HEAD /-/healthy HTTP/1.1\r\nHost: localhost\r\n\r\n"
 	}
