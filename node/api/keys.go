@@ -12,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
@@ -104,14 +105,26 @@ func (a *API) writeValue(
 // writeFunc performs a write with the given context.
 type writeFunc func(ctx context.Context) (replication.Receipt, error)
 
-// limitWrite calls write once writeLimiter admits a value of the given size. An admitted write
-// continues even if the client disconnects.
+// admitWrite calls write once the write limit admits a value of the given size. An admitted write continues even if
+// the client disconnects.
+func (a *API) admitWrite(w *web.Response, r *http.Request, size int64, write func(context.Context) error) error {
+	admission, err := w.Admit(r.Context(), a.Limits.Writes, size)
+	if err != nil {
+		return err
+	}
+	defer admission.End()
+	return write(backpressure.WithAdmission(context.WithoutCancel(r.Context()), admission))
+}
+
+// limitWrite is like admitWrite, and adapts the limit to the latency of the write.
 func (a *API) limitWrite(w *web.Response, r *http.Request, size int64, write writeFunc) (replication.Receipt, error) {
 	var receipt replication.Receipt
-	err := w.WithLimit(r.Context(), a.Limits.Writes, size, func() (err error) {
+	err := a.admitWrite(w, r, size, func(ctx context.Context) (err error) {
 		started := time.Now()
-		receipt, err = write(context.WithoutCancel(r.Context()))
-		a.Limits.Writes.Observe(size, started.Add(receipt.KeyWait)) // a contended key is no sign of overload
+		receipt, err = write(ctx)
+		if backpressure.IsAdmitted(ctx) { // a wait for a database or a contended key is no sign of overload
+			a.Limits.Writes.Observe(size, started.Add(receipt.KeyWait))
+		}
 		return err
 	})
 	return receipt, err
@@ -130,9 +143,9 @@ func (a *API) deleteKey(w *web.Response, r *http.Request, args arguments) error 
 		return err
 	}
 	var receipt replication.Receipt
-	err = w.WithLimit(r.Context(), a.Limits.Writes, 0, func() error {
+	err = a.admitWrite(w, r, 0, func(ctx context.Context) error {
 		write := access.Write{Key: args.key, Delete: true, Level: args.level}
-		receipt, err = condition.write(context.WithoutCancel(r.Context()), a.Coordinator, write)
+		receipt, err = condition.write(ctx, a.Coordinator, write)
 		return err
 	})
 	w.SetAcks(receipt)

@@ -212,3 +212,11 @@ func (w *Response) WithLimit(ctx context.Context, l *backpressure.Limiter, value
 	defer l.For(w.Application).Release(value)
 	return do()
 }
+
+// Admit waits until l has admitted a request whose value has the given size. The caller must end the admission.
+func (w *Response) Admit(ctx context.Context, l *backpressure.Limiter, value int64) (*backpressure.Admission, error) {
+	if err := w.acquire(ctx, l, value); err != nil {
+		return nil, err
+	}
+	return &backpressure.Admission{Share: l.For(w.Application), Cost: value}, nil
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -70,6 +71,9 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 // next. caller is the context that was passed to Execute.
 func (e *Engine) awaitTurn(caller context.Context, number int, last, next *request) (err error) {
 	t := next.transactions[0]
+	if last.delay > 0 || last.isTurnedAway {
+		t.beginWait(caller)
+	}
 	time.Sleep(last.delay) // zero unless the round has postponed the transaction
 	if (isMiss(t.Err) || t.Err == errNeedsExclusive) && t.needsPreload(e.cfg.Replica.Store) {
 		e.preload(t)
@@ -78,9 +82,6 @@ func (e *Engine) awaitTurn(caller context.Context, number int, last, next *reque
 		<-file
 	}
 	if last.isTurnedAway {
-		if t.Sender != nil {
-			t.Sender.BeginWait()
-		}
 		time.Sleep(reservedPause) // polls for the end of the reservation, which another node may hold
 		switch {
 		case t.Sender != nil:
@@ -97,6 +98,14 @@ func (e *Engine) awaitTurn(caller context.Context, number int, last, next *reque
 	}
 	next.ctx, err = afterWait(next.ctx)
 	return err
+}
+
+// beginWait frees the capacity that the client of t holds, because the clients of other databases need it.
+func (t *Transaction) beginWait(caller context.Context) {
+	backpressure.EndAdmission(caller)
+	if t.Sender != nil {
+		t.Sender.BeginWait()
+	}
 }
 
 // afterWait returns the context for a request that has only waited since step began. It has a new deadline if the

@@ -16,6 +16,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/storetest"
@@ -200,6 +201,43 @@ func TestAnAbandonedPinStallsWritersOnlyBriefly(t *testing.T) {
 		if took := time.Since(began); took < maxPinStall || took > maxPinStall+time.Second {
 			t.Errorf("the writes took %v, want about %v", took, maxPinStall)
 		}
+	})
+}
+
+type countingSender struct {
+	patientSender
+	waits atomic.Int64
+}
+
+func (s *countingSender) BeginWait() { s.waits.Add(1) }
+
+func TestWriteReleasesItsCapacityWhileItWaitsForABackup(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		_, err := n.d.Engine.pin(t.Context(), 9, 1)
+		n.must(err)
+		n.must(n.set(strings.Repeat("x", maxPinnedBytes/2), "a", "b"))
+		limit := backpressure.NewLimiter(1).For(nil)
+		n.must(limit.Acquire(t.Context(), 1))
+		ctx := backpressure.WithAdmission(t.Context(), &backpressure.Admission{Share: limit, Cost: 1})
+		write := func(tx *Tx) error {
+			tx.Put("9/c", Value{Exists: true})
+			return nil
+		}
+		client := new(countingSender)
+		done := make(chan error, 2)
+		go func() { done <- n.d.Engine.Do(ctx, 9, write) }()
+		go func() { done <- n.d.Engine.do(t.Context(), 9, &Transaction{Run: write, Sender: client}) }()
+		time.Sleep(maxPinStall / 4) // fake time
+		if len(done) > 0 {
+			t.Error("a write did not wait for the backup")
+		}
+		if used := limit.Used(); used != 0 {
+			t.Errorf("the write without a sender holds %d, want 0", used)
+		}
+		if client.waits.Load() == 0 {
+			t.Error("the sender was not told of the wait")
+		}
+		n.must(errors.Join(<-done, <-done))
 	})
 }
 
