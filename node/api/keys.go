@@ -113,7 +113,8 @@ func (a *API) admitWrite(w *web.Response, r *http.Request, size int64, write fun
 		return err
 	}
 	defer admission.End()
-	return write(backpressure.WithAdmission(context.WithoutCancel(r.Context()), admission))
+	admission.Context = context.WithoutCancel(admission.Context)
+	return write(admission)
 }
 
 // limitWrite is like admitWrite, and adapts the limit to the latency of the write.

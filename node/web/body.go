@@ -218,5 +218,5 @@ func (w *Response) Admit(ctx context.Context, l *backpressure.Limiter, value int
 	if err := w.acquire(ctx, l, value); err != nil {
 		return nil, err
 	}
-	return &backpressure.Admission{Share: l.For(w.Application), Cost: value}, nil
+	return &backpressure.Admission{Context: ctx, Share: l.For(w.Application), Cost: value}, nil
 }

@@ -218,7 +218,7 @@ func TestWriteReleasesItsCapacityWhileItWaitsForABackup(t *testing.T) {
 		n.must(n.set(strings.Repeat("x", maxPinnedBytes/2), "a", "b"))
 		limit := backpressure.NewLimiter(1).For(nil)
 		n.must(limit.Acquire(t.Context(), 1))
-		ctx := backpressure.WithAdmission(t.Context(), &backpressure.Admission{Share: limit, Cost: 1})
+		ctx := &backpressure.Admission{Context: t.Context(), Share: limit, Cost: 1}
 		write := func(tx *Tx) error {
 			tx.Put("9/c", Value{Exists: true})
 			return nil

@@ -5,8 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// Admission is the capacity that one request has acquired. It is safe for concurrent use.
+// Admission is a context that carries the capacity that its request has acquired. It is safe for concurrent use.
 type Admission struct {
+	context.Context
 	Share Share
 	Cost  int64
 
@@ -22,9 +23,12 @@ func (a *Admission) End() {
 
 type admissionKey struct{}
 
-// WithAdmission returns a context that carries a.
-func WithAdmission(ctx context.Context, a *Admission) context.Context {
-	return context.WithValue(ctx, admissionKey{}, a)
+// Value implements context.Context.
+func (a *Admission) Value(key any) any {
+	if key == (admissionKey{}) {
+		return a
+	}
+	return a.Context.Value(key)
 }
 
 // EndAdmission ends the admission that ctx carries, if any. A request calls it before a wait that puts no load on
