@@ -227,7 +227,7 @@ func TestWriteReleasesItsCapacityWhileItWaitsForABackup(t *testing.T) {
 		done := make(chan error, 2)
 		go func() { done <- n.d.Engine.Do(ctx, 9, write) }()
 		go func() { done <- n.d.Engine.do(t.Context(), 9, &Transaction{Run: write, Sender: client}) }()
-		time.Sleep(maxPinStall / 4) // fake time
+		time.Sleep(maxPinStall / 4) // fake time, in which both writes reach the pinned head
 		if len(done) > 0 {
 			t.Error("a write did not wait for the backup")
 		}
@@ -235,7 +235,7 @@ func TestWriteReleasesItsCapacityWhileItWaitsForABackup(t *testing.T) {
 			t.Errorf("the write without a sender holds %d, want 0", used)
 		}
 		if client.waits.Load() == 0 {
-			t.Error("the sender was not told of the wait")
+			t.Error("BeginWait was not called")
 		}
 		n.must(errors.Join(<-done, <-done))
 	})
