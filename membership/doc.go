@@ -1,6 +1,8 @@
 // Package membership tracks which nodes are in the cluster, which of them are alive, and which
 // should exist.
 //
+// This package is not a public API and may change in any release.
+//
 // It wraps hashicorp/memberlist (SWIM gossip) and adds the parts that gossip cannot provide: a
 // durable roster of the members that should exist (package roster), learners and their promotion,
 // replacement of dead members, cluster bootstrapping, and recovery after a network partition. It

@@ -1,6 +1,9 @@
 // Package replication reads and writes keys on a quorum of nodes, in the style of Dynamo, and keeps
 // the replicas consistent.
 //
+// This package is not a public API and may change in any release.
+// The exceptions are its types and errors that appear in the APIs of the public packages.
+//
 // A [Node] is one node's share of this work. Its [Coordinator] serves client requests on behalf of
 // all replicas of a key. It stamps a write with a version and returns when enough replicas have
 // stored it, and it reads from enough replicas that the newest write is among their replies. The

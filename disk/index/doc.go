@@ -1,6 +1,8 @@
 // Package index holds the metadata of every key in memory: the version, size and digest of its
 // record, and whether the record is damaged.
 //
+// This package is not a public API and may change in any release.
+//
 // The package performs no I/O. Package disk calls [Index.Set] when a record has become durable, and
 // uses the index for every query that does not need values.
 //

@@ -1,6 +1,8 @@
 // Package journal implements a write-ahead log with group commit. Append returns when its entries
 // are durable, and concurrent callers share one write and one sync.
 //
+// This package is not a public API and may change in any release.
+//
 // Entries are opaque to the package. The caller persists the contents of old entries elsewhere and
 // then removes their segments.
 //

@@ -1,5 +1,7 @@
 // Package advertise determines the address at which other nodes reach this one.
 //
+// This package is not a public API and may change in any release.
+//
 // A machine has several addresses, and they can appear, disappear and change while a node runs. The
 // network may come up after the node, DHCP may assign a new address, or Docker may add a network.
 // The address therefore cannot be determined just once. A node queries a [Finder] at startup, and

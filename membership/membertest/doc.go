@@ -1,5 +1,7 @@
 // Package membertest runs memberships in one process on an in-memory network, for tests.
 //
+// This package is not a public API and may change in any release.
+//
 // Inside a testing/synctest bubble, the clock advances only when all memberships are idle. A test
 // therefore takes only as long as its computation, on any machine. See [Simulate].
 //

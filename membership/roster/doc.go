@@ -1,5 +1,7 @@
 // Package roster implements consensus on which nodes should be in the cluster.
 //
+// This package is not a public API and may change in any release.
+//
 // A [Roster] is the set of nodes that count toward N, the number from which quorums are computed.
 // It consists of two grow-only sets of node ids, added and removed. A removed id never returns. A
 // [Ledger] is one node's durable copy of the roster in force, together with its state in the

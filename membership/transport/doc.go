@@ -1,6 +1,8 @@
 // Package transport multiplexes gossip and all other traffic on one port number, using the TCP and
 // UDP ports of one address.
 //
+// This package is not a public API and may change in any release.
+//
 // It opens the port, separates gossip from other connections by their first byte, and implements
 // memberlist's transport interface. It does not interpret requests or decide whether a member is
 // reachable.

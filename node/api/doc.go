@@ -1,5 +1,6 @@
-// Package api implements a node's HTTP API for clients. It is meant only for the other packages of
-// a node and may change with them. Applications use package client.
+// Package api implements a node's HTTP API for clients. Applications use package client.
+//
+// This package is not a public API and may change in any release.
 //
 // A handler parses a request, makes one call, and responds using the types of package client.
 // Package replication defines the semantics of reads and writes, and package membership supplies

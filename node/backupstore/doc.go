@@ -1,6 +1,8 @@
 // Package backupstore keeps backups in a directory or in S3-compatible storage, and encrypts them
 // with age. Nodes use it for scheduled backups, and the CLI for backup, verify and restore.
 //
+// This package is not a public API and may change in any release.
+//
 // Package backup defines the content of a backup. It and the Go client must not import this package,
 // so that their users do not depend on the S3 client.
 //

@@ -1,5 +1,7 @@
 // Package keyfile imports and exports keys and values in file formats that other tools use.
 //
+// This package is not a public API and may change in any release.
+//
 // The formats are:
 //
 //   - [Lines]: one JSON object per key, with the same fields as a key listing: key, type, value or

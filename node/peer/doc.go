@@ -2,12 +2,13 @@
 // implements replication.Peers and membership.Link. A Server handles those requests under /-/peer/,
 // on the same port as the client API. A LinkProber diagnoses why two nodes cannot reach each other.
 //
+// This package is not a public API and may change in any release.
+//
 // The package only transports requests. Package replication defines their meaning, package
 // membership decides which nodes may send them, and package web enforces the limits that apply to
 // every HTTP request.
 //
-// The Go API is meant only for the other packages of a node and may change with them. The wire
-// format must stay compatible, because nodes of two releases can run in one cluster.
+// The wire format must stay compatible, because nodes of two releases can run in one cluster.
 //
 // # Terms
 //

@@ -1,8 +1,10 @@
 // Package redis serves the Redis protocol on the port of a node's HTTP API. Both protocols see the same
-// keys. The package is internal to a node and may change with it.
+// keys.
 //
 //	server := redis.New(config)
 //	served := web.NewServer(mux, logger).Start(clientconn.SplitHTTP(listener, server.Serve))
+//
+// This package is not a public API and may change in any release.
 //
 // # Structure
 //

@@ -1,6 +1,8 @@
 // Package secret protects the traffic between nodes with a shared secret, which is a line of text
 // in a file.
 //
+// This package is not a public API and may change in any release.
+//
 // From the secret it derives gossip keys, and certificates with which two nodes prove to each other
 // that they both have the secret. It opens no connections and starts no goroutines. The caller
 // decides which traffic to protect, when to read the file, and which operations a node may perform.

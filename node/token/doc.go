@@ -1,5 +1,7 @@
 // Package token reads and edits token files, and maps a client's access token to its [Grant].
 //
+// This package is not a public API and may change in any release.
+//
 // The caller extracts the token from a request and decides which role the request requires. Package
 // node/internal/access enforces scopes and size limits, and package node/internal/tokenstore adds the
 // tokens that the cluster stores. A token file has one line per token:

@@ -1,6 +1,8 @@
 // Package verdict summarizes the health of a cluster in one sentence, and suggests a next step for
 // each problem.
 //
+// This package is not a public API and may change in any release.
+//
 // The verdict is a pure function of the nodes' views ([client.View]); the package sends no
 // requests. The CLI collects the views with [client.Client.Survey]. A node uses only its own view.
 //

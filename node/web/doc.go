@@ -1,7 +1,8 @@
 // Package web is an HTTP server that withstands misbehaving clients and sends errors as RFC 9457
-// problem details. It is meant only for the other packages of a node and may change with them. The
-// parts that it shares with the Redis server are in packages errkind, backpressure, clientconn and
-// requestlog.
+// problem details. The parts that it shares with the Redis server are in packages errkind,
+// backpressure, clientconn and requestlog.
+//
+// This package is not a public API and may change in any release.
 //
 // Packages api, peer and page register their routes with a [Mux]. A handler parses the request,
 // makes one call, and either responds or returns an error:

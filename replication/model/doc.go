@@ -1,6 +1,8 @@
 // Package model tests the whole protocol with random programs of writes, reads, faults and roster
 // changes. The programs run in memory and on simulated time.
 //
+// This package is not a public API and may change in any release.
+//
 // The model runs the production code of packages replication, version, seen and membership/roster.
 // It simulates:
 //

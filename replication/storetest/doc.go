@@ -1,6 +1,8 @@
 // Package storetest provides the conformance tests that every [kv.Store] must pass, and a small
 // in-memory Store for the tests of other packages.
 //
+// This package is not a public API and may change in any release.
+//
 // A package that implements a Store runs the suite from one of its own tests:
 //
 //	func TestStoreConforms(t *testing.T) {

@@ -1,6 +1,8 @@
 // Package cluster starts clusters of real snakes processes for tests, sends them requests, and
 // injects faults.
 //
+// This package is not a public API and may change in any release.
+//
 // Each Node of a Cluster is a process running the binary built from ./cmd/snakes, with its own data
 // directory, port and log. Tests interact with nodes only as clients and operators do, through HTTP
 // and signals. This package decodes the responses, and the tests check them.

@@ -1,6 +1,8 @@
 // Package faults injects faults into clusters of real processes under load, and checks everything
 // that their clients saw.
 //
+// This package is not a public API and may change in any release.
+//
 // In a round, clients of all nodes write, delete and read a few keys. A fault starts, lasts for a
 // while and is healed. Then the clients stop and the cluster settles. Finally the clients' results
 // are compared with the results that a correct cluster allows, and with the nodes' stored data. The

@@ -4,6 +4,8 @@
 // firewall. Once the failure is repaired, every node must accept writes within 15 s, without a
 // restart.
 //
+// This package is not a public API and may change in any release.
+//
 // A test case is a Story, whose fields are in the order of events. Tests keep them in tables:
 //
 //	machines.Story{

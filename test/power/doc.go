@@ -1,5 +1,7 @@
 // Package power simulates power cuts on a node's disk and checks which data survives.
 //
+// This package is not a public API and may change in any release.
+//
 // It runs a real node with its data on ext4 in a loop device, in some rounds behind a FUSE server.
 // Clients concurrently write, overwrite, delete and read keys. At some point the file system is
 // shut down so that all unsynced data is lost (FS_IOC_SHUTDOWN without flushing its journal). The

@@ -5,6 +5,8 @@
 //	...
 //	err = readme.Run(ctx, blocks, readme.Options{Path: "/tmp/bin", Logf: t.Logf})
 //
+// This package is not a public API and may change in any release.
+//
 // # Console blocks
 //
 // A console block is a fenced code block with the info string "console". All blocks in a file run

@@ -1,5 +1,7 @@
 // Package reference keeps the generated parts of the pages in node/docs/reference up to date.
 //
+// This package is not a public API and may change in any release.
+//
 // A page marks each generated part with two comments. The text outside them is edited directly.
 //
 //	<!-- generated: exit codes -->

@@ -1,6 +1,8 @@
 // Package scale measures large clusters: fifty processes on one machine, and hundreds of members in
 // one process.
 //
+// This package is not a public API and may change in any release.
+//
 // The first command checks that large clusters form. The second measures processes, which takes
 // minutes. The third measures members in one process, which takes longer.
 //

@@ -3,6 +3,8 @@
 //
 //	import _ "github.com/protocol7/snakes/test/seed"
 //
+// This package is not a public API and may change in any release.
+//
 // A test that loops over seeds gets them from [Series].
 //
 // The seed is 1. The environment variable RAPID_SEED selects another seed for all packages, and

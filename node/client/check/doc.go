@@ -1,6 +1,8 @@
 // Package check verifies a cluster's guarantees while its operators cut power, restart machines and
 // partition the network.
 //
+// This package is not a public API and may change in any release.
+//
 // [Run] runs clients through all servers, in rounds. In each round they read, write, delete and
 // watch the same few keys, with plain and conditional writes. Some keys mix plain writes with
 // increments and other updates. After the clients have stopped, every key is read once more, and

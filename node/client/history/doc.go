@@ -1,6 +1,8 @@
 // Package history records the operations of clients, and finds results that no correct cluster
 // could have returned.
 //
+// This package is not a public API and may change in any release.
+//
 // An [Operation] is one request. [History.Do] sends it and records the result, and [Clients]
 // generate a concurrent workload. [Check] examines each operation and the order of the versions.
 // [OrderOf] checks each key for linearizability with Porcupine, which also covers the Redis

@@ -1,6 +1,8 @@
 // Package load is an HTTP load generator for key-value servers. It measures throughput, latency and
 // failures.
 //
+// This package is not a public API and may change in any release.
+//
 // The caller monitors the servers' machines (CPU, memory and disks), decides how often and how long
 // to measure, and interprets the results. The package knows an API only through the Format that it
 // is given, so the same engine can drive snakes and the systems it is compared with.

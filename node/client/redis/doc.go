@@ -5,6 +5,8 @@
 //	c := redis.NewConn(conn)
 //	reply, err := c.Do("SET", "foo", "bar", "NX")
 //
+// This package is not a public API and may change in any release.
+//
 // [Reader] is the only parser for Redis replies in snakes. Callers that need pipelining or their
 // own limits use it directly. It shares no code with the server's encoder in node/redis/resp, so a
 // bug in the server cannot hide itself from the checker.

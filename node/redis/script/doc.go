@@ -1,6 +1,8 @@
 // Package script implements EVAL, EVALSHA and SCRIPT. In an ordinary database, a Lua script is
 // atomic on one key.
 //
+// This package is not a public API and may change in any release.
+//
 // An [Engine] caches the scripts that the node has received. [Engine.Parse] turns a command into a
 // [Call], and [Call.Bind] finds its key by running it up to the first command that names one. KEYS
 // plays no part in that. Neither accesses the store.

@@ -2,6 +2,8 @@
 // settings but its own network and processes, and changes made inside it have no effect outside.
 // The package requires Linux, root and a kernel with overlayfs.
 //
+// This package is not a public API and may change in any release.
+//
 // [Boot] starts systemd on a copy, where the test can then run commands:
 //
 //	m := machine.Boot(t, map[string]string{"/srv/dist": dist})
