@@ -42,7 +42,33 @@ func TestACrashOrErrorAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
 }
 
 // The test omits one kind of sync at a time. The crash sweep, which passes with all syncs, must
-// then fail. Syncs that matter only in rarer cases have separate tests; DESIGN.md lists them all.
+// then fail. Syncs that matter only in rarer cases have separate tests. These tests fail if a sync is
+// removed from the source:
+//
+//   - journal entry: crash sweeps; test/power
+//   - zeros of a new segment: TestADiskThatIsFullAtAnyStepOfABlankSegmentHasNotFailed
+//   - header and name of a segment: crash sweeps; test/power
+//   - Open (names of segments): TestASegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo
+//   - Open (last frame): crash sweeps; TestAnUnsyncedEntryIsDurableOnceItIsRead
+//   - checkpoint (all files): crash sweeps; test/power
+//   - snapshot (contents, name): crash sweeps
+//   - Open without a snapshot (all files): TestARecordThatIsOnlyInItsFileIsDurableOnceItIsRead
+//   - Open (top-level names, before and after directories are created): crash sweeps; TestADirectoryThatIsMissingIsDurableOnceItIsWrittenTo
+//   - Open (names in state): crash sweeps
+//   - format, node id, state (contents): crash sweeps; test/power
+//   - node id, state (names): crash sweeps
+//   - format (the mark for renewals; names of segments before the mark is removed): TestEachSyncOfTheFormatIsNeeded
+//   - ballast (contents): TestABallastWithoutSpaceAtItsSyncIsNone
+//   - a key file, where files are synced individually: TestAPowerCutBehindFUSELosesNothingAcknowledged in test/power
+//   - lock, where directory syncs may have no effect: the same test
+//   - archiving (all files): TestAnArchiveMadeOnAFullDiskIsComplete
+//   - archiving (contents of intent and floor, directory names, moves, floor): crash sweeps
+//   - archiving (removal of the intent): TestAFinishedIntentDoesNotComeBack
+//   - marking an archive as merged (contents and name): TestAnArchiveStaysSettled
+//   - name of a new data directory: TestTheNameOfANewDataDirectoryIsSynced in test/power
+//
+// The sync of the intent file's name is redundant, because the directory aside is created right
+// afterwards. It remains because all named files share the same code.
 func TestEachSyncIsNeeded(t *testing.T) {
 	mutants := map[string]struct {
 		is    func(step) bool

@@ -11,8 +11,8 @@
 //   - peer: the client and server for traffic between nodes.
 //   - web: an HTTP server that withstands misbehaving clients and turns errors into responses.
 //
-// DESIGN.md has a map of all subpackages, and explains the design decisions and the reasons
-// behind the limits.
+// DESIGN.md explains the design decisions, and the code map in CONTRIBUTING.md leads to the other
+// subpackages.
 //
 // # Terms
 //
