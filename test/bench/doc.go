@@ -50,6 +50,8 @@
 //     It has the same systems and requirements, and also writes the chart failure.svg.
 //   - copies: the share of the writes that a healthy cluster syncs on three disks before its reply.
 //     It has the same requirements.
+//   - regions: reads, writes, a failover and a join of snakes over the links in -links. It needs root,
+//     and runs only if -parts names it.
 //   - queues: the rate of BullMQ with 100,000 waiting jobs, on snakes and Valkey in turns. It needs
 //     Node.js, with the package bullmq in NODE_PATH, and runs only if -parts names it.
 //   - soak: BullMQ at 500 jobs per second, after the disk of one member has failed. It has the

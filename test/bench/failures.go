@@ -204,6 +204,13 @@ func (b *bench) runFailure(ctx context.Context, s distantSystem, f failure, w la
 	if !f.hitsOwner {
 		victim = (victim + 1) % nodes
 	}
+	return b.runFailureOf(ctx, s, victim, f, w, keys)
+}
+
+// runFailureOf is runFailure for a given server and existing keys. It kills that server at the end.
+func (b *bench) runFailureOf(
+	ctx context.Context, s distantSystem, victim int, f failure, w latencyWorkload, keys *sessions,
+) (*timeline, error) {
 	duration := b.duration
 	if !f.isSilent {
 		duration += settleTime
@@ -228,7 +235,7 @@ func (b *bench) runFailure(ctx context.Context, s distantSystem, f failure, w la
 	heal := f.inject(s, victim)
 	clients.Wait()
 	heal()
-	err = s.processes[victim].checkRunning()
+	err := s.processes[victim].checkRunning()
 	s.killServer(victim) // releases its clients
 	victims.Wait()
 	return healthy, cmp.Or(patience.Err(), err)

@@ -92,7 +92,7 @@ const minDuration = 100 * time.Millisecond
 
 var allParts = []string{
 	"floor", "work", "apps", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
-	"queues", "soak", "sustained", "files", "disks", "crowds",
+	"queues", "soak", "sustained", "files", "disks", "crowds", "regions",
 }
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
@@ -100,7 +100,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.SetOutput(output)
 	f.BoolVar(&s.quick, "quick", false, "measure only the main workloads, in less than two minutes")
 	f.StringVar(&s.partList, "parts", "floor,work,apps,pubsub,keys",
-		"parts to measure; also latency, pipelines, failures, copies, queues, soak, sustained, files, disks and crowds")
+		"parts to measure, out of "+strings.Join(allParts, ", "))
 	f.StringVar(&s.only, "work", "", "measure only the workloads whose names in the results match this `regexp`")
 	f.StringVar(&s.sizeList, "sizes", "256,16384", "value sizes in bytes")
 	f.StringVar(&s.connectionList, "connections", "1,64", "numbers of connections")
@@ -339,6 +339,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.disks, err = b.measureDisks(ctx, binary, r.rivals)
 		case "crowds":
 			r.crowds, err = b.measureCrowds(ctx, binary, r.rivals)
+		case "regions":
+			r.regions, err = b.measureRegions(ctx, binary)
 		case "keys":
 			r.growth, err = b.measureGrowth(ctx, binary, uint64(b.many))
 		}

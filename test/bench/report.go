@@ -27,7 +27,7 @@ type report struct {
 	latency, disks   *table
 	pipelines        *table
 	failures, copies *table
-	crowds           *table
+	crowds, regions  *table
 	growth           *growth
 	problems         []error // of parts that ended early
 }
@@ -89,6 +89,9 @@ func (r *report) Markdown() string {
 	}
 	if r.copies != nil {
 		section("Copies before the reply", copiesText, r.copies)
+	}
+	if r.regions != nil {
+		section("Regions", regionsText, r.regions)
 	}
 	if r.queues != nil {
 		section("Job queues", queueText, r.queues)
