@@ -40,7 +40,7 @@ type Budget struct {
 	Dirty int64
 	// Bodies applies separately to client requests, client responses and traffic between nodes.
 	Bodies int64
-	// ReadAhead holds the Redis pipelines whose clients are not reading yet.
+	// ReadAhead holds Redis pipelines whose clients are not reading yet, and the bodies of /-/redis.
 	ReadAhead int64
 	// Decoding holds the collections that commands are working on.
 	Decoding int64

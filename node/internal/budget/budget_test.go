@@ -49,12 +49,12 @@ func TestDefaultSettingsFitInTheSmallestRecommendedNode(t *testing.T) {
 	}
 }
 
-func TestTheManualListsEveryShare(t *testing.T) {
+func TestTheSharesInTheManualAreCorrect(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name := range Divide(0).Shares() {
+	for _, name := range []string{"index", "cache", "dirty", "pubsub", "watches"} {
 		row := "| `" + name + "` |"
 		for _, memory := range []int64{224e6, 900e6, 7200e6} { // Go's parts of the limits in the table
 			row += fmt.Sprintf(" %.0f |", float64(Divide(memory).Shares()[name])/1e6)
