@@ -39,6 +39,11 @@
 // Unknown directives, console blocks without a command and unterminated blocks are errors, so that
 // a typo cannot leave a command untested.
 //
+// # Library settings
+//
+// Settings returns the code with which the manual connects a library, for tests that run it in
+// the library's own language.
+//
 // # Processes
 //
 // All processes are stopped when Run returns. They are also stopped if the calling process dies,

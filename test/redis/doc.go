@@ -16,7 +16,7 @@
 //
 // # Frameworks
 //
-// TestSentinelSettingsOfTheManualSurviveAKill runs the examples of node/docs/failover.md with the real
+// TestSentinelSettingsOfTheManualSurviveAKill runs the examples of node/docs/libraries.md with the real
 // frameworks, from the Debian packages that .ci/tools.sh lists and from npm. The tests in
 // applications_test.go run the features of Symfony and Laravel whose scripts need several keys.
 // BenchmarkPlannedRestarts counts the requests that fail in rolling restarts, for six libraries.

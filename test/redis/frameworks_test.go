@@ -18,25 +18,23 @@ import (
 
 	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/readme"
 )
 
-const (
-	failoverPage  = "../../node/docs/failover.md"
-	frameworkAuth = "0123456789abcdef0123456789abcdef"
-)
+const frameworkAuth = "0123456789abcdef0123456789abcdef"
 
 // framework is an example in the manual. Its driver in testdata/frameworks has the line SETTINGS in place
 // of the example. For each line of its input, the driver stores the line and prints what it reads back.
-type framework struct{ heading, interpreter, driver string }
+type framework struct{ heading, section, interpreter, driver string }
 
 var (
 	frameworksWithTokens = []framework{
-		{"Django", "/usr/bin/python3", "django_cache.py"}, // Debian's Python, which has its packages
-		{"Rails", "ruby", "rails_cache.rb"},
-		{"Express", "node", "express_session.mjs"},
-		{"ioredis", "node", "ioredis_client.mjs"},
+		{"Django", "redis.md#django", "/usr/bin/python3", "django_cache.py"}, // Debian's Python, which has its packages
+		{"Rails", "redis.md#rails", "ruby", "rails_cache.rb"},
+		{"Express", "libraries.md#node-redis", "node", "express_session.mjs"},
+		{"ioredis", "libraries.md#ioredis", "node", "ioredis_client.mjs"},
 	}
-	frameworksWithoutTokens = []framework{{"Laravel", "php", "laravel_cache.php"}}
+	frameworksWithoutTokens = []framework{{"Laravel", "libraries.md#predis", "php", "laravel_cache.php"}}
 	// frameworkDatabases has the databases in which each driver stores a key. Caches belong in database 2.
 	frameworkDatabases = map[string]string{"Django": "12", "Rails": "2", "Laravel": "2", "Express": "1", "ioredis": "1"}
 )
@@ -140,13 +138,9 @@ func masterFirst(t *testing.T, c *cluster.Cluster, password string) []*cluster.N
 // settings returns the example from the manual, with the addresses of the nodes and without TLS.
 // Package test/deploy/debian runs the examples with TLS.
 func (f framework) settings(t *testing.T, nodes []*cluster.Node) string {
-	page, err := os.ReadFile(failoverPage)
+	example, err := readme.Settings("../../node/docs", f.section)
 	cluster.Must(t, err)
-	match := regexp.MustCompile("(?s)\n### " + f.heading + "\n.*?```\\w+\n(.*?)```").FindSubmatch(page)
-	if match == nil {
-		t.Fatalf("%s has no example for %s", failoverPage, f.heading)
-	}
-	text := strings.NewReplacer("CACHE_TOKEN", frameworkAuth, "TOKEN", frameworkAuth).Replace(string(match[1]))
+	text := strings.NewReplacer("CACHE_TOKEN", frameworkAuth, "TOKEN", frameworkAuth).Replace(example)
 	text = regexp.MustCompile(`= .* without TLS: (.*)`).ReplaceAllString(text, "= $1")
 	for i, n := range nodes {
 		address := regexp.MustCompile(`10\.0\.0\.` + strconv.Itoa(i+1) + `(\D+)9000`)

@@ -31,19 +31,19 @@ func (r recipes) block(heading, language string) string {
 }
 
 // application returns a function that runs a driver in testdata/recipes with the settings of the guide.
-func (r recipes) application(f framework, language string) func(args ...string) string {
-	driver, err := os.ReadFile(filepath.Join("testdata/recipes", f.driver))
+func (r recipes) application(heading, language, interpreter, name string) func(args ...string) string {
+	driver, err := os.ReadFile(filepath.Join("testdata/recipes", name))
 	cluster.Must(r.t, err)
-	driver = regexp.MustCompile(`(?m)^(#|//) SETTINGS$`).ReplaceAllLiteral(driver, []byte(r.block(f.heading, language)))
-	path := filepath.Join(r.t.TempDir(), f.driver)
+	driver = regexp.MustCompile(`(?m)^(#|//) SETTINGS$`).ReplaceAllLiteral(driver, []byte(r.block(heading, language)))
+	path := filepath.Join(r.t.TempDir(), name)
 	cluster.Must(r.t, os.WriteFile(path, driver, 0o600))
 	return func(args ...string) string {
-		cmd := exec.Command(f.interpreter, append([]string{path}, args...)...)
+		cmd := exec.Command(interpreter, append([]string{path}, args...)...)
 		cmd.Env = append(os.Environ(), strings.Fields(r.block("Laravel", "ini"))...)
 		cmd.Stderr = r.t.Output()
 		output, err := cmd.Output()
 		if err != nil {
-			r.t.Fatalf("%s %s: %v: %s", f.heading, args, err, output)
+			r.t.Fatalf("%s %s: %v: %s", heading, args, err, output)
 		}
 		return string(output)
 	}
@@ -77,9 +77,9 @@ func testCacheRecipes(t *testing.T, atomic string) {
 	}
 	r := recipes{t, strings.NewReplacer("CACHE_TOKEN", tokens["shop-cache"], "TOKEN", tokens["shop"],
 		"_HOST", "_HOST", "HOST", n.Host, "9000", fmt.Sprint(n.Port)).Replace(string(page))}
-	laravel := r.application(framework{"Laravel", "php", "laravel.php"}, "php")
-	django := r.application(framework{"Django", "/usr/bin/python3", "django_app.py"}, "python")
-	rails := r.application(framework{"Rails", "ruby", "rails.rb"}, "ruby")
+	laravel := r.application("Laravel", "php", "php", "laravel.php")
+	django := r.application("Django", "python", "/usr/bin/python3", "django_app.py")
+	rails := r.application("Rails", "ruby", "ruby", "rails.rb")
 
 	laravel("start")
 	session := django("start")

@@ -15,12 +15,16 @@ import (
 
 	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
+	"github.com/protocol7/snakes/test/readme"
 )
 
-// sentinelDrivers maps headings in failover.md to the programs that run their examples. Each program
+// sentinelDrivers maps sections of the manual to the programs that run their examples. Each program
 // stores the lines of its input, and prints what it reads back.
 var sentinelDrivers = map[string]string{
-	"Django": "django_cache.py", "Express": "express_session.mjs", "ioredis": "ioredis_client.mjs", "Rails": "rails_cache.rb",
+	"redis.md#django":         "django_cache.py",
+	"redis.md#rails":          "rails_cache.rb",
+	"libraries.md#node-redis": "express_session.mjs",
+	"libraries.md#ioredis":    "ioredis_client.mjs",
 }
 
 // applications is the machine that runs HAProxy and the clients of the production set-up.
@@ -57,9 +61,9 @@ func (f *fleet) startApplications(t *testing.T) *applications {
 	a.write("haproxy.cfg", strings.Replace(readText(t, root, "deploy/haproxy/haproxy.cfg"), "# default-server", "default-server", 1))
 	a.run("(id haproxy || useradd --system haproxy) && install -D ca.pem /etc/haproxy/snakes-ca.pem && haproxy -D -f haproxy.cfg")
 	a.start("glide_client.mjs", readText(t, "testdata/glide_client.mjs"))
-	manual := readText(t, root, "node/docs/failover.md")
-	for heading, driver := range sentinelDrivers {
-		example := regexp.MustCompile("(?s)\n### " + heading + "\n.*?```\\w+\n(.*?)```").FindStringSubmatch(manual)[1]
+	for section, driver := range sentinelDrivers {
+		example, err := readme.Settings(filepath.Join(root, "node/docs"), section)
+		cluster.Must(t, err)
 		source := readText(t, root, "test/redis/testdata/frameworks", driver)
 		a.start(driver, regexp.MustCompile(`(?m)^(#|//) SETTINGS$`).ReplaceAllLiteralString(source, example))
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/readme"
 )
 
 var (
@@ -55,12 +56,9 @@ func (l library) install(t *testing.T, caFile string) []string {
 		cluster.Must(t, err)
 		return []string{"env", "QUEUE_CA=" + caFile, self}
 	}
-	page := readFile(t, "../../../node/docs/queues.md")
-	example := regexp.MustCompile("(?s)\n### " + l.name + "\n.*?```\\w+\n(.*?)```").FindStringSubmatch(page)
-	if example == nil {
-		t.Fatalf("the manual has no settings for %s", l.name)
-	}
-	settings := strings.ReplaceAll(localize(example[1]), "ca.pem", caFile)
+	example, err := readme.Settings("../../../node/docs", "queues.md#"+strings.ToLower(strings.ReplaceAll(l.name, " ", "-")))
+	cluster.Must(t, err)
+	settings := strings.ReplaceAll(localize(example), "ca.pem", caFile)
 	if caFile == "" {
 		settings = regexp.MustCompile(`= .* without TLS: (.*)`).ReplaceAllString(settings, "= $1")
 	}

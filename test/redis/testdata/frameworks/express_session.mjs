@@ -1,6 +1,8 @@
 import { createInterface } from "node:readline";
+import { RedisStore } from "connect-redis";
 
 // SETTINGS
+const store = new RedisStore({ client });
 
 for await (const line of createInterface({ input: process.stdin })) {
   try {

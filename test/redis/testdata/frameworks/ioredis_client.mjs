@@ -1,6 +1,8 @@
 import { createInterface } from "node:readline";
+import { Redis } from "ioredis";
 
 // SETTINGS
+const client = new Redis({ ...settings, db: 1, socketTimeout: 10000 });
 
 for await (const line of createInterface({ input: process.stdin })) {
   try {
