@@ -58,7 +58,16 @@ COMMAND receives these environment variables:
 
 --timeout limits the wait for the lock, including time during which no node responds (default: no
 limit). The exit code is 7 if the lock is still held by others at the timeout or with -n, or if the
-lock was lost. If the cluster is unavailable, the exit codes are those of 'snakes put'.`,
+lock was lost or could not be released after COMMAND succeeded. If the cluster is unavailable, the
+exit codes are those of 'snakes put'. If a signal kills COMMAND, the exit code is 128 plus its number.
+
+SIGTERM, SIGINT, SIGHUP and SIGQUIT cancel the wait. Once COMMAND is running, they are forwarded to
+it. Under nohup, neither process receives SIGHUP.
+
+When the lock is lost on Linux, the whole process group of COMMAND is stopped. At a terminal or on
+other systems, only COMMAND itself is stopped. If 'snakes lock' is killed with SIGKILL, Linux kills
+COMMAND unless it has changed its user, as sudo does. Its descendants keep running, and on other
+systems so does COMMAND.`,
 		Example: `  snakes lock backup -- ./nightly.sh
   snakes lock backup -n -- ./nightly.sh
   snakes lock backup --timeout 1m -- ./nightly.sh

@@ -244,4 +244,8 @@ func TestDeploymentWithTheUnitAlone(t *testing.T) {
 			return strings.Replace(command, "go build -o snakes ./cmd/snakes", "cp /srv/program/snakes . && cp -r /srv/source/deploy .", 1)
 		},
 	})
+	equal(t, "the value", m.Run(`snakes put greeting "hello there" && snakes get greeting`), "hello there")
+	if status := m.Run("systemctl status snakes"); !strings.Contains(status, "1 of 1 member alive in cluster snakes") {
+		t.Errorf("systemctl status does not show the cluster: %s", status)
+	}
 }
