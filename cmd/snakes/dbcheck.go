@@ -79,7 +79,8 @@ func describeCheck(result client.DatabaseCheck) string {
 		outcome = " (repaired)"
 	}
 	if result.HeadRebuilt {
-		faults.WriteString("the head was unreadable (rebuilt without its last writes, and with redelivery off)\n")
+		faults.WriteString("the metadata record was unreadable " +
+			"(rebuilt without its last writes, and with redelivery off)\n")
 	}
 	if result.Keys != result.CountedKeys {
 		fmt.Fprintf(&faults, "wrong key count: %d%s\n", result.CountedKeys, outcome)

@@ -1,7 +1,8 @@
 // Snakes is a replicated key-value store. This command runs a node, and is also the client for
 // running nodes.
 //
-// node/docs/reference/cli.md lists the commands, flags and exit codes. It is generated from the help.
+// node/docs/reference/cli.md lists the commands, node flags and exit codes. Its tables are generated from
+// the help.
 //
 // Package node runs the node, and package node/client sends the requests. Imports and exports run in
 // internal/transfer. This package handles flags, environment variables, signals, output and exit codes.

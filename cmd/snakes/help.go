@@ -40,7 +40,7 @@ func describeRoot(root *cobra.Command) {
 	others := pflag.NewFlagSet("others", pflag.ContinueOnError)
 	common.SortFlags = false
 	for _, name := range commonFlags {
-		common.AddFlag(root.Flag(name))
+		common.AddFlag(nodeFlag(root, name))
 	}
 	root.InitDefaultHelpFlag()
 	root.LocalNonPersistentFlags().VisitAll(func(flag *pflag.Flag) {
@@ -54,6 +54,16 @@ func describeRoot(root *cobra.Command) {
 		otherFlagList:  others.FlagUsagesWrapped(helpWidth),
 	}
 	root.SetUsageTemplate(fmt.Sprintf(usageTemplate, helpWidth))
+}
+
+// nodeFlag returns a flag of root for the help of a node. Only --token-file is described differently
+// for clients.
+func nodeFlag(root *cobra.Command, name string) *pflag.Flag {
+	flag := *root.Flag(name)
+	if name == "token-file" {
+		flag.Usage = "`FILE` with the tokens that the node accepts; requires --secret-file; reloaded when it changes"
+	}
+	return &flag
 }
 
 // listCommands lists the commands of root by group, one per line.

@@ -189,8 +189,8 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "The write-backs of atomic database {{ $labels.db }} keep failing, so it will soon reject writes."
-          action: "Write-backs need a majority of members with free disk space. 'snakes status' shows what is missing."
+          summary: "The background writes of atomic database {{ $labels.db }} keep failing, so it will soon reject writes."
+          action: "Background writes need a majority of members with free disk space. 'snakes status' shows what is missing."
       # This includes an application at its size limit. Other alerts page for the causes that affect everyone.
       - alert: SnakesRedisFailures
         expr: sum by (cluster, namespace, service, instance) (rate(snakes_redis_failures_total[5m])) / sum by (cluster, namespace, service, instance) (rate(snakes_redis_command_duration_seconds_count[5m])) > 0.01

@@ -31,14 +31,12 @@ var databaseRoutes = []Route{
 		serve:       (*API).listDatabases,
 	},
 	{
-		Name:    "createDatabase",
-		Path:    "/-/databases/{number}",
-		Methods: []string{http.MethodPut},
-		Role:    token.Admin,
-		Summary: "make an empty database from 0 to 9999 atomic",
-		Description: "Succeeds if it is atomic already. " +
-			"Otherwise fails with 409 if it has keys, or if a member is down or older than 1.4.0 " +
-			"(1.5.0 for database 0).",
+		Name:        "createDatabase",
+		Path:        "/-/databases/{number}",
+		Methods:     []string{http.MethodPut},
+		Role:        token.Admin,
+		Summary:     "make an empty database from 0 to 9999 atomic",
+		Description: "Succeeds if it is atomic already. Otherwise fails with 409 if it has keys or a member is down.",
 		Query: []Parameter{
 			{
 				Name:        "atomic",
@@ -78,7 +76,8 @@ var databaseRoutes = []Route{
 		Summary:     "check the key count and the pages of an atomic database",
 		Description: "See [Damaged atomic databases](../emergencies.md#damaged-atomic-databases).",
 		Query: []Parameter{
-			flagParameter("repair", "`1` corrects the count, deletes unused pages and rebuilds an unreadable head"),
+			flagParameter("repair",
+				"`1` corrects the count, deletes unused pages and rebuilds an unreadable metadata record"),
 		},
 		Responses: okResponse("the findings", jsonOf(client.DatabaseCheck{})),
 		Errors:    []string{"not-found", "conflict", "quorum", "not-ready"},

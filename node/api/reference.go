@@ -38,8 +38,22 @@ func readReference(page string) (problems []problem, meanings map[string]string)
 		if status, err := strconv.Atoi(cells[0]); err == nil && len(cells) == 3 {
 			problems = append(problems, problem{status, strings.Trim(cells[1], "`"), cells[2]})
 		} else if len(cells) == 2 {
-			meanings[title+"."+strings.Trim(cells[0], "`")] = typeLink.ReplaceAllString(cells[1], "")
+			for name := range strings.SplitSeq(cells[0], ", ") {
+				meanings[title+"."+strings.Trim(name, "`?")] = typeLink.ReplaceAllString(cells[1], "")
+			}
 		}
 	}
 	return problems, meanings
+}
+
+// crossReference matches a description that refers to the field of the same name in another type.
+var crossReference = regexp.MustCompile(`^As in \[(\w+)\]\(#\w+\)$`)
+
+// describeField returns the description of a JSON field, or "" if the reference has none.
+func describeField(typeName, field string) string {
+	meaning := meanings[typeName+"."+field]
+	if other := crossReference.FindStringSubmatch(meaning); other != nil {
+		return meanings[other[1]+"."+field]
+	}
+	return meaning
 }

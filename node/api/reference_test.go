@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -49,15 +50,24 @@ func reference(t *testing.T) []byte {
 	shared := sharedParameters()
 	writeSharedParameters(b, shared)
 	section := ""
+	var above []string // the cells of the previous row
 	for i := range routes {
 		r := &routes[i]
 		if r.Section != section {
 			section = r.Section
+			above = nil
 			fmt.Fprintf(b, "\n## %s\n\n| request | description | parameters and headers | responses | errors |\n|---|---|---|---|---|\n", section)
 		}
-		if !r.hasKeyParameter() {
-			writeRoute(b, r, shared)
+		if r.hasKeyParameter() {
+			continue
 		}
+		cells := routeCells(r, shared)
+		if above != nil && len(r.Responses) > 1 && cells[3] == above[3] && r.Description == routes[i-1].Description {
+			b.WriteString(tableRow(cells[0], r.Summary, cells[2], "as above", cells[4]))
+		} else {
+			b.WriteString(tableRow(cells...))
+		}
+		above = cells
 	}
 	b.WriteString("\n## Errors\n" + errorsAndHeaders)
 	writeTypes(t, b)
@@ -98,7 +108,10 @@ func writeSharedParameters(b *bytes.Buffer, shared []Parameter) {
 	}
 }
 
-func writeRoute(b *bytes.Buffer, r *Route, shared []Parameter) {
+func tableRow(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
+
+// routeCells returns the request, description, parameters, responses and errors of a route.
+func routeCells(r *Route, shared []Parameter) []string {
 	request := "`" + r.Methods[0] + " " + strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID", "{number}", "NUMBER").Replace(r.Path) + "`"
 	if twin := map[string]string{web.KeyPath: valuePath, lockPath: lockByKeyPath}[r.Path]; findRoute(r.Methods[0], twin) != nil {
 		request += "<br>or `" + r.Methods[0] + " " + twin + "?key=KEY`"
@@ -129,11 +142,12 @@ func writeRoute(b *bytes.Buffer, r *Route, shared []Parameter) {
 		given = append(given, "body"+linkTo(reflect.TypeOf(r.Body.Value)))
 	}
 	for _, p := range r.problems() {
-		if slices.Contains(r.ownErrors(), p.Code) {
+		isImplied := p.Code == "not-ready" && r.Role > token.None // as the introduction says
+		if slices.Contains(r.Errors, p.Code) && !isImplied {
 			errors = append(errors, fmt.Sprintf("%d `%s`", p.Status, p.Code))
 		}
 	}
-	fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", request, does, strings.Join(given, "<br>"), strings.Join(answers, "<br>"), strings.Join(errors, "<br>"))
+	return []string{request, does, strings.Join(given, "<br>"), strings.Join(answers, "<br>"), strings.Join(errors, "<br>")}
 }
 
 // structIn returns the struct that a type holds, nil if there is none.
@@ -181,18 +195,44 @@ func writeTypes(t *testing.T, b *bytes.Buffer) {
 	}
 	add(reflect.TypeFor[wire.Problem]())
 	for i := 0; i < len(types); i++ { // it grows
-		fmt.Fprintf(b, "\n### %s\n\n| field | meaning |\n|---|---|\n", schemaName(types[i]))
+		writeFields(t, b, types[i])
 		for _, f := range fieldsOf(types[i]) {
-			meaning := meanings[schemaName(types[i])+"."+f.Name]
-			if meaning == "" {
-				t.Errorf("node/docs/reference/api.md does not say what the field %s of %s means", f.Name, schemaName(types[i]))
-			}
-			inside := ""
-			if f.Type.Kind() != reflect.Struct || structIn(f.Type) != nil {
-				inside = linkTo(f.Type)
-			}
-			fmt.Fprintf(b, "| `%s` | %s%s |\n", f.Name, meaning, inside)
 			add(f.Type)
 		}
+	}
+}
+
+// writeFields writes the table of one type. Adjacent fields with the same cross-reference share a row.
+func writeFields(t *testing.T, b *bytes.Buffer, holder reflect.Type) {
+	typeName := schemaName(holder)
+	fmt.Fprintf(b, "\n### %s\n\n| field | meaning |\n|---|---|\n", typeName)
+	var rows [][]string
+	for _, f := range fieldsOf(holder) {
+		if described := describeField(typeName, f.Name); described == "" || crossReference.MatchString(described) {
+			t.Errorf("node/docs/reference/api.md does not say what the field %s of %s means", f.Name, typeName)
+		}
+		name := "`" + f.Name + "`"
+		if f.Optional {
+			name = "`" + f.Name + "?`"
+		}
+		meaning := meanings[typeName+"."+f.Name] + linkTo(f.Type)
+		if last := len(rows) - 1; last >= 0 && rows[last][1] == meaning && crossReference.MatchString(meaning) {
+			rows[last][0] += ", " + name
+		} else {
+			rows = append(rows, []string{name, meaning})
+		}
+	}
+	for _, row := range rows {
+		b.WriteString(tableRow(row...))
+	}
+}
+
+func TestOpenAPIResolvesCrossReferences(t *testing.T) {
+	want := meanings["StoredToken.role"]
+	if got := describeField("RevokedToken", "role"); got != want || want == "" {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if regexp.MustCompile(`"As in \w+"`).Match(openAPIDocument()) {
+		t.Error("the OpenAPI document has a cross-reference instead of a description")
 	}
 }

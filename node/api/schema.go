@@ -63,7 +63,7 @@ func (all schemas) structSchema(t reflect.Type) schema {
 	required := []string{}
 	for _, f := range fieldsOf(t) {
 		property := all.schemaOf(f.Type)
-		if meaning := meanings[schemaName(t)+"."+f.Name]; meaning != "" {
+		if meaning := describeField(schemaName(t), f.Name); meaning != "" {
 			property["description"] = stripLinks(meaning)
 		}
 		properties[f.Name] = property

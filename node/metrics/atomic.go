@@ -72,9 +72,9 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		w.writeGauge("atomic_suspect", "1 if a recovery may have left parts of transactions in the database.",
 			s.suspect, "db", label)
 		w.writeGauge("atomic_unavailable",
-			"1 if clients cannot use the database: it awaits its creation or a restore, or its head is corrupt.",
+			"1 if clients cannot use the database: it awaits its creation or a restore, or its metadata is corrupt.",
 			s.unavailable, "db", label)
-		w.writeGauge("atomic_stalled", "1 if this node's write-backs in the database keep failing.",
+		w.writeGauge("atomic_stalled", "1 if this node's background writes in the database keep failing.",
 			s.stalled, "db", label)
 	}
 }

@@ -23,7 +23,7 @@ import (
 
 func TestReferencePageIsCurrent(t *testing.T) {
 	families := scrapeEveryMetric(t)
-	table := reference.Header("Metric", "Type", "Meaning")
+	table := reference.Header("Metric", "Meaning")
 	for _, name := range slices.Sorted(maps.Keys(families)) {
 		if !strings.HasPrefix(name, "snakes_") {
 			continue
@@ -37,9 +37,20 @@ func TestReferencePageIsCurrent(t *testing.T) {
 		if labels != nil {
 			series += "<br>" + reference.Code("{"+strings.Join(labels, ",")+"}")
 		}
-		table += reference.Row(series, strings.ToLower(family.GetType().String()), reference.Sentence(family.GetHelp()))
+		if kind := family.GetType(); kind != impliedType(name) {
+			series += "<br>" + strings.ToLower(kind.String())
+		}
+		table += reference.Row(series, reference.Sentence(family.GetHelp()))
 	}
 	reference.Check(t, "../docs/reference/metrics.md", map[string]string{"metrics": table})
+}
+
+// impliedType returns the type of a metric for which the reference page states none.
+func impliedType(name string) dto.MetricType {
+	if strings.HasSuffix(name, "_total") {
+		return dto.MetricType_COUNTER
+	}
+	return dto.MetricType_GAUGE
 }
 
 // Some metrics exist only in certain states. The source shows whether the scrape has missed any.

@@ -205,11 +205,11 @@ const (
 	// CodeDatabaseSuspect means that after a recovery, an atomic database may contain parts of
 	// transactions. Restore or accept it.
 	CodeDatabaseSuspect Code = "database-suspect"
-	// CodeDatabaseUnreadable means that the head of an atomic database is corrupt. Rebuild the head,
-	// or restore the database.
+	// CodeDatabaseUnreadable means that the metadata record of an atomic database is corrupt.
+	// Rebuild it, or restore the database.
 	CodeDatabaseUnreadable Code = "database-unreadable"
-	// CodeDatabaseStalled means that the write-backs of an atomic database have been failing for ten
-	// seconds. Restore the majority, or free disk space.
+	// CodeDatabaseStalled means that the background writes of an atomic database have been failing
+	// for ten seconds. Restore the majority, or free disk space.
 	CodeDatabaseStalled Code = "database-stalled"
 	// CodeDatabasePending means that a database of --atomic-db rejects writes, because its creation is
 	// waiting for the named member.

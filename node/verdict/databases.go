@@ -28,9 +28,10 @@ func (c *cluster) databaseProblems() (problems []Problem) {
 		problems = append(problems, Problem{
 			Code: CodeDatabaseUnreadable,
 			Word: Degraded,
-			What: fmt.Sprintf("The head of atomic database %d is corrupt, so clients cannot use the database.", number),
+			What: fmt.Sprintf("The metadata record of atomic database %d is corrupt, "+
+				"so clients cannot use the database.", number),
 			Do: "Restore the database with --replace, or drop it. To continue without its last writes, " +
-				"rebuild the head:",
+				"rebuild the record:",
 			Command: snakesCommand(fmt.Sprintf("db check %d --repair", number), c.bestNode().url()),
 		})
 	}
@@ -52,9 +53,9 @@ func (c *cluster) databaseProblems() (problems []Problem) {
 		problems = append(problems, Problem{
 			Code: CodeDatabaseStalled,
 			Word: Degraded,
-			What: fmt.Sprintf("The write-backs of atomic database %d keep failing. Its commits are safe, but it "+
-				"rejects writes once 2 MiB of them are waiting.", number),
-			Do: "Write-backs need a majority of members with free disk space. They resume automatically " +
+			What: fmt.Sprintf("The background writes of atomic database %d keep failing. Its commits are safe, "+
+				"but it rejects writes once 2 MiB of them are waiting.", number),
+			Do: "Background writes need a majority of members with free disk space. They resume automatically " +
 				"once the cause is fixed.",
 		})
 	}

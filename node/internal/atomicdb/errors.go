@@ -75,7 +75,7 @@ func errUnreadableKey(key string) error {
 
 func errUnreadableHead(number int) error {
 	return errkind.Errorf(errkind.ErrDatabaseState,
-		"The head of atomic database %d is corrupt, and too few members have a readable copy. "+
+		"The metadata record of atomic database %d is corrupt, and too few members have a readable copy. "+
 			"Rebuild it with: snakes db check %[1]d --repair. Or restore the database with --replace, or drop it.",
 		number)
 }
