@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -48,8 +49,9 @@ type Config struct {
 	Zone string
 	// Memory is the number of bytes that this node may use. It is only announced.
 	Memory int64
-	// Seeds are the HOST:PORT addresses of nodes to join. A host name is resolved on every attempt,
-	// and all its addresses are used. A new node without seeds bootstraps a cluster.
+	// Seeds are the nodes to join, each as HOST:PORT, or as SRVPrefix and the name of SRV records. A
+	// name is resolved on every attempt, and all its addresses or targets are used. A new node without
+	// seeds bootstraps a cluster.
 	Seeds []string
 	// Nearby discovers other nodes on the local network, or returns an error that explains why it
 	// found none. Its results are additional seeds while this node is discovering. Afterwards it is
@@ -229,7 +231,7 @@ func (c Config) Validate() error {
 		addProblem("address: %w", err)
 	}
 	for _, seed := range c.Seeds {
-		if err := validAddress(seed); err != nil {
+		if err := validAddress(seed); err != nil && !strings.HasPrefix(seed, SRVPrefix) {
 			addProblem("seed: %w", err)
 		}
 	}

@@ -3,9 +3,7 @@ package membership
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -242,25 +240,29 @@ func (d *dialer) dialTargets(ctx context.Context) dialTargets {
 // Config.Nearby finds count as seeds.
 func (d *dialer) resolveSeeds(ctx context.Context) dialTargets {
 	t := dialTargets{listed: make(map[string]string)}
-	fail := func(seed, cause string) {
-		t.unresolved = append(t.unresolved, formation.Failure{Address: seed, Seed: seed, Cause: cause})
-	}
 	for _, seed := range d.seedAddresses() {
-		addresses, err := resolveAddress(ctx, seed)
-		if dnsErr, ok := errors.AsType[*net.DNSError](err); ok && dnsErr.IsNotFound {
-			fail(seed, "the host name does not resolve")
-		} else if err != nil {
-			fail(seed, "no DNS server responds")
+		fail := func(address, cause string) {
+			t.unresolved = append(t.unresolved, formation.Failure{Address: address, Seed: seed, Cause: cause})
 		}
-		usable := slices.DeleteFunc(addresses, func(a netip.AddrPort) bool {
-			return !canConnect(d.cfg.Transport.Addr().Addr(), a.Addr())
-		})
-		if len(addresses) > 0 && len(usable) == 0 {
-			fail(seed, "its address family (IPv4 or IPv6) differs from the one this node listens on")
+		targets, err := expandSeed(ctx, seed)
+		if err != nil {
+			fail(seed, explainLookupError(seed, err))
 		}
-		t.seeds = append(t.seeds, usable...)
-		for _, address := range usable {
-			t.listed[address.String()] = seed
+		for _, target := range targets {
+			addresses, err := resolveAddress(ctx, target)
+			if err != nil {
+				fail(target, explainLookupError(target, err))
+			}
+			usable := slices.DeleteFunc(addresses, func(a netip.AddrPort) bool {
+				return !canConnect(d.cfg.Transport.Addr().Addr(), a.Addr())
+			})
+			if len(addresses) > 0 && len(usable) == 0 {
+				fail(target, "its address family (IPv4 or IPv6) differs from the one this node listens on")
+			}
+			t.seeds = append(t.seeds, usable...)
+			for _, address := range usable {
+				t.listed[address.String()] = seed
+			}
 		}
 	}
 	if d.cfg.Nearby != nil && d.view.ownInfo().Discovering {

@@ -152,7 +152,10 @@ func (m *Membership) knownAddresses(ctx context.Context) []netip.AddrPort {
 	}
 	m.mu.Unlock()
 	if len(addresses) == 0 {
-		addresses = m.cfg.Seeds
+		for _, seed := range m.cfg.Seeds {
+			targets, _ := expandSeed(ctx, seed) // discovery reports the error
+			addresses = append(addresses, targets...)
+		}
 	}
 	return resolveAll(ctx, addresses)
 }

@@ -2,11 +2,17 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 )
+
+// SRVPrefix marks a seed as the name of DNS SRV records, whose targets are the nodes to join.
+const SRVPrefix = "dnssrv+"
 
 // canConnect reports whether a node that listens on own can gossip with a node at other. A name
 // such as localhost resolves to both IPv4 and IPv6 addresses, of which only one family may be
@@ -51,4 +57,41 @@ func resolveAddress(ctx context.Context, address string) ([]netip.AddrPort, erro
 		}
 	}
 	return all, nil
+}
+
+// expandSeed returns the HOST:PORT addresses that a seed stands for: the targets of its SRV records,
+// or else the seed itself. If only some records are invalid, it returns the others and an error.
+func expandSeed(ctx context.Context, seed string) (targets []string, err error) {
+	name, isSRV := strings.CutPrefix(seed, SRVPrefix)
+	if !isSRV {
+		return []string{seed}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", name)
+	if err == nil && len(records) == 0 { // the resolver of the C library can return this
+		err = &net.DNSError{Name: name, IsNotFound: true}
+	}
+	// Priorities and weights do not matter, because every target is dialed.
+	for _, record := range records {
+		targets = append(targets, net.JoinHostPort(record.Target, strconv.Itoa(int(record.Port))))
+	}
+	return targets, err
+}
+
+// explainLookupError describes for operators why a seed or one of its targets did not resolve.
+func explainLookupError(address string, err error) string {
+	dnsErr, ok := errors.AsType[*net.DNSError](err)
+	switch {
+	case !ok || dnsErr.Temporary():
+		return "no DNS server responds"
+	case !dnsErr.IsNotFound:
+		return "the DNS lookup failed: " + dnsErr.Err
+	case strings.HasPrefix(address, SRVPrefix):
+		return "the name has no SRV records"
+	case strings.HasPrefix(address, "_"):
+		name, _, _ := strings.Cut(address, ":")
+		return "the host name does not resolve (for SRV records, use --join " + SRVPrefix + name + ")"
+	}
+	return "the host name does not resolve"
 }

@@ -47,7 +47,7 @@ func (n *Node) findCertificateHosts() error {
 	if err := ca.Require(append(n.cfg.extraHosts(), host)); err != nil {
 		return newFileError(err, true)
 	}
-	seeds, _ := n.cfg.Seeds() // Validate has checked them
+	seeds, _ := n.cfg.parseJoin() // Validate has checked them
 	n.hosts.start(n.transport.Addr().Addr(), host, seeds)
 	return nil
 }

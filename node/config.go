@@ -62,8 +62,9 @@ type Config struct {
 	// Data is the data directory. Empty means DefaultData.
 	Data string
 	// Join lists the seeds as HOST, HOST:PORT, http://HOST:PORT or [IPv6]:PORT. Each element may be
-	// a comma-separated list. The default port is DefaultPort. The seed "mdns" discovers the
-	// cluster's nodes on the local network (see package nearby).
+	// a comma-separated list. The default port is DefaultPort. The seed "dnssrv+NAME" stands for the
+	// targets of that name's SRV records. The seed "mdns" discovers the cluster's nodes on the local
+	// network (see package nearby).
 	Join []string
 	// Name is the human-readable node name: 1 to 253 characters from [a-z0-9.-]. If it is longer
 	// than 63 characters, a hash replaces its middle. Empty means HOST-PORT, extended by six digits
@@ -490,9 +491,16 @@ func (c Config) joinsNearby() bool {
 
 func isMDNS(seed string) bool { return strings.EqualFold(seed, mdns) }
 
-// Seeds returns the valid seeds in Join as HOST:PORT, excluding mdns. The error lists the invalid
-// seeds.
+// Seeds returns the valid seeds in Join as HOST:PORT, excluding mdns and the names of SRV records.
+// The error lists the invalid seeds.
 func (c Config) Seeds() ([]string, error) {
+	seeds, err := c.parseJoin()
+	isSRV := func(seed string) bool { return strings.HasPrefix(seed, membership.SRVPrefix) }
+	return slices.DeleteFunc(seeds, isSRV), err
+}
+
+// parseJoin is like Seeds, but includes the names of SRV records, with their prefix.
+func (c Config) parseJoin() ([]string, error) {
 	var seeds []string
 	var errs []error
 	for _, element := range c.Join {
@@ -501,7 +509,7 @@ func (c Config) Seeds() ([]string, error) {
 			if isMDNS(part) {
 				continue
 			}
-			seed, err := parseAddress(part, DefaultPort)
+			seed, err := parseSeed(part)
 			if err != nil {
 				errs = append(errs, fmt.Errorf("--join %w", err))
 				continue
@@ -510,6 +518,22 @@ func (c Config) Seeds() ([]string, error) {
 		}
 	}
 	return seeds, errors.Join(errs...)
+}
+
+// parseSeed accepts the forms of parseAddress, and dnssrv+NAME.
+func parseSeed(text string) (string, error) {
+	prefix, name, hasPrefix := strings.Cut(text, "+")
+	switch {
+	case !hasPrefix:
+		return parseAddress(text, DefaultPort)
+	case !strings.EqualFold(prefix+"+", membership.SRVPrefix):
+		return "", fmt.Errorf("%q has an unknown prefix; use HOST:PORT, or dnssrv+NAME for SRV records", text)
+	case !hostPattern.MatchString(name) || net.ParseIP(name) != nil:
+		return "", fmt.Errorf("%q needs a DNS name after the prefix, as in dnssrv+snakes.service.consul", text)
+	case strings.Contains(name, ":"):
+		return "", fmt.Errorf("%q must not have a port, because the SRV records name the ports", text)
+	}
+	return membership.SRVPrefix + name, nil
 }
 
 // parseAddress accepts HOST, HOST:PORT, an HTTP URL or an IPv6 address, and returns HOST:PORT.

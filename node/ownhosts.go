@@ -5,9 +5,11 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/sleep"
 )
 
@@ -41,7 +43,13 @@ func (o *ownHosts) start(bound netip.Addr, advertised string, seeds []string) {
 		return ip == advertised || net.ParseIP(ip).IsLoopback() || slices.Contains(listeningAddresses(bound), ip)
 	}
 	for _, seed := range seeds {
-		if host, _, _ := net.SplitHostPort(seed); net.ParseIP(host) == nil {
+		// The name of SRV records may have addresses too, as in Consul. Their targets are omitted,
+		// because a DNS server could otherwise obtain a certificate for a name of its choice.
+		host, isSRV := strings.CutPrefix(seed, membership.SRVPrefix)
+		if !isSRV {
+			host, _, _ = net.SplitHostPort(seed)
+		}
+		if net.ParseIP(host) == nil {
 			o.lookups.Go(func() { o.awaitName(ctx, host, isOwn) })
 		}
 	}

@@ -25,7 +25,7 @@ func TestSeedsBecomeOwnHostsOnceTheyResolveToTheNode(t *testing.T) {
 			}
 			return nil, errors.New("no such host")
 		}}
-		hosts.start(netip.MustParseAddr("192.0.2.1"), "", []string{"hangs:1", "other:1", "late:1", "early:1"})
+		hosts.start(netip.MustParseAddr("192.0.2.1"), "", []string{"hangs:1", "other:1", "late:1", "dnssrv+early"})
 		defer hosts.close()
 		for _, want := range []string{"[192.0.2.1 early]", "[192.0.2.1 early late]"} {
 			synctest.Wait()

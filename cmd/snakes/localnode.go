@@ -68,7 +68,8 @@ func (p program) findLocalNode(root string) (found localNode) {
 		found.refused = ""
 	}
 	// The seeds receive the token, so they must be parsed exactly as the node parses them. The node
-	// reports invalid seeds when it starts.
+	// reports invalid seeds when it starts. SRV records are not used, because DNS would then choose the
+	// name that TLS verifies.
 	seeds, _ := node.Config{Join: splitLists([]string{p.setting("SNAKES_JOIN"), options["SNAKES_JOIN"]})}.Seeds()
 	found.others = append(found.others, seeds...)
 	slices.Sort(found.others)

@@ -77,8 +77,8 @@ func (n *nodeCommand) addNetworkFlags() {
 	f.IntVarP(&n.cfg.Port, "port", "p", node.DefaultPort,
 		"TCP and UDP `PORT` for HTTP, Redis clients and other nodes; 0 picks a free one and prints it")
 	f.StringArrayVar(&n.cfg.Join, "join", nil, "`ADDRESS` of a member to join: host, host:port, http://host:port or "+
-		"[v6]:port, or mdns to discover nodes on the local network; repeatable or comma-separated. "+
-		"A host name stands for all its addresses, and is resolved on every attempt")
+		"[v6]:port, dnssrv+NAME for the targets of SRV records, or mdns to discover nodes on the local network; "+
+		"repeatable or comma-separated. A host name stands for all its addresses, and is resolved on every attempt")
 	f.IntVar(&n.cfg.BootstrapExpect, "bootstrap-expect", 0,
 		"with --join, bootstrap a new cluster only when this `NUMBER` of empty nodes have met "+
 			"and all --join addresses have responded")

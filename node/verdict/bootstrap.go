@@ -74,6 +74,10 @@ func (c *cluster) skippedSeedProblems() []Problem {
 	}
 	slices.Sort(seeds)
 	reporters := c.namesWhere(func(v *client.Members) bool { return len(v.SkippedSeeds) > 0 })
+	command := curlCommand(c.urlOf(seeds[0]), "/-/healthy")
+	if name, isSRV := strings.CutPrefix(seeds[0], "dnssrv+"); isSRV {
+		command = "nslookup -type=SRV " + Quote(name)
+	}
 	return []Problem{{
 		Code: CodeSeedSkipped,
 		Word: OK,
@@ -81,7 +85,7 @@ func (c *cluster) skippedSeedProblems() []Problem {
 			joinNames(slices.Compact(seeds))),
 		Do: "Start the missing nodes with --join, or remove their addresses from --join on " + joinNames(reporters) +
 			". If they have data, keep clients away from this cluster until they have joined. To test an address:",
-		Command: curlCommand(c.urlOf(seeds[0]), "/-/healthy"),
+		Command: command,
 	}}
 }
 

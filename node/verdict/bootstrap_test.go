@@ -57,3 +57,11 @@ func TestASkippedSeedIsOneWarning(t *testing.T) {
 		t.Errorf("got %+v, want OK with a warning that names the seed", v)
 	}
 }
+
+func TestASkippedSRVNameIsTestedWithALookup(t *testing.T) {
+	all := views("a:++|w", "b:++|w")
+	all[0].Members.SkippedSeeds = []string{"dnssrv+snakes.example"}
+	if got, want := Of(all, now).Problems[0].Command, "nslookup -type=SRV snakes.example"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -91,7 +91,7 @@ type Poll struct {
 
 // Failure explains why the node at an address could not be joined or polled. Its JSON form is stored.
 type Failure struct {
-	// Address is an IP address and port, or a seed that did not resolve.
+	// Address is an IP address and port, or a seed or SRV target that did not resolve.
 	Address string `json:"address"`
 	// Seed is the configured seed that has led to Address, or "".
 	Seed  string `json:"seed"`

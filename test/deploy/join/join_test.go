@@ -1,8 +1,8 @@
 //go:build system
 
 // Package join tests joining by a DNS name whose set of addresses grows, like a Kubernetes headless
-// service while its pods start, and by a name whose server starts last. The tests run on a copy of
-// this machine, whose resolver queries the test.
+// service while its pods start, by a name whose server starts last, and by SRV records. The tests
+// run on a copy of this machine, whose resolver queries the test.
 package join
 
 import (
@@ -83,12 +83,12 @@ const (
 	sources  = "hosts: files dns\n"
 )
 
-// serveNames makes n the DNS server of this copy of a machine.
-func serveNames(t *testing.T, n *names) {
+// serveNames makes handler the DNS server of this copy of a machine.
+func serveNames(t *testing.T, handler dns.Handler) {
 	t.Helper()
 	packets, err := net.ListenPacket("udp", "127.0.0.1:53")
 	cluster.Must(t, err)
-	n.serve(t, packets)
+	serve(t, handler, packets)
 	for path, text := range map[string]string{"/etc/resolv.conf": resolver, "/etc/nsswitch.conf": sources} {
 		_ = os.Remove(path) // it may be a dangling link on the copy
 		cluster.Must(t, os.WriteFile(path, []byte(text), 0o644))
@@ -96,9 +96,9 @@ func serveNames(t *testing.T, n *names) {
 }
 
 // serve responds to queries until the test finishes.
-func (n *names) serve(t *testing.T, packets net.PacketConn) {
+func serve(t *testing.T, handler dns.Handler, packets net.PacketConn) {
 	t.Helper()
-	server := &dns.Server{PacketConn: packets, Handler: n}
+	server := &dns.Server{PacketConn: packets, Handler: handler}
 	done := make(chan error, 1)
 	go func() { done <- server.ActivateAndServe() }()
 	t.Cleanup(func() {

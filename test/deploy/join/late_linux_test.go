@@ -22,7 +22,7 @@ func TestAUnitWaitsForALateNameServer(t *testing.T) {
 	n := &names{absent: true}
 	packets, err := m.ListenPacket("127.0.0.1:53")
 	cluster.Must(t, err)
-	n.serve(t, packets)
+	serve(t, n, packets)
 	m.Run("rm -f /etc/resolv.conf && printf '" + resolver + "' > /etc/resolv.conf && printf '" + sources + "' > /etc/nsswitch.conf")
 	m.Run(`install /srv/program/snakes /usr/bin/ && install -m 644 -D -t /etc/systemd/system /srv/units/snakes.service && useradd --system --user-group snakes &&
 		printf '%s\n' SNAKES_BIND=127.0.0.12 SNAKES_JOIN=snakes-nodes >/etc/default/snakes`)
