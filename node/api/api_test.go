@@ -22,6 +22,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/status"
 	"github.com/protocol7/snakes/node/internal/wire"
@@ -83,8 +84,9 @@ func (f *fakeCoordinator) Write(_ context.Context, w replication.Write) (replica
 }
 
 func (f *fakeCoordinator) DeletePrefix(
-	_ context.Context, d replication.PrefixDeletion,
+	ctx context.Context, d replication.PrefixDeletion,
 ) (replication.PrefixDeleted, replication.Receipt, error) {
+	backpressure.EndAdmission(ctx) // as an atomic database does before a wait
 	done, err := f.deletePrefix(d)
 	return done, replication.Receipt{Acks: 2, N: 3}, err
 }

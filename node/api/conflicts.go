@@ -64,7 +64,7 @@ func (a *API) getConflict(w *web.Response, r *http.Request, args arguments) erro
 	}
 	local, _ := a.Store.Lookup(args.key) // estimates the size; see readValue
 	largest := max(maxValueBytes, local.Size, a.Coordinator.LargestConflictSize(args.key))
-	return w.WithLimit(r.Context(), a.Limits.Reads, largest, func() error {
+	return w.WithReadLimit(r.Context(), a.Limits.Reads, largest, func() error {
 		if err := w.ReserveMemory(r.Context(), a.Limits.Responses, valueCopies*maxValueBytes); err != nil {
 			return err
 		}
@@ -142,7 +142,7 @@ func (a *API) getConflictingValue(w *web.Response, r *http.Request, key, tag str
 			web.Truncate(tag))
 	}
 	var value replication.ConflictValue
-	err = w.WithLimit(r.Context(), a.Limits.Reads, a.Coordinator.LargestConflictSize(key), func() error {
+	err = w.WithReadLimit(r.Context(), a.Limits.Reads, a.Coordinator.LargestConflictSize(key), func() error {
 		value, err = a.Coordinator.GetConflictValue(r.Context(), key, v)
 		if err == nil {
 			err = w.ReserveMemory(r.Context(), a.Limits.Responses, int64(len(value.Value)))

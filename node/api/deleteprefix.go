@@ -26,12 +26,12 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 		return err
 	}
 	w.Quiet = true // a long duration is normal
-	var done replication.PrefixDeleted
-	var receipt replication.Receipt
-	err = w.WithLimit(r.Context(), a.Limits.Writes, 0, func() error {
-		done, receipt, err = a.Coordinator.DeletePrefix(r.Context(), d)
+	admission, err := w.Admit(r.Context(), a.Limits.Writes, 0)
+	if err != nil {
 		return err
-	})
+	}
+	defer admission.End()
+	done, receipt, err := a.Coordinator.DeletePrefix(admission, d)
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrUnknownMarker) {
 		return errkind.Errorf(errkind.ErrBadParameter,

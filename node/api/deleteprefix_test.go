@@ -132,3 +132,16 @@ func TestEachDeletionOfManyKeysIsInTheLog(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletePrefixReleasesItsCapacityWhileItWaits(t *testing.T) {
+	config, coordinator := fakes()
+	coordinator.deletePrefix = func(replication.PrefixDeletion) (replication.PrefixDeleted, error) {
+		if used := config.Limits.Writes.Used(); used != 0 {
+			t.Errorf("the request holds %d during the wait, want 0", used)
+		}
+		return replication.PrefixDeleted{Done: true}, nil
+	}
+	if a := start(t, config).Request("DELETE", "/-/keys?all=1", ""); a.StatusCode != 200 {
+		t.Errorf("got %d %s, want 200", a.StatusCode, a.Text)
+	}
+}

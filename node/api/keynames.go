@@ -109,7 +109,7 @@ func (a *API) checkWritable(w *web.Response, r *http.Request, args arguments) er
 		return rejection
 	}
 	local, _ := a.Store.Lookup(args.key) // the size is 0 if there is no record
-	return w.WithLimit(r.Context(), a.Limits.Reads, local.Size, func() error {
+	return w.WithReadLimit(r.Context(), a.Limits.Reads, local.Size, func() error {
 		_, receipt, err := a.Coordinator.Get(r.Context(), args.key, args.level)
 		if !errors.Is(err, replication.ErrNotFound) {
 			return err

@@ -255,7 +255,7 @@ func (a *API) readValue(
 	// Estimate the size from the local replica, which is almost always up to date. The size is 0 if
 	// there is no record.
 	local, _ := a.Store.Lookup(key)
-	err = w.WithLimit(r.Context(), a.Limits.Reads, local.Size, func() error {
+	err = w.WithReadLimit(r.Context(), a.Limits.Reads, local.Size, func() error {
 		record, receipt, err = a.getRecord(context.WithoutCancel(r.Context()), key, level, writes)
 		if err == nil && r.Method != http.MethodHead {
 			err = w.ReserveMemory(r.Context(), a.Limits.Responses, int64(len(record.Value)))

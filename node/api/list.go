@@ -61,7 +61,7 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 	}
 	var found replication.Listing
 	var receipt replication.Receipt
-	err = w.WithLimit(r.Context(), a.Limits.Reads, 0, func() error {
+	err = w.WithReadLimit(r.Context(), a.Limits.Reads, 0, func() error {
 		found, receipt, err = a.findKeys(r.Context(), q)
 		a.sizes.Correct(found.Keys)
 		return err

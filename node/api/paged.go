@@ -32,7 +32,7 @@ func (a *API) ReadCollection(
 	if result.Err = a.For(w.Grant).policy.CheckRead(key); result.Err != nil {
 		return result
 	}
-	err := w.WithLimit(r.Context(), a.Limits.Reads, partBytes, func() error {
+	err := w.WithReadLimit(r.Context(), a.Limits.Reads, partBytes, func() error {
 		result = a.ReadPaged(r.Context(), key, read)
 		return result.Err
 	})

@@ -41,7 +41,7 @@ func (a *API) addValues(
 		size = min(size+e.Size, maxValueBytes)
 	}
 	next = found.Next
-	err = w.WithLimit(r.Context(), a.Limits.Reads, size, func() error {
+	err = w.WithReadLimit(r.Context(), a.Limits.Reads, size, func() error {
 		if err := w.ReserveMemory(r.Context(), a.Limits.Responses, valueCopies*size); err != nil {
 			return err
 		}

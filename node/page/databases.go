@@ -96,7 +96,7 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 			p.addKeys(&list, w.Grant, maxSearchedKeys/max(1, min(len(inUse), metrics.MaxDatabases)))
 			return nil
 		}
-		if err := w.WithLimit(r.Context(), p.api.Limits.Reads, tableBytes, search); err != nil {
+		if err := w.WithReadLimit(r.Context(), p.api.Limits.Reads, tableBytes, search); err != nil {
 			return err
 		}
 	}

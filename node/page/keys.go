@@ -234,7 +234,7 @@ func (p *Page) describeListed(w *web.Response, r *http.Request, listed client.Ke
 	if err != nil || local.Size > maxListedValue {
 		return "", ""
 	}
-	_ = w.WithLimit(r.Context(), p.api.Limits.Reads, local.Size, func() error {
+	_ = w.WithReadLimit(r.Context(), p.api.Limits.Reads, local.Size, func() error {
 		record, err := store.Get(listed.Key)
 		if err == nil && record.Version.String() == strings.Trim(listed.ETag, `"`) {
 			v := parseValue(record.Value, record.ContentType, 0)

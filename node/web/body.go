@@ -204,8 +204,9 @@ func (w *Response) acquire(ctx context.Context, l *backpressure.Limiter, n int64
 	return l.For(w.Application).AcquireWithin(ctx, n, cmp.Or(w.MaxWait, backpressure.MaxWait))
 }
 
-// WithLimit calls do once l has admitted a request whose value has the given size.
-func (w *Response) WithLimit(ctx context.Context, l *backpressure.Limiter, value int64, do func() error) error {
+// WithReadLimit calls do once l has admitted a read whose value has the given size. Unlike an admission, the capacity
+// stays held during a wait, because it bounds the values that are read before memory is reserved for them.
+func (w *Response) WithReadLimit(ctx context.Context, l *backpressure.Limiter, value int64, do func() error) error {
 	if err := w.acquire(ctx, l, value); err != nil {
 		return err
 	}
@@ -213,7 +214,8 @@ func (w *Response) WithLimit(ctx context.Context, l *backpressure.Limiter, value
 	return do()
 }
 
-// Admit waits until l has admitted a request whose value has the given size. The caller must end the admission.
+// Admit waits until l has admitted a write whose value has the given size. The caller must run the write with the
+// admission as its context, and end the admission.
 func (w *Response) Admit(ctx context.Context, l *backpressure.Limiter, value int64) (*backpressure.Admission, error) {
 	if err := w.acquire(ctx, l, value); err != nil {
 		return nil, err

@@ -37,11 +37,8 @@ const (
 )
 
 // Sender is the client of a transaction that may wait for longer than the deadline of a request, and that may
-// get an exclusive run. BeginWait and Name are called by the goroutine that has called [Engine.Execute].
+// get an exclusive run. Name is called by the goroutine that has called [Engine.Execute].
 type Sender interface {
-	// BeginWait is called before each such wait. The sender must then not hold anything that the clients of other
-	// databases need.
-	BeginWait()
 	// Name returns the same text for each repetition of the transaction.
 	Name() string
 	// IsBackedUp reports whether the sender must pass on its results before another transaction runs; see
@@ -134,7 +131,6 @@ func (e *exclusiveRuns) noteResult(name runName, err error) {
 // Unless that fails, the caller must submit r.
 func (e *Engine) admitExclusive(number int, r *request) (err error) {
 	t := r.transactions[0]
-	t.Sender.BeginWait()
 	r.transactions = r.transactions[:1]
 	r.exclusive = &runName{number, t.Sender.Name()}
 	select {

@@ -20,14 +20,13 @@ import (
 // sender implements atomicdb.Sender and replication.Client.
 type sender struct {
 	name           string
-	waits          atomic.Int64
+	hasReleased    atomic.Bool // its admission, during the last send
 	hasDisappeared atomic.Bool // during an interruption of its node
 	hasLeft        atomic.Bool
 }
 
 var errDisappeared = errors.New("the client has disconnected")
 
-func (s *sender) BeginWait()       { s.waits.Add(1) }
 func (s *sender) IsBackedUp() bool { return false }
 func (s *sender) Name() string     { return s.name }
 
@@ -49,8 +48,9 @@ func (s *sender) send(p *process, runs ...func(*atomicdb.Tx)) error {
 			return nil
 		}})
 	}
-	ctx := must(replication.StartRequest(context.Background(), s))
+	ctx := atomicdb.NewAdmission(must(replication.StartRequest(context.Background(), s)))
 	p.databases.Engine.Execute(ctx, database, all)
+	s.hasReleased.Store(ctx.Share.Used() == 0)
 	return all[len(all)-1].Err
 }
 
@@ -130,8 +130,8 @@ func TestClientsOfAllNodesWaitForAnExclusiveRun(t *testing.T) {
 			clients.Go(func() {
 				s := new(sender)
 				wantError(t, s.send(p, appendText("s")), nil)
-				if s.waits.Load() == 0 {
-					t.Errorf("the client of %s has waited without being told", p)
+				if !s.hasReleased.Load() {
+					t.Errorf("the client of %s has kept its admission while it waited", p)
 				}
 			})
 			clients.Go(func() { // a client that expects a response within its deadline

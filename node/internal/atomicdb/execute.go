@@ -71,11 +71,12 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 // next. caller is the context that was passed to Execute.
 func (e *Engine) awaitTurn(caller context.Context, number int, last, next *request) (err error) {
 	t := next.transactions[0]
-	if last.delay > 0 || last.isTurnedAway {
-		t.beginWait(caller)
+	mustPreload := (isMiss(t.Err) || t.Err == errNeedsExclusive) && t.needsPreload(e.cfg.Replica.Store)
+	if last.delay > 0 || last.isTurnedAway || mustPreload || t.Err == errNeedsExclusive {
+		backpressure.EndAdmission(caller) // the clients of other databases need the capacity
 	}
 	time.Sleep(last.delay) // zero unless the round has postponed the transaction
-	if (isMiss(t.Err) || t.Err == errNeedsExclusive) && t.needsPreload(e.cfg.Replica.Store) {
+	if mustPreload {
 		e.preload(t)
 	} else if file, ok := t.Err.(miss); ok {
 		e.loadKeys(maxLoadTime, next.transactions...)
@@ -98,14 +99,6 @@ func (e *Engine) awaitTurn(caller context.Context, number int, last, next *reque
 	}
 	next.ctx, err = afterWait(next.ctx)
 	return err
-}
-
-// beginWait frees the capacity that the client of t holds, because the clients of other databases need it.
-func (t *Transaction) beginWait(caller context.Context) {
-	backpressure.EndAdmission(caller)
-	if t.Sender != nil {
-		t.Sender.BeginWait()
-	}
 }
 
 // afterWait returns the context for a request that has only waited since step began. It has a new deadline if the

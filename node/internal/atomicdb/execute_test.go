@@ -174,7 +174,7 @@ func (w *world) abandonWrite() {
 	if err != nil || new(sender).send(w.pick(), func(tx *atomicdb.Tx) { got = string(tx.Get(key).Bytes) }) != nil {
 		return
 	}
-	if s.waits.Load() > 0 {
+	if s.hasReleased.Load() {
 		w.count("abandoned waits")
 	}
 	if got != "newer" {

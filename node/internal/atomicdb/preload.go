@@ -47,7 +47,6 @@ func (tx *Tx) needsPreload() bool {
 
 // preload reads the known keys of t. It continues if the client leaves, so that a retry finds the files cached.
 func (e *Engine) preload(t *Transaction) {
-	t.Sender.BeginWait()
 	t.Portable = nil // the owner has not read the files
 	t.preloaded = make(map[string]replication.Meta)
 	bytes := 0

@@ -204,38 +204,33 @@ func TestAnAbandonedPinStallsWritersOnlyBriefly(t *testing.T) {
 	})
 }
 
-type countingSender struct {
-	patientSender
-	waits atomic.Int64
+// NewAdmission returns a context that holds a limiter of its own.
+func NewAdmission(ctx context.Context) *backpressure.Admission {
+	limit := backpressure.NewLimiter(1).For(nil)
+	limit.TryAcquire(1) // an idle limiter admits any request
+	return &backpressure.Admission{Context: ctx, Share: limit, Cost: 1}
 }
-
-func (s *countingSender) BeginWait() { s.waits.Add(1) }
 
 func TestWriteReleasesItsCapacityWhileItWaitsForABackup(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		_, err := n.d.Engine.pin(t.Context(), 9, 1)
 		n.must(err)
 		n.must(n.set(strings.Repeat("x", maxPinnedBytes/2), "a", "b"))
-		limit := backpressure.NewLimiter(1).For(nil)
-		n.must(limit.Acquire(t.Context(), 1))
-		ctx := &backpressure.Admission{Context: t.Context(), Share: limit, Cost: 1}
+		plain := NewAdmission(t.Context())
+		patient := NewAdmission(t.Context())
 		write := func(tx *Tx) error {
 			tx.Put("9/c", Value{Exists: true})
 			return nil
 		}
-		client := new(countingSender)
 		done := make(chan error, 2)
-		go func() { done <- n.d.Engine.Do(ctx, 9, write) }()
-		go func() { done <- n.d.Engine.do(t.Context(), 9, &Transaction{Run: write, Sender: client}) }()
+		go func() { done <- n.d.Engine.Do(plain, 9, write) }()
+		go func() { done <- n.d.Engine.do(patient, 9, &Transaction{Run: write, Sender: patientSender{}}) }()
 		time.Sleep(maxPinStall / 4) // fake time, in which both writes reach the pinned head
 		if len(done) > 0 {
 			t.Error("a write did not wait for the backup")
 		}
-		if used := limit.Used(); used != 0 {
-			t.Errorf("the write without a sender holds %d, want 0", used)
-		}
-		if client.waits.Load() == 0 {
-			t.Error("BeginWait was not called")
+		if without, with := plain.Share.Used(), patient.Share.Used(); without != 0 || with != 0 {
+			t.Errorf("the write without a sender holds %d and the one with a sender %d, want 0", without, with)
 		}
 		n.must(errors.Join(<-done, <-done))
 	})
@@ -297,7 +292,6 @@ func TestBackupsKnowAllRecordsOfADatabase(t *testing.T) {
 
 type patientSender struct{}
 
-func (patientSender) BeginWait()       {}
 func (patientSender) IsBackedUp() bool { return false }
 func (patientSender) Name() string     { return "large" }
 

@@ -85,7 +85,6 @@ type transaction struct {
 
 	requestBytes, replyBytes int64
 	held                     atomicdb.HoldID // of the elements that a pop has taken, or 0
-	hasWaited                bool            // for an exclusive run
 	isVital                  bool            // see atomicdb.Remote.IsVital
 	shortenings              int             // see batchLimits
 }
@@ -232,7 +231,7 @@ func (e *Executor) Run() {
 	for len(rest) > 0 {
 		e.SendEarly(rest[0].position)
 		started := time.Now()
-		if err := e.admitAndExecute(rest); err != nil {
+		if err := e.admitAndExecute(rest, started); err != nil {
 			for _, t := range rest {
 				t.Err = err
 			}
@@ -251,7 +250,7 @@ func (e *Executor) Run() {
 	}
 }
 
-func (e *Executor) admitAndExecute(stage []*transaction) error {
+func (e *Executor) admitAndExecute(stage []*transaction, started time.Time) error {
 	replies := &e.Pipeline.Replies
 	if err := replies.Reserve(min(replies.Expected, pipeline.MaxBatchBytes)); err != nil {
 		return err
@@ -269,6 +268,9 @@ func (e *Executor) admitAndExecute(stage []*transaction) error {
 		}
 		began := time.Now()
 		e.Engine.Execute(ctx, stage[0].names.Number, transactions)
+		if !backpressure.IsAdmitted(ctx) { // the stage has waited for its database
+			e.Pipeline.EndWait(time.Since(started))
+		}
 		if time.Since(began) >= backpressure.MaxWait/2 {
 			return time.Time{} // it has usually waited for another client's script, and not for a disk
 		}
@@ -283,9 +285,6 @@ func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 	shortage := p.Replies.Reserve(0)
 	for _, t := range stage {
 		number := t.names.Number
-		if t.hasWaited {
-			p.EndWait(elapsed)
-		}
 		if t.Err == nil && t.Stamp == 0 && t.replyBytes > pipeline.SmallReply {
 			t.Err = shortage // the reply to a write is sent even without memory
 		}

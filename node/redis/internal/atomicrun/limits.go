@@ -14,12 +14,6 @@ import (
 const backlogAdvice = "If a job queue has a backlog, " +
 	`see "Backlogs" in node/docs/queues.md at https://github.com/protocol7/snakes`
 
-// BeginWait implements atomicdb.Sender.
-func (t *transaction) BeginWait() {
-	t.hasWaited = true
-	t.executor.Pipeline.EndAdmission()
-}
-
 // Name implements atomicdb.Sender. It includes the first key, because a library uses one script for all its queues.
 func (t *transaction) Name() string {
 	for _, c := range t.calls {

@@ -43,9 +43,6 @@ type Pipeline struct {
 	// isAbandoned is set if the client has left during a long wait.
 	isAbandoned bool
 	stopped     error // see Stop
-	// admitted is what the running stage holds of admittedBy.
-	admitted   int64
-	admittedBy backpressure.Share
 
 	stage                      uint64        // the number of the last stage
 	elapsed                    time.Duration // its duration
@@ -100,7 +97,8 @@ func (p *Pipeline) Stop(err error) {
 func (p *Pipeline) IsStopped() bool { return p.stopped != nil }
 
 // Admit calls run within the node's limit on reads or writes, or returns why it cannot. The stage has count
-// operations, and size returns the number of bytes that each of them handles.
+// operations, and size returns the number of bytes that each of them handles. The context of run is a
+// [backpressure.Admission].
 //
 // The write limit starts low, and adapts to the speed of the disks. run returns the time from which its duration
 // reflects that speed, or the zero time if it does not.
@@ -125,21 +123,12 @@ func (p *Pipeline) Admit(
 	if err := limit.Admit(cost); err != nil {
 		return err
 	}
-	p.admittedBy = limit.Share
-	p.admitted = cost
-	defer p.EndAdmission()
-	if began := run(ctx); isWrite && !began.IsZero() && p.admitted > 0 {
+	admitted := &backpressure.Admission{Context: ctx, Share: limit.Share, Cost: cost}
+	defer admitted.End()
+	if began := run(admitted); isWrite && !began.IsZero() && backpressure.IsAdmitted(admitted) {
 		limit.Observe(cost, began)
 	}
 	return nil
-}
-
-// EndAdmission lets other connections use the capacity of the running stage, which has begun a long wait.
-func (p *Pipeline) EndAdmission() {
-	if p.admitted > 0 {
-		p.admittedBy.Release(p.admitted)
-		p.admitted = 0
-	}
 }
 
 // EndStage must be called when a stage has run, before its results are recorded.
