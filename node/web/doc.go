@@ -22,8 +22,8 @@
 //   - Every response has a request id, which also appears in the log.
 //   - A panic results in a 500 or an aborted connection, so a client never takes a partial response
 //     for a complete one.
-//   - On shutdown, the server responds to every request that it has accepted, unless the shutdown
-//     times out.
+//   - On shutdown, the server responds to every request that it executes, unless the shutdown times
+//     out. A request whose connection was closed as idle, or evicted, has no effect.
 //   - A [backpressure.Limiter] bounds the memory used for bodies. A request that waits too long for
 //     memory is rejected before it has any effect.
 //

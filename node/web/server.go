@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -35,6 +36,10 @@ type Server struct {
 	listener net.Listener   // nil before Start
 	stopped  chan struct{}  // closed when no more connections are accepted
 	open     sync.WaitGroup // connections, except hijacked ones
+
+	isDraining atomic.Bool
+	// disableKeepAlives also closes the idle connections. Concurrent calls wait for the first one.
+	disableKeepAlives func()
 }
 
 // NewServer returns a server for handler, with timeouts for request headers and idle connections.
@@ -42,8 +47,9 @@ type Server struct {
 func NewServer(handler http.Handler, log hclog.Logger) *Server {
 	s := &Server{stopped: make(chan struct{})}
 	log = cmp.Or(log, hclog.NewNullLogger())
+	s.disableKeepAlives = sync.OnceFunc(func() { s.SetKeepAlivesEnabled(false) })
 	s.Server = &http.Server{
-		Handler:           handler,
+		Handler:           s.skipClosed(handler),
 		ReadHeaderTimeout: clientconn.HeaderTime,
 		IdleTimeout:       clientIdleTime,
 		MaxHeaderBytes:    MaxHeader,
@@ -62,6 +68,23 @@ func NewServer(handler http.Handler, log hclog.Logger) *Server {
 		},
 	}
 	return s
+}
+
+// skipClosed drops the requests whose connection the node has closed as idle. net/http counts a connection as idle
+// until it has parsed the request, and then calls the handler even if the connection has been closed. The client
+// would get no response, and repeat a request that has taken effect.
+//
+// The connection is active by now, so only a drain that has already started can still close it.
+func (s *Server) skipClosed(handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.isDraining.Load() {
+			s.disableKeepAlives()
+		}
+		if !connOf(r).SetWorking() {
+			panic(http.ErrAbortHandler)
+		}
+		handler.ServeHTTP(w, r)
+	})
 }
 
 // Start serves the connections of l in the background until Drain or Close. The returned channel
@@ -87,7 +110,8 @@ func (s *Server) Drain(ctx context.Context) error {
 		_ = s.listener.Close() // fails only if it is already closed
 		<-s.stopped
 	}
-	s.SetKeepAlivesEnabled(false)
+	s.isDraining.Store(true)
+	s.disableKeepAlives()
 	answered := make(chan struct{})
 	go func() { // exits with the last connection, at the latest after Close
 		s.open.Wait()

@@ -6,13 +6,16 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -32,6 +35,9 @@ import (
 // arguments of a driver in testdata/restarts are its key, the file whose creation stops it, the URL
 // scheme, and the port of HAProxy or those of the Sentinels. It prints "+" for each acknowledged
 // increment, and "!" and a message for each failed request.
+//
+// During each stop, further HTTP clients use keep-alive connections directly to that node. They cannot fail over, so
+// their failures do not count, but an increment without a response must not have run.
 func BenchmarkPlannedRestarts(b *testing.B) {
 	cluster.NeedPrograms(b, "haproxy", "celery", "ruby", "php", "node", "npm")
 	modules := b.TempDir()
@@ -68,6 +74,8 @@ type restartBench struct {
 	tls     *tls.Config // nil without TLS
 	keys    []string    // one for each client, which also names its output file
 	clients sync.WaitGroup
+	// direct counts the acknowledged increments of the direct HTTP clients.
+	direct atomic.Int64
 }
 
 func (r *restartBench) path(name string) string { return filepath.Join(r.dir, name) }
@@ -239,8 +247,44 @@ func (r *restartBench) runCommand(n *cluster.Node, args ...string) {
 	}
 }
 
+// startDirectClients returns once each client has a connection to n. A client exits when that connection closes.
+func (r *restartBench) startDirectClients(n *cluster.Node) {
+	url := "http://" + n.Addr() + "/-/redis/1"
+	if r.tls != nil {
+		url = "https://" + n.Addr() + "/-/redis/1"
+	}
+	var connected sync.WaitGroup
+	for range 40 {
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: r.tls.Clone()}}
+		increment := func() (isOpen bool) {
+			response, err := client.Post(url, "application/json", strings.NewReader(`["INCR","direct"]`))
+			if err != nil {
+				return false
+			}
+			defer response.Body.Close()
+			_, err = io.Copy(io.Discard, response.Body)
+			if err == nil && response.StatusCode == http.StatusOK {
+				r.direct.Add(1)
+			}
+			return err == nil && !response.Close
+		}
+		connected.Add(1)
+		r.clients.Go(func() {
+			defer client.CloseIdleConnections()
+			isOpen := increment()
+			connected.Done()
+			for isOpen && r.b.Context().Err() == nil {
+				time.Sleep(rand.N(20 * time.Millisecond))
+				isOpen = increment()
+			}
+		})
+	}
+	connected.Wait()
+}
+
 // restart returns the time from SIGTERM until the node has exited.
 func (r *restartBench) restart(n *cluster.Node, drains bool) time.Duration {
+	r.startDirectClients(n)
 	if drains {
 		r.runCommand(n, "drain", "--timeout=5s", "--linger=4s")
 	}
@@ -275,6 +319,10 @@ func (r *restartBench) report() {
 			r.b.Errorf("%s: the counter is %s after %d acknowledged increments", key, got, acknowledged)
 		}
 	}
+	if got := r.ask(r.proxy, "get", "direct"); got != fmt.Sprint(r.direct.Load()) {
+		r.b.Errorf("direct HTTP clients: the counter is %s after %d acknowledged increments", got, r.direct.Load())
+	}
+	r.b.ReportMetric(float64(r.direct.Load()), "direct-increments")
 	r.b.ReportMetric(float64(increments), "increments")
 	r.b.ReportMetric(float64(failed), "failed-requests")
 }

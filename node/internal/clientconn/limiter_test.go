@@ -26,6 +26,7 @@ func TestNoConnectionIsEvictedWhoseCommandTakesEffect(t *testing.T) {
 		if got := tracked.evict(since); got == isFaster {
 			t.Errorf("client faster: %t, evicted: %t", isFaster, got)
 		}
+		c.SetWaiting() // as between the parts of a body
 		if !isFaster && c.SetWorking() {
 			t.Error("an evicted connection goes on")
 		}

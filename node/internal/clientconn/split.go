@@ -27,8 +27,8 @@ type Conn struct {
 func (c *Conn) SetWaiting() { c.tracked.SetWaiting(time.Now()) }
 
 // SetWorking records that the node is now working on a request, which protects the connection from
-// eviction. It returns false if the connection has already been evicted. The request must then have
-// no effect, because the client may retry it elsewhere.
+// eviction. It returns false if the connection has already been evicted or closed. The request must
+// then have no effect, because the client may retry it elsewhere.
 func (c *Conn) SetWorking() (isOpen bool) { return c.tracked.SetWorking() }
 
 // Idle returns how long the node has been waiting for the client, which is 0 while it works. Any

@@ -32,8 +32,8 @@ const (
 const (
 	// notWaiting is the value of waitingSince while the node works on a request.
 	notWaiting = math.MaxInt64
-	// isEvicted is the value of waitingSince after an eviction.
-	isEvicted = notWaiting - 1
+	// isClosed is the final value of waitingSince, after an eviction or Close.
+	isClosed = notWaiting - 1
 )
 
 // Tracked is a connection that a Limiter counts. The methods that change its state take no lock.
@@ -63,18 +63,27 @@ type Tracked struct {
 // nil.
 func (c *Tracked) SetWaiting(since time.Time) {
 	if c != nil {
-		c.waitingSince.Store(sinceStart(since))
+		c.setState(sinceStart(since))
 	}
 }
 
 // SetWorking records that the node is working on a request. It returns false if the connection has
-// already been evicted. c may be nil.
-func (c *Tracked) SetWorking() (isOpen bool) {
-	return c == nil || c.waitingSince.Swap(notWaiting) != isEvicted
+// already been evicted or closed. c may be nil.
+func (c *Tracked) SetWorking() (isOpen bool) { return c == nil || c.setState(notWaiting) }
+
+// setState sets waitingSince, unless the connection is closed.
+func (c *Tracked) setState(since int64) (isOpen bool) {
+	for old := c.waitingSince.Load(); old != isClosed; old = c.waitingSince.Load() {
+		if old == since || c.waitingSince.CompareAndSwap(old, since) {
+			return true
+		}
+	}
+	return false
 }
 
 // Close closes the connection and frees its slot in the Limiter. It may be called more than once.
 func (c *Tracked) Close() error {
+	c.waitingSince.Store(isClosed)
 	err := c.Conn.Close()
 	c.removeOnce.Do(func() { c.limiter.removeConn(c) })
 	return err
