@@ -62,8 +62,19 @@ func (w *Response) Body(r *http.Request, limit int64, l *backpressure.Limiter) (
 		}
 		reserve = nil
 	}
+	if r.ContentLength < 0 {
+		upload := &backpressure.Upload{Share: l.For(w.Application)}
+		defer upload.Finish()
+		reserve = func(n int64) error {
+			err := upload.Grow(r.Context(), n-upload.Held)
+			w.hold(upload.Share, upload.Held)
+			return err
+		}
+	}
 	body, err := ReadBounded(&BodyReader{w: w, body: r.Body, isWaiting: true}, r.ContentLength, limit, reserve)
 	switch {
+	case err == nil && !w.conn.SetWorking(): // evicted while the last bytes arrived
+		return nil, clientconn.ErrAbandoned
 	case err == nil:
 		// net/http keeps reading to detect a disconnect. The deadline would cancel the request.
 		w.clearReadDeadline()
@@ -106,9 +117,14 @@ func (w *Response) ReserveMemory(ctx context.Context, l *backpressure.Limiter, n
 	if err := w.acquire(ctx, l, n); err != nil {
 		return err
 	}
-	w.memory = reservation{n, l.For(w.Application)}
-	w.MaxWait = max(w.MaxWait, 2*backpressure.MaxWait) // a later rejection would waste the upload
+	w.hold(l.For(w.Application), n)
 	return nil
+}
+
+// hold records that the request has acquired n bytes in total.
+func (w *Response) hold(from backpressure.Share, n int64) {
+	w.memory = reservation{n, from}
+	w.MaxWait = max(w.MaxWait, 2*backpressure.MaxWait) // a later rejection would waste the upload
 }
 
 // ReleaseMemory releases the memory of Body or ReserveMemory before the request has finished.
@@ -119,28 +135,29 @@ func (w *Response) ReleaseMemory() { w.memory.release() }
 //
 // It does not trust size with memory. The buffer starts with at most [backpressure.SmallBody]
 // bytes, and grows to four times the bytes received, or twice if size is negative. Before it grows
-// beyond SmallBody, ReadBounded calls reserve once with the most that it may need, and returns any
-// error unchanged. reserve may be nil.
+// beyond SmallBody, ReadBounded calls reserve with the total that it needs, and returns any error
+// unchanged. That is one call with size, or if size is negative one for each new capacity. reserve
+// may be nil.
 func ReadBounded(src io.Reader, size, limit int64, reserve func(int64) error) ([]byte, error) {
 	if size > limit {
 		return nil, errkind.ErrTooLarge
 	}
 	start := int64(512)
-	most := limit
+	reserved := int64(backpressure.SmallBody)
 	if size >= 0 {
 		start = min(size, backpressure.SmallBody)
-		most = size
 	}
 	b := make([]byte, 0, start)
 	for int64(len(b)) != size {
 		if len(b) == cap(b) {
-			if reserve != nil && len(b) >= backpressure.SmallBody {
-				if err := reserve(most); err != nil {
+			capacity := nextCapacity(int64(cap(b)), size, limit)
+			if reserve != nil && capacity > reserved {
+				reserved = max(capacity, size)
+				if err := reserve(reserved); err != nil {
 					return nil, err
 				}
-				reserve = nil
 			}
-			b = growBuffer(b, size)
+			b = append(make([]byte, 0, capacity), b...)
 		}
 		n, err := src.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]
@@ -160,16 +177,13 @@ func ReadBounded(src io.Reader, size, limit int64, reserve func(int64) error) ([
 	return b, nil
 }
 
-// growBuffer returns b with more capacity. It grows more slowly if size is negative, because few
-// bodies of unknown length are much longer than the part received.
-func growBuffer(b []byte, size int64) []byte {
-	capacity := int64(2 * cap(b))
+// nextCapacity returns the capacity that replaces a full buffer. It grows more slowly if size is
+// negative, because few bodies of unknown length are much longer than the part received.
+func nextCapacity(full, size, limit int64) int64 {
 	if size >= 0 {
-		capacity = min(2*capacity, size)
+		return min(4*full, size)
 	}
-	grown := make([]byte, len(b), capacity)
-	copy(grown, b)
-	return grown
+	return min(2*full-1, limit) + 1 // one more byte reveals a body above the limit
 }
 
 // drainBody discards the rest of a body within drainBytes and drainTime, and reports whether it

@@ -17,6 +17,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web/webtest"
 )
 
@@ -321,4 +322,26 @@ func (w *deadlineWriter) WriteHeader(status int)      { w.status = status }
 func (w *deadlineWriter) SetReadDeadline(t time.Time) error {
 	*w.deadlines = append(*w.deadlines, t)
 	return nil
+}
+
+func TestAChunkedBodyHoldsMemoryInProportionToItsSize(t *testing.T) {
+	const limit = 1<<20 + 1000
+	memory := backpressure.NewLimiter(limit)
+	held := make(chan int64, 1)
+	n := webtest.Start(t, NewServer(NewMux(Config{}, func(route HandleFunc) {
+		route(KeyPath, token.None, func(w *Response, r *http.Request) error {
+			_, err := w.Body(r, limit, memory)
+			used := memory.Used()
+			w.ReleaseMemory()
+			held <- used
+			return err
+		}, http.MethodPut)
+	}), nil).Server, nil)
+	for size, want := range map[int]int64{1000: 0, 20_000: 32 << 10, 300_000: 512 << 10, limit: limit + 1} {
+		c := n.Dial()
+		c.Send(fmt.Sprintf("PUT /foo HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", size, make([]byte, size)))
+		if a, got := c.ReadResponse("PUT"), <-held; a.StatusCode != 200 || got != want || memory.Used() != 0 {
+			t.Errorf("%d bytes: got status %d with %d bytes held and %d left, want 200 with %d", size, a.StatusCode, got, memory.Used(), want)
+		}
+	}
 }

@@ -15,10 +15,11 @@
 //
 // # Invariants
 //
-//   - A request waits only for a limiter that is full, or behind a request that does.
+//   - A request waits only for a limiter or an upload pool that is full, or behind a request that does.
 //   - The new requests of one application are admitted in order of arrival, so its small requests
 //     cannot starve a large one.
 //   - An idle limiter admits any request, even one that exceeds the limit, and a request never
 //     waits for memory that it holds itself.
 //   - A request that is rejected holds nothing.
+//   - Bodies of unknown length never all wait for each other; see [Upload].
 package backpressure

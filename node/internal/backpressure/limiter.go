@@ -37,6 +37,7 @@ type Limiter struct {
 	arrivals  uint64                      // counts the waiters
 	hasWaited bool                        // a request has waited since Observe last raised the limit
 	reducedAt time.Time                   // when Observe last lowered the limit
+	uploads   uploads
 }
 
 // NewLimiter returns a Limiter of the given size, which is usually a number of bytes.
