@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 )
@@ -54,6 +55,41 @@ func TestAWaitingReadReturnsAfterEachKindOfChange(t *testing.T) {
 	})
 	a.call(t, "GET /k?wait=2h").want("400 ...wait must be...")
 	a.call(t, "PUT /k?wait=1s x").want("400 ...GET /KEY?wait=60s...")
+}
+
+func TestAWaitingReadKeepsWaitingIfItsClientKnowsOfTheDelete(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{AnyKeys: true})
+	n.createAtomic(t, atomicdb.Settings{})
+	for _, db := range []string{"5", "9"} {
+		path := "/" + db + "/k"
+		for _, removal := range []string{`["DEL","k"]`, `["FLUSHDB"]`, `["PEXPIRE","k",1]`} {
+			for _, query := range []string{"?wait=1h", "?wait=1h&r=1"} {
+				ofValue := n.call(t, "PUT "+path+" old").want("201").Get("ETag")
+				n.post(t, db+" "+removal).want("200 ...")
+				n.call(t, "GET "+path+query, "If-None-Match", "*").want("404 ...")
+				if got := n.call(t, "GET "+path+query, "If-None-Match", ofValue).want("404 ...").Get("ETag"); got == ofValue {
+					t.Errorf("after %s, the 404 of %s has the ETag of the value", removal, path+query)
+				}
+			}
+		}
+		n.call(t, "PUT "+path+" old").want("201")
+		ofDelete := n.call(t, "DELETE "+path).want("204").Get("ETag")
+		awaitTrue(t, "the tombstone", func() bool { return n.call(t, "GET "+path).want("404 ...").Get("ETag") != "" })
+		var waiters []*httpCall
+		for _, tag := range []string{`""`, ofDelete, "W/" + ofDelete} {
+			began := time.Now()
+			n.call(t, "GET "+path+"?wait=100ms", "If-None-Match", tag).want("404 ...")
+			if time.Since(began) < 100*time.Millisecond {
+				t.Fatalf("%s with %s did not wait", path, tag)
+			}
+			waiters = append(waiters, n.call(t, "GET "+path+"?wait=1h", "If-None-Match", tag))
+		}
+		n.call(t, "PUT "+path+" new").want("201")
+		for _, waiter := range waiters {
+			waiter.want("200 new")
+		}
+	}
 }
 
 func TestWaitingReadsMissNoConcurrentChange(t *testing.T) {

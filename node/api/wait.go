@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 // maxReadWait limits the wait parameter of a GET.
@@ -38,7 +40,10 @@ func (a *API) readOrAwait(
 	}
 	for isLast := false; ; {
 		record, receipt, err := a.readValue(w, r, args.key, args.level, args.seen)
-		if isLast || !isUnchanged(r.Header, record, err) {
+		if errors.Is(err, replication.ErrNotFound) && a.isVersionOfValue(args.key, receipt.Version) {
+			receipt.Version = version.Version{} // the client must not take it for the ETag of a delete
+		}
+		if isLast || !isUnchanged(r.Header[ifNoneMatch.Name], record, receipt, err) {
 			return record, receipt, err
 		}
 		w.ReleaseMemory()
@@ -57,11 +62,20 @@ func (a *API) readOrAwait(
 	return replication.Record{}, replication.Receipt{}, watchErr
 }
 
-// isUnchanged reports whether the result of a read is what a waiting client already has: the value in If-None-Match,
-// or without that header a missing key.
-func isUnchanged(h http.Header, record replication.Record, err error) bool {
-	if h.Get(ifNoneMatch.Name) == "" {
-		return errors.Is(err, replication.ErrNotFound)
+// isVersionOfValue reports whether v belongs to a stored value. A read reports such a version for a missing key if the
+// value has expired or has been flushed, and has no tombstone yet.
+func (a *API) isVersionOfValue(key string, v version.Version) bool {
+	local, _ := a.Store.Lookup(key) // zero without a readable record
+	return !local.Deleted && local.Version.IsSameWrite(v)
+}
+
+// isUnchanged reports whether the result of a read is what a waiting client already has, according to the tags in its
+// If-None-Match. A client knows that the key is missing if it sends no tag, the empty tag as curl does, or the ETag
+// of the delete. "*" stands for any value.
+func isUnchanged(tags []string, record replication.Record, receipt replication.Receipt, err error) bool {
+	if !errors.Is(err, replication.ErrNotFound) {
+		return err == nil && matchesTag(tags, formatETag(record.Version), false)
 	}
-	return err == nil && matchesTag(h[ifNoneMatch.Name], formatETag(record.Version), false)
+	all := strings.Join(tags, ",")
+	return all == "" || all == `""` || all != "*" && matchesTag(tags, formatETag(receipt.Version), false)
 }
