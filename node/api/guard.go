@@ -191,50 +191,63 @@ func localIP(r *http.Request) netip.Addr {
 // refuseToken sets the authentication challenge for a request that lacks the needed role, and
 // returns the error.
 func refuseToken(w *web.Response, r *http.Request, need token.Role) error {
-	const challenge = `Bearer realm="snakes"`
-	_, present := tokenOf(r)
-	role := w.Grant.Role
-	switch {
-	case role == token.None && IsPage(r):
-		// The browser then prompts for a password, and sends it with all requests of the web UI.
-		w.Header().Set("WWW-Authenticate",
-			`Basic realm="snakes: any name, and a token as the password", charset="UTF-8"`)
+	const bearer = `Bearer realm="snakes"`
+	const basic = `Basic realm="snakes: any name, and a token as the password", charset="UTF-8"`
+	h := w.Header()
+	if role := w.Grant.Role; role != token.None {
+		h.Set("WWW-Authenticate", bearer+`, error="insufficient_scope"`)
+		return errkind.Errorf(errkind.ErrForbidden,
+			"This request requires a token with the %s role, but the token has the %s role.", need, role)
+	}
+	if IsPage(r) {
+		h.Set("WWW-Authenticate", basic) // the browser prompts for a password, and sends it with all requests of the UI
 		return errkind.Errorf(errkind.ErrUnauthorized,
 			"This page requires a token. Enter it as the password, with any user name.")
-	case !present:
-		w.Header().Set("WWW-Authenticate", challenge)
-		return errkind.Errorf(errkind.ErrUnauthorized,
-			"This request requires a token: send it as a header, Authorization: Bearer TOKEN.")
-	case role == token.None:
-		w.Header().Set("WWW-Authenticate", challenge+`, error="invalid_token"`)
-		return errkind.Errorf(errkind.ErrUnauthorized, "The token is not valid on this node.")
 	}
-	w.Header().Set("WWW-Authenticate", challenge+`, error="insufficient_scope"`)
-	return errkind.Errorf(errkind.ErrForbidden,
-		"This request requires a token with the %s role, but the token has the %s role.", need, role)
+	challenge := bearer
+	message := "This request requires a token: send it as a header, Authorization: Bearer TOKEN."
+	if _, present := tokenOf(r); present {
+		challenge += `, error="invalid_token"`
+		message = "The token is not valid on this node."
+	} else if _, _, hasPassword := r.BasicAuth(); hasPassword {
+		message = "The password was ignored, because it counts only in the web UI, and in requests for a key that " +
+			"have no header of a browser. " + message
+	}
+	h.Set("WWW-Authenticate", challenge)
+	if acceptsPassword(r) {
+		h.Add("WWW-Authenticate", basic) // wget and Python's urllib send a password only after this challenge
+	}
+	return errkind.Errorf(errkind.ErrUnauthorized, "%s", message)
 }
 
-// tokenOf returns the token of r. Browsers send the password of basic authentication automatically,
-// even on behalf of other sites, so theirs counts only in the web UI. Other clients may also use a
-// password for a key, because Terraform has no other way to send a token.
+// tokenOf returns the token of r.
 func tokenOf(r *http.Request) (text string, present bool) {
 	scheme, text, found := strings.Cut(r.Header.Get("Authorization"), " ")
 	if found && strings.EqualFold(scheme, "Bearer") { // RFC 9110, section 11.1
 		return text, true
 	}
-	path := web.Path(r)
-	isForKey := path == valuePath || !strings.HasPrefix(path, "/-/")
-	if _, password, ok := r.BasicAuth(); ok && (IsPage(r) || isForKey && !mayBeBrowser(r)) {
+	if _, password, ok := r.BasicAuth(); ok && acceptsPassword(r) {
 		return password, true
 	}
 	return "", false
+}
+
+// acceptsPassword reports whether the password of basic authentication counts as the token of r.
+// Browsers send it automatically, even on behalf of other sites, so theirs counts only in the web UI.
+// Other clients may also use a password for a key, because Terraform has no other way to send a token.
+func acceptsPassword(r *http.Request) bool {
+	path := web.Path(r)
+	isForKey := path == valuePath || !strings.HasPrefix(path, "/-/")
+	return IsPage(r) || isForKey && !mayBeBrowser(r)
 }
 
 // mayBeBrowser reports whether r has any sign of a browser. No single sign suffices: browsers omit
 // Sec-Fetch-Site over plain HTTP and Origin in most GET requests, and users can change User-Agent.
 func mayBeBrowser(r *http.Request) bool {
 	h := r.Header
-	return h["Origin"] != nil || h["Sec-Fetch-Site"] != nil || h["Referer"] != nil || h["Accept-Language"] != nil ||
+	languages := h["Accept-Language"]
+	hasLanguage := languages != nil && !slices.Equal(languages, []string{"*"}) // Node.js's fetch sends "*"
+	return h["Origin"] != nil || h["Sec-Fetch-Site"] != nil || h["Referer"] != nil || hasLanguage ||
 		strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
