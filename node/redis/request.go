@@ -23,6 +23,9 @@ const (
 const errNeedsConnection = errreply.Error("ERR this command needs a Redis connection; " +
 	"over HTTP, use /multi-exec or a script for transactions, and /-/subscribe for messages")
 
+const errSkipped = errreply.Unserved("ERR not executed, because an earlier SELECT, AUTH, HELLO, RESET, MULTI or " +
+	"WATCH was rejected; put the database in the URL and the token in a header, and use /multi-exec for transactions")
+
 var errInterrupted = errkind.Errorf(replication.ErrClosed,
 	"The command had no effect, because this node is draining, stopping or isolated. Retry on another node.")
 
@@ -117,7 +120,7 @@ func (r *request) Next() ([][]byte, error) {
 	next := r.Commands.Next()
 	size := int64(len(next.JSON) + next.Count*argOverhead)
 	if limit := r.session.server.maxCommand(); size > limit {
-		return nil, &resp.Refusal{Err: fmt.Errorf("%w: a command must not exceed %d bytes", resp.ErrTooLong, limit)}
+		return nil, r.refuse(next, nil, fmt.Errorf("%w: a command must not exceed %d bytes", resp.ErrTooLong, limit))
 	}
 	memory := size + int64(len(next.JSON)) + commandOverhead // unescaping needs a temporary copy
 	r.batchMemory += memory
@@ -130,15 +133,29 @@ func (r *request) Next() ([][]byte, error) {
 	}
 	args, err := next.Args()
 	if err != nil {
-		return nil, &resp.Refusal{Err: errreply.Error("ERR " + err.Error())}
+		return nil, r.refuse(next, nil, errreply.Error("ERR "+err.Error()))
 	}
 	switch cmd, found := command.Find(args[0]); {
 	case found && cmd.Has(command.NeedsConnection):
-		return nil, &resp.Refusal{Err: errNeedsConnection, Command: cmd.Name}
+		return nil, r.refuse(next, args, errNeedsConnection)
 	case found && cmd.Has(command.VisitsAllKeys): // a flush can take minutes
 		r.Host.OnInterrupt(r.session.cancel)
 	}
 	return args, nil
+}
+
+// refuse returns the error of Next for a command that does not run. args is nil if they could not be decoded. If the
+// command would have changed the context of the later ones, they do not run either.
+func (r *request) refuse(refused redisjson.Command, args [][]byte, err error) error {
+	cmd, found := command.Find(refused.Name())
+	if !found {
+		return &resp.Refusal{Err: err}
+	}
+	if cmd.ChangesContext != nil && (args == nil || cmd.ChangesContext(args, r.session.client.Database)) {
+		r.interruption = errSkipped
+		r.session.conn.CloseAfterReplies()
+	}
+	return &resp.Refusal{Err: err, Command: cmd.Name}
 }
 
 // HasPendingInput implements stream.

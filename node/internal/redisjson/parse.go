@@ -61,6 +61,12 @@ func (c *Commands) Next() Command {
 	return command
 }
 
+// Name decodes only the name of the command.
+func (c Command) Name() []byte {
+	text, _ := cutValue(c.JSON)
+	return decodeArg(text)
+}
+
 // Args decodes the arguments. As with resp.Reader, only those up to resp.SmallWord may point into the input.
 func (c Command) Args() ([][]byte, error) {
 	args := make([][]byte, 0, c.Count)

@@ -62,8 +62,8 @@ type Command struct {
 	// Undo is set for a pop whose elements can be redelivered. It returns the name and options of the command that
 	// puts them back. See UndoPop.
 	Undo func(args [][]byte) []string
-	// ChangesContext reports whether later commands may run with another token, or in another database than the
-	// selected one. Nil means never.
+	// ChangesContext reports whether later commands may run with another token, in another database than the
+	// selected one, or only under a condition. It accepts args of any length. Nil means never.
 	ChangesContext func(args [][]byte, selected int) bool
 	// HasSecret reports whether the arguments may contain a token, and must not be shown. Nil means never.
 	HasSecret func(args [][]byte) bool

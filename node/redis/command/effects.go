@@ -148,15 +148,17 @@ func undoMultiPop(args [][]byte) []string {
 
 // selectsOther is the ChangesContext function of SELECT.
 func selectsOther(args [][]byte, selected int) bool {
-	number, ok := parseInteger(args[1])
-	return !ok || number != int64(selected)
+	number, ok := parseInteger(args[len(args)-1])
+	return len(args) != 2 || !ok || number != int64(selected)
 }
 
-// mayAuthenticate returns the ChangesContext function of a command that can have a password if it has more than
-// length arguments.
-func mayAuthenticate(length int) func([][]byte, int) bool {
-	return func(args [][]byte, _ int) bool { return len(args) > length }
+// hasAuthOption is the ChangesContext function of HELLO.
+func hasAuthOption(args [][]byte, _ int) bool {
+	return slices.ContainsFunc(args, func(arg []byte) bool { return isOption(arg, "auth") })
 }
+
+// inAnyForm is the ChangesContext function of a command whose arguments do not matter.
+func inAnyForm([][]byte, int) bool { return true }
 
 // setsPassword is the HasSecret function of the commands that configure passwords in Redis. snakes rejects that,
 // but the argument is likely to be a valid token.

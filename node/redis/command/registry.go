@@ -368,7 +368,7 @@ var scriptCommands = []Command{
 var transactionCommands = []Command{
 	{
 		Name: "multi", Arity: 1, Flags: NoScript | Fast, Role: token.Read,
-		Handle: multi, Immediate: true, Traits: KeepsOptIn | NeedsConnection,
+		Handle: multi, Immediate: true, Traits: KeepsOptIn | NeedsConnection, ChangesContext: inAnyForm,
 		Since: "1.2.0", Group: "transactions", Summary: "Starts a transaction",
 	},
 	{
@@ -383,7 +383,7 @@ var transactionCommands = []Command{
 	},
 	{
 		Name: "watch", Arity: -2, Flags: NoScript | Fast, Role: token.Read, KeyArgs: allKeys,
-		Handle: watch, Barrier: true, Immediate: true, Traits: Watches | NeedsConnection,
+		Handle: watch, Barrier: true, Immediate: true, Traits: Watches | NeedsConnection, ChangesContext: inAnyForm,
 		Since: "2.2.0", Group: "transactions", Summary: "Aborts the next transaction if a key changes",
 	},
 	{
@@ -397,13 +397,13 @@ var connectionCommands = []Command{
 	{
 		Name: "auth", Arity: -2, Flags: NoScript | NoAuth | Fast, Role: token.None,
 		Handle: auth, Barrier: true, Traits: WhileStopping | ForSentinels | NeedsConnection,
-		ChangesContext: mayAuthenticate(1), HasSecret: always,
+		ChangesContext: inAnyForm, HasSecret: always,
 		Since: "1.0.0", Group: "connection", Summary: "Authenticates with a token",
 	},
 	{
 		Name: "hello", Arity: -1, Flags: NoScript | NoAuth | Fast, Role: token.None,
 		Handle: hello, Barrier: true, Traits: WhileStopping | ForSentinels | NeedsConnection,
-		ChangesContext: mayAuthenticate(2), HasSecret: always,
+		ChangesContext: hasAuthOption, HasSecret: always,
 		Since: "6.0.0", Group: "connection", Summary: "Selects the protocol version",
 	},
 	{
@@ -429,6 +429,7 @@ var connectionCommands = []Command{
 	{
 		Name: "reset", Arity: 1, Flags: NoScript | NoAuth | Fast, Role: token.None,
 		Handle: reset, Barrier: true, Immediate: true, Traits: WhileSubscribed | NeedsConnection,
+		ChangesContext: inAnyForm,
 		Since: "6.2.0", Group: "connection", Summary: "Resets the connection",
 	},
 	{
