@@ -96,6 +96,9 @@ func (a *API) Routes(handle web.HandleFunc) {
 func (a *API) NotFound(r *http.Request, allow string) error {
 	path := web.Path(r)
 	switch {
+	case web.IsRedis(r) && (strings.Contains(path, "/subscribe/") || strings.Contains(path, "/psubscribe/")):
+		return errkind.Errorf(errkind.ErrNoResource, "Subscriptions in Upstash's format are not supported. "+
+			"Use GET /-/subscribe?channel=NAME, which returns server-sent events, or a Redis connection.")
 	case web.IsRedis(r) && allow != "":
 		return explainCommandPath(errkind.ErrMethod, r)
 	case web.IsRedis(r):

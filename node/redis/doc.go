@@ -58,7 +58,7 @@
 //     The connection stays open, because libraries also retry after a disconnect. Only a node that is
 //     not ready closes it after TRYAGAIN, once the whole pipeline has been answered. The other exception
 //     is transaction.failRejected.
-//   - An ERR that is not the client's fault has resp.Reply.IsUnserved or IsFailure, so that phpredis raises an
+//   - An ERR that is not the client's fault has a resp.Class or IsFailure, so that phpredis raises an
 //     exception for it (phpredis.go).
 //   - In an atomic database, large replies are sent before further transactions of the connection run.
 //   - Connections, memory and operations in flight count against the same limits as HTTP requests.

@@ -30,7 +30,10 @@ func TestHTTPResultsSayWhetherACommandMayHaveWritten(t *testing.T) {
 		{quota, true, false, redisjson.NoSpace},
 		{quota, false, true, redisjson.NoSpace},
 		{quota, true, true, redisjson.Unknown},
-		{resp.Errorf("TRYAGAIN from a script"), true, true, redisjson.Unknown},
+		{overload, true, true, redisjson.Unknown},
+		{errreply.ForWrite(errreply.Busy("TRYAGAIN later")), true, false, redisjson.Overloaded},
+		{errreply.ForWrite(errkind.ErrTransactionSize), true, false, redisjson.Unserved},
+		{resp.Errorf("TRYAGAIN is the script's own text"), false, true, redisjson.Invalid},
 	} {
 		if got := resultOf(c.reply, c.mayHaveWritten, c.isScript).Outcome; got != c.want {
 			t.Errorf("%s, %v, %v: got outcome %d, want %d", c.reply.Text, c.mayHaveWritten, c.isScript, got, c.want)

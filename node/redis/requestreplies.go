@@ -1,34 +1,34 @@
 package redis
 
 import (
-	"bytes"
-
 	"github.com/protocol7/snakes/node/internal/redisjson"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
+// outcomes has the outcome for each class of error, if the command has written nothing.
+var outcomes = [...]redisjson.Outcome{
+	resp.Invalid:     redisjson.Invalid,
+	resp.Unserved:    redisjson.Unserved,
+	resp.Denied:      redisjson.Unserved,
+	resp.NoSpace:     redisjson.NoSpace,
+	resp.Overloaded:  redisjson.Overloaded,
+	resp.Unavailable: redisjson.Unavailable,
+}
+
 // resultOf classifies a reply. mayHaveWritten is set if the command can write, and its batch may have written. isScript
-// is set if it may be a script, which can write before it fails with any code. For other commands, only ERR leaves
-// the outcome open.
+// is set if it may be a script, which can write before it fails with any class.
 func resultOf(reply resp.Reply, mayHaveWritten, isScript bool) redisjson.Result {
-	hasCode := func(code string) bool { return bytes.HasPrefix(reply.Text, []byte(code)) }
-	outcome := redisjson.Unserved
+	outcome := outcomes[reply.Class]
+	isOpen := reply.Class < resp.Denied // the class does not rule out a write
 	switch {
 	case reply.Kind != resp.Error:
 		outcome = redisjson.Succeeded
-	case !reply.IsUnserved && !reply.IsFailure && !errreply.IsRetryable(reply) && !hasCode("OOM "):
-		outcome = redisjson.Invalid
-	case mayHaveWritten && (isScript || hasCode("ERR ")):
+	case outcome == redisjson.Invalid && !reply.IsFailure:
+	case mayHaveWritten && (isScript || isOpen):
 		outcome = redisjson.Unknown
-	case hasCode("TRYAGAIN ") && !reply.IsFailure:
-		outcome = redisjson.Overloaded
-	case errreply.IsRetryable(reply):
-		outcome = redisjson.Unavailable
-	case hasCode("OOM "):
-		outcome = redisjson.NoSpace
-	case reply.IsFailure:
+	case isOpen && reply.IsFailure:
 		outcome = redisjson.Failed
 	}
 	return redisjson.Result{Reply: reply, Outcome: outcome}

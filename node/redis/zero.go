@@ -16,7 +16,7 @@ const (
 )
 
 const (
-	errZeroSwitched = errreply.Error("TRYAGAIN database 0 has been made atomic or dropped, so it has other keys " +
+	errZeroSwitched = errreply.Busy("TRYAGAIN database 0 has been made atomic or dropped, so it has other keys " +
 		"now. Nothing was written. Reconnect.")
 	errScopeOutsideZero = errreply.Error("NOPERM database 0 is atomic, and the keys of this token are in no Redis " +
 		"database; add db=0 to the token")

@@ -137,7 +137,7 @@ func ping(env *Env, args [][]byte) resp.Reply {
 	}
 	if len(args) == 1 && !env.Client.HasRunCommand {
 		if err := env.Node.Ready(); err != nil {
-			return resp.Errorf("LOADING this node is not ready, use another one: %v", err)
+			return resp.Errorf("LOADING this node is not ready, use another one: %v", err).As(resp.Unavailable)
 		}
 	}
 	return pong(args, time.Time{})

@@ -42,6 +42,20 @@ const (
 	NestedMap
 )
 
+// Class is the cause of an error reply. All classes but Invalid mean that the node could not serve a valid command,
+// even if that is not worth logging as a failure.
+type Class uint8
+
+// From Denied on, the command has had no effect, unless it is a script.
+const (
+	Invalid     Class = iota // an error that Redis would return too; also the class of all other replies
+	Unserved                 // a limit or a fault, after which a write may have taken effect
+	Denied                   // the token's permissions, or a limit on the size of the command
+	NoSpace                  // memory or a quota is exhausted
+	Overloaded               // the client should retry later
+	Unavailable              // the client should retry on another node
+)
+
 // Reply is the reply to one command, independent of the protocol version.
 //
 // Text and Items may be shared and must not be modified.
@@ -49,9 +63,8 @@ type Reply struct {
 	Kind Kind
 	// IsFailure marks an error that the node or the cluster has caused, not the client. It is not sent.
 	IsFailure bool
-	// IsUnserved marks an error for a valid command, even one that is not worth logging as a failure, such as a
-	// limit of the node. It is not sent.
-	IsUnserved bool
+	// Class is why a command has failed. It is not sent.
+	Class Class
 	// Lacks is the missing feature that caused an error. It is also set on the reply of a script that
 	// caught such an error. It is not sent.
 	Lacks   Feature
@@ -70,10 +83,12 @@ func Errorf(format string, args ...any) Reply {
 }
 
 // Unservedf is Errorf for a valid command that the node could not serve.
-func Unservedf(format string, args ...any) Reply {
-	reply := Errorf(format, args...)
-	reply.IsUnserved = true
-	return reply
+func Unservedf(format string, args ...any) Reply { return Errorf(format, args...).As(Unserved) }
+
+// As returns r with the given class.
+func (r Reply) As(class Class) Reply {
+	r.Class = class
+	return r
 }
 
 // StatusText returns a status reply. Line breaks are replaced by spaces.

@@ -21,8 +21,8 @@ type session struct {
 	entry command.Entry
 	// now is the time for commands on the key, and clock the time that TIME returns.
 	now, clock time.Time
-	// unserved is the text of the last error of a call that the node could not serve, or nil.
-	unserved []byte
+	// unserved is the last error of a call that the node could not serve, or zero.
+	unserved resp.Reply
 
 	isBinding    bool // the run stops at the first key
 	hasUsedKey   bool
@@ -127,8 +127,8 @@ func (s *session) execute(c lua.Call) resp.Reply {
 	before := len(s.entry.Value)
 	reply := s.apply(c.Machine, args, !c.DiscardsResults())
 	s.noteMissing(command.MissingFeature(reply))
-	if reply.IsUnserved {
-		s.unserved = reply.Text
+	if reply.Class != resp.Invalid {
+		s.unserved = reply
 	}
 	// A command replaces the value, so only growth adds to the live heap. The cost of a command depends
 	// on the size of the value, which --max-value bounds.

@@ -126,7 +126,9 @@ func (s *session) run(ctx context.Context) (reply resp.Reply, err error) {
 		})
 	})
 	// The error of a call has become a Lua value, which the script may have raised or returned.
-	reply.IsUnserved = reply.Kind == resp.Error && s.unserved != nil && bytes.HasPrefix(reply.Text, s.unserved)
+	if reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, s.unserved.Text) {
+		reply.Class = s.unserved.Class
+	}
 	return reply, err
 }
 

@@ -264,7 +264,7 @@ func appendReply(b []byte, reply resp.Reply) []byte {
 }
 
 func readReply(r *fields.Reader) resp.Reply {
-	return resp.Reply{
+	reply := resp.Reply{
 		Kind:      resp.Kind(r.Number()),
 		IsFailure: r.Flag(),
 		Lacks:     resp.Feature(r.Number()),
@@ -272,4 +272,8 @@ func readReply(r *fields.Reader) resp.Reply {
 		Text:      r.Bytes(),
 		Items:     fields.List(r, readReply),
 	}
+	if reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("OOM ")) {
+		return reply.As(resp.NoSpace) // the format has no class, and retryable errors abort the transaction instead
+	}
+	return reply
 }

@@ -48,5 +48,5 @@ func (t *transaction) errorReply() resp.Reply {
 	if err := t.executor.Engine.CheckExclusive(); err != nil {
 		text += errreply.Describe(err) + " "
 	}
-	return resp.Unservedf("%s%s", text, backlogAdvice).Lacking(resp.LargeTransactions)
+	return resp.Errorf("%s%s", text, backlogAdvice).As(reply.Class).Lacking(resp.LargeTransactions)
 }

@@ -29,7 +29,16 @@ func (e Unserved) Error() string { return string(e) }
 // Reply returns e as a reply.
 func (e Unserved) Reply() resp.Reply { return resp.Unservedf("%s", string(e)) }
 
-// rejection is an Error, an Unserved or a Limit.
+// Busy is like Error for a command that the client should retry. Its code is TRYAGAIN.
+type Busy string
+
+// Error implements error.
+func (e Busy) Error() string { return string(e) }
+
+// Reply returns e as a reply.
+func (e Busy) Reply() resp.Reply { return Error(e).Reply().As(resp.Overloaded) }
+
+// rejection is an Error, an Unserved, a Busy or a Limit.
 type rejection interface {
 	error
 	Reply() resp.Reply
@@ -63,22 +72,26 @@ func For(err error, isWrite bool) resp.Reply {
 	if e, ok := errors.AsType[rejection](err); ok {
 		return e.Reply()
 	}
-	code := "TRYAGAIN"
+	isFailure := errkind.Of(err).Class.IsServerError() && !errkind.IsExpected(err)
+	code, class := "TRYAGAIN", resp.Overloaded
 	switch {
 	case errors.Is(err, errkind.ErrForbidden):
-		code = "NOPERM"
+		code, class = "NOPERM", resp.Denied
 	case errors.Is(err, errkind.ErrQuota), errors.Is(err, replication.ErrMemoryFull):
-		code = "OOM"
+		code, class = "OOM", resp.NoSpace
 	case errors.Is(err, errkind.ErrTooLarge):
-		code = "TOOLARGE"
+		code, class = "TOOLARGE", resp.Denied
+	case errkind.Of(err).Class == errkind.Invalid:
+		code, class = "ERR", resp.Invalid
 	case !errkind.IsRetryable(err, isWrite):
-		code = "ERR"
+		code, class = "ERR", resp.Unserved
 	case errors.Is(err, errkind.ErrStarting), errors.Is(err, replication.ErrClosed):
-		code = "LOADING" // another node can serve the command
+		code, class = "LOADING", resp.Unavailable
+	case isFailure:
+		class = resp.Unavailable
 	}
-	reply := resp.Errorf("%s %s", code, Describe(err))
-	reply.IsFailure = errkind.Of(err).Class.IsServerError() && !errkind.IsExpected(err)
-	reply.IsUnserved = errkind.Of(err).Class != errkind.Invalid
+	reply := resp.Errorf("%s %s", code, Describe(err)).As(class)
+	reply.IsFailure = isFailure
 	return reply
 }
 
@@ -109,14 +122,13 @@ const PartlyWritten = "only some of the keys were written"
 // OOM after a partial write, because that code means that nothing was written. It returns other
 // replies unchanged.
 func NotRetryable(reply resp.Reply, reason string) resp.Reply {
-	isPartialOOM := reason == PartlyWritten && reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("OOM "))
+	isPartialOOM := reason == PartlyWritten && reply.Class == resp.NoSpace
 	if !IsRetryable(reply) && !isPartialOOM {
 		return reply
 	}
 	_, text, _ := bytes.Cut(reply.Text, []byte(" "))
 	reply.Text = resp.Errorf("ERR %s: %s", reason, text).Text
-	reply.IsUnserved = true
-	return reply
+	return reply.As(resp.Unserved)
 }
 
 // raisingPrefix makes phpredis raise an exception. It returns false for all other ERR replies than those that start
@@ -127,7 +139,7 @@ const raisingPrefix = "ERR AUTHORITATIVE reply not available: "
 // ForPhpredis adds raisingPrefix to an ERR reply that is not the client's fault, and returns other replies
 // unchanged. A reply that another node has forwarded has only IsFailure.
 func ForPhpredis(reply resp.Reply) resp.Reply {
-	if reply.IsUnserved || reply.IsFailure {
+	if reply.Class != resp.Invalid || reply.IsFailure {
 		if text, found := bytes.CutPrefix(reply.Text, []byte("ERR ")); found {
 			reply.Text = append([]byte(raisingPrefix), text...)
 		}

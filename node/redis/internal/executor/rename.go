@@ -21,7 +21,7 @@ const maxCopies = 3
 
 const (
 	errNoSuchKey       = errreply.Error("ERR no such key")
-	errRenameOvertaken = errreply.Error("TRYAGAIN Other clients have written both keys, and the key was not renamed.")
+	errRenameOvertaken = errreply.Busy("TRYAGAIN Other clients have written both keys, and the key was not renamed.")
 )
 
 var (

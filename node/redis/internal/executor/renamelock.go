@@ -27,7 +27,7 @@ const (
 	maxLockPause = 20 * time.Millisecond
 )
 
-const errRenameLocked = errreply.Error("TRYAGAIN Another rename of one of the keys is in progress.")
+const errRenameLocked = errreply.Busy("TRYAGAIN Another rename of one of the keys is in progress.")
 
 // Updater updates keys regardless of the client's scope and size limit.
 type Updater interface {
