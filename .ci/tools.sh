@@ -17,11 +17,13 @@ install_linters() {
 install_e2e_tools() {
   local status=0
   install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
-    openssl:openssl mkfs.ext4:e2fsprogs chromium:chromium npm:npm groff:groff-base zsh:zsh fish:fish || status=1
+    openssl:openssl mkfs.ext4:e2fsprogs chromium:chromium npm:npm groff:groff-base zsh:zsh fish:fish \
+    wget:wget || status=1
   unpack_debian nginx usr/sbin/nginx || status=1
   install_haproxy || status=1
   unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
   unpack_debian prometheus-redis-exporter usr/bin/prometheus-redis-exporter || status=1
+  install_current_curl || status=1
   install_conda tofu opentofu || status=1
   install_conda weed seaweedfs=4.18 || status=1
   install_conda rclone rclone=1.73 || status=1
@@ -120,6 +122,12 @@ install_conda() {
   command -v micromamba >/dev/null || { echo "$1 is missing: install it, or install micromamba"; return 1; }
   rm -rf "${tools:?}/$1"
   micromamba create -y -q -p "$tools/$1" --override-channels -c conda-forge "${@:2}" && ln -s -f "$tools/$1/bin/$1" "$tools/bin/"
+}
+
+# install_current_curl installs a recent curl as curl-current, beside Debian's.
+install_current_curl() {
+  command -v curl-current >/dev/null && return
+  install_conda curl-current 'curl>=8.12' && ln -s -f "$tools/curl-current/bin/curl" "$tools/bin/curl-current"
 }
 
 # fetch_valkey_source provides Valkey's test suite for test/redis. Debian has the source from release 13 on.
