@@ -59,6 +59,9 @@ func TestPagesOfSitesThatAreAllowedUseKeysAndNothingElse(t *testing.T) {
 			if strings.HasSuffix(path, "/events") || strings.HasSuffix(path, "/watch") {
 				path += "?follow=never" // rejected, so the request does not stream forever
 			}
+			if strings.HasSuffix(path, "/profile") {
+				path += "?seconds=0" // likewise
+			}
 			for _, method := range route.Methods {
 				if method == http.MethodOptions || method == http.MethodHead {
 					continue

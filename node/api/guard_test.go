@@ -30,7 +30,10 @@ func statusOf(n *webtest.Node, what string, headers ...string) string {
 	return strings.TrimSpace(fmt.Sprint(a.StatusCode, " ", code))
 }
 
-var changesOfTheCluster = []string{"POST /-/leave", "POST /-/drain", "POST /-/undrain", "POST /-/repair?accept-loss=1", "DELETE /-/members/" + idB, "PUT /-/log-level", "POST /-/whatever", "GET /-/backup", "POST /-/restore"}
+var changesOfTheCluster = []string{
+	"POST /-/leave", "POST /-/drain", "POST /-/undrain", "POST /-/repair?accept-loss=1", "DELETE /-/members/" + idB, "PUT /-/log-level", "POST /-/whatever", "GET /-/backup", "POST /-/restore",
+	"GET /-/debug/pprof/profile?seconds=0", "GET /-/debug/pprof/goroutine",
+}
 
 func TestOnlyThisMachineChangesTheClusterWithoutTokens(t *testing.T) {
 	config, _ := fakes()

@@ -37,7 +37,7 @@ func init() {
 	addRoutes("Tokens", tokenRoutes)
 	addRoutes("The cluster", clusterRoutes)
 	addRoutes("The node", nodeRoutes)
-	addRoutes("Operating", operatorRoutes)
+	addRoutes("Operating", operatorRoutes, profileRoutes)
 }
 
 func addRoutes(section string, tables ...[]Route) {
@@ -208,7 +208,7 @@ var keyRoutes = []Route{
 		Query: []Parameter{readLevel, seenWrites, {
 			Name: "wait",
 			Description: "how long to [wait](../watching.md#waiting-for-one-change), up to `1h`, " +
-				"while the value matches `If-None-Match`, or without that header while the key is missing",
+				"while the value or the delete matches `If-None-Match`, or without an ETag while the key is missing",
 		}},
 		Header: []Parameter{
 			{Name: "If-Match", Description: "respond with 412 unless the value has this ETag"},

@@ -41,6 +41,8 @@ var (
 	ErrLeaving = errors.New("node is leaving")
 	// ErrSynced means that the node needs no repair.
 	ErrSynced = errors.New("node is synced")
+	// ErrProfiling means that the process is already recording a CPU profile.
+	ErrProfiling = errors.New("CPU profile in progress")
 	// ErrMaybeAlive means that the member to forget does not respond, but is not marked as failed
 	// yet.
 	ErrMaybeAlive = errors.New("member may be alive")
@@ -160,6 +162,8 @@ var kinds = []Kind{
 		"This node is leaving its cluster. To cancel that, stop the node."),
 	newKind(ErrSynced, "synced", Conflict, "conflict", "Node is synced",
 		"This node has all its data, so there is nothing to repair."),
+	newKind(ErrProfiling, "profiling", Conflict, "conflict", "CPU profile in progress",
+		"This process is already recording a CPU profile. Retry when that has finished."),
 	newKind(membership.ErrNotSynced, "not-synced", Unavailable, "not-ready", "Member is catching up",
 		"This member must catch up before it can take part in membership changes. "+
 			"Retry when GET /-/ready succeeds, or use another member."),
