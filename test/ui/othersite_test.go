@@ -95,7 +95,7 @@ func TestAnotherSiteCannotUseAStoredPassword(t *testing.T) {
 	defer proxy.CloseClientConnections()
 	for path, options := range map[string]string{
 		"/-/value?key=n":       `referrerPolicy: "no-referrer"`,
-		"/-/value?key=n&r=1": `referrerPolicy: "no-referrer", headers: {"Accept-Language": "*"}`,
+		"/-/value?key=n&r=1":   `referrerPolicy: "no-referrer", headers: {"Accept-Language": "*"}`,
 		"/-/value?key=n&add=1": `method: "POST"`,
 		"/-/redis/0":           `method: "POST", body: '["INCR","n"]'`,
 	} {

@@ -430,7 +430,7 @@ var connectionCommands = []Command{
 		Name: "reset", Arity: 1, Flags: NoScript | NoAuth | Fast, Role: token.None,
 		Handle: reset, Barrier: true, Immediate: true, Traits: WhileSubscribed | NeedsConnection,
 		ChangesContext: inAnyForm,
-		Since: "6.2.0", Group: "connection", Summary: "Resets the connection",
+		Since:          "6.2.0", Group: "connection", Summary: "Resets the connection",
 	},
 	{
 		Name: "client", Arity: -2, Flags: NoScript, Role: token.Monitor,
