@@ -65,7 +65,7 @@ var negative = regexp.MustCompile("^-[0-9]+$")
 // minus, so that pflag does not parse them as flags.
 func protectNegatives(root *cobra.Command, args []string) []string {
 	args = append([]string{}, args...) // cobra replaces nil with os.Args
-	if cmd, _, err := root.Find(args); err == nil && cmd.Name() == "add" {
+	if cmd, _, err := root.Find(args); err == nil && cmd.CommandPath() == "snakes add" {
 		for i, arg := range args {
 			if negative.MatchString(arg) && args[i-1] != cmd.Name() { // a number in the KEY position is left alone
 				args[i] = minus + arg[1:]

@@ -47,7 +47,11 @@ func completeFlagValues(cmd *cobra.Command) {
 	}
 	register := func(flag *pflag.Flag) {
 		words := known[flag.Name]
-		if c, ok := flag.Value.(*choice); ok {
+		value := flag.Value
+		if o, ok := value.(*once); ok {
+			value = o.Value
+		}
+		if c, ok := value.(*choice); ok {
 			words = c.words
 		}
 		if words != nil {

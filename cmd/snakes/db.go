@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -33,128 +32,26 @@ type databaseCommand struct {
 	repair    bool
 }
 
-func (r *remoteCommands) newDatabaseCommand() *cobra.Command {
-	d := &databaseCommand{remoteCommands: r}
-	cmd := &cobra.Command{
-		Use:   "db create|list|drop|check|accept [NUMBERS]",
-		Short: "Manage atomic databases, for job queues and multi-key scripts",
-		Long: `Manages atomic databases: numbered Redis databases in which transactions and scripts may use several
-keys, and which support blocking pops and streams. Ordinary databases exist without being created.
-
-  create NUMBERS --atomic  makes empty databases from 0 to 9999 atomic; all members must be alive
-  list                     shows the atomic databases
-  drop NUMBER              deletes an atomic database; if it has keys, it asks for confirmation
-  check NUMBERS            checks the key count and the pages, and exits with 1 if a fault remains
-  accept NUMBERS           accepts the content of databases that are suspect after a recovery
-
-NUMBERS is a number, a range or a list, such as 0-8,12. check and accept skip the ordinary databases
-in a range. With -o json, create and check print one line for each database.
-
-All but list need the admin role, and their default --timeout is 10m. While an atomic database
-exists, releases before 1.4.0 cannot join the cluster or open its data directories.
-
-An atomic database 0 has the prefix 0/ like the others, and needs release 1.5.0. Existing keys without
-a number stay where they are for HTTP clients, but Redis clients stop seeing them, so create asks for
-confirmation. Nodes that are started with --atomic-db create their databases automatically.
-
-Clients can use a database during a check. --repair corrects the key count, deletes unused pages and
-rebuilds an unreadable head. It names the keys that it cannot repair. A check cannot detect a stale
-value, so a suspect database stays suspect until you restore, accept or drop it.
-
-With --redeliver, a popped element returns to its key if the reply does not reach the client. That
-keeps jobs from being lost, but can duplicate the tokens of a list-based semaphore. Repeating create
-changes nothing, except that --redeliver and --redeliver=false switch redelivery on and off.`,
-		Example: `  snakes db create 0-15 --atomic
-  snakes db create 9 --atomic --redeliver
-  snakes db list
-  snakes db check 9 --repair
-  snakes db drop 9`,
-		ValidArgs: []string{"create", "list", "drop", "check", "accept"},
-		Args:      d.checkArguments,
-		RunE:      d.run,
-	}
-	cmd.Flags().BoolVar(&d.atomic, "atomic", false, "create an atomic database (required)")
-	cmd.Flags().BoolVar(&d.redeliver, "redeliver", false, "return popped elements to their key if the reply is lost")
-	cmd.Flags().String("db", "", "alternative to the argument `NUMBER`")
-	cmd.Flags().BoolVar(&d.repair, "repair", false, "repair the faults that check finds, where possible")
-	return cmd
-}
-
-func (d *databaseCommand) checkArguments(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 || !slices.Contains(cmd.ValidArgs, args[0]) {
-		return usageErrorf(cmd, "the first argument must be create, list, drop, check or accept")
-	}
-	action := args[0]
-	if flag := cmd.Flag("db"); flag.Changed {
-		args = append(slices.Clip(args), flag.Value.String())
-	}
-	for _, flag := range []string{"atomic", "redeliver"} {
-		if cmd.Flags().Changed(flag) && action != "create" {
-			return usageErrorf(cmd, "--%s only applies to 'snakes db create'", flag)
-		}
-	}
-	switch {
-	case cmd.Flags().Changed("repair") && action != "check":
-		return usageErrorf(cmd, "--repair only applies to 'snakes db check'")
-	case action == "list" && len(args) > 1:
-		return usageErrorf(cmd, "list takes no arguments")
-	case action == "list":
-		return nil
-	case len(args) > 2 && cmd.Flags().Changed("redeliver"):
-		return usageErrorf(cmd, "create takes one argument; to switch redelivery off, write --redeliver=false")
-	case len(args) != 2:
-		return usageErrorf(cmd, "%s takes one argument, the NUMBER of a database", action)
-	case action == "create" && !d.atomic:
-		return usageErrorf(cmd, "create needs --atomic; ordinary databases exist without being created")
-	}
-	for _, item := range splitLists(args[1:]) {
-		first, last, ok := token.ParseDatabaseRange(item)
-		if strings.HasSuffix(item, ":redeliver") {
-			return usageErrorf(cmd, "write --redeliver instead of :redeliver")
-		}
-		if !ok {
-			return usageErrorf(cmd, "the number of an atomic database must be from 0 to %d, "+
-				"or an ascending range such as 0-15, not %q", token.MaxDatabase, item)
-		}
-		for number := first; number <= last; number++ {
-			d.numbers = append(d.numbers, number)
-		}
-	}
-	slices.Sort(d.numbers)
-	d.numbers = slices.Compact(d.numbers)
-	switch {
-	case action == "drop" && len(d.numbers) > 1:
-		return usageErrorf(cmd, "drop deletes one database at a time")
-	case action == "create" && len(d.numbers) > maxCreatedDatabases:
-		return usageErrorf(cmd, "create takes at most %d databases at a time", maxCreatedDatabases)
-	}
-	return nil
-}
-
 func isDatabaseNumber(number int) bool { return 0 <= number && number <= token.MaxDatabase }
 
-func (d *databaseCommand) run(cmd *cobra.Command, args []string) error {
-	ctx := cmd.Context()
-	return d.withClient(ctx, func(c *client.Client) error {
-		existing, err := d.fetch(ctx, c)
-		if err != nil {
-			return err
-		}
-		if !cmd.Flags().Changed("timeout") {
-			d.timeout = databaseTimeout
-		}
-		switch args[0] {
-		case "create":
-			return d.create(ctx, c, cmd.Flags().Changed("redeliver"))
-		case "drop":
-			return d.drop(ctx, c, existing)
-		case "check":
-			return d.check(ctx, c, existing)
-		case "accept":
-			return d.accept(ctx, c, existing)
-		}
-		return d.list(existing)
-	})
+// databaseAction is the work of a subcommand. existing lists the atomic databases.
+type databaseAction func(ctx context.Context, c *client.Client, existing []client.Database) error
+
+// withDatabases returns a RunE function that fetches the atomic databases and calls action.
+func (d *databaseCommand) withDatabases(action databaseAction) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		ctx := cmd.Context()
+		return d.withClient(ctx, func(c *client.Client) error {
+			existing, err := d.fetch(ctx, c)
+			if err != nil {
+				return err
+			}
+			if !cmd.Flags().Changed("timeout") {
+				d.timeout = databaseTimeout
+			}
+			return action(ctx, c, existing)
+		})
+	}
 }
 
 // fetch returns the atomic databases. It also detects a node that is unresponsive or too old.
@@ -216,7 +113,7 @@ func (d *databaseCommand) createOne(
 	return d.printResult(database, text)
 }
 
-func (d *databaseCommand) list(databases []client.Database) error {
+func (d *databaseCommand) list(_ context.Context, _ *client.Client, databases []client.Database) error {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "DATABASE\tSTATE\tREDELIVERY\tKEYS")

@@ -346,3 +346,11 @@ func (o *once) Set(text string) error {
 	o.isSet = true
 	return o.Value.Set(text)
 }
+
+// rejectRepetition applies once to the named flags of cmd.
+func rejectRepetition(cmd *cobra.Command, names ...string) {
+	for _, name := range names {
+		flag := cmd.Flags().Lookup(name)
+		flag.Value = &once{Value: flag.Value}
+	}
+}

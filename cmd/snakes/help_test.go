@@ -94,9 +94,9 @@ func TestTheFirstScreenOfHelpHasWhatPeopleNeedFirst(t *testing.T) {
 			t.Errorf("%s is not among the first 24 lines:\n%s", name, screen)
 		}
 	}
-	for path := range everyCommand(t) {
-		if _, name, isCommand := strings.Cut(path, " "); isCommand && strings.Count(help, "\n  "+name+" ") != 1 {
-			t.Errorf("%s is not in the help once", name)
+	for _, cmd := range everyCommand(t)["snakes"].Commands() {
+		if cmd.IsAvailableCommand() && strings.Count(help, "\n  "+cmd.Name()+" ") != 1 {
+			t.Errorf("%s is not in the help once", cmd.Name())
 		}
 	}
 	p := program{getenv: func(string) string { return "" }}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/cmd/snakes/internal/tuning"
@@ -146,9 +147,14 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 	rejectUnknownHelpTopics(root)
 	describeRoot(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
+			if problem := describeSiblingFlag(cmd, e.GetSpecifiedName()); problem != "" {
+				return usageErrorf(cmd, "%s", problem)
+			}
+		}
 		return &usageError{describeFlagError(err), suggestFlag(cmd, err)}
 	})
-	root.SetArgs(protectNegatives(root, p.args))
+	root.SetArgs(protectNegatives(root, moveSubcommandBeforeDashes(root, p.args)))
 	root.SetIn(p.stdin)
 	root.SetOut(p.stdout)
 	root.SetErr(p.stderr)
@@ -249,5 +255,6 @@ const local = "local"
 var (
 	localCommand     = map[string]string{local: ""}
 	localWithFormats = map[string]string{local: "output"}
+	localWithTokens  = map[string]string{local: "token-file yes"}
 	localWithStorage = map[string]string{local: "output cacert timeout"}
 )
