@@ -71,6 +71,8 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
+          # Without XDG_RUNTIME_DIR, skopeo would store its credentials under /run, which the runner cannot write.
+          REGISTRY_AUTH_FILE: ${{ runner.temp }}/registry-auth.json
         run: |
           tag=$GITHUB_REF_NAME
           image=ghcr.io/${GH_REPO,,}

@@ -40,6 +40,7 @@ func made(t *testing.T) string {
 	cluster.TrackSources(t)
 	dir := t.TempDir()
 	must(t, os.CopyFS(filepath.Join(dir, "deploy", "container"), os.DirFS(filepath.Join(root, "deploy", "container"))))
+	must(t, os.WriteFile(filepath.Join(dir, ".dockerignore"), []byte(readSource(t, ".dockerignore")), 0o644))
 	cmd := exec.Command("go", "run", "./deploy/release", "-only", "linux/amd64", "-o", filepath.Join(dir, "dist"))
 	cmd.Dir = root
 	if output, err := cmd.CombinedOutput(); err != nil {

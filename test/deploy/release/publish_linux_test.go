@@ -57,3 +57,12 @@ func TestPublishingCanBeRepeated(t *testing.T) {
 		}
 	}
 }
+
+// The default is in XDG_RUNTIME_DIR, which a runner may lack.
+func TestPublishingGivesSkopeoAFileForItsCredentials(t *testing.T) {
+	workflow := read(t, filepath.Join(root, ".github/workflows/release.yml"))
+	step := workflow[strings.LastIndex(workflow, "- name: "):]
+	if !strings.Contains(step, "skopeo login") || !strings.Contains(step, "REGISTRY_AUTH_FILE: ${{ runner.temp }}/") {
+		t.Errorf("the step does not log in with REGISTRY_AUTH_FILE in the runner's temporary directory:\n%s", step)
+	}
+}
