@@ -3,6 +3,9 @@
 #
 #   kubectl apply --server-side -f deploy/kubernetes/replica-sidecar.yaml
 #
+# If the Helm chart runs the members, adjust --join and the Secret's name, enable the line "#tokens", and set --cluster to the
+# members' SNAKES_CLUSTER. Do not copy these pods into another namespace if --join names the members' namespace.
+#
 # Scale this Deployment freely: replicas never count toward the quorum. Each new pod copies all data before its application
 # starts. The manifest needs Kubernetes 1.29 or later, for sidecar containers.
 apiVersion: apps/v1

@@ -1,4 +1,4 @@
-# The guide to this chart is node/docs/kubernetes.md.
+# The guide to this chart is node/docs/kubernetes.md. The chart rejects unknown values.
 
 image:
   # The image's name, including its registry.
@@ -15,7 +15,7 @@ nameOverride: ""
 # Replaces the whole name of the objects, which is RELEASE-snakes by default. It cannot be changed later.
 fullnameOverride: ""
 # The nodes' --cluster flag. The default is unique to the release and its namespace, so that releases never mix.
-# Set it only to use the volumes of another cluster. It cannot be changed later.
+# Set it only to take over the volumes of a cluster that no longer runs. It cannot be changed later.
 clusterName: ""
 
 # The size of the cluster: 3, 5 or 7, or 1 for development.
@@ -35,11 +35,13 @@ tls:
 
 # Node flags without their leading dashes, such as "backup-to: s3://BUCKET/PREFIX". A repeatable flag takes a list,
 # and null removes a default. The chart itself sets the flags for names, ports, joining and credentials.
+# The flags are listed in node/docs/reference/cli.md.
 flags:
   atomic-db: 0-15
   keys: any
   log-format: json
 # Additional environment variables, such as [{name: AWS_REGION, value: eu-west-1}].
+# Do not set SNAKES_SECRET_FILE here, because the chart's path keeps copies of this namespace from starting.
 extraEnv: []
 # Secrets or ConfigMaps with environment variables, such as [{secretRef: {name: s3-credentials}}].
 extraEnvFrom: []
@@ -48,9 +50,9 @@ extraVolumes: []
 # The mounts of those volumes.
 extraVolumeMounts: []
 
-# Kubernetes does not allow changing these values later. To enlarge the volumes, edit their claims.
+# An upgrade alone cannot change these values. The guide explains how to enlarge the volumes.
 persistence:
-  # The size of each member's volume.
+  # The size of each member's volume. Each key needs an inode, so 10Gi of ext4 hold only 650,000 keys.
   size: 10Gi
   # Empty selects the default storage class.
   storageClass: ""
@@ -78,7 +80,7 @@ serviceAccount:
   annotations: {}
 
 serviceMonitor:
-  # Creates a ServiceMonitor for the Prometheus Operator.
+  # Creates a ServiceMonitor for the Prometheus Operator, with the labels that the supplied alerts and dashboard need.
   enabled: false
   # The labels by which your Prometheus selects ServiceMonitors.
   labels: {}

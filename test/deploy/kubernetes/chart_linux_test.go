@@ -17,25 +17,26 @@ func TestChartOnRealPods(t *testing.T) {
 	// The scenarios mostly wait, so they all run concurrently, whatever the value of -parallel is.
 	var running sync.WaitGroup
 	for name, scenario := range map[string]func(*testing.T, namespace){
-		"lifecycle": testLifecycle,
-		"resizing":  testResizing,
-		"moving":    testMovingFromTheManifest,
-		"single":    testGrowingASingleMember,
+		"lifecycle":  testLifecycle,
+		"resizing":   testResizing,
+		"moving":     testMovingFromTheManifest,
+		"single":     testGrowingASingleMember,
+		"production": testFailuresAndCopies,
 	} {
 		running.Go(func() { t.Run(name, func(t *testing.T) { scenario(t, k.newNamespace(t, name)) }) })
 	}
 	running.Wait()
 }
 
-// testLifecycle takes a release with TLS through an upgrade, a rollback, a reinstall and a lost
-// volume. Its application keeps the first password throughout.
+// testLifecycle takes a release with TLS through an upgrade from the previous chart and image, a
+// rollback, a reinstall and a lost volume. Its application keeps the first password throughout.
 func testLifecycle(t *testing.T, n namespace) {
 	const set, withTLS = "production-snakes", "tls.existingSecret=certificate"
 	n.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ca -keyout ca.key -out ca.crt")
 	n.run(fmt.Sprintf("openssl req -CA ca.crt -CAkey ca.key -newkey rsa:2048 -nodes -subj /CN=snakes -keyout tls.key -out tls.crt "+
 		"-addext basicConstraints=CA:FALSE -addext 'subjectAltName=DNS:%s.%s.svc,DNS:*.%[1]s-nodes.%[2]s.svc'", set, n.name))
 	n.run("kubectl create secret generic certificate --type kubernetes.io/tls --from-file tls.crt,tls.key,ca.crt")
-	n.run(install("production", withTLS+",image.tag=previous"))
+	n.run(strings.Replace(install("production", withTLS+",image.tag=previous"), chart, previousChart, 1))
 	previous := n.awaitCluster(set, 3).Members[0].Version
 	const printSecret = "kubectl get secret " + set + " -o 'jsonpath={.data}'"
 	credentials := n.run(printSecret)
@@ -51,6 +52,7 @@ func testLifecycle(t *testing.T, n namespace) {
 	app.duringPlannedStep("upgrade", func() {
 		n.run(upgrade("production", "image.tag="))
 		checkVersions(t, n.awaitCluster(set, 3), n.version)
+		n.expect(printSecret, credentials)
 	})
 	app.duringPlannedStep("rollback", func() {
 		n.run("helm rollback production")

@@ -25,6 +25,8 @@ const (
 	root     = "../../.."
 	chart    = "deploy/helm/snakes"
 	patience = 5 * time.Minute
+	// previousChart is the chart of the previous release.
+	previousChart = "/srv/previous-chart"
 	// smallRequests lets all releases fit on one small machine.
 	smallRequests = " --set resources.requests.cpu=10m,resources.requests.memory=64Mi "
 )
@@ -43,13 +45,15 @@ type kubernetes struct {
 	version string // the tag of the image that is built from this checkout
 }
 
-// startKubernetes starts a cluster that has the images of this checkout and of the previous release.
+// startKubernetes starts a cluster that has the images and charts of this checkout and of the previous release.
 func startKubernetes(t *testing.T) kubernetes {
 	programs := strings.Fields(`helm kubectl etcd kube-apiserver kube-controller-manager kube-scheduler kubelet
 		kube-proxy coredns containerd containerd-shim-runc-v2 ctr runc`)
 	cluster.NeedPrograms(t, append(programs, "buildah", "catatonit", "nft", "openssl", "/usr/lib/cni/bridge")...)
 	t.Setenv("CGO_ENABLED", "0") // the image has no C library
 	previous, _, err := release.Build(t.Context(), release.Previous().Version, t.TempDir())
+	must(t, err)
+	previousSource, _, err := release.Extract(t.Context(), release.Previous().Version, t.TempDir())
 	must(t, err)
 	deploy := t.TempDir()
 	must(t, os.CopyFS(deploy, os.DirFS(filepath.Join(root, "deploy"))))
@@ -60,6 +64,7 @@ func startKubernetes(t *testing.T) kubernetes {
 	mounts := map[string]string{
 		k.dir:                        k.dir,
 		"/srv/source/deploy":         deploy,
+		previousChart:                filepath.Join(previousSource, chart),
 		"/srv/binaries/previous":     previous,
 		"/srv/binaries/" + k.version: cluster.Binary(t),
 		"/usr/local/sbin/snakes":     cluster.Binary(t),

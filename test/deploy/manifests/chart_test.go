@@ -177,6 +177,32 @@ func TestChartAppliesEveryValue(t *testing.T) {
 	}
 }
 
+func TestChartAddsCertificateNamesToThoseOfTheService(t *testing.T) {
+	const service = "snakes,snakes.default,snakes.default.svc,snakes.default.svc.cluster.local"
+	for values, want := range map[string]string{
+		"":                                    service,
+		",flags.tls-san=null":                 service,
+		",flags.tls-san=a.example":            service + ",a.example",
+		",flags.tls-san={a.example,10.0.0.1}": service + ",a.example,10.0.0.1",
+	} {
+		equal(t, values, render(t, "snakes", "--set=flags.tls-ca-key=/etc/snakes/ca.key"+values).env()["SNAKES_TLS_SAN"], want)
+	}
+}
+
+func TestChartMountsTheSecretFileOnlyForItsOwnNamespace(t *testing.T) {
+	for _, values := range []string{"members=1", "members=3", "existingSecret=own,tls.existingSecret=certificate"} {
+		m := render(t, "snakes", "--namespace=shop", "--set", values)
+		for namespace, want := range map[string]bool{"shop": true, "copy": false} {
+			file := strings.ReplaceAll(m.env()["SNAKES_SECRET_FILE"], "$(CHART_POD_NAMESPACE)", namespace)
+			hasFile := func(mount core.VolumeMount) bool { return mount.MountPath+"/secret.txt" == file }
+			equal(t, values+" in "+namespace, slices.ContainsFunc(m.container().VolumeMounts, hasFile), want)
+		}
+		if join := m.env()["SNAKES_JOIN"]; strings.Contains(join, "shop") {
+			t.Errorf("%s: a copy would join %s", values, join)
+		}
+	}
+}
+
 func TestChartScrapesEachPodOnceWithTheMonitorToken(t *testing.T) {
 	m := render(t, "snakes", "--set=serviceMonitor.enabled=true")
 	endpoint := m.monitor.Spec.Endpoints[0]
@@ -226,6 +252,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		"persistence.size=10GB":      "size",
 		"flags.backup-too=/backups":  "backup-too",
 		"flags.cluster-size=5":       "cluster-size",
+		"flags.secret-file=/secret":  "secret-file",
 		"clusterName=Shop":           "clusterName",
 		"members=2":                  "members",
 		"members=1,surplus=2":        "cannot shrink below 3",

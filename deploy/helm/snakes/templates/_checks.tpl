@@ -14,8 +14,9 @@
 {{- end }}
 
 {{/*
-Rejects a change that would separate a release from its data or its passwords.
-This check and the next need lookup, which returns nothing under Argo CD and "helm template".
+Rejects a change that would separate a release from its data or its passwords, and volumes from another namespace,
+whose nodes would contact the members that they know. This check and the following ones need lookup, which returns
+nothing under Argo CD and "helm template".
 */}}
 {{- define "snakes.checkIdentity" }}
   {{- $name := include "snakes.fullname" . }}
@@ -28,12 +29,18 @@ This check and the next need lookup, which returns nothing under Argo CD and "he
   {{- end }}
   {{- with lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) }}
     {{- $owner := dig "annotations" "snakes/cluster" $.Values.clusterName .metadata }}
-    {{- if not $owner }}
-      {{- fail (printf "This chart did not create the claim %s. Set clusterName to the name of its cluster, which is \"snakes\" for snakes.yaml." .metadata.name) }}
+    {{- $isForeign := and (regexMatch (printf "^%s-[0-9a-f]{8}$" $name) $owner) (ne $owner (include "snakes.defaultClusterName" $)) }}
+    {{- $installedIn := lookup "apps/v1" "StatefulSet" $.Release.Namespace $name | dig "metadata" "annotations" "meta.helm.sh/release-namespace" "" }}
+    {{- $movedTo := dig "annotations" "snakes/moved-to" "" .metadata }}
+    {{- $copies := "Never start copies of the volumes of a cluster that still exists, because they can replace its members. See \"Copying a namespace\" in node/docs/kubernetes.md." }}
+    {{- if and $isForeign (not (has $.Release.Namespace (list $installedIn $movedTo))) }}
+      {{- fail (printf "The claim %s comes from the cluster %s in another namespace. %s" .metadata.name $owner $copies) }}
+    {{- else if not $owner }}
+      {{- fail (printf "This chart did not create the claim %s. Set clusterName to the name of its cluster, which is \"snakes\" for snakes.yaml. %s" .metadata.name $copies) }}
     {{- else if ne $owner (include "snakes.clusterName" $) }}
-      {{- fail (printf "The claim %s belongs to another cluster name, which cannot be changed. Set clusterName=%s." .metadata.name $owner) }}
+      {{- fail (printf "The claim %s belongs to another cluster name, which cannot be changed. Set clusterName=%s. %s" .metadata.name $owner $copies) }}
     {{- else if not (or $.Values.existingSecret (lookup "v1" "Secret" $.Release.Namespace $name)) }}
-      {{- fail (printf "The claim %s exists without the Secret %s, and a new Secret would change all passwords. Set existingSecret, or delete the claims to start without data." .metadata.name $name) }}
+      {{- fail (printf "The claim %s exists without the Secret %s, and a new Secret would change all passwords. Restore it with \"helm rollback\" to the current revision, set existingSecret, or delete the claims to start without data." .metadata.name $name) }}
     {{- end }}
   {{- end }}
 {{- end }}
@@ -63,5 +70,35 @@ smaller --cluster-size, and the remaining pods may be a bare majority, so none o
     {{- else if or (lt $settled $running) (lt (dig "status" "observedGeneration" 0 $set) $set.metadata.generation) }}
       {{- fail (printf "Removing pods now could stop the cluster. Wait until all %d pods are updated and have been ready for 35 seconds, and try again." $running) }}
     {{- end }}
+  {{- end }}
+{{- end }}
+
+{{/* Prints the pods of the installed StatefulSet that are missing, stopping or not ready. */}}
+{{- define "snakes.downPods" }}
+  {{- $name := include "snakes.fullname" . }}
+  {{- range $i := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int | until }}
+    {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $i) }}
+    {{- $isReady := false }}
+    {{- range dig "status" "conditions" list $pod }}
+      {{- $isReady = or $isReady (and (eq .type "Ready") (eq .status "True")) }}
+    {{- end }}
+    {{- if or (not $isReady) (dig "metadata" "deletionTimestamp" "" $pod) }} {{ $name }}-{{ $i }}{{ end }}
+  {{- end }}
+{{- end }}
+
+{{/*
+Rejects a rollout that would restart a pod that the majority needs. Kubernetes starts with the last pod, even while
+others are down, and continues only when that pod is ready. A rollout is therefore safe if the last pod is down itself.
+*/}}
+{{- define "snakes.checkRollout" }}
+  {{- $name := include "snakes.fullname" . }}
+  {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- $down := include "snakes.downPods" . | splitList " " | compact }}
+  {{- $last := printf "%s-%d" $name (sub (dig "spec" "replicas" 0 $set) 1) }}
+  {{- $tolerated := div (dig "metadata" "annotations" "snakes/members" 0 $set) 2 }}
+  {{- $changesPods := ne (dig "metadata" "annotations" "snakes/pod-checksum" "" $set) (include "snakes.pod" . | sha256sum) }}
+  {{- $isRolling := ne (dig "spec" "updateStrategy" "type" "" $set) "OnDelete" }}
+  {{- if and $changesPods $isRolling $down (ge (len $down) $tolerated) (not (has $last $down)) }}
+    {{- fail (printf "Restarting %s would stop the cluster, because these pods are not ready: %s. Wait until they are. If this change repairs them, follow \"When pods are down\" in node/docs/kubernetes.md." $last (join ", " $down)) }}
   {{- end }}
 {{- end }}

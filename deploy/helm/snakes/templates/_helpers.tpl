@@ -10,10 +10,13 @@
 {{- end }}
 
 {{/* The volumes store this name, so its derivation must never change. */}}
-{{- define "snakes.clusterName" -}}
+{{- define "snakes.defaultClusterName" -}}
 {{- $name := include "snakes.fullname" . }}
-{{- $hash := printf "%s/%s" .Release.Namespace $name | sha256sum | trunc 8 }}
-{{- .Values.clusterName | default (printf "%s-%s" $name $hash) }}
+{{- printf "%s-%s" $name (printf "%s/%s" .Release.Namespace $name | sha256sum | trunc 8) }}
+{{- end }}
+
+{{- define "snakes.clusterName" -}}
+{{ .Values.clusterName | default (include "snakes.defaultClusterName" .) }}
 {{- end }}
 
 {{- define "snakes.host" -}}

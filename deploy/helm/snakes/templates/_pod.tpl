@@ -1,9 +1,11 @@
 {{/* The node flags are variables, so that the preStop hook and "kubectl exec" find the token and the certificate. */}}
 {{- define "snakes.env" -}}
 {{- $name := include "snakes.fullname" . }}
-{{- $nodes := printf "%s-nodes.%s.svc" $name .Release.Namespace }}
+{{- $nodes := printf "%s-nodes.$(CHART_POD_NAMESPACE).svc" $name }}
+{{- $given := .Values.flags }}
 {{- $flags := dict "cluster" (include "snakes.clusterName" .) }}
-{{- $_ := set $flags "secret-file" "/etc/snakes/secret.txt" }}
+{{- /* This file exists only in the release's namespace. A copy of the pod exits before it can contact the original. */}}
+{{- $_ := set $flags "secret-file" "/etc/snakes-namespace-copy-guard/$(CHART_POD_NAMESPACE)/secret.txt" }}
 {{- $_ := set $flags "token-file" "/etc/snakes/tokens.txt" }}
 {{- if gt (int .Values.members) 1 }}
   {{- $_ := set $flags "join" $nodes }}
@@ -16,14 +18,21 @@
   {{- $_ := set $flags "tls-key" "/etc/snakes-tls/tls.key" }}
 {{- else if get .Values.flags "tls-ca-key" }}
   {{- $host := include "snakes.host" . }}
-  {{- $_ := set $flags "tls-san" (list $name (trimSuffix ".svc" $host) $host (printf "%s.cluster.local" $host)) }}
+  {{- $names := list $name (trimSuffix ".svc" $host) $host (printf "%s.cluster.local" $host) }}
+  {{- $_ := set $flags "tls-san" (get $given "tls-san" | join "," | append $names | compact) }}
+  {{- $given = omit $given "tls-san" }}
 {{- end -}}
 - name: SNAKES_NAME
   valueFrom:
     fieldRef:
       apiVersion: v1
       fieldPath: metadata.name
-{{- range $flag, $value := mergeOverwrite $flags .Values.flags }}
+- name: CHART_POD_NAMESPACE
+  valueFrom:
+    fieldRef:
+      apiVersion: v1
+      fieldPath: metadata.namespace
+{{- range $flag, $value := mergeOverwrite $flags $given }}
 {{- if not (kindIs "invalid" $value) }}
 - name: SNAKES_{{ $flag | upper | replace "-" "_" }}
   {{- /* Helm reads numbers as floats, and would print large ones with an exponent. */}}
@@ -136,6 +145,9 @@ spec:
           mountPath: /var/lib/snakes
         - name: credentials
           mountPath: /etc/snakes
+          readOnly: true
+        - name: credentials
+          mountPath: /etc/snakes-namespace-copy-guard/{{ .Release.Namespace }}
           readOnly: true
         {{- if .Values.tls.existingSecret }}
         - name: tls

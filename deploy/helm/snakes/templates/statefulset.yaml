@@ -1,6 +1,7 @@
 {{- include "snakes.checkValues" . }}
 {{- include "snakes.checkIdentity" . }}
-{{- include "snakes.checkSize" . -}}
+{{- include "snakes.checkSize" . }}
+{{- include "snakes.checkRollout" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
