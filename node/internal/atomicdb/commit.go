@@ -172,6 +172,9 @@ func (l *lane) adopt(r *round, began context.Context) {
 		it.isDirty = false
 		it.growth = 0
 		l.cache.measure(it)
+		if !it.Exists {
+			l.cache.visits += visitsPerItem
+		}
 	}
 	if r.pass.next.Floor == r.base.Floor {
 		l.cache.validFor = l.committed.id()

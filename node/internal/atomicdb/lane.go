@@ -194,7 +194,7 @@ func (l *lane) run() {
 			continue
 		}
 		l.cache.tx = nil
-		l.cache.evict(l.cfg.CacheBytes)
+		l.trimCache()
 		limit := time.Since(began)
 		l.forwarding.lastRound = limit
 		if !l.competition.isServingOthers() { // the clients of other nodes need longer to return
@@ -228,7 +228,8 @@ func (l *lane) awaitWork() bool {
 		l.checkWaitedKeys(isTicked)
 		due := l.writeBacks.poll()
 		if isTicked {
-			l.cache.evict(l.cfg.CacheBytes)
+			l.cache.visits += visitsPerTick
+			l.trimCache()
 			l.forwarding.peeked = nil // it may be large
 		}
 		select {

@@ -304,6 +304,7 @@ func (tx *Tx) Watch(key string) Watch {
 	it := tx.load(key)
 	r := tx.round
 	w := Watch{key: key, exists: exists, stamp: it.stamp, asOf: max(r.base.stamp, it.stamp)}
+	it.watchedUntil = r.began.Add(watchTime).UnixMilli() // its stamp reveals a deletion even without the tombstone
 	if it.isHidden { // otherwise the sweep's tombstone would look like a client's write
 		tx.write(it, Value{})
 	}
