@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sleep"
-	"github.com/protocol7/snakes/replication"
 )
 
 const (
@@ -62,6 +60,7 @@ type maintainer struct {
 
 	sweep      *sweep // in progress, or nil
 	searchedAt time.Time
+	backlog    expiryBacklog
 }
 
 func (m *maintainer) run(ctx context.Context) {
@@ -80,6 +79,8 @@ func (m *maintainer) run(ctx context.Context) {
 			pause = takeoverTime
 		case err != nil: // clients and the status report an unavailable cluster
 			pause = takeoverTime / 2
+		case hasMore && m.backlog.growth > 0:
+			pause = 0
 		case hasMore:
 			pause = min(time.Since(began), tickInterval) // leaves half of the time to clients
 		case m.canSleep():
@@ -174,36 +175,6 @@ func (m *maintainer) trim(ctx context.Context, idle *head) error {
 		tx.changesHead = len(tx.base.entries) > 0
 		return nil
 	})
-}
-
-// expire deletes a batch of expired values.
-func (m *maintainer) expire(ctx context.Context, now replication.Instant) (hasMore bool, _ error) {
-	l := m.lane
-	by, _ := l.cfg.Replica.ClusterTime()
-	var keys []string
-	size := int64(0)
-	for key, meta := range l.cfg.Replica.Store.ScanExpiring(by.UnixMilli()) {
-		isCandidate := strings.HasPrefix(key, l.prefix) && m.head.isVisible(meta) && m.head.entries[key] == nil
-		if !isCandidate || !now.CanExpire(meta.Ends) {
-			continue
-		}
-		size += meta.Size
-		hasMore = len(keys) == sweepBatch || len(keys) > 0 && size > maxHeadBytes
-		if hasMore {
-			break
-		}
-		keys = append(keys, key)
-	}
-	if len(keys) == 0 || m.head.State != Ready {
-		return false, nil
-	}
-	t := &Transaction{hasWaited: true, Keys: KeyList(keys), Run: func(tx *Tx) error {
-		for _, key := range keys {
-			tx.GetToReplace(key) // deletes the value if it has expired
-		}
-		return nil
-	}}
-	return hasMore, m.engine.do(ctx, l.number, t)
 }
 
 // continueSweep removes a batch of flushed records or unused pages.
