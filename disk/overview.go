@@ -121,3 +121,14 @@ func (s *Store) Range(span replication.Span) (replication.RangeResult, error) {
 	}
 	return found, nil
 }
+
+// RangeValues is like [Store.Range] for a span with All, but skips tombstones at almost no cost. To bound the time
+// for which it blocks writes, it may return fewer than span.Limit entries, the last of which is then a tombstone. It
+// fails with replication.ErrDamaged if a record in the range may be corrupt.
+func (s *Store) RangeValues(span replication.Span) (replication.RangeResult, error) {
+	found, known := s.index.RangeValues(span)
+	if !known {
+		return replication.RangeResult{}, fmt.Errorf("%w: the range may have a corrupt record", replication.ErrDamaged)
+	}
+	return found, nil
+}

@@ -19,6 +19,7 @@ func (n *Node) createDatabases() error {
 		Coordinator:      n.replication,
 		Replica:          n.replication.Replica,
 		State:            n.store,
+		RangeValues:      n.store.RangeValues,
 		CacheBytes:       n.budget.AtomicDatabases / 2,
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,

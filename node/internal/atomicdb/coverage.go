@@ -46,6 +46,16 @@ func (c *coverage) covers(key string) bool {
 	return c != nil && c.holds && c.lacking[key] == 0 && c.head.entries[key] == nil
 }
 
+// coversSpan is like covers for all keys of span that have no entry.
+func (c *coverage) coversSpan(span replication.Span) bool {
+	for key, stamp := range c.lacking {
+		if isInSpan(key, span) && !c.hasArrived(key, stamp) {
+			return false
+		}
+	}
+	return c.holds
+}
+
 // adopt extends the proof by a round that has succeeded, and starts a catch-up if it needs one.
 func (c *coverage) adopt(base, committed *head) {
 	isContinued := base == c.head // while nodes take turns, each catch-up would be wasted

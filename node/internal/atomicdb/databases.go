@@ -49,6 +49,8 @@ type Config struct {
 	Replica *replication.Replica
 	// State stores a pending recovery.
 	State replication.State
+	// RangeValues is disk.Store.RangeValues for the local records.
+	RangeValues func(replication.Span) (replication.RangeResult, error)
 	// CacheBytes limits the values and pages that all lanes keep between rounds. WorkBytes is the memory for
 	// large transactions.
 	CacheBytes, WorkBytes int64

@@ -33,6 +33,7 @@
 //     to it in batches, and a mark in the head shows that a batch has written. Any node can still commit at any
 //     time, so safety does not depend on who the owner is (forward.go, owner.go, takeover.go). A busy member is the
 //     owner even without a rival, so that rare and distant writers need no round (forwardplan.go, distant.go).
+//   - A page of a listing comes from the index of a node with coverage, which may be the owner (scan.go, ownerlist.go).
 //   - An entry that changes only an expiry time may omit its value (omit.go).
 //   - A transaction whose file is slow to arrive has a miss. It waits outside the lane, and runs again (prefetch.go).
 //     With many such files, it gets a preload, after which it deletes them without reading (preload.go, delete.go).
@@ -107,6 +108,8 @@
 //   - A13: a round skips step 2 only for keys of which this node has every write-back that has left the heads.
 //   - A14: a direct read uses a committed head, and no later head that was committed before the read began has
 //     changed its keys.
+//   - A15: a page that one node lists combines the entries of a head, which a majority has confirmed after the request
+//     began, with records that include every write-back that has left the heads up to that one.
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //

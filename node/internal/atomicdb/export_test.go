@@ -1,6 +1,10 @@
 package atomicdb
 
-import "context"
+import (
+	"context"
+
+	"github.com/protocol7/snakes/replication"
+)
 
 // These methods let the model plant bugs in a round.
 
@@ -114,4 +118,31 @@ func (e *Engine) SwapAfterFailedRound(key, committed, discarded string) string {
 	})
 	u.CanForward()
 	return string(u.next.Value)
+}
+
+// IsListing reports whether a forwarded message requests a page from the owner.
+func IsListing(message []byte) bool {
+	t, _, _, _ := decodeBatch(message)
+	return t.deadline == listingDeadline
+}
+
+// ListByMajority is List without coverage.
+func (r Router) ListByMajority(ctx context.Context, span replication.Span) (replication.Listing, error) {
+	page, _, err := r.list(ctx, span, replication.LevelQuorum, r.Backend.List)
+	return page, err
+}
+
+// ListWithoutEntries lists a covered page from the records alone.
+func (e *Engine) ListWithoutEntries(span replication.Span) (replication.Listing, bool) {
+	s, _ := e.beginScan(context.Background(), NumberOf(span.Prefix), span, false)
+	if s.isCovered {
+		s.head = s.head.successor(1, 1)
+	}
+	return s.listCovered()
+}
+
+// ListUnconfirmed lists a page on the last head of the lane, as if that were current and covered.
+func (e *Engine) ListUnconfirmed(span replication.Span) (replication.Listing, bool) {
+	h := e.lane(NumberOf(span.Prefix)).direct.committed.Load()
+	return scan{cfg: e.cfg, span: span, head: h, isCovered: h != nil}.listCovered()
 }

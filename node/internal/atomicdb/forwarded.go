@@ -60,6 +60,9 @@ func (e *Engine) HandleForwarded(message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if t.deadline == listingDeadline {
+		return e.listForPeer(t.number, stages[0][0].request)
+	}
 	view := e.cfg.Replica.Members.View()
 	timeLeft := t.timeLeft(e.cfg.Replica)
 	if timeLeft < minTimeLeft || !view.Synced || !e.store.HasHead(t.number) {

@@ -29,6 +29,9 @@ func TestModelWithResidentClients(t *testing.T) {
 		{"five members, slow by turns", withFiveMembers(runSlowByTurns), "forwarded runs"},
 		{"five members, one dead and one slow", withFiveMembers(runDeadAndSlow), "forwarded runs"},
 		{"slow by turns with a replica", withReplica(runSlowByTurns), "forwarded runs"},
+		{"scans under faults", runScansUnderFaults, "pages from the owner"},
+		{"scans under faults with a replica", withReplica(runScansUnderFaults), "pages from the owner"},
+		{"scans with a replica and an old release", withReplica(withOldRelease(runScansForLong)), "declined pages"},
 		{"forwarding under faults", runCompetingUnderFaults, "forwarded runs"},
 	})
 }
@@ -57,6 +60,26 @@ func runReadersUnderFaults(w *world) {
 	w.window.Store(8)
 	w.isReader = func(p *process) bool { return p != w.home() && w.draw(50) > 0 }
 	runCompetingUnderFaults(w)
+}
+
+func runScansUnderFaults(w *world) {
+	checkScans(w, func(write, scan func()) {
+		burst := func() {
+			for range 20 {
+				write()
+			}
+		}
+		w.underFaults(burst, burst, burst, scan, scan, scan)
+	})
+}
+
+func runScansForLong(w *world) { scanBesideFailingOwners(w, 20*time.Second) }
+
+func withOldRelease(scenario func(*world)) func(*world) {
+	return func(w *world) {
+		w.all()[w.draw(3)].isOldRelease.Store(true)
+		scenario(w)
+	}
 }
 
 func withFiveMembers(scenario func(*world)) func(*world) {
@@ -117,6 +140,11 @@ var plantedBugs = []struct {
 	{unconfirmedKeys, runMissedHeads, notSerializable},
 	{ignoredSuccessor, runLateHead, notSerializable},
 	{uncommittedHead, runUncommittedHead, notSerializable},
+	{ignoredEntries, runScans, wrongScan},
+	{unconfirmedScan, runScansUnderFaults, wrongScan},
+	{ignoredGap, runScanWithoutWriteBack, wrongScan},
+	{ignoredLacking, runScanWithoutWriteBack, wrongScan},
+	{noCatchUp, runScanWithoutWriteBack, wrongScan},
 	{stampFromClock, runCorrectedClock, wrongStamp},
 	{noHold, runQueue, lostJob},
 }

@@ -82,6 +82,8 @@ func runModel(t *testing.T, runs int) {
 		{"late records", runLateRecords, "direct reads"},
 		{"late flush", runLateFlush, "direct reads"},
 		{"replaced head", runReplacedHead, "direct reads"},
+		{"scans", runScans, "pages from the owner"},
+		{"scan without a write-back", runScanWithoutWriteBack, "covered pages"},
 		{"slow by turns", runSlowByTurns, "forwarded runs"},
 		{"one dead and one slow", runDeadAndSlow, "transactions"},
 		{"fast clocks", runFastClocks, "transactions"},

@@ -67,6 +67,9 @@ func (p *process) forward(ctx context.Context, id string, message []byte) ([]byt
 			to.pause()
 			w.delayBatch()
 			defer w.delayBatch()
+			if atomicdb.IsListing(message) {
+				return to.handleListing(message)
+			}
 			return to.databases.Engine.HandleForwarded(message)
 		})
 	}

@@ -34,6 +34,8 @@ type machine struct {
 	skew      atomic.Int64
 	isReplica bool
 	distance  atomic.Int64 // from a majority
+	// isOldRelease makes the node list keys, and respond to the listings of others, like release 1.10.0.
+	isOldRelease atomic.Bool
 }
 
 func (m *machine) now() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
@@ -94,6 +96,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 	}))
 	p.databases = atomicdb.New(atomicdb.Config{
 		Coordinator: coordinator{p}, Replica: p.Replica, State: v, CacheBytes: int64(w.draw(3)) << 12, MaxValue: 1 << 20,
+		RangeValues:      v.rangeValues,
 		MayOmit:          func(int, int) bool { return true },
 		CheckFeature:     func(membership.Feature) error { return nil },
 		HasNotifications: func(string) bool { return false },

@@ -31,6 +31,7 @@ const (
 	notSerializable anomaly = "not strictly serializable"
 	leftover        anomaly = "wrong records remain"
 	wrongExpiry     anomaly = "wrong expiry"
+	wrongScan       anomaly = "wrong scan"
 	wrongStamp      anomaly = "wrong stamp"
 	lateWrite       anomaly = "late abandoned write"
 	lostJob         anomaly = "lost job"

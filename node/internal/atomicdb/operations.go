@@ -18,6 +18,7 @@ const (
 	opPutBack                      // key, elements, expiry time, stamp of the pop
 	opSwap                         // see routerforward.go
 	opGetHead                      // returns the base of the owner's round as a record
+	opList                         // see ownerlist.go
 )
 
 func appendOperation(b []byte, op operation) []byte { return fields.AppendNumbers(b, 0, uint64(op)) }

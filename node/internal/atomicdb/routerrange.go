@@ -93,6 +93,11 @@ func (r Router) list(
 		return replication.Listing{}, receipt{}, asRead(err)
 	}
 	page, result, err := f(ctx, s, l)
+	return withoutHidden(page, heads), result, err
+}
+
+// withoutHidden removes the records that the databases with the given heads hide.
+func withoutHidden(page replication.Listing, heads map[int]*head) replication.Listing {
 	page.Keys = slices.DeleteFunc(page.Keys, func(e replication.Entry) bool {
 		h := heads[NumberOf(e.Key)]
 		if h != nil && h.State == Ready {
@@ -100,11 +105,30 @@ func (r Router) list(
 		}
 		return h != nil && e.Version.IsWriteBack()
 	})
-	return page, result, err
+	return page
 }
 
-// List implements access.Backend.
+// List implements access.Backend. Within an atomic database, it prefers the index of one node (A15).
 func (r Router) List(ctx context.Context, span replication.Span, l level) (replication.Listing, receipt, error) {
+	number := NumberOf(span.Prefix)
+	if number == None || !l.AcceptsMajority() || span.Valid() != nil || !r.Databases.Store.HasHead(number) {
+		return r.list(ctx, span, l, r.Backend.List)
+	}
+	e := r.Databases.Engine
+	if page, result, ok := e.listAtOwner(ctx, number, span); ok {
+		return page, result, nil
+	}
+	scan, err := e.beginScan(ctx, number, span, true)
+	if err != nil {
+		return replication.Listing{}, receipt{}, asRead(err)
+	}
+	if page, ok := scan.listCovered(); ok {
+		return page, scan.receipt, nil
+	}
+	if !scan.isCovered { // the entries have just been written back
+		page, result, err := r.Backend.List(ctx, span, l)
+		return withoutHidden(page, map[int]*head{number: scan.head}), result, err
+	}
 	return r.list(ctx, span, l, r.Backend.List)
 }
 

@@ -77,6 +77,7 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 		node.Replica.Time.SetAgreed()
 		n.d = New(Config{
 			Coordinator: n, Replica: node.Replica, State: soleMember{}, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
+			RangeValues:      node.Replica.Store.Range,
 			MayOmit:          func(_, size int) bool { return size >= 8 },
 			CheckFeature:     func(membership.Feature) error { return nil },
 			Distance:         func(string) time.Duration { return 0 },

@@ -304,7 +304,9 @@ func (tx *Tx) Watch(key string) Watch {
 	it := tx.load(key)
 	r := tx.round
 	w := Watch{key: key, exists: exists, stamp: it.stamp, asOf: max(r.base.stamp, it.stamp)}
-	it.watchedUntil = r.began.Add(watchTime).UnixMilli() // its stamp reveals a deletion even without the tombstone
+	// The stamp of the item reveals a later deletion even after the tombstone has been purged.
+	it.watchedUntil = r.began.Add(watchTime).UnixMilli()
+
 	if it.isHidden { // otherwise the sweep's tombstone would look like a client's write
 		tx.write(it, Value{})
 	}

@@ -17,6 +17,8 @@ type Span struct {
 	// All includes the store's internal keys, which are otherwise included only if Prefix starts
 	// with InternalPrefix. It applies to the local store and is not sent to other nodes.
 	All bool
+	// KeysOnly is a hint that the caller uses no metadata, which a listing may then omit. It is not sent either.
+	KeysOnly bool
 }
 
 // Skips reports whether key is an internal key that s excludes. If so, s excludes all keys up to
