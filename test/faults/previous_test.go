@@ -43,6 +43,11 @@ func TestStoredTokensUnderFaultsBesideAnOldNode(t *testing.T) {
 	testStoredTokens(t, buildPrevious(t))
 }
 
+func TestScansBesideThePreviousReleaseAreComplete(t *testing.T) {
+	t.Parallel()
+	testScans(t, buildPrevious(t))
+}
+
 // buildPrevious returns the binary of the previous release.
 func buildPrevious(t *testing.T) string {
 	binary, _, err := release.Build(t.Context(), release.Previous().Version, t.TempDir())

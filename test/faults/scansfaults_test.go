@@ -1,0 +1,10 @@
+//go:build e2e
+
+package faults
+
+import "testing"
+
+func TestScansAreCompleteWhileOwnersFail(t *testing.T) {
+	t.Parallel()
+	testScans(t, "")
+}
