@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"crypto/sha1"
 	"fmt"
 	"math/rand/v2"
@@ -37,6 +38,8 @@ type appWorkload struct {
 	// operations is how many operations one call of run counts as, or 0 for one.
 	operations int
 	run        func(c *appClient) error
+	// beside, unless nil, runs during each round until its context is done.
+	beside func(context.Context) error
 	// members is a collection that the workload needs. The zero value means none.
 	members appCollection
 	// groupKey is a stream with a consumer group that the workload needs. Empty means none.
@@ -88,7 +91,7 @@ func planAppWorkloads() []appWorkload {
 		{name: "GETEX of a 100 KB session", goal: 0.4, data: largeSessions, run: renew(largeSessions)},
 		{
 			name: "SCAN MATCH over 20,000 keys", goal: 0.5, data: scanned,
-			connections: 1, operations: scanned.count, run: scanAll(scanned),
+			connections: 1, operations: scanned.count, run: scanAll(scanned, "MATCH", scanned.prefix+"*"),
 		},
 	}
 }
@@ -148,12 +151,12 @@ func lockAndRelease() func(*appClient) error {
 	}
 }
 
-func scanAll(d appData) func(*appClient) error {
+func scanAll(d appData, options ...string) func(*appClient) error {
 	return func(c *appClient) error {
 		cursor := "0"
 		found := 0
 		for {
-			r, err := c.add("SCAN", cursor, "MATCH", d.prefix+"*").roundTrip()
+			r, err := c.add(append([]string{"SCAN", cursor}, options...)...).roundTrip()
 			if err != nil {
 				return err
 			}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // appSample is the result of an application workload on one system.
@@ -47,31 +49,45 @@ type appOutcome struct {
 }
 
 // measureApps runs the chosen application workloads on snakes, Valkey and the other build, in
-// turns.
-func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) ([]appOutcome, error) {
+// turns. With -churn, it runs them again afterwards.
+func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) (fresh, churned []appOutcome, _ error) {
 	workloads := slices.Concat(planAppWorkloads(), planCollections(), planStreams())
 	workloads = slices.DeleteFunc(workloads, func(w appWorkload) bool { return !b.chosen.MatchString(w.name) })
 	if len(workloads) == 0 && !slices.Contains(b.parts, "work") {
-		return nil, fmt.Errorf("-work %s matches no workload", b.only)
+		return nil, nil, fmt.Errorf("-work %s matches no workload", b.only)
 	} else if len(workloads) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	dir := filepath.Join(b.dir, "apps")
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	running, stop, err := b.startRedisSystems(ctx, binary, dir, rivals)
 	defer stop()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for i := 0; b.atomic && i < len(running); i++ {
 		if err := running[i].createAtomic(ctx, binary, "0"); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	var outcomes []appOutcome
 	stored := make(map[any]bool)
+	fresh, err = b.runApps(ctx, binary, running, workloads, stored)
+	if err != nil || b.churnTime == 0 {
+		return fresh, nil, err
+	}
+	if err := b.churn(ctx, binary, running); err != nil {
+		return fresh, nil, err
+	}
+	churned, err = b.runApps(ctx, binary, running, workloads, stored)
+	return fresh, churned, err
+}
+
+// runApps runs each workload on the systems that support it. stored has the data that they already have.
+func (b *bench) runApps(
+	ctx context.Context, binary string, running []*system, workloads []appWorkload, stored map[any]bool,
+) (outcomes []appOutcome, err error) {
 	for _, w := range workloads {
 		o := appOutcome{w, make(map[string]*appSample)}
 		able := slices.DeleteFunc(slices.Clone(running), func(s *system) bool { return s.isTooOldFor(ctx, w) })
@@ -80,7 +96,7 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 			if w.isAtomic {
 				err = errors.Join(err, s.createAtomic(ctx, binary, atomicDatabase))
 			}
-			if w.groupKey != "" {
+			if w.groupKey != "" && !stored[w.groupKey] {
 				err = errors.Join(err, createGroup(ctx, s, w))
 			}
 			if !stored[w.data] {
@@ -92,6 +108,7 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 		}
 		stored[w.data] = true
 		stored[w.members] = true
+		stored[w.groupKey] = true
 		for range b.rounds {
 			for _, s := range able {
 				if err == nil {
@@ -160,14 +177,20 @@ func (b *bench) runAppRound(ctx context.Context, s *system, w appWorkload, sampl
 		defer c.conn.Close()
 		clients = append(clients, c)
 	}
+	besideCtx, stopBeside := context.WithCancel(ctx)
+	var beside errgroup.Group
+	if w.beside != nil {
+		beside.Go(func() error { return w.beside(besideCtx) })
+	}
 	_, warmupErr := driveApp(ctx, clients, w, b.warmup)
 	before, usageErr := s.readUsage()
 	began := time.Now()
 	calls, err := driveApp(ctx, clients, w, b.duration)
 	took := time.Since(began)
 	after, afterErr := s.readUsage()
+	stopBeside()
 	memory, memoryErr := s.largestMemory()
-	if err := cmp.Or(warmupErr, err, usageErr, afterErr, memoryErr); err != nil {
+	if err := cmp.Or(warmupErr, err, beside.Wait(), usageErr, afterErr, memoryErr); err != nil {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
 	operations := len(calls) * max(1, w.operations)

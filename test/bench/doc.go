@@ -40,6 +40,9 @@
 //     session renewals and collections, and those of an atomic database, including streams and consumer groups.
 //     One client drives snakes, Valkey and the other build, in turns. -work
 //     selects among these workloads too. With -atomic, all of them run in an atomic database.
+//     With -churn 10m, they run again after ten minutes of short-lived keys, and should keep 0.9 of their rates.
+//   - scans: the CPU time of SCAN and KEYS in an atomic database, also beside writers and tombstones, if -parts
+//     names it.
 //   - pubsub: the rate and latency of messages on snakes and Valkey, the memory of 10,000 idle
 //     subscribers, and the effect of keyspace notifications on writes. -work selects among these
 //     too. It needs a limit of more than 10,000 open files.

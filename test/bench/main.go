@@ -66,6 +66,8 @@ type settings struct {
 	duration, warmup, fillTime         time.Duration
 	idleTime, soakTime                 time.Duration
 	rounds, keys, many                 int
+	scannedKeys                        int
+	churnTime                          time.Duration
 	pause                              uint
 	parent, out, binary                string
 	other, valkey, etcd                string
@@ -91,7 +93,7 @@ const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 const minDuration = 100 * time.Millisecond
 
 var allParts = []string{
-	"floor", "work", "apps", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
+	"floor", "work", "apps", "scans", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
 	"queues", "soak", "sustained", "files", "disks", "crowds", "regions",
 }
 
@@ -124,6 +126,8 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 		"`valkey-server` 7.2 or later to compare with, a path or a name on PATH; empty: none")
 	f.StringVar(&s.etcd, "etcd", "etcd", "`etcd` to compare with, a path or a name on PATH; empty: none")
 	f.DurationVar(&s.soakTime, "soak", 30*time.Minute, `duration of the part "soak"`)
+	f.DurationVar(&s.churnTime, "churn", 0, `repeat the part "apps" after creating short-lived keys for this long`)
+	f.IntVar(&s.scannedKeys, "scanned", 100_000, `number of keys in the part "scans"`)
 	f.BoolVar(&s.secret, "secret", true, "also measure a cluster with a secret")
 	f.BoolVar(&s.atomic, "atomic", false, `make database 0 atomic in the part "apps"; -other must be 1.5.0 or later`)
 	f.BoolVar(&s.keep, "keep", false, "keep the data and logs of the servers")
@@ -256,6 +260,9 @@ func (b *bench) checkSettings(rest []string) (err error) {
 			return fmt.Errorf("-%s %v is less than %v", name, d, minDuration)
 		}
 	}
+	if b.scannedKeys < 1 || b.churnTime < 0 {
+		return errors.New("-scanned must be at least 1, and -churn must not be negative")
+	}
 	if b.rounds < 1 || b.keys < 1 || b.keys > load.MaxKeys || b.many <= fewKeys || b.many > load.MaxKeys {
 		return fmt.Errorf("-rounds and -keys must be at least 1, and -many more than %d", fewKeys)
 	}
@@ -286,7 +293,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	}
 	compares := func(part string) bool {
 		withRivals := []string{
-			"work", "apps", "pubsub", "latency", "pipelines", "failures", "copies", "queues", "disks", "crowds",
+			"work", "apps", "scans", "pubsub", "latency", "pipelines", "failures", "copies", "queues", "disks",
+			"crowds",
 		}
 		return slices.Contains(withRivals, part)
 	}
@@ -316,7 +324,10 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 		case "work":
 			r.outcomes, err = b.measureWorkloads(ctx, binary, r.rivals)
 		case "apps":
-			r.apps, err = b.measureApps(ctx, binary, r.rivals)
+			r.apps, r.churned, err = b.measureApps(ctx, binary, r.rivals)
+		case "scans":
+			r.scannedKeys = b.scannedKeys
+			r.scans, err = b.measureScans(ctx, binary, r.rivals)
 		case "pubsub":
 			r.pubSub, err = b.measurePubSub(ctx, binary, r.rivals)
 		case "latency":

@@ -20,7 +20,9 @@ type report struct {
 	took             time.Duration
 	floor            floor
 	outcomes         []outcome
-	apps             []appOutcome
+	apps, churned    []appOutcome
+	scans            *table
+	scannedKeys      int
 	pubSub           *pubSubOutcome
 	queues, soak     *table
 	sustained, files *table
@@ -69,6 +71,12 @@ func (r *report) Markdown() string {
 	}
 	if len(r.apps) > 0 {
 		section("Applications", appText, r.appTable())
+	}
+	if len(r.churned) > 0 {
+		section("Applications after churn", churnText, r.churnTable())
+	}
+	if r.scans != nil {
+		section("Scans", fmt.Sprintf(scansText, formatCount(float64(r.scannedKeys))), r.scans)
 	}
 	if o := r.pubSub; o != nil {
 		section("Pub/sub", pubSubText, nil)
