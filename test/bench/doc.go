@@ -43,6 +43,7 @@
 //     With -churn 10m, they run again after ten minutes of short-lived keys, and should keep 0.9 of their rates.
 //   - scans: the CPU time of SCAN and KEYS in an atomic database, also beside writers and tombstones, if -parts
 //     names it.
+//   - expiry: the rate of keys that live for a second, and the latency beside a mass expiry, if -parts names it.
 //   - pubsub: the rate and latency of messages on snakes and Valkey, the memory of 10,000 idle
 //     subscribers, and the effect of keyspace notifications on writes. -work selects among these
 //     too. It needs a limit of more than 10,000 open files.

@@ -93,7 +93,7 @@ const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 const minDuration = 100 * time.Millisecond
 
 var allParts = []string{
-	"floor", "work", "apps", "scans", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
+	"floor", "work", "apps", "scans", "expiry", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
 	"queues", "soak", "sustained", "files", "disks", "crowds", "regions",
 }
 
@@ -111,7 +111,8 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.DurationVar(&s.duration, "duration", 3*time.Second, "duration of each round of a workload")
 	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
 	f.IntVar(&s.rounds, "rounds", 3, "rounds per system for the main workloads and those that -work selects")
-	f.IntVar(&s.keys, "keys", 30_000, `number of keys in the parts "work" and "disks", and their maximum in "latency"`)
+	f.IntVar(&s.keys, "keys", 30_000,
+		`number of keys in the parts "work", "expiry" and "disks", and their maximum in "latency"`)
 	f.IntVar(&s.many, "many", 1_000_000, `number of keys in the parts "keys", "sustained" and "files"`)
 	f.DurationVar(&s.fillTime, "fill", 6*time.Minute,
 		"time limit for storing -many keys; the run then continues with fewer")
@@ -294,7 +295,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	compares := func(part string) bool {
 		withRivals := []string{
 			"work", "apps", "scans", "pubsub", "latency", "pipelines", "failures", "copies", "queues", "disks",
-			"crowds",
+			"crowds", "expiry",
 		}
 		return slices.Contains(withRivals, part)
 	}
@@ -325,6 +326,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.outcomes, err = b.measureWorkloads(ctx, binary, r.rivals)
 		case "apps":
 			r.apps, r.churned, err = b.measureApps(ctx, binary, r.rivals)
+		case "expiry":
+			r.expiry, err = b.measureExpiry(ctx, binary, r.rivals)
 		case "scans":
 			r.scannedKeys = b.scannedKeys
 			r.scans, err = b.measureScans(ctx, binary, r.rivals)

@@ -21,7 +21,7 @@ type report struct {
 	floor            floor
 	outcomes         []outcome
 	apps, churned    []appOutcome
-	scans            *table
+	scans, expiry    *table
 	scannedKeys      int
 	pubSub           *pubSubOutcome
 	queues, soak     *table
@@ -74,6 +74,9 @@ func (r *report) Markdown() string {
 	}
 	if len(r.churned) > 0 {
 		section("Applications after churn", churnText, r.churnTable())
+	}
+	if r.expiry != nil {
+		section("Expiry", expiryText, r.expiry)
 	}
 	if r.scans != nil {
 		section("Scans", fmt.Sprintf(scansText, formatCount(float64(r.scannedKeys))), r.scans)

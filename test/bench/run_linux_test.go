@@ -21,7 +21,7 @@ func TestWorkloadsRunOnRealProcesses(t *testing.T) {
 	out, binary := t.TempDir(), buildSnakes(t)
 	var stdout, stderr bytes.Buffer
 	err := run(t.Context(), []string{
-		"-parts", "floor,work,apps,scans,pubsub", "-churn", "200ms", "-scanned", "300", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down|^atomic: HGET, 1,000 m|XACK|^MGET|^SET NX|64 publishers|^SET, no", "-connections", "1", "-keys", "20",
+		"-parts", "floor,work,apps,scans,expiry,pubsub", "-churn", "200ms", "-scanned", "300", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down|^atomic: HGET, 1,000 m|XACK|^MGET|^SET NX|64 publishers|^SET, no", "-connections", "1", "-keys", "20",
 		"-duration", "100ms", "-warmup", "100ms", "-rounds", "1", "-valkey", "", "-etcd", "", "-dir", t.TempDir(), "-out", out, "-binary", binary, "-other", binary,
 	}, &stdout, &stderr)
 	if err != nil {
@@ -29,7 +29,7 @@ func TestWorkloadsRunOnRealProcesses(t *testing.T) {
 	}
 	for _, want := range []string{
 		"\n| GET r=1, 256 B, 1 conn ", "\n| PUT w=3, 256 B, 1 conn ", "\n| PUT w=quorum, 256 B, 64 conn, one of three down ", "| bare ", "| other ", "| snakes / other |",
-		"| × fresh |", "\n| SCAN COUNT 1000 beside writers | other ", "\n| KEYS with one result beside 20,000 tombstones | snakes ",
+		"| × fresh |", "| mass expiry took |", "\n| SCAN COUNT 1000 beside writers | other ", "\n| KEYS with one result beside 20,000 tombstones | snakes ",
 		"\n| atomic: XADD, XREADGROUP and XACK ",
 		"\n| MGET of 100 keys ", "\n| atomic: HGET, 1,000 members ", "\n| SET NX, then release by script | other ",
 		"\n| PUBLISH, 64 publishers, 1 subscriber | snakes ", "\n| SET, notifications enabled, a subscriber on each node | snakes ",
