@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/replication"
 )
@@ -141,6 +142,28 @@ func (w *world) startForwarding() (owner, sender *process) {
 		return owner, all[1]
 	}
 	return owner, all[0]
+}
+
+// failOwner makes a node fail for two seconds, and waits until it has recovered.
+func (w *world) failOwner(owner *process) {
+	const duration = 2 * time.Second
+	w.count("failed owners")
+	kind := w.draw(3)
+	w.note("%s: the owner has fault %d", owner, kind)
+	switch kind {
+	case 0:
+		owner.crash()
+		time.Sleep(duration)
+		w.start(owner.machine, roster.Roster{})
+	case 1:
+		w.locked(func() { w.cut = [2]string{owner.id} })
+		time.Sleep(duration)
+		w.locked(func() { w.cut = [2]string{} })
+	case 2:
+		owner.nextPause.Store(int64(duration))
+		time.Sleep(duration)
+	}
+	w.await(stuck, w.checkSynced)
 }
 
 // wantLength reports a violation unless the value of key has the given length, once late batches have arrived.

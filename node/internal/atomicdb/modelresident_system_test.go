@@ -5,8 +5,6 @@ package atomicdb_test
 import (
 	"sync"
 	"time"
-
-	"github.com/protocol7/snakes/membership/roster"
 )
 
 // home returns the node of the resident clients, which changes every 10 seconds.
@@ -95,26 +93,4 @@ func runFailingOwners(w *world) {
 		clients := w.clientsOnEachNode(tolerant)
 		w.withoutFaults(20*time.Second, append(append(clients, clients...), saboteur)...)
 	})
-}
-
-// failOwner makes a node fail for two seconds, and waits until it has recovered.
-func (w *world) failOwner(owner *process) {
-	const duration = 2 * time.Second
-	w.count("failed owners")
-	kind := w.draw(3)
-	w.note("%s: the owner has fault %d", owner, kind)
-	switch kind {
-	case 0:
-		owner.crash()
-		time.Sleep(duration)
-		w.start(owner.machine, roster.Roster{})
-	case 1:
-		w.locked(func() { w.cut = [2]string{owner.id} })
-		time.Sleep(duration)
-		w.locked(func() { w.cut = [2]string{} })
-	case 2:
-		owner.nextPause.Store(int64(duration))
-		time.Sleep(duration)
-	}
-	w.await(stuck, w.checkSynced)
 }
