@@ -217,11 +217,12 @@
 // A [Store] has three long-lived goroutines. One flushes records and makes checkpoints, one runs
 // the scrub, which slowly and continuously reads all files, and one retries failed reads. Open
 // starts them, and Close and Archive stop them. A fourth goroutine sorts the keys after Open and
-// then exits.
+// then exits. If the files are not cached, Open also starts the warm-up, which only reads files
+// into the page cache. Close waits for no more than its disk requests in flight.
 //
 // # Files
 //
-// In dependency order, with few references to earlier files: order, staging, scratch,
+// In dependency order, with few references to earlier files: warmup, order, staging, scratch,
 // oldnames, overview, usage, archivetrim, archives,
 // restart, stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
 // backpressure, renewal, reserve, headroom, format, promises, headpromises, promisejournal, journalfs,

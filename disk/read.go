@@ -121,7 +121,9 @@ func (s *Store) readRecord(key string, c *cache) (replication.Record, error) {
 	if u := s.dirtyRecord(key); u != nil && u.Version == want.Version {
 		content, err = s.readContent(key, u)
 	} else {
+		s.fileReads.Add(1)
 		content, err = s.volume.fs.ReadFile(keyPath(key))
+		s.fileReads.Add(-1)
 	}
 	if isBusy(err) {
 		return replication.Record{}, fmt.Errorf("read record: %w", err)

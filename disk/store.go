@@ -37,6 +37,9 @@ type Config struct {
 	// limit they are flushed regardless of the load, and at the limit writers are slowed down to
 	// the pace of flushing. Zero means no limit.
 	DirtyBytes int64
+	// WarmBytes limits the page cache that the store fills with its newest files if they are not
+	// cached at Open, as after a reboot. It also limits each Preload. Zero disables both.
+	WarmBytes int64
 	// Synced, if not nil, is called with the duration of each sync that writers waited for, in the
 	// journal of records and in the journal of promises. It must not block.
 	Synced func(took time.Duration)
@@ -66,7 +69,7 @@ type Config struct {
 //
 // [Open] starts three goroutines, and Close stops them. The first flushes records and takes
 // checkpoints (runFlusher), the second slowly and continuously verifies all files (runScrub), and
-// the third retries failed reads (retryReads).
+// the third retries failed reads (retryReads). Close also stops a warm-up; see Config.WarmBytes.
 type Store struct {
 	volume          *volume
 	logger          hclog.Logger
@@ -147,6 +150,10 @@ type Store struct {
 	staging    atomic.Pointer[stagingFile] // see CreateStaging
 	orderMu    sync.Mutex                  // held by DiskOrder, to limit its memory and disk requests
 	adjacentMu sync.Mutex                  // held by ReadAdjacent, so that copies leave CPU time to clients
+
+	warmBytes           int64        // Config.WarmBytes
+	isWarmingUp, isCold atomic.Bool  // see WarmUp
+	fileReads           atomic.Int32 // likewise
 
 	stateMu sync.Mutex // held while state files are used
 

@@ -24,6 +24,25 @@ func (x *Index) SampleExpiring(
 	return x.sample(prefix, except, size, pick, func(s subtotal) int64 { return s.Expiring })
 }
 
+// SampleValues returns at least size random entries other than tombstones, or all of them, and their
+// approximate share of all such entries. Unlike Sample, it does not wait until the keys are sorted.
+func (x *Index) SampleValues(size int) (entries []Entry, share float64) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	for part := 0; part < partCount && len(entries) < size; part++ {
+		for _, r := range x.table.parts[part].cells {
+			if r == 0 {
+				continue
+			}
+			if e := x.entry(r); !e.Meta.Deleted {
+				entries = append(entries, e)
+			}
+		}
+		share += 1.0 / partCount
+	}
+	return entries, share
+}
+
 // sample is Sample for the keys that count includes.
 func (x *Index) sample(
 	prefix string, except []string, size int, pick func(n int) int, count func(subtotal) int64,

@@ -1,0 +1,148 @@
+package disk
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/disk/internal/extent"
+)
+
+const (
+	// inodeCacheBytes is the memory that the kernel needs for the inode and the name of a cached file.
+	inodeCacheBytes = 1500
+	// warmSampleKeys is the number of keys from which Open estimates which files are the newest.
+	warmSampleKeys = 2048
+	// maxLoadRequests limits the disk requests that one call of extent.LoadRuns has in flight.
+	maxLoadRequests = 16
+)
+
+// WarmUp is the state of the page cache after Open; see Config.WarmBytes.
+type WarmUp struct {
+	// IsRunning is set while the store loads its newest files.
+	IsRunning bool
+	// IsCold is set if the store has started without cached files, and has not loaded all of them. It stays set if they
+	// exceed Config.WarmBytes.
+	IsCold bool
+	// FileReads is the number of reads that are waiting for a file now, apart from those of the warm-up.
+	FileReads int
+}
+
+// WarmUp returns the state of the warm-up. It does no I/O.
+func (s *Store) WarmUp() WarmUp {
+	return WarmUp{IsRunning: s.isWarmingUp.Load(), IsCold: s.isCold.Load(), FileReads: int(s.fileReads.Load())}
+}
+
+// startWarmUp starts the warm-up if the newest files are not cached. It only samples the index, because a scan would
+// have to wait until all keys are sorted.
+func (s *Store) startWarmUp() {
+	sample, share := s.index.SampleValues(warmSampleKeys)
+	keys, _ := newestKeys(slices.Values(sample), int64(share*float64(s.warmBytes)))
+	if !s.areUncached(keys) {
+		return
+	}
+	s.logger.Info("the newest values are not cached; loading them from the disk")
+	s.isCold.Store(true)
+	s.isWarmingUp.Store(true)
+	ctx, cancel := context.WithCancel(context.Background())
+	s.goroutines.Go(func() {
+		<-s.stop
+		cancel()
+	})
+	s.goroutines.Go(func() { s.warmUp(ctx) })
+}
+
+// areUncached reports whether many of keys have files that are missing from the page cache.
+func (s *Store) areUncached(keys []string) bool {
+	cold := 0
+	for i := 0; i < coldSamples && cold < minColdSamples && len(keys) > 0; i++ {
+		key := keys[rand.IntN(len(keys))]
+		if !s.isCached(key) && slices.ContainsFunc(s.files([]string{key}), extent.IsCold) {
+			cold++
+		}
+	}
+	return cold == minColdSamples
+}
+
+// warmUp loads the newest files into the page cache. Scattered files come last, because each takes a whole request.
+// It bypasses the cache of the store, which belongs to the values that clients have used.
+func (s *Store) warmUp(ctx context.Context) {
+	defer s.isWarmingUp.Store(false)
+	began := time.Now()
+	keys, omitted := newestKeys(s.index.Scan(""), s.warmBytes)
+	scattered := extent.LoadRuns(ctx, s.files(keys), s.loadConcurrency)
+	extent.LoadEach(ctx, scattered)
+	if ctx.Err() == nil {
+		s.isCold.Store(omitted > 0)
+		s.logger.Info("loaded the newest values into the page cache", "files", len(keys), "scattered", len(scattered),
+			"above_memory_limit", omitted, "took", time.Since(began).Round(time.Millisecond))
+	}
+}
+
+// Preload loads those files of keys into the page cache that can share disk requests, up to Config.WarmBytes. Unlike
+// [Store.DiskOrder], it waits for no other caller. It reports no errors, and blocks while the disk hangs.
+func (s *Store) Preload(ctx context.Context, keys []string) {
+	if !s.areUncached(keys) {
+		return
+	}
+	entries := make([]index.Entry, 0, len(keys))
+	for _, key := range keys {
+		if e, found := s.index.Find(key); found {
+			entries = append(entries, e)
+		}
+	}
+	keys, _ = newestKeys(slices.Values(entries), s.warmBytes)
+	extent.LoadRuns(ctx, s.files(keys), s.loadConcurrency)
+}
+
+// loadConcurrency returns how many disk requests a load may have in flight. One keeps the queue short, in which the
+// syncs of the journal wait too. Under overload, the load gets as many as the clients have, so neither side starves.
+func (s *Store) loadConcurrency() int { return min(1+int(s.fileReads.Load()), maxLoadRequests) }
+
+// files returns the operating system's paths of the files of keys, or nil on a simulated file system.
+func (s *Store) files(keys []string) (paths []string) {
+	if files, isReal := s.volume.fs.(*osFS); isReal {
+		for _, key := range keys {
+			paths = append(paths, files.path(keyPath(key)))
+		}
+	}
+	return paths
+}
+
+// newestKeys returns the most recently written keys whose files fit into limit bytes of the kernel's memory, newest
+// first, and the number of the other files.
+func newestKeys(entries iter.Seq[index.Entry], limit int64) (keys []string, omitted int) {
+	type file struct {
+		key         string
+		wall, bytes int64
+	}
+	var files []file
+	var total int64
+	trim := func() {
+		slices.SortFunc(files, func(a, b file) int { return cmp.Compare(b.wall, a.wall) })
+		for ; total > limit; omitted++ {
+			total -= files[len(files)-1].bytes
+			files = files[:len(files)-1]
+		}
+	}
+	for e := range entries {
+		if e.Meta.Deleted {
+			continue
+		}
+		bytes := FileBytes(e.Key, e.Meta.Size) + inodeCacheBytes
+		files = append(files, file{e.Key, e.Meta.Version.Wall, bytes})
+		total += bytes
+		if total > 2*limit {
+			trim()
+		}
+	}
+	trim()
+	for _, f := range files {
+		keys = append(keys, f.key)
+	}
+	return keys, omitted
+}
