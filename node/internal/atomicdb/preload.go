@@ -1,6 +1,7 @@
 package atomicdb
 
 import (
+	"context"
 	"slices"
 
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -15,6 +16,8 @@ const (
 	preloadBytes = 16 << 20
 	// preloadSlots is the number of values that all preloads of a node may have in memory.
 	preloadSlots = 2
+	// minOrderedKeys is the number of keys from which enough files are adjacent to be worth locating.
+	minOrderedKeys = 1000
 )
 
 // needsPreload reports whether t has many known keys that are not in memory, and may wait for them.
@@ -45,12 +48,37 @@ func (tx *Tx) needsPreload() bool {
 	return *tx.preloadCheck
 }
 
+// preloader is a store that can load many files with few disk requests.
+type preloader interface {
+	Preload(ctx context.Context, keys []string)
+}
+
+// loadInDiskOrder loads the adjacent files of keys into the page cache, until the engine closes.
+func (e *Engine) loadInDiskOrder(keys []string) {
+	store, ok := e.cfg.Replica.Store.(preloader)
+	if !ok || len(keys) < minOrderedKeys {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() { // ends with ctx
+		select {
+		case <-e.closing:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	store.Preload(ctx, keys)
+}
+
 // preload reads the known keys of t. It continues if the client leaves, so that a retry finds the files cached.
 func (e *Engine) preload(t *Transaction) {
 	t.Portable = nil // the owner has not read the files
 	t.preloaded = make(map[string]replication.Meta)
 	bytes := 0
-	for keys := range slices.Chunk(t.distinctKeys(), preloadFiles) {
+	all := t.distinctKeys()
+	e.loadInDiskOrder(all)
+	for keys := range slices.Chunk(all, preloadFiles) {
 		e.cfg.Replica.Prefetcher.Load(keys, replication.RequestTimeout)
 		for _, key := range keys {
 			if isClosed(e.closing) || t.ReadOnly && bytes > exclusiveReadLimit { // t will fail
