@@ -45,6 +45,9 @@ type info struct {
 	Synced   bool `json:"y,omitempty"`
 	Draining bool `json:"d,omitempty"`
 	Stopped  bool `json:"x,omitempty"`
+	// Warmth is Member.Warmth. It is set only while Stopped is not, because gossip has no space for
+	// both. Releases before 1.11.0 omit it when they relay the info of another node.
+	Warmth Warmth `json:"h,omitempty"`
 	// Disk is Member.Disk.
 	Disk string `json:"f,omitempty"`
 	// At is the Unix time in nanoseconds at which the node created this info, by its own clock. The
@@ -56,7 +59,7 @@ type info struct {
 // old may be a copy of i that lost a field when a node of an earlier release relayed it.
 func (i info) supersedes(old info) bool {
 	isMoreComplete := i.Protocol > old.Protocol || i.Replica && !old.Replica ||
-		len(i.Zone) > len(old.Zone) || i.Memory > old.Memory
+		len(i.Zone) > len(old.Zone) || i.Memory > old.Memory || i.Warmth > old.Warmth
 	return i.At > old.At || i.At == old.At && isMoreComplete
 }
 
@@ -137,7 +140,7 @@ func (i info) validate(now time.Time) error {
 		namePattern.MatchString(i.Name) &&
 		versionPattern.MatchString(i.Version) &&
 		(i.Cluster == "" || idPattern.MatchString(i.Cluster) && !i.JoinOnly && !i.HasUnjoined) &&
-		!(i.Counted && i.Replica) &&
+		!(i.Counted && i.Replica) && !(i.Stopped && i.Warmth != Warm) &&
 		IsValidZone(i.Zone) && HasSpaceForZone(i.Address, i.Zone) &&
 		(i.Memory == 0 || i.hasSpaceForMemory()) &&
 		diskPattern.MatchString(i.Disk) &&

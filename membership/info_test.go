@@ -24,6 +24,28 @@ func TestInfoFitsIntoGossip(t *testing.T) {
 	}
 }
 
+func TestWarmthFitsIntoGossipAndSurvivesAnOlderRelay(t *testing.T) {
+	largest := info{
+		Name: strings.Repeat("n", 63), Address: strings.Repeat("a", 249) + ":65535", Version: strings.Repeat("v", 32),
+		Cluster: strings.Repeat("c", 32), Counted: true, Discovering: true, Written: true, Synced: true, Draining: true,
+		Warmth: 255, Disk: "whatever", Protocol: maxProtocol, At: -1 << 63,
+	}
+	if got, err := decodeInfo(largest.encode(), time.Now()); err != nil || got != largest {
+		t.Errorf("read back: got %+v, %v", got, err)
+	}
+	relayed := largest
+	relayed.Warmth = Warm
+	if !largest.supersedes(relayed) || relayed.supersedes(largest) {
+		t.Error("a copy without the warmth replaces the original")
+	}
+	m, _ := alone(t)
+	m.SetWarmth(WarmingUp)
+	m.updateSelf(func(self *info) { self.Stopped = true })
+	if err := m.ownInfo().validate(time.Now()); err != nil {
+		t.Errorf("a node that stops during its warm-up: %v", err)
+	}
+}
+
 func TestMemoryIsAnnouncedOnlyIfItFitsIntoGossip(t *testing.T) {
 	for length := 180; length <= 249; length++ {
 		largest := info{

@@ -28,6 +28,18 @@ const (
 	Draining State = "draining"
 )
 
+// Warmth describes a node that has started without its files in the page cache, as after a reboot.
+type Warmth uint8
+
+// The values of Warmth. All but WarmingUp leave a node ready.
+const (
+	Warm        Warmth = iota // all files were cached or have been loaded, or the release is before 1.11.0
+	Cold                      // some files have not been loaded
+	Reading                   // Cold, and clients keep the disk busy with reads
+	StartedCold               // still loading, but has not waited because too few other members were ready
+	WarmingUp                 // still loading, and not ready
+)
+
 // Member is what this node knows about one node.
 type Member struct {
 	// ID is the node id, 32 lower-case hexadecimal digits. Name is the human-readable name, which
@@ -70,6 +82,8 @@ type Member struct {
 	Synced bool
 	// Disk is the reason why the node's disk rejects writes, or ""; see Membership.SetDisk.
 	Disk string
+	// Warmth is what the node has announced with Membership.SetWarmth.
+	Warmth Warmth
 }
 
 // Snapshot is this node's view of the cluster at one moment. It is immutable and shared.

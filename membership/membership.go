@@ -303,6 +303,16 @@ func (m *Membership) SetDisk(word string) {
 	}
 }
 
+// SetWarmth announces the state of this node's page cache.
+func (m *Membership) SetWarmth(w Warmth) {
+	m.mu.Lock()
+	same := m.self.Warmth == w
+	m.mu.Unlock()
+	if !same {
+		m.update(func() { m.self.Warmth = w })
+	}
+}
+
 // update calls change with m.mu held, invalidates the snapshot, and wakes the goroutines that react
 // to changes.
 func (m *Membership) update(change func()) {

@@ -69,6 +69,7 @@ func (m *Membership) describeVacancies(r roster.Roster) {
 				i.Synced = false
 				i.Draining = false
 				i.Disk = ""
+				i.Warmth = Warm
 				m.mergeInfo(vacancy, i, "")
 			}
 			if entry := m.states[id]; entry.state == Failed || entry.state == Stopped {

@@ -173,6 +173,9 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	if self.hasSpaceForMemory() {
 		self.Memory = announcedMemory(m.cfg.Memory)
 	}
+	if self.Stopped {
+		self.Warmth = Warm
+	}
 	self.Discovering = m.wantsOtherCluster(inForce)
 	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
 	self.HasUnjoined = len(m.joiner.unjoined.Load()) > 0 && inForce.IsZero()
@@ -343,6 +346,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	member.Zone = i.Zone
 	member.Memory = int64(i.Memory) * memoryUnit
 	member.Disk = i.Disk
+	member.Warmth = i.Warmth
 	member.Protocol = i.Protocol
 	member.Replica = i.Replica && !member.Counted
 	// A node that announced that it was synced as a learner is not yet synced as a member.

@@ -25,7 +25,7 @@ func (n *Node) checkDisk(ctx context.Context) {
 // publishDiskState gossips whether the disk accepts writes, until ctx is done. With this state,
 // coordinators avoid waiting for a hung disk, and reject a write before any node stores it if too
 // few disks would accept it. A full index is published in the same field, because the gossip
-// metadata has no space for another one.
+// metadata has no space for another one. It also gossips the state of the warm-up.
 func (n *Node) publishDiskState(ctx context.Context) {
 	for {
 		state := replication.DiskOf(n.store.Writable())
@@ -33,6 +33,7 @@ func (n *Node) publishDiskState(ctx context.Context) {
 			state = replication.MemoryFull
 		}
 		n.membership.SetDisk(string(state))
+		n.membership.SetWarmth(n.status.Warmth())
 		if sleep.For(ctx, diskStateInterval) != nil {
 			return
 		}

@@ -56,6 +56,7 @@ func (n *Node) storeConfig() disk.Config {
 		CheckpointBytes: checkpointBytes,
 		CacheBytes:      n.budget.Cache,
 		DirtyBytes:      n.budget.Dirty,
+		WarmBytes:       n.budget.Memory / 2,
 		Synced:          n.recordSync,
 	}
 }

@@ -52,6 +52,8 @@ func (n *Node) createStatus() {
 		RedisRejections:     n.rejections.Recent,
 		LargeCollections:    n.largeKeys.List,
 		Databases:           n.describeDatabases,
+
+		WarmUp: &status.WarmUp{Started: n.started, Store: n.store.WarmUp, Discovered: n.membership.Discovered()},
 	}
 }
 

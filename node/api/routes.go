@@ -666,6 +666,7 @@ var nodeRoutes = []Route{
 		Description: "A node is ready if it has joined and caught up, its disk is writable, " +
 			"a PUT at the default level can succeed, " +
 			"its clock agrees with the other members, and it is neither drained nor stopping. " +
+			"After a reboot, it can also [wait for its warm-up](limits.md#warm-up-after-a-reboot). " +
 			"If full disks block writes in the whole cluster, a node stays ready for reads and deletes. " +
 			"Lines that start with `[!]` are warnings, for example about a nearly full disk.",
 		Responses: readyResponses,

@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sentinel"
+	"github.com/protocol7/snakes/node/internal/status"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -216,6 +217,16 @@ func TestTryAgainDisconnectsOnlyIfTheNodeIsNotReady(t *testing.T) {
 	isReady.Store(false)
 	client.want("get a", "-TRYAGAIN...", "echo rest", `"rest"`)
 	client.wantEnd()
+}
+
+func TestANodeThatWarmsUpFailsHealthChecksButKeepsItsClients(t *testing.T) {
+	c := newCluster()
+	client := c.start(t, func(config *Config) { config.Ready = func() error { return status.ErrWarmingUp } }).dial()
+	client.want("ping", "-LOADING...")
+	c.setFails(func(string, string) error { return replication.ErrNotReady })
+	client.want("get a", "-TRYAGAIN...")
+	client.want("get a", "-TRYAGAIN...")
+	client.want("echo open", `"open"`)
 }
 
 func TestSubscribersLearnOfEachFailoverOnce(t *testing.T) {

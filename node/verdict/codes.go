@@ -73,6 +73,8 @@ const (
 	CodeBootstrapWaiting Code = "bootstrap-waiting"
 	// CodeCatchingUp means that a node is still fetching data.
 	CodeCatchingUp Code = "catching-up"
+	// CodeWarmingUp means that a node is loading its newest values into the page cache after a reboot.
+	CodeWarmingUp Code = "warming-up"
 	// CodeDraining means that a node is draining.
 	CodeDraining Code = "draining"
 	// CodeNotReady means that a node fails a readiness check that has no code of its own.

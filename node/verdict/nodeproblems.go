@@ -85,6 +85,10 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		}
 	case "synced":
 		c.addSyncAdvice(&p, n)
+	case "warm":
+		p.Code = CodeWarmingUp
+		p.Do = "It serves requests meanwhile. Wait until it is ready before you restart another member:"
+		p.Command = snakesCommand("status --wait ready", n.url())
 	case "disk writable":
 		c.addDiskAdvice(&p, n)
 	case "memory":

@@ -287,6 +287,9 @@ func (m *members) update(change func()) {
 		view.Members = append(view.Members, replication.Member{
 			ID: id, Name: id, Live: s.isLive, Synced: s.isSynced && (s.isMember || !known.Roster.Has(id)), Replica: s.isReplica,
 		})
+		if mark := m.p.w.markMember.Load(); mark != nil {
+			(*mark)(&view.Members[len(view.Members)-1])
+		}
 	}
 	m.view.Store(replication.NewView(view, m.view.Load()))
 }

@@ -43,6 +43,8 @@ const (
 
 // world is a simulated cluster.
 type world struct {
+	markMember atomic.Pointer[func(*replication.Member)] // see announce
+
 	bug        bug
 	began      time.Time
 	serial     atomic.Uint64 // for unique numbers, and for the order of events

@@ -100,7 +100,7 @@ func (o *ownership) expire(stamp int64) {
 // canOwn reports whether a node may be the owner, as far as this node knows.
 func canOwn(view *replication.View, id string) bool {
 	m, _ := view.Member(id)
-	return view.Upgraded && view.InForce(id) && m.Live && m.Synced && !m.Draining
+	return view.Upgraded && view.InForce(id) && m.Live && m.Synced && !m.Draining && !m.WarmingUp
 }
 
 // competition is what a lane knows about the clients of other nodes.
@@ -289,12 +289,21 @@ func (c *competition) mayReplace() bool { return time.Since(c.replacedAt) >= rep
 func (l *lane) isBehind(owner string) bool {
 	c := l.cfg.Coordinator
 	pace := c.Pace(owner)
+	view := l.cfg.Replica.Members.View()
 	// A healthy owner is awaited too if this node's own pull from it is slow. No other member is much faster then.
 	isFaster := func(m replication.Member) bool {
 		return m.Live && !m.Replica && farFactor*c.Latency(m.ID) < c.Latency(owner)
 	}
-	return pace.IsLagging && l.competition.mayReplace() ||
-		pace.IsAwaited && slices.ContainsFunc(l.cfg.Replica.Members.View().Others, isFaster)
+	return pace.IsLagging && l.competition.mayReplace() && !isWarmingFromReads(view, owner, pace) ||
+		pace.IsAwaited && slices.ContainsFunc(view.Others, isFaster)
+}
+
+// isWarmingFromReads reports whether an owner is slow only because it reads uncached files, which this node would have
+// to read too. Those reads fill the page cache of the owner, so a successor would be even slower.
+func isWarmingFromReads(view *replication.View, owner string, pace replication.Pace) bool {
+	m, _ := view.Member(owner)
+	self, _ := view.Member(view.Self)
+	return m.Reading && m.Disk == "" && !pace.LagsInLookups && (self.Cold || !canOwn(view, view.Self))
 }
 
 // isFar reports whether a member with the given distance from a majority should leave the ownership to this node.

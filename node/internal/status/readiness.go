@@ -19,9 +19,29 @@ type Check struct {
 	Err  error
 }
 
-// Checks runs all readiness checks.
+// Checks runs all readiness checks. The check "warm" is listed only if it is the only one that fails.
 func (r *Reporter) Checks() []Check {
 	s := r.Cluster.Snapshot()
+	checks := r.servingChecks(s)
+	canServe := allPass(checks)
+	if r.WarmUp.update(s, canServe) == membership.WarmingUp && canServe {
+		checks = append(checks, Check{"warm", ErrWarmingUp})
+	}
+	return checks
+}
+
+// Warmth returns the state of this node's page cache, for gossip.
+func (r *Reporter) Warmth() membership.Warmth {
+	s := r.Cluster.Snapshot()
+	return r.WarmUp.update(s, allPass(r.servingChecks(s)))
+}
+
+func allPass(checks []Check) bool {
+	return !slices.ContainsFunc(checks, func(c Check) bool { return c.Err != nil })
+}
+
+// servingChecks runs the checks that a node must pass to serve all requests.
+func (r *Reporter) servingChecks(s *membership.Snapshot) []Check {
 	self, _ := s.Member(r.Self)
 	var staying error
 	switch {

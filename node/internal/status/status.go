@@ -70,6 +70,8 @@ type Reporter struct {
 	LinkProblems func() []client.LinkProblem
 	// Pace returns how a member keeps up with the majority. It may be nil.
 	Pace func(id string) replication.Pace
+	// WarmUp delays readiness after a reboot. It may be nil.
+	WarmUp *WarmUp
 	// Drained reports whether clients should choose other nodes.
 	Drained func() bool
 	// CheckMerged returns an error while archived data still has to be replicated to the other members.
