@@ -67,6 +67,8 @@
 //   - disks: a cold backup, a cold join, cold reads, overwrites and FLUSHDB on one server with a volume
 //     of 500 IOPS, for snakes, the other build and Valkey. It needs root and FUSE, and runs only if
 //     -parts names it.
+//   - reboots: a rolling reboot and a power cut of three nodes on such volumes, under clients. -work
+//     selects among its cases, such as "atomic, power cut". It has the same requirements.
 //   - crowds: lock turns, writes beside held locks, and watch delivery, with etcd, if -parts names it.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,
 //     restart time and status requests.

@@ -94,7 +94,7 @@ const minDuration = 100 * time.Millisecond
 
 var allParts = []string{
 	"floor", "work", "apps", "scans", "expiry", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
-	"queues", "soak", "sustained", "files", "disks", "crowds", "regions",
+	"queues", "soak", "sustained", "files", "disks", "reboots", "crowds", "regions",
 }
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
@@ -112,7 +112,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
 	f.IntVar(&s.rounds, "rounds", 3, "rounds per system for the main workloads and those that -work selects")
 	f.IntVar(&s.keys, "keys", 30_000,
-		`number of keys in the parts "work", "expiry" and "disks", and their maximum in "latency"`)
+		`number of keys in the parts "work", "expiry", "disks" and "reboots", and their maximum in "latency"`)
 	f.IntVar(&s.many, "many", 1_000_000, `number of keys in the parts "keys", "sustained" and "files"`)
 	f.DurationVar(&s.fillTime, "fill", 6*time.Minute,
 		"time limit for storing -many keys; the run then continues with fewer")
@@ -174,7 +174,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		fmt.Fprintln(stderr, "bench:", err)
 		return errUsage
 	}
-	if slices.Contains(b.parts, "disks") {
+	if slices.Contains(b.parts, "disks") || slices.Contains(b.parts, "reboots") {
 		volume.PrivateMounts()
 	}
 	if b.out != "" {
@@ -295,7 +295,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	compares := func(part string) bool {
 		withRivals := []string{
 			"work", "apps", "scans", "pubsub", "latency", "pipelines", "failures", "copies", "queues", "disks",
-			"crowds", "expiry",
+			"reboots", "crowds", "expiry",
 		}
 		return slices.Contains(withRivals, part)
 	}
@@ -351,6 +351,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.files, err = b.measureFiles(ctx)
 		case "disks":
 			r.disks, err = b.measureDisks(ctx, binary, r.rivals)
+		case "reboots":
+			r.reboots, err = b.measureReboots(ctx, binary, r.rivals)
 		case "crowds":
 			r.crowds, err = b.measureCrowds(ctx, binary, r.rivals)
 		case "regions":

@@ -27,6 +27,7 @@ type report struct {
 	queues, soak     *table
 	sustained, files *table
 	latency, disks   *table
+	reboots          *table
 	pipelines        *table
 	failures, copies *table
 	crowds, regions  *table
@@ -118,6 +119,9 @@ func (r *report) Markdown() string {
 	}
 	if r.disks != nil {
 		section("A slow volume", disksText, r.disks)
+	}
+	if r.reboots != nil {
+		section("Reboots", rebootsText, r.reboots)
 	}
 	if r.sustained != nil {
 		section("Sustained writes", sustainedText, r.sustained)

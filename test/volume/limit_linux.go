@@ -24,6 +24,8 @@ import (
 type Speed struct {
 	IOPS, BytesPerSecond      int
 	ReadLatency, WriteLatency time.Duration
+	// HasFreeReads exempts reads from the limits, as if the page cache had all files.
+	HasFreeReads bool
 }
 
 // Small is the speed of a small cloud volume.
@@ -178,7 +180,7 @@ func (s *fuseServer) handle(r fuseRequest, data []byte) {
 // delay calls reply when the request has had its turn, and its latency has passed.
 func (s *fuseServer) delay(r fuseRequest, latency time.Duration, reply func()) {
 	speed := s.speed.Load()
-	if speed.IOPS == 0 {
+	if speed.IOPS == 0 || speed.HasFreeReads && r.Operation == fuseRead {
 		reply()
 		return
 	}
