@@ -43,8 +43,8 @@ func TestSizingRules(t *testing.T) {
 		start   func(*sharedCluster) churn
 	}{
 		"expiring keys": {400, healthyTime, (*sharedCluster).startLimiter},
-		"job queue":     {200, healthyTime, (*sharedCluster).startJobs},
-		"cache":         {150, 2 * time.Minute, (*sharedCluster).startFullCache}, // see also -cache-time
+		"job queue":     {125, time.Minute, (*sharedCluster).startJobs},
+		"cache":         {150, time.Minute, (*sharedCluster).startFullCache}, // see also -cache-time
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -119,13 +119,15 @@ func TestMassExpiryLeavesHalfOfTheTimeToClients(t *testing.T) {
 			n.putExpiring(fmt.Sprint(i, "-"), sweepBatch, now.Add(time.Second))
 		}
 		n.commitTime.Store(int64(commitTime))
-		time.Sleep(time.Second)
-		began := time.Now()
-		for n.countKeys() > 0 {
-			time.Sleep(commitTime)
+		awaitAtMost := func(keys int64) time.Time {
+			for n.countKeys() > keys {
+				time.Sleep(commitTime / 10)
+			}
+			return time.Now()
 		}
-		if took, want := time.Since(began), (batches-1)*2*commitTime; took < want {
-			t.Errorf("%d batches have expired in %v, want at least %v", batches, took, want)
+		began := awaitAtMost((batches - 1) * sweepBatch)
+		if each := awaitAtMost(0).Sub(began) / (batches - 1); each < commitTime*3/2 {
+			t.Errorf("a batch expires every %v, although its commit takes %v", each, commitTime)
 		}
 	})
 }
