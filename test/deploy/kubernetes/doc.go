@@ -5,7 +5,7 @@
 // and cannot change the host. It does not enforce the pods' CPU and memory limits, and its volumes
 // are in memory.
 //
-// The test takes about a quarter of an hour, because a rollout waits 35 seconds after each pod:
+// The test takes about 20 minutes, because a rollout waits 35 seconds after each pod:
 //
 //	go test -tags system -timeout 1h -v ./test/deploy/kubernetes
 //

@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -20,8 +21,14 @@ func testFailuresAndCopies(t *testing.T, n namespace) {
 	app := n.connect("snakes", n.secret("snakes", "password"), "")
 	n.run("kubectl exec snakes-0 -- snakes put 1/order paid")
 
-	// While no node runs, its files do not change, so they can be copied like a snapshot.
+	// A rollout starts with the last pod, so a further change is accepted while only that pod is down.
 	n.run(upgrade("snakes", "flags.log-level=mistyped"))
+	n.await("kubectl get pod snakes-2", "CrashLoopBackOff")
+	if notes := n.run(upgrade("snakes", "flags.log-level=still-mistyped")); strings.Contains(notes, "kubectl delete") {
+		t.Errorf("the notes advise restarting pods of a cluster that works:\n%s", notes)
+	}
+
+	// While no node runs, its files do not change, so they can be copied like a snapshot.
 	n.run("kubectl delete pod --all")
 	n.awaitAllPods("CrashLoopBackOff")
 	copied := n.newNamespace(t, "copy")
