@@ -216,10 +216,11 @@ type fakeStore struct {
 	writable   error
 	stats      disk.Stats
 	room       disk.Space
+	version    version.Version // of each value
 }
 
 func (f *fakeStore) Lookup(string) (replication.Meta, error) {
-	return replication.Meta{Size: f.size}, nil
+	return replication.Meta{Size: f.size, Version: f.version}, nil
 }
 
 // Get implements access.LocalStore. The records are in the fake coordinator instead.
