@@ -27,8 +27,8 @@ const (
 
 const rebootsText = `
 Three nodes on ext4 with 500 IOPS and 60 MB/s each hold sessions of 1 KB. Clients send 1,000 requests per second for
-random keys to the ready nodes, of which one in twenty is a SET. A request fails after one second. "ready" is the longest
-start of a node, and "recovered" is the time from the last start to the last failed request.`
+random keys to the ready nodes, of which one in twenty is a SET. A request fails after one second. "ready" is the
+longest start of a node, and "recovered" is the time from the last start to the last failed request.`
 
 // rebootCase is one row of the table.
 type rebootCase struct {
@@ -229,10 +229,13 @@ func (c *rebootCluster) measure(ctx context.Context, one rebootCase) ([]string, 
 	}
 	load := startSessionLoad(ctx, c.servers, c.keys)
 	defer load.stop()
-	if err := sleepFor(ctx, 2*rebootPause); err != nil {
-		return nil, err
+	var warm sessionResults
+	for range 2 { // the first interval includes the start
+		if err := sleepFor(ctx, rebootPause); err != nil {
+			return nil, err
+		}
+		warm = load.cut()
 	}
-	warm := load.cut()
 	groups := [][]int{{0}, {1}, {2}}
 	if one.isPowerCut {
 		groups = [][]int{{0, 1, 2}}
