@@ -42,7 +42,7 @@ func TestColdNodesKeepAnOwnerThatReadsFiles(t *testing.T) {
 		"all are cold":             {slowDisk, true, true, false},
 		"the others are warm":      {slowDisk, true, false, true},
 		"the owner reads no files": {slowDisk, false, true, true},
-		"the owner lacks CPU time": {(*process).throttle, true, true, true},
+		"lookups lag too":          {(*process).throttle, true, true, false},
 		"the owner vanishes":       {(*process).vanish, true, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -294,16 +294,17 @@ func (l *lane) isBehind(owner string) bool {
 	isFaster := func(m replication.Member) bool {
 		return m.Live && !m.Replica && farFactor*c.Latency(m.ID) < c.Latency(owner)
 	}
-	return pace.IsLagging && l.competition.mayReplace() && !isWarmingFromReads(view, owner, pace) ||
+	return pace.IsLagging && l.competition.mayReplace() && !isWarmingFromReads(view, owner) ||
 		pace.IsAwaited && slices.ContainsFunc(view.Others, isFaster)
 }
 
-// isWarmingFromReads reports whether an owner is slow only because it reads uncached files, which this node would have
-// to read too. Those reads fill the page cache of the owner, so a successor would be even slower.
-func isWarmingFromReads(view *replication.View, owner string, pace replication.Pace) bool {
+// isWarmingFromReads reports whether an owner is busy reading uncached files, which this node would have to read too.
+// Those reads fill the page cache of the owner, so a successor would be even slower. On a busy machine, they also delay
+// the lookups of the owner, so its pace does not show the cause.
+func isWarmingFromReads(view *replication.View, owner string) bool {
 	m, _ := view.Member(owner)
 	self, _ := view.Member(view.Self)
-	return m.Reading && m.Disk == "" && !pace.LagsInLookups && (self.Cold || !canOwn(view, view.Self))
+	return m.Reading && m.Disk == "" && (self.Cold || !canOwn(view, view.Self))
 }
 
 // isFar reports whether a member with the given distance from a majority should leave the ownership to this node.
