@@ -3,10 +3,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -140,6 +142,7 @@ func (b *bench) newRebootCluster(kind string) (*rebootCluster, error) {
 		}
 		c.volumes = append(c.volumes, v)
 	}
+	starts := 0
 	c.launch = func(i int) (*process, error) {
 		name := fmt.Sprint("n", i)
 		line := []string{
@@ -152,7 +155,8 @@ func (b *bench) newRebootCluster(kind string) (*rebootCluster, error) {
 		if kind == "atomic" {
 			line = append(line, "--atomic-db", "0")
 		}
-		return startProcess(name, filepath.Join(b.dir, kind+"-"+name+".log"), "env", line...)
+		starts++
+		return startProcess(name, filepath.Join(b.dir, fmt.Sprintf("%s-%s-%d.log", kind, name, starts)), "env", line...)
 	}
 	return c, nil
 }
@@ -182,7 +186,15 @@ func (c *rebootCluster) startWarm(ctx context.Context, isOversized bool) error {
 	if err := c.start(ctx); err != nil {
 		return err
 	}
-	return waitFor(ctx, startLimit, "the database", func() error { return sendOnce(ctx, c.system, "INCR", "hot") })
+	return waitFor(ctx, startLimit, "the database and the warm-ups", func() error {
+		for _, p := range c.processes {
+			log, err := os.ReadFile(p.log)
+			if err != nil || bytes.Contains(log, []byte("not cached")) && !bytes.Contains(log, []byte("loaded the")) {
+				return errors.Join(fmt.Errorf("%s is warming up", p.name), err)
+			}
+		}
+		return sendOnce(ctx, c.system, "INCR", "hot")
+	})
 }
 
 // stopAll stops all nodes once they have written their files.
@@ -223,19 +235,16 @@ func (c *rebootCluster) changeKeys(ctx context.Context, keys []string, command s
 // measure returns the cells for one case and the current program.
 func (c *rebootCluster) measure(ctx context.Context, one rebootCase) ([]string, error) {
 	cached := volume.Small
-	cached.HasFreeReads = true // some machines evict idle pages even if they have free memory
+	cached.HasFreeReads = true
 	if err := errors.Join(c.startWarm(ctx, one.isOversized), c.limit(cached)); err != nil {
 		return nil, err
 	}
 	load := startSessionLoad(ctx, c.servers, c.keys)
 	defer load.stop()
-	var warm sessionResults
-	for range 2 { // the first interval includes the start
-		if err := sleepFor(ctx, rebootPause); err != nil {
-			return nil, err
-		}
-		warm = load.cut()
+	if err := sleepFor(ctx, rebootPause); err != nil {
+		return nil, err
 	}
+	warm := load.cut()
 	groups := [][]int{{0}, {1}, {2}}
 	if one.isPowerCut {
 		groups = [][]int{{0, 1, 2}}
@@ -284,9 +293,11 @@ func (c *rebootCluster) reboot(
 			err = errors.Join(err, c.processes[i].stop())
 		}
 	}
+	cold := volume.Small
+	cold.HasFreeRereads = true
 	for _, i := range group {
 		v := c.volumes[i]
-		err = errors.Join(err, v.Limit(volume.Speed{}), v.Restore(), v.Limit(volume.Small))
+		err = errors.Join(err, v.Limit(volume.Speed{}), v.Restore(), v.Limit(cold))
 	}
 	started = time.Now()
 	for _, i := range group {

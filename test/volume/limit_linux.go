@@ -24,8 +24,9 @@ import (
 type Speed struct {
 	IOPS, BytesPerSecond      int
 	ReadLatency, WriteLatency time.Duration
-	// HasFreeReads exempts reads from the limits, as if the page cache had all files.
-	HasFreeReads bool
+	// HasFreeReads exempts reads from the limits, as if the page cache had all files. HasFreeRereads exempts only the
+	// blocks that were used since the last Limit, because some machines evict idle pages even with free memory.
+	HasFreeReads, HasFreeRereads bool
 }
 
 // Small is the speed of a small cloud volume.
@@ -126,6 +127,9 @@ type fuseServer struct {
 	image    *os.File
 	speed    atomic.Pointer[Speed]
 	admitted time.Time // when the last request gets its turn
+	// used has the blocks that were read or written at the speed usedAt.
+	used   map[int64]bool
+	usedAt *Speed
 }
 
 func (s *fuseServer) readSpeeds() {
@@ -180,7 +184,7 @@ func (s *fuseServer) handle(r fuseRequest, data []byte) {
 // delay calls reply when the request has had its turn, and its latency has passed.
 func (s *fuseServer) delay(r fuseRequest, latency time.Duration, reply func()) {
 	speed := s.speed.Load()
-	if speed.IOPS == 0 || speed.HasFreeReads && r.Operation == fuseRead {
+	if speed.IOPS == 0 || s.isFree(r, speed) {
 		reply()
 		return
 	}
@@ -190,6 +194,24 @@ func (s *fuseServer) delay(r fuseRequest, latency time.Duration, reply func()) {
 	transfer := time.Duration(r.Size) * time.Second / time.Duration(speed.BytesPerSecond)
 	s.admitted = s.admitted.Add(max(time.Second/time.Duration(speed.IOPS), transfer))
 	time.AfterFunc(max(0, time.Until(s.admitted))+latency, reply)
+}
+
+// isFree records the blocks of a request, and reports whether it is a read that speed exempts from its limits.
+func (s *fuseServer) isFree(r fuseRequest, speed *Speed) bool {
+	const blockBytes = 4096
+	if !speed.HasFreeRereads {
+		return speed.HasFreeReads && r.Operation == fuseRead
+	}
+	if s.usedAt != speed {
+		s.usedAt = speed
+		s.used = make(map[int64]bool)
+	}
+	isReread := r.Operation == fuseRead
+	for block := r.Offset / blockBytes; block*blockBytes < r.Offset+int64(r.Size); block++ {
+		isReread = isReread && s.used[block]
+		s.used[block] = true
+	}
+	return isReread
 }
 
 // reply sends fuse_out_header, and the fields unless there is an error.
