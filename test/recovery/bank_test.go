@@ -102,8 +102,15 @@ func (b *bank) do(n *cluster.Node, args ...string) (reply string) {
 // run retries a command of the CLI until it succeeds.
 func (b *bank) run(n *cluster.Node, args ...string) (output string) {
 	b.t.Helper()
+	var last error
 	b.Await(patience, "snakes "+strings.Join(args, " "), func() (err error) {
 		output, err = n.Exec(cluster.Binary(b.t), args...)
+		// A removal can take effect although its command has timed out.
+		if last != nil && args[0] == "forget" && strings.Contains(output, "no member has this name") {
+			b.t.Logf("the previous attempt has removed the member: %v", last)
+			return nil
+		}
+		last = err
 		return err
 	})
 	return output
