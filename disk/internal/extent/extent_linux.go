@@ -1,6 +1,7 @@
 package extent
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"unsafe"
@@ -51,6 +52,16 @@ func IsCold(path string) (isCold bool) {
 		isCold = err == unix.EAGAIN
 	})
 	return isCold
+}
+
+// readFile reads a whole file through buffer, until ctx is done. It must not update the access time, because writing
+// the inodes of many files would stall the syncs of the journal.
+func readFile(ctx context.Context, path string, buffer []byte) {
+	withFile(path, func(fd int) {
+		for n := len(buffer); n == len(buffer) && ctx.Err() == nil; {
+			n, _ = unix.Read(fd, buffer) // -1 after an error
+		}
+	})
 }
 
 // cannotMap is set once a file could not be mapped. The failed call may have left a hole that another thread has

@@ -3,9 +3,7 @@ package extent
 import (
 	"cmp"
 	"context"
-	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 )
@@ -41,14 +39,7 @@ func LoadEach(ctx context.Context, paths []string) {
 		if ctx.Err() != nil {
 			return
 		}
-		f, err := os.Open(path)
-		if err != nil {
-			continue
-		}
-		for err == nil && ctx.Err() == nil {
-			_, err = io.ReadFull(f, buffer)
-		}
-		_ = f.Close() // nothing was written
+		readFile(ctx, path, buffer)
 	}
 }
 
