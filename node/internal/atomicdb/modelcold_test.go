@@ -28,6 +28,23 @@ func TestAMemberThatWarmsUpDoesNotStayTheOwner(t *testing.T) {
 	})
 }
 
+func TestAWarmMemberSucceedsAFailedOwner(t *testing.T) {
+	for range 8 { // either member may notice the failure first
+		check(t, func(w *world) {
+			first := w.startOwner()
+			others := w.allBut(first)
+			cold := others[0]
+			warm := others[1]
+			w.announce(func(m *replication.Member) { m.Cold = m.ID == cold.id })
+			first.vanish()
+			w.latencies(time.Second, cold, cold, cold, warm)
+			if owner := cold.databases.Store.Owner(database); owner != warm.id {
+				w.report(stuck, "the owner is %q, want the warm member %q", owner, warm.id)
+			}
+		})
+	}
+}
+
 func TestColdNodesKeepAnOwnerThatReadsFiles(t *testing.T) {
 	slowDisk := func(p *process) {
 		p.beforeApply.Store(new(func(replication.Record) error {

@@ -1,6 +1,7 @@
 package atomicdb
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -266,15 +267,22 @@ func (r *round) chooseOwner(o *ownership) string {
 	if o.Term != 0 && (canOwn(view, o.Owner) && !isOwnerUnfit || time.Since(c.appointedAt) < competitionTime) {
 		return ""
 	}
-	if canOwn(view, view.Self) {
-		return view.Self
+	if !canOwn(view, view.Self) { // a replica chooses only if no member with clients has been faster
+		return r.nearestCandidate(view, func(replication.Member) bool { return isOwnerUnfit || r.mayAppoint(2) })
 	}
+	// An unfit owner is replaced by this node itself, because otherwise two far members would take turns.
+	self, _ := view.Member(view.Self)
+	isWarmer := func(m replication.Member) bool { return self.Cold && !m.Cold && m.ID != o.Owner && !isOwnerUnfit }
+	return cmp.Or(r.nearestCandidate(view, isWarmer), view.Self)
+}
+
+// nearestCandidate returns the nearest other member that could be the owner and satisfies accepts, or "".
+func (r *round) nearestCandidate(view *replication.View, accepts func(replication.Member) bool) (nearest string) {
 	latency := r.cfg.Coordinator.Latency // unlike the distance, it follows a link that has become slower
-	nearest := ""
-	for _, m := range view.Others { // a replica chooses only if no member with clients has been faster
+	for _, m := range view.Others {
 		pace := r.cfg.Coordinator.Pace(m.ID)
 		isBehind := pace.IsLagging || pace.IsAwaited || pace.IsSilent
-		isCandidate := (isOwnerUnfit || r.mayAppoint(2)) && canOwn(view, m.ID) && !isBehind
+		isCandidate := accepts(m) && canOwn(view, m.ID) && !isBehind
 		if isCandidate && (nearest == "" || latency(m.ID) < latency(nearest)) {
 			nearest = m.ID
 		}
