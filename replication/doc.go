@@ -122,7 +122,7 @@
 //     less than two seconds if this node is partitioned from the majority. A request whose level cannot
 //     be met at all fails immediately. A read or a prepare that has no reply after 50 ms contacts
 //     further replicas, if there are any. The default level does not wait for a lagging member; see
-//     [Pace].
+//     [Pace]. Nor does a write wait for a peer that is warming up.
 //   - Replicas that do not vote: no request of another node waits for one, and its disk and its
 //     clock affect no other node's decisions. Tombstones wait for it as for any learner.
 //   - Lost writes: after a network partition, the next exchange reveals the missing writes and the

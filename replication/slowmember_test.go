@@ -138,6 +138,36 @@ func TestTheDefaultLevelSkipsALaggingMemberUntilItRecovers(t *testing.T) {
 	}
 }
 
+func TestWritesReachAMemberThatWarmsUpWithoutWaitingForIt(t *testing.T) {
+	const delay = 15 * time.Millisecond // too short to count as lagging
+	for _, name := range []string{"put", "swap", "batch"} {
+		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			write := clientRequests[name]
+			setWarmingUp := func(ids string, is bool) {
+				a.members.changeMember(ids, func(m *replication.Member) { m.WarmingUp = is })
+			}
+			a.mustPut(t, "k", "old", replication.LevelAll)
+			cl.spoil("c", takes(delay))
+			setWarmingUp("c", true)
+			if got := write.repeatFor(t, a, time.Second); got > 0 {
+				t.Errorf("a write waited %v for the member", got)
+			}
+			cl.wantHeld(t, "k", a.holds("k"), "c")
+			wantReceipt(t, write.mustRun(t, a, replication.LevelAll), "3/3")
+			wantReceipt(t, clientRequests["get"].mustRun(t, a, replication.LevelDefault), "3/3")
+
+			setWarmingUp("bc", true)
+			if got := write.repeatFor(t, a, time.Second); got > 2*delay {
+				t.Errorf("a write that needs such a member for its majority took %v", got)
+			}
+
+			setWarmingUp("bc", false)
+			wantReceipt(t, write.mustRun(t, a, replication.LevelDefault), "3/3")
+		})
+	}
+}
+
 func TestALaggingMemberServesTheMajorityWhenAnotherFails(t *testing.T) {
 	for name, request := range clientRequests {
 		for cause, fault := range map[string]link{"crash": refuses, "freeze": freezes} {

@@ -93,9 +93,11 @@ func (p *paces) claimPing(id string) bool {
 	return isDue
 }
 
-// skipped returns the ids of the lagging members that a new request does not wait for.
-func (p *paces) skipped(isRead bool) (ids []string) {
-	if !p.mayLag.Load() {
+// skipped returns the ids of the members that a new request does not wait for. Those are the lagging ones, and for a
+// write also the peers that are warming up, whose busy disks would delay many writes before they count as lagging.
+func (p *paces) skipped(view *quorum.View, isRead bool) (ids []string) {
+	isWarmingUp := func(m quorum.Member) bool { return m.WarmingUp && m.Live && !isRead }
+	if !p.mayLag.Load() && !slices.ContainsFunc(view.Others, isWarmingUp) {
 		return nil
 	}
 	p.mu.Lock()
@@ -106,5 +108,10 @@ func (p *paces) skipped(isRead bool) (ids []string) {
 		}
 	}
 	p.mayLag.Store(len(ids) > 0)
+	for _, m := range view.Others {
+		if isWarmingUp(m) {
+			ids = append(ids, m.ID)
+		}
+	}
 	return slices.DeleteFunc(ids, func(id string) bool { return !isRead && slices.Contains(p.awaited, id) })
 }

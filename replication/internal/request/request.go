@@ -132,7 +132,7 @@ func (s *Sender) newRequestIn(view *quorum.View, op string, level quorum.Level) 
 		began:          view,
 		Votes:          make([]Vote, len(view.Members)),
 	}
-	r.lagging = s.paces.skipped(r.read)
+	r.lagging = s.paces.skipped(view, r.read)
 	r.SkipsLagging = len(r.lagging) > 0
 	r.awaitsOwnDisk = !r.read && effective == quorum.LevelDefault && len(view.Indexes[0]) == 3 && view.InForce(r.Self)
 	for i := range r.Votes {
