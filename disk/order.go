@@ -22,7 +22,7 @@ const (
 // reads the inode of each file. It returns nil if ctx is done, or if the order does not matter because the files are
 // cached, large or scattered, or because the file system does not reveal their locations.
 func (s *Store) DiskOrder(ctx context.Context, keys []string) []int32 {
-	if len(keys) == 0 || !s.areCold(keys) {
+	if !s.areCold(keys) {
 		return nil
 	}
 	type located struct {
@@ -65,10 +65,17 @@ func (s *Store) DiskOrder(ctx context.Context, keys []string) []int32 {
 
 // areCold reports whether many of keys have small files that are not cached and can be located.
 func (s *Store) areCold(keys []string) bool {
+	return s.hasColdSample(keys, func(key string) bool {
+		path, ok := s.smallFile(key)
+		return ok && extent.IsCold(path) && extent.Locate(path).End > 0
+	})
+}
+
+// hasColdSample reports whether many keys in a random sample are missing from the store's cache and satisfy isCold.
+func (s *Store) hasColdSample(keys []string, isCold func(key string) bool) bool {
 	cold := 0
-	for i := 0; i < coldSamples && cold < minColdSamples; i++ {
-		key := keys[rand.IntN(len(keys))]
-		if path, ok := s.smallFile(key); ok && !s.isCached(key) && extent.IsCold(path) && extent.Locate(path).End > 0 {
+	for i := 0; i < coldSamples && cold < minColdSamples && len(keys) > 0; i++ {
+		if key := keys[rand.IntN(len(keys))]; !s.isCached(key) && isCold(key) {
 			cold++
 		}
 	}

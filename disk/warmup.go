@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"iter"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -58,14 +57,9 @@ func (s *Store) startWarmUp() {
 
 // areUncached reports whether many of keys have files that are missing from the page cache.
 func (s *Store) areUncached(keys []string) bool {
-	cold := 0
-	for i := 0; i < coldSamples && cold < minColdSamples && len(keys) > 0; i++ {
-		key := keys[rand.IntN(len(keys))]
-		if !s.isCached(key) && slices.ContainsFunc(s.files([]string{key}), extent.IsCold) {
-			cold++
-		}
-	}
-	return cold == minColdSamples
+	return s.hasColdSample(keys, func(key string) bool {
+		return slices.ContainsFunc(s.files([]string{key}), extent.IsCold)
+	})
 }
 
 // warmUp loads the newest files into the page cache. Scattered files come last, because each takes a whole request.
