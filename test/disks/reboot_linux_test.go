@@ -223,6 +223,22 @@ func TestReadinessAfterAReboot(t *testing.T) {
 	must(t, contains(n.Log(), loadedLine))
 	c.awaitReadiness(n, "")
 
+	t.Log("The wait ends before status --wait gives up, and the warm-up continues.")
+	n.Stop()
+	began := time.Now()
+	slowerReads := slowReads
+	slowerReads.ReadLatency *= 3
+	c.launchCold(n, slowerReads)
+	c.awaitReadiness(n, "warm")
+	_, err = other.Exec(cluster.Binary(t), "backup", filepath.Join(t.TempDir(), "backup"))
+	must(t, err)
+	_, err = n.Exec(cluster.Binary(t), "status", "--wait", "ready")
+	must(t, err)
+	if took := time.Since(began); took < 45*time.Second || took > time.Minute {
+		t.Errorf("the node was ready after %v, want 45s", took)
+	}
+	c.wantLoading(n)
+
 	t.Log("The wait ends when another member fails, and does not resume when that member returns.")
 	n.Stop()
 	c.launchCold(n, slowReads)
