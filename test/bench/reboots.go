@@ -18,8 +18,10 @@ import (
 )
 
 const (
-	// rebootPause is the time between the readiness of one node and the reboot of the next, and of the warm baseline.
+	// rebootPause is the time between the readiness of one node and the reboot of the next.
 	rebootPause = 10 * time.Second
+	// warmTime is the duration of the warm baseline. It includes the syncs of files, which follow rests of 30 seconds.
+	warmTime = time.Minute
 	// A cluster has recovered after quietTime without a failed request, and the measurement stops after recoveryLimit.
 	quietTime     = 15 * time.Second
 	recoveryLimit = 5 * time.Minute
@@ -241,7 +243,11 @@ func (c *rebootCluster) measure(ctx context.Context, one rebootCase) ([]string, 
 	}
 	load := startSessionLoad(ctx, c.servers, c.keys)
 	defer load.stop()
-	if err := sleepFor(ctx, rebootPause); err != nil {
+	baseline := warmTime
+	if one.isCompared { // these cases have no goal for the p99
+		baseline = rebootPause
+	}
+	if err := sleepFor(ctx, baseline); err != nil {
 		return nil, err
 	}
 	warm := load.cut()
