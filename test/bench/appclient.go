@@ -30,6 +30,8 @@ type appClient struct {
 	// awaitsReplicas makes each round trip with a write end with WAIT. Valkey's replicas report a write
 	// after they have synced it, and snakes replies to a write only then.
 	awaitsReplicas bool
+	// expectsMisses makes a missing value no error.
+	expectsMisses bool
 
 	request []byte
 	pending int // commands in request
@@ -66,14 +68,19 @@ func (c *appClient) write() (replies, error) {
 	return c.roundTrip()
 }
 
-// roundTrip sends the queued commands and reads their replies. An error reply or a missing value is an
-// error, because no workload expects one.
+// roundTrip sends the queued commands and reads their replies. An error reply is an error, and so is an
+// unexpected missing value.
 func (c *appClient) roundTrip() (r replies, err error) {
 	if err = c.conn.SetDeadline(time.Now().Add(appTimeout)); err == nil {
 		_, err = c.conn.Write(c.request)
 	}
 	for c.request = c.request[:0]; c.pending > 0 && err == nil; c.pending-- {
-		err = c.reader.Walk(appLimit, r.add)
+		err = c.reader.Walk(appLimit, func(e redis.Element) error {
+			if e.Kind == redis.Null && c.expectsMisses {
+				return nil
+			}
+			return r.add(e)
+		})
 	}
 	return r, err
 }

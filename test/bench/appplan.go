@@ -62,6 +62,10 @@ func planAppWorkloads() []appWorkload {
 	return []appWorkload{
 		{name: "GET", goal: 0.6, data: small, run: get},
 		{name: "GET of one key", data: hot, run: pipelineGets(hot, 1)},
+		{name: "GET of missing keys", run: func(c *appClient) error {
+			c.expectsMisses = true
+			return check(c.add("GET", "missing:"+strconv.Itoa(rand.Int())).roundTrip())
+		}},
 		{name: "GET, pipeline of 16", goal: 0.4, data: small, operations: 16, run: pipelineGets(small, 16)},
 		{name: "MGET of 100 keys", goal: 0.25, data: small, connections: 4, operations: 100, run: multiGet(small, 100)},
 		{name: "90% GET, 10% SET", goal: 1, data: small, run: func(c *appClient) error {

@@ -79,13 +79,13 @@ func (q *bullMQ) run(d time.Duration, rate int) (jobs, failures int, err error) 
 	return jobs, failures, nil
 }
 
-// measureQueues runs BullMQ on snakes and Valkey, in turns.
+// measureQueues runs BullMQ on snakes, the other build and Valkey, in turns.
 func (b *bench) measureQueues(ctx context.Context, binary string, rivals []rival) (*table, error) {
 	dir := filepath.Join(b.dir, "queues")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
-	rivals = slices.DeleteFunc(slices.Clone(rivals), func(r rival) bool { return r.name != "valkey" })
+	rivals = slices.DeleteFunc(slices.Clone(rivals), func(r rival) bool { return r.name == "etcd" })
 	running, stop, err := b.startRedisSystems(ctx, binary, dir, rivals)
 	defer stop()
 	ctx, cancel := context.WithCancel(ctx)
