@@ -38,19 +38,18 @@ func TestSizingRules(t *testing.T) {
 		t.Skip("tombstones need minutes to reach their steady state; pass -sizing")
 	}
 	for name, rule := range map[string]struct {
-		rate    int
-		healthy time.Duration
-		start   func(*sharedCluster) churn
+		rate  int
+		start func(*sharedCluster) churn
 	}{
-		"expiring keys": {400, healthyTime, (*sharedCluster).startLimiter},
-		"job queue":     {125, time.Minute, (*sharedCluster).startJobs},
-		"cache":         {150, time.Minute, (*sharedCluster).startFullCache}, // see also -cache-time
+		"expiring keys": {400, (*sharedCluster).startLimiter},
+		"job queue":     {125, (*sharedCluster).startJobs},
+		"cache":         {150, (*sharedCluster).startFullCache}, // see also -cache-time
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := startSharedCluster(t, "max-size=2GiB evict=true", "2")
 			create := rule.start(c)
-			c.sustain("healthy", create, rule.rate, rule.healthy)
+			c.sustain("healthy", create, rule.rate, healthyTime)
 			c.Node(2).Kill()
 			c.sustain("one member down", create, rule.rate, outageTime)
 			c.Node(2).Launch()
