@@ -39,7 +39,7 @@ type Request struct {
 	prefersNearest bool
 	// RequireLocal is true if this node must be one of the replicas that respond.
 	RequireLocal bool
-	// SkipsLagging is true while prepare messages are not sent to lagging members.
+	// SkipsLagging is true while prepare messages are not sent to the members that paces.skipped has returned.
 	SkipsLagging bool
 	// ReadsOwnRecord makes a synced replica query itself too, although its reply does not count.
 	ReadsOwnRecord bool
