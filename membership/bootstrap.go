@@ -89,7 +89,7 @@ func (j *joiner) findCluster(ctx context.Context) error {
 	before := j.ledger.Roster()
 	d := formation.Decide(j.facts(before))
 	if d.Action == formation.Bootstrap {
-		return j.bootstrap(d)
+		return j.clones.unlessYielded(func() error { return j.bootstrap(d) })
 	}
 	if d.EndsExclusion {
 		j.recordExclusion(nil)

@@ -162,6 +162,57 @@ func TestOfTwoCopiesThatAreRefusedAtOnceOneStays(t *testing.T) {
 	})
 }
 
+// A third node meets a clone without a cluster first, and then one with a cluster. If the latter
+// yielded, its learners would wait for a member forever.
+func TestACloneWithAClusterIsNotRejectedForOneWithout(t *testing.T) {
+	for name, losesClaims := range map[string]bool{"claims arrive": false, "claims are lost": true} {
+		t.Run(name, func(t *testing.T) {
+			membertest.Simulate(t, func(t *testing.T) {
+				net := newNetwork()
+				image := net.start(t, named("image"))
+				awaitSaved(t, image, "image")
+				image.kill()
+				net.lose(func(message string) bool { return losesClaims && strings.Contains(message, `"claim"`) })
+				const nobody = "10.9.9.9:9000"
+				waits := func(n *node) { n.config.JoinOnly = true }
+				written := func(n *node) { n.config.Writes = func() uint64 { return 1 } }
+				unused := net.start(t, named("unused"), copied(image), seeds(nobody), waits)
+				third := net.start(t, named("third"), seedsOf(unused), waits)
+				await(t, "0: third=joining unused=joining", third)
+				member := net.start(t, named("member"), copied(image), seeds(nobody), written)
+
+				must(t, member.Check(t.Context(), third.id, third.address))
+				if len(member.Fatal()) > 0 {
+					t.Errorf("the clone with a cluster ends: %v", <-member.Fatal())
+				}
+				if !losesClaims {
+					wantFatal(t, unused, membership.ErrCopy)
+				}
+			})
+		})
+	}
+}
+
+// The clone would bootstrap in its next round. Nodes that joined it then would lose their only member.
+func TestACloneThatHasYieldedBootstrapsNoCluster(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		image := net.start(t, named("image"))
+		awaitSaved(t, image, "image")
+		image.kill()
+		const address = "10.9.0.1:9000"
+		clone := net.start(t, named("clone"), copied(image), at(address), seeds("10.9.9.9:9000"))
+		last := func(n *node) { n.id = strings.Repeat("f", len(image.id)) } // the clone is elected
+		other := net.start(t, named("other"), seeds(address), last)
+		await(t, "0: clone=joining other=joining", clone, other)
+		clone.Rejected(membership.ErrDuplicateID)
+		time.Sleep(longWait)
+		if cluster := clone.Snapshot().ClusterID; cluster != "" {
+			t.Errorf("it has bootstrapped the cluster %s", cluster)
+		}
+	})
+}
+
 // The members dial a dead member's address, at which someone now experiments with a copy of the
 // data. That address is not a seed, so the copy stays separate.
 func TestACopyAtTheAddressOfADeadMemberStaysByItself(t *testing.T) {

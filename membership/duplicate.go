@@ -122,21 +122,40 @@ func (d *cloneDetector) resolveDuplicate(ctx context.Context, address string, is
 	return d.compareClaims(ctx, address, isSeed, false)
 }
 
-// yieldsToRival compares claims with the clone at address, which a third node is about to reject,
-// and reports whether this process has yielded.
+// errUncontested is the response of a process that does not want its clone to be rejected.
+var errUncontested = errors.New("this process does not contest its node id")
+
+// answerRival compares claims with the clone at address, which a third node rejects unless the
+// result is an error.
 //
 // Without this step, two learners could each reject a different clone of their only member. Both
 // clones would exit, and no member would be left to promote the learners. A process whose roster
 // has other members never yields here, because those members remain and the clone may run on an old
-// backup.
-func (d *cloneDetector) yieldsToRival(ctx context.Context, address string) bool {
-	if !d.wasAlone || !d.isOnlyMember() || !d.cfg.hasSeeds() || validAddress(address) != nil {
-		return false
+// backup. A process without a cluster causes a rejection only after a comparison, because the clone
+// may be the only member of one.
+func (d *cloneDetector) answerRival(ctx context.Context, address string) error {
+	hasCluster := !d.ledger.Roster().IsZero()
+	if !d.wasAlone || hasCluster && !d.isOnlyMember() || !d.cfg.hasSeeds() || validAddress(address) != nil {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout/4) // the caller waits for twice as long
 	defer cancel()
-	_ = d.compareClaims(ctx, address, false, true)
-	return d.exit.isExiting.Load()
+	hasCompared := errors.Is(d.compareClaims(ctx, address, false, true), errCopy)
+	if d.exit.isExiting.Load() || !hasCluster && !hasCompared {
+		return errUncontested
+	}
+	return nil
+}
+
+// unlessYielded calls bootstrap if this process still has its node id. Otherwise other nodes could
+// join a cluster whose only member is exiting.
+func (d *cloneDetector) unlessYielded(bootstrap func() error) error {
+	d.claimLock.Lock()
+	defer d.claimLock.Unlock()
+	if d.exit.isExiting.Load() {
+		return nil
+	}
+	return bootstrap()
 }
 
 // compareClaims implements resolveDuplicate. isRefused means that a third node is rejecting the

@@ -130,7 +130,7 @@ func TestACopyGivesWayOnlyToOneThatWouldEndWhenRefused(t *testing.T) {
 	for _, joins := range []bool{false, true} {
 		m := copyOf5(t, claim{Joins: true, Origin: 1})
 		m.cfg.Link = line{from: m, to: copyOf5(t, claim{Joins: joins, Writes: 1, Origin: 9})}
-		if got := m.clones.yieldsToRival(t.Context(), "127.0.0.1:9006"); got != joins {
+		if got := errors.Is(m.clones.answerRival(t.Context(), "127.0.0.1:9006"), errUncontested); got != joins {
 			t.Errorf("the other one has seeds %v: gives way %v, want the same", joins, got)
 		}
 	}

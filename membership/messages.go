@@ -270,8 +270,10 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 		}
 		_ = m.clones.resolveDuplicate(ctx, request.Duplicate, true) // the sender does not need the outcome
 	}
-	if request.Rival != "" && m.clones.yieldsToRival(ctx, request.Rival) {
-		return nil, errExiting
+	if request.Rival != "" {
+		if err := m.clones.answerRival(ctx, request.Rival); err != nil {
+			return nil, err
+		}
 	}
 	if request.Sizing {
 		a.Sizing = m.keeper.ownSizing()
