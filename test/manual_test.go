@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -75,12 +74,7 @@ func TestMentionsOfEarlierReleasesAreFound(t *testing.T) {
 func TestOnlyThePagesOnUpgradesAreAboutEarlierReleases(t *testing.T) {
 	t.Parallel()
 	earlier := earlierRelease(t)
-	// These pages label their figures with the release that was measured.
-	withFigures := []string{"../README.md", "../node/docs/reference/benchmarks.md"}
-	for _, page := range append(userPages(t), "../SECURITY.md", "../CONTRIBUTING.md") {
-		if slices.Contains(withFigures, filepath.ToSlash(page)) {
-			continue
-		}
+	for _, page := range append(userPages(t), "../SECURITY.md", "../CONTRIBUTING.md", "bench/README.md") {
 		text, err := os.ReadFile(page)
 		must(t, err)
 		found := earlier.FindString(string(text))
