@@ -25,12 +25,19 @@ func TestCopiesBecomeOneClusterInAnyOrder(t *testing.T) {
 	}
 }
 
+// makeImage returns a killed node that has saved a cluster of one, as on a machine image.
+func (n *network) makeImage(t *testing.T, name string) *node {
+	t.Helper()
+	image := n.start(t, named(name))
+	awaitSaved(t, image, name)
+	image.kill()
+	return image
+}
+
 // startCopies starts up to five copies and waits until each sees all of them in one cluster.
 func startCopies(t *testing.T, random *rand.Rand) {
 	net := newNetwork()
-	image := net.start(t, named("image"))
-	awaitSaved(t, image, "image")
-	image.kill()
+	image := net.makeImage(t, "image")
 
 	var mu sync.Mutex // guards machines
 	machines := make([]*node, 2+random.IntN(4))
@@ -107,9 +114,7 @@ func TestACopyThatAClusterWasToldToJoinJoinsIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			membertest.Simulate(t, func(t *testing.T) {
 				net := newNetwork()
-				image := net.start(t, named("a"))
-				awaitSaved(t, image, "a")
-				image.kill()
+				image := net.makeImage(t, "a")
 				ofA, ofB, late := []string(nil), []string{image.address}, "10.9.0.1:9000"
 				if hasID {
 					ofA = append(ofA, late)
@@ -143,9 +148,7 @@ func TestACopyThatAClusterWasToldToJoinJoinsIt(t *testing.T) {
 func TestOfTwoCopiesThatAreRefusedAtOnceOneStays(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
-		image := net.start(t, named("image"))
-		awaitSaved(t, image, "image")
-		image.kill()
+		image := net.makeImage(t, "image")
 		const nobody = "10.9.9.9:9000"
 		written := func(n *node) { n.config.Writes = func() uint64 { return 1 } } // an unused clone discards its cluster
 		a, b := net.start(t, named("a"), copied(image), seeds(nobody), written), net.start(t, named("b"), copied(image), seeds(nobody), written)
@@ -169,9 +172,7 @@ func TestACloneWithAClusterIsNotRejectedForOneWithout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			membertest.Simulate(t, func(t *testing.T) {
 				net := newNetwork()
-				image := net.start(t, named("image"))
-				awaitSaved(t, image, "image")
-				image.kill()
+				image := net.makeImage(t, "image")
 				net.lose(func(message string) bool { return losesClaims && strings.Contains(message, `"claim"`) })
 				const nobody = "10.9.9.9:9000"
 				waits := func(n *node) { n.config.JoinOnly = true }
@@ -193,20 +194,18 @@ func TestACloneWithAClusterIsNotRejectedForOneWithout(t *testing.T) {
 	}
 }
 
-// The clone would bootstrap in its next round. Nodes that joined it then would lose their only member.
+// The clone wins the election. Nodes that joined its cluster would lose their only member.
 func TestACloneThatHasYieldedBootstrapsNoCluster(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
-		image := net.start(t, named("image"))
-		awaitSaved(t, image, "image")
-		image.kill()
+		image := net.makeImage(t, "image")
 		const address = "10.9.0.1:9000"
 		clone := net.start(t, named("clone"), copied(image), at(address), seeds("10.9.9.9:9000"))
 		last := func(n *node) { n.id = strings.Repeat("f", len(image.id)) } // the clone is elected
 		other := net.start(t, named("other"), seeds(address), last)
 		await(t, "0: clone=joining other=joining", clone, other)
 		clone.Rejected(membership.ErrDuplicateID)
-		time.Sleep(longWait)
+		time.Sleep(longWait) // in simulated time, and beyond every timeout that leads to a bootstrap
 		if cluster := clone.Snapshot().ClusterID; cluster != "" {
 			t.Errorf("it has bootstrapped the cluster %s", cluster)
 		}
@@ -218,9 +217,7 @@ func TestACloneThatHasYieldedBootstrapsNoCluster(t *testing.T) {
 func TestACopyAtTheAddressOfADeadMemberStaysByItself(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
-		image := net.start(t, named("a"))
-		awaitSaved(t, image, "a")
-		image.kill()
+		image := net.makeImage(t, "a")
 		a := net.start(t, named("a"), copied(image), at(image.address))
 		b, c := net.start(t, named("b"), seedsOf(a)), net.start(t, named("c"), seedsOf(a))
 		await(t, "3: a=alive b=alive c=alive", a, b, c)
@@ -240,9 +237,7 @@ func TestACopyAtTheAddressOfADeadMemberStaysByItself(t *testing.T) {
 func TestAnUnusedCloneContinuesTheClusterOfItsImageOnlyTogetherWithAnother(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
-		image := net.start(t, named("image"))
-		awaitSaved(t, image, "image")
-		image.kill()
+		image := net.makeImage(t, "image")
 		all := newAddresses(2)
 		a := net.start(t, named("a"), copied(image), at(all[0]), seeds(all...))
 		time.Sleep(longWait)
