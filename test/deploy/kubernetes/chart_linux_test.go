@@ -60,7 +60,7 @@ func testLifecycle(t *testing.T, n namespace) {
 	})
 
 	app.writeDuring("uninstall", func() {
-		n.run("helm uninstall production --cascade foreground --wait")
+		n.run(uninstall("production"))
 	})
 	n.expectRejection(install("production", "members=1"), "would lack a majority")
 	n.run(install("production", withTLS))

@@ -189,3 +189,9 @@ func install(name, values string) string {
 func upgrade(name, values string) string {
 	return "helm upgrade " + name + " " + chart + " --reuse-values --set '" + values + "'"
 }
+
+// uninstall returns the command that removes a release and waits for its pods. Helm's default strategy for waiting
+// ends early if the status of the StatefulSet arrives after another resource is gone.
+func uninstall(name string) string {
+	return "helm uninstall " + name + " --cascade foreground --wait=legacy"
+}

@@ -117,7 +117,7 @@ func moveToCopiedVolumes(n, copied namespace) {
 	copied.expectRejection(install("snakes", "existingSecret=snakes"), "in another namespace")
 	copied.expectRejection(install("snakes", values), "in another namespace")
 
-	n.run("helm uninstall snakes --cascade foreground --wait")
+	n.run(uninstall("snakes"))
 	copied.run("kubectl annotate pvc data-snakes-0 snakes/moved-to=" + copied.name)
 	copied.run(install("snakes", values))
 	copied.await("kubectl exec snakes-0 -- snakes get 1/order", "paid")
