@@ -410,6 +410,13 @@ func (m *Membership) isSynced() bool {
 	return self.Synced
 }
 
+// mayVote reports whether this node is synced as a member. Being synced as a learner is not enough, because a
+// proposal may be the first message that tells a learner of its promotion.
+func (m *Membership) mayVote() bool {
+	self, _ := m.Snapshot().Member(m.cfg.ID)
+	return self.Counted && self.Synced
+}
+
 // Address returns the address of node id.
 func (m *Membership) Address(id string) (string, bool) {
 	member, known := m.Snapshot().Member(id)

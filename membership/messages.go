@@ -221,7 +221,7 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	a.ClaimsTurn = m.leaver.claimsTurn.Load()
 	switch {
 	case request.Agree != nil:
-		if !m.isSynced() {
+		if !m.mayVote() {
 			return nil, ErrNotSynced
 		}
 		if err := m.keeper.checkPromotion(request.Agree.Want); err != nil {

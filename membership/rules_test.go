@@ -564,6 +564,36 @@ func TestANodeIsNotSyncedAfterItHasChangedItsCluster(t *testing.T) {
 	}
 }
 
+// Its promise would let the next promotion start. If a member has just failed, that change cannot finish without the
+// new member, which in turn cannot catch up from enough nodes of the proposed roster.
+func TestANewMemberVotesOnlyAfterItHasCaughtUpAsAMember(t *testing.T) {
+	m, _ := alone(t, "127.0.0.1:9006")
+	before := roster.New(nodeID("6"))
+	must(t, m.ledger.Join(roster.Roster{}, before))
+	m.SetSynced(true)
+	promoted, err := before.With(roster.Change{Add: m.cfg.ID})
+	must(t, err)
+	prepare, err := json.Marshal(message{Agree: &roster.Message{
+		From:   roster.Knowledge{Roster: promoted},
+		Base:   promoted.Hash(),
+		Ballot: roster.Ballot{Round: 1, Node: nodeID("6")},
+	}})
+	must(t, err)
+	proposer := Hello{ID: nodeID("6"), ClusterID: before.Cluster, Protocol: Protocol}
+	if reply, err := m.HandleMessage(t.Context(), proposer, prepare); !errors.Is(err, ErrNotSynced) {
+		t.Fatalf("synced as a learner: got %s, %v; want %v", reply, err, ErrNotSynced)
+	}
+	must(t, m.ledger.Merge(roster.Knowledge{Roster: promoted}))
+	m.SetSynced(true)
+	reply, err := m.HandleMessage(t.Context(), proposer, prepare)
+	must(t, err)
+	var decoded response
+	must(t, json.Unmarshal(reply, &decoded))
+	if !decoded.Agree.OK {
+		t.Errorf("synced as a member: got %s, want a promise", reply)
+	}
+}
+
 // A snapshot may be built before the ledger has invoked its callback for a new roster. The callback
 // must not reset a flag that the caller has set because of that snapshot.
 func TestASnapshotUsesOneRoster(t *testing.T) {

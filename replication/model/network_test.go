@@ -286,7 +286,9 @@ func (n peers) Range(ctx context.Context, id string, span replication.Span) (rep
 func (n peers) agree(m roster.Message) func(context.Context, string) (roster.Reply, error) {
 	return func(ctx context.Context, id string) (roster.Reply, error) {
 		return call(ctx, n.from, id, func(to *process) (roster.Reply, error) {
-			if m.Want.Remove != n.from.id && to.wouldMiss(m.Want.Remove) && !to.acceptsVacancy(m.Want) || !to.self().synced && !to.w.mutant.impatient {
+			self := to.self()
+			mayVote := self.counted && self.synced || to.w.mutant.impatient
+			if m.Want.Remove != n.from.id && to.wouldMiss(m.Want.Remove) && !to.acceptsVacancy(m.Want) || !mayVote {
 				return roster.Reply{}, errRefused
 			}
 			return to.ledger.Answer(m)
