@@ -70,6 +70,8 @@
 //   - reboots: a rolling reboot and a power cut of three nodes on such volumes, under clients. -work
 //     selects among its cases, such as "atomic, power cut". It has the same requirements.
 //   - crowds: lock turns, writes beside held locks, and watch delivery, with etcd, if -parts names it.
+//   - sizing: the traffic between members and their CPU time at fixed rates, and the memory of each key and
+//     connection. It needs root, and runs only if -parts names it.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,
 //     restart time and status requests.
 //

@@ -169,7 +169,7 @@ func summarizeRounds(rounds []*timeline) []string {
 
 // onFreshHosts calls use with a new cluster, which remembers no earlier failure or distance.
 func (b *bench) onFreshHosts(
-	ctx context.Context, program rival, roundTrip time.Duration, use func(distantSystem) error,
+	ctx context.Context, program rival, roundTrip time.Duration, use func(distantSystem) error, flags ...string,
 ) error {
 	runtime.LockOSThread() // see measureLatency
 	defer runtime.UnlockOSThread()
@@ -183,7 +183,7 @@ func (b *bench) onFreshHosts(
 	}
 	defer hosts.Close()
 	hosts.Shape(cluster.Link{Delay: roundTrip / 2})
-	s := newDistantSystem(hosts, program.name, program.program, dir, 9000)
+	s := newDistantSystem(hosts, program.name, program.program, dir, 9000, flags...)
 	defer s.close()
 	if err := s.start(ctx); err != nil {
 		return err

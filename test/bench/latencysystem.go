@@ -39,7 +39,8 @@ func distantPrograms(binary string, rivals []rival) []rival {
 }
 
 // newDistantSystem returns etcd or a build of snakes, depending on name. It uses port and the next one.
-func newDistantSystem(hosts *cluster.Hosts, name, binary, dir string, port int) distantSystem {
+// The flags are passed to snakes.
+func newDistantSystem(hosts *cluster.Hosts, name, binary, dir string, port int, flags ...string) distantSystem {
 	urls := func(port int) (all []string) {
 		for i := range nodes {
 			all = append(all, fmt.Sprintf("http://%s:%d", hosts.Address(i), port))
@@ -56,7 +57,7 @@ func newDistantSystem(hosts *cluster.Hosts, name, binary, dir string, port int) 
 		if i > 0 {
 			args = append(args, "--join", s.servers[0])
 		}
-		return startProcess(fmt.Sprintf("%s node %d", name, i), data+".log", binary, args...)
+		return startProcess(fmt.Sprintf("%s node %d", name, i), data+".log", binary, append(args, flags...)...)
 	}
 	if s.isEtcd() {
 		launch = etcdLauncher(binary, dir, s.servers, urls(port+1))

@@ -94,7 +94,7 @@ const minDuration = 100 * time.Millisecond
 
 var allParts = []string{
 	"floor", "work", "apps", "scans", "expiry", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
-	"queues", "soak", "sustained", "files", "disks", "reboots", "crowds", "regions",
+	"queues", "soak", "sustained", "files", "disks", "reboots", "crowds", "regions", "sizing",
 }
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
@@ -112,7 +112,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
 	f.IntVar(&s.rounds, "rounds", 3, "rounds per system for the main workloads and those that -work selects")
 	f.IntVar(&s.keys, "keys", 30_000,
-		`number of keys in the parts "work", "expiry", "disks" and "reboots", and their maximum in "latency"`)
+		`number of keys in the parts "work", "expiry", "disks", "reboots" and "sizing", and their maximum in "latency"`)
 	f.IntVar(&s.many, "many", 1_000_000, `number of keys in the parts "keys", "sustained" and "files"`)
 	f.DurationVar(&s.fillTime, "fill", 6*time.Minute,
 		"time limit for storing -many keys; the run then continues with fewer")
@@ -357,6 +357,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.crowds, err = b.measureCrowds(ctx, binary, r.rivals)
 		case "regions":
 			r.regions, err = b.measureRegions(ctx, binary)
+		case "sizing":
+			r.traffic, r.footprint, err = b.measureSizing(ctx, binary)
 		case "keys":
 			r.growth, err = b.measureGrowth(ctx, binary, uint64(b.many))
 		}

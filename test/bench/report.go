@@ -31,6 +31,8 @@ type report struct {
 	pipelines        *table
 	failures, copies *table
 	crowds, regions  *table
+	traffic          *table
+	footprint        *table
 	growth           *growth
 	problems         []error // of parts that ended early
 }
@@ -104,6 +106,12 @@ func (r *report) Markdown() string {
 	}
 	if r.regions != nil {
 		section("Regions", regionsText, r.regions)
+	}
+	if r.traffic != nil {
+		section("Traffic and CPU time", trafficText, r.traffic)
+	}
+	if r.footprint != nil {
+		section("Memory of keys and connections", footprintText, r.footprint)
 	}
 	if r.queues != nil {
 		section("Job queues", queueText, r.queues)

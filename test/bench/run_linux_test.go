@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -88,6 +89,30 @@ func TestPipelinesReportEachKindOfRequest(t *testing.T) {
 		if !regexp.MustCompile(`\| +` + request + ` +\| +[1-9]`).MatchString(stdout.String()) {
 			t.Errorf("no rate for %q:\n%s", request, stdout.String())
 		}
+	}
+}
+
+func TestSizingCountsTheTrafficBetweenMembers(t *testing.T) {
+	if _, err := cluster.NewPrivateNetwork(t); err != nil {
+		cluster.SkipMissing(t, "%v", err)
+	}
+	b := &bench{dir: t.TempDir()}
+	b.duration = 200 * time.Millisecond
+	b.idleTime = minDuration
+	b.keys = 500
+	traffic, footprint, err := b.measureSizing(t.Context(), buildSnakes(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	sent := make(map[string]int)
+	for _, row := range traffic.rows {
+		sent[row[0]], _ = strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
+	}
+	if sent["SET of 4 KB"] < 2*4000 {
+		t.Errorf("a write must reach two other members:\n%s", traffic)
+	}
+	if len(footprint.rows) != 5 {
+		t.Errorf("want a row for connections and four for keys:\n%s", footprint)
 	}
 }
 

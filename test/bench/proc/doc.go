@@ -1,5 +1,5 @@
-// Package proc reads the CPU time, memory use and bytes written of processes from /proc. It
-// requires Linux; on other systems every call returns an error.
+// Package proc reads the CPU time, memory use, bytes written and network traffic of processes from /proc.
+// It requires Linux; on other systems every call returns an error.
 //
 // This package is not a public API and may change in any release.
 //

@@ -65,6 +65,26 @@ func Of(pid int) (Usage, error) {
 	return u, nil
 }
 
+// Sent returns the bytes that a network device in the namespace of a process has sent.
+func Sent(pid int, device string) (uint64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", pid))
+	if err != nil {
+		return 0, err
+	}
+	return parseSent(text, device)
+}
+
+// parseSent reads /proc/PID/net/dev, in which eight counters of received traffic precede the sent bytes.
+func parseSent(text []byte, device string) (uint64, error) {
+	for line := range bytes.Lines(text) {
+		rest, found := bytes.CutPrefix(bytes.TrimSpace(line), []byte(device+":"))
+		if counters := bytes.Fields(rest); found && len(counters) > 8 {
+			return strconv.ParseUint(string(counters[8]), 10, 64)
+		}
+	}
+	return 0, fmt.Errorf("no counters for the network device %s", device)
+}
+
 // parseStat returns the sum of utime and stime in /proc/PID/stat; see proc(5).
 func parseStat(text []byte) (time.Duration, error) {
 	// The second field is the name of the program in parentheses. It may have any characters.

@@ -40,6 +40,16 @@ func TestNumberIsOfTheLineWithThatNameOnly(t *testing.T) {
 	}
 }
 
+func TestSentBytesAreThoseOfTheNamedDevice(t *testing.T) {
+	text := []byte(" face |bytes packets\n veth0: 1 2 3 4 5 6 7 8 9 10\n  eth0:11 2 3 4 5 6 7 8 99 10\n")
+	if got, err := parseSent(text, "eth0"); err != nil || got != 99 {
+		t.Errorf("got %d, %v; want 99", got, err)
+	}
+	if got, err := parseSent(text, "eth1"); err == nil {
+		t.Errorf("got %d for a missing device, want an error", got)
+	}
+}
+
 func TestUsageOfThisProcess(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		if _, err := Of(os.Getpid()); err == nil {
