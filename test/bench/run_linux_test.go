@@ -92,7 +92,7 @@ func TestPipelinesReportEachKindOfRequest(t *testing.T) {
 	}
 }
 
-func TestSizingCountsTheTrafficBetweenMembers(t *testing.T) {
+func TestSizingMeasuresTrafficAndIndexGrowth(t *testing.T) {
 	if _, err := cluster.NewPrivateNetwork(t); err != nil {
 		cluster.SkipMissing(t, "%v", err)
 	}
@@ -104,15 +104,22 @@ func TestSizingCountsTheTrafficBetweenMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sent := make(map[string]int)
-	for _, row := range traffic.rows {
-		sent[row[0]], _ = strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
+	column := func(results *table, index int) map[string]int {
+		values := make(map[string]int)
+		for _, row := range results.rows {
+			values[row[0]], err = strconv.Atoi(strings.ReplaceAll(row[index], ",", ""))
+			cluster.Must(t, err)
+		}
+		return values
 	}
-	if sent["SET of 4 KB"] < 2*4000 {
+	if column(traffic, 2)["SET of 4 KB"] < 2*4000 {
 		t.Errorf("a write must reach two other members:\n%s", traffic)
 	}
-	if len(footprint.rows) != 5 {
-		t.Errorf("want a row for connections and four for keys:\n%s", footprint)
+	sizes := column(footprint, 1)
+	for _, row := range footprintRows {
+		if sizes[row.name] < row.keySize {
+			t.Errorf("each %s must take at least the bytes of its name:\n%s", row.name, footprint)
+		}
 	}
 }
 
