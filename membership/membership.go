@@ -411,7 +411,7 @@ func (m *Membership) isSynced() bool {
 }
 
 // mayVote reports whether this node is synced as a member. Being synced as a learner is not enough, because a
-// proposal may be the first message that tells a learner of its promotion.
+// learner may first hear of its promotion in the proposal that it is asked to vote on.
 func (m *Membership) mayVote() bool {
 	self, _ := m.Snapshot().Member(m.cfg.ID)
 	return self.Counted && self.Synced
