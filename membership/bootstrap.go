@@ -30,6 +30,7 @@ type joiner struct {
 	unreachable atomicValue[error]              // the last failure of isReachableFrom
 	waiting     atomicValue[string]             // see Snapshot.Waiting
 	skipped     skippedSeeds
+	invitations receivedInvitations
 	// hostSettings has the last settings of the members for Config.CheckJoin, by id. They are kept, so
 	// that a restart of a member does not let this node in. Only runMaintenance uses it.
 	hostSettings map[string]string
@@ -71,6 +72,7 @@ func (j *joiner) facts(r roster.Roster) formation.Facts {
 	f.HasMetClone = j.clones.hasMetClone.Load()
 	f.Unjoined = unjoined
 	f.Round = round
+	f.Invitations = j.currentInvitations()
 	f.Unreachable = j.unreachable.Load()
 	return f
 }

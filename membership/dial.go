@@ -37,7 +37,7 @@ func (d *dialer) dialNode(ctx context.Context, at netip.AddrPort, isSeed bool) e
 		// The node is joining this cluster and already gossips, but this node's address has
 		// changed.
 	case err == nil:
-		err = d.foreign.pingStranger(ctx, id, at.String())
+		err = d.foreign.pingStranger(ctx, id, at.String(), nil)
 		if errors.Is(err, ErrOtherCluster) || errors.Is(err, errOtherName) {
 			d.warnOnce("a node of another cluster is at the address of a member or seed; "+
 				"if it lost its data directory, restart it with --join", fmt.Errorf("%w: %s", err, at))

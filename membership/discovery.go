@@ -38,7 +38,6 @@ type dialerView interface {
 	Snapshot() *Snapshot
 	addJoinable(id, cluster string)
 	anyPeer(is func(id string, p *peer) bool) bool
-	gossipingAddresses() (addresses []string)
 	isGone(id string) bool
 	mergeUpdateOrLog(n rosterUpdate)
 	ownInfo() info
@@ -141,7 +140,7 @@ func (d *dialer) dialAll(ctx context.Context) []netip.AddrPort {
 			return
 		}
 		isSeed := slices.Contains(targets.seeds, target)
-		err := d.dialNode(ctx, target, isSeed)
+		err := d.dialNode(ctx, target, isSeed || slices.Contains(targets.inviter, target))
 		if err == nil {
 			return
 		}
@@ -159,8 +158,8 @@ func (d *dialer) dialAll(ctx context.Context) []netip.AddrPort {
 	if ctx.Err() != nil {
 		return nil // the seeds that were not dialed would count as joined
 	}
-	// If all seeds were joined and none of them gossips, they are other addresses of this node.
-	if len(targets.seeds) > 0 && !hasSeedFailed && d.cfg.Nearby == nil && d.hasOnlyWaitingReplicas(ctx, targets.seeds) {
+	round.IsOwnSeed = !hasSeedFailed && d.isOwnSeed(ctx, targets)
+	if round.IsOwnSeed && !d.view.anyPeer(isFounderOrEnrolled) {
 		d.onlySelfSince = cmp.Or(d.onlySelfSince, time.Now())
 		round.AloneFor = time.Since(d.onlySelfSince)
 	} else {
@@ -194,6 +193,8 @@ func (d *dialer) hasMetSince(address netip.AddrPort, then time.Time) bool {
 type dialTargets struct {
 	all        []netip.AddrPort   // sorted and distinct, without the nodes that are already gossiping
 	seeds      []netip.AddrPort   // the addresses of all seeds, possibly including this node's
+	own        []netip.AddrPort   // the known addresses of this node
+	inviter    []netip.AddrPort   // the addresses of formation.Facts.Inviter, which are dialed like seeds
 	listed     map[string]string  // the configured seed for each of those addresses, except from Config.Nearby
 	unresolved formation.Failures // seeds without a usable address
 }
@@ -202,8 +203,9 @@ type dialTargets struct {
 // and nodes found by Config.Nearby.
 func (d *dialer) dialTargets(ctx context.Context) dialTargets {
 	connected := make(map[netip.AddrPort]string) // the ids of this node and gossiping nodes, by address
-	for _, own := range append(resolveOrNone(ctx, d.gossip.address.Load().HostPort), d.cfg.Transport.Addr()) {
-		connected[own] = d.cfg.ID
+	own := append(resolveOrNone(ctx, d.gossip.address.Load().HostPort), d.cfg.Transport.Addr())
+	for _, a := range own {
+		connected[a] = d.cfg.ID
 	}
 	var targets []netip.AddrPort
 	var goneReplicas []Member
@@ -229,8 +231,10 @@ func (d *dialer) dialTargets(ctx context.Context) dialTargets {
 		targets = append(targets, resolveOrNone(ctx, replica.Address)...)
 	}
 	t := d.resolveSeeds(ctx)
+	t.own = own
+	t.inviter = resolveOrNone(ctx, d.joiner.facts(d.ledger.Roster()).Inviter())
 	d.view.recordSeedNodes(connected, t.seeds)
-	targets = slices.Concat(targets, t.seeds, d.nearbyStrangers(ctx))
+	targets = slices.Concat(targets, t.seeds, t.inviter, d.nearbyStrangers(ctx))
 	slices.SortFunc(targets, netip.AddrPort.Compare)
 	t.all = slices.DeleteFunc(slices.Compact(targets), func(a netip.AddrPort) bool { return connected[a] != "" })
 	return t
@@ -306,13 +310,25 @@ func sampleReplicas(replicas []Member) []Member {
 	return replicas[:min(len(replicas), maxReplicaDials)]
 }
 
-// hasOnlyWaitingReplicas reports whether all gossiping nodes are replicas without a cluster, and
-// none of them is at one of seeds. They must neither cause nor prevent a bootstrap.
-func (d *dialer) hasOnlyWaitingReplicas(ctx context.Context, seeds []netip.AddrPort) bool {
-	isOther := func(_ string, p *peer) bool { return p.gossiping && (!p.info.Replica || p.info.Cluster != "") }
-	if d.view.anyPeer(isOther) {
+// isOwnSeed reports whether this node is discovering, and all its seeds lead back to it. A seed may do so
+// through a router or a service name.
+func (d *dialer) isOwnSeed(ctx context.Context, t dialTargets) bool {
+	if len(t.seeds) == 0 || d.cfg.Nearby != nil || !d.view.ownInfo().Discovering {
 		return false
 	}
-	isSeed := func(address netip.AddrPort) bool { return slices.Contains(seeds, address) }
-	return !slices.ContainsFunc(resolveAll(ctx, d.view.gossipingAddresses()), isSeed)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return !slices.ContainsFunc(t.seeds, func(seed netip.AddrPort) bool {
+		if slices.Contains(t.own, seed) {
+			return false
+		}
+		id, err := d.cfg.Link.Identify(ctx, seed.String())
+		return err != nil || id != d.cfg.ID
+	})
+}
+
+// isFounderOrEnrolled reports whether a peer gossips and is not a replica without a cluster. Such replicas must
+// neither cause nor prevent a bootstrap.
+func isFounderOrEnrolled(_ string, p *peer) bool {
+	return p.gossiping && (!p.info.Replica || p.info.Cluster != "")
 }

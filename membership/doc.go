@@ -106,12 +106,14 @@
 //   - runAnnouncer notifies the nodes of a small cluster directly when this node has caught up.
 //   - runDiscovery determines this node's advertised address, and dials nodes that should be
 //     gossiping with it but are not. It also polls before a bootstrap.
+//   - runInviter pings unknown nodes at the addresses of missing seeds and members, once per
+//     [Config.ProbeInterval].
 //   - runForgetting removes members that are down, if [Config.ForgetAfter] or [Config.ClusterSize]
 //     is set.
 //
-// runDiscovery wakes up on a timer and when an unresponsive node responds again. The others wake up
-// on changes, and all but runPublisher also twice per [Config.ProbeInterval]. memberlist runs its
-// own goroutines. Its metrics go to a single sink per process, which separates them by node for
+// runDiscovery wakes up on a timer and when an unresponsive node responds again. The others, except
+// runInviter, wake up on changes, and all but runPublisher also twice per [Config.ProbeInterval].
+// memberlist runs its own goroutines. Its metrics go to a single sink per process, which separates them by node for
 // [Membership.Stats].
 //
 // # Failure handling

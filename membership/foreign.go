@@ -22,6 +22,9 @@ const (
 	maxForeignNodes = 64
 )
 
+// contactTimeout is how long a contact with another cluster is remembered.
+func (e *env) contactTimeout() time.Duration { return foreignRounds * e.cfg.RejoinEvery }
+
 // errOtherName means that the node at an address has a different cluster name.
 var errOtherName = errors.New("node has a different cluster name")
 
@@ -65,9 +68,9 @@ func (f *foreignNodes) recordForeignNode(address string) {
 }
 
 // pingStranger pings a node that is not enrolled in this cluster. If that node is foreign, both
-// sides record the contact, and the error is ErrOtherCluster.
-func (f *foreignNodes) pingStranger(ctx context.Context, id, address string) error {
-	a, err := f.messenger.call(ctx, id, address, message{Ping: true, ClusterName: f.cfg.Cluster})
+// sides record the contact, and the error is ErrOtherCluster. i may be nil.
+func (f *foreignNodes) pingStranger(ctx context.Context, id, address string, i *invitation) error {
+	a, err := f.messenger.call(ctx, id, address, message{Ping: true, ClusterName: f.cfg.Cluster, Invitation: i})
 	if a.OtherName {
 		return errOtherName
 	}
@@ -101,7 +104,7 @@ func (f *foreignNodes) reportForeignNodes() {
 			return member.ID != s.Self && member.Live && member.Address == address
 		})
 		switch {
-		case hasJoined || time.Since(contact.last) >= foreignRounds*f.cfg.RejoinEvery:
+		case hasJoined || time.Since(contact.last) >= f.contactTimeout():
 			delete(f.contacts, address)
 		case s.Joined() && contact.last.Sub(contact.first) >= f.cfg.RejoinEvery/2:
 			addresses = append(addresses, address)

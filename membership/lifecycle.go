@@ -34,6 +34,7 @@ func (m *Membership) Start() error {
 	m.loops.Go(func() { m.runPublisher(ctx, m.gossip.broadcastInfo) })
 	m.loops.Go(func() { m.runAnnouncer(ctx) })
 	m.loops.Go(func() { m.dialer.runDiscovery(ctx) })
+	m.loops.Go(func() { m.dialer.runInviter(ctx) })
 	if m.cfg.ForgetAfter > 0 || m.cfg.ClusterSize > 0 {
 		m.loops.Go(func() { m.keeper.runForgetting(ctx) })
 	}

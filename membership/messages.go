@@ -44,6 +44,8 @@ type message struct {
 	// ClusterName comes with Ping. A receiver with a different Config.Cluster only responds with
 	// response.OtherName.
 	ClusterName string `json:"cluster_name,omitempty"`
+	// Invitation comes with ClusterName. Releases before 1.12.0 ignore it.
+	Invitation *invitation `json:"invitation,omitempty"`
 	// Claim comes with Update, and is sent to a process that has the sender's node id. Older
 	// releases ignore it.
 	Claim *claim `json:"claim,omitempty"`
@@ -209,6 +211,10 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	}
 	if request.ClusterName != "" && request.ClusterName != m.cfg.Cluster {
 		return json.Marshal(response{Origin: m.cfg.Origin, OtherName: true})
+	}
+	if request.Invitation != nil && m.joiner.recordInvitation(h, *request.Invitation) {
+		m.refresh()
+		notify(m.dialer.discoverSignal)
 	}
 	if request.Update == nil { // a node of any cluster may request the roster, in order to join
 		if err := m.Admit(ctx, h); err != nil {

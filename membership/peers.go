@@ -174,12 +174,20 @@ func (m *Membership) gossipFacts(r roster.Roster) formation.Facts {
 		IsExiting:     m.exit.isExiting.Load(),
 		Exclusion:     m.exclusion,
 	}
+	f.WasJoined = len(r.Added) > 1
+	for _, id := range m.ledger.Knowledge().Learners {
+		if p := m.peers[id]; p != nil && p.info.Replica {
+			f.HasReplicas = true
+		} else if id != m.cfg.ID {
+			f.WasJoined = true
+		}
+	}
 	for id, p := range m.peers {
 		if i := &p.info; f.IsDiscovering && p.gossiping {
 			f.Peers = append(f.Peers, formation.Peer{
 				ID: id, Name: i.Name, Address: i.Address, Cluster: i.Cluster, IsJoinable: m.joinable.ids[i.Cluster],
 				IsMember: i.Counted, IsDiscovering: i.Discovering, IsReplica: i.Replica, IsStopped: i.Stopped,
-				JoinOnly: i.JoinOnly, HasWrites: i.Written, HasUnjoined: i.HasUnjoined,
+				JoinOnly: i.JoinOnly, HasWrites: i.Written, HasUnjoined: i.HasUnjoined, IsOwnSeed: i.IsOwnSeed,
 				IsGone: p.isGone(), KnownFor: time.Since(p.metAt),
 			})
 		}

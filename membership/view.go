@@ -178,7 +178,10 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	}
 	self.Discovering = m.wantsOtherCluster(inForce)
 	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
-	self.HasUnjoined = len(m.joiner.unjoined.Load()) > 0 && inForce.IsZero()
+	round := m.joiner.round.Load()
+	self.IsOwnSeed = round != nil && round.IsOwnSeed && inForce.IsZero()
+	isInvited := self.IsOwnSeed && m.joiner.currentInvitations().AsSeedBy != ""
+	self.HasUnjoined = isInvited || len(m.joiner.unjoined.Load()) > 0 && inForce.IsZero()
 	self.Written = self.Written || m.cfg.Writes() > 0
 	if equalIgnoringTime(self, m.published) && m.published.At == m.lastInfoAt {
 		m.self = m.published // SetSynced may have set a flag that stays hidden

@@ -71,6 +71,40 @@ func removed(f *Facts)   { f.HasLostCluster = true }
 func excluded(f *Facts)  { f.Exclusion = errors.New("failed a check") }
 func cloned(f *Facts)    { f.HasDiscarded, f.HasMetClone = true, true }
 
+func ownSeed(f *Facts) { f.Round.IsOwnSeed = true }
+func invited(f *Facts) { f.Invitations.AsSeedBy = "host8" }
+
+func knownFor(seconds time.Duration) change {
+	return func(f *Facts) { f.Peers[0].KnownFor = seconds * time.Second }
+}
+
+func TestInviter(t *testing.T) {
+	for name, row := range map[string]struct {
+		facts Facts
+		want  string
+	}{
+		"own seed":                     {factsWith(ownSeed, invited), "host8"},
+		"own seed, with other nodes":   {factsWith(ownSeed, invited, empty("6")), "host8"},
+		"own seed, with a size":        {factsWith(ownSeed, invited, sized), "host8"},
+		"writes at level one":          {factsWith(ownSeed, invited, written), "host8"},
+		"not invited":                  {factsWith(ownSeed), ""},
+		"other seeds":                  {factsWith(invited, silent("6")), ""},
+		"no seeds":                     {factsWith(invited, noSeeds, inCluster(1)), ""},
+		"before the first round":       {factsWith(invited, notDialed), ""},
+		"bootstrapped and unused":      {factsWith(ownSeed, invited, inCluster(1)), "host8"},
+		"bootstrapped, written":        {factsWith(ownSeed, invited, inCluster(1), written), ""},
+		"bootstrapped, joined":         {factsWith(ownSeed, invited, inCluster(1), joined), ""},
+		"bootstrapped, with a replica": {factsWith(ownSeed, invited, inCluster(1), withReplica), ""},
+	} {
+		if got := row.facts.Inviter(); got != row.want {
+			t.Errorf("%s: got %q, want %q", name, got, row.want)
+		}
+	}
+}
+
+func joined(f *Facts)      { f.WasJoined = true }
+func withReplica(f *Facts) { f.HasReplicas = true }
+
 func TestDecide(t *testing.T) {
 	for _, row := range []struct {
 		name  string
@@ -111,6 +145,13 @@ func TestDecide(t *testing.T) {
 		{"excluded, members are gone", factsWith(excluded, empty("6")), Wait, "failed a check"},
 
 		{"lists only itself, briefly", factsWith(aloneFor(4)), Wait, ""},
+		{"lists only itself, invited", factsWith(ownSeed, aloneFor(9), invited), Wait, ""},
+		{"lists only itself, invited, has met a node", factsWith(ownSeed, invited, empty("6")), Wait, ""},
+		{"lists only itself, has met a node, 3 s", factsWith(ownSeed, empty("6"), after(3)), Wait, ""},
+		{"lists only itself, has met a node, 4 s", factsWith(ownSeed, empty("6"), after(4)), Bootstrap, ""},
+		{"peer lists only itself, 3 s", factsWith(meets(Peer{ID: "6", IsOwnSeed: true}), knownFor(3)), Wait, ""},
+		{"peer lists only itself, 4 s", factsWith(meets(Peer{ID: "6", IsOwnSeed: true}), knownFor(4)), Bootstrap, ""},
+		{"other seeds, invited", factsWith(invited, empty("6")), Bootstrap, ""},
 		{"higher id", factsWith(empty("4"), empty("7")), Wait, ""},
 		{"lower id only joins", factsWith(meets(Peer{ID: "4", JoinOnly: true})), Bootstrap, ""},
 		{"only a replica", factsWith(meets(Peer{ID: "6", IsReplica: true})), Wait, ""},
@@ -155,6 +196,7 @@ func TestEvidenceOfAClusterPreventsBootstrap(t *testing.T) {
 		"former cluster": removed,
 		"failed check":   excluded,
 		"unjoined seed":  unjoined,
+		"invitation":     func(f *Facts) { ownSeed(f); invited(f) },
 		"seed of a peer": meets(Peer{ID: "9", HasUnjoined: true}),
 		"member":         member("9"),
 		"single node":    single("9", false),

@@ -28,6 +28,8 @@ type Facts struct {
 	// Unjoined has the listed seeds that have identified themselves as snakes nodes but could not be
 	// joined, even if they have been silent since.
 	Unjoined Failures
+	// Invitations are the recent contacts from members of other clusters with the same name.
+	Invitations Invitations
 	// Poll is nil unless the node has polled the others; see Decision.NeedsPoll.
 	Poll *Poll
 }
@@ -47,6 +49,9 @@ type Saved struct {
 	// Members is the size of the roster, and IsMember reports whether the node is in it.
 	Members  int
 	IsMember bool
+	// WasJoined reports whether another node, other than a replica, is enrolled or has ever been a
+	// member. HasReplicas reports whether a replica is enrolled.
+	WasJoined, HasReplicas bool
 	// HasWrites reports whether the data has seen any write.
 	HasWrites bool
 	// HasLostCluster reports whether the node was in a cluster before its data was archived.
@@ -62,7 +67,7 @@ type Peer struct {
 	Cluster    string
 	IsJoinable bool
 	// The peer has announced these fields.
-	IsMember, IsDiscovering, IsReplica, IsStopped, JoinOnly, HasWrites, HasUnjoined bool
+	IsMember, IsDiscovering, IsReplica, IsStopped, JoinOnly, HasWrites, HasUnjoined, IsOwnSeed bool
 	// IsGone reports whether the peer has stopped or is presumed dead.
 	IsGone bool
 	// KnownFor is the time since it started gossiping with this node.
@@ -72,8 +77,16 @@ type Peer struct {
 // Round is the outcome of dialing all seeds once.
 type Round struct {
 	Failures Failures
+	// IsOwnSeed reports whether all seeds have referred to the node itself.
+	IsOwnSeed bool
 	// AloneFor is how long all seeds had been referring to the node itself when the round finished.
 	AloneFor time.Duration
+}
+
+// Invitations describes the members of another cluster that look for a node at this node's address.
+type Invitations struct {
+	// AsSeedBy is the address of a member that has reached this node through one of its own seeds, or "".
+	AsSeedBy string
 }
 
 // Poll is the outcome of requesting a vote from every seed and every peer. Gossip alone reports a

@@ -57,7 +57,7 @@ func (f Facts) yieldsTo(p Peer) bool {
 // members of a learner may be about to start, for example after a power cut.
 func (f Facts) knowsOfCluster() bool {
 	isLearner := func(p Peer) bool { return f.isInOtherCluster(p) && !p.IsMember }
-	return f.HasLostCluster || f.Exclusion != nil || slices.ContainsFunc(f.Peers, isLearner)
+	return f.HasLostCluster || f.Exclusion != nil || f.Inviter() != "" || slices.ContainsFunc(f.Peers, isLearner)
 }
 
 // founders returns the ids of this node and of the peers that would bootstrap a cluster with it.
@@ -90,9 +90,14 @@ func (f Facts) peer(id string) Peer {
 	return Peer{}
 }
 
-// isSettled reports whether no node other than a replica has appeared within SettleFor.
+// isSettled reports whether no node other than a replica has appeared within SettleFor. A node that is its own
+// seed may be a member that has lost its disk, so the other members get more time to invite it.
 func (f Facts) isSettled() bool {
-	return !slices.ContainsFunc(f.Peers, func(p Peer) bool { return !p.IsReplica && p.KnownFor < f.SettleFor })
+	invitationTime := f.SettleFor * 7 / 2
+	isNew := func(p Peer) bool {
+		return !p.IsReplica && (p.KnownFor < f.SettleFor || p.IsOwnSeed && p.KnownFor < invitationTime)
+	}
+	return !slices.ContainsFunc(f.Peers, isNew) && !(f.isOwnSeed() && f.Uptime < invitationTime)
 }
 
 // failures returns the failures of the last round of dialing.
