@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/aside"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/lifecycle"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/internal/tokenstore"
 	"github.com/protocol7/snakes/node/verdict"
@@ -49,7 +50,7 @@ func (n *Node) mayBeVacated(cause error) bool {
 
 // markAndArchive archives the data as planArchive has decided, and closes the store.
 func (n *Node) markAndArchive() (path string, err error) {
-	if n.archive.Reason == reasonRemoved {
+	if n.archive.Reason == lifecycle.ReasonRemoved {
 		if err := n.store.SaveState(aside.FormerIDState, []byte(n.store.NodeID())); err != nil {
 			return "", errors.Join(err, n.store.Close())
 		}
@@ -68,7 +69,7 @@ func (n *Node) mergeArchives(ctx context.Context) {
 		}
 	}
 	for _, archive := range archives {
-		if archive.Reason == reasonDiscarded {
+		if archive.Reason == lifecycle.ReasonDiscarded {
 			n.deleteArchive(archive)
 			continue
 		}
@@ -110,16 +111,16 @@ func (n *Node) findUnmerged() ([]disk.Archive, error) {
 }
 
 // updateReasons returns a copy of archives, which must be sorted from oldest to newest, in which
-// every archive from before a removal of this node has reasonRemoved. After a removal, the other
+// every archive from before a removal of this node has lifecycle.ReasonRemoved. After a removal, the other
 // members purge tombstones without waiting for this node, so rewriting any of its older records
 // could resurrect a deleted key.
 func updateReasons(archives []disk.Archive) []disk.Archive {
 	archives = slices.Clone(archives)
 	isRemoved := false
 	for i := range slices.Backward(archives) {
-		isRemoved = isRemoved || archives[i].Reason == reasonRemoved
-		if isRemoved && archives[i].Reason != reasonDiscarded {
-			archives[i].Reason = reasonRemoved
+		isRemoved = isRemoved || archives[i].Reason == lifecycle.ReasonRemoved
+		if isRemoved && archives[i].Reason != lifecycle.ReasonDiscarded {
+			archives[i].Reason = lifecycle.ReasonRemoved
 		}
 	}
 	return archives
@@ -150,7 +151,7 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 			return err
 		case seen.Has(record.Version.Dot), n.databases.Catalogue.IsEmptyListed(record):
 			continue
-		case tokenstore.IsKey(record.Key) && archive.Reason != reasonRolledBack:
+		case tokenstore.IsKey(record.Key) && archive.Reason != lifecycle.ReasonRolledBack:
 			// A cloned machine has the ID of this cluster, so its record could undo a revocation.
 			if !tokenstore.IsEmpty(record.Value) {
 				n.logger.Warn("the archived data has other stored tokens, which are not merged; "+
@@ -160,7 +161,7 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 		}
 		// The cluster has continued without a removed node, so it needs nothing from that data.
 		number := n.databases.Recovery.LacksRecord(record)
-		if number != atomicdb.None && archive.Reason != reasonRemoved {
+		if number != atomicdb.None && archive.Reason != lifecycle.ReasonRemoved {
 			suspect[number] = true
 		}
 		if isDatabaseStructure(record) {
@@ -201,7 +202,7 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 		n.logger.Info("the cluster has all archived data", fields...)
 	case missing == 0:
 		n.logger.Warn("the cluster has all archived data except unreadable records", fields...)
-	case archive.Reason != reasonRemoved:
+	case archive.Reason != lifecycle.ReasonRemoved:
 		n.logger.Warn("rewrote records that existed only in the archived data", fields...)
 	default:
 		n.logger.Warn(
@@ -225,7 +226,7 @@ func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) e
 	for _, r := range batch {
 		number := atomicdb.NumberOf(r.Key)
 		isAtomic := number != atomicdb.None && n.databases.Store.HasHead(number)
-		if archive.Reason == reasonRemoved || r.Version.IsWriteBack() || isAtomic {
+		if archive.Reason == lifecycle.ReasonRemoved || r.Version.IsWriteBack() || isAtomic {
 			conflicting = append(conflicting, r)
 		} else {
 			merged = append(merged, r)

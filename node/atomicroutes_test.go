@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/lifecycle"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -198,7 +199,7 @@ func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
 	// A node does not start such a merge, but finishes one that an earlier release has started.
 	store, err := disk.Open(disk.Config{Dir: b.cfg.Data})
 	if err == nil {
-		_, err = store.Archive(disk.ArchiveOptions{Reason: reasonJoined, NewID: true})
+		_, err = store.Archive(disk.ArchiveOptions{Reason: lifecycle.ReasonJoined, NewID: true})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,8 @@
 //     protocol gets a goroutine from package redis instead. One shutdown step stops both kinds.
 //   - The Monitor of package replication, with one goroutine per exchange in flight, and the
 //     Syncer, Collector and SyncHistory.
-//   - One each for mergeArchives, aside.Keeper, runLeave, logAdvice, checkDisk, publishDiskState and reloadFiles.
+//   - One each for mergeArchives, aside.Keeper, lifecycle.Leaver, logAdvice, checkDisk, publishDiskState
+//     and reloadFiles.
 //   - One that samples request counters for the web UI's charts, and one that responds to mDNS
 //     queries.
 //   - Applications.Run of package metrics, which measures the current request rates.

@@ -141,17 +141,11 @@ func (n *Node) Undrain() error {
 	return nil
 }
 
-// drainToLeave makes the other members avoid this node while it leaves.
-func (n *Node) drainToLeave() {
+// setLeaving records whether this node is leaving, so that the other members avoid it. A node that
+// was drained stays drained after a cancelled leave.
+func (n *Node) setLeaving(isLeaving bool) {
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()
-	n.membership.SetDraining(true)
-}
-
-// cancelLeave makes the node an ordinary member again. A node that was drained stays drained.
-func (n *Node) cancelLeave() {
-	n.drainMu.Lock()
-	defer n.drainMu.Unlock()
-	n.membership.SetDraining(n.isDrained.Load())
-	n.isLeaving.Store(false)
+	n.isLeaving.Store(isLeaving)
+	n.membership.SetDraining(isLeaving || n.isDrained.Load())
 }

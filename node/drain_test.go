@@ -89,14 +89,13 @@ func TestDrainAndLeaveDoNotUndoEachOther(t *testing.T) {
 	if err := a.Drain(); err != nil {
 		t.Fatal(err)
 	}
-	a.cancelLeave()
+	a.setLeaving(false)
 	awaitStates(t, "1: draining", a)
 	if err := a.Undrain(); err != nil {
 		t.Fatal(err)
 	}
-	a.isLeaving.Store(true)
-	a.drainToLeave()
+	a.setLeaving(true)
 	awaitStates(t, "1: draining", a)
-	a.cancelLeave()
+	a.setLeaving(false)
 	awaitStates(t, "1: alive", a)
 }

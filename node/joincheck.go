@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/lifecycle"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication/seen"
 )
@@ -15,11 +16,8 @@ import (
 // anonymousState exists if clients without a token may have written to this node before it joined a cluster.
 const anonymousState = "anonymous"
 
-var (
-	errAnonymousWrites = fmt.Errorf("%w, which requires tokens", membership.ErrOtherHistory)
-	errOtherTokens     = errors.New("the tokens of this node match those of no member; " +
-		"copy a member's token file to this node's --token-file")
-)
+var errOtherTokens = errors.New("the tokens of this node match those of no member; " +
+	"copy a member's token file to this node's --token-file")
 
 // writeCount returns the number of writes that the data of this node has seen.
 func (n *Node) writeCount() uint64 { return n.store.Seen().Missing(new(seen.Set)) }
@@ -74,7 +72,7 @@ func (n *Node) checkJoin(survey membership.JoinSurvey) error {
 			"waits for a response from %s; copy the current token file to this node's --token-file",
 			strings.Join(survey.Awaited, ", "))
 	case n.mayHaveAnonymousWrites && n.writeCount() > 0:
-		return errAnonymousWrites
+		return lifecycle.ErrAnonymousWrites
 	case isContradicted:
 		n.logger.Warn("joining with different tokens, because too few members confirm which are current; " +
 			"copy the current token file to all nodes")

@@ -88,8 +88,7 @@ func TestNobodyLeavesAClusterThatCouldNotServeWithoutIt(t *testing.T) {
 		t.Errorf("leave while another is down: got %v, want ErrTooFewStay", err)
 	}
 
-	b.isLeaving.Store(true) // as if the request had arrived just before the other node stopped
-	b.leaveRequests <- struct{}{}
+	b.leaver.Start() // as if the request had arrived just before the other node stopped
 	await(t, "end of leaving", func() bool { return !b.isLeaving.Load() })
 	awaitStates(t, "3: alive alive stopped", a, b)
 	if got := b.ask(t, "PUT", "/foo", "bar"); got != "201" {
@@ -164,9 +163,7 @@ func TestWhoIsRemovedAlreadyWaitsForNobodyToHaveEverything(t *testing.T) {
 		}
 	}
 	mute.Store(nil)
-	if err := a.tryToLeave(t.Context()); err != nil {
-		t.Errorf("got %v, want that it has left", err)
-	}
+	a.leaver.Start()
 	await(t, "a says that others may lack something", func() bool {
 		told, _ := a.events.After(0)
 		return slices.ContainsFunc(told, func(e events.Event) bool {

@@ -9,21 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/lifecycle"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
-)
-
-// These are the reasons for archiving data. They are stored on disk; see disk.ArchiveOptions.
-const (
-	reasonRolledBack = "gone-back" // the data is an old copy, such as a restored snapshot
-	reasonJoined     = "joined"    // the data is from before the node joined its cluster
-	reasonRemoved    = "removed"   // the node was removed from the cluster
-	// reasonDiscarded marks the data of a removed replica, which is deleted instead of merged.
-	reasonDiscarded = "discarded"
 )
 
 // archiveReportDelay is how long archiving may take before the node reports that it is in progress.
@@ -191,57 +182,23 @@ func (n *Node) planArchive(cause error) {
 		return
 	}
 	n.merge.isPlanned = errors.Is(cause, membership.ErrOtherHistory)
-	// With an unmerged archive, a replica keeps its data, because updateReasons needs its trace.
-	discards := errors.Is(cause, membership.ErrReplicaRemoved) && n.isMerged.Load()
+	options, message := lifecycle.PlanArchive(cause, n.isMerged.Load())
 	if errors.Is(cause, membership.ErrRemoved) {
-		n.diskWait = n.newDiskWait(!discards && !n.mayBeVacated(cause))
+		n.diskWait = n.newDiskWait(options.Reason != lifecycle.ReasonDiscarded && !n.mayBeVacated(cause))
 	}
 	switch {
+	case options == nil:
 	case n.blockingDisk(nil) != "": // the node learns of its removal again after awaitDisk
-	case errors.Is(cause, replication.ErrRolledBack):
-		n.logger.Error("this node's data is an old copy; archiving it and fetching all data from the other members",
-			"error", cause)
+	case options.Reason == lifecycle.ReasonRolledBack:
+		n.logger.Error(message, "error", cause)
 		if err := n.replication.SyncHistory.PrepareDiscard(); err != nil {
 			n.logger.Error("cannot discard the old copy", "error", err)
 			return
 		}
-		keep := []string{"roster", "members", "cluster", replication.NextGenerationState, disk.LossState}
-		keep = append(replication.LegacyConflictStates(), keep...)
-		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: keep}
-	case errors.Is(cause, errAnonymousWrites):
-		n.logger.Warn("joining a cluster that requires tokens; " +
-			"archiving the values that clients wrote without one, which become conflicts")
-		// Every release keeps the values of an archive with this reason only as conflicts.
-		n.archive = &disk.ArchiveOptions{Reason: reasonRemoved, NewID: true, OmitTombstones: true}
-	case errors.Is(cause, membership.ErrOtherHistory):
-		n.logger.Warn("joining another cluster; " +
-			"archiving this node's data and writing the records that the cluster has never had")
-		n.archive = &disk.ArchiveOptions{Reason: reasonJoined, Keep: replication.LegacyConflictStates(), NewID: true}
-	case errors.Is(cause, membership.ErrCopy):
-		n.logger.Warn("another machine runs on a copy of this node's data, probably from the same image, " +
-			"and keeps the node id; archiving the local data, " +
-			"joining as a new node and writing the records that the cluster has never had")
-		n.archive = &disk.ArchiveOptions{
-			Reason: reasonJoined,
-			Keep:   append(replication.LegacyConflictStates(), "members", "cluster"),
-			NewID:  true,
-		}
-	case discards:
-		n.logger.Warn("this replica was removed from its cluster (it left, was forgotten " +
-			"or was away for too long); deleting its data and joining as a new replica")
-		n.archive = &disk.ArchiveOptions{
-			Reason: reasonDiscarded, Keep: []string{"members", "cluster"}, NewID: true, OmitTombstones: true,
-		}
-	case errors.Is(cause, membership.ErrRemoved):
-		n.logger.Warn("this node was removed from its cluster (it left, was forgotten, " +
-			"was replaced or was away for too long); archiving its data and joining as a new node")
-		n.archive = &disk.ArchiveOptions{
-			Reason: reasonRemoved,
-			Keep:   append(replication.LegacyConflictStates(), "members", "cluster"),
-			NewID:  true,
-			// Only the values of a removed node are merged; see mergeArchive.
-			OmitTombstones: true,
-		}
+		n.archive = options
+	default:
+		n.logger.Warn(message)
+		n.archive = options
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/lifecycle"
 	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -219,7 +220,7 @@ func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
 	n.store.RefuseConflicts(func(version.Version, version.Version) bool { close(entered); <-release; return false })
 	go n.store.Apply([]replication.Record{{Key: "foo", Version: numbered(1)}, {Key: "foo", Version: numbered(2)}})
 	<-entered // the store waits for operations in progress
-	n.archive = &disk.ArchiveOptions{Reason: reasonRemoved}
+	n.archive = &disk.ArchiveOptions{Reason: lifecycle.ReasonRemoved}
 	closed := make(chan error, 1)
 	go func() { closed <- n.close() }()
 	await(t, "healthy", func() bool { return strings.HasPrefix(ask(t, n.address, "GET", "/-/healthy", ""), "200") })
@@ -306,7 +307,7 @@ func archiveOf(t *testing.T, reason string, records int) (*Node, disk.Archive) {
 // In all other cases, such records are kept as conflicting values.
 func TestRecordsThatOnlyAnArchiveHasAreWrittenAgainIfTheNodeWentBack(t *testing.T) {
 	const records = maxArchiveRecords + 50 // more than one batch
-	for reason, want := range map[string]int{reasonRolledBack: records, reasonRemoved: 1} {
+	for reason, want := range map[string]int{lifecycle.ReasonRolledBack: records, lifecycle.ReasonRemoved: 1} {
 		n, archive := archiveOf(t, reason, records)
 		if err := n.mergeArchive(t.Context(), archive); err != nil {
 			t.Fatal(err)
@@ -326,16 +327,16 @@ func TestRecordsThatOnlyAnArchiveHasAreWrittenAgainIfTheNodeWentBack(t *testing.
 
 func TestNothingIsWrittenAgainOfANodeThatWasRemovedSince(t *testing.T) {
 	var got []string
-	for _, archive := range updateReasons([]disk.Archive{{Reason: reasonRolledBack}, {Reason: reasonRemoved}, {Reason: reasonRolledBack}}) {
+	for _, archive := range updateReasons([]disk.Archive{{Reason: lifecycle.ReasonRolledBack}, {Reason: lifecycle.ReasonRemoved}, {Reason: lifecycle.ReasonRolledBack}}) {
 		got = append(got, archive.Reason)
 	}
-	if want := []string{reasonRemoved, reasonRemoved, reasonRolledBack}; !slices.Equal(got, want) {
+	if want := []string{lifecycle.ReasonRemoved, lifecycle.ReasonRemoved, lifecycle.ReasonRolledBack}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
 func TestAnArchiveIsNotSettledBeforeItsRecordsAreWritten(t *testing.T) {
-	n, archive := archiveOf(t, reasonRolledBack, 3)
+	n, archive := archiveOf(t, lifecycle.ReasonRolledBack, 3)
 	full := errors.New("no room")
 	n.replication.Replica.Freeze(full)
 	if err := n.mergeArchive(t.Context(), archive); !errors.Is(err, full) {
@@ -347,7 +348,7 @@ func TestAnArchiveIsNotSettledBeforeItsRecordsAreWritten(t *testing.T) {
 }
 
 func TestADamagedRecordOfAnArchiveHoldsNobodyUp(t *testing.T) {
-	n, archive := archiveOf(t, reasonRolledBack, 3)
+	n, archive := archiveOf(t, lifecycle.ReasonRolledBack, 3)
 	files, err := filepath.Glob(filepath.Join(n.cfg.Data, archive.Path, "keys", "*", "old1"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("got %v, %v", files, err)

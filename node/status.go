@@ -34,7 +34,7 @@ func (n *Node) createStatus() {
 		Probes:              new(status.Probes),
 		CheckMerged:         n.checkMerged,
 		CheckMemory:         n.checkReplicaMemory,
-		LeaveError:          n.stayReason,
+		LeaveError:          n.leaver.StayReason,
 		Certificate:         n.certificateLifetime,
 		FileProblems:        n.fileProblems,
 		Tokens:              n.tokenEntries,

@@ -1,0 +1,12 @@
+// Package lifecycle connects a node's membership to its replication, and decides how the node leaves
+// and rejoins its cluster.
+//
+// This package is not a public API and may change in any release.
+//
+// It opens no file and no socket, so package node and the simulation in its subdirectory run the
+// same code.
+//
+//   - [Bridge] turns each membership snapshot into a replication view.
+//   - [Leaver] removes a running node from its cluster.
+//   - [PlanArchive] decides which data and state a node keeps when it has to rejoin.
+package lifecycle
