@@ -95,5 +95,5 @@ func (d *dialer) gossipsElsewhere(
 	if p.isGone() || p.unresponsive {
 		return p.info.Address, false
 	}
-	return p.info.Address, !slices.Contains(resolveOrNone(ctx, p.info.Address), address)
+	return p.info.Address, !slices.Contains(d.resolveNode(ctx, id, p.info.Address), address)
 }

@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -208,27 +209,24 @@ func (d *dialer) dialTargets(ctx context.Context) dialTargets {
 		connected[a] = d.cfg.ID
 	}
 	var targets []netip.AddrPort
-	var goneReplicas []Member
+	var others, goneReplicas []Member
 	for _, member := range d.view.Snapshot().Members {
-		if member.ID == d.cfg.ID {
-			continue
-		}
-		isGone := d.view.isGone(member.ID)
-		if isGone && member.Replica {
+		if member.Replica && d.view.isGone(member.ID) {
 			goneReplicas = append(goneReplicas, member)
-			continue
-		}
-		gossiping := !isGone && !d.view.takeMustDial(member.ID)
-		for _, a := range resolveOrNone(ctx, member.Address) {
-			if gossiping {
-				connected[a] = member.ID
-			} else {
-				targets = append(targets, a)
-			}
+		} else if member.ID != d.cfg.ID {
+			others = append(others, member)
 		}
 	}
-	for _, replica := range sampleReplicas(goneReplicas) {
-		targets = append(targets, resolveOrNone(ctx, replica.Address)...)
+	others = append(others, sampleReplicas(goneReplicas)...)
+	for i, addresses := range d.resolveMembers(ctx, others) {
+		id := others[i].ID
+		if d.view.isGone(id) || d.view.takeMustDial(id) {
+			targets = append(targets, addresses...)
+			continue
+		}
+		for _, a := range addresses {
+			connected[a] = id
+		}
 	}
 	t := d.resolveSeeds(ctx)
 	t.own = own
@@ -244,30 +242,11 @@ func (d *dialer) dialTargets(ctx context.Context) dialTargets {
 // Config.Nearby finds count as seeds.
 func (d *dialer) resolveSeeds(ctx context.Context) dialTargets {
 	t := dialTargets{listed: make(map[string]string)}
-	for _, seed := range d.seedAddresses() {
-		fail := func(address, cause string) {
-			t.unresolved = append(t.unresolved, formation.Failure{Address: address, Seed: seed, Cause: cause})
-		}
-		targets, err := expandSeed(ctx, seed)
-		if err != nil {
-			fail(seed, explainLookupError(seed, err))
-		}
-		for _, target := range targets {
-			addresses, err := resolveAddress(ctx, target)
-			if err != nil {
-				fail(target, explainLookupError(target, err))
-			}
-			usable := slices.DeleteFunc(addresses, func(a netip.AddrPort) bool {
-				return !canConnect(d.cfg.Transport.Addr().Addr(), a.Addr())
-			})
-			if len(addresses) > 0 && len(usable) == 0 {
-				fail(target, "its address family (IPv4 or IPv6) differs from the one this node listens on")
-			}
-			t.seeds = append(t.seeds, usable...)
-			for _, address := range usable {
-				t.listed[address.String()] = seed
-			}
-		}
+	resolve := func(seed string) dialTargets { return d.resolveSeed(ctx, seed) }
+	for _, one := range mapConcurrently(d.seedAddresses(), resolve) {
+		t.seeds = append(t.seeds, one.seeds...)
+		t.unresolved = append(t.unresolved, one.unresolved...)
+		maps.Copy(t.listed, one.listed)
 	}
 	if d.cfg.Nearby != nil && d.view.ownInfo().Discovering {
 		addresses, err := d.cfg.Nearby(ctx)
@@ -275,6 +254,35 @@ func (d *dialer) resolveSeeds(ctx context.Context) dialTargets {
 			t.unresolved = append(t.unresolved, formation.Failure{Address: "mDNS discovery", Cause: err.Error()})
 		}
 		t.seeds = append(t.seeds, addresses...)
+	}
+	return t
+}
+
+// resolveSeed returns the addresses of one seed.
+func (d *dialer) resolveSeed(ctx context.Context, seed string) dialTargets {
+	t := dialTargets{listed: make(map[string]string)}
+	fail := func(address, cause string) {
+		t.unresolved = append(t.unresolved, formation.Failure{Address: address, Seed: seed, Cause: cause})
+	}
+	targets, err := expandSeed(ctx, seed)
+	if err != nil {
+		fail(seed, explainLookupError(seed, err))
+	}
+	for _, target := range targets {
+		addresses, err := resolveAddress(ctx, target)
+		if err != nil {
+			fail(target, explainLookupError(target, err))
+		}
+		usable := slices.DeleteFunc(addresses, func(a netip.AddrPort) bool {
+			return !canConnect(d.cfg.Transport.Addr().Addr(), a.Addr())
+		})
+		if len(addresses) > 0 && len(usable) == 0 {
+			fail(target, "its address family (IPv4 or IPv6) differs from the one this node listens on")
+		}
+		t.seeds = append(t.seeds, usable...)
+		for _, address := range usable {
+			t.listed[address.String()] = seed
+		}
 	}
 	return t
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
@@ -185,6 +186,9 @@ func (g gossipDelegate) handleNode(n *memberlist.Node, gossiping bool) {
 			first = len(g.roster.Members()) == 1
 		}
 		p.gossiping = gossiping
+		if ip, isValid := netip.AddrFromSlice(n.Addr); isValid {
+			p.gossipAddress = netip.AddrPortFrom(ip.Unmap(), n.Port)
+		}
 	})
 	if first {
 		// The advertised address was chosen without knowing any peer, so determine it again.

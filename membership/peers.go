@@ -18,6 +18,8 @@ type peer struct {
 	raw string
 	// settings is Member.Settings.
 	settings string
+	// gossipAddress is the IP address and port at which the node has gossiped last, or zero.
+	gossipAddress netip.AddrPort
 	// origin identifies the process that sent the last request with this node id.
 	origin uint64
 

@@ -22,14 +22,35 @@ func canConnect(own, other netip.Addr) bool {
 }
 
 // resolveAll resolves several addresses concurrently and returns all results.
-func resolveAll(ctx context.Context, addresses []string) (all []netip.AddrPort) {
-	resolved := make([][]netip.AddrPort, len(addresses))
-	var lookups sync.WaitGroup
-	for i, address := range addresses {
-		lookups.Go(func() { resolved[i] = resolveOrNone(ctx, address) })
+func resolveAll(ctx context.Context, addresses []string) []netip.AddrPort {
+	resolve := func(address string) []netip.AddrPort { return resolveOrNone(ctx, address) }
+	return slices.Concat(mapConcurrently(addresses, resolve)...)
+}
+
+// resolveMembers returns the addresses of each member.
+func (d *dialer) resolveMembers(ctx context.Context, members []Member) [][]netip.AddrPort {
+	return mapConcurrently(members, func(m Member) []netip.AddrPort { return d.resolveNode(ctx, m.ID, m.Address) })
+}
+
+// resolveNode resolves the advertised address of node id. If that fails, it returns the address at which the node
+// has gossiped last, so that members reconnect during a DNS outage.
+func (d *dialer) resolveNode(ctx context.Context, id, address string) []netip.AddrPort {
+	all, err := resolveAddress(ctx, address)
+	if p, _ := d.view.peerOf(id); err != nil && p.gossipAddress.IsValid() {
+		return []netip.AddrPort{p.gossipAddress}
 	}
-	lookups.Wait()
-	return slices.Concat(resolved...)
+	return all
+}
+
+// mapConcurrently returns the results of f in the order of items. Without DNS, every lookup runs into its timeout.
+func mapConcurrently[T, R any](items []T, f func(T) R) []R {
+	results := make([]R, len(items))
+	var calls sync.WaitGroup
+	for i, item := range items {
+		calls.Go(func() { results[i] = f(item) })
+	}
+	calls.Wait()
+	return results
 }
 
 // resolveOrNone is like resolveAddress, but returns no addresses instead of an error.

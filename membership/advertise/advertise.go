@@ -13,8 +13,12 @@ import (
 	"time"
 )
 
-// lookupTime limits the time for resolving the configured name.
-const lookupTime = 5 * time.Second
+// lookupTime limits the time for resolving the configured name. refreshTime applies once there is an earlier
+// result, so that a DNS outage does not hold up the caller.
+const (
+	lookupTime  = 5 * time.Second
+	refreshTime = time.Second
+)
 
 // Address is the address at which other nodes reach a node.
 type Address struct {
@@ -98,7 +102,11 @@ func (f *Finder) configuredAddress(ctx context.Context, last netip.Addr, picked 
 		}
 		return Address{net.JoinHostPort(ip.String(), port), ip}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	timeout := lookupTime
+	if f.lastConfigured.IP.IsValid() {
+		timeout = refreshTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	ips, err := f.system.lookup(ctx, host)
 	if err != nil {

@@ -36,6 +36,7 @@ const dialTimeout = replication.DefaultSilence
 type connections struct {
 	identity     *secret.Identity // nil without a secret
 	logger       hclog.Logger
+	names        nameDialer
 	current      atomic.Pointer[http.Transport]
 	small        *http.Transport // for small-packet probes; uses a new connection per request
 	authFailures sync.Map        // IDs or addresses whose authentication failure has been logged
@@ -45,7 +46,7 @@ func newConnections(identity *secret.Identity, logger hclog.Logger) *connections
 	if logger == nil {
 		logger = hclog.NewNullLogger()
 	}
-	c := &connections{identity: identity, logger: logger}
+	c := &connections{identity: identity, logger: logger, names: nameDialer{connect: dialTCP}}
 	c.current.Store(c.newTransport())
 	c.small = c.newTransport()
 	c.small.DisableKeepAlives = true
@@ -92,7 +93,7 @@ func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 func (c *connections) newTransport() *http.Transport {
 	return &http.Transport{
 		// Proxy stays nil, because proxy environment variables are meant for external hosts.
-		DialContext: dialTCP,
+		DialContext: c.names.dial,
 		DialTLSContext: func(ctx context.Context, _, host string) (net.Conn, error) {
 			return c.dial(ctx, host)
 		},
@@ -131,7 +132,7 @@ func (c *connections) dial(ctx context.Context, host string) (net.Conn, error) {
 		id = id[1:]
 		address = "[" + address
 	}
-	tcp, err := dialTCP(ctx, "tcp", address)
+	tcp, err := c.names.dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +165,7 @@ func (c *connections) identifyNode(ctx context.Context, address string) (id stri
 // dialPeer opens an unpooled connection for a URL that url returned.
 func (c *connections) dialPeer(ctx context.Context, to *url.URL) (net.Conn, error) {
 	if c.identity == nil {
-		return dialTCP(ctx, "tcp", to.Host)
+		return c.names.dial(ctx, "tcp", to.Host)
 	}
 	return c.dial(ctx, to.Host)
 }

@@ -89,6 +89,7 @@
 //   - If the peer is down, hangs, sends invalid responses, is not the expected node, or speaks a
 //     different protocol, the call fails with an error that names the problem. The call's context
 //     or deadline bounds the wait.
+//   - If the lookup of a peer's host name fails or is slow, its last working address is dialed (names.go).
 //   - A closed idle connection causes no error. Every request is idempotent, so the transport
 //     retries it. A request can therefore arrive twice, which Outcome.Twice reports to the
 //     coordinator. Client.Forward fails instead.

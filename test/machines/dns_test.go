@@ -1,0 +1,60 @@
+//go:build e2e
+
+package machines_test
+
+import (
+	"testing"
+
+	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/machines"
+)
+
+func TestNewMachineBehindTheSeedNameJoins(t *testing.T) {
+	t.Parallel()
+	m := machines.New(t)
+	seed := m.Node(0)
+	pointNameAtSeed := func() {
+		for i := range m.Nodes() {
+			m.Names(i, seed.Host+" seed\n")
+		}
+	}
+	pointNameAtSeed()
+	m.Cluster.StartAll("--join", "seed")
+	m.AwaitMembers(patience)
+	cluster.Must(t, m.Node(1).Retry("PUT", "/key", "old").Expect(201))
+
+	seed.Kill()
+	seed.Wipe()
+	m.Unplug(0)
+	m.Plug(0, address(50))
+	pointNameAtSeed()
+	m.AwaitState(patience, "failed", seed)
+	m.Start(0, "--join", "seed")
+	cluster.Must(t, seed.Retry("GET", "/key", "").Expect(200, "old"))
+	m.AwaitMembers(patience)
+}
+
+func TestMembersReconnectWhileTheirNamesDoNotResolve(t *testing.T) {
+	t.Parallel()
+	m := machines.New(t)
+	name(m)
+	for i, n := range m.Nodes() {
+		m.Launch(i, "--advertise", n.Name, "--join", "n0,n1,n2", "--cluster-size", "3")
+	}
+	awaitStates := func(state string) {
+		for _, n := range m.Nodes() {
+			m.AwaitState(patience, state, n)
+		}
+	}
+	awaitStates("alive")
+	for i := range m.Nodes() {
+		m.Names(i, "")
+	}
+	m.Cut([]int{0}, []int{1}, []int{2})
+	awaitStates("failed")
+	m.Heal()
+	awaitStates("alive")
+	for _, n := range m.Nodes() {
+		cluster.Must(t, n.Retry("PUT", "/"+n.Name+"?w=all", "v").Expect(201))
+	}
+}
