@@ -29,6 +29,7 @@ type joiner struct {
 	unjoinedMu  sync.Mutex                      // serializes addUnjoined
 	unreachable atomicValue[error]              // the last failure of isReachableFrom
 	waiting     atomicValue[string]             // see Snapshot.Waiting
+	suspension  atomicValue[error]              // see Snapshot.Suspension
 	skipped     skippedSeeds
 	invitations receivedInvitations
 	// hostSettings has the last settings of the members for Config.CheckJoin, by id. They are kept, so
@@ -93,6 +94,7 @@ func (j *joiner) findCluster(ctx context.Context) error {
 	if d.Action == formation.Bootstrap {
 		return j.clones.unlessYielded(func() error { return j.bootstrap(d) })
 	}
+	j.recordSuspension(d.Suspension)
 	if d.EndsExclusion {
 		j.recordExclusion(nil)
 	}

@@ -72,7 +72,8 @@
 //     shutdowns and partitions alone never change it. There are two exceptions: [Membership.Forget]
 //     with force, and machines cloned from one image, whose rosters merge if nodes have joined more
 //     than one of the clones.
-//   - Only package formation decides whether a node joins, bootstraps or waits.
+//   - Only package formation decides whether a node joins, bootstraps or waits, and whether a bootstrap
+//     was a mistake; see [Snapshot.Suspension].
 //   - A replica is neither a founder nor counted as one. No member of this release promotes it, and
 //     it announces that it is synced only while all members are of this release or a later one.
 //   - A new replica, and a node that rejoins after its removal, joins only once half of the running

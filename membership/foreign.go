@@ -120,7 +120,7 @@ func (f *foreignNodes) reportForeignNodes() {
 	case len(addresses) == 0 && len(s.Foreign) > 0:
 		f.loggedAt = time.Time{}
 		f.logger.Info("no more contact with another cluster of the same name")
-	case len(addresses) > 0 && time.Since(f.loggedAt) >= warnEvery:
+	case len(addresses) > 0 && s.Suspension == nil && time.Since(f.loggedAt) >= warnEvery:
 		f.loggedAt = time.Now()
 		f.logger.Error("two clusters have the same name and do not share data; choose one to keep, stop the nodes of "+
 			"the other, move their data directories aside, and start them with --join and --join-only",

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
@@ -15,6 +16,8 @@ import (
 type invitation struct {
 	// IsSeed reports whether the address is one of the member's seeds.
 	IsSeed bool `json:"seed,omitempty"`
+	// Names has the names of the missing members at the address, with and without the suffix of uniqueName.
+	Names []string `json:"names,omitempty"`
 }
 
 // runInviter looks for new processes at the addresses of missing seeds and members once per
@@ -47,7 +50,7 @@ func (d *dialer) planInvitations(ctx context.Context) map[netip.AddrPort]invitat
 	for _, member := range d.view.Snapshot().Members {
 		if member.Live {
 			occupied = append(occupied, member.Address)
-		} else if member.Enrolled && !member.Replica && d.isSilent(member.ID) {
+		} else if member.Counted && d.isMissing(member) {
 			missing = append(missing, member)
 		}
 	}
@@ -61,13 +64,19 @@ func (d *dialer) planInvitations(ctx context.Context) map[netip.AddrPort]invitat
 			plan[seed] = invitation{IsSeed: true}
 		}
 	}
+	for i, addresses := range d.resolveMembers(ctx, missing) {
+		for _, at := range addresses {
+			plan[at] = invitation{plan[at].IsSeed, append(plan[at].Names, missing[i].Name, hostName(missing[i]))}
+		}
+	}
 	return plan
 }
 
-// isSilent reports whether node id has shown no recent sign of life. Otherwise it is only slow.
-func (d *dialer) isSilent(id string) bool {
-	p, _ := d.view.peerOf(id)
-	return time.Since(p.lastSignOfLife()) >= d.cfg.ProbeInterval
+// isMissing reports whether a member that is not live is neither just slow nor about to start gossiping.
+func (d *dialer) isMissing(member Member) bool {
+	p, _ := d.view.peerOf(member.ID)
+	isNewcomer := member.State == Suspect && p.metAt.IsZero()
+	return !isNewcomer && time.Since(p.lastSignOfLife()) >= d.cfg.ProbeInterval
 }
 
 // invite sends an invitation to the node at an address, unless that node is enrolled. The next attempt
@@ -83,8 +92,8 @@ func (d *dialer) invite(ctx context.Context, at netip.AddrPort, i invitation) {
 
 // receivedInvitations records the invitations from members of other clusters. It is safe for concurrent use.
 type receivedInvitations struct {
-	mu     sync.Mutex // guards the fields below
-	asSeed invitationSeries
+	mu               sync.Mutex // guards the fields below
+	asSeed, asMember invitationSeries
 }
 
 // invitationSeries is a sequence of invitations without a long gap.
@@ -96,11 +105,11 @@ type invitationSeries struct {
 // extend adds an invitation, and reports whether it starts a new series.
 func (s *invitationSeries) extend(from string, maxGap time.Duration) (isNew bool) {
 	isNew = time.Since(s.last) >= maxGap
-	s.from = from
 	s.last = time.Now()
 	if isNew {
 		s.first = s.last
 	}
+	s.from = from
 	return isNew
 }
 
@@ -111,7 +120,9 @@ func (j *joiner) recordInvitation(h Hello, i invitation) (isNew bool) {
 	}
 	j.invitations.mu.Lock()
 	defer j.invitations.mu.Unlock()
-	return i.IsSeed && j.invitations.asSeed.extend(h.Address, j.contactTimeout())
+	isNewSeed := i.IsSeed && j.invitations.asSeed.extend(h.Address, j.contactTimeout())
+	isNewMember := slices.Contains(i.Names, j.cfg.Name) && j.invitations.asMember.extend(h.Address, j.contactTimeout())
+	return isNewSeed || isNewMember
 }
 
 // currentInvitations returns the invitations that have not expired.
@@ -121,5 +132,24 @@ func (j *joiner) currentInvitations() (current formation.Invitations) {
 	if s := j.invitations.asSeed; time.Since(s.last) < j.contactTimeout() {
 		current.AsSeedBy = s.from
 	}
+	if s := j.invitations.asMember; time.Since(s.last) < j.contactTimeout() {
+		current.AsMemberBy = s.from
+		current.AsMemberSince = s.first
+	}
 	return current
+}
+
+// recordSuspension sets Snapshot.Suspension and logs its changes. reason may be nil.
+func (j *joiner) recordSuspension(reason error) {
+	before := j.suspension.Load()
+	if fmt.Sprint(reason) == fmt.Sprint(before) {
+		return
+	}
+	j.suspension.Store(reason)
+	j.view.refresh()
+	if before == nil {
+		j.logger.Error("rejecting requests above level one", "reason", reason)
+	} else if reason == nil {
+		j.logger.Info("no longer rejecting requests above level one")
+	}
 }

@@ -155,3 +155,99 @@ func TestNewClusterWithOneSeedStartsPromptly(t *testing.T) {
 		})
 	}
 }
+
+// simulateWipedFirstNode runs a test after the first of three nodes, which has no seeds, was killed.
+func simulateWipedFirstNode(t *testing.T, test func(t *testing.T, net *network, lost *node, members []*node)) {
+	t.Helper()
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		a := net.start(t, named("a"), defaultTiming())
+		b := net.start(t, named("b"), seedsOf(a), defaultTiming())
+		c := net.start(t, named("c"), seedsOf(b), defaultTiming())
+		awaitOneCluster(t, a, b, c)
+		crash(a, []*node{b, c})
+		test(t, net, a, []*node{b, c})
+	})
+}
+
+func wantSuspended(t *testing.T, n *node, after time.Duration, want bool) {
+	t.Helper()
+	time.Sleep(after)
+	if got := n.Snapshot().Suspension; (got != nil) != want {
+		t.Fatalf("after %v: got the suspension %v, want one: %t", after, got, want)
+	}
+}
+
+func TestMistakenBootstrapIsSuspendedUntilResolved(t *testing.T) {
+	for _, way := range []string{"members stop", "member is forgotten", "node joins"} {
+		t.Run(way, func(t *testing.T) {
+			simulateWipedFirstNode(t, func(t *testing.T, net *network, lost *node, members []*node) {
+				n := net.start(t, named("a"), at(lost.address), defaultTiming())
+				wantSuspended(t, n, 3*time.Second, true)
+				members[0].stop() // the other member does not have the address as a seed
+				wantSuspended(t, n, 2*time.Minute, true)
+				switch way {
+				case "members stop":
+					members[1].stop()
+				case "member is forgotten":
+					members[0] = net.restart(t, members[0], seedsOf(lost), defaultTiming())
+					time.Sleep(10 * time.Second)
+					must(t, members[1].Forget(t.Context(), lost.id, false))
+				case "node joins":
+					net.start(t, seedsOf(n), defaultTiming(), unsynced())
+					wantSuspended(t, n, time.Second, false)
+				}
+				wantSuspended(t, n, 30*time.Second, false)
+				if way == "members stop" {
+					net.restart(t, members[1], defaultTiming())
+					wantSuspended(t, n, 20*time.Second, false)
+				}
+			})
+		})
+	}
+}
+
+func TestStrayMemberSuspendsNoOtherCluster(t *testing.T) {
+	for _, kind := range []string{"other name", "other address", "other cluster name", "had writes", "restarted", "older"} {
+		t.Run(kind, func(t *testing.T) {
+			simulateWipedFirstNode(t, func(t *testing.T, net *network, lost *node, members []*node) {
+				net.split(members...)
+				options := []option{named("a"), at(lost.address), defaultTiming()}
+				switch kind {
+				case "other name":
+					options = append(options, named("x"))
+				case "other address":
+					options = append(options, at(newAddresses(1)[0]))
+				case "other cluster name":
+					options = append(options, cluster("other"))
+				case "had writes":
+					options = append(options, func(n *node) { n.config.Writes = func() uint64 { return 1 } })
+				}
+				n := net.start(t, options...)
+				switch kind {
+				case "other address":
+					members[0].stop()
+					net.restart(t, members[0], seedsOf(n), defaultTiming())
+				case "restarted":
+					n.stop()
+					n = net.restart(t, n, defaultTiming())
+				case "older":
+					time.Sleep(time.Minute)
+				}
+				net.heal()
+				wantSuspended(t, n, 20*time.Second, false)
+			})
+		})
+	}
+}
+
+func TestStrayReplicaSuspendsNoCluster(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		a := net.start(t, named("a"), defaultTiming())
+		replica := net.start(t, named("r"), defaultTiming(), seedsOf(a), func(n *node) { n.config.Replica = true })
+		await(t, "1: a=alive r=alive", a, replica)
+		crash(a, []*node{replica})
+		wantSuspended(t, net.start(t, named("a"), at(a.address), defaultTiming()), 3*time.Second, false)
+	})
+}

@@ -121,6 +121,9 @@ type Snapshot struct {
 	// Exclusion is the last result of Config.CheckMerge or Config.CheckJoin. While it is not nil,
 	// this node must serve no key.
 	Exclusion error
+	// Suspension, if not nil, is why this node must serve only level one: it has just bootstrapped a cluster,
+	// although another cluster expects it as a member.
+	Suspension error
 	// Awaited is the number of members that a new cluster lacks for a majority of the nodes that
 	// bootstrap it together. While it is positive, the cluster is forming and has no quorum.
 	Awaited int

@@ -39,6 +39,8 @@ type Membership struct {
 	gossipedAt atomic.Int64 // the info.At of this node that memberlist last reported
 	// hasAtomicDatabase is the last result of Config.HasAtomicDatabase.
 	hasAtomicDatabase atomic.Bool
+	// startedEmpty reports whether the data had seen no write when New was called.
+	startedEmpty bool
 
 	// mu guards the fields from self to savedOthers. It is never held during a call to memberlist,
 	// which invokes callbacks with its own lock held.
@@ -91,6 +93,7 @@ func New(cfg Config) (*Membership, error) {
 	}
 	cfg = cfg.withDefaults()
 	m := assemble(cfg)
+	m.startedEmpty = cfg.Writes() == 0
 	m.messenger.settings.Store(&cfg.Settings)
 	if err := m.joiner.skipped.load(cfg.Storage); err != nil {
 		m.logger.Warn("cannot load the seeds without which the cluster was formed", "error", err)

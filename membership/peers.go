@@ -176,6 +176,9 @@ func (m *Membership) gossipFacts(r roster.Roster) formation.Facts {
 		IsExiting:     m.exit.isExiting.Load(),
 		Exclusion:     m.exclusion,
 	}
+	if m.startedEmpty {
+		f.BootstrappedAt = m.bootstrappedAt
+	}
 	f.WasJoined = len(r.Added) > 1
 	for _, id := range m.ledger.Knowledge().Learners {
 		if p := m.peers[id]; p != nil && p.info.Replica {

@@ -69,6 +69,7 @@ func (m *Membership) snapshotLocked() *Snapshot {
 		Admitted:   m.admittedAt,
 		Announcing: m.isAnnouncing,
 		Exclusion:  m.exclusion,
+		Suspension: m.joiner.suspension.Load(),
 		Foreign:    m.foreign.reported.Load(),
 		Awaited:    m.joiner.founders.Load().awaited(known.Roster),
 	}

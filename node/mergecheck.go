@@ -30,8 +30,7 @@ type pendingMerge struct {
 func (n *Node) checkMerge(ctx context.Context, id, address string) error {
 	if n.storedTokens.HasTokens() {
 		return fmt.Errorf("joining the cluster at %s would drop this node's stored tokens, so its data is untouched; "+
-			"either restart it without --join and let the other nodes join it with empty data directories, "+
-			"or revoke the tokens after that restart, and join again", address)
+			"%s, and join again", address, n.adviseRestart(ctx, id, address, "revoke the tokens"))
 	}
 	used := n.usedDatabases()
 	lost := slices.DeleteFunc(slices.Clone(used), func(number int) bool { return !n.databases.Store.HasHead(number) })
@@ -52,14 +51,24 @@ func (n *Node) checkMerge(ctx context.Context, id, address string) error {
 			restore += " (database 0 with --db 0 --into 0)"
 		}
 		return fmt.Errorf("joining the cluster at %s would drop this node's keys in %s (%s), "+
-			"so its data is untouched; "+
-			"either restart it without --join and let the other nodes join it with empty data directories, "+
-			"or back it up after that restart, move its data directory away, join, and %s",
+			"so its data is untouched; %s, move its data directory away, join, and %s",
 			address, verdict.Count(len(lost), "atomic database", "atomic databases"),
-			verdict.FormatRanges(lost), restore)
+			verdict.FormatRanges(lost), n.adviseRestart(ctx, id, address, "back it up"), restore)
 	}
 	n.merge.checked.Store(&used)
 	return nil
+}
+
+// adviseRestart returns the first steps for a node that cannot merge into the cluster of member id. If that cluster
+// may have a member with this node's name, this node has lost its data, and the members must keep theirs.
+func (n *Node) adviseRestart(ctx context.Context, id, address, step string) string {
+	view, err := n.peers.MembersAt(ctx, id, address)
+	isFormerSelf := func(m client.Member) bool { return m.ID != n.id && m.Name == n.name }
+	if err != nil || slices.ContainsFunc(view.Members, isFormerSelf) {
+		return "restart it without --join, " + step
+	}
+	return "either restart it without --join and let the other nodes join it with empty data directories, " +
+		"or " + step + " after that restart"
 }
 
 // usedDatabases returns the numbers of the databases with live keys under their prefixes, in ascending order.

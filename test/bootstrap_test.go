@@ -17,7 +17,11 @@ import (
 
 // checkStatus returns an error unless "snakes status" on n reports a problem code, or does not.
 func checkStatus(t *testing.T, n *cluster.Node, code string, want bool) error {
-	out, _ := n.Exec(cluster.Binary(t), "status", "-o", "json", "--server", n.Addr()) // problems set the exit code
+	server := n.Addr()
+	if _, config := n.Credentials(); config != nil {
+		server = "https://" + server
+	}
+	out, _ := n.Exec(cluster.Binary(t), "status", "-o", "json", "--server", server) // problems set the exit code
 	if !strings.Contains(out, `"verdict"`) || strings.Contains(out, `"`+code+`"`) != want {
 		return fmt.Errorf("status of %s: want %s: %t, got %s", n, code, want, out)
 	}

@@ -12,6 +12,10 @@ import (
 // commands exchange it, so it must not change.
 const ExclusionPrefix = "This node cannot join its cluster: "
 
+// SuspensionPrefix starts the reason why a node that has bootstrapped a cluster by mistake serves only level one.
+// Like ExclusionPrefix, it must not change.
+const SuspensionPrefix = "This node serves only level one: "
+
 // addBootstrapAdvice completes the problem that n is in no cluster and does not bootstrap one.
 func addBootstrapAdvice(p *Problem, n *node) {
 	p.Code = CodeBootstrapWaiting
@@ -25,11 +29,16 @@ func addBootstrapAdvice(p *Problem, n *node) {
 	}
 }
 
-// staysOut reports whether the responding node n serves no keys because it may not join another cluster. Its
-// writes then fail for the same reason as its join.
+// isSuspended reports whether the responding node n has bootstrapped a cluster although another one expects it.
+func (n *node) isSuspended() bool {
+	return strings.HasPrefix(unreadyReason(n.view, "default write level reachable"), SuspensionPrefix)
+}
+
+// staysOut reports whether the responding node n serves no keys at the default level because of another cluster.
+// Its writes then fail for the same reason as its join.
 func (n *node) staysOut() bool {
 	isExcluded := strings.HasPrefix(unreadyReason(n.view, "default write level reachable"), ExclusionPrefix)
-	return isExcluded && unreadyReason(n.view, "joined") != ""
+	return (isExcluded || n.isSuspended()) && unreadyReason(n.view, "joined") != ""
 }
 
 // twoClustersProblems returns the problem that nodes are in contact with a different cluster of the
@@ -38,7 +47,7 @@ func (c *cluster) twoClustersProblems() []Problem {
 	var reporters []*node
 	var addresses []string
 	for _, n := range c.responding {
-		if len(n.view.ForeignNodes) > 0 {
+		if len(n.view.ForeignNodes) > 0 && !n.isSuspended() {
 			reporters = append(reporters, n)
 			addresses = append(addresses, n.view.ForeignNodes...)
 		}
@@ -47,20 +56,47 @@ func (c *cluster) twoClustersProblems() []Problem {
 		return nil
 	}
 	slices.Sort(addresses)
+	addresses = slices.Compact(addresses)
 	first := reporters[0].view
-	return []Problem{{
+	p := Problem{
 		Code: CodeTwoClusters,
 		Word: Split,
 		What: fmt.Sprintf("Two clusters are named %s, and they do not share data: %s %s met the other cluster at %s.",
 			first.Cluster, joinNames(namesOf(reporters)), plural(len(reporters), "has", "have"),
-			joinNames(slices.Compact(addresses))),
+			joinNames(addresses)),
 		Do: "Suspend automatic replacement of machines, and choose the cluster to keep. " +
 			"Export any keys that you need from the other cluster. Then stop all its nodes, " +
 			"move their data directories aside, and start them with --join and --join-only. " +
 			"If the clusters are meant to be separate, remove these addresses from --join and forget any member " +
 			"that had them. To see the members and key counts of the other cluster:",
 		Command: snakesCommand("members", c.urlOf(first.ForeignNodes[0])),
-	}}
+	}
+	isDisplaced := func(m client.Member) bool { return isCounted(m) && isDown(m.State) && m.Address == addresses[0] }
+	if i := slices.IndexFunc(first.Members, isDisplaced); i >= 0 && len(addresses) == 1 {
+		p.Do = fmt.Sprintf("If that node is %[1]s and has lost its data, restart it with --join %[2]s. "+
+			"If it has keys in atomic databases or stored tokens, first back it up with -r 1 and move its data "+
+			"directory aside. If its cluster is intended, stop this cluster's nodes, or forget %[1]s and remove its "+
+			"address from --join. To see the members and key counts of the other cluster:",
+			first.Members[i].Name, reporters[0].self.Address)
+	}
+	return []Problem{p}
+}
+
+// adviseTakeover returns the step with which the learner n replaces the lost member, or nil if another member
+// remains. The first member of a new cluster may be lost before any learner has caught up.
+func (c *cluster) adviseTakeover(n, lost *node) *Step {
+	if n.view.Known != 1 || !n.self.Learner {
+		return nil
+	}
+	step := &Step{
+		Do: fmt.Sprintf("As a last resort, if it is permanently lost, let %s take its place "+
+			"with the data that it has:", n.name()),
+		Command: snakesCommand("forget "+c.uniqueName(lost)+" --force", n.url()),
+	}
+	if !n.self.Synced {
+		step.Command = snakesCommand("recover --accept-loss", n.url()) + " && " + step.Command
+	}
+	return step
 }
 
 // skippedSeedProblems warns that the cluster was formed without seeds that may belong to an earlier one.

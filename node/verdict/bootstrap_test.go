@@ -65,3 +65,39 @@ func TestASkippedSRVNameIsTestedWithALookup(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestASuspendedNodeHasOneProblem(t *testing.T) {
+	all := views("a:+|")
+	all[0].Members.ForeignNodes = []string{"10.0.0.2:9000"}
+	all[0].Members.Unready = []client.Unready{
+		{Check: "joined", Why: "restart it with --join"},
+		{Check: "default write level reachable", Why: SuspensionPrefix + "restart it with --join."},
+	}
+	v := Of(all, now)
+	if v.Serves != Nothing || len(v.Problems) != 1 || v.Problems[0].Code != CodeMistakenBootstrap {
+		t.Errorf("got %+v, want only the mistaken bootstrap", v)
+	}
+}
+
+func TestAForeignNodeAtAMembersAddressIsAdvisedToJoin(t *testing.T) {
+	all := views("a:", "b:-++|w", "c:-++|w")
+	all[1].Members.ForeignNodes = []string{addressOf(0)}
+	const want = "If that node is a and has lost its data, restart it with --join 10.0.0.2:9000."
+	if p := Of(all, now).Problems[0]; p.Code != CodeTwoClusters || !strings.HasPrefix(p.Do, want) {
+		t.Errorf("got %+v, want the advice %q", p, want)
+	}
+}
+
+func TestALearnerIsAdvisedToReplaceTheLostFounder(t *testing.T) {
+	const forget = "snakes forget a --force --server http://10.0.0.2:9000"
+	for isSynced, want := range map[bool]string{
+		true:  forget,
+		false: "snakes recover --accept-loss --server http://10.0.0.2:9000 && " + forget,
+	} {
+		all := views("a:", "b:-ll|", "c:-ll|")
+		all[1].Members.Members[1].Synced = isSynced
+		if p := Of(all, now).Problems[0]; p.LastResort == nil || p.LastResort.Command != want {
+			t.Errorf("synced %t: got %+v, want the command %q", isSynced, p.LastResort, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -201,6 +202,7 @@ func (c *cluster) noMajorityProblem(best *node) Problem {
 			"As a last resort, if a majority of the members is permanently lost, forget each lost member:",
 			snakesCommand("forget "+c.uniqueName(lost[0])+" --force", best.url()),
 		}
+		p.LastResort = cmp.Or(c.adviseTakeover(best, lost[0]), p.LastResort)
 	}
 	return p
 }

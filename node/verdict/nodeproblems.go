@@ -83,6 +83,11 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		if n.view.BootstrapWaiting {
 			addBootstrapAdvice(&p, n)
 		}
+		if n.isSuspended() {
+			p.Code = CodeMistakenBootstrap
+			p.Do = "Choose one of these two ways. To wait until the node serves again:"
+			p.Command = snakesCommand("status --wait ready --timeout 10m", n.url())
+		}
 	case "synced":
 		c.addSyncAdvice(&p, n)
 	case "warm":

@@ -25,6 +25,9 @@ type Decision struct {
 	// Reason explains to operators why the node is not in its cluster yet, or is nil if it is.
 	Reason error
 
+	// Suspension, if not nil, is why the node serves only level one: it has probably bootstrapped its cluster
+	// only because it has lost its data.
+	Suspension error
 	// EndsExclusion reports that the node may serve its own cluster again.
 	EndsExclusion bool
 
@@ -59,9 +62,12 @@ func Decide(f Facts) Decision {
 	case f.CannotJoin != nil:
 		return Decision{Action: Wait, Reason: f.CannotJoin}
 	case len(hosts) > 0:
-		return Decision{Action: Join, Hosts: hosts, Reason: f.explain()}
+		return Decision{Action: Join, Hosts: hosts, Reason: f.explain(), Suspension: f.suspension()}
 	case f.Cluster != "":
-		return Decision{Action: Stay, Reason: f.explain(), EndsExclusion: f.Exclusion != nil && f.isJoinedByOthers()}
+		return Decision{
+			Action: Stay, Reason: f.explain(), Suspension: f.suspension(),
+			EndsExclusion: f.Exclusion != nil && f.isJoinedByOthers(),
+		}
 	case f.knowsOfCluster():
 		return Decision{Action: Wait, Reason: f.explain()}
 	case f.describeUnjoined() != "":

@@ -102,6 +102,45 @@ func TestInviter(t *testing.T) {
 	}
 }
 
+// expectedAfter describes a node without seeds that a member first contacts this long after its bootstrap.
+func expectedAfter(seconds time.Duration) change {
+	return func(f *Facts) {
+		inCluster(1)(f)
+		noSeeds(f)
+		f.BootstrappedAt = time.Unix(1000, 0)
+		f.Invitations = Invitations{AsMemberBy: "host8", AsMemberSince: f.BootstrappedAt.Add(seconds * time.Second)}
+	}
+}
+
+func TestSuspension(t *testing.T) {
+	const waysOut = "restart it with --join host8; if the new cluster is intended, stop the old nodes, or forget"
+	for name, row := range map[string]struct {
+		facts Facts
+		want  string // part of the reason, or "" if the node serves
+	}{
+		"contact after 2 s":       {factsWith(expectedAfter(2)), waysOut},
+		"contact after 59 s":      {factsWith(expectedAfter(59)), waysOut},
+		"contact before":          {factsWith(expectedAfter(-5)), waysOut},
+		"written":                 {factsWith(expectedAfter(2), written), "backup -r 1 and move its data directory aside"},
+		"joined by a replica":     {factsWith(expectedAfter(2), withReplica), waysOut},
+		"about to join":           {factsWith(expectedAfter(2), member("8")), waysOut},
+		"contact after 60 s":      {factsWith(expectedAfter(60)), ""},
+		"joined by a node":        {factsWith(expectedAfter(2), joined), ""},
+		"started with data":       {factsWith(expectedAfter(2), func(f *Facts) { f.BootstrappedAt = time.Time{} }), ""},
+		"contact has ended":       {factsWith(expectedAfter(2), func(f *Facts) { f.Invitations = Invitations{} }), ""},
+		"only dialed as a seed":   {factsWith(expectedAfter(2), invited, func(f *Facts) { f.Invitations.AsMemberBy = "" }), ""},
+		"learner in that cluster": {factsWith(expectedAfter(2), func(f *Facts) { f.IsMember = false }), ""},
+	} {
+		d := Decide(row.facts)
+		if (d.Suspension == nil) != (row.want == "") || !strings.Contains(fmt.Sprint(d.Suspension), row.want) {
+			t.Errorf("%s: got %v, want %q", name, d.Suspension, row.want)
+		}
+		if d.Suspension != nil && fmt.Sprint(d.Reason) != d.Suspension.Error() {
+			t.Errorf("%s: got the reason %v, want the suspension", name, d.Reason)
+		}
+	}
+}
+
 func joined(f *Facts)      { f.WasJoined = true }
 func withReplica(f *Facts) { f.HasReplicas = true }
 

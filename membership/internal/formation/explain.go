@@ -11,6 +11,8 @@ func (f Facts) explain() error {
 	switch {
 	case f.Exclusion != nil:
 		return f.Exclusion
+	case f.suspension() != nil:
+		return f.suspension()
 	case f.Members == 1 && f.HasSeeds && (f.Round == nil || f.IsExiting || len(f.hosts()) > 0):
 		return errLooking
 	case f.Cluster != "":

@@ -12,6 +12,9 @@ type Facts struct {
 	Saved
 	// Uptime is the time since the node started to look for a cluster.
 	Uptime time.Duration
+	// BootstrappedAt is when this process bootstrapped its cluster. It is zero if the process has not done so,
+	// or has started with data.
+	BootstrappedAt time.Time
 	// IsDiscovering reports whether the node has no cluster, or may abandon its cluster for another.
 	IsDiscovering bool
 	// IsExiting reports whether the process has released its node id.
@@ -87,6 +90,10 @@ type Round struct {
 type Invitations struct {
 	// AsSeedBy is the address of a member that has reached this node through one of its own seeds, or "".
 	AsSeedBy string
+	// AsMemberBy is the address of a member that expects a member with this node's name and address, or "".
+	// AsMemberSince is when such contacts began.
+	AsMemberBy    string
+	AsMemberSince time.Time
 }
 
 // Poll is the outcome of requesting a vote from every seed and every peer. Gossip alone reports a

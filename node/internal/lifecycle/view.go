@@ -59,6 +59,9 @@ func (b *Bridge) newView(s *membership.Snapshot, before any) any {
 	if s.Exclusion != nil {
 		view.Exclusion = errkind.Errorf(replication.ErrNotReady, verdict.ExclusionPrefix+"%v.", s.Exclusion)
 	}
+	if s.Suspension != nil {
+		view.Suspension = errkind.Errorf(replication.ErrNotReady, verdict.SuspensionPrefix+"%v.", s.Suspension)
+	}
 	if b.defaultQuorum {
 		view.DefaultLevel = replication.LevelQuorum
 	}

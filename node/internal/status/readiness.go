@@ -87,6 +87,8 @@ func (r *Reporter) writeChecks() []Check {
 // checkSynced returns an error unless this node has caught up and is a member or a replica.
 func (r *Reporter) checkSynced(s *membership.Snapshot, self membership.Member) error {
 	switch {
+	case s.Awaited > 0 && !self.Counted:
+		return errors.New("the new cluster is forming, and its members have yet to admit this node")
 	case s.Awaited > 0:
 		return fmt.Errorf("the new cluster is waiting for %s to join; to run without them, restart without --join",
 			verdict.Count(s.Awaited, "more member", "more members"))

@@ -158,6 +158,9 @@ func (q Rule) CheckReady() error {
 	if q.Exclusion != nil {
 		return q.Exclusion
 	}
+	if q.Suspension != nil && q.Level != LevelOne {
+		return q.Suspension
+	}
 	if q.Joining() && q.IsReplica() {
 		return fmt.Errorf("%w: it is a replica and has not joined a cluster yet", kv.ErrNotReady)
 	}
