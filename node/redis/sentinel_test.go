@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sentinel"
 	"github.com/protocol7/snakes/node/internal/status"
+	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -293,4 +294,61 @@ func TestAwaitRepliesWaitsForCommandsInProgress(t *testing.T) {
 		t.Errorf("returned after %v, while the command ran for %v", took, commandTime)
 	}
 	client.wantReplies("1")
+}
+
+func TestEventsAreDelayedOnlyForAffectedReleasesOfIoredis(t *testing.T) {
+	for _, row := range []struct {
+		library, version string
+		want             time.Duration
+	}{
+		{"ioredis", "5.11.1", lookupTime},
+		{"ioredis(bullmq_v6.9.0)", "6.0.0", lookupTime},
+		{"ioredis", "6.1.0", 0},
+		{"node-redis", "5.12.5", 0},
+		{"jedis", "5.2.0", 0},
+		{"", "", 0},
+	} {
+		t.Run(row.library+row.version, func(t *testing.T) {
+			n, _ := startSentinel(t, newCluster(), nil)
+			client := n.dial()
+			if row.library != "" {
+				client.want("client setinfo lib-name "+row.library, "OK", "client setinfo lib-ver "+row.version, "OK")
+			}
+			client.want("subscribe +switch-master", `["subscribe" "+switch-master" 1]`, "ping", `["pong" ""]`)
+			if got := n.watcher.next()[0].delay; got != row.want {
+				t.Errorf("got a delay of %v, want %v", got, row.want)
+			}
+		})
+	}
+}
+
+func TestADelayedEventIsSentOnceTheMasterHasDifferedLongEnough(t *testing.T) {
+	n, _ := startSentinel(t, newCluster(), nil)
+	client := n.dial()
+	client.want("subscribe +switch-master", `["subscribe" "+switch-master" 1]`, "ping", `["pong" ""]`)
+	// The watcher does not know this subscriber, so the test controls its time.
+	a := command.Peer{Address: memberA.Address}
+	b := command.Peer{Address: memberB.Address}
+	watched := n.watcher.next()[0]
+	s := &subscriber{session: watched.session, delay: lookupTime, subscriptions: watched.list(), master: a}
+	now := time.Now()
+	for _, step := range []struct {
+		after  time.Duration
+		master command.Peer
+		event  string
+	}{
+		{0, b, ""},
+		{lookupTime - 1, b, ""},
+		{0, a, ""},
+		{lookupTime, b, ""},
+		{lookupTime, b, switchAB},
+		{lookupTime, a, ""},
+	} {
+		now = now.Add(step.after)
+		s.announce("snakes", step.master, now)
+		if step.event != "" {
+			client.wantReplies(`["message" "+switch-master" ` + step.event + `]`)
+		}
+		client.want("ping", `["pong" ""]`)
+	}
 }

@@ -21,6 +21,8 @@ const (
 	// maxSubscriptions limits the subscriptions of a connection to Sentinel events, of which Redis has
 	// about 40.
 	maxSubscriptions = 128
+	// lookupTime is how long ioredis may need to find the next master, including the timeout for a lost Sentinel.
+	lookupTime = 4 * time.Second
 )
 
 // subscription is a channel or a pattern.
@@ -32,12 +34,29 @@ type subscription struct {
 // subscriber is a connection with at least one subscription to Sentinel events.
 type subscriber struct {
 	session *session
+	delay   time.Duration // see eventDelay
 
 	// mu guards the fields below. It is held while messages are queued, so that none is queued after its
 	// subscription has been removed.
 	mu            sync.Mutex
 	subscriptions []subscription
 	master        command.Peer // the last one that the client could know of
+	outdatedAt    time.Time    // when master was first found to be outdated, or zero
+}
+
+// eventDelay returns how long the events of a failover are withheld from a client.
+//
+// Before release 6.1, ioredis closes permanently if +switch-master arrives while it asks for the master, which it does
+// as soon as the old master has closed its connection. Once it has found the new master, it ends the subscription.
+// A delayed event therefore reaches only the clients that are still waiting for the old master.
+//
+// Releases before 5.8 do not report their name. They look like Jedis, which needs the event for every failover.
+func eventDelay(client *command.Client) time.Duration {
+	isAffected := strings.HasPrefix(client.LibraryVersion, "5.") || strings.HasPrefix(client.LibraryVersion, "6.0.")
+	if isAffected && strings.HasPrefix(client.Library, "ioredis") {
+		return lookupTime
+	}
+	return 0
 }
 
 // update removes sub, adds it again if isWanted is set, and returns the number of subscriptions.
@@ -62,12 +81,20 @@ func (s *subscriber) list() []subscription {
 }
 
 // announce publishes the events of a failover if master is new to the client.
-func (s *subscriber) announce(name string, master command.Peer) {
+func (s *subscriber) announce(name string, master command.Peer, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if master.Address == s.master.Address {
+		s.outdatedAt = time.Time{}
 		return
 	}
+	if s.outdatedAt.IsZero() {
+		s.outdatedAt = now
+	}
+	if now.Sub(s.outdatedAt) < s.delay {
+		return
+	}
+	s.outdatedAt = time.Time{}
 	oldHost, oldPort := s.master.HostPort()
 	host, port := master.HostPort()
 	s.master = master
@@ -140,7 +167,7 @@ func (w *masterWatcher) run() {
 			if err != nil {
 				s.session.drain() // the client would miss the failover, so it must subscribe elsewhere
 			} else {
-				s.announce(w.config.MasterName, command.Peer{ID: master.ID, Address: master.Address})
+				s.announce(w.config.MasterName, command.Peer{ID: master.ID, Address: master.Address}, time.Now())
 			}
 		}
 	}
@@ -157,7 +184,7 @@ func (s *sentinelSession) add(sub subscription) error {
 		if !ok {
 			return errHangUp
 		}
-		s.subscriber = &subscriber{session: s.session, master: master}
+		s.subscriber = &subscriber{session: s.session, delay: eventDelay(&s.session.client), master: master}
 		defer s.session.server.watcher.add(s.subscriber)
 	}
 	s.subscriber.update(sub, true)
