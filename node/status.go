@@ -87,7 +87,7 @@ func (n *Node) readLoad() metrics.Load {
 	open, evicted := n.connections.Stats()
 	return metrics.Load{
 		Connections: open, Evicted: evicted, Refused: n.overloads.Count(), LogDropped: n.cfg.LogDropped(),
-		Memory: n.budget.Shares(),
+		Memory: n.budget.Shares(), FailedHandshakes: n.connections.FailedHandshakes.Load(),
 	}
 }
 

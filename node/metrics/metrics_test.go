@@ -295,9 +295,10 @@ snakes_port_accept_errors_total 6
 snakes_port_packets_total{kind="gossip"} 7
 snakes_port_packets_total{kind="dropped"} 8`},
 	{"there is too much to do", func(f *fake) {
-		f.load = metrics.Load{Connections: 1, Evicted: 2, Refused: 3, LogDropped: 5, Memory: map[string]int64{"cache": 4}}
+		f.load = metrics.Load{Connections: 1, Evicted: 2, Refused: 3, LogDropped: 5, FailedHandshakes: 6, Memory: map[string]int64{"cache": 4}}
 	}, `
 snakes_http_connections 1
+snakes_tls_handshake_failures_total 6
 snakes_http_connections_turned_out_total 2
 snakes_http_overloaded_requests_total 3
 snakes_log_dropped_lines_total 5

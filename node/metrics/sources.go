@@ -65,6 +65,8 @@ type Load struct {
 	// Evicted is the number that were closed to make room for new ones.
 	Connections int
 	Evicted     uint64
+	// FailedHandshakes is the number of incoming TLS handshakes that have failed.
+	FailedHandshakes uint64
 	// Refused is the number of requests that were rejected as "overloaded" without being executed.
 	Refused uint64
 	// LogDropped is the number of log lines that were dropped because the log output was blocked.
@@ -344,6 +346,9 @@ func (s Sources) writePort(w metricWriter) {
 		float64(load.Connections))
 	w.writeCounter("http_connections_turned_out_total",
 		"Idle connections closed because the connection limit was reached.", load.Evicted)
+	w.writeCounter("tls_handshake_failures_total",
+		"Incoming TLS handshakes that failed, for example because the client rejected the certificate.",
+		load.FailedHandshakes)
 	w.writeCounter("http_overloaded_requests_total", "Requests rejected because of overload or the connection limit.",
 		load.Refused)
 	w.writeCounter("log_dropped_lines_total", "Log lines dropped because the log output was blocked.", load.LogDropped)

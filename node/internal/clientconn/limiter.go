@@ -60,6 +60,7 @@ type Limiter struct {
 	HasHungUp func(net.Conn) bool
 	// FailedHandshakes counts the TLS handshakes that have failed, for example because of the certificate.
 	FailedHandshakes atomic.Uint64
+	warnings         handshakeWarnings
 
 	mu    sync.Mutex // guards conns, owned and freed
 	conns map[*Tracked]struct{}

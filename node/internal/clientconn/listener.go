@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership/transport"
+	"github.com/protocol7/snakes/node/secret"
 )
 
 // listener accepts plain and TLS connections within the limits of a Limiter.
@@ -72,9 +73,20 @@ type tlsConn struct {
 func (c *tlsConn) ConnectionState() tls.ConnectionState {
 	_ = c.SetDeadline(time.Now().Add(HeaderTime)) // fails only on a closed connection
 	if err := c.Handshake(); err != nil {
-		c.limiter.FailedHandshakes.Add(1)
-		c.logger.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
+		c.reportFailure(err)
 	}
 	_ = c.SetDeadline(time.Time{}) // as above
 	return c.Conn.ConnectionState()
+}
+
+// reportFailure counts and logs a failed handshake. Other nodes log their own failures.
+func (c *tlsConn) reportFailure(err error) {
+	c.limiter.FailedHandshakes.Add(1)
+	c.logger.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
+	host, _, _ := net.SplitHostPort(c.RemoteAddr().String()) // always valid for TCP
+	isNode := c.Conn.ConnectionState().NegotiatedProtocol == secret.Protocol
+	if !isNode && c.limiter.warnings.shouldWarn(host, err, time.Now()) {
+		c.logger.Warn("TLS handshake with a client failed", "client", c.RemoteAddr().String(),
+			"error", explainHandshake(err))
+	}
 }
