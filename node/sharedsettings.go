@@ -30,6 +30,7 @@ func parseSettings(text string) (s sharedSettings) {
 // encodeSettings returns the current sharedSettings of this node.
 func (n *Node) encodeSettings() string {
 	s := sharedSettings{Settings: n.settings, Digests: n.tokenDigests(), Caches: []string{}}
+	s.SeveralSecrets = n.secrets.Load().Len() > 1
 	for _, scope := range n.tokens.Load().Scopes() {
 		if scope.Evicts {
 			s.Caches = append(s.Caches, scope.Prefix)

@@ -21,6 +21,9 @@ type Settings struct {
 	// CertificateMismatch reports that the node's certificate is not valid for its advertised address, although
 	// that of a healthy member is.
 	CertificateMismatch bool `json:"certificate_mismatch,omitempty"`
+	// SeveralSecrets reports that the node accepts more than one cluster secret, as it does during a rotation. It is
+	// always false for releases before 1.12.0.
+	SeveralSecrets bool `json:"several_secrets,omitempty"`
 	// Flags has the flags that change the outcome of requests, as far as they are set. An example is "--keys"
 	// with the value "any". Equivalent values have the same form.
 	Flags map[string]string `json:"flags,omitempty"`

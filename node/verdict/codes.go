@@ -159,6 +159,8 @@ const (
 	// CodeCredentialsInvalid means that a secret, token or certificate file cannot be reloaded, so the
 	// node would fail to restart.
 	CodeCredentialsInvalid Code = "credentials-invalid"
+	// CodeSecretRotationUnfinished means that a node accepts more than one cluster secret.
+	CodeSecretRotationUnfinished Code = "secret-rotation-unfinished"
 	// CodeTokenFilesDiffer means that the nodes have loaded different token files.
 	CodeTokenFilesDiffer Code = "token-files-differ"
 	// CodeStoredTokensRejected means that the cluster stores tokens, and a node runs a release that rejects them.

@@ -45,6 +45,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.fleet.certificateMismatchProblems(),
 		c.missingSANProblems(),
 		c.fleet.fileProblems(),
+		c.fleet.secretRotationProblems(),
 		c.fleet.tokenFileProblems(),
 		c.fleet.storedTokenProblems(),
 		c.fleet.quotaProblems(),
