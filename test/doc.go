@@ -32,7 +32,7 @@
 //	valkey-server                     differential tests (redis)
 //	tclsh, the source of Valkey       Valkey's own test suite (redis)
 //	root, e2fsprogs, strace, bindfs   power cuts and failing disks (power, disks, faults)
-//	xfsprogs, btrfs-progs             full disks on other file systems (fulldisk)
+//	xfsprogs, btrfs-progs             other file systems (fulldisk, disks)
 //	root, systemd, dbus               the unit, on temporary copies of the machine (deploy)
 //	lintian, buildah                  the Debian package and the container image (deploy)
 //	podman, docker-compose, runc      the Compose files (deploy)

@@ -2,5 +2,5 @@
 // the problem and that no acknowledged write is lost. It also reboots nodes with an empty page cache.
 //
 // Each node has its own file system; see package volume. The tests require Linux, root, loop
-// devices and e2fsprogs.
+// devices, e2fsprogs and btrfs-progs.
 package disks

@@ -51,8 +51,8 @@ type Kind struct {
 // kinds has the commands that create and check each type of file system. mkfs must leave nothing
 // for the kernel to initialize later.
 //
-// The check finds errors in the simulation of power cuts and slow volumes. btrfs is used for
-// neither, so its check could only report kernel bugs, such as a wrong block group counter.
+// The check finds errors in the simulation of power cuts and slow volumes. btrfs is not used for
+// power cuts, so its check could only report kernel bugs, such as a wrong block group counter.
 var kinds = map[string]struct{ make, check []string }{
 	"ext4": {
 		[]string{"mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0"},

@@ -2,6 +2,7 @@ package extent
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"unsafe"
@@ -27,7 +28,12 @@ type fiemap struct {
 
 // withFile calls use with a descriptor of the file, unless it cannot be opened.
 func withFile(path string, use func(fd int)) {
-	if fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC|unix.O_NOATIME|unix.O_NONBLOCK, 0); err == nil {
+	const flags = unix.O_RDONLY | unix.O_CLOEXEC | unix.O_NONBLOCK
+	fd, err := unix.Open(path, flags|unix.O_NOATIME, 0)
+	if err == unix.EPERM { // only the owner of a file may keep its access time
+		fd, err = unix.Open(path, flags, 0)
+	}
+	if err == nil {
 		defer unix.Close(fd)
 		use(fd)
 	}
@@ -46,12 +52,25 @@ func Locate(path string) (e Extent) {
 }
 
 // IsCold reports whether the start of a file is known to be missing from the page cache. It may start to load it.
+//
+// btrfs keeps a small file in its metadata, so opening the file already loads it. A file therefore also counts as cold
+// if this thread has read from a device meanwhile.
 func IsCold(path string) (isCold bool) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	before := countBlocksRead()
 	withFile(path, func(fd int) {
 		_, err := unix.Preadv2(fd, [][]byte{{0}}, 0, unix.RWF_NOWAIT)
 		isCold = err == unix.EAGAIN
 	})
-	return isCold
+	return isCold || countBlocksRead() > before
+}
+
+// countBlocksRead returns how many blocks this thread has requested from devices, or 0 if the kernel does not count.
+func countBlocksRead() int64 {
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_THREAD, &usage) // fails only for invalid arguments
+	return int64(usage.Inblock)
 }
 
 // readFile reads a whole file through buffer, until ctx is done. It must not update the access time, because writing

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -21,5 +22,16 @@ func TestLoadingKeepsTheAccessTime(t *testing.T) {
 	var stat unix.Stat_t
 	if err := unix.Stat(path, &stat); err != nil || !time.Unix(stat.Atim.Unix()).Equal(old) {
 		t.Errorf("got the access time %v and %v, want %v", time.Unix(stat.Atim.Unix()), err, old)
+	}
+}
+
+func TestFilesOfAnotherUserAreOpened(t *testing.T) {
+	runtime.LockOSThread() // never unlocked, so that the thread exits with its user id
+	const nobody = 65534
+	_ = unix.Setfsuid(nobody) // has no effect unless the test runs as root
+	isOpened := false
+	withFile("/", func(int) { isOpened = true })
+	if !isOpened {
+		t.Error("a directory of root was not opened")
 	}
 }
