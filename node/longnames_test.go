@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -123,5 +125,49 @@ func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 	c.want("keys *:end", fmt.Sprint([]string{longName}))
 	if report, err := n.databases.Recovery.Check(t.Context(), 90, false); err != nil || report.UnusedPages+report.CorruptKeys != 0 {
 		t.Errorf("the check found %+v, %v", report, err)
+	}
+}
+
+func TestListingsOmitLongKeysThatAreBeingDeleted(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	writer, reader, shared := a.dialAtomic(t), b.dialAtomic(t), b.dialAtomic(t)
+	shared.want("select 0", "OK") // an ordinary database that sees all keys
+	forKeys := func(call string) string {
+		return `eval "for i = 1, 100 do ` + call + ` end return 1" 0 ` + longName
+	}
+	exporter := b.newClient(t, "")
+	export := func() string {
+		page, err := exporter.Keys(t.Context(), client.Span{Prefix: "9/", Values: true}, client.Default)
+		if err != nil {
+			return "-" + err.Error()
+		}
+		var names []string
+		for _, key := range page.Keys {
+			names = append(names, cmp.Or(key.LongKey, key.Key))
+		}
+		return fmt.Sprint(names)
+	}
+	for _, list := range slices.Repeat([]func() string{
+		func() string { return reader.do("keys", "*") },
+		func() string { return reader.do("scan", "0") },
+		func() string { return reader.do("randomkey") },
+		func() string { return shared.do("keys", "*") },
+		func() string { return shared.do("randomkey") },
+		export,
+	}, 3) {
+		writer.want(forKeys("redis.call('set', ARGV[1] .. i, 1)"), "1")
+		awaitTrue(t, "the write-backs", func() bool { return b.countRecords(replication.PagePrefix) == 100 })
+		writer.send(forKeys("redis.call('del', ARGV[1] .. i)"))
+		awaitTrue(t, "the deletion", func() bool {
+			for range 5 {
+				if got := list(); strings.Contains(got, "sha256") || strings.HasPrefix(got, "-") {
+					t.Fatalf("got %.2000s, want only whole names", got)
+				}
+			}
+			return b.countRecords(replication.PagePrefix) == 0
+		})
+		writer.wantNext("1")
 	}
 }

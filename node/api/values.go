@@ -48,6 +48,9 @@ func (a *API) addValues(
 		left := int64(maxValueBytes)
 		for i, e := range found.Keys {
 			longKey, err := a.longKeyOf(r.Context(), e.Key, q.level)
+			if errors.Is(err, replication.ErrNotFound) { // deleted since it was listed
+				continue
+			}
 			if err != nil {
 				return err
 			}

@@ -32,6 +32,9 @@ type atomicWatches struct {
 
 // Start implements database.
 func (d *atomicDatabase) Start(c *call) {
+	if c.Command.Has(command.PicksKey) && d.pickListedKey(c) {
+		return
+	}
 	if c.Command.Apply == nil || c.Command.Flags&command.ReadOnly == 0 { // a read of one key ends with its batch
 		c.Args = keepArgs(c.Args)
 	}
@@ -41,6 +44,18 @@ func (d *atomicDatabase) Start(c *call) {
 			d.Publish(c)
 		}
 	}
+}
+
+// pickListedKey executes RANDOMKEY outside a transaction, so that other clients do not wait while it skips dead keys.
+// A listing can miss a key that is being renamed. If it finds none in a small database, pickListedKey therefore
+// returns false, and a transaction decides.
+func (d *atomicDatabase) pickListedKey(c *call) bool {
+	d.session.runHandler(c)
+	if c.Reply.Kind != resp.Null || d.session.names().IsLarge() {
+		return true
+	}
+	c.Reply = resp.Reply{}
+	return false
 }
 
 // Run implements database.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/replication"
 )
 
 // hangUpInterval is how often a long command checks whether its client has left. Shorter commands never
@@ -55,6 +56,16 @@ func (l listing) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 			}
 		}
 	}
+}
+
+// RandomKey implements command.Database. An atomic database returns no dead keys, even with local reads.
+func (l listing) RandomKey() ([]byte, error) {
+	if l.session.database != &l.session.atomic {
+		return l.Database.RandomKey()
+	}
+	atQuorum := *l.Database
+	atQuorum.Level = replication.LevelQuorum
+	return atQuorum.RandomListedKey()
 }
 
 // storedNames implements keyspace.LongNames for a listing outside a transaction.

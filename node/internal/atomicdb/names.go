@@ -27,12 +27,16 @@ func (tx *Tx) dropName(key string) {
 	}
 }
 
-// Name returns the decoded form of a key, or its whole name if it is shortened and that is known.
+// Name returns the decoded form of a key, or its whole name if it is shortened and has a name record.
 func (tx *Tx) Name(key string) string {
 	tx.authorize(Policy.CheckRead, key)
 	var stored []byte
 	if recordKey, isShortened := longname.RecordKey(key); isShortened {
-		stored = tx.load(recordKey).Bytes
+		it := tx.load(recordKey)
+		if it.isUnreadable {
+			tx.Abort(errUnreadableKey(key))
+		}
+		stored = it.Bytes
 	}
 	return longname.Name(key, stored)
 }

@@ -201,7 +201,8 @@ func (r *round) confirm() (isCurrent bool, _ error) {
 }
 
 // List returns a page of the keys in span, which must be within the database. The entries have only their
-// keys, and there may be more than span.Limit. Each call takes a round trip.
+// keys, and there may be more than span.Limit. Each call takes a round trip. It leaves the deletion of expired keys to
+// maintenance, which pauses between its batches.
 func (tx *Tx) List(span replication.Span) replication.Listing {
 	tx.requireLane()
 	tx.authorize(Policy.CheckRead, span.Prefix)
@@ -214,7 +215,7 @@ func (tx *Tx) List(span replication.Span) replication.Listing {
 	exists := make(map[string]bool)
 	note := func(key string, isLive bool, ends int64) {
 		if strings.HasPrefix(key, span.Prefix) && key > span.After && (page.Next == "" || key <= page.Next) {
-			exists[key] = isLive && (!tx.now.IsExpired(ends) || tx.Get(key).Exists)
+			exists[key] = isLive && !tx.now.CanExpire(ends) && (!tx.now.IsExpired(ends) || tx.Get(key).Exists)
 		}
 	}
 	for _, e := range page.Keys {

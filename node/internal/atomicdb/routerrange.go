@@ -2,7 +2,6 @@ package atomicdb
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -291,7 +290,8 @@ func (r Router) flushPart(ctx context.Context, number int, prefix string) (delet
 	return deleted, ctx.Err()
 }
 
-// Name is like Tx.Name for a key of any database that has just been listed. d may be zero.
+// Name is like Tx.Name for a key of any database that has just been listed. It may return
+// replication.ErrNotFound if the key has been deleted since. d may be zero.
 func (d Databases) Name(ctx context.Context, key string, l level) (string, error) {
 	recordKey, isShortened := longname.RecordKey(key)
 	if !isShortened {
@@ -304,9 +304,17 @@ func (d Databases) Name(ctx context.Context, key string, l level) (string, error
 	if len(stored.Value) > 0 {
 		return longname.Name(key, stored.Value), nil
 	}
-	stored, _, err := d.Store.cfg.Coordinator.Get(ctx, recordKey, l)
-	if errors.Is(err, replication.ErrNotFound) || isDamage(err) {
-		err = nil
+	// Only a transaction can distinguish a key without a name record from one that is being deleted or created.
+	var name string
+	err := d.Engine.do(ctx, NumberOf(key), &Transaction{ReadOnly: true, Keys: KeyList{key}, Run: func(tx *Tx) error {
+		name = ""
+		if tx.GetToReplace(key).Exists {
+			name = tx.Name(key)
+		}
+		return nil
+	}})
+	if err == nil && name == "" {
+		return "", replication.ErrNotFound
 	}
-	return longname.Name(key, stored.Value), err
+	return name, asRead(err)
 }

@@ -38,6 +38,8 @@ const (
 	// VisitsAllKeys marks commands that visit every key of a database, or are one step of doing so. Outside MULTI
 	// and scripts they are not transactions, so that they do not delay other clients.
 	VisitsAllKeys
+	// PicksKey marks RANDOMKEY, which may have to visit every dead key.
+	PicksKey
 	// Timed marks commands that store or compare cluster times. They fail while the cluster time is unknown.
 	Timed
 

@@ -297,7 +297,7 @@ var keyCommands = []Command{
 	},
 	{
 		Name: "randomkey", Arity: 1, Flags: ReadOnly, Role: token.Read,
-		Handle: randomKey, Barrier: true,
+		Handle: randomKey, Barrier: true, Traits: PicksKey,
 		Since: "1.0.0", Group: "generic", Summary: "Returns a random key",
 	},
 	{

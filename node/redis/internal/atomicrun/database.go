@@ -2,7 +2,6 @@ package atomicrun
 
 import (
 	"context"
-	"math/rand/v2"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -106,13 +105,8 @@ func (d database) RandomKey() ([]byte, error) {
 			return name, nil
 		}
 	}
-	for names, err := range d.Keys(nil) {
-		if err != nil {
-			return nil, err
-		}
-		if len(names) > 0 {
-			return names[rand.N(len(names))], nil
-		}
+	if d.runner.reachesAll() && d.runner.tx.Len() == 0 {
+		return nil, nil
 	}
-	return nil, nil
+	return d.RandomListedKey()
 }

@@ -19,7 +19,8 @@ const errSlowPattern = errreply.Error("ERR matching the pattern against long key
 type LongNames interface {
 	// Note is called for each key that is shortened.
 	Note(key, name string)
-	// Name returns the whole name of a key if it is known, and otherwise its decoded form.
+	// Name returns the whole name of a key if it is known, and otherwise its decoded form. It may return
+	// replication.ErrNotFound if the key has been deleted.
 	Name(key string) (string, error)
 }
 
