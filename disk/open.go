@@ -143,6 +143,8 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		s.goroutines.Go(s.runFlusher)
 		s.goroutines.Go(s.runScrub)
 		s.goroutines.Go(s.retryReads)
+		s.probeRequests = make(chan struct{})
+		s.goroutines.Go(s.runProbes)
 		s.warmBytes = cfg.WarmBytes
 		s.startWarmUp()
 	}

@@ -121,9 +121,7 @@ func (s *Store) readRecord(key string, c *cache) (replication.Record, error) {
 	if u := s.dirtyRecord(key); u != nil && u.Version == want.Version {
 		content, err = s.readContent(key, u)
 	} else {
-		s.fileReads.Add(1)
-		content, err = s.volume.fs.ReadFile(keyPath(key))
-		s.fileReads.Add(-1)
+		content, err = s.fileReads.measure(func() ([]byte, error) { return s.volume.fs.ReadFile(keyPath(key)) })
 	}
 	if isBusy(err) {
 		return replication.Record{}, fmt.Errorf("read record: %w", err)

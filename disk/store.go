@@ -67,9 +67,10 @@ type Config struct {
 // Store is a replication.Store backed by a directory. It is safe for concurrent use. The caller
 // must call [Store.Close].
 //
-// [Open] starts three goroutines, and Close stops them. The first flushes records and takes
-// checkpoints (runFlusher), the second slowly and continuously verifies all files (runScrub), and
-// the third retries failed reads (retryReads). Close also stops a warm-up; see Config.WarmBytes.
+// [Open] starts four goroutines, and Close stops them. The first flushes records and takes
+// checkpoints (runFlusher), the second slowly and continuously verifies all files (runScrub), the
+// third retries failed reads (retryReads), and the fourth measures the disk on request (runProbes).
+// Close also stops a warm-up; see Config.WarmBytes.
 type Store struct {
 	volume          *volume
 	logger          hclog.Logger
@@ -151,9 +152,12 @@ type Store struct {
 	orderMu    sync.Mutex                  // held by DiskOrder, to limit its memory and disk requests
 	adjacentMu sync.Mutex                  // held by ReadAdjacent, so that copies leave CPU time to clients
 
-	warmBytes           int64        // Config.WarmBytes
-	isWarmingUp, isCold atomic.Bool  // see WarmUp
-	fileReads           atomic.Int32 // likewise
+	warmBytes           int64         // Config.WarmBytes
+	isWarmingUp, isCold atomic.Bool   // see WarmUp
+	isFast              atomic.Bool   // likewise
+	fileReads           readMeter     // likewise
+	probeRequests       chan struct{} // see ProbeReads
+	probeReads          atomic.Int32  // the reads that a probe has in flight
 
 	stateMu sync.Mutex // held while state files are used
 

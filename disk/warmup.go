@@ -29,11 +29,17 @@ type WarmUp struct {
 	IsCold bool
 	// FileReads is the number of reads that are waiting for a file now, apart from those of the warm-up.
 	FileReads int
+	// IsSlow is set if the disk has recently completed few of those reads. IsFast is set for some seconds after it has
+	// completed at least twice as many for [Store.ProbeReads].
+	IsSlow, IsFast bool
 }
 
 // WarmUp returns the state of the warm-up. It does no I/O.
 func (s *Store) WarmUp() WarmUp {
-	return WarmUp{IsRunning: s.isWarmingUp.Load(), IsCold: s.isCold.Load(), FileReads: int(s.fileReads.Load())}
+	return WarmUp{
+		IsRunning: s.isWarmingUp.Load(), IsCold: s.isCold.Load(), FileReads: int(s.fileReads.pending.Load()),
+		IsSlow: s.fileReads.isSlow(), IsFast: s.isFast.Load(),
+	}
 }
 
 // startWarmUp starts the warm-up if the newest files are not cached. It only samples the index, because a scan would
@@ -95,7 +101,10 @@ func (s *Store) Preload(ctx context.Context, keys []string) {
 
 // loadConcurrency returns how many disk requests a load may have in flight. One keeps the queue short, in which the
 // syncs of the journal wait too. Under overload, the load gets as many as the clients have, so neither side starves.
-func (s *Store) loadConcurrency() int { return min(1+int(s.fileReads.Load()), maxLoadRequests) }
+// A probe counts as clients, because it predicts their share.
+func (s *Store) loadConcurrency() int {
+	return min(1+int(s.fileReads.pending.Load()+s.probeReads.Load()), maxLoadRequests)
+}
 
 // files returns the operating system's paths of the files of keys, or nil on a simulated file system.
 func (s *Store) files(keys []string) (paths []string) {

@@ -29,7 +29,7 @@ func TestTheWarmUpSelectsTheNewestValuesThatFit(t *testing.T) {
 func TestLoadsHaveAsManyDiskRequestsAsClients(t *testing.T) {
 	for reads, want := range map[int32]int{0: 1, 7: 8, 1000: maxLoadRequests} {
 		var s Store
-		s.fileReads.Store(reads)
+		s.fileReads.pending.Store(reads)
 		if got := s.loadConcurrency(); got != want {
 			t.Errorf("beside %d reads: got %d, want %d", reads, got, want)
 		}

@@ -40,6 +40,15 @@ const (
 	WarmingUp                 // still loading, and not ready
 )
 
+// A node that is not WarmingUp may add one of these flags to its Warmth. Release 1.11.0 takes the sum for Reading.
+const (
+	SlowReads Warmth = 8  // its disk completes few of the reads of clients
+	FastReads Warmth = 16 // its disk is at least twice as fast as one with SlowReads
+)
+
+// Stage returns w without its flags.
+func (w Warmth) Stage() Warmth { return w &^ (SlowReads | FastReads) }
+
 // Member is what this node knows about one node.
 type Member struct {
 	// ID is the node id, 32 lower-case hexadecimal digits. Name is the human-readable name, which

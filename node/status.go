@@ -53,7 +53,9 @@ func (n *Node) createStatus() {
 		LargeCollections:    n.largeKeys.List,
 		Databases:           n.describeDatabases,
 
-		WarmUp: &status.WarmUp{Started: n.started, Store: n.store.WarmUp, Discovered: n.membership.Discovered()},
+		WarmUp: &status.WarmUp{
+			Started: n.started, Store: n.store.WarmUp, Probe: n.store.ProbeReads, Discovered: n.membership.Discovered(),
+		},
 	}
 }
 

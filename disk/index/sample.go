@@ -2,6 +2,7 @@ package index
 
 import (
 	"iter"
+	"math/rand/v2"
 
 	"github.com/protocol7/snakes/replication"
 )
@@ -29,8 +30,9 @@ func (x *Index) SampleExpiring(
 func (x *Index) SampleValues(size int) (entries []Entry, share float64) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	for part := 0; part < partCount && len(entries) < size; part++ {
-		for _, r := range x.table.parts[part].cells {
+	first := rand.IntN(partCount)
+	for i := 0; i < partCount && len(entries) < size; i++ {
+		for _, r := range x.table.parts[(first+i)%partCount].cells {
 			if r == 0 {
 				continue
 			}

@@ -40,10 +40,14 @@ type rebooted struct {
 }
 
 func startRebooted(t *testing.T, options cluster.Options) *rebooted {
+	return startRebootedOn(t, "ext4", options)
+}
+
+func startRebootedOn(t *testing.T, fileSystem string, options cluster.Options) *rebooted {
 	options.Args = []string{"--atomic-db", "0"}
 	c := &rebooted{cluster.New(t, options), t, make(map[*cluster.Node]*volume.Volume)}
 	for _, n := range c.Nodes() {
-		v := volume.New(t, volume.Kind{Type: "ext4", IsLimited: true}, 1<<30)
+		v := volume.New(t, volume.Kind{Type: fileSystem, IsLimited: true}, 1<<30)
 		t.Cleanup(n.KillIfRunning)
 		n.Data = filepath.Join(v.Dir, "data")
 		c.volumes[n] = v
@@ -337,5 +341,24 @@ func TestALargeColdDeleteSharesDiskRequests(t *testing.T) {
 	reads := c.countReads(n, func() { must(t, contains(c.send(n, command)[0].String(), fmt.Sprint(count))) })
 	if reads == 0 || reads > count/2 {
 		t.Errorf("%d files took %d disk reads, want at least two files per read", count, reads)
+	}
+}
+
+func TestWarmUpOnBtrfs(t *testing.T) {
+	const count = 5000
+	c := startRebootedOn(t, "btrfs", cluster.Options{Nodes: 1})
+	n := c.Node(0)
+	c.forKeys(n, 0, count, "SET", strings.Repeat("v", 1000)) // small enough for the metadata
+	c.settle()
+	n.Stop()
+	warmUps := strings.Count(n.Log(), loadingLine)
+	c.launchCold(n, volume.Speed{})
+	c.awaitReadiness(n, "")
+	if strings.Count(n.Log(), loadingLine) == warmUps {
+		t.Fatal("the node has not started a warm-up")
+	}
+	c.awaitWarmUp(n)
+	if reads := c.countReads(n, func() { c.forKeys(n, 0, count, "GET") }); reads > count/50 {
+		t.Errorf("%d files took %d disk reads after the warm-up", count, reads)
 	}
 }

@@ -88,3 +88,45 @@ func TestColdNodesKeepAnOwnerThatReadsFiles(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAFasterMemberReplacesAnOwnerWithSlowReads(t *testing.T) {
+	for name, c := range map[string]struct{ isSlow, isFast, usesReplicas bool }{
+		"one disk is slow":             {true, true, false},
+		"all disks are slow":           {true, false, false},
+		"the owner is fast enough":     {false, true, false},
+		"replicas, one disk is slow":   {true, true, true},
+		"replicas, all disks are slow": {true, false, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			check(t, func(w *world) {
+				owner := w.startOwner()
+				clients := w.allBut(owner)
+				successor := clients[1]
+				if c.usesReplicas {
+					clients = nil
+					for range 2 {
+						m := w.newMachine()
+						m.isReplica = true
+						clients = append(clients, w.start(m, owner.ledger.Roster()))
+					}
+					w.await(stuck, w.checkSynced)
+					w.latencies(3*time.Second, append(clients, owner)...)
+				}
+				w.announce(func(m *replication.Member) {
+					m.Cold = true
+					m.Reading = m.ID == owner.id
+					m.SlowReads = c.isSlow && m.ID == owner.id
+					m.FastReads = c.isFast && m.ID == successor.id
+				})
+				w.latencies(3*time.Second, clients...)
+				want := owner
+				if c.isSlow && c.isFast {
+					want = successor
+				}
+				if got := successor.databases.Store.Owner(database); got != want.id {
+					w.report(stuck, "the owner is %q, want %q", got, want.id)
+				}
+			})
+		})
+	}
+}

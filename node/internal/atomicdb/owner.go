@@ -268,7 +268,9 @@ func (r *round) chooseOwner(o *ownership) string {
 		return ""
 	}
 	if !canOwn(view, view.Self) { // a replica chooses only if no member with clients has been faster
-		return r.nearestCandidate(view, func(replication.Member) bool { return isOwnerUnfit || r.mayAppoint(2) })
+		return cmp.Or(
+			r.nearestCandidate(view, func(m replication.Member) bool { return isOwnerUnfit && m.FastReads }),
+			r.nearestCandidate(view, func(replication.Member) bool { return isOwnerUnfit || r.mayAppoint(2) }))
 	}
 	// An unfit owner is replaced by this node itself, because otherwise two far members would take turns.
 	self, _ := view.Member(view.Self)
@@ -302,8 +304,21 @@ func (l *lane) isBehind(owner string) bool {
 	isFaster := func(m replication.Member) bool {
 		return m.Live && !m.Replica && farFactor*c.Latency(m.ID) < c.Latency(owner)
 	}
-	return pace.IsLagging && l.competition.mayReplace() && !isWarmingFromReads(view, owner) ||
-		pace.IsAwaited && slices.ContainsFunc(view.Others, isFaster)
+	isSlow := pace.IsLagging && !isWarmingFromReads(view, owner) || hasSlowerDisk(view, owner)
+	return isSlow && l.competition.mayReplace() || pace.IsAwaited && slices.ContainsFunc(view.Others, isFaster)
+}
+
+// hasSlowerDisk reports whether an owner reads much more slowly than the successor that this node would appoint. The
+// pace does not show that, because a node that forwards all its transactions sends nothing to the owner's disk.
+func hasSlowerDisk(view *replication.View, owner string) bool {
+	if m, _ := view.Member(owner); !m.SlowReads {
+		return false
+	}
+	if self, _ := view.Member(view.Self); canOwn(view, view.Self) {
+		return self.FastReads
+	}
+	isFast := func(m replication.Member) bool { return m.FastReads && canOwn(view, m.ID) }
+	return slices.ContainsFunc(view.Others, isFast)
 }
 
 // isWarmingFromReads reports whether an owner is busy reading uncached files, which this node would have to read too.

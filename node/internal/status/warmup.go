@@ -2,6 +2,7 @@ package status
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,6 +33,8 @@ type WarmUp struct {
 	Started time.Time
 	// Store returns the state of the store.
 	Store func() disk.WarmUp
+	// Probe is disk.Store.ProbeReads.
+	Probe func()
 	// Discovered is closed once the node has tried to reach all other members.
 	Discovered <-chan struct{}
 
@@ -73,7 +76,7 @@ func decideWait(f waitFacts) waitOutcome {
 			continue
 		}
 		ready++
-		if m.Warmth != membership.StartedCold {
+		if m.Warmth.Stage() != membership.StartedCold {
 			warmer++
 		}
 	}
@@ -110,17 +113,36 @@ func (w *WarmUp) update(view *membership.Snapshot, canServe bool) membership.War
 	if store.FileReads >= busyReads {
 		w.busyAt = time.Now()
 	}
+	stage := membership.Warm
 	switch {
 	case w.outcome == waiting:
 		return membership.WarmingUp
 	case w.outcome == waitSkipped && store.IsRunning:
-		return membership.StartedCold
+		stage = membership.StartedCold
 	case store.IsCold && time.Since(w.busyAt) < readingTime:
-		return membership.Reading
+		stage = membership.Reading
 	case store.IsCold:
-		return membership.Cold
+		stage = membership.Cold
 	}
-	return membership.Warm
+	return stage | w.readSpeed(view, store)
+}
+
+// readSpeed returns the flag for this node's disk, or 0. A member probes its disk only while another one is slow.
+func (w *WarmUp) readSpeed(view *membership.Snapshot, store disk.WarmUp) membership.Warmth {
+	if store.IsSlow {
+		return membership.SlowReads
+	}
+	isSlow := func(m membership.Member) bool {
+		return m.ID != view.Self && m.Live && !m.Replica && m.Warmth&membership.SlowReads != 0
+	}
+	if self, _ := view.Member(view.Self); self.Replica || !slices.ContainsFunc(view.Members, isSlow) {
+		return 0
+	}
+	w.Probe()
+	if store.IsFast {
+		return membership.FastReads
+	}
+	return 0
 }
 
 func isClosed(c <-chan struct{}) bool {

@@ -97,3 +97,37 @@ func TestWarmthFollowsTheWarmUp(t *testing.T) {
 		want("rr", true, membership.Warm)
 	})
 }
+
+func TestMembersAnnounceTheSpeedOfTheirDisks(t *testing.T) {
+	slow := disk.WarmUp{IsSlow: true}
+	fast := disk.WarmUp{IsFast: true}
+	for name, c := range map[string]struct {
+		store    disk.WarmUp
+		others   string // the first one has a slow disk
+		want     membership.Warmth
+		isProbed bool
+	}{
+		"slow":                  {slow, "rr", membership.SlowReads, false},
+		"slow and cold":         {disk.WarmUp{IsSlow: true, IsCold: true}, "rr", membership.Cold | membership.SlowReads, false},
+		"fast":                  {fast, "rr", membership.FastReads, true},
+		"not known to be fast":  {disk.WarmUp{}, "rr", membership.Warm, true},
+		"beside a dead member":  {fast, "xr", membership.Warm, false},
+		"beside a slow replica": {fast, "prr", membership.Warm, false},
+	} {
+		isProbed := false
+		w := &WarmUp{Store: func() disk.WarmUp { return c.store }, Probe: func() { isProbed = true }}
+		view := viewWith(c.others)
+		view.Members[1].Warmth |= membership.SlowReads
+		if got := w.update(view, true); got != c.want || isProbed != c.isProbed {
+			t.Errorf("%s: got the warmth %d and a probe %t, want %d and %t", name, got, isProbed, c.want, c.isProbed)
+		}
+	}
+}
+
+func TestSlowReadsDoNotMakeAMemberWaitAfterAPowerCut(t *testing.T) {
+	view := viewWith("ss")
+	view.Members[1].Warmth |= membership.SlowReads
+	if got := decideWait(waitFacts{isLoading: true, knowsMembers: true, view: view}); got != waitSkipped {
+		t.Errorf("got %d, want %d", got, waitSkipped)
+	}
+}
