@@ -1,0 +1,26 @@
+package membership
+
+import (
+	"fmt"
+	"net"
+	"testing"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/protocol7/snakes/membership/transport"
+)
+
+func TestMemberWhoseNameDoesNotResolveIsDialedAtItsGossipAddress(t *testing.T) {
+	m, _ := alone(t)
+	tr, err := transport.Listen(transport.Config{Bind: "127.0.0.1:0"})
+	must(t, err)
+	defer tr.Close()
+	m.cfg.Transport = tr
+	addMembers(t, m, "1")
+	i := info{Name: "a", Address: "no..name:9001", At: 1} // the lookup fails without a query
+	dead := &memberlist.Node{Name: nodeID("1"), Addr: net.IPv4(127, 0, 0, 2), Port: 9001, Meta: i.encode()}
+	gossipDelegate{m}.handleNode(dead, false)
+	if got, want := fmt.Sprint(m.dialer.dialTargets(t.Context()).all), "[127.0.0.2:9001]"; got != want {
+		t.Errorf("got the targets %s, want %s", got, want)
+	}
+}
