@@ -122,6 +122,7 @@ system_alone='
   test/deploy/kubernetes                all chart
   test/endurance:TwoLasting             cluster redis
   test/endurance                        all
+  test/programs/queues:FailoverTimes    all
   test/programs/queues:BacklogOf        all
   test/redis:ValkeysOwn                 all
   test/recovery:Million                 all

@@ -19,6 +19,7 @@
 // TestSentinelSettingsOfTheManualSurviveAKill runs the examples of node/docs/libraries.md with the real
 // frameworks, from the Debian packages that .ci/tools.sh lists and from npm. The tests in
 // applications_test.go run the features of Symfony and Laravel whose scripts need several keys.
+// TestFailoverTimes in test/programs/queues runs the same drivers through further faults.
 // BenchmarkPlannedRestarts counts the requests that fail in rolling restarts, for six libraries.
 //
 // # Third-party suites

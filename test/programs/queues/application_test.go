@@ -28,6 +28,7 @@ type application struct {
 	mu         sync.Mutex // guards the fields below
 	jobs       map[string]*job
 	newestRun  int // the highest number of a job that has run
+	runTimes   []time.Time
 	lastSubmit time.Time
 	restarts   int
 	log        []string
@@ -100,9 +101,14 @@ func (a *application) record(line string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	event, id, _ := strings.Cut(line, " ")
+	if j := a.jobs[line]; j != nil { // the driver of a store has written the ID and read it back
+		j.isAcknowledged = true
+		event, id = "ran", line
+	}
 	switch j := a.jobs[id]; {
 	case j != nil && event == "ran":
 		j.runs++
+		a.runTimes = append(a.runTimes, time.Now())
 		a.newestRun = max(a.newestRun, j.number)
 		a.checkRun(id, j)
 	case j != nil && (event == "queued" || event == "failed"):

@@ -3,14 +3,17 @@
 //
 // # Drivers
 //
-// A driver is a small application of one library. Drivers in Go are part of the test binary. The
-// others are in testdata, and have the line SETTINGS in place of the manual's example.
+// A driver is a small application of one library. Drivers without an example in the manual are part
+// of the test binary. The others are in testdata, and have the line SETTINGS in place of the example.
 //
 // With ROLE=producer, a driver enqueues a job for each ID on its standard input, and then prints
 // "queued ID" or "failed ID". With ROLE=worker, it prints "ran ID" for each job that succeeds.
 //
 // An ID starts with the kind of its job. A delayed job is due after two seconds. A retried job
 // fails if it can create a directory named after its ID, which is the case on its first attempt.
+//
+// TestFailoverTimes also runs the Sentinel examples that are not job queues. Such a driver has only a
+// producer, which stores each ID and prints what it reads back.
 //
 // # Comparison with Valkey
 //

@@ -5,34 +5,31 @@ package queues
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
 	"log"
 	"math/rand/v2"
+	"net"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/hibiken/asynq"
+	_ "github.com/hibiken/asynq" // keeps the module of testdata/asynq_app.go in go.mod
 	"github.com/redis/go-redis/v9"
 
 	"github.com/protocol7/snakes/test/cluster"
 )
 
+var sentinelAddresses = []string{subnet + "1:9000", subnet + "2:9000", subnet + "3:9000"}
+
 func TestMain(m *testing.M) {
 	switch os.Getenv("QUEUE_DRIVER") {
-	case asynqLibrary.name:
-		driveAsynq()
 	case watermillLibrary.name:
 		driveWatermill()
 	case brpop.name:
-		driveList(connection(9, token))
+		driveList(connect(9, token))
 	case brpopWithoutRedelivery.name:
-		driveList(connection(8, adminToken))
+		driveList(connect(8, adminToken))
 	case httpQueue.name:
 		driveHTTPQueue()
 	default:
@@ -40,22 +37,19 @@ func TestMain(m *testing.M) {
 	}
 }
 
-func connection(database int, password string) asynq.RedisFailoverClientOpt {
-	var config *tls.Config
-	if path := os.Getenv("QUEUE_CA"); path != "" {
-		ca, _ := os.ReadFile(path) // without it, no handshake succeeds
-		config = &tls.Config{RootCAs: x509.NewCertPool()}
-		config.RootCAs.AppendCertsFromPEM(ca)
-	}
-	return asynq.RedisFailoverClientOpt{
-		TLSConfig:        config,
+// connect returns a client with the timeouts of the manual's go-redis recipe, without TLS.
+func connect(database int, password string) *redis.Client {
+	return redis.NewFailoverClient(&redis.FailoverOptions{
 		MasterName:       "snakes",
-		SentinelAddrs:    []string{subnet + "1:9000", subnet + "2:9000", subnet + "3:9000"},
+		SentinelAddrs:    sentinelAddresses,
 		SentinelPassword: password,
 		Password:         password,
 		DB:               database,
 		ReadTimeout:      10 * time.Second,
-	}
+		ConnMaxIdleTime:  10 * time.Second,
+		Dialer:           (&net.Dialer{Timeout: time.Second}).DialContext,
+		DialerRetries:    1,
+	})
 }
 
 func produce(enqueue func(id string) error) {
@@ -68,38 +62,9 @@ func produce(enqueue func(id string) error) {
 	}
 }
 
-func driveAsynq() {
-	if os.Getenv("ROLE") == "producer" {
-		client := asynq.NewClient(connection(9, token))
-		produce(func(id string) error {
-			var options []asynq.Option
-			if strings.HasPrefix(id, "delayed") {
-				options = append(options, asynq.ProcessIn(2*time.Second))
-			}
-			_, err := client.Enqueue(asynq.NewTask(id, nil), options...)
-			return err
-		})
-		return
-	}
-	server := asynq.NewServer(connection(9, token), asynq.Config{
-		Concurrency:              10,
-		TaskCheckInterval:        100 * time.Millisecond,
-		DelayedTaskCheckInterval: time.Second,
-		RetryDelayFunc:           func(int, error, *asynq.Task) time.Duration { return time.Second },
-	})
-	log.Fatal(server.Run(asynq.HandlerFunc(func(_ context.Context, task *asynq.Task) error {
-		if strings.HasPrefix(task.Type(), "retried") && os.Mkdir(task.Type(), 0o700) == nil {
-			return errors.New("first attempt")
-		}
-		fmt.Println("ran", task.Type())
-		return nil
-	})))
-}
-
 // driveList uses LPUSH and BRPOP directly, so no library can recover a lost element.
-func driveList(options asynq.RedisFailoverClientOpt) {
+func driveList(client *redis.Client) {
 	ctx := context.Background()
-	client := options.MakeRedisClient().(*redis.Client)
 	if os.Getenv("ROLE") == "producer" {
 		produce(func(id string) error { return client.LPush(ctx, "list", id).Err() })
 		return

@@ -136,7 +136,9 @@ func (b *testbed) startWorkload(libraries ...library) *workload {
 	w := &workload{testbed: b}
 	for _, l := range libraries {
 		a := b.startProducer(l)
-		a.startWorker()
+		if l.isQueue() {
+			a.startWorker()
+		}
 		w.applications = append(w.applications, a)
 	}
 	w.stop = sync.OnceFunc(cluster.Repeat(500*time.Millisecond, func() {

@@ -41,7 +41,7 @@ func checkRestarts(t *testing.T, rounds int, drains bool) {
 		Addr: "127.0.0.1:6379", Dialer: dial, Password: token, DB: 9, ReadTimeout: 10 * time.Second,
 	}))
 	finishSentinel := b.startCounting("go-redis through Sentinel", redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: "snakes", SentinelAddrs: connection(9, token).SentinelAddrs, SentinelPassword: token,
+		MasterName: "snakes", SentinelAddrs: sentinelAddresses, SentinelPassword: token,
 		Dialer: dial, Password: token, DB: 9, ReadTimeout: 10 * time.Second,
 	}))
 	time.Sleep(3 * time.Second) // the nodes recognize HAProxy by its third health check

@@ -41,6 +41,7 @@ type testbed struct {
 	t       *testing.T
 	servers []server
 	caFile  string // empty without TLS
+	isOpen  bool   // the nodes have no tokens
 }
 
 // server controls the processes of one machine.
@@ -90,6 +91,9 @@ func (b *testbed) startNodes(tokenOptions ...string) *testbed {
 	tokens := writeFile(t, "tokens", "admin "+adminToken+"\nwrite "+token+" name=jobs db=9 "+strings.Join(tokenOptions, " ")+"\n")
 	for i, n := range b.Nodes()[:servers] {
 		n.Args = []string{"--token-file", tokens}
+		if b.isOpen {
+			n.Args = []string{"--open-to-clients"}
+		}
 		if i > 0 {
 			n.Args = append(n.Args, "--join", b.Node(0).Addr())
 		}
@@ -97,17 +101,22 @@ func (b *testbed) startNodes(tokenOptions ...string) *testbed {
 		b.servers = append(b.servers, n)
 	}
 	b.awaitMaster()
-	create := []string{"db", "create", "--atomic", "--token-file", writeFile(t, "admin", adminToken)}
-	if b.caFile != "" {
-		create = append(create, "--cacert", b.caFile, "--server", "https://"+b.Node(0).Addr())
-	}
-	for _, database := range [][]string{{"8"}, {"9", "--redeliver"}} {
-		b.Await(patience, "the database is created", func() error {
-			_, err := b.Node(0).Exec(cluster.Binary(t), slices.Concat(create, database)...)
-			return err
-		})
-	}
+	b.runCommand(0, "db", "create", "8", "--atomic")
+	b.runCommand(0, "db", "create", "9", "--atomic", "--redeliver")
 	return b
+}
+
+// runCommand repeats a snakes command for the node on a machine until it succeeds.
+func (b *testbed) runCommand(machine int, args ...string) {
+	n := b.Node(machine)
+	args = append(args, "--token-file", writeFile(b.t, "admin", adminToken))
+	if b.caFile != "" {
+		args = append(args, "--cacert", b.caFile, "--server", "https://"+n.Addr())
+	}
+	b.Await(patience, "snakes "+args[0]+" succeeds", func() error {
+		_, err := n.Exec(cluster.Binary(b.t), args...)
+		return err
+	})
 }
 
 func (b *testbed) startHAProxy() {

@@ -15,7 +15,6 @@ import (
 	"github.com/ThreeDotsLabs/watermill"
 	"github.com/ThreeDotsLabs/watermill-redisstream/pkg/redisstream"
 	"github.com/ThreeDotsLabs/watermill/message"
-	"github.com/redis/go-redis/v9"
 )
 
 var watermillLibrary = library{name: "Watermill", kinds: onlyImmediate, safe: onlyImmediate, burst: 200}
@@ -38,7 +37,7 @@ func TestTwentyFaultsWithWatermillOnValkey(t *testing.T) {
 
 // driveWatermill publishes to a stream, or consumes it with four members of one consumer group.
 func driveWatermill() {
-	client := connection(9, token).MakeRedisClient().(*redis.Client)
+	client := connect(9, token)
 	logger := watermill.NewStdLogger(false, false)
 	if os.Getenv("ROLE") == "producer" {
 		publisher, err := redisstream.NewPublisher(redisstream.PublisherConfig{Client: client}, logger)
