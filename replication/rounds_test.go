@@ -67,6 +67,21 @@ func TestAReadDoesNotJoinARoundThatWasSent(t *testing.T) {
 	})
 }
 
+// The client that opens a round may disconnect before the round's goroutine starts.
+func TestCancelledReadLeavesItsRoundIntact(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl.put(t, "abc", record("k", "v", at(-9)))
+		cancelled, cancel := context.WithCancel(t.Context())
+		cancel()
+		for range 20 {
+			_, _, _ = cl["a"].Get(cancelled, "k", replication.LevelDefault) // it may win the race and succeed
+			if got, _, err := cl["a"].Get(t.Context(), "k", replication.LevelDefault); string(got.Value) != "v" {
+				t.Fatalf("read after a cancelled one: got %q and %v, want the value", got.Value, err)
+			}
+		}
+	})
+}
+
 func TestQuorumReadsAskTheNearestPeer(t *testing.T) {
 	for near, far := range map[string]string{"b": "c", "c": "b"} {
 		runInCluster(t, near, "abc", setup{}, func(t *testing.T, cl cluster) {

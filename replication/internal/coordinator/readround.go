@@ -115,7 +115,7 @@ func (c *Coordinator) recallInto(record *kv.Record, key string) (known bool) {
 // position of the first of them in the round. The round is nil if ctx is done first.
 func (c *Coordinator) joinRound(
 	ctx context.Context, q *readQueue, level quorum.Level, count int, keyAt func(int) string,
-) (r *readRound, first int) {
+) (_ *readRound, first int) {
 	var previous chan struct{}
 	q.mu.Lock()
 	isNew := q.open == nil || len(q.open.keys)+count > maxRoundKeys
@@ -127,7 +127,7 @@ func (c *Coordinator) joinRound(
 		copy(q.last[1:], q.last[:])
 		q.last[0] = q.open.done
 	}
-	r = q.open
+	r := q.open
 	first = len(q.open.keys)
 	for i := range count {
 		r.keys = append(r.keys, keyAt(i))
