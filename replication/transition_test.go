@@ -182,6 +182,39 @@ func TestAPromotedLearnerCatchesUpPromptly(t *testing.T) {
 	}
 }
 
+// Only a and b have a write. The new member e has pulled from c, d and the learner f, which all lack it.
+func TestPullFromLearnerDoesNotCountAfterItsPromotion(t *testing.T) {
+	inCluster(t, "abcdef", setup{blank: "e"}, func(t *testing.T, cl cluster) {
+		e := cl["e"]
+		for _, n := range cl {
+			n.members.rosters("abcde")
+		}
+		cl.put(t, "ab", record("acknowledged", "v", at(-9)))
+		cl.put(t, "f", record("other", "v", at(-8)))
+		e.peers.set("a", refuses)
+		e.peers.set("b", refuses)
+		e.members.live("ab", false)
+		syncer := e.syncer(t)
+		time.Sleep(5 * time.Second)
+		cl.wantHeld(t, "other", "v", "ef")
+
+		e.members.synced("f", false)
+		e.members.rosters("abcdef")
+		time.Sleep(5 * time.Second)
+		if syncer.Synced() {
+			t.Fatal("e is synced after pulls from only two members, want three")
+		}
+
+		cl.put(t, "f", record("acknowledged", "v", at(-9)))
+		e.members.synced("f", true)
+		time.Sleep(5 * time.Second)
+		if !syncer.Synced() {
+			t.Error("e is not synced although f has caught up as a member")
+		}
+		cl.wantHeld(t, "acknowledged", "v", "abef")
+	})
+}
+
 // promote adds b to the roster of a. As in a real cluster, the same View shows b as not synced.
 func (m *members) promote() {
 	m.change(func(v *replication.View) {

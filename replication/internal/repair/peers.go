@@ -132,6 +132,8 @@ type source struct {
 	// isPulled is true if this process has completed a pull from the peer. It is reset when this
 	// node's membership changes.
 	isPulled bool
+	// wasMember is true if the peer was in the roster in force when the last complete pull started.
+	wasMember bool
 	// isUpToDate is true if this node has all readable records that the peer had at their first
 	// contact after this node's last absence.
 	isUpToDate bool

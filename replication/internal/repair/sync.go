@@ -206,15 +206,20 @@ func (s *Syncer) Progress() (p replica.SyncProgress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cfg.Replica.SyncState.Phase() == replica.CatchingUp && !s.isLossAccepted.Load() {
-		p.Awaited = quorum.Awaited(s.cfg.Members.View(), false, s.isPulled)
+		view := s.cfg.Members.View()
+		p.Awaited = quorum.Awaited(view, false, s.pulledIn(view))
 	}
 	return p
 }
 
-// isPulled returns source.isPulled for peer id. The caller holds s.mu.
-func (s *Syncer) isPulled(id string) bool {
-	p := s.byID[id]
-	return p != nil && p.isPulled
+// pulledIn returns a function that reports whether a completed pull from a peer counts in view. A pull from a
+// learner stops counting when that learner is promoted, because its data may have lacked writes that a member must
+// have. The caller holds s.mu while it uses the function.
+func (s *Syncer) pulledIn(view *quorum.View) func(id string) bool {
+	return func(id string) bool {
+		p := s.byID[id]
+		return p != nil && p.isPulled && (p.wasMember || !view.InForce(id))
+	}
 }
 
 // Stats returns the current counts.
@@ -252,7 +257,7 @@ func (s *Syncer) updatePhase() {
 			p.isPulled = false
 		}
 	}
-	hasData := quorum.CaughtUp(view, state.Phase() == replica.Comparing, s.isLossAccepted.Load(), s.isPulled)
+	hasData := quorum.CaughtUp(view, state.Phase() == replica.Comparing, s.isLossAccepted.Load(), s.pulledIn(view))
 	s.mu.Unlock()
 	// A learner that has outlived all members has nobody to check its data against.
 	isLastCopy := s.isLossAccepted.Load() && !view.Counts(view.Self)
@@ -337,7 +342,7 @@ func (s *Syncer) nextSource() string {
 		isOverdue := p.pending != nil && now.Sub(p.pendingSince) >= grace
 		// A node that is catching up pulls from each member even if no write appears to be missing,
 		// because the last exchange may be outdated.
-		needsFirstPull := phase == replica.CatchingUp && !p.isPulled && view.Counts(m.ID)
+		needsFirstPull := phase == replica.CatchingUp && !s.pulledIn(view)(m.ID) && view.Counts(m.ID)
 		switch isDue := (isOverdue || needsFirstPull) && !now.Before(p.retry.nextAt); {
 		case isDue && !m.Replica:
 			return m.ID
@@ -355,6 +360,7 @@ func (s *Syncer) nextSource() string {
 func (s *Syncer) pullFrom(ctx context.Context, id string) {
 	// If the peer starts a new generation during the pull, RecordPull ignores the result.
 	generation := s.cfg.Replica.SyncHistory.GenerationOf(id)
+	wasMember := s.cfg.Members.View().InForce(id)
 	began := time.Now()
 	local, replacesLost := s.seenForPull(id)
 	set, err := s.pullRecords(ctx, id, local)
@@ -372,6 +378,7 @@ func (s *Syncer) pullFrom(ctx context.Context, id string) {
 	if err == nil {
 		s.cfg.Replica.SyncHistory.RecordPull(id, generation, set)
 		p.isPulled = true
+		p.wasMember = wasMember
 		p.retry = retry{}
 		// The pull is more recent than the pending set. If the peer has lost part of that set,
 		// keeping it would cause an endless series of pulls.
