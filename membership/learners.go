@@ -66,9 +66,11 @@ func (k *rosterKeeper) nextChange(ctx context.Context, r roster.Roster) (roster.
 // nextPromotion returns the change that promotes the next synced learner. If the learner is the
 // successor of a member or fills a vacancy, the change also removes that id. Otherwise it may
 // remove a member that is down; see Config.ClusterSize.
+//
+// A majority of the members must be live and synced, because the new member pulls from that many.
 func (k *rosterKeeper) nextPromotion(ctx context.Context, r roster.Roster) (roster.Change, bool) {
 	s := k.view.Snapshot()
-	if !hasSyncedMajority(s, r) {
+	if !r.HasMajority(s.isServing) {
 		return roster.Change{}, false
 	}
 	for _, learner := range s.Members {
@@ -79,6 +81,9 @@ func (k *rosterKeeper) nextPromotion(ctx context.Context, r roster.Roster) (rost
 		gone, hold := k.predecessor(ctx, s, learner)
 		if gone == "" && !hold {
 			gone, hold = k.displacedMember(ctx, s, r)
+		}
+		if gone == "" && !hold {
+			gone, hold = k.awaitedNewcomer(ctx, s, r, learner)
 		}
 		if hold || !k.mayPromote(ctx, learner) {
 			continue
@@ -91,12 +96,32 @@ func (k *rosterKeeper) nextPromotion(ctx context.Context, r roster.Roster) (rost
 	return roster.Change{}, false
 }
 
-// hasSyncedMajority reports whether a majority of the members is live and synced. A new member must
-// catch up from that many members before it is synced itself. Without this check, two new members
-// could wait for each other forever.
-func hasSyncedMajority(s *Snapshot, r roster.Roster) bool {
-	synced := s.count(func(m *Member) bool { return r.Has(m.ID) && m.Counted && m.Live && m.Synced })
-	return synced > len(r.Members())/2
+// awaitedNewcomer returns hold if earlier newcomers must catch up before learner is added; see
+// roster.Roster.AwaitedBy. With Config.ClusterSize, it returns the id of one that is down instead, which the learner
+// then replaces.
+func (k *rosterKeeper) awaitedNewcomer(
+	ctx context.Context, s *Snapshot, r roster.Roster, learner Member,
+) (gone string, hold bool) {
+	awaited := r.AwaitedBy(roster.Change{Add: learner.ID}, s.isSynced)
+	for _, member := range downMembers(s, r) {
+		mayReplace := k.cfg.ClusterSize > 0 && slices.Contains(awaited, member.ID)
+		if mayReplace && k.view.isGone(member.ID) && !k.messenger.isReachable(ctx, member) {
+			return member.ID, false
+		}
+	}
+	return "", len(awaited) > 0
+}
+
+// isSynced reports whether member id was synced when this node last heard of it.
+func (s *Snapshot) isSynced(id string) bool {
+	member, _ := s.Member(id)
+	return member.Counted && member.Synced
+}
+
+// isServing reports whether member id is live and synced.
+func (s *Snapshot) isServing(id string) bool {
+	member, _ := s.Member(id)
+	return member.Live && s.isSynced(id)
 }
 
 // predecessor returns the id of the member that learner replaces by name or address, or else of a

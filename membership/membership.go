@@ -413,11 +413,10 @@ func (m *Membership) isSynced() bool {
 	return self.Synced
 }
 
-// mayVote reports whether this node is synced as a member. Being synced as a learner is not enough, because a
-// learner may first hear of its promotion in the proposal that it is asked to vote on.
+// mayVote applies roster.MayVote to this node.
 func (m *Membership) mayVote() bool {
 	self, _ := m.Snapshot().Member(m.cfg.ID)
-	return self.Counted && self.Synced
+	return roster.MayVote(self.Counted, self.Synced)
 }
 
 // Address returns the address of node id.

@@ -641,7 +641,8 @@ func TestALearnerCountsOnlyOnceAMajorityIsLiveAndSynced(t *testing.T) {
 		}
 		// A learner does not count.
 		s.Members = append(s.Members, Member{ID: nodeID("9"), Live: true, Synced: true})
-		if got := hasSyncedMajority(s, r); got != want {
+		slices.SortFunc(s.Members, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
+		if got := r.HasMajority(s.isServing); got != want {
 			t.Errorf("%s: got %v, want %v", members, got, want)
 		}
 	}

@@ -287,7 +287,7 @@ func (n peers) agree(m roster.Message) func(context.Context, string) (roster.Rep
 	return func(ctx context.Context, id string) (roster.Reply, error) {
 		return call(ctx, n.from, id, func(to *process) (roster.Reply, error) {
 			self := to.self()
-			mayVote := self.counted && self.synced || to.w.mutant.impatient
+			mayVote := roster.MayVote(self.counted, self.synced) || to.w.mutant.impatient
 			if m.Want.Remove != n.from.id && to.wouldMiss(m.Want.Remove) && !to.acceptsVacancy(m.Want) || !mayVote {
 				return roster.Reply{}, errRefused
 			}

@@ -424,7 +424,7 @@ func (m *membership) nextGhost(r roster.Roster) (roster.Change, bool) {
 // nextPromotion returns the change that promotes the next learner, replacing any member of the same
 // name that is gone.
 func (m *membership) nextPromotion(r roster.Roster) (roster.Change, bool) {
-	if !m.hasTeachers(r) {
+	if !r.HasMajority(m.isServing) {
 		return roster.Change{}, false
 	}
 	for _, learner := range m.View().Members {
@@ -443,23 +443,23 @@ func (m *membership) nextPromotion(r roster.Roster) (roster.Change, bool) {
 			// If gossip has not noticed yet that it is gone, the learner waits.
 			change.Remove, hold = id, hold || m.wouldMiss(id)
 		}
-		if _, err := r.With(change); err == nil && !hold {
+		if _, err := r.With(change); err == nil && !hold && r.AwaitedBy(change, m.isSynced) == nil {
 			return change, true
 		}
 	}
 	return roster.Change{}, false
 }
 
-// hasTeachers reports whether a majority of the members is live and synced. A new member must pull
-// from that many.
-func (m *membership) hasTeachers(r roster.Roster) bool {
-	synced := 0
-	for _, member := range m.View().Members {
-		if r.Has(member.ID) && member.Live && member.Synced {
-			synced++
-		}
-	}
-	return synced > len(r.Members())/2 || m.p.w.mutant.impatient
+// isSynced reports whether member id was synced when this node last heard of it.
+func (m *membership) isSynced(id string) bool {
+	member, _ := m.View().Member(id)
+	return member.Synced || m.p.w.mutant.impatient
+}
+
+// isServing reports whether member id is live and synced.
+func (m *membership) isServing(id string) bool {
+	member, _ := m.View().Member(id)
+	return member.Live && member.Synced || m.p.w.mutant.impatient
 }
 
 // change proposes the roster change that want returns, with a timeout.
