@@ -53,6 +53,11 @@ func (e *env) seedAddresses() []string {
 	return seeds
 }
 
+// cannotStore reports whether a node says that its disk is full, failed or hung.
+func (e *env) cannotStore(member Member) bool {
+	return member.Disk != "" && (member.Disk == e.cfg.FullDisk || slices.Contains(e.cfg.BrokenDisks, member.Disk))
+}
+
 // isOnlyMember reports whether this node is the only member of its cluster. There may be learners.
 func (e *env) isOnlyMember() bool {
 	r := e.ledger.Roster()

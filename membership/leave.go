@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/protocol7/snakes/membership/roster"
@@ -26,6 +28,7 @@ type leaver struct {
 // leaverView is the part of a Membership that leaver uses.
 type leaverView interface {
 	Rejected(err error)
+	mergeUpdateOrLog(n rosterUpdate)
 	Snapshot() *Snapshot
 	ownInfo() info
 	refresh()
@@ -44,7 +47,9 @@ type leaverView interface {
 //
 // Errors:
 //   - ErrLastMember: there is no other member.
-//   - ErrTooFewStay: no majority of the remaining members is live.
+//   - ErrTooFewStay: no majority of the remaining members responds and can store writes, or a new
+//     member that must catch up first is down or cannot store them.
+//   - ErrNotSynced: a new member must catch up first; see roster.Roster.AwaitedBy.
 //   - ErrNotMember: this node is still joining, or is a learner other than a replica.
 //   - ErrNoMajority, with ErrMinority if the change was not proposed. A proposed change may still
 //     take effect later.
@@ -98,12 +103,12 @@ func (l *leaver) agreeToLeave(ctx context.Context) error {
 		return ErrLastMember
 	}
 	change := roster.Change{Remove: l.cfg.ID}
-	var tooFewErr error
+	var stayErr error
 	err := l.proposer.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {
 		// Check every roster. If two nodes leave concurrently, the second must count without the
 		// first.
-		tooFewErr = l.checkMajorityWithout(r)
-		return change, r.Has(l.cfg.ID) && tooFewErr == nil
+		stayErr = l.checkRemaining(r, l.findSilent(ctx, r))
+		return change, r.Has(l.cfg.ID) && stayErr == nil
 	})
 	switch r := l.ledger.Roster(); {
 	case r.HasRemoved(l.cfg.ID):
@@ -111,40 +116,66 @@ func (l *leaver) agreeToLeave(ctx context.Context) error {
 	case errors.Is(err, roster.ErrBadChange) && len(r.Members()) == 1:
 		return ErrLastMember // the others left meanwhile
 	case err == nil:
-		return tooFewErr
+		return stayErr
 	}
 	return err
 }
 
-// MayLeave returns ErrTooFewStay if Leave would currently do so, so that a caller can check before
-// it prepares to leave. It returns nil while a roster change is in progress, because that may be
-// this node's removal, which can no longer be cancelled.
+// MayLeave returns ErrTooFewStay or ErrNotSynced if Leave would currently do so, so that a caller can
+// check before it prepares to leave. It sends no message. It returns nil while a roster change is in
+// progress, because that may be this node's removal, which can no longer be cancelled.
 func (m *Membership) MayLeave() error {
 	if m.ledger.Pending() {
 		return nil
 	}
-	return m.leaver.checkMajorityWithout(m.ledger.Roster())
+	return m.leaver.checkRemaining(m.ledger.Roster(), nil)
 }
 
-// checkMajorityWithout returns ErrTooFewStay if r without this node would have members, but no live
-// majority.
-func (l *leaver) checkMajorityWithout(r roster.Roster) error {
+// findSilent requests the current infos of the live members of r, and returns the ids of those that do not respond.
+// Gossip needs seconds to report a death or a disk fault.
+func (l *leaver) findSilent(ctx context.Context, r roster.Roster) (silent []string) {
+	var mu sync.Mutex // guards silent
+	forAll(l.view.Snapshot().Members, func(member Member) {
+		if member.ID == l.cfg.ID || !r.Has(member.ID) {
+			return
+		}
+		if member.Live {
+			a, err := l.messenger.call(ctx, member.ID, member.Address, message{Update: &rosterUpdate{}})
+			if err == nil && a.Update != nil {
+				l.view.mergeUpdateOrLog(*a.Update)
+				return
+			}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		silent = append(silent, member.ID)
+	})
+	return silent
+}
+
+// checkRemaining returns an error if r has other members, but they could not serve without this node.
+func (l *leaver) checkRemaining(r roster.Roster, silent []string) error {
 	s := l.view.Snapshot()
-	stay := 0
-	live := 0
-	for _, id := range r.Members() {
-		if id == l.cfg.ID {
-			continue
-		}
-		stay++
-		if member, _ := s.Member(id); member.Live {
-			live++
-		}
+	change := roster.Change{Remove: l.cfg.ID}
+	next, err := r.With(change)
+	if err != nil {
+		return nil // Leave reports why there is nothing to propose
 	}
-	if stay > 0 && live <= stay/2 {
-		return fmt.Errorf("%w: %d of %d", ErrTooFewStay, live, stay)
+	isWorking := func(id string) bool {
+		member, _ := s.Member(id)
+		return member.Live && !l.cannotStore(member) && !slices.Contains(silent, id)
 	}
-	return nil
+	if !next.HasMajority(isWorking) {
+		return fmt.Errorf("%w: no majority of the other %d can store writes", ErrTooFewStay, len(next.Members()))
+	}
+	for _, id := range r.AwaitedBy(change, s.isSynced) {
+		member, _ := s.Member(id)
+		if !isWorking(id) {
+			return fmt.Errorf("%w: %s cannot catch up", ErrTooFewStay, member.Name)
+		}
+		err = fmt.Errorf("%w: %s", ErrNotSynced, member.Name)
+	}
+	return err
 }
 
 // announceLeaveAtStop makes a last attempt to inform another member that this node was removed.

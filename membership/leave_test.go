@@ -34,7 +34,7 @@ func leavesUnheard(t *testing.T, net *network, d time.Duration) (a, b *node) {
 	t.Helper()
 	a, b = pair(t, net)
 	awaitSynced(t, a, b)
-	net.lose(func(message string) bool { return strings.HasPrefix(message, `{"news":`) })
+	net.lose(func(message string) bool { return strings.Contains(message, `"stamp":`) })
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	if err := a.Leave(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -216,7 +216,7 @@ func TestANodeThatCompletesItsOwnRemovalInformsAnotherMember(t *testing.T) {
 		if second.id < first.id { // the first one in this order completes changes
 			first, second = second, first
 		}
-		isNews := func(message string) bool { return strings.HasPrefix(message, `{"news":`) }
+		isNews := func(message string) bool { return strings.Contains(message, `"stamp":`) }
 		net.lose(func(message string) bool { return isNews(message) || strings.Contains(message, `"next":`) })
 		if err := first.Leave(t.Context()); !errors.Is(err, membership.ErrNoMajority) {
 			t.Fatalf("got %v, want ErrNoMajority", err)

@@ -17,11 +17,6 @@ func isVacated(r roster.Roster, id string) bool {
 	return slices.ContainsFunc(r.Added, func(added string) bool { return roster.IsVacancyOf(added, id) })
 }
 
-// cannotStore reports whether a node says that its disk is full, failed or hung.
-func (k *rosterKeeper) cannotStore(member Member) bool {
-	return member.Disk != "" && (member.Disk == k.cfg.FullDisk || slices.Contains(k.cfg.BrokenDisks, member.Disk))
-}
-
 // mayVacate reports whether this node agrees that another one cannot receive or store tombstones. A
 // majority must agree, so one broken link is not enough.
 func (k *rosterKeeper) mayVacate(member Member) bool { return !member.Live || k.cannotStore(member) }

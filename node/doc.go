@@ -103,11 +103,11 @@
 //
 // # Leaving
 //
-// [Node.Leave] first makes the node reject writes, so that its data stops changing, and waits until
-// every live member has seen all of that data. The members then agree to remove the node, and Run
-// returns. Until they have agreed, a restart cancels the leave. The node stays and accepts writes
-// again if all other members have left before it, or if the remaining live members could not serve
-// without it.
+// [Node.Leave] waits until the other members have this node's data, makes the node reject writes, and
+// hands over the rest. The members then agree to remove the node, and Run returns. Until they have
+// agreed, a restart cancels the leave. The node stays and accepts writes again if all other members
+// have left before it, if the remaining members could not serve without it, or after it has rejected
+// writes for ten seconds. See package lifecycle.
 //
 // # Restarting with archived data
 //

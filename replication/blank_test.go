@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -316,6 +317,26 @@ func TestAllHaveWaitsUntilEveryLiveMemberToldSo(t *testing.T) {
 			t.Errorf("in vain: got %v, want the context's error", err)
 		}
 	})
+}
+
+func TestHandoffSkipsBrokenDisksButNeedsAMajority(t *testing.T) {
+	for broken, want := range map[string]error{"d": nil, "cd": context.DeadlineExceeded} {
+		runInCluster(t, broken, "abcd", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			for _, id := range strings.Split("abcd", "") {
+				if !strings.Contains(broken, id) {
+					cl.put(t, id, record("k", "v", at(-9)))
+					continue
+				}
+				a.members.changeMember(id, func(m *replication.Member) { m.Disk = replication.DiskFull })
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			if err := a.monitor(t).AwaitHandoff(ctx); !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
+			}
+		})
+	}
 }
 
 // A learner with a value that was deleted must be known to all nodes that have seen the deletion.

@@ -153,8 +153,8 @@ var kinds = []Kind{
 		"This is the only member, so no other member can take over its data. Stop the node instead. "+
 			"To start a new cluster, use an empty data directory."),
 	newKind(membership.ErrTooFewStay, "too-few-stay", Conflict, "conflict", "Too few members would remain",
-		"Too few of the remaining members are alive for any write to succeed. "+
-			"Start the other members, or forget any that are permanently lost, and then retry."),
+		"Too few of the remaining members are alive, caught up and able to store writes. "+
+			"Start the other members and repair their disks, or forget any that are permanently lost, and then retry."),
 	newKind(membership.ErrNotMember, "not-member", Conflict, "conflict", "Not a member yet",
 		"This node is still catching up and is not a member yet, so it cannot leave. "+
 			"Stop it, then forget it by sending DELETE /-/members/NAME to a member."),

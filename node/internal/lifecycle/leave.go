@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -17,12 +18,15 @@ import (
 )
 
 const (
-	leaveTimeout = 10 * time.Second // for one attempt to leave
-	leavePause   = time.Second      // between attempts
-	// maxLeaveAttempts is the number of consecutive attempts that may fail with ErrTooFewStay
-	// before the leave is cancelled. It allows for a member that has only missed one response. It
-	// is low because writes that need this node fail in the meantime.
-	maxLeaveAttempts = 3
+	// maxFrozenTime is how long a leaving node rejects writes before it cancels the leave. Other nodes may need
+	// it for their quorums.
+	maxFrozenTime = 10 * time.Second
+	// attemptTimeout limits one attempt, so that the next one checks the remaining members again.
+	attemptTimeout = 10 * time.Second
+	leavePause     = time.Second // between attempts
+	// maxTooFew is the number of consecutive attempts that may fail with ErrTooFewStay before the leave is
+	// cancelled. It allows for a member that has only missed one response.
+	maxTooFew = 3
 )
 
 // LeaverConfig has the dependencies of a Leaver.
@@ -41,6 +45,7 @@ type Leaver struct {
 
 	requests     chan struct{} // signals Run; has a buffer of one
 	isLeaving    atomic.Bool
+	isFrozen     atomic.Bool
 	isHandedOver atomic.Bool
 	stayReason   atomic.Pointer[string]
 }
@@ -49,6 +54,9 @@ type Leaver struct {
 func NewLeaver(cfg LeaverConfig) *Leaver {
 	return &Leaver{LeaverConfig: cfg, requests: make(chan struct{}, 1)}
 }
+
+// IsFrozen reports whether the node rejects writes because it is leaving.
+func (l *Leaver) IsFrozen() bool { return l.isFrozen.Load() }
 
 // IsHandedOver reports whether the other members have all data from before the leave started.
 func (l *Leaver) IsHandedOver() bool { return l.isHandedOver.Load() }
@@ -118,6 +126,8 @@ func (l *Leaver) Run(ctx context.Context) {
 			return
 		}
 		l.Bridge.Replication.Replica.Thaw()
+		l.isFrozen.Store(false)
+		l.isHandedOver.Store(false)
 		l.Bridge.EndTurnToLeave()
 		l.Logger.Error("cannot leave the cluster; accepting writes again", "error", err)
 		l.stayReason.Store(new(errkind.Detail(err)))
@@ -135,54 +145,96 @@ func (l *Leaver) StayReason() string {
 	return ""
 }
 
-// leaveOrStay retries until the node has left or ctx is done. It fails with ErrLastMember if all
-// other members have left first, and with ErrTooFewStay if the remaining live members could not
-// form a quorum.
+// leaveOrStay returns nil once the node has left, or else the reason why it stays.
 func (l *Leaver) leaveOrStay(ctx context.Context) error {
 	l.Logger.Info("leaving the cluster permanently; waiting until the other members have all data")
 	s := l.Bridge.Snapshot()
-	self, _ := s.Member(s.Self)
-	l.isHandedOver.Store(self.Replica) // a replica never has the only copy of an acknowledged write
-	if !self.Replica {
-		if err := l.Bridge.AwaitTurnToLeave(ctx); err != nil {
-			return err
-		}
+	if self, _ := s.Member(s.Self); self.Replica {
+		l.isHandedOver.Store(true) // a replica never has the only copy of an acknowledged write
+		l.freeze()
+		return l.retry(ctx, l.Bridge.Leave)
 	}
-	// Stop accepting writes, because they might not reach another node before this one leaves.
+	if err := l.Bridge.AwaitTurnToLeave(ctx); err != nil {
+		return err
+	}
+	// A member that is far behind may take long, so the node hands over most of its data while it accepts writes.
+	if err := l.retry(ctx, l.handOver); err != nil {
+		return err
+	}
+	l.freeze()
+	limited, cancel := context.WithTimeout(ctx, maxFrozenTime)
+	defer cancel()
+	err := l.retry(limited, l.tryToLeave)
+	// Once this node has accepted its removal, any member may complete it, so the node cannot decide to stay.
+	for err != nil && l.mayBeRemoved() && sleep.For(ctx, leavePause) == nil {
+		err = l.attempt(ctx, l.tryToLeave)
+	}
+	if err != nil && limited.Err() != nil && !errors.Is(err, membership.ErrTooFewStay) {
+		return errkind.Errorf(err, "The other members did not take over the data and agree to the removal within %v. "+
+			"Fix the problems that snakes status reports, and then retry.", maxFrozenTime)
+	}
+	return err
+}
+
+// freeze makes the node reject writes, because they might not reach another node before this one leaves.
+func (l *Leaver) freeze() {
+	l.isFrozen.Store(true)
 	l.Bridge.Replication.Replica.Freeze(fmt.Errorf("%w: this node is leaving the cluster", replication.ErrClosed))
-	tooFew := 0 // consecutive attempts that failed with ErrTooFewStay
-	for {
-		err := l.tryToLeave(ctx)
+}
+
+// mayBeRemoved reports whether a roster without this node is in force or was proposed.
+func (l *Leaver) mayBeRemoved() bool {
+	s := l.Bridge.Snapshot()
+	return slices.ContainsFunc(s.Rosters, func(ids []string) bool { return !slices.Contains(ids, s.Self) })
+}
+
+// retry repeats step until it succeeds or ctx is done, and returns its last error. It stops earlier if all other
+// members have left, or if the remaining ones could not serve.
+func (l *Leaver) retry(ctx context.Context, step func(context.Context) error) error {
+	for tooFew := 0; ; {
+		err := l.attempt(ctx, step)
 		if errors.Is(err, membership.ErrTooFewStay) {
 			tooFew++
 		} else {
 			tooFew = 0
 		}
-		if err == nil || errors.Is(err, membership.ErrLastMember) || tooFew == maxLeaveAttempts || ctx.Err() != nil {
+		if err == nil || errors.Is(err, membership.ErrLastMember) || tooFew == maxTooFew || ctx.Err() != nil {
 			return err
 		}
 		l.Logger.Warn("cannot leave the cluster yet; retrying", "error", err, "again_in", leavePause)
 		if sleep.For(ctx, leavePause) != nil {
-			return ctx.Err()
+			return err
 		}
 	}
 }
 
-// tryToLeave waits until the live members have all data of this node, and then leaves.
-func (l *Leaver) tryToLeave(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, leaveTimeout, fmt.Errorf("timed out after %v", leaveTimeout))
+func (l *Leaver) attempt(ctx context.Context, step func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
+	return step(ctx)
+}
+
+// handOver waits until the other members have the data that this node has now.
+func (l *Leaver) handOver(ctx context.Context) error {
 	s := l.Bridge.Snapshot()
 	// A node that is no longer a member only has to notify the others. The last member has nobody
 	// to hand over to, and membership.Leave returns an error for it.
-	if self, _ := s.Member(s.Self); self.Counted && s.Known() > 1 {
-		if err := l.Bridge.MayLeave(); err != nil {
-			return err // fail before the wait, during which this node rejects writes
-		}
-		if err := l.Bridge.Replication.Monitor.AwaitHandoff(ctx); err != nil {
-			return fmt.Errorf("wait until the live members have all data: %w", context.Cause(ctx))
-		}
-		l.isHandedOver.Store(true)
+	if self, _ := s.Member(s.Self); !self.Counted || s.Known() == 1 {
+		return nil
+	}
+	if err := l.Bridge.MayLeave(); err != nil {
+		return err
+	}
+	if err := l.Bridge.Replication.Monitor.AwaitHandoff(ctx); err != nil {
+		return fmt.Errorf("wait until the other members have all data: %w", err)
+	}
+	l.isHandedOver.Store(l.IsFrozen())
+	return nil
+}
+
+func (l *Leaver) tryToLeave(ctx context.Context) error {
+	if err := l.handOver(ctx); err != nil {
+		return err
 	}
 	return l.Bridge.Leave(ctx)
 }

@@ -12,9 +12,10 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// AwaitHandoff waits until every other live member, and at least one, has reported all writes that
-// this node had seen at the time of the call. A leaving node calls it to hand over its data. It
-// starts extra exchanges to finish sooner, because the node accepts no writes in the meantime and
+// AwaitHandoff waits until every other live member with a working disk has reported all writes that
+// this node had seen at the time of the call. Those members must be a majority of the ones that remain. The rest
+// fetch the writes from them later. A leaving node calls AwaitHandoff to hand over its data. It
+// starts extra exchanges to finish sooner, because the node may accept no writes in the meantime and
 // other coordinators may need it for their quorums. Any error is that of ctx.
 func (m *Monitor) AwaitHandoff(ctx context.Context) error {
 	local := m.cfg.Replica.Seen()
@@ -22,21 +23,20 @@ func (m *Monitor) AwaitHandoff(ctx context.Context) error {
 		view := m.cfg.Members.View()
 		lacking := m.countLacking(view, local)
 		complete := 0
-		live := 0
+		awaited := 0
 		var asking sync.WaitGroup
 		for _, member := range view.Others {
-			if !member.Live {
-				continue
-			}
-			live++
-			if count, isKnown := lacking[member.ID]; isKnown && count == 0 {
+			count, isKnown := lacking[member.ID]
+			switch {
+			case isKnown && count == 0:
 				complete++
-			} else {
+			case member.Live && member.Disk.WriteError(false) == nil:
+				awaited++
 				asking.Go(func() { m.exchangeWith(ctx, member.ID) })
 			}
 		}
 		asking.Wait()
-		return complete > 0 && complete == live, nil
+		return awaited == 0 && complete >= quorum.Majority(len(view.Others)), nil
 	})
 }
 
