@@ -11,7 +11,7 @@ import (
 )
 
 // canSpareTimeout is how long Forget waits for Config.CanSpare. The other members report their
-// progress within a second or two, and the CLI times out after five.
+// progress within a second or two.
 const canSpareTimeout = 4 * time.Second
 
 // Forget permanently removes the member or learner with the given name or node id. The node must be

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +14,9 @@ import (
 	"github.com/protocol7/snakes/node/verdict"
 )
 
+// forgetTimeout is the default timeout. A node can take over 10 s to find that a removal needs --force.
+const forgetTimeout = 30 * time.Second
+
 func (r *remoteCommands) newForgetCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
@@ -20,7 +24,8 @@ func (r *remoteCommands) newForgetCommand() *cobra.Command {
 		Long: `Permanently removes a member that will not return. The member must be failed or stopped; a killed
 node is marked as failed after a few seconds. A majority of the members must be alive and caught up,
 and must agree to the removal. To remove a running node, use 'snakes leave' instead. The command
-asks for confirmation, unless --yes is given. Several nodes are removed in the order given.
+asks for confirmation, unless --yes is given. Several nodes are removed in the order given. The
+default --timeout is 30s for each.
 
 --force removes the member without a majority. Use it only if the other members are permanently
 lost, never if they are merely unreachable. If they are still running, the cluster may split into
@@ -29,7 +34,12 @@ two that continue independently. It can also undo recent writes, including the r
 		Args: func(cmd *cobra.Command, args []string) error {
 			return checkArguments("NAME-OR-ID")(cmd, args[:min(len(args), 1)])
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return r.forgetMembers(cmd.Context(), args, force) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("timeout") {
+				r.timeout = forgetTimeout
+			}
+			return r.forgetMembers(cmd.Context(), args, force)
+		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false,
 		"remove the member without a majority; only if the other members are permanently lost")
