@@ -34,6 +34,7 @@ func (n *Node) createStatus() {
 		Probes:              new(status.Probes),
 		CheckMerged:         n.checkMerged,
 		CheckMemory:         n.checkReplicaMemory,
+		Leaving:             n.leaver.IsFrozen,
 		LeaveError:          n.leaver.StayReason,
 		Certificate:         n.certificateLifetime,
 		FileProblems:        n.fileProblems,

@@ -119,6 +119,8 @@ type Members struct {
 	// Unit is the systemd unit that runs the responding node. It is empty if there is none or the
 	// node runs a release before 1.1.0.
 	Unit string `json:"unit,omitempty"`
+	// Leaving reports whether the responding node rejects writes because it is leaving the cluster.
+	Leaving bool `json:"leaving,omitempty"`
 	// Stays is the reason why the responding node did not leave after Client.Leave. It is empty if
 	// the node is leaving or was not asked to leave.
 	Stays string `json:"stays,omitempty"`

@@ -76,6 +76,9 @@ const (
 	CodeBootstrapWaiting Code = "bootstrap-waiting"
 	// CodeCatchingUp means that a node is still fetching data.
 	CodeCatchingUp Code = "catching-up"
+	// CodePromotionBlocked means that a learner cannot become a member, because another new member went
+	// down before it had caught up.
+	CodePromotionBlocked Code = "promotion-blocked"
 	// CodeWarmingUp means that a node is loading its newest values into the page cache after a reboot.
 	CodeWarmingUp Code = "warming-up"
 	// CodeDraining means that a node is draining.

@@ -109,7 +109,8 @@ func (c *cluster) badDisks() (d Disks) {
 // lacksDisks reports whether too few members can store writes although enough are alive.
 func (c *cluster) lacksDisks() bool {
 	v := c.bestView()
-	return !c.isWritable() && v.Alive >= v.Quorum && c.badDisks().Count() > 0 && c.countWritable() < v.Quorum
+	return !c.isWritable() && v.Alive >= v.Quorum && c.badDisks().Count() > 0 &&
+		c.countWritable()+len(c.leavers()) < v.Quorum
 }
 
 // lacksWorkingDisks is like lacksDisks, but counts full disks as working. They still store heads and the roster.

@@ -108,6 +108,11 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		p.What = c.describeDrain(n)
 		p.Do = "Restart it once its clients have disconnected. To cancel the drain instead:"
 		p.Command = snakesCommand("undrain", n.url())
+		if n.isLeaving() {
+			p.What = c.label(n) + " is leaving the cluster, and accepts no writes."
+			p.Do = "A leave finishes or is cancelled within seconds. Its events show the progress:"
+			p.Command = snakesCommand("events", n.url())
+		}
 	}
 	return p
 }
@@ -130,7 +135,7 @@ func (c *cluster) addSyncAdvice(p *Problem, n *node) {
 		p.Do = "Start the missing members, and wait until it has caught up:"
 		p.LastResort = &Step{
 			"As a last resort, if all members are back or the missing ones are permanently lost, " +
-				"continue without their data:",
+				"continue without their data. Without an admin token, run this on its machine:",
 			snakesCommand("recover --accept-loss", n.url()),
 		}
 	}

@@ -33,6 +33,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.lagProblems(),
 		c.memoryProblems(),
 		c.rosterProblems(),
+		c.promotionProblems(),
 		c.skippedSeedProblems(),
 		c.ignoredExpectProblems(),
 		c.sizeProblems(),
@@ -69,6 +70,8 @@ func (c *cluster) noWritesProblem() Problem {
 	switch {
 	case v.Alive < v.Quorum:
 		return c.noMajorityProblem(best)
+	case c.isBlockedByLeave():
+		return c.blockingLeaveProblem()
 	case c.lacksDisks():
 		return c.noDisksProblem()
 	}

@@ -54,7 +54,9 @@ func (c *cluster) countReadable() int {
 }
 
 // countWritable returns how many members can store writes.
-func (c *cluster) countWritable() int { return max(0, c.bestView().Alive-c.badDisks().Count()) }
+func (c *cluster) countWritable() int {
+	return max(0, c.bestView().Alive-c.badDisks().Count()-len(c.leavers()))
+}
 
 // describeService describes which requests succeed in a cluster that accepts writes.
 func (c *cluster) describeService() string {

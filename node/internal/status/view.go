@@ -44,6 +44,7 @@ func (r *Reporter) View() client.Members {
 	}
 	body.BootstrapWaiting = s.Waiting != ""
 	body.TimeUnknown = r.TimeUnknown != nil && r.TimeUnknown()
+	body.Leaving = r.Leaving != nil && r.Leaving()
 	body.WantsReplica = r.WantsReplica
 	body.SkippedSeeds = s.SkippedSeeds
 	body.ForeignNodes = s.Foreign
