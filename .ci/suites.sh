@@ -6,7 +6,7 @@
 declare -A areas=(
   [storage]='disk/ replication/internal/kv/ replication/seen/ replication/version/ test/volume/'
   [cluster]='disk/ membership/ replication/ node/*.go node/peer/ node/backup/ node/client/ node/secret/
-    node/marker/ node/verdict/ node/internal/status/ node/internal/indexguard/
+    node/marker/ node/verdict/ node/internal/status/ node/internal/indexguard/ node/internal/lifecycle/
     test/*.go test/clock/ test/machines/ test/release/ go.mod'
   [server]='cmd/snakes/ node/backupstore/ node/*.go node/api/ node/web/ node/internal/ node/docs/reference/api.md test/programs/ go.mod
     node/client/ node/docs/*.go node/events/ node/keyfile/ node/metrics/ node/page/ node/textfile/ node/token/'
@@ -78,12 +78,14 @@ system_cpu='
   test/release:Older                    all
   test/clock                            all
   replication/model                     all
+  node/internal/lifecycle/simulation:Planted  all
   disk                                  all
   node/internal/atomicdb                all
   test/programs                         all
   test/deploy/container                 all
   test/power:APowerCutLosesNothing      storage
   test/release                          cluster redis packaging
+  node/internal/lifecycle/simulation    cluster
   replication                           cluster
   test/deploy/manifests:Chart
   test/deploy/manifests                 packaging

@@ -31,9 +31,12 @@ type Network struct {
 	Packets, Streams, Messages Traffic
 	// Dropped counts packets that were lost because a queue was full.
 	Dropped atomic.Uint64
+	// Latency is added to the random latency. It must be set before the first use.
+	Latency time.Duration
 
 	mu         sync.Mutex // guards the fields below
 	opened     int        // number of ports with an address that the network chose
+	isolations int        // number of calls of Isolate
 	ports      map[string]*Port
 	nodes      map[string]*Node
 	partitions map[string]int            // by address; there is no connection between two partitions
@@ -70,7 +73,22 @@ func (n *Network) Split(addresses ...string) {
 	}
 }
 
-// Heal undoes Split.
+// Isolate separates one address from all others, including other isolated ones, until Reconnect or Heal.
+func (n *Network) Isolate(address string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.isolations++
+	n.partitions[address] = -n.isolations
+}
+
+// Reconnect undoes Split and Isolate for one address.
+func (n *Network) Reconnect(address string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.partitions, address)
+}
+
+// Heal undoes Split and Isolate.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -84,13 +102,13 @@ func (n *Network) Lose(which func(message string) bool) {
 	n.isLost = which
 }
 
-// awaitArrival waits for the latency from one address to another. If they are partitioned, it
+// AwaitArrival waits for the latency from one address to another. If they are partitioned, it
 // blocks until ctx is done.
-func (n *Network) awaitArrival(ctx context.Context, from, to string) error {
+func (n *Network) AwaitArrival(ctx context.Context, from, to string) error {
 	n.mu.Lock()
 	cut := n.partitions[from] != n.partitions[to]
 	n.mu.Unlock()
-	arrival := time.After(delay())
+	arrival := time.After(n.delay())
 	if cut {
 		arrival = nil
 	}
@@ -102,7 +120,7 @@ func (n *Network) awaitArrival(ctx context.Context, from, to string) error {
 	}
 }
 
-func delay() time.Duration { return MinDelay + rand.N(MaxDelay-MinDelay) }
+func (n *Network) delay() time.Duration { return n.Latency + MinDelay + rand.N(MaxDelay-MinDelay) }
 
 // queueLength is the number of packets or streams that a port can buffer.
 const queueLength = 2048
@@ -162,12 +180,13 @@ func (p *Port) WriteTo(b []byte, addr string) (time.Time, error) {
 	p.net.Packets.add(len(b))
 	p.net.mu.Lock()
 	cut := p.net.partitions[p.addr.String()] != p.net.partitions[addr]
+	isClosed := p.net.ports[p.addr.String()] != p
 	p.net.mu.Unlock()
-	if cut {
+	if cut || isClosed {
 		return time.Now(), nil
 	}
 	packet := &memberlist.Packet{Buf: append([]byte(nil), b...), From: net.UDPAddrFromAddrPort(p.addr)}
-	time.AfterFunc(delay(), func() {
+	time.AfterFunc(p.net.delay(), func() {
 		to := p.net.portAt(addr)
 		if to == nil {
 			return
@@ -196,7 +215,7 @@ func (p *Port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 		remote := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))
 		return &net.OpError{Op: "dial", Net: "tcp", Addr: remote, Err: err}
 	}
-	if p.net.awaitArrival(ctx, p.addr.String(), addr) != nil {
+	if p.net.AwaitArrival(ctx, p.addr.String(), addr) != nil {
 		return nil, failed(os.ErrDeadlineExceeded)
 	}
 	to := p.net.portAt(addr)

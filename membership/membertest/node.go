@@ -143,7 +143,7 @@ func (l link) findNode(ctx context.Context, address string) (*Node, error) {
 	if l.from.killed.Load() {
 		return nil, errors.New("this node was killed")
 	}
-	if err := l.net.awaitArrival(ctx, l.from.Config.Address, address); err != nil {
+	if err := l.net.AwaitArrival(ctx, l.from.Config.Address, address); err != nil {
 		return nil, err
 	}
 	l.net.mu.Lock()
@@ -186,5 +186,5 @@ func (l link) Send(ctx context.Context, id, address string, message []byte) ([]b
 		l.from.Rejected(err)
 		return nil, err
 	}
-	return answer, l.net.awaitArrival(ctx, address, l.from.Config.Address)
+	return answer, l.net.AwaitArrival(ctx, address, l.from.Config.Address)
 }

@@ -1,0 +1,35 @@
+//go:build system
+
+package simulation
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+// These programs take about a minute.
+func TestManyRandomPrograms(t *testing.T) { runPrograms(t, 150) }
+
+func TestPlantedBugsAreDetected(t *testing.T) {
+	for _, b := range plantedBugs {
+		t.Run(b.name, func(t *testing.T) {
+			path, source := b.apply(t)
+			patched := filepath.Join(t.TempDir(), "patched.go")
+			overlay := filepath.Join(t.TempDir(), "overlay.json")
+			replace, _ := json.Marshal(map[string]map[string]string{"Replace": {path: patched}}) // cannot fail
+			for name, content := range map[string][]byte{patched: []byte(source), overlay: replace} {
+				if err := os.WriteFile(name, content, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			output, err := exec.Command("go", "test", "-overlay", overlay, "-count=3", "-failfast", "-run", "^"+b.script+"$").CombinedOutput()
+			if err == nil || !regexp.MustCompile(`seed 0: .*(`+b.violation+`)`).Match(output) {
+				t.Errorf("%s does not report %q: %v\n%s", b.script, b.violation, err, output)
+			}
+		})
+	}
+}
