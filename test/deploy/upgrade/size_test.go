@@ -33,3 +33,37 @@ func replaceOldNodes(t *testing.T, oldBinary string) {
 		s.check("after replacing " + old.Name)
 	}
 }
+
+// Members of either release promote, replace and remove those of the other.
+func TestMixedClusterGrowsAndShrinks(t *testing.T) {
+	t.Parallel()
+	old := buildPrevious(t)
+	s := newStory(t, old)
+	s.Node(1).Binary = cluster.Binary(t)
+	s.Start()
+	s.use("before the changes")
+	for _, binary := range []string{old, cluster.Binary(t)} {
+		n := s.AddNode()
+		n.Binary = binary
+		n.Launch("--join", s.Node(0).Addr())
+	}
+	s.AwaitMembers(patience)
+	s.check("after growing to five")
+
+	replaced := s.Node(2)
+	replaced.Kill()
+	replaced.Wipe()
+	replaced.Binary = cluster.Binary(t)
+	replaced.Start("--join", s.Node(0).Addr())
+	s.AwaitMembers(patience)
+	s.check("after a replacement")
+
+	for _, n := range s.Nodes()[3:] {
+		if output, err := n.Exec(cluster.Binary(t), "leave", "--yes"); err != nil {
+			t.Fatalf("leave of %s: %v: %s", n, err, output)
+		}
+		n.AwaitExit(patience)
+	}
+	s.AwaitMembers(patience)
+	s.check("after shrinking to three")
+}
