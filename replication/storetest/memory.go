@@ -375,7 +375,9 @@ func (m *Memory) ScanExpiring(by int64) iter.Seq2[string, kv.Meta] {
 }
 
 // TombstoneCount implements kv.Store. It scans all records.
-func (m *Memory) TombstoneCount() int { return len(m.list(func(e kv.Entry) bool { return e.Deleted })) }
+func (m *Memory) TombstoneCount() int {
+	return m.count(func(_ string, isDeleted bool) bool { return isDeleted })
+}
 
 // Drop implements kv.Store.
 func (m *Memory) Drop(key string, v version.Version) (bool, error) {
@@ -395,7 +397,20 @@ func (m *Memory) Drop(key string, v version.Version) (bool, error) {
 
 // Len implements kv.Store.
 func (m *Memory) Len() int {
-	return len(m.list(func(e kv.Entry) bool { return !e.Deleted && !m.damaged[e.Key] && !kv.IsInternalKey(e.Key) }))
+	return m.count(func(key string, isDeleted bool) bool {
+		return !isDeleted && !m.damaged[key] && !kv.IsInternalKey(key)
+	})
+}
+
+func (m *Memory) count(matches func(key string, isDeleted bool) bool) (n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, r := range m.records {
+		if matches(key, r.Deleted) {
+			n++
+		}
+	}
+	return n
 }
 
 // Scan implements kv.Store.
