@@ -91,8 +91,16 @@ func (p *proposer) prepareProposal(request roster.Message) func(context.Context,
 // waiting for gossip. It returns the number of other members that are known to have the roster
 // afterwards.
 func (p *proposer) pushUpdate(ctx context.Context) (informed int32) {
-	n := p.view.rosterUpdate()
-	encoded, err := json.Marshal(message{Update: &n, Stamp: p.ledger.Stamp()})
+	return p.push(ctx, p.view.rosterUpdate(), p.ledger.Stamp())
+}
+
+// pushRoster is like pushUpdate for a decided roster that this node has not saved yet.
+func (p *proposer) pushRoster(ctx context.Context, r roster.Roster) {
+	p.push(ctx, rosterUpdate{Knowledge: roster.Knowledge{Roster: r}}, r.Hash())
+}
+
+func (p *proposer) push(ctx context.Context, n rosterUpdate, stamp string) (informed int32) {
+	encoded, err := json.Marshal(message{Update: &n, Stamp: stamp})
 	if err != nil {
 		p.logger.Error("cannot encode roster update", "error", err)
 		return 0

@@ -36,9 +36,9 @@ type leaverView interface {
 }
 
 // Leave permanently removes this node from the cluster, which reduces N by one. A majority of the
-// members, counting this node, must accept the change. Leave returns once another node has saved
-// the new roster. Fatal then delivers ErrRemoved, and the process must exit. Concurrent calls are
-// serialized.
+// members, counting this node, must accept the change. Leave returns once half of the remaining members
+// have saved the new roster. Fatal then delivers ErrRemoved, and the process must exit. Concurrent
+// calls are serialized.
 //
 // A replica does not count toward N, and asks the members to remove it. It is no longer live from
 // then on, even after an error.
@@ -53,7 +53,7 @@ type leaverView interface {
 //   - ErrNotMember: this node is still joining, or is a learner other than a replica.
 //   - ErrNoMajority, with ErrMinority if the change was not proposed. A proposed change may still
 //     take effect later.
-//   - An error that wraps ctx.Err(): the change is in force, but no other member has confirmed it.
+//   - An error that wraps ctx.Err(): the change is in force, but too few members have confirmed it.
 //     The caller should retry, because the others may be too few to learn the outcome without this
 //     node.
 func (m *Membership) Leave(ctx context.Context) error {
@@ -69,7 +69,7 @@ func (l *leaver) leave(ctx context.Context) error {
 		l.view.refresh()
 		return err
 	}
-	if err := l.announceLeave(ctx); err != nil {
+	if err := l.announceLeave(ctx, true); err != nil {
 		return err
 	}
 	l.exit.leaving.Store(false)
@@ -78,16 +78,25 @@ func (l *leaver) leave(ctx context.Context) error {
 }
 
 // announceLeave retries until another node knows that this node was removed, or ctx is done.
-func (l *leaver) announceLeave(ctx context.Context) error {
-	// A rejection with ErrRemoved also counts, and sets isRemovalKnown. It may be the only
-	// confirmation, because a node that knows of the removal rejects all requests from this node.
-	for !l.isRemovalKnown.Load() && l.proposer.pushUpdate(ctx) == 0 {
+//
+// With toHalf, half of the members must know it, so that no tolerable loss takes the news with it. The rest could be
+// too few to complete the change in the old roster. The removal of a replica changes no quorum.
+func (l *leaver) announceLeave(ctx context.Context, toHalf bool) error {
+	for {
+		r := l.ledger.Roster()
+		needed := 1
+		if toHalf && slices.Contains(r.Added, l.cfg.ID) {
+			needed = (len(r.Members()) + 1) / 2
+		}
+		// A rejection with ErrRemoved also counts, and sets isRemovalKnown.
+		if needed == 1 && l.isRemovalKnown.Load() || int(l.proposer.pushUpdate(ctx)) >= needed {
+			l.isRemovalKnown.Store(true)
+			return nil
+		}
 		if !pause(ctx, l.cfg.ProbeInterval/4) {
-			return fmt.Errorf("left the cluster, but no other member has confirmed it yet: %w", ctx.Err())
+			return fmt.Errorf("left the cluster, but too few members have confirmed it yet: %w", ctx.Err())
 		}
 	}
-	l.isRemovalKnown.Store(true)
-	return nil
 }
 
 // agreeToLeave proposes this node's removal, and returns nil once it is in force.
@@ -185,7 +194,7 @@ func (l *leaver) checkRemaining(r roster.Roster, silent []string) error {
 func (l *leaver) announceLeaveAtStop() {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	if err := l.announceLeave(ctx); err != nil {
+	if err := l.announceLeave(ctx, false); err != nil {
 		l.logger.Error("exiting before the other members learned that this node left; "+
 			"if they still list it, remove it with snakes forget --force", "error", err)
 	}

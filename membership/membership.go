@@ -195,6 +195,8 @@ func (m *Membership) openLedger() error {
 		Saved:   saved,
 		Save:    func(b []byte) error { return m.cfg.Storage.SaveState(rosterState, b) },
 		Changed: m.refresh,
+
+		BeforeRemoval: m.proposer.pushRoster,
 	})
 	return err
 }

@@ -84,6 +84,9 @@ func (l *Ledger) decide(ctx context.Context, send Send, base Roster, change Chan
 	if _, err = l.requestMajority(ctx, send, base, m); err != nil {
 		return err
 	}
+	if !next.Has(l.cfg.Self) && l.cfg.BeforeRemoval != nil {
+		l.cfg.BeforeRemoval(ctx, next)
+	}
 	return l.Merge(Knowledge{Roster: next})
 }
 

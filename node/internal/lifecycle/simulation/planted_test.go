@@ -63,6 +63,16 @@ var plantedBugs = []plantedBug{
 		script: "TestNoLeaveAfterDeath", violation: "unsafe leave",
 	},
 	{
+		name: "leaver saves its removal before it informs the members",
+		file: "membership/roster/change.go", old: "l.cfg.BeforeRemoval(ctx, next)", new: "",
+		script: "TestLeaverCrashesAfterTheDecision", violation: "no service",
+	},
+	{
+		name: "leaver exits when one member knows",
+		file: "membership/leave.go", old: "l.announceLeave(ctx, true)", new: "l.announceLeave(ctx, false)",
+		script: "TestLeaverStaysUntilEnoughMembersKnow", violation: "no service",
+	},
+	{
 		name: "catch-up from one member too few",
 		file: "replication/internal/quorum/synced.go",
 		old:  "missing := len(roster) - Majority(len(roster)) + 1", new: "missing := len(roster) - Majority(len(roster))",

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/membership/membertest"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -37,6 +38,16 @@ func (w *world) require(what string, condition func() bool) {
 	})
 	if err != nil {
 		w.fail("%v\n%s", err, w.describe())
+	}
+}
+
+// catch is like require, but returns before any message can follow the moment at which condition became true.
+func (w *world) catch(what string, condition func() bool) {
+	deadline := time.Now().Add(10 * time.Second)
+	for !condition() && w.sleep(membertest.MinDelay/2) {
+		if time.Now().After(deadline) {
+			w.fail("timed out waiting for %s", what)
+		}
 	}
 }
 
@@ -152,6 +163,33 @@ func TestLeaveWaitsForNewcomer(t *testing.T) {
 		w.leave(old[0])
 		w.sleep(5 * time.Second)
 		w.destroy(old[1], true)
+	})
+}
+
+// Without the leaver and the lost member, the rest of four members cannot complete the change.
+func TestLeaverCrashesAfterTheDecision(t *testing.T) {
+	script(t, func(w *world) {
+		old := w.form(4, 0, 0)
+		w.destroy(old[3], false)
+		w.leave(old[0])
+		w.catch("the decision", func() bool { return !old[0].isMember() })
+		w.crash(old[0], time.Second)
+	})
+}
+
+// Only one member learns of the removal at first, and that member is lost.
+func TestLeaverStaysUntilEnoughMembersKnow(t *testing.T) {
+	script(t, func(w *world) {
+		w.net.Latency = 10 * time.Millisecond // so that all members accept before any learns the decision
+		old := w.form(4, 0, 0)
+		w.leave(old[0])
+		w.catch("the proposal", func() bool { return len(old[2].view().Rosters) > 1 && len(old[3].view().Rosters) > 1 })
+		old[2].crash()
+		old[3].crash()
+		w.sleep(5 * time.Second)
+		w.destroy(old[1], false)
+		w.start(old[2])
+		w.start(old[3])
 	})
 }
 
