@@ -194,11 +194,6 @@ func TestNodeThatIsStoppedWhileItLeavesStaysAMember(t *testing.T) {
 		must(t, n.Do("POST", "/-/leave", "").Expect(202))
 	}
 	c.Await(time.Minute, "draining", func() error { return stateOfItself(n, "draining") })
-	// The node first asks the other members whether they are leaving too, which times out here.
-	c.Await(time.Minute, "rejected writes", func() error {
-		_, err := n.Put("foo?w=1", "late").ExpectProblem(503, "not-ready", "quorum")
-		return err
-	})
 	must(t, n.Do("GET", "/-/ready", "").Expect(503))
 	c.Throughout(3*time.Second, "three members", func() error { return seesKnown(3, c.Nodes()...) })
 	n.Stop()

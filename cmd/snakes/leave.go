@@ -32,8 +32,8 @@ func (r *remoteCommands) newLeaveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "leave", Short: "Permanently remove a running node from the cluster",
 		Long: `Permanently removes the node at --server from its cluster and waits until it has left. The node
-stops accepting writes, waits until the other members have all its data, leaves the cluster and
-exits. The command asks for confirmation, unless --yes is given.
+waits until the other members have all its data, leaves the cluster and exits. It rejects writes for
+the last step, and stays if that takes 10s. The command asks for confirmation, unless --yes is given.
 
 Ctrl-C only stops this command; the node continues to leave. To abort the leave, send SIGTERM to the
 node, which then remains a member. If you restart a node after it has left, it joins the cluster as

@@ -55,9 +55,8 @@ func (a *API) leaveCluster(w *web.Response, r *http.Request, _ arguments) error 
 		return fmt.Errorf("leave: %w", err)
 	}
 	return a.sendAccepted(w,
-		"This node stops accepting writes as soon as no other member is leaving. "+
-			"Once the other members have all its data, it permanently leaves the cluster and exits, "+
-			"which reduces the member count by one. If you stop it before then, it remains a member.")
+		"Once the other members have its data, this node stops accepting writes, permanently leaves the cluster "+
+			"and exits, which reduces the member count by one. If you stop it before then, it remains a member.")
 }
 
 func (a *API) repairNode(w *web.Response, r *http.Request, args arguments) error {

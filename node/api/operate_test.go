@@ -34,7 +34,7 @@ func TestOperationsAnswerWhatWillHappenOrWhyNot(t *testing.T) {
 		called string
 		text   string
 	}{
-		{"leave", nil, 202, "", "leave", `{"id":"` + idA + `","name":"node-a","detail":"This node stops accepting writes`},
+		{"leave", nil, 202, "", "leave", `{"id":"` + idA + `","name":"node-a","detail":"Once the other members have its data`},
 		{"leave", membership.ErrLastMember, 409, "conflict", "leave", "This is the only member"},
 		{"leave", minority, 503, "quorum", "leave", `"detail":"One of three.",`},
 		{"leave", minority, 503, "quorum", "leave", `"need":2,"alive":1,"known":3,"acks":0,"written":false}`},

@@ -59,7 +59,7 @@ func (p *Page) operations() map[string]operation {
 			Danger:  true,
 			Command: p.command("leave"),
 			Text: []string{
-				self + " stops accepting writes, waits until the other members have all its data, " +
+				self + " waits until the other members have its data, stops accepting writes, " +
 					"leaves the cluster and exits. The cluster then has one member fewer.",
 				"To take the node offline temporarily, stop the process instead. " +
 					"It remains a member and catches up when it returns.",

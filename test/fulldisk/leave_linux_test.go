@@ -28,11 +28,12 @@ func TestLeaveBesideFullDisk(t *testing.T) {
 	if output, err := c.Node(2).Exec(cluster.Binary(t), "leave", "--yes"); err != nil {
 		t.Fatalf("leave of one of four: %v: %s", err, output)
 	}
+	c.Node(2).AwaitExit(time.Minute)
 	must(t, c.Node(0).Retry("PUT", "/three", value).Expect(201))
 
 	output, err := c.Node(1).Exec(cluster.Binary(t), "leave", "--yes")
 	if err == nil || !strings.Contains(output, "repair their disks") {
 		t.Fatalf("leave of one of three: got %v and %q, want an error that mentions the disks", err, output)
 	}
-	must(t, c.Node(0).Retry("PUT", "/still-three", value).Expect(201))
+	must(t, c.Node(0).Retry("PUT", "/again", value).Expect(201))
 }

@@ -231,6 +231,9 @@ func TestLeaveIsCancelledIfHandoffStalls(t *testing.T) {
 		p.writeLocally("second")
 		old[1].process.Load().Replication.Replica.Write(first)
 		w.require("the second handoff", p.leaver.IsFrozen)
+		if p.Replication.Replica.Write(first)[0].Err == nil {
+			w.fail("%s accepts a write during its last handoff", old[0].name)
+		}
 		w.clients.start()
 		w.sleep(maxLeaveOutage)
 		if err := w.clients.write(p, w.clients.newRegister()); err != nil || p.isLeaving.Load() {
