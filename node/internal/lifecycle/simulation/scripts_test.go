@@ -126,10 +126,11 @@ func TestGrowthSurvivesLossBetweenPhases(t *testing.T) {
 		old := w.form(3, 0, 0)
 		w.clients.start()
 		w.addNewcomer(0, 20*time.Second)
-		w.addLearners(1, 0)
+		learner := w.addLearners(1, 0)[0]
 		w.loseMessages(acceptPhase)
 		w.sleep(10 * time.Second)
 		w.destroy(slices.MinFunc(old, func(a, b *machine) int { return strings.Compare(a.id(), b.id()) }), true)
+		w.crash(learner, time.Second) // a synced learner would be a source for the proposed roster
 		w.loseMessages("")
 	})
 }
