@@ -94,9 +94,10 @@ func (p *proposer) pushUpdate(ctx context.Context) (informed int32) {
 	return p.push(ctx, p.view.rosterUpdate(), p.ledger.Stamp())
 }
 
-// pushRoster is like pushUpdate for a decided roster that this node has not saved yet.
-func (p *proposer) pushRoster(ctx context.Context, r roster.Roster) {
-	p.push(ctx, rosterUpdate{Knowledge: roster.Knowledge{Roster: r}}, r.Hash())
+// pushRoster is like pushUpdate for a decided roster that this node has not saved yet. It reports whether
+// another member has it afterwards.
+func (p *proposer) pushRoster(ctx context.Context, r roster.Roster) (isKnown bool) {
+	return p.push(ctx, rosterUpdate{Knowledge: roster.Knowledge{Roster: r}}, r.Hash()) > 0
 }
 
 func (p *proposer) push(ctx context.Context, n rosterUpdate, stamp string) (informed int32) {

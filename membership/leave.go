@@ -21,7 +21,7 @@ type leaver struct {
 	leaveLock chanLock // held by Leave
 	// claimsTurn is set while this node has or requests the turn to leave; see AwaitTurnToLeave.
 	claimsTurn atomic.Bool
-	// isRemovalKnown is set once another node knows that this node was removed.
+	// isRemovalKnown is set once another node has rejected this one as removed.
 	isRemovalKnown atomic.Bool
 }
 
@@ -69,7 +69,7 @@ func (l *leaver) leave(ctx context.Context) error {
 		l.view.refresh()
 		return err
 	}
-	if err := l.announceLeave(ctx, true); err != nil {
+	if err := l.announceLeave(ctx); err != nil {
 		return err
 	}
 	l.exit.leaving.Store(false)
@@ -77,20 +77,14 @@ func (l *leaver) leave(ctx context.Context) error {
 	return nil
 }
 
-// announceLeave retries until another node knows that this node was removed, or ctx is done.
-//
-// With toHalf, half of the members must know it, so that no tolerable loss takes the news with it. The rest could be
-// too few to complete the change in the old roster. The removal of a replica changes no quorum.
-func (l *leaver) announceLeave(ctx context.Context, toHalf bool) error {
+// announceLeave retries until half of the members know that this node was removed, or ctx is done. No tolerable
+// loss can then take the news with it. The rest could be too few to complete the change in the old roster.
+func (l *leaver) announceLeave(ctx context.Context) error {
 	for {
 		r := l.ledger.Roster()
-		needed := 1
-		if toHalf && slices.Contains(r.Added, l.cfg.ID) {
-			needed = (len(r.Members()) + 1) / 2
-		}
-		// A rejection with ErrRemoved also counts, and sets isRemovalKnown.
-		if needed == 1 && l.isRemovalKnown.Load() || int(l.proposer.pushUpdate(ctx)) >= needed {
-			l.isRemovalKnown.Store(true)
+		needed := (len(r.Members()) + 1) / 2
+		// This node has saved its removal only after one member knew. The removal of a replica changes no quorum.
+		if needed <= 1 || !slices.Contains(r.Added, l.cfg.ID) || int(l.proposer.pushUpdate(ctx)) >= needed {
 			return nil
 		}
 		if !pause(ctx, l.cfg.ProbeInterval/4) {
@@ -187,19 +181,6 @@ func (l *leaver) checkRemaining(r roster.Roster, silent []string) error {
 	return err
 }
 
-// announceLeaveAtStop makes a last attempt to inform another member that this node was removed.
-// This matters if the node is stopped during Leave, or has just completed an interrupted removal.
-// In a cluster of two, the remaining member cannot learn the outcome by itself, and would wait for
-// a majority forever.
-func (l *leaver) announceLeaveAtStop() {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
-	defer cancel()
-	if err := l.announceLeave(ctx, false); err != nil {
-		l.logger.Error("exiting before the other members learned that this node left; "+
-			"if they still list it, remove it with snakes forget --force", "error", err)
-	}
-}
-
 // leaveAsReplica implements Leave for a replica, which cannot propose a change. It announces its
 // shutdown, and repeats its request to the members until one of them reports the removal.
 func (l *leaver) leaveAsReplica(ctx context.Context) error {
@@ -216,7 +197,6 @@ func (l *leaver) leaveAsReplica(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", ErrNoMajority, ctx.Err())
 		}
 	}
-	l.isRemovalKnown.Store(true)
 	// The members have agreed. Record that, so that the next start knows it without asking them.
 	if err := l.ledger.Force(roster.Change{Remove: l.cfg.ID}); !errors.Is(err, roster.ErrBadChange) {
 		return err

@@ -28,17 +28,19 @@ func awaitSynced(t *testing.T, nodes ...*node) {
 	}
 }
 
-// leavesUnheard returns two members. The first has left, but its announcements are dropped for a
-// while. Gossip would spread the removal only after 15 probe intervals.
+// leavesUnheard returns two members. Both have accepted the removal of the first, but its announcements of that
+// decision are dropped.
 func leavesUnheard(t *testing.T, net *network, d time.Duration) (a, b *node) {
 	t.Helper()
 	a, b = pair(t, net)
 	awaitSynced(t, a, b)
-	net.lose(func(message string) bool { return strings.Contains(message, `"stamp":`) })
+	net.lose(func(message string) bool { // the second must not complete the change itself either
+		return strings.Contains(message, `"stamp":`) || strings.Contains(message, `"node":"`+b.id)
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
-	if err := a.Leave(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("nobody hears it: got %v, want DeadlineExceeded", err)
+	if err := a.Leave(ctx); !errors.Is(err, membership.ErrNoMajority) {
+		t.Fatalf("nobody hears it: got %v, want ErrNoMajority", err)
 	}
 	return a, b
 }
@@ -167,42 +169,16 @@ func TestLeaveReturnsOnceAnotherNodeKnows(t *testing.T) {
 	})
 }
 
-// The response to the leaving node may be lost too. The other nodes then reject its requests.
-func TestLeaveCountsARefusalAsKnowledge(t *testing.T) {
+// In a cluster of two, the other member cannot complete the change alone.
+func TestUnconfirmedLeaveIsCompletedAfterRestart(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a, b := leavesUnheard(t, net, pace)
-		a.Failed(b.id, time.Now(), membership.ErrRemoved)
+		a.kill()
 		net.lose(func(string) bool { return false })
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
-		if err := a.Leave(ctx); err != nil {
-			t.Errorf("b answers again: got %v", err)
-		}
-	})
-}
-
-func TestANodeThatLeftUnheardIsNotExpectedBack(t *testing.T) {
-	membertest.Simulate(t, func(t *testing.T) {
-		net := newNetwork()
-		a, b := leavesUnheard(t, net, pace)
-		a.stop()
-		until(t, func() string { return unless(!strings.Contains(b.picture(), "a=alive"), "b sees %q", b.picture()) })
-		if got := b.picture(); strings.Contains(got, "a=stopped") {
-			t.Errorf("b sees %q, so it expects a back", got)
-		}
-	})
-}
-
-// A node that is stopped before another knows of its removal makes a last attempt to announce it.
-// In a cluster of two, the other member could otherwise never find out.
-func TestStopDuringLeaveInformsAnotherMember(t *testing.T) {
-	membertest.Simulate(t, func(t *testing.T) {
-		net := newNetwork()
-		a, b := leavesUnheard(t, net, pace)
-		net.lose(func(string) bool { return false })
-		a.stop()
+		a = net.restart(t, a)
 		await(t, "1: b=alive", b)
+		wantFatal(t, a, membership.ErrRemoved)
 	})
 }
 
@@ -216,14 +192,12 @@ func TestANodeThatCompletesItsOwnRemovalInformsAnotherMember(t *testing.T) {
 		if second.id < first.id { // the first one in this order completes changes
 			first, second = second, first
 		}
-		isNews := func(message string) bool { return strings.Contains(message, `"stamp":`) }
-		net.lose(func(message string) bool { return isNews(message) || strings.Contains(message, `"next":`) })
+		net.lose(func(message string) bool { return strings.Contains(message, `"next":`) })
 		if err := first.Leave(t.Context()); !errors.Is(err, membership.ErrNoMajority) {
 			t.Fatalf("got %v, want ErrNoMajority", err)
 		}
-		net.lose(isNews)
-		wantFatal(t, first, membership.ErrRemoved)
 		net.lose(func(string) bool { return false })
+		wantFatal(t, first, membership.ErrRemoved)
 		first.stop()
 		await(t, "1: "+second.config.Name+"=alive", second)
 	})

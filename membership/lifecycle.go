@@ -53,10 +53,7 @@ func (m *Membership) Stop() {
 
 func (m *Membership) shutDown() {
 	m.stop()
-	switch removed := m.ledger.Roster().HasRemoved(m.cfg.ID); {
-	case removed:
-		m.leaver.announceLeaveAtStop()
-	case !m.exit.isExiting.Load():
+	if !m.ledger.Roster().HasRemoved(m.cfg.ID) && !m.exit.isExiting.Load() {
 		m.announceStop()
 	}
 	if err := m.gossip.stopGossip(); err != nil {

@@ -871,33 +871,6 @@ func TestARemovedNodeLooksForNoOtherCluster(t *testing.T) {
 	}
 }
 
-// Every node that knows of the removal rejects this node's requests, so a rejection may be the only
-// confirmation.
-func TestARefusalCompletesLeave(t *testing.T) {
-	m, _ := alone(t)
-	for _, change := range []roster.Change{{Add: nodeID("6")}, {Remove: nodeID("5")}} {
-		must(t, m.ledger.Force(change))
-	}
-	m.exit.fatal = make(chan error, 1) // this node does not know yet
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	if err := m.Leave(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("while nobody knows: got %v, want DeadlineExceeded", err)
-	}
-	m.Rejected(fmt.Errorf("pull: %w", ErrRemoved))
-	if err := m.Leave(t.Context()); err != nil {
-		t.Errorf("refused by another node: got %v", err)
-	}
-	select {
-	case err := <-m.Fatal():
-		if !errors.Is(err, ErrRemoved) {
-			t.Errorf("got %v, want ErrRemoved", err)
-		}
-	default:
-		t.Error("the process is not told to end")
-	}
-}
-
 // TestABurstMakesOneSnapshot limits the cost when many nodes join: each of them changes something
 // for all others.
 func TestABurstMakesOneSnapshot(t *testing.T) {

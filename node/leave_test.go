@@ -153,8 +153,8 @@ func TestWhoIsRemovedAlreadyWaitsForNobodyToHaveEverything(t *testing.T) {
 	a.isLeaving.Store(true)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if err := a.membership.Leave(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("nobody answers: got %v, want DeadlineExceeded", err)
+	if err := a.membership.Leave(ctx); !errors.Is(err, membership.ErrNoMajority) {
+		t.Fatalf("nobody answers: got %v, want ErrNoMajority", err)
 	}
 	await(t, "removal known to b", func() bool { return !knows(b.Node, a) })
 	for _, outcome := range a.replication.Replica.Write([]replication.Record{{Key: "foo", Version: numbered(1)}}) {

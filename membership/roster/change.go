@@ -84,8 +84,8 @@ func (l *Ledger) decide(ctx context.Context, send Send, base Roster, change Chan
 	if _, err = l.requestMajority(ctx, send, base, m); err != nil {
 		return err
 	}
-	if !next.Has(l.cfg.Self) && l.cfg.BeforeRemoval != nil {
-		l.cfg.BeforeRemoval(ctx, next)
+	if !next.Has(l.cfg.Self) && l.cfg.BeforeRemoval != nil && !l.cfg.BeforeRemoval(ctx, next) {
+		return fmt.Errorf("%w: no member has confirmed the decision", errRefused)
 	}
 	return l.Merge(Knowledge{Roster: next})
 }

@@ -133,9 +133,10 @@ type Config struct {
 	// Changed is called after every change to the ledger, without a lock, before the method that
 	// made the change returns. It may be nil.
 	Changed func()
-	// BeforeRemoval is called when this node has found that a majority has accepted next, which removes it, and
-	// before it saves next. A removed node no longer votes, so it should inform the members first. It may be nil.
-	BeforeRemoval func(ctx context.Context, next Roster)
+	// BeforeRemoval is called when this node has found that a majority has accepted next, which removes it. A
+	// removed node no longer votes, so it saves next only once BeforeRemoval reports that a member has it. It may
+	// be nil.
+	BeforeRemoval func(ctx context.Context, next Roster) (isKnown bool)
 }
 
 // Open returns the ledger of a node. An error means that the saved state is invalid.

@@ -64,12 +64,12 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "leaver saves its removal before it informs the members",
-		file: "membership/roster/change.go", old: "l.cfg.BeforeRemoval(ctx, next)", new: "",
+		file: "membership/roster/change.go", old: "!l.cfg.BeforeRemoval(ctx, next)", new: "false",
 		script: "TestLeaverCrashesAfterTheDecision", violation: "no service",
 	},
 	{
 		name: "leaver exits when one member knows",
-		file: "membership/leave.go", old: "l.announceLeave(ctx, true)", new: "l.announceLeave(ctx, false)",
+		file: "membership/leave.go", old: "needed := (len(r.Members()) + 1) / 2", new: "needed := 1",
 		script: "TestLeaverStaysUntilEnoughMembersKnow", violation: "no service",
 	},
 	{
