@@ -215,6 +215,21 @@ func TestPullFromLearnerDoesNotCountAfterItsPromotion(t *testing.T) {
 	})
 }
 
+func TestLearnerMakesNoPromiseBeforeItsPromotion(t *testing.T) {
+	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
+		d := cl["d"]
+		request := replication.PromiseRequest{Key: "k", Version: at(1)}
+		d.members.rosters("abc", "abcd")
+		if _, err := d.Replica.HandlePromise(request); !errors.Is(err, replication.ErrNotReady) {
+			t.Errorf("while the promotion is pending: got %v, want ErrNotReady", err)
+		}
+		d.members.rosters("abcd")
+		if _, err := d.Replica.HandlePromise(request); err != nil {
+			t.Errorf("as a synced member: got %v", err)
+		}
+	})
+}
+
 // promote adds b to the roster of a. As in a real cluster, the same View shows b as not synced.
 func (m *members) promote() {
 	m.change(func(v *replication.View) {

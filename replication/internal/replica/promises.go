@@ -220,13 +220,23 @@ func (r *Replica) HandlePromises(requests []kv.PromiseRequest) []kv.Outcome {
 	return outcomes
 }
 
+// checkMayPromise returns an error unless this node is synced as a member. A learner is asked for promises while its
+// promotion is pending. Such a promise could reject a record of its next catch-up, and after the loss of a member,
+// the consensus that resolves this would need the vote of this node.
+func (r *Replica) checkMayPromise() error {
+	if view := r.Members.View(); !view.Synced || !view.InForce(view.Self) {
+		return kv.ErrCatchingUp
+	}
+	return nil
+}
+
 // PromiseAll is like HandlePromise for several requests, which it handles in order. They share one
 // disk sync.
 func (r *Replica) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
 	rejected := r.beginWrite()
 	if rejected == nil {
 		defer r.writing.Done()
-		rejected = r.CheckSynced()
+		rejected = r.checkMayPromise()
 	}
 	outcomes := make([]kv.Outcome, len(requests))
 	leased := make([]kv.PromiseRequest, 0, len(requests))

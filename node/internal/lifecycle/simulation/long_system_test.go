@@ -12,7 +12,7 @@ import (
 )
 
 // These programs take about a minute.
-func TestManyRandomPrograms(t *testing.T) { runPrograms(t, 150) }
+func TestManyRandomPrograms(t *testing.T) { runPrograms(t, 250) }
 
 func TestPlantedBugsAreDetected(t *testing.T) {
 	for _, b := range plantedBugs {
