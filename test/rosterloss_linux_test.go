@@ -73,9 +73,14 @@ func runLastResort(t *testing.T, n *cluster.Node, text string) {
 		}
 		return errors.New(output)
 	})
-	if output, err := n.Exec(cluster.Binary(t), append(strings.Fields(command)[1:], "--yes")...); err != nil {
-		t.Fatalf("%s: %v: %s", command, err, output)
-	}
+	// forget asks for a retry while the members are still catching up or have not all noticed the failure.
+	cluster.Await(t, time.Minute, command, func() error {
+		_, err := n.Exec(cluster.Binary(t), append(strings.Fields(command)[1:], "--yes")...)
+		if err != nil {
+			t.Log(err)
+		}
+		return err
+	})
 }
 
 func TestGrowthToFiveSurvivesLostMember(t *testing.T) {
