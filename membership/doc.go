@@ -61,7 +61,8 @@
 //     caller starts to catch up.
 //  3. Once the learner is synced, the live member with the lowest id proposes to add it to the
 //     roster. The same change may remove a dead member that the learner replaces. The new member
-//     is not synced, and does not vote on roster changes, until it has caught up once more.
+//     is not synced, and does not vote on roster changes, until it has caught up once more. Later
+//     promotions and leaves may wait for that; see [roster.Roster.AwaitedBy].
 //  4. As a member, the node is live, suspect or gone, according to gossip and to the outcome of
 //     requests. It counts toward N in all three cases.
 //  5. The node is removed by another roster change: it leaves, is forgotten or is replaced.

@@ -85,7 +85,7 @@ type exitSignal struct {
 	// isExiting is set after a fatal error. The process then no longer represents its node id.
 	isExiting atomic.Bool
 	// leaving is set while Leave runs. It defers the fatal ErrRemoved until Leave has informed
-	// another member.
+	// enough members.
 	leaving atomic.Bool
 }
 

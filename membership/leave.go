@@ -63,7 +63,7 @@ func (m *Membership) Leave(ctx context.Context) error {
 func (l *leaver) leave(ctx context.Context) error {
 	l.leaveLock.Lock()
 	defer l.leaveLock.Unlock()
-	l.exit.leaving.Store(true) // defers the fatal error until another member knows
+	l.exit.leaving.Store(true) // defers the fatal error until enough members know
 	if err := l.agreeToLeave(ctx); err != nil {
 		l.exit.leaving.Store(false)
 		l.view.refresh()
