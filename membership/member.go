@@ -28,10 +28,14 @@ const (
 	Draining State = "draining"
 )
 
-// Warmth describes a node that has started without its files in the page cache, as after a reboot.
+// Warmth describes a node that has started without its files in the page cache, as after a reboot. It is the sum of
+// a stage and at most one flag. The last two stages also show whether the node has waited for its warm-up.
+//
+// The values are gossiped as numbers, so they must never change. Their order matters too: IsCold and IsReading
+// include all later stages, and Warm must be zero because releases before 1.11.0 drop the field when they relay it.
 type Warmth uint8
 
-// The values of Warmth. All but WarmingUp leave a node ready.
+// The stages of Warmth. All but WarmingUp leave a node ready.
 const (
 	Warm        Warmth = iota // all files were cached or have been loaded, or the release is before 1.11.0
 	Cold                      // some files have not been loaded
@@ -48,6 +52,12 @@ const (
 
 // Stage returns w without its flags.
 func (w Warmth) Stage() Warmth { return w &^ (SlowReads | FastReads) }
+
+// IsCold reports whether some of the node's files have not been loaded.
+func (w Warmth) IsCold() bool { return w.Stage() >= Cold }
+
+// IsReading reports whether the node is cold, and clients or its warm-up keep its disk busy with reads.
+func (w Warmth) IsReading() bool { return w.Stage() >= Reading }
 
 // Member is what this node knows about one node.
 type Member struct {

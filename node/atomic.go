@@ -20,6 +20,7 @@ func (n *Node) createDatabases() error {
 		Replica:          n.replication.Replica,
 		State:            n.store,
 		RangeValues:      n.store.RangeValues,
+		Preload:          n.store.Preload,
 		CacheBytes:       n.budget.AtomicDatabases / 2,
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,

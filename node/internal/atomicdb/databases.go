@@ -51,6 +51,8 @@ type Config struct {
 	State replication.State
 	// RangeValues is disk.Store.RangeValues for the local records.
 	RangeValues func(replication.Span) (replication.RangeResult, error)
+	// Preload is disk.Store.Preload for the local records.
+	Preload func(ctx context.Context, keys []string)
 	// CacheBytes limits the values and pages that all lanes keep between rounds. WorkBytes is the memory for
 	// large transactions.
 	CacheBytes, WorkBytes int64

@@ -48,15 +48,9 @@ func (tx *Tx) needsPreload() bool {
 	return *tx.preloadCheck
 }
 
-// preloader is a store that can load many files with few disk requests.
-type preloader interface {
-	Preload(ctx context.Context, keys []string)
-}
-
 // loadInDiskOrder loads the adjacent files of keys into the page cache, until the engine closes.
 func (e *Engine) loadInDiskOrder(keys []string) {
-	store, ok := e.cfg.Replica.Store.(preloader)
-	if !ok || len(keys) < minOrderedKeys {
+	if len(keys) < minOrderedKeys {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -68,7 +62,7 @@ func (e *Engine) loadInDiskOrder(keys []string) {
 		case <-ctx.Done():
 		}
 	}()
-	store.Preload(ctx, keys)
+	e.cfg.Preload(ctx, keys)
 }
 
 // preload reads the known keys of t. It continues if the client leaves, so that a retry finds the files cached.

@@ -128,6 +128,8 @@ func (r Router) List(ctx context.Context, span replication.Span, l level) (repli
 		page, result, err := r.Backend.List(ctx, span, l)
 		return withoutHidden(page, map[int]*head{number: scan.head}), result, err
 	}
+	// The local index has failed, or the page would end with a key that has no record yet. beginScan has not waited
+	// for the write-backs of a covered span, so list does.
 	return r.list(ctx, span, l, r.Backend.List)
 }
 

@@ -145,7 +145,7 @@ func (l *Limiter) evictIdle(app *backpressure.Application) {
 
 // evict closes the connection, unless its state has changed since the scan read since from it.
 func (c *Tracked) evict(since int64) bool {
-	if !c.waitingSince.CompareAndSwap(since, isClosed) {
+	if !c.waitingSince.CompareAndSwap(since, closedMark) {
 		return false
 	}
 	_ = c.Conn.Close() // the goroutine that reads from it gets the error

@@ -32,8 +32,8 @@ const (
 const (
 	// notWaiting is the value of waitingSince while the node works on a request.
 	notWaiting = math.MaxInt64
-	// isClosed is the final value of waitingSince, after an eviction or Close.
-	isClosed = notWaiting - 1
+	// closedMark is the final value of waitingSince, after an eviction or Close.
+	closedMark = notWaiting - 1
 )
 
 // Tracked is a connection that a Limiter counts. The methods that change its state take no lock.
@@ -73,7 +73,7 @@ func (c *Tracked) SetWorking() (isOpen bool) { return c == nil || c.setState(not
 
 // setState sets waitingSince, unless the connection is closed.
 func (c *Tracked) setState(since int64) (isOpen bool) {
-	for old := c.waitingSince.Load(); old != isClosed; old = c.waitingSince.Load() {
+	for old := c.waitingSince.Load(); old != closedMark; old = c.waitingSince.Load() {
 		if old == since || c.waitingSince.CompareAndSwap(old, since) {
 			return true
 		}
@@ -83,7 +83,7 @@ func (c *Tracked) setState(since int64) (isOpen bool) {
 
 // Close closes the connection and frees its slot in the Limiter. It may be called more than once.
 func (c *Tracked) Close() error {
-	c.waitingSince.Store(isClosed)
+	c.waitingSince.Store(closedMark)
 	err := c.Conn.Close()
 	c.removeOnce.Do(func() { c.limiter.removeConn(c) })
 	return err

@@ -73,7 +73,7 @@ func (b *Bridge) newView(s *membership.Snapshot, before any) any {
 			ID: member.ID, Name: member.Name, Live: member.Live, Synced: member.Synced, Replica: member.Replica,
 			Draining: member.State == membership.Draining, Disk: replication.Disk(member.Disk), Vacant: member.Vacant,
 			Gone: member.State == membership.Failed || member.State == membership.Stopped,
-			Cold: member.Warmth.Stage() >= membership.Cold, Reading: member.Warmth.Stage() >= membership.Reading,
+			Cold: member.Warmth.IsCold(), Reading: member.Warmth.IsReading(),
 			WarmingUp: member.Warmth == membership.WarmingUp,
 			SlowReads: member.Warmth&membership.SlowReads != 0, FastReads: member.Warmth&membership.FastReads != 0,
 		})

@@ -1,7 +1,7 @@
 package status
 
 import (
-	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -24,8 +24,8 @@ const (
 
 // ErrWarmingUp is the result of [Reporter.Ready] if the node only waits for its warm-up. Such a node fails health
 // checks, but serves all requests.
-var ErrWarmingUp = errors.New("this node is loading its newest values from the disk, " +
-	"and is ready at most 45 s after its start")
+var ErrWarmingUp = fmt.Errorf("this node is loading its newest values from the disk, "+
+	"and is ready at most %d s after its start", maxWarmUpWait/time.Second)
 
 // WarmUp decides for how long readiness waits for the warm-up of the store. It is safe for concurrent use.
 type WarmUp struct {
