@@ -24,16 +24,6 @@ func runSmall(t *testing.T, limit int64) *sharedNode {
 	return &sharedNode{started(t, n), file}
 }
 
-// awaitThat polls until condition holds.
-func awaitThat(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
-
 const (
 	smallIndex = 100_000
 	// floodedIndex is an index limit that the tombstones of floodRecords just exceed.
@@ -70,7 +60,7 @@ func TestAnApplicationWithTooManyTombstonesIsRejectedFirst(t *testing.T) {
 			n.put(t, "1/kept", "1")
 			records := floodRecords()
 			if cause == "expired" {
-				awaitThat(t, "the cluster time is known", func() bool {
+				awaitTrue(t, "the cluster time is known", func() bool {
 					_, err := n.replication.ExpiryAfter(time.Millisecond)
 					return err == nil
 				})
@@ -80,7 +70,7 @@ func TestAnApplicationWithTooManyTombstonesIsRejectedFirst(t *testing.T) {
 				}
 			}
 			n.writeAll(t, records)
-			awaitThat(t, "only the shop is throttled", func() bool {
+			awaitTrue(t, "only the shop is throttled", func() bool {
 				return n.store.TombstoneCount() == len(records) && n.index.Throttled() != nil
 			})
 
@@ -125,7 +115,7 @@ func TestANodeThatIsShortOfMemoryPurgesEarly(t *testing.T) {
 		t.Error("an empty node purges early")
 	}
 	n.writeAll(t, floodRecords())
-	awaitThat(t, "the node purges early", func() bool { return n.index.PurgeEarly(0) })
+	awaitTrue(t, "the node purges early", func() bool { return n.index.PurgeEarly(0) })
 }
 
 // Other applications are named with a canary, so that any page, metric or event that shows them fails.
@@ -139,7 +129,7 @@ func TestOnlyUnscopedTokensSeeOtherApplications(t *testing.T) {
 	}
 	n.put(t, "config/web/a", "1")
 	n.writeAll(t, floodRecords())
-	awaitThat(t, "the shop is throttled", func() bool { return n.index.Throttled() != nil })
+	awaitTrue(t, "the shop is throttled", func() bool { return n.index.Throttled() != nil })
 
 	for _, path := range strings.Fields("/-/metrics /-/members /-/events?follow=0 /-/ui/ /-/ui/live /-/ui/events /-/ui/clients") {
 		for _, text := range []string{adminToken, webToken, monitorToken, shopToken, webToken} {

@@ -121,7 +121,7 @@ func TestConflictingValuesCanBeReadMergedAndPicked(t *testing.T) {
 
 	// Repeat this with the CLI. One key is merged, and the deleted key is left as it is.
 	snakes := func(args ...string) string {
-		out, err := others[0].Exec(cluster.Binary(t), append(args, "--server", others[0].Addr())...)
+		out, err := others[0].Snakes(t, args...)
 		if err != nil {
 			t.Fatalf("snakes %v: %v\n%s", args, err, out)
 		}
@@ -144,7 +144,7 @@ func TestConflictingValuesCanBeReadMergedAndPicked(t *testing.T) {
 	snakes("conflicts", "deleted", "--pick", strings.Trim(deleted.ETag, `"`))
 	must(t, others[0].Get("deleted").Expect(404))
 	c.Await(time.Minute, "status says so", func() error {
-		out, _ := others[0].Exec(cluster.Binary(t), "status", "--server", others[0].Addr())
+		out, _ := others[0].Snakes(t, "status")
 		if !strings.Contains(out, fmt.Sprintf("%d keys have conflicting values; list them with 'snakes conflicts'", keys-2)) {
 			return fmt.Errorf("got\n%s", out)
 		}

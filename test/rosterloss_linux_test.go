@@ -60,7 +60,7 @@ func runLastResort(t *testing.T, n *cluster.Node, text string) {
 	t.Helper()
 	var command string
 	cluster.Await(t, time.Minute, "the advice "+text, func() error {
-		output, _ := n.Exec(cluster.Binary(t), "status", "-o", "json", "--server", n.Addr()) // the exit code reflects the problems
+		output, _ := n.Snakes(t, "status", "-o", "json") // the exit code reflects the problems
 		var v verdict.Verdict
 		if err := json.NewDecoder(strings.NewReader(output)).Decode(&v); err != nil {
 			return fmt.Errorf("%w: %s", err, output)
@@ -107,7 +107,7 @@ func TestStatusNamesLostNewcomerThatBlocksGrowth(t *testing.T) {
 	c.Node(4).Launch("--join", c.Node(0).Addr())
 	c.Await(time.Minute, "a blocked promotion", func() error {
 		const want = "n4 cannot become a member yet, because n3 went down"
-		if output, _ := c.Node(0).Exec(cluster.Binary(t), "status", "--server", c.Node(0).Addr()); !strings.Contains(output, want) {
+		if output, _ := c.Node(0).Snakes(t, "status"); !strings.Contains(output, want) {
 			return errors.New(output)
 		}
 		return nil

@@ -2,7 +2,6 @@ package clock
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -59,9 +58,6 @@ func init() {
 // library, so only tests of the system tier call it.
 func Build(t testing.TB) *Program {
 	t.Helper()
-	dir := t.TempDir()
-	p := &Program{filepath.Join(dir, "snakes")}
-	p.Move(t, 0)
 	now := filepath.Join(env(t, "GOROOT"), "src", "time", "time.go")
 	source, err := os.ReadFile(now)
 	must(t, err)
@@ -70,21 +66,11 @@ func Build(t testing.TB) *Program {
 	}
 	moved := strings.Replace(string(source), movedNow, movedNow+"\n\tif Ahead != nil { sec += *Ahead }", 1)
 	moved += "\nvar Ahead *int64\n"
-	root := filepath.Dir(env(t, "GOMOD"))
-	replace := map[string]string{
-		now: filepath.Join(dir, "time.go"),
-		filepath.Join(root, "cmd", "snakes", "clock.go"): filepath.Join(dir, "clock.go"),
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, "time.go"), []byte(moved), 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "clock.go"), fmt.Appendf(nil, moveable, clockSuffix), 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
-	build := exec.Command("go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", p.Binary, "./cmd/snakes")
-	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build with a clock that can be moved: %v\n%s", err, out)
-	}
+	p := &Program{cluster.BuildWithOverlay(t, map[string]string{
+		now:                   moved,
+		"cmd/snakes/clock.go": fmt.Sprintf(moveable, clockSuffix),
+	})}
+	p.Move(t, 0)
 	return p
 }
 

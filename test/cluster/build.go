@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -73,6 +74,33 @@ func Binary(t testing.TB) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// BuildWithOverlay builds the snakes binary with some source files replaced or added, and returns its path. files maps
+// each path to its content. A relative path starts at the root of the repository.
+func BuildWithOverlay(t testing.TB, files map[string]string) string {
+	t.Helper()
+	TrackSources(t)
+	root, err := moduleRoot()
+	Must(t, err)
+	dir := t.TempDir()
+	replace := make(map[string]string)
+	for path, content := range files {
+		replacement := filepath.Join(dir, strconv.Itoa(len(replace))+".go")
+		Must(t, os.WriteFile(replacement, []byte(content), 0o600))
+		replace[path] = replacement
+	}
+	encoded, err := json.Marshal(map[string]any{"Replace": replace})
+	Must(t, err)
+	overlay := filepath.Join(dir, "overlay.json")
+	Must(t, os.WriteFile(overlay, encoded, 0o600))
+	binary := filepath.Join(dir, "snakes")
+	cmd := exec.Command("go", "build", "-overlay", overlay, "-o", binary, "./cmd/snakes")
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("build ./cmd/snakes with an overlay: %v\n%s", err, out)
+	}
+	return binary
 }
 
 // RaceEnabled reports whether nodes are built with the race detector, which makes them several

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 )
 
@@ -131,9 +132,14 @@ func (n *Node) Launch(args ...string) {
 // Exec runs a program in the node's network namespace and returns its output. SNAKES_SERVER is set,
 // so snakes commands connect to this node. It is safe for concurrent use.
 func (n *Node) Exec(program string, args ...string) (string, error) {
+	return n.execFor("127.0.0.1:"+strconv.Itoa(n.Port), program, args)
+}
+
+// execFor is Exec with the given address of the node.
+func (n *Node) execFor(server, program string, args []string) (string, error) {
 	cmd := exec.Command(program, args...)
 	cmd.Dir = n.cluster.dir
-	cmd.Env = cleanEnvironment([]string{"SNAKES_SERVER=127.0.0.1:" + strconv.Itoa(n.Port)})
+	cmd.Env = cleanEnvironment([]string{"SNAKES_SERVER=" + server})
 	if n.cluster.options.Password {
 		cmd.Env = append(cmd.Env, "SNAKES_TOKEN="+adminToken)
 	}
@@ -150,6 +156,26 @@ func (n *Node) Exec(program string, args ...string) (string, error) {
 			strings.Join(cmd.Args, " "), n, err, strings.TrimSpace(out.String()))
 	}
 	return out.String(), err
+}
+
+// Snakes runs a command of the CLI against this node, like Exec. It also works if the node listens only on its own
+// address.
+func (n *Node) Snakes(t testing.TB, args ...string) (string, error) {
+	t.Helper()
+	if !n.cluster.options.Secret {
+		return n.execFor(n.Addr(), Binary(t), args)
+	}
+	return n.Exec(Binary(t), args...)
+}
+
+// MustSnakes is like Snakes, but fails the test if the command fails.
+func (n *Node) MustSnakes(t testing.TB, args ...string) string {
+	t.Helper()
+	output, err := n.Snakes(t, args...)
+	if err != nil {
+		t.Fatalf("%.2000v", err)
+	}
+	return output
 }
 
 func (n *Node) commandLine(more []string) []string {

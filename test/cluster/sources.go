@@ -38,7 +38,7 @@ var readSources = sync.OnceValue(func() error {
 // product. The go command cannot see that dependency if a test builds the binary in a subprocess,
 // and would report "ok (cached)" for a binary that no longer starts.
 //
-// [Binary] and [New] call it. Tests that build the product in another way must call it themselves.
+// [Binary], [BuildWithOverlay] and [New] call it. Tests that build the product in another way must call it themselves.
 func TrackSources(t testing.TB) {
 	t.Helper()
 	Must(t, readSources())

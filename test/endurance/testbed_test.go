@@ -47,11 +47,8 @@ const (
 
 // build returns a binary with a 128th of the usual index, whose clock is off by $CLOCK_OFFSET.
 func build(t *testing.T) string {
-	cluster.TrackSources(t)
-	root, err := filepath.Abs("../..")
-	cluster.Must(t, err)
-	path := filepath.Join(root, "node", "node.go")
-	source := readFile(t, path)
+	const path = "node/node.go"
+	source := readFile(t, "../../"+path)
 	for anchor, statement := range map[string]string{
 		"cfg = cfg.withDefaults()":       "cfg.Now = shiftedNow",
 		"n.limits = n.budget.NewLimits(": "n.budget.Index /= 128",
@@ -61,14 +58,10 @@ func build(t *testing.T) string {
 		}
 		source = strings.Replace(source, anchor, statement+"\n"+anchor, 1)
 	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {
-		path: writeFile(t, source),
-		filepath.Join(root, "node", "shiftedclock.go"): writeFile(t, readFile(t, "testdata/clock.go")),
-	}})
-	cluster.Must(t, err)
-	binary := filepath.Join(t.TempDir(), "snakes")
-	run(t, "go", "build", "-C", root, "-overlay", writeFile(t, string(overlay)), "-o", binary, "./cmd/snakes")
-	return binary
+	return cluster.BuildWithOverlay(t, map[string]string{
+		path:                   source,
+		"node/shiftedclock.go": readFile(t, "testdata/clock.go"),
+	})
 }
 
 // testbed is a cluster in the recommended configuration. Each node has its own network and file system.

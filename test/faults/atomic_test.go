@@ -160,7 +160,7 @@ func (s *testbed) runTransactions(t *testing.T, load *history.Transactions, faul
 func runUntilSuccess(t *testing.T, n *cluster.Node, args ...string) {
 	t.Helper()
 	cluster.Await(t, 2*time.Minute, "snakes "+args[0], func() error {
-		output, err := n.Exec(cluster.Binary(t), append(args, "--server", n.Addr())...)
+		output, err := n.Snakes(t, args...)
 		if err != nil {
 			t.Logf("snakes %s: %v: %s", args[0], err, output)
 		}

@@ -4,10 +4,6 @@ package faults
 
 import (
 	"cmp"
-	"encoding/json"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -22,23 +18,8 @@ func (p patch) build(t *testing.T) string {
 	if p == (patch{}) {
 		return cluster.Binary(t)
 	}
-	root := moduleRoot(t)
-	dir := t.TempDir()
-	source, text := p.apply(t, root)
-	patched := filepath.Join(dir, "patched.go")
-	cluster.Must(t, os.WriteFile(patched, []byte(text), 0o600))
-	replace, err := json.Marshal(map[string]map[string]string{"Replace": {source: patched}})
-	cluster.Must(t, err)
-	overlay := filepath.Join(dir, "overlay.json")
-	cluster.Must(t, os.WriteFile(overlay, replace, 0o600))
-
-	binary := filepath.Join(dir, "snakes")
-	cmd := exec.Command("go", "build", "-overlay", overlay, "-o", binary, "./cmd/snakes")
-	cmd.Dir = root
-	if output, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build with the patch: %v\n%s", err, output)
-	}
-	return binary
+	source, text := p.apply(t, moduleRoot(t))
+	return cluster.BuildWithOverlay(t, map[string]string{source: text})
 }
 
 // tally separates the violations that count as a detection from all others.

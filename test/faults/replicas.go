@@ -140,7 +140,7 @@ func removeReplica(s *testbed, random *rand.Rand) activeFault {
 	active := killReplica(s, random)
 	name := s.Node(active.victims[0]).Name
 	s.Await(settleLimit, name+" is removed", func() error {
-		_, err := s.Node(0).Exec(cluster.Binary(s.t), "forget", "--yes", "--server", s.Node(0).Addr(), name)
+		_, err := s.Node(0).Snakes(s.t, "forget", "--yes", name)
 		return err
 	})
 	active.what = name + " killed and removed"

@@ -55,16 +55,9 @@ func startSharedCluster(t *testing.T, cacheAttributes string, atomicDatabases ..
 	}
 	c.awaitThreeMembers()
 	for _, number := range append(atomicDatabases, "9") {
-		if out, err := c.snakes("db", "create", number, "--atomic"); err != nil {
-			t.Fatal(out, err)
-		}
+		c.Node(0).MustSnakes(t, "db", "create", number, "--atomic", "--token-file", c.tokenFile)
 	}
 	return c
-}
-
-func (c *sharedCluster) snakes(args ...string) (string, error) {
-	args = append(args, "--server", c.Node(0).Addr(), "--token-file", c.tokenFile)
-	return c.Node(0).Exec(cluster.Binary(c.t), args...)
 }
 
 func (c *sharedCluster) awaitThreeMembers() {
@@ -74,7 +67,7 @@ func (c *sharedCluster) awaitThreeMembers() {
 				return err
 			}
 		}
-		if out, _ := c.snakes("members"); !strings.Contains(out, "3 members, 3 alive") {
+		if out, _ := c.Node(0).Snakes(c.t, "members", "--token-file", c.tokenFile); !strings.Contains(out, "3 members, 3 alive") {
 			return errors.New(out)
 		}
 		return nil
@@ -247,7 +240,7 @@ func TestACacheWithoutEvictionStopsOnlyItself(t *testing.T) {
 		cluster.Must(t, err)
 	}
 	finish()
-	if out, _ := c.snakes("status"); !strings.Contains(strings.Join(strings.Fields(out), " "), "token pages") {
+	if out, _ := c.Node(0).Snakes(c.t, "status", "--token-file", c.tokenFile); !strings.Contains(strings.Join(strings.Fields(out), " "), "token pages") {
 		t.Errorf("the status does not name the cache:\n%s", out)
 	}
 }

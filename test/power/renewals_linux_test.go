@@ -3,12 +3,10 @@
 package power
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -172,17 +170,5 @@ func buildWithBug(t *testing.T, file, correct, wrong string) string {
 	if n := strings.Count(string(text), correct); n != 1 {
 		t.Fatalf("%s contains %q %d times, want once", file, correct, n)
 	}
-	dir := t.TempDir()
-	patched := filepath.Join(dir, "patched.go")
-	cluster.Must(t, os.WriteFile(patched, []byte(strings.Replace(string(text), correct, wrong, 1)), 0o600))
-	replace, err := json.Marshal(map[string]map[string]string{"Replace": {source: patched}})
-	cluster.Must(t, err)
-	overlay := filepath.Join(dir, "overlay.json")
-	cluster.Must(t, os.WriteFile(overlay, replace, 0o600))
-	binary := filepath.Join(dir, "snakes")
-	build := exec.Command("go", "build", "-overlay", overlay, "-o", binary, "../../cmd/snakes")
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build with the bug: %v\n%s", err, output)
-	}
-	return binary
+	return cluster.BuildWithOverlay(t, map[string]string{source: strings.Replace(string(text), correct, wrong, 1)})
 }

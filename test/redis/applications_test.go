@@ -51,7 +51,7 @@ func TestStatusShowsApplicationsThatNeedSeveralKeys(t *testing.T) {
 			if got := runFeature(t, n, feature); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
-			status, err := n.Exec(cluster.Binary(t), "status", "--server", n.Addr())
+			status, err := n.Snakes(t, "status")
 			if err != nil || !strings.Contains(status, "EVAL") || !strings.Contains(status, "atomic database") {
 				t.Errorf("want a status that names EVAL and atomic databases, got %v:\n%s", err, status)
 			}

@@ -67,7 +67,7 @@ func TestOperatorLearnsOfRejectedCommands(t *testing.T) {
 		}
 	}
 	address := application.LocalAddr().String()
-	status, err := n.Exec(cluster.Binary(t), "status", "--server", n.Addr())
+	status, err := n.Snakes(t, "status")
 	if err != nil || !strings.Contains(status, "GEOADD") || !strings.Contains(status, address) {
 		t.Errorf("want a successful status that names GEOADD and %s, got %v:\n%s", address, err, status)
 	}

@@ -143,28 +143,28 @@ func TestConsumerGroupsMoveBothWays(t *testing.T) {
 			source := openDatabase(t, valkey, "1")
 			writeGroups(source, count)
 			for _, database := range []string{"1", "2"} {
-				snakesAt(t, n, "db", "create", database, "--atomic")
+				n.MustSnakes(t, "db", "create", database, "--atomic")
 			}
 			first := openDatabase(t, n.Addr(), "1")
-			snakesAt(t, n, "import", "redis://"+valkey+"/1")
+			n.MustSnakes(t, "import", "redis://"+valkey+"/1")
 			expectSameGroups(t, "live import", source, first)
 			expectContains(t, "the web UI", n.Get("-/ui/value?key=1/jobs").Body, "<td>workers</td><td>3</td>", "<td>8</td>")
 
 			file := filepath.Join(t.TempDir(), "export.json")
-			cluster.Must(t, os.WriteFile(file, []byte(snakesAt(t, n, "export")), 0o600))
+			cluster.Must(t, os.WriteFile(file, []byte(n.MustSnakes(t, "export")), 0o600))
 			mustSend(first, request{"DEL", "jobs"})
-			snakesAt(t, n, "import", file)
+			n.MustSnakes(t, "import", file)
 			expectSameGroups(t, "export to a file", source, first)
 
 			backup := filepath.Join(t.TempDir(), "backup")
-			snakesAt(t, n, "backup", backup)
-			snakesAt(t, n, "restore", backup, "--db", "1", "--into", "7", "--yes")
+			n.MustSnakes(t, "backup", backup)
+			n.MustSnakes(t, "restore", backup, "--db", "1", "--into", "7", "--yes")
 			expectSameGroups(t, "restore", source, openDatabase(t, n.Addr(), "7"))
-			snakesAt(t, n, "db", "check", "7")
+			n.MustSnakes(t, "db", "check", "7")
 
-			snakesAt(t, n, "import", saveDump(source), "--database", "2")
+			n.MustSnakes(t, "import", saveDump(source), "--database", "2")
 			expectSameGroups(t, "RDB import", source, openDatabase(t, n.Addr(), "2"))
-			snakesAt(t, n, "export", "redis://"+valkey+"/2")
+			n.MustSnakes(t, "export", "redis://"+valkey+"/2")
 			expectSameGroups(t, "export to Valkey", source, openDatabase(t, valkey, "2"))
 
 			mustSend(source, request{"XDEL", "jobs", "4", "5"})

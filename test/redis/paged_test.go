@@ -60,17 +60,8 @@ func onLongMembers(fill string, syntax ...[]string) (templates []string) {
 func startWithPages(t testing.TB, nodes int) *cluster.Cluster {
 	c := cluster.New(t, cluster.Options{Nodes: nodes, Args: []string{"--keys", "any"}})
 	c.Start()
-	snakesAt(t, c.Node(0), "db", "create", "9", "--atomic")
+	c.Node(0).MustSnakes(t, "db", "create", "9", "--atomic")
 	return c
-}
-
-func snakesAt(t testing.TB, n *cluster.Node, args ...string) string {
-	t.Helper()
-	output, err := n.Exec(cluster.Binary(t), append(args, "--server", n.Addr())...)
-	if err != nil {
-		t.Fatalf("snakes %s: %v: %.500s", args[0], err, output)
-	}
-	return output
 }
 
 func TestDifferentialOfPagedCollections(t *testing.T) {
@@ -148,14 +139,14 @@ func TestPagedCollectionsOutsideRedis(t *testing.T) {
 	expectContains(t, "the table", n.Get("-/ui/value?key=9/list&offset=590").Body, "591 to 600 of 600", `\599:x`)
 	expectContains(t, "the stream's table", n.Get("-/ui/value?key=9/stream").Body, "<td>1-1</td>")
 
-	first, second, _ := strings.Cut(snakesAt(t, n, "export"), "\n")
+	first, second, _ := strings.Cut(n.MustSnakes(t, "export"), "\n")
 	var line struct{ Value string }
 	cluster.Must(t, json.Unmarshal([]byte(first), &line))
 	expectList("the export", line.Value)
 	file := filepath.Join(t.TempDir(), "stream.json")
 	cluster.Must(t, os.WriteFile(file, []byte(second), 0o600))
 	doOrRetry(t, c, "del", "stream")
-	snakesAt(t, n, "import", file)
+	n.MustSnakes(t, "import", file)
 	if id := doOrRetry(t, c, "xadd", "stream", "7-*", "a", "b"); id != "7-8" {
 		t.Errorf("the imported stream continues with the ID %s", id)
 	}
@@ -174,11 +165,11 @@ func TestStatusWarnsBeforeACollectionIsFull(t *testing.T) {
 	n := cluster.Start(t, 1).Node(0)
 	c := connectTo(t, n)
 	doOrRetry(t, c, "hset", "tags", "a", strings.Repeat("x", 820<<10), "b", "1")
-	expectContains(t, "the status", snakesAt(t, n, "status"), `"tags"`, "(80%)")
+	expectContains(t, "the status", n.MustSnakes(t, "status"), `"tags"`, "(80%)")
 	_, err := c.Do("hset", "tags", "c", strings.Repeat("x", 300<<10))
 	expectContains(t, "the error", fmt.Sprint(err), "TOOLARGE", "atomic database")
 	doOrRetry(t, c, "hdel", "tags", "a")
-	if status := snakesAt(t, n, "status"); strings.Contains(status, `"tags"`) {
+	if status := n.MustSnakes(t, "status"); strings.Contains(status, `"tags"`) {
 		t.Errorf("the warning remains:\n%s", status)
 	}
 }

@@ -18,7 +18,7 @@ func TestCollectionsSurviveBackupAndRestore(t *testing.T) {
 	source, target := cluster.Start(t, 1).Node(0), cluster.Start(t, 1).Node(0)
 	snakes := func(n *cluster.Node, args ...string) {
 		t.Helper()
-		output, err := n.Exec(cluster.Binary(t), append(args, "--server", n.Addr())...)
+		output, err := n.Snakes(t, args...)
 		if err != nil {
 			t.Fatalf("snakes %s: %v\n%s", args[0], err, output)
 		}

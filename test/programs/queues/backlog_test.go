@@ -27,16 +27,16 @@ func startBacklog(t *testing.T, memory int64) backlog {
 	b := backlog{cluster.New(t, cluster.Options{Nodes: servers, Memory: memory, Args: []string{"--keys", "any"}}), t}
 	b.Start()
 	for _, number := range []string{"8", "9"} {
-		b.snakes(b.Node(0), "db", "create", number, "--atomic")
+		b.retry(b.Node(0), "db", "create", number, "--atomic")
 	}
 	return b
 }
 
-// snakes retries a command of the CLI until it succeeds.
-func (b backlog) snakes(n *cluster.Node, args ...string) (output string) {
+// retry runs a command of the CLI until it succeeds.
+func (b backlog) retry(n *cluster.Node, args ...string) (output string) {
 	b.t.Helper()
 	b.Await(patience, "snakes "+strings.Join(args, " "), func() (err error) {
-		output, err = n.Exec(cluster.Binary(b.t), args...)
+		output, err = n.Snakes(b.t, args...)
 		return err
 	})
 	return output
@@ -182,19 +182,19 @@ func TestLargeValuesSurviveEveryWayOfCopying(t *testing.T) {
 	wantValues("the catch-up", "9")
 
 	backup := filepath.Join(t.TempDir(), "backup")
-	b.snakes(first, "backup", backup, "--yes")
+	b.retry(first, "backup", backup, "--yes")
 	b.do(conn, "flushdb")
-	b.snakes(first, "restore", backup, "--db", "9", "--replace", "--yes")
+	b.retry(first, "restore", backup, "--db", "9", "--replace", "--yes")
 	wantValues("the restore", "9")
 
-	b.snakes(first, "import", "redis://"+first.Addr()+"/9", "--database", "8")
+	b.retry(first, "import", "redis://"+first.Addr()+"/9", "--database", "8")
 	wantValues("the live import", "8")
 	b.do(conn, "flushdb")
-	b.snakes(first, "export", "redis://"+first.Addr()+"/9", "--database", "8")
+	b.retry(first, "export", "redis://"+first.Addr()+"/9", "--database", "8")
 	wantValues("the live export", "9")
 
-	file := writeFile(t, "keys.json", b.snakes(first, "export", "9/"))
+	file := writeFile(t, "keys.json", b.retry(first, "export", "9/"))
 	b.do(conn, "flushdb")
-	b.snakes(first, "import", file)
+	b.retry(first, "import", file)
 	wantValues("the import of an exported file", "9")
 }
