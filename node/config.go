@@ -237,7 +237,7 @@ type Config struct {
 	// LogDropped, if not nil, returns the number of dropped log lines for the metrics.
 	LogDropped func() uint64
 	// Output, if not nil, receives the startup banner once the node is listening. The banner shows
-	// the node's address and suggests next steps.
+	// the node's address and suggests next steps. It and each warning before it take one call of Write.
 	Output io.Writer
 }
 

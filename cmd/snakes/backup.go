@@ -146,7 +146,7 @@ already been restored.
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: `  snakes restore monday.backup --dry-run
   snakes restore monday.backup
-  snakes restore s3://my-bucket/snakes --before 2h --db 1 --as-new
+  snakes restore s3://my-bucket/snakes --before 2h --db 1 --as-new --replace
   snakes restore monday.backup --db 9 --into 8`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			options.Tokens = tokens.value != "false"

@@ -62,6 +62,7 @@ The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTE
 			if err := (node.Config{AtomicDatabases: d.atomicDatabases}).Validate(); err != nil {
 				return usageErrorf(cmd, "%v", err)
 			}
+			d.bufferStderr(cmd)
 			return d.runDemo(cmd.Context(), cmd.Flags())
 		},
 	}
@@ -76,7 +77,6 @@ The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTE
 
 // runDemo runs the nodes until one of them fails or ctx is done. Cancellation is not an error.
 func (d *demo) runDemo(ctx context.Context, flags *pflag.FlagSet) (err error) {
-	d.bufferStderr()
 	dir, err := os.MkdirTemp("", "snakes-demo-")
 	if err != nil {
 		return fmt.Errorf("create a temporary directory: %w", err)

@@ -25,7 +25,9 @@
 // unless it was started with nohup. SIGHUP does not stop a node that runs without a terminal.
 //
 // Logging never blocks a node. Lines that cannot be written to standard error are dropped and
-// counted in the metrics; see logBuffer.
+// counted in the metrics; see logBuffer. With --log-format json, every line on a node's standard
+// error is a JSON object, including the banner, the logs of libraries and the error with which it
+// exits. Only the Go runtime still writes text, such as the stack traces of a crash.
 //
 // # Client commands
 //

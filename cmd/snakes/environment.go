@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -66,7 +67,7 @@ var kubernetesVariables = regexp.MustCompile(`(^|_)(SERVICE_HOST|SERVICE_PORT|PO
 
 // warnOfMisspeltVariables warns about each unknown variable whose name resembles a known one. A
 // misspelt SNAKES_TOKEN_FILE would leave a node open to all clients.
-func (p program) warnOfMisspeltVariables(flags *pflag.FlagSet) {
+func (p program) warnOfMisspeltVariables(out io.Writer, flags *pflag.FlagSet) {
 	known := []string{"SERVER", "TOKEN", "PASSWORD", "CACERT"}
 	flags.VisitAll(func(flag *pflag.Flag) {
 		known = append(known, strings.TrimPrefix(variableOf(flag), variablePrefix))
@@ -91,7 +92,7 @@ func (p program) warnOfMisspeltVariables(flags *pflag.FlagSet) {
 		if len(similar) > 0 {
 			slices.Sort(similar)
 			names := strings.Join(slices.Compact(similar), " or "+variablePrefix)
-			fmt.Fprintf(p.stderr, "snakes: unknown environment variable %s is ignored. Did you mean %s%s?\n",
+			fmt.Fprintf(out, "snakes: unknown environment variable %s is ignored. Did you mean %s%s?\n",
 				variable, variablePrefix, names)
 		}
 	}

@@ -29,6 +29,7 @@ const (
 // crash, which the Go runtime reports directly on standard error.
 type logBuffer struct {
 	out     io.Writer
+	notices io.Writer     // writes the number of dropped lines to out, in the log format
 	lines   chan logLine  // nil: the process runs no node
 	closed  chan struct{} // closed by stopWriter
 	behind  atomic.Bool
@@ -42,9 +43,10 @@ type logLine struct {
 
 // startWriter starts the goroutine that writes to out, until stopWriter. It also ignores SIGPIPE,
 // so that a broken pipe causes a write error instead of killing the process.
-func (l *logBuffer) startWriter(out io.Writer) {
+func (l *logBuffer) startWriter(out, notices io.Writer) {
 	signal.Ignore(syscall.SIGPIPE) // see package os/signal, SIGPIPE
 	l.out = out
+	l.notices = notices
 	l.lines = make(chan logLine, maxLogLines)
 	l.closed = make(chan struct{})
 	go l.writeLines()
@@ -61,7 +63,7 @@ func (l *logBuffer) writeLines() {
 		}
 		if dropped := l.dropped.Load(); dropped > reported {
 			const notice = "snakes: dropped %d log lines because they could not be written\n"
-			if _, err := fmt.Fprintf(l.out, notice, dropped-reported); err == nil {
+			if _, err := fmt.Fprintf(l.notices, notice, dropped-reported); err == nil {
 				reported = dropped
 			}
 		}

@@ -24,7 +24,7 @@ func TestLogThatTakesNothingIsWaitedForOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reader := &blocked{until: make(chan bool)}
 		var log logBuffer
-		log.startWriter(reader)
+		log.startWriter(reader, reader)
 		defer func() { close(log.closed); synctest.Wait() }()
 		began := time.Now()
 		for i := range 3 * maxLogLines {

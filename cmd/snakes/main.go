@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -69,9 +70,15 @@ type program struct {
 	log            *logBuffer // replaces stderr in a process that runs nodes
 }
 
+// messages returns the writer for the messages of cmd on standard error. Only the root command has
+// a log format, so a client command in a node's environment still prints text.
+func (p program) messages(cmd *cobra.Command, level hclog.Level) io.Writer {
+	return messageWriter{p.stderr, !cmd.HasParent() && p.wantsJSONLog(), level}
+}
+
 // bufferStderr routes standard error through p.log, so that logging cannot block a node.
-func (p *program) bufferStderr() {
-	p.log.startWriter(p.stderr)
+func (p *program) bufferStderr(cmd *cobra.Command) {
+	p.log.startWriter(p.stderr, p.messages(cmd, hclog.Warn))
 	p.stderr = p.log
 }
 
@@ -79,7 +86,7 @@ func (p *program) bufferStderr() {
 func (p program) run(ctx context.Context) int {
 	p.log = new(logBuffer)
 	root, remote := p.newRootCommand()
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	if p.log.lines != nil {
 		p.stderr = p.log
 		defer p.log.stopWriter()
@@ -93,8 +100,7 @@ func (p program) run(ctx context.Context) int {
 	if e, ok := errors.AsType[*client.Error](err); ok && remote.wantsJSON() && e.Code != "" {
 		_, _ = p.stderr.Write(e.Body) // there is nowhere else to report an error
 	} else {
-		fmt.Fprintln(p.stderr, "snakes:", errorText(err))
-		fmt.Fprint(p.stderr, remote.local.advise(err))
+		fmt.Fprintf(p.messages(cmd, hclog.Error), "snakes: %s\n%s", errorText(err), remote.local.advise(err))
 	}
 	return exitCode(err)
 }
@@ -136,7 +142,7 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 	addVersionFlag(root, version)
 	replaceParsers(root)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		p.warnOfMisspeltVariables(runNode.flags)
+		p.warnOfMisspeltVariables(p.messages(cmd, hclog.Warn), runNode.flags)
 		err := rejectEmptyFlags(cmd)
 		if used, isLocal := cmd.Annotations[local]; isLocal && err == nil {
 			err = rejectClientFlags(cmd, used)

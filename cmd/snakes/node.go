@@ -109,7 +109,8 @@ func (n *nodeCommand) addNetworkFlags() {
 		"`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; "+
 			"reloaded when it changes")
 	f.StringVar(&n.cfg.TLSCAKey, "tls-ca-key", "",
-		"private `FILE` of 'snakes secret --ca', from which the node issues its TLS certificate; replaces --tls-cert")
+		"private `FILE` of 'snakes secret --ca', from which the node issues its TLS certificate; "+
+			"requires --secret-file; replaces --tls-cert")
 	f.StringArrayVar(&n.cfg.TLSSANs, "tls-san", nil,
 		"additional `NAME` or IP address for the certificate from --tls-ca-key; repeatable or comma-separated")
 	f.StringVar(&n.cfg.TLSCert, "tls-cert", "",
@@ -233,11 +234,13 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 	if err := rejectClientFlags(cmd, "token-file"); err != nil {
 		return err
 	}
-	n.bufferStderr()
+	n.bufferStderr(cmd)
 	cfg, used, err := n.buildConfig()
 	if err != nil {
 		return err
 	}
+	cfg.Output = n.messages(cmd, hclog.Info)
+	captureLibraryLogs(cfg.Logger)
 	n.warnOfMissingUnits(cfg.Logger)
 	n.warnOfRedisPassword(cfg)
 	n.warnOfUnreachableContainer(cfg)
@@ -323,7 +326,6 @@ func (n *nodeCommand) buildConfig() (node.Config, []string, error) {
 	cfg.DrainTimeout = cmp.Or(cfg.DrainTimeout, time.Nanosecond)
 	cfg.Version = releaseName()
 	cfg.Logger = newLogger(n.program, n.logLevel.value, n.logFormat.value)
-	cfg.Output = n.stderr
 	if kubernetesPort != "" {
 		cfg.Logger.Warn("ignoring an environment variable set by a kubernetes service", "variable", "SNAKES_PORT",
 			"value", kubernetesPort)
