@@ -140,10 +140,4 @@
 //
 // The shutdown must finish within the drain timeout; see runSteps. Requests, writes, members or a
 // disk that still hang at that point are logged and abandoned.
-//
-// # Files
-//
-// In dependency order: serve, node, opening, archives, http, redis, status, access, leave,
-// credentials, files, drain, sentinel, backups, disk, supervise, shutdown, banner, config, await,
-// deduplog.
 package node

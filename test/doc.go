@@ -14,6 +14,15 @@
 // A test that measures time runs alone. It logs its figures (go test -v) and fails only on generous
 // deadlines. All other tests run in parallel.
 //
+// # Directories
+//
+//	suites                    deploy, disks, endurance, fairness, faults, fulldisk, overload, power,
+//	                          programs, recovery, redis, scale, ui
+//	a suite and its library   machines
+//	libraries                 clock, cluster, collections, contents, readme, reference, release,
+//	                          resptest, seed, volume
+//	a program                 bench
+//
 // # Requirements
 //
 // Untagged tests need only Go and git. A tagged test that lacks a tool is skipped and gives the
