@@ -42,7 +42,6 @@ func useRecommendedConfiguration(t *testing.T, o *readme.Options) {
 		"SNAKES_TLS_CA_KEY="+path("ca.key"))
 	address := regexp.MustCompile(`(http://)?localhost:900`)
 	credentials := strings.NewReplacer(
-		"export SNAKES_SERVER", "export SNAKES_CACERT="+cert+" SNAKES_SERVER",
 		"--server ", "--cacert "+cert+" --server ",
 		"curl ", "curl --cacert "+cert+" --oauth2-bearer "+recommendedToken+" ",
 		"redis-cli -p 900", "REDISCLI_AUTH="+recommendedToken+" redis-cli --tls --cacert "+cert+" -p 900",

@@ -1,4 +1,5 @@
 # Alerting rules for snakes. Prometheus must scrape /-/metrics on every node as job "snakes".
+# They cover lost nodes and quorums, disks, memory, overdue backups, damaged data, Redis errors, certificates and clocks.
 # The targets of different clusters must differ in one of the labels cluster, namespace and service.
 # Severity "page" needs attention immediately; "ticket" needs attention within the week.
 groups:
