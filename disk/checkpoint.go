@@ -428,7 +428,9 @@ func (s *Store) syncFiles(others bool) error {
 	}
 	before := s.writtenBytes.Load()
 	journalBytes := s.volume.unsyncedJournal.Load()
+	s.fileReads.isSyncing.Store(true)
 	err := s.keysDirectory.SyncAll(others)
+	s.fileReads.isSyncing.Store(false)
 	if at, ok := errors.AsType[*fs.PathError](err); ok && at.Op == "open" && isTemporary(err) {
 		return err // no sync has been tried
 	}

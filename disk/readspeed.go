@@ -28,16 +28,20 @@ const (
 // readMeter measures how many reads a disk completes per second while it is busy. Unlike their latency, that rate
 // does not depend on the length of the queue. It is safe for concurrent use.
 type readMeter struct {
-	pending atomic.Int32
+	pending   atomic.Int32
+	isSyncing atomic.Bool // set while the store syncs its files
 
 	mu sync.Mutex // guards the fields below
-	// completed and busy describe the time since windowStart.
+	// completed, busy and hasSynced describe the time since windowStart.
 	completed   int
 	busy        time.Duration
+	hasSynced   bool
 	windowStart time.Time
 	completedAt time.Time // the end of the last read that has waited for the disk
 	activeAt    time.Time // when any read last ended, or the disk became busy
 	slowAt      time.Time // the end of the last window in which the disk was slow
+	// belowFor is the length of the latest consecutive windows that were busy and below slowRate.
+	belowFor time.Duration
 }
 
 // measure calls read and returns its results.
@@ -63,18 +67,34 @@ func (m *readMeter) noteEnd(took time.Duration, bytes int) {
 		return
 	}
 	if window := now.Sub(m.windowStart); window >= meterWindow {
-		if m.busy >= window/2 && m.isBelow(slowRate) {
-			m.slowAt = now
-		}
-		m.windowStart = now
-		m.completed = 0
-		m.busy = 0
+		m.endWindow(now, window)
 	}
+	m.hasSynced = m.hasSynced || m.isSyncing.Load()
 	if queue >= minQueue {
 		m.completed += 1 + bytes/requestBytes
 		m.busy += min(took, now.Sub(m.completedAt))
 	}
 	m.completedAt = now
+}
+
+// endWindow evaluates the current window, which has the given length, and starts the next one. The caller holds m.mu.
+//
+// After a rest, the flusher takes most requests of a healthy disk for several seconds. Other nodes have the same
+// writes, but rest at other times, and would seem much faster. A window with syncs therefore counts only once the rate
+// has been low for longer than a rest.
+func (m *readMeter) endWindow(now time.Time, length time.Duration) {
+	if m.busy >= length/2 && m.isBelow(slowRate) {
+		m.belowFor += length
+		if !m.hasSynced || m.belowFor >= restTime {
+			m.slowAt = now
+		}
+	} else {
+		m.belowFor = 0
+	}
+	m.windowStart = now
+	m.completed = 0
+	m.busy = 0
+	m.hasSynced = false
 }
 
 // isBelow compares the current window with a rate. The caller holds m.mu, or has the only reference to m.

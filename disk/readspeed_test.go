@@ -112,6 +112,38 @@ func TestShortStallsDoNotMakeADiskSlow(t *testing.T) {
 	})
 }
 
+func TestSyncsMakeADiskSlowOnlyIfTheyOutlastARest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files := newMemFS()
+		s := mustOpen(t, Config{fs: files})
+		read := func(d *limitedDisk, duration time.Duration, wantSlow bool) {
+			t.Helper()
+			d.readFor(&s.fileReads, 8, duration)
+			if got := s.WarmUp().IsSlow; got != wantSlow {
+				t.Errorf("got slow %t after %v, want %t", got, duration, wantSlow)
+			}
+		}
+		slow := &limitedDisk{service: 20 * time.Millisecond}
+		fast := &limitedDisk{service: 2 * time.Millisecond}
+		readDuringSync := func(duration time.Duration, wantSlow bool) {
+			t.Helper()
+			files.on = func(step) error {
+				read(slow, duration, wantSlow)
+				return nil
+			}
+			must(t, s.syncFiles(false))
+			files.on = nil
+		}
+		for range 3 {
+			readDuringSync(restTime/2, false)
+			read(fast, restTime, false)
+		}
+		readDuringSync(restTime+2*meterWindow, true)
+		read(fast, restTime, false)
+		read(slow, 3*meterWindow, true)
+	})
+}
+
 func TestADiskWhoseReadsHangIsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m readMeter
@@ -126,4 +158,21 @@ func TestADiskWhoseReadsHangIsSlow(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestReadsOfFilesAreMetered(t *testing.T) {
+	files := newMemFS()
+	s := mustOpen(t, Config{fs: files})
+	apply(t, s, put("foo", 1, "value"))
+	must(t, s.flushRound())
+	during := 0
+	files.onRead = func(string) error {
+		during = s.WarmUp().FileReads
+		return nil
+	}
+	checkValue(t, s, "get", "foo", "value")
+	files.onRead = nil
+	if after := s.WarmUp().FileReads; during != 1 || after != 0 {
+		t.Errorf("got %d waiting reads during a read and %d after it, want 1 and 0", during, after)
+	}
 }
