@@ -55,3 +55,23 @@ func TestRandomKeyFindsAKeyThatIsBeingRenamed(t *testing.T) {
 		c.wantNext("OK")
 	}
 }
+
+// A listing misses a renamed key only in a rare race, so this test counts the transactions that prevent it.
+func TestRandomKeyConfirmsAnEmptyDatabaseInATransaction(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	c := a.dialAtomic(t)
+	const calls = 100
+	countTransactions := func(command, reply string) uint64 {
+		before := a.databases.Engine.Stats()[9].Transactions
+		for range calls {
+			c.want(command, reply)
+		}
+		return a.databases.Engine.Stats()[9].Transactions - before
+	}
+	listings := countTransactions("keys *", "[]")
+	if got := countTransactions("randomkey", "nil"); got < listings+calls/2 {
+		t.Errorf("%d calls have run %d transactions, want one more each than the %d of listings", calls, got, listings)
+	}
+}
