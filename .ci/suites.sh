@@ -110,6 +110,7 @@ system_wait='
   test/recovery:Resynchronizing         all
   test/fulldisk                         storage
   test/disks                            storage
+  test/disks:DegradedDisk               all
   test/redis                            all
   test/programs/queues                  all
   test/machines                         all

@@ -97,12 +97,17 @@ func (c *rebooted) forKeys(n *cluster.Node, first, end int, name string, args ..
 	}
 }
 
+// awaitFiles waits until all keys of n have their files.
+func (c *rebooted) awaitFiles(n *cluster.Node) {
+	c.Await(2*time.Minute, "all files", func() error {
+		return contains(n.Do("GET", "/-/metrics", "").Body, "\nsnakes_unfiled_records 0\n")
+	})
+}
+
 // settle waits until all keys have their files, and restarts the nodes, which leaves no value in their memory.
 func (c *rebooted) settle() {
 	for _, n := range c.Nodes() {
-		c.Await(2*time.Minute, "all files", func() error {
-			return contains(n.Do("GET", "/-/metrics", "").Body, "\nsnakes_unfiled_records 0\n")
-		})
+		c.awaitFiles(n)
 		n.Restart()
 		c.awaitReadiness(n, "")
 		c.awaitWarmUp(n)
