@@ -45,11 +45,11 @@ func connect(database int, password string) *redis.Client {
 		SentinelPassword: password,
 		Password:         password,
 		DB:               database,
-		ReadTimeout:      10 * time.Second,
+		ReadTimeout:      2 * time.Second,
 		ConnMaxIdleTime:  10 * time.Second,
 		Dialer:           (&net.Dialer{Timeout: time.Second}).DialContext,
 		DialerRetries:    1,
-	})
+	}).WithTimeout(10 * time.Second)
 }
 
 func produce(enqueue func(id string) error) {

@@ -23,6 +23,8 @@ func store(name, section, driver string, packages ...string) library {
 	}
 }
 
+var goRedis = store("go-redis", "libraries.md#go-redis", "goredis_client.go")
+
 // sentinelRecipes returns the examples that support TLS and tokens.
 func sentinelRecipes() []library {
 	currentIoredis := store("ioredis 6", "libraries.md#ioredis", frameworks+"ioredis_client.mjs", ioredis6)
@@ -37,7 +39,7 @@ func sentinelRecipes() []library {
 	quickSidekiq := sidekiq
 	quickSidekiq.kinds = []string{"immediate", "delayed"}
 	return []library{
-		store("go-redis", "libraries.md#go-redis", "goredis_client.go"),
+		goRedis,
 		store("Django", "redis.md#django", frameworks+"django_cache.py"),
 		store("Rails", "redis.md#rails", frameworks+"rails_cache.rb"),
 		store("Express", "libraries.md#node-redis", frameworks+"express_session.mjs", "express-session@1.19.0", "connect-redis@9.0.0", "redis@5.12.5"),
@@ -84,11 +86,14 @@ func TestFailoverTimes(t *testing.T) {
 				t.Parallel()
 				testFailover(startWithTLS(t), fault, slices.DeleteFunc(sentinelRecipes(), fault.excludes)...)
 			})
-			t.Run("open", func(t *testing.T) { // Predis sends no password to Sentinels
+			// Predis sends no password to Sentinels. Without a TLS handshake, the dialer of go-redis cannot detect a
+			// frozen node.
+			t.Run("open", func(t *testing.T) {
 				t.Parallel()
 				b := newTestbed(t)
 				b.isOpen = true
-				testFailover(b.startNodes(), fault, store("Predis", "libraries.md#predis", frameworks+"laravel_cache.php"))
+				predis := store("Predis", "libraries.md#predis", frameworks+"laravel_cache.php")
+				testFailover(b.startNodes(), fault, predis, goRedis, asynqLibrary)
 			})
 		})
 	}
