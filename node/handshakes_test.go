@@ -23,11 +23,12 @@ func TestRejectedCertificatesAreLoggedAndCounted(t *testing.T) {
 	opened, err := Open(Config{Data: t.TempDir(), Bind: "127.0.0.1", SecretFile: secretFile(t, oldSecret), TLSCAKey: file, Logger: logger})
 	cluster.Must(t, err)
 	n := started(t, opened)
-	failHandshake := func(protocols ...string) (address string) {
+	failHandshake := func(version uint16, protocols ...string) (address string) {
 		conn, err := net.Dial("tcp", n.Address())
 		cluster.Must(t, err)
 		defer conn.Close()
-		if tls.Client(conn, &tls.Config{RootCAs: otherRoots, ServerName: "localhost", NextProtos: protocols}).Handshake() == nil {
+		config := &tls.Config{RootCAs: otherRoots, ServerName: "localhost", NextProtos: protocols, MinVersion: version, MaxVersion: version}
+		if tls.Client(conn, config).Handshake() == nil {
 			t.Fatal("the client has accepted the certificate of another CA")
 		}
 		_, _ = io.Copy(io.Discard, conn) // the node closes or resets the connection after it has logged the failure
@@ -40,9 +41,9 @@ func TestRejectedCertificatesAreLoggedAndCounted(t *testing.T) {
 		cluster.Must(t, err)
 		cluster.Must(t, conn.Close())
 	}
-	failHandshake(secret.Protocol)
-	address := failHandshake()
-	failHandshake()
+	failHandshake(tls.VersionTLS13, secret.Protocol)
+	address := failHandshake(tls.VersionTLS13)
+	failHandshake(tls.VersionTLS10) // another reason, because the logger itself suppresses repeated lines
 	text := log.String()
 	if strings.Count(text, "TLS handshake") != 1 || !strings.Contains(text, address) || !strings.Contains(text, "bad certificate") {
 		t.Errorf("got the log %q, want one warning with %s and the reason", text, address)
