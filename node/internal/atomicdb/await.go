@@ -116,7 +116,7 @@ func (r *round) runWaiter(w *request) error {
 // peek implements waiterHost.
 func (r *round) peek(key string) (it *item, _ error) {
 	tx := r.begin(&Transaction{isInternal: true})
-	err := tx.Catch(func() error {
+	err := tx.run(func(tx *Tx) error {
 		it = tx.load(key)
 		return nil
 	})

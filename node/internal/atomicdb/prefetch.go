@@ -78,7 +78,8 @@ func (tx *Tx) readLocal(key string) (record, bool) {
 // every few files would delay the others more than an exclusive run does. It leaves only for its preload.
 func (tx *Tx) mayMiss() bool {
 	t := tx.transaction
-	isShort := tx.readBytes < largeRound && (tx.uses < usesPerCheck || time.Since(tx.began) < 2*maxRoundTime)
+	isShort := tx.readBytes < largeRound &&
+		(tx.uses < usesPerCheck || time.Since(tx.round.began)-tx.began < 2*maxRoundTime)
 	return t.Keys != nil && t.misses < maxMisses && !tx.round.isExclusive && (isShort || tx.needsPreload())
 }
 

@@ -65,9 +65,9 @@ type round struct {
 	base        *head
 	isNewHead   bool // the lane's last round has ended with another head than base
 	hasCollided bool // another node has committed since the previous round of the attempt
-	began       time.Time
 	finishedAt  time.Time
 	record      record // the next head
+	roundClock
 
 	// records holds the records that were read, and unconfirmed those that come from this node alone.
 	records     map[string]record
@@ -141,7 +141,8 @@ func (a *attempt) newRound(base *head) *round {
 		cache: &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: released,
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
 		competition: &l.competition, queue: l.queue, base: base, isNewHead: base != l.committed,
-		began: time.Now(), records: make(map[string]record), coverage: &l.coverage, missedAt: &l.missedAt,
+		records: make(map[string]record), coverage: &l.coverage, missedAt: &l.missedAt,
+		roundClock: roundClock{began: time.Now()},
 	}
 }
 
@@ -213,6 +214,7 @@ func (r *round) runPass() error {
 	r.allowances.beginPass(r.began, r.base.Settings)
 	r.pass.serving = r.waiters.beginPass(r, r.base, r.pass.next, r.isNewHead)
 	r.restampBlocked()
+	r.tick()
 	if !r.releases.isEmpty() {
 		tx := r.begin(&Transaction{isInternal: true})
 		r.pass.hasReleased = tx.removeHolds(r.releases.contains)
@@ -231,7 +233,7 @@ func (r *round) hasRoomFor(t *Transaction) bool {
 	if r.hasFullHead() && !t.ReadOnly {
 		return false
 	}
-	return r.pass.steps < max(1, r.minSteps) || r.loadedBytes < largeRound && time.Since(r.began) < maxRoundTime
+	return r.pass.steps < max(1, r.minSteps) || r.loadedBytes < largeRound && r.elapsed < maxRoundTime
 }
 
 func (r *round) runRequest(q *request) error {
@@ -281,12 +283,11 @@ func (r *round) runTransaction(t *Transaction) error {
 		return nil
 	}
 	tx := r.beginIn(&r.tx, t)
-	tx.began = time.Now()
-	t.Err = tx.Catch(func() error { return t.Run(tx) })
+	t.Err = tx.run(t.Run)
 	if isMiss(t.Err) && !tx.needsRollback() {
 		return nil
 	}
-	t.Err = tx.escalate(t.Err, time.Since(tx.began))
+	t.Err = tx.escalate(t.Err, r.elapsed-tx.began)
 	tx.countKeys()
 	if t.Err == nil || t.Err == ErrWouldBlock {
 		t.Err = cmp.Or(tx.checkSpace(), t.Err)
@@ -340,6 +341,12 @@ func (tx *Tx) Catch(f func() error) (err error) {
 		}
 	}()
 	return f()
+}
+
+// run is Catch for the whole transaction, which may wait for the disk or for other nodes.
+func (tx *Tx) run(f func(*Tx) error) error {
+	defer tx.round.tick()
+	return tx.Catch(func() error { return f(tx) })
 }
 
 // Abort rolls the transaction back with err. It does not return.

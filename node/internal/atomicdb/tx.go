@@ -51,7 +51,7 @@ type Tx struct {
 	transaction *Transaction
 	serial      uint64
 	now         replication.Instant
-	began       time.Time // is set only for the transactions of requests
+	began       time.Duration // see roundClock.elapsed
 
 	read, written         []*item
 	readBytes, writeBytes int64
@@ -78,9 +78,10 @@ func (r *round) begin(t *Transaction) *Tx { return r.beginIn(new(Tx), t) }
 // beginIn is like begin, but reuses the memory of a run that has finished.
 func (r *round) beginIn(tx *Tx, t *Transaction) *Tx {
 	r.cache.serial++
+	now := r.instant()
 	*tx = Tx{
 		head: r.pass.next, base: r.base, cfg: r.cfg,
-		round: r, transaction: t, serial: r.cache.serial, now: r.cfg.Replica.Instant(),
+		round: r, transaction: t, serial: r.cache.serial, now: now, began: r.elapsed,
 		read: tx.read[:0], written: tx.written[:0],
 	}
 	r.cache.tx = tx

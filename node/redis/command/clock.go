@@ -26,8 +26,10 @@ type Instant struct {
 }
 
 // Read reads the clock.
-func (c Clock) Read() Instant {
-	now, known := c.Now()
+func (c Clock) Read() Instant { return c.At(c.Now()) }
+
+// At is Read for a caller that has the results of Now.
+func (c Clock) At(now time.Time, known bool) Instant {
 	return newInstant(now, known, c.ToWall(now.UnixMilli())-now.UnixMilli())
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -75,7 +74,7 @@ func (e *Executor) newBlockingTransaction(b *Blocking) *blockingTransaction {
 	}
 	t.Group = b.Plan.Wait.Group
 	t.body = func(r *runner) (resp.Reply, error) {
-		defer noteRun(&b.Trace, time.Now())
+		defer r.noteRun(&b.Trace)
 		reply := r.executePlan(b.Command, b.Args, b.Plan)
 		if b.mustWait(r.tx, reply, b.hasBlocked || t.HasBlocked) {
 			return reply, atomicdb.ErrWouldBlock

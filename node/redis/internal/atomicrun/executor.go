@@ -120,7 +120,7 @@ func (t *transaction) run(tx *atomicdb.Tx) (err error) {
 	t.discardRun()
 	r := &e.runner
 	defer func() { *r = runner{} }() // an idle connection must not keep the round in memory
-	*r = runner{Config: e.Config, transaction: t, tx: tx, env: e.Env, now: e.Clock.Read()}
+	*r = runner{Config: e.Config, transaction: t, tx: tx, env: e.Env, now: e.Clock.At(tx.Time())}
 	r.ownNames = t.names.WithLongNames(r)
 	r.names = &r.ownNames
 	if *t.reply, err = t.body(r); err != nil {

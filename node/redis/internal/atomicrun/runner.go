@@ -2,7 +2,6 @@ package atomicrun
 
 import (
 	"bytes"
-	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -46,7 +45,7 @@ type runner struct {
 // run runs a command or script. An error aborts the transaction.
 func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
 	c.Trace = pipeline.Trace{Ran: c.Trace.Ran} // an earlier run may have counted
-	defer noteRun(&c.Trace, time.Now())
+	defer r.noteRun(&c.Trace)
 	r.trace = &c.Trace
 	r.isInScript = c.Script != nil
 	r.callBytes = 0
@@ -62,9 +61,7 @@ func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
 }
 
 // noteRun records the duration of a run, unless an earlier run of the call took longer.
-func noteRun(trace *pipeline.Trace, started time.Time) {
-	trace.Ran = max(trace.Ran, time.Since(started))
-}
+func (r *runner) noteRun(trace *pipeline.Trace) { trace.Ran = max(trace.Ran, r.tx.Lap()) }
 
 // runAlone is run for a command that is a transaction of its own.
 func (r *runner) runAlone(c *pipeline.Call) (resp.Reply, error) {
