@@ -5,14 +5,21 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 )
 
 const (
 	// maxBallast is the size of the heap ballast, unless the memory limit is low.
 	maxBallast = 8 << 20
 	// minHeadroom is how much a node with a small heap may allocate between two garbage
-	// collections. The smallest heaps get less, because the GC percentage never exceeds 100.
+	// collections. The smallest heaps get less, because gcPercent never exceeds 100.
 	minHeadroom = 12 << 20
+	// maxHeadroom is the same for a node that allocates quickly, unless its memory limit is low.
+	maxHeadroom = 64 << 20
+	// limitShare is the part of the memory limit that the ballast or that headroom may take, as a divisor.
+	limitShare = 64
+	// busyInterval is the time between two collections that the headroom of a busy node aims for.
+	busyInterval = time.Second
 	// percentStep is the granularity of the GC percentage, because each change briefly stops the
 	// process.
 	percentStep = 5
@@ -33,16 +40,22 @@ const (
 // set.
 //
 // A high percentage without a ballast would also work while the heap is stable. But the percentage
-// is adjusted only some time after a collection, so a growing heap would overshoot.
+// is adjusted only some time after a collection, so a growing heap would overshoot. It therefore
+// exceeds 100 only on a busy node whose memory limit is many times the size of its heap.
 func tuneCollector() {
 	limit := debug.SetMemoryLimit(-1) // a negative limit changes nothing
-	ballast := make([]byte, min(maxBallast, limit/64))
+	ballast := make([]byte, min(maxBallast, limit/limitShare))
 	adjusts := os.Getenv("GOGC") == ""
 	hugePages := canUseHugePages()
 	current := 100
+	headroom := int64(0)
+	var collectedAt time.Time
 	afterEachCollection(func() {
 		live := liveHeap()
+		headroom = busyHeadroom(headroom, time.Since(collectedAt), limit)
+		collectedAt = time.Now()
 		percent := min(gcPercent(live, uint64(len(ballast))), maxPercent(int64(live), limit))
+		percent = max(percent, int(100*headroom/int64(live+1))/percentStep*percentStep)
 		if adjusts && percent != current {
 			debug.SetGCPercent(percent)
 			current = percent
@@ -52,6 +65,18 @@ func tuneCollector() {
 		}
 		runtime.KeepAlive(ballast)
 	})
+}
+
+// busyHeadroom returns how much a node may allocate before its next collection, or 0 if minHeadroom
+// is enough. last is the previous result, and interval the time between the last two collections.
+// The result at most doubles, so that a short burst changes little.
+func busyHeadroom(last int64, interval time.Duration, limit int64) int64 {
+	growth := min(2, busyInterval.Seconds()/max(interval, time.Millisecond).Seconds())
+	headroom := min(int64(growth*float64(max(last, minHeadroom))), maxHeadroom, limit/limitShare)
+	if headroom <= minHeadroom {
+		return 0
+	}
+	return headroom
 }
 
 // gcPercent returns the GC percentage that lets the heap grow by minHeadroom, or by its size

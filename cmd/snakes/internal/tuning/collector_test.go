@@ -19,22 +19,24 @@ import (
 func TestTheHeapGrowsByItsSizeOrTheMinimumHeadroom(t *testing.T) {
 	const variable = "SNAKES_TEST_HEADROOM"
 	cases := []struct {
-		gogc         string
+		gogc, limit  string
 		data         int // MiB
 		lowest, most uint64
 	}{
-		{"", 2, 8, 12},
-		{"", 10, 10, 14},
-		{"", 22, 20, 26},
-		{"200", 22, 56, 70}, // twice the heap including the ballast
+		{"", "512MiB", 2, 8, 12},
+		{"", "512MiB", 10, 10, 14},
+		{"", "512MiB", 22, 20, 26},
+		{"200", "8GiB", 22, 56, 70}, // twice the heap including the ballast
+		{"", "2GiB", 2, 28, 33},     // the collections of this test make the process busy
+		{"", "8GiB", 2, 60, 65},
 	}
 	i, err := strconv.Atoi(os.Getenv(variable))
 	if err != nil {
 		for i, c := range cases {
 			child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-			child.Env = append(os.Environ(), variable+"="+strconv.Itoa(i), "GOGC="+c.gogc, "GOMEMLIMIT=")
+			child.Env = append(os.Environ(), variable+"="+strconv.Itoa(i), "GOGC="+c.gogc, "GOMEMLIMIT="+c.limit)
 			if out, err := child.CombinedOutput(); err != nil {
-				t.Errorf("GOGC=%q, %d MiB of data: %v\n%s", c.gogc, c.data, err, out)
+				t.Errorf("GOGC=%q, GOMEMLIMIT=%s, %d MiB of data: %v\n%s", c.gogc, c.limit, c.data, err, out)
 			}
 		}
 		return
@@ -71,6 +73,30 @@ func TestTheCollectorLeavesRoomForABurstOnlyNearTheLimit(t *testing.T) {
 	} {
 		if got := maxPercent(row.live, row.limit); got != row.want {
 			t.Errorf("%+v: got %d", row, got)
+		}
+	}
+}
+
+func TestOnlyABusyNodeWithAHighLimitGetsMoreHeadroom(t *testing.T) {
+	const mib = 1 << 20
+	for name, row := range map[string]struct {
+		last        int64
+		interval    time.Duration
+		limit, want int64
+	}{
+		"first collection": {0, math.MaxInt64, 8192 * mib, 0},
+		"idle":             {0, 2 * time.Minute, 8192 * mib, 0},
+		"light load":       {0, time.Second, 8192 * mib, 0},
+		"burst":            {0, 0, 8192 * mib, 24 * mib},
+		"steady load":      {40 * mib, time.Second, 8192 * mib, 40 * mib},
+		"falling load":     {40 * mib, 2 * time.Second, 8192 * mib, 20 * mib},
+		"idle again":       {64 * mib, 2 * time.Minute, 8192 * mib, 0},
+		"full load":        {64 * mib, time.Millisecond, math.MaxInt64, 64 * mib},
+		"limit of 2 GiB":   {32 * mib, time.Millisecond, 2048 * mib, 32 * mib},
+		"limit of 768 MiB": {0, time.Millisecond, 768 * mib, 0},
+	} {
+		if got := busyHeadroom(row.last, row.interval, row.limit); got != row.want {
+			t.Errorf("%s: got %d, want %d", name, got, row.want)
 		}
 	}
 }
