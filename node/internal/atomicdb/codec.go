@@ -89,9 +89,15 @@ func decodeHead(r replication.Record, known *head) (*head, error) {
 		return known, nil
 	}
 	h.entries = make(map[string]*entry)
+	contentType := ""
 	for range d.Count() {
 		key := string(d.Bytes())
-		h.entries[key] = new(readEntry(d, h))
+		e, encodedType := readEntry(d, h)
+		if string(encodedType) != contentType { // most entries have the same one
+			contentType = string(encodedType)
+		}
+		e.contentType = contentType
+		h.entries[key] = &e
 	}
 	for range d.Count() {
 		h.holds = append(h.holds, readHold(d))
@@ -117,7 +123,8 @@ func (h *head) readHeader(d *fields.Reader) []byte {
 	return text
 }
 
-func readEntry(d *fields.Reader, h *head) (e entry) {
+// readEntry returns the content type separately, because most callers need no copy of it.
+func readEntry(d *fields.Reader, h *head) (e entry, contentType []byte) {
 	e.stamp = h.stamp - int64(d.Number())
 	e.sequence = h.sequence - d.Number()
 	e.writer = h.writer ^ d.Number()
@@ -125,16 +132,16 @@ func readEntry(d *fields.Reader, h *head) (e entry) {
 	e.isDeleted = flags&flagDeleted != 0
 	e.cause = version.Cause(flags % flagDeleted)
 	e.ends = int64(d.Number())
-	e.contentType = string(d.Bytes())
+	contentType = d.Bytes()
 	if flags&flagOmitted == 0 {
 		e.value = d.Bytes()
-		return e
+		return e, contentType
 	}
 	e.omitted = omission{since: e.stamp - int64(d.Number()), size: int64(d.Number())}
 	if e.omitted.since == 0 {
 		d.Fail()
 	}
-	return e
+	return e, contentType
 }
 
 // EncodedValue is the value of an entry within an encoded head.
@@ -163,7 +170,7 @@ func ValuesIn(encoded []byte) iter.Seq[EncodedValue] {
 		}
 		for range d.Count() {
 			key := d.Bytes()
-			e := readEntry(d, &h)
+			e, _ := readEntry(d, &h)
 			end := len(encoded) - len(d.Rest())
 			value := EncodedValue{key, e.stamp, end - len(e.value), end, e.sequence != h.sequence}
 			if len(e.value) > 0 && !yield(value) {
