@@ -42,6 +42,8 @@ type directReads struct {
 	served    atomic.Uint64        // likewise
 	// failures counts consecutive failures, and skipped the reads that have used the lane since the last one.
 	failures, skipped atomic.Int64
+	// hasNoWindow is set by each round, because asking for the window takes a lock for each peer.
+	hasNoWindow atomic.Bool
 
 	mu      sync.Mutex // guards the last result of decode
 	version version.Version
@@ -51,7 +53,7 @@ type directReads struct {
 // try reports whether it has set the outcomes of transactions.
 func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool {
 	needsLane := func(t *Transaction) bool { return !t.ReadOnly || t.isInternal || t.settles }
-	if slices.ContainsFunc(transactions, needsLane) {
+	if s.hasNoWindow.Load() || slices.ContainsFunc(transactions, needsLane) {
 		return false
 	}
 	count := int64(len(transactions))

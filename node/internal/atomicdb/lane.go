@@ -181,6 +181,7 @@ func (l *lane) run() {
 	for l.awaitWork() {
 		began := time.Now()
 		l.competition.beginRound()
+		l.direct.hasNoWindow.Store(l.cfg.Coordinator.Window() == 1)
 		clients := 0
 		if l.isExclusiveDue() {
 			l.runExclusive(l.takeExclusive())
