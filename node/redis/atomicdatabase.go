@@ -43,6 +43,8 @@ func (d *atomicDatabase) Start(c *call) {
 		if c.Script != nil {
 			d.Publish(c)
 		}
+		c.isReusable = true
+		d.session.pipeline.Trace = nil // it points into the call
 	}
 }
 

@@ -29,6 +29,9 @@ type database interface {
 // chooseDatabase sets s.database to the kind of the selected database. It precedes every command that accesses
 // keys, because an operator can create or drop a database at any time.
 func (s *session) chooseDatabase(isWrite bool) error {
+	if s.atomic.executor.IsPendingIn(s.client.Database) { // a transaction fails if its database has been dropped
+		return nil
+	}
 	isAtomic, err := s.enter(s.client.Database, isWrite)
 	var next database = &s.ordinary
 	if isAtomic {

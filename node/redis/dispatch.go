@@ -30,6 +30,8 @@ type call struct {
 	view     *view
 	database int
 	isQueued bool // the reply is QUEUED
+
+	isReusable bool // nothing uses the call once its reply has been delivered
 }
 
 // result returns the reply. All steps of the call must have run.
@@ -227,7 +229,8 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 
 // startCall is start for a command that the client has not necessarily sent itself.
 func (s *session) startCall(cmd *command.Command, args [][]byte) *call {
-	c := new(s.newCall(cmd, args))
+	c := s.unusedCalls.Get()
+	*c = s.newCall(cmd, args)
 	s.pipeline.Trace = &c.Trace
 	isWrite := cmd.Flags&command.ReadOnly == 0 || cmd.AtomicOnly != 0
 	if cmd.Has(command.VisitsAllKeys) && s.client.Database == 0 {
@@ -310,7 +313,11 @@ func (s *session) deliverUpTo(position int, isRetrySafe bool) {
 			reply = errreply.NotRetryable(reply, "this command had no effect, but others in its pipeline may have")
 		}
 		s.deliver(c, reply)
+		if c.isReusable {
+			s.unusedCalls.Put(c)
+		}
 	}
+	s.unusedCalls.Rest()
 	s.flushTally()
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
+	"github.com/protocol7/snakes/node/redis/internal/recycle"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/script"
@@ -91,6 +92,7 @@ type session struct {
 	batchStart  uint64  // writeCount at the start of the batch
 	delivered   int     // the number of calls whose replies sendEarly has sent
 	isWritable  bool    // Config.Writable has succeeded in this batch
+	unusedCalls recycle.List[call]
 
 	// draining is cancelled when the connection must end. Any goroutine may call cancel.
 	draining context.Context

@@ -17,7 +17,7 @@ func (t *Transaction) isBackedUp() bool { return t.Sender != nil && t.Sender.IsB
 
 // Execute runs transactions in order, and sets their outcomes. If the cluster fails one of them, the later
 // ones fail without running. Cancelling ctx does not interrupt a round, because the lane may be using the caller's
-// memory.
+// memory. Once Execute has returned, the engine can still read a transaction that has failed, but no other one.
 //
 // ctx carries the deadline of the client's request. Each round that finishes a transaction renews it, whereas
 // waiting does so only while the client is connected (A12).

@@ -204,7 +204,16 @@ func (r *Reader) readCount() (complete bool, err error) {
 
 // readNumber reads a header: a type byte followed by a number.
 func (r *Reader) readNumber(problem string, limit int64) (number int, complete bool, err error) {
-	line, _, complete := bytes.Cut(r.buffer[r.at:min(len(r.buffer), r.at+maxHeader)], []byte("\r\n"))
+	rest := r.buffer[r.at:]
+	end := 1
+	for ; end < min(len(rest), 8) && rest[end]-'0' <= 9; end++ { // the usual form, which cannot overflow
+		number = 10*number + int(rest[end]-'0')
+	}
+	if end > 1 && end+1 < len(rest) && rest[end] == '\r' && rest[end+1] == '\n' && int64(number) <= limit {
+		r.at += end + 2
+		return number, true, nil
+	}
+	line, _, complete := bytes.Cut(rest[:min(len(rest), maxHeader)], []byte("\r\n"))
 	if !complete && len(line) < maxHeader {
 		return 0, false, nil
 	}

@@ -64,6 +64,7 @@ type blockingTransaction struct {
 
 func (e *Executor) newBlockingTransaction(b *Blocking) *blockingTransaction {
 	t := &blockingTransaction{transaction: e.newTransaction(b.Names, &b.Reply, b.Call), blocking: b}
+	e.unused.Rest()
 	t.Keys = nil // a waiter that left the lane would lose its place
 	k := kindBlocking
 	if b.hasBlocked && b.Plan.Wait.Retry != nil {

@@ -14,12 +14,16 @@ import (
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
+	"github.com/protocol7/snakes/node/redis/internal/recycle"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
 // expectedRangeBytes is the assumed size of the reply to a read of many members. The record of a large
 // collection does not show it.
 const expectedRangeBytes = 16 << 10
+
+// maxKeptPending limits the capacity of Executor.pending that an idle connection keeps.
+const maxKeptPending = 128
 
 // Config is what the connections with one grant share. All fields are required.
 type Config struct {
@@ -54,6 +58,7 @@ type Executor struct {
 
 	pending []*transaction // all in one database
 	runner  runner         // is reused by each run
+	unused  recycle.List[transaction]
 }
 
 func isRead(c *pipeline.Call) bool {
@@ -91,9 +96,15 @@ type transaction struct {
 
 // newTransaction returns a transaction without a body.
 func (e *Executor) newTransaction(names *keyspace.Database, reply *resp.Reply, calls ...*pipeline.Call) *transaction {
-	t := &transaction{executor: e, names: names, reply: reply}
+	t := e.unused.Get()
+	t.executor = e
+	t.names = names
+	t.reply = reply
 	t.calls = append(t.oneCall[:0], calls...)
-	t.Transaction = atomicdb.Transaction{Run: t.run, ReadOnly: true, Keys: t, Policy: e.Policy}
+	t.Run = t.run
+	t.ReadOnly = true
+	t.Keys = t
+	t.Policy = e.Policy
 	for _, c := range calls {
 		t.ReadOnly = t.ReadOnly && isRead(c)
 		for _, arg := range c.Args {
@@ -190,6 +201,11 @@ func (e *Executor) add(t *transaction) {
 	}
 }
 
+// IsPendingIn reports whether transactions are pending in the database with the given number.
+func (e *Executor) IsPendingIn(number int) bool {
+	return len(e.pending) > 0 && e.pending[0].names.Number == number
+}
+
 // Then calls f once the pending transactions have their outcomes, or immediately if there are none.
 // Later transactions may share their commit, but the pipeline accounts for those only after f.
 func (e *Executor) Then(f func()) {
@@ -226,9 +242,9 @@ func (t *transaction) estimateReply(c *pipeline.Call) int64 {
 
 // Run runs the pending transactions. They are one stage, unless their replies have to be sent in between.
 func (e *Executor) Run() {
-	rest := e.pending
+	all := e.pending
 	e.pending = nil
-	for len(rest) > 0 {
+	for rest := all; len(rest) > 0; {
 		e.SendEarly(rest[0].position)
 		started := time.Now()
 		if err := e.admitAndExecute(rest, started); err != nil {
@@ -245,8 +261,25 @@ func (e *Executor) Run() {
 			t.Err = nil
 		}
 		e.finish(time.Since(started), rest[:done]...)
+		e.release(rest[:done])
 		clear(rest[:done]) // frees their replies once those are sent
 		rest = rest[done:]
+	}
+	e.unused.Rest()
+	if e.pending == nil && cap(all) <= maxKeptPending {
+		e.pending = all[:0]
+	}
+}
+
+// release makes the commands of a finished stage available for reuse, unless the engine may still read them.
+func (e *Executor) release(stage []*transaction) {
+	if slices.ContainsFunc(stage, func(t *transaction) bool { return t.Err != nil }) {
+		return
+	}
+	for _, t := range stage {
+		if t.kind == kindCommand {
+			e.unused.Put(t)
+		}
 	}
 }
 
