@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -133,6 +134,27 @@ func TestMalformedInputIsAProtocolError(t *testing.T) {
 		wrong, isMalformed := errors.AsType[*ProtocolError](err)
 		if len(got) != 1 || want == "" && err != io.EOF || want != "" && (!isMalformed || !strings.HasPrefix(wrong.Problem, want)) {
 			t.Errorf("%.40q: got %q, %v; want a ping and %q", sent, got, err, want)
+		}
+	}
+}
+
+// The reader has a separate path for short numbers.
+func TestNumbersInHeadersAreParsedLikeStrconv(t *testing.T) {
+	const characters, limit = "0019999-+/: \r", 9_000_000
+	random := rand.New(rand.NewPCG(1, 0))
+	for range 100_000 {
+		text := make([]byte, random.IntN(10))
+		for i := range text {
+			text[i] = characters[random.IntN(len(characters))]
+		}
+		r := Reader{buffer: fmt.Appendf(nil, "$%s\r\nrest", text)}
+		got, isComplete, err := r.readNumber("invalid", limit)
+		want, wantErr := strconv.Atoi(string(text))
+		if isValid := wantErr == nil && want <= limit; isComplete != isValid || (err == nil) != isValid {
+			t.Fatalf("%q: got %t and %v", text, isComplete, err)
+		}
+		if rest := string(r.buffer[r.at:]); isComplete && (got != want || rest != "rest") {
+			t.Fatalf("%q: got %d, followed by %q", text, got, rest)
 		}
 	}
 }
