@@ -89,6 +89,9 @@ func (b *bench) runApps(
 	ctx context.Context, binary string, running []*system, workloads []appWorkload, stored map[any]bool,
 ) (outcomes []appOutcome, err error) {
 	for _, w := range workloads {
+		if b.atomic {
+			w.goal = cmp.Or(w.atomicGoal, w.goal)
+		}
 		o := appOutcome{w, make(map[string]*appSample)}
 		able := slices.DeleteFunc(slices.Clone(running), func(s *system) bool { return s.isTooOldFor(ctx, w) })
 		for _, s := range able {
@@ -226,9 +229,10 @@ func driveApp(ctx context.Context, clients []*appClient, w appWorkload, d time.D
 }
 
 const appText = `
-The same client sends the same commands to the first node of each cluster. Each round trip with a write to Valkey ends
-with "WAIT 2 0". A pipeline, an MGET and a SCAN count once per key. "× valkey" is the ratio of the median throughputs,
-"p99" is the latency of a whole pipeline or scan, and "CPU" is the servers' CPU time per operation.`
+The same client sends the same commands to the first node of each cluster, unless a workload names 3 nodes. Each round
+trip with a write to Valkey ends with "WAIT 2 0". A pipeline, an MGET and a SCAN count once per key. "× valkey" is the
+ratio of the median throughputs, "p99" is the latency of a whole pipeline or scan, and "CPU" is the servers' CPU time
+per operation.`
 
 // appTable returns the results of the application workloads.
 func (r *report) appTable() *table {
