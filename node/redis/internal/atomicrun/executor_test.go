@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -28,5 +29,22 @@ func TestThenSeesOnlyTheFailuresOfEarlierTransactions(t *testing.T) {
 	e.finish(0, e.pending...)
 	if want := []uint64{0, 0, 0, 1, 1}; !slices.Equal(got, want) {
 		t.Errorf("got %v uncertain writes, want %v", got, want)
+	}
+}
+
+func TestOnlyTheCommandsOfASuccessfulStageAreReleased(t *testing.T) {
+	for name, c := range map[string]struct {
+		other      transaction
+		isReleased bool
+	}{
+		"beside a WATCH":   {transaction{kind: kindWatch}, true},
+		"beside a block":   {transaction{kind: kindBlock}, true},
+		"beside a failure": {transaction{kind: kindCommand, Transaction: atomicdb.Transaction{Err: errBadForward}}, false},
+	} {
+		command := &transaction{kind: kindCommand}
+		new(Executor).release([]*transaction{command, &c.other})
+		if isReleased := command.kind == 0; isReleased != c.isReleased || c.other.kind == 0 {
+			t.Errorf("%s: the command was released: %t, and the other one: %t", name, isReleased, c.other.kind == 0)
+		}
 	}
 }
