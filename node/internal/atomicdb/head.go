@@ -85,7 +85,7 @@ type head struct {
 	holds   holds
 }
 
-// entry is a write in a head. It is immutable.
+// entry is a write in a head. It is immutable, except that the lane sets isStored.
 type entry struct {
 	stamp    int64
 	sequence uint64 // of the head that added it
@@ -99,9 +99,10 @@ type entry struct {
 	omitted     omission
 
 	// These fields are not stored. isHot is set if the entry has replaced another one, and growth is the
-	// disk space that its write-back adds.
-	isHot  bool
-	growth int64
+	// disk space that its write-back adds. isStored is set once a majority is known to have that write-back.
+	isHot    bool
+	growth   int64
+	isStored bool
 }
 
 // size returns the approximate size of e with its value.

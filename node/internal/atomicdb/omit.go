@@ -40,7 +40,7 @@ func (tx *Tx) findRecorded(it *item) recordedValue {
 	if len(it.Bytes) == 0 || tx.transaction.isInternal || !r.cfg.MayOmit(r.number, len(it.Bytes)) {
 		return recordedValue{}
 	}
-	if e := r.base.entries[it.key]; e != nil && !r.writeBacks.isStored(it.key, e) {
+	if e := r.base.entries[it.key]; e != nil && !e.isStored {
 		return recordedValue{it.Bytes, e.omitted.since}
 	}
 	return recordedValue{it.Bytes, it.stamp}

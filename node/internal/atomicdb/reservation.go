@@ -125,8 +125,8 @@ func (l *lane) reserve(ctx context.Context) error {
 // fails, the next round of any node continues.
 func (l *lane) endOwnReservation() {
 	nothing := func(*Tx) error { return nil }
-	for stored := -1; len(l.writeBacks.stored) > stored && !isClosed(l.closing); {
-		stored = len(l.writeBacks.stored)
+	for stored := -1; l.writeBacks.stored > stored && !isClosed(l.closing); {
+		stored = l.writeBacks.stored
 		if l.runInternal(context.Background(), &Transaction{ReadOnly: true, settles: true, Run: nothing}) == nil {
 			break
 		}

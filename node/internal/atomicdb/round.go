@@ -124,6 +124,7 @@ var errRolledBack = errors.New("a transaction was rolled back")
 func (a *attempt) newRound(base *head) *round {
 	l := a.lane
 	l.cache.begin(base)
+	l.writeBacks.markStored(base)
 	l.coverage.beginRound(base)
 	maxWrite := l.limits.writeLimit()
 	exclusiveSlot := l.limits.exclusiveRuns.slot
@@ -200,7 +201,7 @@ func (r *round) runPass() error {
 	r.pass = pass{next: r.base.successor(randomID(), r.cfg.Replica.Origin())}
 	r.pass.next.stamp = firstStamp(r.base, r.cfg.Replica)
 	for key, e := range r.base.entries {
-		if !r.writeBacks.isStored(key, e) {
+		if !e.isStored {
 			r.pass.headBytes += e.size(key)
 			r.pass.growth += e.growth
 		}
@@ -364,7 +365,7 @@ func (r *round) buildHead() {
 	r.updateOwnership()
 	next.entries = make(map[string]*entry, len(r.base.entries)+len(r.pass.dirty))
 	for key, e := range r.base.entries {
-		if !r.writeBacks.isStored(key, e) || len(next.Pins) > 0 {
+		if !e.isStored || len(next.Pins) > 0 {
 			next.entries[key] = e
 		}
 	}

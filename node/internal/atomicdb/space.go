@@ -123,7 +123,7 @@ func (tx *Tx) unstoredGrowth() int64 {
 	}
 	s := scopeGrowth{prefix: prefix}
 	for key, e := range r.base.entries {
-		if !r.writeBacks.isStored(key, e) {
+		if !e.isStored {
 			s.count(key, e.growth)
 		}
 	}

@@ -3,7 +3,6 @@ package atomicdb
 import (
 	"context"
 	"iter"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -55,8 +54,8 @@ type writeBacks struct {
 	// it was current.
 	head        *head
 	confirmedAt context.Context
-	// stored maps the keys of entries to the stamps that a majority has.
-	stored  map[string]int64
+	// stored counts the entries of head that a majority has.
+	stored  int
 	blocked blockers
 	// due is when all entries are written back, or zero. isNewHead is set until the size of head has been
 	// checked.
@@ -94,12 +93,29 @@ func newWriteBacks(
 		wake:        wake,
 		head:        new(head),
 		confirmedAt: context.Background(),
-		stored:      make(map[string]int64),
 		blocked:     make(blockers),
 	}
 }
 
-func (w *writeBacks) isStored(key string, e *entry) bool { return w.stored[key] == e.stamp }
+// markStored copies isStored to the entries of a head that has been decoded. The heads that the lane builds share their
+// entries instead.
+func (w *writeBacks) markStored(h *head) {
+	if h == w.head {
+		return
+	}
+	for key, e := range h.entries {
+		known := w.head.entries[key]
+		e.isStored = known != nil && known.isStored && known.stamp == e.stamp
+	}
+}
+
+// markRecord is called with a write-back that a majority has.
+func (w *writeBacks) markRecord(r *record) {
+	if e := w.head.entries[r.Key]; e != nil && e.stamp == r.Version.Wall && !e.isStored {
+		e.isStored = true
+		w.stored++
+	}
+}
 
 // blockedIn yields the entries of h that need a higher stamp, with the timestamp to exceed.
 func (w *writeBacks) blockedIn(h *head) iter.Seq2[string, version.Timestamp] {
@@ -117,11 +133,14 @@ func (w *writeBacks) noteHead(h *head, confirmedAt context.Context) {
 	w.followsRival = h.sequence > w.head.sequence+1
 	w.head = h
 	w.confirmedAt = confirmedAt
-	maps.DeleteFunc(w.stored, func(key string, stamp int64) bool {
-		return h.entries[key] == nil || h.entries[key].stamp != stamp
-	})
+	w.stored = 0
+	for _, e := range h.entries {
+		if e.isStored {
+			w.stored++
+		}
+	}
 	clear(w.blocked) // the round has given those entries a higher stamp
-	w.isNewHead = len(h.entries) > len(w.stored)
+	w.isNewHead = len(h.entries) > w.stored
 	switch {
 	case !w.isNewHead:
 	case w.due.IsZero():
@@ -140,8 +159,9 @@ func (w *writeBacks) riders(base, next *head) (records []record) {
 		return nil
 	}
 	bytes := int64(0)
+	records = make([]record, 0, min(len(base.entries)-w.stored, largeWriteBack/entryOverhead))
 	for key, e := range base.entries {
-		isRider := (next.entries[key] == e || w.awaitsRide) && !w.isStored(key, e) && !e.lacksValue()
+		isRider := !e.isStored && (w.awaitsRide || next.entries[key] == e) && !e.lacksValue()
 		if isRider && bytes+e.storedSize(key) <= largeWriteBack {
 			records = append(records, e.record(key))
 			bytes += e.storedSize(key)
@@ -156,10 +176,10 @@ func (w *writeBacks) noteStored(records []record) {
 		return
 	}
 	for i := range records {
-		w.stored[records[i].Key] = records[i].Version.Wall
+		w.markRecord(&records[i])
 	}
 	w.noteResult(nil)
-	if len(w.stored) == len(w.head.entries) {
+	if w.stored == len(w.head.entries) {
 		w.due = time.Time{}
 	}
 }
@@ -194,7 +214,7 @@ func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
 	var keys []string
 	bytes := int64(0)
 	for key, e := range w.head.entries {
-		if selects(e) && !w.isStored(key, e) {
+		if selects(e) && !e.isStored {
 			keys = append(keys, key)
 			bytes += e.storedSize(key)
 		}
@@ -240,7 +260,7 @@ func (w *writeBacks) await() error {
 		} else if f.unreadable[key] != nil {
 			err = f.unreadable[key]
 		} else {
-			w.stored[key] = f.records[i].Version.Wall
+			w.markRecord(&f.records[i])
 		}
 	}
 	w.noteResult(err)
