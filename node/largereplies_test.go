@@ -87,3 +87,44 @@ func TestAPipelineWaitsForItsReaderAndEndsWithItsToken(t *testing.T) {
 		t.Errorf("got %d runs of %d and %d replies, want only the runs before the socket was full", runs, count, replies)
 	}
 }
+
+// A reply that waited for memory would keep its value, so the newer value shows that the command has waited instead.
+func TestALargeReplyAfterSmallOnesIsNotKeptWithoutMemory(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{})
+	n.createAtomic(t, atomicdb.Settings{})
+	reader, writer := n.dialAtomic(t), n.dialAtomic(t)
+	older, newer := strings.Repeat("o", 500_000), strings.Repeat("n", 500_000)
+	memory := n.limits.Responses
+	awaitTrue(t, "the value from after the wait", func() bool { // on a busy machine, the wait may time out
+		writer.do("set", "large", older)
+		reader.want("get missing", "nil")
+		n.awaitFreeRequestMemory(t)
+		cluster.Must(t, memory.Acquire(t.Context(), memory.Size()))
+		before := n.databases.Engine.Stats()[9].Transactions
+		reader.send("get large")
+		awaitTrue(t, "the first run", func() bool { return n.databases.Engine.Stats()[9].Transactions > before })
+		writer.do("set", "large", newer)
+		memory.Release(memory.Size())
+		return reader.next() == newer
+	})
+}
+
+func TestAPipelineWithAWriteIsNotRepeatedForLackOfMemory(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{})
+	n.createAtomic(t, atomicdb.Settings{})
+	c := n.dialAtomic(t)
+	c.do("set", "large", strings.Repeat("v", 500_000))
+	c.want("get missing", "nil")
+	n.awaitFreeRequestMemory(t)
+	memory := n.limits.Responses
+	cluster.Must(t, memory.Acquire(t.Context(), memory.Size()))
+	c.send("get large", "incr runs")
+	c.wantNext("-...")
+	increment := c.next()
+	memory.Release(memory.Size())
+	if runs := c.do("get", "runs"); strings.HasPrefix(increment, "-") != (runs == "nil") {
+		t.Errorf("INCR replied %s, and the counter is %s", increment, runs)
+	}
+}

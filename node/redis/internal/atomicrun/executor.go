@@ -18,10 +18,6 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// expectedRangeBytes is the assumed size of the reply to a read of many members. The record of a large
-// collection does not show it.
-const expectedRangeBytes = 16 << 10
-
 // maxKeptPending limits the capacity of Executor.pending that an idle connection keeps.
 const maxKeptPending = 128
 
@@ -59,6 +55,8 @@ type Executor struct {
 	pending []*transaction // all in one database
 	runner  runner         // is reused by each run
 	unused  recycle.List[transaction]
+	// expectsSmallReplies is set if the last replies were small, and all pending transactions are reads.
+	expectsSmallReplies bool
 }
 
 func isRead(c *pipeline.Call) bool {
@@ -194,11 +192,12 @@ func (e *Executor) add(t *transaction) {
 	if n := len(e.pending); n > 0 {
 		e.pending[n-1].next = t
 	}
+	if e.expectsSmallReplies && !t.ReadOnly { // the stage cannot be repeated
+		e.expectAnySize(e.pending)
+	}
 	t.position = e.Position()
 	e.pending = append(e.pending, t)
-	for _, c := range t.calls {
-		e.Pipeline.Replies.Expected += t.estimateReply(c)
-	}
+	e.expect(t)
 }
 
 // IsPendingIn reports whether transactions are pending in the database with the given number.
@@ -217,29 +216,6 @@ func (e *Executor) Then(f func()) {
 	last.followers = append(last.followers, f)
 }
 
-// estimateReply returns the expected size of the reply to a command.
-func (t *transaction) estimateReply(c *pipeline.Call) int64 {
-	cmd := c.Command
-	first := cmd.KeyArgs.First
-	switch {
-	case first == 0 || first >= len(c.Args) || !isRead(c) || cmd.Has(command.ShortReply):
-		return 0
-	case cmd.Has(command.Decodes) && cmd.Flags&command.Fast == 0:
-		return expectedRangeBytes
-	case cmd.Has(command.Decodes):
-		return 0
-	}
-	key, err := t.names.Key(c.Args[first])
-	if err != nil { // the command reports it
-		return 0
-	}
-	if t.kind == kindCommand && cmd.Apply != nil {
-		t.key = key
-	}
-	local, _ := t.executor.Store.Lookup(key) // zero without a readable record
-	return local.Size
-}
-
 // Run runs the pending transactions. They are one stage, unless their replies have to be sent in between.
 func (e *Executor) Run() {
 	all := e.pending
@@ -256,18 +232,29 @@ func (e *Executor) Run() {
 		if done < 0 {
 			done = len(rest)
 		}
-		for _, t := range rest[done:] {
-			t.discardRun()
-			t.Err = nil
+		if e.expectsSmallReplies && !e.Pipeline.Replies.TryCover() {
+			discardRuns(rest)
+			e.expectAnySize(rest)
+			continue
 		}
+		discardRuns(rest[done:])
 		e.finish(time.Since(started), rest[:done]...)
 		e.release(rest[:done])
 		clear(rest[:done]) // frees their replies once those are sent
 		rest = rest[done:]
+		e.expectsSmallReplies = len(rest)+len(e.pending) == 0 && e.Pipeline.Replies.AreSmall()
 	}
 	e.unused.Rest()
 	if e.pending == nil && cap(all) <= maxKeptPending {
 		e.pending = all[:0]
+	}
+}
+
+// discardRuns prepares transactions that have had no effect for another run.
+func discardRuns(stage []*transaction) {
+	for _, t := range stage {
+		t.discardRun()
+		t.Err = nil
 	}
 }
 

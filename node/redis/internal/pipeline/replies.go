@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 
@@ -87,6 +88,20 @@ func (b *Replies) Cover() error {
 	}
 	b.memory.ShrinkTo(0) // the limit admits more than its size only to a connection that holds nothing
 	return b.memory.Grow(used)
+}
+
+// AreSmall reports whether the replies need no reservation.
+func (b *Replies) AreSmall() bool { return b.used.Load() <= backpressure.SmallBody }
+
+// TryCover reports whether the replies have their memory. It reserves that only if it need not wait.
+func (b *Replies) TryCover() bool {
+	missing := b.used.Load() - b.memory.Held()
+	if b.AreSmall() || missing <= 0 {
+		return true
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return b.memory.GrowOptionally(ctx, missing) == nil
 }
 
 // Reserve ensures that there is memory for the unsent replies and for expected more bytes.
