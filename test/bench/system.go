@@ -40,7 +40,9 @@ type system struct {
 	ready func(ctx context.Context, servers []string) error
 	// onePrimary means that only the first server accepts writes.
 	onePrimary bool
-	processes  []*process // one for each server; nil if it is not running
+	// defersFiles means that the servers report records that have no file yet.
+	defersFiles bool
+	processes   []*process // one for each server; nil if it is not running
 }
 
 // start starts all servers and waits until they are ready.
@@ -133,11 +135,19 @@ func (s *system) largestMemory() (uint64, error) {
 
 // awaitQuietDisk waits until the servers have written nothing for 300 ms, but at most 20
 // seconds. Deferred writes then count for the load that caused them, and not for the next one.
+//
+// A node can pause for longer before it writes its files, which would then slow the next system down. The servers
+// must therefore be quiet for 1.5 seconds while a node has records without a file.
 func (s *system) awaitQuietDisk(ctx context.Context) error {
+	isQuiet := func(since time.Time) bool {
+		quiet := time.Since(since)
+		return quiet > 1500*time.Millisecond ||
+			quiet > 300*time.Millisecond && (!s.defersFiles || checkNoBacklog(ctx, s) == nil)
+	}
 	begun := time.Now()
 	last, err := s.readUsage()
 	quiet := time.Now()
-	for err == nil && time.Since(quiet) < 300*time.Millisecond && time.Since(begun) < 20*time.Second {
+	for err == nil && !isQuiet(quiet) && time.Since(begun) < 20*time.Second {
 		if err = sleepFor(ctx, 50*time.Millisecond); err != nil {
 			break
 		}
@@ -158,7 +168,7 @@ func newSnakes(name, binary, dir string, args map[int][]string) (*system, error)
 	if err != nil {
 		return nil, err
 	}
-	s := &system{name: name, servers: loopbackURLs(ports), format: load.Snakes, ready: checkSnakes}
+	s := &system{name: name, servers: loopbackURLs(ports), format: load.Snakes, ready: checkSnakes, defersFiles: true}
 	s.launch = func(i int) (*process, error) {
 		data := filepath.Join(dir, fmt.Sprintf("%s%d", name, i))
 		line := []string{
