@@ -42,7 +42,7 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 func TestLinksInPlainTextResolve(t *testing.T) {
 	t.Parallel()
 	for file, text := range sourceFiles(t) {
-		if filepath.Base(file) == "links_test.go" {
+		if filepath.Base(file) == "manual_links_test.go" {
 			continue // its examples are broken on purpose
 		}
 		for _, mention := range brokenMentions(file, text) {
