@@ -12,4 +12,8 @@
 // As in Redis, a command that fails leaves the earlier writes of its transaction in place. A command that
 // exceeds a limit aborts the whole transaction instead. Package atomicdb may then repeat it in an exclusive run. A
 // connection that waits for such a run gives up its admission, so that other databases are not delayed.
+//
+// After a stage without a failure, the executor reuses the transactions of its single commands (package recycle), so
+// nothing may keep a reference to them. A stage of reads runs again if its replies are unexpectedly large and there
+// is no memory for them (estimate.go).
 package atomicrun
