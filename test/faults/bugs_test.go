@@ -210,7 +210,9 @@ var bugs = []bug{
 			new:  "updates = c.updates.snapshot(t)\nreturn applyAll(updates, ",
 		},
 		causes: []history.Anomaly{history.NotLinearizable},
-		fault:  "inbound packets delayed", within: 120, plain: "m",
+		// The fault already selects the mixed setting. Naming it here would make 'snakes check' use Redis
+		// too, and send only a third as many of the overlapping HTTP increments that expose this bug.
+		fault: "inbound packets delayed", within: 120,
 	},
 	{
 		name: "superseded write is resent",
