@@ -1,7 +1,11 @@
 package simulation
 
 import (
+	"sync/atomic"
+	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/replication"
 )
@@ -63,4 +67,24 @@ func (w *world) destroy(m *machine, isSilent bool) {
 	if isSilent {
 		w.net.Isolate(m.address)
 	}
+}
+
+func TestAMachineThatIsLostWhileItStartsStaysDown(t *testing.T) {
+	script(t, func(w *world) {
+		var victim atomic.Pointer[machine]
+		// A starting process derives its logger before it is registered with its machine.
+		w.logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Off, SubloggerHook: func(l hclog.Logger) hclog.Logger {
+			if m := victim.Swap(nil); m != nil {
+				w.destroy(m, false)
+			}
+			return l
+		}})
+		m := w.form(3, 0, 0)[1]
+		victim.Store(m)
+		w.crash(m, time.Second)
+		w.sleep(2 * time.Second)
+		if !m.isGone.Load() || m.process.Load() != nil {
+			w.fail("%s is still running", m.name)
+		}
+	})
 }

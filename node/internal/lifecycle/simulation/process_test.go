@@ -101,6 +101,9 @@ func (w *world) start(m *machine) {
 		Bridge: p.Bridge, IsMerged: func() bool { return true }, SetLeaving: p.setLeaving, Logger: logger,
 	})
 	m.process.Store(p)
+	if m.isGone.Load() { // destroy has run since the check above, and may have found no process
+		m.crash()
+	}
 	w.running.Go(func() {
 		p.Replication.Run(p.life)
 		p.Replication.Close()
@@ -130,7 +133,7 @@ func (p *process) supervise(store volume) {
 			hasLeft := errors.Is(err, membership.ErrRemoved) && p.isLeaving.Load()
 			if hasLeft {
 				p.w.note("%s has left", p.machine.name)
-				p.machine.isGone.Store(!p.machine.rejoins)
+				p.machine.isGone.CompareAndSwap(false, !p.machine.rejoins) // a lost machine stays lost
 			}
 			p.Stop()
 			if p.life.Err() == nil {
