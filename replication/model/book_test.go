@@ -20,6 +20,8 @@ type book struct {
 	// which each, or a newer record of its key, was durable.
 	records map[version.Dot]replication.Record
 	holders map[version.Dot]map[*disk]bool
+	// acceptors are the disks that have promised a ballot with each dot.
+	acceptors map[version.Dot][]*disk
 	// dropped is the highest version of a tombstone of each key that was collected somewhere.
 	dropped   map[string]version.Version
 	collected int // the number of tombstones dropped on all nodes
@@ -61,6 +63,7 @@ func newBook() book {
 		records: make(map[version.Dot]replication.Record), holders: make(map[version.Dot]map[*disk]bool),
 		dropped: make(map[string]version.Version), rosters: make(map[string]roster.Roster), forgotten: make(map[string]bool),
 		vacated: make(map[string]bool), removedReplicas: make(map[string]bool),
+		acceptors: make(map[version.Dot][]*disk),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"testing"
 	"time"
 
 	"github.com/protocol7/snakes/replication"
@@ -106,6 +107,9 @@ func (w *world) unconditional() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range w.attempts {
+		if w.hasUndetectedRollback(a) {
+			continue
+		}
 		to := a.to
 		for _, p := range w.promises { // find the first version at which its value was seen
 			if p.key == a.key && w.state(p.version) == a.value && (to.IsZero() || p.version.Compare(to) < 0) {
@@ -118,6 +122,66 @@ func (w *world) unconditional() {
 				w.broken = append(w.broken, fmt.Sprintf("condition: %s wrote %v after %v, and %s was told of %v, then on %s",
 					a.what, to, a.from, p.what, p.version, places(p.holders)))
 			}
+		}
+	}
+}
+
+// recordAcceptor records that d has promised a ballot.
+func (w *world) recordAcceptor(d *disk, ballot version.Version) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.acceptors[ballot.Dot] = append(w.acceptors[ballot.Dot], d)
+}
+
+// hasUndetectedRollback reports whether a node promised a ballot of a, and later became synced on an
+// old copy of its disk. That node counts toward quorums without its promise. The caller holds w.mu.
+func (w *world) hasUndetectedRollback(a attempt) bool {
+	for dot, r := range w.records {
+		if string(r.Value) != a.value {
+			continue
+		}
+		for _, acceptor := range w.acceptors[dot] {
+			for d := acceptor.next; d != nil && d.copied; d = d.next {
+				if d.wasSynced {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+func TestOnlyAnUndetectedRollbackExcusesABrokenCondition(t *testing.T) {
+	undetected := &disk{copied: true, wasSynced: true}
+	empty := &disk{wasSynced: true}
+	at := func(n uint64) version.Version {
+		return version.Version{Timestamp: version.Timestamp{Wall: int64(n)}, Dot: version.Dot{Origin: 1, Counter: n}}
+	}
+	read := at(1)
+	written := at(2)
+	for name, c := range map[string]struct {
+		ballot     version.Version
+		nextDisk   *disk
+		violations int
+	}{
+		"intact disk":                {written, nil, 1},
+		"wiped disk":                 {written, empty, 1},
+		"detected rollback":          {written, &disk{copied: true, next: empty}, 1},
+		"undetected rollback":        {written, undetected, 0},
+		"undetected second rollback": {written, &disk{copied: true, next: undetected}, 0},
+		"acceptor of another write":  {read, undetected, 1},
+	} {
+		w := &world{book: newBook()}
+		w.given([]replication.Record{
+			{Key: "k", Version: read, Value: []byte("read")},
+			{Key: "k", Version: written, Value: []byte("written if absent")},
+		})
+		w.attempts = []attempt{{key: "k", value: "written if absent", to: written, was: "gone"}}
+		w.promises = []promise{{key: "k", version: read, quorum: true, majority: 2}}
+		w.recordAcceptor(&disk{next: c.nextDisk}, c.ballot)
+		w.unconditional()
+		if len(w.broken) != c.violations {
+			t.Errorf("%s: got the violations %q, want %d", name, w.broken, c.violations)
 		}
 	}
 }

@@ -42,6 +42,7 @@ type disk struct {
 	lost, whole, copied bool
 	noticed             time.Time
 	next                *disk // the disk that replaced this one
+	wasSynced           bool  // a member has been synced on this disk
 }
 
 // drop is a tombstone that was dropped.
@@ -153,6 +154,9 @@ func (v *volume) PromiseAll(requests []replication.PromiseRequest) []replication
 			o.Err = replication.ErrDamaged
 		default:
 			o.Current, o.Err = v.Promise(f.Key, f.Version)
+			if o.Err == nil {
+				v.w.recordAcceptor(v.disk, f.Version)
+			}
 		}
 	}
 	return outcomes

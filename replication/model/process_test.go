@@ -238,6 +238,9 @@ func (m *membership) SetSynced(synced bool) {
 		m.p.w.mu.Lock()
 		defer m.p.w.mu.Unlock()
 		m.p.volume.disk.whole = synced && !m.p.volume.disk.copied
+		if synced {
+			m.p.volume.disk.wasSynced = true
+		}
 	}
 }
 
