@@ -187,6 +187,9 @@
 //     pulls and no lookups, and serves reads only at level one, to its own clients. Old copies that
 //     can reach only each other trust each other until a node with a longer memory returns. Records
 //     that a new node pulled from them in the meantime stay on that node.
+//   - An old copy is not detected if it lacks only promises, or writes that it had not reported to
+//     any reachable member. It then counts toward quorums without them, so a read or a conditional
+//     write can miss an acknowledged write.
 //
 // # Example
 //

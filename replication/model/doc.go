@@ -78,7 +78,7 @@
 //   - If each client appends its number to a key, every response is a prefix of the final value. No
 //     number appears twice, and none appears whose client was told that it was not written.
 //   - No quorum read returns a version between a conditional write and the record that its
-//     condition was checked on. The exception is that a node which promised the write's ballot has
+//     condition was checked on. A write is exempt if a node that promised its ballot has
 //     since become synced on an old copy of its disk.
 //   - In the linearizable mixes, the history of all requests is linearizable, without an exception
 //     for writes that take effect twice. Porcupine checks it against a sequential register. A write
