@@ -14,8 +14,13 @@ import (
 // progress within a second or two.
 const canSpareTimeout = 4 * time.Second
 
+// detectionTime is the number of probe intervals that Forget waits for an unresponsive node to be
+// marked failed. Each node detects a failure at its own time, so another may already have reported it.
+const detectionTime = 10
+
 // Forget permanently removes the member or learner with the given name or node id. The node must be
-// gone, or be a replica that does not respond. Removing a member reduces N by one.
+// gone, or be a replica that does not respond. Any other unresponsive node must be marked failed
+// within detectionTime. Removing a member reduces N by one.
 //
 // Forget first waits up to canSpareTimeout until the removal cannot lose an acknowledged write; see
 // Config.CanSpare. It then waits up to changeTimeout for a majority to accept the change.
@@ -36,8 +41,12 @@ func (k *rosterKeeper) forget(ctx context.Context, nameOrID string, force bool) 
 	if err != nil {
 		return err
 	}
-	if !k.view.isGone(target.ID) && (target.Live || !target.Replica) {
-		return fmt.Errorf("%w: %s is %s", ErrMemberAlive, target.Name, target.State)
+	target, err = k.awaitDown(ctx, target)
+	if k.ledger.Roster().HasRemoved(target.ID) {
+		return nil // another request removed it during the wait
+	}
+	if err != nil {
+		return err
 	}
 	s := k.view.Snapshot()
 	if self, _ := s.Member(k.cfg.ID); self.Replica && s.Alive() > s.Known()/2 {
@@ -67,6 +76,25 @@ func (k *rosterKeeper) forget(ctx context.Context, nameOrID string, force bool) 
 		return nil // another node removed it concurrently
 	}
 	return err
+}
+
+// awaitDown waits until target is gone or is an unresponsive replica, and returns its latest state.
+// It returns ErrMemberAlive as soon as target responds, or after detectionTime.
+func (k *rosterKeeper) awaitDown(ctx context.Context, target Member) (Member, error) {
+	ctx, cancel := context.WithTimeout(ctx, detectionTime*k.cfg.ProbeInterval)
+	defer cancel()
+	for !k.view.isGone(target.ID) && (target.Live || !target.Replica) {
+		isUndecided := target.Enrolled && !target.Live
+		if !isUndecided || !pause(ctx, k.cfg.ProbeInterval/10) {
+			return target, fmt.Errorf("%w: %s is %s", ErrMemberAlive, target.Name, target.State)
+		}
+		latest, isListed := k.view.Snapshot().Member(target.ID)
+		if !isListed {
+			return target, fmt.Errorf("%w: %s", ErrUnknownMember, target.Name)
+		}
+		target = latest
+	}
+	return target, nil
 }
 
 // forceOut removes a member without the agreement of the others.

@@ -14,18 +14,18 @@ import (
 	"github.com/protocol7/snakes/node/verdict"
 )
 
-// forgetTimeout is the default timeout. A node can take over 10 s to find that a removal needs --force.
+// forgetTimeout is the default timeout. A node can take over 20 s to find that a removal needs --force.
 const forgetTimeout = 30 * time.Second
 
 func (r *remoteCommands) newForgetCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use: "forget NAME-OR-ID... [--force]", Short: "Permanently remove dead members from the cluster",
-		Long: `Permanently removes a member that will not return. The member must be failed or stopped; a killed
-node is marked as failed after a few seconds. A majority of the members must be alive and caught up,
-and must agree to the removal. To remove a running node, use 'snakes leave' instead. The command
-asks for confirmation, unless --yes is given. Several nodes are removed in the order given. The
-default --timeout is 30s for each.
+		Long: `Permanently removes a member that will not return. The member must be failed or stopped. If it is
+suspect, the command waits up to 10s for it to be marked as failed. A majority of the members must be
+alive and caught up, and must agree to the removal. To remove a running node, use 'snakes leave'
+instead. The command asks for confirmation, unless --yes is given. Several nodes are removed in the
+order given. The default --timeout is 30s for each.
 
 --force removes the member without a majority. Use it only if the other members are permanently
 lost, never if they are merely unreachable. If they are still running, the cluster may split into

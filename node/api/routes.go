@@ -597,7 +597,7 @@ var clusterRoutes = []Route{
 		Methods: []string{http.MethodDelete},
 		Role:    token.Admin,
 		Summary: "remove a member that is permanently lost",
-		Description: "Fails with 409 if the member is or may be alive. " +
+		Description: "Fails with 409 if the member is alive, or still `suspect` after ten seconds. " +
 			"Without `force`, it also fails if no majority is live or the remaining members have not caught up. " +
 			"See [Removing a node](../operations.md#removing-a-node).",
 		Query:     []Parameter{flagParameter("force", "`1` removes the member without the agreement of a majority")},
