@@ -139,7 +139,7 @@ func TestCheckFindsNothingWrong(t *testing.T) {
 			needs(t, f)
 			result, err := newTestbed(t, f, cluster.Options{}).runCheck(f, *seed, max(3, *rounds))
 			if err != nil || len(result.Violations) > 0 || !result.Recovered || result.Operations == 0 {
-				t.Errorf("%v, %+v\n%s", err, result.Counts, history.Summary(result.Violations))
+				t.Errorf("error %v, recovered %t, %+v\n%s", err, result.Recovered, result.Counts, history.Summary(result.Violations))
 			}
 			t.Logf("%+v, served within %v", result.Counts, result.Slowest)
 		})
@@ -154,7 +154,7 @@ func TestCheckFindsNothingWrongWithNonAtomicScripts(t *testing.T) {
 	s := newTestbed(t, faults[0], cluster.Options{Args: []string{"--multi-key", "non-atomic"}})
 	result, _, err := s.runCheckIgnoring(faults, *seed, max(4, *rounds), nil)
 	if err != nil || len(result.Violations) > 0 || !result.Recovered || result.Operations == 0 {
-		t.Errorf("%v, %+v\n%s", err, result.Counts, history.Summary(result.Violations))
+		t.Errorf("error %v, recovered %t, %+v\n%s", err, result.Recovered, result.Counts, history.Summary(result.Violations))
 	}
 	t.Logf("%+v", result.Counts)
 }
