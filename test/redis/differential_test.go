@@ -174,7 +174,7 @@ func findDifference(r request, got, want reply) string {
 		}
 		return ""
 	}
-	if isSameExpiry(r, got, want) || isAccepted(got, want) {
+	if isSameExpiry(r, got, want) || isSameScore(r, got, want) || isAccepted(got, want) {
 		return ""
 	}
 	return fmt.Sprintf("\nsnakes: %s\nValkey: %s", got, want)

@@ -72,6 +72,11 @@ func describeKey(c *connection, key string) (content string, expires time.Time) 
 		at := slices.IndexFunc(info, func(r reply) bool { return r.Text == "last-generated-id" })
 		parts = append(parts, info[at+1].Text)
 	}
+	if read[0] == "ZRANGE" {
+		for i := 1; i < len(value.Items); i += 2 {
+			value.Items[i].Text = normalizeScore(value.Items[i].Text)
+		}
+	}
 	width := 1
 	if read[0] == "HGETALL" {
 		width = 2
@@ -117,7 +122,7 @@ func TestImportCopiesAllTypesFromValkey(t *testing.T) {
 		{"PEXPIRE", "hash", "7200000"},
 		{"SADD", "set", "1", "2", "x y"},
 		{"EXPIRE", "set", strconv.Itoa(100 * 365 * 86400)},
-		{"ZADD", "zset", "-inf", "a", "0.1", "b", "1e300", "c", "inf", "d", "0.1", "\xfe"},
+		{"ZADD", "zset", "-inf", "a", "0.1", "b", "1e300", "c", "inf", "d", "0.1", "\xfe", "313692313.26922596", "e"},
 		{"EXPIRE", "zset", "600"},
 		{"RPUSH", "list", "b", "a", "b", ""},
 		{"EXPIRE", "list", "900"},

@@ -81,7 +81,7 @@ func parseTiny(text []byte) (score float64, ok bool) {
 
 // AppendScore formats a number as Redis does. Integers are written in full. Other numbers get the
 // fewest digits that identify them, in scientific notation only if plain notation would need many
-// zeros.
+// zeros. The last digits of a few numbers differ from those of Redis, but parse to the same number.
 func AppendScore(out []byte, n float64) []byte {
 	switch {
 	case math.IsNaN(n):
