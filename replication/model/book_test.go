@@ -20,6 +20,8 @@ type book struct {
 	// which each, or a newer record of its key, was durable.
 	records map[version.Dot]replication.Record
 	holders map[version.Dot]map[*disk]bool
+	// current are the holders on which each record itself was the current one of its key.
+	current map[version.Dot]map[*disk]bool
 	// acceptors are the disks that have promised a ballot with each dot.
 	acceptors map[version.Dot][]*disk
 	// dropped is the highest version of a tombstone of each key that was collected somewhere.
@@ -63,7 +65,7 @@ func newBook() book {
 		records: make(map[version.Dot]replication.Record), holders: make(map[version.Dot]map[*disk]bool),
 		dropped: make(map[string]version.Version), rosters: make(map[string]roster.Roster), forgotten: make(map[string]bool),
 		vacated: make(map[string]bool), removedReplicas: make(map[string]bool),
-		acceptors: make(map[version.Dot][]*disk),
+		acceptors: make(map[version.Dot][]*disk), current: make(map[version.Dot]map[*disk]bool),
 	}
 }
 
@@ -123,9 +125,13 @@ func (w *world) holds(d *disk, r replication.Record, current bool) {
 	defer w.mu.Unlock()
 	if w.holders[r.Version.Dot] == nil {
 		w.holders[r.Version.Dot] = make(map[*disk]bool)
+		w.current[r.Version.Dot] = make(map[*disk]bool)
 	}
 	if !w.isReplica(d.name) { // no guarantee may depend on the copy of a replica
 		w.holders[r.Version.Dot][d] = true
+		if current {
+			w.current[r.Version.Dot][d] = true
+		}
 	}
 	if gone := w.dropped[r.Key]; current && !d.lost && r.Version.Compare(gone) < 0 {
 		w.broken = append(w.broken, fmt.Sprintf("I5: %s%s took %v of %s after the tombstone %v was collected", d.name, d.id[30:], r.Version, r.Key, gone))

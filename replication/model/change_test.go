@@ -126,6 +126,26 @@ func (w *world) unconditional() {
 	}
 }
 
+// isOverwritten returns promise.overwritten for the plain write at v, which has just been acknowledged.
+// A majority of holders does not rule that out, because a holder can have a newer update that has not
+// seen the write. In that case, a later record must account for the write.
+func (w *world) isOverwritten(key string, v version.Version, majority int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.holders[v.Dot]) < majority {
+		return true
+	}
+	if len(w.current[v.Dot]) >= majority {
+		return false
+	}
+	for _, later := range w.records {
+		if included, _ := later.Version.Includes(v); included && later.Key == key && later.Version != v {
+			return true
+		}
+	}
+	return false
+}
+
 // recordAcceptor records that d has promised a ballot.
 func (w *world) recordAcceptor(d *disk, ballot version.Version) {
 	w.mu.Lock()
@@ -182,6 +202,35 @@ func TestOnlyAnUndetectedRollbackExcusesABrokenCondition(t *testing.T) {
 		w.unconditional()
 		if len(w.broken) != c.violations {
 			t.Errorf("%s: got the violations %q, want %d", name, w.broken, c.violations)
+		}
+	}
+}
+
+func TestAWriteBelowAnUpdateIsOverwrittenOnlyByALaterWrite(t *testing.T) {
+	at := func(n uint64) version.Version {
+		return version.Version{Timestamp: version.Timestamp{Wall: int64(n) * 1e6}, Dot: version.Dot{Origin: 1, Counter: n}}
+	}
+	write := replication.Record{Key: "k", Version: at(1).AsRoot(version.Timestamp{})}
+	update := replication.Record{Key: "k", Version: at(2).AsBallot().DerivedFrom(version.Version{})}
+	laterWrite := replication.Record{Key: "k", Version: at(3).AsRoot(version.Timestamp{})}
+	otherKey := replication.Record{Key: "other", Version: laterWrite.Version}
+	for name, c := range map[string]struct {
+		wasCurrent []bool // on each holder of the write
+		later      []replication.Record
+		want       bool
+	}{
+		"rejected by a majority":      {[]bool{true}, []replication.Record{update, laterWrite}, true},
+		"stored by a majority":        {[]bool{true, true}, []replication.Record{update, laterWrite}, false},
+		"superseded by the update":    {[]bool{true, false}, []replication.Record{update, otherKey}, false},
+		"superseded, and overwritten": {[]bool{true, false}, []replication.Record{update, laterWrite}, true},
+	} {
+		w := &world{book: newBook()}
+		w.given(append(c.later, write))
+		for _, wasCurrent := range c.wasCurrent {
+			w.holds(&disk{}, write, wasCurrent)
+		}
+		if got := w.isOverwritten("k", write.Version, 2); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}
 }
