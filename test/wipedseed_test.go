@@ -187,7 +187,7 @@ func TestStatusRecoversFromTheLossOfTheFounder(t *testing.T) {
 		must(t, founder.Retry("PUT", "/1/key", "v").Expect(201))
 		c.Await(time.Minute, "a healthy cluster", func() error {
 			out, err := founder.Exec(cluster.Binary(t), "status", "-o", "json")
-			// The forced removal makes the databases suspect that the nodes create before the recovery has finished.
+			// A database becomes suspect if the nodes create it before the forced recovery has finished.
 			if strings.Contains(out, string(verdict.CodeDatabaseSuspect)) {
 				_, acceptErr := founder.Exec(cluster.Binary(t), "db", "accept", "0-15", "--yes")
 				return errors.Join(err, acceptErr)

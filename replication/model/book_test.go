@@ -20,7 +20,7 @@ type book struct {
 	// which each, or a newer record of its key, was durable.
 	records map[version.Dot]replication.Record
 	holders map[version.Dot]map[*disk]bool
-	// current are the holders on which each record itself was the current one of its key.
+	// current is the subset of holders that stored the record itself, instead of a newer one.
 	current map[version.Dot]map[*disk]bool
 	// acceptors are the disks that have promised a ballot with each dot.
 	acceptors map[version.Dot][]*disk

@@ -126,9 +126,9 @@ func (w *world) unconditional() {
 	}
 }
 
-// isOverwritten returns promise.overwritten for the plain write at v, which has just been acknowledged.
-// A majority of holders does not rule that out, because a holder can have a newer update that has not
-// seen the write. In that case, a later record must account for the write.
+// isOverwritten reports whether the plain write at v was acknowledged because a later write had replaced
+// it. That is possible even with a majority of holders, because a holder can have a newer update that has
+// not seen the write. In that case, a later record must account for the write.
 func (w *world) isOverwritten(key string, v version.Version, majority int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

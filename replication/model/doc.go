@@ -79,7 +79,8 @@
 //     number appears twice, and none appears whose client was told that it was not written.
 //   - No quorum read returns a version between a conditional write and the record that its
 //     condition was checked on. A write is exempt if a node that promised its ballot has
-//     since become synced on an old copy of its disk.
+//     since become synced on an old copy of its disk. An acknowledged plain write must not have such a
+//     version either, unless a majority did not store it and a later write has replaced it.
 //   - In the linearizable mixes, the history of all requests is linearizable, without an exception
 //     for writes that take effect twice. Porcupine checks it against a sequential register. A write
 //     with an unknown outcome may take effect at any later time, or never.

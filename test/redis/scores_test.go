@@ -18,7 +18,7 @@ func normalizeScore(text string) string {
 }
 
 // isSameScore reports whether two replies are the same score, and differ only in its last significant digits. Valkey
-// does not always choose the digits that are closest to the number. The notation must still be the same.
+// does not always choose the digits that are closest to the number.
 func isSameScore(r request, got, want reply) bool {
 	const commonPrefix = 15
 	command := strings.ToUpper(r[0])
