@@ -300,3 +300,24 @@ func TestRequestsFailWhenTheLastMemberIsRemovedMeanwhile(t *testing.T) {
 		})
 	}
 }
+
+// A replica makes no promises, so it stores a head that all members have rejected.
+func TestAReplicaWithARejectedHeadCanCommit(t *testing.T) {
+	for name, size := range map[string]int{"small": 1, "large": replication.LargeMessage} {
+		t.Run(name, func(t *testing.T) {
+			withReplicas(t, "abcx", "abc", setup{}, func(t *testing.T, cl cluster) {
+				committed := strings.Repeat("c", size)
+				cl.put(t, "abc", record(headKey, committed, at(-2)))
+				cl.put(t, "x", record(headKey, "rejected", at(-1)))
+				next := func(current replication.Record) (replication.Record, bool) {
+					return replication.Record{Value: fmt.Append(nil, string(current.Value) == committed)}, true
+				}
+				if _, err := cl["x"].UpdateHead(t.Context(), headKey, new(replication.Series), next); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				cl.wantHeld(t, headKey, "true", "abcx")
+			})
+		})
+	}
+}
