@@ -176,3 +176,91 @@ func TestAPrepareThatOvertakesItsReleaseDoesNotSkipTheQueue(t *testing.T) {
 		})
 	}
 }
+
+func TestARejectedLargeRecordLengthensTheLeasesOfItsKey(t *testing.T) {
+	const large = replication.LargeMessage
+	const usual = 250 * time.Millisecond
+	for name, row := range map[string]struct {
+		key        string
+		size       int
+		isAccepted bool
+		age, want  time.Duration
+	}{
+		"large":           {key: "k", size: large, want: time.Second},
+		"a late retry":    {key: "k", size: large, age: 4 * time.Second, want: time.Second},
+		"after the retry": {key: "k", size: large, age: replication.RequestTimeout, want: usual},
+		"small":           {key: "k", size: large - 1, want: usual},
+		"accepted":        {key: "k", size: large, isAccepted: true, want: usual},
+		"another key":     {key: "other", size: large, want: usual},
+	} {
+		runInCluster(t, name, "a", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			if !row.isAccepted {
+				if _, err := a.store.Promise(row.key, at(2)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			written := replication.Record{Key: row.key, Version: at(1), Value: make([]byte, row.size)}
+			if err := a.Replica.Write([]replication.Record{written})[0].Err; (err == nil) != row.isAccepted {
+				t.Fatalf("the write returned %v", err)
+			}
+			time.Sleep(row.age)
+			if got := measureLease(t, a.Replica); got != row.want {
+				t.Errorf("the lease lasted %v, want %v", got, row.want)
+			}
+		})
+	}
+}
+
+// As on a busy machine, the large head takes longer to build than the minimum lease lasts.
+func TestSmallCommitsDoNotStarveALargeOne(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl.spoil("abc", takes(time.Millisecond))
+		commit := func(id string, size int, delay time.Duration) error {
+			next := func(replication.Record) (replication.Record, bool) {
+				time.Sleep(delay)
+				return replication.Record{Value: make([]byte, size)}, true
+			}
+			_, err := cl[id].UpdateHead(t.Context(), headKey, new(replication.Series), next)
+			return err
+		}
+		var isDone atomic.Bool
+		var rival sync.WaitGroup
+		defer rival.Wait()
+		defer isDone.Store(true)
+		rival.Go(func() {
+			for !isDone.Load() {
+				_ = commit("a", 1, 10*time.Millisecond) // it may be overtaken too
+			}
+		})
+		time.Sleep(100 * time.Millisecond)
+		if err := commit("b", replication.LargeMessage, 400*time.Millisecond); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAProposerThatStopsRetryingReleasesTheArbiter(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		arbiter, proposer, third := headRoles(cl)
+		proposer.leaseHeadToRival(t)
+		third.leaseHeadToRival(t)
+		errStop := errors.New("stop")
+		series := replication.Series{CheckRetry: func(elapsed time.Duration) error {
+			if elapsed < 50*time.Millisecond {
+				return nil
+			}
+			return errStop
+		}}
+		next := func(replication.Record) (replication.Record, bool) {
+			return replication.Record{Value: []byte("v")}, true
+		}
+		if _, err := proposer.UpdateHead(t.Context(), headKey, &series, next); !errors.Is(err, errStop) {
+			t.Fatalf("got %v, want %v", err, errStop)
+		}
+		time.Sleep(10 * time.Millisecond)
+		if _, err := arbiter.Replica.HandlePromise(replication.PromiseRequest{Key: headKey, Version: at(60)}); err != nil {
+			t.Errorf("the arbiter rejects the next proposer: %v", err)
+		}
+	})
+}

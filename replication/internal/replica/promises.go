@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -37,6 +38,9 @@ const (
 	// maxLeaseTime leaves a proposer that waits for a dead coordinator enough time for its own
 	// round.
 	maxLeaseTime = 2 * time.Second
+	// largeLeaseTime is the duration of a lease on a key whose large record was recently rejected. A busy
+	// machine can need that long to build and send such a record, so the retry would be overtaken too.
+	largeLeaseTime = time.Second
 	// commitTime is how long a lease lasts after the promised record has arrived. It gives the
 	// coordinator time to report that a majority has the record.
 	commitTime = 20 * time.Millisecond
@@ -50,9 +54,11 @@ type leases struct {
 	writeLatency atomic.Int64 // moving average of this node's store, in nanoseconds
 
 	nonEmpty atomic.Bool // whether byKey is non-empty, so that plain writes need no lock
-	mu       sync.Mutex  // guards byKey
+	mu       sync.Mutex  // guards the fields below
 	byKey    map[string]*lease
 	swept    time.Time // when expired leases were last removed
+	// largeUntil holds, for each key, the time until which largeLeaseTime applies.
+	largeUntil map[string]time.Time
 }
 
 type lease struct {
@@ -89,18 +95,39 @@ func (l *leases) observePromises(requests []kv.PromiseRequest, took time.Duratio
 	}
 }
 
+// observeRejections lengthens the leases of each key whose large record has been rejected by a promise,
+// for as long as its coordinator may retry.
+func (l *leases) observeRejections(records []kv.Record, outcomes []kv.Outcome) {
+	for i := range records {
+		if len(records[i].Value) < kv.LargeMessage || !errors.Is(outcomes[i].Err, kv.ErrFenced) {
+			continue
+		}
+		now := time.Now()
+		l.mu.Lock()
+		maps.DeleteFunc(l.largeUntil, func(_ string, until time.Time) bool { return !now.Before(until) })
+		l.largeUntil[records[i].Key] = now.Add(kv.RequestTimeout)
+		l.mu.Unlock()
+	}
+}
+
 // duration returns how long a new lease lasts. If a lease expired during its round, another
 // proposer could overtake that round, and the outcome of its updates would be unknown.
 func (l *leases) duration() time.Duration {
 	return max(LeaseTime, writesPerLease*time.Duration(l.writeLatency.Load()))
 }
 
-// isHeld reports whether a lease applies. It outlasts its expiry time while a large message of its holder is arriving,
-// which may be the promised record, but leaves the others time for their rounds. The caller holds l.mu.
-func (l *leases) isHeld(k *lease, now time.Time) bool {
-	mayArrive := !k.hasArrived && now.Sub(k.expires) < maxLeaseTime-l.duration()
-	return !k.promised.IsZero() &&
-		(now.Before(k.expires) || mayArrive && l.transfers.IsReceivingFrom(k.promised.Origin))
+// isHeld reports whether the lease k on key applies. It outlasts its expiry time if the promised record may be large
+// and is still missing, but leaves the others time for their rounds. The caller holds l.mu.
+func (l *leases) isHeld(key string, k *lease, now time.Time) bool {
+	if k.promised.IsZero() {
+		return false
+	}
+	if now.Before(k.expires) || k.hasArrived {
+		return now.Before(k.expires)
+	}
+	age := now.Sub(k.expires) + l.duration()
+	return age < largeLeaseTime && now.Before(l.largeUntil[key]) ||
+		age < maxLeaseTime && l.transfers.IsReceivingFrom(k.promised.Origin)
 }
 
 // acquire grants the lease on a key to the coordinator that requests a promise, if the lease is
@@ -126,7 +153,7 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 		return w.origin != origin && now.Sub(w.askedAt) > queueTime
 	})
 	i := slices.IndexFunc(k.queue, func(w waiter) bool { return w.origin == origin })
-	isLeased := l.isHeld(k, now)
+	isLeased := l.isHeld(f.Key, k, now)
 	switch {
 	case isLeased && k.promised.Origin == origin && f.Version.Compare(k.promised) <= 0:
 		// The request was overtaken or duplicated. The store would reject it, which would release
