@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -162,7 +163,7 @@ func (w *writeBacks) riders(base, next *head) (records []record) {
 	records = make([]record, 0, min(len(base.entries)-w.stored, largeWriteBack/entryOverhead))
 	for key, e := range base.entries {
 		isRider := !e.isStored && (w.awaitsRide || next.entries[key] == e) && !e.lacksValue()
-		if isRider && bytes+e.storedSize(key) <= largeWriteBack {
+		if isRider && !endsSweep(key, e) && bytes+e.storedSize(key) <= largeWriteBack {
 			records = append(records, e.record(key))
 			bytes += e.storedSize(key)
 		}
@@ -211,18 +212,24 @@ func (w *writeBacks) poll() (after time.Duration) {
 
 // start starts to write the selected entries of the head back, if they have at least minBytes.
 func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
-	var keys []string
+	var keys, last []string
 	bytes := int64(0)
 	for key, e := range w.head.entries {
-		if selects(e) && !e.isStored {
-			keys = append(keys, key)
-			bytes += e.storedSize(key)
+		if !selects(e) || e.isStored {
+			continue
 		}
+		if endsSweep(key, e) {
+			last = append(last, key)
+		} else {
+			keys = append(keys, key)
+		}
+		bytes += e.storedSize(key)
 	}
 	if bytes < minBytes {
 		return
 	}
 	slices.Sort(keys) // keyspace events need the name record of a key to arrive no later than the key
+	keys = append(keys, last...)
 	keys = keys[:min(len(keys), maxFlightRecords)]
 	f := &flight{records: make([]record, 0, len(keys)), done: make(chan struct{})}
 	for i := 0; i < len(keys) && f.bytes < maxFlightBytes; i++ {
@@ -240,6 +247,12 @@ func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
 		close(f.done)
 		w.wake()
 	}()
+}
+
+// endsSweep reports whether an entry deletes a garbage marker. It must be stored after the deletions of the pages,
+// because eviction counts pages without a marker as live data, and would delete other keys to make space.
+func endsSweep(key string, e *entry) bool {
+	return e.isDeleted && strings.HasPrefix(key, garbagePrefix)
 }
 
 // await waits for the write-back in flight, if any. After an error, the entries stay in the head for a later

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"testing"
+
+	"github.com/protocol7/snakes/replication"
 )
 
 // An entry that is wrongly marked as stored would leave the head without a write-back (A3).
@@ -40,4 +42,34 @@ func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
 	w.markStored(decoded)
 	w.noteHead(decoded, context.Background())
 	want(decoded, "kept")
+}
+
+func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
+	const added, deleted = garbagePrefix + "9/added", garbagePrefix + "9/deleted"
+	const page = replication.PagePrefix + "9/list~1.0"
+	keysOf := func(records []record) (keys []string) {
+		for _, r := range records {
+			keys = append(keys, r.Key)
+		}
+		return keys
+	}
+	var written []string
+	store := func(_ context.Context, records []record) (blockers, error) {
+		written = append(written, keysOf(records)...)
+		return nil, nil
+	}
+	w := newWriteBacks(1, store, nil, func() {})
+	h := &head{writer: 1, entries: map[string]*entry{
+		added: {stamp: 1}, deleted: {stamp: 1, isDeleted: true}, page: {stamp: 1, isDeleted: true},
+	}}
+	w.noteHead(h, context.Background())
+	riders := keysOf(w.riders(h, h))
+	slices.Sort(riders)
+	if want := []string{added, page}; !slices.Equal(riders, want) {
+		t.Errorf("got the riders %q, want %q", riders, want)
+	}
+	err := w.settle()
+	if want := []string{added, page, deleted}; err != nil || !slices.Equal(written, want) {
+		t.Errorf("wrote %q with the error %v, want %q", written, err, want)
+	}
 }
