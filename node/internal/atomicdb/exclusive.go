@@ -57,7 +57,7 @@ func (tx *Tx) IsExclusive() bool { return tx.round.isExclusive }
 // That of another node is handed back for it.
 func (tx *Tx) mayBecomeExclusive() bool {
 	t := tx.transaction
-	return tx.readBytes+tx.writeBytes >= minExclusiveBytes && (t.Sender != nil || t.isRemote) &&
+	return tx.readBytes+tx.writeBytes+tx.skippedBytes >= minExclusiveBytes && (t.Sender != nil || t.isRemote) &&
 		!tx.round.isExclusive && tx.cfg.CheckFeature(membership.ExclusiveRuns) == nil
 }
 

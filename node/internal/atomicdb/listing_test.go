@@ -40,6 +40,39 @@ func TestAListingInATransactionDeletesNoExpiredKeys(t *testing.T) {
 	})
 }
 
+// plainSender implements Sender.
+type plainSender struct{}
+
+func (plainSender) Name() string     { return "plain" }
+func (plainSender) IsBackedUp() bool { return false }
+
+// In a round, the node that deletes the expired keys would overtake each attempt.
+func TestASlowListingOfExpiredKeysGetsAnExclusiveRun(t *testing.T) {
+	for expired, want := range map[int]bool{10: false, replication.MaxSpan: true} {
+		withBackupNode(t, func(t *testing.T, n *backupNode) {
+			const ttl = 10 * time.Second
+			now, _ := n.Replica.ClusterTime()
+			n.must(n.run(nil, func(tx *Tx) {
+				for i := range expired {
+					tx.Put(fmt.Sprintf("9/%050d", i), Value{Exists: true, Ends: now.Add(ttl).UnixMilli()})
+				}
+			}))
+			time.Sleep(ttl + time.Millisecond)
+			var isExclusive bool
+			listing := &Transaction{Sender: plainSender{}, Run: func(tx *Tx) error {
+				isExclusive = tx.IsExclusive()
+				tx.List(replication.Span{Prefix: "9/", Limit: replication.MaxSpan})
+				time.Sleep(2 * slowRound)
+				return nil
+			}}
+			n.d.Engine.Execute(t.Context(), 9, []*Transaction{listing})
+			if listing.Err != nil || isExclusive != want {
+				t.Errorf("with %d expired keys, the last run was exclusive: %t; error: %v", expired, isExclusive, listing.Err)
+			}
+		})
+	}
+}
+
 func TestAListedKeyIsNeverShortenedByMistake(t *testing.T) {
 	name := "9/" + strings.Repeat("n", 300)
 	key := longname.KeyOf(name)

@@ -232,6 +232,8 @@ func (tx *Tx) List(span replication.Span) replication.Listing {
 		if exists[key] {
 			tx.chargeRead(int64(len(key)) + entryOverhead)
 			page.Keys = append(page.Keys, replication.Entry{Key: key})
+		} else {
+			tx.skippedBytes += int64(len(key)) + entryOverhead
 		}
 	}
 	return page

@@ -58,6 +58,7 @@ type Tx struct {
 	largestRead           int64         // the size of the largest value or page in read
 	replyBytes            int64         // see NoteReply
 	freedBytes            int64         // the part of readBytes that Delete has freed
+	skippedBytes          int64         // of the dead keys that List has skipped, which count toward no limit
 	diskTime              time.Duration // see maxDiskTime
 	preloadCheck          *bool         // the result of needsPreload, or nil
 	memberBytes           int64         // see ChargeMembers
