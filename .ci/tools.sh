@@ -35,6 +35,7 @@ install_system_tools() {
   local status=0
   install_e2e_tools || status=1
   install_debian mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs systemd-analyze:systemd || status=1
+  install_libraries php-cli php-redis || status=1
   install_conda helm kubernetes-helm=4.2 || status=1
   return $status
 }
@@ -46,8 +47,8 @@ install_tools_for_all() {
   install_libraries podman crun netavark aardvark-dns iptables || status=1
   unpack_debian runc usr/sbin/runc || status=1
   install_conda docker-compose docker-compose || status=1
-  install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
-    php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore php-illuminate-queue \
+  install_libraries python3-django-redis ruby-activesupport ruby-redis php-predis php-illuminate-redis \
+    php-illuminate-cache php-symfony-cache php-symfony-semaphore php-illuminate-queue \
     php-illuminate-events php-illuminate-session php-symfony-messenger ruby-sidekiq || status=1
   install_conda celery celery=5.6 rq=2.4 redis-py=7.4 || status=1
   fetch_valkey_source || status=1
