@@ -924,6 +924,40 @@ func TestWatchBeginsAtANodeThatWasAwayOnceItHasCaughtUp(t *testing.T) {
 	}
 }
 
+// The only member has no peers to hear from, but it cannot miss a write either.
+func TestTimeAsTheOnlyMemberIsNotAnAbsence(t *testing.T) {
+	for name, row := range map[string]struct {
+		rosters []string
+		silence time.Duration // from the change of the rosters until the first exchange
+		want    error
+	}{
+		"a second member has just joined": {[]string{"ab"}, time.Second, nil},
+		"the second member was silent":    {[]string{"ab"}, time.Minute, replication.ErrBehind},
+		"silence during a promotion":      {[]string{"a", "ab"}, time.Minute, replication.ErrBehind},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
+				a := cl["a"]
+				a.peers.set("b", refuses)
+				a.members.rosters("a")
+				s := a.syncer(t)
+				time.Sleep(time.Minute)
+				a.members.rosters(row.rosters...)
+				time.Sleep(row.silence)
+				a.members.live("b", true)
+				s.ObservePeer("b", seen.Of(at(1).Dot)) // a write that is still in flight
+				w, err := a.Replica.Watch(replication.Scope{}, nil)
+				if err == nil {
+					w.Close()
+				}
+				if !errors.Is(err, row.want) {
+					t.Errorf("got %v, want %v", err, row.want)
+				}
+			})
+		})
+	}
+}
+
 // A watch never delivers an older state of a key after a newer one, even when it resumes from its
 // marker. Here it scans the last keys later than another watch with the same seen set, which has
 // already built a step.

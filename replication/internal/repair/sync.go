@@ -58,7 +58,7 @@ type Syncer struct {
 	syncError error // the last result of SyncState.Sync
 
 	*peers               // its mutex also guards the fields below
-	lastHeard  time.Time // when any peer last reported its status
+	lastHeard  time.Time // when any peer last reported its status, or this node was the only member
 	returnedAt time.Time // when this node last regained contact after an absence
 	damaged    int       // the number of corrupt records at the last check
 	// seenAtDamage is this node's seen set when damaged last increased, or nil if it never did.
@@ -250,6 +250,9 @@ func (s *Syncer) updatePhase() {
 	state := s.cfg.Replica.SyncState
 	hasEntered := state.Enter(view)
 	s.mu.Lock()
+	if view.IsOnlyMember() && len(view.Rosters) == 1 {
+		s.lastHeard = time.Now() // no write succeeds without this node, so it is not absent
+	}
 	if hasEntered {
 		// Earlier pulls no longer count. The peers may not have known of the change when they
 		// served those pulls, so a majority without this node may have acknowledged writes since.
