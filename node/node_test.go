@@ -18,6 +18,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/replication"
 
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -135,7 +136,8 @@ func awaitStates(t testing.TB, want string, nodes ...*running) {
 	}
 }
 
-// runCluster runs nodes with these names as a cluster in which all are alive.
+// runCluster runs nodes with these names as a cluster in which all are alive and accept watches. A new member rejects
+// watches until it has compared its data with that of every other member.
 func runCluster(t testing.TB, cfg Config, names ...string) (nodes []*running) {
 	t.Helper()
 	for _, cfg.Name = range names {
@@ -143,6 +145,15 @@ func runCluster(t testing.TB, cfg Config, names ...string) (nodes []*running) {
 		cfg.Join = []string{nodes[0].Address()}
 	}
 	awaitStates(t, fmt.Sprintf("%d:%s", len(names), strings.Repeat(" alive", len(names))), nodes...)
+	for _, n := range nodes {
+		cluster.Await(t, 20*time.Second, "a watch at "+n.Name(), func() error {
+			w, err := n.replication.Replica.Watch(replication.Scope{}, nil)
+			if err == nil {
+				w.Close()
+			}
+			return err
+		})
+	}
 	return nodes
 }
 
