@@ -935,25 +935,23 @@ func TestTimeAsTheOnlyMemberIsNotAnAbsence(t *testing.T) {
 		"the second member was silent":    {[]string{"ab"}, time.Minute, replication.ErrBehind},
 		"silence during a promotion":      {[]string{"a", "ab"}, time.Minute, replication.ErrBehind},
 	} {
-		t.Run(name, func(t *testing.T) {
-			inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
-				a := cl["a"]
-				a.peers.set("b", refuses)
-				a.members.rosters("a")
-				s := a.syncer(t)
-				time.Sleep(time.Minute)
-				a.members.rosters(row.rosters...)
-				time.Sleep(row.silence)
-				a.members.live("b", true)
-				s.ObservePeer("b", seen.Of(at(1).Dot)) // a write that is still in flight
-				w, err := a.Replica.Watch(replication.Scope{}, nil)
-				if err == nil {
-					w.Close()
-				}
-				if !errors.Is(err, row.want) {
-					t.Errorf("got %v, want %v", err, row.want)
-				}
-			})
+		runInCluster(t, name, "ab", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			a.peers.set("b", refuses)
+			a.members.rosters("a")
+			s := a.syncer(t)
+			time.Sleep(time.Minute) // fake time as the only member, long enough to count as an absence
+			a.members.rosters(row.rosters...)
+			time.Sleep(row.silence) // fake time without an exchange
+			a.members.live("b", true)
+			s.ObservePeer("b", seen.Of(at(1).Dot)) // a write that is still in flight
+			w, err := a.Replica.Watch(replication.Scope{}, nil)
+			if err == nil {
+				w.Close()
+			}
+			if !errors.Is(err, row.want) {
+				t.Errorf("got %v, want %v", err, row.want)
+			}
 		})
 	}
 }
