@@ -251,7 +251,9 @@ func (s *Syncer) updatePhase() {
 	hasEntered := state.Enter(view)
 	s.mu.Lock()
 	if view.IsOnlyMember() && len(view.Rosters) == 1 {
-		s.lastHeard = time.Now() // no write succeeds without this node, so it is not absent
+		// No write succeeds without this node, so it cannot be absent. That ends when a promotion begins,
+		// because the new member may learn of the next roster first.
+		s.lastHeard = time.Now()
 	}
 	if hasEntered {
 		// Earlier pulls no longer count. The peers may not have known of the change when they

@@ -26,6 +26,8 @@ import (
 //
 //	any phase ── it lacks a write that it once reported ──▶ OldCopy (final)
 //
+// Time as the only member does not count towards the 3 s.
+//
 // The phase determines what the node serves:
 //
 //	            serves reads and pulls   acknowledges writes   accepts watches
