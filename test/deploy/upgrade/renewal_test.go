@@ -66,7 +66,7 @@ func TestRenewalsSurviveDowngradesToOlderReleases(t *testing.T) {
 		}
 		return errors.New("the journal has none")
 	})
-	for _, version := range []string{"1.11.0", "1.10.0", "1.9.0", "1.8.0", "1.7.0", "1.6.0", "1.5.0", "1.4.0"} {
+	for _, version := range []string{"1.12.0", "1.11.0", "1.10.0", "1.9.0", "1.8.0", "1.7.0", "1.6.0", "1.5.0", "1.4.0"} {
 		binary := build(t, version)
 		c.Await(patience, "a renewal", renew)
 		for _, n := range c.Nodes() { // before they can trim the head
