@@ -15,10 +15,9 @@ import (
 // If ttl is not 0 and the value has no TTL yet, the value expires after ttl. The counter therefore
 // restarts at 0 after that time, no matter how often it is incremented.
 //
-// An addition is never applied twice. If the connection is lost after a server has received the
-// request, the error is [ErrUnreachable]. In that case, as with [WrittenUnknown], n may or may not
-// have been added. An [*Error] with the code "conflict" means that the value is not an integer or
-// that the sum would overflow 64 bits.
+// An addition is never applied twice. If the error matches [ErrMaybeExecuted], as after a lost
+// connection, n may or may not have been added. [ErrConflict] means that the value is not an integer
+// or that the sum would overflow 64 bits.
 func (c *Client) Add(
 	ctx context.Context, key string, n int64, ttl time.Duration, level Level,
 ) (sum int64, receipt Receipt, err error) {

@@ -258,7 +258,7 @@ func (c *Client) retryRejected(ctx context.Context, operations []Operation, reje
 	done, _ := c.Batch(ctx, again) // each result has its error
 	for k, i := range rejected {
 		// A second rejection must not hide that the first attempt may have been applied.
-		if done[k].Err == nil || !isWrittenUnknown(results[i].Err) {
+		if done[k].Err == nil || !errors.Is(results[i].Err, ErrMaybeExecuted) {
 			results[i] = done[k]
 		}
 	}
@@ -284,6 +284,7 @@ func (c *Client) parseResult(o Operation, reply operationResponse, batch respons
 	if reply.Status >= http.StatusMultipleChoices {
 		e := parseError(reply.Status, "application/problem+json", reply.Error)
 		if !o.isRead() {
+			e.noteServerError()
 			batch.noteRetry(e)
 		}
 		err = e

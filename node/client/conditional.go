@@ -39,9 +39,8 @@ func (c Condition) applyTo(q *request) {
 // returns [ErrPrecondition] with the current ETag in the receipt. level must be Default or at least
 // a majority.
 //
-// The write is never applied twice. If the connection is lost after a server has received the
-// request, the error is [ErrUnreachable]. In that case, as with [WrittenUnknown], read the key to
-// find out whether the value was written.
+// The write is never applied twice. If the error matches [ErrMaybeExecuted], as after a lost
+// connection, read the key to find out whether the value was written.
 func (c *Client) PutIf(
 	ctx context.Context, key string, value Value, condition Condition, level Level,
 ) (Receipt, error) {

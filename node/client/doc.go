@@ -1,8 +1,10 @@
 // Package client is a Go client for the HTTP API of snakes, a replicated key-value store.
 //
 // A [Client] reads, writes, lists and watches keys, takes locks and makes backups. It also offers
-// the operator endpoints: members, events and administrative actions such as draining a node. Apart
-// from this module, it depends only on the standard library.
+// the operator endpoints: members, events and administrative actions such as draining a node.
+//
+// Apart from this module, the package links only the standard library. The module's requirements
+// still apply, and can raise an application's versions of Go, go-redis, cobra and the Prometheus client.
 //
 //	c, err := client.New(client.Config{Servers: []string{"127.0.0.1:9000", "127.0.0.1:9001"}})
 //	...
@@ -45,7 +47,7 @@
 // Writes fail over in the four cases above. After a lost connection the client cannot know whether
 // the write was applied, so the next server may apply it a second time. The key then has the same
 // value with a new version, and this overwrites any value that another client wrote in between. If
-// the next server rejects the write, the error has [WrittenUnknown].
+// the next server rejects the write, the error matches [ErrMaybeExecuted].
 //
 // A conditional write is not retried once a server may have applied it, because the first attempt
 // would make the condition of the second fail.
@@ -74,11 +76,13 @@
 //
 // # Errors
 //
-// An error response is returned as an [*Error], which also matches one of the sentinel errors, such
-// as [ErrNotFound] or [ErrQuorum]. If no server responds, the error is [ErrUnreachable] and
-// includes the cause for each server. If the context was done first, the error also matches
-// [context.Canceled] or [context.DeadlineExceeded]. After ErrUnreachable, a context error or an
-// *Error with [WrittenUnknown], a write may have been applied and may become visible later.
+// An error response is returned as an [*Error]. The common ones also match a sentinel error, such
+// as [ErrNotFound], [ErrForbidden] or [ErrQuorum]. If no server responds, the error is [ErrUnreachable]
+// and includes the cause for each server. If the context was done first, the error also matches
+// [context.Canceled] or [context.DeadlineExceeded].
+//
+// If a failed write may have been applied, its error also matches [ErrMaybeExecuted]. Check that
+// before you retry a write that must not be applied twice, such as [Client.Add].
 //
 // A response that cannot have come from a node results in [ErrNotSnakes] and is never returned as a
 // value. This includes redirects, which are not followed. The client reads at most

@@ -41,12 +41,29 @@ var (
 	// ErrQuota means that the token has reached its size limit, so the write was not executed.
 	// Reads, deletes and TTL changes still work.
 	ErrQuota = errors.New("quota exceeded")
-	// ErrUnreachable means that no server responded. The message states whether a write may have
-	// been executed.
+	// ErrUnauthorized means that the token is missing or invalid. The request was not executed.
+	ErrUnauthorized = errors.New("unauthorized")
+	// ErrForbidden means that the client lacks the permission for the request, for example because
+	// of its token's role or scope. The request was not executed.
+	ErrForbidden = errors.New("forbidden")
+	// ErrConflict means that the current state of a key, a database or the cluster does not allow the
+	// request, as when [Client.Add] finds a value that is not an integer. A conditional write fails
+	// with ErrPrecondition instead.
+	ErrConflict = errors.New("conflict")
+	// ErrUnreachable means that no server responded.
 	ErrUnreachable = errors.New("no server responded")
 	// ErrNotSnakes means that the response did not come from a snakes node.
 	ErrNotSnakes = errors.New("the response is not from a snakes node")
 )
+
+// ErrMaybeExecuted matches the error of a write that may have been applied, or may still be. The
+// error also matches its cause, such as [ErrUnreachable] or [ErrQuorum]. This takes precedence over
+// that cause's description, because the cause may concern only the last of several attempts.
+//
+// If the error does not match, the write had no effect and is safe to retry. [Client.Batch] reports
+// this for each operation. [Client.DeletePrefix] and [Client.Restore] may be partly complete after
+// any error.
+var ErrMaybeExecuted = errors.New("the request may have been executed")
 
 // Values of [Error].Code that decide whether another server is tried.
 const (
@@ -61,15 +78,17 @@ var (
 	errGateway  = errors.New("a gateway responded, but no node behind it did")
 )
 
-// errMaybeExecuted accompanies ErrUnreachable if a server may have received a write.
-var errMaybeExecuted = errors.New("the request may have been executed")
-
 // sentinels maps values of [Error].Code to their sentinel errors.
 var sentinels = map[string]error{
 	"":                    ErrNotSnakes,
 	"bad-key":             ErrBadRequest,
 	"bad-parameter":       ErrBadRequest,
 	"bad-header":          ErrBadRequest,
+	"unauthorized":        ErrUnauthorized,
+	"forbidden":           ErrForbidden,
+	"conflict":            ErrConflict,
+	"needs-force":         ErrConflict,
+	"shared-keys":         ErrConflict,
 	"not-found":           ErrNotFound,
 	"precondition-failed": ErrPrecondition,
 	"too-large":           ErrTooLarge,
@@ -109,9 +128,9 @@ type Error struct {
 	// Need, Alive, Known and Acks are set if Code is "quorum". They count the members that the
 	// consistency level requires, that are alive, that should exist, and that responded.
 	Need, Alive, Known, Acks int
-	// Written is set for writes if Code is "quorum", or if a gateway responded instead of a node.
-	// It is WrittenUnknown with any Code if the client sent the write more than once and lost a
-	// response.
+	// Written is WrittenUnknown if a write may have been applied, in which case the error matches
+	// [ErrMaybeExecuted]. That is possible with any Code if the client sent the write more than once
+	// and lost a response. Written is always set for writes if Code is "quorum".
 	Written Written
 	// Body is the raw response body, truncated to 64 KiB.
 	Body []byte
@@ -138,8 +157,11 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Is reports whether target is the sentinel error for e.Code.
+// Is reports whether target is the sentinel error for e.Code or e.Written.
 func (e *Error) Is(target error) bool {
+	if target == ErrMaybeExecuted {
+		return e.Written == WrittenUnknown
+	}
 	sentinel, found := sentinels[e.Code]
 	return found && target == sentinel
 }

@@ -70,6 +70,7 @@ func TestCodesAreSentinels(t *testing.T) {
 	all := []error{
 		client.ErrBadRequest, client.ErrNotFound, client.ErrPrecondition, client.ErrTooLarge, client.ErrQuorum,
 		client.ErrNotReady, client.ErrDiskFull, client.ErrUnreachable, client.ErrNotSnakes,
+		client.ErrUnauthorized, client.ErrForbidden, client.ErrConflict, client.ErrMaybeExecuted,
 	}
 	for _, test := range []struct {
 		status int
@@ -79,7 +80,12 @@ func TestCodesAreSentinels(t *testing.T) {
 		{400, "bad-key", client.ErrBadRequest},
 		{400, "bad-parameter", client.ErrBadRequest},
 		{400, "bad-header", client.ErrBadRequest},
+		{401, "unauthorized", client.ErrUnauthorized},
+		{403, "forbidden", client.ErrForbidden},
 		{404, "not-found", client.ErrNotFound},
+		{409, "conflict", client.ErrConflict},
+		{409, "needs-force", client.ErrConflict},
+		{409, "shared-keys", client.ErrConflict},
 		{412, "precondition-failed", client.ErrPrecondition},
 		{413, "too-large", client.ErrTooLarge},
 		{503, "quorum", client.ErrQuorum},
@@ -217,5 +223,60 @@ func TestATokenMayHaveALineEndBehindIt(t *testing.T) {
 	}
 	if _, err := client.New(client.Config{Token: "two\nlines"}); err == nil || !strings.Contains(err.Error(), "newline") {
 		t.Errorf("two lines: got %v, want an error that says so", err)
+	}
+}
+
+func TestErrMaybeExecutedMatchesWritesWithUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	responding := func(status int, body string) string {
+		return serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, status, body) })
+	}
+	failing := func(status int, code, written string) string {
+		return responding(status, `{"type":"urn:snakes:error:`+code+`","written":`+written+`}`)
+	}
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusBadGateway)
+	}))
+	defer gateway.Close()
+	notReady := failing(503, "not-ready", "null")
+	for name, test := range map[string]struct {
+		servers []string
+		want    bool
+	}{
+		"connection refused":     {[]string{refusing(t)}, false},
+		"not ready":              {[]string{notReady}, false},
+		"conflict":               {[]string{failing(409, "conflict", "null")}, false},
+		"no member stored it":    {[]string{failing(503, "quorum", "false")}, false},
+		"response lost":          {[]string{hangingUp(t)}, true},
+		"too few members":        {[]string{failing(503, "quorum", `"unknown"`)}, true},
+		"internal error":         {[]string{failing(500, "internal", "null")}, true},
+		"gateway error":          {[]string{gateway.URL}, true},
+		"lost, then rejected":    {[]string{hangingUp(t), failing(403, "forbidden", "null")}, true},
+		"rejected, then lost":    {[]string{notReady, hangingUp(t)}, true},
+		"rejected, then unknown": {[]string{notReady, failing(503, "not-ready", `"unknown"`)}, true},
+	} {
+		_, _, addErr := newClient(t, test.servers...).Add(t.Context(), "n", 1, 0, client.Default)
+		_, putErr := newClient(t, test.servers...).Put(t.Context(), "n", client.Value{}, client.Default)
+		for _, err := range []error{addErr, putErr} {
+			if err == nil || errors.Is(err, client.ErrMaybeExecuted) != test.want {
+				t.Errorf("%s: got %v, want a match: %v", name, err, test.want)
+			}
+		}
+	}
+
+	_, _, err := newClient(t, hangingUp(t), gateway.URL).Get(t.Context(), "n", client.Default)
+	if err == nil || errors.Is(err, client.ErrMaybeExecuted) {
+		t.Errorf("read: got %v, want no match", err)
+	}
+	_, _, err = newClient(t, responding(200, "no number")).Add(t.Context(), "n", 1, 0, client.Default)
+	if !errors.Is(err, client.ErrMaybeExecuted) || !errors.Is(err, client.ErrNotSnakes) {
+		t.Errorf("invalid response: got %v", err)
+	}
+	batch := responding(200, `[{"status":500,"error":{"type":"urn:snakes:error:internal"}},`+
+		`{"status":403,"error":{"type":"urn:snakes:error:forbidden"}}]`)
+	puts := []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodPut, Key: "b"}}
+	results, _ := newClient(t, batch).Batch(t.Context(), puts)
+	if !errors.Is(results[0].Err, client.ErrMaybeExecuted) || errors.Is(results[1].Err, client.ErrMaybeExecuted) {
+		t.Errorf("batch: got %v, want only the first operation to match", results)
 	}
 }

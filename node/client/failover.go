@@ -48,7 +48,7 @@ type attempt struct {
 	response *response // nil if the server did not respond completely
 	err      error     // nil if the response is final
 	// isAmbiguous is set if the server may have received the request on a connection that was then
-	// lost.
+	// lost, or does not know whether it has applied the write.
 	isAmbiguous bool
 }
 
@@ -150,7 +150,9 @@ func (c *Client) try(ctx context.Context, server *url.URL, q request) attempt {
 	// net/http retries on a new connection if a reused one breaks. With onlyOnce, it does so only
 	// if the server cannot have received the request.
 	isRetried := connections.Load() > 1 && !q.onlyOnce
-	return attempt{server: server, response: &r, err: failoverReason(r, q), isAmbiguous: isRetried}
+	err = failoverReason(r, q)
+	isUnknown := err != nil && r.asError().Written == WrittenUnknown
+	return attempt{server: server, response: &r, err: err, isAmbiguous: isRetried || isUnknown}
 }
 
 // recordFailure records a failed attempt, and reports whether to try another server.
@@ -200,7 +202,7 @@ func (f *failover) result(ctx context.Context) (response, error) {
 		err = errors.Join(append(f.causes, ended)...)
 	}
 	if f.q.isWrite() && f.maybeDone {
-		return response{}, fmt.Errorf("%w, but %w: %w", ErrUnreachable, errMaybeExecuted, err)
+		return response{}, fmt.Errorf("%w, but %w: %w", ErrUnreachable, ErrMaybeExecuted, err)
 	}
 	return response{}, fmt.Errorf("%w: %w", ErrUnreachable, err)
 }

@@ -102,6 +102,9 @@ type Lock struct {
 // acquired: ErrLockHeld, or an error from Get or PutIf such as ErrQuorum. Lock can also return
 // ErrNotLock, a permanent error from Get, PutIf or Watch, or ErrUnreachable if no server has ever
 // responded (see [LockConfig].Outage).
+//
+// Lock can return up to 2.5 s after ctx is done, because it first withdraws any request that may
+// have acquired the lock.
 func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, error) {
 	cfg.TTL = cmp.Or(cfg.TTL, DefaultLockTTL)
 	if cfg.TTL < MinLockTTL || cfg.TTL > MaxLockTTL {

@@ -59,7 +59,7 @@ func (l *Lock) releaseAtNode(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.attemptTimeout())
 	defer cancel()
 	_, err := l.client.doFor(ctx, l.name, l.newRequest(http.MethodDelete, http.StatusNoContent))
-	if mayBeExecuted(err) {
+	if errors.Is(err, ErrMaybeExecuted) {
 		l.unlockSent.Store(true)
 	}
 	if errors.Is(err, ErrLockLost) {
@@ -68,8 +68,6 @@ func (l *Lock) releaseAtNode(ctx context.Context) error {
 	return err
 }
 
-func mayBeExecuted(err error) bool { return isWrittenUnknown(err) || errors.Is(err, errMaybeExecuted) }
-
 // acquireAtNode lets one node acquire the lock. Its errors are those of tryOnce.
 func (w *lockWaiter) acquireAtNode(ctx context.Context) error {
 	err := w.requestGrant(ctx)
@@ -77,7 +75,7 @@ func (w *lockWaiter) acquireAtNode(ctx context.Context) error {
 		w.maybeGranted = true
 		err = w.requestGrant(ctx)
 	}
-	isUnknown := mayBeExecuted(err)
+	isUnknown := errors.Is(err, ErrMaybeExecuted)
 	w.maybeGranted = w.maybeGranted || isUnknown
 	switch {
 	case err == nil || ctx.Err() != nil:
@@ -114,7 +112,7 @@ func (w *lockWaiter) requestGrant(ctx context.Context) error {
 		defer r.stream.Close()
 	}
 	if errors.Is(err, errIdle) {
-		return fmt.Errorf("%w, but %w: %w", ErrUnreachable, errMaybeExecuted, context.DeadlineExceeded)
+		return fmt.Errorf("%w, but %w: %w", ErrUnreachable, ErrMaybeExecuted, context.DeadlineExceeded)
 	}
 	if err != nil {
 		return err
@@ -133,7 +131,7 @@ func (w *lockWaiter) requestGrant(ctx context.Context) error {
 			w.client.firstServer.Store(w.client.serverAfter(r.server))
 		}
 		return fmt.Errorf("%w, but %w: %s: %w",
-			ErrUnreachable, errMaybeExecuted, r.server.Redacted(), orIdleError(limited, err))
+			ErrUnreachable, ErrMaybeExecuted, r.server.Redacted(), orIdleError(limited, err))
 	}
 	w.token = grant.Token
 	w.place = 1

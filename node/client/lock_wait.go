@@ -142,15 +142,10 @@ func (w *lockWaiter) tryOnce(ctx context.Context) error {
 	if err == nil && !w.isTaking {
 		return ErrLockHeld
 	}
-	if err != nil && w.isTaking && !(isFromNode(err) && !isWrittenUnknown(err)) {
+	if err != nil && w.isTaking && (!isFromNode(err) || errors.Is(err, ErrMaybeExecuted)) {
 		w.maybeTaken = true
 	}
 	return err
-}
-
-func isWrittenUnknown(err error) bool {
-	response, ok := errors.AsType[*Error](err)
-	return ok && response.Written == WrittenUnknown
 }
 
 // isFinal reports whether acquireLock should return err instead of waiting. A gateway without a

@@ -21,7 +21,7 @@ type Accepted struct {
 // it has responded. Leave succeeds if the node is already leaving.
 //
 // A node does not leave if it is the only member or the remaining members could not serve requests
-// without it. The error is then an [*Error] with the code "conflict". If that situation arises only
+// without it. The error is then [ErrConflict]. If that situation arises only
 // after the response, [Members].Stays reports the reason.
 //
 // The request may go to any of the client's servers, so use a client with a single server.
@@ -36,14 +36,14 @@ func (c *Client) Drain(ctx context.Context) (Accepted, error) {
 	return c.startOperation(ctx, "drain", "/-/drain")
 }
 
-// Undrain puts a drained node back into service. The error is an [*Error] with the code "conflict"
+// Undrain puts a drained node back into service. The error is [ErrConflict]
 // if the node is leaving its cluster.
 func (c *Client) Undrain(ctx context.Context) (Accepted, error) {
 	return c.startOperation(ctx, "undrain", "/-/undrain")
 }
 
 // Repair makes a node that is not synced continue without the data that only unavailable members
-// have. That data is lost. The error is an [*Error] with the code "conflict" if the node is synced.
+// have. That data is lost. The error is [ErrConflict] if the node is synced.
 // The request may go to any of the client's servers, so use a client with a single server.
 func (c *Client) Repair(ctx context.Context) (Accepted, error) {
 	return c.startOperation(ctx, "recover", "/-/repair?accept-loss=1")
@@ -53,8 +53,8 @@ func (c *Client) Repair(ctx context.Context) (Accepted, error) {
 // members must agree unless force is set. Use force only if the other members are permanently lost
 // as well.
 //
-// The error is an [*Error] with the code "not-found" if there is no such member. The code is
-// "conflict" if the member is or may be alive, if the name is ambiguous, if there is no majority,
+// The error is [ErrNotFound] if there is no such member. It is
+// [ErrConflict] if the member is or may be alive, if the name is ambiguous, if there is no majority,
 // or, without force, if the remaining members have not caught up.
 func (c *Client) Forget(ctx context.Context, nameOrID string, force bool) error {
 	q := request{

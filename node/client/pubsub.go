@@ -12,7 +12,7 @@ import (
 
 // Publish sends data to the subscribers of a channel on all nodes, and returns their number.
 //
-// A message is never sent twice. After [ErrUnreachable] or an error with [WrittenUnknown], some
+// A message is never sent twice. If the error matches [ErrMaybeExecuted], some
 // subscribers may have received it. Messages keep their order as long as the client does not fail
 // over to another server.
 func (c *Client) Publish(ctx context.Context, channel string, data []byte) (receivers int, err error) {

@@ -63,6 +63,9 @@ func (c *Client) do(ctx context.Context, q request) (response, error) {
 	if err == nil && q.result != nil {
 		err = decodeJSON(r.body, q.result)
 	}
+	if err != nil && r.status == q.want && q.isWrite() { // the response reports success, but is invalid
+		err = fmt.Errorf("%w; %w", err, ErrMaybeExecuted)
+	}
 	return r, q.wrap(err)
 }
 

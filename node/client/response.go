@@ -60,9 +60,9 @@ func (c *Client) checkResponse(r response, q request) error {
 		e := r.asError()
 		if e.Code == "" {
 			e.Detail = strings.TrimSpace(e.Detail + " " + c.describeProxy(r.request))
-			if e.Status >= http.StatusInternalServerError && r.request.Method != http.MethodGet {
-				e.Written = WrittenUnknown
-			}
+		}
+		if q.isWrite() {
+			e.noteServerError()
 		}
 		r.noteRetry(e)
 		return e
@@ -73,6 +73,14 @@ func (c *Client) checkResponse(r response, q request) error {
 		return fmt.Errorf("%w: %s returned status %d without a Snakes-Node header", ErrNotSnakes, asked, q.want)
 	}
 	return nil
+}
+
+// noteServerError completes the error of a write that a gateway or an internal error has interrupted
+// at an unknown point.
+func (e *Error) noteServerError() {
+	if e.Status >= http.StatusInternalServerError && (e.Code == "" || e.Code == "internal") {
+		e.Written = WrittenUnknown
+	}
 }
 
 // noteRetry corrects e, which describes only the attempt that r belongs to, if another attempt may
