@@ -2,6 +2,7 @@ package membership
 
 import (
 	"maps"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,7 +16,8 @@ type Stats struct {
 	// RosterChanges is the number of times that the roster in force has changed since Start.
 	RosterChanges uint64
 	// Gossip holds memberlist's metrics by name, without the prefix "memberlist.", such as
-	// "udp.sent". Metrics without a sample are omitted. The caller owns the map.
+	// "udp.sent". Metrics without a sample are omitted, and so are all if the application has its own
+	// go-metrics sink. The caller owns the map.
 	Gossip map[string]Measure
 }
 
@@ -63,14 +65,18 @@ func (m *measurements) add(name string, value float32) {
 
 // memberlist sends its metrics to one process-wide sink, and can only be configured to add labels.
 // This package therefore installs a sink that routes each sample to a Membership by its label, and
-// drops all other samples.
+// drops all other samples. An application that has installed its own sink keeps it, and receives
+// memberlist's metrics there.
 var (
 	// measuring maps the label of each running Membership to its *measurements.
 	measuring sync.Map
-	// measure installs the sink, once.
-	measure = sync.OnceValue(func() error {
-		_, err := metrics.NewGlobal(&metrics.Config{TimerGranularity: time.Second, FilterDefault: true}, new(sink))
-		return err
+	// installSink runs once. It returns nil if the application has its own sink.
+	installSink = sync.OnceValues(func() (*metrics.Metrics, error) {
+		// The default of go-metrics has a zero Config, which would discard all samples with any sink.
+		if !reflect.ValueOf(metrics.Default().Config).IsZero() {
+			return nil, nil
+		}
+		return metrics.NewGlobal(&metrics.Config{TimerGranularity: time.Second, FilterDefault: true}, new(sink))
 	})
 )
 
@@ -79,9 +85,12 @@ const measureLabel = "snakes"
 
 // startMetrics registers m with the sink, and returns the labels for memberlist's configuration.
 func (g *gossipPool) startMetrics() ([]metrics.Label, error) {
+	if installed, err := installSink(); installed != metrics.Default() {
+		return nil, err // a label would add new series to the application's sink at every start
+	}
 	label := g.metricsLabel()
 	measuring.Store(label, &g.measurements)
-	return []metrics.Label{{Name: measureLabel, Value: label}}, measure()
+	return []metrics.Label{{Name: measureLabel, Value: label}}, nil
 }
 
 func (g *gossipPool) stopMetrics() { measuring.Delete(g.metricsLabel()) }
