@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,8 @@ const detectionTime = 10
 // within detectionTime. Removing a member reduces N by one.
 //
 // Forget first waits up to canSpareTimeout until the removal cannot lose an acknowledged write; see
-// Config.CanSpare. It then waits up to changeTimeout for a majority to accept the change.
+// Config.CanSpare. It then waits up to changeTimeout for a majority to accept the change. If ctx is
+// done before the change is proposed, Forget fails without any effect. After that, it ignores ctx.
 //
 // With force, Forget continues if the first wait fails, and applies the change locally if there is no
 // majority. In both cases it calls Config.BeforeLoss.
@@ -31,7 +33,7 @@ const detectionTime = 10
 // forming quorums in the old roster. A learner that removes the last member takes its place.
 //
 // The error is ErrUnknownMember, ErrMemberAlive, *AmbiguousError, ErrNotSpared, ErrLastMember,
-// ErrNotMember or ErrNoMajority. The last also wraps ErrMinority if the change was not proposed.
+// ErrNotMember, that of ctx, or ErrNoMajority. The last also wraps ErrMinority if the change was not proposed.
 func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) error {
 	return m.keeper.forget(ctx, nameOrID, force)
 }
@@ -54,13 +56,18 @@ func (k *rosterKeeper) forget(ctx context.Context, nameOrID string, force bool) 
 	}
 	// If no change is possible, skip the wait, so that changeRoster returns the reason.
 	if target.Counted && k.proposer.checkCanChange() == nil {
-		err := k.awaitCanSpare(ctx)
-		if err != nil && force {
-			err = k.cfg.BeforeLoss()
-		}
-		if err != nil {
-			return err
-		}
+		err = k.awaitCanSpare(ctx)
+	}
+	if ctx.Err() != nil {
+		return cmp.Or(err, ctx.Err())
+	}
+	// From here on, a cancellation would look like a missing majority, and would leave the proposal pending.
+	ctx = context.WithoutCancel(ctx)
+	if err != nil && force {
+		err = k.cfg.BeforeLoss()
+	}
+	if err != nil {
+		return err
 	}
 	change := roster.Change{Remove: target.ID}
 	err = k.proposer.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {

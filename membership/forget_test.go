@@ -3,10 +3,12 @@ package membership_test
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/membership/membertest"
 )
 
 // suspect reports a failed request to target on each observer.
@@ -83,6 +85,46 @@ func TestForgetKeepsASuspectMemberThatIsRunning(t *testing.T) {
 				a.Responded(c.id)
 				await(t, "3: a=alive b=alive c=alive", a)
 			})
+		})
+	}
+}
+
+func TestCancelledForgetHasNoEffectOrCompletes(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		membertest.Simulate(t, func(t *testing.T) {
+			net := newNetwork()
+			var canSpare atomic.Pointer[func(context.Context) error]
+			canSpare.Store(new(func(context.Context) error { return nil }))
+			a := net.start(t, named("a"), func(n *node) {
+				n.config.CanSpare = func(ctx context.Context) error { return (*canSpare.Load())(ctx) }
+				n.config.BeforeLoss = func() error {
+					t.Errorf("force=%t: the cancellation counts as a loss of data", force)
+					return nil
+				}
+			})
+			b, c := net.start(t, named("b"), seedsOf(a)), net.start(t, named("c"), seedsOf(a))
+			await(t, "3: a=alive b=alive c=alive", a, b, c)
+			c.stop()
+			await(t, "3: a=alive b=alive c=stopped", a, b)
+
+			waiting, cancelWait := context.WithCancel(t.Context())
+			canSpare.Store(new(func(ctx context.Context) error {
+				cancelWait()
+				return ctx.Err()
+			}))
+			if err := a.Forget(waiting, "c", force); !errors.Is(err, context.Canceled) {
+				t.Errorf("force=%t, cancelled during the wait: got %v, want context.Canceled", force, err)
+			}
+			await(t, "3: a=alive b=alive c=stopped", a, b)
+
+			// The deadline passes while the first message of the proposal is in flight.
+			canSpare.Store(new(func(context.Context) error { return nil }))
+			proposing, cancelProposal := context.WithTimeout(t.Context(), time.Nanosecond)
+			defer cancelProposal()
+			if err := a.Forget(proposing, "c", force); err != nil {
+				t.Errorf("force=%t, cancelled during the proposal: got %v", force, err)
+			}
+			await(t, "2: a=alive b=alive", a, b)
 		})
 	}
 }
