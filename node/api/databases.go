@@ -82,6 +82,8 @@ var databaseRoutes = []Route{
 		Responses: okResponse("the findings", jsonOf(client.DatabaseCheck{})),
 		Errors:    []string{"not-found", "conflict", "quorum", "not-ready"},
 		serve:     (*API).checkDatabase,
+
+		isCancellable: true, // each of its repairs is one transaction
 	},
 	{
 		Name:      "acceptDatabase",

@@ -42,6 +42,12 @@
 // single request, requires the same role, and is counted and logged in the same way. Batches
 // therefore support everything that single requests do.
 //
+// # Disconnects
+//
+// An administrative change runs to completion even if its client disconnects, because stopping between two
+// of its steps could leave a database closed. The exceptions take long, so an operator must be able to stop
+// them: a restore, the check of a database, and the waits before a member is forgotten.
+//
 // # Overload
 //
 // At most 512 key reads and 512 key writes run concurrently, and fewer if they are large or slow.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -63,7 +64,9 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		selected = append(selected, saved)
 	}
 	for _, number := range missing {
-		if _, err := r.databases.Catalogue.Create(ctx, number, atomicdb.Settings{}); err != nil {
+		// An interrupted creation would close the database until it times out.
+		_, err := r.databases.Catalogue.Create(context.WithoutCancel(ctx), number, atomicdb.Settings{})
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 	}
@@ -144,8 +147,10 @@ func (r *atomicRestorer) write(ctx context.Context, number int, values []replica
 	return nil
 }
 
-// finish opens the databases. The whole backup must have been verified.
+// finish opens the databases. The whole backup must have been verified and written, so a disconnect no longer
+// stops the restore.
 func (r *atomicRestorer) finish(ctx context.Context, from *backup.Reader) error {
+	ctx = context.WithoutCancel(ctx)
 	isSuspect := make(map[int]bool)
 	for _, number := range from.SuspectDatabases() {
 		if r.scope.Contains(atomicdb.Prefix(number)) {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -38,6 +39,9 @@ type Route struct {
 	Errors []string
 	// isLocal is set if the route needs no majority, so that a stored token needs no confirmation.
 	isLocal bool
+	// isCancellable is set if an administrative change may stop when its client disconnects. The handler must then
+	// protect the steps that belong together. All other administrative changes run to completion.
+	isCancellable bool
 	// serve handles the request. If it returns an error, it must not have started the response.
 	serve func(a *API, w *web.Response, r *http.Request, args arguments) error
 }
@@ -147,6 +151,9 @@ func (r *Route) serveRequest(a *API, w *web.Response, request *http.Request) err
 		if err := a.checkWritable(w, request, args); err != nil {
 			return err
 		}
+	}
+	if r.Role == token.Admin && r.Methods[0] != http.MethodGet && !r.isCancellable {
+		request = request.WithContext(context.WithoutCancel(request.Context()))
 	}
 	w.Indent = args.isPretty
 	return r.serve(a, w, request, args)

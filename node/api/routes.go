@@ -604,6 +604,8 @@ var clusterRoutes = []Route{
 		Responses: emptyResponse("the member was removed"),
 		Errors:    []string{"not-found", "conflict", "not-ready"},
 		serve:     (*API).forgetMember,
+
+		isCancellable: true,
 	},
 	{
 		Name:      "getDigest",
@@ -762,6 +764,8 @@ var operatorRoutes = []Route{
 		Responses: okResponse("a summary of the restore", jsonOf(client.Restored{})),
 		Errors:    []string{"bad-backup", "conflict", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"},
 		serve:     (*API).restoreBackup,
+
+		isCancellable: true,
 	},
 	{
 		Name:    "drainNode",
