@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -44,10 +45,11 @@ func newProblem(err error, method string) wire.Problem {
 		Status: statuses[k.Class],
 		Detail: errkind.Detail(err),
 	}
-	// Only the quorum, overload and memory errors of writes have the field "written".
+	// Only the quorum, overload, memory and timeout errors of writes have the field "written".
 	isWrite := method == http.MethodPut || method == http.MethodDelete
 	hasWritten := isWrite && (errors.Is(err, errkind.ErrOverloaded) || errors.Is(err, replication.ErrMemoryFull))
 	hasWritten = hasWritten || errors.Is(err, errkind.ErrUnconfirmed)
+	hasWritten = hasWritten || (isWrite || method == http.MethodPost) && errors.Is(err, context.DeadlineExceeded)
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		p.QuorumFacts = &wire.QuorumFacts{Need: e.Need, Alive: e.Alive, Known: e.Known, Acks: e.Acks}
 		hasWritten = hasWritten || e.Written != ""

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"net/http"
 	"testing"
 
@@ -12,6 +13,14 @@ func TestEveryClassOfErrorHasAStatus(t *testing.T) {
 		status := statuses[class]
 		if status < http.StatusBadRequest || class.IsServerError() != (status >= http.StatusInternalServerError) {
 			t.Errorf("class %d has status %d, and IsServerError is %t", class, status, class.IsServerError())
+		}
+	}
+}
+
+func TestAWriteThatTimesOutOnTheNodeHasAnUnknownOutcome(t *testing.T) {
+	for method, want := range map[string]any{"GET": nil, "PUT": "unknown", "POST": "unknown", "DELETE": "unknown"} {
+		if got := newProblem(context.DeadlineExceeded, method).Written; got != want {
+			t.Errorf("%s: got written %v, want %v", method, got, want)
 		}
 	}
 }
