@@ -15,8 +15,8 @@ const (
 
 // awaitResource calls try until it succeeds. It is for resources that may appear while the machine
 // boots, such as an address, an interface or a name server. It returns the error of try without
-// retrying if the node is not run by Serve or if mayAppear returns false. If ctx is done, it
-// returns ctx.Err().
+// retrying if the node is not run by Serve or if mayAppear returns false. If ctx is done, the
+// error wraps ctx.Err().
 func (n *Node) awaitResource(ctx context.Context, try func() error, mayAppear func() bool) error {
 	var reminded time.Time
 	for {
@@ -31,7 +31,7 @@ func (n *Node) awaitResource(ctx context.Context, try func() error, mayAppear fu
 				startExtension.Microseconds(), err))
 		}
 		if sleep.For(ctx, awaitInterval) != nil {
-			return ctx.Err()
+			return fmt.Errorf("still waiting after this error: %v: %w", err, ctx.Err())
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -40,6 +41,18 @@ const archiveReportDelay = 2 * time.Second
 //     [Config].NoRejoin is set, Serve logs instructions for rejoining and returns nil.
 //     If its disk is full, failed or hung, the node rejects all requests until the disk works again.
 func Serve(ctx context.Context, cfg Config) error {
+	return serveWith(ctx, cfg, serveHooks{onOpen: func(*Node, error) {}, onLeft: func() {}})
+}
+
+// serveHooks connects serveWith to a [Server].
+type serveHooks struct {
+	inProcess <-chan net.Conn
+	onOpen    func(n *Node, err error) // called after each attempt to open a node
+	onLeft    func()                   // called at most once, when a running node has left its cluster
+}
+
+// serveWith implements Serve.
+func serveWith(ctx context.Context, cfg Config, hooks serveHooks) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
@@ -48,12 +61,14 @@ func Serve(ctx context.Context, cfg Config) error {
 	for {
 		n := newNode(cfg)
 		n.isServed = true
+		n.inProcess = hooks.inProcess
 		n.isOutgrown.Store(isOutgrown)
 		if loaded != nil {
 			n.credentials = loaded
 		}
 		loaded = n.credentials
 		err := n.open(ctx)
+		hooks.onOpen(n, err)
 		switch {
 		case err == nil:
 			_ = os.Remove(rejoinFile(cfg)) // the file applies to one start, and usually does not exist
@@ -72,6 +87,9 @@ func Serve(ctx context.Context, cfg Config) error {
 		default:
 			n.planArchive(err)
 			err = errors.Join(err, n.close())
+		}
+		if n.hasLeft && err == nil {
+			hooks.onLeft()
 		}
 		switch {
 		case n.hasLeft && err == nil && ctx.Err() == nil:
@@ -158,6 +176,7 @@ func (n *Node) serveOutside(ctx context.Context, check, activity string) (err er
 	cfg.Port = n.port
 	outside := newNode(cfg)
 	outside.credentials = n.credentials
+	outside.inProcess = n.inProcess
 	defer func() { err = errors.Join(err, outside.close()) }()
 	if err := outside.listen(ctx, n.id); err != nil {
 		return err

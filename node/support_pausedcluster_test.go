@@ -70,15 +70,6 @@ func (p *pauser) wait() {
 
 func (p *pauser) isPaused() bool { return isClosed(p.paused) && !isClosed(p.resumed) }
 
-func isClosed(c chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 // pausableNode is one node of the cluster.
 type pausableNode struct {
 	*pauser

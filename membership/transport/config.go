@@ -38,6 +38,10 @@ type Config struct {
 	// overload, as gossip is. It must not keep the bytes. By default no request connection is urgent.
 	IsUrgent func(first []byte) bool
 
+	// InProcess delivers further connections for [Transport.Requests], from clients in this process. It
+	// must never be closed.
+	InProcess <-chan net.Conn
+
 	// Allow reports whether gossip with remote is allowed, in both directions. If it is not,
 	// packets are silently dropped, dials fail, and accepted streams are closed. A node uses it to
 	// hold back gossip while it is starting, and tests use it to simulate partitions. An accepted

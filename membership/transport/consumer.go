@@ -50,13 +50,14 @@ func (o *consumer) offer(ctx context.Context, conn net.Conn) bool {
 // connections.
 type listener struct {
 	*consumer
-	addr   net.Addr
-	closed chan struct{}
-	close  func() // closes closed, once
+	inProcess <-chan net.Conn // may be nil
+	addr      net.Addr
+	closed    chan struct{}
+	close     func() // closes closed, once
 }
 
-func newListener(of *consumer, addr net.Addr) listener {
-	l := listener{consumer: of, addr: addr, closed: make(chan struct{})}
+func newListener(of *consumer, inProcess <-chan net.Conn, addr net.Addr) listener {
+	l := listener{consumer: of, inProcess: inProcess, addr: addr, closed: make(chan struct{})}
 	l.close = sync.OnceFunc(func() { close(l.closed) })
 	return l
 }
@@ -66,6 +67,8 @@ func (l listener) Accept() (net.Conn, error) {
 	if !l.hasEnded() && !isClosed(l.closed) {
 		select {
 		case conn := <-l.conns:
+			return conn, nil
+		case conn := <-l.inProcess:
 			return conn, nil
 		case <-l.closed:
 		case <-l.ended:

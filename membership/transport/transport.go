@@ -117,7 +117,7 @@ func (t *Transport) Addr() netip.AddrPort {
 // keep-alive like a [net.TCPConn]. Closing the listener only makes its Accept return
 // [net.ErrClosed]. Later connections wait for another listener until the transport is closed.
 func (t *Transport) Requests() net.Listener {
-	return newListener(t.requests, t.tcp.Addr())
+	return newListener(t.requests, t.cfg.InProcess, t.tcp.Addr())
 }
 
 // StopAccepting closes the port to new connections. Gossip by UDP and existing connections

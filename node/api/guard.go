@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/inprocess"
 	"github.com/protocol7/snakes/node/internal/tokenstore"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
@@ -42,6 +43,10 @@ var sameOrigin = http.NewCrossOriginProtection()
 // Check returns an error if r must not reach its handler. It does not read the body. Requests
 // between nodes also pass a second guard, in package peer.
 func (g *Guard) Check(w *web.Response, r *http.Request) error {
+	if inprocess.IsRequest(r) {
+		w.Grant = g.grantOf(r)
+		return nil
+	}
 	if g.TLS && r.TLS == nil {
 		return errkind.ErrPlainHTTP
 	}
@@ -119,8 +124,12 @@ func (g *Guard) refuseRemoteAdmin(r *http.Request) error {
 		"or start the node with --token-file and send an admin token.")
 }
 
-// grantOf returns the grant of the token in r. Without tokens, every client may write.
+// grantOf returns the grant of the token in r. Without tokens, every client may write. The
+// application that embeds this node is an admin.
 func (g *Guard) grantOf(r *http.Request) token.Grant {
+	if inprocess.IsRequest(r) {
+		return token.Grant{Role: token.Admin, Name: "in-process"}
+	}
 	if g.LookupToken == nil {
 		return token.Grant{Role: token.Write}
 	}
@@ -267,6 +276,9 @@ func IsPage(r *http.Request) bool {
 // Linux, by running under a service account. A proxy with none of these signs is mistaken for a
 // local client. The host name check also stops DNS rebinding.
 func (g *Guard) isLocalOperator(r *http.Request) bool {
+	if inprocess.IsRequest(r) {
+		return true
+	}
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !r.ProtoAtLeast(1, 1) || !g.isOwnHost(r) {
 		return false

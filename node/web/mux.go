@@ -13,6 +13,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/inprocess"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/metrics"
@@ -199,6 +200,9 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	p := newProblem(err, r.Method)
 	p.Node = m.Name()
 	p.RequestID = w.ID
+	if inprocess.IsRequest(r) {
+		p.Detail = inprocess.NameFields(p.Detail)
+	}
 	if IsRedis(r) {
 		p.Error = p.Detail
 		p.Written = false // only a panic can fail a request after its commands have started

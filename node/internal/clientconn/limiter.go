@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/inprocess"
 )
 
 const (
@@ -56,7 +57,7 @@ type Limiter struct {
 	// Interruptions tells the connections when they may carry abandoned writes.
 	Interruptions Interruptions
 	// HasHungUp reports whether the client has closed its side of a connection. The default queries the
-	// kernel, so it must be replaced for connections that are not TCP sockets.
+	// kernel, so it must be replaced for connections that are neither TCP sockets nor in-process.
 	HasHungUp func(net.Conn) bool
 	// FailedHandshakes counts the TLS handshakes that have failed, for example because of the certificate.
 	FailedHandshakes atomic.Uint64
@@ -76,11 +77,19 @@ func NewLimiter() *Limiter { return newLimiter(connLimitsFor(openFiles())) }
 func newLimiter(limits connLimits) *Limiter {
 	return &Limiter{
 		connLimits: limits,
-		HasHungUp:  hasHungUp,
+		HasHungUp:  hasClientHungUp,
 		conns:      make(map[*Tracked]struct{}),
 		owned:      make(map[*backpressure.Application]int),
 		freed:      make(chan struct{}),
 	}
+}
+
+// hasClientHungUp is the default of Limiter.HasHungUp.
+func hasClientHungUp(c net.Conn) bool {
+	if local, ok := c.(*inprocess.ServerConn); ok {
+		return local.HasHungUp()
+	}
+	return hasHungUp(c)
 }
 
 // waitAndAdd tracks tcp as soon as the limit allows it. It returns false if closed is closed first.
