@@ -18,7 +18,7 @@ import (
 func quieted(level hclog.Level) (*webtest.Lines, hclog.Logger, *time.Time) {
 	out, log := webtest.Log(level)
 	now := time.Unix(0, 0)
-	q := newDedupLogger(log, events.New())
+	q := newDedupLogger(log, events.New(), func() {})
 	q.history.now = func() time.Time { return now }
 	return out, q, &now
 }
@@ -160,5 +160,23 @@ func TestLinesOfAllPartsBecomeEventsWhateverTheLevelOfTheLog(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got events %q, want %q", got, want)
+	}
+}
+
+func TestEachDifferentPanicIsLoggedAndAllAreCounted(t *testing.T) {
+	out, output := webtest.Log(hclog.Info)
+	count := 0
+	log := newDedupLogger(output, events.New(), func() { count++ }).Named("databases").With("db", 9)
+	for _, p := range []struct{ value, stack string }{
+		{"index out of range [3]", "goroutine 7: pop(0x1a40)"},
+		{"index out of range [4]", "goroutine 8: pop(0x2b80)"}, // the same panic again
+		{"index out of range [3]", "goroutine 7: push(0x1a40)"},
+		{"nil map", "goroutine 7: pop(0x1a40)"},
+	} {
+		log.Error("panic in a transaction", "panic", p.value, "stack", p.stack)
+	}
+	log.Error("failure", "error", "panic")
+	if lines := out.Take(t); len(lines) != 4 || count != 4 {
+		t.Errorf("got %d counted panics and the lines %v, want 4 panics, and lines for 3 of them and the failure", count, lines)
 	}
 }

@@ -53,6 +53,7 @@ func (n *Node) createStatus() {
 		RedisRejections:     n.rejections.Recent,
 		LargeCollections:    n.largeKeys.List,
 		Databases:           n.describeDatabases,
+		Crashes:             n.crashes.Stats,
 
 		WarmUp: &status.WarmUp{
 			Started: n.started, Store: n.store.WarmUp, Probe: n.store.ProbeReads, Discovered: n.membership.Discovered(),
@@ -65,6 +66,7 @@ func (n *Node) registerMetrics() {
 	n.metrics.AddIndex(n.readIndex)
 	n.metrics.AddAtomicDatabases(n.readAtomicStats)
 	n.metrics.AddPubSub(n.hub.Stats)
+	n.metrics.AddCrashes(n.crashes.Stats)
 	n.metrics.AddSources(metrics.Sources{
 		ID:           n.id,
 		Cluster:      n.cfg.Cluster,

@@ -152,6 +152,19 @@ func TestOnlyALastingLagFiresAnAlert(t *testing.T) {
 	checkAlerts(t, map[string]string{series: strings.Repeat("1 1 1 0 ", 450) + "1"}, true, firing{"SnakesMemberLagging", ""})
 }
 
+func TestCrashesAndPanicsFireAnAlert(t *testing.T) {
+	t.Parallel()
+	const crashes, panics = `snakes_recent_crashes{instance="%s"}`, `snakes_panics_total{instance="%s"}`
+	checkAlerts(t, map[string]string{
+		fmt.Sprintf(crashes, "crashing"):  "0+0x60 1 2 stale 3 stale 4+0x8 0+0x1700",
+		fmt.Sprintf(panics, "crashing"):   "0+0x64 1+0x1700",
+		fmt.Sprintf(panics, "panicking"):  "0+0x60 1+0x1700",
+		fmt.Sprintf(crashes, "power cut"): "0+0x60 stale 1+0x9 0+0x1700",
+		fmt.Sprintf(crashes, "restarted"): "0+0x60 stale 0 stale 0 stale 0+0x1700",
+		fmt.Sprintf(panics, "restarted"):  "5+0x60 stale 0+0x1700",
+	}, true, firing{"SnakesNodeCrashing", "crashing"}, firing{"SnakesNodeCrashing", "panicking"})
+}
+
 func TestASecondClusterPagesOnlyIfTheContactLasts(t *testing.T) {
 	t.Parallel()
 	checkAlerts(t, map[string]string{

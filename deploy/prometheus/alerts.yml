@@ -1,5 +1,5 @@
 # Alerting rules for snakes. Prometheus must scrape /-/metrics on every node as job "snakes".
-# They cover lost nodes and quorums, disks, memory, overdue backups, damaged data, Redis errors, certificates and clocks.
+# They cover lost nodes and quorums, crashes, disks, memory, overdue backups, damaged data, Redis errors, certificates and clocks.
 # The targets of different clusters must differ in one of the labels cluster, namespace and service.
 # Severity "page" needs attention immediately; "ticket" needs attention within the week.
 groups:
@@ -21,6 +21,13 @@ groups:
         annotations:
           summary: "No node of a snakes cluster is responding, or Prometheus has no targets for it."
           action: "Run 'snakes status' on a node's machine. If the nodes are running, check the Prometheus targets page for scrape errors."
+      # A node exports nothing while it restarts, so the rule uses the maximum. A power cut counts as one crash.
+      - alert: SnakesNodeCrashing
+        expr: max_over_time(snakes_recent_crashes[3m]) >= 3 or increase(snakes_panics_total[10m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} keeps crashing, or has recovered from a panic."
+          action: "Look for a stack trace in the node's log. If there is none, check the kernel log for the OOM killer. If this started with an upgrade, return to the previous release."
       - alert: SnakesMemberOut
         expr: snakes_peer_live == 0
         for: 2m

@@ -57,6 +57,10 @@ type Members struct {
 	// FileProblems lists errors in secret, token or certificate files that have changed since the
 	// responding node loaded them. The node cannot restart until they are fixed.
 	FileProblems []string `json:"file_problems,omitempty"`
+	// RecentCrashes is how often the responding node has restarted after a crash in the last ten minutes, and
+	// RecentPanic reports whether it has recovered from a panic in that time. Releases before 1.13.0 set neither.
+	RecentCrashes int  `json:"recent_crashes,omitempty"`
+	RecentPanic   bool `json:"recent_panic,omitempty"`
 	// RedisRejections lists the Redis commands that the responding node has rejected in the last
 	// hour because they are unsupported or too large, newest first.
 	RedisRejections []RedisRejection `json:"redis_rejections,omitempty"`

@@ -15,6 +15,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/crashes"
 	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
@@ -95,6 +96,7 @@ func scrapeEveryMetric(t *testing.T) map[string]*dto.MetricFamily {
 	})
 	m.Applications.CountDatabase(1, metrics.Traffic{Requests: 1})
 	m.AddAtomicDatabases(func(token.Grant) []metrics.AtomicStats { return make([]metrics.AtomicStats, 1) })
+	m.AddCrashes(new(crashes.History).Stats)
 	m.AddIndex(func() metrics.Index { return metrics.Index{} })
 	m.AddPubSub(func() pubsub.Stats { return pubsub.Stats{Disconnects: map[pubsub.Reason]uint64{pubsub.Slow: 1}} })
 	m.AddBackups(func() metrics.Backups {

@@ -293,6 +293,7 @@ func TestPanicKeepsTheConnectionOpen(t *testing.T) {
 		return nil
 	})
 	client.want("set a 1", "OK", "get bad", "-ERR...", "incr bad", "-ERR...", "set bad2 1", "-ERR...", "get a", `"1"`)
+	client.want("get bad", "-ERR AUTHORITATIVE reply not available: An internal error occurred. The node's log has the details.")
 }
 
 func TestKeysOfAllBytesAreSpelledAsForHTTP(t *testing.T) {

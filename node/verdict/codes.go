@@ -67,6 +67,8 @@ const (
 	// CodeMemberAwaited means that a member is so far behind that it blocks the purging of tombstones,
 	// so writes wait for it.
 	CodeMemberAwaited Code = "member-awaited"
+	// CodeNodeCrashing means that within ten minutes, a node has crashed three times or recovered from a panic.
+	CodeNodeCrashing Code = "node-crashing"
 	// CodeLinkBroken means that a node cannot reach another node.
 	CodeLinkBroken Code = "link-broken"
 	// CodeNotJoined means that a node has not joined its cluster.

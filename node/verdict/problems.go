@@ -30,6 +30,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 	}
 	return slices.Concat(
 		problems,
+		c.fleet.crashProblems(),
 		c.lagProblems(),
 		c.memoryProblems(),
 		c.rosterProblems(),

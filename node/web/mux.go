@@ -178,6 +178,9 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	if errors.Is(err, errkind.ErrOverloaded) && m.OnOverload != nil {
 		m.OnOverload()
 	}
+	if p, ok := errors.AsType[*replication.PanicError](err); ok {
+		m.Log.Error("panic in handler", "panic", p.Value, "request_id", w.ID, "stack", string(p.Stack))
+	}
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		w.SetAcks(e.Receipt)
 	}

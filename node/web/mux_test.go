@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +49,14 @@ func TestAPanicAnswers500AndIsLogged(t *testing.T) {
 	got := log.Take(t)
 	if len(got) == 0 || got[0]["panic"] != "secret" || got[0]["request_id"] != a.Header.Get("X-Request-Id") {
 		t.Errorf("log: got %v, want the panic and the request id", got)
+	}
+
+	s.get = func(string) (string, error) {
+		return "", &replication.PanicError{Value: "in an update", Stack: []byte("update.go")}
+	}
+	n.Request("GET", "/foo", "")
+	if got := log.Take(t); !slices.ContainsFunc(got, func(line map[string]any) bool { return line["stack"] == "update.go" }) {
+		t.Errorf("log: got %v, want the stack of the panic that the coordinator has recovered from", got)
 	}
 
 	s.get = func(string) (string, error) { panic(http.ErrAbortHandler) }

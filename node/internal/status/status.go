@@ -6,6 +6,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/crashes"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -64,6 +65,8 @@ type Reporter struct {
 
 	// Backups returns the results of recent backups. It may be nil.
 	Backups func() client.BackupStatus
+	// Crashes returns the recent crashes and panics. It may be nil.
+	Crashes func() crashes.Stats
 	// ArchivedBytes returns the size of the old data in aside/. It may be nil.
 	ArchivedBytes func() uint64
 	// LinkProblems returns the connectivity problems between this node and its peers.

@@ -69,6 +69,11 @@ func (r *Reporter) View() client.Members {
 	if r.Backups != nil {
 		body.Backups = r.Backups()
 	}
+	if r.Crashes != nil {
+		stats := r.Crashes()
+		body.RecentCrashes = stats.RecentCrashes
+		body.RecentPanic = stats.HasRecentPanic
+	}
 	if r.Databases != nil {
 		r.Databases(&body)
 	}

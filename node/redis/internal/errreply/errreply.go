@@ -100,7 +100,11 @@ func Describe(err error) string {
 	if errors.Is(err, replication.ErrNotReady) && !errors.Is(err, clientconn.ErrAbandoned) {
 		return "This node has not joined its cluster or is still catching up. Retry, or use another node."
 	}
-	return errkind.DetailWithoutLevel(err)
+	detail := errkind.DetailWithoutLevel(err)
+	if detail == errkind.Detail(errkind.ErrInternal) { // it refers to a request id
+		return "An internal error occurred. The node's log has the details."
+	}
+	return detail
 }
 
 // MayHaveTakenEffect is [errkind.MayHaveTakenEffect] extended to [Error].

@@ -86,7 +86,7 @@ func (r *rename) run(ctx context.Context) {
 	case errors.Is(err, errNoSuchKey):
 		*t.steps[0].Reply = errNoSuchKey.Reply()
 	default:
-		t.fail(err)
+		r.failUpdate(t, err)
 	}
 }
 

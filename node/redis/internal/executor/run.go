@@ -248,12 +248,17 @@ func (e *Executor) finishUpdate(t *task, receipt replication.Receipt, err error)
 	if isNoOp(err) {
 		err = t.rejected
 	}
-	if p, ok := errors.AsType[*replication.PanicError](err); ok {
-		e.OnPanic(p.Value, p.Stack)
-	}
 	if err != nil {
-		t.fail(err)
+		e.failUpdate(t, err)
 	}
+}
+
+// failUpdate fails a task, and reports a panic that the coordinator has recovered from.
+func (c *Config) failUpdate(t *task, err error) {
+	if p, ok := errors.AsType[*replication.PanicError](err); ok {
+		c.OnPanic(p.Value, p.Stack)
+	}
+	t.fail(err)
 }
 
 // applyTo returns the record that t makes of the current one, and whether to write it.
