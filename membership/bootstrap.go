@@ -30,15 +30,19 @@ type joiner struct {
 	unreachable atomicValue[error]              // the last failure of isReachableFrom
 	waiting     atomicValue[string]             // see Snapshot.Waiting
 	suspension  atomicValue[error]              // see Snapshot.Suspension
+	rejectedAt  atomicValue[time.Time]          // the last ErrSuspended
 	skipped     skippedSeeds
 	invitations receivedInvitations
+	// decisionLock is held from collecting the facts until the suspension is recorded and a new cluster is
+	// saved. No cluster therefore serves after an invitation that suspends it has got its response.
+	decisionLock chanLock
 	// hostSettings has the last settings of the members for Config.CheckJoin, by id. They are kept, so
 	// that a restart of a member does not let this node in. Only runMaintenance uses it.
 	hostSettings map[string]string
 	// silentSince has the time of the first missing response of the other members, by id.
 	silentSince map[string]time.Time
-	// savedExclusion is the content of excludedState, or "" if that state does not exist.
-	savedExclusion string
+	// These fields are excludedState, suspendedState and inviterState.
+	savedExclusion, savedSuspension, inviter savedText
 	// loggedWaiting is the reason that reportWaiting logged last, at warnedAt.
 	loggedWaiting string
 	warnedAt      time.Time
@@ -64,16 +68,16 @@ func (j *joiner) facts(r roster.Roster) formation.Facts {
 	round := j.round.Load()
 	unjoined := j.unjoined.Load()
 	f := j.view.gossipFacts(r)
-	f.Flags = formation.Flags{
-		HasSeeds: j.cfg.hasSeeds(), JoinOnly: j.cfg.JoinOnly, CannotJoin: j.cfg.CannotJoin,
-		ClusterSize: j.cfg.ClusterSize, BootstrapExpect: j.cfg.BootstrapExpect,
-		BootstrapAfter: j.cfg.BootstrapAfter, SettleFor: j.cfg.SettleFor,
-	}
+	f.Flags = j.cfg.flags()
 	f.HasDiscarded = !j.discarded.IsZero()
 	f.HasMetClone = j.clones.hasMetClone.Load()
 	f.Unjoined = unjoined
 	f.Round = round
 	f.Invitations = j.currentInvitations()
+	isContacted := f.Invitations.AsSeed != nil || f.Invitations.AsMemberBy != ""
+	f.HasOnlyOwnWrites = f.HasWrites && isContacted && j.cfg.HasOnlyOwnWrites()
+	f.Suspension = j.suspension.Load()
+	f.SuspendedMember = j.suspendedMember(f)
 	f.Unreachable = j.unreachable.Load()
 	return f
 }
@@ -90,11 +94,13 @@ func (j *joiner) currentDecision() formation.Decision {
 // returns an error if a new cluster cannot be saved.
 func (j *joiner) findCluster(ctx context.Context) error {
 	before := j.ledger.Roster()
-	d := formation.Decide(j.facts(before))
-	if d.Action == formation.Bootstrap {
-		return j.clones.unlessYielded(func() error { return j.bootstrap(d) })
+	d, err := j.decideAndBootstrap(nil)
+	if err != nil {
+		return err
 	}
-	j.recordSuspension(d.Suspension)
+	if before.Has(j.cfg.ID) {
+		j.recordInviter("")
+	}
 	if d.EndsExclusion {
 		j.recordExclusion(nil)
 	}
@@ -104,6 +110,20 @@ func (j *joiner) findCluster(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// decideAndBootstrap makes a decision, records its suspension, and bootstraps a cluster if it says so. poll may be nil.
+func (j *joiner) decideAndBootstrap(poll *formation.Poll) (formation.Decision, error) {
+	j.decisionLock.Lock()
+	defer j.decisionLock.Unlock()
+	f := j.facts(j.ledger.Roster())
+	f.Poll = poll
+	d := formation.Decide(f)
+	j.recordSuspension(d.Suspension)
+	if d.Action != formation.Bootstrap {
+		return d, nil
+	}
+	return d, j.clones.unlessYielded(func() error { return j.bootstrap(d) })
 }
 
 // joinCluster makes this node a learner in the cluster of host, and returns false if another host
@@ -139,11 +159,13 @@ func (j *joiner) joinCluster(ctx context.Context, before roster.Roster, host for
 		j.exit.reportFatal(why)
 		return false
 	}
+	inviter := j.facts(before).Inviter()
 	if err := j.enterCluster(before, r, a.Founders); err != nil {
 		j.logger.Warn("cannot join the cluster", "id", host.ID, "error", err)
 		return false
 	}
 	j.logger.Info("joined a cluster", "cluster_id", r.Cluster, "members", len(r.Members()), "address", host.Address)
+	j.recordInviter(inviter)
 	j.view.mergeUpdateOrLog(*a.Update)
 	return true
 }

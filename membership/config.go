@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/protocol7/snakes/membership/advertise"
+	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/transport"
 )
 
@@ -74,6 +75,9 @@ type Config struct {
 	// not take its data into another cluster, and Fatal delivers ErrOtherHistory instead. Writes
 	// must not call the Membership. The default returns 0.
 	Writes func() uint64
+	// HasOnlyOwnWrites reports whether the node itself has made all these writes, for example to create databases,
+	// and no client has. It is called only after Start and must not call the Membership. The default returns false.
+	HasOnlyOwnWrites func() bool
 	// Settings is a short text that this node sends with its messages and responses, because gossip has no space
 	// for it; see Member.Settings.
 	Settings string
@@ -114,6 +118,8 @@ type Config struct {
 	// send a request to find out. An error means that this is unknown, which is the default. One of
 	// Seeds that is a node prevents a bootstrap until it has been joined.
 	IsNode func(ctx context.Context, address string) (bool, error)
+	// LookupHost returns the addresses of a host name or an IP address. The default uses net.DefaultResolver.
+	LookupHost func(ctx context.Context, host string) ([]netip.Addr, error)
 	// Logger receives log messages. The default discards them.
 	Logger hclog.Logger
 	// Now reads the wall clock. Default: time.Now.
@@ -210,6 +216,15 @@ func IsValidZone(zone string) bool { return zonePattern.MatchString(zone) }
 
 // hasSeeds reports whether there are other nodes to join.
 func (c Config) hasSeeds() bool { return len(c.Seeds) > 0 || c.Nearby != nil }
+
+// flags returns the fields that package formation uses.
+func (c *Config) flags() formation.Flags {
+	return formation.Flags{
+		HasSeeds: c.hasSeeds(), JoinOnly: c.JoinOnly, CannotJoin: c.CannotJoin,
+		ClusterSize: c.ClusterSize, BootstrapExpect: c.BootstrapExpect,
+		BootstrapAfter: c.BootstrapAfter, SettleFor: c.SettleFor, InvitationTimeout: c.contactTimeout(),
+	}
+}
 
 // Validate returns an error that lists all problems of c, or nil.
 func (c Config) Validate() error {
@@ -311,6 +326,14 @@ func (c Config) withDefaults() Config {
 	}
 	if c.IsNode == nil {
 		c.IsNode = func(context.Context, string) (bool, error) { return false, errors.ErrUnsupported }
+	}
+	if c.LookupHost == nil {
+		c.LookupHost = func(ctx context.Context, host string) ([]netip.Addr, error) {
+			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		}
+	}
+	if c.HasOnlyOwnWrites == nil {
+		c.HasOnlyOwnWrites = func() bool { return false }
 	}
 	if c.Writes == nil {
 		c.Writes = func() uint64 { return 0 }

@@ -14,14 +14,14 @@ var errUnexpectedNode = errors.New("an unexpected node is at that address")
 // dialNode identifies the node at an address, and joins its gossip if it is enrolled or leads to a
 // cluster that this node may join. Addresses are reused, so a member's address may now belong to a
 // node of another cluster. Such a node only receives a ping.
-func (d *dialer) dialNode(ctx context.Context, at netip.AddrPort, isSeed bool) error {
+func (d *dialer) dialNode(ctx context.Context, at netip.AddrPort, isSeed bool) (id string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
-	id, err := d.cfg.Link.Identify(ctx, at.String())
+	id, err = d.cfg.Link.Identify(ctx, at.String())
 	discovering := d.view.ownInfo().Discovering
 	switch {
 	case err == nil && id == d.cfg.ID:
-		return d.clones.resolveDuplicate(ctx, at.String(), isSeed)
+		return id, d.clones.resolveDuplicate(ctx, at.String(), isSeed)
 	case err == nil && d.ledger.Knowledge().HasEnrolled(id):
 		if current, elsewhere := d.gossipsElsewhere(ctx, id, at); elsewhere {
 			// Either the node has several addresses, or a clone is running at this one. Only the
@@ -29,7 +29,7 @@ func (d *dialer) dialNode(ctx context.Context, at netip.AddrPort, isSeed bool) e
 			if isSeed {
 				_, _ = d.messenger.call(ctx, id, current, message{Ping: true, Duplicate: at.String()})
 			}
-			return nil
+			return id, nil
 		}
 	case err == nil && discovering:
 		err = d.followSeed(ctx, id, at.String(), isSeed)
@@ -45,15 +45,15 @@ func (d *dialer) dialNode(ctx context.Context, at netip.AddrPort, isSeed bool) e
 		if err == nil && isSeed {
 			d.mergeRosterOf(ctx, id, at.String())
 		}
-		return errUnexpectedNode
+		return id, errUnexpectedNode
 	}
 	if err != nil && !(isSeed && discovering) {
-		return err
+		return id, err
 	}
 	// A discovering node joins a seed even after an error. memberlist rejects incompatible nodes,
 	// and its errors are the most specific.
 	_, err = d.gossip.gossipList().Join([]string{at.String()})
-	return err
+	return id, err
 }
 
 // mergeRosterOf merges the roster of a seed that is not enrolled, if it has the same cluster id.

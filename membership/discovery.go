@@ -26,6 +26,9 @@ type dialer struct {
 	discoverSignal chan struct{} // wakes runDiscovery
 	discovered     chan struct{} // closed when runDiscovery has dialed every address once
 
+	// seedNodes has, for each configured seed, the nodes to which it has led last.
+	seedNodes atomicValue[map[string][]string]
+
 	// Only runDiscovery uses the fields below.
 	onlySelfSince time.Time        // since when all seeds have resolved to this node, or zero
 	exchangedAt   time.Time        // the last state exchange of exchangeDuringMassJoin
@@ -130,8 +133,7 @@ func (d *dialer) pingKnownMembers(ctx context.Context) {
 func (d *dialer) dialAll(ctx context.Context) []netip.AddrPort {
 	targets := d.dialTargets(ctx)
 	round := formation.Round{Failures: targets.unresolved}
-	hasSeedFailed := len(targets.unresolved) > 0
-	var mu sync.Mutex // guards round and hasSeedFailed
+	var mu sync.Mutex // guards round and targets.ids
 	began := time.Now()
 	slots := make(chan struct{}, 8) // limits concurrent dials
 	forAll(targets.all, func(target netip.AddrPort) {
@@ -141,8 +143,11 @@ func (d *dialer) dialAll(ctx context.Context) []netip.AddrPort {
 			return
 		}
 		isSeed := slices.Contains(targets.seeds, target)
-		err := d.dialNode(ctx, target, isSeed || slices.Contains(targets.inviter, target))
+		id, err := d.dialNode(ctx, target, isSeed || slices.Contains(targets.inviter, target))
 		if err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			targets.ids[target] = id
 			return
 		}
 		cause, isNode := d.explainJoinError(ctx, target.String(), err)
@@ -154,13 +159,13 @@ func (d *dialer) dialAll(ctx context.Context) []netip.AddrPort {
 		mu.Lock()
 		defer mu.Unlock()
 		round.Failures = append(round.Failures, failure)
-		hasSeedFailed = hasSeedFailed || isSeed
 	})
 	if ctx.Err() != nil {
 		return nil // the seeds that were not dialed would count as joined
 	}
-	round.IsOwnSeed = !hasSeedFailed && d.isOwnSeed(ctx, targets)
-	if round.IsOwnSeed && !d.view.anyPeer(isFounderOrEnrolled) {
+	d.rememberSeedNodes(targets)
+	round.IsSeed, round.OtherSeeds = d.splitSeeds(targets)
+	if round.IsOwnSeed() && !d.view.anyPeer(isFounderOrEnrolled) {
 		d.onlySelfSince = cmp.Or(d.onlySelfSince, time.Now())
 		round.AloneFor = time.Since(d.onlySelfSince)
 	} else {
@@ -192,22 +197,18 @@ func (d *dialer) hasMetSince(address netip.AddrPort, then time.Time) bool {
 
 // dialTargets are the addresses for one round of dialing.
 type dialTargets struct {
-	all        []netip.AddrPort   // sorted and distinct, without the nodes that are already gossiping
-	seeds      []netip.AddrPort   // the addresses of all seeds, possibly including this node's
-	own        []netip.AddrPort   // the known addresses of this node
-	inviter    []netip.AddrPort   // the addresses of formation.Facts.Inviter, which are dialed like seeds
-	listed     map[string]string  // the configured seed for each of those addresses, except from Config.Nearby
-	unresolved formation.Failures // seeds without a usable address
+	all        []netip.AddrPort          // sorted and distinct, without the nodes that are already gossiping
+	seeds      []netip.AddrPort          // the addresses of all seeds, possibly including this node's
+	ids        map[netip.AddrPort]string // this node, the gossiping nodes and, later, those that were dialed
+	inviter    []netip.AddrPort          // the addresses of formation.Facts.Inviter, which are dialed like seeds
+	listed     map[string]string         // the configured seed for each of those addresses, except from Config.Nearby
+	unresolved formation.Failures        // seeds without a usable address
 }
 
 // dialTargets returns the addresses to dial: members that are gone or marked with mustDial, seeds,
 // and nodes found by Config.Nearby.
 func (d *dialer) dialTargets(ctx context.Context) dialTargets {
 	connected := make(map[netip.AddrPort]string) // the ids of this node and gossiping nodes, by address
-	own := append(resolveOrNone(ctx, d.gossip.address.Load().HostPort), d.cfg.Transport.Addr())
-	for _, a := range own {
-		connected[a] = d.cfg.ID
-	}
 	var targets []netip.AddrPort
 	var others, goneReplicas []Member
 	for _, member := range d.view.Snapshot().Members {
@@ -228,9 +229,12 @@ func (d *dialer) dialTargets(ctx context.Context) dialTargets {
 			connected[a] = id
 		}
 	}
+	for _, a := range append(d.resolveOrNone(ctx, d.gossip.address.Load().HostPort), d.cfg.Transport.Addr()) {
+		connected[a] = d.cfg.ID
+	}
 	t := d.resolveSeeds(ctx)
-	t.own = own
-	t.inviter = resolveOrNone(ctx, d.joiner.facts(d.ledger.Roster()).Inviter())
+	t.ids = connected
+	t.inviter = d.resolveOrNone(ctx, d.joiner.facts(d.ledger.Roster()).Inviter())
 	d.view.recordSeedNodes(connected, t.seeds)
 	targets = slices.Concat(targets, t.seeds, t.inviter, d.nearbyStrangers(ctx))
 	slices.SortFunc(targets, netip.AddrPort.Compare)
@@ -269,7 +273,7 @@ func (d *dialer) resolveSeed(ctx context.Context, seed string) dialTargets {
 		fail(seed, explainLookupError(seed, err))
 	}
 	for _, target := range targets {
-		addresses, err := resolveAddress(ctx, target)
+		addresses, err := d.resolveAddress(ctx, target)
 		if err != nil {
 			fail(target, explainLookupError(target, err))
 		}
@@ -318,21 +322,20 @@ func sampleReplicas(replicas []Member) []Member {
 	return replicas[:min(len(replicas), maxReplicaDials)]
 }
 
-// isOwnSeed reports whether this node is discovering, and all its seeds lead back to it. A seed may do so
-// through a router or a service name.
-func (d *dialer) isOwnSeed(ctx context.Context, t dialTargets) bool {
-	if len(t.seeds) == 0 || d.cfg.Nearby != nil || !d.view.ownInfo().Discovering {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	return !slices.ContainsFunc(t.seeds, func(seed netip.AddrPort) bool {
-		if slices.Contains(t.own, seed) {
-			return false
+// splitSeeds returns formation.Round.IsSeed and OtherSeeds. It recognizes this node by its id, because a seed may
+// lead back to it through a router or a service name.
+func (d *dialer) splitSeeds(t dialTargets) (isSeed bool, others []string) {
+	for _, at := range t.seeds {
+		if t.ids[at] == d.cfg.ID {
+			isSeed = true
+		} else {
+			others = append(others, at.String())
 		}
-		id, err := d.cfg.Link.Identify(ctx, seed.String())
-		return err != nil || id != d.cfg.ID
-	})
+	}
+	for _, failure := range t.unresolved {
+		others = append(others, failure.Seed)
+	}
+	return isSeed && d.cfg.Nearby == nil && d.view.ownInfo().Discovering, others
 }
 
 // isFounderOrEnrolled reports whether a peer gossips and is not a replica without a cluster. Such replicas must

@@ -74,7 +74,8 @@
 //     with force, and machines cloned from one image, whose rosters merge if nodes have joined more
 //     than one of the clones.
 //   - Only package formation decides whether a node joins, bootstraps or waits, and whether a bootstrap
-//     was a mistake; see [Snapshot.Suspension].
+//     was a mistake; see [Snapshot.Suspension]. A suspension starts before the invitation that causes it
+//     gets a response, and survives a restart. A suspended member admits no request of a replica.
 //   - A replica is neither a founder nor counted as one. No member of this release promotes it, and
 //     it announces that it is synced only while all members are of this release or a later one.
 //   - A new replica, and a node that rejoins after its removal, joins only once half of the running
@@ -109,7 +110,7 @@
 //   - runDiscovery determines this node's advertised address, and dials nodes that should be
 //     gossiping with it but are not. It also polls before a bootstrap.
 //   - runInviter pings unknown nodes at the addresses of missing seeds and members, once per
-//     [Config.ProbeInterval].
+//     [Config.ProbeInterval]. On a replica of a single member, it pings that member.
 //   - runForgetting removes members that are down, if [Config.ForgetAfter] or [Config.ClusterSize]
 //     is set.
 //

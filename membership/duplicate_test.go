@@ -213,7 +213,7 @@ func TestACopyChecksItsIDBeforeItMergesTheRoster(t *testing.T) {
 	m.cfg.Link = insider{m}
 	m.update(func() {})
 	at := netip.MustParseAddrPort("127.0.0.1:9009")
-	if err := m.dialer.dialNode(t.Context(), at, false); !errors.Is(err, ErrDuplicateID) || !errors.Is(m.end(), ErrCopy) {
+	if _, err := m.dialer.dialNode(t.Context(), at, false); !errors.Is(err, ErrDuplicateID) || !errors.Is(m.end(), ErrCopy) {
 		t.Errorf("got %v, want ErrDuplicateID, and that it can join as a new node", err)
 	}
 }
@@ -223,7 +223,7 @@ func TestACopyOfAMemberIsNotJoined(t *testing.T) {
 	m := copyOf5(t, claim{Others: hearsOthers, Origin: 1})
 	m.cfg.Link = pinged(nodeID("6"))
 	// There is no gossip to join.
-	if err := m.dialer.dialNode(t.Context(), netip.MustParseAddrPort("127.0.0.1:9007"), true); err != nil {
+	if _, err := m.dialer.dialNode(t.Context(), netip.MustParseAddrPort("127.0.0.1:9007"), true); err != nil {
 		t.Errorf("got %v, want nil", err)
 	}
 }

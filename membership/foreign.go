@@ -23,7 +23,7 @@ const (
 )
 
 // contactTimeout is how long a contact with another cluster is remembered.
-func (e *env) contactTimeout() time.Duration { return foreignRounds * e.cfg.RejoinEvery }
+func (c *Config) contactTimeout() time.Duration { return foreignRounds * c.RejoinEvery }
 
 // errOtherName means that the node at an address has a different cluster name.
 var errOtherName = errors.New("node has a different cluster name")
@@ -104,7 +104,7 @@ func (f *foreignNodes) reportForeignNodes() {
 			return member.ID != s.Self && member.Live && member.Address == address
 		})
 		switch {
-		case hasJoined || time.Since(contact.last) >= f.contactTimeout():
+		case hasJoined || time.Since(contact.last) >= f.cfg.contactTimeout():
 			delete(f.contacts, address)
 		case s.Joined() && contact.last.Sub(contact.first) >= f.cfg.RejoinEvery/2:
 			addresses = append(addresses, address)

@@ -37,12 +37,12 @@ type info struct {
 	// JoinOnly is Config.JoinOnly. It is set only while Cluster is empty, because gossip has no
 	// space for both. Releases before 1.3.0 ignore it.
 	JoinOnly bool `json:"j,omitempty"`
-	// HasUnjoined reports that the node has formation.Facts.Unjoined, or an inviter. Like JoinOnly, it is
+	// HasUnjoined reports that the node has formation.Facts.Unjoined or IsCalled. Like JoinOnly, it is
 	// set only while Cluster is empty. Releases before 1.8.0 ignore it.
 	HasUnjoined bool `json:"u,omitempty"`
-	// IsOwnSeed reports that all seeds of the node refer to the node itself. Like JoinOnly, it is set only
-	// while Cluster is empty. Releases before 1.12.0 ignore it.
-	IsOwnSeed bool `json:"o,omitempty"`
+	// AwaitsInvitation is formation.Facts.AwaitsInvitation. Like JoinOnly, it is set only while Cluster
+	// is empty. Releases before 1.12.0 ignore it.
+	AwaitsInvitation bool `json:"o,omitempty"`
 	// Written reports whether the node's data has seen any write.
 	Written  bool `json:"w,omitempty"`
 	Synced   bool `json:"y,omitempty"`
@@ -142,7 +142,7 @@ func (i info) validate(now time.Time) error {
 	isValid := validAddress(i.Address) == nil &&
 		namePattern.MatchString(i.Name) &&
 		versionPattern.MatchString(i.Version) &&
-		(i.Cluster == "" || idPattern.MatchString(i.Cluster) && !i.JoinOnly && !i.HasUnjoined && !i.IsOwnSeed) &&
+		(i.Cluster == "" || idPattern.MatchString(i.Cluster) && !i.JoinOnly && !i.HasUnjoined && !i.AwaitsInvitation) &&
 		!(i.Counted && i.Replica) && !(i.Stopped && i.Warmth != Warm) &&
 		IsValidZone(i.Zone) && HasSpaceForZone(i.Address, i.Zone) &&
 		(i.Memory == 0 || i.hasSpaceForMemory()) &&

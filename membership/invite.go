@@ -2,7 +2,7 @@ package membership
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -16,6 +16,10 @@ import (
 type invitation struct {
 	// IsSeed reports whether the address is one of the member's seeds.
 	IsSeed bool `json:"seed,omitempty"`
+	// HasMoved replaces IsSeed if that seed has moved; see formation.HasMoved. Release 1.12.0 ignores it.
+	HasMoved bool `json:"moved,omitempty"`
+	// Seeds comes with IsSeed, and is formation.Invitation.Seeds. Release 1.12.0 omits and ignores it.
+	Seeds []string `json:"seeds,omitempty"`
 	// Names has the names of the missing members at the address, with and without the suffix of uniqueName.
 	Names []string `json:"names,omitempty"`
 }
@@ -33,6 +37,7 @@ func (d *dialer) runInviter(ctx context.Context) {
 		case <-ticker.C:
 		}
 		var sending sync.WaitGroup
+		sending.Go(func() { d.joiner.pingOnlyMember(ctx) })
 		for at, i := range d.planInvitations(ctx) {
 			sending.Go(func() { d.invite(ctx, at, i) })
 		}
@@ -49,7 +54,8 @@ func (d *dialer) planInvitations(ctx context.Context) map[netip.AddrPort]invitat
 	var occupied []string
 	for _, member := range d.view.Snapshot().Members {
 		if member.Live {
-			occupied = append(occupied, member.Address)
+			p, _ := d.view.peerOf(member.ID)
+			occupied = append(occupied, member.Address, p.gossipAddress.String())
 		} else if member.Counted && d.isMissing(member) {
 			missing = append(missing, member)
 		}
@@ -58,18 +64,65 @@ func (d *dialer) planInvitations(ctx context.Context) map[netip.AddrPort]invitat
 	if len(missing) == 0 && round != nil && len(round.Failures) == 0 {
 		return nil
 	}
-	plan := make(map[netip.AddrPort]invitation)
-	for _, seed := range d.resolveSeeds(ctx).seeds {
-		if !slices.Contains(occupied, seed.String()) {
-			plan[seed] = invitation{IsSeed: true}
-		}
-	}
+	plan := d.planSeedInvitations(d.resolveSeeds(ctx), occupied)
 	for i, addresses := range d.resolveMembers(ctx, missing) {
 		for _, at := range addresses {
-			plan[at] = invitation{plan[at].IsSeed, append(plan[at].Names, missing[i].Name, hostName(missing[i]))}
+			named := plan[at]
+			named.Names = append(named.Names, missing[i].Name, hostName(missing[i]))
+			plan[at] = named
 		}
 	}
 	return plan
+}
+
+// planSeedInvitations returns the invitations for the addresses of the seeds that no live node has occupied.
+func (d *dialer) planSeedInvitations(t dialTargets, occupied []string) map[netip.AddrPort]invitation {
+	plan := make(map[netip.AddrPort]invitation)
+	var vacant []netip.AddrPort
+	shared := slices.Clone(d.cfg.Seeds)
+	for _, at := range t.seeds {
+		seed := t.listed[at.String()]
+		switch {
+		case slices.Contains(occupied, at.String()):
+		case formation.HasMoved(at.String(), d.predecessors(seed)):
+			plan[at] = invitation{HasMoved: true}
+			shared = slices.DeleteFunc(shared, func(other string) bool { return other == seed })
+			continue
+		default:
+			vacant = append(vacant, at)
+		}
+		shared = append(shared, at.String())
+	}
+	for _, at := range vacant {
+		plan[at] = invitation{IsSeed: true, Seeds: shared}
+	}
+	return plan
+}
+
+// rememberSeedNodes updates seedNodes after a round of dialing. A seed that leads to no known node keeps its entry.
+func (d *dialer) rememberSeedNodes(t dialTargets) {
+	found := make(map[string][]string)
+	for _, at := range t.seeds {
+		if seed := t.listed[at.String()]; t.ids[at] != "" {
+			found[seed] = append(found[seed], t.ids[at])
+		}
+	}
+	all := make(map[string][]string)
+	maps.Copy(all, d.seedNodes.Load())
+	maps.Copy(all, found)
+	d.seedNodes.Store(all)
+}
+
+// predecessors returns the nodes of this cluster to which a configured seed has led last.
+func (d *dialer) predecessors(seed string) (all []formation.Predecessor) {
+	for _, id := range d.seedNodes.Load()[seed] {
+		if member, _ := d.view.Snapshot().Member(id); member.Enrolled {
+			p, _ := d.view.peerOf(id)
+			isLive := member.Live || !d.isMissing(member) // one failed request must not merge two clusters
+			all = append(all, formation.Predecessor{Address: p.gossipAddress.String(), IsLive: isLive})
+		}
+	}
+	return all
 }
 
 // isMissing reports whether a member that is not live is neither just slow nor about to start gossiping.
@@ -87,69 +140,5 @@ func (d *dialer) invite(ctx context.Context, at netip.AddrPort, i invitation) {
 	id, err := d.cfg.Link.Identify(limited, at.String())
 	if err == nil && !d.ledger.Knowledge().HasEnrolled(id) {
 		_ = d.foreign.pingStranger(ctx, id, at.String(), &i)
-	}
-}
-
-// receivedInvitations records the invitations from members of other clusters. It is safe for concurrent use.
-type receivedInvitations struct {
-	mu               sync.Mutex // guards the fields below
-	asSeed, asMember invitationSeries
-}
-
-// invitationSeries is a sequence of invitations without a long gap.
-type invitationSeries struct {
-	foreignContact
-	from string // the address of the latest sender
-}
-
-// extend adds an invitation, and reports whether it starts a new series.
-func (s *invitationSeries) extend(from string, maxGap time.Duration) (isNew bool) {
-	isNew = time.Since(s.last) >= maxGap
-	s.last = time.Now()
-	if isNew {
-		s.first = s.last
-	}
-	s.from = from
-	return isNew
-}
-
-// recordInvitation records an invitation from the member h, and reports whether the decision may have changed.
-func (j *joiner) recordInvitation(h Hello, i invitation) (isNew bool) {
-	if h.ClusterID == j.ledger.Roster().Cluster || validAddress(h.Address) != nil {
-		return false
-	}
-	j.invitations.mu.Lock()
-	defer j.invitations.mu.Unlock()
-	isNewSeed := i.IsSeed && j.invitations.asSeed.extend(h.Address, j.contactTimeout())
-	isNewMember := slices.Contains(i.Names, j.cfg.Name) && j.invitations.asMember.extend(h.Address, j.contactTimeout())
-	return isNewSeed || isNewMember
-}
-
-// currentInvitations returns the invitations that have not expired.
-func (j *joiner) currentInvitations() (current formation.Invitations) {
-	j.invitations.mu.Lock()
-	defer j.invitations.mu.Unlock()
-	if s := j.invitations.asSeed; time.Since(s.last) < j.contactTimeout() {
-		current.AsSeedBy = s.from
-	}
-	if s := j.invitations.asMember; time.Since(s.last) < j.contactTimeout() {
-		current.AsMemberBy = s.from
-		current.AsMemberSince = s.first
-	}
-	return current
-}
-
-// recordSuspension sets Snapshot.Suspension and logs its changes. reason may be nil.
-func (j *joiner) recordSuspension(reason error) {
-	before := j.suspension.Load()
-	if fmt.Sprint(reason) == fmt.Sprint(before) {
-		return
-	}
-	j.suspension.Store(reason)
-	j.view.refresh()
-	if before == nil {
-		j.logger.Error("rejecting requests above level one", "reason", reason)
-	} else if reason == nil {
-		j.logger.Info("no longer rejecting requests above level one")
 	}
 }

@@ -119,6 +119,80 @@ func TestSeedThatHasBootstrappedJoinsOnlyIfUnused(t *testing.T) {
 	}
 }
 
+func TestSeedsThatAreWipedTogetherJoinTheirCluster(t *testing.T) {
+	for name, list := range map[string]func(all []string) []string{
+		"addresses":            func(all []string) []string { return all[:2] },
+		"an unresolvable name": func(all []string) []string { return []string{all[0], all[1], "gone.test:9000"} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			membertest.Simulate(t, func(t *testing.T) {
+				net := newNetwork()
+				all := newAddresses(5)
+				nodes := net.startEach(t, all, seeds(list(all)...), defaultTiming())
+				awaitOneCluster(t, nodes...)
+				crash(nodes[0], nodes[2:])
+				crash(nodes[1], nodes[2:])
+				var fresh []*node
+				for _, address := range all[:2] {
+					fresh = append(fresh, net.start(t, at(address), seeds(list(all)...), defaultTiming()))
+				}
+				watchClusters(t, 15*time.Second, nodes[2].Snapshot().ClusterID, fresh...)
+				awaitOneCluster(t, slices.Concat(fresh, nodes[2:])...)
+			})
+		})
+	}
+}
+
+func TestMovedSeedWaitsUntilAnOperatorDecides(t *testing.T) {
+	for _, way := range []string{"old seed stops", "joins a member", "other cluster name"} {
+		t.Run(way, func(t *testing.T) {
+			membertest.Simulate(t, func(t *testing.T) {
+				const name = "seed.test:9000"
+				net := newNetwork()
+				all := newAddresses(4)
+				net.Point(name, all[0])
+				old := net.startEach(t, all[:3], seeds(name), defaultTiming())
+				awaitOneCluster(t, old...)
+				net.Point(name, all[3])
+				time.Sleep(10 * time.Second)
+				n := net.start(t, at(all[3]), seeds(name), defaultTiming())
+				time.Sleep(2 * time.Minute)
+				awaitApart(t, n, "stop its old seed")
+				switch way {
+				case "old seed stops":
+					old[0].stop()
+					until(t, func() string { return unless(n.Snapshot().Known() == 4, "the new seed sees %s", n.picture()) })
+				case "joins a member":
+					n.stop()
+					awaitOneCluster(t, append(old, net.restart(t, n, seeds(name, all[1]), defaultTiming()))...)
+				case "other cluster name":
+					n.stop()
+					awaitOneCluster(t, net.restart(t, n, seeds(name), cluster("green"), defaultTiming()))
+				}
+			})
+		})
+	}
+}
+
+func TestInviterIsReportedUntilThePromotion(t *testing.T) {
+	simulateOneSeed(t, 3, func(t *testing.T, net *network, nodes []*node) {
+		crash(nodes[0], nodes[2:])
+		crash(nodes[1], nodes[2:])
+		seed := net.start(t, at(nodes[0].address), seedsOf(nodes[0]), defaultTiming())
+		time.Sleep(10 * time.Second)
+		seed.stop()
+		seed = net.restart(t, seed, seedsOf(nodes[0]), defaultTiming())
+		if got := seed.Snapshot().Inviter; got != nodes[2].address {
+			t.Errorf("after a restart: got the inviter %q, want %s", got, nodes[2].address)
+		}
+		awaitOneCluster(t, seed, nodes[2], net.restart(t, nodes[1], defaultTiming()))
+		time.Sleep(time.Second)
+		if _, err := seed.disk.LoadState("inviter"); err == nil || seed.Snapshot().Inviter != "" {
+			t.Error("the member still has an inviter")
+		}
+	})
+}
+
 func TestUnrelatedNodeAtAReusedAddressIsNotPulledIn(t *testing.T) {
 	all := newAddresses(4)
 	for name, row := range map[string]struct {
@@ -205,6 +279,51 @@ func TestMistakenBootstrapIsSuspendedUntilResolved(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSuspensionSurvivesARestart(t *testing.T) {
+	simulateWipedFirstNode(t, func(t *testing.T, net *network, lost *node, members []*node) {
+		n := net.start(t, named("a"), at(lost.address), defaultTiming())
+		wantSuspended(t, n, 3*time.Second, true)
+		n.kill()
+		time.Sleep(2 * time.Minute)
+		n = net.restart(t, n, defaultTiming())
+		wantSuspended(t, n, 0, true)
+		wantSuspended(t, n, 2*time.Minute, true)
+
+		net.split(members...)
+		n.kill()
+		time.Sleep(time.Minute)
+		n = net.restart(t, n, defaultTiming())
+		wantSuspended(t, n, 24*time.Second, true)
+		wantSuspended(t, n, 2*time.Second, false)
+		n.kill()
+		net.heal()
+		wantSuspended(t, net.restart(t, n, defaultTiming()), 5*time.Second, false)
+	})
+}
+
+func TestReplicasOfASuspendedNodeAreSuspended(t *testing.T) {
+	simulateWipedFirstNode(t, func(t *testing.T, net *network, lost *node, members []*node) {
+		isReplica := func(n *node) { n.config.Replica = true }
+		net.split(members...)
+		n := net.start(t, named("a"), at(lost.address), defaultTiming())
+		early := net.start(t, named("r"), seedsOf(n), isReplica, defaultTiming())
+		await(t, "1: a=alive r=alive", n, early)
+		net.heal()
+		wantSuspended(t, n, 3*time.Second, true)
+		if err := n.Admit(t.Context(), early.hello()); !errors.Is(err, membership.ErrSuspended) {
+			t.Errorf("a request of the replica: got %v, want ErrSuspended", err)
+		}
+		late := net.start(t, seedsOf(n), isReplica, defaultTiming())
+		wantSuspended(t, early, 5*time.Second, true)
+		awaitApart(t, late, "snakes status --server "+n.address)
+		net.split(members...)
+		wantSuspended(t, early, 30*time.Second, false)
+		if !late.Snapshot().Joined() {
+			t.Errorf("the second replica has not joined: %v", late.JoinProblem())
+		}
+	})
 }
 
 func TestStrayMemberSuspendsNoOtherCluster(t *testing.T) {

@@ -141,8 +141,11 @@ type Snapshot struct {
 	// this node must serve no key.
 	Exclusion error
 	// Suspension, if not nil, is why this node must serve only level one: it has just bootstrapped a cluster,
-	// although another cluster expects it as a member.
+	// although another cluster expects it as a member or seed, or it is a replica of such a node.
 	Suspension error
+	// Inviter is the address of the member that has invited this node into its cluster. It is "" if the node has
+	// found the cluster through its own seeds, and once it is a member.
+	Inviter string
 	// Awaited is the number of members that a new cluster lacks for a majority of the nodes that
 	// bootstrap it together. While it is positive, the cluster is forming and has no quorum.
 	Awaited int
@@ -228,6 +231,8 @@ var (
 	ErrRemoved = errors.New("node was removed from the cluster")
 	// ErrOtherCluster means that two nodes have different cluster ids.
 	ErrOtherCluster = errors.New("node belongs to another cluster")
+	// ErrSuspended is returned to a replica by a member with a Snapshot.Suspension.
+	ErrSuspended = errors.New("member may have bootstrapped its cluster by mistake")
 	// ErrOtherName is returned by New if the data belongs to a cluster with a different name.
 	ErrOtherName = errors.New("data belongs to a cluster with a different name")
 	// ErrNotEnrolled is returned by Merge if new learners could not be saved. Everything else was

@@ -130,6 +130,8 @@ func New(cfg Config) (*Membership, error) {
 	}
 	m.keeper.loadAbsences()
 	m.joiner.loadExclusion()
+	m.joiner.loadSuspension()
+	m.joiner.inviter.load(cfg.Storage)
 	address, err := m.gossip.findAddress(context.Background())
 	if err != nil {
 		return nil, fmt.Errorf("determine the address to advertise: %w", err)
@@ -173,6 +175,8 @@ func assemble(cfg Config) *Membership {
 	m.joiner = &joiner{
 		env: e, view: m, messenger: m.messenger, clones: m.clones,
 		hostSettings: make(map[string]string), silentSince: make(map[string]time.Time),
+		decisionLock: make(chanLock, 1), savedExclusion: savedText{name: excludedState},
+		savedSuspension: savedText{name: suspendedState}, inviter: savedText{name: inviterState},
 	}
 	m.dialer = &dialer{
 		env: e, view: m, messenger: m.messenger, gossip: m.gossip, clones: m.clones, foreign: m.foreign,
@@ -244,7 +248,8 @@ func (m *Membership) JoinProblem() error {
 func (m *Membership) Rounds() uint64 { return m.rounds.Load() }
 
 // Rejected reports that another node rejected a request from this node. An error that matches
-// ErrDuplicateID or ErrRemoved may be fatal; see Fatal. Other errors are ignored.
+// ErrDuplicateID or ErrRemoved may be fatal; see Fatal. ErrSuspended suspends this
+// replica too. Other errors are ignored.
 func (m *Membership) Rejected(err error) {
 	switch {
 	case errors.Is(err, ErrRemoved):
@@ -252,6 +257,8 @@ func (m *Membership) Rejected(err error) {
 		m.exit.reportFatal(m.removalError(m.ledger.Roster()))
 	case errors.Is(err, ErrDuplicateID):
 		m.clones.yieldID("", false)
+	case errors.Is(err, ErrSuspended) && m.cfg.Replica:
+		m.joiner.rejectedAt.Store(time.Now())
 	}
 }
 

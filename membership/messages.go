@@ -107,7 +107,8 @@ type Hello struct {
 // removed, ErrOtherCluster if it belongs to another cluster, and ErrDuplicateID if another live
 // process has its id. To check the last case, Admit may ping that process for up to half a second.
 // It returns ErrOutdated if the node is known to run a release below MinProtocol, or before 1.4.0
-// while there is an atomic database.
+// while there is an atomic database. A suspended member returns ErrSuspended to its replicas, which
+// would otherwise serve the requests that it rejects.
 //
 // If Admit returns nil for a node of this cluster, the node is enrolled; see Enroll. This is
 // necessary because a request may arrive before the sender's gossip. The sender holds the keys that
@@ -128,8 +129,12 @@ func (m *Membership) Admit(ctx context.Context, h Hello) error {
 	if err := m.admitProcess(ctx, h); err != nil {
 		return err
 	}
-	if p, _ := m.peerOf(h.ID); p.info.isOutdated() {
+	p, isKnown := m.peerOf(h.ID)
+	if p.info.isOutdated() {
 		return p.info.checkRelease()
+	}
+	if s.Suspension != nil && m.isOnlyMember() && (p.info.Replica || !isKnown && h.ClusterID != "") {
+		return ErrSuspended
 	}
 	if h.ClusterID == "" || h.ClusterID != s.ClusterID || m.ledger.Knowledge().HasEnrolled(h.ID) {
 		return nil
@@ -213,6 +218,7 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 		return json.Marshal(response{Origin: m.cfg.Origin, OtherName: true})
 	}
 	if request.Invitation != nil && m.joiner.recordInvitation(h, *request.Invitation) {
+		m.joiner.updateSuspension()
 		m.refresh()
 		notify(m.dialer.discoverSignal)
 	}

@@ -159,7 +159,7 @@ func (m *Membership) knownAddresses(ctx context.Context) []netip.AddrPort {
 			addresses = append(addresses, targets...)
 		}
 	}
-	return resolveAll(ctx, addresses)
+	return m.resolveAll(ctx, addresses)
 }
 
 // gossipFacts returns the facts about this node, whose roster is r, and about its peers.
@@ -171,19 +171,23 @@ func (m *Membership) gossipFacts(r roster.Roster) formation.Facts {
 			ID: m.cfg.ID, Cluster: r.Cluster, Members: len(r.Members()), IsMember: r.Has(m.cfg.ID),
 			HasWrites: m.self.Written, HasLostCluster: m.lostCluster(),
 		},
-		Uptime:        time.Since(m.startedAt),
 		IsDiscovering: m.wantsOtherCluster(r),
 		IsExiting:     m.exit.isExiting.Load(),
 		Exclusion:     m.exclusion,
+	}
+	if !m.startedAt.IsZero() {
+		f.Uptime = time.Since(m.startedAt)
 	}
 	if m.startedEmpty {
 		f.BootstrappedAt = m.bootstrappedAt
 	}
 	f.WasJoined = len(r.Added) > 1
 	for _, id := range m.ledger.Knowledge().Learners {
-		if p := m.peers[id]; p != nil && p.info.Replica {
+		switch p := m.peers[id]; {
+		case id == m.cfg.ID:
+		case p == nil || p.info.Replica: // after a crash, only the id of a new replica may be known
 			f.HasReplicas = true
-		} else if id != m.cfg.ID {
+		default:
 			f.WasJoined = true
 		}
 	}
@@ -192,8 +196,8 @@ func (m *Membership) gossipFacts(r roster.Roster) formation.Facts {
 			f.Peers = append(f.Peers, formation.Peer{
 				ID: id, Name: i.Name, Address: i.Address, Cluster: i.Cluster, IsJoinable: m.joinable.ids[i.Cluster],
 				IsMember: i.Counted, IsDiscovering: i.Discovering, IsReplica: i.Replica, IsStopped: i.Stopped,
-				JoinOnly: i.JoinOnly, HasWrites: i.Written, HasUnjoined: i.HasUnjoined, IsOwnSeed: i.IsOwnSeed,
-				IsGone: p.isGone(), KnownFor: time.Since(p.metAt),
+				JoinOnly: i.JoinOnly, HasWrites: i.Written, HasUnjoined: i.HasUnjoined,
+				AwaitsInvitation: i.AwaitsInvitation, IsGone: p.isGone(), KnownFor: time.Since(p.metAt),
 			})
 		}
 	}

@@ -30,12 +30,8 @@ func (j *joiner) pollIfNeeded(ctx context.Context, seeds []netip.AddrPort) {
 	}
 	poll := j.pollEmptyNodes(ctx, seeds)
 	j.lastPoll.Store(poll)
-	f := j.facts(j.ledger.Roster())
-	f.Poll = poll
-	if d := formation.Decide(f); d.Action == formation.Bootstrap {
-		if err := j.bootstrap(d); err != nil {
-			j.logger.Warn("cannot bootstrap a cluster", "error", err)
-		}
+	if _, err := j.decideAndBootstrap(poll); err != nil {
+		j.logger.Warn("cannot bootstrap a cluster", "error", err)
 	}
 }
 

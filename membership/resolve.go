@@ -22,8 +22,8 @@ func canConnect(own, other netip.Addr) bool {
 }
 
 // resolveAll resolves several addresses concurrently and returns all results.
-func resolveAll(ctx context.Context, addresses []string) []netip.AddrPort {
-	resolve := func(address string) []netip.AddrPort { return resolveOrNone(ctx, address) }
+func (e *env) resolveAll(ctx context.Context, addresses []string) []netip.AddrPort {
+	resolve := func(address string) []netip.AddrPort { return e.resolveOrNone(ctx, address) }
 	return slices.Concat(mapConcurrently(addresses, resolve)...)
 }
 
@@ -35,7 +35,7 @@ func (d *dialer) resolveMembers(ctx context.Context, members []Member) [][]netip
 // resolveNode resolves the advertised address of node id. If that fails, it returns the address at which the node
 // has gossiped last, so that members reconnect during a DNS outage.
 func (d *dialer) resolveNode(ctx context.Context, id, address string) []netip.AddrPort {
-	all, err := resolveAddress(ctx, address)
+	all, err := d.resolveAddress(ctx, address)
 	if p, _ := d.view.peerOf(id); err != nil && p.gossipAddress.IsValid() {
 		return []netip.AddrPort{p.gossipAddress}
 	}
@@ -54,20 +54,20 @@ func mapConcurrently[T, R any](items []T, f func(T) R) []R {
 }
 
 // resolveOrNone is like resolveAddress, but returns no addresses instead of an error.
-func resolveOrNone(ctx context.Context, address string) []netip.AddrPort {
-	all, _ := resolveAddress(ctx, address)
+func (e *env) resolveOrNone(ctx context.Context, address string) []netip.AddrPort {
+	all, _ := e.resolveAddress(ctx, address)
 	return all
 }
 
 // resolveAddress returns all addresses of a HOST:PORT.
-func resolveAddress(ctx context.Context, address string) ([]netip.AddrPort, error) {
+func (e *env) resolveAddress(ctx context.Context, address string) ([]netip.AddrPort, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	ips, err := e.cfg.LookupHost(ctx, host)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,18 +22,49 @@ const (
 )
 
 // checkClusterName saves the cluster name on first use, and returns ErrOtherName if it has changed
-// since.
+// since. A node that has neither a cluster nor data may change it.
 func (m *Membership) checkClusterName() error {
 	saved, err := m.cfg.Storage.LoadState(nameState)
+	isEmpty := m.ledger.Roster().IsZero() && !m.lostCluster() && m.startedEmpty
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case err == nil && string(saved) == m.cfg.Cluster:
+		return nil
+	case errors.Is(err, fs.ErrNotExist), err == nil && isEmpty:
 		return m.cfg.Storage.SaveState(nameState, []byte(m.cfg.Cluster))
 	case err != nil:
 		return err
-	case string(saved) != m.cfg.Cluster:
-		return fmt.Errorf("%w: it belongs to %q, not %q", ErrOtherName, saved, m.cfg.Cluster)
 	}
-	return nil
+	return fmt.Errorf("%w: it belongs to %q, not %q", ErrOtherName, saved, m.cfg.Cluster)
+}
+
+// savedText is a state that exists only while its text is not empty. Calls of store must not overlap.
+type savedText struct {
+	name string
+	text atomicValue[string] // as it was saved last
+}
+
+// load reads and returns the text.
+func (s *savedText) load(storage Storage) string {
+	if saved, err := storage.LoadState(s.name); !errors.Is(err, fs.ErrNotExist) {
+		s.text.Store(cmp.Or(string(saved), "(the saved text is unreadable)"))
+	}
+	return s.text.Load()
+}
+
+// store saves text if it has changed. After an error, the next call retries.
+func (s *savedText) store(storage Storage, text string) (err error) {
+	switch text {
+	case s.text.Load():
+		return nil
+	case "":
+		err = storage.RemoveState(s.name)
+	default:
+		err = storage.SaveState(s.name, []byte(text))
+	}
+	if err == nil {
+		s.text.Store(text)
+	}
+	return err
 }
 
 // loadMembers loads the saved infos of members and learners, so that they are listed and dialed

@@ -64,7 +64,7 @@ func (j *joiner) clearSkipped(ctx context.Context, now formation.Failures, liste
 		if member.Enrolled {
 			continue
 		}
-		for _, a := range resolveOrNone(ctx, member.Address) {
+		for _, a := range j.resolveOrNone(ctx, member.Address) {
 			now = append(now, formation.Failure{Address: a.String(), Seed: listed[a.String()]})
 		}
 	}

@@ -138,7 +138,7 @@ func TestASeedPreventsBootstrapUntilItsClusterIsJoined(t *testing.T) {
 		var isDelayed atomic.Bool
 		b := net.start(t, withID(2), keyed(2), seedsOf(survivor), identifying(true, nil), excludedWhile(&isDelayed))
 		founder := net.start(t, withID(1), keyed(2), seedsOf(b))
-		awaitApart(t, founder, "could not be joined")
+		awaitApart(t, founder, "has met a snakes node that it has not joined")
 		survivor.kill()
 		survivor = net.restart(t, survivor, keyed(2))
 		watchClusters(t, longWait, survivor.Snapshot().ClusterID, b, founder)

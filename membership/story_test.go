@@ -382,7 +382,10 @@ func TestClustersOfOtherNamesDoNotMix(t *testing.T) {
 		await(t, "1: a=alive", a)
 		await(t, "0: b=joining", b)
 		b.stop()
-		if _, err := b.reopen(clusterName); !errors.Is(err, membership.ErrOtherName) {
+		b = net.restart(t, b, seedsOf(a)) // an empty node may correct its cluster name
+		await(t, "2: a=alive b=alive", a, b)
+		b.stop()
+		if _, err := b.reopen("other"); !errors.Is(err, membership.ErrOtherName) {
 			t.Errorf("data of another cluster: got %v, want ErrOtherName", err)
 		}
 	})

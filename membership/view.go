@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/membership/internal/formation"
 	"github.com/protocol7/snakes/membership/roster"
 )
 
@@ -75,6 +76,8 @@ func (m *Membership) snapshotLocked() *Snapshot {
 	}
 	if known.Roster.IsZero() {
 		s.Waiting = m.joiner.waiting.Load()
+	} else if !known.Roster.Has(m.cfg.ID) {
+		s.Inviter = m.joiner.inviter.text.Load()
 	}
 	for _, r := range m.ledger.Rosters() {
 		// The removal of a learner changes no quorum.
@@ -179,10 +182,9 @@ func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	}
 	self.Discovering = m.wantsOtherCluster(inForce)
 	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
-	round := m.joiner.round.Load()
-	self.IsOwnSeed = round != nil && round.IsOwnSeed && inForce.IsZero()
-	isInvited := self.IsOwnSeed && m.joiner.currentInvitations().AsSeedBy != ""
-	self.HasUnjoined = isInvited || len(m.joiner.unjoined.Load()) > 0 && inForce.IsZero()
+	f := formation.Facts{Flags: m.cfg.flags(), Round: m.joiner.round.Load(), Invitations: m.joiner.currentInvitations()}
+	self.AwaitsInvitation = inForce.IsZero() && f.AwaitsInvitation()
+	self.HasUnjoined = inForce.IsZero() && (f.IsCalled() || len(m.joiner.unjoined.Load()) > 0)
 	self.Written = self.Written || m.cfg.Writes() > 0
 	if equalIgnoringTime(self, m.published) && m.published.At == m.lastInfoAt {
 		m.self = m.published // SetSynced may have set a flag that stays hidden

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -40,6 +41,7 @@ type Network struct {
 	ports      map[string]*Port
 	nodes      map[string]*Node
 	partitions map[string]int            // by address; there is no connection between two partitions
+	hosts      sync.Map                  // the []netip.Addr of each host name
 	isLost     func(message string) bool // selects the messages to drop
 }
 
@@ -100,6 +102,27 @@ func (n *Network) Lose(which func(message string) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.isLost = which
+}
+
+// Point makes the host name in a HOST:PORT resolve to the hosts of the given addresses.
+func (n *Network) Point(name string, addresses ...string) {
+	var ips []netip.Addr
+	for _, address := range addresses {
+		ips = append(ips, netip.MustParseAddrPort(address).Addr())
+	}
+	host, _, _ := strings.Cut(name, ":")
+	n.hosts.Store(host, ips)
+}
+
+// lookupHost implements membership.Config.LookupHost. Only Point defines the names below .test.
+func (n *Network) lookupHost(ctx context.Context, host string) ([]netip.Addr, error) {
+	if !strings.HasSuffix(host, ".test") {
+		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	}
+	if ips, found := n.hosts.Load(host); found {
+		return ips.([]netip.Addr), nil
+	}
+	return nil, &net.DNSError{Name: host, IsNotFound: true}
 }
 
 // AwaitArrival waits for the latency from one address to another. If they are partitioned, it

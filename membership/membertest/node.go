@@ -64,6 +64,9 @@ func (n *Network) Start(config membership.Config, synced bool) (*Node, error) {
 	config.Address = port.Addr().String()
 	config.Transport = port
 	config.Link = link{n, node}
+	if config.LookupHost == nil {
+		config.LookupHost = n.lookupHost
+	}
 	node.Config = config
 	node.Membership, err = membership.New(config)
 	if err != nil {

@@ -26,7 +26,8 @@ type Decision struct {
 	Reason error
 
 	// Suspension, if not nil, is why the node serves only level one: it has probably bootstrapped its cluster
-	// only because it has lost its data.
+	// only because it has lost its data, or is a replica of such a node. It also applies to the cluster that
+	// Bootstrap is about to create.
 	Suspension error
 	// EndsExclusion reports that the node may serve its own cluster again.
 	EndsExclusion bool
@@ -159,7 +160,11 @@ func Objection(f Facts) string {
 }
 
 func (f Facts) bootstrap(rule string) Decision {
-	return Decision{Action: Bootstrap, Reason: errNoMember, Founders: len(f.founders()), Rule: rule}
+	d := Decision{Action: Bootstrap, Reason: errNoMember, Founders: len(f.founders()), Rule: rule}
+	if !f.HasWrites {
+		d.Suspension = f.describeExpectation()
+	}
+	return d
 }
 
 func (f Facts) block(format string, args ...any) Decision {

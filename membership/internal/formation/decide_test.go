@@ -18,7 +18,7 @@ type change = func(*Facts)
 // factsWith describes the empty node 5 with seeds, an hour after its start, and applies changes.
 func factsWith(changes ...change) Facts {
 	f := Facts{
-		Flags: Flags{HasSeeds: true, BootstrapAfter: 5 * time.Second, SettleFor: time.Second},
+		Flags: Flags{HasSeeds: true, BootstrapAfter: 5 * time.Second, SettleFor: time.Second, InvitationTimeout: 25 * time.Second},
 		Saved: Saved{ID: "5"}, Uptime: time.Hour, IsDiscovering: true, Round: &Round{},
 	}
 	for _, change := range changes {
@@ -71,78 +71,9 @@ func removed(f *Facts)   { f.HasLostCluster = true }
 func excluded(f *Facts)  { f.Exclusion = errors.New("failed a check") }
 func cloned(f *Facts)    { f.HasDiscarded, f.HasMetClone = true, true }
 
-func ownSeed(f *Facts) { f.Round.IsOwnSeed = true }
-func invited(f *Facts) { f.Invitations.AsSeedBy = "host8" }
-
 func knownFor(seconds time.Duration) change {
 	return func(f *Facts) { f.Peers[0].KnownFor = seconds * time.Second }
 }
-
-func TestInviter(t *testing.T) {
-	for name, row := range map[string]struct {
-		facts Facts
-		want  string
-	}{
-		"own seed":                     {factsWith(ownSeed, invited), "host8"},
-		"own seed, with other nodes":   {factsWith(ownSeed, invited, empty("6")), "host8"},
-		"own seed, with a size":        {factsWith(ownSeed, invited, sized), "host8"},
-		"writes at level one":          {factsWith(ownSeed, invited, written), "host8"},
-		"not invited":                  {factsWith(ownSeed), ""},
-		"other seeds":                  {factsWith(invited, silent("6")), ""},
-		"no seeds":                     {factsWith(invited, noSeeds, inCluster(1)), ""},
-		"before the first round":       {factsWith(invited, notDialed), ""},
-		"bootstrapped and unused":      {factsWith(ownSeed, invited, inCluster(1)), "host8"},
-		"bootstrapped, written":        {factsWith(ownSeed, invited, inCluster(1), written), ""},
-		"bootstrapped, joined":         {factsWith(ownSeed, invited, inCluster(1), joined), ""},
-		"bootstrapped, with a replica": {factsWith(ownSeed, invited, inCluster(1), withReplica), ""},
-	} {
-		if got := row.facts.Inviter(); got != row.want {
-			t.Errorf("%s: got %q, want %q", name, got, row.want)
-		}
-	}
-}
-
-// expectedAfter describes a node without seeds that a member first contacts this long after its bootstrap.
-func expectedAfter(seconds time.Duration) change {
-	return func(f *Facts) {
-		inCluster(1)(f)
-		noSeeds(f)
-		f.BootstrappedAt = time.Unix(1000, 0)
-		f.Invitations = Invitations{AsMemberBy: "host8", AsMemberSince: f.BootstrappedAt.Add(seconds * time.Second)}
-	}
-}
-
-func TestSuspension(t *testing.T) {
-	const waysOut = "restart it with --join host8; if the new cluster is intended, stop the old nodes, or forget"
-	for name, row := range map[string]struct {
-		facts Facts
-		want  string // part of the reason, or "" if the node serves
-	}{
-		"contact after 2 s":       {factsWith(expectedAfter(2)), waysOut},
-		"contact after 59 s":      {factsWith(expectedAfter(59)), waysOut},
-		"contact before":          {factsWith(expectedAfter(-5)), waysOut},
-		"written":                 {factsWith(expectedAfter(2), written), "backup -r 1 and move its data directory aside"},
-		"joined by a replica":     {factsWith(expectedAfter(2), withReplica), waysOut},
-		"about to join":           {factsWith(expectedAfter(2), member("8")), waysOut},
-		"contact after 60 s":      {factsWith(expectedAfter(60)), ""},
-		"joined by a node":        {factsWith(expectedAfter(2), joined), ""},
-		"started with data":       {factsWith(expectedAfter(2), func(f *Facts) { f.BootstrappedAt = time.Time{} }), ""},
-		"contact has ended":       {factsWith(expectedAfter(2), func(f *Facts) { f.Invitations = Invitations{} }), ""},
-		"only dialed as a seed":   {factsWith(expectedAfter(2), invited, func(f *Facts) { f.Invitations.AsMemberBy = "" }), ""},
-		"learner in that cluster": {factsWith(expectedAfter(2), func(f *Facts) { f.IsMember = false }), ""},
-	} {
-		d := Decide(row.facts)
-		if (d.Suspension == nil) != (row.want == "") || !strings.Contains(fmt.Sprint(d.Suspension), row.want) {
-			t.Errorf("%s: got %v, want %q", name, d.Suspension, row.want)
-		}
-		if d.Suspension != nil && fmt.Sprint(d.Reason) != d.Suspension.Error() {
-			t.Errorf("%s: got the reason %v, want the suspension", name, d.Reason)
-		}
-	}
-}
-
-func joined(f *Facts)      { f.WasJoined = true }
-func withReplica(f *Facts) { f.HasReplicas = true }
 
 func TestDecide(t *testing.T) {
 	for _, row := range []struct {
@@ -188,8 +119,16 @@ func TestDecide(t *testing.T) {
 		{"lists only itself, invited, has met a node", factsWith(ownSeed, invited, empty("6")), Wait, ""},
 		{"lists only itself, has met a node, 3 s", factsWith(ownSeed, empty("6"), after(3)), Wait, ""},
 		{"lists only itself, has met a node, 4 s", factsWith(ownSeed, empty("6"), after(4)), Bootstrap, ""},
-		{"peer lists only itself, 3 s", factsWith(meets(Peer{ID: "6", IsOwnSeed: true}), knownFor(3)), Wait, ""},
-		{"peer lists only itself, 4 s", factsWith(meets(Peer{ID: "6", IsOwnSeed: true}), knownFor(4)), Bootstrap, ""},
+		{"peer lists only itself, 3 s", factsWith(meets(Peer{ID: "6", AwaitsInvitation: true}), knownFor(3)), Wait, ""},
+		{"peer lists only itself, 4 s", factsWith(meets(Peer{ID: "6", AwaitsInvitation: true}), knownFor(4)), Bootstrap, ""},
+		{"only seed has moved", factsWith(ownSeed, aloneFor(9), moved), Wait, "--join host7; for a separate cluster"},
+		{"only seed has moved, has met a node", factsWith(ownSeed, moved, empty("6")), Wait, "another --cluster name"},
+		{"only seed has moved, size", factsWith(ownSeed, moved, sized, empty("6"), empty("7"), polled("6", "7")), Wait, "old seed"},
+		{"several seeds have moved", factsWith(seedBeside("host6"), moved, empty("6")), Bootstrap, ""},
+		{"one of two seeds, invited", factsWith(seedBeside("host6"), invitedBy("host8", "host6"), empty("6")), Wait, ""},
+		{"one of two seeds, 3 s", factsWith(seedBeside("host6"), empty("6"), after(3)), Wait, ""},
+		{"one of two seeds, 4 s", factsWith(seedBeside("host6"), empty("6"), after(4)), Bootstrap, ""},
+		{"one of two seeds, size, 2 s", factsWith(seedBeside("host6"), sized, empty("6"), empty("7"), polled("6", "7"), after(2)), Bootstrap, ""},
 		{"other seeds, invited", factsWith(invited, empty("6")), Bootstrap, ""},
 		{"higher id", factsWith(empty("4"), empty("7")), Wait, ""},
 		{"lower id only joins", factsWith(meets(Peer{ID: "4", JoinOnly: true})), Bootstrap, ""},
@@ -236,6 +175,7 @@ func TestEvidenceOfAClusterPreventsBootstrap(t *testing.T) {
 		"failed check":   excluded,
 		"unjoined seed":  unjoined,
 		"invitation":     func(f *Facts) { ownSeed(f); invited(f) },
+		"moved seed":     func(f *Facts) { ownSeed(f); moved(f) },
 		"seed of a peer": meets(Peer{ID: "9", HasUnjoined: true}),
 		"member":         member("9"),
 		"single node":    single("9", false),

@@ -64,9 +64,12 @@ func (f Facts) describeMissingMembers() string {
 		"start those members or, if they are permanently lost, %s", strings.Join(reached, ", "), advice)
 }
 
-// describeUnjoined returns "" unless this node or a peer has a seed that is a snakes node, and may
-// therefore be a member, but could not be joined.
+// describeUnjoined returns "" unless this node or a peer has met a snakes node that may be a member,
+// but has not joined it.
 func (f Facts) describeUnjoined() string {
+	if reason := f.describeMovedSeed(); reason != "" {
+		return reason
+	}
 	if seeds := f.unmet(f.Unjoined); len(seeds) > 0 {
 		advice := "correct that on either node, or remove the seed from --join and restart this node"
 		if !slices.ContainsFunc(seeds, func(s Failure) bool { return !s.MayBeLoading }) {
@@ -83,7 +86,7 @@ func (f Facts) describeUnjoined() string {
 	if peers == nil {
 		return ""
 	}
-	return "a seed of another new node is a snakes node that could not be joined; " +
+	return "another new node has met a snakes node that it has not joined, so a cluster may exist; " +
 		"for the cause, run: snakes status --server " + slices.Min(peers)
 }
 

@@ -33,6 +33,8 @@ type Facts struct {
 	Unjoined Failures
 	// Invitations are the recent contacts from members of other clusters with the same name.
 	Invitations Invitations
+	// SuspendedMember is the address of a suspended member that has just rejected this replica, or "".
+	SuspendedMember string
 	// Poll is nil unless the node has polled the others; see Decision.NeedsPoll.
 	Poll *Poll
 }
@@ -43,6 +45,8 @@ type Flags struct {
 	ClusterSize, BootstrapExpect int
 	BootstrapAfter, SettleFor    time.Duration
 	CannotJoin                   error
+	// InvitationTimeout is how long an invitation lasts.
+	InvitationTimeout time.Duration
 }
 
 // Saved is the state in the data directory.
@@ -55,8 +59,10 @@ type Saved struct {
 	// WasJoined reports whether another node, other than a replica, is enrolled or has ever been a
 	// member. HasReplicas reports whether a replica is enrolled.
 	WasJoined, HasReplicas bool
-	// HasWrites reports whether the data has seen any write.
-	HasWrites bool
+	// HasWrites reports whether the data has seen any write. HasOnlyOwnWrites reports that none came from a client.
+	HasWrites, HasOnlyOwnWrites bool
+	// Suspension is the last Decision.Suspension, which may be from before a restart.
+	Suspension error
 	// HasLostCluster reports whether the node was in a cluster before its data was archived.
 	HasLostCluster bool
 	// HasDiscarded reports whether the node has discarded an unused single-node cluster at startup.
@@ -70,7 +76,7 @@ type Peer struct {
 	Cluster    string
 	IsJoinable bool
 	// The peer has announced these fields.
-	IsMember, IsDiscovering, IsReplica, IsStopped, JoinOnly, HasWrites, HasUnjoined, IsOwnSeed bool
+	IsMember, IsDiscovering, IsReplica, IsStopped, JoinOnly, HasWrites, HasUnjoined, AwaitsInvitation bool
 	// IsGone reports whether the peer has stopped or is presumed dead.
 	IsGone bool
 	// KnownFor is the time since it started gossiping with this node.
@@ -80,16 +86,31 @@ type Peer struct {
 // Round is the outcome of dialing all seeds once.
 type Round struct {
 	Failures Failures
-	// IsOwnSeed reports whether all seeds have referred to the node itself.
-	IsOwnSeed bool
+	// IsSeed reports whether a seed has referred to the node itself. It is false with mDNS.
+	IsSeed bool
+	// OtherSeeds has the remaining addresses of the seeds, and the configured text of each seed that did not resolve.
+	OtherSeeds []string
 	// AloneFor is how long all seeds had been referring to the node itself when the round finished.
 	AloneFor time.Duration
 }
 
+// IsOwnSeed reports whether all seeds have referred to the node itself.
+func (r Round) IsOwnSeed() bool { return r.IsSeed && len(r.OtherSeeds) == 0 }
+
+// Invitation is the latest contact from a member that has reached this node through one of its own seeds.
+type Invitation struct {
+	// From is the address of the member.
+	From string
+	// Seeds has the addresses and the configured texts of its seeds, except for those that have moved.
+	Seeds []string
+	// HasMoved means that the member does not invite the node; see [HasMoved].
+	HasMoved bool
+}
+
 // Invitations describes the members of another cluster that look for a node at this node's address.
 type Invitations struct {
-	// AsSeedBy is the address of a member that has reached this node through one of its own seeds, or "".
-	AsSeedBy string
+	// AsSeed has one element for each member, newest first.
+	AsSeed []Invitation
 	// AsMemberBy is the address of a member that expects a member with this node's name and address, or "".
 	// AsMemberSince is when such contacts began.
 	AsMemberBy    string

@@ -90,14 +90,14 @@ func (f Facts) peer(id string) Peer {
 	return Peer{}
 }
 
-// isSettled reports whether no node other than a replica has appeared within SettleFor. A node that is its own
-// seed may be a member that has lost its disk, so the other members get more time to invite it.
+// isSettled reports whether no node other than a replica has appeared within SettleFor. It waits longer for a
+// node that awaits an invitation.
 func (f Facts) isSettled() bool {
 	invitationTime := f.SettleFor * 7 / 2
 	isNew := func(p Peer) bool {
-		return !p.IsReplica && (p.KnownFor < f.SettleFor || p.IsOwnSeed && p.KnownFor < invitationTime)
+		return !p.IsReplica && (p.KnownFor < f.SettleFor || p.AwaitsInvitation && p.KnownFor < invitationTime)
 	}
-	return !slices.ContainsFunc(f.Peers, isNew) && !(f.isOwnSeed() && f.Uptime < invitationTime)
+	return !slices.ContainsFunc(f.Peers, isNew) && !(f.AwaitsInvitation() && f.Uptime < invitationTime)
 }
 
 // failures returns the failures of the last round of dialing.

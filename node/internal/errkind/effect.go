@@ -10,7 +10,7 @@ import (
 
 // rejections are the errors with which a node rejects a write before any replica receives it.
 var rejections = []error{
-	ErrOverloaded, ErrStarting, ErrForbidden, ErrQuota, ErrNoQuorum, membership.ErrNotSynced,
+	ErrOverloaded, ErrStarting, ErrForbidden, ErrQuota, ErrNoQuorum, membership.ErrNotSynced, membership.ErrSuspended,
 	ErrDatabaseBusy, ErrDatabaseState, ErrTransactionSize,
 	replication.ErrClosed, replication.ErrNotReady, replication.ErrBehind,
 	replication.ErrClusterTimeUnknown, replication.ErrFenced, replication.ErrReadOnly, replication.ErrMemoryFull,

@@ -182,6 +182,8 @@ var kinds = []Kind{
 		"The requesting node was removed from this cluster and can rejoin only with a new id."),
 	newKind(membership.ErrOtherCluster, "other-cluster", Misdirected, "misdirected", "Wrong cluster",
 		"This node belongs to another cluster."),
+	newKind(membership.ErrSuspended, "suspended", Unavailable, "not-ready", "Member is suspended",
+		"The only member may have bootstrapped this cluster by mistake. For the cause, run snakes status."),
 	newKind(membership.ErrDuplicateID, "twin", Conflict, "conflict", "Node id is taken",
 		"Another live process has the same node id."),
 

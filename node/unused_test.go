@@ -1,0 +1,42 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+)
+
+func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
+	t.Parallel()
+	for name, commands := range map[string][]string{
+		"deleted ordinary key": {"select 1", "set key v", "del key"},
+		"drained queue":        {"rpush queue v", "lpop queue"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := run(t, Config{})
+			a.createAtomic(t, atomicdb.Settings{Redeliver: true})
+			if a.hasOnlyOwnWrites() {
+				t.Fatal("a node that was not marked as unused counts as unused")
+			}
+			if err := a.store.SaveState(unusedState, nil); err != nil {
+				t.Fatal(err)
+			}
+			c := a.dialAtomic(t)
+			c.want("get key", "nil")
+			if !a.hasOnlyOwnWrites() {
+				t.Fatal("the creation of a database or a read counts as a client's write")
+			}
+			for _, command := range commands {
+				c.ask(command)
+			}
+			if a.hasOnlyOwnWrites() {
+				t.Fatal("the writes of the client do not count")
+			}
+			a.awaitFirstUse(t.Context())
+			if _, err := a.store.LoadState(unusedState); err == nil {
+				t.Error("the node would count as unused again once its tombstones are purged")
+			}
+		})
+	}
+}
