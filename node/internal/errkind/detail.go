@@ -32,6 +32,9 @@ func Errorf(cause error, format string, args ...any) error {
 // consistency level as a query parameter.
 func Detail(err error) string { return describe(err, true) }
 
+// HasOwnDetail reports whether err has a message from Errorf.
+func HasOwnDetail(err error) bool { return isType[*detailError](err) }
+
 // DetailWithoutLevel is like Detail, but suggests no consistency level. It is for protocols that
 // cannot choose one per request.
 func DetailWithoutLevel(err error) string { return describe(err, false) }

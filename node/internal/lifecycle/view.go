@@ -50,6 +50,14 @@ func (b *Bridge) SetSynced(synced bool) {
 // SyncKnown returns a channel that is closed once the node knows whether it is synced.
 func (b *Bridge) SyncKnown() <-chan struct{} { return b.isSyncKnown }
 
+// SuspensionError returns s.Suspension as an error for clients, or nil.
+func SuspensionError(s *membership.Snapshot) error {
+	if s.Suspension == nil {
+		return nil
+	}
+	return errkind.Errorf(replication.ErrNotReady, verdict.SuspensionPrefix+"%v.", s.Suspension)
+}
+
 // newView implements membership.Config.View.
 func (b *Bridge) newView(s *membership.Snapshot, before any) any {
 	view := replication.View{Self: s.Self, Cluster: s.ClusterID, Rosters: s.Rosters, Forming: s.Awaited > 0}
@@ -59,9 +67,7 @@ func (b *Bridge) newView(s *membership.Snapshot, before any) any {
 	if s.Exclusion != nil {
 		view.Exclusion = errkind.Errorf(replication.ErrNotReady, verdict.ExclusionPrefix+"%v.", s.Exclusion)
 	}
-	if s.Suspension != nil {
-		view.Suspension = errkind.Errorf(replication.ErrNotReady, verdict.SuspensionPrefix+"%v.", s.Suspension)
-	}
+	view.Suspension = SuspensionError(s)
 	if b.defaultQuorum {
 		view.DefaultLevel = replication.LevelQuorum
 	}

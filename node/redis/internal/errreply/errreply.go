@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/replication"
@@ -97,7 +96,7 @@ func For(err error, isWrite bool) resp.Reply {
 
 // Describe returns the message for err, without advice that applies only to HTTP.
 func Describe(err error) string {
-	if errors.Is(err, replication.ErrNotReady) && !errors.Is(err, clientconn.ErrAbandoned) {
+	if errors.Is(err, replication.ErrNotReady) && !errkind.HasOwnDetail(err) {
 		return "This node has not joined its cluster or is still catching up. Retry, or use another node."
 	}
 	detail := errkind.DetailWithoutLevel(err)
