@@ -35,6 +35,7 @@ func (n *Node) createStatus() {
 		CheckMerged:         n.checkMerged,
 		CheckMemory:         n.checkReplicaMemory,
 		Leaving:             n.leaver.IsFrozen,
+		LeaveStarted:        n.isLeaving.Load,
 		LeaveError:          n.leaver.StayReason,
 		Certificate:         n.certificateLifetime,
 		FileProblems:        n.fileProblems,

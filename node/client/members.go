@@ -123,6 +123,11 @@ type Members struct {
 	// Unit is the systemd unit that runs the responding node. It is empty if there is none or the
 	// node runs a release before 1.1.0.
 	Unit string `json:"unit,omitempty"`
+	// InvitedBy is the address of the member that has made the responding node join, because it has that node as a
+	// seed. It is empty once the node is a member.
+	InvitedBy string `json:"invited_by,omitempty"`
+	// LeaveStarted reports whether the responding node is leaving the cluster, even if it still accepts writes.
+	LeaveStarted bool `json:"leave_started,omitempty"`
 	// Leaving reports whether the responding node rejects writes because it is leaving the cluster.
 	Leaving bool `json:"leaving,omitempty"`
 	// Stays is the reason why the responding node did not leave after Client.Leave. It is empty if

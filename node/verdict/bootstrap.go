@@ -99,6 +99,24 @@ func (c *cluster) adviseTakeover(n, lost *node) *Step {
 	return step
 }
 
+// invitationProblems reports a learner that was invited into a cluster without a quorum. The inviter may be the
+// leftover of a cluster that the new nodes were meant to replace, but it may also have the only data.
+func (c *cluster) invitationProblems() []Problem {
+	i := slices.IndexFunc(c.responding, func(n *node) bool { return n.view.InvitedBy != "" })
+	if v := c.bestView(); i < 0 || v.Alive >= v.Quorum {
+		return nil
+	}
+	n := c.responding[i]
+	return []Problem{{
+		Code: CodeInvitedWithoutQuorum, Word: Degraded, Node: n.name(),
+		What: fmt.Sprintf("%s has joined an existing cluster, because the member at %s has it as a seed and "+
+			"invited it.", c.label(n), n.view.InvitedBy),
+		Do: "If you wanted a new cluster, stop all old and new nodes, move the data directories of the new ones " +
+			"aside, and start only those again. To list the old members:",
+		Command: snakesCommand("members", n.url()),
+	}}
+}
+
 // skippedSeedProblems warns that the cluster was formed without seeds that may belong to an earlier one.
 func (c *cluster) skippedSeedProblems() []Problem {
 	var seeds []string

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -98,6 +99,20 @@ func TestALearnerIsAdvisedToReplaceTheLostFounder(t *testing.T) {
 		all[1].Members.Members[1].Synced = isSynced
 		if p := Of(all, now).Problems[0]; p.LastResort == nil || p.LastResort.Command != want {
 			t.Errorf("synced %t: got %+v, want the command %q", isSynced, p.LastResort, want)
+		}
+	}
+}
+
+func TestInvitationIsReportedWithoutAQuorum(t *testing.T) {
+	for picture, want := range map[string]bool{"---l|": true, "++-l|w": false} {
+		all := views("a", "b", "c", "d:"+picture)
+		all[3].Members.InvitedBy = addressOf(1)
+		got := slices.ContainsFunc(Of(all, now).Problems, func(p Problem) bool {
+			return p.Code == CodeInvitedWithoutQuorum && strings.Contains(p.What, addressOf(1)) &&
+				strings.Contains(p.Do, "new cluster")
+		})
+		if got != want {
+			t.Errorf("%s: got the problem %t, want %t", picture, got, want)
 		}
 	}
 }

@@ -8,6 +8,43 @@ import (
 // isLeaving reports whether n rejects writes because it is leaving the cluster.
 func (n *node) isLeaving() bool { return n.view != nil && n.view.Leaving }
 
+// addLeaveAdvice corrects the problem that the responding node n is draining, if it is in fact leaving.
+func (c *cluster) addLeaveAdvice(p *Problem, n *node) {
+	switch {
+	case n.isLeaving():
+		p.What = c.label(n) + " is leaving the cluster, and accepts no writes."
+		p.Do = "A leave finishes or is cancelled within seconds. Its events show the progress:"
+		p.Command = snakesCommand("events", n.url())
+	case n.view.LeaveStarted:
+		awaited := "the other members have"
+		behind := c.selectNodes(func(other *node) bool {
+			m := other.by[n.id]
+			return isCounted(m) && !isDown(m.State) && m.Behind > 0
+		})
+		if behind != nil {
+			awaited = joinNames(namesOf(behind)) + plural(len(behind), " has", " have")
+		}
+		p.What = fmt.Sprintf("%s is leaving the cluster, and waits until %s its data.", c.label(n), awaited)
+		p.Do = "Keep it running, because a restart cancels the leave. The column BEHIND shows the progress:"
+		p.Command = snakesCommand("members", n.url())
+	}
+}
+
+// adviseAcceptLoss returns the step that must precede forgetting a member while too few have caught up to agree on
+// that. It is nil if they can still catch up without the missing members.
+func (c *cluster) adviseAcceptLoss() *Step {
+	for _, n := range c.members() {
+		if progress := n.self.Progress; progress != nil && progress.Awaited > 0 {
+			return &Step{
+				fmt.Sprintf("As a last resort, if the missing members are permanently lost, let %s continue "+
+					"without their data. You can then forget them:", n.name()),
+				snakesCommand("recover --accept-loss", n.url()),
+			}
+		}
+	}
+	return nil
+}
+
 // leavers returns the members that accept no writes only because they are leaving.
 func (c *cluster) leavers() []*node {
 	return slices.DeleteFunc(c.members(), func(n *node) bool { return !n.isLeaving() || n.diskState() != "" })

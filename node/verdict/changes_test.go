@@ -75,3 +75,40 @@ func TestBlockedPromotionNamesForget(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaveThatWaitsForAMemberIsNotADrain(t *testing.T) {
+	all := views("a:++d+|w", "b:++d+|w", "c:++d+|w", "d:++d+|w")
+	all[2].Members.LeaveStarted = true
+	all[2].Members.Unready = []client.Unready{{Check: "staying", Why: "this node is leaving"}}
+	all[2].Members.Members[3].Behind = 100
+	v := Of(all, now)
+	checkInvariants(t, "leave", v)
+	p := v.Problems[0]
+	if p.What != "c is leaving the cluster, and waits until d has its data." || strings.Contains(p.Command, "undrain") ||
+		!strings.Contains(p.Do, "a restart cancels the leave") {
+		t.Errorf("got %+v, want a leave that waits for d", p)
+	}
+}
+
+func TestForgetIsAdvisedOnlyIfEnoughMembersCanAgree(t *testing.T) {
+	for _, test := range []struct {
+		name, reports string
+		awaited       int
+		want          string // the command of the last resort
+	}{
+		{"both have caught up", "-++", 0, "snakes forget a --server http://10.0.0.2:9000"},
+		{"the newcomer waits for the lost member", "-+~", 1, "snakes recover --accept-loss --server http://10.0.0.3:9000"},
+		{"the newcomer is still copying", "-+~", 0, ""},
+	} {
+		all := views("a", "b:"+test.reports+"|w", "c:"+test.reports+"|w")
+		all[2].Members.Members[2].Progress = &client.Progress{Awaited: test.awaited}
+		p := Of(all, now).Problems[0]
+		got := ""
+		if p.LastResort != nil {
+			got = p.LastResort.Command
+		}
+		if p.Code != CodeMemberDown || got != test.want {
+			t.Errorf("%s: got %s with %q, want %q", test.name, p.Code, got, test.want)
+		}
+	}
+}

@@ -18,9 +18,11 @@ const (
 	CodePartition Code = "partition"
 	// CodeTwoClusters means that a node has met a different cluster with the same name.
 	CodeTwoClusters Code = "two-clusters"
-	// CodeMistakenBootstrap means that a node has just bootstrapped a cluster, although another cluster expects it
-	// as a member. It serves only level one.
+	// CodeMistakenBootstrap means that a node has just bootstrapped a cluster, although another cluster expects it.
+	// It serves only level one.
 	CodeMistakenBootstrap Code = "mistaken-bootstrap"
+	// CodeInvitedWithoutQuorum means that a member has invited a new node into a cluster without a quorum.
+	CodeInvitedWithoutQuorum Code = "invited-without-quorum"
 	// CodeSeedSkipped means that the cluster was formed without an address in --join.
 	CodeSeedSkipped Code = "seed-skipped"
 	// CodeBootstrapExpectIgnored means that a node has --bootstrap-expect without --join, so it would bootstrap a

@@ -90,6 +90,10 @@ func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 	if v := c.bestView(); v.Alive < v.Quorum {
 		return p // without a majority, no member can be forgotten
 	}
+	if c.countReadable() < c.bestView().Quorum { // only members that have caught up can agree to forget one
+		p.LastResort = c.adviseAcceptLoss()
+		return p
+	}
 	p.LastResort = &Step{
 		"If it will never return, start a replacement with the same name and --join, " +
 			"or remove it from the cluster permanently:",

@@ -85,7 +85,7 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		}
 		if n.isSuspended() {
 			p.Code = CodeMistakenBootstrap
-			p.Do = "Choose one of these two ways. To wait until the node serves again:"
+			p.Do = "Follow that advice. To wait until the node serves again:"
 			p.Command = snakesCommand("status --wait ready --timeout 10m", n.url())
 		}
 	case "synced":
@@ -108,11 +108,7 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		p.What = c.describeDrain(n)
 		p.Do = "Restart it once its clients have disconnected. To cancel the drain instead:"
 		p.Command = snakesCommand("undrain", n.url())
-		if n.isLeaving() {
-			p.What = c.label(n) + " is leaving the cluster, and accepts no writes."
-			p.Do = "A leave finishes or is cancelled within seconds. Its events show the progress:"
-			p.Command = snakesCommand("events", n.url())
-		}
+		c.addLeaveAdvice(&p, n)
 	}
 	return p
 }

@@ -35,6 +35,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.memoryProblems(),
 		c.rosterProblems(),
 		c.promotionProblems(),
+		c.invitationProblems(),
 		c.skippedSeedProblems(),
 		c.ignoredExpectProblems(),
 		c.sizeProblems(),

@@ -83,8 +83,9 @@ type Reporter struct {
 	CheckMemory func() error
 	// LeaveError returns the reason why a requested leave was cancelled, or "".
 	LeaveError func() string
-	// Leaving reports whether the node rejects writes because it is leaving. It may be nil.
-	Leaving func() bool
+	// LeaveStarted reports whether a leave is in progress, and Leaving whether the node rejects writes because of
+	// it. Either may be nil.
+	LeaveStarted, Leaving func() bool
 	// Certificate returns the validity period of the TLS certificate for clients, or nil.
 	Certificate func() *client.Lifetime
 	// FileProblems returns the errors of configuration files that could not be reloaded.

@@ -45,6 +45,8 @@ func (r *Reporter) View() client.Members {
 	body.BootstrapWaiting = s.Waiting != ""
 	body.TimeUnknown = r.TimeUnknown != nil && r.TimeUnknown()
 	body.Leaving = r.Leaving != nil && r.Leaving()
+	body.LeaveStarted = r.LeaveStarted != nil && r.LeaveStarted()
+	body.InvitedBy = s.Inviter
 	body.WantsReplica = r.WantsReplica
 	body.SkippedSeeds = s.SkippedSeeds
 	body.ForeignNodes = s.Foreign
