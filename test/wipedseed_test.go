@@ -46,6 +46,96 @@ func TestWipedSeedJoinsWithoutServingOnItsOwn(t *testing.T) {
 	}
 }
 
+func TestTwoWipedSeedsJoinTheirCluster(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Options{Nodes: 5, Protected: true, Args: []string{"--atomic-db", "1"}})
+	seeds := c.Nodes()[:2]
+	join := []string{"--join", seeds[0].Addr() + "," + seeds[1].Addr()}
+	for _, n := range c.Nodes() {
+		n.Start(join...)
+	}
+	c.AwaitMembers(time.Minute)
+	must(t, c.Node(2).Retry("PUT", "/1/key", "old").Expect(201))
+	for _, n := range seeds {
+		n.Kill()
+		n.Wipe()
+	}
+	for _, n := range seeds {
+		n.Name += "-new"
+		n.Launch(join...)
+	}
+	for _, n := range seeds {
+		n.AwaitResponse(time.Minute)
+		must(t, n.Retry("GET", "/1/key", "").Expect(200, "old")) // a cluster of their own would return 404
+	}
+	c.AwaitMembers(time.Minute)
+}
+
+func TestWipedSeedJoinsAfterItHasCreatedItsDatabases(t *testing.T) {
+	t.Parallel()
+	c, _ := newProtectedTrio(t)
+	seed := c.Node(0)
+	startWithOneSeed(t, c, "--join", seed.Addr())
+	for _, n := range c.Nodes() {
+		n.Kill()
+	}
+	seed.Wipe()
+	seed.Name = "new"
+	seed.Start("--join", seed.Addr())
+	must(t, seed.Retry("GET", "/1/key", "").Expect(404))
+	seed.MustSnakes(t, "status", "--wait", "atomic=0-15")
+	seed.Stop()
+	for _, n := range c.Nodes() {
+		n.Start("--join", seed.Addr())
+	}
+	c.AwaitMembers(time.Minute)
+	must(t, seed.Retry("GET", "/1/key", "").Expect(200, "old"))
+}
+
+func TestSuspensionCoversReplicasRedisAndRestarts(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--atomic-db", "1"}})
+	startWithOneSeed(t, c)
+	first := c.Node(0)
+	members := others(c, first)
+	first.Kill()
+	first.Wipe()
+	for _, n := range members {
+		n.Freeze()
+	}
+	first.Start()
+	replica := c.AddNode()
+	replica.Start("--join", first.Addr(), "--replica")
+	must(t, replica.Retry("GET", "/1/key", "").Expect(404))
+	for _, n := range members {
+		n.Thaw()
+	}
+	c.Await(time.Minute, "the suspension", func() error { return first.Get("key").Expect(503) })
+	must(t, errors.Join(replica.Get("key").Expect(503), replica.Put("key", "lost").Expect(503)))
+	c.Await(time.Minute, "the reason of the replica", func() error {
+		if got := replica.Get("-/ready").Body; !strings.Contains(got, "snakes status --server "+first.Addr()) {
+			return fmt.Errorf("got %s", got)
+		}
+		return nil
+	})
+
+	for _, n := range members {
+		n.Freeze() // no invitation reaches the next process
+	}
+	first.Kill()
+	first.Start()
+	c.Await(time.Minute, "the reason for Redis clients", func() error {
+		must(t, errors.Join(first.Get("key").Expect(503), replica.Get("key").Expect(503)))
+		for _, command := range []string{`0 ["GET","key"]`, `1 ["SET","key","v"]`, `0 ["PUBLISH","news","v"]`} {
+			database, body, _ := strings.Cut(command, " ")
+			if got := first.Do("POST", "/-/redis/"+database, body).Body; !strings.Contains(got, "expects it as a member") {
+				return fmt.Errorf("%s: got %s", command, got)
+			}
+		}
+		return nil
+	})
+}
+
 func TestWipedFirstNodeRejectsRequestsAndCanJoin(t *testing.T) {
 	t.Parallel()
 	c, _ := newProtectedTrio(t)
