@@ -1,8 +1,10 @@
 package lockqueue
 
 import (
+	"container/list"
 	"strings"
 	"time"
+	"weak"
 )
 
 const (
@@ -47,13 +49,21 @@ func (qs *Queues) release(q *queue, isGranted bool) {
 	q.idle = entry
 	q.seen = q.seen.Compact()
 	q.waiters = nil
-	q.linger = time.AfterFunc(lingerTime, func() {
-		qs.mu.Lock()
-		defer qs.mu.Unlock()
-		if q.idle == entry {
-			qs.removeIdle(q)
-		}
-	})
+	weakQueues := weak.Make(qs) // the timer must not keep a stopped node in memory
+	weakEntry := weak.Make(entry)
+	q.linger = time.AfterFunc(lingerTime, func() { weakQueues.Value().expire(weakEntry.Value()) })
+}
+
+// expire removes the queue of entry, unless it has had another request. qs and entry may be nil.
+func (qs *Queues) expire(entry *list.Element) {
+	if qs == nil || entry == nil {
+		return
+	}
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if q := entry.Value.(*queue); q.idle == entry {
+		qs.removeIdle(q)
+	}
 }
 
 // removeIdle removes a queue that has no requests. The caller holds qs.mu.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/seen"
@@ -119,10 +120,13 @@ func (o *openPulls) add(id uint64, p *openPull) {
 	if len(o.byID) >= maxPulls {
 		o.remove(idlest)
 	}
+	owner := weak.Make(o) // the timer must not keep a stopped node in memory
 	p.expiry = time.AfterFunc(maxPullIdle, func() {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		o.remove(id)
+		if o := owner.Value(); o != nil {
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			o.remove(id)
+		}
 	})
 	o.byID[id] = p
 }
