@@ -1,5 +1,50 @@
-// Package node runs a snakes node. It wires together packages disk, membership and replication, and
-// serves clients and other nodes on one port.
+// Package node embeds a snakes node in a Go application. The instances of the application find each
+// other by gossip, and share durable, linearizable state without a separate server.
+//
+//	server, err := node.Start(ctx, node.Config{Port: 9000, Data: "data", Join: seeds})
+//	if err != nil {
+//		return err
+//	}
+//	defer server.Close()
+//	if err := server.WaitReady(ctx); err != nil {
+//		return err
+//	}
+//	_, err = server.Client().Put(ctx, "greeting", client.Value{Data: []byte("hello")}, client.Default)
+//
+// An embedded node is the same as one that the snakes command runs. It serves HTTP, the Redis protocol
+// and the web UI on its port, and both kinds can form one cluster. The guide docs/embedding.md has a
+// complete service with leader election, and a node for unit tests.
+//
+// # Running a node
+//
+//   - [Start] runs a node in the background, and returns a [Server]. Most applications need nothing else.
+//   - [Serve] blocks until its context is done, as the snakes command does.
+//   - [Open] and [Node.Run] are like Serve, but return an error where Serve would restart the node to
+//     rejoin its cluster.
+//
+// # Production settings
+//
+// Every new data directory adds a member, so a cluster whose instances are replaced eventually loses its
+// quorum. Either run three members with persistent directories and set [Config].Replica on all other
+// instances, or set ClusterSize. Also set Memory, SecretFile, a Password or TokenFile, and JoinOnly once
+// the cluster exists.
+//
+// # Sharing the process
+//
+// Any number of nodes can run in one process. A node handles no signals, leaves the settings of the
+// runtime unchanged, and releases its goroutines, files and memory when it stops.
+//
+// The gossip library reports to the global sink of github.com/hashicorp/go-metrics. If the application
+// has installed a sink before it starts a node, the gossip metrics appear there instead of in
+// GET /-/metrics. Otherwise the first node installs its own.
+package node
+
+// The rest of this file is for contributors. It follows the package clause, so that go doc omits it.
+//
+// # Structure
+//
+// A node wires together packages disk, membership and replication, and serves clients and other nodes
+// on one port.
 //
 // Package replication defines the semantics of reads and writes, membership decides which nodes are
 // members, and disk provides durability. This package opens the node, drains it and shuts it down.
@@ -56,6 +101,8 @@
 //   - One per member view that the web UI requests. page.Close stops them.
 //   - Temporary HTTP servers: during shutdown (serveWhileStopping), while loading the data takes
 //     long (startReporter), and while archiving takes long (serveOutside).
+//
+// [Start] adds one goroutine for Serve, and one for each in-process connection; see package inprocess.
 //
 // Packages membership and transport have their own goroutines, which Stop and Close terminate. Open
 // starts only those of the transport. shutdownSteps defines the shutdown order. The replication
@@ -140,4 +187,3 @@
 //
 // The shutdown must finish within the drain timeout; see runSteps. Requests, writes, members or a
 // disk that still hang at that point are logged and abandoned.
-package node
