@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -33,6 +34,8 @@ type joiner struct {
 	rejectedAt  atomicValue[time.Time]          // the last ErrSuspended
 	skipped     skippedSeeds
 	invitations receivedInvitations
+	// resolvedAfter is the uptime at which each seed had a finished lookup, or nil before.
+	resolvedAfter atomic.Pointer[time.Duration]
 	// decisionLock is held from collecting the facts until the suspension is recorded and a new cluster is
 	// saved. No cluster therefore serves after an invitation that suspends it has got its response.
 	decisionLock chanLock
@@ -73,6 +76,7 @@ func (j *joiner) facts(r roster.Roster) formation.Facts {
 	f.HasMetClone = j.clones.hasMetClone.Load()
 	f.Unjoined = unjoined
 	f.Round = round
+	f.LookupTime = *cmp.Or(j.resolvedAfter.Load(), &f.Uptime)
 	f.Invitations = j.currentInvitations()
 	isContacted := f.Invitations.AsSeed != nil || f.Invitations.AsMemberBy != ""
 	f.HasOnlyOwnWrites = f.HasWrites && isContacted && j.cfg.HasOnlyOwnWrites()

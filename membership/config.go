@@ -118,8 +118,11 @@ type Config struct {
 	// send a request to find out. An error means that this is unknown, which is the default. One of
 	// Seeds that is a node prevents a bootstrap until it has been joined.
 	IsNode func(ctx context.Context, address string) (bool, error)
-	// LookupHost returns the addresses of a host name or an IP address. The default uses net.DefaultResolver.
+	// LookupHost returns the addresses of a host name or an IP address, and LookupSRV the SRV records of a name.
+	// The defaults use net.DefaultResolver. A lookup may continue after ctx is done, for a later call. The
+	// error must then be that of ctx instead of a *net.DNSError, and this node bootstraps no cluster meanwhile.
 	LookupHost func(ctx context.Context, host string) ([]netip.Addr, error)
+	LookupSRV  func(ctx context.Context, name string) ([]*net.SRV, error)
 	// Logger receives log messages. The default discards them.
 	Logger hclog.Logger
 	// Now reads the wall clock. Default: time.Now.
@@ -330,6 +333,12 @@ func (c Config) withDefaults() Config {
 	if c.LookupHost == nil {
 		c.LookupHost = func(ctx context.Context, host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		}
+	}
+	if c.LookupSRV == nil {
+		c.LookupSRV = func(ctx context.Context, name string) ([]*net.SRV, error) {
+			_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", name)
+			return records, err
 		}
 	}
 	if c.HasOnlyOwnWrites == nil {

@@ -155,7 +155,7 @@ func (m *Membership) knownAddresses(ctx context.Context) []netip.AddrPort {
 	m.mu.Unlock()
 	if len(addresses) == 0 {
 		for _, seed := range m.cfg.Seeds {
-			targets, _ := expandSeed(ctx, seed) // discovery reports the error
+			targets, _ := m.expandSeed(ctx, seed) // discovery reports the error
 			addresses = append(addresses, targets...)
 		}
 	}

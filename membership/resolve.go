@@ -82,14 +82,14 @@ func (e *env) resolveAddress(ctx context.Context, address string) ([]netip.AddrP
 
 // expandSeed returns the HOST:PORT addresses that a seed stands for: the targets of its SRV records,
 // or else the seed itself. If only some records are invalid, it returns the others and an error.
-func expandSeed(ctx context.Context, seed string) (targets []string, err error) {
+func (e *env) expandSeed(ctx context.Context, seed string) (targets []string, err error) {
 	name, isSRV := strings.CutPrefix(seed, SRVPrefix)
 	if !isSRV {
 		return []string{seed}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", name)
+	records, err := e.cfg.LookupSRV(ctx, name)
 	if err == nil && len(records) == 0 { // the resolver of the C library can return this
 		err = &net.DNSError{Name: name, IsNotFound: true}
 	}
@@ -98,6 +98,12 @@ func expandSeed(ctx context.Context, seed string) (targets []string, err error) 
 		targets = append(targets, net.JoinHostPort(record.Target, strconv.Itoa(int(record.Port))))
 	}
 	return targets, err
+}
+
+// isUnfinished reports whether a lookup has no result yet; see Config.LookupHost.
+func isUnfinished(err error) bool {
+	_, isResult := errors.AsType[*net.DNSError](err)
+	return !isResult && errors.Is(err, context.DeadlineExceeded)
 }
 
 // explainLookupError describes for operators why a seed or one of its targets did not resolve.

@@ -13,10 +13,11 @@ import (
 	"time"
 )
 
-// lookupTime limits the time for resolving the configured name. refreshTime applies once there is an earlier
-// result, so that a DNS outage does not hold up the caller.
+// lookupTime limits the time for resolving the configured name. It allows for a silent name server, which costs
+// 5 s for each search domain. refreshTime applies once there is an earlier result, so that a DNS outage does not
+// hold up the caller.
 const (
-	lookupTime  = 5 * time.Second
+	lookupTime  = 30 * time.Second
 	refreshTime = time.Second
 )
 
@@ -36,6 +37,9 @@ type Finder struct {
 	// Configured is the configured HOST:PORT, or "". HOST is an IP address, a name, or an interface
 	// of this machine.
 	Configured string
+	// LookupHost returns the addresses of a name, which the Finder may modify. The default uses
+	// net.DefaultResolver.
+	LookupHost func(ctx context.Context, host string) ([]netip.Addr, error)
 
 	system         *system // nil means the operating system
 	ownAddresses   []netip.Addr
@@ -46,10 +50,10 @@ type Finder struct {
 // and others are the addresses of the nodes that it knows.
 //
 // Find fails if the configured interface has no address yet, or if the configured name does not
-// resolve within 5 s. If an earlier call succeeded, it returns that result instead of an error.
+// resolve within 30 s. If an earlier call succeeded, it returns that result instead of an error.
 func (f *Finder) Find(ctx context.Context, last netip.Addr, others []netip.Addr) (Address, error) {
 	if f.system == nil {
-		f.system = newSystem()
+		f.system = newSystem(f.LookupHost)
 	}
 	own, err := f.system.addresses()
 	if err != nil {

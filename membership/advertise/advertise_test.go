@@ -177,7 +177,7 @@ func TestANewInterfaceIsNoticed(t *testing.T) {
 
 // The machine that runs this test has at least a loopback interface.
 func TestFindOnThisMachine(t *testing.T) {
-	s := newSystem()
+	s := newSystem(nil)
 	own, err := s.addresses()
 	local := netip.MustParseAddr("127.0.0.1")
 	if err != nil || !slices.Contains(own, local) || !slices.IsSortedFunc(own, netip.Addr.Compare) {

@@ -23,7 +23,12 @@ type system struct {
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
-func newSystem() *system {
+func newSystem(lookupHost func(context.Context, string) ([]netip.Addr, error)) *system {
+	if lookupHost == nil {
+		lookupHost = func(ctx context.Context, host string) ([]netip.Addr, error) {
+			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		}
+	}
 	return &system{
 		addresses: func() ([]netip.Addr, error) { return parseAddrs(net.InterfaceAddrs()) },
 		ofInterface: func(name string) ([]netip.Addr, bool) {
@@ -37,7 +42,7 @@ func newSystem() *system {
 		defaultInterface: defaultInterface,
 		sourceFor:        sourceFor,
 		lookup: func(ctx context.Context, host string) ([]netip.Addr, error) {
-			ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+			ips, err := lookupHost(ctx, host)
 			for i, ip := range ips {
 				ips[i] = ip.Unmap().WithZone("") // a zone is meaningless on other machines
 			}

@@ -7,7 +7,7 @@
 // decide which nodes may join. Package membership decides which addresses to dial and when to
 // bootstrap a cluster.
 //
-//	b := &nearby.Beacon{ID: id, Cluster: "snakes", Address: func() string { return "192.0.2.1:9000" }}
+//	b := &nearby.Beacon{ID: id, Cluster: "snakes", Address: address, LookupHost: lookupHost}
 //	go b.Answer(ctx)
 //	others, err := b.Find(ctx)
 package nearby

@@ -1,6 +1,7 @@
 package nearby
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"slices"
@@ -18,6 +19,8 @@ type Beacon struct {
 	ID, Cluster string
 	// Address returns the HOST:PORT of this node. It may change.
 	Address func() string
+	// LookupHost returns the addresses of that HOST, which may be an IP address.
+	LookupHost func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
 // parseAnswer returns the addresses in the answer section of a response, if the response comes from
@@ -65,9 +68,13 @@ func (b *Beacon) Records(q dns.Question) []dns.RR {
 		return nil // the node has no address yet
 	}
 	n, _ := strconv.Atoi(port)
-	ips, err := net.LookupIP(host)
+	addresses, err := b.LookupHost(context.Background(), host)
 	if err != nil {
 		return nil
+	}
+	var ips []net.IP
+	for _, ip := range addresses {
+		ips = append(ips, ip.AsSlice())
 	}
 	zone, err := mdns.NewMDNSService(b.ID, service, "", b.hostName(), n, ips, []string{"cluster=" + b.Cluster})
 	if err != nil {

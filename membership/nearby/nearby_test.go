@@ -1,6 +1,8 @@
 package nearby
 
 import (
+	"context"
+	"net"
 	"net/netip"
 	"slices"
 	"testing"
@@ -11,6 +13,9 @@ import (
 func TestOnlyNodesOfTheClusterAreFound(t *testing.T) {
 	address := "10.77.0.3:9001"
 	b := &Beacon{ID: "0123456789abcdef0123456789abcdef", Cluster: "snakes", Address: func() string { return address }}
+	b.LookupHost = func(ctx context.Context, host string) ([]netip.Addr, error) {
+		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	}
 	asks := &Beacon{ID: "1123456789abcdef0123456789abcdef", Cluster: "snakes"}
 	ask := func(b *Beacon) []dns.RR {
 		return b.Records(dns.Question{Name: "_snakes._tcp.local.", Qtype: dns.TypePTR, Qclass: dns.ClassINET})
@@ -21,7 +26,7 @@ func TestOnlyNodesOfTheClusterAreFound(t *testing.T) {
 			t.Errorf("at %s: found %v", want, got)
 		}
 	}
-	other := &Beacon{ID: b.ID, Cluster: "snakes2", Address: b.Address}
+	other := &Beacon{ID: b.ID, Cluster: "snakes2", Address: b.Address, LookupHost: b.LookupHost}
 	if got := asks.parseAnswer(ask(other)); got != nil {
 		t.Errorf("of another cluster: found %v, want nobody", got)
 	}

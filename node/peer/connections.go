@@ -46,7 +46,7 @@ func newConnections(identity *secret.Identity, logger hclog.Logger) *connections
 	if logger == nil {
 		logger = hclog.NewNullLogger()
 	}
-	c := &connections{identity: identity, logger: logger, names: nameDialer{connect: dialTCP}}
+	c := &connections{identity: identity, logger: logger, names: nameDialer{lookup: lookupInSystem, connect: dialTCP}}
 	c.current.Store(c.newTransport())
 	c.small = c.newTransport()
 	c.small.DisableKeepAlives = true
@@ -168,6 +168,15 @@ func (c *connections) dialPeer(ctx context.Context, to *url.URL) (net.Conn, erro
 		return c.names.dial(ctx, "tcp", to.Host)
 	}
 	return c.dial(ctx, to.Host)
+}
+
+// CheckPort opens and closes a TCP connection to a HOST:PORT.
+func (c *connections) CheckPort(ctx context.Context, address string) error {
+	conn, err := c.names.dial(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
 }
 
 // logAuthFailure logs a failed handshake, once per peer until a handshake succeeds.

@@ -81,19 +81,13 @@ type linkState struct {
 }
 
 // NewLinkProber returns a prober for the links to neighbours. check must send a probe to node id at
-// address and wait for the response.
+// address and wait for the response. connect is Client.CheckPort.
 func NewLinkProber(
 	neighbours func() []membership.Neighbour,
 	check func(ctx context.Context, id, address string) error,
+	connect func(ctx context.Context, address string) error,
 	logger hclog.Logger,
 ) *LinkProber {
-	connect := func(ctx context.Context, address string) error {
-		conn, err := dialTCP(ctx, "tcp", address)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	}
 	return &LinkProber{
 		neighbours: neighbours,
 		check:      check,

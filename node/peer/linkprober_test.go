@@ -36,11 +36,9 @@ func neighboursOf(n int) (all []membership.Neighbour) {
 // newTestProber returns a prober for all, whose probes and connection attempts have the given
 // results.
 func newTestProber(all *[]membership.Neighbour, check func(small bool) error, connect error) *LinkProber {
-	w := NewLinkProber(func() []membership.Neighbour { return *all }, func(ctx context.Context, _, _ string) error {
+	return NewLinkProber(func() []membership.Neighbour { return *all }, func(ctx context.Context, _, _ string) error {
 		return check(usesSmallPackets(ctx))
-	}, hclog.NewNullLogger())
-	w.connect = func(context.Context, string) error { return connect }
-	return w
+	}, func(context.Context, string) error { return connect }, hclog.NewNullLogger())
 }
 
 func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {

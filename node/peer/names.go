@@ -1,17 +1,20 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/lookup"
 )
 
-// lookupPatience is how long a dial by name may take before the last working address is dialed too.
-// It leaves most of a request's timeout for that connection.
-const lookupPatience = 200 * time.Millisecond
+// attemptDelay is how long a connection attempt may take before the next address of a name is dialed too, as in
+// RFC 8305. The first one may belong to an address family that does not work.
+const attemptDelay = 200 * time.Millisecond
 
 // nameDialer connects to peers that advertise host names, even while DNS is down or slow. It is safe
 // for concurrent use.
@@ -19,79 +22,89 @@ const lookupPatience = 200 * time.Millisecond
 // The last working address of a name may belong to another node by now. The checks of the peer's
 // identity detect that, as they do after any other dial.
 type nameDialer struct {
-	// connect dials once, within a timeout. It is dialTCP except in tests.
+	// lookup is ClientConfig.LookupHost.
+	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
+	// connect dials an IP:PORT once, within a timeout. It is dialTCP except in tests.
 	connect func(ctx context.Context, network, address string) (net.Conn, error)
 	last    sync.Map // the IP:PORT of the last connection that a lookup has led to, by HOST:PORT
 }
 
-type dialResult struct {
-	conn net.Conn
-	err  error
+func lookupInSystem(ctx context.Context, host string) ([]netip.Addr, error) {
+	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 }
 
 // dial connects to a HOST:PORT, or to its last working address if the lookup fails or is slow.
 func (d *nameDialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	last, isKnown := d.last.Load(address)
-	if !isKnown {
-		return d.dialName(ctx, network, address)
+	host, port, err := net.SplitHostPort(address)
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil {
+		return d.connect(ctx, network, address)
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	// This dial continues after the other one has won, so that a slow lookup still reveals a new address.
-	byName := startDial(ctx, func() (net.Conn, error) {
-		return d.dialName(context.WithoutCancel(ctx), network, address)
-	})
-	var byLast <-chan dialResult
-	fallBack := sync.OnceFunc(func() {
-		byLast = startDial(ctx, func() (net.Conn, error) { return d.connect(ctx, network, last.(string)) })
-	})
-	isSlow := time.After(lookupPatience)
-	var failures error
-	for byName != nil || byLast != nil {
-		select {
-		case <-ctx.Done():
-			return nil, errors.Join(failures, ctx.Err())
-		case <-isSlow:
-			fallBack()
-		case r := <-byName:
-			if _, isLookup := errors.AsType[*net.DNSError](r.err); !isLookup {
-				return r.conn, r.err
-			}
-			failures = errors.Join(failures, r.err)
-			byName = nil
-			fallBack()
-		case r := <-byLast:
-			if r.err == nil {
-				return r.conn, nil
-			}
-			failures = errors.Join(failures, r.err)
-			byLast = nil
-		}
+	patience := dialTimeout
+	last, isKnown := d.last.Load(address)
+	if isKnown {
+		patience = lookup.DialPatience
 	}
-	return nil, failures
-}
-
-// dialName connects to an address, and records the IP address of a name.
-func (d *nameDialer) dialName(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := d.connect(ctx, network, address)
-	if _, notIP := netip.ParseAddrPort(address); err == nil && notIP != nil {
+	limited, cancelLookup := context.WithTimeout(ctx, patience)
+	defer cancelLookup()
+	ips, lookupErr := d.lookup(limited, host)
+	if lookupErr != nil {
+		if isKnown {
+			var conn net.Conn
+			if conn, err = d.connect(ctx, network, last.(string)); err == nil {
+				return conn, nil
+			}
+		}
+		return nil, errors.Join(&net.OpError{Op: "dial", Net: network, Err: lookupErr}, err)
+	}
+	conn, err := d.connectToAny(ctx, network, ips, port)
+	if err == nil {
 		d.last.Store(address, conn.RemoteAddr().String())
 	}
 	return conn, err
 }
 
-// startDial calls dial in a new goroutine. It closes the connection if ctx is done before the result is received.
-func startDial(ctx context.Context, dial func() (net.Conn, error)) <-chan dialResult {
-	result := make(chan dialResult)
-	go func() {
-		conn, err := dial()
+// connectToAny returns the first connection to one of ips. If all attempts fail, it returns the error of the first
+// address, as net.Dialer does.
+func (d *nameDialer) connectToAny(ctx context.Context, network string, ips []netip.Addr, port string) (net.Conn, error) {
+	type attempt struct {
+		index int
+		conn  net.Conn
+		err   error
+	}
+	results := make(chan attempt)
+	returned := make(chan struct{})
+	defer close(returned)
+	connect := func(i int) {
+		conn, err := d.connect(ctx, network, net.JoinHostPort(ips[i].Unmap().String(), port))
 		select {
-		case result <- dialResult{conn, err}:
-		case <-ctx.Done():
+		case results <- attempt{i, conn, err}:
+		case <-returned:
 			if err == nil {
 				_ = conn.Close() // nothing was sent on it
 			}
 		}
-	}()
-	return result
+	}
+	var firstErr error
+	for started, failed := 0, 0; failed < len(ips); {
+		var next <-chan time.Time
+		if started < len(ips) {
+			go connect(started)
+			started++
+			next = time.After(attemptDelay)
+		}
+		select {
+		case <-next:
+		case r := <-results:
+			if r.err == nil {
+				return r.conn, nil
+			}
+			failed++
+			if r.index == 0 {
+				firstErr = r.err
+			}
+		}
+	}
+	return nil, cmp.Or(firstErr, errNoAddress)
 }

@@ -18,7 +18,7 @@ func TestVanishedReplicasDoNotDelayTheProbeOfAMember(t *testing.T) {
 	}
 	member := membership.Neighbour{ID: "member"}
 	neighbours = append(neighbours, member)
-	p := NewLinkProber(func() []membership.Neighbour { return neighbours }, nil, hclog.NewNullLogger())
+	p := NewLinkProber(func() []membership.Neighbour { return neighbours }, nil, nil, hclog.NewNullLogger())
 	if got := p.chooseTargets(time.Now()); len(got) != 1+maxReplicaProbes || !slices.Contains(got, member) {
 		t.Errorf("got %+v, want the member and %d replicas", got, maxReplicaProbes)
 	}

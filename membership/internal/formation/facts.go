@@ -12,6 +12,8 @@ type Facts struct {
 	Saved
 	// Uptime is the time since the node started to look for a cluster.
 	Uptime time.Duration
+	// LookupTime is the part of Uptime before a DNS lookup of each seed had finished.
+	LookupTime time.Duration
 	// BootstrappedAt is when this process bootstrapped its cluster. It is zero if the process has not done so,
 	// or has started with data.
 	BootstrappedAt time.Time

@@ -127,11 +127,13 @@ func (f Facts) SilentSeeds(configured []string) Failures {
 	return slices.DeleteFunc(f.unmet(silent), func(failure Failure) bool { return failure.Seed == "" })
 }
 
-// awaitsSeeds reports whether an unresponsive seed may still be a member that is starting.
+// awaitsSeeds reports whether an unresponsive seed may still be a member that is starting. The wait begins only
+// once the seeds have been looked up.
 func (f Facts) awaitsSeeds() bool {
 	silent := f.unmet(f.failures())
+	waited := f.Uptime - f.LookupTime
 	if slices.ContainsFunc(silent, func(s Failure) bool { return s.MayBeLoading }) {
-		return f.Uptime < loadingFactor*f.BootstrapAfter
+		return waited < loadingFactor*f.BootstrapAfter
 	}
-	return (f.Round == nil || len(silent) > 0) && f.Uptime < f.BootstrapAfter
+	return (f.Round == nil || len(silent) > 0) && waited < f.BootstrapAfter
 }
