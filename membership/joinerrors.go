@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"syscall"
+
+	"github.com/protocol7/snakes/membership/transport"
 )
 
 // joinErrors maps errors from memberlist's Join to explanations for operators. It matches on text,
@@ -17,10 +18,10 @@ var joinErrors = []struct {
 	{"remote state is not encrypted", "it has no cluster secret, but this node has one", true},
 	{"no installed keys", "it has a different cluster secret or cluster name", true},
 	{"EOF", closesConnection, true},
-	{syscall.ECONNRESET.Error(), closesConnection, true},
-	{syscall.EPIPE.Error(), closesConnection, true},
+	{transport.ErrReset.Error(), closesConnection, true},
+	{transport.ErrBrokenPipe.Error(), closesConnection, true},
 	{
-		syscall.ECONNREFUSED.Error(),
+		transport.ErrRefused.Error(),
 		"connection refused: nothing is listening there, or a firewall rejects connections", false,
 	},
 	{"read tcp", "the connection was accepted, but no node responded: the address is wrong, or the node hangs", false},
@@ -28,8 +29,8 @@ var joinErrors = []struct {
 		"i/o timeout",
 		"connection timed out: a firewall drops the traffic, the address is wrong, or the machine is off", false,
 	},
-	{syscall.EHOSTUNREACH.Error(), "no route to host", false},
-	{syscall.ENETUNREACH.Error(), "network is unreachable", false},
+	{transport.ErrHostUnreachable.Error(), "no route to host", false},
+	{transport.ErrNetworkUnreachable.Error(), "network is unreachable", false},
 }
 
 // closesConnection explains an address that accepts a connection and then closes it.

@@ -8,12 +8,12 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/protocol7/snakes/membership/roster"
+	"github.com/protocol7/snakes/membership/transport"
 )
 
 // Membership is one node's view of the cluster, and runs that node's side of the membership
@@ -367,7 +367,7 @@ func notify(ch chan struct{}) {
 // Failed ignores a request that was sent before the node last recovered. When a partition heals,
 // old requests may still fail after the first new one has succeeded.
 func (m *Membership) Failed(id string, sent time.Time, err error) {
-	refused := errors.Is(err, syscall.ECONNREFUSED)
+	refused := errors.Is(err, transport.ErrRefused)
 	member, known := m.Snapshot().Member(id)
 	if !known || !member.Live && (!refused || member.State == Failed) {
 		return

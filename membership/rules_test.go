@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -257,7 +256,7 @@ func TestAMemberThatJustBeganToCountIsNotFailedYet(t *testing.T) {
 }
 
 func TestAMemberThatRefusesConnectionsForLongIsFailedThoughItGossips(t *testing.T) {
-	refused := fmt.Errorf("exchange: %w", &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)})
+	refused := fmt.Errorf("exchange: %w", &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", transport.ErrRefused)})
 	silence := errors.New("no answer")
 	for name, c := range map[string]struct {
 		errs []error // one per probe interval
@@ -378,7 +377,7 @@ func TestAMemberIsNotFailedForRefusingOneNode(t *testing.T) {
 			}
 			for range 4 {
 				time.Sleep(m.cfg.ProbeInterval)
-				m.Failed(six, time.Now(), syscall.ECONNREFUSED)
+				m.Failed(six, time.Now(), transport.ErrRefused)
 				if c.sign != nil {
 					c.sign(m)
 				}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/tuning"
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/membership/transport"
 	"github.com/protocol7/snakes/node"
 )
 
@@ -288,7 +289,7 @@ func explainStartError(err error, data string, variables []string) error {
 	if _, ok := errors.AsType[*disk.InUseError](err); ok {
 		return fmt.Errorf("%w\nTo run another node on this machine, give it its own directory: -d DIRECTORY", err)
 	}
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if errors.Is(err, transport.ErrAddressInUse) {
 		return fmt.Errorf("%w\nAnother node or process is using this port. Choose a free port with -p PORT", err)
 	}
 	if errors.Is(err, disk.ErrBadContent) {

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/membership/transport"
 )
 
 // MinDelay and MaxDelay bound the random latency of packets, streams and messages.
@@ -171,7 +171,7 @@ func (n *Network) Listen(address string) (*Port, error) {
 		return nil, err
 	}
 	if n.ports[address] != nil {
-		return nil, fmt.Errorf("%s: %w", address, syscall.EADDRINUSE)
+		return nil, fmt.Errorf("%s: %w", address, transport.ErrAddressInUse)
 	}
 	p := &Port{
 		net:     n,
@@ -243,7 +243,7 @@ func (p *Port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 	}
 	to := p.net.portAt(addr)
 	if to == nil {
-		return nil, failed(syscall.ECONNREFUSED)
+		return nil, failed(transport.ErrRefused)
 	}
 	near, far := newStream(p.addr, to.addr, &p.net.Streams)
 	select {

@@ -9,12 +9,12 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/membership/transport"
 )
 
 // Simulate runs a test in a testing/synctest bubble. It changes GOMAXPROCS, so the test must not
@@ -154,7 +154,7 @@ func (l link) findNode(ctx context.Context, address string) (*Node, error) {
 	if to := l.net.nodes[address]; to != nil {
 		return to, nil
 	}
-	return nil, fmt.Errorf("%s: %w", address, syscall.ECONNREFUSED)
+	return nil, fmt.Errorf("%s: %w", address, transport.ErrRefused)
 }
 
 // Identify implements membership.Link.
@@ -181,7 +181,7 @@ func (l link) Send(ctx context.Context, id, address string, message []byte) ([]b
 		return nil, errors.New("message lost")
 	}
 	if to.Config.ID != id {
-		return nil, fmt.Errorf("%s: %w", address, syscall.ECONNREFUSED)
+		return nil, fmt.Errorf("%s: %w", address, transport.ErrRefused)
 	}
 	answer, err := to.HandleMessage(ctx, l.from.Hello(), message)
 	l.net.Messages.add(len(answer))

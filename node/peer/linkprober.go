@@ -9,12 +9,12 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/membership/transport"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sleep"
@@ -200,12 +200,12 @@ func causeOf(err error) (cause client.Cause, known bool) {
 	expired, isExpired := errors.AsType[x509.CertificateInvalidError](err)
 	failed, isNetwork := errors.AsType[*net.OpError](err)
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, transport.ErrRefused):
 		return client.CauseRefused, true
-	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EADDRNOTAVAIL):
+	case errors.Is(err, transport.ErrNetworkUnreachable), errors.Is(err, transport.ErrNoLocalAddress):
 		// The kernel did not send any packet.
 		return client.CauseNoNetwork, true
-	case errors.Is(err, syscall.EHOSTUNREACH):
+	case errors.Is(err, transport.ErrHostUnreachable):
 		return client.CauseNoRoute, true
 	case errors.Is(err, errkind.ErrMisdirected):
 		return client.CauseOtherNode, true

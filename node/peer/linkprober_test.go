@@ -11,13 +11,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/membership/transport"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/secret"
@@ -54,11 +54,11 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 		"an answer":         {always(nil), nil, false, ""},
 		"no UDP":            {always(nil), nil, true, client.CauseUDP},
 		"an old node's no":  {always(&remoteError{"that makes no sense", errkind.ErrBadMessage}), nil, false, ""},
-		"its process ended": {always(network("dial", os.NewSyscallError("connect", syscall.ECONNREFUSED))), nil, false, client.CauseRefused},
-		"no route":          {always(network("dial", syscall.EHOSTUNREACH)), nil, false, client.CauseNoRoute},
-		"no address yet":    {always(network("dial", syscall.ENETUNREACH)), nil, false, client.CauseNoNetwork},
+		"its process ended": {always(network("dial", os.NewSyscallError("connect", transport.ErrRefused))), nil, false, client.CauseRefused},
+		"no route":          {always(network("dial", transport.ErrHostUnreachable)), nil, false, client.CauseNoRoute},
+		"no address yet":    {always(network("dial", transport.ErrNetworkUnreachable)), nil, false, client.CauseNoNetwork},
 		"firewall":          {always(late), late, false, client.CauseSilent},
-		"firewall, refused": {always(late), syscall.ECONNREFUSED, false, client.CauseRefused},
+		"firewall, refused": {always(late), transport.ErrRefused, false, client.CauseRefused},
 		"frozen":            {always(late), nil, false, client.CauseHangs},
 		"tunnel": {func(small bool) error {
 			if small {

@@ -8,8 +8,8 @@ import (
 	"io"
 	"net"
 	"strconv"
-	"syscall"
 
+	"github.com/protocol7/snakes/membership/transport"
 	"github.com/protocol7/snakes/node/client/redis"
 )
 
@@ -57,7 +57,7 @@ func explainConnection(e Endpoint, err error, side string) error {
 	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, isNotTLS := errors.AsType[tls.RecordHeaderError](err)
 	operation, _ := errors.AsType[*net.OpError](err)
-	isClosed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	isClosed := errors.Is(err, io.EOF) || errors.Is(err, transport.ErrReset) || errors.Is(err, transport.ErrBrokenPipe)
 	advice := ""
 	switch {
 	case rejection.Code() == "NOAUTH":
