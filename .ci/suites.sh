@@ -58,6 +58,7 @@ e2e_wait='
   test/deploy/systemd
   test/readme
   test/scale
+  test/smoke
 '
 
 e2e_alone='
@@ -83,6 +84,7 @@ system_cpu='
   node/internal/atomicdb                all
   test/programs                         all
   test/deploy/container                 all
+  test/smoke                            all
   test/power:APowerCutLosesNothing      storage
   test/release                          cluster redis packaging
   node/internal/lifecycle/simulation    cluster

@@ -44,6 +44,7 @@ install_system_tools() {
 install_tools_for_all() {
   local status=0
   install_debian tclsh:tcl lintian:lintian buildah:buildah skopeo:skopeo adduser:adduser dbus-daemon:dbus || status=1
+  install_debian qemu-aarch64-static:qemu-user-static || status=1
   install_libraries podman crun netavark aardvark-dns iptables || status=1
   unpack_debian runc usr/sbin/runc || status=1
   install_conda docker-compose docker-compose || status=1

@@ -17,7 +17,7 @@
 // # Directories
 //
 //	suites                    deploy, disks, endurance, fairness, faults, fulldisk, overload, power,
-//	                          programs, recovery, redis, scale, ui
+//	                          programs, recovery, redis, scale, smoke, ui
 //	a suite and its library   machines
 //	libraries                 clock, cluster, collections, contents, readme, reference, release,
 //	                          resptest, seed, volume
@@ -48,5 +48,6 @@
 //	helm                              rendering the chart (deploy/manifests)
 //	Kubernetes, etcd, CoreDNS         the chart on real pods (deploy/kubernetes)
 //	containerd, runc, CNI, catatonit  the runtime of those pods
+//	qemu-user-static                  the binary for arm64 (smoke)
 //	the full git history              clusters with earlier releases (deploy/upgrade)
 package test

@@ -38,3 +38,22 @@ jobs:
         with:
           go-version: stable
       - run: go test ./...
+
+  # Like the job above, this one does not block a release.
+  smoke:
+    name: quick start (${{ matrix.runner }})
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [windows-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: go build -o dist/ ./cmd/snakes
+      - run: go test -tags e2e ./test/smoke -binary ../../dist/snakes

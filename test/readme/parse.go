@@ -182,8 +182,8 @@ func trimEmptyEnd(lines []string) []string {
 	return lines
 }
 
-// matchesOutput reports whether the output of a command is as shown.
-func matchesOutput(printed string, shown []string) bool {
+// MatchesOutput reports whether the output of a command is as shown.
+func MatchesOutput(printed string, shown []string) bool {
 	return matchLines(outputLines(printed), shown)
 }
 

@@ -85,7 +85,7 @@ func TestDotsStandForTextAndForLines(t *testing.T) {
 		if row.shown != "" {
 			shown = strings.Split(row.shown, "\n")
 		}
-		if got := matchesOutput(row.printed, shown); got != row.want {
+		if got := MatchesOutput(row.printed, shown); got != row.want {
 			t.Errorf("printed %q, shown %q: got %t, want %t", row.printed, row.shown, got, row.want)
 		}
 	}

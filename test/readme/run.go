@@ -138,7 +138,7 @@ func (r *runner) runCommand(ctx context.Context, mode Mode, c Command) error {
 		if err != nil {
 			return fmt.Errorf("line %d: $ %s: %w", c.Line, c.Text, err)
 		}
-		if code == c.Exit && matchesOutput(printed, c.Output) {
+		if code == c.Exit && MatchesOutput(printed, c.Output) {
 			return nil
 		}
 		if mode != Eventually || time.Since(start) > r.Patience {
