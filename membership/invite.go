@@ -56,12 +56,13 @@ func (d *dialer) planInvitations(ctx context.Context) map[netip.AddrPort]invitat
 		if member.Live {
 			p, _ := d.view.peerOf(member.ID)
 			occupied = append(occupied, member.Address, p.gossipAddress.String())
-		} else if member.Counted && d.isMissing(member) {
+		} else if member.Counted {
 			missing = append(missing, member)
 		}
 	}
 	round := d.joiner.round.Load()
-	if len(missing) == 0 && round != nil && len(round.Failures) == 0 {
+	// Once one is missing, all are named. A node that is contacted as a seed must learn that it is expected.
+	if !slices.ContainsFunc(missing, d.isMissing) && round != nil && len(round.Failures) == 0 {
 		return nil
 	}
 	plan := d.planSeedInvitations(d.resolveSeeds(ctx), occupied)
