@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,7 +109,7 @@ func (s *Server) Address() string {
 
 // Client returns a client that calls this node within the process, with the admin role. It needs no
 // token or certificate, uses no socket, and does not have to be closed. All calls return the same
-// client.
+// client. Logs and metrics show its requests under the token name "in-process".
 //
 // The client does not fail over to other nodes. While the node restarts itself to rejoin its cluster,
 // requests fail as during any restart, and watches and locks resume afterwards. [client.Client.Survey]
@@ -135,7 +136,7 @@ func (s *Server) WaitReady(ctx context.Context) error {
 	}
 }
 
-// checkReady returns the failing readiness checks. It sends a request because the node that responds
+// checkReady returns the reason why the node is not ready. It sends a request because the node that responds
 // may be a stand-in, such as the one that waits for a full disk.
 func (s *Server) checkReady(ctx context.Context) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, inProcessURL+"/-/ready", nil)
@@ -153,11 +154,13 @@ func (s *Server) checkReady(ctx context.Context) error {
 	}
 	var reasons []string
 	for line := range strings.Lines(string(body)) {
-		if !strings.HasPrefix(line, "[+]") {
-			reasons = append(reasons, strings.Trim(line, "[-!] \n"))
+		mark, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+		// Later checks usually fail because of the first one. A remark may name a network problem.
+		if mark == "[-]" && reasons == nil || mark == "[!]" {
+			reasons = append(reasons, text)
 		}
 	}
-	return errors.New(inprocess.NameFields(strings.Join(reasons, "; ")))
+	return errors.New(inprocess.NameFields(cmp.Or(strings.Join(reasons, "; "), response.Status)))
 }
 
 // WatchMembers returns an iterator over this node's view of the cluster. It yields all nodes
@@ -205,7 +208,7 @@ func (s *Server) Leave(ctx context.Context) error {
 		} else if current := s.node.Load(); current != nil && current != n {
 			err = errors.New("leave: the node has restarted itself; retry when it is ready")
 		} else if reason := n.leaver.StayReason(); reason != "" {
-			err = errors.New("leave: " + inprocess.NameFields(reason))
+			err = fmt.Errorf("leave: %w: %s", client.ErrConflict, inprocess.NameFields(reason))
 		}
 	}
 	if isClosed(s.left) {

@@ -329,6 +329,35 @@ func TestLeaveRemovesTheNodeAndClosesTheServer(t *testing.T) {
 	wantError(t, err, ErrStopped, "removed from the cluster")
 }
 
+func TestLeaveReturnsTheReasonIfTheNodeStays(t *testing.T) {
+	t.Parallel()
+	a := startReady(t, Config{})
+	b := startReady(t, Config{Join: []string{a.Address()}})
+	cluster.Must(t, a.WaitReady(within(t, 30*time.Second)))
+	results := make(chan error)
+	for _, s := range []*Server{a, b} {
+		go func() { results <- s.Leave(within(t, 30*time.Second)) }()
+	}
+	first, second := <-results, <-results
+	if (first == nil) == (second == nil) || isClosed(a.Done()) == isClosed(b.Done()) {
+		t.Fatalf("got %v and %v, want exactly one node to leave", first, second)
+	}
+	wantError(t, errors.Join(first, second), client.ErrConflict, "")
+}
+
+func TestServerClientReachesANodeThatWaitsOutsideItsCluster(t *testing.T) {
+	t.Parallel()
+	a := startReady(t, Config{})
+	s := startReady(t, Config{Join: []string{a.Address()}, Replica: true, WaitAfterLeave: true})
+	_, err := s.Client().Leave(t.Context()) // unlike Server.Leave, this does not close the server
+	cluster.Must(t, err)
+	await(t, "reason of the waiting node", func() bool {
+		err := s.WaitReady(within(t, 100*time.Millisecond))
+		return err != nil && strings.Contains(err.Error(), "waiting to be stopped")
+	})
+	wantError(t, putText(t.Context(), s, "key", ""), client.ErrNotReady, "has left the cluster")
+}
+
 // Without a buffer, the handler of the watch would block until the drain timeout.
 func TestCloseDoesNotWaitForAPausedWatch(t *testing.T) {
 	t.Parallel()
