@@ -1,8 +1,8 @@
 //go:build system
 
 // Package join tests joining by a DNS name whose set of addresses grows, like a Kubernetes headless
-// service while its pods start, by a name whose server starts last, and by SRV records. The tests
-// run on a copy of this machine, whose resolver queries the test.
+// service while its pods start, by a name whose server starts last or is slow, and by SRV records. The
+// tests run on a copy of this machine, whose resolver queries the test.
 package join
 
 import (
