@@ -67,7 +67,9 @@ func (d *nameDialer) dial(ctx context.Context, network, address string) (net.Con
 
 // connectToAny returns the first connection to one of ips. If all attempts fail, it returns the error of the first
 // address, as net.Dialer does.
-func (d *nameDialer) connectToAny(ctx context.Context, network string, ips []netip.Addr, port string) (net.Conn, error) {
+func (d *nameDialer) connectToAny(
+	ctx context.Context, network string, ips []netip.Addr, port string,
+) (net.Conn, error) {
 	type attempt struct {
 		index int
 		conn  net.Conn
