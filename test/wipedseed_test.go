@@ -83,6 +83,7 @@ func TestWipedSeedJoinsAfterItHasCreatedItsDatabases(t *testing.T) {
 	seed.Name = "new"
 	seed.Start("--join", seed.Addr())
 	must(t, seed.Retry("GET", "/1/key", "").Expect(404))
+	seed.MustSnakes(t, "db", "list") // a node with seeds creates its databases on demand
 	seed.MustSnakes(t, "status", "--wait", "atomic=0-15")
 	seed.Stop()
 	for _, n := range c.Nodes() {

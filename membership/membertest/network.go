@@ -34,6 +34,9 @@ type Network struct {
 	Dropped atomic.Uint64
 	// Latency is added to the random latency. It must be set before the first use.
 	Latency time.Duration
+	// Delivered, if not nil, is called when the node at an address has handled a membership.Link message. It must be
+	// set before the first use.
+	Delivered func(to, message string)
 
 	mu         sync.Mutex // guards the fields below
 	opened     int        // number of ports with an address that the network chose

@@ -185,6 +185,9 @@ func (l link) Send(ctx context.Context, id, address string, message []byte) ([]b
 	}
 	answer, err := to.HandleMessage(ctx, l.from.Hello(), message)
 	l.net.Messages.add(len(answer))
+	if l.net.Delivered != nil {
+		l.net.Delivered(address, string(message))
+	}
 	if err != nil {
 		l.from.Rejected(err)
 		return nil, err

@@ -3,13 +3,16 @@ package simulation
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 // A client pauses for up to thinkTime between two requests. If nothing has happened for busyTime, it skips
@@ -59,11 +62,13 @@ type clients struct {
 	heads     []*head // by value; the first is the missing head
 	tip       *head   // the deepest acknowledged head
 	writtenAt time.Time
+	// acknowledged has the highest acknowledged version of each key.
+	acknowledged map[string]version.Version
 }
 
 func newClients(w *world) *clients {
 	root := new(head)
-	return &clients{w: w, heads: []*head{root}, tip: root}
+	return &clients{w: w, heads: []*head{root}, tip: root, acknowledged: make(map[string]version.Version)}
 }
 
 // start runs the clients until the program ends. Each request goes to a random node.
@@ -72,12 +77,14 @@ func (c *clients) start() {
 		c.w.running.Go(func() {
 			for sleep.For(c.w.life, time.Millisecond+rand.N(thinkTime)) == nil {
 				isBusy := time.Since(*c.w.eventAt.Load()) < busyTime
-				if all := c.w.processes(); len(all) > 0 && (isBusy || rand.N(10) == 0) {
+				isStray := func(p *process) bool { return c.w.isStray(p.View().Cluster) }
+				if all := slices.DeleteFunc(c.w.processes(), isStray); len(all) > 0 && (isBusy || rand.N(10) == 0) {
 					request(all[rand.N(len(all))])
 				}
 			}
 		})
 	}
+	c.newRegister() // for the first reads
 	for range 2 {
 		var r *register
 		repeat(func(p *process) {
@@ -119,10 +126,11 @@ func (c *clients) write(p *process, r *register) (err error) {
 	r.started++
 	number := r.started
 	c.mu.Unlock()
+	var receipt replication.Receipt
 	if number == deleteNumber {
-		_, err = p.Replication.Delete(p.life, r.key, replication.LevelDefault)
+		receipt, err = p.Replication.Delete(p.life, r.key, replication.LevelDefault)
 	} else {
-		_, err = p.Replication.Put(p.life, r.key, []byte(strconv.Itoa(number)), "", replication.LevelDefault)
+		receipt, err = p.Replication.Put(p.life, r.key, []byte(strconv.Itoa(number)), "", replication.LevelDefault)
 	}
 	if err != nil {
 		return err
@@ -130,10 +138,28 @@ func (c *clients) write(p *process, r *register) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r.acknowledged = number
+	c.acknowledge(p, r.key, receipt.Version)
 	if number != deleteNumber { // full disks accept deletes
 		c.writtenAt = time.Now()
 	}
 	return nil
+}
+
+// acknowledge records an acknowledged write. The caller holds c.mu.
+func (c *clients) acknowledge(p *process, key string, v version.Version) {
+	c.w.cluster.CompareAndSwap(nil, p.View().Cluster)
+	if c.w.isStray(p.View().Cluster) {
+		c.w.fail("second cluster: %s has acknowledged a write", p.machine.name)
+	}
+	if v.Compare(c.acknowledged[key]) > 0 {
+		c.acknowledged[key] = v
+	}
+}
+
+func (c *clients) acknowledgedWrites() map[string]version.Version {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.acknowledged)
 }
 
 // read reads the key of r, and fails the program if the response is stale.
@@ -158,7 +184,8 @@ func (c *clients) read(p *process, r *register) error {
 // updateHead appends to the chain of heads, and fails the program if the chain forks.
 func (c *clients) updateHead(p *process, series *replication.Series) error {
 	var proposed *head
-	_, err := p.Replication.UpdateHead(p.life, replication.HeadPrefix+"1", series,
+	const key = replication.HeadPrefix + "1"
+	receipt, err := p.Replication.UpdateHead(p.life, key, series,
 		func(current replication.Record) (replication.Record, bool) {
 			number, _ := strconv.Atoi(string(current.Value)) // 0 without a value
 			c.mu.Lock()
@@ -172,6 +199,7 @@ func (c *clients) updateHead(p *process, series *replication.Series) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.acknowledge(p, key, receipt.Version)
 	if proposed.descendsFrom(c.tip) {
 		c.tip = proposed
 	} else if !c.tip.descendsFrom(proposed) {

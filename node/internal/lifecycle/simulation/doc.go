@@ -1,4 +1,4 @@
-// Package simulation tests roster changes under faults. It runs the real packages membership (with
+// Package simulation tests forming and roster changes under faults. It runs the real packages membership (with
 // memberlist), replication and lifecycle together, in memory and on simulated time.
 //
 // This package is not a public API and may change in any release.
@@ -9,24 +9,34 @@
 //
 // # Programs
 //
-// A random program forms a cluster of three to five members, with or without --cluster-size and a
-// replica. It then grows the cluster, replaces a member, makes members leave, forgets one, lets one
-// rejoin, or wipes the only seed. Up to three faults follow, each right after a random step of that
-// change. A step is a saved promise, proposal, roster or synced state, or a pull for a catch-up.
+// A random program starts three to five empty nodes, with or without --cluster-size and a replica. They
+// have no seed, one, several, or a name. The program then starts one operation:
 //
-// A fault is a crash, a network partition, a node that receives no records, a full, failed or hung disk,
+//   - It grows the cluster, replaces a member, makes members leave, forgets some, or lets one rejoin. It may
+//     do so while the latest writes have reached only a bare majority.
+//   - It wipes a tolerable set of seeds, or moves their name to a replacement or to a second cluster.
+//   - It wipes a first node without seeds, which may then restart and get replicas.
+//
+// Up to three faults follow, each right after a random step of a roster change. A step is a saved promise,
+// proposal, roster or synced state, or a pull for a catch-up.
+//
+// A fault is a crash, a network partition, nodes that receive no records, a full, failed or hung disk,
 // or the permanent loss of one machine. Clients read, write, delete and update a head throughout.
 //
-// A wiped seed meets no fault until it has joined, because a seed that reaches no member is allowed to
-// bootstrap a cluster.
+// The random faults start only after an operation on seeds has finished. They would otherwise reach the
+// limits that the manual states: a second cluster that is in use before the first contact, and a name that
+// moves while the old seed is down or a member restarts.
 //
-// The scripts in scripts_test.go force orders of events that random programs rarely reach. The system tier
-// plants bugs in the product, and requires that a script detects each.
+// The scripts in scripts_test.go and forming_test.go force orders of events that random programs rarely
+// reach. The system tier plants bugs in the product, and requires that a script or a random program detects each.
 //
 // # Checked properties
 //
 //   - Safety: no read at the default level misses an acknowledged write or returns a deleted key, and the
-//     acknowledged heads form one chain.
+//     acknowledged heads form one chain. After each step, every set of synced members that could serve a
+//     read includes one that stores each acknowledged write.
+//   - Forming: once a member has reached a node that should rejoin, neither that node nor its replicas serve
+//     the default level for a cluster of their own. An intended second cluster never joins the first.
 //   - Recovery: once the temporary faults have ended, the cluster serves all requests without any help. It
 //     reaches a healthy roster with at most a plain forget.
 //   - Leaving: while the working nodes are a majority, a leave stops writes for at most 15 s, and finishes

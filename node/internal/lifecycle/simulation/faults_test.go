@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -44,6 +45,19 @@ func (w *world) isolate(m *machine, d time.Duration) {
 // starve makes a machine miss writes, while the others still consider it healthy.
 func (w *world) starve(m *machine, d time.Duration) {
 	w.temporarily(m, "receives no records", d, func() { m.isStarved.Store(true) }, func() { m.isStarved.Store(false) })
+}
+
+// narrow makes writes reach only a bare majority of the members, which it returns.
+func (w *world) narrow(d time.Duration) (majority []*machine) {
+	members := slices.DeleteFunc(w.present(), func(m *machine) bool { return !m.isMember() })
+	w.dice.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+	majority = members[:min(len(members), len(members)/2+1)]
+	for _, m := range w.present() {
+		if !slices.Contains(majority, m) {
+			w.starve(m, d)
+		}
+	}
+	return majority
 }
 
 func (w *world) breakDisk(m *machine, fault replication.Disk, d time.Duration) {

@@ -23,7 +23,9 @@ type history struct {
 }
 
 // begin starts the record with the roster of the cluster that has formed.
-func (h *history) begin(roster []string) {
+func (h *history) begin(s *membership.Snapshot) {
+	roster := s.Rosters[0]
+	h.w.note("formed: %s", h.w.namesOf(roster))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rosters = [][]string{roster}
@@ -34,7 +36,7 @@ func (h *history) begin(roster []string) {
 func (h *history) observe(s *membership.Snapshot) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.rosters == nil {
+	if h.rosters == nil || h.w.isStray(s.ClusterID) {
 		return
 	}
 	for i, roster := range s.Rosters {

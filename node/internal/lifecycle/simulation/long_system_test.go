@@ -26,9 +26,19 @@ func TestPlantedBugsAreDetected(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			output, err := exec.Command("go", "test", "-overlay", overlay, "-count=3", "-failfast", "-run", "^"+b.script+"$").CombinedOutput()
-			if err == nil || !regexp.MustCompile(`seed 0: .*(`+b.violation+`)`).Match(output) {
-				t.Errorf("%s does not report %q: %v\n%s", b.script, b.violation, err, output)
+			wantViolation := func(test, flag string) {
+				output, err := exec.Command("go", "test", "-overlay", overlay, "-failfast", "-run", "^"+test+"$", flag).CombinedOutput()
+				report := regexp.MustCompile(`seed \d+: .*(` + b.violation + `).*`).Find(output)
+				if err == nil || report == nil {
+					t.Errorf("%s does not report %q: %v\n%s", test, b.violation, err, output)
+				}
+				t.Logf("%s: %s", test, report)
+			}
+			if b.script != "" {
+				wantViolation(b.script, "-count=3")
+			}
+			if b.isFoundAtRandom {
+				wantViolation("TestRandomPrograms", "-programs=1000")
 			}
 		})
 	}

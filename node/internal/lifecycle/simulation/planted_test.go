@@ -11,8 +11,11 @@ import (
 type plantedBug struct {
 	name              string
 	file, old, new    string // old occurs exactly once in the file
-	script, violation string
+	script, violation string // script may be empty with isFoundAtRandom
+	isFoundAtRandom   bool   // one of 1,000 random programs must report the violation too
 }
+
+const invitations = "membership/internal/formation/invitations.go"
 
 var plantedBugs = []plantedBug{
 	{
@@ -76,7 +79,83 @@ var plantedBugs = []plantedBug{
 		name: "catch-up from one member too few",
 		file: "replication/internal/quorum/synced.go",
 		old:  "missing := len(roster) - Majority(len(roster)) + 1", new: "missing := len(roster) - Majority(len(roster))",
-		script: "TestNewcomerPullsFromEnoughMembers", violation: "stale read",
+		script: "TestNewcomerPullsFromEnoughMembers", violation: "lost write",
+	},
+	{
+		name: "forget skips CanSpare",
+		file: "membership/forget.go", old: "err = k.awaitCanSpare(ctx)", new: "err = nil",
+		script: "TestForgettingKeepsWrites", violation: "lost write", isFoundAtRandom: true,
+	},
+	{
+		name: "leave skips its handoffs",
+		file: "node/internal/lifecycle/leave.go", old: "l.Bridge.Replication.Monitor.AwaitHandoff(ctx)", new: "ctx.Err()",
+		violation: "lost write", isFoundAtRandom: true,
+	},
+	{
+		name: "pulls as a learner count after the promotion",
+		file: "replication/internal/repair/sync.go", old: "p.isPulled = false\n\t\t}\n\t}\n\thasData", new: "_ = p\n}\n}\nhasData",
+		violation: "lost write", isFoundAtRandom: true,
+	},
+	{
+		name: "quorums ignore a pending roster",
+		file: "replication/internal/quorum/view.go", old: "\treturn v.Rosters\n", new: "\treturn v.Rosters[:1]\n",
+		violation: "lost write", isFoundAtRandom: true,
+	},
+	{
+		name: "no seed has moved",
+		file: invitations, old: "return p.IsLive && p.Address != address", new: "return false",
+		script: "TestSuccessorStaysSeparate", violation: "absorbed cluster",
+	},
+	{
+		name: "node behind a moved seed bootstraps",
+		file: invitations, old: "if i < 0 || f.isInUse()", new: "if true || f.isInUse()",
+		script: "TestMovedSeedJoinsOnceTheOldOneIsDown", violation: "second cluster",
+	},
+	{
+		name: "seed has moved although the old one is down",
+		file: invitations, old: "p.IsLive && ", new: "",
+		script: "TestMovedSeedJoinsOnceTheOldOneIsDown", violation: "the empty seeds to join",
+	},
+	{
+		name: "seed has moved only if all old ones are live",
+		file: invitations, old: "return p.IsLive && p.Address != address })",
+		new:    "return p.IsLive }) && !slices.ContainsFunc(before, func(p Predecessor) bool { return !p.IsLive })",
+		script: "TestSuccessorStaysSeparateWhileASeedIsDown", violation: "absorbed cluster",
+	},
+	{
+		name: "seed has moved whenever no member is missing",
+		file: "membership/invite.go", old: "case formation.HasMoved(", new: "case d.view.Snapshot().Alive() == d.view.Snapshot().Known(), formation.HasMoved(",
+		script: "TestForgottenSeedReturnsBehindItsName", violation: "the empty seeds to join",
+	},
+	{
+		name: "node with a second seed ignores invitations",
+		file: invitations, old: "f.isInUse() || !f.isSeed()", new: "f.isInUse() || !f.isOwnSeed()",
+		script: "TestTwoWipedSeedsRejoin", violation: "second cluster",
+	},
+	{
+		name: "own databases count as use",
+		file: invitations, old: "f.HasWrites && !f.HasOnlyOwnWrites", new: "f.HasWrites",
+		script: "TestSeedWithItsOwnDatabaseRejoins", violation: "second cluster",
+	},
+	{
+		name: "restart ends a suspension",
+		file: "membership/membership.go", old: "m.joiner.loadSuspension()", new: "",
+		script: "TestSuspensionHoldsAfterARestart", violation: "second cluster",
+	},
+	{
+		name: "restarted node serves until the next invitation",
+		file: invitations, old: "if f.Uptime < f.InvitationTimeout {", new: "if false {",
+		script: "TestSuspensionHoldsAfterARestart", violation: "second cluster",
+	},
+	{
+		name: "suspended node serves an earlier replica",
+		file: "membership/messages.go", old: "if s.Suspension != nil &&", new: "if s.Suspension != nil && h.ClusterID == \"\" &&",
+		script: "TestSuspensionCoversAnEarlierReplica", violation: "second cluster",
+	},
+	{
+		name: "suspended node serves a later replica",
+		file: "membership/messages.go", old: "if s.Suspension != nil &&", new: "if false &&",
+		script: "TestSuspensionCoversALaterReplica", violation: "second cluster",
 	},
 }
 

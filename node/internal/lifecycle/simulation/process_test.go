@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/storetest"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -24,6 +25,9 @@ type machine struct {
 	isReplica     bool
 	// rejoins makes the machine restart after it has left, as under a supervisor.
 	rejoins bool
+	// isSuccessor marks a node of an intended second cluster. isReached is set once a member has invited any other node.
+	isSuccessor bool
+	isReached   atomic.Bool
 
 	disk    atomic.Pointer[disk]
 	process atomic.Pointer[process] // nil while the machine is down
@@ -48,6 +52,7 @@ type process struct {
 	w       *world
 	machine *machine
 	id      string
+	records *storetest.Memory
 	node    *membertest.Node
 	clock   *version.Clock
 	leaver  *lifecycle.Leaver
@@ -64,7 +69,7 @@ func (w *world) start(m *machine) {
 	}
 	d := m.disk.Load()
 	p := &process{
-		Bridge: lifecycle.NewBridge(false), w: w, machine: m, id: d.id,
+		Bridge: lifecycle.NewBridge(false), w: w, machine: m, id: d.id, records: &d.records,
 		clock: version.NewClock(time.Now, version.Timestamp{}),
 	}
 	p.life, p.exit = context.WithCancel(w.life)
@@ -74,7 +79,8 @@ func (w *world) start(m *machine) {
 	cfg := p.Configure(membership.Config{
 		ID: p.id, Name: m.name, Address: m.address, Origin: origin, Cluster: "test", Version: "test",
 		Seeds: m.seeds, ClusterSize: m.size, Replica: m.isReplica, Storage: store, Logger: logger,
-		Writes: func() uint64 { return store.Seen().Missing(new(seen.Set)) },
+		Writes:           func() uint64 { return store.Seen().Missing(new(seen.Set)) },
+		HasOnlyOwnWrites: func() bool { return store.Len() == 0 }, // heads are internal keys
 	})
 	newView := cfg.View
 	cfg.View = func(s *membership.Snapshot, before any) any {
@@ -110,6 +116,7 @@ func (w *world) start(m *machine) {
 	})
 	w.running.Go(func() { p.leaver.Run(p.life) })
 	w.running.Go(func() { p.supervise(store) })
+	w.inspectSoon()
 }
 
 func (p *process) setLeaving(isLeaving bool) {
@@ -157,7 +164,8 @@ func (m *machine) crash() {
 func (w *world) restartAfter(m *machine, cause error) {
 	d := m.disk.Load()
 	options, _ := lifecycle.PlanArchive(cause, true)
-	if fault, _ := d.currentFault(); fault == "" && !errors.Is(cause, membership.ErrRemoved) {
+	isExpected := errors.Is(cause, membership.ErrRemoved) || errors.Is(cause, membership.ErrOtherHistory) && m.isReached.Load()
+	if fault, _ := d.currentFault(); fault == "" && !isExpected {
 		w.fail("%s exits: %v", m.name, cause)
 		return
 	}

@@ -58,7 +58,9 @@ var operations = []func(w *world, target *machine){
 	(*world).shrink, (*world).shrink, (*world).shrink,
 	(*world).forgetLostMember,
 	(*world).rejoin,
-	(*world).wipeSeed,
+	(*world).growBesideLaggards,
+	(*world).shrinkBesideLaggards, (*world).shrinkBesideLaggards,
+	(*world).replaceIsolatedMember,
 }
 
 func oneOf[T any](w *world, choices ...T) T { return choices[w.dice.IntN(len(choices))] }
@@ -70,10 +72,15 @@ func (w *world) chance(outOf int) bool { return w.dice.IntN(outOf) == 0 }
 func (w *world) playRandomProgram() (isTolerable bool) {
 	w.net.Latency = oneOf[time.Duration](w, 0, 1, 4, 16, 40) * time.Millisecond
 	n := oneOf(w, 3, 3, 3, 4, 4, 5, 5)
-	members := w.form(n, oneOf(w, 0, 0, 1), oneOf(w, 0, n))
+	l := oneOf(w, noSeed, oneSeed, twoSeeds, threeSeeds, oneName, sharedName)
 	w.clients.start()
+	members := w.formAs(l, n, oneOf(w, 0, 0, 1), oneOf(w, 0, n), oneOf(w, 0, 2*time.Second))
 	w.sleep(time.Second)
-	oneOf(w, operations...)(w, oneOf(w, members...))
+	choices := operations
+	if w.chance(3) {
+		choices = l.seedOperations()
+	}
+	oneOf(w, choices...)(w, oneOf(w, members...))
 	mayLose := true
 	for range 1 + w.dice.IntN(3) {
 		victim := w.awaitSteps(w.dice.IntN(oneOf(w, 6, 20, 40)))
@@ -81,7 +88,7 @@ func (w *world) playRandomProgram() (isTolerable bool) {
 			victim = oneOf(w, w.present()...)
 		}
 		duration := oneOf[time.Duration](w, 300, 1000, 3000, 8000, 15000) * time.Millisecond
-		switch kind := w.dice.IntN(8); {
+		switch kind := w.dice.IntN(9); {
 		case kind < 3 && mayLose && w.history.isTolerable(victim.id()):
 			mayLose = false
 			w.destroy(victim, w.chance(2))
@@ -91,6 +98,8 @@ func (w *world) playRandomProgram() (isTolerable bool) {
 			w.isolate(victim, duration)
 		case kind == 6:
 			w.starve(victim, duration)
+		case kind == 7:
+			w.narrow(duration)
 		default:
 			w.breakDisk(victim, oneOf(w, diskFaults...), oneOf(w, duration, duration, lastingTime))
 		}
@@ -107,6 +116,42 @@ func (w *world) grow(target *machine) {
 	}
 	for range n {
 		w.add(&machine{size: size})
+	}
+}
+
+// growBesideLaggards delays the promotions, so that the learners miss writes after they have caught up.
+func (w *world) growBesideLaggards(target *machine) {
+	w.addLearners(2+w.dice.IntN(2), target.size)
+	w.narrow(oneOf(w, 3*time.Second, 15*time.Second))
+	w.sleep(time.Second)
+	w.loseMessages("")
+}
+
+// shrinkBesideLaggards removes members of the bare majority that has the latest writes, as many as the roster tolerates.
+// They all either leave or are lost.
+func (w *world) shrinkBesideLaggards(target *machine) {
+	tolerated := (len(target.view().Rosters[0]) - 1) / 2
+	majority := w.narrow(oneOf(w, 15*time.Second, 30*time.Second))
+	w.sleep(2 * time.Second)
+	remove := oneOf(w, w.leave, w.forgetLostMember)
+	for _, m := range majority[:tolerated] {
+		remove(m)
+		w.sleep(oneOf(w, time.Second, 4*time.Second))
+	}
+}
+
+// replaceIsolatedMember starts a node with the name of a member that is only isolated. Another member may miss the outcome.
+func (w *world) replaceIsolatedMember(target *machine) {
+	w.isolate(target, 30*time.Second)
+	w.sleep(12 * time.Second)
+	w.add(&machine{name: target.name, size: target.size})
+	for range 40 {
+		if m := w.awaitSteps(1); m == nil {
+			return
+		} else if len(m.view().Rosters) > 1 && w.chance(2) {
+			w.isolate(m, 15*time.Second)
+			return
+		}
 	}
 }
 
@@ -152,27 +197,6 @@ func (w *world) rejoin(target *machine) {
 	w.crash(target, 12*time.Second)
 	w.keepForgetting(target.id())
 	w.sleep(oneOf(w, 5*time.Second, 12*time.Second))
-}
-
-func (w *world) wipeSeed(*machine) {
-	w.wipeSeedFor(oneOf(w, tick, 3*time.Second, time.Minute), oneOf(w, w.present()[0].name, ""))
-}
-
-// wipeSeedFor loses the only seed, starts an empty node at its address after a pause, and waits until that has joined.
-func (w *world) wipeSeedFor(pause time.Duration, name string) {
-	old := w.present()[0]
-	cluster := old.view().Cluster
-	w.destroy(old, false)
-	w.sleep(pause)
-	seed := w.add(&machine{name: name, address: old.address, seeds: old.seeds, size: old.size})
-	for seed.view().Cluster == "" && w.sleep(10*time.Millisecond) {
-		if time.Since(w.began) > 5*time.Minute {
-			w.fail("the empty seed does not join")
-		}
-	}
-	if seed.view().Cluster != cluster {
-		w.fail("second cluster: %s has bootstrapped", seed.name)
-	}
 }
 
 // keepForgetting retries for ten seconds in the background to forget node id.

@@ -28,14 +28,20 @@ type world struct {
 	began   time.Time
 	clients *clients
 	history *history
+	// Only the program's goroutine uses layout and seeds, which has the current seeds of the cluster.
+	layout layout
+	seeds  []*machine
 
 	life    context.Context // done when the program ends or fails
 	end     context.CancelFunc
+	abort   func()         // exits the program's goroutine after a failure
 	running sync.WaitGroup // all goroutines
 	faults  sync.WaitGroup // the temporary faults that have not ended yet
 	// steps receives the machine that has just taken a step of a roster change, if the program waits for one.
-	steps chan *machine
+	steps   chan *machine
+	changed chan struct{} // wakes inspect
 
+	cluster  atomic.Value               // see clusterID
 	machines atomic.Pointer[[]*machine] // including those that are gone
 	eventAt  atomic.Pointer[time.Time]  // the time of the last step or line of the story
 	names    sync.Map                   // by node id
@@ -52,14 +58,22 @@ func simulate(t *testing.T, seed uint64, program func(w *world)) {
 		w := &world{
 			dice: rand.New(rand.NewPCG(seed, 0)), ids: rand.New(rand.NewPCG(seed, 1)),
 			net: membertest.NewNetwork(), logger: hclog.NewNullLogger(), began: time.Now(), steps: make(chan *machine),
+			changed: make(chan struct{}, 1),
 		}
 		if *logs {
 			w.logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, TimeFormat: "04:05.000", Output: t.Output()})
 		}
 		w.life, w.end = context.WithCancel(t.Context())
+		w.abort = t.FailNow
 		w.machines.Store(new([]*machine))
 		w.clients = newClients(w)
 		w.history = &history{w: w, leavers: make(map[string][]string)}
+		w.net.Delivered = func(to, message string) {
+			if strings.Contains(message, `"invitation"`) {
+				w.recordContact(to)
+			}
+		}
+		w.running.Go(w.inspect)
 		defer func() {
 			w.end()
 			w.running.Wait()
@@ -122,7 +136,7 @@ func (w *world) newID(name string) string {
 func (w *world) add(m *machine) *machine {
 	all := *w.machines.Load()
 	if m.name == "" {
-		m.name = fmt.Sprint("n", len(all)+1)
+		m.name = nameOf(len(all))
 	}
 	if m.address == "" {
 		m.address = addressOf(len(all))
@@ -140,26 +154,9 @@ func (w *world) add(m *machine) *machine {
 	return m
 }
 
-func addressOf(index int) string { return fmt.Sprintf("10.0.0.%d:9000", index+1) }
+func nameOf(index int) string { return fmt.Sprint("n", index+1) }
 
-// form starts a cluster and its clients, and returns the members. The first one is the only seed of all nodes.
-func (w *world) form(members, replicas, size int) []*machine {
-	for i := range members + replicas {
-		m := &machine{seeds: []string{addressOf(0)}, size: size, isReplica: i >= members}
-		w.add(m)
-	}
-	if err := w.await(time.Minute, w.checkHealthy); err != nil {
-		w.fail("the cluster does not form: %v\n%s", err, w.describe())
-	}
-	all := w.present()
-	first := all[0].process.Load()
-	w.history.begin(first.Snapshot().Rosters[0])
-	w.note("formed: %s", w.namesOf(first.Snapshot().Rosters[0]))
-	if err := w.await(time.Minute, func() error { return w.clients.probe(first) }); err != nil {
-		w.fail("the new cluster does not serve: %v", err)
-	}
-	return all[:members]
-}
+func addressOf(index int) string { return fmt.Sprintf("10.0.0.%d:9000", index+1) }
 
 // present returns the machines that are not gone.
 func (w *world) present() []*machine {
@@ -188,6 +185,7 @@ func (w *world) processOf(id string) *process {
 // reportStep reports that m has saved its roster or its synced state, or serves a pull for a catch-up.
 func (w *world) reportStep(m *machine) {
 	w.eventAt.Store(new(time.Now()))
+	w.inspectSoon()
 	select {
 	case w.steps <- m:
 	default:
