@@ -95,7 +95,7 @@ func TestPortionsAdaptToTheDisk(t *testing.T) {
 				d := &row.disk
 				files.on = d.on
 				commit := func() bool { return row.isIdle || s.Probe() == nil }
-				must(t, s.flushInChunks(s.dirty.flushableKeys(), math.MaxUint64, 0, commit))
+				must(t, s.flushInChunks(s.dirty.flushableKeys(), math.MaxUint64, true, commit))
 				files.on = nil
 				if n := len(d.syncs); n < row.minSyncs || n > row.maxSyncs {
 					t.Fatalf("got %d syncs for %d files, want %d to %d", n, keys, row.minSyncs, row.maxSyncs)
@@ -146,6 +146,97 @@ func TestALightLoadLeavesASlowDiskMostlyIdle(t *testing.T) {
 			t.Errorf("syncs of files took %v of %v, want at most a twelfth", busy, total)
 		}
 	})
+}
+
+// flushBesideWrites runs one round of the flusher on a disk with few IOPS. It calls write up to a hundred times
+// per second meanwhile.
+func flushBesideWrites(t *testing.T, cfg Config, write func(*Store)) (*Store, *modelledDisk) {
+	const keys = maxRestRecords
+	files := newMemFS()
+	cfg.fs = files
+	s := mustOpen(t, cfg)
+	applyMany(t, s, keys, 10_000, shortValue)
+	must(t, s.flush())
+	applyMany(t, s, keys, 20_000, shortValue)
+	d := &modelledDisk{mergedTime: 600 * time.Microsecond, randomTime: 1500 * time.Microsecond}
+	files.on = d.on
+	done := make(chan error, 1)
+	go func() { done <- s.flushRound() }()
+	for len(done) == 0 {
+		time.Sleep(10 * time.Millisecond)
+		synctest.Wait()
+		if files.hooks.TryLock() { // fake time would stand still while a write waited for a sync
+			files.hooks.Unlock()
+			write(s)
+		}
+	}
+	must(t, <-done)
+	files.on = nil
+	return s, d
+}
+
+func TestALightLoadNeitherStopsAFlushNorWaitsForLargePortions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		n := 30_000
+		s, d := flushBesideWrites(t, Config{}, func(s *Store) {
+			n++
+			apply(t, s, put("hot", n, "value"))
+		})
+		if left := s.dirty.flushableKeys(); len(left) > 1 {
+			t.Errorf("the flush has left %d records, want only the hot one", len(left))
+		}
+		var busy time.Duration
+		for _, took := range d.syncs {
+			busy += took
+		}
+		longest := slices.Max(d.syncs)
+		if total := time.Since(began); busy > total/pauseFactor || longest > minPortionFiles/2*d.randomTime {
+			t.Errorf("syncs took %v of %v, and up to %v, want small portions and long pauses", busy, total, longest)
+		}
+	})
+}
+
+func TestAGentleFlushSpeedsUpWhenTheWritesEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		_, d := flushBesideWrites(t, Config{}, func(*Store) {})
+		if took, limit := time.Since(began), time.Second+3*maxRestRecords*d.mergedTime; took > limit {
+			t.Errorf("the flush took %v of fake time, want at most %v", took, limit)
+		}
+	})
+}
+
+func TestADueCheckpointEndsAGentleFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := 30_000
+		leftAtCheckpoint := 0
+		flushBesideWrites(t, Config{CheckpointBytes: MinCheckpointBytes}, func(s *Store) {
+			if s.checkpointCount.Load() > 0 || leftAtCheckpoint > 0 {
+				return
+			}
+			if !s.uncheckpointed.Load() { // the checkpoint has started
+				leftAtCheckpoint = s.flushBacklog()
+			} else if !s.isCheckpointDue() {
+				n++
+				apply(t, s, put("hot", n, strings.Repeat("v", 32<<10)))
+			}
+		})
+		if leftAtCheckpoint < maxRestRecords/2 {
+			t.Errorf("the checkpoint has started with %d dirty records, want most of %d", leftAtCheckpoint, maxRestRecords)
+		}
+	})
+}
+
+func TestAPortionIsSmallAfterAChangeOfTheMethod(t *testing.T) {
+	p := portions{step: trialEmptied + 1, files: portionFiles}
+	p.emptiesFiles.Store(true)
+	p.truncateTime.Store(int64(time.Second))
+	p.noteSync(time.Millisecond)
+	p.files = minPortionFiles
+	if p.emptiesFiles.Load() || !p.isComplete(normalPace, 1, false) {
+		t.Errorf("got no sync after %d files, want one with files that were overwritten in place", p.files)
+	}
 }
 
 func TestARestDelaysOnlyWritesThatAreNotDue(t *testing.T) {
