@@ -77,6 +77,14 @@ func (m *readMeter) noteEnd(took time.Duration, bytes int) {
 	m.completedAt = now
 }
 
+// noteYield discards the current window, because its rate shows the priority of the warm-up and not the disk.
+func (m *readMeter) noteYield() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.busy = 0
+	m.endWindow(time.Now(), meterWindow)
+}
+
 // endWindow evaluates the current window, which has the given length, and starts the next one. The caller holds m.mu.
 //
 // After a rest, the flusher takes most requests of a healthy disk for several seconds. Other nodes have the same

@@ -159,6 +159,8 @@ type Store struct {
 	probeRequests       chan struct{} // see ProbeReads
 	probeReads          atomic.Int32  // the reads that a probe has in flight
 
+	priority atomic.Pointer[warmUpPriority] // nil unless reads yield to the warm-up
+
 	stateMu sync.Mutex // held while state files are used
 
 	// use is held for reading by operations on files, for writing by Close. It guards closed.

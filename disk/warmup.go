@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/disk/index"
@@ -18,6 +19,11 @@ const (
 	warmSampleKeys = 2048
 	// maxLoadRequests limits the disk requests that one call of extent.LoadRuns has in flight.
 	maxLoadRequests = 16
+	// From overloadReads waiting reads, the clients only recover when the files are loaded, so only yieldingReads of
+	// them use the disk at a time. That ends after priorityTime, because they may need few of the remaining files.
+	overloadReads = 32
+	yieldingReads = 2
+	priorityTime  = 30 * time.Second
 )
 
 // WarmUp is the state of the page cache after Open; see Config.WarmBytes.
@@ -34,10 +40,17 @@ type WarmUp struct {
 	IsSlow, IsFast bool
 }
 
+// warmUpPriority lets a warm-up hold back the reads of clients.
+type warmUpPriority struct {
+	ended   <-chan struct{} // closed when the warm-up has no priority any more
+	slots   chan struct{}   // has an element for each read that has yielded and is using the disk
+	readers atomic.Int32    // the calls of YieldToWarmUp that are not done
+}
+
 // WarmUp returns the state of the warm-up. It does no I/O.
 func (s *Store) WarmUp() WarmUp {
 	return WarmUp{
-		IsRunning: s.isWarmingUp.Load(), IsCold: s.isCold.Load(), FileReads: int(s.fileReads.pending.Load()),
+		IsRunning: s.isWarmingUp.Load(), IsCold: s.isCold.Load(), FileReads: s.waitingReads(),
 		IsSlow: s.fileReads.isSlow(), IsFast: s.isFast.Load(),
 	}
 }
@@ -74,13 +87,53 @@ func (s *Store) warmUp(ctx context.Context) {
 	defer s.isWarmingUp.Store(false)
 	began := time.Now()
 	keys, omitted := newestKeys(s.index.Scan(""), s.warmBytes)
+	endPriority := s.beginPriority(ctx)
 	scattered := extent.LoadRuns(ctx, s.files(keys), s.loadConcurrency)
+	endPriority()
 	extent.LoadEach(ctx, scattered)
 	if ctx.Err() == nil {
 		s.isCold.Store(omitted > 0)
 		s.logger.Info("loaded the newest values into the page cache", "files", len(keys), "scattered", len(scattered),
 			"above_memory_limit", omitted, "took", time.Since(began).Round(time.Millisecond))
 	}
+}
+
+// beginPriority makes reads yield, until end is called or priorityTime has passed.
+func (s *Store) beginPriority(ctx context.Context) (end func()) {
+	ctx, end = context.WithTimeout(ctx, priorityTime)
+	s.priority.Store(&warmUpPriority{ended: ctx.Done(), slots: make(chan struct{}, yieldingReads)})
+	context.AfterFunc(ctx, func() { s.priority.Store(nil) })
+	return end
+}
+
+// YieldToWarmUp delays a read of an uncached key while an overloaded disk is better used by the warm-up, which loads
+// many files per request. The caller must call done after that read.
+func (s *Store) YieldToWarmUp() (done func()) {
+	p := s.priority.Load()
+	if p == nil {
+		return func() {}
+	}
+	if p.readers.Add(1) >= overloadReads {
+		s.fileReads.noteYield()
+		select {
+		case p.slots <- struct{}{}:
+			return func() {
+				<-p.slots
+				p.readers.Add(-1)
+			}
+		case <-p.ended:
+		}
+	}
+	return func() { p.readers.Add(-1) }
+}
+
+// waitingReads returns the number of reads that wait for a file, or yield to the warm-up.
+func (s *Store) waitingReads() int {
+	reads := s.fileReads.pending.Load()
+	if p := s.priority.Load(); p != nil {
+		reads = max(reads, p.readers.Load())
+	}
+	return int(reads)
 }
 
 // Preload loads those files of keys into the page cache that can share disk requests, up to Config.WarmBytes. Unlike
@@ -100,10 +153,10 @@ func (s *Store) Preload(ctx context.Context, keys []string) {
 }
 
 // loadConcurrency returns how many disk requests a load may have in flight. One keeps the queue short, in which the
-// syncs of the journal wait too. Under overload, the load gets as many as the clients have, so neither side starves.
+// syncs of the journal wait too. Under overload, the load gets as many as the clients have waiting.
 // A probe counts as clients, because it predicts their share.
 func (s *Store) loadConcurrency() int {
-	return min(1+int(s.fileReads.pending.Load()+s.probeReads.Load()), maxLoadRequests)
+	return min(1+s.waitingReads()+int(s.probeReads.Load()), maxLoadRequests)
 }
 
 // files returns the operating system's paths of the files of keys, or nil on a simulated file system.

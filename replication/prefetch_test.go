@@ -32,7 +32,7 @@ func TestTheNumberOfConcurrentReads(t *testing.T) {
 	const keys = 40
 	startAll := func(_ *testing.T, n *node) {
 		for i := range keys {
-			n.Replica.Prefetcher.Start(fmt.Sprint("k", i))
+			n.Replica.Prefetcher.Start(fmt.Sprint("k", i), false)
 		}
 	}
 	for name, c := range map[string]struct {

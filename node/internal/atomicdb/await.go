@@ -22,7 +22,7 @@ var ErrWouldBlock = errors.New("the transaction has to wait for a key")
 func (e *Engine) Await(ctx context.Context, number int, t *Transaction, keys []string) {
 	t.hasWaited = true // a postponed waiter would lose its place
 	w := &waiter{keys: slices.Compact(slices.Sorted(slices.Values(keys))), since: time.Now(), stamp: -1}
-	e.cfg.Replica.Prefetcher.Load(w.keys, maxLoadTime)
+	e.cfg.Replica.Prefetcher.Load(w.keys, maxLoadTime, false)
 	r := e.awaitOnce(ctx, number, t, w)
 	for r.isTurnedAway {
 		if sleep.For(ctx, reservedPause) != nil {

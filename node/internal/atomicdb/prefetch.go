@@ -62,7 +62,7 @@ func (tx *Tx) readLocal(key string) (record, bool) {
 		return record{Key: key, Version: meta.Version, Deleted: meta.Deleted}, true
 	}
 	if tx.mayMiss() {
-		read := r.cfg.Replica.Prefetcher.Start(key)
+		read := r.cfg.Replica.Prefetcher.Start(key, tx.transaction.ReadOnly)
 		tx.awaitFile(read.Done)
 		if read.IsStuck() {
 			return record{Key: key}, false
@@ -113,12 +113,14 @@ func (l *lane) isCold() bool {
 // loadKeys loads the known keys of transactions, for at most the given time.
 func (e *Engine) loadKeys(limit time.Duration, transactions ...*Transaction) {
 	var keys []string
+	areReads := true
 	for _, t := range transactions {
+		areReads = areReads && t.ReadOnly
 		if t.Keys != nil {
 			keys = append(keys, t.Keys.KnownKeys()...)
 		}
 	}
-	e.cfg.Replica.Prefetcher.Load(keys, limit)
+	e.cfg.Replica.Prefetcher.Load(keys, limit, areReads)
 }
 
 // loadBatch loads the known keys of all requests in a batch concurrently. A request whose files take longer gets no

@@ -294,3 +294,36 @@ func TestTheSweepReadsValuesForABackupOutsideTheLane(t *testing.T) {
 		}
 	})
 }
+
+// YieldToWarmUp lets the model stand for a store whose warm-up has priority.
+func (v volume) YieldToWarmUp() (done func()) {
+	v.p.w.count("yielding reads")
+	return func() { v.p.w.count("finished yielding reads") }
+}
+
+func TestOnlyTransactionsWithoutWritesYieldToTheWarmUp(t *testing.T) {
+	for _, isReadOnly := range []bool{false, true} {
+		counts := make(map[string]int)
+		found, _ := simulate(t, 0, func(w *world) {
+			w.create()
+			keys := w.storeCold(2, 0)
+			w.makeCold(coldPrefix, func() { time.Sleep(50 * time.Millisecond) })
+			for _, key := range keys { // the lane is cold for the second key, which is therefore loaded in advance
+				must(0, w.execute(w.all()[0], &atomicdb.Transaction{
+					ReadOnly: isReadOnly, Keys: atomicdb.KeyList{key},
+					Run: func(tx *atomicdb.Tx) error {
+						tx.Get(key)
+						return nil
+					},
+				}))
+			}
+		}, "", counts)
+		want := 0
+		if isReadOnly {
+			want = 2
+		}
+		if len(found) > 0 || counts["yielding reads"] != want || counts["finished yielding reads"] != want {
+			t.Errorf("read-only %t: got %v and %v, want %d yielding reads", isReadOnly, found, counts, want)
+		}
+	}
+}

@@ -73,7 +73,7 @@ func (e *Engine) preload(t *Transaction) {
 	all := t.distinctKeys()
 	e.loadInDiskOrder(all)
 	for keys := range slices.Chunk(all, preloadFiles) {
-		e.cfg.Replica.Prefetcher.Load(keys, replication.RequestTimeout)
+		e.cfg.Replica.Prefetcher.Load(keys, replication.RequestTimeout, false)
 		for _, key := range keys {
 			if isClosed(e.closing) || t.ReadOnly && bytes > exclusiveReadLimit { // t will fail
 				return

@@ -43,7 +43,7 @@ type keyUpdate struct {
 // execute runs u until it has an outcome.
 func (u *keyUpdate) execute(ctx context.Context) (receipt, error) {
 	if u.change != nil && u.kind != overwriting { // CanForward reads the record in the lane
-		u.engine.cfg.Replica.Prefetcher.Load(u.KnownKeys(), maxLoadTime)
+		u.engine.cfg.Replica.Prefetcher.Load(u.KnownKeys(), maxLoadTime, false)
 	}
 	for {
 		u.mustRepeat = false

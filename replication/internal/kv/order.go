@@ -11,3 +11,9 @@ type OrderedStore interface {
 	// CreateStaging creates a temporary file for size bytes, which the store closes if it needs the space.
 	CreateStaging(size int64) (Scratch, error)
 }
+
+// WarmingStore is a Store that loads its files after a reboot.
+type WarmingStore interface {
+	// YieldToWarmUp waits until a read of an uncached key should use the disk. done must be called after that read.
+	YieldToWarmUp() (done func())
+}

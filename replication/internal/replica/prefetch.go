@@ -58,14 +58,15 @@ func newPrefetcher(store kv.Store) *Prefetcher {
 	return &Prefetcher{store: store, slots: semaphore.NewWeighted(readSlots), seed: maphash.MakeSeed()}
 }
 
-// Load reads the small records of keys that are not in memory. It waits for at most limit.
-func (p *Prefetcher) Load(keys []string, limit time.Duration) {
+// Load reads the small records of keys that are not in memory. It waits for at most limit. mayYield is as for
+// Start.
+func (p *Prefetcher) Load(keys []string, limit time.Duration, mayYield bool) {
 	var timeout <-chan time.Time
 	var running []*FileRead
 	for {
 		for ; len(keys) > 0 && len(running) < readsPerLoad; keys = keys[1:] {
 			if _, isCached, _ := p.store.Cached(keys[0]); !isCached && p.size(keys[0]) <= maxLoadedValue {
-				running = append(running, p.Start(keys[0]))
+				running = append(running, p.Start(keys[0], mayYield))
 			}
 		}
 		if len(running) == 0 {
@@ -86,12 +87,12 @@ func (p *Prefetcher) Load(keys []string, limit time.Duration) {
 // loadBatches is Load for a full copy. Keys in disk order share requests, and it then blocks while the disk hangs.
 func (p *Prefetcher) loadBatches(keys []string, isDiskOrder bool) {
 	if !isDiskOrder {
-		p.Load(keys, kv.DefaultSilence)
+		p.Load(keys, kv.DefaultSilence, false)
 		return
 	}
 	for batch := range slices.Chunk(keys, PrefetchBatch) {
 		p.store.(kv.OrderedStore).ReadAdjacent(batch)
-		p.Load(batch, kv.DefaultSilence)
+		p.Load(batch, kv.DefaultSilence, false)
 	}
 }
 
@@ -100,8 +101,9 @@ func (p *Prefetcher) size(key string) int64 {
 	return meta.Size
 }
 
-// Start starts to read the file of key, or returns a recent read of that file.
-func (p *Prefetcher) Start(key string) *FileRead {
+// Start starts to read the file of key, or returns a recent read of that file. With mayYield, which is for
+// clients that write nothing, the warm-up of the store may delay the read.
+func (p *Prefetcher) Start(key string, mayYield bool) *FileRead {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.recent) >= maxRecentReads || time.Since(p.clearedAt) > maxRecentAge {
@@ -111,16 +113,21 @@ func (p *Prefetcher) Start(key string) *FileRead {
 	hash := maphash.String(p.seed, key)
 	if p.recent[hash] == nil {
 		p.recent[hash] = &FileRead{Done: make(chan struct{})}
-		go p.read(key, p.recent[hash]) // ends when the disk responds
+		go p.read(key, p.recent[hash], mayYield) // ends when the disk responds
 	}
 	return p.recent[hash]
 }
 
-func (p *Prefetcher) read(key string, r *FileRead) {
+func (p *Prefetcher) read(key string, r *FileRead, mayYield bool) {
+	done := func() {}
+	if store, ok := p.store.(kv.WarmingStore); ok && mayYield {
+		done = store.YieldToWarmUp()
+	}
 	slots := min(1+p.size(key)/slotBytes, readSlots-readsPerLoad)
 	_ = p.slots.Acquire(context.Background(), slots) // fails only with its context
 	finish := func() {
 		p.slots.Release(slots)
+		done()
 		close(r.Done)
 	}
 	timeout := time.AfterFunc(kv.DefaultSilence, finish)

@@ -108,7 +108,7 @@ func (s *Snapshot) preserve(keys []string, deadline time.Time) (isDone bool) {
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !s.needs(key, false) })
 	s.mu.Unlock()
 	for batch := range slices.Chunk(keys, PrefetchBatch) {
-		s.replica.Prefetcher.Load(batch, time.Until(deadline))
+		s.replica.Prefetcher.Load(batch, time.Until(deadline), false)
 		for _, key := range batch {
 			s.save(key, false)
 			if time.Now().After(deadline) {

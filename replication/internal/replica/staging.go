@@ -191,5 +191,5 @@ func (s *Snapshot) Prefetch(keys []string) {
 		keys = slices.DeleteFunc(keys, func(key string) bool { return g.find(key).metaHash != 0 })
 		g.mu.Unlock()
 	}
-	s.replica.Prefetcher.Load(keys, kv.DefaultSilence)
+	s.replica.Prefetcher.Load(keys, kv.DefaultSilence, false)
 }
