@@ -32,7 +32,8 @@ const (
 const rebootsText = `
 Three nodes on ext4 with 500 IOPS and 60 MB/s each hold sessions of 1 KB. Clients send 1,000 requests per second for
 random keys to the ready nodes, of which one in twenty is a SET. A request fails after one second. "ready" is the
-longest start of a node, and "recovered" is the time from the last start to the last failed request.`
+longest start of a node, and "recovered" is the time from the last start to the last failed request. "client
+delay" is the longest delay of the benchmark's own schedule. Above a second, it makes requests fail by itself.`
 
 // rebootCase is one row of the table.
 type rebootCase struct {
@@ -66,6 +67,7 @@ type rebootCluster struct {
 func (b *bench) measureReboots(ctx context.Context, binary string, rivals []rival) (*table, error) {
 	t := &table{header: []string{
 		"case", "system", "ready", "requests", "failed", "recovered", "p99", "p99 of the warm cluster",
+		"client delay", "failed requests by their scheduled time",
 	}}
 	builds := []rival{{name: "snakes", program: binary}}
 	for _, r := range rivals {
@@ -257,11 +259,19 @@ func (c *rebootCluster) measure(ctx context.Context, one rebootCase) ([]string, 
 	}
 	var started time.Time
 	var slowest time.Duration
+	var events []sessionEvent
 	for _, group := range groups {
+		name := fmt.Sprint("n", group[0])
+		if one.isPowerCut {
+			name = "all nodes"
+		}
+		events = append(events, sessionEvent{"the stop of " + name, time.Now()})
 		var err error
 		if started, err = c.reboot(ctx, load, group, one.isPowerCut); err != nil {
 			return nil, err
 		}
+		events = append(events,
+			sessionEvent{"the start of " + name, started}, sessionEvent{"the readiness of " + name, time.Now()})
 		slowest = max(slowest, time.Since(started))
 		if err := sleepFor(ctx, rebootPause); err != nil {
 			return nil, err
@@ -278,8 +288,9 @@ func (c *rebootCluster) measure(ctx context.Context, one rebootCase) ([]string, 
 	load.stop()
 	cold := load.cut()
 	return []string{
-		formatDuration(slowest), strconv.Itoa(len(cold.calls)), strconv.Itoa(cold.failed), recovered,
+		formatDuration(slowest), strconv.Itoa(len(cold.calls)), strconv.Itoa(len(cold.failures)), recovered,
 		formatDuration(cold.calls.quantile(0.99)), formatDuration(warm.calls.quantile(0.99)),
+		formatDuration(cold.delay), describeFailures(cold.failures, events),
 	}, c.stopAll(ctx)
 }
 

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -41,8 +42,38 @@ type sessionPool struct {
 }
 
 type sessionResults struct {
-	calls  latencies // of all requests
-	failed int
+	calls    latencies   // of all requests
+	failures []time.Time // the scheduled times of the failed ones
+	// delay is the longest time by which the scheduler was late, which reveals a stall of this process or its machine.
+	delay time.Duration
+}
+
+// sessionEvent is something that has happened to the servers, such as "the start of n0".
+type sessionEvent struct {
+	name string
+	at   time.Time
+}
+
+// describeFailures lists the periods with failed requests, each relative to the latest event before it. failures and
+// events must be sorted by time, and there must be an event.
+func describeFailures(failures []time.Time, events []sessionEvent) string {
+	var periods []string
+	for len(failures) > 0 {
+		count := 1
+		for count < len(failures) && failures[count].Sub(failures[count-1]) < sessionTimeout {
+			count++
+		}
+		latest := events[0]
+		for _, e := range events {
+			if !e.at.After(failures[0]) {
+				latest = e
+			}
+		}
+		periods = append(periods, fmt.Sprintf("%d from %.1f to %.1f s after %s", count,
+			failures[0].Sub(latest.at).Seconds(), failures[count-1].Sub(latest.at).Seconds(), latest.name))
+		failures = failures[count:]
+	}
+	return strings.Join(periods, "; ")
 }
 
 // startSessionLoad starts to send requests to all servers.
@@ -74,6 +105,7 @@ func startSessionLoad(ctx context.Context, servers, keys []string) *sessionLoad 
 func (l *sessionLoad) dispatch(due time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.results.delay = max(l.results.delay, time.Since(due))
 	pools := slices.Collect(maps.Values(l.pools))
 	if len(pools) == 0 {
 		return false
@@ -149,19 +181,20 @@ func (l *sessionLoad) record(due time.Time, hasReply bool) {
 	defer l.mu.Unlock()
 	if !hasReply || took > sessionTimeout {
 		took = max(took, sessionTimeout)
-		l.results.failed++
+		l.results.failures = append(l.results.failures, due)
 		l.failedAt = time.Now()
 	}
 	l.results.calls = append(l.results.calls, took)
 }
 
-// cut returns the results since the last call, with sorted latencies.
+// cut returns the results since the last call, with sorted latencies and failures.
 func (l *sessionLoad) cut() sessionResults {
 	l.mu.Lock()
 	results := l.results
 	l.results = sessionResults{}
 	l.mu.Unlock()
 	slices.Sort(results.calls)
+	slices.SortFunc(results.failures, time.Time.Compare)
 	return results
 }
 
