@@ -227,7 +227,7 @@
 // restart, stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
 // backpressure, renewal, reserve, headroom, format, promises, headpromises, promisejournal, journalfs,
 // loss, scrub, snapshot, ballast,
-// read, readspeed, readfailures, dirty, store, entries, path, volume, space, cache, coalescer, keylocks,
-// opening, fs, history, record. Below them are the packages journal and index, which share only the
-// type journal.Position.
+// read, readspeed, syncspeed, readfailures, dirty, store, entries, path, volume, space, cache, coalescer,
+// keylocks, opening, fs, history, record. Below them are the packages journal and index, which share only
+// the type journal.Position.
 package disk

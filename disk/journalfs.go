@@ -17,7 +17,7 @@ func (s *Store) openJournal(
 		return nil, err
 	}
 	cfg.Directory = journalFiles{s.volume, name, dir}
-	cfg.OnSync = s.onSync
+	cfg.OnSync = s.noteJournalSync
 	cfg.IsTemporary = func(err error) bool { return isFull(err) || isTemporary(err) }
 	cfg.RetryTimeout = s.retryTimeout
 	return journal.Open(cfg, from, replay)

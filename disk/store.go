@@ -76,6 +76,7 @@ type Store struct {
 	logger          hclog.Logger
 	lock            io.Closer
 	onSync          func(time.Duration) // Config.Synced
+	slowSyncs       atomic.Int64        // see HasSlowSyncs
 	node            string
 	index           *index.Index
 	history         *history

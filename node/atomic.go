@@ -21,6 +21,7 @@ func (n *Node) createDatabases() error {
 		State:            n.store,
 		RangeValues:      n.store.RangeValues,
 		Preload:          n.store.Preload,
+		HasSlowSyncs:     n.store.HasSlowSyncs,
 		CacheBytes:       n.budget.AtomicDatabases / 2,
 		WorkBytes:        n.budget.AtomicDatabases / 2,
 		MaxValue:         n.cfg.MaxValue,

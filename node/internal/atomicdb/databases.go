@@ -53,6 +53,8 @@ type Config struct {
 	RangeValues func(replication.Span) (replication.RangeResult, error)
 	// Preload is disk.Store.Preload for the local records.
 	Preload func(ctx context.Context, keys []string)
+	// HasSlowSyncs is disk.Store.HasSlowSyncs for the local records.
+	HasSlowSyncs func() bool
 	// CacheBytes limits the values and pages that all lanes keep between rounds. WorkBytes is the memory for
 	// large transactions.
 	CacheBytes, WorkBytes int64

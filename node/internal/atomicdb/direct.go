@@ -14,7 +14,7 @@ import (
 
 // A direct read runs in the goroutine of its client, on the local head and records, and confirms both in one round
 // trip (A14). It neither waits for a commit nor travels to the owner. It takes more CPU time than a share of a round,
-// so it is used only while the links are the limit. In any unusual case, the transactions run again in the lane.
+// so it is used only while the links or the syncs are the limit. In any unusual case, it runs again in the lane.
 const (
 	// maxDirectHead limits the head of a direct read. maxDirectBytes limits the values and pages, which it must decode
 	// without the cache of the lane.
@@ -37,13 +37,15 @@ type directReads struct {
 	readLocal func(key string) (record, bool)
 	maxValue  func() int64
 
-	committed atomic.Pointer[head] // that of the lane, or nil
+	committed atomic.Pointer[head] // a recent head that is known to be committed, or nil
 	running   atomic.Int64         // counts transactions
 	served    atomic.Uint64        // likewise
 	// failures counts consecutive failures, and skipped the reads that have used the lane since the last one.
 	failures, skipped atomic.Int64
-	// hasNoWindow is set by each round, because asking for the window takes a lock for each peer.
+	// hasNoWindow is cleared only by a round, because asking for the window takes a lock for each peer.
 	hasNoWindow atomic.Bool
+	// missedAt is when a direct read last found a file slow to arrive, or nil.
+	missedAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex // guards the last result of decode
 	version version.Version
@@ -53,11 +55,14 @@ type directReads struct {
 // try reports whether it has set the outcomes of transactions.
 func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool {
 	needsLane := func(t *Transaction) bool { return !t.ReadOnly || t.isInternal || t.settles }
-	if s.hasNoWindow.Load() || slices.ContainsFunc(transactions, needsLane) {
+	if slices.ContainsFunc(transactions, needsLane) {
+		return false
+	}
+	room := s.room()
+	if room == 0 {
 		return false
 	}
 	count := int64(len(transactions))
-	room := int64(readsPerMessage * (s.cfg.Coordinator.Window() - 1))
 	backoff := int64(1) << min(s.failures.Load(), maxDirectBackoff) / 2
 	defer s.running.Add(-count)
 	if s.running.Add(count) > room || s.skipped.Add(1) < backoff {
@@ -83,16 +88,32 @@ func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool
 	return true
 }
 
+// room returns the number of transactions that may run directly at a time.
+func (s *directReads) room() int64 {
+	if !s.hasNoWindow.Load() {
+		if window := s.cfg.Coordinator.Window(); window > 1 {
+			return int64(readsPerMessage * (window - 1))
+		}
+		s.hasNoWindow.Store(true)
+	}
+	if !s.cfg.HasSlowSyncs() {
+		return 0
+	}
+	// On short links, the owner serves a read sooner than a cold or degraded disk does.
+	view := s.cfg.Replica.Members.View()
+	self, _ := view.Member(view.Self)
+	if at := s.missedAt.Load(); self.WarmingUp || at != nil && time.Since(*at) < coldTime {
+		return 0
+	}
+	return readsPerMessage
+}
+
 // read runs the transactions and confirms their results.
 func (s *directReads) read(ctx context.Context, transactions []*Transaction) (receipt, error) {
+	// committed is loaded first, so that it is rarely newer than base.
+	committed := s.committed.Load()
 	stored, _ := s.readSmall(s.headKey, maxDirectHead) // decode rejects an empty record
 	base := s.decode(stored)
-	// The node that commits has its next head earlier than its peers, so they could not confirm that head yet.
-	committed := s.committed.Load()
-	isCommitted := base.follows(committed) && base.writer == s.cfg.Replica.Origin()
-	if isCommitted {
-		base = committed
-	}
 	r := s.run(ctx, base, transactions)
 	if r == nil {
 		return receipt{}, errNeedsLane
@@ -102,11 +123,18 @@ func (s *directReads) read(ctx context.Context, transactions []*Transaction) (re
 		return found.Receipt, err
 	}
 	newest := s.decode(found.Newest)
+	if !newest.follows(base) {
+		return found.Receipt, replication.ErrUnconfirmed
+	}
+	if found.IsLocalCommitted || found.IsNewestCommitted {
+		committed = base
+		s.committed.Store(base)
+	}
 	isValid := false
 	switch {
-	case !newest.follows(base):
-	case r.isUnaffectedBy(newest):
-		isValid = isCommitted || found.IsLocalCommitted || found.IsNewestCommitted
+	case r.isUnchanged(base, newest): // a majority may still be syncing base
+		isValid = committed != nil && committed.State == Ready && base.descendsFrom(committed) &&
+			r.isUnchanged(committed, base)
 	case found.IsNewestCommitted: // the value of a hot key is in the head
 		again := s.run(ctx, newest, transactions)
 		isNew := func(known replication.KeyVersion) bool { return !slices.Contains(r.unconfirmed, known) }
@@ -142,12 +170,29 @@ func (s *directReads) run(ctx context.Context, base *head, transactions []*Trans
 	return r
 }
 
-// readSmall is readLocal, except that a record above the limit counts as unreadable.
+// readSmall is readLocal, except that a record above the limit counts as unreadable. On short links, so does one whose
+// file is slow to arrive.
 func (s *directReads) readSmall(key string, limit int64) (record, bool) {
-	if local, _ := s.cfg.Replica.Store.Lookup(key); local.Size > limit { // readLocal reports errors
+	local, _ := s.cfg.Replica.Store.Lookup(key) // readLocal reports errors
+	if local.Size > limit || s.hasNoWindow.Load() && !s.load(key) {
 		return record{Key: key}, false
 	}
 	return s.readLocal(key)
+}
+
+// load reports whether the record of key is in memory, or has been read within longDiskWait.
+func (s *directReads) load(key string) bool {
+	if _, isCached, _ := s.cfg.Replica.Store.Cached(key); isCached {
+		return true
+	}
+	read := s.cfg.Replica.Prefetcher.Start(key, true)
+	select {
+	case <-read.Done:
+		return !read.IsStuck()
+	case <-time.After(longDiskWait):
+		s.missedAt.Store(new(time.Now()))
+		return false
+	}
 }
 
 // decode returns the head in a record, or nil if it is invalid or too large.
@@ -164,14 +209,15 @@ func (s *directReads) decode(r record) *head {
 	return s.decoded
 }
 
-// isUnaffectedBy reports whether a direct read would have the same results on h, which follows its base.
-func (r *round) isUnaffectedBy(h *head) bool {
+// isUnchanged reports whether h has no flush, and no entry for a key of a direct read, that is later than its ancestor.
+// It misses the entries that have left h, but those are committed (A2), and a majority has their records (A3).
+func (r *round) isUnchanged(ancestor, h *head) bool {
 	for key := range r.cache.items {
-		if e := h.entries[key]; e != nil && e.sequence > r.base.sequence {
+		if e := h.entries[key]; e != nil && e.sequence > ancestor.sequence {
 			return false
 		}
 	}
-	return h.Floor == r.base.Floor
+	return h.Floor == ancestor.Floor
 }
 
 // requireLane aborts a direct read that changes something, or that depends on more than its keys.

@@ -27,8 +27,8 @@
 //   - Consecutive commits of a node share one ballot. A write-back can be a rider, which shares the messages and
 //     the sync of a later head.
 //   - A lane with coverage, the proof that its node has every write-back, skips step 2 (coverage.go).
-//   - On long links, a read-only transaction is usually a direct read. It runs outside the lane, and confirms its
-//     records together with the head (direct.go).
+//   - On long links or slow disks, a read-only transaction is usually a direct read. It runs outside the lane, and
+//     confirms its records together with the head (direct.go).
 //   - While nodes compete, one member is appointed as the owner for a term. The other lanes forward their queues
 //     to it in batches, and a mark in the head shows that a batch has written. Any node can still commit at any
 //     time, so safety does not depend on who the owner is (forward.go, owner.go, takeover.go). A busy member is the
@@ -106,8 +106,8 @@
 //   - A12: waiting never renews the deadline of a write whose client has left. For an exclusive run, that deadline
 //     applies to the reservation.
 //   - A13: a round skips step 2 only for keys of which this node has every write-back that has left the heads.
-//   - A14: a direct read uses a committed head, and no later head that was committed before the read began has
-//     changed its keys.
+//   - A14: a direct read returns the values of a committed head, and no later head that was committed before the read
+//     began has changed its keys.
 //   - A15: a page that one node lists combines the entries of a head, which a majority has confirmed after the request
 //     began, with records that include every write-back that has left the heads up to that one.
 //

@@ -17,6 +17,10 @@ func TestModelWithResidentClients(t *testing.T) {
 		{"readers under faults", runReadersUnderFaults, "direct reads"},
 		{"readers under faults with a replica", withReplica(runReadersUnderFaults), "direct reads"},
 		{"late records with a replica", withReplica(runLateRecords), "direct reads"},
+		{"readers under faults on slow disks", onSlowDisks(runReadersUnderFaults), "direct reads"},
+		{"late records on slow disks", onSlowDisks(runLateRecords), "direct reads"},
+		{"uneven syncs with a replica", withReplica(onSlowDisks(runUnevenSyncs)), "direct reads"},
+		{"five members, uneven syncs", withFiveMembers(onSlowDisks(runUnevenSyncs)), "direct reads"},
 		{"visitors", runVisitors, "kept ballots"},
 		{"forwarding without faults", runCompetingNodes, "forwarded runs"},
 		{"forwarding from a replica", withReplica(runCompetingNodes), "forwarded runs"},
@@ -57,7 +61,10 @@ func TestModelWithAReplica(t *testing.T) {
 
 // runReadersUnderFaults leaves most writes to one node, so that the others read directly.
 func runReadersUnderFaults(w *world) {
-	w.window.Store(8)
+	w.allowDirectReads()
+	if w.hasShortLinks {
+		w.stallSyncs()
+	}
 	w.isReader = func(p *process) bool { return p != w.home() && w.draw(50) > 0 }
 	runCompetingUnderFaults(w)
 }
@@ -140,6 +147,9 @@ var plantedBugs = []struct {
 	{unconfirmedKeys, runMissedHeads, notSerializable},
 	{ignoredSuccessor, runLateHead, notSerializable},
 	{uncommittedHead, runUncommittedHead, notSerializable},
+	{ignoredSuccessor, onSlowDisks(runUnevenSyncs), notSerializable},
+	{ignoredSuccessor, onSlowDisks(runUncommittedChange(putLost)), notSerializable},
+	{uncommittedHead, onSlowDisks(runUncommittedChange(putLost)), notSerializable},
 	{ignoredEntries, runScans, wrongScan},
 	{unconfirmedScan, runScansUnderFaults, wrongScan},
 	{ignoredGap, runScanWithoutWriteBack, wrongScan},

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/test/seed"
 )
 
@@ -82,6 +83,11 @@ func runModel(t *testing.T, runs int) {
 		{"late records", runLateRecords, "direct reads"},
 		{"late flush", runLateFlush, "direct reads"},
 		{"replaced head", runReplacedHead, "direct reads"},
+		{"uneven syncs", onSlowDisks(runUnevenSyncs), "direct reads"},
+		{"late head on slow disks", onSlowDisks(runLateHead), "direct reads"},
+		{"late flush on slow disks", onSlowDisks(runLateFlush), "direct reads"},
+		{"uncommitted write", onSlowDisks(runUncommittedChange(putLost)), "direct reads"},
+		{"uncommitted flush", onSlowDisks(runUncommittedChange((*atomicdb.Tx).Flush)), "direct reads"},
 		{"scans", runScans, "pages from the owner"},
 		{"scan without a write-back", runScanWithoutWriteBack, "covered pages"},
 		{"slow by turns", runSlowByTurns, "forwarded runs"},

@@ -97,6 +97,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 	p.databases = atomicdb.New(atomicdb.Config{
 		Coordinator: coordinator{p}, Replica: p.Replica, State: v, CacheBytes: int64(w.draw(3)) << 12, MaxValue: 1 << 20,
 		Preload:          func(context.Context, []string) {}, // the records are in memory
+		HasSlowSyncs:     w.hasSlowSyncs.Load,
 		RangeValues:      v.rangeValues,
 		MayOmit:          func(int, int) bool { return true },
 		CheckFeature:     func(membership.Feature) error { return nil },

@@ -3,6 +3,7 @@ package atomicdb_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -102,7 +103,7 @@ func (w *world) keepWriting(p *process) {
 
 // startWithOldValue returns the nodes. The first one covers the database, in which checkedKey is "old".
 func (w *world) startWithOldValue() []*process {
-	w.window.Store(replication.MaxWindow)
+	w.allowDirectReads()
 	w.create()
 	all := w.all()
 	must(0, w.setOn(all[0], checkedKey, "old"))
@@ -242,7 +243,7 @@ func runUncommittedHead(w *world) {
 // runLateRecords lets one node at a time write and all nodes read, while write-backs arrive after the heads that have
 // trimmed them.
 func runLateRecords(w *world) {
-	w.window.Store(replication.MaxWindow)
+	w.allowDirectReads()
 	checkTransactions(w, func(transact transactFunc) {
 		all := w.all()
 		w.isReader = func(p *process) bool {
@@ -261,6 +262,137 @@ func runLateRecords(w *world) {
 		}
 		w.withoutFaults(9*time.Second, clients...)
 	})
+}
+
+// onSlowDisks runs a scenario in which only slow syncs allow direct reads.
+func onSlowDisks(scenario func(*world)) func(*world) {
+	return func(w *world) {
+		w.hasShortLinks = true
+		w.window.Store(1)
+		w.hasSlowSyncs.Store(true)
+		scenario(w)
+	}
+}
+
+// allowDirectReads opens the window, unless the scenario runs onSlowDisks.
+func (w *world) allowDirectReads() {
+	if !w.hasShortLinks {
+		w.window.Store(replication.MaxWindow)
+	}
+}
+
+// stallSyncs lets some syncs of each running node take much longer than a round trip.
+func (w *world) stallSyncs() {
+	for _, p := range w.all() {
+		p.beforeApply.Store(new(func(replication.Record) error {
+			if w.draw(5) == 0 {
+				time.Sleep(w.upTo(150 * time.Millisecond))
+			}
+			return nil
+		}))
+	}
+}
+
+// runUnevenSyncs reads on all nodes while they finish the syncs of each head at different times, and while the stores
+// keep changing their verdict.
+func runUnevenSyncs(w *world) {
+	checkTransactions(w, func(transact transactFunc) {
+		all := w.all()
+		w.stallSyncs()
+		w.isReader = func(*process) bool { return w.draw(12) > 0 }
+		clients := []func() error{func() error {
+			time.Sleep(w.upTo(time.Second))
+			w.hasSlowSyncs.Store(w.draw(4) > 0)
+			return nil
+		}}
+		for _, p := range all {
+			client := func() error { return transact(p) }
+			clients = append(clients, client, client)
+		}
+		w.withoutFaults(6*time.Second, clients...)
+	})
+}
+
+// runUncommittedChange reads on both live members while only one of them has a head, which is then lost. The other one
+// fetches that head.
+func runUncommittedChange(change func(*atomicdb.Tx)) func(*world) {
+	return func(w *world) {
+		all := w.startWithOldValue()
+		w.wantChecked(all[1], "old")
+		all[2].crash()
+		all[1].rejectWrites(atomicdb.HeadKey(database))
+		err := w.doOn(all[0], false, func(_ *process, tx *atomicdb.Tx) error {
+			change(tx)
+			return nil
+		})
+		if err == nil {
+			w.report(notSerializable, "a write has succeeded without a majority")
+		}
+		for _, p := range all[:2] {
+			if got, err := w.getOn(p, checkedKey, true); err == nil && got != "old" {
+				w.report(notSerializable, "%s has read the uncommitted value %q", p, got)
+			}
+		}
+	}
+}
+
+func putLost(tx *atomicdb.Tx) { tx.Put(checkedKey, text("lost")) }
+
+func (p *process) directReads() uint64 { return p.databases.Engine.Stats()[database].DirectReads }
+
+func TestReadsDoNotWaitForTheSyncOfAnotherKey(t *testing.T) {
+	for stalled, name := range []string{"the writer stalls", "its peer stalls"} {
+		t.Run(name, func(t *testing.T) {
+			check(t, onSlowDisks(func(w *world) {
+				all := w.startWithOldValue()
+				all[2].crash()
+				w.keepWriting(all[0])
+				must(w.getOn(all[1], checkedKey, true)) // shows the peer that this head is committed
+				synced := make(chan struct{})
+				all[stalled].beforeApply.Store(new(func(replication.Record) error {
+					<-synced
+					return nil
+				}))
+				var writer sync.WaitGroup
+				defer writer.Wait()
+				defer close(synced)
+				writer.Go(func() { must(0, w.setOn(all[0], otherKey, "new")) })
+				time.Sleep(200 * time.Millisecond) // until the other node has the head
+				for _, p := range slices.Repeat(all[:2], 3) {
+					before := p.directReads()
+					if got, err := w.getOn(p, checkedKey, true); got != "old" || p.directReads() == before {
+						w.report(stuck, "%s has read %q, %v in its lane", p, got, err)
+					}
+				}
+			}))
+		})
+	}
+}
+
+func TestShortLinksHaveDirectReadsOnlyBesideSlowSyncsAndFastFiles(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare  func(*world)
+		isDirect bool
+	}{
+		"slow syncs":   {func(*world) {}, true},
+		"fast syncs":   {func(w *world) { w.hasSlowSyncs.Store(false) }, false},
+		"warm-up":      {func(w *world) { w.announce(func(m *replication.Member) { m.WarmingUp = true }) }, false},
+		"cached files": {func(w *world) { w.makeCold(checkedKey, func() { time.Sleep(time.Millisecond) }) }, true},
+		"slow files":   {func(w *world) { w.makeCold(checkedKey, func() { time.Sleep(50 * time.Millisecond) }) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			check(t, onSlowDisks(func(w *world) {
+				p := w.startWithOldValue()[1]
+				c.prepare(w)
+				for range 3 {
+					must(w.getOn(p, checkedKey, true))
+				}
+				if got := p.directReads(); got > 0 != c.isDirect {
+					w.report(stuck, "got %d direct reads, want any: %t", got, c.isDirect)
+				}
+			}))
+		})
+	}
 }
 
 const longRoundTrip = 100 * time.Millisecond

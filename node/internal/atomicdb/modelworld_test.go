@@ -45,18 +45,20 @@ const (
 type world struct {
 	markMember atomic.Pointer[func(*replication.Member)] // see announce
 
-	bug        bug
-	began      time.Time
-	serial     atomic.Uint64 // for unique numbers, and for the order of events
-	isFaulty   atomic.Bool
-	syncTime   atomic.Int64 // is added to each write of records
-	latency    atomic.Int64 // is added to each message
-	window     atomic.Int64 // of all links; above 1, it allows direct reads
-	background sync.WaitGroup
-	portables  sync.Map                  // of *portable, by their requests
-	coldFiles  atomic.Pointer[coldFiles] // or nil
-	// hasExclusiveRuns is set before the clients start.
-	hasExclusiveRuns bool
+	bug      bug
+	began    time.Time
+	serial   atomic.Uint64 // for unique numbers, and for the order of events
+	isFaulty atomic.Bool
+	syncTime atomic.Int64 // is added to each write of records
+	latency  atomic.Int64 // is added to each message
+	window   atomic.Int64 // of all links; above 1, it allows direct reads
+	// hasSlowSyncs is what all stores report. It allows direct reads on short links.
+	hasSlowSyncs atomic.Bool
+	background   sync.WaitGroup
+	portables    sync.Map                  // of *portable, by their requests
+	coldFiles    atomic.Pointer[coldFiles] // or nil
+	// hasExclusiveRuns and hasShortLinks are set before the clients start.
+	hasExclusiveRuns, hasShortLinks bool
 	// isReader, if set before the clients start, decides whether the next transaction on a node is read-only.
 	isReader func(*process) bool
 	// These faults are for scripted scenarios.
@@ -86,6 +88,7 @@ func newWorld(seed uint64, b bug, counts map[string]int) *world {
 		processes: make(map[string]*process), violations: make(map[anomaly]string),
 	}
 	w.window.Store(1 + int64(seed%2)*7)
+	w.hasSlowSyncs.Store(seed%4 == 2)
 	founders := []*machine{w.newMachine(), w.newMachine(), w.newMachine()}
 	r := roster.New(founders[0].id)
 	for _, m := range founders[1:] {

@@ -78,6 +78,7 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 		n.d = New(Config{
 			Coordinator: n, Replica: node.Replica, State: soleMember{}, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
 			Preload:          func(context.Context, []string) {}, // the records are in memory
+			HasSlowSyncs:     func() bool { return false },
 			RangeValues:      node.Replica.Store.Range,
 			MayOmit:          func(_, size int) bool { return size >= 8 },
 			CheckFeature:     func(membership.Feature) error { return nil },

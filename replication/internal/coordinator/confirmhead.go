@@ -16,7 +16,7 @@ var ErrUnconfirmed = errors.New("a majority has not confirmed the local records"
 
 // HeadConfirmation is the result of ConfirmHead.
 type HeadConfirmation struct {
-	// Newest is a local head that is at least as new as any that was committed before the argument was read.
+	// Newest is a head that is at least as new as any that was committed before the argument was read.
 	Newest kv.Record
 	// IsNewestCommitted is set if a majority has Newest, and IsLocalCommitted if Newest shows that the argument is
 	// committed.
@@ -30,26 +30,33 @@ type HeadConfirmation struct {
 // It repairs nothing, so it never disturbs a proposer. The error is ErrUnconfirmed, or a *QuorumError after a timeout.
 func (c *Coordinator) ConfirmHead(local kv.Record, known []kv.KeyVersion) (found HeadConfirmation, _ error) {
 	view := c.replica.Members.View()
-	queue := c.readQueueFor(quorum.LevelQuorum)
-	if queue == nil || len(known) >= maxRoundKeys || c.enter() != nil {
+	if !view.ServesOne || !view.Synced || len(known) >= maxRoundKeys || c.enter() != nil {
 		return found, ErrUnconfirmed
 	}
 	defer c.leave()
-	round, first := c.joinRound(context.Background(), queue, quorum.LevelQuorum, 1+len(known), func(i int) string {
+	keyAt := func(i int) string {
 		if i == 0 {
 			return local.Key
 		}
 		return known[i-1].Key
-	})
+	}
+	round, first := c.joinRound(context.Background(), &c.quorumReads, quorum.LevelQuorum, 1+len(known), keyAt)
 	found = HeadConfirmation{Newest: local, Receipt: round.receipt}
 	if round.timedOut {
 		return found, round.errorFor(false)
 	}
-	for _, outcomes := range round.replies {
-		head := &outcomes[first]
-		if head.Err != nil || !areNoNewer(outcomes[first+1:], known) ||
-			!c.awaitLocal(&found.Newest, head.Current.Version) {
+	isStored := true
+	roundTrip := time.Since(round.Began)
+	for _, reply := range round.replies {
+		head := &reply.outcomes[first]
+		if head.Err != nil || !areNoNewer(reply.outcomes[first+1:], known) {
 			return found, ErrUnconfirmed
+		}
+		if !c.awaitLocal(&found.Newest, head.Current.Version, min(roundTrip, request.HedgeAfter)) {
+			isStored = false
+			if !c.fetchHead(&found.Newest, reply.peer, head.Current, roundTrip+request.HedgeAfter) {
+				return found, ErrUnconfirmed
+			}
 		}
 	}
 	if round.err != nil || c.replica.Members.View() != view {
@@ -57,7 +64,7 @@ func (c *Coordinator) ConfirmHead(local kv.Record, known []kv.KeyVersion) (found
 	}
 	newest := found.Newest.Version
 	found.Receipt.Version = newest
-	found.IsNewestCommitted = round.confirms(first, newest)
+	found.IsNewestCommitted = isStored && round.confirms(first, newest)
 	// A Series keeps its ballot only after a commit.
 	found.IsLocalCommitted = newest != local.Version && newest.Origin == local.Version.Origin &&
 		newest.Timestamp == local.Version.Timestamp
@@ -77,8 +84,8 @@ func areNoNewer(outcomes []kv.Outcome, known []kv.KeyVersion) bool {
 }
 
 // awaitLocal replaces a local record that is older than v by one that is not, which is usually in flight. It reports
-// whether that has arrived in time.
-func (c *Coordinator) awaitLocal(record *kv.Record, v version.Version) bool {
+// whether that has arrived within timeout.
+func (c *Coordinator) awaitLocal(record *kv.Record, v version.Version, timeout time.Duration) bool {
 	var limit <-chan time.Time
 	for key := record.Key; record.Version.Compare(v) < 0; {
 		changed := c.replica.Changed.Wait()
@@ -86,7 +93,7 @@ func (c *Coordinator) awaitLocal(record *kv.Record, v version.Version) bool {
 			return isKnown
 		}
 		if limit == nil {
-			limit = time.After(request.HedgeAfter)
+			limit = time.After(timeout)
 		}
 		select {
 		case <-changed:
@@ -94,5 +101,26 @@ func (c *Coordinator) awaitLocal(record *kv.Record, v version.Version) bool {
 			return false
 		}
 	}
+	return true
+}
+
+// fetchHead replaces a head by the one that a peer has reported, or by a newer one, and reports whether that was
+// possible within timeout. Reads therefore need not wait while this node's disk syncs that head.
+func (c *Coordinator) fetchHead(head *kv.Record, peer string, reported kv.Meta, timeout time.Duration) bool {
+	if last := c.fetchedHead.Load(); last != nil && last.Key == head.Key && last.Version == reported.Version {
+		*head = *last
+		return true
+	}
+	if reported.Size >= kv.LargeMessage { // the fetch would compete with the copy that the proposer is sending
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	fetched, err := c.fetchFrom(ctx, peer, head.Key)
+	if err != nil || fetched.Version.Compare(reported.Version) < 0 {
+		return false
+	}
+	c.fetchedHead.Store(&fetched)
+	*head = fetched
 	return true
 }

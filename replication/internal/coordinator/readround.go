@@ -33,13 +33,18 @@ type readRound struct {
 	request.Request
 	keys []string
 
-	done chan struct{} // closed once the fields below are set
-	// replies has the outcomes of each peer that took part, in the order of keys.
-	replies [][]kv.Outcome
+	done    chan struct{} // closed once the fields below are set
+	replies []lookupReply // of each peer that took part
 	receipt kv.Receipt
 	err     error
 	// timedOut is set if the round failed so late that its reads must not be tried again.
 	timedOut bool
+}
+
+// lookupReply has the outcomes of one peer, in the order of the round's keys.
+type lookupReply struct {
+	peer     string
+	outcomes []kv.Outcome
 }
 
 // readQueue holds the rounds of one consistency level.
@@ -192,8 +197,8 @@ func awaitRound(done chan struct{}) {
 
 // confirms reports whether all peers that took part have version v of the key at position i.
 func (r *readRound) confirms(i int, v version.Version) bool {
-	for _, outcomes := range r.replies {
-		if o := &outcomes[i]; o.Current.Version != v || o.Err != nil && !errors.Is(o.Err, kv.ErrNotFound) {
+	for _, reply := range r.replies {
+		if o := &reply.outcomes[i]; o.Current.Version != v || o.Err != nil && !errors.Is(o.Err, kv.ErrNotFound) {
 			return false
 		}
 	}
@@ -224,7 +229,7 @@ func (r *readRound) AskPeer(_ context.Context, vote *request.Vote) { r.LookupAll
 func (r *readRound) HandleReply(vote *request.Vote, got request.Reply) {
 	vote.SetResult(got.Err)
 	if got.Err == nil && got.Outcomes != nil {
-		r.replies = append(r.replies, got.Outcomes)
+		r.replies = append(r.replies, lookupReply{vote.ID, got.Outcomes})
 	}
 }
 

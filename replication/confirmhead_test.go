@@ -1,0 +1,38 @@
+package replication_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+func TestTheOnlyMemberConfirmsItsOwnHead(t *testing.T) {
+	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
+		head := record(replication.ZeroHeadKey, "head", at(1))
+		cl["a"].store.Apply([]replication.Record{head})
+		if found, err := cl["a"].ConfirmHead(head, nil); err != nil || !found.IsNewestCommitted {
+			t.Errorf("got %+v, %v, want a committed head", found, err)
+		}
+	})
+}
+
+func TestAFetchedHeadDoesNotCountAsStored(t *testing.T) {
+	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
+		older := record(replication.ZeroHeadKey, "older", at(1))
+		newer := record(replication.ZeroHeadKey, "newer", at(2))
+		cl["a"].store.Apply([]replication.Record{older})
+		cl["b"].store.Apply([]replication.Record{newer})
+		for range 2 { // the second call finds the head in the cache
+			found, err := cl["a"].ConfirmHead(older, nil)
+			if err != nil || found.Newest.Version != newer.Version || found.IsNewestCommitted {
+				t.Errorf("got %+v, %v, want the newer head as uncommitted", found, err)
+			}
+		}
+		large := record(replication.ZeroHeadKey, string(make([]byte, replication.LargeMessage)), at(3))
+		cl["b"].store.Apply([]replication.Record{large})
+		if _, err := cl["a"].ConfirmHead(older, nil); !errors.Is(err, replication.ErrUnconfirmed) {
+			t.Errorf("got %v for a large head, want ErrUnconfirmed", err)
+		}
+	})
+}
