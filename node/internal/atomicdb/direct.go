@@ -24,6 +24,9 @@ const (
 	readsPerMessage = 16
 	// maxDirectBackoff is the number of consecutive failures from which the backoff stops doubling.
 	maxDirectBackoff = 8
+	// crowdPause is how long direct reads on short links pause after they have run out of room. The lane then needs
+	// rounds anyway, and these serve further reads with less CPU time.
+	crowdPause = 100 * time.Millisecond
 )
 
 var errNeedsLane = errors.New("the transaction must run in the lane")
@@ -44,8 +47,8 @@ type directReads struct {
 	failures, skipped atomic.Int64
 	// hasNoWindow is cleared only by a round, because asking for the window takes a lock for each peer.
 	hasNoWindow atomic.Bool
-	// missedAt is when a direct read last found a file slow to arrive, or nil.
-	missedAt atomic.Pointer[time.Time]
+	// pausedUntil suspends direct reads on short links. It may be nil.
+	pausedUntil atomic.Pointer[time.Time]
 
 	mu      sync.Mutex // guards the last result of decode
 	version version.Version
@@ -65,7 +68,11 @@ func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool
 	count := int64(len(transactions))
 	backoff := int64(1) << min(s.failures.Load(), maxDirectBackoff) / 2
 	defer s.running.Add(-count)
-	if s.running.Add(count) > room || s.skipped.Add(1) < backoff {
+	isCrowded := s.running.Add(count) > room
+	if isCrowded && count <= room && s.hasNoWindow.Load() {
+		s.pausedUntil.Store(new(time.Now().Add(crowdPause)))
+	}
+	if isCrowded || s.skipped.Add(1) < backoff {
 		return false
 	}
 	result, err := s.read(ctx, transactions)
@@ -99,10 +106,9 @@ func (s *directReads) room() int64 {
 	if !s.cfg.HasSlowSyncs() {
 		return 0
 	}
-	// On short links, the owner serves a read sooner than a cold or degraded disk does.
 	view := s.cfg.Replica.Members.View()
 	self, _ := view.Member(view.Self)
-	if at := s.missedAt.Load(); self.WarmingUp || at != nil && time.Since(*at) < coldTime {
+	if until := s.pausedUntil.Load(); self.WarmingUp || until != nil && time.Now().Before(*until) {
 		return 0
 	}
 	return readsPerMessage
@@ -180,7 +186,8 @@ func (s *directReads) readSmall(key string, limit int64) (record, bool) {
 	return s.readLocal(key)
 }
 
-// load reports whether the record of key is in memory, or has been read within longDiskWait.
+// load reports whether the record of key is in memory, or has been read within longDiskWait. Otherwise it pauses
+// direct reads, because the owner usually responds sooner than a cold or degraded disk.
 func (s *directReads) load(key string) bool {
 	if _, isCached, _ := s.cfg.Replica.Store.Cached(key); isCached {
 		return true
@@ -190,7 +197,7 @@ func (s *directReads) load(key string) bool {
 	case <-read.Done:
 		return !read.IsStuck()
 	case <-time.After(longDiskWait):
-		s.missedAt.Store(new(time.Now()))
+		s.pausedUntil.Store(new(time.Now().Add(coldTime)))
 		return false
 	}
 }

@@ -356,7 +356,11 @@ func TestReadsDoNotWaitForTheSyncOfAnotherKey(t *testing.T) {
 				var writer sync.WaitGroup
 				defer writer.Wait()
 				defer close(synced)
-				writer.Go(func() { must(0, w.setOn(all[0], otherKey, "new")) })
+				writer.Go(func() {
+					if err := w.setOn(all[0], otherKey, "new"); err != nil {
+						w.report(needlessError, "%v", err)
+					}
+				})
 				time.Sleep(200 * time.Millisecond) // until the other node has the head
 				for _, p := range slices.Repeat(all[:2], 3) {
 					before := p.directReads()
@@ -393,6 +397,28 @@ func TestShortLinksHaveDirectReadsOnlyBesideSlowSyncsAndFastFiles(t *testing.T) 
 			}))
 		})
 	}
+}
+
+func TestACrowdOfReadersOnShortLinksSharesTheRoundsOfTheLane(t *testing.T) {
+	check(t, onSlowDisks(func(w *world) {
+		p := w.startWithOldValue()[0]
+		read := func() error {
+			_, err := w.getOn(p, checkedKey, true)
+			return err
+		}
+		for _, c := range []struct {
+			readers            int
+			minShare, maxShare float64
+		}{{24, 0, 0.25}, {8, 0.75, 1}} {
+			before := p.databases.Engine.Stats()[database]
+			w.withoutFaults(time.Second, slices.Repeat([]func() error{read}, c.readers)...)
+			after := p.databases.Engine.Stats()[database]
+			share := float64(after.DirectReads-before.DirectReads) / float64(after.Transactions-before.Transactions)
+			if share < c.minShare || share > c.maxShare {
+				w.report(stuck, "%d readers: a share of %.2f was direct, want %+v", c.readers, share, c)
+			}
+		}
+	}))
 }
 
 const longRoundTrip = 100 * time.Millisecond
