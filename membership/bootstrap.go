@@ -79,7 +79,7 @@ func (j *joiner) facts(r roster.Roster) formation.Facts {
 	f.LookupTime = *cmp.Or(j.resolvedAfter.Load(), &f.Uptime)
 	f.Invitations = j.currentInvitations()
 	isContacted := f.Invitations.AsSeed != nil || f.Invitations.AsMemberBy != ""
-	f.HasOnlyOwnWrites = f.HasWrites && !f.WasJoined && isContacted && j.cfg.HasOnlyOwnWrites()
+	f.HasClientWrites = isContacted && !f.WasJoined && j.cfg.Writes() > 0 && !j.cfg.HasOnlyOwnWrites()
 	f.Suspension = j.suspension.Load()
 	f.SuspendedMember = j.suspendedMember(f)
 	f.Unreachable = j.unreachable.Load()

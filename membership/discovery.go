@@ -332,16 +332,16 @@ func sampleReplicas(replicas []Member) []Member {
 
 // splitSeeds returns formation.Round.IsSeed and OtherSeeds. It recognizes this node by its id, because a seed may
 // lead back to it through a router or a service name.
-func (d *dialer) splitSeeds(t dialTargets) (isSeed bool, others []string) {
+func (d *dialer) splitSeeds(t dialTargets) (isSeed bool, others []formation.Seed) {
 	for _, at := range t.seeds {
 		if t.ids[at] == d.cfg.ID {
 			isSeed = true
 		} else {
-			others = append(others, at.String())
+			others = append(others, formation.Seed{Text: t.listed[at.String()], Address: at.String()})
 		}
 	}
 	for _, failure := range t.unresolved {
-		others = append(others, failure.Seed)
+		others = append(others, formation.Seed{Text: failure.Seed})
 	}
 	return isSeed && d.cfg.Nearby == nil && d.view.ownInfo().Discovering, others
 }

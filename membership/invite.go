@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -18,8 +17,9 @@ type invitation struct {
 	IsSeed bool `json:"seed,omitempty"`
 	// HasMoved replaces IsSeed if that seed has moved; see formation.HasMoved. Release 1.12.0 ignores it.
 	HasMoved bool `json:"moved,omitempty"`
-	// Seeds comes with IsSeed, and is formation.Invitation.Seeds. Release 1.12.0 omits and ignores it.
-	Seeds []string `json:"seeds,omitempty"`
+	// Seeds and Unresolved come with IsSeed; see formation.Invitation. Release 1.12.0 omits and ignores them.
+	Seeds      []string `json:"seeds,omitempty"`
+	Unresolved []string `json:"unresolved,omitempty"`
 	// Names has the names of the missing members at the address, with and without the suffix of uniqueName.
 	Names []string `json:"names,omitempty"`
 }
@@ -94,23 +94,35 @@ func (d *dialer) planSeedInvitations(t dialTargets, occupied []string) map[netip
 		}
 		shared = append(shared, at.String())
 	}
+	var unresolved []string
+	for _, failure := range t.unresolved {
+		if slices.Contains(shared, failure.Seed) {
+			unresolved = append(unresolved, failure.Seed)
+		}
+	}
 	for _, at := range vacant {
-		plan[at] = invitation{IsSeed: true, Seeds: shared}
+		plan[at] = invitation{IsSeed: true, Seeds: shared, Unresolved: unresolved}
 	}
 	return plan
 }
 
-// rememberSeedNodes updates seedNodes after a round of dialing. A seed that leads to no known node keeps its entry.
+// rememberSeedNodes updates seedNodes after a round of dialing. A seed keeps its earlier nodes unless all its addresses
+// have led to known ones, because a name may move one address at a time.
 func (d *dialer) rememberSeedNodes(t dialTargets) {
-	found := make(map[string][]string)
-	for _, at := range t.seeds {
-		if seed := t.listed[at.String()]; t.ids[at] != "" {
-			found[seed] = append(found[seed], t.ids[at])
-		}
-	}
 	all := make(map[string][]string)
-	maps.Copy(all, d.seedNodes.Load())
-	maps.Copy(all, found)
+	for _, seed := range d.cfg.Seeds {
+		var ids []string
+		for _, at := range t.seeds {
+			if t.listed[at.String()] == seed {
+				ids = append(ids, t.ids[at])
+			}
+		}
+		if ids == nil || slices.Contains(ids, "") {
+			ids = append(ids, d.seedNodes.Load()[seed]...)
+		}
+		slices.Sort(ids)
+		all[seed] = slices.Compact(ids)
+	}
 	d.seedNodes.Store(all)
 }
 
@@ -119,7 +131,7 @@ func (d *dialer) predecessors(seed string) (all []formation.Predecessor) {
 	for _, id := range d.seedNodes.Load()[seed] {
 		if member, _ := d.view.Snapshot().Member(id); member.Enrolled {
 			p, _ := d.view.peerOf(id)
-			isLive := member.Live || !d.isMissing(member) // one failed request must not merge two clusters
+			isLive := member.Live || !d.isMissing(member) // a sign of life outweighs a failed request
 			all = append(all, formation.Predecessor{Address: p.gossipAddress.String(), IsLive: isLive})
 		}
 	}

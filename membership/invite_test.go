@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -156,7 +157,16 @@ func TestMovedSeedWaitsUntilAnOperatorDecides(t *testing.T) {
 				net.Point(name, all[3])
 				time.Sleep(10 * time.Second)
 				n := net.start(t, at(all[3]), seeds(name), defaultTiming())
-				time.Sleep(2 * time.Minute)
+				time.Sleep(time.Minute)
+				old[2].stop()
+				old[2] = net.restart(t, old[2], seeds(name), defaultTiming()) // it no longer knows the old seed
+				other := net.start(t, seeds(name), defaultTiming())
+				time.Sleep(10 * time.Second)
+				net.Point(name) // one lookup of each node fails
+				time.Sleep(2 * time.Second)
+				net.Point(name, all[3])
+				watchClusters(t, time.Minute, "", n, other)
+				other.stop()
 				awaitApart(t, n, "stop its old seed")
 				switch way {
 				case "old seed stops":
@@ -172,6 +182,38 @@ func TestMovedSeedWaitsUntilAnOperatorDecides(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNameThatMovesInStepsInvitesNobody(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		const name = "seeds.test:9000"
+		net := newNetwork()
+		all := newAddresses(5)
+		net.Point(name, all[:3]...)
+		old := net.startEach(t, all[:3], seeds(name), defaultTiming())
+		awaitOneCluster(t, old...)
+		for _, addresses := range [][]string{all[2:4], all[3:]} {
+			net.Point(name, addresses...)
+			time.Sleep(10 * time.Second)
+		}
+		crash(old[2], old[:2])
+		a := net.start(t, at(all[3]), seeds(name), defaultTiming())
+		awaitOneCluster(t, a, net.start(t, at(all[4]), seeds(name), defaultTiming()))
+	})
+}
+
+func TestEstablishedSeedIsNotSuspended(t *testing.T) {
+	simulateOneSeed(t, 3, func(t *testing.T, net *network, nodes []*node) {
+		crash(nodes[0], nodes[1:])
+		net.split(nodes[1:]...)
+		var writes atomic.Uint64
+		counted := func(n *node) { n.config.Writes = writes.Load }
+		n := net.start(t, at(nodes[0].address), seedsOf(nodes[0]), defaultTiming(), counted)
+		time.Sleep(2 * time.Minute)
+		writes.Store(1) // nothing announces this in gossip
+		net.heal()
+		wantSuspended(t, n, 5*time.Second, false)
+	})
 }
 
 func TestInviterIsReportedUntilThePromotion(t *testing.T) {

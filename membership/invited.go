@@ -11,6 +11,9 @@ import (
 // inviterState is Snapshot.Inviter.
 const inviterState = "inviter"
 
+// repetitionTime is the number of probe intervals within which runInviter repeats a message, even beside silent nodes.
+const repetitionTime = 3
+
 // receivedInvitations records the invitations from members of other clusters. It is safe for concurrent use.
 type receivedInvitations struct {
 	mu     sync.Mutex       // guards the fields below
@@ -40,8 +43,8 @@ func (j *joiner) recordInvitation(h Hello, i invitation) (isNew bool) {
 			return isSame && j.isRecent(old.at)
 		})
 		others := slices.DeleteFunc(r.asSeed, func(old seedInvitation) bool { return old.From == h.Address })
-		latest := seedInvitation{formation.Invitation{From: h.Address, Seeds: i.Seeds, HasMoved: i.HasMoved}, now}
-		r.asSeed = slices.Insert(others[:min(len(others), maxForeignNodes)], 0, latest)
+		latest := formation.Invitation{From: h.Address, Seeds: i.Seeds, Unresolved: i.Unresolved, HasMoved: i.HasMoved}
+		r.asSeed = slices.Insert(others[:min(len(others), maxForeignNodes)], 0, seedInvitation{latest, now})
 	}
 	if slices.Contains(i.Names, j.cfg.Name) {
 		if !j.isRecent(r.asMember.last) {
@@ -61,6 +64,7 @@ func (j *joiner) currentInvitations() (current formation.Invitations) {
 	defer r.mu.Unlock()
 	for _, i := range r.asSeed {
 		if j.isRecent(i.at) {
+			i.IsCurrent = time.Since(i.at) < repetitionTime*j.cfg.ProbeInterval
 			current.AsSeed = append(current.AsSeed, i.Invitation)
 		}
 	}

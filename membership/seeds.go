@@ -25,6 +25,10 @@ func (j *joiner) addUnjoined(failure formation.Failure) {
 // listed is dialTargets.listed.
 func (j *joiner) recordRound(ctx context.Context, round formation.Round, listed map[string]string) {
 	if previous := j.round.Load(); previous != nil {
+		if len(listed) == 0 { // a failed lookup must not end the wait behind a moved seed
+			round.IsSeed = previous.IsSeed
+			round.OtherSeeds = previous.OtherSeeds
+		}
 		// A member that is restarted while it loads its data refuses connections for a moment.
 		for i, failure := range round.Failures {
 			before, _ := previous.Failures.At(failure.Address)

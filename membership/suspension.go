@@ -13,9 +13,6 @@ import (
 // bootstrapped by mistake into an established one.
 const suspendedState = "suspended"
 
-// rejectionTime is the number of probe intervals for which ErrSuspended suspends a replica.
-const rejectionTime = 3
-
 // loadSuspension resumes a suspension after a restart.
 func (j *joiner) loadSuspension() {
 	if reason := j.savedSuspension.load(j.cfg.Storage); reason != "" && j.isOnlyMember() {
@@ -77,7 +74,7 @@ func (j *joiner) pingOnlyMember(ctx context.Context) {
 
 // suspendedMember returns formation.Facts.SuspendedMember.
 func (j *joiner) suspendedMember(f formation.Facts) string {
-	if time.Since(j.rejectedAt.Load()) >= rejectionTime*j.cfg.ProbeInterval {
+	if time.Since(j.rejectedAt.Load()) >= repetitionTime*j.cfg.ProbeInterval {
 		return ""
 	}
 	if i := slices.IndexFunc(f.Peers, func(p formation.Peer) bool { return p.IsMember }); i >= 0 {

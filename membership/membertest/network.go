@@ -122,8 +122,9 @@ func (n *Network) lookupHost(ctx context.Context, host string) ([]netip.Addr, er
 	if !strings.HasSuffix(host, ".test") {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	}
-	if ips, found := n.hosts.Load(host); found {
-		return ips.([]netip.Addr), nil
+	value, _ := n.hosts.Load(host)
+	if ips, _ := value.([]netip.Addr); ips != nil {
+		return ips, nil
 	}
 	return nil, &net.DNSError{Name: host, IsNotFound: true}
 }

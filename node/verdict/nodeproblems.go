@@ -85,7 +85,7 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		}
 		if n.isSuspended() {
 			p.Code = CodeMistakenBootstrap
-			p.Do = "Follow that advice. To wait until the node serves again:"
+			p.Do = "Resolve the cause above. To wait until the node serves again:"
 			p.Command = snakesCommand("status --wait ready --timeout 10m", n.url())
 		}
 	case "synced":

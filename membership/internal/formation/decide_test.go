@@ -66,7 +66,7 @@ func loading(f *Facts)   { f.Round.Failures[0].MayBeLoading = true }
 func justMet(f *Facts)   { f.Peers[0].KnownFor = 0 }
 func sized(f *Facts)     { f.ClusterSize = 3 }
 func joinOnly(f *Facts)  { f.JoinOnly = true }
-func written(f *Facts)   { f.HasWrites = true }
+func written(f *Facts)   { f.HasWrites, f.HasClientWrites = true, true }
 func removed(f *Facts)   { f.HasLostCluster = true }
 func excluded(f *Facts)  { f.Exclusion = errors.New("failed a check") }
 func cloned(f *Facts)    { f.HasDiscarded, f.HasMetClone = true, true }
@@ -125,6 +125,7 @@ func TestDecide(t *testing.T) {
 		{"only seed has moved, has met a node", factsWith(ownSeed, moved, empty("6")), Wait, "another --cluster name"},
 		{"only seed has moved, size", factsWith(ownSeed, moved, sized, empty("6"), empty("7"), polled("6", "7")), Wait, "old seed"},
 		{"several seeds have moved", factsWith(seedBeside("host6"), moved, empty("6")), Bootstrap, ""},
+		{"several seeds have moved, one member invites", factsWith(seedBeside("host6"), moved, invitedBy("host8", "host6"), empty("6")), Wait, "old seed"},
 		{"one of two seeds, invited", factsWith(seedBeside("host6"), invitedBy("host8", "host6"), empty("6")), Wait, ""},
 		{"one of two seeds, 3 s", factsWith(seedBeside("host6"), empty("6"), after(3)), Wait, ""},
 		{"one of two seeds, 4 s", factsWith(seedBeside("host6"), empty("6"), after(4)), Bootstrap, ""},

@@ -61,8 +61,10 @@ type Saved struct {
 	// WasJoined reports whether another node, other than a replica, is enrolled or has ever been a
 	// member. HasReplicas reports whether a replica is enrolled.
 	WasJoined, HasReplicas bool
-	// HasWrites reports whether the data has seen any write. HasOnlyOwnWrites reports that none came from a client.
-	HasWrites, HasOnlyOwnWrites bool
+	// HasWrites reports whether the data has seen any write. It is the value in gossip, which may be outdated.
+	HasWrites bool
+	// HasClientWrites reports whether a client has made any of the writes. It matters only with Invitations.
+	HasClientWrites bool
 	// Suspension is the last Decision.Suspension, which may be from before a restart.
 	Suspension error
 	// HasLostCluster reports whether the node was in a cluster before its data was archived.
@@ -90,11 +92,14 @@ type Round struct {
 	Failures Failures
 	// IsSeed reports whether a seed has referred to the node itself. It is false with mDNS.
 	IsSeed bool
-	// OtherSeeds has the remaining addresses of the seeds, and the configured text of each seed that did not resolve.
-	OtherSeeds []string
+	// OtherSeeds has the remaining addresses of the seeds, and the seeds that did not resolve.
+	OtherSeeds []Seed
 	// AloneFor is how long all seeds had been referring to the node itself when the round finished.
 	AloneFor time.Duration
 }
+
+// Seed is the configured text of a seed, and one of its addresses or "".
+type Seed struct{ Text, Address string }
 
 // IsOwnSeed reports whether all seeds have referred to the node itself.
 func (r Round) IsOwnSeed() bool { return r.IsSeed && len(r.OtherSeeds) == 0 }
@@ -104,9 +109,12 @@ type Invitation struct {
 	// From is the address of the member.
 	From string
 	// Seeds has the addresses and the configured texts of its seeds, except for those that have moved.
-	Seeds []string
+	// Unresolved has the texts of those that it cannot resolve.
+	Seeds, Unresolved []string
 	// HasMoved means that the member does not invite the node; see [HasMoved].
 	HasMoved bool
+	// IsCurrent reports that the member is still repeating the contact.
+	IsCurrent bool
 }
 
 // Invitations describes the members of another cluster that look for a node at this node's address.

@@ -1,6 +1,7 @@
 package formation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -27,31 +28,57 @@ func HasMoved(address string, before []Predecessor) bool {
 
 // Inviter returns the address of a member that this node treats as a seed, or "".
 //
-// Seeds that have lost their disks have no other way to find their cluster. A node with any further seed may only
-// have inherited the address. A cluster that is in use is never abandoned.
+// Seeds that have lost their disks have no other way to find their cluster. A cluster that is in use is never
+// abandoned. A member may invite through a moved seed if it has restarted, or cannot reach the old one, so the node
+// follows only while no other member reports a move.
 func (f Facts) Inviter() string {
-	if f.isInUse() || !f.isSeed() {
+	isVeto := func(i Invitation) bool { return i.HasMoved && i.IsCurrent }
+	if f.isInUse() || slices.ContainsFunc(f.Invitations.AsSeed, isVeto) {
 		return ""
 	}
+	return f.memberWithSameSeeds()
+}
+
+// memberWithSameSeeds returns the sender of an invitation that covers all seeds of this node, which must be one of them
+// itself, or "". A node with any further seed may only have inherited the address.
+func (f Facts) memberWithSameSeeds() string {
 	for _, i := range f.Invitations.AsSeed {
-		isUnshared := func(seed string) bool { return !slices.Contains(i.Seeds, seed) }
-		if !i.HasMoved && !slices.ContainsFunc(f.Round.OtherSeeds, isUnshared) {
+		if f.isSeed() && !i.HasMoved && !slices.ContainsFunc(f.Round.OtherSeeds, i.lacks) {
 			return i.From
 		}
 	}
 	return ""
 }
 
-// describeMovedSeed returns "" unless the only seed of this node has moved to it from a live member. The node then
-// either replaces that member or starts another cluster, and only an operator knows which.
-func (f Facts) describeMovedSeed() string {
+// lacks reports whether s is not a seed of the member. A name may resolve differently in two networks, so its text
+// counts only if either node cannot resolve it.
+func (i Invitation) lacks(s Seed) bool {
+	return !slices.Contains(i.Seeds, cmp.Or(s.Address, s.Text)) && !slices.Contains(i.Unresolved, s.Text)
+}
+
+// memberWithMovedSeed returns a member whose seed has moved to this node from a live node, or "". It is also "" if this
+// node has other seeds, unless a member invites it. Only an operator knows whether the node replaces the old seed.
+func (f Facts) memberWithMovedSeed() string {
 	i := slices.IndexFunc(f.Invitations.AsSeed, func(i Invitation) bool { return i.HasMoved })
-	if i < 0 || f.isInUse() || !f.isOwnSeed() {
+	if i < 0 || !f.isOwnSeed() && f.memberWithSameSeeds() == "" {
 		return ""
 	}
-	return fmt.Sprintf("the seed of a running cluster with the same name now leads to this node; "+
+	return f.Invitations.AsSeed[i].From
+}
+
+// describeMovedSeed returns why this node waits behind a moved seed, or "".
+func (f Facts) describeMovedSeed() string {
+	member := f.memberWithMovedSeed()
+	if member == "" || f.isInUse() {
+		return ""
+	}
+	reason := fmt.Sprintf("the seed of a running cluster with the same name now leads to this node; "+
 		"to join that cluster, stop its old seed, or restart this node with --join %s; "+
-		"for a separate cluster, restart all new nodes with another --cluster name", f.Invitations.AsSeed[i].From)
+		"for a separate cluster, restart all new nodes with another --cluster name", member)
+	if f.Cluster != "" {
+		reason += " and empty data directories"
+	}
+	return reason
 }
 
 // IsCalled reports whether a member has made this node wait for its cluster. The other new nodes must then wait too.
@@ -64,6 +91,7 @@ func (f Facts) AwaitsInvitation() bool { return f.isOwnSeed() || f.isSeed() && !
 // suspension returns Decision.Suspension.
 func (f Facts) suspension() error {
 	isNew := !f.BootstrappedAt.IsZero() && f.Invitations.AsMemberSince.Sub(f.BootstrappedAt) < mistakeTime
+	caller := cmp.Or(f.memberWithSameSeeds(), f.memberWithMovedSeed())
 	switch {
 	case f.SuspendedMember != "":
 		return fmt.Errorf("the only member may have bootstrapped this cluster by mistake, and serves no replica; "+
@@ -75,12 +103,13 @@ func (f Facts) suspension() error {
 			"which has it as a seed", f.Inviter())
 	case f.describeMovedSeed() != "":
 		return errors.New(f.describeMovedSeed())
-	case isNew || f.Suspension != nil:
-		if err := f.describeExpectation(); err != nil {
-			return err
-		}
-	}
-	if f.Uptime < f.InvitationTimeout { // the members may not have reached this process yet
+	case f.Invitations.AsMemberBy != "" && (isNew || f.Suspension != nil):
+		return f.describeExpectation()
+	case caller != "" && f.Suspension != nil: // a client has written at level one since
+		return fmt.Errorf("this node has bootstrapped a new cluster, but another cluster with the same name has it "+
+			"as a seed; to merge into that cluster, restart it with --join %s; if the new cluster is intended, "+
+			"stop the old nodes, or remove this node from their --join", caller)
+	case f.Uptime < f.InvitationTimeout: // the members may not have reached this process yet
 		return f.Suspension
 	}
 	return nil
@@ -94,17 +123,15 @@ func (f Facts) describeExpectation() error {
 	reason := fmt.Sprintf("this node has bootstrapped a new cluster, but another cluster with the same name expects "+
 		"it as a member; if it has lost its data, restart it with --join %s; if the new cluster is intended, "+
 		"stop the old nodes, or forget this member in the old cluster", f.Invitations.AsMemberBy)
-	if f.hasClientWrites() {
+	if f.HasClientWrites {
 		reason += "; keys in atomic databases and stored tokens cannot merge, so if this node has any, " +
 			"run snakes backup -r 1 and move its data directory aside before it joins"
 	}
 	return errors.New(reason)
 }
 
-func (f Facts) hasClientWrites() bool { return f.HasWrites && !f.HasOnlyOwnWrites }
-
 func (f Facts) isInUse() bool {
-	return f.Cluster != "" && (f.hasClientWrites() || f.WasJoined || f.HasReplicas)
+	return f.Cluster != "" && (f.HasClientWrites || f.WasJoined || f.HasReplicas)
 }
 
 // isSeed reports whether one of the seeds refers to this node, and isOwnSeed whether all of them do.

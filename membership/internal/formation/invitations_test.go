@@ -10,17 +10,25 @@ import (
 
 func ownSeed(f *Facts)   { f.Round.IsSeed = true }
 func invited(f *Facts)   { invitedBy("host8")(f) }
-func ownWrites(f *Facts) { f.HasWrites, f.HasOnlyOwnWrites = true, true }
+func ownWrites(f *Facts) { f.HasWrites = true }
 func suspended(f *Facts) { f.Suspension = errors.New("the saved reason") }
 
 func moved(f *Facts) {
-	f.Invitations.AsSeed = append(f.Invitations.AsSeed, Invitation{From: "host7", HasMoved: true})
+	f.Invitations.AsSeed = append(f.Invitations.AsSeed, Invitation{From: "host7", HasMoved: true, IsCurrent: true})
 }
 
 // seedBeside makes the node one of its own seeds.
 func seedBeside(others ...string) change {
-	return func(f *Facts) { f.Round.IsSeed, f.Round.OtherSeeds = true, others }
+	return func(f *Facts) {
+		f.Round.IsSeed = true
+		for _, address := range others {
+			f.Round.OtherSeeds = append(f.Round.OtherSeeds, Seed{Text: "name", Address: address})
+		}
+	}
 }
+
+func hasFallenSilent(f *Facts) { f.Invitations.AsSeed[0].IsCurrent = false }
+func cannotResolve(f *Facts)   { f.Invitations.AsSeed[0].Unresolved = []string{"name"} }
 
 func invitedBy(member string, seeds ...string) change {
 	return func(f *Facts) {
@@ -62,7 +70,12 @@ func TestInviter(t *testing.T) {
 		"bootstrapped and unused":               {factsWith(ownSeed, invited, inCluster(1)), "host8"},
 		"bootstrapped, with databases":          {factsWith(ownSeed, invited, inCluster(1), ownWrites), "host8"},
 		"the seed has moved":                    {factsWith(ownSeed, moved), ""},
-		"one member has seen the old seed fail": {factsWith(ownSeed, moved, invited), "host8"},
+		"another member still reports the move": {factsWith(ownSeed, moved, invited), ""},
+		"that member has stopped":               {factsWith(ownSeed, moved, hasFallenSilent, invited), "host8"},
+		"the same unresolved name":              {factsWith(seedBeside(""), invitedBy("host8", "name")), "host8"},
+		"another unresolved name":               {factsWith(seedBeside(""), invitedBy("host8", "other")), ""},
+		"the same name at another address":      {factsWith(seedBeside("b"), invitedBy("host8", "name", "c")), ""},
+		"the member cannot resolve the name":    {factsWith(seedBeside("b"), invitedBy("host8", "name"), cannotResolve), "host8"},
 		"the same two seeds":                    {factsWith(seedBeside("b"), invitedBy("host8", "a", "b")), "host8"},
 		"the member has more seeds":             {factsWith(seedBeside("b"), invitedBy("host8", "a", "b", "c")), "host8"},
 		"this node has more seeds":              {factsWith(seedBeside("b", "c"), invitedBy("host8", "a", "b")), ""},
@@ -97,27 +110,28 @@ func TestSuspension(t *testing.T) {
 		facts Facts
 		want  string // part of the reason, or "" if the node serves
 	}{
-		"contact after 2 s":           {factsWith(expectedAfter(2)), waysOut},
-		"contact after 59 s":          {factsWith(expectedAfter(59)), waysOut},
-		"contact before":              {factsWith(expectedAfter(-5)), waysOut},
-		"written":                     {factsWith(expectedAfter(2), written), "backup -r 1 and move its data directory aside"},
-		"joined by a replica":         {factsWith(expectedAfter(2), withReplica), waysOut},
-		"about to join":               {factsWith(expectedAfter(2), member("8")), waysOut},
-		"restarted, 24 s":             {factsWith(inCluster(1), suspended, after(24)), "the saved reason"},
-		"restarted, 25 s":             {factsWith(inCluster(1), suspended, after(25)), ""},
-		"restarted and contacted":     {factsWith(expectedAfter(600), suspended), waysOut},
-		"restarted and joined":        {factsWith(inCluster(1), suspended, after(1), joined), ""},
-		"restarted as a learner":      {factsWith(inCluster(1), suspended, after(1), func(f *Facts) { f.IsMember = false }), ""},
-		"invited after the bootstrap": {factsWith(inCluster(1), ownSeed, invited), "about to join the cluster of host8"},
-		"moved after the bootstrap":   {factsWith(inCluster(1), ownSeed, moved, ownWrites), "stop its old seed"},
-		"moved, in use":               {factsWith(inCluster(1), ownSeed, moved, written), ""},
-		"replica":                     {factsWith(func(f *Facts) { f.SuspendedMember = "host8" }, member("8")), "snakes status --server host8"},
-		"contact after 60 s":          {factsWith(expectedAfter(60)), ""},
-		"joined by a node":            {factsWith(expectedAfter(2), joined), ""},
-		"started with data":           {factsWith(expectedAfter(2), func(f *Facts) { f.BootstrappedAt = time.Time{} }), ""},
-		"contact has ended":           {factsWith(expectedAfter(2), func(f *Facts) { f.Invitations = Invitations{} }), ""},
-		"only dialed as a seed":       {factsWith(expectedAfter(2), invited, func(f *Facts) { f.Invitations.AsMemberBy = "" }), ""},
-		"learner in that cluster":     {factsWith(expectedAfter(2), func(f *Facts) { f.IsMember = false }), ""},
+		"contact after 2 s":                {factsWith(expectedAfter(2)), waysOut},
+		"contact after 59 s":               {factsWith(expectedAfter(59)), waysOut},
+		"contact before":                   {factsWith(expectedAfter(-5)), waysOut},
+		"written":                          {factsWith(expectedAfter(2), written), "backup -r 1 and move its data directory aside"},
+		"joined by a replica":              {factsWith(expectedAfter(2), withReplica), waysOut},
+		"about to join":                    {factsWith(expectedAfter(2), member("8")), waysOut},
+		"restarted, 24 s":                  {factsWith(inCluster(1), suspended, after(24)), "the saved reason"},
+		"restarted, 25 s":                  {factsWith(inCluster(1), suspended, after(25)), ""},
+		"restarted and contacted":          {factsWith(expectedAfter(600), suspended), waysOut},
+		"restarted and joined":             {factsWith(inCluster(1), suspended, after(1), joined), ""},
+		"restarted as a learner":           {factsWith(inCluster(1), suspended, after(1), func(f *Facts) { f.IsMember = false }), ""},
+		"invited after the bootstrap":      {factsWith(inCluster(1), ownSeed, invited), "about to join the cluster of host8"},
+		"moved after the bootstrap":        {factsWith(inCluster(1), ownSeed, moved, ownWrites), "--cluster name and empty data directories"},
+		"moved, then written at level one": {factsWith(inCluster(1), ownSeed, moved, suspended, written), "restart it with --join host7"},
+		"moved, in use":                    {factsWith(inCluster(1), ownSeed, moved, written), ""},
+		"replica":                          {factsWith(func(f *Facts) { f.SuspendedMember = "host8" }, member("8")), "snakes status --server host8"},
+		"contact after 60 s":               {factsWith(expectedAfter(60)), ""},
+		"joined by a node":                 {factsWith(expectedAfter(2), joined), ""},
+		"started with data":                {factsWith(expectedAfter(2), func(f *Facts) { f.BootstrappedAt = time.Time{} }), ""},
+		"contact has ended":                {factsWith(expectedAfter(2), func(f *Facts) { f.Invitations = Invitations{} }), ""},
+		"only dialed as a seed":            {factsWith(expectedAfter(2), invited, func(f *Facts) { f.Invitations.AsMemberBy = "" }), ""},
+		"learner in that cluster":          {factsWith(expectedAfter(2), func(f *Facts) { f.IsMember = false }), ""},
 	} {
 		d := Decide(row.facts)
 		if (d.Suspension == nil) != (row.want == "") || !strings.Contains(fmt.Sprint(d.Suspension), row.want) {

@@ -108,7 +108,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "node behind a moved seed bootstraps",
-		file: invitations, old: "if i < 0 || f.isInUse()", new: "if true || f.isInUse()",
+		file: invitations, old: "if i < 0 ||", new: "if true ||",
 		script: "TestMovedSeedJoinsOnceTheOldOneIsDown", violation: "second cluster",
 	},
 	{
@@ -129,12 +129,12 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "node with a second seed ignores invitations",
-		file: invitations, old: "f.isInUse() || !f.isSeed()", new: "f.isInUse() || !f.isOwnSeed()",
+		file: invitations, old: "if f.isSeed() && !i.HasMoved", new: "if f.isOwnSeed() && !i.HasMoved",
 		script: "TestTwoWipedSeedsRejoin", violation: "second cluster",
 	},
 	{
 		name: "own databases count as use",
-		file: invitations, old: "f.HasWrites && !f.HasOnlyOwnWrites", new: "f.HasWrites",
+		file: invitations, old: "(f.HasClientWrites ||", new: "(f.HasWrites ||",
 		script: "TestSeedWithItsOwnDatabaseRejoins", violation: "second cluster",
 	},
 	{
@@ -144,7 +144,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "restarted node serves until the next invitation",
-		file: invitations, old: "if f.Uptime < f.InvitationTimeout {", new: "if false {",
+		file: invitations, old: "case f.Uptime < f.InvitationTimeout:", new: "case false:",
 		script: "TestSuspensionHoldsAfterARestart", violation: "second cluster",
 	},
 	{
