@@ -71,3 +71,32 @@ func TestTheNumberOfConcurrentReads(t *testing.T) {
 		})
 	}
 }
+
+// endlessWarmUp is a store whose warm-up delays reads until release is closed.
+type endlessWarmUp struct {
+	replication.Store
+	release chan struct{}
+}
+
+func (s *endlessWarmUp) YieldToWarmUp() (done func()) {
+	<-s.release
+	return func() {}
+}
+
+func TestWriteDoesNotShareAReadThatYields(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &endlessWarmUp{release: make(chan struct{})}
+		defer close(store.release)
+		cl := newCluster(t, "a", setup{store: func(_ string, s replication.Store, _ *version.Clock) replication.Store {
+			store.Store = s
+			return store
+		}})
+		prefetcher := cl["a"].Replica.Prefetcher
+		prefetcher.Start("session", true)
+		select {
+		case <-prefetcher.Start("session", false).Done:
+		case <-time.After(time.Minute):
+			t.Error("the read for a write waits for the warm-up")
+		}
+	})
+}

@@ -54,6 +54,7 @@ func (c *Coordinator) ConfirmHead(local kv.Record, known []kv.KeyVersion) (found
 		}
 		if !c.awaitLocal(&found.Newest, head.Current.Version, min(roundTrip, request.HedgeAfter)) {
 			isStored = false
+			found.Newest.Key = local.Key // awaitLocal clears the record if it is not in memory
 			if !c.fetchHead(&found.Newest, reply.peer, head.Current, roundTrip+request.HedgeAfter) {
 				return found, ErrUnconfirmed
 			}

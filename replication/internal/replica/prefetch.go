@@ -46,9 +46,11 @@ type Prefetcher struct {
 
 // FileRead is a read that a Prefetcher has started.
 type FileRead struct {
-	// Done is closed when the read has finished, or has waited for the disk for DefaultSilence.
-	Done      chan struct{}
-	isRunning atomic.Bool
+	// Done is closed when the read has finished, or has waited for the disk for DefaultSilence. The time for which
+	// it yields to the warm-up does not count.
+	Done       chan struct{}
+	isRunning  atomic.Bool
+	isYielding atomic.Bool // set until the warm-up has let the read start
 }
 
 // IsStuck reports whether the disk has still not responded. Done must be closed.
@@ -111,8 +113,10 @@ func (p *Prefetcher) Start(key string, mayYield bool) *FileRead {
 		p.clearedAt = time.Now()
 	}
 	hash := maphash.String(p.seed, key)
-	if p.recent[hash] == nil {
+	// A write must not wait behind the warm-up just because another client is reading its key.
+	if r := p.recent[hash]; r == nil || !mayYield && r.isYielding.Load() {
 		p.recent[hash] = &FileRead{Done: make(chan struct{})}
+		p.recent[hash].isYielding.Store(mayYield)
 		go p.read(key, p.recent[hash], mayYield) // ends when the disk responds
 	}
 	return p.recent[hash]
@@ -123,6 +127,7 @@ func (p *Prefetcher) read(key string, r *FileRead, mayYield bool) {
 	if store, ok := p.store.(kv.WarmingStore); ok && mayYield {
 		done = store.YieldToWarmUp()
 	}
+	r.isYielding.Store(false)
 	slots := min(1+p.size(key)/slotBytes, readSlots-readsPerLoad)
 	_ = p.slots.Acquire(context.Background(), slots) // fails only with its context
 	finish := func() {
