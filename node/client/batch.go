@@ -204,11 +204,17 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 	if e != nil && (e.Status == http.StatusForbidden || e.Status == http.StatusNotFound) {
 		for i, o := range operations { // a proxy may allow only key paths
 			results[i] = c.doOperation(ctx, o)
+			if results[i].Err != nil && !o.isRead() && e.Written == WrittenUnknown { // an earlier server got the batch
+				results[i].Err = fmt.Errorf("%w; %w", results[i].Err, ErrMaybeExecuted)
+			}
 		}
 		return
 	}
 	if err == nil && len(responses) != len(operations) {
 		err = fmt.Errorf("%w: %d results for %d operations", ErrNotSnakes, len(responses), len(operations))
+		if !q.isReadOnly {
+			err = fmt.Errorf("%w; %w", err, ErrMaybeExecuted)
+		}
 	}
 	if err != nil {
 		for i, o := range operations {

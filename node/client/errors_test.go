@@ -275,6 +275,14 @@ func TestErrMaybeExecutedMatchesWritesWithUnknownOutcome(t *testing.T) {
 	batch := responding(200, `[{"status":500,"error":{"type":"urn:snakes:error:internal"}},`+
 		`{"status":403,"error":{"type":"urn:snakes:error:forbidden"}}]`)
 	puts := []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodPut, Key: "b"}}
+	for name, servers := range map[string][]string{
+		"lost, then rejected": {hangingUp(t), failing(403, "forbidden", "null")},
+		"too few results":     {responding(200, "[]")},
+	} {
+		if results, _ := newClient(t, servers...).Batch(t.Context(), puts); !errors.Is(results[0].Err, client.ErrMaybeExecuted) {
+			t.Errorf("batch, %s: got %v, want a match", name, results[0].Err)
+		}
+	}
 	results, _ := newClient(t, batch).Batch(t.Context(), puts)
 	if !errors.Is(results[0].Err, client.ErrMaybeExecuted) || errors.Is(results[1].Err, client.ErrMaybeExecuted) {
 		t.Errorf("batch: got %v, want only the first operation to match", results)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/replication"
@@ -45,11 +46,13 @@ func newProblem(err error, method string) wire.Problem {
 		Status: statuses[k.Class],
 		Detail: errkind.Detail(err),
 	}
-	// Only the quorum, overload, memory and timeout errors of writes have the field "written".
+	// Only the quorum, overload, memory and timeout errors of writes have the field "written", and roster changes
+	// that were proposed.
 	isWrite := method == http.MethodPut || method == http.MethodDelete
 	hasWritten := isWrite && (errors.Is(err, errkind.ErrOverloaded) || errors.Is(err, replication.ErrMemoryFull))
 	hasWritten = hasWritten || errors.Is(err, errkind.ErrUnconfirmed)
 	hasWritten = hasWritten || (isWrite || method == http.MethodPost) && errors.Is(err, context.DeadlineExceeded)
+	hasWritten = hasWritten || errors.Is(err, membership.ErrNoMajority) && !errors.Is(err, membership.ErrMinority)
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		p.QuorumFacts = &wire.QuorumFacts{Need: e.Need, Alive: e.Alive, Known: e.Known, Acks: e.Acks}
 		hasWritten = hasWritten || e.Written != ""
