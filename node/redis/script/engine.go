@@ -160,7 +160,7 @@ const (
 // abortReply returns the reply for an error that the script did not raise itself.
 func (e *Engine) abortReply(s *script, err error, state string) resp.Reply {
 	if errors.Is(err, lua.ErrInternal) {
-		e.config.Log.Error("script failed", "script", s.hash, "error", err)
+		e.config.Log.Error("script failed", "script", s.hash, "panic", err)
 		return resp.Unservedf("ERR %v; see the node's log", lua.ErrInternal)
 	}
 	reply := resp.Unservedf("ERR %v; %s", err, state)
