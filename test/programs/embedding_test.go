@@ -123,7 +123,7 @@ func TestTheEmbeddingGuidesServiceElectsANewLeader(t *testing.T) {
 	}
 
 	must(t, successor.Process.Signal(os.Interrupt))
-	awaitLog(t, "context canceled", successor)
+	must(t, successor.Wait())
 	awaitLog(t, successor.address+" stopped", others...)
 }
 
