@@ -19,8 +19,8 @@ const (
 	warmSampleKeys = 2048
 	// maxLoadRequests limits the disk requests that one call of extent.LoadRuns has in flight.
 	maxLoadRequests = 16
-	// From overloadReads waiting reads, the clients only recover when the files are loaded, so only yieldingReads of
-	// them use the disk at a time. That ends after priorityTime, because they may need few of the remaining files.
+	// Once overloadReads reads are waiting, only yieldingReads of them use the disk at a time, so that the warm-up
+	// finishes sooner. The limit expires after priorityTime, because clients may need few of the remaining files.
 	overloadReads = 32
 	yieldingReads = 2
 	priorityTime  = 30 * time.Second

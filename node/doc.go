@@ -89,6 +89,8 @@ package node
 //   - Interruptions.Watch of package clientconn, which detects pauses and the loss of the majority.
 //   - The Notifier of package keyevents, which verifies that this node receives all writes.
 //   - The Tracker of package backups, and its Scheduler if scheduled backups are configured.
+//   - awaitFirstUse, until a client has written to a new node with Config.AtomicDatabases.
+//   - One for each DNS lookup, which lookup.Resolver.Close stops.
 //   - leaveWhenOutgrown, on a replica under Serve.
 //   - notifyStatus and feedWatchdog, if there is a supervisor.
 //   - With a CA, one for each name in Config.Join until it resolves to this node. These start with the port.
@@ -183,7 +185,7 @@ package node
 // # Panics and shutdown timeouts
 //
 // If a handler panics, the node logs the panic and responds with 500. If the response has already
-// started, the connection is aborted.
+// started, the connection is aborted. Package crashes counts these panics, and the crashes of the process.
 //
 // The shutdown must finish within the drain timeout; see runSteps. Requests, writes, members or a
 // disk that still hang at that point are logged and abandoned.

@@ -168,6 +168,9 @@ func TestEveryRouteSurvivesAClientThatHasDisconnected(t *testing.T) {
 	for _, abandon := range last {
 		abandon()
 	}
+	if panics := n.crashes.Stats().Panics; panics > 0 {
+		t.Errorf("the node has recovered from %d panics", panics)
+	}
 }
 
 func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {

@@ -243,7 +243,7 @@ func TestServerClientWorksAfterTheNodeHasRestartedItself(t *testing.T) {
 	ctx := within(t, 30*time.Second)
 	next, stop := iter.Pull(s.WatchMembers(ctx))
 	defer stop()
-	next()
+	members, isRunning := next()
 	cluster.Must(t, s.WaitReady(ctx))
 	if s.node.Load().id == old {
 		t.Fatal("the node was ready before it had restarted")
@@ -252,9 +252,11 @@ func TestServerClientWorksAfterTheNodeHasRestartedItself(t *testing.T) {
 		_, _, err := c.Get(ctx, key, client.Default)
 		cluster.Must(t, err)
 	}
-	members, _ := next()
-	if !slices.ContainsFunc(members, func(m client.Member) bool { return m.ID == s.node.Load().id }) {
-		t.Errorf("got members %v, want the restarted node among them", members)
+	for !slices.ContainsFunc(members, func(m client.Member) bool { return m.ID == s.node.Load().id }) {
+		if !isRunning {
+			t.Fatal("the iterator has ended without the restarted node")
+		}
+		members, isRunning = next()
 	}
 }
 
@@ -293,11 +295,14 @@ func TestWatchMembersIgnoresOtherChanges(t *testing.T) {
 	t.Parallel()
 	s := startReady(t, Config{})
 	yields := 0
-	for range s.WatchMembers(within(t, 4*pollInterval)) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	for range s.WatchMembers(ctx) {
 		yields++
+		time.AfterFunc(4*pollInterval, cancel)
 		s.node.Load().membership.SetDisk(fmt.Sprint("full", yields))
 	}
-	if yields > 1 {
+	if yields != 1 {
 		t.Errorf("got %d yields for one state", yields)
 	}
 }

@@ -48,6 +48,9 @@
 // of its steps could leave a database closed. The exceptions take long, so an operator must be able to stop
 // them: a restore, the check of a database, and the waits before a member is forgotten.
 //
+// Like any write, a change also stops if its client has left while the node was paused or isolated, because the
+// client may have retried it elsewhere. The members then finish or undo it, as after a crash.
+//
 // # Overload
 //
 // At most 512 key reads and 512 key writes run concurrently, and fewer if they are large or slow.

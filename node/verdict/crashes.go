@@ -13,7 +13,7 @@ const minCrashes = 3
 func (c *cluster) crashProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		p := Problem{Code: CodeNodeCrashing, Word: OK, Node: n.name()}
-		p.Do = "On its machine, look for a stack trace in its log."
+		p.Do = "Look for a stack trace in the node's log."
 		var facts []string
 		if count := n.view.RecentCrashes; count >= minCrashes {
 			facts = append(facts, fmt.Sprintf("crashed %d times", count))
