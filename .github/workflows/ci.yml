@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [lint, unit, e2e, api, system, race, platforms]
+        stage: [lint, unit, pipelines, e2e, api, system, race, platforms]
     uses: ./.github/workflows/stage.yml
     with:
       arguments: ${{ matrix.stage }}
