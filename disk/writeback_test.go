@@ -117,7 +117,7 @@ func TestSmallFlushesShareAPortion(t *testing.T) {
 		files, s := openNew(t)
 		var d modelledDisk
 		files.on = d.on
-		for i := range minPortionFiles {
+		for i := range gentlePace.minFiles {
 			apply(t, s, put("key", i+1, "value"))
 			must(t, s.flushRound())
 		}
@@ -190,8 +190,11 @@ func TestALightLoadNeitherStopsAFlushNorWaitsForLargePortions(t *testing.T) {
 		for _, took := range d.syncs {
 			busy += took
 		}
+		if d.emptied > 0 {
+			t.Errorf("%d files were emptied, want all to stay in place", d.emptied)
+		}
 		longest := slices.Max(d.syncs)
-		if total := time.Since(began); busy > total/pauseFactor || longest > minPortionFiles/2*d.randomTime {
+		if total := time.Since(began); busy > total/pauseFactor || longest > flushChunk*d.randomTime {
 			t.Errorf("syncs took %v of %v, and up to %v, want small portions and long pauses", busy, total, longest)
 		}
 	})
