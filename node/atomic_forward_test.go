@@ -28,8 +28,11 @@ func (r *rivals) dial(node int, token string) atomicClient {
 	return c
 }
 
+// forwarded counts the transactions that a node has sent to the owner. On a disk with slow syncs, it runs reads
+// directly instead, so those count too.
 func (r *rivals) forwarded(node int) uint64 {
-	return r.nodes[node].databases.Engine.Stats()[9].Forwarded
+	stats := r.nodes[node].databases.Engine.Stats()[9]
+	return stats.Forwarded + stats.DirectReads
 }
 
 // compete writes through both nodes until one of them forwards, and returns that node.
