@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -249,6 +250,26 @@ func TestAnUnusedCloneContinuesTheClusterOfItsImageOnlyTogetherWithAnother(t *te
 		await(t, "2: a=alive b=alive", a, b)
 		if got, want := b.Snapshot().ClusterID, image.Snapshot().ClusterID; got != want {
 			t.Errorf("got the cluster %s, want that of the image, %s", got, want)
+		}
+	})
+}
+
+// The info of a clone can arrive through other nodes before its first request.
+func TestCloneIsRejectedAfterItsAddressWasRelayed(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		a, b := pair(t, newNetwork())
+		must(t, a.Admit(t.Context(), b.hello()))
+		clone := b.hello()
+		clone.Origin++
+		clone.Address = "10.9.9.9:9000"
+		relayed := strings.ReplaceAll(string(b.State()), b.address, clone.Address)
+		later := fmt.Sprintf(`"t":%d`, time.Now().Add(time.Second).UnixNano())
+		must(t, a.Merge([]byte(regexp.MustCompile(`"t":\d+`).ReplaceAllString(relayed, later))))
+		if address, _ := a.Address(b.id); address != clone.Address {
+			t.Fatalf("got the address %s, want that of the clone", address)
+		}
+		if err := a.Admit(t.Context(), clone); !errors.Is(err, membership.ErrDuplicateID) {
+			t.Errorf("got %v, want ErrDuplicateID", err)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -168,19 +169,22 @@ func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 	var before peer
 	if known {
 		p.requestedAt = time.Now()
+		if p.origin == h.Origin {
+			p.originAddress = h.Address // a process can change its address
+		}
 		before = *p
 	}
 	m.mu.Unlock()
 	if !known || before.origin == h.Origin {
 		return nil
 	}
-	if before.info.Address != h.Address {
+	if old := cmp.Or(before.originAddress, before.info.Address); old != h.Address {
 		pingCtx, cancel := context.WithTimeout(ctx, callTimeout/2)
 		defer cancel()
-		a, err := m.messenger.call(pingCtx, h.ID, before.info.Address, message{Ping: true, Rival: h.Address})
+		a, err := m.messenger.call(pingCtx, h.ID, old, message{Ping: true, Rival: h.Address})
 		if err == nil && a.Origin != h.Origin {
 			m.logger.Error("two processes have the same node id",
-				"id", h.ID, "address", before.info.Address, "refused", h.Address)
+				"id", h.ID, "address", old, "refused", h.Address)
 			return ErrDuplicateID
 		}
 		if ctx.Err() != nil { // cancelled before the old process could respond
@@ -190,6 +194,7 @@ func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 	m.update(func() {
 		if p, known := m.peers[h.ID]; known {
 			p.origin = h.Origin
+			p.originAddress = h.Address
 			if validAddress(h.Address) == nil && p.info.Address != h.Address {
 				m.infoChanges++
 				// Gossip reports the new address only after it has declared the old process dead.

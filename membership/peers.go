@@ -20,8 +20,10 @@ type peer struct {
 	settings string
 	// gossipAddress is the IP address and port at which the node has gossiped last, or zero.
 	gossipAddress netip.AddrPort
-	// origin identifies the process that sent the last request with this node id.
-	origin uint64
+	// origin identifies the process that sent the last request with this node id, and originAddress is its address.
+	// info may already describe another process, because other nodes relay it.
+	origin        uint64
+	originAddress string
 
 	// metAt is when the node last started gossiping, ackedAt is when it last acknowledged a gossip
 	// probe, and requestedAt is when it last sent a request to this node. recoveredAt is when it
