@@ -135,7 +135,7 @@ var plantedBugs = []plantedBug{
 	{
 		name: "own databases count as use",
 		file: invitations, old: "(f.HasClientWrites ||", new: "(f.HasWrites ||",
-		script: "TestSeedWithItsOwnDatabaseRejoins", violation: "second cluster",
+		script: "TestSeedWithItsOwnDatabaseRejoins", violation: "the unused seed to join",
 	},
 	{
 		name: "restart ends a suspension",
