@@ -27,7 +27,7 @@ func TestPlantedBugsAreDetected(t *testing.T) {
 				}
 			}
 			wantViolation := func(test, flag string) {
-				output, err := exec.Command("go", "test", "-overlay", overlay, "-failfast", "-run", "^"+test+"$", flag).CombinedOutput()
+				output, err := exec.Command("go", "test", "-overlay", overlay, "-failfast", "-timeout=1h", "-run", "^"+test+"$", flag).CombinedOutput()
 				report := regexp.MustCompile(`seed \d+: .*(` + b.violation + `).*`).Find(output)
 				if err == nil || report == nil {
 					t.Errorf("%s does not report %q: %v\n%s", test, b.violation, err, output)
@@ -38,7 +38,7 @@ func TestPlantedBugsAreDetected(t *testing.T) {
 				wantViolation(b.script, "-count=3")
 			}
 			if b.isFoundAtRandom {
-				wantViolation("TestRandomPrograms", "-programs=1000")
+				wantViolation("TestRandomPrograms", "-programs=4000") // about one in 400 finds the rarest bug
 			}
 		})
 	}

@@ -12,7 +12,7 @@ type plantedBug struct {
 	name              string
 	file, old, new    string // old occurs exactly once in the file
 	script, violation string // script may be empty with isFoundAtRandom
-	isFoundAtRandom   bool   // one of 1,000 random programs must report the violation too
+	isFoundAtRandom   bool   // a random program must report the violation too
 }
 
 const invitations = "membership/internal/formation/invitations.go"
