@@ -76,7 +76,7 @@ type Config struct {
 	// must not call the Membership. The default returns 0.
 	Writes func() uint64
 	// HasOnlyOwnWrites reports whether the node itself has made all these writes, for example to create databases,
-	// and no client has. It is called only after Start and must not call the Membership. The default returns false.
+	// and no client has. It must not call the Membership. The default returns false.
 	HasOnlyOwnWrites func() bool
 	// Settings is a short text that this node sends with its messages and responses, because gossip has no space
 	// for it; see Member.Settings.

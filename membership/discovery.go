@@ -199,7 +199,7 @@ func (d *dialer) hasMetSince(address netip.AddrPort, then time.Time) bool {
 type dialTargets struct {
 	all        []netip.AddrPort          // sorted and distinct, without the nodes that are already gossiping
 	seeds      []netip.AddrPort          // the addresses of all seeds, possibly including this node's
-	ids        map[netip.AddrPort]string // this node, the gossiping nodes and, later, those that were dialed
+	ids        map[netip.AddrPort]string // node ids by address; dialAll adds the nodes that it reaches
 	inviter    []netip.AddrPort          // the addresses of formation.Facts.Inviter, which are dialed like seeds
 	listed     map[string]string         // the configured seed for each of those addresses, except from Config.Nearby
 	unresolved formation.Failures        // seeds without a usable address

@@ -47,7 +47,10 @@ type rewordedError struct {
 	cause   error
 }
 
+// Error implements error.
 func (e *rewordedError) Error() string { return e.message }
+
+// Unwrap returns the original error.
 func (e *rewordedError) Unwrap() error { return e.cause }
 
 // nameFields rewords err, which may be nil, for an application that has set the fields of c.

@@ -108,8 +108,8 @@ func (r Round) IsOwnSeed() bool { return r.IsSeed && len(r.OtherSeeds) == 0 }
 type Invitation struct {
 	// From is the address of the member.
 	From string
-	// Seeds has the addresses and the configured texts of its seeds, except for those that have moved.
-	// Unresolved has the texts of those that it cannot resolve.
+	// Seeds has the addresses and the configured texts of the member's seeds, without the moved seeds.
+	// Unresolved has the texts of the seeds that the member cannot resolve.
 	Seeds, Unresolved []string
 	// HasMoved means that the member does not invite the node; see [HasMoved].
 	HasMoved bool

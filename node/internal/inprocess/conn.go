@@ -47,8 +47,11 @@ func IsRequest(r *http.Request) bool {
 // address is the address of both ends of a ServerConn.
 type address struct{}
 
+// Network implements net.Addr.
 func (address) Network() string { return "memory" }
-func (address) String() string  { return "in-process" }
+
+// String implements net.Addr.
+func (address) String() string { return "in-process" }
 
 // ServerConn is the node's end of a connection.
 type ServerConn struct {
