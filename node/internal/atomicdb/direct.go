@@ -24,7 +24,7 @@ const (
 	readsPerMessage = 16
 	// maxDirectBackoff is the number of consecutive failures from which the backoff stops doubling.
 	maxDirectBackoff = 8
-	// crowdPause is how long direct reads on short links pause after they have run out of room. The lane then needs
+	// crowdPause is how long direct reads on short links pause after they have reached their limit. The lane then needs
 	// rounds anyway, and these serve further reads with less CPU time.
 	crowdPause = 100 * time.Millisecond
 )
@@ -61,15 +61,15 @@ func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool
 	if slices.ContainsFunc(transactions, needsLane) {
 		return false
 	}
-	room := s.room()
-	if room == 0 {
+	limit := s.concurrencyLimit()
+	if limit == 0 {
 		return false
 	}
 	count := int64(len(transactions))
 	backoff := int64(1) << min(s.failures.Load(), maxDirectBackoff) / 2
 	defer s.running.Add(-count)
-	isCrowded := s.running.Add(count) > room
-	if isCrowded && count <= room && s.hasNoWindow.Load() {
+	isCrowded := s.running.Add(count) > limit
+	if isCrowded && count <= limit && s.hasNoWindow.Load() {
 		s.pausedUntil.Store(new(time.Now().Add(crowdPause)))
 	}
 	if isCrowded || s.skipped.Add(1) < backoff {
@@ -95,8 +95,8 @@ func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool
 	return true
 }
 
-// room returns the number of transactions that may run directly at a time.
-func (s *directReads) room() int64 {
+// concurrencyLimit returns the number of transactions that may run directly at a time.
+func (s *directReads) concurrencyLimit() int64 {
 	if !s.hasNoWindow.Load() {
 		if window := s.cfg.Coordinator.Window(); window > 1 {
 			return int64(readsPerMessage * (window - 1))
