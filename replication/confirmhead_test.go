@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 func TestTheOnlyMemberConfirmsItsOwnHead(t *testing.T) {
@@ -33,6 +34,24 @@ func TestAFetchedHeadDoesNotCountAsStored(t *testing.T) {
 		cl["b"].store.Apply([]replication.Record{large})
 		if _, err := cl["a"].ConfirmHead(older, nil); !errors.Is(err, replication.ErrUnconfirmed) {
 			t.Errorf("got %v for a large head, want ErrUnconfirmed", err)
+		}
+	})
+}
+
+func TestAHeadThatIsNotInMemoryIsFetchedByItsKey(t *testing.T) {
+	uncached := func(id string, s replication.Store, _ *version.Clock) replication.Store {
+		if id == "a" {
+			return slowDisk{s}
+		}
+		return s
+	}
+	inCluster(t, "ab", setup{store: uncached}, func(t *testing.T, cl cluster) {
+		older := record(replication.ZeroHeadKey, "older", at(1))
+		newer := record(replication.ZeroHeadKey, "newer", at(2))
+		cl["a"].store.Apply([]replication.Record{older})
+		cl["b"].store.Apply([]replication.Record{newer})
+		if found, err := cl["a"].ConfirmHead(older, nil); err != nil || string(found.Newest.Value) != "newer" {
+			t.Errorf("got %+v, %v, want the newer head", found, err)
 		}
 	})
 }
