@@ -2,6 +2,7 @@ package script
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -65,6 +66,26 @@ func TestFailedScriptChangesNothing(t *testing.T) {
 	reply = run(t, e, entry, "redis.call('incr', KEYS[1]) return redis.error_reply('no')")
 	if reply.Kind != resp.Error || string(entry.Value) != "2" || !entry.Changed {
 		t.Errorf("%s, and the entry is %+v", valkeytest.Show(reply), entry)
+	}
+}
+
+// panickingLogger panics on the lines of redis.log, which the interpreter writes.
+type panickingLogger struct{ hclog.Logger }
+
+func (panickingLogger) Log(hclog.Level, string, ...any) { panic("in the interpreter") }
+
+// The node counts the errors that have the field "panic".
+func TestAPanicOfTheInterpreterIsLoggedAsAPanic(t *testing.T) {
+	var log strings.Builder
+	e := New(Config{Log: panickingLogger{hclog.New(&hclog.LoggerOptions{Output: &log, JSONFormat: true})}})
+	reply := run(t, e, &command.Entry{}, "redis.call('get', KEYS[1]) redis.log(redis.LOG_WARNING, 'text')")
+	if got := valkeytest.Show(reply); !strings.Contains(got, "internal error in the Lua interpreter") {
+		t.Errorf("got %s, want an internal error", got)
+	}
+	var line map[string]string
+	err := json.Unmarshal([]byte(log.String()), &line)
+	if err != nil || line["@level"] != "error" || !strings.Contains(line["panic"], "in the interpreter") {
+		t.Errorf("got the log %s (%v), want one error with the panic", &log, err)
 	}
 }
 
