@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -135,6 +136,13 @@ func TestSuspensionCoversReplicasRedisAndRestarts(t *testing.T) {
 		}
 		return nil
 	})
+	raw, err := first.Dial(t.Context(), "tcp", first.Addr())
+	must(t, err)
+	defer raw.Close()
+	must(t, raw.SetDeadline(time.Now().Add(time.Minute)))
+	if _, err := redis.NewConn(raw).Do("GET", "key"); err == nil || !strings.Contains(err.Error(), "expects it as a member") {
+		t.Errorf("got %v over the Redis protocol, want the reason for the suspension", err)
+	}
 }
 
 func TestWipedFirstNodeRejectsRequestsAndCanJoin(t *testing.T) {
