@@ -215,7 +215,7 @@ func (w *world) startSuccessorAfter(pause time.Duration, isSeedDown bool) {
 func (w *world) wipeFirstNode(*machine) { w.wipeFirstNodeWith(w.chance(2), w.chance(2), w.chance(2)) }
 
 // wipeFirstNodeWith lets the node without seeds bootstrap a second cluster, which probeStrayClusters tests. An operator
-// finally restarts it with a seed.
+// finally restarts it with a seed. Its replicas know no other node, so it must keep running until they have followed it.
 func (w *world) wipeFirstNodeWith(hasEarlyReplica, isRestarted, hasLateReplica bool) {
 	w.destroy(w.seeds[0], false)
 	w.sleep(tick)
@@ -242,7 +242,9 @@ func (w *world) wipeFirstNodeWith(hasEarlyReplica, isRestarted, hasLateReplica b
 	w.sleep(tick)
 	first.seeds = []string{member.address}
 	w.start(first)
-	w.require("the first node to join", func() bool { return first.view().Cluster == w.clusterID() })
+	w.require("the first node and its replicas to join", func() bool {
+		return !slices.ContainsFunc(w.present(), func(m *machine) bool { return m.view().Cluster != w.clusterID() })
+	})
 }
 
 // seedScript runs an operation on the seeds of a cluster with clients.
