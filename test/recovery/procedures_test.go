@@ -93,11 +93,10 @@ func TestRecoveringFromANodeThatWasStillJoining(t *testing.T) {
 	b.wantSuspect(learner)
 }
 
-func TestRestoringTheSnapshotsOfAllNodes(t *testing.T) {
-	t.Parallel()
-	b := newBank(t, 3)
+// restoreSnapshots kills all nodes, and gives each the data of a snapshot that is newer than that of the previous node.
+// It returns the number of transfers in each snapshot.
+func (b *bank) restoreSnapshots() (transfers []int) {
 	var snapshots []string
-	var transfers []int // in each snapshot
 	for _, n := range b.Nodes() {
 		b.AwaitConverged(patience)
 		transfers = append(transfers, b.transfers)
@@ -109,9 +108,18 @@ func TestRestoringTheSnapshotsOfAllNodes(t *testing.T) {
 		n.Kill()
 		n.RestoreData(snapshots[i])
 	}
-	for _, n := range b.Nodes() {
-		n.Launch()
-	}
+	return transfers
+}
+
+// Only a newer snapshot proves that another one is old. The newest starts first, so the other two are both discarded.
+func TestRestoringTheSnapshotsOfAllNodes(t *testing.T) {
+	t.Parallel()
+	b := newBank(t, 3)
+	transfers := b.restoreSnapshots()
+	b.Node(2).Start()
+	b.Node(1).Launch()
+	b.awaitUnready(b.Node(1), "snakes recover")
+	b.Node(0).Launch()
 	b.awaitUnready(b.Node(0), "snakes recover")
 	b.run(b.Node(0), "recover", "--accept-loss", "--yes")
 	b.wantSuspect(b.Node(1))
@@ -121,6 +129,29 @@ func TestRestoringTheSnapshotsOfAllNodes(t *testing.T) {
 	b.run(b.Node(0), "db", "accept", "9")
 	b.transfers = transfers[1]
 	b.wantIntact(b.Node(0))
+}
+
+// The first node copies the second snapshot before the third proves it old. The cluster then continues from the newest
+// snapshot without a command.
+func TestRestoringTheNewestSnapshotLast(t *testing.T) {
+	t.Parallel()
+	b := newBank(t, 3)
+	transfers := b.restoreSnapshots()
+	b.Node(1).Start()
+	b.Node(0).Launch()
+	b.Await(patience, "the copy of the second snapshot", func() error {
+		if !strings.Contains(b.Node(0).Get("-/metrics").Body, `snakes_sync_pulls_total{result="complete"} 1`) {
+			return fmt.Errorf("no pull is complete")
+		}
+		return nil
+	})
+	b.Node(2).Launch()
+	b.AwaitMembers(patience)
+	b.AwaitConverged(patience)
+	b.transfers = transfers[2]
+	for _, n := range b.Nodes() {
+		b.wantIntact(n)
+	}
 }
 
 // rescue returns a backup of the database in the data that n has set aside, as emergencies.md describes.
