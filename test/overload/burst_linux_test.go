@@ -69,7 +69,9 @@ func probeLikeKubelet(n *cluster.Node) error {
 	return response.Body.Close()
 }
 
-// Clients time out after a second, reconnect through HAProxy and retry.
+// Clients time out after a second, reconnect through HAProxy and retry. Without the backlog of package transport, a node
+// then serves at most 1% of its capacity. With it, the share depends on the machine, because the kernel charges the
+// node for each connection that it accepts and closes. The limit therefore detects a collapse, not a loss of speed.
 func TestANodeServesDuringABurstAndRecovers(t *testing.T) {
 	for _, protocol := range []string{"Redis", "HTTP"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -104,8 +106,8 @@ func TestANodeServesDuringABurstAndRecovers(t *testing.T) {
 			after := offer(baseLoad, 5*time.Second) / baseLoad
 			t.Logf("capacity %.0f/s; at five times that load, %.0f%% of it; 10 s later, %.0f%% of the base load",
 				capacity, 100*during, 100*after)
-			if during < 0.45 || after < 0.9 {
-				t.Error("want at least 45% and 90%")
+			if during < 0.15 || after < 0.9 {
+				t.Error("want at least 15% and 90%")
 			}
 			if log := stopProxy(); strings.Contains(log, "Server ") {
 				t.Errorf("HAProxy has changed the state of a node:\n%s", log)
