@@ -112,6 +112,26 @@ func TestPortionsAdaptToTheDisk(t *testing.T) {
 	}
 }
 
+func TestATrialIgnoresFilesThatACheckpointHasSynced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 4 * portionFiles
+		files, s := openNew(t)
+		applyMany(t, s, keys, 10_000, shortValue)
+		must(t, s.flush())
+		s.portions.files = portionFiles - flushChunk // the incomplete last portion of a checkpoint
+		must(t, s.syncFiles(false))
+		applyMany(t, s, keys, 20_000, shortValue)
+		d := modelledDisk{mergedTime: 400 * time.Microsecond, randomTime: 2 * time.Millisecond}
+		files.on = d.on
+		commit := func() bool { return s.Probe() == nil }
+		must(t, s.flushInChunks(s.dirty.flushableKeys(), math.MaxUint64, true, commit))
+		files.on = nil
+		if d.emptied < keys*9/10 {
+			t.Errorf("%d of %d files were emptied, want most, because that is five times as fast", d.emptied, keys)
+		}
+	})
+}
+
 func TestSmallFlushesShareAPortion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openNew(t)
