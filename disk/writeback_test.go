@@ -132,6 +132,23 @@ func TestATrialIgnoresFilesThatACheckpointHasSynced(t *testing.T) {
 	})
 }
 
+func TestATrialIgnoresTheWriteTimeOfSyncedFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const fileTime = slowFileTime / 10
+		_, s := openNew(t)
+		_, err := s.syncPortion(1, time.Minute, normalPace)
+		must(t, err)
+		applyMany(t, s, 1, 10_000, shortValue)
+		must(t, s.flush())
+		must(t, s.syncFiles(false))
+		_, err = s.syncPortion(minPortionFiles, minPortionFiles*fileTime, normalPace)
+		must(t, err)
+		if got := s.portions.inPlaceTime; got != fileTime {
+			t.Errorf("the trial measured %v per file, want %v", got, fileTime)
+		}
+	})
+}
+
 func TestSmallFlushesShareAPortion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openNew(t)
