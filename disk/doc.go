@@ -185,9 +185,10 @@
 // If other programs use up the headroom, acknowledged values whose files do not fit stay in the
 // journal. Deletes and additions to the seen set continue while the journal has space, which is
 // between one and almost two segments of 4 MiB. State, snapshots and overwrites within the journal
-// may use the ballast. After that, Open, Close, reads and RegisterOrigin still work, although
-// RegisterOrigin needs the ballast on a copy-on-write file system such as btrfs. Atomic databases
-// share that journal space; see [Store.LimitReserve].
+// may use the ballast. After that, Open, Close, reads and RegisterOrigin still work. Atomic databases
+// share that journal space; see [Store.LimitReserve]. On a copy-on-write file system such as btrfs,
+// every write to the journal needs free blocks. Deletes and RegisterOrigin can therefore fail once
+// the space of the ballast is used.
 //
 // The index is limited to 32 GiB, of which the last GiB is also headroom. The index space of
 // removed keys counts as free only after the next Open. Archiving needs enough space for the files
