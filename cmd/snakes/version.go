@@ -12,7 +12,7 @@ import (
 )
 
 // sourceVersion is the version of this source tree. It equals the first heading of CHANGELOG.md.
-const sourceVersion = "1.13.0"
+const sourceVersion = "1.14.0"
 
 // version is the release number. Release builds set it with -ldflags "-X main.version=1.0.0".
 var version string
