@@ -5,29 +5,11 @@ package upgrade
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/test/cluster"
 )
-
-// hasOmittingHead reports whether the journal of n has a head that omits a value.
-func hasOmittingHead(t *testing.T, n *cluster.Node) bool {
-	segments, err := filepath.Glob(filepath.Join(n.Data, "journal", "0*"))
-	cluster.Must(t, err)
-	for _, segment := range segments {
-		content, _ := os.ReadFile(segment) // a checkpoint may have removed it
-		if omittingHead.Match(content) {
-			return true
-		}
-	}
-	return false
-}
-
-var omittingHead = regexp.MustCompile(`vnd\.snakes\.head.{1,8}format.{1,3}2`)
 
 func TestRenewalsSurviveDowngradesToOlderReleases(t *testing.T) {
 	t.Parallel()

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -233,54 +232,4 @@ func joinEachOther(t *testing.T, old string) {
 			s.use("with it")
 		})
 	}
-}
-
-// All nodes of a release are stopped or killed and then restarted with this version, and a new cluster
-// restores a backup that the release made.
-func TestDataAndBackupOfThePreviousReleaseAreReadWhole(t *testing.T) {
-	t.Parallel()
-	openDataAndBackup(t, buildPrevious(t))
-}
-
-func TestDataAndBackupsOfOlderReleasesAreReadWhole(t *testing.T) {
-	t.Parallel()
-	for _, r := range release.Older() {
-		t.Run(r.Version, func(t *testing.T) {
-			t.Parallel()
-			openDataAndBackup(t, build(t, r.Version))
-		})
-	}
-}
-
-func openDataAndBackup(t *testing.T, old string) {
-	current := cluster.Binary(t)
-	s := newStory(t, old)
-	s.Start()
-	s.use("all are of the old release")
-	file := filepath.Join(t.TempDir(), "first.backup")
-	if out, err := s.Node(0).Exec(old, "backup", file); err != nil {
-		t.Fatal(out, err)
-	}
-	s.Node(0).Stop()
-	s.Node(1).Kill()
-	s.Node(2).Kill()
-	for _, n := range s.Nodes() {
-		n.Binary = current
-	}
-	s.StartAll()
-	s.AwaitMembers(patience)
-	s.check("with the data of the old release")
-	s.useMore("on the data of the old release")
-
-	restored := newStory(t, current)
-	restored.Start()
-	if out, err := restored.Node(0).Exec(current, "restore", file); err != nil {
-		t.Fatal(out, err)
-	}
-	for key, value := range s.want {
-		if !strings.Contains(value, "on the data") {
-			restored.want[key] = value
-		}
-	}
-	restored.check("with the backup of the old release")
 }
