@@ -311,7 +311,7 @@ func TestRepairGoesOnWithoutWhatIsLost(t *testing.T) {
 	must(t, err)
 	_, err = c.Node(0).Do("POST", "/-/repair?accept-loss=1", "").ExpectProblem(409, "conflict")
 	must(t, err)
-	if out, err := runSnakes(t, "repair", "--accept-loss", "--yes", "--server", n.Addr()); err != nil {
+	if out, err := runSnakes(t, "recover", "--accept-loss", "--yes", "--server", n.Addr()); err != nil {
 		t.Fatalf("repair: %v: %s", err, out)
 	}
 	c.Await(time.Minute, "ready", func() error { return n.Do("GET", "/-/ready", "").Expect(200) })

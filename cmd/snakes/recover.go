@@ -11,9 +11,8 @@ import (
 func (r *remoteCommands) newRecoverCommand() *cobra.Command {
 	var acceptLoss bool
 	cmd := &cobra.Command{
-		Use:     "recover --accept-loss",
-		Aliases: []string{"repair"},
-		Short:   "Accept data loss so that a node can serve again",
+		Use:   "recover --accept-loss",
+		Short: "Accept data loss so that a node can serve again",
 		Long: `Lets the node at --server continue with only the data of the live members. Use it when a node cannot
 finish syncing because the members that it needs are permanently lost. If those members can return,
 start them instead.

@@ -200,7 +200,7 @@ func TestANodeThatHasLostAPartOfItsJournalSaysSo(t *testing.T) {
 			if ready := n.Get("-/ready"); ready.Status != 200 || !strings.Contains(ready.Body, remark) || !strings.Contains(status, " may be missing writes") {
 				t.Errorf("got %s and %s, want that writes may be missing", ready, status)
 			}
-			if out, err := n.Exec(cluster.Binary(t), "repair", "--accept-loss", "--yes"); err != nil || !strings.Contains(out, "The loss is accepted.") {
+			if out, err := n.Exec(cluster.Binary(t), "recover", "--accept-loss", "--yes"); err != nil || !strings.Contains(out, "The loss is accepted.") {
 				t.Errorf("accept the loss: got %q, %v", out, err)
 			}
 			for range 2 {
