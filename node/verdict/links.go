@@ -83,7 +83,7 @@ var remedies = map[client.Cause]remedy{
 	},
 	client.CauseRelease: {
 		"their versions are incompatible",
-		"Upgrade the older node through the intermediate releases. To see its version:",
+		"Stop the older node, and start it with the release of the other. To see its version:",
 		requestTo("/-/members?format=text"),
 	},
 }

@@ -88,6 +88,19 @@ func Of(views []client.View, now time.Time) Verdict {
 	c = c.withoutReplicas(views)
 	v := Verdict{Word: OK, Severity: SeverityOK, Serves: c.service(), Problems: []Problem{}}
 	v.Problems = append(v.Problems, c.twoClustersProblems()...)
+	v.Problems = append(v.Problems, c.outdatedProblems()...)
+	// A running node that is rejected for its release looks like the other side of a partition.
+	if !slices.ContainsFunc(c.outdatedNodes(), func(n *node) bool { return n.view != nil }) {
+		c.diagnoseNetwork(&v)
+	}
+	v.Problems = append(v.Problems, c.memberProblems()...)
+	v.rankProblems()
+	v.Sentence = c.summarize(v)
+	return v
+}
+
+// diagnoseNetwork adds the sides of a partition and the problems of links to v.
+func (c *cluster) diagnoseNetwork(v *Verdict) {
 	if sides := c.findSides(); len(sides) > 1 {
 		for _, side := range sides {
 			v.Sides = append(v.Sides, namesOf(side))
@@ -98,10 +111,6 @@ func Of(views []client.View, now time.Time) Verdict {
 	if v.Sides == nil {
 		v.Problems = append(v.Problems, c.unreachedProblems()...)
 	}
-	v.Problems = append(v.Problems, c.memberProblems()...)
-	v.rankProblems()
-	v.Sentence = c.summarize(v)
-	return v
 }
 
 // rankProblems sets the severity of each problem, sorts the problems, and gives v the word and

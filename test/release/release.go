@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -16,14 +17,18 @@ var ErrNoHistory = errors.New("this clone does not have the commit in its histor
 
 // Build builds snakes in dir, an existing directory that the caller removes. name is the version
 // of a release, or any name that git knows for a commit. Build returns the path of the binary and
-// the full hash of the commit.
+// the full hash of the commit. A release reports its version, and any other commit reports "before".
 func Build(ctx context.Context, name, dir string) (program, commit string, err error) {
 	source, commit, err := Extract(ctx, name, dir)
 	if err != nil {
 		return "", "", err
 	}
 	program = filepath.Join(dir, "snakes")
-	err = run(ctx, "go", "build", "-C", source, "-buildvcs=false", "-ldflags", "-X main.version=before",
+	version := "before"
+	if slices.ContainsFunc(All(), func(r Release) bool { return r.Version == name }) {
+		version = name
+	}
+	err = run(ctx, "go", "build", "-C", source, "-buildvcs=false", "-ldflags", "-X main.version="+version,
 		"-o", program, "./cmd/snakes")
 	return program, commit, err
 }

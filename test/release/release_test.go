@@ -26,8 +26,8 @@ func testBuilds(t *testing.T, releases ...Release) {
 			}
 			cluster.Must(t, err)
 			out, err := exec.Command(program, "version").CombinedOutput()
-			if err != nil || !strings.Contains(string(out), "before") {
-				t.Errorf("got version %q, %v; want \"before\"", out, err)
+			if err != nil || !strings.Contains(string(out), r.Version) {
+				t.Errorf("got version %q, %v; want %s", out, err, r.Version)
 			}
 		})
 	}
