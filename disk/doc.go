@@ -68,8 +68,8 @@
 //
 // # Layout
 //
-//	format              one line, "snakes data format 2", or 3 while the journal may contain renewals,
-//	                    4 with atomic databases, or 5 with an atomic database 0;
+//	format              one line, "snakes data format 2", or 3 since the first renewal, 4 since the
+//	                    first atomic database, or 5 since the first atomic database 0;
 //	                    Open upgrades 1 and rejects anything else
 //	lock                locked by the process that has the directory open; contains its pid
 //	node                the node id, 32 hexadecimal digits
@@ -107,7 +107,7 @@
 //     behind the writers replaces both snapshots, one at a time.
 //   - No checkpoint starts between a renewal and its base, so neither replay nor the removal of
 //     segments separates them.
-//   - The format is durably 3 while any segment contains a renewal. Close restores format 2.
+//   - The format is durably 3 while any segment contains a renewal. It is never lowered.
 //   - Archiving is atomic across crashes: Open completes an interrupted archive before it writes
 //     anything new. Only [Store.TrimArchive] deletes from an archive.
 //

@@ -12,7 +12,7 @@ import (
 const (
 	// maxName is the longest file name that common file systems accept. Those that encrypt names
 	// accept only maxPathName. The lower limit applies only to non-alphanumeric keys, because
-	// alphanumeric keys may have files with longer names from earlier releases.
+	// alphanumeric keys may have files with longer names from data format 1.
 	maxName     = 255
 	maxPathName = 143
 	// readablePart is the number of bytes of a long key that stay readable in its file name.

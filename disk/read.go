@@ -75,7 +75,7 @@ func (s *Store) getRecord(key string, c *cache) (replication.Record, error) {
 		return r, err
 	}
 	e, _ := s.index.Find(key)
-	if e.Meta.Deleted { // marked as damaged by the format 1 preview, where tombstones had files
+	if e.Meta.Deleted { // marked as damaged in data format 1, where tombstones had files
 		return replication.Record{}, replication.ErrDamaged
 	}
 	if r, found := s.readFromJournal(e); found {

@@ -19,13 +19,9 @@ import (
 type line struct {
 	nobody
 	from, to *Membership
-	old      bool // the other one runs a release without claims
 }
 
 func (l line) Send(ctx context.Context, _, _ string, message []byte) ([]byte, error) {
-	if l.old {
-		message = bytes.Replace(message, []byte(`"claim"`), []byte(`"unknown"`), 1)
-	}
 	return l.to.HandleMessage(ctx, l.from.Hello(), message)
 }
 
@@ -178,15 +174,6 @@ func TestANodeThatDialsItselfContinues(t *testing.T) {
 	m.cfg.Link = line{from: m, to: m}
 	if err := errors.Join(m.clones.resolveDuplicate(t.Context(), "127.0.0.2:9005", false), m.end()); err != nil {
 		t.Errorf("got %v, want nil", err)
-	}
-}
-
-// A process that runs an older release never yields.
-func TestACopyOfAnOlderReleaseKeepsTheID(t *testing.T) {
-	m, old := copyOf5(t, claim{Joins: true, Writes: 9, Origin: 1}), copyOf5(t, claim{Joins: true, Origin: 2})
-	m.cfg.Link = line{from: m, to: old, old: true}
-	if err := m.clones.resolveDuplicate(t.Context(), "127.0.0.1:9006", false); !errors.Is(err, errCopy) || !errors.Is(m.end(), ErrCopy) || old.end() != nil {
-		t.Errorf("got %v, want that the newer one gives way", err)
 	}
 }
 

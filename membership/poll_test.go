@@ -37,15 +37,15 @@ func TestTheFounderPollsItsSeedsBeforeItBootstraps(t *testing.T) {
 		pause    time.Duration
 		want     string // part of the reason for waiting, or "" to bootstrap
 	}{
-		"consent":          {seed: "8", response: `{` + empty + `,"vote":{}}`},
-		"empty 1.2.0 node": {seed: "8", response: `{` + empty + `,"sizing":{"size":3}}`},
-		"1.2.0 member":     {seed: "8", response: member, want: "it belongs to a cluster"},
-		"larger size":      {seed: "8", response: `{` + empty + `,"sizing":{"size":5}}`, want: "only 4 of the 5"},
-		"expects more":     {seed: "8", response: `{` + empty + `,"vote":{"expect":5}}`, want: "only 4 of the 5"},
-		"objection":        {seed: "8", response: `{` + empty + `,"vote":{"objection":"no"}}`, want: "9008: no"},
-		"just failed":      {seed: "8", err: errors.New("refused"), want: "no response"},
-		"lower id":         {seed: "4", response: `{` + empty + `}`, want: "another node is to bootstrap"},
-		"paused founder":   {seed: "8", response: `{` + empty + `}`, pause: time.Minute, want: "out of date"},
+		"consent":        {seed: "8", response: `{` + empty + `,"vote":{}}`},
+		"same size":      {seed: "8", response: `{` + empty + `,"vote":{},"sizing":{"size":3}}`},
+		"member":         {seed: "8", response: member, want: "it belongs to a cluster"},
+		"larger size":    {seed: "8", response: `{` + empty + `,"sizing":{"size":5}}`, want: "only 4 of the 5"},
+		"expects more":   {seed: "8", response: `{` + empty + `,"vote":{"expect":5}}`, want: "only 4 of the 5"},
+		"objection":      {seed: "8", response: `{` + empty + `,"vote":{"objection":"no"}}`, want: "9008: no"},
+		"just failed":    {seed: "8", err: errors.New("refused"), want: "no response"},
+		"lower id":       {seed: "4", response: `{` + empty + `}`, want: "another node is to bootstrap"},
+		"paused founder": {seed: "8", response: `{` + empty + `}`, pause: time.Minute, want: "out of date"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			seed := "127.0.0.1:900" + c.seed

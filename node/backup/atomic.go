@@ -48,7 +48,7 @@ func OwnerOf(key string) int {
 func isNumbered(key string) bool { return strings.HasPrefix(key, "0/") || databaseOf(key) != "" }
 
 // IsRestorable reports whether a restore uses a record of the backup. It skips the tombstones of a dropped
-// atomic database, which the backups of release 1.3.0 can contain. Any other record that would bypass
+// atomic database, which backups of format 2 can contain. Any other record that would bypass
 // the head of an atomic database is an error that matches [ErrDamaged]. Nodes write no such backup, but a
 // program that copies only the records of a backup does.
 func (b *Reader) IsRestorable(r replication.Record) (bool, error) {

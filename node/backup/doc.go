@@ -8,8 +8,8 @@
 // A file consists of one line of text followed by frames. Numbers are big-endian, and sizes in
 // parentheses are in bytes:
 //
-//	file      "snakes-backup 2\n" (3 with atomic databases, 4 with an atomic database 0, 1 for the
-//	          preview), then frames
+//	file      "snakes-backup 2\n" (3 with atomic databases, 4 with an atomic database 0, 1 with only
+//	          alphanumeric keys without a TTL), then frames
 //	frame     kind (1), body length (4), body, checksum (4)
 //	kinds     h: Header, JSON
 //	          s: the seen set of the backup

@@ -17,8 +17,8 @@ const ContentType = "application/vnd.snakes.backup"
 const (
 	magicPrefix = "snakes-backup " // the start of every backup
 	magic       = magicPrefix + "2\n"
-	magic1      = magicPrefix + "1\n" // the header of the format 1 preview
-	magic3      = magicPrefix + "3\n" // for backups with atomic databases, which earlier releases must reject
+	magic1      = magicPrefix + "1\n" // for backups with only alphanumeric keys without a TTL
+	magic3      = magicPrefix + "3\n" // for backups with atomic databases
 	magic4      = magicPrefix + "4\n" // likewise with an atomic database 0
 
 	headSize     = 1 + 4 // kind and length of a frame
@@ -79,10 +79,10 @@ type Header struct {
 	// Incomplete is set if the node wrote the backup without consulting the other members. The
 	// backup may then lack writes that were acknowledged before Time.
 	Incomplete bool `json:"possibly_incomplete,omitempty"`
-	// Snapshot is zero in the backups of releases before 1.4.0.
+	// Snapshot can be zero in backups of formats 1 and 2.
 	Snapshot Snapshot `json:"snapshot,omitzero"`
 	// Format is the format of a backup that was read. It is 2, 3 if it has atomic databases, 4 if one of
-	// them is database 0, or 0 for a backup from the format 1 preview. Writers ignore it.
+	// them is database 0, or 0 for a backup of format 1. Writers ignore it.
 	Format int `json:"-"`
 }
 

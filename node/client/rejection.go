@@ -9,7 +9,7 @@ type RedisRejection struct {
 	Command string `json:"command"`
 	// Code is UNSUPPORTED, CROSSSLOT or TOOLARGE.
 	Code string `json:"code"`
-	// Feature describes what snakes lacks, such as "streams". It is empty for nodes before 1.3.0.
+	// Feature describes what snakes lacks, such as "streams".
 	Feature string `json:"feature,omitempty"`
 	// Detail is the last error for a transaction above the limits of an atomic database. It names the limit, the
 	// script and the database, and says what helps.

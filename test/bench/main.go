@@ -130,7 +130,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.DurationVar(&s.churnTime, "churn", 0, `repeat the part "apps" after creating short-lived keys for this long`)
 	f.IntVar(&s.scannedKeys, "scanned", 100_000, `number of keys in the part "scans"`)
 	f.BoolVar(&s.secret, "secret", true, "also measure a cluster with a secret")
-	f.BoolVar(&s.atomic, "atomic", false, `make database 0 atomic in the part "apps"; -other must be 1.5.0 or later`)
+	f.BoolVar(&s.atomic, "atomic", false, `make database 0 atomic in the part "apps"`)
 	f.BoolVar(&s.keep, "keep", false, "keep the data and logs of the servers")
 	return f
 }

@@ -62,8 +62,7 @@ func newMessages() *messageChecker {
 	return &messageChecker{published: map[messageID]*publication{}, subscriptions: map[int]*subscription{}}
 }
 
-// start runs the clients until ctx is done. They keep retrying if a server does not support pub/sub,
-// because it may be upgraded.
+// start runs the clients until ctx is done. They subscribe again after any error.
 func (m *messageChecker) start(
 	ctx context.Context, servers []*client.Client, endpoints []history.Endpoint, channel string, load int,
 ) {

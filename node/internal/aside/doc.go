@@ -4,7 +4,7 @@
 // An archive is spare if the members had vacated the seat of its node, or if it is the partial copy of a learner that
 // was returning from such a vacancy. A node often learns of its removal from a rejected request, which has no reason.
 // It therefore marks the archive with its former id, and looks that id up in the roster after it has rejoined.
-// Archives without the mark, such as those of releases before 1.7.0, are never spare.
+// Archives without the mark are never spare.
 //
 // # Invariants
 //

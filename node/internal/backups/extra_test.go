@@ -90,9 +90,8 @@ func TestSafeChoicesAfterAnEncryptedBackup(t *testing.T) {
 	s := Scheduler{Tracker: newTracker(new(memoryState), "id")}
 	s.Tracker.RecordSuccess(time.Now(), client.BackupInfo{Name: "last.backup.age"})
 	for peer, want := range map[peerStatus]bool{
-		{}:                                       true,
-		{client.BackupStatus{Interval: 1}, true}: true, // release 1.3.0
-		{plain, true}:                            false,
+		{}:            true,
+		{plain, true}: false,
 	} {
 		s.peers = map[string]peerStatus{"other": peer}
 		if got, _ := s.mustAbstain(); got != want {

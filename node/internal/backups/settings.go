@@ -34,8 +34,7 @@ func (s *Scheduler) mustAbstain() (bool, error) {
 	wasEncrypted := last != nil && strings.HasSuffix(last.Name, ".age")
 	var err error
 	for _, peer := range s.peers {
-		isUnknown := !peer.hasResponded || peer.Interval > 0 && peer.Settings.Destination == ""
-		if peer.Settings.Recipients == "" && !(isUnknown && wasEncrypted) {
+		if peer.Settings.Recipients == "" && (peer.hasResponded || !wasEncrypted) {
 			continue
 		}
 		if peer.hasResponded {

@@ -15,7 +15,7 @@
 //   - An eviction deletes the version that was sampled, and no later one.
 //   - Tombstones never count as excess, because evicting more would not reduce them.
 //   - A replica evicts only for the size limit of its own clients, and never because of its memory.
-//   - A node evicts only while it is synced and all members are upgraded.
+//   - A node evicts only while it is synced.
 //   - A node does not evict while a majority of the members is live and known to have no eviction for the scope.
 //
 // # Goroutines

@@ -8,6 +8,6 @@
 //
 //   - A name is used only if it maps to its key. A record can therefore be read from any copy.
 //   - A listing returns the shortened name only if a transaction has found the key without a record.
-//   - The record is written and deleted in the same transaction as its key. Release 1.4.0 does neither, so
-//     a key can lack the record, and a record can outlive its key until the next flush or repair.
+//   - The record is written and deleted in the same transaction as its key. Data format 4 does not guarantee
+//     that, so a key can lack the record, and a record can outlive its key until the next flush or repair.
 package longname

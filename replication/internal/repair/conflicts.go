@@ -27,7 +27,7 @@ const (
 )
 
 // limitConflicts periodically deletes the conflicting values that exceed their limits, until ctx is
-// done. It first migrates any values that the format 2 preview kept only on this node.
+// done. It first migrates any values in LegacyConflictStates.
 func (e expirer) limitConflicts(ctx context.Context) {
 	r := e.cfg.Replica
 	isReplicated := false
@@ -94,8 +94,8 @@ func chooseExcess(conflicts []kv.Entry, maxBytes int64) (excess []kv.Entry) {
 	return excess
 }
 
-// LegacyConflictStates returns the names of the State entries in which the format 2 preview kept
-// conflicting values while a member ran the format 1 preview, which rejects such records. These
+// LegacyConflictStates returns the names of the State entries in which data format 2 can have
+// conflicting values from the time when another member had format 1. These
 // entries must be kept when a node's data is discarded.
 func LegacyConflictStates() []string {
 	names := make([]string, 512)

@@ -36,7 +36,7 @@ const (
 	collectedState = "collected"
 	sourcesState   = "provenance"
 	timeState      = "cluster-time"
-	wallTimeState  = "time" // written by release 1.0.0; see parseSavedTime
+	wallTimeState  = "time" // only read; see parseSavedTime
 	// saveInterval is how often a SyncHistory is saved if it has changed. A longer interval keeps
 	// tombstones for longer, and a shorter one causes more disk writes.
 	saveInterval = 30 * time.Second
