@@ -77,11 +77,12 @@ func (p program) findLocalNode(root string) (found localNode) {
 	return found
 }
 
-// readOptions parses a systemd EnvironmentFile. An unreadable file yields an empty map.
+// readOptions parses a systemd EnvironmentFile. A file that is unreadable, or that systemd would reject
+// for its encoding, yields an empty map.
 func readOptions(file string) map[string]string {
 	options := make(map[string]string)
-	text, _ := os.ReadFile(file) // without it, the node has its defaults
-	for line := range strings.Lines(string(textfile.Normalize(text))) {
+	text, _ := textfile.Read(file) // without it, the node has its defaults
+	for line := range strings.Lines(string(text)) {
 		if name, value, isSet := strings.Cut(strings.TrimSpace(line), "="); isSet && !strings.HasPrefix(name, "#") {
 			options[name] = textfile.Unquote(strings.TrimSpace(value))
 		}

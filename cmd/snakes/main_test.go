@@ -22,6 +22,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/client/check"
 	"github.com/protocol7/snakes/node/client/history"
+	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -194,6 +195,26 @@ func TestTheTokenOfAFileIsShown(t *testing.T) {
 		cluster.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		if got := runHere(t.Context(), nil, "get", "foo", "--server", url, "--token-file", path); got != (result{stdout: "Bearer " + token}) {
 			t.Errorf("%s: got %+v, want the token shown", name, got)
+		}
+	}
+}
+
+func TestCertificateFilesWithMixedEncodingsAreRejected(t *testing.T) {
+	url := fake(t, func(http.ResponseWriter, *http.Request) {})
+	source := strings.Replace(url, "http:", "rediss:", 1)
+	private, public, err := web.GenerateAuthority()
+	cluster.Must(t, err)
+	appended := strings.Join(strings.Split(string(public), ""), "\x00") + "\x00" // in UTF-16
+	path := filepath.Join(t.TempDir(), "chain.pem")
+	cluster.Must(t, os.WriteFile(path, append(private, appended...), 0o600))
+	for _, args := range [][]string{
+		{"get", "foo", "--cacert", path},
+		{"import", source, "--source-cacert", path},
+		{"import", source, "--source-cert", path},
+	} {
+		got := runHere(t.Context(), nil, append(args, "--server", url)...)
+		if got.code == 0 || !strings.Contains(got.stderr, "mixes encodings") || !strings.Contains(got.stderr, path) {
+			t.Errorf("%v: got %+v, want the path and the cause", args, got)
 		}
 	}
 }

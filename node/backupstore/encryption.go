@@ -120,12 +120,16 @@ func readIdentityFile(path string) (Identities, error) {
 }
 
 // parseIdentities parses the content of an identity file. Its errors do not quote the content.
-func parseIdentities(text []byte) (all Identities, err error) {
+func parseIdentities(saved []byte) (all Identities, err error) {
+	text, err := textfile.Normalize(saved)
+	if bytes.HasPrefix(saved, []byte(ageMagic)) || bytes.Contains(text, []byte(armor.Header)) {
+		return nil, errors.New("it is encrypted; pass a key that has a passphrase as <(age --decrypt FILE)")
+	}
+	if err != nil {
+		return nil, err
+	}
 	for number, line := range textfile.Lines(text) {
-		switch {
-		case bytes.HasPrefix(line, []byte(ageMagic)), string(line) == armor.Header:
-			return nil, errors.New("it is encrypted; pass a key that has a passphrase as <(age --decrypt FILE)")
-		case line[0] == '#', bytes.HasPrefix(line, []byte("Public key: ")): // age-keygen prints the latter
+		if line[0] == '#' || bytes.HasPrefix(line, []byte("Public key: ")) { // age-keygen prints the latter
 			continue
 		}
 		identities, err := age.ParseIdentities(strings.NewReader(textfile.Unquote(string(line))))
@@ -138,6 +142,13 @@ func parseIdentities(text []byte) (all Identities, err error) {
 		return nil, errors.New("no line starts with AGE-SECRET-KEY-")
 	}
 	return all, nil
+}
+
+// isArmoredInUTF16 reports whether start is the beginning of an armored file in UTF-16.
+func isArmoredInUTF16(start []byte) bool {
+	size := 2 * (1 + len(armor.Header)) // with the byte-order mark
+	text, err := textfile.Decode(start[:min(size, len(start))])
+	return err == nil && string(text) == armor.Header
 }
 
 // Decrypt returns the plaintext of r, which may be armored, or the content of r if it is not
@@ -166,7 +177,7 @@ func (i Identities) Decrypt(r io.Reader) (plaintext io.Reader, isEncrypted bool,
 	case bytes.HasPrefix(text, []byte(armor.Header)):
 		_, _ = buffered.Discard(len(start) - len(text)) // cannot fail, because the bytes are buffered
 		ciphertext = armor.NewReader(buffered)
-	case bytes.HasPrefix(textfile.ToUTF8(start), []byte(armor.Header)):
+	case isArmoredInUTF16(start):
 		return nil, true, errors.New("the armored backup is in UTF-16; convert it to UTF-8")
 	case !bytes.HasPrefix(start, []byte(ageMagic)):
 		return buffered, false, nil

@@ -211,7 +211,13 @@ func TestPrivateCertificateAuthority(t *testing.T) {
 		t.Errorf("got %v, want advice on the certificate", err)
 	}
 	file := t.TempDir() + "/ca.pem"
-	must(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	certificate := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	must(t, os.WriteFile(file, []byte(certificate+inUTF16(certificate)), 0o600))
+	_, err = Open(t.Context(), "s3://bucket?endpoint="+server.URL, Options{CAFile: file})
+	if err == nil || !strings.Contains(err.Error(), "mixes encodings") {
+		t.Errorf("a bundle in two encodings: got %v, want the cause", err)
+	}
+	must(t, os.WriteFile(file, []byte(certificate), 0o600))
 	must(t, openAt(t, server.URL, Options{CAFile: file}).remove(t.Context(), "name"))
 	t.Setenv("AWS_CA_BUNDLE", file)
 	must(t, openAt(t, server.URL, Options{}).remove(t.Context(), "name"))

@@ -156,14 +156,14 @@ func trust(config *tls.Config, bundle string) error {
 	if bundle == "" {
 		return nil
 	}
-	text, err := os.ReadFile(bundle)
+	text, err := textfile.Read(bundle)
 	if err == nil && config.RootCAs == nil {
 		config.RootCAs, err = x509.SystemCertPool()
 	}
 	if err != nil {
 		return fmt.Errorf("read the CA bundle for S3: %w", err)
 	}
-	if !config.RootCAs.AppendCertsFromPEM(textfile.Normalize(text)) {
+	if !config.RootCAs.AppendCertsFromPEM(text) {
 		return fmt.Errorf("the CA bundle %s has no certificate in PEM format", bundle)
 	}
 	return nil

@@ -151,8 +151,7 @@ func TestKeysAndArmorAsEditorsSaveThem(t *testing.T) {
 	must(t, errors.Join(err, w.Close(), armored.Close()))
 	key := "# created: today\n" + identity.String() + "\n"
 	asOnWindows := func(text string) string { return byteOrderMark + strings.ReplaceAll(text, "\n", "\r\n") }
-	inUTF16 := "\xff\xfe" + strings.Join(strings.Split(key, ""), "\x00") + "\x00"
-	for _, text := range []string{key + " \n", strings.ReplaceAll(key, "\n", " \n"), asOnWindows(key), inUTF16} {
+	for _, text := range []string{key + " \n", strings.ReplaceAll(key, "\n", " \n"), asOnWindows(key), inUTF16(key)} {
 		identities, err := parseIdentities([]byte(text))
 		must(t, err)
 		for _, text := range []string{file.String(), asOnWindows("\n" + file.String())} {
@@ -162,6 +161,20 @@ func TestKeysAndArmorAsEditorsSaveThem(t *testing.T) {
 			must(t, err)
 		}
 	}
+	for _, text := range []string{key + inUTF16(key), inUTF16(key) + key} {
+		if _, err := parseIdentities([]byte(text)); err == nil || !strings.Contains(err.Error(), "mixes encodings") {
+			t.Errorf("identities in two encodings: got %v, want the cause", err)
+		}
+	}
+	_, _, err = Identities{identity}.Decrypt(strings.NewReader(inUTF16(file.String())))
+	if err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		t.Errorf("a backup in UTF-16: got %v, want the cause", err)
+	}
+}
+
+// inUTF16 encodes ASCII text as little-endian UTF-16 with a byte-order mark.
+func inUTF16(text string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
 }
 
 func FuzzIdentities(f *testing.F) {

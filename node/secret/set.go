@@ -45,7 +45,10 @@ var ErrNone = errors.New("it contains no secret")
 // Empty and duplicate lines are ignored. An error includes the number of the invalid line, but
 // never its text.
 func Parse(text []byte) (Set, error) {
-	text = textfile.Normalize(text)
+	text, err := textfile.Normalize(text)
+	if err != nil {
+		return Set{}, err
+	}
 	if len(text) > maxSetBytes {
 		return Set{}, fmt.Errorf("it exceeds %d bytes, the limit for %d secrets", maxSetBytes, MaxSecrets)
 	}
@@ -102,8 +105,6 @@ func validateLine(line []byte) error {
 	switch {
 	case line[0] == '#': // a comment would be an easily guessed secret
 		return errors.New("looks like a comment, but secret files do not support comments")
-	case bytes.IndexByte(line, 0) >= 0:
-		return errors.New("contains a zero byte, as UTF-16 text does; save the whole file in one encoding")
 	case len(line) < MinBytes:
 		return fmt.Errorf(
 			"has %d bytes, but a secret needs at least %d random bytes; to generate one, run: snakes secret",

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/node/textfile"
 )
 
 // Entry describes a token, without revealing the token itself.
@@ -108,7 +107,7 @@ func Remove(path string, choose func([]Entry) (line int, err error)) error {
 // receives the text in UTF-8, with every line terminated.
 func rewrite(path string, change func(text []byte) ([]byte, error)) error {
 	err := secret.EditFile(path, func(saved []byte) ([]byte, error) {
-		text, err := change(textfile.Normalize(saved))
+		text, err := change(saved)
 		if err == nil {
 			_, err = Parse(text)
 		}

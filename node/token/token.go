@@ -74,6 +74,10 @@ var ErrNone = errors.New("it contains no token")
 // Parse returns the tokens in text, in any encoding that package textfile supports. Empty lines and
 // lines that start with # are ignored.
 func Parse(text []byte) (*Set, error) {
+	text, err := textfile.Normalize(text)
+	if err != nil {
+		return nil, err
+	}
 	set := new(Set)
 	for number, line := range textfile.Lines(text) {
 		if line[0] == '#' {

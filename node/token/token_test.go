@@ -121,7 +121,8 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		if role := set.Lookup(shown).Role; role != None && !bytes.Contains(textfile.Normalize(text), []byte(textfile.Unquote(shown))) {
+		text, _ = textfile.Normalize(text) // Parse has reported any error
+		if role := set.Lookup(shown).Role; role != None && !bytes.Contains(text, []byte(textfile.Unquote(shown))) {
 			t.Errorf("%q, which is not in the file, has role %v", shown, role)
 		}
 	})
