@@ -2,6 +2,8 @@ package keyfile
 
 import (
 	"bytes"
+	"encoding/csv"
+	"errors"
 	"strings"
 	"unicode"
 )
@@ -10,93 +12,69 @@ import (
 type cell struct {
 	text     string
 	isQuoted bool
-	hadCRLF  bool // a line break in text was CRLF in the file
+	hadCRLF  bool // text has a line break, and a line break in its row was CRLF in the file
 }
 
-// rowScanner splits CSV into rows. Unlike encoding/csv, it reports which cells are quoted, allows
-// spaces around the quotes with any delimiter, and accepts a mix of line endings.
-type rowScanner struct {
-	rest      []byte
-	line      int // the line on which rest starts
-	delimiter byte
+// rowReader reads rows with encoding/csv, and reports which cells are quoted.
+type rowReader struct {
+	in    *csv.Reader
+	text  []byte // the input of in
+	above int    // the number of lines in the file before text
 }
 
-// nextRow returns the next row, which has at least one cell.
-func (s *rowScanner) nextRow() (row []cell, err error) {
-	for {
-		c, err := s.nextCell()
-		if err != nil {
-			return nil, err
+func newRowReader(text []byte, above int, delimiter rune) *rowReader {
+	text = tidyCSV(text, delimiter)
+	in := csv.NewReader(bytes.NewReader(text))
+	in.Comma = delimiter
+	in.FieldsPerRecord = -1
+	return &rowReader{in, text, above}
+}
+
+// tidyCSV removes two forms that encoding/csv does not support: spaces around a quoted cell, and CR as a
+// line ending. It changes nothing inside quotes.
+func tidyCSV(text []byte, delimiter rune) []byte {
+	isPadding := func(c rune) bool { return unicode.IsSpace(c) && c != delimiter && c != '\r' && c != '\n' }
+	tidy := make([]byte, 0, len(text))
+	for len(text) > 0 {
+		outside, rest, hasQuote := bytes.Cut(text, []byte(`"`))
+		trimmed := outside
+		if len(tidy) > 0 {
+			trimmed = bytes.TrimLeftFunc(trimmed, isPadding)
 		}
-		row = append(row, c)
-		if len(s.rest) == 0 || s.rest[0] != s.delimiter {
-			s.skipLine()
-			return row, nil
+		if hasQuote {
+			trimmed = bytes.TrimRightFunc(trimmed, isPadding)
 		}
-		s.rest = s.rest[1:]
-	}
-}
-
-// skipLine advances to the start of the next line.
-func (s *rowScanner) skipLine() {
-	end := bytes.IndexAny(s.rest, "\r\n")
-	switch {
-	case end < 0:
-		s.rest = nil
-	case bytes.HasPrefix(s.rest[end:], []byte("\r\n")):
-		s.rest = s.rest[end+2:]
-	default:
-		s.rest = s.rest[end+1:]
-	}
-	s.line++
-}
-
-// nextCell reads a cell, and stops at the delimiter or line ending after it.
-func (s *rowScanner) nextCell() (cell, error) {
-	if quoted, isQuoted := bytes.CutPrefix(s.skipPadding(s.rest), []byte(`"`)); isQuoted {
-		return s.quotedCell(quoted)
-	}
-	end := bytes.IndexFunc(s.rest, s.endsCell)
-	if end < 0 {
-		end = len(s.rest)
-	}
-	text := string(s.rest[:end])
-	if strings.Contains(text, `"`) {
-		return cell{}, errorAt(s.line,
-			`the cell %.80q contains a quote; expected quotes around the cell, and "" for each quote in it`, text)
-	}
-	s.rest = s.rest[end:]
-	return cell{text: text}, nil
-}
-
-// quotedCell reads the rest of a cell, which starts after its opening quote.
-func (s *rowScanner) quotedCell(rest []byte) (cell, error) {
-	end := 0
-	for {
-		quote := bytes.IndexByte(rest[end:], '"')
-		if quote < 0 {
-			return cell{}, errorAt(s.line, "the quoted cell has no closing quote")
+		if hasQuote && len(tidy) > 0 && len(trimmed) == 0 {
+			trimmed = outside // the invalid "a" "b" must not become the valid "a""b"
 		}
-		end += quote
-		if !bytes.HasPrefix(rest[end:], []byte(`""`)) {
-			break
-		}
-		end += 2
+		trimmed = bytes.ReplaceAll(trimmed, []byte("\r\n"), []byte("\n"))
+		tidy = append(tidy, bytes.ReplaceAll(trimmed, []byte("\r"), []byte("\n"))...)
+		_, rest, _ = bytes.Cut(rest, []byte(`"`))
+		tidy = append(tidy, text[len(outside):len(text)-len(rest)]...)
+		text = rest
 	}
-	s.rest = s.skipPadding(rest[end+1:])
-	if len(s.rest) > 0 && !s.endsCell(rune(s.rest[0])) {
-		return cell{}, errorAt(s.line,
-			`expected %q or the end of the line after the closing quote; write "" for a quote inside a cell`,
-			s.delimiter)
-	}
-	s.line += bytes.Count(rest[:end], []byte("\n"))
-	text := strings.ReplaceAll(string(rest[:end]), `""`, `"`)
-	normalized := strings.ReplaceAll(text, "\r\n", "\n")
-	return cell{text: normalized, isQuoted: true, hadCRLF: normalized != text}, nil
+	return tidy
 }
 
-func (s *rowScanner) endsCell(c rune) bool { return c == rune(s.delimiter) || c == '\r' || c == '\n' }
-
-func (s *rowScanner) skipPadding(text []byte) []byte {
-	return bytes.TrimLeftFunc(text, func(c rune) bool { return unicode.IsSpace(c) && !s.endsCell(c) })
+// next returns the next row and the line on which it starts. After the last row, the error is io.EOF.
+func (r *rowReader) next() (row []cell, line int, err error) {
+	start := r.in.InputOffset()
+	texts, err := r.in.Read()
+	if invalid, ok := errors.AsType[*csv.ParseError](err); ok {
+		return nil, 0, errorAt(r.above+invalid.StartLine,
+			`%v; expected quotes around the whole cell, and "" for each quote in it`, invalid.Err)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	source := bytes.TrimLeft(r.text[start:r.in.InputOffset()], "\n") // Read skips empty lines
+	hadCRLF := bytes.Contains(source, []byte("\r\n"))                // Read converts it to LF
+	lines := bytes.Split(source, []byte("\n"))
+	first, _ := r.in.FieldPos(0)
+	for i, text := range texts {
+		line, column := r.in.FieldPos(i)
+		isQuoted := bytes.HasPrefix(lines[line-first][column-1:], []byte(`"`))
+		row = append(row, cell{text, isQuoted, hadCRLF && strings.Contains(text, "\n")})
+	}
+	return row, r.above + first, nil
 }
