@@ -44,7 +44,7 @@ func TestTheQueueOfALaggingMemberIsBounded(t *testing.T) {
 		a.peers.set("b", takes(10*time.Millisecond))
 		var queued atomic.Int64
 		wire := make(chan struct{}, 1)
-		narrow := func(ctx context.Context) error { // carries a quarter of the commits
+		narrow := func(ctx context.Context) error { // carries an eighth of the commits
 			queued.Add(1)
 			defer queued.Add(-1)
 			wire <- struct{}{}
@@ -55,7 +55,7 @@ func TestTheQueueOfALaggingMemberIsBounded(t *testing.T) {
 		a.commitFor(t, 2*time.Second)
 		a.peers.set("c", narrow)
 		for range 10 {
-			if commits := a.commitFor(t, time.Second); commits < 45 || queued.Load() > 60 {
+			if commits := a.commitFor(t, time.Second); commits < 90 || queued.Load() > 120 {
 				t.Fatalf("got %d commits in a second and %d queued calls", commits, queued.Load())
 			}
 		}
