@@ -153,3 +153,45 @@ func TestExpiryBatchFollowsTheGrowthOfTheBacklog(t *testing.T) {
 		b.exists = step.hasMore
 	}
 }
+
+func TestAnIdleDatabaseLeavesCacheToOthers(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		e := n.d.Engine
+		n.forKeys("key", int(e.cfg.CacheBytes/itemOverhead), putEmpty)
+		time.Sleep(2 * dormantPause)
+		if got := e.limits.cached.Load(); got > e.cfg.CacheBytes*3/4 || got < e.cfg.CacheBytes/2 {
+			t.Errorf("an idle database has %d of %d bytes, want about three quarters", got, e.cfg.CacheBytes)
+		}
+		e.limits.cached.Add(e.cfg.CacheBytes) // as if a busy database had taken the rest
+		time.Sleep(2 * dormantPause)
+		n.inLane(func(tx *Tx) {
+			if c := tx.round.cache; len(c.items) > 0 || c.peak > 0 {
+				t.Errorf("got %d items in a map for %d, want neither", len(c.items), c.peak)
+			}
+		})
+	})
+}
+
+func TestWhichHeadsAreReleased(t *testing.T) {
+	withValue := func(size int) *head { return &head{entries: map[string]*entry{"9/k": {value: make([]byte, size)}}} }
+	withResults := func(size int) *head {
+		return &head{control: control{Ownership: ownership{Marks: []mark{{Results: make([]byte, size)}}}}}
+	}
+	const never = 1000
+	for name, c := range map[string]struct {
+		head  *head
+		ticks int
+	}{
+		"none":          {nil, never},
+		"empty":         {new(head), never},
+		"small entry":   {withValue(1), idleTicks},
+		"large entry":   {withValue(largeHead), largeHeadTicks},
+		"hold":          {&head{holds: holds{{key: "9/k"}}}, idleTicks},
+		"small results": {withResults(maxKeptResults), never},
+		"large results": {withResults(maxKeptResults + 1), idleTicks},
+	} {
+		if c.head.shouldRelease(c.ticks-1) || c.head.shouldRelease(c.ticks) != (c.ticks != never) {
+			t.Errorf("%s: the head is not released after exactly %d ticks", name, c.ticks)
+		}
+	}
+}

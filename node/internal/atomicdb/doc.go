@@ -33,6 +33,8 @@
 //     to it in batches, and a mark in the head shows that a batch has written. Any node can still commit at any
 //     time, so safety does not depend on who the owner is (forward.go, owner.go, takeover.go). A busy member is the
 //     owner even without a rival, so that rare and distant writers need no round (forwardplan.go, distant.go).
+//   - A client that accepts stale values makes a local read, which needs neither a transaction nor a majority
+//     (local.go).
 //   - A page of a listing comes from the index of a node with coverage, which may be the owner (scan.go, ownerlist.go).
 //   - An entry that changes only an expiry time may omit its value (omit.go).
 //   - A transaction whose file is slow to arrive has a miss. It waits outside the lane, and runs again (prefetch.go).
@@ -110,6 +112,8 @@
 //     began has changed its keys.
 //   - A15: a page that one node lists combines the entries of a head, which a majority has confirmed after the request
 //     began, with records that include every write-back that has left the heads up to that one.
+//   - A16: a local read returns a record, or an entry of a head that is known to be committed. It returns no value that
+//     has expired, or that is at or below the floor of the local head.
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //
@@ -134,4 +138,8 @@
 // [Databases.Run] starts one goroutine for the maintenance of each database, one for recoveries and one
 // for the listed databases. A lane starts with its first transaction, and has one more goroutine during a
 // write-back, a batch or a catch-up. [Engine.Close] stops the lanes.
+//
+// The maintainer of an idle database sleeps until its head changes or one of its keys expires (dormant.go). All
+// maintainers share one scan for expired keys (expiredkeys.go). An idle lane releases the heads that it has decoded,
+// and gets a tick only every few seconds (idle.go).
 package atomicdb

@@ -44,6 +44,7 @@ func TestModelWithResidentClients(t *testing.T) {
 func TestModelWithAReplica(t *testing.T) {
 	for name, scenario := range map[string]func(*world){
 		"transactions": runTransactions, "expiry": runExpiry, "queue": runQueue, "lifecycle": runLifecycle,
+		"local reads": runLocalReads, "isolated readers": runIsolatedReaders,
 	} {
 		t.Run(name, func(t *testing.T) {
 			counts := make(map[string]int)
@@ -155,6 +156,14 @@ var plantedBugs = []struct {
 	{ignoredGap, runScanWithoutWriteBack, wrongScan},
 	{ignoredLacking, runScanWithoutWriteBack, wrongScan},
 	{noCatchUp, runScanWithoutWriteBack, wrongScan},
+	{trustedLocalHead, runLocalReads, wrongLocalRead},
+	{trustedLocalHead, runLocalReadOfLostWrite, wrongLocalRead},
+	{ignoredFloor, runLocalReads, wrongLocalRead},
+	{ignoredFloor, runLocalReadAfterFlush, wrongLocalRead},
+	{keptSharedHead, runLocalReadAfterFlush, wrongLocalRead},
+	{ignoredExpiry, runLocalReads, wrongLocalRead},
+	{ignoredExpiry, runLocalReadAfterExpiry, wrongLocalRead},
+	{ignoredShortened, runLocalReadAfterShortenedTTL, wrongLocalRead},
 	{stampFromClock, runCorrectedClock, wrongStamp},
 	{noHold, runQueue, lostJob},
 }

@@ -32,6 +32,7 @@ const (
 	leftover        anomaly = "wrong records remain"
 	wrongExpiry     anomaly = "wrong expiry"
 	wrongScan       anomaly = "wrong scan"
+	wrongLocalRead  anomaly = "wrong local read"
 	wrongStamp      anomaly = "wrong stamp"
 	lateWrite       anomaly = "late abandoned write"
 	lostJob         anomaly = "lost job"

@@ -28,7 +28,7 @@ type turns struct {
 func (l *lane) resume() {
 	time.Sleep(reservedPause + reservedPause/4) // each of them resubmits itself within reservedPause
 	if isTicked := l.readInbox(); isTicked {
-		l.tick() // for the caller
+		l.tick(true) // for the caller
 	}
 	slices.SortStableFunc(l.queue, func(a, b *request) int { return a.arrival.Compare(b.arrival) })
 

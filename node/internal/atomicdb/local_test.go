@@ -1,0 +1,56 @@
+package atomicdb
+
+import (
+	"testing"
+
+	"github.com/protocol7/snakes/replication/version"
+)
+
+func TestALocalReadChoosesACommittedValue(t *testing.T) {
+	const key, declined, expired = "9/key", "(declined)", 1
+	chain := func(floor int64, e *entry, lineage ...uint64) *head {
+		return &head{control: control{State: Ready, Floor: floor}, lineage: lineage, entries: map[string]*entry{key: e}}
+	}
+	written := func(stamp int64, value string) *entry { return &entry{stamp: stamp, value: []byte(value)} }
+	old := written(10, "old").record(key)
+	newer := written(20, "new")
+	omitting := &entry{stamp: 20, omitted: omission{since: 10, size: 3}}
+	for name, c := range map[string]struct {
+		stored           record
+		local, committed *head
+		want             string
+	}{
+		"record":                  {old, chain(0, nil, 1), nil, "old"},
+		"no record":               {record{}, chain(0, nil, 1), nil, ""},
+		"ordinary record":         {record{Version: version.Version{Timestamp: version.Timestamp{Wall: 9}}, Value: old.Value}, chain(0, nil, 1), nil, ""},
+		"uncommitted entry":       {old, chain(0, newer, 2, 1), chain(0, nil, 1), "old"},
+		"uncommitted deletion":    {old, chain(0, &entry{stamp: 20, isDeleted: true}, 2, 1), nil, "old"},
+		"committed entry":         {old, chain(0, newer, 1), chain(0, newer, 1), "new"},
+		"committed deletion":      {old, chain(0, nil, 1), chain(0, &entry{stamp: 20, isDeleted: true}, 2, 1), ""},
+		"commit in flight":        {old, chain(0, written(30, "next"), 2, 1), chain(0, newer, 1), "new"},
+		"late local head":         {old, chain(0, nil, 1), chain(0, newer, 3, 2, 1), "new"},
+		"record after the entry":  {written(30, "next").record(key), chain(0, newer, 1), chain(0, newer, 1), "next"},
+		"omitted value":           {old, chain(0, omitting, 1), chain(0, omitting, 1), "old"},
+		"purged tombstone":        {record{}, chain(0, nil, 3, 2, 1), chain(0, newer, 1), ""},
+		"flush":                   {old, chain(10, nil, 1), nil, ""},
+		"flush after the entry":   {old, chain(20, nil, 2, 1), chain(0, newer, 1), ""},
+		"flush before local head": {old, chain(0, nil, 1), chain(10, nil, 2, 1), ""},
+		"expired record":          {(&entry{stamp: 10, ends: expired}).record(key), chain(0, nil, 1), nil, declined},
+		"expired entry":           {old, chain(0, &entry{stamp: 20, ends: expired}, 1), nil, declined},
+		"committed renewal":       {(&entry{stamp: 10, ends: expired}).record(key), chain(0, newer, 1), chain(0, newer, 1), "new"},
+		"restore":                 {old, &head{control: control{State: Restoring}}, nil, declined},
+		"unreadable head":         {old, nil, nil, declined},
+	} {
+		s := new(Store)
+		s.status(9).committed.Store(c.committed)
+		got := declined
+		if view, ok := s.viewOf(9, c.local); ok {
+			if r, ok := view.resolve(key, c.stored, func(ends int64) bool { return ends == expired }); ok {
+				got = string(r.Value)
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
