@@ -242,7 +242,8 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 
 	for _, lines := range []string{
 		"get k", "set k v", "scan 0", "watch k", "multi; get k; exec", "eval return(1) 0", "publish a b", "pubsub channels",
-		"config set notify-keyspace-events KA", "readonly; set k v", "readonly; select 1; get k", "auth a-wrong-token",
+		"config set notify-keyspace-events KA", "readonly; set k v", "readonly; select 1; mget k l", "auth a-wrong-token",
+		"readonly; select 1; dbsize", "readonly; select 1; multi; get k; exec", "readonly; select 1; eval_ro return(1) 0",
 	} {
 		c := n.dialAs(t, shop)
 		var got string
@@ -253,7 +254,7 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 			t.Errorf("%s: got %s, want a retryable error about the token", lines, got)
 		}
 	}
-	n.dialAs(t, shop).want("readonly", "+OK", "get k", "v")
+	n.dialAs(t, shop).want("readonly", "+OK", "get k", "v", "select 1", "+OK", "exists k", ":0")
 	newer, _ := token.GenerateStored()
 	for _, line := range []string{"blpop k 0", "subscribe a", "auth " + newer} {
 		c := n.dialAs(t, shop)

@@ -58,7 +58,7 @@ func TestARestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", path, got, want)
 			}
 		}
-		r.dialRedis(t).want("readonly", "+OK", "get plain", "value")
+		r.dialRedis(t).want("readonly", "+OK", "get plain", "value", "select 9", "+OK", "get atomic", "value")
 	}
 	if err := r.store.RemoveState("synced"); err != nil {
 		t.Fatal(err)

@@ -45,7 +45,8 @@
 //
 // # Invariants
 //
-// The first three describe ordinary databases. Atomic databases are strictly serializable.
+// The first three describe ordinary databases. Atomic databases are strictly serializable, except for the local
+// reads of a connection that has sent READONLY (localreads.go).
 //
 //   - A connection's commands take effect in order. The only exceptions are the keys of one multi-key
 //     command and, outside MULTI, consecutive commands of the same kind on different keys.

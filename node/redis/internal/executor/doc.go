@@ -1,5 +1,6 @@
 // Package executor runs the key commands of one connection on the coordinator, in order and with as few
 // operations as possible. It serves ordinary databases, and package atomicrun serves atomic ones.
+// Only the local reads of atomic databases run here too, see [Executor.ReadLocal].
 //
 // # Terms
 //

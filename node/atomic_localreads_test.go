@@ -1,0 +1,124 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/redis/command"
+)
+
+func (r *running) dialReadOnly(t testing.TB) atomicClient {
+	t.Helper()
+	c := r.dialAtomic(t)
+	c.want("readonly", "OK")
+	return c
+}
+
+func TestLocalReadsOfAnAtomicDatabaseNeedNoMajority(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	a.createAtomic(t, atomicdb.Settings{})
+	replica := runReplica(t, a, Config{Name: "r"})
+	writer := a.dialAtomic(t)
+	writer.want("set flushed v", "OK")
+	writer.want("flushdb", "OK")
+	writer.want("set small v ex 3600", "OK")
+	writer.want("setrange large 999999 v", "1000000")
+	writer.want("hset hash f v", "1")
+	writer.fill("paged", 100)
+	for _, n := range []*running{b, replica} {
+		awaitTrue(t, "all records", func() bool {
+			_, err := n.store.Lookup("9/paged")
+			return err == nil && n.countRecords("9/") == 4
+		})
+	}
+	a.stop(t)()
+	b.stop(t)()
+	b = run(t, Config{Name: "b", Data: b.cfg.Data}) // with empty caches
+	for _, n := range []*running{b, replica} {
+		c := n.dialReadOnly(t)
+		reads := map[string]string{
+			"strlen large": "1000000", "getrange large -1 -1": "v", "hgetall hash": "[f v]", "exists hash": "1",
+			"mget hash": "[nil]", "get flushed": "nil", "get hash": "-WRONGTYPE...",
+		}
+		if n == replica { // the restarted member need not know the time
+			reads["get small"] = "v"
+		}
+		for line, want := range reads {
+			c.want(line, want)
+		}
+		if got := c.do("get", "large"); len(got) != 1000000 {
+			t.Errorf("got %.100q, want the large value", got)
+		}
+		c.send("hlen paged", "hlen hash", "mget small hash")
+		for _, want := range []string{"-...", "1", "-..."} {
+			c.wantNext(want)
+		}
+	}
+}
+
+// It takes its commands from the registry, so a new read joins it automatically.
+func TestLocalReadsReplyLikeTransactions(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Name: "a"})
+	n.createAtomic(t, atomicdb.Settings{})
+	strict, local := n.dialAtomic(t), n.dialReadOnly(t)
+	keys := []string{"missing", "paged", "sketch", strings.Repeat("long", 300)}
+	strict.fill("paged", 100)
+	strict.want("pfadd sketch 1", "1")
+	strict.want("set "+keys[3]+" 1", "OK")
+	for kind, seed := range seeds {
+		key := fmt.Sprint("type", kind)
+		keys = append(keys, key)
+		for line := range strings.SplitSeq(fmt.Sprintf(seed, key), ";") {
+			strict.do(strings.Fields(line)...)
+		}
+	}
+	if err := n.databases.Engine.WriteBackAll(t.Context(), 9); err != nil {
+		t.Fatal(err)
+	}
+	lines := []string{"exists $A", "mget $A", "pfcount $A", "sunion $A", "sintercard 1 $A", "zunion 1 $A withscores"}
+	for _, name := range command.Names() {
+		cmd, _ := command.Find([]byte(name))
+		if cmd.Flags&command.ReadOnly != 0 && cmd.KeyArgs.First > 0 && !strings.Contains(name, "rand") {
+			lines = append(lines, exampleOf(cmd))
+		}
+	}
+	for _, key := range keys {
+		for _, line := range lines {
+			args := strings.Fields(strings.NewReplacer("$A", key, "$B", key).Replace(line))
+			if got, want := local.do(args...), strict.do(args...); got != want {
+				t.Errorf("%s on %.20s: got %.100s, want %.100s", line, key, got, want)
+			}
+		}
+	}
+}
+
+func TestLocalReadsBecomeTransactionsBehindWritesAndWatches(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Name: "a"})
+	n.createAtomic(t, atomicdb.Settings{})
+	c := n.dialReadOnly(t)
+	c.send("get k", "set k 1", "get k", "exists k")
+	for _, want := range []string{"nil", "OK", "1", "1"} {
+		c.wantNext(want)
+	}
+	countTransactions := func() uint64 {
+		const reads = 50 // maintenance adds a few transactions
+		before := n.databases.Engine.Stats()[9].Transactions
+		for range reads {
+			c.want("get k", "1")
+		}
+		return (n.databases.Engine.Stats()[9].Transactions - before) / reads
+	}
+	c.want("watch k", "OK")
+	if got := countTransactions(); got != 1 {
+		t.Errorf("got %d transactions for each read after WATCH, want 1", got)
+	}
+	c.want("unwatch", "OK")
+	if got := countTransactions(); got != 0 {
+		t.Errorf("got %d transactions for each read after UNWATCH, want none", got)
+	}
+}

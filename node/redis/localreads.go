@@ -1,0 +1,66 @@
+package redis
+
+import (
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/replication"
+)
+
+// mayReadLocally reports whether a command outside MULTI may be served without a majority, depending on its keys.
+//
+// WATCH in an atomic database records the current state of its keys. If a stale read followed it, EXEC would not notice
+// that the client has missed a write.
+func (s *session) mayReadLocally(cmd *command.Command) bool {
+	return s.client.LocalReads && cmd.Flags&command.ReadOnly != 0 && cmd.AtomicOnly == 0 &&
+		(cmd.Apply != nil || cmd.Plan != nil && !cmd.Has(command.RunsScript)) && s.transaction.watches.keys == nil
+}
+
+// startLocalRead starts a command for which mayReadLocally is true. It returns false if the command must run as a
+// transaction. A read that follows a write in its pipeline does so, to see that write and to share its commit.
+func (d *atomicDatabase) startLocalRead(c *call) (hasReply bool) {
+	if !d.executor.HasPendingWrites() && d.readLocally(c) {
+		return true
+	}
+	if err := d.session.confirmToken(); err != nil { // session.handle has omitted this
+		c.Reply = errreply.ForRead(err)
+		return true
+	}
+	return false
+}
+
+// readLocally reports whether it has executed a read on this node's copy of its key.
+func (d *atomicDatabase) readLocally(c *call) bool {
+	s := d.session
+	name, apply := singleStep(c.Command, c.Args)
+	if apply == nil {
+		return false
+	}
+	key, err := s.names().Key(name)
+	if err != nil { // the transaction reports it
+		return false
+	}
+	read := func() (replication.Record, bool) {
+		return s.server.config.Databases.Store.ReadLocal(key, d.executor.Policy)
+	}
+	return s.ordinary.executor.ReadLocal(key, stepOf(c.Command, apply, c.Args, &c.Reply), read)
+}
+
+// singleStep returns the key of a read and the function that executes it, or nil unless it names exactly one key.
+func singleStep(cmd *command.Command, args [][]byte) (name []byte, _ command.ApplyFunc) {
+	if cmd.Apply != nil && len(args) > cmd.KeyArgs.First {
+		return args[cmd.KeyArgs.First], cmd.Apply
+	}
+	if cmd.Plan == nil {
+		return nil, nil
+	}
+	plan := cmd.Plan(nil, args)
+	if plan.Apply == nil || plan.Steps() != 1 {
+		return nil, nil
+	}
+	return plan.Key(0), func(entry *command.Entry, _ [][]byte, now time.Time) resp.Reply {
+		return plan.Join([]resp.Reply{plan.Apply(entry, plan.StepArgs(args[0], 0), now)})
+	}
+}
