@@ -99,9 +99,43 @@ func (n *node) member(i int) Member {
 
 // encoded returns the bytes of member i of a leaf.
 func (n *node) encoded(i int) []byte {
-	r := reader{data: n.data[n.offsets[i]:]}
-	r.member()
-	return n.data[n.offsets[i] : len(n.data)-len(r.data)]
+	start := int(n.offsets[i])
+	return n.data[start:memberEnd(n.data, start)]
+}
+
+// memberEnd returns the end of the member that starts at a position. The data of a leaf needs no validation.
+func memberEnd(data []byte, at int) int {
+	at = stringEnd(data, stringEnd(data, at))
+	for data[at] >= 0x80 { // the score
+		at++
+	}
+	return at + 1
+}
+
+func stringEnd(data []byte, at int) int {
+	length := 0
+	for shift := 0; ; shift += 7 {
+		c := data[at]
+		at++
+		length |= int(c&0x7f) << shift
+		if c < 0x80 {
+			return at + length
+		}
+	}
+}
+
+// appendMembers appends the encoded members of a leaf. Most are adjacent in its data, and are copied together.
+func (n *node) appendMembers(out []byte) []byte {
+	start := 0
+	end := 0
+	for _, offset := range n.offsets {
+		if int(offset) != end {
+			out = append(out, n.data[start:end]...)
+			start = int(offset)
+		}
+		end = memberEnd(n.data, int(offset))
+	}
+	return append(out, n.data[start:end]...)
 }
 
 // insert copies a member into a leaf.
