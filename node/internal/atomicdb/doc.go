@@ -26,6 +26,7 @@
 //
 //   - Consecutive commits of a node share one ballot. A write-back can be a rider, which shares the messages and
 //     the sync of a later head.
+//   - The only client of an idle lane runs its round inline, in place of the lane's goroutine (inline.go).
 //   - A lane with coverage, the proof that its node has every write-back, skips step 2 (coverage.go).
 //   - On long links or slow disks, a read-only transaction is usually a direct read. It runs outside the lane, and
 //     confirms its records together with the head (direct.go).
