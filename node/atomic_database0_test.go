@@ -104,9 +104,8 @@ func TestAtomicDatabaseZeroHasItsOwnKeys(t *testing.T) {
 	old.retry("set 0/taken x", "OK")
 	other := b.dialZero(t)
 	other.want("select 1", "OK")
-	other.want("brpop jobs 1", "-UNSUPPORTED ...db create 1 --atomic' once this database is empty "+
-		"(save its keys with 'snakes export', then send FLUSHDB).")
-	a.awaitResponse(t, http.MethodPut, create+"&force=1", "", "keys that start with 0/")
+	other.want("brpop jobs 1", "-UNSUPPORTED ...db create 1 --atomic'.")
+	a.awaitResponse(t, http.MethodPut, create, "", "error:shared-keys")
 	old.retry("del 0/taken", "1")
 	a.awaitResponse(t, http.MethodPut, create, "", "error:shared-keys")
 	old.retry("get shared", "old")
@@ -232,8 +231,8 @@ func TestListedDatabasesWaitForAllMembersAndHideNoData(t *testing.T) {
 	d.dialZero(t).retry("incr session", "3")
 
 	c.want("select 1", "OK")
-	c.retry("flushdb", "OK")
 	a.awaitResponse(t, http.MethodGet, "/-/databases", "", `{"number":1,"state":"ready"`)
+	c.retry("incr session", "4")
 }
 
 func TestHTTPKeysDoNotBlockAListedDatabaseZero(t *testing.T) {

@@ -20,6 +20,7 @@ func TestTheHealthOfADatabaseDecidesItsProblem(t *testing.T) {
 		{dbhealth.Record{State: dbhealth.Pending, WaitsFor: "c", Unavailable: true}, CodeDatabasePending, Degraded},
 		{dbhealth.Record{State: dbhealth.Pending, WaitsFor: "c"}, CodeDatabasePending, OK},
 		{dbhealth.Record{State: dbhealth.Ordinary}, CodeDatabaseOrdinary, OK},
+		{dbhealth.Record{State: dbhealth.Converting}, CodeDatabaseConverting, Degraded},
 	} {
 		row.health.Number = 9
 		all := views("a:+++|w", "b:+++|w", "c:+++|w")

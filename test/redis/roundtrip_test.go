@@ -123,7 +123,7 @@ func TestAnImportStaysInItsDatabase(t *testing.T) {
 	url, dump := "redis://"+valkey, saveDump(source)
 	expectImport(t, n, []string{dump}, 1, `cannot import "9/jobs"`, "pass --atomic", "nothing was written")
 	expectImport(t, n, []string{url, "--prefix", "9/"}, 1, "2 keys could not be imported")
-	expectImport(t, n, []string{url, "--atomic", "--db", "9"}, 1, "cannot become atomic")
+	expectImport(t, n, []string{url, "--atomic", "--db", "9"}, 1, "which an import does not convert")
 	expectImport(t, n, []string{url, "--atomic", "--dry-run"}, 0, "would make database 0 atomic", "would import 2 keys")
 	expectImport(t, n, []string{url, "--delete-stale", "--yes"}, 1, "does not apply to an ordinary database 0")
 	expectKeys(t, connect(t, n.Addr()), "9/jobs")

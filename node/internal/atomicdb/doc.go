@@ -64,7 +64,7 @@
 //   - [Store] reads heads and records outside of transactions.
 //   - [Engine] runs transactions, and is the only part that knows lanes and rounds.
 //   - [Recovery] checks, repairs, snapshots and restores databases (recovery*.go).
-//   - [Catalogue] creates, lists and drops databases, and knows which ones are atomic (catalogue*.go).
+//   - [Catalogue] creates, converts, lists and drops databases, and knows which are atomic (catalogue*.go).
 //
 // The last two use the engine only through the interface transactor. In the other direction, the engine's
 // maintenance finishes creations and drops through the interface lifecycle. [Router] uses all parts to offer the
@@ -115,6 +115,8 @@
 //     began, with records that include every write-back that has left the heads up to that one.
 //   - A16: a local read returns a record, or an entry of a head that is known to be committed. It returns no value that
 //     has expired, or that is at or below the floor of the local head.
+//   - A17: a conversion starts only when every node has every ordinary write of the database, and no value changes
+//     until it has finished. Any majority therefore has all values, and all conflicts have been detected.
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //
@@ -123,7 +125,8 @@
 // [State] shows the life of a database. The catalogue adds these terms:
 //
 //   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it is
-//     atomic or is found to have ordinary keys.
+//     atomic or is found to have ordinary keys that cannot be converted yet.
+//   - conversion: the creation of a database that has ordinary keys, which it keeps (catalogue_conversion.go).
 //   - shared: database 0 while it has no head. Redis clients then use the keys of HTTP clients, without a prefix.
 //   - pristine: a node that has had database 0 pending or atomic since its data directory was empty.
 //

@@ -52,7 +52,7 @@ func IsContended(err error) bool { return errors.Is(err, errContended) }
 // errNotReady returns the error for a client of a database in another state than Ready.
 func errNotReady(number int, s State) error {
 	return errkind.Errorf(errkind.ErrDatabaseBusy,
-		"Database %d is being created, restored or dropped (state %q). Nothing was written. "+
+		"Database %d is being created, converted, restored or dropped (state %q). Nothing was written. "+
 			"Retry, or check it with: snakes db list", number, s)
 }
 

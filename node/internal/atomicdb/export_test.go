@@ -146,3 +146,15 @@ func (e *Engine) ListUnconfirmed(span replication.Span) (replication.Listing, bo
 	h := e.lane(NumberOf(span.Prefix)).direct.committed.Load()
 	return scan{cfg: e.cfg, span: span, head: h, isCovered: h != nil}.listCovered()
 }
+
+// LocalState returns the state in this node's copy of a head.
+func (s *Store) LocalState(number int) State { return s.localHead(number, nil).State }
+
+// ContinueConversion does the work of the maintainer that takes a conversion over.
+func (c *Catalogue) ContinueConversion(ctx context.Context, number int) error {
+	h, err := c.store.readHead(ctx, number)
+	if err != nil {
+		return err
+	}
+	return c.continueConversion(ctx, number, h)
+}

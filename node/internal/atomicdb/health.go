@@ -9,7 +9,13 @@ import (
 func (d Databases) Health(local []int) []dbhealth.Record {
 	all := make(dbhealth.Builder)
 	for _, number := range local {
-		all[number] = dbhealth.Record{State: string(d.Store.recentState(number))}
+		record := dbhealth.Record{State: string(d.Store.recentState(number))}
+		if record.State == dbhealth.Converting {
+			if h := d.Store.localHead(number, nil); h != nil {
+				record.ConvertedKeys = h.Keys
+			}
+		}
+		all[number] = record
 	}
 	d.Catalogue.describeMissing(all)
 	for _, number := range d.Recovery.recentSuspects() {

@@ -81,6 +81,8 @@ func (v localView) resolve(key string, r record, mayBeExpired func(ends int64) b
 	meta := r.Meta()
 	newer := v.local.entryAfter(key, &r)
 	switch {
+	case isUnconverted(meta):
+		return record{}, false
 	case !v.local.isVisible(meta), v.committed != nil && !v.committed.isVisible(meta):
 		return record{}, true
 	case newer == nil && v.began.IsGone(r.Ends):

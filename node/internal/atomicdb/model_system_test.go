@@ -45,6 +45,7 @@ func TestModelWithAReplica(t *testing.T) {
 	for name, scenario := range map[string]func(*world){
 		"transactions": runTransactions, "expiry": runExpiry, "queue": runQueue, "lifecycle": runLifecycle,
 		"local reads": runLocalReads, "isolated readers": runIsolatedReaders,
+		"conversion": runConversion,
 	} {
 		t.Run(name, func(t *testing.T) {
 			counts := make(map[string]int)
@@ -128,6 +129,10 @@ var plantedBugs = []struct {
 	{uncountedWrite, runLifecycle, lostWrite},
 	{uncountedSharedWrite, runSwitchOfZero, lostWrite},
 	{uncountedSharedWrite, runPausedSharedWrite, lostWrite},
+	{unreplicatedConversion, runConversionWithoutTheWriter, lostWrite},
+	{localConversion, runConversionOnALearner, lostWrite},
+	{uncountedConvertedKey, runConversion, lostWrite},
+	{deletedWhileConverting, runRequestsDuringConversion, lostWrite},
 	{noGarbageMarker, runTransactions, leftover},
 	{loserCountsAsStored, runLowCreation, lostRestore},
 	{lowCreation, runHiddenTombstone, lostRestore},

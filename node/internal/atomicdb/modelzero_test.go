@@ -139,7 +139,7 @@ func runPausedSharedWrite(w *world) {
 		time.Sleep(time.Second)
 		var err error
 		if isForced {
-			_, err = all[0].databases.Catalogue.ForceZero(ctx, atomicdb.Settings{})
+			_, err = all[0].databases.Catalogue.Convert(ctx, 0, atomicdb.Settings{}, true)
 		} else {
 			_, err = all[0].databases.Catalogue.Create(ctx, 0, atomicdb.Settings{})
 		}

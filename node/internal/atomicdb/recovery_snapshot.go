@@ -70,7 +70,7 @@ func (r *Recovery) Snapshot(
 		failure = cmp.Or(beginErr, endErr, err)
 		isIntact := func(before, after *head) bool {
 			return before.id() == after.id() || slices.Contains(after.Pins, id) ||
-				before.State == after.State && after.State != Ready
+				before.State == after.State && before.Created == after.Created && after.State != Ready
 		}
 		if failure == nil && slices.Equal(numbers, now) && maps.EqualFunc(before, after, isIntact) {
 			return r.newSnapshot(records, scope, after), nil
@@ -193,11 +193,16 @@ func (r *Recovery) newSnapshot(records *replication.Backup, scope backup.Scope, 
 
 // hasContent reports whether a snapshot has the records of the database. Without a head, they are all that is
 // left of it.
-func (h *head) hasContent() bool { return h.State == Ready || h.State == Unreadable }
+func (h *head) hasContent() bool {
+	return h.State == Ready || h.State == Converting || h.State == Unreadable
+}
 
 // includes reports whether a stored record belongs to the snapshot.
 func (s *Snapshot) includes(e replication.Entry) bool {
 	if h := s.heads[backup.OwnerOf(e.Key)]; h != nil {
+		if h.State == Converting {
+			return !e.Deleted
+		}
 		return h.hasContent() && h.isVisible(e.Meta) && h.entries[e.Key] == nil
 	}
 	return !e.Version.IsWriteBack() && !replication.IsHeadKey(e.Key) && !strings.HasPrefix(e.Key, suspectPrefix)

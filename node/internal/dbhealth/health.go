@@ -17,6 +17,7 @@ type Record = client.DatabaseHealth
 // The values of Record.State that reports distinguish. The others are those of atomicdb.State.
 const (
 	Ready      = "ready"
+	Converting = "converting"
 	Restoring  = "restoring"
 	Unreadable = "unreadable"
 	Lost       = "lost"     // only the mark of a suspect database is left
@@ -71,7 +72,7 @@ func (b Builder) Records() (all []Record) {
 	for _, number := range slices.Sorted(maps.Keys(b)) {
 		r := b[number]
 		r.Number = number
-		r.Unavailable = r.Unavailable || r.State == Restoring || r.State == Unreadable
+		r.Unavailable = r.Unavailable || r.State == Converting || r.State == Restoring || r.State == Unreadable
 		all = append(all, r)
 	}
 	return all

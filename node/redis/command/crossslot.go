@@ -15,17 +15,14 @@ const (
 	AtomicAdvice = " Use an atomic database: run " + createCommand + "."
 )
 
-// AdviseFor completes the advice in an error reply for a client of the given database. hasKeys reports whether a
-// database has keys that would make its creation fail. Other replies are returned unchanged.
-func AdviseFor(reply resp.Reply, database int, hasKeys func(database int) bool) resp.Reply {
+// AdviseFor completes the advice in an error reply for a client of the given database. Other replies are returned
+// unchanged.
+func AdviseFor(reply resp.Reply, database int) resp.Reply {
 	before, after, found := bytes.Cut(reply.Text, []byte(createCommand))
 	if !found {
 		return reply
 	}
 	advice := "'snakes db create " + strconv.Itoa(database) + " --atomic'"
-	if hasKeys(database) {
-		advice += " once this database is empty (save its keys with 'snakes export', then send FLUSHDB)"
-	}
 	reply.Text = slices.Concat(before, []byte(advice), after)
 	return reply
 }

@@ -99,6 +99,7 @@ func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
 			t.Errorf("%s logged: %s", n, line)
 		}
 	}
+	data.convert(c, lastTTL)
 	s := &story{Cluster: c, t: t, want: make(map[string]string)}
 	s.use("on the data of the old release")
 	s.useMore("on the data of the old release")
@@ -115,6 +116,7 @@ func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
 	}
 	restored.Node(0).MustSnakes(t, restore...)
 	data.check(restored, backupTTL)
+	data.convert(restored, backupTTL)
 }
 
 // unreadableData matches a log line about stored data that the node has skipped.

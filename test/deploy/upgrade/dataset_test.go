@@ -267,6 +267,16 @@ func (d *dataset) check(c *cluster.Cluster, ttl time.Duration) {
 	}
 }
 
+// convert makes the numbered ordinary database of c atomic, and checks all data again.
+func (d *dataset) convert(c *cluster.Cluster, ttl time.Duration) {
+	d.t.Helper()
+	c.Await(patience, "the conversion", func() error {
+		_, err := c.Node(0).Snakes(d.t, "db", "create", strconv.Itoa(ordinaryDatabase), "--atomic")
+		return err
+	})
+	d.check(c, ttl)
+}
+
 func (d *dataset) checkTTLs(n *cluster.Node, prefix string, want time.Duration) error {
 	left := make(map[string]time.Duration)
 	if d.has("preview-2") {

@@ -14,12 +14,12 @@ import (
 
 // This file checks and prepares the target of an import, for all sources and for dry and real runs.
 
-// checkEmpty returns an error with the advice if a database has keys, which prevent it from becoming atomic.
+// checkEmpty returns an error with the advice if a database has keys. Other clients may own them.
 func (c *Cluster) checkEmpty(ctx context.Context, number int, advice string) error {
 	for span := (client.Span{Prefix: fmt.Sprintf("%d/", number)}); ; {
 		page, err := c.fetchPage(ctx, span)
 		if len(page.Keys) > 0 {
-			return fmt.Errorf("database %d cannot become atomic, because it has keys; %s, or omit --atomic",
+			return fmt.Errorf("database %d has ordinary keys, which an import does not convert; %s, or omit --atomic",
 				number, advice)
 		}
 		if span.After = page.Next; err != nil || page.Next == "" {

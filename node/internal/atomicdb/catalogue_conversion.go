@@ -1,0 +1,190 @@
+package atomicdb
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/replication"
+)
+
+// A conversion turns the ordinary records of a database into write-backs. It starts as a creation, which stops the
+// ordinary writes (A7). Once every node has all of them, the database enters the state Converting, in which it rejects
+// its clients. Any node can then list the records on a majority, and commit their values in key order. The head has
+// the last key, so each is committed once, and the work resumes after any crash.
+//
+// Values do not change meanwhile, so every live record has the right one, whether or not it has been converted.
+
+// maxConvertedBytes is the size of the values from which a batch takes no further one.
+const maxConvertedBytes = maxHeadBytes / 2
+
+// Convert is like Create, but keeps the ordinary keys of the database. It returns when their conversion has finished,
+// which the members complete in the background if ctx is done first. hidesShared lets database 0 hide the keys without
+// a number from Redis clients.
+func (c *Catalogue) Convert(ctx context.Context, number int, s Settings, hidesShared bool) (isNew bool, _ error) {
+	wanted := creation{Settings: s, mayConvert: true}
+	if hidesShared {
+		wanted.hides = hideAll
+	}
+	isNew, err := c.create(ctx, number, wanted)
+	for err == nil {
+		var step context.Context
+		if step, err = replication.NextStep(ctx); err != nil {
+			break
+		}
+		var h *head
+		switch h, err = c.store.readHead(step, number); {
+		case err != nil:
+		case h.State == Ready:
+			return isNew, nil
+		case h.State == Converting:
+			err = sleep.For(ctx, tickInterval)
+		default:
+			err = errNotReady(number, h.State)
+		}
+	}
+	return false, err
+}
+
+// checkConversion returns nil if every node can convert a database and has all its records. It is the counterpart
+// of checkEmpty.
+func (c *Catalogue) checkConversion(ctx context.Context, number int, l level, hides hiding) error {
+	if err := c.checkShared(ctx, number, l, hides); err != nil {
+		return err
+	}
+	if reason := c.findObstacle(ctx, number); reason != "" {
+		return errkind.Errorf(errNotEmpty, "Database %d has keys, and their conversion cannot start. %s", number, reason)
+	}
+	return nil
+}
+
+// findObstacle returns why a conversion cannot start and what to do, or "".
+func (c *Catalogue) findObstacle(ctx context.Context, number int) string {
+	if down := c.memberNames(func(m replication.Member) bool { return !m.Live }); down != "" {
+		return "It needs all members and replicas, and these are down: " + down + ". Start or forget them."
+	}
+	if err := c.cfg.CheckFeature(membership.Conversions); err != nil {
+		return err.Error()
+	}
+	if c.recovery.IsSuspect(number) { // its collections may refer to pages
+		return "The database is suspect. Restore or drop it."
+	}
+	if err := c.cfg.Coordinator.Writable(); err != nil && isOutOfSpace(err) {
+		return "Too few members have disk space. Free some, and retry."
+	}
+	if err := c.cfg.Coordinator.AwaitEverywhere(ctx); err != nil {
+		return "It needs every write on every node: " + err.Error() + ". Check snakes status, and retry."
+	}
+	return ""
+}
+
+// continueConversion converts the keys that follow those in the local head h, and opens the database. It returns
+// early if another node has got further.
+func (c *Catalogue) continueConversion(ctx context.Context, number int, h *head) error {
+	for after := h.Converted; ; {
+		values, last, err := c.readOrdinary(ctx, number, after)
+		if err == nil && last == "" { // clients at level one read only records
+			_, err = c.engine.settle(ctx, number)
+		}
+		if err != nil {
+			return err
+		}
+		var isCurrent bool
+		var keys int64
+		err = c.engine.administer(ctx, number, func(tx *Tx) error {
+			next := tx.head
+			isCurrent = next.State == Converting && next.Created == h.Created && next.Converted == after
+			if !isCurrent {
+				return nil
+			}
+			for _, r := range values {
+				tx.overwrite(r.Key, Value{Exists: true, ContentType: r.ContentType, Bytes: r.Value, Ends: r.Ends})
+			}
+			tx.control().Converted = last
+			if last == "" {
+				next.State = Ready
+			}
+			keys = next.Keys
+			return nil
+		})
+		if err != nil || !isCurrent {
+			return err
+		}
+		if last == "" {
+			c.cfg.Logger.Info("database converted", "database", number, "keys", keys)
+			return nil
+		}
+		after = last
+	}
+}
+
+// readOrdinary returns a batch of the values that follow a key. last is the key up to which it has read, or "" if
+// there is none left. Expired values are included, and the database deletes them once it is ready.
+func (c *Catalogue) readOrdinary(ctx context.Context, number int, after string) (values []record, last string, _ error) {
+	span := replication.Span{Prefix: Prefix(number), After: after, Limit: replication.MaxSpan}
+	page, err := c.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
+	if err != nil {
+		return nil, "", err
+	}
+	var keys []replication.KeyVersion // without a version, so that Confirm returns each record
+	last = page.Next
+	for size := int64(0); len(keys) < len(page.Keys) && size < maxConvertedBytes; {
+		e := page.Keys[len(keys)]
+		keys = append(keys, replication.KeyVersion{Key: e.Key})
+		size += e.Size
+		last = e.Key
+	}
+	records, err := c.cfg.Coordinator.Confirm(ctx, keys)
+	if isDamage(err) {
+		records, err = c.readReadable(ctx, number, keys)
+	}
+	for _, r := range records {
+		if !r.Deleted && !r.Version.IsZero() {
+			values = append(values, r)
+		}
+	}
+	return values, last, err
+}
+
+// readReadable reads keys of which some have a corrupt copy. It skips those that too few members can read, and marks
+// the database as suspect, because one such key must not keep all others unavailable.
+func (c *Catalogue) readReadable(ctx context.Context, number int, keys []replication.KeyVersion) ([]record, error) {
+	read := func(k replication.KeyVersion) (result replication.Result) {
+		result.Record, _, result.Err = c.cfg.Coordinator.Get(ctx, k.Key, replication.LevelQuorum)
+		return result
+	}
+	results := concurrently(keys, func(k replication.KeyVersion) replication.Result {
+		result := read(k)
+		for began := time.Now(); c.store.isLostHead(result.Err) && time.Since(began) < repairTime; result = read(k) {
+			if err := sleep.For(ctx, repairTime/10); err != nil {
+				return replication.Result{Err: err}
+			}
+		}
+		return result
+	})
+	var records []record
+	for i, result := range results {
+		switch {
+		case result.Err == nil:
+			records = append(records, result.Record)
+		case errors.Is(result.Err, replication.ErrNotFound):
+		case !c.store.isLostHead(result.Err):
+			return nil, result.Err
+		default:
+			if err := c.recovery.MarkSuspect(ctx, number); err != nil {
+				return nil, err
+			}
+			c.cfg.Logger.Error("the conversion of a database skips a corrupt key", "db", number, "key", keys[i].Key)
+		}
+	}
+	return records, nil
+}
+
+// isUnconverted reports whether a local record is an ordinary value. In a database that is ready, this node may then
+// lack the write-back of the conversion, so it must not conclude that the key is missing.
+func isUnconverted(m replication.Meta) bool {
+	return !m.Deleted && !m.Version.IsZero() && !m.Version.IsWriteBack()
+}
