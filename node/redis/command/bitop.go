@@ -1,24 +1,45 @@
 package command
 
 import (
+	"encoding/binary"
+	"math"
 	"strings"
 
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-var bitOperations = map[string]func(result, next byte) byte{
-	"and": func(result, next byte) byte { return result & next },
-	"or":  func(result, next byte) byte { return result | next },
-	"xor": func(result, next byte) byte { return result ^ next },
-	"not": func(_, next byte) byte { return ^next },
+// bitOperation is a truth table, which saves a call for each word. Each field is the result for the bits that are set
+// in both operands, in exactly one, or in neither.
+type bitOperation struct{ both, one, neither uint64 }
+
+var bitOperations = map[string]bitOperation{
+	"and": {both: math.MaxUint64},
+	"or":  {both: math.MaxUint64, one: math.MaxUint64},
+	"xor": {one: math.MaxUint64},
+	"not": {neither: math.MaxUint64}, // the other operand is zero
+}
+
+func (op bitOperation) of(a, b uint64) uint64 { return op.both&a&b | op.one&(a^b) | op.neither&^(a|b) }
+
+// apply combines next into the start of result, which must not be shorter.
+func (op bitOperation) apply(result, next []byte) {
+	order := binary.LittleEndian
+	i := 0
+	for ; i+8 <= len(next); i += 8 {
+		word := result[i : i+8]
+		order.PutUint64(word, op.of(order.Uint64(word), order.Uint64(next[i:i+8])))
+	}
+	for ; i < len(next); i++ {
+		result[i] = byte(op.of(uint64(result[i]), uint64(next[i])))
+	}
 }
 
 // planBitOp plans BITOP AND|OR|XOR|NOT destination key [key ...]. Shorter values are padded with zeros.
 func planBitOp(_ *Env, args [][]byte) Plan {
 	name := strings.ToLower(string(args[1]))
-	combine := bitOperations[name]
+	op, isKnown := bitOperations[name]
 	switch {
-	case combine == nil:
+	case !isKnown:
 		return Plan{Reply: errSyntax}
 	case name == "not" && len(args) != 4:
 		return Plan{Reply: resp.Errorf("ERR BITOP NOT must be called with a single source key.")}
@@ -28,16 +49,19 @@ func planBitOp(_ *Env, args [][]byte) Plan {
 		if values.Kind == resp.Error {
 			return values
 		}
-		var result []byte
-		for n, value := range values.Items {
-			result = append(result, make([]byte, max(0, len(value.Text)-len(result)))...)
-			if n == 0 && name != "not" {
-				copy(result, value.Text)
-				continue
-			}
-			for i, b := range value.Text {
-				result[i] = combine(result[i], b)
-			}
+		length := 0
+		for _, value := range values.Items {
+			length = max(length, len(value.Text))
+		}
+		var first []byte
+		operands := values.Items
+		if name != "not" {
+			first = operands[0].Text
+			operands = operands[1:]
+		}
+		result := extended(first, int64(length))
+		for _, value := range operands {
+			op.apply(result, value.Text)
 			if name == "and" {
 				clear(result[len(value.Text):])
 			}
