@@ -3,8 +3,11 @@ package command
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/valkeytest"
@@ -79,4 +82,22 @@ func TestPFMergeKeepsConcurrentAdditionsToItsDestination(t *testing.T) {
 	if got := valkeytest.Show(reply); got != "OK" || count != int64(2+added) {
 		t.Errorf("got %s and the count %d, want OK and %d", got, count, 2+added)
 	}
+}
+
+func TestPFCountFollowsEveryChangeOfAnEntry(t *testing.T) {
+	lines := []string{"pfadd k a%d", "pfadd k b%[1]d c%[1]d", "pfmerge k", "del k", "append k %d", "setbit k 14%d 1"}
+	rapid.Check(t, func(t *rapid.T) {
+		entry := new(Entry)
+		for range 20 {
+			line := rapid.SampledFrom(lines).Draw(t, "command")
+			if strings.Contains(line, "%") {
+				line = fmt.Sprintf(line, rapid.IntRange(0, 9).Draw(t, "element"))
+			}
+			applyLine(entry, line)
+			got := valkeytest.Show(applyLine(entry, "pfcount k"))
+			if want := valkeytest.Show(applyLine(stored(entry), "pfcount k")); got != want {
+				t.Fatalf("after %s: got %s, want %s", line, got, want)
+			}
+		}
+	})
 }

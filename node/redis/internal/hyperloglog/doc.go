@@ -2,11 +2,11 @@
 // estimator of Redis. A counter can therefore move between the two servers and continue to count. Keys and
 // replies are left to package command.
 //
-//	sketch, err := hyperloglog.Decode(value)
+//	updated, err := hyperloglog.Add(value, elements) // nil if no register has changed
 //	...
-//	if sketch.Add(element) {
-//		value = sketch.Encode()
-//	}
+//	sketch, err := hyperloglog.Decode(updated)
+//	...
+//	fmt.Println(sketch.Count())
 //
 // # Algorithm
 //
@@ -37,8 +37,9 @@
 //
 // # Differences from Redis
 //
-// Redis edits a sparse value in place, whereas this package decodes and encodes all registers. The cost of a
-// command is then bounded by its arguments plus a constant, whatever the value contains. This has two effects:
+// Like Redis, [Add] accesses only the affected registers of a dense value. Redis also edits a sparse value in place,
+// whereas this package decodes and encodes all of its registers. The cost of a command is then bounded by its
+// arguments plus a constant, whatever the value contains. This has two effects:
 //
 //   - Decode rejects every corrupt sparse value. Redis notices only the corruption that a command encounters.
 //   - Encode writes the shortest list of runs. Redis may divide five or more equal registers differently, and
