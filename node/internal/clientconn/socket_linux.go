@@ -3,6 +3,8 @@ package clientconn
 import (
 	"io"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // Socket provides non-blocking reads and writes. It is valid only during a callback of
@@ -39,6 +41,19 @@ func (c *Conn) TryWrite(p []byte) (n int) {
 	if raw := c.rawConn(); raw != nil && len(p) > 0 {
 		_ = raw.Control(func(fd uintptr) { n = (&Socket{c, fd}).Write(p) }) // the next Write reports the error
 	}
+	return n
+}
+
+// tryWriteParts is TryWrite for several parts, with one system call.
+func (c *Conn) tryWriteParts(parts [][]byte) (n int) {
+	const maxParts = 1024 // IOV_MAX
+	if raw := c.rawConn(); raw != nil {
+		_ = raw.Control(func(fd uintptr) { // the next Write reports the error
+			n, _ = unix.Writev(int(fd), parts[:min(len(parts), maxParts)])
+		})
+	}
+	n = max(0, n)
+	c.Sent.Add(uint64(n))
 	return n
 }
 

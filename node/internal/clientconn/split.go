@@ -83,6 +83,24 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// WriteParts is Write for each of parts. While the client keeps up, one system call sends many of them.
+func (c *Conn) WriteParts(parts [][]byte) error {
+	for len(parts) > 0 {
+		n := c.tryWriteParts(parts)
+		for len(parts) > 1 && n >= len(parts[0]) {
+			n -= len(parts[0])
+			parts = parts[1:]
+		}
+		if rest := parts[0][n:]; len(rest) > 0 {
+			if _, err := c.Write(rest); err != nil {
+				return err
+			}
+		}
+		parts = parts[1:]
+	}
+	return nil
+}
+
 // ErrNothingArrived is returned by [Socket.Read] if a read would block.
 var ErrNothingArrived = errors.New("no data has arrived")
 

@@ -4,7 +4,7 @@
 // This package is not a public API and may change in any release.
 //
 // The package knows nothing about individual commands. A [Reader] returns the arguments of each
-// command, and [Append] encodes a [Reply].
+// command, and [Append] encodes a [Reply]. An [Encoder] can divide large replies into parts.
 //
 //	in := resp.NewReader(conn, resp.Limits{Value: 1 << 20, Command: 16 << 20})
 //	for in.Fill() == nil {

@@ -2,7 +2,8 @@
 // command.
 //
 // One goroutine runs [Conn.Serve]. Whenever data has arrived, it lets the [Handler] process all
-// complete commands as one batch, and then sends their replies in one write. Other goroutines may call
+// complete commands as one batch, and then sends their replies in one write. Large replies are queued
+// in several reusable buffers, and long strings are sent without a copy. Other goroutines may call
 // [Conn.Push], [Conn.WakeFeed], [Conn.Drain], [Conn.Retire] and [Conn.Abort].
 //
 // # Wake-ups
