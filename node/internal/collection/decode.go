@@ -5,8 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"hash/maphash"
-	"math/bits"
 	"slices"
 	"strconv"
 	"unicode/utf16"
@@ -84,32 +82,23 @@ func Deduplicate(members []Member) []Member {
 	if len(members) < 2 {
 		return members
 	}
-	// An open-addressing hash table is several times faster than a map. A slot holds the member's
-	// index plus one, or 0 if it is empty.
 	var small [64]uint32
-	slots := small[:]
+	index := Index(small[:])
 	if 2*len(members) > len(small) {
-		slots = make([]uint32, 1<<bits.Len(uint(2*len(members))))
+		index = NewIndex(len(members))
 	}
-	mask := uint64(len(slots) - 1)
-	kept := uint32(0)
+	kept := 0
 	for i := range members {
-		slot := maphash.Bytes(seed, members[i].Name) & mask
-		for slots[slot] != 0 && !bytes.Equal(members[slots[slot]-1].Name, members[i].Name) {
-			slot = (slot + 1) & mask
-		}
-		if slots[slot] == 0 {
+		at := index.Add(members, members[i].Name, kept)
+		if at == kept {
 			kept++
-			slots[slot] = kept
 		}
-		if at := int(slots[slot] - 1); at != i {
+		if at != i {
 			members[at] = members[i]
 		}
 	}
 	return members[:kept]
 }
-
-var seed = maphash.MakeSeed()
 
 // parser reads a JSON object or array of scalars. After the first problem it no longer advances.
 type parser struct {

@@ -12,6 +12,8 @@ type node struct {
 	// holds their positions in data, in order. Replies share data, so it is only ever appended to.
 	data    []byte
 	offsets []uint32
+	// fingerprints holds a hash of each name, in the order of offsets. It is nil until findName needs it.
+	fingerprints []byte
 
 	children []child
 	// hot is the child whose count has changed last. That count may be outdated in the stored page,
@@ -143,6 +145,9 @@ func (n *node) insert(at int, m Member) {
 	start := len(n.data)
 	n.data = appendMember(n.data, m)
 	n.offsets = slices.Insert(n.offsets, at, uint32(start))
+	if n.fingerprints != nil {
+		n.fingerprints = slices.Insert(n.fingerprints, at, fingerprintOf(m.Name))
+	}
 	n.size += len(n.data) - start
 	n.count++
 }
@@ -153,6 +158,9 @@ func (n *node) remove(from, to int) {
 		n.size -= len(n.encoded(i))
 	}
 	n.offsets = slices.Delete(n.offsets, from, to)
+	if n.fingerprints != nil {
+		n.fingerprints = slices.Delete(n.fingerprints, from, to)
+	}
 	n.count = len(n.offsets)
 	if len(n.data) > 2*n.size {
 		*n = *n.slice(0, n.count)

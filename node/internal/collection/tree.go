@@ -3,6 +3,7 @@ package collection
 import (
 	"bytes"
 	"hash/crc32"
+	"iter"
 	"sort"
 )
 
@@ -100,6 +101,11 @@ func (t *tree) leafAt(at int) (leaf *node, start int) {
 		n = t.load(n, i)
 	}
 	return n, at - within
+}
+
+// all iterates over the members in order.
+func (t *tree) all() iter.Seq2[int, Member] {
+	return func(yield func(int, Member) bool) { t.walk(0, t.root.count, false, yield) }
 }
 
 // walk calls visit for a range of members until it returns false.

@@ -50,8 +50,15 @@ func valuesReply(kind resp.Kind, list []member) resp.Reply {
 // scoresReply returns the members of a sorted set, each followed by its score.
 func scoresReply(kind resp.Kind, list []member) resp.Reply {
 	items := make([]resp.Reply, 2*len(list))
+	const typicalScore = 8
+	texts := make([]byte, 0, typicalScore*len(list))
 	for i := range list {
-		items[2*i], items[2*i+1] = resp.Value(list[i].Name), scoreReply(list[i].Score)
+		start := len(texts)
+		texts = collection.AppendScore(texts, list[i].Score)
+		items[2*i].Kind = resp.Bulk
+		items[2*i].Text = list[i].Name
+		items[2*i+1].Kind = resp.Double
+		items[2*i+1].Text = slices.Clip(texts[start:])
 	}
 	return resp.Reply{Kind: kind, Items: items}
 }
@@ -92,8 +99,12 @@ func lookUp(describe describeFunc) collectionFunc {
 func lookUpEach(describe describeFunc) collectionFunc {
 	return func(c *members, args [][]byte) resp.Reply {
 		items := make([]resp.Reply, len(args)-2)
+		get := c.Get
+		if p := c.paged(); p != nil {
+			get = p.Finder().Get
+		}
 		for i, name := range args[2:] {
-			items[i] = describe(c.Get(name))
+			items[i] = describe(get(name))
 		}
 		return resp.List(items...)
 	}
