@@ -43,6 +43,8 @@
 //     With -churn 10m, they run again after ten minutes of short-lived keys, and should keep 0.9 of their rates.
 //   - scans: the CPU time of SCAN and KEYS in an atomic database, also beside writers and tombstones, if -parts
 //     names it.
+//   - commands: the CPU time of each family of Redis commands on small and large inputs, on one node and as a
+//     multiple of one Valkey's. -work selects among its rows. It needs Valkey, and runs only if -parts names it.
 //   - expiry: the rate of keys that live for a second, and the latency beside a mass expiry, if -parts names it.
 //   - pubsub: the rate and latency of messages on snakes and Valkey, the memory of 10,000 idle
 //     subscribers, and the effect of keyspace notifications on writes. -work selects among these

@@ -67,7 +67,7 @@ type settings struct {
 	idleTime, soakTime                 time.Duration
 	rounds, keys, many                 int
 	scannedKeys                        int
-	churnTime                          time.Duration
+	churnTime, rowTime                 time.Duration
 	pause                              uint
 	parent, out, binary                string
 	other, valkey, etcd                string
@@ -94,7 +94,7 @@ const minDuration = 100 * time.Millisecond
 
 var allParts = []string{
 	"floor", "work", "apps", "scans", "expiry", "pubsub", "keys", "latency", "pipelines", "failures", "copies",
-	"queues", "soak", "sustained", "files", "disks", "reboots", "crowds", "regions", "sizing",
+	"queues", "soak", "sustained", "files", "disks", "reboots", "crowds", "regions", "sizing", "commands",
 }
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
@@ -129,6 +129,7 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.DurationVar(&s.soakTime, "soak", 30*time.Minute, `duration of the part "soak"`)
 	f.DurationVar(&s.churnTime, "churn", 0, `repeat the part "apps" after creating short-lived keys for this long`)
 	f.IntVar(&s.scannedKeys, "scanned", 100_000, `number of keys in the part "scans"`)
+	f.DurationVar(&s.rowTime, "row", 400*time.Millisecond, `duration of each row of the part "commands" on one server`)
 	f.BoolVar(&s.secret, "secret", true, "also measure a cluster with a secret")
 	f.BoolVar(&s.atomic, "atomic", false, `make database 0 atomic in the part "apps"`)
 	f.BoolVar(&s.keep, "keep", false, "keep the data and logs of the servers")
@@ -261,8 +262,8 @@ func (b *bench) checkSettings(rest []string) (err error) {
 			return fmt.Errorf("-%s %v is less than %v", name, d, minDuration)
 		}
 	}
-	if b.scannedKeys < 1 || b.churnTime < 0 {
-		return errors.New("-scanned must be at least 1, and -churn must not be negative")
+	if b.scannedKeys < 1 || b.churnTime < 0 || b.rowTime <= 0 {
+		return errors.New("-scanned and -row must be positive, and -churn must not be negative")
 	}
 	if b.rounds < 1 || b.keys < 1 || b.keys > load.MaxKeys || b.many <= fewKeys || b.many > load.MaxKeys {
 		return fmt.Errorf("-rounds and -keys must be at least 1, and -many more than %d", fewKeys)
@@ -295,7 +296,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	compares := func(part string) bool {
 		withRivals := []string{
 			"work", "apps", "scans", "pubsub", "latency", "pipelines", "failures", "copies", "queues", "disks",
-			"reboots", "crowds", "expiry",
+			"reboots", "crowds", "expiry", "commands",
 		}
 		return slices.Contains(withRivals, part)
 	}
@@ -331,6 +332,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 		case "scans":
 			r.scannedKeys = b.scannedKeys
 			r.scans, err = b.measureScans(ctx, binary, r.rivals)
+		case "commands":
+			r.commands, err = b.measureCommands(ctx, binary, r.rivals)
 		case "pubsub":
 			r.pubSub, err = b.measurePubSub(ctx, binary, r.rivals)
 		case "latency":

@@ -23,6 +23,7 @@ type report struct {
 	apps, churned    []appOutcome
 	scans, expiry    *table
 	scannedKeys      int
+	commands         commandCosts
 	pubSub           *pubSubOutcome
 	queues, soak     *table
 	sustained, files *table
@@ -83,6 +84,10 @@ func (r *report) Markdown() string {
 	}
 	if r.scans != nil {
 		section("Scans", fmt.Sprintf(scansText, formatCount(float64(r.scannedKeys))), r.scans)
+	}
+	if len(r.commands) > 0 {
+		section("Commands", commandsText, r.commands.table())
+		section("The most expensive commands", r.commands.summary(), r.commands.worst().table())
 	}
 	if o := r.pubSub; o != nil {
 		section("Pub/sub", pubSubText, nil)

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -119,6 +120,41 @@ func TestSizingMeasuresTrafficAndIndexGrowth(t *testing.T) {
 	for _, row := range footprintRows {
 		if sizes[row.name] < row.keySize {
 			t.Errorf("each %s must take at least the bytes of its name:\n%s", row.name, footprint)
+		}
+	}
+}
+
+func TestCommandsRunOnANodeAndOnValkey(t *testing.T) {
+	if _, err := exec.LookPath("valkey-server"); err != nil {
+		cluster.SkipMissing(t, "%v", err)
+	}
+	b := &bench{dir: t.TempDir(), progress: io.Discard, chosen: regexp.MustCompile("^(GET|HSET), 1,000 ")}
+	b.valkey = "valkey-server"
+	b.rowTime = time.Millisecond
+	rivals, err := b.findRivals(t.Context())
+	cluster.Must(t, err)
+	costs, err := b.measureCommands(t.Context(), buildSnakes(t), rivals)
+	if err != nil || len(costs) != 2 {
+		t.Fatalf("got %d rows and the error %v, want 2 rows", len(costs), err)
+	}
+	for _, c := range costs {
+		if c.snakes <= 0 || c.valkey <= 0 {
+			t.Errorf("%s took %v and %v µs, want positive times", c, c.snakes, c.valkey)
+		}
+	}
+}
+
+// The measurement itself would take minutes, so this test only sends each row once.
+func TestEveryCommandRowSucceeds(t *testing.T) {
+	dir := t.TempDir()
+	node, err := startSingle(t.Context(), "snakes", dir, buildSnakes(t),
+		"--data", filepath.Join(dir, "data"), "--atomic-db", atomicDatabase)
+	cluster.Must(t, err)
+	defer node.close()
+	for _, row := range planCommands() {
+		row.queue(node.client)
+		if _, err := node.client.roundTrip(); err != nil {
+			t.Fatalf("%s: %v", row, err)
 		}
 	}
 }
