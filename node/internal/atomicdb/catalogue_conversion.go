@@ -3,6 +3,7 @@ package atomicdb
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/membership"
@@ -41,12 +42,25 @@ func (c *Catalogue) Convert(ctx context.Context, number int, s Settings, hidesSh
 		case h.State == Ready:
 			return isNew, nil
 		case h.State == Converting:
-			err = sleep.For(ctx, tickInterval)
+			err = c.awaitLocalConversion(ctx, number)
 		default:
 			err = errNotReady(number, h.State)
 		}
 	}
 	return false, err
+}
+
+// awaitLocalConversion waits until this node's head is no longer that of a conversion. It does not decode that head,
+// which has a whole batch.
+func (c *Catalogue) awaitLocalConversion(ctx context.Context, number int) error {
+	for {
+		if err := sleep.For(ctx, confirmationPause); err != nil {
+			return err
+		}
+		if r, _ := c.store.readLocal(HeadKey(number)); r.ContentType != convertingHeadType {
+			return nil
+		}
+	}
 }
 
 // checkConversion returns nil if every node can convert a database and has all its records. It is the counterpart
@@ -123,21 +137,23 @@ func (c *Catalogue) continueConversion(ctx context.Context, number int, h *head)
 
 // readOrdinary returns a batch of the values that follow a key. last is the key up to which it has read, or "" if
 // there is none left. Expired values are included, and the database deletes them once it is ready.
-func (c *Catalogue) readOrdinary(ctx context.Context, number int, after string) (values []record, last string, _ error) {
+func (c *Catalogue) readOrdinary(
+	ctx context.Context, number int, after string,
+) (values []record, last string, _ error) {
 	span := replication.Span{Prefix: Prefix(number), After: after, Limit: replication.MaxSpan}
 	page, err := c.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
 	if err != nil {
 		return nil, "", err
 	}
-	var keys []replication.KeyVersion // without a version, so that Confirm returns each record
+	var keys []string
 	last = page.Next
 	for size := int64(0); len(keys) < len(page.Keys) && size < maxConvertedBytes; {
 		e := page.Keys[len(keys)]
-		keys = append(keys, replication.KeyVersion{Key: e.Key})
+		keys = append(keys, e.Key)
 		size += e.Size
 		last = e.Key
 	}
-	records, err := c.cfg.Coordinator.Confirm(ctx, keys)
+	records, err := c.readConfirmed(ctx, keys)
 	if isDamage(err) {
 		records, err = c.readReadable(ctx, number, keys)
 	}
@@ -149,16 +165,33 @@ func (c *Catalogue) readOrdinary(ctx context.Context, number int, after string) 
 	return values, last, err
 }
 
+// readConfirmed returns the local records of keys, which are sorted, or those of a majority where they differ.
+func (c *Catalogue) readConfirmed(ctx context.Context, keys []string) ([]record, error) {
+	c.cfg.Preload(ctx, keys)
+	records := make([]record, len(keys))
+	known := make([]replication.KeyVersion, len(keys))
+	for i, key := range keys {
+		records[i], _ = c.store.readLocal(key) // an unreadable record has no version, so it differs
+		known[i] = replication.KeyVersion{Key: key, Version: records[i].Version}
+	}
+	differing, err := c.cfg.Coordinator.Confirm(ctx, known)
+	for _, r := range differing {
+		i, _ := slices.BinarySearch(keys, r.Key)
+		records[i] = r
+	}
+	return records, err
+}
+
 // readReadable reads keys of which some have a corrupt copy. It skips those that too few members can read, and marks
 // the database as suspect, because one such key must not keep all others unavailable.
-func (c *Catalogue) readReadable(ctx context.Context, number int, keys []replication.KeyVersion) ([]record, error) {
-	read := func(k replication.KeyVersion) (result replication.Result) {
-		result.Record, _, result.Err = c.cfg.Coordinator.Get(ctx, k.Key, replication.LevelQuorum)
+func (c *Catalogue) readReadable(ctx context.Context, number int, keys []string) ([]record, error) {
+	read := func(key string) (result replication.Result) {
+		result.Record, _, result.Err = c.cfg.Coordinator.Get(ctx, key, replication.LevelQuorum)
 		return result
 	}
-	results := concurrently(keys, func(k replication.KeyVersion) replication.Result {
-		result := read(k)
-		for began := time.Now(); c.store.isLostHead(result.Err) && time.Since(began) < repairTime; result = read(k) {
+	results := concurrently(keys, func(key string) replication.Result {
+		result := read(key)
+		for began := time.Now(); c.store.isLostHead(result.Err) && time.Since(began) < repairTime; result = read(key) {
 			if err := sleep.For(ctx, repairTime/10); err != nil {
 				return replication.Result{Err: err}
 			}
@@ -177,7 +210,7 @@ func (c *Catalogue) readReadable(ctx context.Context, number int, keys []replica
 			if err := c.recovery.MarkSuspect(ctx, number); err != nil {
 				return nil, err
 			}
-			c.cfg.Logger.Error("the conversion of a database skips a corrupt key", "db", number, "key", keys[i].Key)
+			c.cfg.Logger.Error("the conversion of a database skips a corrupt key", "db", number, "key", keys[i])
 		}
 	}
 	return records, nil
