@@ -49,7 +49,9 @@ func (c *cluster) outdatedNodes() []*node {
 	}
 	return c.selectNodes(func(n *node) bool {
 		m := n.status()
-		member := membership.Member{Address: m.Address, Version: m.Version, Protocol: uint8(m.Protocol), Vacant: m.Vacant}
+		member := membership.Member{
+			Address: m.Address, Version: m.Version, Protocol: uint8(m.Protocol), Vacant: m.Vacant,
+		}
 		return member.CheckRelease() != nil
 	})
 }

@@ -70,7 +70,8 @@ func (c *Catalogue) checkConversion(ctx context.Context, number int, l level, hi
 		return err
 	}
 	if reason := c.findObstacle(ctx, number); reason != "" {
-		return errkind.Errorf(errNotEmpty, "Database %d has keys, and their conversion cannot start. %s", number, reason)
+		return errkind.Errorf(errNotEmpty,
+			"Database %d has keys, and their conversion cannot start. %s", number, reason)
 	}
 	return nil
 }
