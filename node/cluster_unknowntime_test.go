@@ -28,13 +28,15 @@ func rebootAnHourAhead(t *testing.T, stopped, seed *running) *running {
 	return run(t, Config{Name: stopped.Name(), Data: stopped.cfg.Data, AnyKeys: true, Join: []string{seed.Address()}})
 }
 
-func TestNodeWithUnknownTimeServesOnlyValuesThatAreLiveByItsClock(t *testing.T) {
+func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 	t.Parallel()
 	a, b, c := runThree(t, Config{AnyKeys: true})
 	a.createAtomic(t, atomicdb.Settings{})
 	databases := []string{"8", "9"} // ordinary and atomic
 	for _, db := range databases {
-		a.awaitResponse(t, "PUT", "/"+db+"/live?ttl=2h", "1", "20")
+		for _, key := range []string{"live", "put", "delete", "set", "del"} {
+			a.awaitResponse(t, "PUT", "/"+db+"/"+key+"?ttl=2h", "1", "20")
+		}
 		a.awaitResponse(t, "PUT", "/"+db+"/doubtful?ttl=30m", "1", "20")
 	}
 	awaitTrue(t, "an agreed time", b.replication.Replica.Time.IsAgreed)
@@ -48,10 +50,19 @@ func TestNodeWithUnknownTimeServesOnlyValuesThatAreLiveByItsClock(t *testing.T) 
 	_ = redis.SetDeadline(time.Now().Add(3 * time.Minute))
 	for _, db := range databases {
 		for _, step := range [][4]string{
-			{"GET", "/%s/live", "", "200 1"},
+			{"GET", "/%s/live", "", "cannot determine"},
+			{"GET", "/%s/live?r=quorum", "", "cannot determine"},
+			{"GET", "/-/keys?prefix=%s/live&values=1", "", `Z"}],"next"`}, // no value follows the expiry time
+			{"POST", "/%s/live?add=1", "", "cannot determine"},
+			{"PUT", "/%s/live?value=keep", "", "cannot determine"},
 			{"GET", "/%s/live?r=1", "", "200 1"},
 			{"PUT", "/%s/live?ttl=keep", "2", "201"},
 			{"PUT", "/%s/plain", "1", "201"},
+			{"POST", "/%s/plain?add=1", "", "200"},
+			{"PUT", "/%s/put", "2", "201"},
+			{"GET", "/%s/put", "", "200 2"},
+			{"DELETE", "/%s/delete", "", "20"},
+			{"GET", "/%s/delete", "", "404"},
 			{"GET", "/%s/doubtful", "", "cannot determine"},
 			{"GET", "/%s/doubtful?r=1", "", "cannot determine"},
 			{"PUT", "/%s/new?ttl=1h", "1", "cannot determine"},
@@ -60,10 +71,13 @@ func TestNodeWithUnknownTimeServesOnlyValuesThatAreLiveByItsClock(t *testing.T) 
 			a.awaitResponse(t, step[0], fmt.Sprintf(step[1], db), step[2], step[3])
 		}
 		const rejected = "-TRYAGAIN This node cannot determine..."
-		redis.want("select "+db, "+OK", "get live", "2", "incr live", ":3", "exists live", ":1",
+		redis.want("select "+db, "+OK", "get live", rejected, "incr live", rejected, "exists live", rejected,
+			"getdel live", rejected, "set live 3 get", rejected, "persist live", rejected, "rename live other", rejected,
+			"set set 2", "+OK", "get set", "2", "del del", ":1", "exists del", ":0",
 			"get doubtful", rejected, "exists doubtful", rejected, "set doubtful 2 nx", rejected,
 			"set new 1 ex 60", rejected, "expire live 60", rejected)
 		b.awaitResponse(t, "GET", "/"+db+"/doubtful", "", "200 1")
+		b.awaitResponse(t, "GET", "/"+db+"/live", "", "200 2")
 		b.acquireLock(t, db+"/job")
 	}
 

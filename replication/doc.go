@@ -178,9 +178,10 @@
 //     tombstone, and then everywhere when digests are compared. If no node has the tombstone any
 //     more, the write stays only on the nodes that accepted it, and the digests differ until the
 //     key is written again.
-//   - A node that does not know the cluster time serves the values that have not expired by its own
-//     clock. If that clock is behind, the node can return an expired value, unless the read finds its
-//     tombstone. A read at level one that reaches no majority is then exempt from I11.
+//   - A node that does not know the cluster time rejects reads of values with a TTL, except at level
+//     one. Such a read goes by the node's own clock, so it can return an expired value, and is exempt
+//     from I11 if it reaches no majority. Updates go by that clock too, so that they can replace or
+//     delete the value. A caller that reveals the value must first check the time with ExpiryAfter.
 //   - A restore may resurrect a deleted key if no node remembers the deletion and the write is in
 //     no seen set, because it comes from another cluster or exists only in the backup.
 //   - If all members of a roster are blank, or too many are permanently gone, a blank member can

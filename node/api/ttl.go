@@ -78,12 +78,15 @@ func (a *API) renewValue(
 				"Omit either value=keep or the body. Nothing was written.")
 	}
 	var expiryErr error
+	checkExpiry := a.expiryCheck()
 	receipt, err = a.limitUpdate(w, r, key, func(ctx context.Context) (replication.Receipt, error) {
 		return condition.resolveConflict(ctx, a.Coordinator, key, func() (replication.Receipt, error) {
 			change := func(current replication.Record) (next replication.Record, write bool) {
 				exists := !current.Version.IsZero() && !current.Deleted
 				next = current
-				next.Ends, expiryErr = a.expiryAfter(ttl)
+				if expiryErr = checkExpiry(current); expiryErr == nil {
+					next.Ends, expiryErr = a.expiryAfter(ttl)
+				}
 				return next, expiryErr == nil && exists && condition.isMet(current.Meta())
 			}
 			return a.Coordinator.Update(ctx, access.Update{Key: key, Change: change, Alone: true, Level: level})
@@ -102,6 +105,18 @@ func (a *API) expiryAfter(ttl time.Duration) (int64, error) {
 		return 0, nil
 	}
 	return a.Coordinator.ExpiryAfter(ttl)
+}
+
+// expiryCheck returns a function that rejects values with a TTL if the cluster time is unknown now, because they
+// may have expired. Only the coordinator's reads make this check themselves.
+func (a *API) expiryCheck() func(replication.Record) error {
+	_, timeErr := a.Coordinator.ExpiryAfter(0)
+	return func(current replication.Record) error {
+		if current.Ends == 0 {
+			return nil
+		}
+		return timeErr
+	}
 }
 
 // setExpires sets the Expires header if the value has a TTL. The time is rounded down, so that no

@@ -104,10 +104,10 @@ func (a *API) longKeyOf(ctx context.Context, key string, level replication.Level
 }
 
 // getListed returns the record of a listed key. It reads from the other replicas only if the local
-// store does not have the listed version.
+// store does not have the listed version, or if the level must decide whether the value has expired.
 func (a *API) getListed(ctx context.Context, e replication.Entry, q listQuery) (replication.Record, error) {
 	record, err := a.Store.Get(e.Key)
-	if err != nil || record.Version != e.Version {
+	if err != nil || record.Version != e.Version || a.expiryCheck()(record) != nil {
 		record, _, err = a.getRecord(ctx, e.Key, q.level, q.writes)
 	}
 	record.Ends = a.ToWall(record.Ends)

@@ -245,7 +245,7 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 		{"exposed", func(m *client.Members) { m.Exposed = true }, Insecure, "Any client that can connect to b can read and write all keys.", "snakes secret secret.txt"},
 		{
 			"unknown time", func(m *client.Members) { m.TimeUnknown = true }, OK,
-			"Locks and writes with a TTL fail on b: the cluster time is unknown, because no other member's clock has agreed since the machine booted.", "timedatectl status",
+			"Locks, new TTLs and reads of keys with a TTL fail on b: the cluster time is unknown, because no other member's clock has agreed since the machine booted.", "timedatectl status",
 		},
 		{
 			"clock alone", func(m *client.Members) { m.ClockAlone = true }, OK,

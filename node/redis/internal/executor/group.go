@@ -59,7 +59,7 @@ type groupMember struct {
 
 // isGroupable reports whether t should join a group. Scripts can be slow, so they do not.
 func (t *task) isGroupable() bool {
-	return t.decodes && t.size > smallCollection && t.guard == nil &&
+	return t.decodes && t.size > smallCollection && t.guard == nil && !t.lacksTime &&
 		!slices.ContainsFunc(t.steps, func(s Step) bool { return s.has(command.RunsScript) })
 }
 

@@ -161,6 +161,7 @@ func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
 	for _, t := range tasks {
 		switch record, isBlind := e.applyBlind(t, now); {
 		case !isBlind:
+			t.lacksTime = !now.Known
 			updates = append(updates, t)
 		case record.Ends != 0 && !now.Known:
 			t.fail(replication.ErrClusterTimeUnknown)
@@ -266,6 +267,9 @@ func (e *Executor) applyTo(t *task, current replication.Record) (next replicatio
 	t.guardFailed = t.guard != nil && !t.guard.isUnchanged(current)
 	if t.guardFailed {
 		return current, false, nil
+	}
+	if t.lacksTime && current.Ends != 0 && !t.steps[0].has(command.Deletes) {
+		return current, false, replication.ErrClusterTimeUnknown
 	}
 	now := e.readClock() // the update may have waited seconds for its key
 	entry := e.entryOf(current, now)
