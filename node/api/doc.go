@@ -24,8 +24,9 @@
 //
 // Between the router and its handler, a request passes a Guard that makes these checks:
 //
-//   - A request on loopback must be addressed to one of this machine's names. This stops other
-//     websites from reaching the node through a browser (DNS rebinding).
+//   - A request on loopback must be addressed to one of this machine's names. Without tokens, a browser
+//     on any network must use such a name or one that no website can own. This stops other websites
+//     from reaching the node through a browser (DNS rebinding).
 //   - A request from a browser must not be cross-site.
 //   - If tokens are configured, the request needs a token with the role that its route requires. A
 //     path without a route requires the highest role. Without tokens, requests that change the
