@@ -243,7 +243,7 @@ func (n *Node) currentAdvice() string {
 			"replace the certificate, or pass a name that it covers to --advertise"
 	}
 	if n.countOtherTokenFiles() > 0 {
-		return "other nodes have different tokens; copy the current token file to all nodes"
+		return "other nodes have different tokens; " + alignTokens
 	}
 	if s.Joined() && s.Known() == 2 {
 		return twoMembersAdvice

@@ -115,3 +115,62 @@ func TestOnlyAContradictedNodeWaitsForSlowMembers(t *testing.T) {
 		}
 	}
 }
+
+const (
+	oldPassword = "the-old-example-password"
+	newPassword = "the-new-example-password"
+)
+
+// startThreeWithPassword returns embedded members with oldPassword, and their configurations.
+func startThreeWithPassword(t *testing.T) (servers []*Server, configs []Config) {
+	cfg := Config{Password: oldPassword, SecretFile: savedFile(t, oldSecret), Bind: loopback}
+	for range 3 {
+		cfg.Data = t.TempDir()
+		servers = append(servers, startReady(t, cfg))
+		configs = append(configs, cfg)
+		cfg.Join = []string{servers[0].Address()}
+	}
+	for _, s := range servers {
+		awaitTrue(t, "three members", func() bool { return s.node.Load().status.View().Alive == 3 })
+	}
+	return servers, configs
+}
+
+func TestANewInstanceWithAnotherPasswordNamesAProcedureThatWorks(t *testing.T) {
+	t.Parallel()
+	servers, configs := startThreeWithPassword(t)
+	added := configs[1]
+	added.Data = t.TempDir()
+	added.Password = newPassword
+	waiting := startServer(t, added)
+	const advice = "match those of no member; start it with the members' password in Config.Password"
+	awaitTrue(t, "the advice", func() bool { return strings.Contains(fmt.Sprint(waiting.checkReady(t.Context())), advice) })
+	cluster.Must(t, waiting.Close())
+
+	added.Password = oldPassword
+	servers = append(servers, startReady(t, added))
+	for i, cfg := range append(configs, added) {
+		cluster.Must(t, servers[i].Close())
+		cfg.Password = newPassword
+		cfg.Join = []string{servers[(i+1)%len(servers)].Address()}
+		servers[i] = startReady(t, cfg)
+	}
+	for _, s := range servers {
+		awaitTrue(t, "four members with one password", func() bool {
+			n := s.node.Load()
+			return n.status.View().Alive == 4 && n.countOtherTokenFiles() == 0
+		})
+	}
+}
+
+func TestANewInstanceJoinsWithThePasswordInATokenFile(t *testing.T) {
+	t.Parallel()
+	_, configs := startThreeWithPassword(t)
+	cfg := configs[1]
+	cfg.Data = t.TempDir()
+	cfg.Password = ""
+	cfg.TokenFile = savedFile(t, "admin "+oldPassword+"\n")
+	if got := startReady(t, cfg).node.Load().countOtherTokenFiles(); got != 0 {
+		t.Errorf("got %d nodes with other tokens, want none", got)
+	}
+}
