@@ -88,14 +88,6 @@ func (n *Node) printWarnings() {
 	if n.cfg.Password != "" && !n.cfg.usesPassword() {
 		fmt.Fprintln(n.cfg.Output, "NOTE: SNAKES_PASSWORD has no effect, because this node has a token file.")
 	}
-	if n.cfg.isOpenToClients() && n.cfg.hasSecret() && !n.cfg.OpenToClients {
-		fmt.Fprintf(n.cfg.Output,
-			"NOTE: the cluster secret only authenticates nodes. "+
-				"Any client that can connect to %s can read, write and delete all keys.\n"+
-				"  to require tokens:    --token-file, with the members' file if they have one\n"+
-				"  to create that file:  "+verdict.CreateTokenFile+"\n"+
-				"  if that is intended:  --open-to-clients\n", n.address)
-	}
 }
 
 // warnOfRedisFiles suggests importing the files of a Redis server that this node has replaced. It stops once the node

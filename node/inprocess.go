@@ -60,7 +60,7 @@ func (c Config) nameFields(err error) error {
 	}
 	commandLines := c.withDefaults().suggestProtection()
 	problem, _, _ := strings.Cut(commandLines, "\n")
-	advice := problem + "; set Config.SecretFile, or Config.Insecure on a network that you trust"
+	advice := problem + "; set Config.SecretFile and Config.TokenFile, or Config.Insecure on a network that you trust"
 	reword := func(text string) string { return inprocess.NameFields(strings.ReplaceAll(text, commandLines, advice)) }
 	if usage, ok := errors.AsType[*UsageError](err); ok {
 		for i, text := range usage.Problems {

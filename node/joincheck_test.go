@@ -174,3 +174,16 @@ func TestANewInstanceJoinsWithThePasswordInATokenFile(t *testing.T) {
 		t.Errorf("got %d nodes with other tokens, want none", got)
 	}
 }
+
+// A node of the previous release can still be open to clients without the confirmation.
+func TestANodeThatBypassesTheTokensOfTheMembersIsCounted(t *testing.T) {
+	t.Parallel()
+	a := runWithTokens(t, Config{}, sharedTokens)
+	open := newNode(Config{Data: t.TempDir(), SecretFile: a.cfg.SecretFile, Bind: loopback, Join: []string{a.Address()}})
+	open.settings.OpenToClients = true
+	cluster.Must(t, open.open(t.Context()))
+	started(t, open)
+	awaitTrue(t, "the metric", func() bool {
+		return strings.Contains(a.askAs(t, monitorToken, "GET", "/-/metrics", ""), "snakes_nodes_open_to_clients 1")
+	})
+}

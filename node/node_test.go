@@ -251,13 +251,13 @@ func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
 		want string
 	}{
 		"exposed":           {Config{Bind: "0.0.0.0", Port: 9000}, "snakes -p 9000 --bind 0.0.0.0 --insecure"},
-		"exposed, secretly": {Config{Bind: "0.0.0.0", Port: 9000}, "snakes secret secret.txt\n                                    snakes -p 9000 --bind 0.0.0.0 --secret-file secret.txt\n"},
-		"no secret file":    {Config{Bind: "0.0.0.0", SecretFile: "none"}, "secret file: open none: "},
-		"v4 seed, secretly": {Config{Bind: "::1", SecretFile: "s", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file s"},
-		"v4 seed, neither":  {Config{Bind: "::1", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file FILE"},
+		"exposed, secretly": {Config{Bind: "0.0.0.0", Port: 9000}, "snakes secret secret.txt --tokens tokens.txt\n                                    snakes -p 9000 --bind 0.0.0.0 --secret-file secret.txt --token-file tokens.txt\n"},
+		"no secret file":    {Config{SecretFile: "none", OpenToClients: true}, "secret file: open none: "},
+		"v4 seed, secretly": {Config{Bind: "::1", SecretFile: "s", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file s --token-file FILE"},
+		"v4 seed, neither":  {Config{Bind: "::1", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file FILE --token-file FILE"},
 		"no key":            {Config{TLSCert: "cert.pem"}, "--tls-cert and --tls-key must be used together"},
 		"TLS, no secret":    {Config{TLSCert: "cert.pem", TLSKey: "key.pem"}, "--tls-cert requires --secret-file"},
-		"no certificate":    {Config{TLSCert: "node.go", TLSKey: "node.go", SecretFile: secretFile(t, oldSecret)}, "certificate"},
+		"no certificate":    {Config{TLSCert: "node.go", TLSKey: "node.go", SecretFile: secretFile(t, oldSecret), Bind: loopback}, "certificate"},
 		"bad port":          {Config{Port: 70000}, "port 70000"},
 		"bad name":          {Config{Name: "A b"}, `"A b"`},
 		"bad cluster":       {Config{Cluster: "a_b"}, `"a_b"`},
@@ -282,7 +282,7 @@ func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
 		"local v6 seed":     {Config{Join: []string{"[::1]:9000"}}, "use --bind ::1"},
 		"local v4 seed":     {Config{Bind: "::1", Join: []string{"127.0.0.1"}}, "use --bind 127.0.0.1"},
 		"v6 seed":           {Config{Bind: "0.0.0.0", Insecure: true, Join: []string{"2001:db8::1"}}, "use --bind :: --insecure"},
-		"nearby, locally":   {Config{Join: []string{"seed, MDNS"}}, "add --bind 0.0.0.0 --secret-file FILE"},
+		"nearby, locally":   {Config{Join: []string{"seed, MDNS"}}, "add --bind 0.0.0.0 --secret-file FILE --token-file FILE"},
 		"v4 seed":           {Config{Bind: "2001:db8::2", Insecure: true, Join: []string{"x", "192.0.2.1"}}, "use --bind 0.0.0.0 --insecure"},
 	} {
 		cfg := test.cfg
@@ -424,8 +424,7 @@ func TestTheBannerPromisesWhatHolds(t *testing.T) {
 		{"nothing is exposed", Config{Insecure: true}, "listens on 127.0.0.1, which only this machine can reach", "WARNING"},
 		{"other loopback", Config{Bind: "127.0.0.2"}, "--bind 127.0.0.2 --join 127.0.0.2:", "--insecure"},
 		{"exposed", Config{Bind: "0.0.0.0", Insecure: true, Join: []string{a.Address()}}, "--bind 0.0.0.0 --insecure --join 127.0.0.1:", "/foo\n"},
-		{"open to clients", Config{Bind: "0.0.0.0", SecretFile: secret}, "can read, write and delete all keys", "--insecure"},
-		{"open on purpose", Config{Bind: "0.0.0.0", SecretFile: secret, OpenToClients: true}, "--open-to-clients --join", "can read, write"},
+		{"open on purpose", Config{Bind: "0.0.0.0", SecretFile: secret, OpenToClients: true}, "--open-to-clients --join", "--insecure"},
 	} {
 		probe, err := net.Listen("tcp", row.cfg.withDefaults().listenAddress())
 		if err != nil { // macOS lacks 127.0.0.2, and containers may lack ::1

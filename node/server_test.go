@@ -98,7 +98,7 @@ func TestStartStatesWhyItFails(t *testing.T) {
 	t.Parallel()
 	_, err := Start(t.Context(), Config{Data: t.TempDir(), Replica: true, Bind: "0.0.0.0"})
 	usage, _ := errors.AsType[*UsageError](err)
-	for _, text := range []string{"Config.Replica requires Config.Join", "set Config.SecretFile, or Config.Insecure"} {
+	for _, text := range []string{"Config.Replica requires Config.Join", "set Config.SecretFile and Config.TokenFile, or Config.Insecure"} {
 		wantError(t, err, nil, text)
 		if usage == nil || !strings.Contains(usage.Error(), text) || strings.Contains(usage.Error(), "--") {
 			t.Errorf("got usage error %v, want %q and no flag", usage, text)

@@ -162,10 +162,10 @@ func TestAMisconfiguredReplacementJoinsCorrectlyOrServesNothing(t *testing.T) {
 		{changes: "TLS_KEY=@old-key", exits: "does not match"},
 		{changes: "SECRET_FILE=", exits: "--secret-file"},
 		{changes: "SECRET_FILE=@no-secret", exits: "no-secret"},
+		{changes: "TOKEN_FILE=", exits: "--token-file"},
+		{changes: "TOKEN_FILE= TLS_CERT= TLS_KEY=", exits: "--token-file"},
 		{changes: "TOKEN_FILE=@no-tokens", exits: "no-tokens"},
 		{changes: "SECRET_FILE=@old-secret", waits: "different cluster secret"},
-		{changes: "TOKEN_FILE=", waits: "with --token-file as", isExcluded: true},
-		{changes: "TOKEN_FILE= TLS_CERT= TLS_KEY=", waits: "--token-file, --tls-cert and --tls-key", isExcluded: true},
 		{changes: "TOKEN_FILE=@old-tokens", waits: "match those of no member", isExcluded: true},
 		{changes: "JOIN=" + p.Node(0).Host + ":9001", waits: "connection refused"},
 		{firewall: true, waits: "firewall"},
@@ -217,7 +217,7 @@ func TestAnonymousWritesBeforeJoiningBecomeConflicts(t *testing.T) {
 	p := startProduction(t)
 	p.awaitResponse(p.Node(0), "PUT", "/owner", "20")
 	n := p.install()
-	p.launch(n, "TOKEN_FILE= SECRET_FILE=@old-secret")
+	p.launch(n, "TOKEN_FILE= SECRET_FILE= TLS_CERT= TLS_KEY=") // the test's nodes have --insecure
 	p.awaitResponse(n, "PUT", "/owner?w=1", "20")
 	p.awaitResponse(n, "PUT", "/added?w=1", "20")
 	n.Kill()
@@ -227,11 +227,12 @@ func TestAnonymousWritesBeforeJoiningBecomeConflicts(t *testing.T) {
 	p.awaitResponse(n, "GET", "/owner", "200 n0")
 	p.awaitResponse(n, "GET", "/added", "404")
 
-	// A restart is not checked, but reported.
+	// A member does not restart without its tokens either.
 	n.Stop()
 	p.launch(n, "TOKEN_FILE=")
-	p.awaitOutput("INSECURE  All 3 members", "status")
-	p.awaitResponse(p.Node(0), "GET", "/-/metrics", "200", "snakes_nodes_open_to_clients 1")
+	if code := n.AwaitExit(time.Minute); code != 2 {
+		t.Errorf("got the exit code %d, want 2", code)
+	}
 }
 
 func TestTheSentinelMasterIsAMemberThatClientsCanVerify(t *testing.T) {

@@ -69,7 +69,8 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 func (p program) warnOfUnreachableContainer(cfg node.Config) {
 	if cfg.Bind == "" && cfg.SecretFile == "" && (p.getenv("container") != "" || os.Getpid() == 1) {
 		cfg.Logger.Warn("this node listens only on localhost, so published ports and other containers " +
-			"cannot reach it; pass --bind 0.0.0.0, with SNAKES_PASSWORD, --secret-file or --insecure")
+			"cannot reach it; pass --bind 0.0.0.0, with SNAKES_PASSWORD, --secret-file and --token-file, " +
+			"or --insecure")
 	}
 }
 

@@ -22,8 +22,8 @@ func newSecretCommand(p program) *cobra.Command {
 Only nodes that have the same --secret-file can join the cluster.
 
 The secret does not authenticate clients. With --tokens, the command also creates a file for
---token-file that contains one admin token. Without a token file, any client can read and write all
-keys.
+--token-file that contains one admin token. A node with a secret listens on the network only with
+tokens, a password or --open-to-clients.
 
 With --ca, it creates a certificate authority for TLS that is valid for ten years: a private file for
 --tls-ca-key, and ca.pem in the same directory for clients. The CA is independent of the secret, so
@@ -37,7 +37,7 @@ nodes and wait until 'snakes events' shows that every node has reloaded it.
   3. --drop-unused  removes the old secret
 
 FILE keeps its owner and mode, so that the nodes can still read it.`,
-		Example: `  snakes secret secret.txt
+		Example: `  snakes secret secret.txt --tokens tokens.txt
   snakes secret secret.txt --tokens tokens.txt --ca ca.key
   snakes --secret-file secret.txt --token-file tokens.txt --tls-ca-key ca.key
   snakes secret --add secret.txt`,
@@ -133,8 +133,8 @@ func (p program) createSecret(path, tokens string) error {
 		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s and an admin token to %s; "+
 			"copy both to all nodes and start each with --secret-file %[1]s --token-file %[2]s\n", path, tokens)
 	case err == nil:
-		fmt.Fprintf(p.stderr,
-			"wrote a cluster secret to %s; copy it to all nodes and start each with --secret-file %s\n", path, path)
+		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s; copy it to all nodes and start each with "+
+			"--secret-file %[1]s, and with --token-file or SNAKES_PASSWORD\n", path)
 	}
 	return err
 }

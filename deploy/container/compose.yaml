@@ -2,8 +2,8 @@
 #
 #   docker compose -f deploy/container/compose.yaml up --detach
 #
-# The nodes run without authentication, so any container on their private network has full access. To protect traffic between
-# nodes, remove SNAKES_INSECURE, set SNAKES_SECRET_FILE, and mount that file so that only user 65532 can read it.
+# The nodes run without authentication, so any container on their private network has full access. To protect them, remove
+# SNAKES_INSECURE, set SNAKES_SECRET_FILE and SNAKES_TOKEN_FILE, and mount both files so that only user 65532 can read them.
 name: snakes
 x-node: &node
   image: snakes

@@ -242,7 +242,7 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 		},
 		{"differs", func(m *client.Members) { m.Differs = true }, Degraded, "b has diverged: its records differ from those of most members, although it has seen the same writes.", "snakes status --wait ready --timeout 10m --server http://10.0.0.2:9000"},
 		{"damaged", func(m *client.Members) { m.Disk.Damaged = 2 }, Degraded, "b cannot read 2 of its records.", "snakes events --server http://10.0.0.2:9000"},
-		{"exposed", func(m *client.Members) { m.Exposed = true }, Insecure, "Any client that can connect to b can read and write all keys.", "snakes secret secret.txt"},
+		{"exposed", func(m *client.Members) { m.Exposed = true }, Insecure, "Any client that can connect to b can read and write all keys.", "snakes secret secret.txt --tokens tokens.txt"},
 		{
 			"unknown time", func(m *client.Members) { m.TimeUnknown = true }, OK,
 			"Locks, new TTLs and reads of keys with a TTL fail on b: the cluster time is unknown, because no other member's clock has agreed since the machine booted.", "timedatectl status",

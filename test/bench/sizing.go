@@ -83,13 +83,13 @@ func (b *bench) measureSizing(ctx context.Context, binary string) (traffic, foot
 	program := rival{name: "snakes", program: binary}
 	err = b.onFreshHosts(ctx, program, 0, func(s distantSystem) error {
 		return b.addTrafficRows(ctx, s, traffic)
-	}, "--secret-file", secret)
+	}, "--secret-file", secret, "--open-to-clients")
 	if err != nil {
 		return traffic, nil, err
 	}
 	return traffic, footprint, b.onFreshHosts(ctx, program, 0, func(s distantSystem) error {
 		return b.addFootprintRows(ctx, s, footprint)
-	}, "--secret-file", secret)
+	}, "--secret-file", secret, "--open-to-clients")
 }
 
 func (b *bench) addTrafficRows(ctx context.Context, s distantSystem, t *table) error {

@@ -71,7 +71,8 @@ type Options struct {
 
 	// Secret gives the nodes a shared secret and no --bind, as in production. Each node listens on
 	// all addresses of its namespace, and detects the address to advertise. The test connects to
-	// 127.0.0.1 in the namespace. Secret does not work on Loopback.
+	// 127.0.0.1 in the namespace. Secret does not work on Loopback. Without Password, the nodes
+	// also get --open-to-clients, which has no effect if the test adds a token file.
 	Secret bool
 
 	// Protected gives the nodes a secret, a token file and a TLS certificate, which Node.Do and

@@ -185,8 +185,10 @@ func (n *Node) commandLine(more []string) []string {
 		line = append(line, "--name", n.Name)
 	}
 	switch {
-	case o.Secret:
+	case o.Secret && o.Password:
 		line = append(line, "--secret-file", n.cluster.secretFile())
+	case o.Secret:
+		line = append(line, "--secret-file", n.cluster.secretFile(), "--open-to-clients")
 	case o.Network != Loopback:
 		line = append(line, "--bind", n.Host, "--insecure")
 	}

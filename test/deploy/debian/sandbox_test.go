@@ -101,7 +101,7 @@ func TestTheSandboxIsNamedWithTheWayOut(t *testing.T) {
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			m.Run("systemctl stop snakes && rm -f /etc/snakes/* && " + test.prepare + " && echo " + test.option + " > /etc/default/snakes")
+			m.Run("systemctl stop snakes && rm -f /etc/snakes/* && " + test.prepare + " && printf '%s\\n' SNAKES_BIND=127.0.0.1 " + test.option + " > /etc/default/snakes")
 			configure(m)
 			fails(t, m, "systemctl start snakes")
 			log := m.Run("journalctl -u snakes -n 20")
@@ -122,7 +122,7 @@ func TestTheSandboxIsNamedWithTheWayOut(t *testing.T) {
 func TestTheServiceWaitsForItsFiles(t *testing.T) {
 	t.Parallel()
 	m := install(t)
-	m.Run("echo SNAKES_SECRET_FILE=/etc/snakes/secret.txt >> /etc/default/snakes")
+	m.Run("printf 'SNAKES_%s\\n' BIND=127.0.0.1 SECRET_FILE=/etc/snakes/secret.txt >> /etc/default/snakes")
 	fails(t, m, "systemctl restart snakes")
 	m.Run("install -o snakes -m 600 /dev/null /etc/snakes/secret.txt && " + until("journalctl -u snakes | grep 'contains no secret'")) // it is being written
 	m.Run("snakes secret > /etc/snakes/secret.txt && " + until("systemctl is-active snakes"))

@@ -172,7 +172,7 @@ func buildProgram(t *testing.T) string {
 // authentication settings.
 func TestTheCommandsOfPodsWorkWithTokensAndTLS(t *testing.T) {
 	program := buildProgram(t)
-	for _, lines := range [][]string{nil, {"tokens"}, {"tokens", "TLS"}, {"tokens", "CA"}} {
+	for _, lines := range [][]string{nil, {"TLS"}, {"CA"}} {
 		t.Run(fmt.Sprint(lines), func(t *testing.T) {
 			t.Parallel()
 			p := newPod(t, program, lines...)

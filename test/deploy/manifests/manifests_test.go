@@ -256,6 +256,10 @@ func TestTheSidecarIsAReplicaThatJoinsTheMembers(t *testing.T) {
 	if got, want := pod.Spec.Volumes[1].Secret.SecretName, member.Spec.Volumes[0].Secret.SecretName; got != want {
 		t.Errorf("secret: got %s, want %s", got, want)
 	}
+	tokens := core.EnvVar{Name: "SNAKES_TOKEN_FILE", Value: "/etc/snakes/tokens.txt"}
+	if !slices.Contains(c.Env, tokens) || !slices.Contains(member.Spec.Containers[0].Env, tokens) {
+		t.Error("the replica and the members need the token file, or they do not start")
+	}
 	if name := "app.kubernetes.io/name"; pod.Labels[name] == member.Labels[name] {
 		t.Error("the services and the disruption budget of the members select the replicas")
 	}

@@ -90,9 +90,9 @@ func (b *testbed) startNodes(tokenOptions ...string) *testbed {
 	t := b.t
 	tokens := writeFile(t, "tokens", "admin "+adminToken+"\nwrite "+token+" name=jobs db=9 "+strings.Join(tokenOptions, " ")+"\n")
 	for i, n := range b.Nodes()[:servers] {
-		n.Args = []string{"--token-file", tokens}
-		if b.isOpen {
-			n.Args = []string{"--open-to-clients"}
+		n.Args = nil
+		if !b.isOpen {
+			n.Args = []string{"--token-file", tokens}
 		}
 		if i > 0 {
 			n.Args = append(n.Args, "--join", b.Node(0).Addr())
