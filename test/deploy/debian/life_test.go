@@ -90,6 +90,23 @@ func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 	m.Run("dpkg -i " + released + " < /dev/null")
 }
 
+func TestAnUpgradeFailsIfTheNodeDoesNotRestart(t *testing.T) {
+	t.Parallel()
+	m := install(t)
+	const checksums = "find /var/lib/snakes -type f -exec md5sum {} + | sort"
+	m.Run("snakes put greeting hello && systemctl stop snakes")
+	m.Run("snakes secret /etc/snakes/secret.txt && chown snakes: /etc/snakes/secret.txt")
+	m.Run("echo SNAKES_SECRET_FILE=/etc/snakes/secret.txt >> /etc/default/snakes")
+	before := m.Run(checksums)
+	output, err := m.Try("dpkg -i " + current + " 2>&1")
+	if err == nil || !strings.Contains(output, "failed to restart") || !strings.Contains(output, "--open-to-clients") {
+		t.Errorf("got %v, want a failure with the node's advice:\n%s", err, output)
+	}
+	equal(t, "the data", m.Run(checksums), before)
+	m.Run("echo SNAKES_OPEN_TO_CLIENTS=true >> /etc/default/snakes && dpkg --configure snakes")
+	equal(t, "the value", m.Run("snakes get greeting"), "hello")
+}
+
 func TestTheCommentsInTheConfigurationLeadToAClosedCluster(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "redis-cli")
