@@ -342,7 +342,8 @@ func TestClientsUseWallTime(t *testing.T) {
 	}
 	isKnown = false
 	client.want("expire a 100", "-TRYAGAIN...")
-	client.want("append a x", "2", "persist a", "1")
+	client.want("append a x", "-TRYAGAIN...", "persist a", "-TRYAGAIN...")
+	client.want("del a", "1")
 }
 
 func TestConnectionsAreListedWhileTheyWork(t *testing.T) {
