@@ -334,7 +334,8 @@ func TestBothOfTwoClustersReportEachOtherUntilRecovery(t *testing.T) {
 			net.Split(all[2:]...)
 			kept := []*node{net.start(t, at(all[0]), logging(&keptLog))}
 			kept = append(kept, net.start(t, at(all[1]), seeds(all[0]), logging(&keptLog)))
-			other := net.startEach(t, all[2:], find, logging(&otherLog)) // only this side looks for the other
+			other := []*node{net.start(t, at(all[2]), logging(&otherLog))}
+			other = append(other, net.start(t, at(all[3]), find, logging(&otherLog))) // only this side looks for the other
 			awaitOneCluster(t, kept...)
 			awaitOneCluster(t, other...)
 			net.heal()
@@ -365,7 +366,7 @@ func TestOtherNamesAndJoiningNodesAreNotReportedAsASecondCluster(t *testing.T) {
 		other := net.start(t, at(all[2]), cluster("other"), logging(&log))
 		single := net.start(t, at(all[3]), logging(&log))
 		single.stop()
-		nodes := net.startEach(t, all[:2], seeds(all...), logging(&log))
+		nodes := []*node{net.start(t, at(all[0]), logging(&log)), net.start(t, at(all[1]), seeds(all...), logging(&log))}
 		awaitOneCluster(t, nodes...)
 		single = net.restart(t, single, seeds(all[0]), logging(&log))
 		awaitOneCluster(t, append(nodes, single)...)

@@ -122,8 +122,11 @@ func TestACopyThatAClusterWasToldToJoinJoinsIt(t *testing.T) {
 				} else {
 					ofB = append(ofB, late)
 				}
-				a := net.start(t, named("a"), copied(image), at(image.address), seeds(ofA...))
+				a := net.start(t, named("a"), copied(image), at(image.address))
 				b := net.start(t, named("b"), seeds(ofB...))
+				await(t, "2: a=alive b=alive", a, b)
+				a.stop() // with a silent seed, it would not have bootstrapped the cluster
+				a = net.restart(t, a, seeds(ofA...))
 				await(t, "2: a=alive b=alive", a, b)
 				trial := net.start(t, named("trial"), copied(image))
 				c := net.start(t, named("c"), copied(image), at(late))

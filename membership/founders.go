@@ -29,9 +29,6 @@ func (f *founders) awaited(r roster.Roster) int {
 
 // enterCluster replaces the roster before by r, the roster of a cluster with the founders f.
 func (j *joiner) enterCluster(before, r roster.Roster, f *founders) error {
-	if err := j.skipSilentSeeds(f.awaited(r) > 0); err != nil {
-		return err
-	}
 	if f.awaited(r) > 0 {
 		saved, _ := json.Marshal(f) // cannot fail: a string and a number
 		if err := j.cfg.Storage.SaveState(foundersState, saved); err != nil {

@@ -129,8 +129,10 @@ func TestSeedsThatAreWipedTogetherJoinTheirCluster(t *testing.T) {
 			membertest.Simulate(t, func(t *testing.T) {
 				net := newNetwork()
 				all := newAddresses(5)
+				net.Point("gone.test:9000", all[0])
 				nodes := net.startEach(t, all, seeds(list(all)...), defaultTiming())
 				awaitOneCluster(t, nodes...)
+				net.Point("gone.test:9000")
 				crash(nodes[0], nodes[2:])
 				crash(nodes[1], nodes[2:])
 				var fresh []*node

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"maps"
 	"slices"
 
@@ -23,7 +22,7 @@ func (j *joiner) addUnjoined(failure formation.Failure) {
 
 // recordRound stores the outcome of a round of dialing, and forgets the failures that it has cleared.
 // listed is dialTargets.listed.
-func (j *joiner) recordRound(ctx context.Context, round formation.Round, listed map[string]string) {
+func (j *joiner) recordRound(round formation.Round, listed map[string]string) {
 	if previous := j.round.Load(); previous != nil {
 		if len(listed) == 0 { // a failed lookup must not end the wait behind a moved seed
 			round.IsSeed = previous.IsSeed
@@ -41,42 +40,7 @@ func (j *joiner) recordRound(ctx context.Context, round formation.Round, listed 
 	if !slices.ContainsFunc(j.view.gossipFacts(j.ledger.Roster()).Peers, hasCluster) {
 		j.unjoined.Store(j.unjoined.Load().Remaining(round.Failures, slices.Collect(maps.Keys(listed))))
 	}
-	j.clearSkipped(ctx, round.Failures, listed)
 	if j.ledger.Roster().IsZero() {
 		j.view.refresh()
 	}
-}
-
-// skipSilentSeeds records the seeds that have not responded, if this node is among the founders of
-// the cluster that it enters. Otherwise it clears the record.
-func (j *joiner) skipSilentSeeds(isFounder bool) error {
-	var silent formation.Failures
-	if isFounder {
-		silent = j.facts(j.ledger.Roster()).SilentSeeds(j.cfg.Seeds)
-	}
-	return j.skipped.change(func(formation.Failures) formation.Failures { return silent })
-}
-
-// clearSkipped forgets the skipped seeds that have joined or are no longer listed. A seed that only
-// gossips has not joined yet.
-func (j *joiner) clearSkipped(ctx context.Context, now formation.Failures, listed map[string]string) {
-	if len(*j.skipped.seeds.Load()) == 0 {
-		return
-	}
-	now = slices.Clone(now)
-	for _, member := range j.view.Snapshot().Members {
-		if member.Enrolled {
-			continue
-		}
-		for _, a := range j.resolveOrNone(ctx, member.Address) {
-			now = append(now, formation.Failure{Address: a.String(), Seed: listed[a.String()]})
-		}
-	}
-	err := j.skipped.change(func(seeds formation.Failures) formation.Failures {
-		return seeds.Remaining(now, slices.Collect(maps.Keys(listed)))
-	})
-	if err != nil {
-		j.logger.Debug("cannot record that a seed has joined", "error", err) // the next round retries
-	}
-	j.view.refresh()
 }

@@ -2,7 +2,6 @@ package membership_test
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -25,7 +24,7 @@ func TestASeedWithAnotherSecretPreventsBootstrapEvenAfterItGoesSilent(t *testing
 		b := net.start(t, at(all[1]), withID(2), keyed(2), seeds(all...), identifying(true, nil), logging(&log))
 		awaitApart(t, b, all[0]+": it has a different cluster secret")
 		survivor.kill()
-		founder := net.start(t, at(all[2]), withID(1), keyed(2), seeds(all...), identifying(true, nil))
+		founder := net.start(t, at(all[2]), withID(1), keyed(2), seeds(all[1:]...), identifying(true, nil))
 		watchClusters(t, longWait, "", b, founder)
 		awaitApart(t, b, "remove the seed from --join")
 		awaitApart(t, founder, "snakes status --server "+b.address)
@@ -48,15 +47,15 @@ func TestAnEmptySeedWithAMistypedSecretPreventsBootstrapUntilCorrected(t *testin
 	})
 }
 
-func TestOnlyAListedSeedThatIsANodePreventsBootstrap(t *testing.T) {
+func TestOnlyAListedSeedPreventsBootstrap(t *testing.T) {
 	all := newAddresses(3)
 	for name, row := range map[string]struct {
 		find, identify option
 		wantCluster    bool
 	}{
 		"loading node":  {seeds(all...), identifying(true, nil), false},
-		"other service": {seeds(all...), identifying(false, nil), true},
-		"timeout":       {seeds(all...), identifying(false, context.DeadlineExceeded), true},
+		"other service": {seeds(all...), identifying(false, nil), false},
+		"timeout":       {seeds(all...), identifying(false, context.DeadlineExceeded), false},
 		"mDNS":          {discovering(func() []string { return all }), identifying(true, nil), true},
 	} {
 		membertest.Simulate(t, func(t *testing.T) {
@@ -71,44 +70,33 @@ func TestOnlyAListedSeedThatIsANodePreventsBootstrap(t *testing.T) {
 	}
 }
 
-func TestASkippedSeedIsReportedUntilItJoinsOrIsUnlisted(t *testing.T) {
-	membertest.Simulate(t, func(t *testing.T) {
-		net := newNetwork()
-		all := newAddresses(4)
-		nodes := net.startEach(t, all[:2], seeds(all...))
-		a := nodes[0]
-		time.Sleep(a.config.BootstrapAfter + pace) // until the silent seeds are skipped
-		wantSkipped := func(when string, n *node, want ...string) {
-			t.Helper()
-			if got := slices.Sorted(slices.Values(n.Snapshot().SkippedSeeds)); !slices.Equal(got, want) {
-				t.Fatalf("%s: got the skipped seeds %v, want %v", when, got, want)
-			}
-		}
-		restart := func(listed ...string) {
-			a.stop()
-			a = net.restart(t, a, seeds(listed...))
-			time.Sleep(10 * pace) // for several rounds of dialing
-		}
-		wantSkipped("after the timeout", a, all[2:]...)
-		awaitOneCluster(t, nodes...)
-		wantSkipped("on the second founder", nodes[1], all[2:]...)
-		restart(all...)
-		wantSkipped("after a restart", a, all[2:]...)
-
-		var isExcluded atomic.Bool
-		c := net.start(t, at(all[2]), seeds(all...), excludedWhile(&isExcluded))
-		time.Sleep(10 * pace) // for several rounds of dialing
-		wantSkipped("while a seed only gossips", a, all[2:]...)
-		isExcluded.Store(false)
-		awaitOneCluster(t, a, nodes[1], c)
-		wantSkipped("after it has joined", a, all[3])
-		wantSkipped("on a later member", c)
-		time.Sleep(10 * pace) // for several rounds of dialing
-		must(t, c.Leave(t.Context()))
-		c.stop()
-		restart(all[:3]...)
-		wantSkipped("after one has left and the other is unlisted", a)
-	})
+func TestSilentSeedPreventsBootstrapUntilResolved(t *testing.T) {
+	for _, way := range []string{"seed starts", "seed is unlisted", "node starts without seeds"} {
+		t.Run(way, func(t *testing.T) {
+			membertest.Simulate(t, func(t *testing.T) {
+				net := newNetwork()
+				all := newAddresses(3)
+				founder := net.start(t, at(all[0]), withID(1), seeds(all[:2]...)) // it does not list the silent seed
+				b := net.start(t, at(all[1]), withID(2), seeds(all...))
+				watchClusters(t, longWait, "", founder, b)
+				awaitApart(t, b, all[2]+": connection refused")
+				awaitApart(t, founder, "snakes status --server "+b.address)
+				if b.Snapshot().Waiting == "" {
+					t.Error("the node does not report that it waits")
+				}
+				switch way {
+				case "seed starts":
+					awaitOneCluster(t, founder, b, net.start(t, at(all[2]), seeds(all...)))
+				case "seed is unlisted":
+					b.stop()
+					awaitOneCluster(t, founder, net.restart(t, b, seeds(all[:2]...)))
+				case "node starts without seeds":
+					founder.stop()
+					awaitOneCluster(t, b, net.restart(t, founder))
+				}
+			})
+		})
+	}
 }
 
 func expecting(nodes int) option { return func(n *node) { n.config.BootstrapExpect = nodes } }
@@ -124,8 +112,8 @@ func TestBootstrapExpectWaitsForAllFoundersAndRemovesNoMember(t *testing.T) {
 		awaitOneCluster(t, nodes...)
 		nodes[3].kill()
 		time.Sleep(longWait) // long enough for an unwanted removal
-		if s := nodes[0].Snapshot(); s.Known() != 4 || s.SkippedSeeds != nil {
-			t.Errorf("got %s and the skipped seeds %v, want four members", nodes[0].picture(), s.SkippedSeeds)
+		if s := nodes[0].Snapshot(); s.Known() != 4 {
+			t.Errorf("got %s, want four members", nodes[0].picture())
 		}
 	})
 }

@@ -62,7 +62,11 @@ func TestNoBootstrapBeforeTheSeedsHaveBeenLookedUp(t *testing.T) {
 				newcomers := network.startEach(t, addresses, knowEachOther, withSlowDNS(seed, address, finished))
 				watchClusters(t, time.Minute, "", newcomers...)
 				close(finished)
-				awaitOneCluster(t, append(all, newcomers...)...)
+				if hasCluster {
+					awaitOneCluster(t, append(all, newcomers...)...)
+				} else {
+					watchClusters(t, time.Minute, "", newcomers...) // a failed lookup is a silent seed
+				}
 			})
 		}
 	}

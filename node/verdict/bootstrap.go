@@ -117,32 +117,6 @@ func (c *cluster) invitationProblems() []Problem {
 	}}
 }
 
-// skippedSeedProblems warns that the cluster was formed without seeds that may belong to an earlier one.
-func (c *cluster) skippedSeedProblems() []Problem {
-	var seeds []string
-	for _, n := range c.responding {
-		seeds = append(seeds, n.view.SkippedSeeds...)
-	}
-	if seeds == nil {
-		return nil
-	}
-	slices.Sort(seeds)
-	reporters := c.namesWhere(func(v *client.Members) bool { return len(v.SkippedSeeds) > 0 })
-	command := curlCommand(c.urlOf(seeds[0]), "/-/healthy")
-	if name, isSRV := strings.CutPrefix(seeds[0], "dnssrv+"); isSRV {
-		command = "nslookup -type=SRV " + Quote(name)
-	}
-	return []Problem{{
-		Code: CodeSeedSkipped,
-		Word: OK,
-		What: fmt.Sprintf("This cluster was formed without %s, which --join lists. It lacks any data stored there.",
-			joinNames(slices.Compact(seeds))),
-		Do: "Start the missing nodes with --join, or remove their addresses from --join on " + joinNames(reporters) +
-			". If they have data, keep clients away from this cluster until they have joined. To test an address:",
-		Command: command,
-	}}
-}
-
 // ignoredExpectProblems warns of the nodes that have --bootstrap-expect without --join.
 func (c *cluster) ignoredExpectProblems() (problems []Problem) {
 	for _, n := range c.running() {

@@ -48,25 +48,6 @@ func TestASingleNodeThatStaysOutHasOneProblem(t *testing.T) {
 	}
 }
 
-func TestASkippedSeedIsOneWarning(t *testing.T) {
-	all := views("a:++|w", "b:++|w")
-	for i := range all {
-		all[i].Members.SkippedSeeds = []string{"10.0.0.9:9000"}
-	}
-	v := Of(all, now)
-	if v.Word != OK || v.Severity != SeverityWarning || !strings.Contains(v.Problems[0].What, "without 10.0.0.9:9000, which") {
-		t.Errorf("got %+v, want OK with a warning that names the seed", v)
-	}
-}
-
-func TestASkippedSRVNameIsTestedWithALookup(t *testing.T) {
-	all := views("a:++|w", "b:++|w")
-	all[0].Members.SkippedSeeds = []string{"dnssrv+snakes.example"}
-	if got, want := Of(all, now).Problems[0].Command, "nslookup -type=SRV snakes.example"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
 func TestASuspendedNodeHasOneProblem(t *testing.T) {
 	all := views("a:+|")
 	all[0].Members.ForeignNodes = []string{"10.0.0.2:9000"}

@@ -43,9 +43,12 @@ func single(id string, hasWrites bool) change {
 
 func silent(id string) change {
 	return func(f *Facts) {
-		f.Round.Failures = append(f.Round.Failures, Failure{Address: "host" + id, Cause: "refused"})
+		f.Round.Failures = append(f.Round.Failures, Failure{Address: "host" + id, Seed: "name", Cause: "refused"})
 	}
 }
+
+// nearby makes the first failure that of an mDNS result.
+func nearby(f *Facts) { f.Round.Failures[0].Seed = "" }
 
 func inCluster(members int) change {
 	return func(f *Facts) { f.Cluster, f.Members, f.IsMember, f.IsDiscovering = "own", members, true, members == 1 }
@@ -135,13 +138,15 @@ func TestDecide(t *testing.T) {
 		{"lower id only joins", factsWith(meets(Peer{ID: "4", JoinOnly: true})), Bootstrap, ""},
 		{"only a replica", factsWith(meets(Peer{ID: "6", IsReplica: true})), Wait, ""},
 		{"a node has just appeared", factsWith(empty("6"), justMet), Wait, ""},
-		{"first round is running", factsWith(empty("6"), notDialed, after(4)), Wait, ""},
-		{"first round is slow", factsWith(empty("6"), notDialed, after(5)), Bootstrap, ""},
-		{"silent seed, 4 s", factsWith(empty("6"), silent("7"), after(4)), Wait, "host7: refused"},
-		{"silent seed, 5 s", factsWith(empty("6"), silent("7"), after(5)), Bootstrap, ""},
+		{"first round is slow", factsWith(empty("6"), notDialed), Wait, ""},
+		{"silent seed", factsWith(empty("6"), silent("7")), Wait, "host7: refused; start that node or, if it has no data, remove it from --join"},
+		{"silent seed, higher id", factsWith(empty("4"), silent("7")), Wait, "host7: refused; start that node"},
+		{"silent seed, clone", factsWith(cloned, empty("4"), silent("7")), Wait, "host7: refused"},
 		{"silent seed has appeared", factsWith(empty("6"), silent("6"), after(2)), Bootstrap, ""},
-		{"closed connection, 59 s", factsWith(empty("6"), silent("7"), loading, after(59)), Wait, "host7"},
-		{"closed connection, 60 s", factsWith(empty("6"), silent("7"), loading, after(60)), Bootstrap, ""},
+		{"silent mDNS result, 4 s", factsWith(empty("6"), silent("7"), nearby, after(4)), Wait, "host7: refused"},
+		{"silent mDNS result, 5 s", factsWith(empty("6"), silent("7"), nearby, after(5)), Bootstrap, ""},
+		{"closed connection, 59 s", factsWith(empty("6"), silent("7"), nearby, loading, after(59)), Wait, "host7"},
+		{"closed connection, 60 s", factsWith(empty("6"), silent("7"), nearby, loading, after(60)), Bootstrap, ""},
 		{"learner without members", factsWith(meets(Peer{ID: "6", Cluster: "other"})), Wait, "status --server host6"},
 		{"removed", factsWith(removed, noSeeds, empty("6")), Wait, "was in one before"},
 		{"clone that kept its id", factsWith(cloned, empty("4")), Bootstrap, "clones"},

@@ -21,7 +21,7 @@ func (f Facts) explain() error {
 		return f.Unreachable
 	}
 	reason := errNoMember
-	if len(f.failures()) > 0 && (len(f.Peers) == 0 || f.awaitsSeeds()) { // otherwise one peer is enough
+	if len(f.failures()) > 0 && (len(f.Peers) == 0 || f.awaitsNearby() || len(f.silentSeeds()) > 0) { // otherwise one peer is enough
 		reason = fmt.Errorf("%w: %s", errNoMember, f.failures())
 	}
 	if f.HasLostCluster {
@@ -64,18 +64,27 @@ func (f Facts) describeMissingMembers() string {
 		"start those members or, if they are permanently lost, %s", strings.Join(reached, ", "), advice)
 }
 
-// describeUnjoined returns "" unless this node or a peer has met a snakes node that may be a member,
-// but has not joined it.
+// describeUnjoined returns "" unless this node or a peer has a seed that may be a member, but has
+// not joined it.
 func (f Facts) describeUnjoined() string {
 	if reason := f.describeMovedSeed(); reason != "" {
 		return reason
 	}
+	const loadingAdvice = "wait until it has started, correct --cluster, or restart this node without that seed"
+	mayBeAbsent := func(s Failure) bool { return !s.MayBeLoading }
 	if seeds := f.unmet(f.Unjoined); len(seeds) > 0 {
 		advice := "correct that on either node, or remove the seed from --join and restart this node"
-		if !slices.ContainsFunc(seeds, func(s Failure) bool { return !s.MayBeLoading }) {
-			advice = "wait until it has started, correct --cluster, or restart this node without that seed"
+		if !slices.ContainsFunc(seeds, mayBeAbsent) {
+			advice = loadingAdvice
 		}
 		return fmt.Sprintf("a seed is a snakes node that could not be joined: %s; %s", seeds, advice)
+	}
+	if f.MayHaveSilentSeed() && f.Round != nil && len(f.founders()) > 1 {
+		advice := "start that node or, if it has no data, remove it from --join and restart this node"
+		if !slices.ContainsFunc(f.silentSeeds(), mayBeAbsent) {
+			advice = loadingAdvice
+		}
+		return fmt.Sprintf("a cluster may exist at a seed that has not responded: %s; %s", f.silentSeeds(), advice)
 	}
 	var peers []string
 	for _, p := range f.Peers {
@@ -86,8 +95,8 @@ func (f Facts) describeUnjoined() string {
 	if peers == nil {
 		return ""
 	}
-	return "another new node has met a snakes node that it has not joined, so a cluster may exist; " +
-		"for the cause, run: snakes status --server " + slices.Min(peers)
+	return "another new node has met a snakes node that it has not joined, or has a silent seed, " +
+		"so a cluster may exist; for the cause, run: snakes status --server " + slices.Min(peers)
 }
 
 func (f Facts) describeTooFew(met, size int) string {

@@ -15,6 +15,7 @@
 //   - It grows the cluster, replaces a member, makes members leave, forgets some, or lets one rejoin. It may
 //     do so while the latest writes have reached only a bare majority.
 //   - It wipes a tolerable set of seeds, or moves their name to a replacement or to a second cluster.
+//   - It starts new nodes that cannot reach their seeds at first.
 //   - It wipes a first node without seeds, which may then restart and get replicas.
 //
 // Up to three faults follow, each right after a random step of a roster change. A step is a saved promise,

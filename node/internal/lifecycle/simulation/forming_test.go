@@ -94,7 +94,7 @@ func (l layout) seedOperations() []func(*world, *machine) {
 	case l.hasName:
 		return []func(*world, *machine){(*world).wipeSeeds, (*world).startSuccessor}
 	}
-	return []func(*world, *machine){(*world).wipeSeeds}
+	return []func(*world, *machine){(*world).wipeSeeds, func(w *world, _ *machine) { w.growBehindPartition(w.chance(2)) }}
 }
 
 // wipeSeeds replaces a tolerable number of seeds with empty nodes. The members may be late for the only one.
@@ -247,6 +247,32 @@ func (w *world) wipeFirstNodeWith(hasEarlyReplica, isRestarted, hasLateReplica b
 	})
 }
 
+// growBehindPartition starts two nodes that cannot reach the members at first. Only one of them may list the members.
+func (w *world) growBehindPartition(isListedByBoth bool) {
+	first := len(*w.machines.Load())
+	own := []string{addressOf(first), addressOf(first + 1)}
+	all := slices.Clone(own)
+	for _, m := range w.present() {
+		all = append(all, m.address)
+	}
+	added := []*machine{{seeds: all}, {seeds: own}}
+	if isListedByBoth {
+		added[1].seeds = all
+	}
+	for _, m := range added {
+		w.add(m)
+	}
+	w.net.Split(own...)
+	w.sleep(20 * time.Second)
+	for _, m := range added {
+		if m.view().Cluster != "" {
+			w.fail("second cluster: %s has bootstrapped beside silent seeds", m.name)
+		}
+		w.net.Reconnect(m.address)
+	}
+	w.requireJoin(added...)
+}
+
 // seedScript runs an operation on the seeds of a cluster with clients.
 func seedScript(t *testing.T, l layout, members int, operation func(w *world)) {
 	script(t, func(w *world) {
@@ -262,6 +288,17 @@ func TestWipedSeedRejoins(t *testing.T) {
 			seedScript(t, oneSeed, 3, func(w *world) { w.wipeSeedsFor(1, pause, true, false) })
 		})
 	}
+}
+
+func TestNewNodesWaitForSilentSeeds(t *testing.T) {
+	seedScript(t, oneSeed, 3, func(w *world) { w.growBehindPartition(true) })
+}
+
+func TestNewNodesWaitForSilentSeedsOfOthers(t *testing.T) {
+	seedScript(t, oneSeed, 3, func(w *world) {
+		w.growBehindPartition(false)
+		w.growBehindPartition(false)
+	})
 }
 
 func TestTwoWipedSeedsRejoin(t *testing.T) {

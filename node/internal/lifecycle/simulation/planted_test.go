@@ -102,6 +102,16 @@ var plantedBugs = []plantedBug{
 		violation: "lost write", isFoundAtRandom: true,
 	},
 	{
+		name: "silent seeds are skipped",
+		file: "membership/internal/formation/peers.go", old: "(f.Round == nil || len(f.silentSeeds()) > 0)", new: "f.Round == nil",
+		script: "TestNewNodesWaitForSilentSeeds", violation: "second cluster",
+	},
+	{
+		name: "silent seeds of other nodes are skipped",
+		file: "membership/view.go", old: " || f.MayHaveSilentSeed()", new: "",
+		script: "TestNewNodesWaitForSilentSeedsOfOthers", violation: "second cluster",
+	},
+	{
 		name: "no seed has moved",
 		file: invitations, old: "return p.IsLive && p.Address != address", new: "return false",
 		script: "TestSuccessorStaysSeparate", violation: "absorbed cluster",
