@@ -325,6 +325,35 @@ func TestMistakenBootstrapIsSuspendedUntilResolved(t *testing.T) {
 	}
 }
 
+func mayBeExpected(n *node) { n.config.MayBeExpected = true }
+
+func TestExpectedNodeIsSuspendedWhenItStarts(t *testing.T) {
+	simulateWipedFirstNode(t, func(t *testing.T, net *network, lost *node, members []*node) {
+		n := net.start(t, named("a"), at(lost.address), mayBeExpected, defaultTiming())
+		wantSuspended(t, n, 0, true)
+		watchClusters(t, time.Minute, n.Snapshot().ClusterID, n)
+	})
+}
+
+func TestOnlyAnEmptyNodeWithoutSeedsListens(t *testing.T) {
+	membertest.Simulate(t, func(t *testing.T) {
+		net := newNetwork()
+		began := time.Now()
+		n := net.start(t, mayBeExpected, defaultTiming())
+		if took := time.Since(began); took != 2500*time.Millisecond || !n.Snapshot().Joined() {
+			t.Errorf("got %s after %v of simulated time, want a cluster after 2.5 s", n.picture(), took)
+		}
+		wantSuspended(t, n, 0, false)
+		n.stop()
+		began = time.Now()
+		n = net.restart(t, n, mayBeExpected, defaultTiming())
+		net.start(t, seedsOf(n), mayBeExpected, defaultTiming())
+		if took := time.Since(began); took >= time.Second {
+			t.Errorf("a member and a node with seeds have waited for %v of simulated time", took)
+		}
+	})
+}
+
 func TestSuspensionSurvivesARestart(t *testing.T) {
 	simulateWipedFirstNode(t, func(t *testing.T, net *network, lost *node, members []*node) {
 		n := net.start(t, named("a"), at(lost.address), defaultTiming())

@@ -138,7 +138,7 @@ func (n *Node) sharedFlags() (flags string) {
 // it can serve requests at the default consistency level. It returns "" if the node is not waiting.
 func (n *Node) describeWait() string {
 	switch missing := n.missingQuorum(); {
-	case n.membership.Snapshot().Joined() && missing == nil:
+	case n.membership.Snapshot().Joined() && missing == nil, n.membership.IsListening():
 		return ""
 	case missing != nil:
 		return fmt.Sprintf("  waits for  %s, because reads and writes need %d of %d members",

@@ -145,6 +145,19 @@ func TestSuspensionCoversReplicasRedisAndRestarts(t *testing.T) {
 	}
 }
 
+func TestWipedFirstNodeRejectsItsFirstRequest(t *testing.T) {
+	t.Parallel()
+	c, _ := newProtectedTrio(t)
+	startWithOneSeed(t, c)
+	first := c.Node(0)
+	first.Kill()
+	first.Wipe()
+	c.AwaitState(time.Minute, "failed", first)
+	first.Start()
+	must(t, errors.Join(first.Get("key").Expect(503), first.Put("key", "lost").Expect(503)))
+	must(t, checkStatus(t, first, "mistaken-bootstrap", true))
+}
+
 func TestWipedFirstNodeRejectsRequestsAndCanJoin(t *testing.T) {
 	t.Parallel()
 	c, _ := newProtectedTrio(t)

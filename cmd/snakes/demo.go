@@ -104,7 +104,7 @@ func (d *demo) runDemo(ctx context.Context, flags *pflag.FlagSet) (err error) {
 		cfg := node.Config{
 			Port: port, Data: filepath.Join(dir, fmt.Sprintf("data%d", i+1)), Join: addresses[max(i-1, 0):],
 			Version: releaseName(), Logger: logger.Named(fmt.Sprintf("node%d", i+1)),
-			AtomicDatabases: d.atomicDatabases,
+			AtomicDatabases: d.atomicDatabases, BootstrapImmediately: true,
 		}
 		setKeys(&cfg, flags, nil)
 		n, err := node.Open(cfg)

@@ -86,7 +86,7 @@ func (n *Network) Start(config membership.Config, synced bool) (*Node, error) {
 		_ = port.Shutdown() // never fails
 		node.Stop()
 	})
-	if err := node.Start(); err != nil {
+	if err := errors.Join(node.AwaitInvitation(context.Background()), node.Start()); err != nil {
 		node.close()
 		return nil, err
 	}

@@ -87,6 +87,7 @@ func TestDecide(t *testing.T) {
 	}{
 		// The rows of "Bootstrapping and joining" in the manual.
 		{"empty, without --join", factsWith(noSeeds, notDialed, after(0)), Bootstrap, "no seeds"},
+		{"empty, without --join, listening", factsWith(noSeeds, notDialed, func(f *Facts) { f.IsListening = true }), Wait, ""},
 		{"empty, reaches a member", factsWith(member("6"), silent("7"), after(0)), Join, ""},
 		{"empty, reaches only new nodes", factsWith(empty("6"), empty("7"), after(2)), Bootstrap, "lowest id"},
 		{"empty, lists only itself", factsWith(aloneFor(5)), Bootstrap, "refer to this node"},

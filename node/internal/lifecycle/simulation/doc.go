@@ -37,7 +37,8 @@
 //     acknowledged heads form one chain. After each step, every set of synced members that could serve a
 //     read includes one that stores each acknowledged write.
 //   - Forming: once a member has reached a node that should rejoin, neither that node nor its replicas serve
-//     the default level for a cluster of their own. An intended second cluster never joins the first.
+//     the default level for a cluster of their own. A wiped first node that the members can reach never
+//     does. No node bootstraps beside a silent seed. An intended second cluster never joins the first.
 //   - Recovery: once the temporary faults have ended, the cluster serves all requests without any help. It
 //     reaches a healthy roster with at most a plain forget.
 //   - Leaving: while the working nodes are a majority, a leave stops writes for at most 15 s, and finishes

@@ -220,14 +220,22 @@ func (w *world) wipeFirstNodeWith(hasEarlyReplica, isRestarted, hasLateReplica b
 	w.destroy(w.seeds[0], false)
 	w.sleep(tick)
 	member := w.present()[slices.IndexFunc(w.present(), (*machine).isMember)]
+	old := w.present()
+	if hasEarlyReplica {
+		for _, m := range old {
+			w.net.Split(m.address)
+		}
+	}
 	first := w.replaceSeed(0, true, false)
 	addReplica := func() *machine { return w.add(&machine{seeds: []string{first.address}, isReplica: true}) }
 	if hasEarlyReplica {
 		replica := addReplica()
-		w.net.Split(first.address, replica.address)
 		w.require("the replica", func() bool { return replica.view().Synced })
-		w.net.Reconnect(first.address)
-		w.net.Reconnect(replica.address)
+		for _, m := range old {
+			w.net.Reconnect(m.address)
+		}
+	} else if first.view().Suspension == nil {
+		w.fail("second cluster: %s starts to serve, although the members can reach it", first.name)
 	}
 	w.require("the first contact", first.isReached.Load)
 	if isRestarted {
@@ -329,6 +337,10 @@ func TestSuccessorStaysSeparate(t *testing.T) {
 
 func TestSuccessorStaysSeparateWhileASeedIsDown(t *testing.T) {
 	seedScript(t, sharedName, 3, func(w *world) { w.startSuccessorAfter(noticeTime, true) })
+}
+
+func TestWipedFirstNodeNeverServes(t *testing.T) {
+	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(false, false, false) })
 }
 
 func TestSuspensionHoldsAfterARestart(t *testing.T) {

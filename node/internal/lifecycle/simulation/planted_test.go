@@ -148,6 +148,11 @@ var plantedBugs = []plantedBug{
 		script: "TestSeedWithItsOwnDatabaseRejoins", violation: "the unused seed to join",
 	},
 	{
+		name: "first node bootstraps without listening",
+		file: "membership/membership.go", old: "cfg.MayBeExpected && ", new: "false && ",
+		script: "TestWipedFirstNodeNeverServes", violation: "second cluster",
+	},
+	{
 		name: "restart ends a suspension",
 		file: "membership/membership.go", old: "m.joiner.loadSuspension()", new: "",
 		script: "TestSuspensionHoldsAfterARestart", violation: "second cluster",

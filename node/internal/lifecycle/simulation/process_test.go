@@ -79,6 +79,7 @@ func (w *world) start(m *machine) {
 	cfg := p.Configure(membership.Config{
 		ID: p.id, Name: m.name, Address: m.address, Origin: origin, Cluster: "test", Version: "test",
 		Seeds: m.seeds, ClusterSize: m.size, Replica: m.isReplica, Storage: store, Logger: logger,
+		MayBeExpected:    true,
 		Writes:           func() uint64 { return store.Seen().Missing(new(seen.Set)) },
 		HasOnlyOwnWrites: func() bool { return store.Len() == 0 }, // heads are internal keys
 	})
