@@ -147,7 +147,7 @@ func TestSeedsThatAreWipedTogetherJoinTheirCluster(t *testing.T) {
 }
 
 func TestMovedSeedWaitsUntilAnOperatorDecides(t *testing.T) {
-	for _, way := range []string{"old seed stops", "joins a member", "other cluster name"} {
+	for _, way := range []string{"takes the old name", "joins a member", "other cluster name"} {
 		t.Run(way, func(t *testing.T) {
 			membertest.Simulate(t, func(t *testing.T) {
 				const name = "seed.test:9000"
@@ -161,7 +161,7 @@ func TestMovedSeedWaitsUntilAnOperatorDecides(t *testing.T) {
 				n := net.start(t, at(all[3]), seeds(name), defaultTiming())
 				time.Sleep(time.Minute)
 				old[2].stop()
-				old[2] = net.restart(t, old[2], seeds(name), defaultTiming()) // it no longer knows the old seed
+				old[2] = net.restart(t, old[2], seeds(name), defaultTiming())
 				other := net.start(t, seeds(name), defaultTiming())
 				time.Sleep(10 * time.Second)
 				net.Point(name) // one lookup of each node fails
@@ -169,11 +169,14 @@ func TestMovedSeedWaitsUntilAnOperatorDecides(t *testing.T) {
 				net.Point(name, all[3])
 				watchClusters(t, time.Minute, "", n, other)
 				other.stop()
-				awaitApart(t, n, "stop its old seed")
+				awaitApart(t, n, "the --name of a member that is down")
 				switch way {
-				case "old seed stops":
+				case "takes the old name":
 					old[0].stop()
-					until(t, func() string { return unless(n.Snapshot().Known() == 4, "the new seed sees %s", n.picture()) })
+					watchClusters(t, time.Minute, "", n)
+					n.stop()
+					n = net.restart(t, n, seeds(name), named(old[0].config.Name), defaultTiming())
+					awaitOneCluster(t, n, old[1], old[2])
 				case "joins a member":
 					n.stop()
 					awaitOneCluster(t, append(old, net.restart(t, n, seeds(name, all[1]), defaultTiming()))...)
@@ -200,8 +203,46 @@ func TestNameThatMovesInStepsInvitesNobody(t *testing.T) {
 		}
 		crash(old[2], old[:2])
 		a := net.start(t, at(all[3]), seeds(name), defaultTiming())
-		awaitOneCluster(t, a, net.start(t, at(all[4]), seeds(name), defaultTiming()))
+		watchClusters(t, time.Minute, "", a, net.start(t, at(all[4]), seeds(name), defaultTiming()))
 	})
+}
+
+func TestClusterOfOneDoesNotFollowItsSeedName(t *testing.T) {
+	for _, event := range []string{"none", "restart", "other seed", "name grows"} {
+		t.Run(event, func(t *testing.T) {
+			membertest.Simulate(t, func(t *testing.T) {
+				const name = "seed.test:9000"
+				net := newNetwork()
+				all := newAddresses(2)
+				var writes atomic.Uint64
+				counted := func(n *node) { n.config.Writes = writes.Load }
+				net.Point(name, all[0])
+				blue := net.start(t, at(all[0]), seeds(name), counted, defaultTiming())
+				time.Sleep(20 * time.Second)
+				writes.Store(1)
+				net.Point(name, all[1])
+				switch event {
+				case "restart":
+					blue.stop()
+					blue = net.restart(t, blue, seeds(name), counted, defaultTiming())
+				case "other seed":
+					blue.stop()
+					blue = net.restart(t, blue, seeds(all[1]), counted, defaultTiming())
+				case "name grows":
+					net.Point(name, all...)
+				}
+				time.Sleep(10 * time.Second)
+				green := net.start(t, at(all[1]), seeds(name), defaultTiming())
+				if event == "other seed" || event == "name grows" {
+					awaitOneCluster(t, blue, green)
+					return
+				}
+				watchClusters(t, time.Minute, "", green)
+				awaitApart(t, green, "--join "+blue.address)
+				must(t, blue.JoinProblem())
+			})
+		})
+	}
 }
 
 func TestEstablishedSeedIsNotSuspended(t *testing.T) {

@@ -33,7 +33,7 @@ func TestMovedSeedNameDoesNotMergeClusters(t *testing.T) {
 	green[0].Start("--join-only") // so that it does not bootstrap before the members notice the move
 	awaitReason := func() error {
 		got := green[0].Get("-/ready").Body
-		if !strings.Contains(got, "stop its old seed") || !strings.Contains(got, "another --cluster name") {
+		if !strings.Contains(got, "the --name of a member") || !strings.Contains(got, "another --cluster name") {
 			return fmt.Errorf("got %s", got)
 		}
 		return nil

@@ -17,6 +17,14 @@ func moved(f *Facts) {
 	f.Invitations.AsSeed = append(f.Invitations.AsSeed, Invitation{From: "host7", HasMoved: true, IsCurrent: true})
 }
 
+// movedWith is like moved, from a member with further seeds.
+func movedWith(seeds ...string) change {
+	return func(f *Facts) {
+		moved(f)
+		f.Invitations.AsSeed[len(f.Invitations.AsSeed)-1].Seeds = seeds
+	}
+}
+
 // seedBeside makes the node one of its own seeds.
 func seedBeside(others ...string) change {
 	return func(f *Facts) {
@@ -33,24 +41,6 @@ func cannotResolve(f *Facts)   { f.Invitations.AsSeed[0].Unresolved = []string{"
 func invitedBy(member string, seeds ...string) change {
 	return func(f *Facts) {
 		f.Invitations.AsSeed = append(f.Invitations.AsSeed, Invitation{From: member, Seeds: seeds})
-	}
-}
-
-func TestHasMoved(t *testing.T) {
-	for name, row := range map[string]struct {
-		before []Predecessor
-		want   bool
-	}{
-		"the old seed is live":               {[]Predecessor{{"old", true}}, true},
-		"the old seed is down":               {[]Predecessor{{"old", false}}, false},
-		"one of several is down":             {[]Predecessor{{"old", false}, {"other", true}}, true},
-		"all of several are down":            {[]Predecessor{{"old", false}, {"other", false}}, false},
-		"the old seed had this address":      {[]Predecessor{{"new", true}}, false},
-		"forgotten, or the member restarted": {nil, false},
-	} {
-		if got := HasMoved("new", row.before); got != row.want {
-			t.Errorf("%s: got %t, want %t", name, got, row.want)
-		}
 	}
 }
 

@@ -25,8 +25,7 @@
 // or the permanent loss of one machine. Clients read, write, delete and update a head throughout.
 //
 // The random faults start only after an operation on seeds has finished. They would otherwise reach the
-// limits that the manual states: a second cluster that is in use before the first contact, and a name that
-// moves while the old seed is down or a member restarts.
+// limit that the manual states: a second cluster that is in use before the first contact.
 //
 // The scripts in scripts_test.go and forming_test.go force orders of events that random programs rarely
 // reach. The system tier plants bugs in the product, and requires that a script or a random program detects each.

@@ -105,7 +105,8 @@ func (w *world) wipeSeeds(*machine) {
 	}
 	tolerated := (len(w.seeds[0].view().Rosters[0]) - 1) / 2
 	count := min(len(w.seeds), oneOf(w, 1, tolerated, tolerated))
-	w.wipeSeedsFor(count, oneOf(w, tick, 3*time.Second, time.Minute), w.chance(2), w.layout.hasName && w.chance(2))
+	keepsName := w.chance(2)
+	w.wipeSeedsFor(count, oneOf(w, tick, 3*time.Second, time.Minute), keepsName, w.layout.hasName && keepsName && w.chance(2))
 }
 
 // wipeSeedsFor loses the first seeds, starts empty nodes in their place after a pause, and waits until those have joined.
@@ -161,12 +162,13 @@ func (w *world) wipeSeedBeforeMembers(createsDatabase bool) {
 	w.require("the unused seed to join", func() bool { return seed.view().Cluster == w.clusterID() })
 }
 
-// moveSeed moves the name of the only seed to a new machine, which must wait, and then stops the old one.
+// moveSeed moves the name of the only seed to a new machine with the old node name, which must wait until the old one
+// has stopped.
 func (w *world) moveSeed(*machine) {
 	old := w.seeds[0]
 	w.listSeeds([]*machine{{address: addressOf(len(*w.machines.Load()))}})
 	w.sleep(noticeTime)
-	seed := w.replaceSeed(0, false, true)
+	seed := w.replaceSeed(0, true, true)
 	w.sleep(10 * time.Second)
 	if seed.view().Cluster != "" {
 		w.fail("impatient seed: %s has a cluster while %s is running", seed.name, old.name)
@@ -176,18 +178,24 @@ func (w *world) moveSeed(*machine) {
 }
 
 func (w *world) startSuccessor(*machine) {
-	w.startSuccessorAfter(oneOf(w, 0, noticeTime), len(w.seeds) > 1 && w.chance(2))
+	w.startSuccessorAfter(oneOf(w, 0, noticeTime), w.chance(2), w.chance(3))
 }
 
 // startSuccessorAfter moves seedName to a second cluster with the same name, which must stay separate, and then
-// removes that cluster again. One of several old seeds may be down meanwhile.
-func (w *world) startSuccessorAfter(pause time.Duration, isSeedDown bool) {
+// removes that cluster again. An old seed may be down meanwhile, and all members may have restarted since the move.
+func (w *world) startSuccessorAfter(pause time.Duration, isSeedDown, isRestarted bool) {
 	var successors []*machine
 	for i := range 3 {
 		index := len(*w.machines.Load()) + i
 		successors = append(successors, &machine{address: addressOf(index), seeds: []string{seedName}, isSuccessor: true})
 	}
 	w.listSeeds(successors[:len(w.seeds)])
+	if isRestarted {
+		for _, m := range w.present() {
+			w.crash(m, tick)
+		}
+		w.sleep(time.Second)
+	}
 	if isSeedDown {
 		w.crash(w.seeds[0], pause+20*time.Second)
 	}
@@ -204,9 +212,6 @@ func (w *world) startSuccessorAfter(pause time.Duration, isSeedDown bool) {
 		}
 	}
 	for _, m := range successors {
-		if len(w.seeds) > 1 && m.view().Cluster == "" {
-			w.fail("blocked cluster: %s has several seeds, but no cluster", m.name)
-		}
 		w.destroy(m, false)
 	}
 	w.listSeeds(w.seeds)
@@ -317,14 +322,12 @@ func TestSeedWithItsOwnDatabaseRejoins(t *testing.T) {
 	seedScript(t, oneSeed, 3, func(w *world) { w.wipeSeedBeforeMembers(true) })
 }
 
-func TestForgottenSeedReturnsBehindItsName(t *testing.T) {
-	seedScript(t, oneName, 4, func(w *world) {
-		w.forgetLostMember(w.seeds[0])
-		w.faults.Wait()
-		w.listSeeds([]*machine{{address: addressOf(4)}})
-		w.sleep(noticeTime)
-		w.requireJoin(w.replaceSeed(0, false, true))
-	})
+func TestSeedWithANewNameReturnsAtItsAddress(t *testing.T) {
+	seedScript(t, oneName, 3, func(w *world) { w.wipeSeedsFor(1, tick, false, false) })
+}
+
+func TestTwoSeedsWithTheirOldNamesReturnElsewhere(t *testing.T) {
+	seedScript(t, sharedName, 5, func(w *world) { w.wipeSeedsFor(2, time.Minute, true, true) })
 }
 
 func TestMovedSeedJoinsOnceTheOldOneIsDown(t *testing.T) {
@@ -332,11 +335,24 @@ func TestMovedSeedJoinsOnceTheOldOneIsDown(t *testing.T) {
 }
 
 func TestSuccessorStaysSeparate(t *testing.T) {
-	seedScript(t, oneName, 3, func(w *world) { w.startSuccessorAfter(noticeTime, false) })
+	seedScript(t, oneName, 3, func(w *world) { w.startSuccessorAfter(noticeTime, false, false) })
+}
+
+func TestSuccessorStaysSeparateAfterRestarts(t *testing.T) {
+	seedScript(t, oneName, 3, func(w *world) { w.startSuccessorAfter(noticeTime, false, true) })
+}
+
+func TestSuccessorStaysSeparateFromAClusterOfOne(t *testing.T) {
+	seedScript(t, oneName, 1, func(w *world) {
+		w.sleep(noticeTime)
+		w.startSuccessorAfter(noticeTime, false, true)
+	})
 }
 
 func TestSuccessorStaysSeparateWhileASeedIsDown(t *testing.T) {
-	seedScript(t, sharedName, 3, func(w *world) { w.startSuccessorAfter(noticeTime, true) })
+	for _, l := range []layout{oneName, sharedName} {
+		seedScript(t, l, 3, func(w *world) { w.startSuccessorAfter(noticeTime, true, false) })
+	}
 }
 
 func TestWipedFirstNodeNeverServes(t *testing.T) {

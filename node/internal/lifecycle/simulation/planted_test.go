@@ -113,33 +113,42 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "no seed has moved",
-		file: invitations, old: "return p.IsLive && p.Address != address", new: "return false",
-		script: "TestSuccessorStaysSeparate", violation: "absorbed cluster",
+		file: "membership/invite.go", old: "|| !isHostName(t.listed[at.String()])", new: "|| true",
+		script: "TestSuccessorStaysSeparateAfterRestarts", violation: "absorbed cluster",
 	},
 	{
-		name: "node behind a moved seed bootstraps",
-		file: invitations, old: "if i < 0 ||", new: "if true ||",
-		script: "TestMovedSeedJoinsOnceTheOldOneIsDown", violation: "second cluster",
-	},
-	{
-		name: "seed has moved although the old one is down",
-		file: invitations, old: "p.IsLive && ", new: "",
-		script: "TestMovedSeedJoinsOnceTheOldOneIsDown", violation: "the empty seeds to join",
-	},
-	{
-		name: "seed has moved only if all old ones are live",
-		file: invitations, old: "return p.IsLive && p.Address != address })",
-		new:    "return p.IsLive }) && !slices.ContainsFunc(before, func(p Predecessor) bool { return !p.IsLive })",
+		name: "any node replaces a missing member",
+		file: "membership/invite.go", old: " && (m.Name == node.Name || hostName(m) == node.Name)", new: ` && node.Name != ""`,
 		script: "TestSuccessorStaysSeparateWhileASeedIsDown", violation: "absorbed cluster",
 	},
 	{
-		name: "seed has moved whenever no member is missing",
-		file: "membership/invite.go", old: "case formation.HasMoved(", new: "case d.view.Snapshot().Alive() == d.view.Snapshot().Known(), formation.HasMoved(",
-		script: "TestForgottenSeedReturnsBehindItsName", violation: "the empty seeds to join",
+		name: "node behind a moved seed bootstraps",
+		file: invitations, old: "if i.HasMoved && (", new: "if false && (",
+		script: "TestMovedSeedJoinsOnceTheOldOneIsDown", violation: "second cluster",
+	},
+	{
+		name: "node with the name of a missing member is not invited",
+		file: "membership/invite.go", old: "i.HasMoved = !i.IsSeed", new: "",
+		script: "TestMovedSeedJoinsOnceTheOldOneIsDown", violation: "the empty seeds to join",
+	},
+	{
+		name: "node with the address of a missing member is not invited",
+		file: "membership/invite.go", old: "named.HasMoved = false", new: "",
+		script: "TestSeedWithANewNameReturnsAtItsAddress", violation: "the empty seeds to join",
+	},
+	{
+		name: "cluster of one follows its seed name",
+		file: "membership/view.go", old: " && !m.haveSeedsMoved.Load()", new: "",
+		script: "TestSuccessorStaysSeparateFromAClusterOfOne", violation: "absorbed cluster",
+	},
+	{
+		name: "cluster of one follows its seed name after a restart",
+		file: "membership/membership.go", old: "m.dialer.ownSeeds.load(cfg.Storage)", new: "",
+		script: "TestSuccessorStaysSeparateFromAClusterOfOne", violation: "absorbed cluster",
 	},
 	{
 		name: "node with a second seed ignores invitations",
-		file: invitations, old: "if f.isSeed() && !i.HasMoved", new: "if f.isOwnSeed() && !i.HasMoved",
+		file: invitations, old: "return f.isSeed() && !slices", new: "return f.isOwnSeed() && !slices",
 		script: "TestTwoWipedSeedsRejoin", violation: "second cluster",
 	},
 	{
