@@ -222,7 +222,8 @@ func (s *Server) Leave(ctx context.Context) error {
 func (s *Server) Done() <-chan struct{} { return s.done }
 
 // Close shuts the node down gracefully within [Config].DrainTimeout. The node remains a member of its
-// cluster. Close returns the error with which the node has stopped, if any. It may be called more than once.
+// cluster, unless that exceeds [Config].ClusterSize. Close returns the error with which the node has stopped,
+// if any. It may be called more than once.
 func (s *Server) Close() error {
 	s.stop()
 	<-s.done

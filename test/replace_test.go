@@ -4,6 +4,7 @@ package test
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
@@ -34,6 +35,25 @@ func TestARestartAboveTheClusterSizeLosesNothing(t *testing.T) {
 	if idOf(t, restarted) == id {
 		t.Error("the removed member has returned with its old id")
 	}
+}
+
+func TestOldMembersStopTogetherAfterADeployment(t *testing.T) {
+	t.Parallel()
+	c := startSized(t, 3)
+	old := c.Nodes()
+	for range old {
+		c.AddNode().Start("--join", old[0].Addr())
+	}
+	c.AwaitMembers(time.Minute)
+	must(t, old[0].Put("key", "old").Expect(201))
+	for _, n := range old {
+		n.Signal(syscall.SIGTERM)
+	}
+	for _, n := range old {
+		n.AwaitExit(time.Minute)
+	}
+	c.AwaitMembers(time.Minute)
+	must(t, c.Node(3).Retry("GET", "/key", "").Expect(200, "old"))
 }
 
 func TestTheDefaultConsistencyLevelCanBeQuorum(t *testing.T) {

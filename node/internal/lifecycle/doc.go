@@ -7,6 +7,6 @@
 // same code.
 //
 //   - [Bridge] turns each membership snapshot into a replication view.
-//   - [Leaver] removes a running node from its cluster.
+//   - [Leaver] removes a running node from its cluster, on request or because it is surplus.
 //   - [PlanArchive] decides which data and state a node keeps when it has to rejoin.
 package lifecycle

@@ -125,15 +125,45 @@ func (l *Leaver) Run(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		l.Bridge.Replication.Replica.Thaw()
-		l.isFrozen.Store(false)
-		l.isHandedOver.Store(false)
+		l.thaw()
 		l.Bridge.EndTurnToLeave()
 		l.Logger.Error("cannot leave the cluster; accepting writes again", "error", err)
 		l.stayReason.Store(new(errkind.Detail(err)))
 		l.SetLeaving(false)
 		l.isLeaving.Store(false)
 	}
+}
+
+// LeaveIfSurplus removes this node before a graceful shutdown, if its cluster has more members than its intended
+// size. Otherwise a deployment that stops all old members together would leave the new ones without a quorum. The
+// node stays a member unless the others have its data before ctx is done. It must stop afterwards in either case.
+//
+// prepare is called before the leave starts, and an error prevents the leave.
+func (l *Leaver) LeaveIfSurplus(ctx context.Context, prepare func() error) (hasLeft bool) {
+	if l.isLeaving.Load() || !l.Bridge.LeaveOnlyIfSurplus(ctx) {
+		return false
+	}
+	err := l.Check()
+	if err == nil {
+		err = prepare()
+	}
+	if err == nil {
+		if !l.isLeaving.CompareAndSwap(false, true) {
+			return false
+		}
+		l.SetLeaving(true)
+		err = l.leaveOrStay(ctx)
+		l.Bridge.EndTurnToLeave()
+	}
+	if err == nil {
+		l.Logger.Info("left the cluster, because it was above its size; this node rejoins at its next start")
+		return true
+	}
+	if !l.mayBeRemoved() {
+		l.thaw()
+	}
+	l.Logger.Info("stopping without leaving the cluster", "reason", err)
+	return false
 }
 
 // StayReason returns the reason why the last leave was cancelled. It returns "" while a leave is in
@@ -182,14 +212,21 @@ func (l *Leaver) freeze() {
 	l.Bridge.Replication.Replica.Freeze(fmt.Errorf("%w: this node is leaving the cluster", replication.ErrClosed))
 }
 
+// thaw undoes freeze.
+func (l *Leaver) thaw() {
+	l.Bridge.Replication.Replica.Thaw()
+	l.isFrozen.Store(false)
+	l.isHandedOver.Store(false)
+}
+
 // mayBeRemoved reports whether a roster without this node is in force or was proposed.
 func (l *Leaver) mayBeRemoved() bool {
 	s := l.Bridge.Snapshot()
 	return slices.ContainsFunc(s.Rosters, func(ids []string) bool { return !slices.Contains(ids, s.Self) })
 }
 
-// retry repeats step until it succeeds or ctx is done, and returns its last error. It stops earlier if all other
-// members have left, or if the remaining ones could not serve.
+// retry repeats step until it succeeds or ctx is done, and returns its last error. It stops earlier if the cluster
+// needs this member, or if the remaining ones could not serve.
 func (l *Leaver) retry(ctx context.Context, step func(context.Context) error) error {
 	for tooFew := 0; ; {
 		err := l.attempt(ctx, step)
@@ -198,7 +235,8 @@ func (l *Leaver) retry(ctx context.Context, step func(context.Context) error) er
 		} else {
 			tooFew = 0
 		}
-		if err == nil || errors.Is(err, membership.ErrLastMember) || tooFew == maxTooFew || ctx.Err() != nil {
+		isNeeded := errors.Is(err, membership.ErrLastMember) || errors.Is(err, membership.ErrNotSurplus)
+		if err == nil || isNeeded || tooFew == maxTooFew || ctx.Err() != nil {
 			return err
 		}
 		l.Logger.Warn("cannot leave the cluster yet; retrying", "error", err, "again_in", leavePause)

@@ -14,6 +14,7 @@
 //
 //   - It grows the cluster, replaces a member, makes members leave, forgets some, or lets one rejoin. It may
 //     do so while the latest writes have reached only a bare majority.
+//   - With --cluster-size, it adds members and then stops all old ones together.
 //   - It wipes a tolerable set of seeds, or moves their name to a replacement or to a second cluster.
 //   - It starts new nodes that cannot reach their seeds at first.
 //   - It wipes a first node without seeds, which may then restart and get replicas.
@@ -27,8 +28,9 @@
 // The random faults start only after an operation on seeds has finished. They would otherwise reach the
 // limit that the manual states: a second cluster that is in use before the first contact.
 //
-// The scripts in scripts_test.go and forming_test.go force orders of events that random programs rarely
-// reach. The system tier plants bugs in the product, and requires that a script or a random program detects each.
+// The scripts in scripts_test.go, forming_test.go and size_test.go force orders of events that random programs
+// rarely reach. The system tier plants bugs in the product, and requires that a script or a random program
+// detects each.
 //
 // # Checked properties
 //
@@ -42,6 +44,7 @@
 //     reaches a healthy roster with at most a plain forget.
 //   - Leaving: while the working nodes are a majority, a leave stops writes for at most 15 s, and finishes
 //     or is cancelled. A leave never removes the majority of nodes that worked when it was requested.
+//     Members that stop gracefully never take the roster below its size.
 //
 // Recovery is required only if no more members were lost than every roster on the way tolerates. A member
 // that was removed without leaving counts as lost. The test logs how many programs have lost more.

@@ -76,6 +76,21 @@ var plantedBugs = []plantedBug{
 		script: "TestLeaverStaysUntilEnoughMembersKnow", violation: "no service",
 	},
 	{
+		name: "surplus member stops without leaving",
+		file: "membership/size.go", old: "return len(r.Members()) > all.Size", new: "return false",
+		script: "TestOldMembersStopTogether", violation: "lost quorum",
+	},
+	{
+		name: "surplus members ignore each other's removal",
+		file: "membership/leave.go", old: "len(next.Members()) < int(l.keptSize.Load())", new: "false",
+		script: "TestConcurrentStopsKeepTheSize", violation: "below the size",
+	},
+	{
+		name: "surplus member leaves without a handoff",
+		file: "node/internal/lifecycle/leave.go", old: "l.Bridge.Replication.Monitor.AwaitHandoff(ctx)", new: "ctx.Err()",
+		script: "TestStoppingMembersStayUntilTheOthersHaveTheirWrites", violation: "lost write",
+	},
+	{
 		name: "catch-up from one member too few",
 		file: "replication/internal/quorum/synced.go",
 		old:  "missing := len(roster) - Majority(len(roster)) + 1", new: "missing := len(roster) - Majority(len(roster))",

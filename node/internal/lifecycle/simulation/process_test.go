@@ -60,6 +60,8 @@ type process struct {
 	life      context.Context // done once the process has exited
 	exit      context.CancelFunc
 	isLeaving atomic.Bool
+	// isStopping is set by world.stop, which then ends the process.
+	isStopping atomic.Bool
 }
 
 // start starts a process on m, unless one is running or m is gone.
@@ -138,6 +140,9 @@ func (p *process) supervise(store volume) {
 			p.node.Kill()
 			return
 		case err := <-p.Fatal():
+			if p.isStopping.Load() {
+				continue
+			}
 			hasLeft := errors.Is(err, membership.ErrRemoved) && p.isLeaving.Load()
 			if hasLeft {
 				p.w.note("%s has left", p.machine.name)

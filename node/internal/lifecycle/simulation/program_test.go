@@ -77,6 +77,9 @@ func (w *world) playRandomProgram() (isTolerable bool) {
 	members := w.formAs(l, n, oneOf(w, 0, 0, 1), oneOf(w, 0, n), oneOf(w, 0, 2*time.Second))
 	w.sleep(time.Second)
 	choices := operations
+	if members[0].size > 0 {
+		choices = append(slices.Clone(choices), (*world).deploy, (*world).deploy)
+	}
 	if w.chance(3) {
 		choices = l.seedOperations()
 	}
