@@ -84,6 +84,15 @@ func TestALearnerIsAdvisedToReplaceTheLostFounder(t *testing.T) {
 	}
 }
 
+func TestLearnersWithoutMembersAreToldHowToGetANewCluster(t *testing.T) {
+	for picture, want := range map[string]bool{"---l|": true, "+--l|": false} {
+		p := Of(views("a", "b", "c", "d:"+picture), now).Problems[0]
+		if got := strings.Contains(p.What, "If you wanted a new cluster"); p.Code != CodeNoQuorum || got != want {
+			t.Errorf("%s: got %+v, want the advice: %t", picture, p, want)
+		}
+	}
+}
+
 func TestInvitationIsReportedWithoutAQuorum(t *testing.T) {
 	for picture, want := range map[string]bool{"---l|": true, "++-l|w": false} {
 		all := views("a", "b", "c", "d:"+picture)
