@@ -4,7 +4,6 @@ package test
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
 	"time"
 
@@ -47,7 +46,7 @@ func TestOldMembersStopTogetherAfterADeployment(t *testing.T) {
 	c.AwaitMembers(time.Minute)
 	must(t, old[0].Put("key", "old").Expect(201))
 	for _, n := range old {
-		n.Signal(syscall.SIGTERM)
+		n.Terminate()
 	}
 	for _, n := range old {
 		n.AwaitExit(time.Minute)
