@@ -79,7 +79,7 @@ func (f Facts) describeUnjoined() string {
 		}
 		return fmt.Sprintf("a seed is a snakes node that could not be joined: %s; %s", seeds, advice)
 	}
-	if f.MayHaveSilentSeed() && f.Round != nil && len(f.founders()) > 1 {
+	if len(f.silentSeeds()) > 0 && !f.isStrict() && len(f.founders()) > 1 {
 		advice := "start that node or, if it has no data, remove it from --join and restart this node"
 		if !slices.ContainsFunc(f.silentSeeds(), mayBeAbsent) {
 			advice = loadingAdvice

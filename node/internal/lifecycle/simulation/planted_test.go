@@ -118,12 +118,12 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "silent seeds are skipped",
-		file: "membership/internal/formation/peers.go", old: "(f.Round == nil || len(f.silentSeeds()) > 0)", new: "f.Round == nil",
+		file: "membership/internal/formation/peers.go", old: `return failure.Seed == ""`, new: "return true",
 		script: "TestNewNodesWaitForSilentSeeds", violation: "second cluster",
 	},
 	{
 		name: "silent seeds of other nodes are skipped",
-		file: "membership/view.go", old: " || f.MayHaveSilentSeed()", new: "",
+		file: "membership/view.go", old: " || f.HoldsBackFounder()", new: "",
 		script: "TestNewNodesWaitForSilentSeedsOfOthers", violation: "second cluster",
 	},
 	{
