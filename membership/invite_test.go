@@ -264,7 +264,7 @@ func TestInviterIsReportedUntilThePromotion(t *testing.T) {
 		crash(nodes[0], nodes[2:])
 		crash(nodes[1], nodes[2:])
 		seed := net.start(t, at(nodes[0].address), seedsOf(nodes[0]), defaultTiming())
-		time.Sleep(10 * time.Second)
+		time.Sleep(time.Minute) // until gossip has declared the second node dead, so that it notices its return
 		seed.stop()
 		seed = net.restart(t, seed, seedsOf(nodes[0]), defaultTiming())
 		if got := seed.Snapshot().Inviter; got != nodes[2].address {
