@@ -32,7 +32,7 @@ func (n *Node) checkDuplicate() error {
 func (n *Node) duplicateError() error {
 	return fmt.Errorf("%w: the data in %s is a copy of that process's data, or its original, and nodes cannot tell "+
 		"which, so this directory stays out of the cluster; if this node is the real member, stop the other process; "+
-		"in either case, start this node with an empty data directory or volume, and with --join to rejoin; "+
-		"to use this data instead, stop the other process permanently and delete %s",
+		"in either case, start this node with an empty volume or data directory (mv %[2]s %[2]s.copy), "+
+		"and with --join to rejoin; to use this data instead, stop the other process permanently and delete %[3]s",
 		membership.ErrDuplicateID, n.cfg.Data, filepath.Join(n.directory(), "state", duplicateState))
 }

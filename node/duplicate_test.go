@@ -31,7 +31,7 @@ func TestRejectedDirectoryStaysOut(t *testing.T) {
 			wantRejection := func(err error) {
 				t.Helper()
 				if !errors.Is(err, membership.ErrDuplicateID) || !strings.Contains(err.Error(), "cannot tell which") ||
-					!strings.Contains(err.Error(), "empty data directory or volume") {
+					!strings.Contains(err.Error(), "empty volume") {
 					t.Fatalf("got %v, want a rejection with a way out", err)
 				}
 			}
