@@ -60,8 +60,10 @@ type process struct {
 	life      context.Context // done once the process has exited
 	exit      context.CancelFunc
 	isLeaving atomic.Bool
-	// isStopping is set by world.stop, which then ends the process.
+	// isStopping is set by world.stop, which then signals stops. Only supervise calls Stop, because simulated time
+	// stands still while a second caller waits for the first.
 	isStopping atomic.Bool
+	stops      chan struct{}
 }
 
 // start starts a process on m, unless one is running or m is gone.
@@ -72,7 +74,7 @@ func (w *world) start(m *machine) {
 	d := m.disk.Load()
 	p := &process{
 		Bridge: lifecycle.NewBridge(false), w: w, machine: m, id: d.id, records: &d.records,
-		clock: version.NewClock(time.Now, version.Timestamp{}),
+		clock: version.NewClock(time.Now, version.Timestamp{}), stops: make(chan struct{}, 1),
 	}
 	p.life, p.exit = context.WithCancel(w.life)
 	store := volume{&d.records, d, p}
@@ -139,6 +141,10 @@ func (p *process) supervise(store volume) {
 		case <-p.life.Done():
 			p.node.Kill()
 			return
+		case <-p.stops:
+			p.Stop()
+			p.machine.process.CompareAndSwap(p, nil)
+			p.exit()
 		case err := <-p.Fatal():
 			if p.isStopping.Load() {
 				continue

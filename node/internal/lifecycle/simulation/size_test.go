@@ -28,10 +28,8 @@ func (w *world) stop(m *machine) (hasLeft bool) {
 	if s := p.Snapshot(); hasLeft && s.Known() < m.size && p.life.Err() == nil {
 		w.fail("below the size: %s has left %s", m.name, w.namesOf(s.Rosters[0]))
 	}
-	p.Stop()
-	if m.process.CompareAndSwap(p, nil) {
-		p.exit()
-	}
+	p.stops <- struct{}{}
+	<-p.life.Done()
 	return hasLeft
 }
 
