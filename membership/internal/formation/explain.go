@@ -21,7 +21,8 @@ func (f Facts) explain() error {
 		return f.Unreachable
 	}
 	reason := errNoMember
-	if len(f.failures()) > 0 && (len(f.Peers) == 0 || f.awaitsNearby() || len(f.silentSeeds()) > 0) { // otherwise one peer is enough
+	isAwaited := f.awaitsNearby() || len(f.silentSeeds()) > 0
+	if len(f.failures()) > 0 && (len(f.Peers) == 0 || isAwaited) { // otherwise one peer is enough
 		reason = fmt.Errorf("%w: %s", errNoMember, f.failures())
 	}
 	if f.HasLostCluster {
