@@ -133,9 +133,9 @@ func (k *rosterKeeper) findSurplus(ctx context.Context, r roster.Roster, delay t
 	return k.longestDown(ctx, s, r, all)
 }
 
-// LeaveOnlyIfSurplus reports whether this node is a member of a roster that exceeds the largest Config.ClusterSize among
-// the live nodes. If so, Leave fails from then on with ErrNotSurplus instead of taking the roster below that size. Leave
-// checks each roster to which it proposes the removal, so this also holds for concurrent leaves.
+// LeaveOnlyIfSurplus reports whether this node is a member of a roster that exceeds the largest Config.ClusterSize
+// among the live nodes. If so, Leave fails from then on with ErrNotSurplus instead of taking the roster below that
+// size. Leave checks each roster to which it proposes the removal, so this also holds for concurrent leaves.
 //
 // The result is false if this node has no size, or if ctx is done before all live members have responded.
 func (m *Membership) LeaveOnlyIfSurplus(ctx context.Context) bool {
