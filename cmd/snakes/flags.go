@@ -51,12 +51,6 @@ const (
 const atomicDatabasesUsage = "`NUMBERS` of the Redis databases to make atomic, such as 0-15, or 0-8,9:redeliver to " +
 	"also switch on redelivery; recommended for Redis applications"
 
-const multiKeyUsage = "non-atomic lets Redis scripts, COPY and the STORE commands use several keys, without " +
-	"atomicity or rollback; this is unsafe for locks, semaphores and queues, so prefer an atomic database"
-
-// newMultiKeyFlag returns the value of --multi-key.
-func newMultiKeyFlag() choice { return choice{"reject", []string{"reject", "non-atomic"}} }
-
 // newKeysFlag returns the value of --keys. It starts empty, because the default differs from both
 // choices: see setKeys.
 func newKeysFlag() choice { return choice{"", []string{"plain", anyKeys}} }

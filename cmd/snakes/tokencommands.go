@@ -198,7 +198,6 @@ func (t *tokenCommand) addGrantFlags(cmd *cobra.Command, roles string) {
 	f.String("evict", "", "delete old keys of the token's scope at --max-size or when memory is short; "+
 		"the `MODE` volatile spares keys without a TTL")
 	f.Lookup("evict").NoOptDefVal = "true"
-	f.Var(new(newMultiKeyFlag()), "multi-key", multiKeyUsage)
 	f.Var(&choice{"allow", []string{"allow", "deny"}}, "bulk-delete",
 		"whether the token may run FLUSHDB and FLUSHALL, and delete by prefix")
 	rejectRepetition(cmd, "role")

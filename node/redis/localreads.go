@@ -3,19 +3,20 @@ package redis
 import (
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/replication"
 )
 
 // mayReadLocally reports whether a command outside MULTI may be served without a majority, depending on its keys.
 //
-// WATCH in an atomic database records the current state of its keys. If a stale read followed it, EXEC would not notice
+// WATCH records the current state of its keys. If a stale read followed it, EXEC would not notice
 // that the client has missed a write.
 func (s *session) mayReadLocally(cmd *command.Command) bool {
-	return s.client.LocalReads && cmd.Flags&command.ReadOnly != 0 && cmd.AtomicOnly == 0 &&
-		(cmd.Apply != nil || cmd.Plan != nil && !cmd.Has(command.RunsScript)) && s.transaction.watches.keys == nil
+	return s.client.LocalReads && cmd.Flags&command.ReadOnly != 0 && cmd.Type != collection.Stream &&
+		(cmd.Apply != nil || cmd.Plan != nil) && s.transaction.watches.keys == nil
 }
 
 // startLocalRead starts a command for which mayReadLocally is true. It returns false if the command must run as a
@@ -42,10 +43,28 @@ func (d *atomicDatabase) readLocally(c *call) bool {
 	if err != nil { // the transaction reports it
 		return false
 	}
-	read := func() (replication.Record, bool) {
-		return s.server.config.Databases.Store.ReadLocal(key, d.executor.Policy)
+	return d.executor.ReadLocal(atomicrun.LocalRead{Call: &c.Call, Key: key, Apply: apply})
+}
+
+// replyFromCache is the fast path for local reads. It reports whether it has replied.
+func (d *atomicDatabase) replyFromCache(cmd *command.Command, args [][]byte) bool {
+	s := d.session
+	if !s.mayReadLocally(cmd) || len(s.calls) > 0 || cmd.Apply == nil || len(args) <= cmd.KeyArgs.First {
+		return false
 	}
-	return s.ordinary.executor.ReadLocal(key, stepOf(c.Command, apply, c.Args, &c.Reply), read)
+	key, err := s.names().Key(args[cmd.KeyArgs.First])
+	if err != nil {
+		return false
+	}
+	c := &d.cachedCall
+	*c = s.newCall(cmd, args)
+	defer func() { *c = call{} }()
+	if !d.executor.ReadCached(atomicrun.LocalRead{Call: &c.Call, Key: key, Apply: cmd.Apply}, s.conn.Buffered()) {
+		return false
+	}
+	s.showToMonitors(cmd, args)
+	s.deliver(c, c.Reply)
+	return true
 }
 
 // singleStep returns the key of a read and the function that executes it, or nil unless it names exactly one key.

@@ -40,9 +40,6 @@ func (g Grant) Attributes() (words []string) {
 	} else if g.Evict {
 		words = append(words, "evict=true")
 	}
-	if g.NonAtomic {
-		words = append(words, "multi-key=non-atomic")
-	}
 	if g.DenyBulkDelete {
 		words = append(words, "bulk-delete=deny")
 	}

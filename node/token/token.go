@@ -54,18 +54,14 @@ func Load(path string) (*Set, error) {
 }
 
 // FromPassword returns a set with one admin token. The error is worded to follow the name of the setting.
-func FromPassword(password string, nonAtomic bool) (*Set, error) {
+func FromPassword(password string) (*Set, error) {
 	if strings.Contains(password, " ") {
 		return nil, errors.New("must not contain spaces")
 	}
 	if err := checkToken(password); err != nil {
 		return nil, fmt.Errorf("is a token %w", err)
 	}
-	line := "admin " + password
-	if nonAtomic {
-		line += " multi-key=non-atomic"
-	}
-	return Parse([]byte(line))
+	return Parse([]byte("admin " + password))
 }
 
 // ErrNone is wrapped by the error for a file without any token, which a tool may be about to write.

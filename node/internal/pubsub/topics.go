@@ -175,9 +175,6 @@ func (h *Hub) DeliverLocal(m Message) {
 // deliver queues m for the matching subscriptions, and returns their number. If isBorrowed is set,
 // it keeps a copy of the payload. The caller holds h.mu.
 func (h *Hub) deliver(m Message, isBorrowed bool) (receivers int) {
-	if m.Kind == Internal && h.cfg.OnInternal != nil {
-		h.cfg.OnInternal(m)
-	}
 	var shared *sharedMessage
 	var overflowed []*Subscriber
 	unchecked := h.matchTopics(&m, func(t *topic) {

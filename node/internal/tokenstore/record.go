@@ -82,7 +82,7 @@ func (e entry) describe() client.StoredToken {
 	t := client.StoredToken{ID: e.id(), Name: e.name(), Role: e.Role, Created: e.Created}
 	t.Attributes = make(map[string]string)
 	for name, value := range e.Attributes {
-		if name != "name" {
+		if name != "name" && name != "multi-key" { // multi-key has no effect
 			t.Attributes[name] = value
 		}
 	}
