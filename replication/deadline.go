@@ -28,6 +28,3 @@ func NextStep(ctx context.Context) (context.Context, error) { return kv.NextStep
 // HasClientLeft reports whether the request of ctx has a client that has closed its side of the connection.
 // Such a request may continue in steps, but waiting must not renew its deadline.
 func HasClientLeft(ctx context.Context) bool { return kv.HasClientLeft(ctx) }
-
-// EarlierRequest returns the context with the earlier deadline, for a write that serves both requests.
-func EarlierRequest(a, b context.Context) context.Context { return kv.EarlierRequest(a, b) }

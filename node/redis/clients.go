@@ -2,6 +2,7 @@ package redis
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -148,9 +149,15 @@ func (a activity) Kill(ids []int64) (killed int) {
 // SlowLog implements command.Activity.
 func (a activity) SlowLog() *slowlog.Log { return a.session.server.slowLog }
 
-// Keyspace implements command.Activity.
+// Keyspace implements command.Activity. It omits plain keys, which the store counts under their number.
 func (a activity) Keyspace() map[int]disk.Usage {
-	return a.session.server.Metrics.Applications.Keyspace(a.session.client.Grant)
+	server := a.session.server
+	if a.session.checkScope() != nil {
+		return nil
+	}
+	all := server.Metrics.Applications.Keyspace(a.session.client.Grant)
+	maps.DeleteFunc(all, func(number int, _ disk.Usage) bool { return !server.config.Databases.Store.HasHead(number) })
+	return all
 }
 
 // Stats implements command.Activity.
@@ -160,10 +167,8 @@ func (a activity) Stats() command.Stats { return a.session.server.statsFor(a.ses
 // so that a client is reported only once no later client can overtake it.
 func (s *Server) blockedClients() int64 {
 	count := s.blocked.Load()
-	if s.config.Databases.Engine != nil {
-		for _, stats := range s.config.Databases.Engine.Stats() {
-			count += stats.Waiters
-		}
+	for _, stats := range s.config.Databases.Engine.Stats() {
+		count += stats.Waiters
 	}
 	return count
 }

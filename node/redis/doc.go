@@ -1,5 +1,5 @@
-// Package redis serves the Redis protocol on the port of a node's HTTP API. Both protocols see the same
-// keys.
+// Package redis serves the Redis protocol on the port of a node's HTTP API. HTTP clients see
+// the keys of database N under the prefix "N/". Redis clients never see plain keys.
 //
 //	server := redis.New(config)
 //	served := web.NewServer(mux, logger).Start(clientconn.SplitHTTP(listener, server.Serve))
@@ -10,24 +10,16 @@
 //
 // Each connection has one goroutine:
 //
-//	                                   ┌─▶ executor ───▶ coordinator
-//	transport ◀──▶ session ──▶ database┤
-//	                                   └─▶ atomicrun ──▶ atomicdb
+//	transport ◀──▶ session ──▶ database ──▶ atomicrun ──▶ atomicdb
 //
 // The transport (internal/transport) reads commands, writes replies, pushes messages and handles slow
 // clients. The session (this package) looks each command up, authorizes it, queues it after MULTI, and
 // returns the replies in order. It passes the commands that access keys to its database (database.go),
-// which has two implementations:
-//
-//   - In an ordinary database, internal/executor decides which commands may run concurrently, and turns
-//     them into reads, writes and updates.
-//   - In an atomic database, internal/atomicrun makes each command, script or MULTI block one transaction
-//     of package node/internal/atomicdb.
+// where internal/atomicrun makes each command, script or MULTI block one transaction of package
+// node/internal/atomicdb. The first such command creates or converts the database (use.go).
 //
 // An HTTP request with commands gets a session of its own (request.go), which takes them from JSON instead of the
 // transport. Each of its commands gets a reply, even where a Redis client would be disconnected.
-//
-// Database 0 has other keys once it is atomic. zero.go keeps a connection from continuing across that switch.
 //
 // Package command is the registry of commands and holds their handlers. Package resp encodes the
 // protocol, script runs Lua, and internal/keyspace maps databases and key names to stored keys.
@@ -45,15 +37,9 @@
 //
 // # Invariants
 //
-// The first three describe ordinary databases. Atomic databases are strictly serializable, except for the local
-// reads of a connection that has sent READONLY (localreads.go).
-//
-//   - A connection's commands take effect in order. The only exceptions are the keys of one multi-key
-//     command and, outside MULTI, consecutive commands of the same kind on different keys.
-//   - Consecutive commands on one key in a transaction are atomic, and so is a script that uses one key.
-//   - Scripts on several keys, COPY, PFMERGE and the commands that end in STORE run only if the grant
-//     allows non-atomic commands. They are sequences of operations (sequence.go), which no other command
-//     of the connection overlaps.
+//   - A database is strictly serializable, except for the local reads of a connection that has sent
+//     READONLY (localreads.go). A connection's commands take effect in order.
+//   - A command that accesses no keys creates no database, and neither does FLUSHALL.
 //   - TRYAGAIN and LOADING mean that nothing was written, either by the command or by the rest of its
 //     batch, because client libraries retry the command or the whole pipeline. An unknown outcome is ERR.
 //     The connection stays open, because libraries also retry after a disconnect. Only a node that is
@@ -61,7 +47,7 @@
 //     is transaction.failRejected.
 //   - An ERR that is not the client's fault has a resp.Class or IsFailure, so that phpredis raises an
 //     exception for it (phpredis.go).
-//   - In an atomic database, large replies are sent before further transactions of the connection run.
+//   - Large replies are sent before further transactions of the connection run.
 //   - Connections, memory and operations in flight count against the same limits as HTTP requests.
 //   - A command needs the same role as the equivalent HTTP request. It reaches keys only through
 //     the view of its token, which applies the same scope and size limit.

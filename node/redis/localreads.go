@@ -21,7 +21,7 @@ func (s *session) mayReadLocally(cmd *command.Command) bool {
 
 // startLocalRead starts a command for which mayReadLocally is true. It returns false if the command must run as a
 // transaction. A read that follows a write in its pipeline does so, to see that write and to share its commit.
-func (d *atomicDatabase) startLocalRead(c *call) (hasReply bool) {
+func (d *database) startLocalRead(c *call) (hasReply bool) {
 	if !d.executor.HasPendingWrites() && d.readLocally(c) {
 		return true
 	}
@@ -33,7 +33,7 @@ func (d *atomicDatabase) startLocalRead(c *call) (hasReply bool) {
 }
 
 // readLocally reports whether it has executed a read on this node's copy of its key.
-func (d *atomicDatabase) readLocally(c *call) bool {
+func (d *database) readLocally(c *call) bool {
 	s := d.session
 	name, apply := singleStep(c.Command, c.Args)
 	if apply == nil {
@@ -47,7 +47,7 @@ func (d *atomicDatabase) readLocally(c *call) bool {
 }
 
 // replyFromCache is the fast path for local reads. It reports whether it has replied.
-func (d *atomicDatabase) replyFromCache(cmd *command.Command, args [][]byte) bool {
+func (d *database) replyFromCache(cmd *command.Command, args [][]byte) bool {
 	s := d.session
 	if !s.mayReadLocally(cmd) || len(s.calls) > 0 || cmd.Apply == nil || len(args) <= cmd.KeyArgs.First {
 		return false
@@ -75,7 +75,7 @@ func singleStep(cmd *command.Command, args [][]byte) (name []byte, _ command.App
 	if cmd.Plan == nil {
 		return nil, nil
 	}
-	plan := cmd.Plan(nil, args)
+	plan := cmd.Plan(args)
 	if plan.Apply == nil || plan.Steps() != 1 {
 		return nil, nil
 	}

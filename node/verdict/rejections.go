@@ -19,11 +19,6 @@ type rejection struct {
 	node *node
 }
 
-// needsAtomic reports whether the command would have worked in an atomic database.
-func (r rejection) needsAtomic() bool {
-	return r.Code == "CROSSSLOT" || strings.HasSuffix(r.Feature, " in an ordinary database")
-}
-
 // rejectionProblems returns one warning if nodes have recently rejected Redis commands. The cluster is
 // healthy, but an application may be ignoring the errors.
 func (c *cluster) rejectionProblems() []Problem {
@@ -48,10 +43,6 @@ func (c *cluster) rejectionProblems() []Problem {
 		Do:    "Identify the application among the clients:",
 		Command: "redis-cli -u " + Quote(strings.Replace(rejections[0].node.url(), "http", "redis", 1)) +
 			" client list",
-	}
-	if slices.ContainsFunc(rejections, rejection.needsAtomic) {
-		p.Do = "An atomic database avoids CROSSSLOT, and supports blocking pops and streams; see snakes db --help. " +
-			p.Do
 	}
 	if len(names) == 1 {
 		p.Node = names[0]

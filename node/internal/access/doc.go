@@ -7,17 +7,14 @@
 // therefore needs no checks of its own, and a new one is confined like all others. Unrestricted
 // tokens use the same types, so every operation of a client passes through this package.
 //
-// The Redis commands of an atomic database run as transactions instead of calls of a Coordinator. Each
-// transaction carries the Policy, which atomicdb.Tx consults for every key, for the size limit and for
-// the sampling of keys.
+// Redis commands run as transactions instead of calls of a Coordinator. Each transaction carries the
+// Policy, which atomicdb.Tx consults for every key, for the size limit and for the sampling of keys.
 //
 // # Writes
 //
-// Values are written through three methods: [Coordinator.Write] for one key, [Coordinator.WriteAll]
-// for a batch, and [Coordinator.Update] for a read-modify-write operation, which
-// [Coordinator.BeginUpdate] starts without waiting. Each checks the scope and the size limit. The
-// other methods that change data only remove it, except for
-// [Coordinator.Restore], which restricted tokens cannot call.
+// Values are written through two methods: [Coordinator.Write], and [Coordinator.Update] for a
+// read-modify-write operation. Each checks the scope and the size limit. The other methods that
+// change data only remove it, except for [Coordinator.Restore], which restricted tokens cannot call.
 //
 // # Invariants
 //

@@ -64,15 +64,11 @@ func (p *Policy) NarrowWrite(prefix string) (string, error) {
 // Forbidden returns the error for an operation outside the scope.
 func (p *Policy) Forbidden() error {
 	g := p.Grant
-	switch database := g.Database(); {
+	switch database := token.DatabaseOf(g.Prefix); {
 	case g.Role < token.Read:
 		return errkind.Errorf(errkind.ErrForbidden,
 			"%s cannot access keys, because it has the %s role.", p.subject(), g.Role)
-	case token.DatabaseOf(g.Prefix) == 0:
-		return errkind.Errorf(errkind.ErrForbidden,
-			"%s can access only keys that start with %s, which Redis clients use as database 0 if that is atomic.",
-			p.subject(), g.Prefix)
-	case database != 0:
+	case database != token.NoDatabase:
 		return errkind.Errorf(errkind.ErrForbidden,
 			"%s can access only keys that start with %s, which are in Redis database %d.",
 			p.subject(), g.Prefix, database)
@@ -120,5 +116,5 @@ func (v *Views[V]) For(grant token.Grant) V {
 	return view
 }
 
-// CountKey counts an operation for the busiest keys. The transactions of atomic databases call it.
+// CountKey counts an operation for the busiest keys. The transactions of databases call it.
 func (p *Policy) CountKey(key string, isWrite bool) { p.hotKeys.count(key, isWrite) }

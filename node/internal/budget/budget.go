@@ -27,9 +27,7 @@ type Budget struct {
 
 	// Index holds the keys and tombstones.
 	Index int64
-	// CollectionCache holds decoded collections and pages between commands.
-	CollectionCache int64
-	// AtomicDatabases is the working memory of all atomic databases.
+	// AtomicDatabases is the working memory of all databases.
 	AtomicDatabases int64
 	// Watches holds the open watches, which take WatchBytes each.
 	Watches int64
@@ -42,8 +40,6 @@ type Budget struct {
 	Bodies int64
 	// ReadAhead holds Redis pipelines whose clients are not reading yet, and the bodies of /-/redis.
 	ReadAhead int64
-	// Decoding holds the collections that commands are working on.
-	Decoding int64
 	// Queue applies separately to the writes that wait for the local store and for each peer.
 	Queue int64
 	// PubSub applies separately to subscriptions, unread messages and messages in transit.
@@ -69,7 +65,6 @@ func (b *Budget) flexibleShares() []share {
 		{"dirty", &b.Dirty, 8, 1 << 30, 1},
 		{"bodies", &b.Bodies, 16, 128 << 20, 3},
 		{"read-ahead", &b.ReadAhead, 32, 128 << 20, 1},
-		{"decoding", &b.Decoding, 32, 64 << 20, 1},
 		{"waiting", &b.Queue, 32, 64 << 20, 3}, // the queues of further peers hold the same values
 		{"pubsub", &b.PubSub, 16, 128 << 20, 3},
 		{"scripts", &b.Scripts, 16, 256 << 20, 1},
@@ -83,7 +78,6 @@ func Divide(memory int64) Budget {
 	b := Budget{
 		Memory:          memory,
 		Index:           max((memory-baseBytes)/5*2, memory/4),
-		CollectionCache: max(1, memory/100*5),
 		AtomicDatabases: max(1, memory/100*8),
 		Watches:         min(memory/8, 8192*WatchBytes), // a node has no more connections
 	}
@@ -93,7 +87,7 @@ func Divide(memory int64) Budget {
 		*s.size = min(memory/s.fraction, s.ceiling)
 		preferred += float64(*s.size) * s.copies
 	}
-	available := memory - min(baseBytes, memory/4) - b.Index - b.CollectionCache - b.AtomicDatabases - b.Watches
+	available := memory - min(baseBytes, memory/4) - b.Index - b.AtomicDatabases - b.Watches
 	factor := min(1, float64(available)/preferred)
 	for _, s := range shares {
 		*s.size = max(1, int64(float64(*s.size)*factor)) // zero would select a default
@@ -103,9 +97,7 @@ func Divide(memory int64) Budget {
 
 // Shares returns the size of each share by the label of its metric.
 func (b Budget) Shares() map[string]int64 {
-	sizes := map[string]int64{
-		"index": b.Index, "collections": b.CollectionCache, "atomic": b.AtomicDatabases, "watches": b.Watches,
-	}
+	sizes := map[string]int64{"index": b.Index, "atomic": b.AtomicDatabases, "watches": b.Watches}
 	for _, s := range b.flexibleShares() {
 		sizes[s.name] = *s.size
 	}

@@ -50,8 +50,8 @@ func checkRoundTrip(t interface{ Fatalf(string, ...any) }, typ Type, members []M
 		t.Fatalf("%s is not JSON", data)
 	case len(members) > 0 && Size(typ, members...)+1 != int64(len(data)):
 		t.Fatalf("the size of %s is %d", data, Size(typ, members...))
-	case MaxMembers(data) < len(members):
-		t.Fatalf("%s has at most %d members", data, MaxMembers(data))
+	case maxMembers(data) < len(members):
+		t.Fatalf("%s has at most %d members", data, maxMembers(data))
 	}
 }
 
@@ -126,7 +126,7 @@ func TestHandwrittenJSON(t *testing.T) {
 
 func TestMaxMembersIgnoresCommasInStrings(t *testing.T) {
 	data := fmt.Appendf(nil, `["\"%s", "b"]`, strings.Repeat(",", 1000))
-	if got := MaxMembers(data); got != 2 {
+	if got := maxMembers(data); got != 2 {
 		t.Errorf("got %d, want 2", got)
 	}
 }

@@ -20,7 +20,7 @@ import (
 // Decode does not use encoding/json, because it runs for every command and must not allocate per
 // member.
 func Decode(t Type, data []byte) ([]Member, error) {
-	members := make([]Member, 0, MaxMembers(data))
+	members := make([]Member, 0, maxMembers(data))
 	if err := parse(t, data, &members); err != nil {
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func parse(t Type, data []byte, members *[]Member) error {
 	return nil
 }
 
-// MaxMembers returns an upper bound for the number of members that Decode allocates for data.
-func MaxMembers(data []byte) int {
+// maxMembers returns an upper bound for the number of members that Decode allocates for data.
+func maxMembers(data []byte) int {
 	// Counting all commas is much faster than scanning, and overestimates only if strings contain
 	// commas. Scan only if the estimate is suspiciously high.
 	const (

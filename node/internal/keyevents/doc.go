@@ -22,7 +22,5 @@
 //   - No stale local record causes expired. Either the writer of the tombstone has asked a majority,
 //     or the event waits until this node has verified that it has missed no write.
 //   - A value causes at most one of del, expired and rename_from on each node.
-//   - A record does not state its command. RENAME therefore announces the version that it is about
-//     to delete through package pubsub, which disconnects the subscribers of a node that misses it.
-//     It does so only for keys in a scope that has enabled these events.
+//   - Only the keys of databases cause events. Plain keys never do, even if they start with a number.
 package keyevents

@@ -56,7 +56,7 @@ func (n *Notifier) nameOf(key string) string {
 	if !isShortened {
 		return longname.Name(key, nil)
 	}
-	if stored, _ := n.cfg.Store.Get(recordKey); len(stored.Value) > 0 { // an ordinary database has no record
+	if stored, _ := n.cfg.Store.Get(recordKey); len(stored.Value) > 0 { // a converted key has no record
 		return longname.Name(key, stored.Value)
 	}
 	return longname.Name(key, n.dropped.get(recordKey))

@@ -104,7 +104,7 @@ func checkAlgebra(t *testing.T, hasSorted bool, check func(*rapid.T, []modelInpu
 		check(t, inputs, func(line string, want resp.Reply) {
 			args := bytes.Fields([]byte(line))
 			c, _ := Find(args[0])
-			plan := c.Plan(nil, args)
+			plan := c.Plan(args)
 			var parts []resp.Reply
 			for i := range plan.Steps() {
 				parts = append(parts, plan.Apply(entries[string(plan.Key(i))], plan.StepArgs(args[0], i), time.Now()))

@@ -35,7 +35,7 @@ func (op bitOperation) apply(result, next []byte) {
 }
 
 // planBitOp plans BITOP AND|OR|XOR|NOT destination key [key ...]. Shorter values are padded with zeros.
-func planBitOp(_ *Env, args [][]byte) Plan {
+func planBitOp(args [][]byte) Plan {
 	name := strings.ToLower(string(args[1]))
 	op, isKnown := bitOperations[name]
 	switch {
@@ -45,7 +45,7 @@ func planBitOp(_ *Env, args [][]byte) Plan {
 		return Plan{Reply: resp.Errorf("ERR BITOP NOT must be called with a single source key.")}
 	}
 	return Plan{Sequence: func(r Runner) resp.Reply {
-		values := r.Run(Plan{Apply: onString(get), Args: args[3:], Width: 1, Join: joinList, ReadOnly: true})
+		values := r.Run(Plan{Apply: onString(get), Args: args[3:], Width: 1, Join: joinList})
 		if values.Kind == resp.Error {
 			return values
 		}

@@ -10,9 +10,10 @@
 //
 //   - Apply is for a command on one key. It is a function from the key's [Entry] to the next
 //     entry and a reply, so the caller may run it again on a newer entry.
-//   - Plan is for a command on several keys and for scripts. It splits the command into one Apply
-//     step per key, or into a sequence of operations if the client may give up atomicity.
+//   - Plan is for a command on several keys. It splits the command into one Apply step per key, or
+//     into a sequence of operations, which share one transaction.
 //   - Keyless is for a command that needs only its arguments and the time.
+//   - A script has no handler, but the trait [RunsScript].
 //   - Handle is for a command on the connection, the node or a whole database. It reaches these
 //     through the interfaces in [Env].
 //

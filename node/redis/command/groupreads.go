@@ -9,7 +9,7 @@ import (
 
 // planGroupRead plans XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key
 // [key ...] id [id ...].
-func planGroupRead(_ *Env, args [][]byte) Plan {
+func planGroupRead(args [][]byte) Plan {
 	r, problem := parseStreamRead(args, true)
 	if problem.Kind == resp.Error {
 		return Plan{Reply: problem}

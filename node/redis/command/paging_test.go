@@ -227,7 +227,7 @@ func TestApproximateTrimmingRemovesWholePages(t *testing.T) {
 
 func TestABlockedReadWaitsAfterTheLastID(t *testing.T) {
 	args := bytes.Fields([]byte("xread block 1500 streams k k $ 9"))
-	plan := planStreamRead(nil, args)
+	plan := planStreamRead(args)
 	reply := plan.applyToOne(pagedEntry("xadd k 5-%d a b", 3), args[0], time.Now())
 	retry := string(bytes.Join(plan.Wait.Retry().Args, []byte(" ")))
 	if reply.Kind != resp.NullArray || retry != "k 5-2 k 9-0" || plan.Wait.Timeout != 1500*time.Millisecond {
@@ -248,7 +248,7 @@ func TestIntersectionsAndDifferencesDoNotListALargeInput(t *testing.T) {
 		pages.Reads = 0
 		args := bytes.Fields([]byte(line))
 		c, _ := Find(args[0])
-		plan := c.Plan(nil, args)
+		plan := c.Plan(args)
 		var parts []resp.Reply
 		for i := range plan.Steps() {
 			parts = append(parts, plan.Apply(entries[string(plan.Key(i))], plan.StepArgs(args[0], i), time.Now()))

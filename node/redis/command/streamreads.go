@@ -213,12 +213,12 @@ func streamKeys(args [][]byte) ([][]byte, resp.Reply) {
 }
 
 // planStreamRead plans XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...].
-func planStreamRead(_ *Env, args [][]byte) Plan {
+func planStreamRead(args [][]byte) Plan {
 	r, problem := parseStreamRead(args, false)
 	if problem.Kind == resp.Error {
 		return Plan{Reply: problem}
 	}
-	plan := Plan{Apply: onStream(r.readOne), Args: r.stepArgs(), Width: 2, ReadOnly: true, Wait: r.wait}
+	plan := Plan{Apply: onStream(r.readOne), Args: r.stepArgs(), Width: 2, Wait: r.wait}
 	resolved := slices.Clone(args)
 	plan.Join = func(parts []resp.Reply) resp.Reply {
 		for i, part := range parts {
@@ -231,7 +231,7 @@ func planStreamRead(_ *Env, args [][]byte) Plan {
 	if r.wait != nil {
 		r.wait.Keys = r.keys
 		r.wait.Resolved = resolved
-		r.wait.Retry = func() Plan { return planStreamRead(nil, resolved) }
+		r.wait.Retry = func() Plan { return planStreamRead(resolved) }
 	}
 	return plan
 }

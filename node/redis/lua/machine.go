@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"runtime/debug"
 	"strconv"
-	"time"
 )
 
 // Source is the name of a script in error messages, as in Redis.
@@ -34,7 +33,6 @@ type Machine struct {
 	addresses map[Value]int
 
 	limits    Limits
-	timeBase  time.Duration // the reading of the clock from which the time limit counts
 	cancelled <-chan struct{}
 	steps     int // remaining until the next clock check
 	allocated int

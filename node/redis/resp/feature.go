@@ -4,17 +4,17 @@ package resp
 // and reports can name a feature without quoting client input. The zero value is no feature.
 type Feature uint8
 
-// The features that a command or script can lack.
+// The features that a command or script can lack. Nodes exchange their numbers, which must not change.
 const (
 	// OtherCommand is a command or subcommand that belongs to no other feature.
 	OtherCommand Feature = iota + 1
-	SeveralKeys
+	SeveralDatabases
 	LargeValues
 	LargeScripts
 	FieldTTLs
-	BlockingPops
-	Streams
-	ConsumerGroups
+	_
+	_
+	_
 	Geospatial
 	Functions
 	Serialization
@@ -29,25 +29,22 @@ const (
 )
 
 var featureNames = [...]string{
-	OtherCommand:    "this command",
-	SeveralKeys:     "atomicity across keys",
-	LargeValues:     "data above the size limits",
-	LargeScripts:    "scripts above the limits on size, CPU time or memory",
-	FieldTTLs:       "TTLs on hash fields",
-	BlockingPops:    "blocking pops in an ordinary database",
-	Streams:         "streams in an ordinary database",
-	ConsumerGroups:  "consumer groups in an ordinary database",
-	Geospatial:      "geospatial indexes",
-	Functions:       "functions",
-	Serialization:   "the serialization format",
-	Modules:         "modules",
-	Tracking:        "client-side caching",
-	Configuration:   "changing the configuration",
-	LuaCoroutines:   "Lua coroutines",
-	LuaJSONSettings: "the settings of cjson",
-	LuaFunctions:    "a function of the Lua library",
+	OtherCommand:     "this command",
+	SeveralDatabases: "transactions across databases",
+	LargeValues:      "data above the size limits",
+	LargeScripts:     "scripts above the limits on size, CPU time or memory",
+	FieldTTLs:        "TTLs on hash fields",
+	Geospatial:       "geospatial indexes",
+	Functions:        "functions",
+	Serialization:    "the serialization format",
+	Modules:          "modules",
+	Tracking:         "client-side caching",
+	Configuration:    "changing the configuration",
+	LuaCoroutines:    "Lua coroutines",
+	LuaJSONSettings:  "the settings of cjson",
+	LuaFunctions:     "a function of the Lua library",
 
-	LargeTransactions: "transactions above the limits of an atomic database",
+	LargeTransactions: "transactions above the limits of a database",
 }
 
 // String returns a phrase that completes "snakes does not support", or "" for the zero Feature.

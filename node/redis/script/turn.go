@@ -28,7 +28,7 @@ type turn struct {
 
 // withMachine waits for a CPU slot and then calls f with a new machine. The slot is
 // charged to the application that ctx carries.
-func (e *Engine) withMachine(ctx context.Context, limit time.Duration, f func(*lua.Machine, *turn) error) error {
+func (e *Engine) withMachine(ctx context.Context, limit time.Duration, f func(*lua.Machine) error) error {
 	t := &turn{engine: e, ctx: ctx, app: backpressure.ApplicationOf(ctx)}
 	if !t.acquire() {
 		return errBusy
@@ -36,17 +36,15 @@ func (e *Engine) withMachine(ctx context.Context, limit time.Duration, f func(*l
 	defer t.free()
 	defer t.freeMemory()
 	limits := lua.Limits{Time: limit, Clock: t.clock, Memory: e.config.Memory, Reserve: t.reserve}
-	return f(lua.NewMachine(ctx, e.globals, limits), t)
+	return f(lua.NewMachine(ctx, e.globals, limits))
 }
 
 // withExclusiveMachine is withMachine for a script that may run for long. Other scripts must not wait for it, so it
 // takes no slot and no shared memory.
-func (e *Engine) withExclusiveMachine(
-	ctx context.Context, limit time.Duration, f func(*lua.Machine, *turn) error,
-) error {
+func (e *Engine) withExclusiveMachine(ctx context.Context, limit time.Duration, f func(*lua.Machine) error) error {
 	t := &turn{engine: e, ctx: ctx, stopwatch: cputime.Start()}
 	defer t.stopwatch.Stop()
-	return f(lua.NewMachine(ctx, e.globals, lua.Limits{Time: limit, Clock: t.clock, Memory: exclusiveMemory}), t)
+	return f(lua.NewMachine(ctx, e.globals, lua.Limits{Time: limit, Clock: t.clock, Memory: exclusiveMemory}))
 }
 
 // acquire waits for a slot, for at most maxQueueWait.

@@ -67,45 +67,33 @@ func (c *Coordinator) readQueueFor(level quorum.Level) *readQueue {
 	return nil
 }
 
-// readInRound tries to serve reads of keys with one round, and stores their results. It skips the keys
-// whose result has an error already. It returns the indexes of the keys that need a read of their own.
-func (c *Coordinator) readInRound(
-	ctx context.Context, keys []string, level quorum.Level, results []Result,
-) (unserved []int) {
-	var few [8]int
+// Result holds what Get returns.
+type Result struct {
+	Record  kv.Record
+	Receipt kv.Receipt
+	Err     error
+}
+
+// readInRound tries to serve a read with a round. It returns false if the key needs a read of its own.
+func (c *Coordinator) readInRound(ctx context.Context, key string, level quorum.Level) (_ Result, isServed bool) {
 	queue := c.readQueueFor(level)
-	shared := few[:0]
-	for i, key := range keys {
-		switch {
-		case results[i].Err != nil:
-		case queue != nil && c.recallInto(&results[i].Record, key):
-			shared = append(shared, i)
-		default:
-			unserved = append(unserved, i)
-		}
+	var record kv.Record
+	if queue == nil || !c.recallInto(&record, key) {
+		return Result{}, false
 	}
-	if len(shared) == 0 {
-		return unserved
+	round, position := c.joinRound(ctx, queue, level, 1, func(int) string { return key })
+	switch {
+	case round != nil && round.timedOut:
+		return Result{Receipt: round.receipt, Err: round.errorFor(c.replica.MayBeExpired(record.Ends))}, true
+	case round == nil, round.err != nil, !round.confirms(position, record.Version), c.replica.MayBeExpired(record.Ends):
+		return Result{}, false
 	}
-	round, first := c.joinRound(ctx, queue, level, len(shared), func(n int) string { return keys[shared[n]] })
-	for n, i := range shared {
-		switch result := &results[i]; {
-		case round != nil && round.timedOut:
-			*result = Result{Receipt: round.receipt, Err: round.errorFor(c.replica.MayBeExpired(result.Record.Ends))}
-		case round == nil, round.err != nil,
-			!round.confirms(first+n, result.Record.Version),
-			c.replica.MayBeExpired(result.Record.Ends):
-			unserved = append(unserved, i)
-		default:
-			result.Receipt = round.receipt
-			result.Receipt.Version = result.Record.Version
-			if result.Record.Deleted || result.Record.Version.IsZero() {
-				result.Record = kv.Record{}
-				result.Err = kv.ErrNotFound
-			}
-		}
+	receipt := round.receipt
+	receipt.Version = record.Version
+	if record.Deleted || record.Version.IsZero() {
+		return Result{Receipt: receipt, Err: kv.ErrNotFound}, true
 	}
-	return unserved
+	return Result{Record: record, Receipt: receipt}, true
 }
 
 // recallInto reads this node's record of key from memory, and reports whether that was possible. A key

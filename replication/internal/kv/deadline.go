@@ -136,14 +136,6 @@ func DeadlineOf(ctx context.Context) Deadline {
 	return Deadline{time.Now().Add(RequestTimeout)}
 }
 
-// EarlierRequest returns the context with the earlier Deadline.
-func EarlierRequest(a, b context.Context) context.Context {
-	if DeadlineOf(b).at.Before(DeadlineOf(a).at) {
-		return b
-	}
-	return a
-}
-
 // Before reports whether d is earlier than other.
 func (d Deadline) Before(other Deadline) bool { return d.at.Before(other.at) }
 

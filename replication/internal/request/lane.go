@@ -103,7 +103,6 @@ type schedule struct {
 	busy     bool       // false in the idle state
 	turn     *Turn      // of the batch in flight
 	expected int        // the queue length that ends the pause; 0 outside a pause
-	held     int        // calls of Gather in progress
 	timer    *time.Timer
 }
 
@@ -117,28 +116,10 @@ type Turn struct {
 	missing  int // replies that are still needed; guarded by schedule.mu
 }
 
-// Gather calls begin, and sends the writes that begin starts in one batch. begin must not block,
-// because other clients' writes wait for it.
-func (s *schedule) Gather(begin func()) {
-	s.mu.Lock()
-	s.held++
-	s.mu.Unlock()
-	defer func() { // even if begin panics, because the lane would otherwise be blocked permanently
-		s.mu.Lock()
-		s.held--
-		isDue := s.takeDue()
-		s.mu.Unlock()
-		if isDue {
-			s.sendQueue()
-		}
-	}()
-	begin()
-}
-
 // takeDue reports whether the queue is due, in which case the caller must send it. The caller holds
 // s.mu.
 func (s *schedule) takeDue() bool {
-	isDue := s.held == 0 && s.queued > 0 && (!s.busy || s.expected > 0 && s.queued >= s.expected)
+	isDue := s.queued > 0 && (!s.busy || s.expected > 0 && s.queued >= s.expected)
 	if isDue {
 		s.busy = true
 		s.expected = 0

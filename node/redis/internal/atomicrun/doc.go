@@ -1,4 +1,4 @@
-// Package atomicrun executes Redis commands in an atomic database.
+// Package atomicrun executes Redis commands in a database.
 //
 // An [Executor] makes one atomicdb.Transaction of each command, script or MULTI block, and submits the transactions
 // of a pipeline together. Each carries the policy of its token, so no handler can leave its scope.
@@ -6,8 +6,8 @@
 // While nodes compete, package atomicdb may forward a transaction to the owner of its database, where a [Decoder]
 // builds it again. One that fails there, or needs its connection or its node, runs on its own node instead.
 //
-// It uses the same handlers as package executor does for ordinary databases. The steps and sequences into
-// which package command splits a command on several keys are atomic here, because they share one transaction.
+// The steps and sequences into which package command splits a command on several keys are atomic, because they share
+// one transaction. Only the local reads of a connection that has sent READONLY need no transaction (local.go).
 //
 // As in Redis, a command that fails leaves the earlier writes of its transaction in place. A command that
 // exceeds a limit aborts the whole transaction instead. Package atomicdb may then repeat it in an exclusive run. A

@@ -51,8 +51,7 @@ func (e *Executor) ReadCached(r LocalRead, buffered int) (hasReply bool) {
 	if r.Reply.Items != nil && pipeline.ReplySize(r.Reply) > backpressure.SmallBody {
 		return false // it can repeat the members of a collection
 	}
-	e.Pipeline.EndStage(time.Since(started))
-	e.Pipeline.RecordStep(&r.Trace, false, false, 0)
+	e.finishLocal(r, started)
 	r.Trace.AddLookup(found)
 	return true
 }
@@ -92,9 +91,15 @@ func (e *Executor) ReadLocal(r LocalRead) (hasReply bool) {
 	} else {
 		r.Trace.AddLookup(found)
 	}
-	e.Pipeline.EndStage(time.Since(started))
-	e.Pipeline.RecordStep(&r.Trace, false, r.Reply.IsFailure, 0)
+	e.finishLocal(r, started)
 	return true
+}
+
+// finishLocal accounts for a local read that has its reply.
+func (e *Executor) finishLocal(r LocalRead, started time.Time) {
+	r.Trace.Ran = time.Since(started)
+	e.Pipeline.EndStage(r.Trace.Ran)
+	e.Pipeline.RecordCommand(&r.Trace, false, r.Reply.IsFailure)
 }
 
 func isLargeCollection(r replication.Record) bool {

@@ -29,7 +29,7 @@ type copies struct {
 	// ofBarrier is the lowest known number of copies among the connection's writes in the barrier, and
 	// ofRecent among its later writes. Each is 0 if there are no such writes.
 	ofBarrier, ofRecent int
-	// databases lists the atomic databases of the later writes.
+	// databases lists the databases of the later writes.
 	databases []int
 }
 
@@ -43,7 +43,7 @@ func (p *Pipeline) RecordWrite(acks int) {
 	p.copies.ofRecent = fewest(p.copies.ofRecent, max(1, acks))
 }
 
-// RecordDatabase must be called for each atomic database in which an operation may have written.
+// RecordDatabase must be called for each database in which an operation may have written.
 func (p *Pipeline) RecordDatabase(number int) {
 	if !slices.Contains(p.copies.databases, number) {
 		p.copies.databases = append(p.copies.databases, number)
@@ -66,7 +66,7 @@ func (p *Pipeline) AwaitCopies(ctx context.Context, need int) int {
 }
 
 // advanceBarrier makes the barrier include all writes of the connection. A node can have a later head
-// of an atomic database without an earlier write, so the barrier needs the write-backs.
+// of a database without an earlier write, so the barrier needs the write-backs.
 func (p *Pipeline) advanceBarrier(ctx context.Context) error {
 	c := &p.copies
 	for _, number := range c.databases {

@@ -3,21 +3,17 @@ package command
 import (
 	"bytes"
 	"slices"
-	"time"
 
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// This file plans the commands that may change several collections. They are supported if all their keys
-// are the same. For scripts, see sequence.go.
-
 // planMultiPop returns the Plan function of LMPOP or ZMPOP numkeys key [key ...] side [COUNT count]. The
 // arguments name the sides and build the reply for the popped members.
 func planMultiPop(
 	kind collection.Type, leftName, rightName string, reply func([]member) resp.Reply,
-) func(*Env, [][]byte) Plan {
-	return func(_ *Env, args [][]byte) Plan {
+) planFunc {
+	return func(args [][]byte) Plan {
 		keys, problem := popKeys(args)
 		if problem.Kind == resp.Error {
 			return Plan{Reply: problem}
@@ -34,13 +30,15 @@ func planMultiPop(
 		if !ok || len(options) > 1 {
 			return Plan{Reply: errSyntax}
 		}
-		plan := planOnOneKey(keys, args, on(kind, func(c *members, _ [][]byte) resp.Reply {
+		if !areSame(keys) {
+			return Plan{Sequence: popFromFirst(args[0], keys, args[2+len(keys):])}
+		}
+		return planStep(keys[0], on(kind, func(c *members, _ [][]byte) resp.Reply {
 			if c.Len() == 0 {
 				return nullArray
 			}
 			return resp.List(resp.Value(keys[0]), reply(c.pop(count, from)))
 		}))
-		return orInScript(plan, popFromFirst(args[0], keys, args[2+len(keys):]))
 	}
 }
 
@@ -60,17 +58,7 @@ func popKeys(args [][]byte) ([][]byte, resp.Reply) {
 
 func elementsReply(list []member) resp.Reply { return namesReply(resp.Array, list) }
 
-// AreSame reports whether keys names at most one distinct key.
-func AreSame(keys [][]byte) bool {
+// areSame reports whether keys names at most one distinct key.
+func areSame(keys [][]byte) bool {
 	return !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(key, keys[0]) })
-}
-
-// planOnOneKey plans a command that must be atomic across its keys, so that they must all be equal. apply
-// receives the whole command.
-func planOnOneKey(keys, args [][]byte, apply ApplyFunc) Plan {
-	if !AreSame(keys) {
-		return Plan{}
-	}
-	step := func(entry *Entry, _ [][]byte, now time.Time) resp.Reply { return apply(entry, args, now) }
-	return planStep(keys[0], step)
 }
