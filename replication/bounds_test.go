@@ -77,7 +77,6 @@ func TestRejectedWritesReachNoReplica(t *testing.T) {
 		_, errs["put"] = n.Put(ctx, "k", nil, "", level)
 		_, errs["put if"] = n.PutIf(ctx, "k", nil, "", level, func(replication.Meta) bool { return true })
 		_, errs["update"] = n.Update(ctx, "k", level, func(r replication.Record) (replication.Record, bool) { return r, true })
-		errs["write all"] = n.WriteAll(ctx, []replication.Record{{Key: "k"}}, level)[0].Err
 		restore, err := n.Restore(ctx, replication.RestoreOptions{})
 		if err != nil {
 			t.Fatal(err)

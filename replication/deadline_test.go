@@ -60,7 +60,6 @@ func TestLongOperationsOutliveTheDeadlineOnlyWhileTheirClientStays(t *testing.T)
 		deletes bool
 		run     func(context.Context, *node)
 	}{
-		{"flush", true, func(ctx context.Context, n *node) { _, _ = n.Flush(ctx, "", nil, replication.LevelDefault) }},
 		{"prefix delete", true, func(ctx context.Context, n *node) {
 			_, _, _ = n.DeletePrefix(ctx, replication.PrefixDeletion{})
 		}},

@@ -1,7 +1,6 @@
 package replication_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -142,29 +141,17 @@ func TestDeletePrefixCountsAndEndsWhereItIsTold(t *testing.T) {
 // A failed delete can leave its tombstone on a minority. A later bulk delete must not skip that key,
 // because a read that misses the tombstone would still return the value.
 func TestABulkDeleteCompletesAFailedDelete(t *testing.T) {
-	deletes := map[string]func(context.Context, *node) error{
-		"DeletePrefix": func(ctx context.Context, n *node) error {
-			_, _, err := n.DeletePrefix(ctx, replication.PrefixDeletion{})
-			return err
-		},
-		"Flush": func(ctx context.Context, n *node) error {
-			_, err := n.Flush(ctx, "", nil, replication.LevelQuorum)
-			return err
-		},
-	}
-	for name, deleteAll := range deletes {
-		for _, holders := range []string{"abc", "ac"} {
-			runInCluster(t, name+" of a value on "+holders, "abc", setup{}, func(t *testing.T, cl cluster) {
-				cl.put(t, holders, record("k", "v", at(1)))
-				cl.put(t, "a", tombstone("k", at(2)))
-				time.Sleep(time.Minute)
-				cl.spoil("c", refuses)
-				if err := deleteAll(t.Context(), cl["a"]); err != nil {
-					t.Fatal(err)
-				}
-				cl.wantHeld(t, "k", "gone", "ab")
-			})
-		}
+	for _, holders := range []string{"abc", "ac"} {
+		runInCluster(t, "a value on "+holders, "abc", setup{}, func(t *testing.T, cl cluster) {
+			cl.put(t, holders, record("k", "v", at(1)))
+			cl.put(t, "a", tombstone("k", at(2)))
+			time.Sleep(time.Minute)
+			cl.spoil("c", refuses)
+			if _, _, err := cl["a"].DeletePrefix(t.Context(), replication.PrefixDeletion{}); err != nil {
+				t.Fatal(err)
+			}
+			cl.wantHeld(t, "k", "gone", "ab")
+		})
 	}
 }
 

@@ -212,27 +212,18 @@ func TestFullDisksAcceptUpdatesThatAddNoData(t *testing.T) {
 }
 
 func TestAFullNodeDeletesKeysThatItLacks(t *testing.T) {
-	for name, deleteAll := range map[string]func(*testing.T, *node) (int, error){
-		"prefix": func(t *testing.T, n *node) (int, error) {
-			done, _, err := n.DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "k"})
-			return done.Keys, err
-		},
-		"flush": func(t *testing.T, n *node) (int, error) {
-			return n.Flush(t.Context(), "k", nil, replication.LevelDefault)
-		},
-	} {
-		withFillableDisks(t, setup{}, func(t *testing.T, cl cluster, fill func()) {
-			cl.put(t, "abc", record("k1", "v", at(-9)))
-			cl.put(t, "bc", record("k2", "v", at(-8)))
-			fill()
-			if deleted, err := deleteAll(t, cl["a"]); deleted != 2 || err != nil {
-				t.Errorf("%s: got %d, %v, want 2 keys deleted", name, deleted, err)
-			}
-			synctest.Wait()
-			cl.wantHeld(t, "k1", "gone", "abc")
-			cl.wantHeld(t, "k2", "gone", "abc")
-		})
-	}
+	withFillableDisks(t, setup{}, func(t *testing.T, cl cluster, fill func()) {
+		cl.put(t, "abc", record("k1", "v", at(-9)))
+		cl.put(t, "bc", record("k2", "v", at(-8)))
+		fill()
+		done, _, err := cl["a"].DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "k"})
+		if done.Keys != 2 || err != nil {
+			t.Errorf("got %d, %v, want 2 keys deleted", done.Keys, err)
+		}
+		synctest.Wait()
+		cl.wantHeld(t, "k1", "gone", "abc")
+		cl.wantHeld(t, "k2", "gone", "abc")
+	})
 }
 
 // A node that missed the deletes would otherwise stay full permanently.

@@ -16,15 +16,6 @@ func (n *node) wantRead(t *testing.T, want string) {
 	}
 }
 
-func TestWriteAllIgnoresTheVersionsOfItsRecords(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		if err := cl["a"].WriteAll(t.Context(), []replication.Record{record("k", "v", at(1))}, replication.LevelDefault)[0].Err; err != nil {
-			t.Error(err)
-		}
-		cl["a"].wantRead(t, "v")
-	})
-}
-
 // Node c pulls a write that is still in flight, after it has promised a ballot to an update that has not
 // seen the write. If c stored the write, it would acknowledge it, and the update would overwrite it.
 func TestAPulledWriteDoesNotBypassThePromiseForAnUpdateThatMissedIt(t *testing.T) {

@@ -134,19 +134,38 @@ func TestAProbedWriteIsSentOnceAboveWhatAMajorityHas(t *testing.T) {
 	})
 }
 
+// writeConcurrently starts a Put or Delete for each record while an earlier write is in flight, so that they share a
+// round.
+func (cl cluster) writeConcurrently(t *testing.T, records ...replication.Record) []replication.Result {
+	cl.spoil("bc", takes(time.Millisecond))
+	a := cl["a"]
+	results := make([]replication.Result, len(records))
+	var running sync.WaitGroup
+	running.Go(func() { a.mustPut(t, "earlier", "v", replication.LevelDefault) })
+	time.Sleep(time.Microsecond)
+	for i, r := range records {
+		running.Go(func() {
+			w := replication.Write{Key: r.Key, Value: r.Value, Delete: r.Deleted}
+			results[i].Receipt, results[i].Err = a.Write(t.Context(), w)
+		})
+	}
+	running.Wait()
+	return results
+}
+
 func TestWritesInOneBatchShareAProbe(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		var records []replication.Record
 		for i := range 50 {
 			records = append(records, replication.Record{Key: fmt.Sprint("k", i)})
 		}
-		for _, result := range cl["a"].WriteAll(t.Context(), records, replication.LevelDefault) {
+		for _, result := range cl.writeConcurrently(t, records...) {
 			if result.Err != nil {
 				t.Fatal(result.Err)
 			}
 		}
-		if got := cl["a"].askedFor("probe"); got != 1 {
-			t.Errorf("sent %d probes, want 1", got)
+		if got := cl["a"].askedFor("probe"); got != 2 {
+			t.Errorf("sent %d probes, want one for the earlier write and one for the batch", got)
 		}
 	})
 }

@@ -272,9 +272,6 @@ func TestRequestsFailWhenTheLastMemberIsRemovedMeanwhile(t *testing.T) {
 			_, _, err := n.Get(ctx, "foo", level)
 			return err
 		},
-		"GetAll": func(ctx context.Context, n *node) error {
-			return n.GetAll(ctx, []string{"foo", "bar"}, level)[0].Err
-		},
 		"List": func(ctx context.Context, n *node) error {
 			_, _, err := n.List(ctx, replication.Span{Limit: 10}, level)
 			return err

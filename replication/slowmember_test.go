@@ -2,7 +2,6 @@ package replication_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
@@ -49,10 +48,6 @@ var clientRequests = map[string]clientRequest{
 	},
 	"swap": func(ctx context.Context, n *node, level replication.Level) (replication.Receipt, error) {
 		return n.PutIf(ctx, "k", []byte("v"), "", level, func(replication.Meta) bool { return true })
-	},
-	"batch": func(ctx context.Context, n *node, level replication.Level) (replication.Receipt, error) {
-		results := n.WriteAll(ctx, []replication.Record{{Key: "k"}, {Key: "other", Deleted: true}}, level)
-		return results[0].Receipt, errors.Join(results[0].Err, results[1].Err)
 	},
 }
 

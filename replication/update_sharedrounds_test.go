@@ -2,7 +2,6 @@ package replication_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -161,7 +160,7 @@ func TestASharedRoundSendsOnlyTombstonesToAFullDisk(t *testing.T) {
 		records := []replication.Record{
 			{Key: "value1", Value: []byte("v")}, {Key: "deleted", Deleted: true}, {Key: "value2", Value: []byte("v")},
 		}
-		for i, result := range a.WriteAll(t.Context(), records, replication.LevelDefault) {
+		for i, result := range cl.writeConcurrently(t, records...) {
 			want := 3
 			if strings.HasPrefix(records[i].Key, "value") {
 				want = 2
@@ -172,36 +171,6 @@ func TestASharedRoundSendsOnlyTombstonesToAFullDisk(t *testing.T) {
 			}
 		}
 		cl.wantHeld(t, "deleted", "gone", "abc")
-	})
-}
-
-func TestBegunUpdatesProceedBeforeTheyAreAwaited(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		cl.spoil("bc", takes(time.Millisecond))
-		cl.put(t, "bc", record("stale", "old", at(-9)))
-		replaceOld := func(r replication.Record) (replication.Record, bool) {
-			return replication.Record{Value: []byte("new")}, string(r.Value) == "old"
-		}
-		cl.put(t, "abc", record("current", "old", at(-9)))
-		awaits := map[string]func() (replication.Receipt, error){}
-		began := time.Now()
-		for _, key := range []string{"current", "stale", "missing", ""} {
-			awaits[key] = cl["a"].BeginUpdate(t.Context(), key, replication.LevelDefault, replaceOld)
-		}
-		wantTook(t, began, 0)   // no call has waited for a replica
-		time.Sleep(time.Second) // fake time, in which the updates finish
-		for _, key := range []string{"current", "stale"} {
-			cl.wantHeld(t, key, "new", "abc")
-			if _, err := awaits[key](); err != nil {
-				t.Errorf("%s: %v", key, err)
-			}
-		}
-		if _, err := awaits["missing"](); !errors.As(err, new(*replication.ConditionError)) {
-			t.Errorf("got %v for a no-op, want a failed condition", err)
-		}
-		if _, err := awaits[""](); !errors.Is(err, replication.ErrBadKey) {
-			t.Errorf("got %v for an empty key", err)
-		}
 	})
 }
 

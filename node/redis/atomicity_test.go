@@ -1,17 +1,15 @@
 package redis
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/replication"
 )
 
 func TestRejectedSetDoesNotHideTheValue(t *testing.T) {
+	client := newCluster().start(t, nil).dial()
 	for _, rejected := range []string{"setex k 0 x", "psetex k -1 x", "set k x EX 0", "set k x PX soon", "set k x EX 9223372036854775807"} {
-		client := newCluster().start(t, nil).dial()
 		client.want("set k 1000", "OK")
 		client.want(rejected, "-ERR...", "incr k", "1001")
 		client.want(rejected, "-ERR...", "set k stolen NX", "nil")
@@ -41,11 +39,11 @@ func TestExecAbortsAfterRejectedWatch(t *testing.T) {
 	}
 	failWatch := func() {
 		t.Helper()
-		c.setFails(func(string, string) error { return replication.ErrNotReady })
+		c.failWith(replication.ErrNotReady)
 		client.want("watch a", "-TRYAGAIN...")
 		c.setFails(nil)
 	}
-	client.want("watch a b", "-CROSSSLOT...", "watch a", "OK")
+	client.want("watch a", "OK", "select 1", "OK", "watch b", "-CROSSSLOT...", "select 0", "OK")
 	exec("-EXECABORT...")
 	exec("[1]")
 	failWatch()
@@ -53,35 +51,22 @@ func TestExecAbortsAfterRejectedWatch(t *testing.T) {
 	failWatch()
 	client.want("watch a", "OK") // a successful retry
 	exec("[2]")
-	client.want("watch a b", "-CROSSSLOT...", "unwatch", "OK")
+	failWatch()
+	client.want("unwatch", "OK")
 	exec("[3]")
 }
 
-// TestTTLStartsWhenTheWriteIsApplied lets an hour pass while a write waits.
 func TestTTLStartsWhenTheWriteIsApplied(t *testing.T) {
 	c := newCluster()
-	var waited atomic.Int64
-	var limits backpressure.Limits
-	n := c.start(t, func(config *Config) {
-		limits = config.Limits
-		config.Now = func() (time.Time, bool) { return time.Now().Add(time.Duration(waited.Load())), true }
-	})
+	n := c.start(t, nil)
 	client := n.dial()
-
-	c.setFails(func(string, string) error { waited.Add(int64(time.Hour)); return nil })
-	client.want("set lock 1 NX EX 1000", "OK")
-	c.setFails(nil)
-	client.want("expire lock 900 GT", "0") // more than 900 s are left
-
-	if err := limits.Writes.Acquire(t.Context(), 64<<20); err != nil {
-		t.Fatal(err)
-	}
+	c.use(0)
+	writes := n.config.Limits.Writes
+	c.must(writes.Acquire(t.Context(), 64<<20))
 	client.send("set session 1 EX 1000")
 	time.Sleep(20 * time.Millisecond) // the test also passes if the write has not arrived yet
-	waited.Add(int64(time.Hour))
-	limits.Writes.Release(64 << 20)
-	if got := client.reply(); got != "OK" {
-		t.Fatalf("got %s, want OK", got)
-	}
-	client.want("expire session 900 GT", "0") // more than 900 s are left
+	released, _ := c.Replica.ClusterTime()
+	writes.Release(64 << 20)
+	client.wantReplies("OK")
+	c.wantExpiry("session", released.Add(1000*time.Second), released.Add(time.Hour))
 }

@@ -39,17 +39,15 @@ func TestNoPackageImportsTheHTTPServer(t *testing.T) {
 	}
 }
 
-// The ordinary executor and the work that both kinds of database share know nothing about transactions.
-func TestTheExecutorDoesNotImportAtomicDatabases(t *testing.T) {
-	for _, dir := range []string{"internal/executor", "internal/pipeline"} {
-		p, err := build.ImportDir(dir, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, imported := range p.Imports {
-			if strings.HasSuffix(imported, "/atomicdb") || strings.HasSuffix(imported, "/atomicrun") {
-				t.Errorf("%s imports %s", dir, imported)
-			}
+// The accounting of a connection knows nothing about transactions.
+func TestThePipelineDoesNotImportDatabases(t *testing.T) {
+	p, err := build.ImportDir("internal/pipeline", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, imported := range p.Imports {
+		if strings.HasSuffix(imported, "/atomicdb") || strings.HasSuffix(imported, "/atomicrun") {
+			t.Errorf("it imports %s", imported)
 		}
 	}
 }

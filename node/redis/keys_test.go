@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -30,9 +32,11 @@ func TestLongKeys(t *testing.T) {
 		if want := `OK3["1" "3" nil]`; got != want {
 			t.Errorf("%.20s: got %s, want %s", name, got, want)
 		}
-		listed := strings.Fields(strings.Trim(client.do("keys", name[:3]+"*"), "[]"))
-		if got := client.do("del", strings.Trim(listed[0], `"`), strings.Trim(listed[1], `"`)) + client.do("exists", name+"a", name+"b"); got != "20" {
-			t.Errorf("%.20s: deleting the listed names %s gave %s, want 2 and 0", name, listed, got)
+		if got, want := client.do("keys", name[:3]+"*a"), fmt.Sprintf("[%q]", name+"a"); got != want {
+			t.Errorf("%.20s: KEYS gave %.50s, want the whole name", name, got)
+		}
+		if got := client.do("del", name+"a", name+"b") + client.do("exists", name+"a", name+"b"); got != "20" {
+			t.Errorf("%.20s: deleting gave %s, want 2 and 0", name, got)
 		}
 	}
 	for _, args := range [][]string{{"get", strings.Repeat("x", 64<<10+1)}, {"mset", "a", "1", "b", strings.Repeat("x", 101)}} {
@@ -43,34 +47,31 @@ func TestLongKeys(t *testing.T) {
 	client.want("dbsize", "0")
 }
 
-func TestFlushDBInDatabaseZeroKeepsOtherDatabases(t *testing.T) {
-	client := newCluster().start(t, nil).dial()
-	client.want("mset a 1 0/a 1 01/a 1 +1/a 1 -1/a 1 10000/a 1 1 1 1x/a 1 x/1/a 1 42/x 1 9999/ 1", "OK")
-	client.want("select 1", "OK", "set session 1", "OK", "select 10", "OK", "set session 1", "OK")
-	client.want("select 0", "OK", "flushdb", "OK", "keys *", `["1/session" "10/session" "42/x" "9999/"]`)
-	client.want("select 1", "OK", "flushdb", "OK", "select 0", "OK", "keys *", `["10/session" "42/x" "9999/"]`)
-	client.want("flushall", "OK", "keys *", "[]")
-}
-
 // A node that is shutting down waits for its connections.
 func TestFlushStopsWhenTheConnectionDrains(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
 	n := c.start(t, nil)
 	client := n.dial()
-	client.want("mset a 1 "+endlessFlush+" 1", "OK")
-	c.setFails(func(string, string) error { n.EndConnections(); return nil })
-	client.want("flushdb", unserved+"only some of the keys were deleted...")
+	client.want("set a 1", "OK", "select 1", "OK", "set a 1", "OK")
+	c.stalled.Store(atomicdb.HeadKey(1), n.EndConnections)
+	client.want("flushall", unserved+"only some of the keys were deleted...")
 	client.wantEnd()
 }
 
 func TestFailedFlushIsRetryableOnlyIfItDeletedNothing(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
-	for written, want := range map[replication.Written]string{"": "-TRYAGAIN...", replication.WrittenUnknown: unserved + "only some..."} {
-		c.setFails(func(string, string) error {
-			return &replication.QuorumError{Need: 2, Alive: 1, Known: 3, Written: written}
-		})
-		client.want("flushall", want)
-	}
+	client.want("set a 1", "OK", "select 1", "OK", "set a 1", "OK")
+	unavailable := &replication.QuorumError{Need: 2, Alive: 1, Known: 3, Written: replication.WrittenNo}
+	c.failWith(unavailable)
+	client.want("flushall", "-TRYAGAIN...")
+	var commits atomic.Int64
+	c.setFails(func(op string) error {
+		if op == opCommit && commits.Add(1) > 1 {
+			return unavailable
+		}
+		return nil
+	})
+	client.want("flushall", unserved+"only some...")
 }

@@ -20,16 +20,16 @@ func TestDecodedCollectionsFollowTheirRecords(t *testing.T) {
 		client.want(fmt.Sprintf("hget h f%02d", i), fmt.Sprintf(`"v%02d"`, i))
 	}
 
-	// A write that is not committed must leave the cached version unchanged.
+	// An HTTP client can replace the value behind the decoded members.
 	before := c.record("h")
 	client.want("hdel h f01", "1", "hset h f02 new", "0")
-	c.write(t, "h", before.ContentType, string(before.Value))
+	c.write("h", before.ContentType, string(before.Value))
 	client.want("hmget h f01 f02", `["v01" "v02"]`)
 
-	c.write(t, "h", before.ContentType, strings.Replace(string(before.Value), "v01", "w01", 1))
+	c.write("h", before.ContentType, strings.Replace(string(before.Value), "v01", "w01", 1))
 	client.want("hget h f01", `"w01"`)
 
 	client.want("rpush l a a "+padding, "3")
-	c.write(t, "l", collection.Set.ContentType(), string(c.record("l").Value))
+	c.write("l", collection.Set.ContentType(), string(c.record("l").Value))
 	client.want("scard l", "2")
 }

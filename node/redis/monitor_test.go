@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"context"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/replication"
 )
 
 var monitorPrefix = regexp.MustCompile(`^\d{10}\.\d{6} \[(\d+) 127\.0\.0\.1:\d+\]`)
@@ -36,7 +34,7 @@ func (c *testClient) awaitText(line, text string) {
 }
 
 func TestMonitorShowsExecutedCommandsInOrder(t *testing.T) {
-	n := newCluster().start(t, func(c *Config) { c.NonAtomic = true })
+	n := newCluster().start(t, nil)
 	reader, client := n.dial(), n.dial()
 	reader.want("monitor", "OK", "monitor", "OK")
 	client.want("select 2", "OK", `set k "a\r\n+\"\\\xff"`, "OK", "get", "-ERR...", "multi", "OK", "del k", "QUEUED",
@@ -67,9 +65,9 @@ func TestMonitorRespectsScopesAndHidesTokens(t *testing.T) {
 	root.want("set a root", "OK", "config set requirepass token-root", "-ERR...")
 	blog.want("set a blog", "OK")
 	shop.want("hello 2 auth default token-shop", "[...", "set a shop", "OK")
-	shop.want("multi", "OK", "auth token-blog", "QUEUED", "set a queued", "QUEUED", "exec", "[OK OK]", "auth token-shop", "OK")
+	shop.want("multi", "OK", "auth token-blog", "QUEUED", "set a queued", "QUEUED", "exec", "-CROSSSLOT...", "auth token-shop", "OK")
 	shop.want("ping", "PONG")
-	scoped.wantLines(`1 "hello" "(redacted)"`, `1 "set" "a" "shop"`, `1 "multi"`, `1 "auth" "(redacted)"`, `1 "ping"`)
+	scoped.wantLines(`1 "hello" "(redacted)"`, `1 "set" "a" "shop"`, `1 "multi"`, `1 "exec"`, `1 "auth" "(redacted)"`, `1 "ping"`)
 	all.wantLines(`0 "set" "a" "root"`, `0 "config" "(redacted)"`, `10 "set" "a" "blog"`, `1 "hello" "(redacted)"`)
 }
 
@@ -175,20 +173,11 @@ func TestClientListFlagsAWaitingClient(t *testing.T) {
 	operator.want("client kill id 1", "1")
 }
 
-// contendedKeys reports that each update has spent all its time behind those of other clients.
-type contendedKeys struct{ *cluster }
-
-func (c contendedKeys) Update(
-	ctx context.Context, key string, level replication.Level, change func(replication.Record) (replication.Record, bool),
-) (replication.Receipt, error) {
-	receipt, err := c.cluster.Update(ctx, key, level, change)
-	receipt.KeyWait = time.Hour
-	return receipt, err
-}
-
-func TestSlowLogOmitsTheWaitForABusyKey(t *testing.T) {
+func TestSlowLogOmitsTheWaitForACommit(t *testing.T) {
+	const commitTime = 300 * time.Millisecond
 	c := newCluster()
-	client := c.start(t, func(config *Config) { config.Coordinator = contendedKeys{c} }).dial()
-	client.want("config set slowlog-log-slower-than 0", "OK", "incr busy", "1")
-	client.wantText("slowlog get 1", ` 0 ["incr" "busy"]`)
+	client := c.start(t, nil).dial()
+	c.beforeNextCommit(func() { time.Sleep(commitTime) })
+	client.want("config set slowlog-log-slower-than "+strconv.FormatInt(commitTime.Microseconds(), 10), "OK")
+	client.want("incr busy", "1", "slowlog len", "0")
 }

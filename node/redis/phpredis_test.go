@@ -13,7 +13,6 @@ const unserved = "-ERR AUTHORITATIVE reply not available: "
 
 func TestOnlyPossiblePhpredisClientsGetOtherErrors(t *testing.T) {
 	c := newCluster()
-	c.setFails(func(string, string) error { return replication.ErrDiskFull })
 	n := c.start(t, func(config *Config) { config.Writable = func() error { return replication.ErrNotReady } })
 	for greeting, mayBePhpredis := range map[string]bool{
 		"ping": true,
@@ -27,7 +26,9 @@ func TestOnlyPossiblePhpredisClientsGetOtherErrors(t *testing.T) {
 		if mayBePhpredis {
 			prefix, queued = unserved, unserved+"..."
 		}
+		c.failWith(replication.ErrDiskFull)
 		client.want("set a 1", prefix+"This node has no disk space...")
+		c.setFails(nil)
 		client.want(`eval "return redis.error_reply('ERR mine')" 0`, "-ERR mine", "get", "-ERR wrong number...")
 		client.want("multi", "OK", "set a 1", queued, "discard", "OK")
 	}

@@ -119,14 +119,15 @@ func TestOneConnectionCanHaveManySubscriptions(t *testing.T) {
 }
 
 func TestTransactionsAndScriptsPublishOnceAfterTheCommit(t *testing.T) {
-	c := newCluster() // it runs every update twice
-	n := c.start(t, func(config *Config) { config.NonAtomic = true })
+	c := newCluster()
+	n := c.start(t, nil)
 	sub := n.subscribe("c")
 	hub := n.config.PubSub
 	var published atomic.Uint64
-	c.setFails(func(op, key string) error {
-		if op != "get" && hub.Stats().Published != published.Load() {
-			t.Errorf("a message was sent before the %s of %s", op, key)
+	var isPending atomic.Bool // no commit has followed the latest commands
+	c.setFails(func(op string) error {
+		if op == opCommit && isPending.Swap(false) && hub.Stats().Published != published.Load() {
+			t.Error("a message was sent before the commit")
 		}
 		return nil
 	})
@@ -135,21 +136,22 @@ func TestTransactionsAndScriptsPublishOnceAfterTheCommit(t *testing.T) {
 		{"set k 1", "OK", "publish c pipeline", "1"},
 		{"watch k", "OK", "multi", "OK", "publish c multi", "QUEUED", "incr k", "QUEUED", "exec", "[1 2]"},
 		{`eval "local n = redis.call('publish', 'c', 'script') redis.call('incr', 'k') return n" 0`, "1"},
-		{`eval "return redis.call('publish', 'c', 'keyless')" 0`, "1"},
 		{`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'several') redis.call('incr', 'l')" 0`, "nil"},
 		{`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'returned') return {err='NO'}" 0`, "-NO"},
 		{`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'failed') error('x')" 0`, "-ERR..."},
-		{`eval_ro "redis.call('publish', 'c', 'read-only')" 0`, "-ERR Write commands..."},
 		{
 			"multi", "OK", `eval "redis.call('incr', 'k') redis.call('publish', 'c', 'first')" 0`, "QUEUED",
 			"publish c second", "QUEUED", "exec", "[nil 1]",
 		},
-		{"multi", "OK", "publish c discarded", "QUEUED", "discard", "OK"},
 	} {
+		isPending.Store(true)
 		pub.want(steps...)
 		published.Store(hub.Stats().Published)
 	}
-	sub.wantMessages("c", "pipeline", "multi", "script", "keyless", "several", "returned", "first", "second")
+	pub.want(`eval "return redis.call('publish', 'c', 'keyless')" 0`, "1")
+	pub.want(`eval_ro "redis.call('publish', 'c', 'read-only')" 0`, "-ERR Write commands...")
+	pub.want("multi", "OK", "publish c discarded", "QUEUED", "discard", "OK")
+	sub.wantMessages("c", "pipeline", "multi", "script", "several", "returned", "failed", "first", "second", "keyless")
 }
 
 func TestNoMessageFollowsAFailedCommit(t *testing.T) {
@@ -159,10 +161,10 @@ func TestNoMessageFollowsAFailedCommit(t *testing.T) {
 	pub := n.dial()
 	const script = `eval "redis.call('incr', 'k') redis.call('publish', 'c', 'script')" 0`
 	pub.want("watch k", "OK", "incr k", "1", "multi", "OK", script, "QUEUED", "publish c x", "QUEUED", "exec", "nil")
-	c.setFails(func(string, string) error { return replication.ErrNotReady })
+	c.failWith(replication.ErrNotReady)
 	pub.want("multi", "OK", "incr k", "QUEUED", "publish c multi", "QUEUED", "exec", "-...")
 	pub.want(script, "-...")
-	c.setFails(func(string, string) error { return errkind.ErrInternal })
+	c.failWith(errkind.ErrInternal)
 	pub.want("set k 1", "-ERR...", "publish c pipeline", unserved+"the message was not published...")
 	pub.want("publish c later", "1")
 	sub.wantMessages("c", "later")
@@ -215,7 +217,7 @@ func TestScopesHaveSeparateChannels(t *testing.T) {
 		as(other).want("publish c foreign", "0", "pubsub channels", "[]", "pubsub numsub c", `["c" 0]`,
 			`eval "return redis.call('publish', 'c', 'foreign')" 0`, "0")
 	}
-	as("two").want("multi", "OK", "publish c foreign", "QUEUED", "auth one", "QUEUED", "exec", "[0 OK]")
+	as("two").want("multi", "OK", "publish c foreign", "QUEUED", "auth one", "QUEUED", "exec", "-CROSSSLOT...")
 	as("one").want("publish c own", "1", "pubsub channels", `["c"]`)
 	reader.wantMessages("c", "own")
 

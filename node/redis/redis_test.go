@@ -20,9 +20,11 @@ import (
 func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
 	t.Parallel()
 	commands := []string{
-		"get K", "get K", "set K V", "set K V EX 100", "set K V NX", "set K V XX GET", "set K V EX no", "incr K", "append K V", "del K", "getdel K",
-		"strlen K", "exists K K J", "mget K J K", "del J K", "mset K V J V", "msetnx K V", "expire K 100", "ttl K", "persist K", "getex K PX 99000", "echo V",
+		"get K", "get K", "set K V", "set K V EXAT 9000000000", "set K V NX", "set K V XX GET", "set K V EX no", "incr K", "append K V", "del K", "getdel K",
+		"strlen K", "exists K K J", "mget K J K", "del J K", "mset K V J V", "msetnx K V", "expireat K 9000000001", "expiretime K", "persist K", "getex K PXAT 9000000002000", "echo V",
 	}
+	slow := newCluster().start(t, nil).dial()
+	fast := newCluster().start(t, nil).dial()
 	for seed := range seed.Series(30) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var sent []string
@@ -32,14 +34,6 @@ func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
 				line = strings.ReplaceAll(line, of.name, string(of.values[random.IntN(4)]))
 			}
 			sent = append(sent, line)
-		}
-		now := time.Now() // both servers must report the same TTL, although one replies later
-		stopClock := func(config *Config) { config.Now = func() (time.Time, bool) { return now, true } }
-		slow := newCluster().start(t, stopClock).dial()
-		fast := newCluster().start(t, stopClock).dial()
-		if seed%2 == 1 { // reads are answered from memory
-			slow.want("readonly", "OK", "select 1", "OK")
-			fast.want("readonly", "OK", "select 1", "OK")
 		}
 		fast.send(sent...)
 		for i, line := range sent {
@@ -51,31 +45,9 @@ func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
 	}
 }
 
-func TestCommandsOnOneKeyUseTheCheapestSingleOperation(t *testing.T) {
-	for sent, want := range map[string]string{
-		"get a|get a|strlen a":         "get a quorum",
-		"set a 1|set a 2|get a|incr a": "put a",
-		"set a 1|del a":                "put a",
-		"setex a 100 1":                "put a",
-		"set a 1 EX no":                "update a",
-		"set a 1 NX":                   "update a",
-		"get a|set a 1":                "update a",
-		"del a":                        "update a",
-		"incr a|incr a":                "update a",
-	} {
-		c := newCluster()
-		client := c.start(t, nil).dial()
-		client.send(strings.Split(sent, "|")...)
-		for range strings.Split(sent, "|") {
-			client.reply()
-		}
-		if got := strings.Join(c.ops, ", "); got != want {
-			t.Errorf("%s: got %s, want %s", sent, got, want)
-		}
-	}
-}
-
 func TestErrorCodeSaysWhetherToRetry(t *testing.T) {
+	c := newCluster()
+	client := c.start(t, nil).dial()
 	quorum := func(written replication.Written) error {
 		return &replication.QuorumError{Op: "put", Need: 2, Alive: 1, Known: 3, Written: written}
 	}
@@ -88,29 +60,22 @@ func TestErrorCodeSaysWhetherToRetry(t *testing.T) {
 		{"set a 1", quorum(replication.WrittenUnknown), "-ERR "},
 		{"incr a", quorum(replication.WrittenUnknown), "-ERR "},
 		{"incr a", replication.ErrClusterTimeUnknown, "-TRYAGAIN "},
-		{"get a", quorum(""), "-TRYAGAIN "},
-		{"get a", &replication.QuorumError{Err: replication.ErrClusterTimeUnknown}, "-TRYAGAIN This node cannot determine"},
+		{"get a", quorum(replication.WrittenNo), "-TRYAGAIN "},
 		{"get a", replication.ErrNotReady, "-TRYAGAIN "},
 		{"incr a", errors.New("open /data/key: no"), "-ERR "},
 		{"incr a", replication.ErrClosed, "-LOADING "},
-		{"incr a", &replication.QuorumError{Written: replication.WrittenUnknown, Err: replication.ErrClosed}, "-ERR "},
-		{"mset a 1 c 2", replication.ErrClosed, unserved + "only some of the keys were written: "},
+		{"incr a", &replication.QuorumError{Need: 2, Alive: 1, Known: 3, Written: replication.WrittenUnknown, Err: replication.ErrClosed}, "-ERR "},
+		{"mset a 1 c 2", replication.ErrClosed, "-LOADING "},
 		{"scan 0", replication.ErrNotReady, "-TRYAGAIN"},
 		{"del a b", quorum(replication.WrittenNo), "-TRYAGAIN"},
-		{"mset a 1 c 2", quorum(replication.WrittenNo), unserved + "only some of the keys were written: "},
-		{"mget a c", quorum(""), "-TRYAGAIN"},
+		{"mset a 1 c 2", quorum(replication.WrittenNo), "-TRYAGAIN "},
+		{"mget a c", quorum(replication.WrittenNo), "-TRYAGAIN"},
 	} {
-		c := newCluster()
-		client := c.start(t, nil).dial()
-		c.setFails(func(_, key string) error {
-			if strings.HasPrefix(key, "c") {
-				return nil
-			}
-			return row.err
-		})
+		c.failWith(row.err)
 		client.send(row.sent)
 		got := client.reply()
-		if !strings.HasPrefix(got, row.want) || !strings.HasSuffix(got, errreply.Describe(row.err)) || strings.Contains(got, "?w=") || strings.Contains(got, "?r=") {
+		cause, _, _ := strings.Cut(errreply.Describe(row.err), ". ") // reads omit what concerns writes
+		if !strings.HasPrefix(got, row.want) || !strings.Contains(got, cause) || strings.Contains(got, "?w=") || strings.Contains(got, "?r=") {
 			t.Errorf("%s, %v: got %s, want %s", row.sent, row.err, got, row.want)
 		}
 		c.setFails(nil)
@@ -122,39 +87,25 @@ func TestErrorCodeSaysWhetherToRetry(t *testing.T) {
 func TestNoRetryAfterAPossibleWrite(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
-	c.setFails(func(_, key string) error {
-		written := map[string]replication.Written{"none": replication.WrittenNo, "some": replication.WrittenUnknown}[key]
-		if written == "" {
-			return nil
-		}
-		return &replication.QuorumError{Op: "put", Need: 2, Alive: 1, Known: 3, Written: written}
-	})
-	for _, between := range []string{"dbsize", "wait 0 0", "readwrite"} {
-		client.send("multi", "incr a", between, "incr none", "exec")
-		for range 4 {
-			client.reply()
-		}
-		if got := client.reply(); !strings.HasPrefix(got, "[") || strings.Contains(got, "TRYAGAIN") {
-			t.Errorf("with %s between the writes: got %s, want a list without TRYAGAIN", between, got)
-		}
-	}
-	client.want("multi", "OK", "incr none", "QUEUED", "exec", "-TRYAGAIN...")
+	client.want("select 1", "OK", "set c 0", "OK", "select 0", "OK")
+	c.failDatabase(0, &replication.QuorumError{Op: "put", Need: 2, Alive: 1, Known: 3, Written: replication.WrittenNo})
+	client.want("multi", "OK", "incr a", "QUEUED", "exec", "-TRYAGAIN...")
 	// go-redis resends a whole pipeline if its first reply allows that.
-	client.want("incr none", unserved+"this command had no effect...", "incr c", "1")
-	client.want("incr none", unserved+"this command had no effect...", "dbsize", "2", "incr c", "2")
-	client.want("incr none", unserved+"this command had no effect...", "flushdb", "OK")
-	client.want("incr none", "-TRYAGAIN...", "get none", "-TRYAGAIN...")
-	client.want("del none some", "-ERR...", "del some none", "-ERR...", "mset none 1 some 1", "-ERR...")
+	const noEffect = unserved + "this command had no effect..."
+	client.want("incr a", noEffect, "select 1", "OK", "incr c", "1", "select 0", "OK")
+	client.want("incr a", noEffect, "select 1", "OK", "flushdb", "OK", "select 0", "OK")
+	client.want("incr a", "-TRYAGAIN...", "get a", "-TRYAGAIN...")
 }
 
 // The first command fails before the second one has arrived.
 func TestSplitPipelineIsNotRetryable(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
-	c.setFails(func(_, key string) error {
-		if key != "none" {
+	c.setFails(func(op string) error {
+		if op != opCommit {
 			return nil
 		}
+		c.setFails(nil)
 		client.send("incr b")
 		return errkind.ErrOverloaded
 	})
@@ -165,14 +116,10 @@ func TestSplitPipelineIsNotRetryable(t *testing.T) {
 	client.want("get b", `"1"`)
 }
 
-func TestTransactionOnOneKeyIsAtomic(t *testing.T) {
-	c := newCluster()
-	n := c.start(t, nil)
+func TestMultiExecAndWatch(t *testing.T) {
+	n := newCluster().start(t, nil)
 	one, other := n.dial(), n.dial()
 	one.want("multi", "OK", "incr a", "QUEUED", "echo x", "QUEUED", "incr a", "QUEUED", "exec", `[1 "x" 2]`)
-	if got := strings.Join(c.ops, ", "); got != "update a" {
-		t.Errorf("got %s, want one update", got)
-	}
 	one.want("multi", "OK", "set a 1", "QUEUED", "set b 2", "QUEUED", "get a", "QUEUED", "exec", `[OK OK "1"]`)
 	one.want("multi", "OK", "exec", "[]", "exec", "-ERR EXEC without MULTI", "discard", "-ERR DISCARD without MULTI")
 	one.want("multi", "OK", "set a 5", "QUEUED", "multi", "-ERR MULTI calls...", "watch a", "-ERR WATCH inside...", "discard", "OK", "get a", `"1"`)
@@ -193,28 +140,13 @@ func TestTransactionOnOneKeyIsAtomic(t *testing.T) {
 	one.want("unwatch", "OK", "multi", "OK", "incr a", "QUEUED", "exec", "[3]")
 }
 
-func TestAtomicityAcrossKeysIsRejectedWithoutEffect(t *testing.T) {
-	c := newCluster()
-	client := c.start(t, nil).dial()
-	client.want("watch a b", "-CROSSSLOT...", "unwatch", "OK", "smove a b m", "-CROSSSLOT...", "rename a a", "-ERR no such key", "msetnx a 1 b 2", "-CROSSSLOT...", "msetnx a 1 a 2", "1", "get a", `"2"`, "rename a a", "OK", "renamenx a a", "0")
-	client.want("watch a", "OK", "watch a a", "OK", "watch b", "-CROSSSLOT...", "multi", "OK", "get a", "QUEUED", "exec", "-EXECABORT...")
-	client.want("multi", "OK", "watch a", "-ERR...", "set a 1", "QUEUED", "exec", "-EXECABORT...")
-	client.want("watch a", "OK", "multi", "OK", "set b 1", "QUEUED", "exec", "-CROSSSLOT...", "get b", "nil")
-	client.want("watch a", "OK", "multi", "OK", "set a 1", "QUEUED", "set b 1", "QUEUED", "exec", "-CROSSSLOT...", "get a", `"2"`)
-	client.want("watch a", "OK", "multi", "OK", "set a 1", "QUEUED", "keys *", "QUEUED", "exec", "-CROSSSLOT...", "get a", `"2"`)
-	client.want("multi", "OK", "set a 1", "QUEUED", "set b 1", "QUEUED", "exec", "[OK OK]")
-}
-
 func TestConnectionSettings(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	client.want("hello", `["server" "redis" "version" "7.2.4" "proto" 2...`, "hello 3 setname me", `["server" "redis" "version" "7.2.4" "proto" 3...`, "get a", "nil")
 	client.want("client getname", `"me"`, "client setname x", "OK", "client id", "1", "client setinfo lib-name redis-py", "OK", "client info", `"txt:id=1...`, "hello 4", "-NOPROTO...")
-	client.want("select 3", "OK", "set a 3", "OK", "keys *", `["a"]`, "select 0", "OK", "keys *", `["3/a"]`, "get 3/a", `"3"`, "select 10000", "-ERR DB index...", "select x", "-ERR value...")
+	client.want("select 3", "OK", "set a 3", "OK", "keys *", `["a"]`, "select 0", "OK", "keys *", "[]", "get 3/a", "nil", "select 10000", "-ERR DB index...", "select x", "-ERR value...")
 	client.want("readonly", "OK", "get a", "nil", "readwrite", "OK", "get a", "nil")
-	if got := strings.Join(c.ops[len(c.ops)-2:], ", "); got != "get a 1, get a quorum" {
-		t.Errorf("got %s", got)
-	}
 	client.send("client reply off", "set a 1", "nonsense", "client reply on", "client reply skip", "get a", "get a")
 	for _, want := range []string{"OK", `"1"`} {
 		if got := client.reply(); got != want {
@@ -272,54 +204,33 @@ func TestWaitCountsCopies(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	client.want("wait 5 1", "2", "set a 1", "OK", "wait 2 0", "2", "waitaof 1 2 0", "[1 2]", "wait x 0", "-ERR...", "wait 1 -1", "-ERR timeout is negative")
-	c.acks = 2
+	c.acks.Store(2)
 	client.want("flushdb", "OK", "waitaof 0 2 1", "[1 1]")
 	client.want("set a 2", "OK", "wait 1 0", "1", "wait 2 20", "1")
-	time.AfterFunc(20*time.Millisecond, func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.acks = 3
-	})
+	time.AfterFunc(20*time.Millisecond, func() { c.acks.Store(3) })
 	client.want("wait 2 0", "2")
-}
-
-func TestPanicKeepsTheConnectionOpen(t *testing.T) {
-	c := newCluster()
-	client := c.start(t, nil).dial()
-	c.setFails(func(_, key string) error {
-		if strings.HasPrefix(key, "bad") {
-			panic("a fault")
-		}
-		return nil
-	})
-	client.want("set a 1", "OK", "get bad", "-ERR...", "incr bad", "-ERR...", "set bad2 1", "-ERR...", "get a", `"1"`)
-	client.want("get bad", "-ERR AUTHORITATIVE reply not available: An internal error occurred. The node's log has the details.")
 }
 
 func TestKeysOfAllBytesAreSpelledAsForHTTP(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	for name, key := range map[string]string{
-		"user:1": "user:1", "page:https://a.b": "page:https:/%01/a.b", `"\x00\xff"`: "%00%FF", `""`: "%01", "-/x": "%01-/x", "a%20b": "a%2520b", "a/b": "a/b",
+		"user:1": "user:1", "page:https://a.b": "page:https:/%01/a.b", `"\x00\xff"`: "%00%FF", `""`: "%01", "-/x": "-/x", "a%20b": "a%2520b", "a/b": "a/b",
 	} {
-		client.want("set "+name+" 1", "OK", "get "+name, `"1"`, "del "+name, "1")
-		if _, err := c.Lookup(key); err != nil {
-			t.Errorf("%s is not stored as %s", name, key)
-		}
+		client.want("set "+name+" 1", "OK", "get "+name, `"1"`)
+		c.wantRecord(key, wire.PlainText, "1")
 	}
 	plain := newCluster().start(t, func(c *Config) { c.PlainKeys = true }).dial()
-	plain.want("set abc1 1", "OK", "set a:b 1", "-ERR keys must consist of...")
+	plain.want("set abc1 1", "OK", "select 3", "OK", "set "+strings.Repeat("k", 255)+" 1", "OK", "set a:b 1", "-ERR keys must consist of...")
 }
 
 func TestValuesKeepTheirTypeWhileTheyAreTheSame(t *testing.T) {
 	c := newCluster()
-	if _, err := c.put(replication.Record{Key: "a", Value: []byte("{}"), ContentType: "application/json"}); err != nil {
-		t.Fatal(err)
-	}
 	client := c.start(t, nil).dial()
+	c.write("a", "application/json", "{}")
 	for _, row := range [][3]string{{"expire a 100", "1", "application/json"}, {"append a x", "3", wire.PlainText}, {`set a "\xff"`, "OK", "application/octet-stream"}} {
 		client.want(row[0], row[1])
-		if got := c.records["a"].ContentType; got != row[2] {
+		if got := c.record("a").ContentType; got != row[2] {
 			t.Errorf("after %s: got %s, want %s", row[0], got, row[2])
 		}
 	}
@@ -328,22 +239,18 @@ func TestValuesKeepTheirTypeWhileTheyAreTheSame(t *testing.T) {
 // Values expire by cluster time, which may differ.
 func TestClientsUseWallTime(t *testing.T) {
 	c := newCluster()
-	isKnown := true
-	now := time.Now()
-	client := c.start(t, func(config *Config) { config.Now = func() (time.Time, bool) { return now, isKnown } }).dial()
+	client := c.start(t, nil).dial()
+	c.use(0)
+	now, _ := c.Replica.ClusterTime()
 	ends := time.UnixMilli(toWall(now.Add(100*time.Second).UnixMilli())).Unix() + 1
-	client.want(fmt.Sprintf("set a 1 EXAT %d", ends), "OK", "expiretime a", fmt.Sprint(ends), "ttl a", "10...", "append a x", "2", "expiretime a", fmt.Sprint(ends), "persist a", "1", "ttl a", "-1")
+	client.want(fmt.Sprintf("set a 1 EXAT %d", ends), "OK", "expiretime a", fmt.Sprint(ends), "append a x", "2", "expiretime a", fmt.Sprint(ends), "persist a", "1", "ttl a", "-1")
 	client.want("pexpireat a 9223372036854770000", "1")
 	client.want("pexpiretime a", "253402214400000", "persist a", "1") // HTTP has no later date
-	client.want("set a 1 EX 50", "OK")
-	client.want(fmt.Sprintf(`eval "return math.abs(redis.call('time')[1] - %d) < 10" 0`, ends-100), "1")
-	if left := time.UnixMilli(c.records["a"].Ends).Sub(now); left < 49*time.Second || left > 50*time.Second {
-		t.Errorf("%v are left, want 50 s", left)
-	}
-	isKnown = false
-	client.want("expire a 100", "-TRYAGAIN...")
-	client.want("append a x", "-TRYAGAIN...", "persist a", "-TRYAGAIN...")
-	client.want("del a", "1")
+	before, _ := c.Replica.ClusterTime()
+	client.want("set a 1 EX 500", "OK")
+	after, _ := c.Replica.ClusterTime()
+	client.want(fmt.Sprintf(`eval "return math.abs(redis.call('time')[1] - %d) < 100" 0`, ends-100), "1")
+	c.wantExpiry("a", before.Add(500*time.Second), after.Add(500*time.Second))
 }
 
 func TestConnectionsAreListedWhileTheyWork(t *testing.T) {

@@ -31,7 +31,7 @@ func TestHTTPResultsSayWhetherACommandMayHaveWritten(t *testing.T) {
 		{quota, false, true, redisjson.NoSpace},
 		{quota, true, true, redisjson.Unknown},
 		{overload, true, true, redisjson.Unknown},
-		{errreply.ForWrite(errreply.Busy("TRYAGAIN later")), true, false, redisjson.Overloaded},
+		{errreply.ForWrite(errkind.ErrDatabaseBusy), true, false, redisjson.Unavailable},
 		{errreply.ForWrite(errkind.ErrTransactionSize), true, false, redisjson.Unserved},
 		{resp.Errorf("TRYAGAIN is the script's own text"), false, true, redisjson.Invalid},
 	} {

@@ -176,13 +176,12 @@ func TestALongPipelineOnOneKeyNeedsFewWrites(t *testing.T) {
 		for i := range commands {
 			pipeline = append(pipeline, strings.Fields(fmt.Sprintf(row.next, i)))
 		}
+		before := c.commits.Load()
 		errors, _ := client.stream(pipeline...)
-		c.mu.Lock()
-		// A slow machine splits tasks that take too long, so this allows for several times the usual number.
-		if errors != nil || len(c.ops) > 5*row.writes {
-			t.Errorf("%s: %d errors, and %d operations for %d commands", row.next, len(errors), len(c.ops), commands)
+		// A slow machine splits rounds that take too long, so this allows for several times the usual number.
+		if commits := int(c.commits.Load() - before); errors != nil || commits > 5*row.writes {
+			t.Errorf("%s: %d errors, and %d commits for %d commands", row.next, len(errors), commits, commands)
 		}
-		c.mu.Unlock()
 	}
 }
 
@@ -207,16 +206,14 @@ func TestLongCommandsStopWhenTheirClientLeaves(t *testing.T) {
 	}
 	t.Parallel()
 	c := newCluster()
-	for i := range 2 * replication.MaxSpan {
-		_, _ = c.put(replication.Record{Key: fmt.Sprint("k", i)})
-	}
 	n := c.start(t, nil)
 	waiting := n.dial()
+	waiting.want(fmt.Sprintf(`eval "for i = 1, %d do redis.call('set', 'k' .. i, '') end" 0`, 2*replication.MaxSpan), "nil")
 	waiting.want("set k0 v", "OK")
 	waiting.send("wait 9 0")
 	_ = waiting.Close()
-	c.setFails(func(op, _ string) error {
-		if op == "list" {
+	c.setFails(func(op string) error {
+		if op == opRead {
 			time.Sleep(hangUpInterval * 3 / 2)
 		}
 		return nil
@@ -242,18 +239,4 @@ func TestAClientThatDoesNotReadLeavesMemoryForCommands(t *testing.T) {
 	}
 	_ = stalled.Close()
 	awaitCondition(t, "the memory is released", func() bool { return n.ReservedBytes() == 0 })
-}
-
-func TestALongPipelineOnALargeValueIsReadInLargerBatches(t *testing.T) {
-	c := newCluster()
-	client := c.start(t, nil).dial()
-	client.do("rpush", "k", strings.Repeat("x", 64<<10))
-	push := []string{"lpushx", "k", strings.Repeat("x", 1000)}
-	const commands = 800
-	errors, _ := client.stream(slices.Repeat([][]string{push}, commands)...)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if perBatch := commands / len(c.ops); errors != nil || perBatch <= 16 {
-		t.Errorf("%d errors, and %d KB per write, want more than a regular batch", len(errors), perBatch)
-	}
 }

@@ -157,7 +157,7 @@ func TestStoppingNodeStillNamesTheMaster(t *testing.T) {
 	client := n.dial()
 	client.want("hello 3", "[...", "client setname app", "OK", askMaster, addressB, "incr a", "-LOADING...")
 	client.wantEnd()
-	if _, err := c.Lookup("a"); err == nil {
+	if _, err := c.store.Lookup("a"); err == nil {
 		t.Error("a stopping node executed a write")
 	}
 	silent := n.dial()
@@ -211,7 +211,7 @@ func TestTryAgainDisconnectsOnlyIfTheNodeIsNotReady(t *testing.T) {
 	client := n.dial()
 	client.want("ping", "-LOADING...")
 	client.want("set a x", "OK", "incr a", "-ERR value is not an integer...")
-	c.setFails(func(string, string) error { return replication.ErrNotReady })
+	c.failWith(replication.ErrNotReady)
 	isReady.Store(true)
 	client.want("get a", "-TRYAGAIN...")
 	client.want("get a", "-TRYAGAIN...")
@@ -224,7 +224,7 @@ func TestANodeThatWarmsUpFailsHealthChecksButKeepsItsClients(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, func(config *Config) { config.Ready = func() error { return status.ErrWarmingUp } }).dial()
 	client.want("ping", "-LOADING...")
-	c.setFails(func(string, string) error { return replication.ErrNotReady })
+	c.failWith(replication.ErrNotReady)
 	client.want("get a", "-TRYAGAIN...")
 	client.want("get a", "-TRYAGAIN...")
 	client.want("echo open", `"open"`)
@@ -284,7 +284,7 @@ func TestAwaitRepliesWaitsForCommandsInProgress(t *testing.T) {
 	n, _ := startSentinel(t, c, nil)
 	client, began := n.dial(), make(chan struct{})
 	const commandTime = 4 * replyGrace
-	c.setFails(func(string, string) error { close(began); time.Sleep(commandTime); return nil })
+	c.beforeNextCommit(func() { close(began); time.Sleep(commandTime) })
 	started := time.Now()
 	client.send("incr a")
 	<-began

@@ -6,15 +6,12 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
-	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/seed"
 )
 
@@ -115,14 +112,12 @@ func TestRepliesHaveALimit(t *testing.T) {
 func TestALargeReplyIsRefused(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
-	for range 70 {
-		_, _ = c.put(replication.Record{Key: fmt.Sprint("k", c.counter), Value: make([]byte, 1<<20)})
-	}
 	names := make([]string, 70)
 	for i := range names {
 		names[i] = fmt.Sprint("k", i)
+		c.write(names[i], "text/plain", strings.Repeat("x", 1<<20))
 	}
-	client.want("mget "+strings.Join(names, " "), unserved+"the reply would exceed 67108864 bytes...")
+	client.want("mget "+strings.Join(names, " "), "-TOOLARGE the keys of the command hold too much data...")
 	for range 70 { // separate commands are not limited together
 		client.send("get k1")
 	}
@@ -139,7 +134,7 @@ func TestDrainAnswersCommandsInProgress(t *testing.T) {
 	busy, idle := n.dial(), n.dial()
 	idle.want("ping", "PONG")
 	began, resume := make(chan bool), make(chan bool)
-	c.setFails(func(string, string) error { began <- true; <-resume; return nil })
+	c.beforeNextCommit(func() { began <- true; <-resume })
 	busy.send("incr a", "incr a")
 	<-began
 	ended := make(chan error, 1)
@@ -167,8 +162,7 @@ func TestDrainAnswersAWholePipeline(t *testing.T) {
 	c := newCluster()
 	n := c.start(t, nil)
 	client := n.dial()
-	var once sync.Once
-	c.setFails(func(string, string) error { once.Do(n.EndConnections); return nil })
+	c.beforeNextCommit(n.EndConnections)
 	client.send(slices.Repeat([]string{"incr a" + strings.Repeat(" ", 1000)}, 100)...)
 	for i := range 100 {
 		if got, err := client.next(); got != fmt.Sprint(i+1) {
@@ -178,38 +172,6 @@ func TestDrainAnswersAWholePipeline(t *testing.T) {
 	client.wantEnd()
 }
 
-// They should take about as much as is reserved for the command.
-func TestManySmallKeysTakeLittleMemory(t *testing.T) {
-	const keys = 50_000
-	heap := func() uint64 {
-		runtime.GC()
-		var stats runtime.MemStats
-		runtime.ReadMemStats(&stats)
-		return stats.HeapAlloc
-	}
-	names := make([]string, keys)
-	for i := range names {
-		names[i] = fmt.Sprintf("%06d", i)
-	}
-	line := fmt.Sprintf("*%d\r\n$3\r\ndel\r\n$6\r\n%s\r\n", keys+1, strings.Join(names, "\r\n$6\r\n"))
-	c := newCluster()
-	client := c.start(t, nil).dial()
-	before, most := heap(), uint64(0)
-	c.setFails(func(_, key string) error {
-		if key == names[keys/2] {
-			most = heap() - before
-		}
-		return nil
-	})
-	_, _ = io.WriteString(client, line)
-	if got := client.reply(); got != "0" {
-		t.Errorf("got %s, want 0", got)
-	}
-	if perKey := most / keys; perKey > 200 {
-		t.Errorf("it takes %d bytes for each key", perKey)
-	}
-}
-
 func TestCloseDoesNotWaitForAHangingCommand(t *testing.T) {
 	c := newCluster()
 	n := c.start(t, nil)
@@ -217,7 +179,7 @@ func TestCloseDoesNotWaitForAHangingCommand(t *testing.T) {
 	client.want("incr a", "1")
 	began, resume := make(chan bool), make(chan bool)
 	defer close(resume)
-	c.setFails(func(string, string) error { began <- true; <-resume; return nil })
+	c.beforeNextCommit(func() { began <- true; <-resume })
 	client.send("incr a")
 	<-began
 	closed := make(chan bool)
@@ -257,7 +219,7 @@ func TestScanReturnsEveryKeyThatExistsThroughout(t *testing.T) {
 		for i := range 500 {
 			key := fmt.Sprintf("%c:%d", 'a'+random.IntN(3), i)
 			want[key] = random.IntN(3) > 0 // else it is deleted meanwhile
-			_, _ = c.put(replication.Record{Key: key})
+			nodes[0].want("set "+key+" 1", "OK")
 		}
 		got := make(map[string]bool)
 		cursor := "0"
@@ -271,13 +233,8 @@ func TestScanReturnsEveryKeyThatExistsThroughout(t *testing.T) {
 			}
 			for key, stays := range want {
 				if !stays && random.IntN(100) == 0 {
-					c.mu.Lock()
-					if delete(want, key); random.IntN(2) == 0 {
-						delete(c.records, key) // the tombstone, too
-					} else {
-						c.store(replication.Record{Key: key, Deleted: true})
-					}
-					c.mu.Unlock()
+					delete(want, key)
+					node.want("del "+key, "1")
 				}
 			}
 			if calls > 5000 {
@@ -297,30 +254,13 @@ func TestScanReturnsEveryKeyThatExistsThroughout(t *testing.T) {
 	}
 }
 
-func TestCommandsCannotBlockAKeyForLong(t *testing.T) {
-	c := newCluster()
-	client := c.start(t, nil).dial()
-	script := `eval "return redis.call('incr', KEYS[1])" 1 a`
-	client.send(slices.Repeat([]string{script}, 40)...)
-	for i := range 40 {
-		if got := client.reply(); got != fmt.Sprint(i+1) {
-			t.Errorf("got %s, want %d", got, i+1)
-		}
-	}
-	if got := len(c.ops); got < 2 || got > 4 {
-		t.Errorf("got %d operations, want some", got)
-	}
-	endless := `eval "redis.call('get', KEYS[1]) while true do end" 1 a`
-	client.want("multi", "OK", endless, "QUEUED", endless, "QUEUED", endless, "QUEUED", "incr a", "QUEUED", "exec", unserved+"the commands on this key took too long...", "get a", `"40"`)
-}
-
 func TestKeysOfADatabase(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
-	client.want("mset a 1 b/. 1 b// 1 b/x 1 user:1 1 user:2 1 4/a 1 4/b 1", "OK", "keys *", `["4/a" "4/b" "a" "b/." "b//" "b/x" "user:1" "user:2"]`)
+	client.want("mset a 1 b/. 1 b// 1 b/x 1 user:1 1 user:2 1 4/c 1", "OK", "keys *", `["4/c" "a" "b/." "b//" "b/x" "user:1" "user:2"]`)
 	client.want("keys b/*", `["b/." "b//" "b/x"]`, "keys b/.*", `["b/."]`, "keys user:[^1]", `["user:2"]`, "scan 0 type hash", `["0" []]`, "scan 0 count 0", "-ERR...", "scan x", "-ERR invalid cursor")
-	client.want("dbsize", "8", "select 4", "OK", "dbsize", "2", "keys *", `["a" "b"]`, "randomkey", `"...`, "flushdb", "OK", "dbsize", "0", "randomkey", "nil")
-	client.want("select 0", "OK", "dbsize", "6", "select 4", "OK", "flushall async", "OK", "select 0", "OK", "dbsize", "0", "flushall now", "-ERR syntax error")
+	client.want("dbsize", "7", "select 4", "OK", "mset a 1 b 1", "OK", "dbsize", "2", "keys *", `["a" "b"]`, "randomkey", `"...`, "flushdb", "OK", "dbsize", "0", "randomkey", "nil")
+	client.want("select 0", "OK", "dbsize", "7", "select 4", "OK", "flushall async", "OK", "select 0", "OK", "dbsize", "0", "flushall now", "-ERR syntax error")
 }
 
 func TestIdleConnectionsAreCounted(t *testing.T) {

@@ -64,7 +64,8 @@ func (c *testClient) wantText(line string, parts ...string) {
 }
 
 func TestInfoCountsCommandsLookupsAndKeys(t *testing.T) {
-	n := newCluster().start(t, nil)
+	c := newCluster()
+	n := c.start(t, nil)
 	client := n.dial()
 	client.want(
 		"set a 1", "OK", "select 1", "OK", "set b 1 ex 100", "OK", "set c x", "OK",
@@ -73,6 +74,8 @@ func TestInfoCountsCommandsLookupsAndKeys(t *testing.T) {
 		"readonly", "OK", "get b", `"1"`, "get none", "nil",
 	)
 	n.dial().want("ping", "PONG")
+	c.settle(0) // INFO counts records
+	c.settle(1)
 	client.wantText("info", "total_commands_processed:16\r", "total_error_replies:2\r", "keyspace_hits:4\r", "keyspace_misses:4\r",
 		"connected_clients:2\r", "total_connections_received:2\r", "db0:keys=1,expires=0\r", "db1:keys=2,expires=1\r", "used_memory_human:")
 	client.wantText("info keyspace", "db1:", "!# Stats")
@@ -161,21 +164,15 @@ func TestClientKillEndsAWait(t *testing.T) {
 }
 
 func TestSlowLogRecordsTheSlowCommandOfAPipeline(t *testing.T) {
-	c := newCluster()
-	client := c.start(t, nil).dial()
-	c.setFails(func(_, key string) error {
-		if key == "slow" {
-			time.Sleep(20 * time.Millisecond)
-		}
-		return nil
-	})
-	client.want("client setname app", "OK", "get before", "nil", "incr slow", "1", "get after", "nil")
-	entry := regexp.MustCompile(`\[\d+ \d{10} (\d+) \["incr" "slow"\] "` + client.LocalAddr().String() + `" "app"\]`)
+	client := newCluster().start(t, nil).dial()
+	const slow = `eval "local start = os.clock() while os.clock() - start < 0.021 do end" 0`
+	client.want("client setname app", "OK", "get before", "nil", slow, "nil", "get after", "nil")
+	entry := regexp.MustCompile(`\[\d+ \d{10} (\d+) \["eval" "local[^"]*" "0"\] "` + client.LocalAddr().String() + `" "app"\]`)
 	got := client.text("slowlog get")
 	if match := entry.FindStringSubmatch(got); match == nil || len(match[1]) < len("20000") {
-		t.Errorf("got %s, want INCR with at least 20,000 microseconds", got)
+		t.Errorf("got %s, want EVAL with at least 20,000 microseconds", got)
 	}
-	client.want("config set slowlog-log-slower-than -1", "OK", "slowlog reset", "OK", "incr slow", "2", "slowlog len", "0", "slowlog get", "[]")
+	client.want("config set slowlog-log-slower-than -1", "OK", "slowlog reset", "OK", slow, "nil", "slowlog len", "0", "slowlog get", "[]")
 }
 
 func TestSlowLogLimitsItsEntries(t *testing.T) {
@@ -274,7 +271,7 @@ func TestFailedCommandsAreLoggedWithoutKeysOrValues(t *testing.T) {
 	shop.want("flushdb", "OK")
 	wantLog("many keys deleted", "db=1", "token=shop")
 
-	c.setFails(func(string, string) error { return replication.ErrNotReady })
+	c.failWith(replication.ErrNotReady)
 	shop.want("set the-key the-value", "-TRYAGAIN...")
 	wantLog("[WARN]", "command=set", "db=1", "token=shop", `error="TRYAGAIN `, "!the-key", "!the-value", "!token-shop")
 	c.setFails(nil)

@@ -73,7 +73,7 @@ func TestAScopedReadTokenChangesNothing(t *testing.T) {
 	reader := shop
 	reader.Role = token.Read
 	c := reflect.ValueOf(NewCoordinator(new(Quotas).Policy(reader), nil))
-	for _, name := range []string{"Write", "WriteAll", "Update", "BeginUpdate", "DeletePrefix", "Flush", "ResolveConflict", "Restore"} {
+	for _, name := range []string{"Write", "Update", "DeletePrefix", "ResolveConflict", "Restore"} {
 		if reachesBackend(c.MethodByName(name), "shop/a") {
 			t.Errorf("%s reaches the backend", name)
 		}

@@ -50,8 +50,7 @@ func TestHotKeysSurviveAFloodOfOtherKeysAndExpire(t *testing.T) {
 func TestEveryReadAndWriteOfAKeyIsSampled(t *testing.T) {
 	const calls = 40 * sampleOneIn // the chance of no sample is e^-40
 	for name, isWrite := range map[string]bool{
-		"Get": false, "GetWithLocal": false, "GetAll": false, "Write": true, "WriteAll": true, "Update": true,
-		"BeginUpdate": true,
+		"Get": false, "GetWithLocal": false, "Write": true, "Update": true,
 	} {
 		for _, grant := range []token.Grant{shop, {Role: token.Admin}} {
 			policy := NewQuotas(nil, nil).Policy(grant)

@@ -179,7 +179,7 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 			n.wantInfo(Ready, 1, false)
 		},
 		"flush": func(n *backupNode) {
-			_, err := Router{Databases: n.d}.Flush(n.t.Context(), "9/", nil, replication.LevelDefault)
+			_, err := n.d.Flush(n.t.Context(), "9/")
 			n.must(err)
 			n.wantValue("9/a", "")
 			n.wantInfo(Ready, 0, true)

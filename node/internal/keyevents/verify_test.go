@@ -18,6 +18,8 @@ import (
 
 var someVersion = version.Version{Timestamp: version.Timestamp{Wall: 1}}
 
+var writeBack = version.Version{Timestamp: version.WriteBackAt(2, 0)}
+
 // enabled is a cluster in which all events are enabled.
 type enabled struct{ *replication.Node }
 
@@ -81,7 +83,7 @@ func TestAnUnconfirmedExpiryWaitsForACheck(t *testing.T) {
 					t.Fatal(err)
 				}
 				r.Observe(replication.Transition{
-					Before: replication.Meta{Version: someVersion, Ends: 1}, After: replication.Record{Key: "k"},
+					Before: replication.Meta{Version: someVersion, Ends: 1}, After: replication.Record{Key: "0/k", Version: writeBack},
 					HadExpired: true, IsUnconfirmed: true,
 				})
 				r.want(t, 0, 0)
@@ -91,6 +93,21 @@ func TestAnUnconfirmedExpiryWaitsForACheck(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOnlyTheKeysOfDatabasesCauseEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		if err := r.Refresh(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		for _, key := range []string{"k", "0/k"} {
+			r.Observe(replication.Transition{After: replication.Record{Key: key, Version: someVersion}})
+		}
+		r.want(t, 0, 0)
+		r.Observe(replication.Transition{After: replication.Record{Key: "0/k", Version: writeBack}})
+		r.want(t, 1, 0)
+	})
 }
 
 // The node has not even stored the setting.

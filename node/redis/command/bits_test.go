@@ -76,7 +76,7 @@ func TestBitOpEqualsALoopOverBytes(t *testing.T) {
 			wants["not result a"] = append(wants["not result a"], ^a[i])
 		}
 		for line, want := range wants {
-			planBitOp(nil, bytes.Fields([]byte("bitop "+line))).Sequence(runner)
+			planBitOp(bytes.Fields([]byte("bitop " + line))).Sequence(runner)
 			if !bytes.Equal(runner.value, want) {
 				t.Fatalf("bitop %s: got %x, want %x", line, runner.value, want)
 			}

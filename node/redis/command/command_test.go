@@ -198,7 +198,7 @@ func TestRegistryRowsAreConsistent(t *testing.T) {
 	}
 	for _, c := range registry {
 		handlers := 0
-		for _, isSet := range []bool{c.Apply != nil, c.Plan != nil, c.Handle != nil || c.Keyless != nil, c.Publish != nil} {
+		for _, isSet := range []bool{c.Apply != nil, c.Plan != nil, c.Handle != nil || c.Keyless != nil, c.Publish != nil, c.Has(RunsScript)} {
 			if isSet {
 				handlers++
 			}

@@ -77,7 +77,7 @@ func TestPFMergeKeepsConcurrentAdditionsToItsDestination(t *testing.T) {
 			applyLine(destination, fmt.Sprint("pfadd destination ", added))
 		},
 	}
-	reply := planPFMerge(nil, bytes.Fields([]byte("pfmerge destination source"))).Sequence(runner)
+	reply := planPFMerge(bytes.Fields([]byte("pfmerge destination source"))).Sequence(runner)
 	count := applyLine(destination, "pfcount destination").Integer
 	if got := valkeytest.Show(reply); got != "OK" || count != int64(2+added) {
 		t.Errorf("got %s and the count %d, want OK and %d", got, count, 2+added)

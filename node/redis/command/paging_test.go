@@ -186,7 +186,6 @@ func TestLimitsOfPagedCollections(t *testing.T) {
 	expectReply(t, entry, "rpush k a "+strings.Repeat("x", 1001), "(error) TOOLARGE")
 	expectReply(t, entry, "rpush k "+strings.Repeat("x", 1000), "(integer) 501001")
 	expectReply(t, stored(entry), "llen k", "(integer) 501001")
-	expectReply(t, stored(entry), "lindex k 0", "(error) UNSUPPORTED this list can be used only in an atomic database; SELECT")
 	if usage := applyLine(entry, "memory usage k").Integer; usage < 3*maxListed {
 		t.Errorf("MEMORY USAGE is %d, which omits pages", usage)
 	}
@@ -228,7 +227,7 @@ func TestApproximateTrimmingRemovesWholePages(t *testing.T) {
 func TestABlockedReadWaitsAfterTheLastID(t *testing.T) {
 	args := bytes.Fields([]byte("xread block 1500 streams k k $ 9"))
 	plan := planStreamRead(args)
-	reply := plan.applyToOne(pagedEntry("xadd k 5-%d a b", 3), args[0], time.Now())
+	reply := oneEntry{pagedEntry("xadd k 5-%d a b", 3), time.Now()}.Run(plan)
 	retry := string(bytes.Join(plan.Wait.Retry().Args, []byte(" ")))
 	if reply.Kind != resp.NullArray || retry != "k 5-2 k 9-0" || plan.Wait.Timeout != 1500*time.Millisecond {
 		t.Errorf("got %s, then %q for %v", valkeytest.Show(reply), retry, plan.Wait.Timeout)

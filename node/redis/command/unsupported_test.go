@@ -34,7 +34,7 @@ func TestNoImplementedSubcommandIsListedAsMissing(t *testing.T) {
 			case cmd.Keyless != nil:
 				reply = cmd.Keyless(args, time.Now())
 			default:
-				reply = cmd.ApplyToOne(new(Entry), args, time.Now())
+				reply = cmd.applyToOne(new(Entry), args, time.Now())
 			}
 			if reply.Lacks != feature {
 				t.Errorf("%s: got %q; if the subcommand exists, remove it from unsupported.go", args, reply.Text)

@@ -40,7 +40,7 @@ func do(t *testing.T, keys map[string]*Entry, args [][]byte) resp.Reply {
 	}
 	before := *entry
 	beforeBytes := bytes.Clone(entry.Value)
-	reply = c.ApplyToOne(entry, args, time.Now())
+	reply = c.applyToOne(entry, args, time.Now())
 	if !bytes.Equal(before.Value, beforeBytes) {
 		t.Errorf("%q changed the bytes of the value before it", args)
 	}

@@ -19,26 +19,23 @@ func TestScriptsThatOutgrowTheSharedMemoryRunOneAtATime(t *testing.T) {
 			for i = 1, 20 do t[i] = ('x'):rep(1e5) end
 			return redis.call('keys', '*')`
 		var large atomic.Int64
-		execute := func(cmd *command.Command, _ [][]byte) (resp.Reply, bool) {
+		execute := func(cmd *command.Command, _ [][]byte) (resp.Reply, error) {
 			if cmd.Name != "keys" {
-				return resp.OK, false
+				return resp.OK, nil
 			}
 			defer large.Add(-1)
 			if large.Add(1) > 1 {
 				t.Error("two large scripts are in memory")
 			}
 			time.Sleep(10 * time.Millisecond)
-			call, _ := e.Parse(t.Context(), [][]byte{[]byte("eval"), []byte("return {1}"), []byte("0")}, new(Misses))
-			if reply, _ := call.Bind(t.Context(), 0, time.Now()); reply.Kind == resp.Error {
-				t.Errorf("a small script next to the large ones: %s", reply.Text)
-			}
-			return resp.OK, false
+			return resp.OK, nil
 		}
 		var running sync.WaitGroup
 		for range 20 {
 			running.Go(func() {
-				if got := runNonAtomic(t, e, source, execute); got != "OK" {
-					t.Error(got)
+				call, _ := e.Parse(t.Context(), [][]byte{[]byte("eval"), []byte(source), []byte("0")}, new(Misses))
+				if reply, err := call.Run(t.Context(), 0, false, execute); string(reply.Text) != "OK" || err != nil {
+					t.Errorf("got %s, %v", reply.Text, err)
 				}
 			})
 		}

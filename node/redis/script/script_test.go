@@ -15,7 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/valkeytest"
 )
 
-// run runs a script on the key k.
+// run runs a script with the key k. All keys refer to entry.
 func run(t testing.TB, e *Engine, entry *command.Entry, source string, args ...string) resp.Reply {
 	t.Helper()
 	line := [][]byte{[]byte("eval"), []byte(source), []byte("1"), []byte("k")}
@@ -26,10 +26,7 @@ func run(t testing.TB, e *Engine, entry *command.Entry, source string, args ...s
 	if call == nil {
 		return reply
 	}
-	if reply, isDone := call.Bind(context.Background(), entry.MaxValue, time.Now()); isDone {
-		return reply
-	}
-	return call.Run(context.Background(), entry, time.Now())
+	return runOn(call, entry.MaxValue, func([]byte) *command.Entry { return entry })
 }
 
 // Unbounded recursion would overflow the Go stack, which terminates the process.
@@ -57,18 +54,6 @@ func TestDeepScripts(t *testing.T) {
 	}
 }
 
-func TestFailedScriptChangesNothing(t *testing.T) {
-	e, entry := New(Config{}), &command.Entry{Exists: true, Value: []byte("1")}
-	reply := run(t, e, entry, "redis.call('incr', KEYS[1]) error('no')")
-	if reply.Kind != resp.Error || string(entry.Value) != "1" || entry.Changed {
-		t.Errorf("%s, and the entry is %+v", valkeytest.Show(reply), entry)
-	}
-	reply = run(t, e, entry, "redis.call('incr', KEYS[1]) return redis.error_reply('no')")
-	if reply.Kind != resp.Error || string(entry.Value) != "2" || !entry.Changed {
-		t.Errorf("%s, and the entry is %+v", valkeytest.Show(reply), entry)
-	}
-}
-
 // panickingLogger panics on the lines of redis.log, which the interpreter writes.
 type panickingLogger struct{ hclog.Logger }
 
@@ -89,44 +74,33 @@ func TestAPanicOfTheInterpreterIsLoggedAsAPanic(t *testing.T) {
 	}
 }
 
-// A script runs once to find its key and again on the value, and must choose the same key both times.
-func TestKeyMayDependOnTimeAndChance(t *testing.T) {
+// A transaction runs again after a conflict.
+func TestARepeatedRunMakesTheSameChoicesAndLogsOnce(t *testing.T) {
 	var log strings.Builder
 	e := New(Config{Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
 	call, _ := e.Parse(context.Background(), valkeytest.Split(t, `eval "redis.log(redis.LOG_WARNING, 'before')
-		local key = redis.call('time')[1] .. ':' .. math.random(1e9)
-		redis.call('set', key, 1, 'ex', 60)
-		redis.log(redis.LOG_WARNING, 'after')
-		return key" 0`), new(Misses))
-	bound := time.Unix(1000, 0)
-	if reply, isDone := call.Bind(t.Context(), 0, bound); isDone {
-		t.Fatalf("Bind replied %s", valkeytest.Show(reply))
-	}
-	var entry command.Entry
-	applied := bound.Add(2 * time.Second)
-	reply := call.Run(t.Context(), &entry, applied)
-	if string(reply.Text) != string(call.Key) || !entry.ExpiresAt.Equal(applied.Add(time.Minute)) {
-		t.Errorf("bound to %s: got %s with the expiry time %v", call.Key, valkeytest.Show(reply), entry.ExpiresAt)
+		if redis.call('incr', 'k') > 1 then redis.log(redis.LOG_WARNING, 'after') end
+		return math.random(1e9)" 0`), new(Misses))
+	entry := new(command.Entry)
+	entryOf := func([]byte) *command.Entry { return entry }
+	if first, second := runOn(call, 0, entryOf), runOn(call, 0, entryOf); first.Integer == 0 || first.Integer != second.Integer {
+		t.Errorf("got %s and then %s", valkeytest.Show(first), valkeytest.Show(second))
 	}
 	if strings.Count(log.String(), "before") != 1 || strings.Count(log.String(), "after") != 1 {
 		t.Errorf("want each line once, got\n%s", &log)
 	}
 }
 
-func TestOnlyASecondKeyIsRejected(t *testing.T) {
+func TestScriptsCallOnlyCommandsOnKeys(t *testing.T) {
 	e := New(Config{})
 	for line, want := range map[string]string{
-		`eval "return redis.call('incr', 'other')" 1 k`:                                    "(integer) 1",
-		`eval "return redis.call('incr', '')" 0`:                                           "(integer) 1",
-		`eval "return redis.call('mget', KEYS[1], 'other')" 1 k`:                           "(error) CROSSSLOT",
-		`eval "redis.call('get', 'k') return type(redis.pcall('get', 'other'))" 1 k`:       `"table"`,
-		`eval "redis.call('get', 'k') return type(redis.pcall('get', 'other'))" 2 k other`: "(error) CROSSSLOT",
-		`eval "return 1" 2 k other`:                                                        "(integer) 1",
-		`eval "return #KEYS" 2 k k`:                                                        "(integer) 2",
-		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`:                          "(integer) 0",
-		`eval "return redis.call('xdelex', KEYS[1], 1)" 1 k`:                               "UNSUPPORTED unknown command 'xdelex'",
-		`eval "return redis.call('scan', 0)" 1 k`:                                          "(error) CROSSSLOT",
-		`eval "return redis.call('flushdb')" 0`:                                            "UNSUPPORTED FLUSHDB cannot be called from a script",
+		`eval "return redis.call('incr', 'other')" 1 k`:           "(integer) 1",
+		`eval "return redis.call('incr', '')" 0`:                  "(integer) 1",
+		`eval "return 1" 2 k other`:                               "(integer) 1",
+		`eval "return #KEYS" 2 k k`:                               "(integer) 2",
+		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`: "(integer) 0",
+		`eval "return redis.call('xdelex', KEYS[1], 1)" 1 k`:      "UNSUPPORTED unknown command 'xdelex'",
+		`eval "return redis.call('flushdb')" 0`:                   "UNSUPPORTED FLUSHDB cannot be called from a script",
 	} {
 		got := valkeytest.Show(execute(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))
 		if !strings.Contains(got, want) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/valkeytest"
 )
@@ -41,13 +42,39 @@ func execute(t *testing.T, engine *Engine, keys map[string]*command.Entry, args 
 	if call == nil {
 		return reply
 	}
-	if reply, isDone := call.Bind(t.Context(), 0, time.Now()); isDone {
-		return reply
+	return runOn(call, 0, func(key []byte) *command.Entry {
+		if keys[string(key)] == nil {
+			keys[string(key)] = new(command.Entry)
+		}
+		return keys[string(key)]
+	})
+}
+
+// runOn runs a call whose commands each need one step per key. entryOf returns the entry of a key.
+func runOn(call *Call, maxValue int64, entryOf func(key []byte) *command.Entry) resp.Reply {
+	execute := func(c *command.Command, args [][]byte) (resp.Reply, error) {
+		now := time.Now()
+		switch {
+		case c.Keyless != nil:
+			return c.Keyless(args, now), nil
+		case c.Apply != nil:
+			return c.Apply(entryOf(args[min(c.KeyArgs.First, len(args)-1)]), args, now), nil
+		case c.Plan == nil:
+			return resp.Errorf("ERR the test has no database"), nil
+		}
+		plan := c.Plan(args)
+		if plan.Apply == nil {
+			return plan.Reply, nil
+		}
+		replies := make([]resp.Reply, plan.Steps())
+		for i := range replies {
+			replies[i] = plan.Apply(entryOf(plan.Key(i)), plan.StepArgs(args[0], i), now)
+		}
+		return plan.Join(replies), nil
 	}
-	entry := keys[string(call.Key)]
-	if entry == nil {
-		entry = &command.Entry{}
-		keys[string(call.Key)] = entry
+	reply, err := call.Run(context.Background(), maxValue, false, execute)
+	if err != nil {
+		return errreply.ForRead(err)
 	}
-	return call.Run(t.Context(), entry, time.Now())
+	return reply
 }

@@ -28,11 +28,11 @@ func TestKeysThatAreDeletedBeforeTheirNameIsReadAreSkipped(t *testing.T) {
 			s := deletedFirst{newSortedKeys(count)}
 			k := &Keyspace{Coordinator: s, Store: s}
 			d := k.Database(0, replication.LevelDefault).WithLongNames(s)
-			if name, err := d.RandomKey(); err != nil || string(name) <= s.keys[0] {
+			if name, err := d.RandomKey(); err != nil || "0/"+string(name) <= s.keys[0] {
 				t.Errorf("RandomKey: got %q, %v, want one of the other keys", name, err)
 			}
 			_, names, err := d.Scan(0, nil, 2)
-			if err != nil || len(names) != 1 || string(names[0]) != s.keys[1] {
+			if err != nil || len(names) != 1 || "0/"+string(names[0]) != s.keys[1] {
 				t.Errorf("Scan: got %q, %v, want only %s", names, err, s.keys[1])
 			}
 		})

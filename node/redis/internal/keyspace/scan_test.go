@@ -13,7 +13,6 @@ import (
 // sortedKeys is a store and a coordinator that count the records that they return.
 type sortedKeys struct {
 	Store
-	Coordinator
 	keys             []string
 	searched, listed int
 }
@@ -21,7 +20,7 @@ type sortedKeys struct {
 func newSortedKeys(n int) *sortedKeys {
 	s := new(sortedKeys)
 	for i := range n {
-		s.keys = append(s.keys, fmt.Sprintf("key:%05d", i))
+		s.keys = append(s.keys, fmt.Sprintf("0/key:%05d", i))
 	}
 	return s
 }
@@ -118,7 +117,7 @@ func TestAScanWithAnUnknownCursorRestartsAfterOnePass(t *testing.T) {
 		node.cursors.add(position{after: s.keys[i]})
 	}
 	_, names, err := node.Scan(12345, nil, 1)
-	if err != nil || len(names) != 1 || string(names[0]) != s.keys[0] || s.searched > 2*len(s.keys) {
+	if err != nil || len(names) != 1 || "0/"+string(names[0]) != s.keys[0] || s.searched > 2*len(s.keys) {
 		t.Errorf("got %q and error %v after reading %d records, want the first key", names, err, s.searched)
 	}
 }
