@@ -184,8 +184,8 @@ var bugs = []bug{
 		name: "promises do not reject older records",
 		patch: patch{
 			file: "disk/apply.go",
-			old:  "< 0 && !(exists && newer == 0) {",
-			new:  "< 0 && r.Key == \"\" {",
+			old:  "r.Version.Compare(promised.Floor()) < 0 {",
+			new:  "r.Version.Compare(promised.Floor()) < 0 && r.Key == \"\" {",
 		},
 		// Two updates of the same value both succeed: conditional writes, increments or lock
 		// requests.
