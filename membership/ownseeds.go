@@ -33,7 +33,7 @@ func (d *dialer) trackOwnSeeds(ctx context.Context, t dialTargets) {
 			d.warnOnce("cannot record that the seeds lead to this cluster", err)
 		}
 	}
-	d.view.setSeedsMoved(!isOwn && d.ownSeeds.text.Load() == current && d.cfg.Writes() > 0)
+	d.view.setSeedsMoved(!isOwn && d.ownSeeds.text.Load() == current && d.cfg.hasClientWrites())
 }
 
 // setSeedsMoved records the result of trackOwnSeeds.

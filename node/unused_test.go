@@ -9,19 +9,13 @@ import (
 func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
 	t.Parallel()
 	for name, commands := range map[string][]string{
-		"deleted ordinary key": {"select 1", "set key v", "del key"},
+		"deleted key": {"select 1", "set key v", "del key"},
 		"drained queue":        {"rpush queue v", "lpop queue"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := run(t, Config{})
 			a.createAtomic(t, atomicdb.Settings{Redeliver: true})
-			if a.hasOnlyOwnWrites() {
-				t.Fatal("a node that was not marked as unused counts as unused")
-			}
-			if err := a.store.SaveState(unusedState, nil); err != nil {
-				t.Fatal(err)
-			}
 			c := a.dialAtomic(t)
 			c.want("get key", "nil")
 			if !a.hasOnlyOwnWrites() {

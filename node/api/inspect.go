@@ -57,7 +57,7 @@ func (a *API) Inspect(ctx context.Context, key string) (client.Inspection, error
 	if err != nil {
 		return client.Inspection{}, err
 	}
-	err = a.checkCreatable(ctx, key, replication.LevelOne, false)
+	err = a.checkCreatable(key)
 	if inspection.Winner.IsZero() && err != nil {
 		return client.Inspection{}, err
 	}

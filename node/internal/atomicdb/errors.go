@@ -1,6 +1,7 @@
 package atomicdb
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -43,7 +44,7 @@ func asRead(err error) error {
 }
 
 var errContended = errkind.Errorf(errkind.ErrDatabaseBusy,
-	"The atomic database was too busy to run the request in time. Nothing was written. Retry the request. "+
+	"The database was too busy to run the request in time. Nothing was written. Retry the request. "+
 		"If this persists, check whether the disks or CPUs are saturated.")
 
 // IsContended reports whether a transaction has failed only because it did not get its turn in time.
@@ -51,13 +52,14 @@ func IsContended(err error) bool { return errors.Is(err, errContended) }
 
 // errNotReady returns the error for a client of a database in another state than Ready.
 func errNotReady(number int, s State) error {
+	s = cmp.Or(s, Dropping) // the client's next command creates it again
 	return errkind.Errorf(errkind.ErrDatabaseBusy,
 		"Database %d is being created, converted, restored or dropped (state %q). Nothing was written. "+
 			"Retry, or check it with: snakes db list", number, s)
 }
 
 func errNotAtomic(number int) error {
-	return errkind.Errorf(errkind.ErrNoResource, "Database %d is not an atomic database.", number)
+	return errkind.Errorf(errkind.ErrNoResource, "Database %d does not exist.", number)
 }
 
 // isDamage reports whether a corrupt record on any node has contributed to err.
@@ -75,7 +77,7 @@ func errUnreadableKey(key string) error {
 
 func errUnreadableHead(number int) error {
 	return errkind.Errorf(errkind.ErrDatabaseState,
-		"The metadata record of atomic database %d is corrupt, and too few members have a readable copy. "+
+		"The metadata record of database %d is corrupt, and too few members have a readable copy. "+
 			"Rebuild it with: snakes db check %[1]d --repair. Or restore the database with --replace, or drop it.",
 		number)
 }

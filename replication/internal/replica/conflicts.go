@@ -38,6 +38,9 @@ type conflictBatch struct {
 // conflicting value is stored. For pulled records, source is the seen set of the source node.
 // Otherwise it is nil.
 func (r *Replica) applyKeeping(records []kv.Record, source *seen.Set, apply applyFunc) []kv.Outcome {
+	if strays := r.findStrays(records); strays != nil {
+		return r.applyExcept(records, strays, source, apply)
+	}
 	r.snapshots.beforeApply(records)
 	if r.transitions != nil && r.transitions.observer.IsActive() {
 		return r.applyObserved(records, source, apply)
@@ -156,6 +159,14 @@ func canConflict(deleted, newer version.Version) bool {
 // IsSameValue reports whether two records of a key have the same value, or are both tombstones.
 func IsSameValue(a, b kv.Record) bool {
 	return a.Deleted == b.Deleted && a.ContentType == b.ContentType && bytes.Equal(a.Value, b.Value)
+}
+
+// KeepConflict durably stores a record as a conflicting value of its key, unless it has expired.
+func (r *Replica) KeepConflict(lost kv.Record) error {
+	if r.IsExpired(lost.Ends) {
+		return nil
+	}
+	return r.keepConflicts([]kv.ConflictValue{{Record: lost, Node: r.WriterName(lost.Version.Origin)}})
 }
 
 // keepConflicts durably stores conflicting values under their internal keys.

@@ -171,6 +171,9 @@ func (s *SyncState) Sync(view *quorum.View) error {
 // CatchUp switches from Behind to Current.
 func (s *SyncState) CatchUp() { s.phase.CompareAndSwap(Behind, Current) }
 
+// IsBehind reports whether this node is synced, but has not pulled the writes that it missed while it was absent.
+func (s *SyncState) IsBehind() bool { return s.Phase() == Behind }
+
 // FallBehind switches from Current to Behind.
 func (s *SyncState) FallBehind() { s.phase.CompareAndSwap(Current, Behind) }
 
