@@ -3,24 +3,25 @@ package redis
 import (
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/replication"
 )
 
 // mayReadLocally reports whether a command outside MULTI may be served without a majority, depending on its keys.
 //
-// WATCH in an atomic database records the current state of its keys. If a stale read followed it, EXEC would not notice
+// WATCH records the current state of its keys. If a stale read followed it, EXEC would not notice
 // that the client has missed a write.
 func (s *session) mayReadLocally(cmd *command.Command) bool {
-	return s.client.LocalReads && cmd.Flags&command.ReadOnly != 0 && cmd.AtomicOnly == 0 &&
-		(cmd.Apply != nil || cmd.Plan != nil && !cmd.Has(command.RunsScript)) && s.transaction.watches.keys == nil
+	return s.client.LocalReads && cmd.Flags&command.ReadOnly != 0 && cmd.Type != collection.Stream &&
+		(cmd.Apply != nil || cmd.Plan != nil) && s.transaction.watches.keys == nil
 }
 
 // startLocalRead starts a command for which mayReadLocally is true. It returns false if the command must run as a
 // transaction. A read that follows a write in its pipeline does so, to see that write and to share its commit.
-func (d *atomicDatabase) startLocalRead(c *call) (hasReply bool) {
+func (d *database) startLocalRead(c *call) (hasReply bool) {
 	if !d.executor.HasPendingWrites() && d.readLocally(c) {
 		return true
 	}
@@ -32,7 +33,7 @@ func (d *atomicDatabase) startLocalRead(c *call) (hasReply bool) {
 }
 
 // readLocally reports whether it has executed a read on this node's copy of its key.
-func (d *atomicDatabase) readLocally(c *call) bool {
+func (d *database) readLocally(c *call) bool {
 	s := d.session
 	name, apply := singleStep(c.Command, c.Args)
 	if apply == nil {
@@ -42,10 +43,28 @@ func (d *atomicDatabase) readLocally(c *call) bool {
 	if err != nil { // the transaction reports it
 		return false
 	}
-	read := func() (replication.Record, bool) {
-		return s.server.config.Databases.Store.ReadLocal(key, d.executor.Policy)
+	return d.executor.ReadLocal(atomicrun.LocalRead{Call: &c.Call, Key: key, Apply: apply})
+}
+
+// replyFromCache is the fast path for local reads. It reports whether it has replied.
+func (d *database) replyFromCache(cmd *command.Command, args [][]byte) bool {
+	s := d.session
+	if !s.mayReadLocally(cmd) || len(s.calls) > 0 || cmd.Apply == nil || len(args) <= cmd.KeyArgs.First {
+		return false
 	}
-	return s.ordinary.executor.ReadLocal(key, stepOf(c.Command, apply, c.Args, &c.Reply), read)
+	key, err := s.names().Key(args[cmd.KeyArgs.First])
+	if err != nil {
+		return false
+	}
+	c := &d.cachedCall
+	*c = s.newCall(cmd, args)
+	defer func() { *c = call{} }()
+	if !d.executor.ReadCached(atomicrun.LocalRead{Call: &c.Call, Key: key, Apply: cmd.Apply}, s.conn.Buffered()) {
+		return false
+	}
+	s.showToMonitors(cmd, args)
+	s.deliver(c, c.Reply)
+	return true
 }
 
 // singleStep returns the key of a read and the function that executes it, or nil unless it names exactly one key.
@@ -56,7 +75,7 @@ func singleStep(cmd *command.Command, args [][]byte) (name []byte, _ command.App
 	if cmd.Plan == nil {
 		return nil, nil
 	}
-	plan := cmd.Plan(nil, args)
+	plan := cmd.Plan(args)
 	if plan.Apply == nil || plan.Steps() != 1 {
 		return nil, nil
 	}
