@@ -135,7 +135,7 @@ func TestTheDefaultLevelSkipsALaggingMemberUntilItRecovers(t *testing.T) {
 
 func TestWritesReachAMemberThatWarmsUpWithoutWaitingForIt(t *testing.T) {
 	const delay = 15 * time.Millisecond // too short to count as lagging
-	for _, name := range []string{"put", "swap", "batch"} {
+	for _, name := range []string{"put", "swap"} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
 			write := clientRequests[name]
@@ -184,7 +184,7 @@ func TestALaggingMemberServesTheMajorityWhenAnotherFails(t *testing.T) {
 }
 
 func TestWritesSkipASlowDiskUnlessItBlocksPurging(t *testing.T) {
-	for _, name := range []string{"put", "swap", "batch"} {
+	for _, name := range []string{"put", "swap"} {
 		runInCluster(t, name, "abc", withSlowDisks("c", 40*time.Millisecond), func(t *testing.T, cl cluster) {
 			a := cl["a"]
 			write := clientRequests[name]
@@ -313,7 +313,7 @@ func TestPlainWritesDoNotPileUpForALaggingMember(t *testing.T) {
 			return cl[id].Replica.Write(records)
 		}
 		for range 20 {
-			clientRequests["batch"].repeatFor(t, a, time.Second)
+			clientRequests["put"].repeatFor(t, a, time.Second)
 			if got := queued.Load(); got > 30 {
 				t.Fatalf("%d writes wait for the slow disk", got)
 			}

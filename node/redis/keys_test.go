@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -53,10 +55,20 @@ func TestFlushStopsWhenTheConnectionDrains(t *testing.T) {
 	c := newCluster()
 	n := c.start(t, nil)
 	client := n.dial()
-	client.want("set a 1", "OK", "select 1", "OK", "set a 1", "OK")
-	c.stalled.Store(atomicdb.HeadKey(1), n.EndConnections)
-	client.want("flushall", unserved+"only some of the keys were deleted...")
+	client.want("set a 1", "OK")
+	var once sync.Once
+	c.setFails(func(op string) error {
+		if op == opRead { // FLUSHALL lists the databases
+			once.Do(func() {
+				n.EndConnections()
+				time.Sleep(flushGrace * 3 / 2)
+			})
+		}
+		return nil
+	})
+	client.want("flushall", "-...")
 	client.wantEnd()
+	c.wantRecord("a", wire.PlainText, "1")
 }
 
 func TestFailedFlushIsRetryableOnlyIfItDeletedNothing(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -164,7 +163,7 @@ func TestNoMessageFollowsAFailedCommit(t *testing.T) {
 	c.failWith(replication.ErrNotReady)
 	pub.want("multi", "OK", "incr k", "QUEUED", "publish c multi", "QUEUED", "exec", "-...")
 	pub.want(script, "-...")
-	c.failWith(errkind.ErrInternal)
+	c.failWith(&replication.QuorumError{Need: 2, Alive: 1, Known: 3, Written: replication.WrittenUnknown})
 	pub.want("set k 1", "-ERR...", "publish c pipeline", unserved+"the message was not published...")
 	pub.want("publish c later", "1")
 	sub.wantMessages("c", "later")
@@ -181,8 +180,8 @@ func TestPubSubWithoutAMajority(t *testing.T) {
 	sub.wantEnd()
 	pub := n.dial()
 	pub.want("publish c x", "-TRYAGAIN This node cannot reach a majority...")
-	pub.want(`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'x')" 0`, "-TRYAGAIN...")
-	pub.want("get k", "nil")
+	pub.want(`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'x')" 0`, unserved+"this script or other commands...")
+	pub.want("get k", `"1"`) // only pub/sub lacks its majority
 	late := n.dial()
 	late.send("subscribe c") // an error reply would make ioredis exit
 	late.wantEnd()

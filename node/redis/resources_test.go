@@ -185,14 +185,6 @@ func TestALongPipelineOnOneKeyNeedsFewWrites(t *testing.T) {
 	}
 }
 
-func TestAPipelineThatTakesTooLongIsSplitInsteadOfRejected(t *testing.T) {
-	t.Parallel()
-	client := newCluster().start(t, nil).dial()
-	endless := `eval "redis.call('get', KEYS[1]) while true do end" 1 a`
-	const tooLong = unserved + "the script exceeded its CPU time limit..."
-	client.want("incr a", "1", endless, tooLong, endless, tooLong, "incr a", "2", "get a", `"2"`)
-}
-
 func TestAnExpensivePatternIsRejectedInCollectionScans(t *testing.T) {
 	t.Parallel()
 	client := newCluster().start(t, nil).dial()

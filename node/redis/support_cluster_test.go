@@ -34,7 +34,6 @@ type cluster struct {
 	acks    atomic.Int64 // the number of nodes that seem to have each write
 	commits atomic.Int64
 	fails   atomic.Pointer[func(op string) error]
-	stalled sync.Map // from the key of a head to a function, after which its commit waits for the end of the test
 	broken  sync.Map // from the key of a head to the error of its operations
 }
 
@@ -154,10 +153,6 @@ func (c *cluster) UpdateHead(
 			_, _ = c.Node.UpdateHead(ctx, key, s, change) // the caller must not learn the outcome
 		}
 		return replication.Receipt{}, err
-	}
-	if f, isStalled := c.stalled.Load(key); isStalled {
-		f.(func())()
-		<-c.t.Context().Done()
 	}
 	c.commits.Add(1)
 	receipt, err := c.Node.UpdateHead(ctx, key, s, change)

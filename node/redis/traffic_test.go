@@ -95,7 +95,7 @@ func TestRepliesHaveALimit(t *testing.T) {
 	for i, want := range []string{
 		x, x, x,
 		"+OK", "+QUEUED", "+QUEUED", fmt.Sprint([]string{x, x}),
-		"+OK", "+QUEUED", "+QUEUED", "+QUEUED", fmt.Sprint([]string{x, x, tooMuch}),
+		"+OK", "+QUEUED", "+QUEUED", "+QUEUED", tooMuch,
 	} {
 		if got := client.skip(); got != want {
 			t.Fatalf("reply %d: got %s, want %s", i, got, want)
@@ -216,11 +216,13 @@ func TestScanReturnsEveryKeyThatExistsThroughout(t *testing.T) {
 		c := newCluster()
 		nodes := []*testClient{c.start(t, nil).dial(), c.start(t, nil).dial()}
 		want := make(map[string]bool)
+		var pairs []string
 		for i := range 500 {
 			key := fmt.Sprintf("%c:%d", 'a'+random.IntN(3), i)
 			want[key] = random.IntN(3) > 0 // else it is deleted meanwhile
-			nodes[0].want("set "+key+" 1", "OK")
+			pairs = append(pairs, "set "+key+" 1", "OK")
 		}
+		nodes[0].want(pairs...)
 		got := make(map[string]bool)
 		cursor := "0"
 		for calls := 0; calls == 0 || cursor != "0"; calls++ {

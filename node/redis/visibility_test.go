@@ -95,13 +95,17 @@ func TestConfigAdvertisesFewDatabasesButSelectAcceptsAll(t *testing.T) {
 }
 
 func TestInfoAndClientListShowOnlyTheScope(t *testing.T) {
-	n := newCluster().start(t, withApplicationTokens)
+	c := newCluster()
+	n := c.start(t, withApplicationTokens)
 	root, shop, blog, monitor := n.dialAs("root"), n.dialAs("shop"), n.dialAs("blog"), n.dialAs("prom")
 	n.dialAs("view")
 	n.dial().want("ping", "PONG")
 	root.want("set a 1", "OK")
 	shop.want("set a 1", "OK")
 	blog.want("set a 1", "OK", "multi", "OK", "get a", "QUEUED")
+	for _, number := range []int{0, 1, 10} {
+		c.settle(number) // INFO counts records
+	}
 
 	shop.wantText("info keyspace", "db1:keys=1,", "!db0", "!db10")
 	shop.wantText("client list", "cmd=client|list user=shop", "user=view", "!user=blog", "!user=root", "!user=prom", "!user=(none)")
@@ -205,7 +209,7 @@ func TestSlowLogRespectsScopesAndHidesTokens(t *testing.T) {
 	shop, blog, monitor := n.dialAs("shop"), n.dialAs("blog"), n.dialAs("prom")
 	shop.want("set shop-key shop-value", "OK", "hello 2 auth default token-shop", "[...")
 	blog.want("set blog-key blog-value", "OK")
-	n.dialAs("blog").want("multi", "OK", "set blog-queued 1", "QUEUED", "auth token-shop", "QUEUED", "exec", "[OK OK]")
+	n.dialAs("blog").want("multi", "OK", "set blog-queued 1", "QUEUED", "exec", "[OK]", "auth token-shop", "OK")
 	n.dialAs("root").want("get root-pipelined", "nil", "auth token-shop", "OK")
 	root.want("config set requirepass token-root", "-ERR...", "sentinel set snakes auth-pass token-root", "-ERR...")
 

@@ -17,6 +17,9 @@ func (d Databases) Flush(ctx context.Context, prefix string) (deleted int, _ err
 		return 0, withoutEffect(err)
 	}
 	for _, number := range numbers {
+		if ctx.Err() != nil {
+			return deleted, ctx.Err()
+		}
 		var n int
 		if len(prefix) > len(Prefix(number)) {
 			n, err = d.flushPart(ctx, number, prefix)

@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/binary"
 	"math"
-	"strings"
 
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -36,7 +35,7 @@ func (op bitOperation) apply(result, next []byte) {
 
 // planBitOp plans BITOP AND|OR|XOR|NOT destination key [key ...]. Shorter values are padded with zeros.
 func planBitOp(args [][]byte) Plan {
-	name := strings.ToLower(string(args[1]))
+	name := lowerName(args[1])
 	op, isKnown := bitOperations[name]
 	switch {
 	case !isKnown:

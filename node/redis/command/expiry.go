@@ -89,7 +89,7 @@ type expireCondition struct {
 
 func parseExpireCondition(options [][]byte) (c expireCondition, reply resp.Reply) {
 	for _, option := range options {
-		switch strings.ToUpper(string(option)) {
+		switch strings.ToUpper(lowerName(option)) {
 		case "NX":
 			c.withoutTTL = true
 		case "XX":

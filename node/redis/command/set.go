@@ -40,7 +40,7 @@ func isPlainSet(args [][]byte) bool {
 // repeated, but conflicting options are invalid.
 func parseOptions(args [][]byte, isSet bool) (o options, ok bool) {
 	for i := 0; i < len(args); i++ {
-		name := strings.ToUpper(string(args[i]))
+		name := strings.ToUpper(lowerName(args[i]))
 		format, isTime := expiryOptions[name]
 		last := i == len(args)-1
 		switch {
