@@ -95,9 +95,8 @@
 //     exists, so no result mixes two states.
 //   - A5: a transaction whose commit may have succeeded never runs again.
 //   - A6: a value expires only through a transaction that commits its deletion.
-//   - A7: a database accepts transactions only after every member has stored the head and finished its
-//     ordinary writes to the database. From then on, no member starts another one. For database 0, that
-//     includes the writes of Redis clients to the shared database.
+//   - A7: a database accepts transactions only after a majority, and every node that could write a plain record under
+//     its prefix, has stored the head and finished those writes. From then on, none of them starts another one.
 //   - A8: every tree belongs to a key or has a garbage marker, which is committed with the change that
 //     has dropped the tree.
 //   - A9: a write-back loses only against a later write of its database. A creation starts above the records
@@ -117,6 +116,10 @@
 //     has expired, or that is at or below the floor of the local head.
 //   - A17: a conversion starts only when every node has every ordinary write of the database, and no value changes
 //     until it has finished. Any majority therefore has all values, and all conflicts have been detected.
+//   - A18: a creation leaves a node out only if it has announced that it creates no plain keys under the prefix, and no
+//     confirming node has a plain record there. Such a node asks a majority before it concludes that a head is missing.
+//   - A19: a stray, which is a plain record that reaches a database nevertheless, gets no majority and changes no
+//     transaction. It becomes a conflicting value (strays.go).
 //
 // The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
 //
@@ -124,6 +127,7 @@
 //
 // [State] shows the life of a database. The catalogue adds these terms:
 //
+//   - first use: the creation of a database by a client (catalogue_use.go).
 //   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it is
 //     atomic or is found to have ordinary keys that cannot be converted yet.
 //   - conversion: the creation of a database that has ordinary keys, which it keeps (catalogue_conversion.go).
@@ -139,8 +143,8 @@
 //
 // # Goroutines
 //
-// [Databases.Run] starts one goroutine for the maintenance of each database, one for recoveries and one
-// for the listed databases. A lane starts with its first transaction, and has one more goroutine during a
+// [Databases.Run] starts one goroutine for the maintenance of each database, and one each for recoveries, strays and
+// the listed databases. A lane starts with its first transaction, and has one more goroutine during a
 // write-back, a batch or a catch-up. [Engine.Close] stops the lanes.
 //
 // The maintainer of an idle database sleeps until its head changes or one of its keys expires (dormant.go). All

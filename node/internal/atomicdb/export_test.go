@@ -158,3 +158,6 @@ func (c *Catalogue) ContinueConversion(ctx context.Context, number int) error {
 	}
 	return c.continueConversion(ctx, number, h)
 }
+
+// StrayGuard returns the guard that New has passed to the replica.
+func (d Databases) StrayGuard() replication.StrayGuard { return d.strays }

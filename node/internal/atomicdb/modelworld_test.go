@@ -54,10 +54,11 @@ type world struct {
 	latency  atomic.Int64 // is added to each message
 	window   atomic.Int64 // of all links; above 1, it allows direct reads
 	// hasSlowSyncs is what all stores report. It allows direct reads on short links.
-	hasSlowSyncs atomic.Bool
-	background   sync.WaitGroup
-	portables    sync.Map                  // of *portable, by their requests
-	coldFiles    atomic.Pointer[coldFiles] // or nil
+	hasSlowSyncs  atomic.Bool
+	background    sync.WaitGroup
+	announcements sync.Map                  // has the ids of the nodes that may miss a creation
+	portables     sync.Map                  // of *portable, by their requests
+	coldFiles     atomic.Pointer[coldFiles] // or nil
 	// hasExclusiveRuns and hasShortLinks are set before the clients start.
 	hasExclusiveRuns, hasShortLinks bool
 	// isReader, if set before the clients start, decides whether the next transaction on a node is read-only.

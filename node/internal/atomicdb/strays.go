@@ -3,7 +3,6 @@ package atomicdb
 import (
 	"context"
 	"maps"
-	"slices"
 	"sync"
 
 	"github.com/protocol7/snakes/node/internal/sleep"
@@ -12,20 +11,20 @@ import (
 
 // A node that has missed the creation of a database may return with another release or other flags than it has
 // announced, and write a plain record under the prefix. Such a stray would replace a write-back. Members that have the
-// head therefore reject it, so it gets no majority, and transactions ignore it. A member then keeps it as a conflicting
-// value, and writes the key's real value again with a higher stamp, which removes the stray from its writer (A19).
+// head therefore reject it, so it gets no majority, and transactions ignore it. A member then writes the key's real
+// value again with a higher stamp. That replaces the stray on its writer, which keeps it as a conflicting value like
+// any write that was acknowledged without a majority (A19).
 
-// maxStrayBytes limits the strays that await their replacement. Later pulls deliver the others again.
-const maxStrayBytes = 4 << 20
+// maxPendingStrays limits the strays that await their replacement. Later pulls deliver the others again.
+const maxPendingStrays = sweepBatch
 
 // strayGuard implements replication.StrayGuard.
 type strayGuard struct {
 	store  *Store
 	engine transactor
 
-	mu      sync.Mutex // guards the fields below
-	pending map[string]record
-	bytes   int
+	mu      sync.Mutex // guards pending
+	pending map[string]replication.Meta
 }
 
 // isStray reports whether a plain record must stay out of the database. During a creation, that includes the writes
@@ -54,9 +53,9 @@ func (g *strayGuard) Ignore(key string, m replication.Meta) bool {
 
 // Reject implements replication.StrayGuard. Only synced members reject records. Any other node may need the pull to
 // reach a majority or to learn that its head is outdated.
-func (g *strayGuard) Reject(r record) bool {
-	h := g.headOf(r.Key)
-	if h == nil || !h.isStray(r.Meta()) {
+func (g *strayGuard) Reject(key string, m replication.Meta) bool {
+	h := g.headOf(key)
+	if h == nil || !h.isStray(m) {
 		return false
 	}
 	if view := g.store.cfg.Replica.Members.View(); !view.Synced || !view.InForce(view.Self) {
@@ -64,10 +63,8 @@ func (g *strayGuard) Reject(r record) bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.bytes < maxStrayBytes && r.Version.Compare(g.pending[r.Key].Version) > 0 {
-		r.Value = slices.Clone(r.Value)
-		g.pending[r.Key] = r
-		g.bytes += len(r.Key) + len(r.Value) + entryOverhead
+	if len(g.pending) < maxPendingStrays && m.Version.Compare(g.pending[key].Version) > 0 {
+		g.pending[key] = m
 	}
 	return true
 }
@@ -75,38 +72,32 @@ func (g *strayGuard) Reject(r record) bool {
 // run replaces the rejected strays until ctx is done.
 func (g *strayGuard) run(ctx context.Context) {
 	for sleep.For(ctx, tickInterval) == nil {
-		for batch := range slices.Chunk(g.take(), sweepBatch) {
-			concurrently(batch, func(stray record) replication.Result {
-				return replication.Result{Err: g.replace(ctx, stray)} // after an error, the next pull delivers it again
-			})
+		var replacements sync.WaitGroup
+		for key, stray := range g.take() {
+			replacements.Go(func() { _ = g.replace(ctx, key, stray) }) // the next pull delivers it again
 		}
+		replacements.Wait()
 	}
 }
 
-func (g *strayGuard) take() []record {
+func (g *strayGuard) take() map[string]replication.Meta {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	strays := slices.Collect(maps.Values(g.pending))
-	clear(g.pending)
-	g.bytes = 0
-	return strays
+	defer clear(g.pending)
+	return maps.Clone(g.pending)
 }
 
-// replace keeps a stray as a conflicting value, and overwrites it with the value of its key.
-func (g *strayGuard) replace(ctx context.Context, stray record) error {
-	number := NumberOf(stray.Key)
-	h, err := g.store.readHead(ctx, number) // also repairs an outdated local head
-	if err != nil || h.State != Ready || !h.isStray(stray.Meta()) {
-		return err
-	}
-	if err := g.store.cfg.Replica.KeepConflict(stray); err != nil {
+// replace overwrites a stray with the value of its key.
+func (g *strayGuard) replace(ctx context.Context, key string, stray replication.Meta) error {
+	number := NumberOf(key)
+	if _, err := g.store.readHead(ctx, number); err != nil { // this repairs an outdated local head
 		return err
 	}
 	return g.engine.administer(ctx, number, func(tx *Tx) error {
-		if tx.head.State == Ready && tx.head.Created == h.Created {
+		if tx.head.State == Ready && tx.head.isStray(stray) {
 			tx.round.newest = max(tx.round.newest, stray.Version.Wall)
-			value := *tx.Get(stray.Key)
-			tx.write(tx.load(stray.Key), value)
+			value := *tx.Get(key)
+			tx.write(tx.load(key), value)
 		}
 		return nil
 	})

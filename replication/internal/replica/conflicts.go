@@ -161,14 +161,6 @@ func IsSameValue(a, b kv.Record) bool {
 	return a.Deleted == b.Deleted && a.ContentType == b.ContentType && bytes.Equal(a.Value, b.Value)
 }
 
-// KeepConflict durably stores a record as a conflicting value of its key, unless it has expired.
-func (r *Replica) KeepConflict(lost kv.Record) error {
-	if r.IsExpired(lost.Ends) {
-		return nil
-	}
-	return r.keepConflicts([]kv.ConflictValue{{Record: lost, Node: r.WriterName(lost.Version.Origin)}})
-}
-
 // keepConflicts durably stores conflicting values under their internal keys.
 func (r *Replica) keepConflicts(values []kv.ConflictValue) error {
 	records := make([]kv.Record, len(values))

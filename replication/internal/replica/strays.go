@@ -10,7 +10,7 @@ import (
 type StrayGuard interface {
 	// Reject reports whether this node must not store a record. The guard must then replace the record on the node that
 	// has it, because pulls from that node fail until then. Reject is never called with a write-back.
-	Reject(kv.Record) bool
+	Reject(key string, m kv.Meta) bool
 	// Ignore reports whether a confirmation must treat a replica's record as missing.
 	Ignore(key string, m kv.Meta) bool
 }
@@ -26,7 +26,7 @@ func (r *Replica) IsStray(key string, m kv.Meta) bool {
 // findStrays returns the indexes of the records that the guard rejects.
 func (r *Replica) findStrays(records []kv.Record) (indexes []int) {
 	for i := 0; r.strays != nil && i < len(records); i++ {
-		if !records[i].Version.IsWriteBack() && r.strays.Reject(records[i]) {
+		if !records[i].Version.IsWriteBack() && r.strays.Reject(records[i].Key, records[i].Meta()) {
 			indexes = append(indexes, i)
 		}
 	}

@@ -1,0 +1,103 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+)
+
+func TestOnlyCommandsOnKeysCreateADatabase(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	c := a.dialAtomic(t)
+	for _, command := range []string{"ping", "info", "client list", "config get maxmemory", "publish news 1", "flushall"} {
+		c.ask(command)
+	}
+	if numbers := a.databases.Store.Local(); numbers != nil {
+		t.Fatalf("got the databases %v, want none", numbers)
+	}
+	c.want("incr n", "1")
+	if err := a.databases.Catalogue.Drop(t.Context(), 9, true); err != nil {
+		t.Fatal(err)
+	}
+	c.want("incr n", "1")
+}
+
+func TestFirstUseWorksWithoutAMemberAfterARestart(t *testing.T) {
+	t.Parallel()
+	a, b, absent := runThree(t, Config{})
+	absent.stop(t)()
+	a.stop(t)()
+	cfg := a.cfg
+	cfg.Port = a.port
+	a = run(t, cfg)
+	awaitTrue(t, "a majority", func() bool { return strings.HasPrefix(a.ask(t, "PUT", "/plain?w=2", "v"), "20") })
+	c := a.dialAtomic(t)
+	awaitTrue(t, "the first command", func() bool { return c.ask("set key value") == "OK" })
+	b.dialAtomic(t).want("get key", "value")
+}
+
+func TestFirstUseWaitsForAMemberThatAcceptsAnyKey(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{})
+	absent := run(t, Config{Name: "absent", AnyKeys: true, Join: []string{a.Address()}})
+	awaitStates(t, "3: alive alive alive", a, b, absent)
+	absent.stop(t)()
+	c := a.dialAtomic(t)
+	awaitTrue(t, "an error that names the member", func() bool {
+		got := c.ask("set key value")
+		if !strings.HasPrefix(got, "-") {
+			t.Fatalf("got %s, want an error", got)
+		}
+		return strings.HasPrefix(got, "-TRYAGAIN") && strings.Contains(got, "--keys any") && strings.Contains(got, "absent")
+	})
+}
+
+func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	var clients sync.WaitGroup
+	for first := range 100 {
+		c := a.dialAtomic(t)
+		clients.Go(func() {
+			for number := first; number < 1000; number += 100 {
+				c.ask(fmt.Sprint("select ", number))
+				got := c.ask("get key")
+				for strings.HasPrefix(got, "-TRYAGAIN") { // on a busy machine
+					got = c.ask("get key")
+				}
+				if got != "nil" {
+					t.Errorf("database %d: got %s", number, got)
+				}
+			}
+		})
+	}
+	clients.Wait()
+	c := a.dialAtomic(t)
+	c.want("select 5000", "OK")
+	if got := c.ask("set key value"); !strings.Contains(got, "snakes db create 5000") {
+		t.Fatalf("got %s, want the command that creates the database", got)
+	}
+	if _, err := a.databases.Catalogue.Create(t.Context(), 5000, atomicdb.Settings{}); err != nil {
+		t.Fatal(err)
+	}
+	c.want("set key value", "OK")
+}
+
+func TestAStandaloneNodeWithEmptyDatabasesStartsEmptyOnceItHasSeeds(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	a.dialAtomic(t).want("get key", "nil")
+	a.stop(t)()
+	server, err := Start(t.Context(), Config{Data: a.cfg.Data, Join: []string{"127.0.0.1:1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	if n := server.node.Load(); n.membership.Snapshot().Joined() || n.writeCount() > 0 {
+		t.Error("the node has kept its cluster or its databases, so it is ready without reaching a member")
+	}
+}
