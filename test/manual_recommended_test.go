@@ -19,7 +19,7 @@ import (
 
 const recommendedToken = "the-token-of-the-operator"
 
-// The procedures of the manual must also work with atomic databases, a secret, tokens and TLS. Each
+// The procedures of the manual must also work with redelivery, a secret, tokens and TLS. Each
 // one ends by reading the data back.
 func TestProceduresInTheRecommendedConfiguration(t *testing.T) {
 	t.Parallel()
