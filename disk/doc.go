@@ -220,15 +220,4 @@
 // starts them, and Close and Archive stop them. A fourth goroutine sorts the keys after Open and
 // then exits. If the files are not cached, Open also starts the warm-up, which only reads files
 // into the page cache. Close waits for no more than its disk requests in flight.
-//
-// # Files
-//
-// In dependency order, with few references to earlier files: warmup, order, staging, scratch,
-// oldnames, overview, usage, archivetrim, archives,
-// restart, stats, archive, state, check, open, replay, checkpoint, writeback, tombstones, journalonly, drop, apply,
-// backpressure, renewal, reserve, headroom, format, promises, headpromises, promisejournal, journalfs,
-// loss, scrub, snapshot, ballast,
-// read, readspeed, syncspeed, readfailures, dirty, store, entries, path, volume, space, cache, coalescer,
-// keylocks, opening, fs, history, record. Below them are the packages journal and index, which share only
-// the type journal.Position.
 package disk

@@ -3,45 +3,30 @@ package disk_test
 import (
 	"fmt"
 	"log"
-	"os"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
 )
 
+// This example prints the keys in the data directory of a stopped node.
 func Example() {
-	dir, err := os.MkdirTemp("", "snakes")
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
+	dir, remove := newDataDirectory()
+	defer remove()
+
 	store, err := disk.Open(disk.Config{Dir: dir})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer store.Close()
 
-	const origin = 42 // a real process generates it randomly
-	floor, err := store.RegisterOrigin(origin)
-	if err != nil {
-		log.Fatal(err)
+	for key, meta := range store.Scan("") {
+		if meta.Deleted {
+			continue
+		}
+		record, err := store.Get(key)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%s (%s): %s\n", key, record.ContentType, record.Value)
 	}
-	clock := version.NewClock(nil, floor)
-	record := replication.Record{
-		Key:         "greeting",
-		Version:     version.Version{Timestamp: clock.Next(), Dot: version.Dot{Origin: origin, Counter: 1}},
-		ContentType: "text/plain",
-		Value:       []byte("hello"),
-	}
-	for _, outcome := range store.Apply([]replication.Record{record}) {
-		fmt.Println("stored:", outcome.Err == nil && outcome.Current == record.Meta())
-	}
-	got, err := store.Get("greeting")
-	fmt.Println(string(got.Value), err)
-	fmt.Println("seen:", store.Seen())
-	// Output:
-	// stored: true
-	// hello <nil>
-	// seen: 2a:1
+	// Output: greeting (text/plain): hello
 }
