@@ -1,4 +1,4 @@
-# Runs every check with fresh seeds. See "Continuous integration" in CONTRIBUTING.md.
+# Runs every check with fresh seeds. See .ci/README.md.
 name: Weekly
 
 on:

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds everything that a release publishes into dist/TAG. See "Making a release" in CONTRIBUTING.md.
+# Builds everything that a release publishes into dist/TAG. See deploy/release/README.md.
 #
 #   deploy/release/build-all.sh TAG           needs Go, buildah and Helm
 #   deploy/release/build-all.sh TAG --check   only checks that the tag matches the version

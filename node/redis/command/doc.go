@@ -27,9 +27,7 @@
 //
 // # Adding a command
 //
-// Write the handler, add its row to the registry, and remove its name from unsupported.go. COMMAND,
-// the metrics, access control, transactions and scripts all follow from the row. If the command has a
-// synonym or a blocking form, add both to the groups in effects_test.go.
+// README.md lists the steps.
 //
 // Where Redis has an error for the same case, the text is copied from Redis and Valkey, because
 // client libraries match on it.
