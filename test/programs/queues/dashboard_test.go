@@ -16,13 +16,13 @@ import (
 
 // queuePanels are the panels about Redis commands and atomic databases.
 var queuePanels = []string{
-	"Redis commands", "Redis command latency", "Redis errors", "Atomic transactions and commits",
-	"Blocked Redis clients", "Atomic databases with problems",
+	"Redis commands", "Redis command latency", "Redis errors", "Transactions and commits",
+	"Blocked Redis clients", "Databases with problems",
 }
 
 // mayBeZero reports whether a query has the result 0 in a healthy cluster.
 func mayBeZero(panel, query string) bool {
-	return panel == "Atomic databases with problems" || strings.Contains(query, "failures_total")
+	return panel == "Databases with problems" || strings.Contains(query, "failures_total")
 }
 
 func TestDashboardHasDataWhileBullMQRuns(t *testing.T) {
