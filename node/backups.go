@@ -77,6 +77,7 @@ func (n *Node) runBackups(ctx context.Context) {
 		Name:        n.membership.Name,
 		Cluster:     n.membership,
 		Coordinator: n.replication,
+		Catalogue:   n.databases.Catalogue,
 		Recovery:    n.databases.Recovery,
 		ToWall:      n.replication.Replica.Time.ToWall,
 	}

@@ -130,6 +130,7 @@ func (a *API) backupSource() backups.Source {
 		Name:        a.Name,
 		Cluster:     a.Cluster,
 		Coordinator: a.Coordinator,
+		Catalogue:   a.Databases.Catalogue,
 		Recovery:    a.Databases.Recovery,
 		ToWall:      a.ToWall,
 	}
@@ -178,6 +179,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	in := w.Reader(r)
 	restorer := &restorer{to: restore, tokens: tokens, body: in, fromWall: a.FromWall}
 	restorer.atomic = atomicRestorer{databases: a.Databases, replace: args.hasAny("replace"), dryRun: options.DryRun}
+	restorer.zero = zeroRestorer{catalogue: a.Databases.Catalogue, isHTTPOnly: args.hasAny("http-only")}
 	from, err := backup.NewReader(in)
 	if err == nil {
 		err = restorer.selectKeys(r.Context(), from, scope, into)
@@ -254,7 +256,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		Suspect:    restorer.atomic.suspect,
 		Deleted:    restorer.atomic.deleted,
 		Shortened:  restorer.renumbering.Nameless(),
-		HTTPOnly:   restorer.httpOnly,
+		HTTPOnly:   restorer.zero.httpOnly,
 		Unreadable: restorer.countUnreadable(from),
 
 		Tokens:        addedTokens,

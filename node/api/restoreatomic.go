@@ -18,6 +18,8 @@ type atomicRestorer struct {
 	scope           backup.Scope
 	renumbering     *atomicdb.Renumbering
 	replace, dryRun bool
+	// createsZero is set if database 0 is the target of a renumbering, even from ordinary keys.
+	createsZero bool
 
 	savedScope backup.Scope // of the backup
 	// unfinished has the databases that are closed to clients, or would be without dryRun.
@@ -62,6 +64,15 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 			missing = append(missing, saved.Number)
 		}
 		selected = append(selected, saved)
+	}
+	if r.createsZero && len(selected) == 0 {
+		current, err := r.databases.Catalogue.CheckRestore(ctx, 0, r.replace)
+		if err != nil {
+			return err
+		}
+		if current.State == atomicdb.Ordinary && !r.dryRun {
+			missing = append(missing, 0)
+		}
 	}
 	for _, number := range missing {
 		// An interrupted creation would close the database until it times out.
@@ -179,6 +190,6 @@ func (r *atomicRestorer) describeUnfinished() string {
 	if r.dryRun || len(r.unfinished) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("The atomic databases %v are unavailable until they are restored again or dropped.",
+	return fmt.Sprintf("The databases %v are unavailable until they are restored again or dropped.",
 		slices.Sorted(maps.Keys(r.unfinished)))
 }

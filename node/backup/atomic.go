@@ -119,3 +119,8 @@ func (b *Reader) HasAtomicZero() bool {
 	databases := b.AtomicDatabases()
 	return len(databases) > 0 && databases[0].Number == 0
 }
+
+// IsZeroShared reports whether the backup may have keys without a number that Redis clients used as database 0.
+func (b *Reader) IsZeroShared() bool {
+	return !b.header.SeparateZero && !b.HasAtomicZero() && !isNumbered(b.header.Scope.Prefix)
+}

@@ -79,6 +79,9 @@ type Header struct {
 	// Incomplete is set if the node wrote the backup without consulting the other members. The
 	// backup may then lack writes that were acknowledged before Time.
 	Incomplete bool `json:"possibly_incomplete,omitempty"`
+	// SeparateZero is set if no Redis client needs the keys without a number. Release 1.13.0 and earlier never set
+	// it. See [Reader.IsZeroShared].
+	SeparateZero bool `json:"separate_zero,omitempty"`
 	// Snapshot can be zero in backups of formats 1 and 2.
 	Snapshot Snapshot `json:"snapshot,omitzero"`
 	// Format is the format of a backup that was read. It is 2, 3 if it has atomic databases, 4 if one of

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/membership"
@@ -26,10 +27,17 @@ const maxConvertedBytes = maxHeadBytes / 2
 // which the members complete in the background if ctx is done first. hidesShared lets database 0 hide the keys without
 // a number from Redis clients.
 func (c *Catalogue) Convert(ctx context.Context, number int, s Settings, hidesShared bool) (isNew bool, _ error) {
-	wanted := creation{Settings: s, mayConvert: true}
+	wanted := creation{Settings: s, hides: hideAll, mayConvert: true}
+	var err error
 	if hidesShared {
-		wanted.hides = hideAll
+		_ = c.recordSharing(ctx) // without the mark, the operator may have to decide again after a drop
+	} else if wanted.hides, err = c.chooseHiding(ctx, number); err != nil {
+		return false, err
 	}
+	return c.convert(ctx, number, wanted)
+}
+
+func (c *Catalogue) convert(ctx context.Context, number int, wanted creation) (isNew bool, _ error) {
 	isNew, err := c.create(ctx, number, wanted)
 	for err == nil {
 		var step context.Context
@@ -100,7 +108,7 @@ func (c *Catalogue) findObstacle(ctx context.Context, number int) string {
 // early if another node has got further.
 func (c *Catalogue) continueConversion(ctx context.Context, number int, h *head) error {
 	for after := h.Converted; ; {
-		values, last, err := c.readOrdinary(ctx, number, after)
+		values, last, err := c.readBatch(ctx, number, h.Copies, after)
 		if err == nil && last == "" { // clients at level one read only records
 			_, err = c.engine.settle(ctx, number)
 		}
@@ -115,8 +123,8 @@ func (c *Catalogue) continueConversion(ctx context.Context, number int, h *head)
 			if !isCurrent {
 				return nil
 			}
-			for _, r := range values {
-				tx.overwrite(r.Key, Value{Exists: true, ContentType: r.ContentType, Bytes: r.Value, Ends: r.Ends})
+			if err := tx.addBatch(values, after); err != nil {
+				return err
 			}
 			tx.control().Converted = last
 			if last == "" {
@@ -136,6 +144,29 @@ func (c *Catalogue) continueConversion(ctx context.Context, number int, h *head)
 	}
 }
 
+// readBatch is readOrdinary for both phases of a conversion that may be a copy.
+func (c *Catalogue) readBatch(ctx context.Context, number int, copies bool, after string) ([]record, string, error) {
+	if key, isCopying := strings.CutPrefix(after, copyCursor); isCopying {
+		return c.readCopied(ctx, key)
+	}
+	values, last, err := c.readOrdinary(ctx, number, after)
+	if last == "" && copies {
+		last = copyCursor
+	}
+	return values, last, err
+}
+
+// addBatch writes the result of readBatch.
+func (tx *Tx) addBatch(values []record, after string) error {
+	if strings.HasPrefix(after, copyCursor) {
+		return tx.addCopies(values)
+	}
+	for _, r := range values {
+		tx.overwrite(r.Key, Value{Exists: true, ContentType: r.ContentType, Bytes: r.Value, Ends: r.Ends})
+	}
+	return nil
+}
+
 // readOrdinary returns a batch of the values that follow a key. last is the key up to which it has read, or "" if
 // there is none left. Expired values are included, and the database deletes them once it is ready.
 func (c *Catalogue) readOrdinary(
@@ -146,6 +177,13 @@ func (c *Catalogue) readOrdinary(
 	if err != nil {
 		return nil, "", err
 	}
+	return c.readListed(ctx, number, page)
+}
+
+// readListed is the part of readOrdinary that reads the first values of a page.
+func (c *Catalogue) readListed(
+	ctx context.Context, number int, page replication.Listing,
+) (values []record, last string, _ error) {
 	var keys []string
 	last = page.Next
 	for size := int64(0); len(keys) < len(page.Keys) && size < maxConvertedBytes; {

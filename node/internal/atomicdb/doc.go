@@ -127,8 +127,9 @@
 //   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it is
 //     atomic or is found to have ordinary keys that cannot be converted yet.
 //   - conversion: the creation of a database that has ordinary keys, which it keeps (catalogue_conversion.go).
-//   - shared: database 0 while it has no head. Redis clients then use the keys of HTTP clients, without a prefix.
-//   - pristine: a node that has had database 0 pending or atomic since its data directory was empty.
+//   - shared: database 0 while Redis clients of an earlier release may need the keys without a number
+//     (catalogue_zero.go).
+//   - pristine: a node that has no reason to assume that database 0 is shared.
 //
 // # Recovery
 //

@@ -18,6 +18,9 @@ func (d Databases) Health(local []int) []dbhealth.Record {
 		all[number] = record
 	}
 	d.Catalogue.describeMissing(all)
+	if d.Catalogue.hasRefusedZero.Load() && !d.Store.HasHead(0) && d.Catalogue.MayBeShared() {
+		all[0] = dbhealth.Record{State: dbhealth.Ordinary, Unavailable: true}
+	}
 	for _, number := range d.Recovery.recentSuspects() {
 		all.Warn(number, dbhealth.Suspect)
 	}

@@ -21,7 +21,7 @@ import (
 const snapshotAttempts = 6
 
 var errNoSnapshot = errkind.Errorf(errkind.ErrDatabaseBusy,
-	"This node could not catch up with an atomic database in time for a consistent snapshot. "+
+	"This node could not catch up with a database in time for a consistent snapshot. "+
 		"Retry the backup, or use another node.")
 
 // Snapshot is a backup in which each atomic database has the state of one committed head. It is not safe for
@@ -73,7 +73,7 @@ func (r *Recovery) Snapshot(
 				before.State == after.State && before.Created == after.Created && after.State != Ready
 		}
 		if failure == nil && slices.Equal(numbers, now) && maps.EqualFunc(before, after, isIntact) {
-			return r.newSnapshot(records, scope, after), nil
+			return r.newSnapshot(records, scope, after)
 		}
 		records.Close()
 	}
@@ -114,9 +114,11 @@ func (r *Recovery) LocalSnapshot(scope backup.Scope, records *replication.Backup
 		records.Close()
 		return nil, err
 	}
-	s := r.newSnapshot(records, scope, heads)
-	s.isLocal = true
-	return s, nil
+	s, err := r.newSnapshot(records, scope, heads)
+	if err == nil {
+		s.isLocal = true
+	}
+	return s, err
 }
 
 // selectedBy returns the databases in scope whose heads this node stores.
@@ -139,7 +141,7 @@ func (r *Recovery) selectedBy(scope backup.Scope) (numbers []int, _ error) {
 func Selects(scope backup.Scope, number int) (bool, error) {
 	if NumberOf(scope.Prefix) == number && scope.Prefix != Prefix(number) {
 		return false, errkind.Errorf(errkind.ErrDatabaseState,
-			"Database %d is atomic, so it is backed up and restored as a whole, not by prefix.", number)
+			"Database %d is backed up and restored as a whole, not by prefix.", number)
 	}
 	return scope.Contains(Prefix(number)), nil
 }
@@ -166,7 +168,14 @@ func forEachHead(ctx context.Context, numbers []int, read headFunc) (map[int]*he
 	return heads, err
 }
 
-func (r *Recovery) newSnapshot(records *replication.Backup, scope backup.Scope, heads map[int]*head) *Snapshot {
+// newSnapshot closes records if it fails.
+func (r *Recovery) newSnapshot(
+	records *replication.Backup, scope backup.Scope, heads map[int]*head,
+) (*Snapshot, error) {
+	if h := heads[0]; h != nil && h.State == Converting && h.Copies {
+		records.Close()
+		return nil, errCopying
+	}
 	// In the other states, a database has at most ordinary keys.
 	maps.DeleteFunc(heads, func(_ int, h *head) bool { return !h.hasContent() && h.State != Restoring })
 	s := &Snapshot{Backup: records, heads: heads, suspect: make(map[int]bool)}
@@ -188,7 +197,7 @@ func (r *Recovery) newSnapshot(records *replication.Backup, scope backup.Scope, 
 		records.Restrict(scope.Prefix, scope.Contains)
 	}
 	records.Filter(s.includes)
-	return s
+	return s, nil
 }
 
 // hasContent reports whether a snapshot has the records of the database. Without a head, they are all that is

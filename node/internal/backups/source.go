@@ -26,8 +26,9 @@ type Source struct {
 		Backup(ctx context.Context) (*replication.Backup, replication.Receipt, error)
 		BackupLocal() (*replication.Backup, error)
 	}
-	// Recovery may be nil.
-	Recovery *atomicdb.Recovery
+	// Catalogue and Recovery may be nil.
+	Catalogue *atomicdb.Catalogue
+	Recovery  *atomicdb.Recovery
 	// ToWall converts an expiry time from cluster time to wall time.
 	ToWall func(ends int64) int64
 }
@@ -43,6 +44,8 @@ func (s Source) NewHeader() backup.Header {
 		NodeID:    s.Self,
 		Release:   self.Version,
 		Time:      time.Now().UTC(),
+
+		SeparateZero: !s.Catalogue.MayBeShared(),
 	}
 }
 
@@ -75,6 +78,7 @@ func (s Source) Write(
 		return backup.Trailer{}, err
 	}
 	header.Snapshot = backup.Snapshot{Taken: true, Keys: keys}
+	header.SeparateZero = header.SeparateZero && !s.Catalogue.MayBeShared() // the snapshot lies between both checks
 	buffered := bufio.NewWriterSize(to, writeBufferSize)
 	out, err := backup.NewAtomicWriter(buffered, header, from.Seen(), from.Databases(s.ToWall))
 	if err != nil {

@@ -83,6 +83,14 @@ func (s *Store) SetFile(file *token.Set) {
 	s.publish(file)
 }
 
+// Grants returns the grants of the file tokens and the stored tokens.
+func (s *Store) Grants() []token.Grant {
+	if set := s.cfg.Tokens.Load(); set != nil {
+		return set.Grants()
+	}
+	return nil
+}
+
 // HasTokens reports whether this node knows of a stored token. It does no I/O.
 func (s *Store) HasTokens() bool {
 	s.mu.Lock()
