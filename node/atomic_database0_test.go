@@ -95,29 +95,13 @@ func (r *running) awaitProblem(t *testing.T, code verdict.Code, want string) {
 	})
 }
 
-func TestAtomicDatabaseZeroHasItsOwnKeys(t *testing.T) {
+func TestDatabaseZeroHasItsOwnKeys(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{AnyKeys: true})
-	const create = "/-/databases/0?atomic=true"
-	old := b.dialZero(t)
-	old.retry("mset shared old 1/profile one", "OK")
-	old.retry("set 0/taken x", "OK")
+	a.awaitResponse(t, http.MethodPut, "/shared", "old", "201")
 	other := b.dialZero(t)
 	other.want("select 1", "OK")
-	other.want("brpop jobs 1", "-UNSUPPORTED ...db create 1 --atomic'.")
-	a.awaitResponse(t, http.MethodPut, create, "", "error:shared-keys")
-	old.retry("del 0/taken", "1")
-	a.awaitResponse(t, http.MethodPut, create, "", "error:shared-keys")
-	old.retry("get shared", "old")
-	idle := a.dialZero(t)
-	idle.retry("get shared", "old")
-
-	a.awaitResponse(t, http.MethodPut, create+"&force=1", "", `"state":"ready"`)
-	old.wantNext("closed")
-	idle.wantNext("closed")
-	other.retry("get profile", "one")
-	other.want("select 0", "OK")
-	other.retry("get shared", "nil")
+	other.retry("set profile one", "OK")
 
 	c := a.dialZero(t)
 	c.retry("msetnx shared new 1/profile zero", "1")
@@ -125,7 +109,6 @@ func TestAtomicDatabaseZeroHasItsOwnKeys(t *testing.T) {
 	c.retry("keys *", "[1/profile shared]")
 	c.wantExec("[1 [jobs x]]", "lpush jobs x", "brpop jobs 1")
 	b.awaitResponse(t, http.MethodGet, "/0/shared", "", "200 new")
-	other.want("select 1", "OK")
 	other.retry("get profile", "one")
 	c.retry("flushdb", "OK")
 	c.retry("dbsize", "0")
@@ -137,25 +120,7 @@ func TestAtomicDatabaseZeroHasItsOwnKeys(t *testing.T) {
 	b.awaitResponse(t, http.MethodGet, "/shared", "", "200 old")
 
 	a.awaitResponse(t, http.MethodDelete, "/-/databases/0", "", "204")
-	c.wantNext("closed")
-	a.dialZero(t).retry("get shared", "old")
-}
-
-// A connection that has just left database 0 escapes the closing, so only the check of each command protects it.
-func TestAConnectionDoesNotContinueInTheOtherDatabaseZero(t *testing.T) {
-	t.Parallel()
-	a := run(t, Config{})
-	c := a.dialZero(t)
-	c.retry("set key old", "OK")
-	c.want("select 1", "OK")
-	witness := a.dialZero(t)
-	witness.retry("get key", "old")
-	a.awaitResponse(t, http.MethodPut, "/-/databases/0?atomic=true&force=1", "", `"state":"ready"`)
-	witness.wantNext("closed")
-	c.want("select 0", "OK")
-	c.want("set key new", "-TRYAGAIN database 0 has been made atomic...")
-	c.wantNext("closed")
-	a.dialZero(t).retry("get key", "nil")
+	c.retry("get shared", "nil")
 }
 
 func TestKeyspaceNotificationsOfAnAtomicDatabaseZero(t *testing.T) {
@@ -247,16 +212,6 @@ func TestHTTPKeysDoNotBlockAListedDatabaseZero(t *testing.T) {
 	a = run(t, cfg)
 	a.awaitResponse(t, http.MethodDelete, "/-/databases/0?force=1", "", "204")
 	a.awaitResponse(t, http.MethodGet, "/-/databases", "", `{"number":0,"state":"ready","redeliver":false,"keys":0`)
-
-	// Without the flag it stays atomic. After a drop, Redis clients may have written the key.
-	a.stop(t)()
-	a = run(t, Config{Data: cfg.Data})
-	a.dialZero(t).retry("get config", "nil")
-	a.awaitResponse(t, http.MethodDelete, "/-/databases/0", "", "204")
-	a.stop(t)()
-	a = run(t, cfg)
-	a.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 0 is listed")
-	a.dialZero(t).retry("get config", "http")
 }
 
 func TestListedDatabasesSurviveARestartWithoutAMember(t *testing.T) {

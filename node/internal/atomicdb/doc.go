@@ -96,8 +96,7 @@
 //   - A5: a transaction whose commit may have succeeded never runs again.
 //   - A6: a value expires only through a transaction that commits its deletion.
 //   - A7: a database accepts transactions only after every member has stored the head and finished its
-//     ordinary writes to the database. From then on, no member starts another one. For database 0, that
-//     includes the writes of Redis clients to the shared database.
+//     ordinary writes to the database. From then on, no member starts another one.
 //   - A8: every tree belongs to a key or has a garbage marker, which is committed with the change that
 //     has dropped the tree.
 //   - A9: a write-back loses only against a later write of its database. A creation starts above the records

@@ -91,6 +91,7 @@ func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
 	}
 	c.StartAll()
 	c.AwaitMembers(patience)
+	data.copyZero(c)
 	data.check(c, lastTTL)
 	for i, n := range c.Nodes() {
 		log, err := n.LogFrom(logged[i])
@@ -99,7 +100,6 @@ func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
 			t.Errorf("%s logged: %s", n, line)
 		}
 	}
-	data.convert(c, lastTTL)
 	s := &story{Cluster: c, t: t, want: make(map[string]string)}
 	s.use("on the data of the old release")
 	s.useMore("on the data of the old release")
@@ -115,8 +115,8 @@ func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
 		restore = append(restore, "--tokens")
 	}
 	restored.Node(0).MustSnakes(t, restore...)
+	data.copyZero(restored)
 	data.check(restored, backupTTL)
-	data.convert(restored, backupTTL)
 }
 
 // unreadableData matches a log line about stored data that the node has skipped.

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -179,7 +180,12 @@ func (d *dataset) writeRedis(database int, key string, v redisValue) {
 	for _, line := range v.writes {
 		d.mustRedis(database, strings.ReplaceAll(line, "KEY", key))
 	}
+	isShortened := database == 0 && !d.isAtomic[0] && client.ShortenName(key) != key
 	d.checks = append(d.checks, func(n *cluster.Node) error {
+		key := key
+		if isShortened { // the copy has only the shortened name, as it reports
+			key = client.ShortenName(key)
+		}
 		got, err := doRedis(n, database, strings.ReplaceAll(v.read, "KEY", key))
 		if err == nil && got != v.want {
 			err = fmt.Errorf("%.40s in database %d: got %.80q, want %.80q", key, database, got, v.want)
@@ -267,14 +273,19 @@ func (d *dataset) check(c *cluster.Cluster, ttl time.Duration) {
 	}
 }
 
-// convert makes the numbered ordinary database of c atomic, and checks all data again.
-func (d *dataset) convert(c *cluster.Cluster, ttl time.Duration) {
+// copyZero takes the upgrade step for a shared database 0. Numbered databases are converted by their first use.
+func (d *dataset) copyZero(c *cluster.Cluster) {
 	d.t.Helper()
-	c.Await(patience, "the conversion", func() error {
-		_, err := c.Node(0).Snakes(d.t, "db", "create", strconv.Itoa(ordinaryDatabase), "--atomic")
-		return err
-	})
-	d.check(c, ttl)
+	if isAtomic, isUsed := d.isAtomic[0]; isAtomic || !isUsed {
+		return
+	}
+	awaitRefusal(d.t, c, c.Node(0))
+	output := awaitCommand(c, c.Node(0), cluster.Binary(d.t), "db", "create", "0", "--copy")
+	for want, since := range map[string]string{"shortened names of 2 long keys": "1.2.0", "killed, stopped": "1.9.0"} {
+		if d.has(since) && !strings.Contains(output, want) {
+			d.t.Errorf("the copy does not report %q: %s", want, output)
+		}
+	}
 }
 
 func (d *dataset) checkTTLs(n *cluster.Node, prefix string, want time.Duration) error {
