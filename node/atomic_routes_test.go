@@ -41,7 +41,7 @@ func TestManagingAndMonitoringAtomicDatabases(t *testing.T) {
 	for _, step := range [][3]string{
 		{shopToken, "PUT /-/databases/1?atomic=true", "403"},
 		{shopToken, "DELETE /-/databases/9", "403"},
-		{adminToken, "PUT /-/databases/1", "400 atomic=true"},
+		{adminToken, "PUT /-/databases/1?atomic=false", "400 Every database is atomic"},
 		{adminToken, "PUT /-/databases/10000?atomic=true", "400 from 0 to 9999"},
 		{adminToken, "PUT /-/databases/01?atomic=true", "400 from 0 to 9999"},
 		{adminToken, "PUT /-/databases/1?atomic=true&redeliver=true", `200 "redeliver":true`},

@@ -15,13 +15,21 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-const refusedZero = "-ERR Database 0 shared its keys...'snakes db create 0 --copy'...'snakes db create 0 --yes'..."
+const refusedZero = "-ERR ...'snakes db create 0 --copy' to give Redis clients a copy of the keys without a number, " +
+	"or 'snakes db create 0 --yes' to start empty. Over HTTP, send PUT /-/databases/0 with copy=1 or force=1. " +
+	"HTTP clients keep their keys either way."
+
+// forgetPristine does to the data of a stopped node what release 1.13.0 does when it starts.
+func forgetPristine(t *testing.T, n *running) {
+	t.Helper()
+	cluster.Must(t, os.RemoveAll(filepath.Join(n.cfg.Data, "state", "pristine")))
+}
 
 // upgradeInPlace restarts a node as if release 1.13.0 had run on its data in between.
 func upgradeInPlace(t *testing.T, n *running) *running {
 	t.Helper()
 	n.stop(t)()
-	cluster.Must(t, os.RemoveAll(filepath.Join(n.cfg.Data, "state", "pristine")))
+	forgetPristine(t, n)
 	return run(t, Config{Data: n.cfg.Data, AnyKeys: true})
 }
 

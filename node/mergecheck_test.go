@@ -58,7 +58,7 @@ func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 				return
 			}
 			await(t, "the reason", func() bool {
-				return strings.Contains(ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 atomic database (1)")
+				return strings.Contains(ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 database (1)")
 			})
 			for _, path := range []string{"/plain", "/plain?w=1", "/1/k"} {
 				if got := n.ask(t, "PUT", path, "late"); !strings.HasPrefix(got, "503") {
@@ -106,14 +106,11 @@ func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
 func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
-		httpKey                  string
-		commands                 [][2]string
-		isAtomicThere, wantMerge bool
+		isUpgraded, isAtomicThere, wantMerge bool
 	}{
-		"written by Redis": {"/1/k", [][2]string{{"set k v", "+OK"}}, true, false},
-		"stays ordinary":   {"/1/k", [][2]string{{"set k v", "+OK"}}, false, true},
-		"deleted":          {"/1/k", [][2]string{{"set k v", "+OK"}, {"del k", ":1"}}, true, true},
-		"written by HTTP":  {"/k", [][2]string{{"exists k", ":1"}, {"select 1", "+OK"}, {"set k v", "+OK"}}, true, true},
+		"shared, and database 0 exists": {true, true, false},
+		"shared, and no database 0":     {true, false, true},
+		"written by HTTP":               {false, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -123,19 +120,21 @@ func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 				cluster.Must(t, err)
 			}
 			n := runWithDatabase(t, "single", false)
-			n.ask(t, "PUT", row.httpKey, "v")
-			conn := n.dialRedis(t)
-			for _, c := range row.commands {
-				conn.want(c[0], c[1])
-			}
+			n.ask(t, "PUT", "/k", "v")
 			n.stop(t)()
+			if row.isUpgraded {
+				forgetPristine(t, n)
+			}
 			serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.port, Join: []string{other.Address()}})
 			await(t, "the outcome", func() bool {
 				if row.wantMerge {
-					return other.ask(t, "GET", row.httpKey, "") == "200 v"
+					return other.ask(t, "GET", "/k", "") == "200 v"
 				}
-				return strings.Contains(ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 atomic database (0)")
+				return strings.Contains(ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 database (0)")
 			})
+			if row.isUpgraded && row.wantMerge {
+				other.dialZero(t).retry("get k", refusedZero)
+			}
 		})
 	}
 }

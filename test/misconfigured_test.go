@@ -56,7 +56,7 @@ func startProduction(t *testing.T) *production {
 		n.Start()
 	}
 	p.awaitOutput("All 3 members", "status", "--wait", "alive=3")
-	p.awaitOutput("atomic databases: 0-15", "status", "--wait", "atomic=0-15")
+	p.awaitOutput("databases: 0-15", "status", "--wait", "atomic=0-15")
 	p.awaitResponse(c.Node(0), "PUT", "/1/lock", "20")
 	return p
 }

@@ -121,15 +121,12 @@ func TestAnImportStaysInItsDatabase(t *testing.T) {
 	mustSend(queue, request{"RPUSH", "jobs", "a"})
 	mustSend(source, request{"SET", "9/jobs", "text"}, request{"SET", "other", "1"})
 	url, dump := "redis://"+valkey, saveDump(source)
-	expectImport(t, n, []string{dump}, 1, `cannot import "9/jobs"`, "pass --atomic", "nothing was written")
-	expectImport(t, n, []string{url, "--prefix", "9/"}, 1, "2 keys could not be imported")
-	expectImport(t, n, []string{url, "--atomic", "--db", "9"}, 1, "which an import does not convert")
-	expectImport(t, n, []string{url, "--atomic", "--dry-run"}, 0, "would make database 0 atomic", "would import 2 keys")
-	expectImport(t, n, []string{url, "--delete-stale", "--yes"}, 1, "does not apply to an ordinary database 0")
-	expectKeys(t, connect(t, n.Addr()), "9/jobs")
-	expectImport(t, n, []string{url}, 1, `skipped "9/jobs"`, "imported 1 key")
-	expectImport(t, n, []string{dump, "--atomic"}, 2, "Pass --yes")
-	expectImport(t, n, []string{dump, "--atomic", "--yes"}, 0, "imported 2 keys")
+	expectImport(t, n, []string{url, "--dry-run"}, 0, "would create database 0", "would import 2 keys")
+	if list := n.MustSnakes(t, "db", "list"); strings.Contains(list, "\n0 ") {
+		t.Errorf("a dry run has created database 0: %s", list)
+	}
+	expectImport(t, n, []string{dump}, 0, "imported 2 keys")
+	expectImport(t, n, []string{url, "--atomic", "--db", "8"}, 0, "imported 2 keys")
 	expectSameDatabase(t, source, connect(t, n.Addr()))
 	if got := mustSend(queue, request{"LLEN", "jobs"})[0].Text; got != "1" {
 		t.Errorf("the queue has %s jobs, want 1", got)

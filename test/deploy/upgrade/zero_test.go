@@ -64,7 +64,7 @@ func TestASharedDatabaseZeroSurvivesTheReplacementOfAllMachines(t *testing.T) {
 	c.Start()
 	first := c.Node(0)
 	awaitReply(c, first, "set key1 redis", "OK")
-	n := c.AddNode()
+	n := c.AddNode("--join", first.Addr())
 	n.Binary = current
 	n.Start()
 	c.AwaitMembers(patience)
@@ -145,7 +145,7 @@ func TestTheCopyIntoDatabaseZeroSurvivesCrashesAndADowngrade(t *testing.T) {
 	// Without a majority, the copy cannot continue.
 	relaunch(c, current, first)
 	c.Await(patience, "a refused backup", func() error {
-		if output, _ := first.Exec(current, "backup", file, "-r", "1"); !strings.Contains(output, "would lack keys") {
+		if output, _ := first.Exec(current, "backup", file+"2", "-r", "1"); !strings.Contains(output, "would lack keys") {
 			return fmt.Errorf("got %s", output)
 		}
 		return nil
