@@ -61,7 +61,7 @@ func (b *Reader) IsRestorable(r replication.Record) (bool, error) {
 	databases := b.AtomicDatabases()
 	byNumber := func(d AtomicDatabase, number int) int { return d.Number - number }
 	if i, found := slices.BinarySearchFunc(databases, OwnerOf(r.Key), byNumber); !found || databases[i].Omitted {
-		return false, fmt.Errorf("%w: key %s belongs to no atomic database of the backup", ErrDamaged, r.Key)
+		return false, fmt.Errorf("%w: key %s belongs to no database of the backup", ErrDamaged, r.Key)
 	}
 	return true, nil
 }

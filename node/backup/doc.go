@@ -39,6 +39,9 @@
 // The records of atomic database N are its values, and internal records below "-/page/N/",
 // "-/garbage/N/" and "-/held/N/". The value of a large collection only refers to its pages.
 //
+// Without a database 0, Redis clients of release 1.13.0 and earlier used the keys without a number.
+// [Reader.IsZeroShared] reports whether a backup may have such keys.
+//
 // # Invariants
 //
 //   - A record returned by [Reader.Next] is exactly as it was written, and so is everything before
