@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,7 +39,7 @@ func TestASharedDatabaseZeroDegradesTheClusterOnlyAfterARefusal(t *testing.T) {
 	for hasRefused, want := range map[bool]Word{false: OK, true: Degraded} {
 		all := views("a:++|w", "b:++|w")
 		dbhealth.Set(&all[1].Members, []dbhealth.Record{{State: dbhealth.Ordinary, Unavailable: hasRefused}})
-		problems := Of(all, time.Now()).Problems
+		problems := Of(all, now).Problems
 		i := slices.IndexFunc(problems, func(p Problem) bool { return p.Code == CodeDatabaseShared })
 		if i < 0 || problems[i].Word != want {
 			t.Errorf("refused %t: got %+v, want %s with %v", hasRefused, problems, CodeDatabaseShared, want)
