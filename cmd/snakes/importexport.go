@@ -22,9 +22,6 @@ import (
 
 func (r *remoteCommands) newJob(cmd *cobra.Command, options importOptions) *transfer.Job {
 	console := transfer.Console{Stderr: r.stderr, ListsKeys: r.wantsJSON(), Confirm: r.confirm}
-	if cli.IsTerminal(r.stdin) && !r.yes {
-		console.Ask = r.ask
-	}
 	return transfer.NewJob(cmd.Name(), options.Options, console)
 }
 

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,6 +31,18 @@ func TestTheHealthOfADatabaseDecidesItsProblem(t *testing.T) {
 		if len(v.Problems) != 1 || v.Problems[0].Code != row.code || v.Word != row.word ||
 			!strings.Contains(strings.ToLower(v.Problems[0].What), "database 9 ") {
 			t.Errorf("%+v: got %+v, want %s with one problem %s", row.health, v, row.word, row.code)
+		}
+	}
+}
+
+func TestASharedDatabaseZeroDegradesTheClusterOnlyAfterARefusal(t *testing.T) {
+	for hasRefused, want := range map[bool]Word{false: OK, true: Degraded} {
+		all := views("a:++|w", "b:++|w")
+		dbhealth.Set(&all[1].Members, []dbhealth.Record{{State: dbhealth.Ordinary, Unavailable: hasRefused}})
+		problems := Of(all, now).Problems
+		i := slices.IndexFunc(problems, func(p Problem) bool { return p.Code == CodeDatabaseShared })
+		if i < 0 || problems[i].Word != want {
+			t.Errorf("refused %t: got %+v, want %s with %v", hasRefused, problems, CodeDatabaseShared, want)
 		}
 	}
 }

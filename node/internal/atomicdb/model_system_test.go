@@ -127,8 +127,6 @@ var plantedBugs = []struct {
 	{repeatedCommit, runTransactions, notSerializable},
 	{expiryOutsideHead, runExpiry, wrongExpiry},
 	{uncountedWrite, runLifecycle, lostWrite},
-	{uncountedSharedWrite, runSwitchOfZero, lostWrite},
-	{uncountedSharedWrite, runPausedSharedWrite, lostWrite},
 	{unreplicatedConversion, runConversionWithoutTheWriter, lostWrite},
 	{localConversion, runConversionOnALearner, lostWrite},
 	{uncountedConvertedKey, runConversion, lostWrite},

@@ -2,107 +2,61 @@ package atomicdb_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"sync"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 )
 
-// writeZero writes a name in database 0 as a Redis session does, and returns the key that it has used. It calls
-// pause after it has chosen the key.
-func (w *world) writeZero(p *process, name string, pause func()) (key string, err error) {
+// runCopyOfZero copies the keys without a number under faults. Database 0 must be whole whenever it is ready.
+func runCopyOfZero(w *world) {
 	ctx := context.Background()
-	isAtomic, err := p.databases.Catalogue.Resolve(ctx, 0, replication.LevelQuorum, true)
-	switch {
-	case err != nil:
-		return "", err
-	case isAtomic:
-		key = "0/" + name
-		pause()
-		return key, p.databases.Engine.Do(ctx, 0, func(tx *atomicdb.Tx) error {
-			tx.Put(key, text(name))
+	sources := make(map[string]string) // by their keys in database 0
+	for i := range 8 {
+		sources[fmt.Sprint("0/key", i)] = fmt.Sprint("key", i)
+		sources[fmt.Sprint("0/-early", i)] = fmt.Sprint("-early", i)
+		sources[fmt.Sprint("0/own", i)] = fmt.Sprint("0/own", i)
+	}
+	for _, key := range append(slices.Sorted(maps.Values(sources)), "5/other") {
+		w.await(stuck, func() error {
+			_, err := w.pick().router.Write(ctx, replication.Write{Key: key, Value: valueOf(key), Level: replication.LevelAll})
+			return err
+		})
+	}
+	copyOn := func(p *process) error {
+		_, err := p.databases.Catalogue.CopyZero(p.life, atomicdb.Settings{}, false)
+		return err
+	}
+	check := func() error {
+		p := w.pick()
+		if err := p.databases.Catalogue.Use(ctx, 0, replication.LevelQuorum, true); err != nil {
+			return err
+		}
+		var keys int64
+		var wrong []string
+		err := p.databases.Engine.Do(ctx, 0, func(tx *atomicdb.Tx) error {
+			keys = tx.Len()
+			wrong = nil
+			for _, key := range []string{"0/-early0", "0/own7", "0/key7"} {
+				if !slices.Equal(tx.Get(key).Bytes, valueOf(sources[key])) {
+					wrong = append(wrong, key)
+				}
+			}
 			return nil
 		})
-	case w.bug != uncountedSharedWrite:
-		end, beginErr := p.databases.Catalogue.BeginSharedWrite(ctx)
-		if beginErr != nil {
-			return "", beginErr
-		}
-		defer func() { end(isUnknown(err)) }()
-	}
-	pause()
-	_, err = p.router.Write(ctx, replication.Write{Key: name, Value: []byte(name), Level: replication.LevelQuorum})
-	return name, err
-}
-
-// checkVisible reports a violation unless Redis clients see the key of an acknowledged write in database 0. No
-// client deletes that key meanwhile, so database 0 cannot switch.
-func (w *world) checkVisible(name, key string) {
-	w.await(stuck, func() error {
-		p := w.pick()
-		isAtomic, err := p.databases.Catalogue.Resolve(context.Background(), 0, replication.LevelQuorum, false)
-		if err != nil {
-			return err
-		}
-		if isAtomic { // confirms the head, which the local copy does not
-			err = p.databases.Engine.Do(context.Background(), 0, func(*atomicdb.Tx) error { return nil })
-			if err == nil && key == name {
-				w.report(lostWrite, "%s was acknowledged in the shared database 0, which is atomic now", name)
-			}
-		}
-		if err != nil {
-			return err
-		}
-		if !isAtomic && key != name {
-			w.report(lostWrite, "%s was acknowledged in the atomic database 0, which %s finds shared", name, p)
-		}
-		_, _, err = p.router.Get(context.Background(), key, replication.LevelQuorum)
-		if errors.Is(err, replication.ErrNotFound) {
-			w.report(lostWrite, "%s was acknowledged, but %s does not find it", key, p)
-			return nil
+		if err == nil && (keys != int64(len(sources)) || wrong != nil) {
+			w.report(lostWrite, "database 0 has %d of %d keys, and wrong values in %v", keys, len(sources), wrong)
 		}
 		return err
-	})
-}
-
-// runSwitchOfZero creates and drops database 0 while Redis clients write to it. Neither is forced, so every
-// acknowledged write must stay visible to them until its client deletes it.
-func runSwitchOfZero(w *world) {
-	ctx := context.Background()
-	administrator := func() {
-		if isNew, err := w.pick().databases.Catalogue.Create(ctx, 0, atomicdb.Settings{}); err != nil {
-			return
-		} else if isNew {
-			w.count("creations")
-		}
-		time.Sleep(w.upTo(2 * time.Second))
-		if w.pick().databases.Catalogue.Drop(ctx, 0, false) == nil {
-			w.count("drops")
-		}
-		time.Sleep(w.upTo(3 * time.Second))
 	}
-	client := func() {
-		name := fmt.Sprint("key", w.serial.Add(1))
-		p := w.pick()
-		key, err := w.writeZero(p, name, p.pause)
-		w.note("%s: write %q: %v", p, key, err)
-		if err == nil && !p.hasCrashed() {
-			w.checkVisible(name, key)
-		}
-		if key != "" {
-			w.await(stuck, func() error {
-				deletion := replication.Write{Key: key, Delete: true, Level: replication.LevelQuorum}
-				_, err := w.pick().router.Write(ctx, deletion)
-				return err
-			})
-		}
-		time.Sleep(w.upTo(4 * time.Second))
-	}
-	w.underFaults(administrator, administrator, client, client)
+	w.await(stuck, func() error { return w.pick().databases.Catalogue.MarkShared(ctx) })
+	w.underFaults(func() { _ = copyOn(w.pick()) }, func() { _ = check() }) // faults cause errors
+	w.await(stuck, func() error { return copyOn(w.pick()) })
+	w.await(stuck, check)
+	w.count("conversions")
 }
 
 // runDormantDatabase checks that the maintenance of a database that has been empty resumes without delay.
@@ -120,39 +74,4 @@ func runDormantDatabase(w *world) {
 			w.report(wrongExpiry, "an expired key of a dormant database has not been deleted")
 		}
 	}
-}
-
-// runPausedSharedWrite pauses a node after it has chosen the shared database 0 for a write. A creation must not
-// finish meanwhile, even if it is forced, and must notice the key unless it is.
-func runPausedSharedWrite(w *world) {
-	ctx := context.Background()
-	all := w.all()
-	for _, isForced := range []bool{false, true} {
-		var resumedAt time.Time
-		var writer sync.WaitGroup
-		writer.Go(func() {
-			must(w.writeZero(all[1], "key", func() {
-				time.Sleep(5 * time.Second)
-				resumedAt = time.Now()
-			}))
-		})
-		time.Sleep(time.Second)
-		var err error
-		if isForced {
-			_, err = all[0].databases.Catalogue.Convert(ctx, 0, atomicdb.Settings{}, true)
-		} else {
-			_, err = all[0].databases.Catalogue.Create(ctx, 0, atomicdb.Settings{})
-		}
-		finishedAt := time.Now()
-		writer.Wait()
-		if finishedAt.Before(resumedAt) || isForced != (err == nil) || !isForced && !errors.Is(err, errkind.ErrSharedKeys) {
-			w.report(lostWrite, "with force %t, the creation returned %v during a paused write", isForced, err)
-			return
-		}
-		time.Sleep(5 * time.Second)
-	}
-	if key := must(w.writeZero(all[1], "key", func() {})); key != "0/key" {
-		w.report(lostWrite, "after the switch, the paused node writes %s", key)
-	}
-	w.count("creations")
 }

@@ -14,13 +14,15 @@ import (
 
 // This file checks and prepares the target of an import, for all sources and for dry and real runs.
 
-// checkEmpty returns an error with the advice if a database has keys. Other clients may own them.
-func (c *Cluster) checkEmpty(ctx context.Context, number int, advice string) error {
+var errPlainKeys = errors.New("--atomic does not convert them")
+
+// checkEmpty fails with errPlainKeys if a missing database has keys under its prefix. Other clients may own them.
+func (c *Cluster) checkEmpty(ctx context.Context, number int) error {
 	for span := (client.Span{Prefix: fmt.Sprintf("%d/", number)}); ; {
 		page, err := c.fetchPage(ctx, span)
 		if len(page.Keys) > 0 {
-			return fmt.Errorf("database %d has ordinary keys, which an import does not convert; %s, or omit --atomic",
-				number, advice)
+			return fmt.Errorf("there are plain keys under %d/, and %w; run 'snakes db create %[1]d' first", number,
+				errPlainKeys)
 		}
 		if span.After = page.Next; err != nil || page.Next == "" {
 			return err
@@ -28,7 +30,7 @@ func (c *Cluster) checkEmpty(ctx context.Context, number int, advice string) err
 	}
 }
 
-// makeAtomic makes databases atomic, or predicts that in a dry run. It is the first step that changes the target.
+// makeAtomic creates databases, or predicts that in a dry run. It is the first step that changes the target.
 func (j *Job) makeAtomic(ctx context.Context, c *Cluster, numbers []int) (err error) {
 	for _, number := range numbers {
 		if j.options.DryRun {
