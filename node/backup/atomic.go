@@ -61,7 +61,7 @@ func (b *Reader) IsRestorable(r replication.Record) (bool, error) {
 	databases := b.AtomicDatabases()
 	byNumber := func(d AtomicDatabase, number int) int { return d.Number - number }
 	if i, found := slices.BinarySearchFunc(databases, OwnerOf(r.Key), byNumber); !found || databases[i].Omitted {
-		return false, fmt.Errorf("%w: key %s belongs to no atomic database of the backup", ErrDamaged, r.Key)
+		return false, fmt.Errorf("%w: key %s belongs to no database of the backup", ErrDamaged, r.Key)
 	}
 	return true, nil
 }
@@ -118,4 +118,9 @@ func parseAtomicDatabases(body []byte) (databases []AtomicDatabase, _ error) {
 func (b *Reader) HasAtomicZero() bool {
 	databases := b.AtomicDatabases()
 	return len(databases) > 0 && databases[0].Number == 0
+}
+
+// IsZeroShared reports whether the backup may have keys without a number that Redis clients used as database 0.
+func (b *Reader) IsZeroShared() bool {
+	return !b.header.SeparateZero && !b.HasAtomicZero() && !isNumbered(b.header.Scope.Prefix)
 }
