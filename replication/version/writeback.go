@@ -4,7 +4,7 @@ package version
 // root, and a clock would reach it only after 500 million events with the same wall time.
 const writeBack = rooted - 4
 
-// Cause is the reason for a write in an atomic database.
+// Cause is the reason for a write in a database.
 type Cause uint8
 
 const (
@@ -16,7 +16,7 @@ const (
 	ByRename
 )
 
-// WriteBackAt returns the timestamp of a write-back, which copies a write from the head of an atomic
+// WriteBackAt returns the timestamp of a write-back, which copies a write from the head of a
 // database to the record of its key. stamp is the position of the write in its database, so a late
 // write-back loses against every later write.
 func WriteBackAt(stamp int64, cause Cause) Timestamp {

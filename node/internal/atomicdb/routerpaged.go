@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// ReadPaged reads a key of an atomic database from a majority. If the result is the root record of a paged
+// ReadPaged reads a key of a database from a majority. If the result is the root record of a paged
 // collection, the last call of read was with that version. read is subject to the rules of Transaction.Run,
 // and must not change the collection.
 func (e *Engine) ReadPaged(ctx context.Context, key string, read func(*collection.Paged)) replication.Result {

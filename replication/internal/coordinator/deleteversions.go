@@ -8,7 +8,7 @@ import (
 
 // DeleteVersions deletes the values with the given versions, and returns their number. It keeps the keys that
 // have been written since, in the same way as DeletePrefix. The keys must be distinct, and must not belong to
-// an atomic database.
+// a database.
 //
 // The errors are those of Get, and a *QuorumError if the tombstones did not reach a majority. DeleteVersions
 // is safe for concurrent use.

@@ -46,7 +46,7 @@ type Store interface {
 	// for: after a crash, it may reject all records and ballots up to slightly above its highest
 	// promise, whatever their keys.
 	//
-	// A promise for the head of an atomic database never expires. Otherwise an uncommitted head with
+	// A promise for the head of a database never expires. Otherwise an uncommitted head with
 	// a high version could replace later commits, whose write-backs would stay.
 	//
 	// The error is a *FencedError if the current record or another promise is not below the ballot,

@@ -43,7 +43,7 @@ func (r *Replica) UpdateWallOffset() {
 // BoundedTimestamp returns the next timestamp of the clock, limited by the time of the other members. It
 // returns zero while that time is unknown. Unlike the timestamps of the clock, the results can repeat.
 //
-// The stamps of an atomic database and the versions of its head never decrease, and no node collects a
+// The stamps of a database and the versions of its head never decrease, and no node collects a
 // tombstone from the future. One commit with a fast clock would thus block all later tombstones of the
 // database.
 func (r *Replica) BoundedTimestamp() version.Timestamp {
