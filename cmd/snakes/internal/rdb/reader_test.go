@@ -143,6 +143,12 @@ func TestUnknownContentIsNeverSkipped(t *testing.T) {
 	const end = "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // without a checksum
 	for file, want := range map[string]error{
 		"REDIS0011" + end:                      io.EOF,
+		"REDIS0015\x00\x01k\x01v" + end:        io.EOF,
+		"VALKEY081\x00\x01k\x01v" + end:        io.EOF,
+		"REDIS0015\xf2\x00\x01\x01f" + end:     ErrUnsupported, // a hash template
+		"VALKEY081\x17\x01k\x00" + end:         ErrUnsupported, // a path hash
+		"REDIS0016" + end:                      ErrUnsupported,
+		"VALKEY082" + end:                      ErrUnsupported,
 		"REDIS0099" + end:                      ErrUnsupported,
 		"VALKEY099" + end:                      ErrUnsupported,
 		"REDIS0012\x16\x01k\x00" + end:         ErrUnsupported, // an encoding of Valkey

@@ -147,9 +147,12 @@ func (r *Reader) readBinaryScore() string {
 }
 
 func (r *Reader) readHashWithTTLs(encoding uint64) {
-	r.Omitted.FieldTTLs++
+	before := r.Omitted.FieldTTLs
 	now := time.Now().UnixMilli()
 	emitLive := func(field, value string, expires uint64) {
+		if int64(expires) > now {
+			r.Omitted.FieldTTLs = before + 1
+		}
 		if int64(expires) <= 0 || int64(expires) > now { // "no TTL" is 0 in Redis and -1 in Valkey
 			r.emit(field, value)
 		}
