@@ -29,6 +29,7 @@ one of:
   consul   input for 'consul kv import -'
   tree     nested JSON, without PREFIX: db/host becomes {"db":{"host":"a"}}
   env      variables for a shell or a .env file, without PREFIX: db/host becomes DB_HOST='a'
+           The export fails if sh, Compose and dotenv would not all read a value back unchanged.
   csv      a table for spreadsheets, escaped so that no value is run as a formula
 
 If the cluster has lost its majority, -r 1 exports what the node at --server has, which may be

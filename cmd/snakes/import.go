@@ -41,7 +41,10 @@ func (r *remoteCommands) newImportCommand() *cobra.Command {
 The format is detected from the content or from the extensions .yaml, .yml, .env and .csv.
 Otherwise, pass --format.
 
-The whole file is validated before anything is written, and anything that is left out is reported.
+The import fails if it would lose or change data, such as an unknown field, a lease of etcd, a module
+type or the TTL of a hash field. It then writes nothing from a file, but still copies the other keys of
+a server. --skip-invalid accepts the losses that the error lists.
+
 It is safe to repeat an interrupted import. A leading slash is removed from each key, unless
 'snakes export' has marked it as part of the name: /app/name in etcd becomes app/name, at
 http://HOST:PORT/app/name. Keys with characters other than letters and digits require nodes that run
@@ -53,9 +56,6 @@ database, with their expiry times. The password can also be in REDISCLI_AUTH. If
 such as dump.rdb or dump.rdb.gz, the command copies all its databases in the same way. Neither
 requires --keys any, and missing databases are created as for any Redis client. In a text file, keys
 such as 9/name belong to a database only once it exists, so pass --atomic to create it first.
-
-If a key of a supported type cannot be copied, the exit code is 1. The other keys of a server
-are still copied, but nothing is written from a file unless you pass --skip-invalid.
 
 The command reports how many keys only the target database has. --delete-stale deletes them after a
 confirmation and a complete copy. --match restricts both the copy and the deletion.
@@ -79,7 +79,8 @@ confirmation and a complete copy. --match restricts both the copy and the deleti
 	cmd.Flags().Var(&options.format, "format", "format of FILE; auto detects it")
 	cmd.Flags().BoolVar(&options.IfAbsent, "if-absent", false, "skip keys that already exist")
 	cmd.Flags().StringVar(&options.Prefix, "prefix", "", "`TEXT` to prepend to each key, such as app/")
-	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
+	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false,
+		"skip the keys and the parts of keys that snakes cannot store, instead of failing")
 	cmd.Flags().BoolVar(&options.KeepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
 	cmd.Flags().BoolVar(&options.Atomic, "atomic", false, "create the missing target databases first")
 	cmd.Flags().BoolVar(&options.force, "force", false,
@@ -190,8 +191,12 @@ func (r *remoteCommands) importDump(cmd *cobra.Command, in *transfer.File, optio
 	if err != nil {
 		return err
 	}
-	for _, note := range dump.Notes {
-		job.Note(note)
+	for _, omitted := range dump.Omitted {
+		if cmd.Flags().Changed("source-db") || len(options.Match) > 0 { // the user has selected only keys
+			job.Note(omitted)
+		} else {
+			job.Lose(omitted)
+		}
 	}
 	var databases []transfer.Database
 	for _, number := range numbers {

@@ -18,6 +18,8 @@ func TestImportAcceptsOrExplainsTheFormsOfAnRDBFile(t *testing.T) {
 		"from redis-cli --rdb -": {empty + mark, "has no keys"},
 		"concatenated":           {empty + mark + empty, "unexpected data after the end"},
 		"truncated gzip":         {compressed.String()[:compressed.Len()-4], "the gzip file is truncated"},
+		"compressed by Valkey":   {"VCS\x01\x01\x00\x01", "Valkey has compressed it"},
+		"with a function":        {"REDIS0011\xf5\x01f" + empty[9:], "nothing was written, because the import would lose"},
 		"xz":                     {"\xfd7zXZ\x00\x00\x04", "'xz -d'"},
 		"zstd":                   {"\x28\xb5\x2f\xfd\x00", "'zstd -d'"},
 		"bzip2":                  {"BZh91AY&SY\x00", "'bzip2 -d'"},

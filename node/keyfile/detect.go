@@ -18,6 +18,10 @@ func detectFormat(text []byte) (format Format, err error) {
 			bytes.TrimSpace(first))
 	}
 	err = (&pass{text: text}).eachDocument(func(first jsonValue) error {
+		if isEtcdV2(first) || isEtcdV2(first.member("node")) {
+			return errorAt(0, "it is a dump of etcd's v2 API, which snakes cannot read; export the keys with "+
+				`'etcdctl get --prefix "" -w json' (v3), or convert them with this command:`+"\n  %s", convertEtcdV2)
+		}
 		format = formatOfDocument(first)
 		return errStopped
 	})
@@ -25,6 +29,14 @@ func detectFormat(text []byte) (format Format, err error) {
 		err = nil
 	}
 	return format, err
+}
+
+const convertEtcdV2 = `jq -c '.. | select(.key? and (.dir | not)) | {key, value, ends: .expiration}' FILE`
+
+// isEtcdV2 reports whether v is a directory or a key in a response of etcd's v2 API.
+func isEtcdV2(v jsonValue) bool {
+	return v.member("dir").String() == "true" && v.member("nodes").isArray() ||
+		!v.member("modifiedIndex").isAbsent() && !v.member("createdIndex").isAbsent()
 }
 
 func formatOfDocument(v jsonValue) Format {

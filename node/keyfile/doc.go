@@ -23,7 +23,7 @@
 //
 //   - Every part of a file becomes part of an [Entry], is described by one of [Reader.Notes], or
 //     causes a [SyntaxError]. The only exceptions are comments and the revision numbers of other
-//     stores.
+//     stores. A note that affects data, and not only the layout, has [Note].IsLoss.
 //   - A file that an earlier release exported yields the same entries as in that release.
 //
 // # Leading slashes

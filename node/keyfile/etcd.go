@@ -28,7 +28,7 @@ func (p *pass) readEtcd() error {
 		page, err := p.readEtcdResponse(v)
 		// The count of the next page is the number of keys that the previous page lacked.
 		if last.moreLine > 0 && (page.count == 0 || page.count != last.count-last.pairs) {
-			p.notes.add(last.moreLine, `keys may be missing: the response has "more": true, `+
+			p.notes.add(last.moreLine, true, `keys may be missing: the response has "more": true, `+
 				"and the count of the next response does not match the rest")
 		}
 		last = page
@@ -47,6 +47,7 @@ func (p *pass) readEtcdResponse(v jsonValue) (page etcdPage, err error) {
 	if err != nil {
 		return page, err
 	}
+	p.notes.release(true) // the fields of a response belong to no entry
 	pairs := fields["kvs"]
 	if pairs.isAbsent() && fields["header"].isAbsent() || !pairs.isNull() && !pairs.isArray() {
 		return page, errorAt(line, "expected the output of 'etcdctl get -w json', such as %s", etcdExample)
@@ -61,7 +62,8 @@ func (p *pass) readEtcdResponse(v jsonValue) (page etcdPage, err error) {
 	if more := fields["more"]; more.String() == "true" {
 		page.moreLine = p.lineAt(more.offset)
 	} else if page.count > page.pairs {
-		p.notes.add(line, "keys may be missing: the response counts %d keys, but contains %d", page.count, page.pairs)
+		p.notes.add(line, true, "keys may be missing: the response counts %d keys, but contains %d",
+			page.count, page.pairs)
 	}
 	return page, nil
 }

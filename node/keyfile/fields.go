@@ -30,7 +30,7 @@ func (p *pass) readAttributes(line int, e *Entry, field func(name string) string
 	if contentType := field(fieldType); isMediaType(contentType) {
 		e.Type = contentType
 	} else if contentType != "" {
-		p.notes.add(line, "the type %.80q is not a content type such as text/plain, and is ignored", contentType)
+		p.notes.hold(line, "the type %.80q is not a content type such as text/plain, and is ignored", contentType)
 	}
 	if text := field(fieldEnds); text != "" {
 		e.ExpiresAt, err = parseTime(text)

@@ -25,8 +25,8 @@ func (p *pass) readLines() error {
 			return p.readLine(v)
 		}
 		if !p.isExplicit && hasOnlyBase64Values(v) {
-			p.notes.add(p.lineAt(v.offset),
-				"the values look like base64, but are imported unchanged; pass --format consul to decode them")
+			p.notes.add(p.lineAt(v.offset), true, "the values look like base64, but are imported unchanged; "+
+				"pass --format consul to decode them, or --format json if they are text")
 		}
 		for _, item := range v.children() {
 			if err := p.readLine(item); err != nil {
@@ -75,7 +75,7 @@ func (p *pass) readLine(v jsonValue) error {
 		return err
 	}
 	if name := fields["name"]; !name.isAbsent() && name.String() != e.Key {
-		p.notes.add(line, `the field "name" differs from the key and is ignored`)
+		p.notes.hold(line, `the field "name" differs from the key and is ignored`)
 	}
 	return p.emit(line, e)
 }

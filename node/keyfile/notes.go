@@ -14,6 +14,8 @@ type Note struct {
 	Line  int // of the first occurrence
 	Text  string
 	Count int // of all occurrences
+	// IsLoss is set if data is affected, and not only the layout of the file.
+	IsLoss bool
 }
 
 // String returns the line and the text. The caller adds the name of the file.
@@ -28,9 +30,10 @@ func (n Note) String() string {
 type notes struct {
 	list   []Note
 	byText map[string]int // indexes into list
+	held   []Note         // the losses of the entry that is being read
 }
 
-func (n *notes) add(line int, format string, args ...any) {
+func (n *notes) add(line int, isLoss bool, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	i, known := n.byText[text]
 	if !known && len(n.list) >= maxNotes {
@@ -46,4 +49,18 @@ func (n *notes) add(line int, format string, args ...any) {
 		n.list = append(n.list, Note{Line: line, Text: text})
 	}
 	n.list[i].Count++
+	n.list[i].IsLoss = n.list[i].IsLoss || isLoss
+}
+
+// hold records a loss in the entry that is being read, until release decides whether it matters.
+func (n *notes) hold(line int, format string, args ...any) {
+	n.held = append(n.held, Note{Line: line, Text: fmt.Sprintf(format, args...)})
+}
+
+// release adds the held losses, or discards them if their entry is not going to be imported.
+func (n *notes) release(isImported bool) {
+	for i := 0; isImported && i < len(n.held); i++ {
+		n.add(n.held[i].Line, true, "%s", n.held[i].Text)
+	}
+	n.held = nil
 }

@@ -47,7 +47,7 @@ func (p *pass) walkJSON(v jsonValue, path []string) error {
 	}
 	if !v.isObject() && !v.isArray() {
 		if v.isNull() {
-			p.notes.add(line, noteNull)
+			p.notes.hold(line, noteNull)
 		}
 		return p.emit(line, Entry{Key: strings.Join(path, "/"), Value: []byte(v.String())})
 	}
@@ -59,9 +59,14 @@ func (p *pass) walkJSON(v jsonValue, path []string) error {
 		}
 	}
 	if isEmpty && len(path) > 0 {
-		p.notes.add(line, noteEmpty)
+		p.skipEmpty(line, path)
 	}
 	return nil
+}
+
+func (p *pass) skipEmpty(line int, path []string) {
+	p.notes.hold(line, noteEmpty)
+	p.notes.release(p.imports(Entry{Key: strings.Join(path, "/")}))
 }
 
 // treeWriter collects the entries of a tree, which can only be written once it is complete.

@@ -163,7 +163,7 @@ func (w *yamlWalk) walk(n *yaml.Node, at yamlPlace) error {
 	case n.Kind == yaml.ScalarNode:
 		return w.emitScalar(n, at)
 	case len(n.Content) == 0 && len(at.path) > 0:
-		w.notes.add(at.line, noteEmpty)
+		w.skipEmpty(at.line, at.path)
 	case n.Kind == yaml.MappingNode:
 		return w.walkMapping(n, at, make(map[string]bool), nil)
 	}
@@ -181,7 +181,7 @@ func (w *yamlWalk) emitScalar(n *yaml.Node, at yamlPlace) (err error) {
 	case "!!null":
 		value = nil
 		if n.Value != "" {
-			w.notes.add(at.line, noteNull)
+			w.notes.hold(at.line, noteNull)
 		}
 	case "!!binary":
 		value, err = decodeBase64(n.Line, "a !!binary value", strings.Join(strings.Fields(n.Value), ""))

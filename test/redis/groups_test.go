@@ -168,7 +168,8 @@ func TestConsumerGroupsMoveBothWays(t *testing.T) {
 			expectSameGroups(t, "export to Valkey", source, openDatabase(t, valkey, "2"))
 
 			mustSend(source, request{"XDEL", "jobs", "4", "5"})
-			expectImport(t, n, []string{"redis://" + valkey + "/1"}, 0, `"jobs" no longer contains are not copied (entries: 2)`)
+			expectImport(t, n, []string{"redis://" + valkey + "/1"}, 1, `skipped "jobs": it has pending entries`, "(entries: 2)")
+			expectImport(t, n, []string{"redis://" + valkey + "/1", "--skip-invalid"}, 0, `"jobs" is copied without`, "(entries: 2)")
 		})
 	}
 }

@@ -139,21 +139,21 @@ func TestImportCopiesAllTypesFromValkey(t *testing.T) {
 	}
 	url := "redis://" + valkey + "/2"
 
-	expectImport(t, n, []string{url, "--dry-run"}, 0, "would import 1509 keys\n")
+	expectImport(t, n, []string{url, "--dry-run"}, 1, "would import 1507 keys\n", "3 keys could not be imported")
 	if got := mustSend(target, request{"DBSIZE"})[0].Text; got != "0" {
 		t.Fatalf("a dry run wrote %s keys", got)
 	}
-	expectImport(t, n, []string{url}, 0, "imported 1509 keys\n", `skipped "events": streams need an atomic database`,
-		"database 0 is not copied (keys: 1)", "1 of the hashes have TTLs on fields")
+	expectImport(t, n, []string{url, "--skip-invalid"}, 0, "imported 1509 keys\n", `skipped "events": streams need an atomic database`,
+		"database 0 is not copied (keys: 1)", `the hash "hash" is copied without its TTLs on fields`)
 	expectSameKeys(t, source, target, keys...)
 
 	// A repeated import replaces keys, whatever their type and TTL, instead of merging them.
 	mustSend(source, request{"HDEL", "hash", "a"}, request{"PERSIST", "list"}, request{"DEL", "user:1", "set"}, request{"SADD", "user:1", "x"}, request{"SET", "set", "x"})
-	expectImport(t, n, []string{url}, 0, "imported 1509 keys\n")
+	expectImport(t, n, []string{url, "--skip-invalid"}, 0, "imported 1509 keys\n")
 	expectSameKeys(t, source, target, keys...)
 
 	mustSend(target, request{"DEL", "zset", "n:1499"}, request{"SET", "list", "mine"}, request{"SET", "n:0", "mine"})
-	expectImport(t, n, []string{url, "--if-absent"}, 0, "imported 2 keys\n", "skipped 1507 keys that already existed")
+	expectImport(t, n, []string{url, "--if-absent", "--skip-invalid"}, 0, "imported 2 keys\n", "skipped 1507 keys that already existed")
 	expectSameKeys(t, source, target, "zset", "n:1499")
 	if got := mustSend(target, request{"MGET", "list", "n:0"})[0].String(); got != `*[$"mine" $"mine"]` {
 		t.Errorf("--if-absent overwrote keys: got %s", got)
@@ -315,7 +315,8 @@ func TestImportFromAReplicaOrASentinel(t *testing.T) {
 
 	mustSend(connect(t, primary), request{"CONFIG", "SET", "requirepass", "changed"}, request{"CLIENT", "KILL", "TYPE", "replica"})
 	awaitInfo(t, c, request{"INFO"}, "master_link_status:down")
-	expectImport(t, n, url, 0, "lost its primary at "+primary, "imported 1 key")
+	expectImport(t, n, url, 1, "lost its primary at "+primary, "nothing was written")
+	expectImport(t, n, append(url, "--skip-invalid"), 0, "lost its primary at "+primary, "imported 1 key")
 }
 
 func TestImportFromAReplicaInARedisCluster(t *testing.T) {
@@ -339,4 +340,30 @@ func TestImportFromAReplicaInARedisCluster(t *testing.T) {
 	awaitInfo(t, c, request{"CLUSTER", "INFO"}, "cluster_state:ok")
 	expectImport(t, n, []string{"redis://" + replica}, 0, "one node of a Redis Cluster", "imported 2 keys")
 	expectSameKeys(t, source, connect(t, n.Addr()), "a", "b")
+}
+
+func TestAnImportFailsOnlyForLossesInSelectedKeys(t *testing.T) {
+	t.Parallel()
+	valkey, n := startValkey(t), cluster.Start(t, 1).Node(0)
+	source := openDatabase(t, valkey, "1")
+	large := request{"HSET", "large"}
+	for i := range 3000 {
+		large = append(large, strconv.Itoa(i), "v")
+	}
+	mustSend(source, large, slices.Concat(request{"HSET", "plain"}, large[2:]), request{"HSET", "codes", "ann", "1", "bob", "2"},
+		request{"HEXPIRE", "codes", "600", "FIELDS", "1", "bob"}, request{"HEXPIRE", "large", "600", "FIELDS", "1", "1234"},
+		request{"ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read", "+select"})
+	for i, from := range []string{saveDump(source), "redis://" + valkey + "/1", "redis://reader:secret@" + valkey + "/1"} {
+		args := func(flags ...string) []string {
+			return append([]string{from, "--db", fmt.Sprint(i + 1), "--atomic"}, flags...)
+		}
+		out := expectImport(t, n, args(), 1, `"codes"`, `"large"`, "it has TTLs on fields", "2 keys ")
+		expectKeyCount(t, openDatabase(t, n.Addr(), fmt.Sprint(i+1)), min(i, 1)) // a file writes nothing
+		if strings.Contains(out, `"plain"`) {
+			t.Errorf("a hash without TTLs was reported:\n%s", out)
+		}
+		expectImport(t, n, args("--match", "plain"), 0, "imported 1 key")
+		expectImport(t, n, args("--skip-invalid"), 0, "imported 3 keys", `"codes" is copied without its TTLs`)
+		expectSameDatabase(t, source, openDatabase(t, n.Addr(), fmt.Sprint(i+1)))
+	}
 }

@@ -149,11 +149,12 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	expectKeyCount(t, target, 4)
 	expectImport(t, n, args("--delete-stale", "--yes", "--skip-invalid"), 0, "nothing is deleted, because the copy is incomplete")
 	mustSend(source, request{"DEL", "cache:huge"})
-	expectImport(t, n, args(), 0, "already had 2 keys that the source lacks", "1 of the keys lose their long names")
-	expectImport(t, n, args("--delete-stale", "--dry-run"), 0, "would delete 2 stale keys", "stored under a hash")
+	expectImport(t, n, args("--delete-stale", "--yes"), 1, "only an atomic database keeps such a long name", "nothing is deleted")
+	expectImport(t, n, args("--skip-invalid"), 0, "already had 2 keys that the source lacks", "1 of the keys lose their long names")
+	expectImport(t, n, args("--delete-stale", "--dry-run", "--skip-invalid"), 0, "would delete 2 stale keys", "stored under a hash")
 	expectKeyCount(t, target, 5)
 
-	out := expectImport(t, n, args("--delete-stale", "--yes", "-o", "json"), 0)
+	out := expectImport(t, n, args("--delete-stale", "--yes", "--skip-invalid", "-o", "json"), 0)
 	var result struct {
 		Copied, Deleted int
 		Shortened       []struct{ Key string }
@@ -189,7 +190,7 @@ func TestADryRunReportsWhatTheImportReports(t *testing.T) {
 	for i, from := range []string{"redis://" + valkey + "/1", saveDump(source)} {
 		for _, flag := range []string{"--dry-run", "--dry-run=false"} {
 			expectImport(t, n, []string{from, "--db", fmt.Sprint(i + 1), "--atomic", "--skip-invalid", flag}, 0, " 3 keys\n",
-				`1 of the sorted sets, such as "shops"`, `skipped "list": a member`, "no longer contains are not copied (entries: 1)")
+				`1 of the sorted sets, such as "shops"`, `skipped "list": a member`, "without its pending entries that were deleted or released with XNACK (entries: 1)")
 		}
 	}
 	expectImport(t, n, []string{"redis://" + valkey + "/1", "--db", "3", "--dry-run"}, 1, "(keys: 2), which only an atomic")

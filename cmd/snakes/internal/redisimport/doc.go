@@ -12,6 +12,7 @@
 //
 //   - Every key that the scan returns is counted in [Counts]. A key that is neither copied, expired nor
 //     kept because it exists is also passed to [Config].OnSkip.
+//   - A key is copied completely or fails, unless [Config].AcceptsLosses is set.
 //   - A copy writes only keys of its target database. A dry run applies the same checks as the real one.
 //   - A stale key is deleted only if the target had it before the copy, and the source did not show it.
 //   - A key is written atomically, with its expiry time, and replaces the previous value. A copy can
@@ -19,7 +20,8 @@
 //   - The source only receives commands that read. Except for streams and large collections, each
 //     value is read with a single command, so it is consistent. The copy as a whole is not a snapshot.
 //   - Memory usage depends on the size of single strings and members, not on that of collections.
-//     It also grows by a digest for each key that the target has at the start.
+//     It also grows by a digest for each key that the target has at the start, and for each entry
+//     of the current stream.
 //     Common client libraries cannot limit the size of a reply, so it uses node/client/redis.
 //   - No error or note contains the password.
 //

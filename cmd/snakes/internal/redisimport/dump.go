@@ -16,8 +16,10 @@ import (
 type Dump struct {
 	// Keys is the number of keys in each database that has any.
 	Keys map[int]int64
-	// Notes describe data in the file that is not copied, apart from individual keys.
-	Notes []string
+	// Omitted describes the data outside of keys, which is not copied.
+	Omitted []string
+	// Saved is the Unix time at which the server wrote the file, or 0 if it is unknown.
+	Saved int64
 	// IsAOFBase is set if the file is the start of an append-only file.
 	IsAOFBase bool
 
@@ -47,16 +49,14 @@ func CheckDump(ctx context.Context, file io.ReaderAt) (*Dump, error) {
 	}
 	d.IsAOFBase = in.IsAOFBase
 	d.isShard = in.IsShard
-	omitted := in.Omitted
-	addNote := func(count int, format string) {
-		if count > 0 {
-			d.Notes = append(d.Notes, fmt.Sprintf(format, count))
-		}
+	d.Saved = in.Saved
+	if count := in.Omitted.Functions; count > 0 {
+		d.Omitted = append(d.Omitted, fmt.Sprintf("functions are not copied (libraries: %d)", count))
 	}
-	addNote(omitted.FieldTTLs, fieldTTLNote)
-	addNote(omitted.ReleasedEntries, "pending entries without a consumer, after XNACK, are not copied (entries: %d)")
-	addNote(omitted.Functions, "functions are not copied (libraries: %d)")
-	addNote(omitted.ModuleRecords, "module data, such as search indexes, is not copied (records: %d)")
+	if count := in.Omitted.ModuleRecords; count > 0 {
+		d.Omitted = append(d.Omitted,
+			fmt.Sprintf("module data, such as search indexes, is not copied (records: %d)", count))
+	}
 	return d, nil
 }
 
@@ -91,6 +91,7 @@ func (d *Dump) copyTo(ctx context.Context, s *sink, database int) error {
 // readDumped returns the reader of the current value of in.
 func readDumped(in *rdb.Reader, r *record) valueReader {
 	return func(add func(member) error) (rejected error) {
+		before := in.Omitted
 		err := in.ReadValue(func(m member) error {
 			if rejected == nil {
 				rejected = add(m)
@@ -100,6 +101,8 @@ func readDumped(in *rdb.Reader, r *record) valueReader {
 			}
 			return rejected
 		})
+		r.hasFieldTTLs = in.Omitted.FieldTTLs > before.FieldTTLs
+		r.lostPending += in.Omitted.ReleasedEntries - before.ReleasedEntries
 		r.lastID = in.LastID
 		if r.isStream() && in.EntriesAdded != "" {
 			r.setCounters(in.EntriesAdded, in.MaxDeletedID)

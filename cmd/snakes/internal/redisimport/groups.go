@@ -1,10 +1,8 @@
 package redisimport
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/client/redis"
@@ -31,25 +29,6 @@ func groupCommands(name string, m member) [][]string {
 		return [][]string{{"XGROUP", "CREATECONSUMER", name, m[1], m[2]}}
 	}
 	return [][]string{{"XCLAIM", name, m[1], m[2], "0", m[3], "TIME", m[4], "RETRYCOUNT", m[5], "FORCE", "JUSTID"}}
-}
-
-// noteLostPending reports the pending entries that a transaction on a stream could not create. XCLAIM then
-// returns no ID, whereas each other XCLAIM and each XADD returns one.
-func (w *writer) noteLostPending(r *record, commands [][]string, replies []string) {
-	lost := 0
-	for _, command := range commands {
-		if command[0] == "XADD" || command[0] == "XCLAIM" {
-			lost++
-		}
-	}
-	for _, reply := range replies {
-		if strings.Contains(reply, "-") {
-			lost--
-		}
-	}
-	if lost > 0 {
-		w.OnNote(fmt.Sprintf(lostPendingNote, r.name, lost))
-	}
 }
 
 // readGroups reads the consumer groups of a stream. It reads the position of a group before its pending

@@ -48,6 +48,9 @@ type record struct {
 	lastID     string    // of a stream
 	idOptions  []string  // further arguments of XSETID
 
+	hasFieldTTLs bool
+	lostPending  int // entries that a consumer group has released, or that the stream no longer contains
+
 	members []member // read and not yet written
 	memory  int64    // of members
 }

@@ -131,7 +131,6 @@ func (s *staging) writeChunk(members []member) error {
 	replies, err := s.writer.transact(commands)
 	if length, err = lastInteger(replies, err); err == nil {
 		s.length = length
-		s.writer.noteLostPending(s.record, commands, replies)
 	}
 	return err
 }

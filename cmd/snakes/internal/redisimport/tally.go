@@ -49,7 +49,6 @@ func failed(format string, args ...any) outcome {
 type tally struct {
 	onSkip  func(name, reason string)
 	onFound func(name string) // called for each key that the source has; may be nil
-	isQuiet bool              // onSkip is called only for failures
 
 	mu         sync.Mutex // guards the fields below
 	counts     [resultFailed + 1]uint64
@@ -66,7 +65,7 @@ func (t *tally) add(r *record, o outcome) {
 	if o.result != resultExpired && t.onFound != nil {
 		t.onFound(r.name)
 	}
-	if o.reason != "" && (o.result == resultFailed || !t.isQuiet) {
+	if o.reason != "" {
 		t.onSkip(r.name, o.reason)
 	}
 }

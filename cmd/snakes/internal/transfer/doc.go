@@ -18,6 +18,8 @@
 // # Invariants
 //
 //   - Nothing is changed before all target databases have passed the check.
+//   - An import that would lose or change selected, unexpired data fails, unless [Options].SkipInvalid
+//     is set. From a file, it then writes nothing.
 //   - Stale keys are deleted only after all copies have finished without a failed key.
 //   - It is safe to repeat an interrupted job.
 package transfer

@@ -41,6 +41,11 @@ func detectDump(in *bufio.Reader) dumpKind {
 	return kind
 }
 
+func isCompressedByValkey(in *bufio.Reader) bool {
+	start, _ := in.Peek(4) // the next read reports the error again
+	return string(start) == "VCS\x01"
+}
+
 // maxImport limits the part of a file that is kept in memory, which excludes large collections.
 const maxImport = 1 << 30
 
@@ -89,6 +94,9 @@ func (f *File) detectFormat(ctx context.Context) (err error) {
 	case isAppendOnlyFile(f.path, f.buffered):
 		return fmt.Errorf("%s is part of an append-only file, which snakes cannot replay; %s",
 			f.Name, adviseReplay(f.path))
+	case isCompressedByValkey(f.buffered):
+		return fmt.Errorf("%s: %w", f.Name, explainDump(f.path,
+			fmt.Errorf("%w, because Valkey has compressed it as a whole", rdb.ErrUnsupported)))
 	case strings.HasSuffix(f.path, ".rdb"):
 		return fmt.Errorf("%s is not an RDB file, because it lacks the header of Redis or Valkey; "+
 			"download it again, or pass --format if it is a text file", f.Name)

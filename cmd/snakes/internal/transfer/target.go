@@ -70,6 +70,19 @@ func (c *Cluster) probe(ctx context.Context, key string, size int64) error {
 	}
 }
 
+// probeName returns the error with which the nodes would reject a new key like key. A rejection
+// names key instead of the one that was sent.
+func (c *Cluster) probeName(ctx context.Context, key string) error {
+	unused := unusedKeyLike(key)
+	err := c.probe(ctx, unused, 0)
+	if e, ok := errors.AsType[*client.Error](err); ok {
+		e.Detail = strings.ReplaceAll(e.Detail, unused, key)
+		e.Body = []byte(strings.ReplaceAll(string(e.Body), unused, key))
+		return fmt.Errorf("%s: %w", key, e)
+	}
+	return err
+}
+
 // unusedKeyLike returns a key that does not exist and starts like key. Nodes with default flags accept
 // any key that already exists, so a key from the file would prove nothing.
 func unusedKeyLike(key string) string {
