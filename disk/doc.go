@@ -84,6 +84,7 @@
 //	state/loss          the data lost from the journal, and whether an operator has accepted the loss
 //	aside/<time>-<why>/ an archive, laid out like this directory; contains "settled" once merged
 //	setting-aside       exists while data is being archived
+//	import.partial/     while Populate prepares the first data; renamed to import.complete/ and moved up
 //	reserve             the ballast
 //	tmp/                files being written; emptied by Open
 //

@@ -101,7 +101,7 @@ func (n *Node) warnOfRedisFiles() {
 		// An append-only file is newer than the snapshot. The import explains how to replay it.
 		for _, name := range []string{"appendonlydir", "appendonly.aof", "dump.rdb"} {
 			path := filepath.Join(dir, name)
-			if fileExists(path) {
+			if fileExists(path) && !fileExists(filepath.Join(dir, verdict.ImportMarker)) {
 				n.cfg.Logger.Warn("found data of Redis, which this node does not load; import it once and remove it",
 					"command", "snakes import "+verdict.Quote(path))
 				return

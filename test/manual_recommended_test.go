@@ -86,6 +86,7 @@ func TestComposeServiceReplacesRedis(t *testing.T) {
 		t.Fatalf("got %+v, want the data in the volume and a health check without a shell", service)
 	}
 	service.Environment["SNAKES_DATA"] = "volume/" + data
+	service.Environment["SNAKES_REDIS_DIR"] = strings.Replace(service.Environment["SNAKES_REDIS_DIR"], mount, "volume", 1)
 	network, err := cluster.NewPrivateNetwork(t)
 	if err != nil {
 		cluster.SkipMissing(t, "the service listens on all addresses, so it needs a network namespace: %v", err)
