@@ -17,9 +17,17 @@ func TestLocalReadsNeedNoMajority(t *testing.T) {
 	c.failWith(replication.ErrNotReady)
 	client.want("readonly", "OK")
 	for _, line := range [][2]string{
-		{"get small", `"1"`}, {"get large", `"` + large + `"`}, {"hget h f", `"v"`}, {"exists h", "1"}, {"get none", "nil"},
-		{"type unpaged", "list"}, {"llen unpaged", "-TRYAGAIN..."},
-		{"object encoding stream", "-TRYAGAIN..."}, {"xlen stream", "-TRYAGAIN..."}, {"xlen none", "-TRYAGAIN..."}, {"mget small h", "-TRYAGAIN..."},
+		{"get small", `"1"`},
+		{"get large", `"` + large + `"`},
+		{"hget h f", `"v"`},
+		{"exists h", "1"},
+		{"get none", "nil"},
+		{"type unpaged", "list"},
+		{"llen unpaged", "-TRYAGAIN..."},
+		{"object encoding stream", "-TRYAGAIN..."},
+		{"xlen stream", "-TRYAGAIN..."},
+		{"xlen none", "-TRYAGAIN..."},
+		{"mget small h", "-TRYAGAIN..."},
 	} {
 		client.want(line[0], line[1])
 	}
