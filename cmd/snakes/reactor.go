@@ -207,8 +207,8 @@ func (r *reactor) runCommand(ctx context.Context, e client.Event) error {
 		"SNAKES_WATCH_ETAG="+e.ETag)
 	// A background process of the command may keep standard input open.
 	cmd.WaitDelay = time.Second
-	child, err := r.startChild(cmd, true)
-	if err != nil {
+	child := &child{cmd: cmd, ownGroup: true}
+	if err := r.startChild(child); err != nil {
 		return err
 	}
 	select {
