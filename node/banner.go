@@ -45,7 +45,7 @@ func (n *Node) printBanner() {
 	}
 	url := client.ServerURL(net.JoinHostPort(host, port), n.certificate != nil)
 	wait := n.describeWait()
-	example := url + "/foo"
+	example := verdict.Quote(url + "/foo")
 	switch {
 	case wait == "":
 	case n.cfg.Replica:
@@ -54,7 +54,7 @@ func (n *Node) printBanner() {
 		wait += "; until then only ?w=1 and ?r=1 are served\n"
 		example = fmt.Sprintf(`"%s/foo?w=1"`, url)
 	}
-	nextNode := fmt.Sprintf("snakes -p %d -d data%[1]d%s --join %s", next+1, n.sharedFlags(), n.address)
+	nextNode := fmt.Sprintf("snakes -p %d -d data%[1]d%s --join %s", next+1, n.sharedFlags(), verdict.Quote(n.address))
 	if n.cfg.usesPassword() && n.cfg.SecretFile == "" {
 		nextNode = "first restart this node with --secret-file"
 	}
@@ -119,17 +119,17 @@ func (n *Node) sharedFlags() (flags string) {
 		}
 	}
 	addIf(c.Bind != c.defaultBind(), "--bind "+c.Bind)
-	addIf(c.SecretFile != "", "--secret-file "+c.SecretFile)
-	addIf(c.TokenFile != "", "--token-file "+c.TokenFile)
-	addIf(c.TLSCert != "", "--tls-cert "+c.TLSCert+" --tls-key "+c.TLSKey)
-	addIf(c.TLSCAKey != "", "--tls-ca-key "+c.TLSCAKey)
+	addIf(c.SecretFile != "", "--secret-file "+verdict.Quote(c.SecretFile))
+	addIf(c.TokenFile != "", "--token-file "+verdict.Quote(c.TokenFile))
+	addIf(c.TLSCert != "", "--tls-cert "+verdict.Quote(c.TLSCert)+" --tls-key "+verdict.Quote(c.TLSKey))
+	addIf(c.TLSCAKey != "", "--tls-ca-key "+verdict.Quote(c.TLSCAKey))
 	addIf(len(c.TLSSANs) > 0, "--tls-san "+verdict.Quote(strings.Join(c.extraHosts(), ",")))
 	addIf(c.isExposed(), "--insecure")
 	addIf(c.OpenToClients, "--open-to-clients")
 	addIf(c.Replica, "--replica")
 	addIf(c.Cluster != DefaultCluster, "--cluster "+c.Cluster)
 	for _, flag := range slices.Sorted(maps.Keys(n.settings.Flags)) {
-		flags += " " + flag + " " + n.settings.Flags[flag]
+		flags += " " + flag + " " + verdict.Quote(n.settings.Flags[flag])
 	}
 	return flags
 }

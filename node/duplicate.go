@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 // duplicateState exists once the data directory was rejected because another process had its node id. Without it, a
@@ -32,7 +33,8 @@ func (n *Node) checkDuplicate() error {
 func (n *Node) duplicateError() error {
 	return fmt.Errorf("%w: the data in %s is a copy of that process's data, or its original, and nodes cannot tell "+
 		"which, so this directory stays out of the cluster; if this node is the real member, stop the other process; "+
-		"in either case, start this node with an empty volume or data directory (mv %[2]s %[2]s.copy), "+
+		"in either case, start this node with an empty volume or data directory (mv %[4]s %[4]s.copy), "+
 		"and with --join to rejoin; to use this data instead, stop the other process permanently and delete %[3]s",
-		membership.ErrDuplicateID, n.cfg.Data, filepath.Join(n.directory(), "state", duplicateState))
+		membership.ErrDuplicateID, n.cfg.Data, filepath.Join(n.directory(), "state", duplicateState),
+		verdict.Quote(n.cfg.Data))
 }

@@ -404,6 +404,8 @@ func TestTheBannerPromisesWhatHolds(t *testing.T) {
 	t.Parallel()
 	secret, data := secretFile(t, oldSecret), t.TempDir()
 	tokens := secretFile(t, "admin "+strings.Repeat("t", 40))
+	unusual := filepath.Join(t.TempDir(), "a;b$c")
+	cluster.Must(t, os.Rename(secretFile(t, oldSecret), unusual))
 	a := run(t, Config{})
 	for _, row := range []struct {
 		name       string
@@ -415,12 +417,13 @@ func TestTheBannerPromisesWhatHolds(t *testing.T) {
 		{"alone", Config{}, "/foo\n", "joining"},
 		{"its data", Config{Data: data}, "  data       " + data + "\n", "joining"},
 		{"what to try", Config{}, `curl -X PUT -d "some value" http://127.0.0.1:`, "joining"},
-		{"what to try with a token", Config{SecretFile: secret, TokenFile: tokens}, `curl -H "Authorization: Bearer TOKEN" -X PUT -d "some value" http`, "joining"},
+		{"what to try with a token", Config{Bind: loopback, SecretFile: secret, TokenFile: tokens}, `curl -H "Authorization: Bearer TOKEN" -X PUT -d "some value" http`, "joining"},
+		{"a file name that needs quotes", Config{SecretFile: unusual, TokenFile: tokens}, "--secret-file '" + unusual + "' ", "joining"},
 		{"the web UI", Config{}, "/-/ui/\n", "joining"},
 		{"Redis", Config{}, "redis-cli -h 127.0.0.1 -p ", "TOKEN"},
 		{"Redis with a token", Config{SecretFile: secret, TokenFile: tokens}, "redis-cli -a TOKEN -h ", "joining"},
 		{"another name", Config{Cluster: "blue"}, "--cluster blue --join 127.0.0.1:", "--insecure"},
-		{"v6", Config{Bind: "[::1]"}, "--bind ::1 --join [::1]:", "--insecure"},
+		{"v6", Config{Bind: "[::1]"}, "--bind ::1 --join '[::1]:", "--insecure"},
 		{"nothing is exposed", Config{Insecure: true}, "listens on 127.0.0.1, which only this machine can reach", "WARNING"},
 		{"other loopback", Config{Bind: "127.0.0.2"}, "--bind 127.0.0.2 --join 127.0.0.2:", "--insecure"},
 		{"exposed", Config{Bind: "0.0.0.0", Insecure: true, Join: []string{a.Address()}}, "--bind 0.0.0.0 --insecure --join 127.0.0.1:", "/foo\n"},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 func (r *remoteCommands) newDeleteCommand() *cobra.Command {
@@ -94,7 +95,8 @@ func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeleti
 			fmt.Fprintf(r.stderr, "deleted %s\n", cli.Pluralize(done.Deleted, "key"))
 		}
 		if err != nil && done.Marker != "" {
-			fmt.Fprintf(r.stderr, "To delete the rest, repeat the command with --marker %s\n", done.Marker)
+			fmt.Fprintf(r.stderr, "To delete the rest, repeat the command with --marker %s\n",
+				verdict.Quote(done.Marker))
 		}
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 const (
@@ -175,7 +176,8 @@ func (d *departure) explainExit(other client.Members, err error) error {
 		return err
 	}
 	return fmt.Errorf("%s has exited but is still a member; start it, or forget it: snakes forget %s --server %s",
-		d.leaving.Name, d.leaving.ID, client.ServerURL(findMember(other, other.SelfID).Address, other.TLS))
+		d.leaving.Name, verdict.Quote(d.leaving.ID),
+		verdict.Quote(client.ServerURL(findMember(other, other.SelfID).Address, other.TLS)))
 }
 
 // fetchMembers returns the members as a server of c sees them. c may be nil, see departure.others.

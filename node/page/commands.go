@@ -17,7 +17,7 @@ func (p *Page) command(command string) string { return "snakes " + command + p.c
 
 func (p *Page) commandOptions() string {
 	self, _ := p.api.Cluster.Snapshot().Member(p.api.Self)
-	options := " --server " + client.ServerURL(self.Address, p.api.TLS)
+	options := " --server " + verdict.Quote(client.ServerURL(self.Address, p.api.TLS))
 	if p.api.TLS {
 		options += caOption
 	}
@@ -42,16 +42,12 @@ func addCAOption(problems []verdict.Problem) {
 	}
 }
 
-// keyCommand returns the command line for a subcommand that takes a key. The only part of a key
-// that needs shell quoting is a leading tilde.
+// keyCommand returns the command line for a subcommand that takes a key.
 func keyCommand(command, key, options string) string {
-	switch key[0] {
-	case '-':
-		return "snakes " + command + options + " -- " + key
-	case '~':
-		key = "'" + key + "'"
+	if key[0] == '-' {
+		return "snakes " + command + options + " -- " + verdict.Quote(key)
 	}
-	return "snakes " + command + " " + key + options
+	return "snakes " + command + " " + verdict.Quote(key) + options
 }
 
 // uniqueName returns the name of a member for a command, or its id if another member has the same

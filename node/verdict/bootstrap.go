@@ -91,7 +91,7 @@ func (c *cluster) adviseTakeover(n, lost *node) *Step {
 	step := &Step{
 		Do: fmt.Sprintf("As a last resort, if it is permanently lost, let %s take its place "+
 			"with the data that it has:", n.name()),
-		Command: snakesCommand("forget "+c.uniqueName(lost)+" --force", n.url()),
+		Command: snakesCommand("forget "+Quote(c.uniqueName(lost))+" --force", n.url()),
 	}
 	if !n.self.Synced {
 		step.Command = snakesCommand("recover --accept-loss", n.url()) + " && " + step.Command

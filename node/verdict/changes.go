@@ -96,7 +96,7 @@ func (c *cluster) promotionProblems() []Problem {
 		Command: snakesCommand("members", c.bestNode().url()),
 		LastResort: &Step{
 			"If it will never return, remove it:",
-			snakesCommand("forget "+c.uniqueName(awaited[0]), c.bestNode().url()),
+			snakesCommand("forget "+Quote(c.uniqueName(awaited[0])), c.bestNode().url()),
 		},
 	}}
 }

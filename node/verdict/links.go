@@ -34,7 +34,7 @@ var remedies = map[client.Cause]remedy{
 	client.CauseNoRoute: {
 		"there is no route to that address",
 		"Check that its machine is running and has that address. Then check the route on the machine of {from}:",
-		func(host, _ string) string { return "ip route get " + host },
+		func(host, _ string) string { return "ip route get " + Quote(host) },
 	},
 	client.CauseNoNetwork: {
 		"its own machine has no network connection or no route to that address",
@@ -50,7 +50,7 @@ var remedies = map[client.Cause]remedy{
 		"small packets arrive but full-size packets are lost, which indicates an MTU problem such as a tunnel",
 		"Lower the MTU of both machines to the path MTU, or allow ICMP so that path MTU discovery works. " +
 			"Test with a full-size packet from the machine of {from}:",
-		func(host, _ string) string { return "ping -c 3 -M do -s 1472 " + host },
+		func(host, _ string) string { return "ping -c 3 -M do -s 1472 " + Quote(host) },
 	},
 	client.CauseUDP: {
 		"TCP works but UDP does not, so the node may be marked as failed",

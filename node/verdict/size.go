@@ -114,7 +114,7 @@ func (c *cluster) replacementProblems() []Problem {
 		Command: snakesCommand("members", c.bestNode().url()),
 		LastResort: &Step{
 			"If a machine no longer exists, remove its member now:",
-			snakesCommand("forget "+c.uniqueName(replaced[0]), c.bestNode().url()),
+			snakesCommand("forget "+Quote(c.uniqueName(replaced[0])), c.bestNode().url()),
 		},
 	}}
 }

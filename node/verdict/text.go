@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/shell"
 )
 
 // maxNames is the number of names above which joinNames only counts the rest.
@@ -67,14 +69,8 @@ func Ago(d time.Duration) string {
 	return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
 }
 
-// Quote quotes word for a shell if it contains glob characters, such as the brackets of an IPv6
-// address, or quotes, spaces or ampersands.
-func Quote(word string) string {
-	if strings.ContainsAny(word, "[]?*&'\" ") {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
-}
+// Quote returns word as one argument for a shell, in quotes unless every character is safe.
+func Quote(word string) string { return shell.Quote(word) }
 
 func curlCommand(server, path string) string { return "curl -sS -m 5 " + Quote(server+path) }
 
