@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -156,8 +157,8 @@ func (r *remoteCommands) explainLocalNode(ctx context.Context, server string, ca
 // taken from asked.
 func (l localNode) address(asked *url.URL) string {
 	host := asked.Hostname()
-	if ip := net.ParseIP(l.bind); ip != nil && !ip.IsUnspecified() {
-		host = l.bind
+	if ip, err := netip.ParseAddr(strings.Trim(l.bind, "[]")); err == nil && !ip.IsUnspecified() {
+		host = ip.String()
 	}
 	return net.JoinHostPort(host, cmp.Or(l.port, asked.Port()))
 }

@@ -55,7 +55,9 @@ func findPackaged(t *testing.T, s *httptest.Server, more ...string) *remoteComma
 	}
 	write(packageOptions, options+"\n"+strings.Join(more, "\n"))
 	r := newRemoteCommands(program{getenv: func(string) string { return "" }})
-	r.local = r.findLocalServer(t.Context(), root)
+	local, err := r.findLocalServer(t.Context(), root)
+	cluster.Must(t, err)
+	r.local = local
 	return r
 }
 
@@ -148,14 +150,24 @@ func TestTheLocalNodeIsVerifiedByItsCA(t *testing.T) {
 	check(file, "Cannot use the local node's certificate: open "+file)
 }
 
-func TestOtherProgramsAreNotTakenForANode(t *testing.T) {
-	own := newEchoServer(t, "127.0.0.1")
-	own.Start()
-	other := httptest.NewServer(http.RedirectHandler(own.URL, http.StatusFound))
-	defer other.Close()
-	for s, want := range map[*httptest.Server]bool{own: true, other: false} {
-		if got := isNode(t.Context(), s.Listener.Addr().String()); got != want {
-			t.Errorf("got %t, want %t", got, want)
+func TestTheLocalAddressIsTheConfiguredOne(t *testing.T) {
+	type settings = map[string]string
+	for _, row := range []struct {
+		env, options settings
+		want         string // empty for an error
+	}{
+		{nil, nil, "127.0.0.1:9000"},
+		{settings{"SNAKES_PORT": "9001"}, settings{"SNAKES_PORT": "9002"}, "127.0.0.1:9001"},
+		{nil, settings{"SNAKES_PORT": "9002", "SNAKES_BIND": "0.0.0.0"}, "127.0.0.1:9002"},
+		{settings{"SNAKES_BIND": "[::1]"}, nil, "[::1]:9000"},
+		{settings{"SNAKES_PORT": "tcp://10.0.0.1:6379"}, nil, "127.0.0.1:9000"},
+		{settings{"SNAKES_PORT": "90001"}, nil, ""},
+		{settings{"SNAKES_PORT": "0"}, nil, ""},
+		{nil, settings{"SNAKES_PORT": "9001 # staging"}, ""},
+	} {
+		got, err := program{getenv: func(name string) string { return row.env[name] }}.findLocalAddress(row.options)
+		if got != row.want || (err != nil) != (row.want == "") {
+			t.Errorf("%v and %v: got %q and %v, want %q", row.env, row.options, got, err, row.want)
 		}
 	}
 }
