@@ -3,6 +3,7 @@
 package test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"testing"
@@ -59,12 +60,19 @@ func putInOneCall(t *testing.T, c *cluster.Cluster, keys []string) {
 	}
 	api := clientOf(t, c, 0)
 	killFirstDuring(t, c, func() error {
-		results, err := api.Batch(t.Context(), puts)
+		results, _ := api.Batch(t.Context(), puts) // each result has its error
+		var unknown []client.Operation
 		for i, r := range results {
-			if err == nil && (r.Receipt.ETag == "" || r.Receipt.Acks < 2) {
+			if errors.Is(r.Err, client.ErrMaybeExecuted) {
+				unknown = append(unknown, puts[i])
+			} else if r.Err != nil || r.Receipt.ETag == "" || r.Receipt.Acks < 2 {
 				return fmt.Errorf("%s: got %+v", keys[i], r)
 			}
 		}
+		if len(unknown) > client.MaxBatch {
+			return fmt.Errorf("%d operations have an unknown outcome, want at most those of one request", len(unknown))
+		}
+		_, err := api.Batch(t.Context(), unknown)
 		return err
 	}, keys[len(keys)/5], http.StatusOK, func() {})
 	results, err := api.Batch(t.Context(), gets)

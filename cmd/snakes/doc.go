@@ -32,11 +32,11 @@
 // # Client commands
 //
 // --server URL[,URL] or SNAKES_SERVER lists the nodes to contact. The client fails over to the next
-// node only if the previous one does not respond, and does so for writes too; see package
-// node/client. So that it can be sent again, a value from standard input (up to 256 MiB) is read
-// completely first, and nothing is sent if reading fails. Empty input is stored only if the user
-// passed "-", again as a guard against unset shell variables. A VALUE that starts with a dash must
-// follow "--".
+// node only if the previous one does not respond, and for a write only if it has had no effect; see
+// package node/client. So that it can be sent again, a value from standard input (up to 256 MiB) is
+// read completely first, and nothing is sent if reading fails. Empty input is stored only if the
+// user passed "-", again as a guard against unset shell variables. A VALUE that starts with a dash
+// must follow "--".
 //
 // Without a server, commands find the node of this machine, its certificate and its token. That token
 // is sent to no other server; see localServer.

@@ -22,11 +22,10 @@ func (c *Client) Add(
 	ctx context.Context, key string, n int64, ttl time.Duration, level Level,
 ) (sum int64, receipt Receipt, err error) {
 	q := request{
-		method:   http.MethodPost,
-		want:     http.StatusOK,
-		result:   &sum,
-		onlyOnce: true,
-		query:    url.Values{"add": {strconv.FormatInt(n, 10)}},
+		method: http.MethodPost,
+		want:   http.StatusOK,
+		result: &sum,
+		query:  url.Values{"add": {strconv.FormatInt(n, 10)}},
 	}
 	if ttl != 0 {
 		q.query.Set("ttl", formatTTL(ttl))

@@ -160,25 +160,6 @@ func TestANodeThatKnowsNoBatchesIsAskedOneByOne(t *testing.T) {
 	}
 }
 
-func TestABatchOnAConditionIsNotSentTwice(t *testing.T) {
-	asked := 0
-	second := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		asked++
-		fmt.Fprint(w, `[{"status":201},{"status":201}]`)
-	})
-	c := newClient(t, hangingUp(t), second)
-	put := client.Operation{Method: "PUT", Key: "a"}
-	if _, err := c.Batch(t.Context(), []client.Operation{put, put}); err != nil || asked != 1 {
-		t.Errorf("without a condition: got %v, and the second server was asked %d times", err, asked)
-	}
-	c = newClient(t, hangingUp(t), second)
-	only := put
-	only.Condition.Absent = true
-	if results, err := c.Batch(t.Context(), []client.Operation{put, only}); !errors.Is(err, client.ErrUnreachable) || results[1].Err == nil || asked != 1 {
-		t.Errorf("with one: got %v, and the second server was asked %d times", err, asked)
-	}
-}
-
 func TestTheLargestValueDoesNotLimitAnswersOfMany(t *testing.T) {
 	const values = `"value":"0123456789"`
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -100,6 +100,8 @@ var calls = map[string]func(ctx context.Context, c *client.Client, key string) e
 	"members": func(ctx context.Context, c *client.Client, _ string) error { _, err := c.Members(ctx); return err },
 }
 
+func isWrite(verb string) bool { return verb == "put" || verb == "delete" }
+
 // seen is a request that a server received.
 type seen struct{ Method, Target, ContentType, Body string }
 
@@ -274,6 +276,9 @@ func TestEveryCallGoesToTheNextServerWhenOneDoesNotAnswer(t *testing.T) {
 	})
 	for name, dead := range map[string]string{"refused": refusing(t), "hung up": hangingUp(t)} {
 		for verb, call := range calls {
+			if name == "hung up" && isWrite(verb) {
+				continue // see TestAWriteWhoseResponseWasLostIsNotRepeated
+			}
 			if err := call(t.Context(), newClient(t, dead, dead, alive), "foo"); err != nil {
 				t.Errorf("%s, first server %s: %v", verb, name, err)
 			}
@@ -340,7 +345,7 @@ func TestOnlyServerMayTakeItsTimeToShakeHands(t *testing.T) {
 	}
 }
 
-func TestLostConnectionThatWasKeptIsReplaced(t *testing.T) {
+func TestOnlyReadsAreRepeatedWhenAReusedConnectionBreaks(t *testing.T) {
 	var requests atomic.Int64
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1) == 2 {
@@ -352,12 +357,16 @@ func TestLostConnectionThatWasKeptIsReplaced(t *testing.T) {
 		requests.Store(0)
 		c := newClient(t, url)
 		for i := range 2 {
-			if err := call(t.Context(), c, "foo"); err != nil {
-				t.Errorf("%s %d: %v", verb, i, err)
+			var want error
+			if i == 1 && isWrite(verb) {
+				want = client.ErrMaybeExecuted
+			}
+			if err := call(t.Context(), c, "foo"); !errors.Is(err, want) {
+				t.Errorf("%s %d: got %v, want %v", verb, i, err, want)
 			}
 		}
-		if requests.Load() != 3 {
-			t.Errorf("%s: got %d requests, want the second one twice", verb, requests.Load())
+		if isRepeated := requests.Load() == 3; isRepeated == isWrite(verb) {
+			t.Errorf("%s: got %d requests", verb, requests.Load())
 		}
 	}
 }
@@ -377,10 +386,8 @@ func TestAnAnswerIsFinal(t *testing.T) {
 }
 
 // The client fails over from a node that is stopping, joining or lacks a quorum, and from a gateway
-// without a backend. A write that may have been applied is never retried silently. A conditional
-// write is then not retried at all, because the next server would report a failed condition. If no
-// server succeeds, a node's error takes precedence over a gateway's, and the first node's over
-// later ones.
+// without a backend. A write that may have been applied is never retried. If no server succeeds, a
+// node's error takes precedence over a gateway's, and the first node's over later ones.
 func TestTheNextServerIsAskedWhereItMayDoBetter(t *testing.T) {
 	says := func(text string) string {
 		return serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 503, `{"type":"urn:snakes:error:`+text+`}`) })
@@ -406,8 +413,8 @@ func TestTheNextServerIsAskedWhereItMayDoBetter(t *testing.T) {
 		{"put", []string{wroteNone, ready}, ""},
 		{"put", []string{wroteSome, ready}, "too few"},
 		{"get", []string{gateway(502), ready}, ""},
-		{"put", []string{gateway(503), ready}, ""},
-		{"put", []string{gateway(504), ready}, ""},
+		{"put", []string{gateway(503), ready}, "503"},
+		{"put", []string{gateway(504), ready}, "504"},
 		{"get", []string{gateway(502), joins}, "it joins"},
 		{"put", []string{gateway(504), nobody}, "504"},
 		{"create", []string{nobody, ready}, ""},

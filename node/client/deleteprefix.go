@@ -36,10 +36,10 @@ type PrefixDeleted struct {
 // nil, a majority of the members has stored the deletes. A concurrent write at level One can be
 // deleted after a recent conditional write of its key, or shortly after a member has crashed.
 //
-// The deletion starts at a server that responds, as after [Client.Connect]. It fails over to the
-// next server if that one is lost or stays silent for 45 s. On error, DeletePrefix returns the
-// count so far and, if any node responded, the Marker. Reads in a [Client.Session] do not wait for
-// these deletes.
+// The deletion starts at a server that responds, as after [Client.Connect]. After the first key, it
+// fails over to the next server if that one is lost or stays silent for 45 s. On error, DeletePrefix
+// returns the count so far and, if any node responded, the Marker. Reads in a [Client.Session] do not
+// wait for these deletes.
 func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDeleted, error) {
 	patient := c.clone()
 	patient.idleTimeout = deleteIdleTimeout
@@ -50,9 +50,8 @@ func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDele
 			return total, fmt.Errorf("delete by prefix: %w", err)
 		}
 	}
-	// The first request deletes only one key, so that the marker arrives quickly. If a response
-	// were lost before then, the retry would start a new deletion up to 20 s later, and would also
-	// delete keys written in between.
+	// The first request deletes only one key, so that the marker arrives quickly. Without the marker,
+	// a retry would start a new deletion, and would also delete the keys written in between.
 	for limit := 1; ; limit = 0 {
 		step, err := patient.deleteSome(ctx, d, total.Marker, limit)
 		if err != nil {
@@ -87,11 +86,13 @@ func (c *Client) deleteSome(
 		want:   http.StatusOK,
 		result: &step,
 		isBulk: true,
+
+		isIdempotent: marker != "", // the marker has the time at which the deletion started
 	}
-	// A step can be repeated, as after a lost connection. The retry skips the silent server.
+	// The retry skips the silent server.
 	for untried := len(c.servers.load()) - 1; ; untried-- {
 		_, err = c.do(ctx, q)
-		if !errors.Is(err, errIdle) || untried <= 0 {
+		if !errors.Is(err, errIdle) || untried <= 0 || q.onlyOnce() {
 			return step, err
 		}
 	}

@@ -58,7 +58,7 @@ func TestDeletePrefixLeavesAFrozenServer(t *testing.T) {
 		succeeds  bool
 	}{
 		"from the start":       {map[string]int{"b": 9}, 5 * time.Second, true},
-		"in the first step":    {map[string]int{"a": 1, "b": 9}, time.Hour, true},
+		"in the first step":    {map[string]int{"a": 1, "b": 9}, time.Hour, false},
 		"in a later step":      {map[string]int{"a": 2, "b": 9}, time.Hour, true},
 		"beyond the deadline":  {map[string]int{"a": 2, "b": 9}, 5 * time.Second, false},
 		"all servers together": {map[string]int{"a": 2}, time.Hour, false},
@@ -92,6 +92,8 @@ func TestDeletePrefixLeavesAFrozenServer(t *testing.T) {
 				want := client.PrefixDeleted{Deleted: 1, Marker: "m"}
 				if row.succeeds {
 					want = client.PrefixDeleted{Deleted: 21}
+				} else if name == "in the first step" { // a second one would delete newer keys
+					want = client.PrefixDeleted{}
 				}
 				if got != want || (err == nil) != row.succeeds {
 					t.Errorf("got %+v, %v; want %+v", got, err, want)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +35,8 @@ type serverList struct {
 	// discovery.
 	discovered chan struct{}
 	err        atomic.Pointer[error] // the result of the last attempt
+	// keptAlive maps a host to the time of its last response that kept the connection open.
+	keptAlive sync.Map
 }
 
 func newServerList(configured []*url.URL) *serverList {

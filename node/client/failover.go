@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/wire"
 )
 
 // hedgeDelay is how long a read waits for data from a server before it also tries the next one.
@@ -22,11 +24,30 @@ const hedgeDelay = 500 * time.Millisecond
 // Calling Connect is optional. It helps a short-lived process whose first call is a write, because
 // a write stays with a frozen server that may have received it.
 func (c *Client) Connect(ctx context.Context) error {
-	if _, err := c.open(ctx, request{method: http.MethodGet, path: "/-/healthy"}); err != nil {
+	if _, err := c.open(ctx, healthRequest()); err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
 	return nil
 }
+
+// avoidStoppingServer prepares a write that cannot be repeated. A stopping node closes its idle
+// connections, and a write that is sent at that moment would have an unknown outcome. That cannot
+// happen within wire.KeepAliveTime of a response that has kept its connection open, half of which is
+// left for the network. After a longer pause, a read finds out whether the node is stopping.
+func (c *Client) avoidStoppingServer(ctx context.Context) {
+	mayBeStopping := func(server *url.URL) bool {
+		last, found := c.servers.keptAlive.Load(server.Host)
+		return found && time.Since(last.(time.Time)) > wire.KeepAliveTime/2
+	}
+	if servers := c.serversInOrder(); len(servers) == 1 || !mayBeStopping(servers[0]) {
+		return
+	}
+	if r, err := c.open(ctx, healthRequest()); err == nil && r.isLast {
+		c.firstServer.Store(c.serverAfter(r.server))
+	}
+}
+
+func healthRequest() request { return request{method: http.MethodGet, path: "/-/healthy"} }
 
 // serversInOrder returns all servers, starting with the one to try first.
 func (c *Client) serversInOrder() []*url.URL {
@@ -71,6 +92,9 @@ type failover struct {
 // stream, the caller closes it.
 func (c *Client) open(ctx context.Context, q request) (response, error) {
 	c.servers.awaitDiscovery(ctx)
+	if q.onlyOnce() {
+		c.avoidStoppingServer(ctx)
+	}
 	f := &failover{
 		c:       c,
 		q:       q,
@@ -100,6 +124,9 @@ func (c *Client) open(ctx context.Context, q request) (response, error) {
 			delete(f.running, a.server)
 			if a.err == nil {
 				c.firstServer.Store(a.server)
+				if a.response.isGatewayError() { // final only for a write that cannot be repeated
+					c.firstServer.Store(c.serverAfter(a.server))
+				}
 				if a.response.stream == nil {
 					cancel()
 				} else {
@@ -124,6 +151,9 @@ func (c *Client) open(ctx context.Context, q request) (response, error) {
 
 func (q request) isWrite() bool { return q.method != http.MethodGet && !q.isReadOnly }
 
+// onlyOnce reports whether q must not be sent again once a server may have executed it.
+func (q request) onlyOnce() bool { return q.isWrite() && !q.isIdempotent }
+
 // isHedged reports whether q may be in flight at several servers.
 func (q request) isHedged() bool { return q.isRepeatable || !q.isWrite() && !q.isCostly }
 
@@ -140,16 +170,19 @@ func (f *failover) startNext(ctx context.Context) {
 // try sends q to one server.
 func (c *Client) try(ctx context.Context, server *url.URL, q request) attempt {
 	var connections atomic.Int32
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
-		connections.Add(1)
-	}})
-	r, err := c.send(ctx, server, q)
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections.Add(1) }}
+	if q.onlyOnce() {
+		// net/http takes another connection for such a request only if it has sent nothing yet.
+		trace.GetConn = func(string) { connections.Store(0) }
+	}
+	r, err := c.send(httptrace.WithClientTrace(ctx, trace), server, q)
 	if err != nil {
 		return attempt{server: server, err: err, isAmbiguous: connections.Load() > 0}
 	}
-	// net/http retries on a new connection if a reused one breaks. With onlyOnce, it does so only
-	// if the server cannot have received the request.
-	isRetried := connections.Load() > 1 && !q.onlyOnce
+	if !r.isLast {
+		c.servers.keptAlive.Store(server.Host, time.Now())
+	}
+	isRetried := connections.Load() > 1 // net/http retries on a new connection if a reused one breaks
 	err = failoverReason(r, q)
 	isUnknown := err != nil && r.asError().Written == WrittenUnknown
 	return attempt{server: server, response: &r, err: err, isAmbiguous: isRetried || isUnknown}
@@ -165,7 +198,7 @@ func (f *failover) recordFailure(ctx context.Context, a attempt) (tryNext bool) 
 	f.causes = append(f.causes, &serverError{a.server, a.err})
 	f.maybeDone = f.maybeDone || a.isAmbiguous || isGateway
 	mayBeFrozen := errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), errIdle)
-	cannotFailOver := f.q.onlyOnce && a.isAmbiguous
+	cannotFailOver := f.q.onlyOnce() && a.isAmbiguous
 	if mayBeFrozen || cannotFailOver && ctx.Err() == nil { // the next call starts at another server
 		f.c.firstServer.Store(f.c.serverAfter(a.server))
 	}
@@ -193,7 +226,7 @@ func (e *serverError) Unwrap() error { return e.err }
 // result returns the outcome of a call in which no server gave a final response.
 func (f *failover) result(ctx context.Context) (response, error) {
 	ended := ctx.Err()
-	if f.rejection != nil && ended == nil && !(f.q.onlyOnce && f.maybeDone) {
+	if f.rejection != nil && ended == nil && !(f.q.onlyOnce() && f.maybeDone) {
 		f.rejection.isRetry = f.q.isWrite() && f.maybeDone
 		return *f.rejection, nil // more informative than the servers that did not respond
 	}
@@ -238,15 +271,13 @@ func (b cancelOnClose) Close() error {
 // if it was too busy for every operation of a batch, or if a gateway reached no node. An onlyOnce
 // request does not fail over if it may have been executed.
 func failoverReason(r response, q request) error {
-	switch r.status {
-	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-	default:
+	if !r.isUnavailable() {
 		return nil
 	}
 	e := r.asError()
-	isGateway := e.Code == "" && r.header.Get(nodeHeader) == ""
+	isGateway := r.isGatewayError()
 	switch {
-	case q.onlyOnce && (e.Written == WrittenUnknown || isGateway):
+	case q.onlyOnce() && (e.Written == WrittenUnknown || isGateway):
 		return nil // a gateway sends the same status if the node hung up mid-request
 	case isGateway:
 		return fmt.Errorf("%w: status %d", errGateway, e.Status)

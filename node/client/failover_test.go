@@ -97,18 +97,18 @@ func TestATruncatedResponseCausesAFailover(t *testing.T) {
 	t.Parallel()
 	whole := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/-/batch" {
-			fmt.Fprint(w, `[{"status":204,"etag":"a"},{"status":204,"etag":"b"}]`)
+			fmt.Fprint(w, `[{"status":200,"etag":"a"},{"status":200,"etag":"b"}]`)
 		} else {
 			fmt.Fprint(w, "whole")
 		}
 	})
-	puts := []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodPut, Key: "b"}}
+	gets := []client.Operation{{Key: "a"}, {Key: "b"}}
 	for _, status := range []int{http.StatusOK, http.StatusNotFound, http.StatusServiceUnavailable} {
 		dying := halfResponse(t, status, hangUp)
 		if v, _, err := newClient(t, dying, whole).Get(t.Context(), "foo", client.Default); err != nil || string(v.Data) != "whole" {
 			t.Errorf("get after status %d: got %q, %v; want the second server's value", status, v.Data, err)
 		}
-		if _, err := newClient(t, dying, whole).Batch(t.Context(), puts); err != nil {
+		if _, err := newClient(t, dying, whole).Batch(t.Context(), gets); err != nil {
 			t.Errorf("batch after status %d: %v", status, err)
 		}
 		v, _, err := newClient(t, dying).Get(t.Context(), "foo", client.Default)
@@ -163,36 +163,22 @@ func TestAReadLeavesAFrozenServerAfterHalfASecond(t *testing.T) {
 	})
 }
 
+// A restore is one of the few writes that are repeated.
 func TestARejectionAfterALostConnectionHasAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	const tooFew = `{"type":"urn:snakes:error:quorum","written":false}`
 	rejecting := serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 503, tooFew) })
 	full := serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 507, `{"type":"urn:snakes:error:disk-full"}`) })
-	var requests atomic.Int32
-	droppingOne := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		switch requests.Add(1) {
-		case 1: // Connect, whose connection the write reuses
-		case 2:
-			hangUp(r)
-		default:
-			problem(w, 503, tooFew)
-		}
-	})
-	reusing := newClient(t, droppingOne)
-	if err := reusing.Connect(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	for name, row := range map[string]struct {
 		c    *client.Client
 		want client.Written
 	}{
-		"refused, then rejected":    {newClient(t, refusing(t), rejecting), client.WrittenNo},
-		"lost, then rejected":       {newClient(t, hangingUp(t), rejecting), client.WrittenUnknown},
-		"rejected, then lost":       {newClient(t, rejecting, hangingUp(t)), client.WrittenUnknown},
-		"lost, then a final error":  {newClient(t, hangingUp(t), full), client.WrittenUnknown},
-		"lost, retried by net/http": {reusing, client.WrittenUnknown},
+		"refused, then rejected":   {newClient(t, refusing(t), rejecting), client.WrittenNo},
+		"lost, then rejected":      {newClient(t, hangingUp(t), rejecting), client.WrittenUnknown},
+		"rejected, then lost":      {newClient(t, rejecting, hangingUp(t)), client.WrittenUnknown},
+		"lost, then a final error": {newClient(t, hangingUp(t), full), client.WrittenUnknown},
 	} {
-		err := calls["put"](t.Context(), row.c, "foo")
+		_, err := row.c.Restore(t.Context(), strings.NewReader("backup"), client.RestoreOptions{})
 		e, ok := errors.AsType[*client.Error](err)
 		if !ok || e.Written != row.want || strings.Contains(err.Error(), "may have been executed") != (row.want == client.WrittenUnknown) {
 			t.Errorf("%s: got %v (%+v), want Written %q", name, err, e, row.want)
@@ -200,29 +186,106 @@ func TestARejectionAfterALostConnectionHasAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-func TestRejectedWritesOfARetriedBatchHaveAnUnknownOutcome(t *testing.T) {
+func TestAWriteWhoseResponseWasLostIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	const tooFew = `{"type":"urn:snakes:error:quorum","written":false}`
-	partial := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/-/batch" { // the retry of the operation that the node was too busy for
-			problem(w, 503, tooFew)
-			return
-		}
-		fmt.Fprintf(w, `[{"status":503,"error":%s},{"status":503,"error":{"type":"urn:snakes:error:overloaded"}}]`, tooFew)
-	})
-	var isDead atomic.Bool
-	dying := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if !isDead.Swap(true) {
-			hangUp(r)
-		}
-		problem(w, 503, tooFew)
-	})
-	results, _ := newClient(t, dying, partial).Batch(t.Context(), []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodPut, Key: "b"}})
-	for i, r := range results {
-		if e, ok := errors.AsType[*client.Error](r.Err); !ok || e.Written != client.WrittenUnknown {
-			t.Errorf("operation %d: got %v, want an unknown outcome", i, r.Err)
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
+	defer gateway.Close()
+	ctx := t.Context()
+	second := func(_ any, err error) error { return err }
+	batch := []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodDelete, Key: "b"}}
+	for name, write := range map[string]func(c *client.Client) error{
+		"put":    func(c *client.Client) error { return calls["put"](ctx, c, "foo") },
+		"delete": func(c *client.Client) error { return calls["delete"](ctx, c, "foo") },
+		"set TTL": func(c *client.Client) error {
+			return second(c.SetTTL(ctx, "foo", 0, client.Condition{}, client.Default))
+		},
+		"batch":  func(c *client.Client) error { return second(c.Batch(ctx, batch)) },
+		"forget": func(c *client.Client) error { return c.Forget(ctx, "a", false) },
+	} {
+		for _, lost := range []string{hangingUp(t), halfResponse(t, http.StatusCreated, hangUp), gateway.URL} {
+			var requests atomic.Int32
+			c := newClient(t, lost, serve(t, func(w http.ResponseWriter, r *http.Request) {
+				requests.Add(1)
+				accept(w, r)
+			}))
+			if err := write(c); !errors.Is(err, client.ErrMaybeExecuted) || requests.Load() != 0 {
+				t.Errorf("%s: got %v and %d repetitions, want ErrMaybeExecuted and none", name, err, requests.Load())
+			}
+			if err := calls["put"](ctx, c, "foo"); err != nil {
+				t.Errorf("the write after the %s did not start at the next server: %v", name, err)
+			}
 		}
 	}
+}
+
+func TestABatchDoesNotRepeatAnOperationWithAnUnknownOutcome(t *testing.T) {
+	s := &batchServer{answer: map[string]string{"b": `{"status":503,"error":{"type":"urn:snakes:error:overloaded","written":"unknown"}}`}}
+	_, err := newClient(t, serve(t, s.ServeHTTP)).Batch(t.Context(), []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodPut, Key: "b"}})
+	if !errors.Is(err, client.ErrMaybeExecuted) || len(s.got) != 2 {
+		t.Errorf("got %v after %q, want ErrMaybeExecuted after two operations", err, s.got)
+	}
+}
+
+// unwritableConn fails its writes once isBroken is set.
+type unwritableConn struct {
+	net.Conn
+	isBroken *atomic.Bool
+}
+
+func (c unwritableConn) Write(p []byte) (int, error) {
+	if c.isBroken.Load() {
+		return 0, io.ErrClosedPipe
+	}
+	return c.Conn.Write(p)
+}
+
+func TestAWriteFailsOverIfAReusedConnectionHasSentNothing(t *testing.T) {
+	stopping, other := serve(t, accept), serve(t, accept)
+	var hasStopped atomic.Bool
+	transport := &http.Transport{DialContext: func(_ context.Context, network, address string) (net.Conn, error) {
+		if "http://"+address == other {
+			return net.Dial(network, address)
+		}
+		if hasStopped.Load() {
+			return nil, errors.New("connection refused")
+		}
+		conn, err := net.Dial(network, address)
+		return unwritableConn{conn, &hasStopped}, err
+	}}
+	c := configured(t, client.Config{Servers: []string{stopping, other}, HTTPClient: &http.Client{Transport: transport}})
+	for range 2 {
+		if err := calls["delete"](t.Context(), c, "foo"); err != nil {
+			t.Error(err)
+		}
+		hasStopped.Store(true)
+	}
+}
+
+func TestAWriteAfterAPauseAvoidsAStoppingServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		isStopping := false
+		transport := transportFunc(func(r *http.Request) (*http.Response, error) {
+			got = append(got, r.Method+" "+r.URL.Hostname())
+			w := httptest.NewRecorder()
+			w.Header().Set("Snakes-Node", "a")
+			accept(w, r)
+			response := w.Result()
+			response.Close = isStopping && r.URL.Hostname() == "a"
+			return response, nil
+		})
+		c := configured(t, client.Config{Servers: []string{"a", "b"}, HTTPClient: &http.Client{Transport: transport}})
+		for i, pause := range []time.Duration{0, 100 * time.Millisecond, time.Second, time.Second} {
+			time.Sleep(pause)
+			isStopping = i == 3
+			if err := calls["put"](t.Context(), c, "foo"); err != nil {
+				t.Error(err)
+			}
+		}
+		if want := []string{"PUT a", "PUT a", "GET a", "PUT a", "GET a", "PUT b"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }
 
 func TestRequestsThatCannotBeRepeatedStayWithALostServer(t *testing.T) {
@@ -276,7 +339,7 @@ func TestDiscoveryFailsOverFromOneSeedAndFollowsTheMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	seed.Close()
-	if err := errors.Join(calls["put"](t.Context(), c, "foo"), calls["get"](t.Context(), session, "foo")); err != nil {
+	if err := errors.Join(calls["get"](t.Context(), session, "foo"), calls["put"](t.Context(), c, "foo")); err != nil {
 		t.Errorf("with discovery: %v", err)
 	}
 	if err := calls["put"](t.Context(), plain, "foo"); !errors.Is(err, client.ErrUnreachable) {

@@ -23,14 +23,13 @@ func (c *Client) Publish(ctx context.Context, channel string, data []byte) (rece
 		data = []byte{} // nil would omit the body
 	}
 	_, err = c.do(ctx, request{
-		verb:     "publish",
-		method:   http.MethodPost,
-		path:     "/-/publish",
-		query:    url.Values{"channel": {channel}},
-		body:     data,
-		want:     http.StatusOK,
-		result:   &result,
-		onlyOnce: true,
+		verb:   "publish",
+		method: http.MethodPost,
+		path:   "/-/publish",
+		query:  url.Values{"channel": {channel}},
+		body:   data,
+		want:   http.StatusOK,
+		result: &result,
 	})
 	return result.Receivers, err
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/internal/wire"
 )
 
 const (
@@ -81,7 +82,7 @@ func (s *eventStream) run(ctx context.Context) error {
 			return fmt.Errorf("%w: %s: %w", ErrUnreachable, server.Redacted(), context.Cause(ctx))
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case isPermanent(err) && (hasResponded || !hasBegun || isFromNode(err)):
+		case isPermanent(err) && (hasResponded || !hasBegun || isFromNode(err)), errors.Is(err, wire.ErrStopped):
 			return err
 		case hasResponded && s.onLoss != nil && !s.onLoss(err):
 			return nil
@@ -138,7 +139,7 @@ func isPermanent(err error) bool {
 	if response, ok := errors.AsType[*Error](err); ok {
 		return response.Status < http.StatusInternalServerError
 	}
-	return errors.Is(err, ErrNotSnakes) || errors.Is(err, ErrTooLarge)
+	return errors.Is(err, ErrNotSnakes) || errors.Is(err, ErrTooLarge) || errors.Is(err, wire.ErrStopped)
 }
 
 // isFromNode reports whether err is the response of a node. A gateway that reaches no node may send

@@ -94,9 +94,7 @@ func TestSetTTLSendsNoValue(t *testing.T) {
 	}
 }
 
-// Update sees the expiry time, and preserves it with KeepTTL. A value derived from the old one does
-// not expire, as in earlier releases.
-func TestUpdateSeesWhenAValueEnds(t *testing.T) {
+func TestUpdateKeepsTheExpiryTimeThatItsResultHas(t *testing.T) {
 	var asked string
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		asked = r.URL.RequestURI()
@@ -105,19 +103,48 @@ func TestUpdateSeesWhenAValueEnds(t *testing.T) {
 			w.WriteHeader(http.StatusCreated)
 		}
 	}))
-	for ttl, want := range map[time.Duration]string{0: "/k", client.KeepTTL: "/k?ttl=keep"} {
+	for name, row := range map[string]struct {
+		change func(v *client.Value)
+		want   string
+	}{
+		"modified copy": {func(v *client.Value) { v.Data = []byte("new") }, "/k?ttl=keep"},
+		"new value":     {func(v *client.Value) { *v = client.Value{} }, "/k"},
+		"KeepTTL":       {func(v *client.Value) { *v = client.Value{TTL: client.KeepTTL} }, "/k?ttl=keep"},
+		"new TTL":       {func(v *client.Value) { v.TTL = time.Minute }, "/k?ttl=1m0s"},
+		"later time":    {func(v *client.Value) { v.Ends = v.Ends.Add(time.Hour) }, "/k?ends=2026-12-21T08%3A30%3A00Z"},
+	} {
 		_, err := c.Update(t.Context(), "k", func(old *client.Value) (client.Value, error) {
 			if old.TTL != 0 || old.Ends.Format(time.TimeOnly) != "07:30:00" {
 				t.Errorf("got %+v", old)
 			}
-			next := *old
-			if ttl != 0 {
-				next.TTL = ttl
-			}
-			return next, nil
+			row.change(old)
+			return *old, nil
 		})
-		if err != nil || asked != want {
-			t.Errorf("with %v: got %v, and asked %s, want %s", ttl, err, asked, want)
+		if err != nil || asked != row.want {
+			t.Errorf("%s: got %v after a request for %s, want %s", name, err, asked, row.want)
 		}
+	}
+}
+
+func TestUpdateStartsOverIfTheKeyExpiresBeforeTheWrite(t *testing.T) {
+	requests := 0
+	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch requests++; requests {
+		case 1:
+			w.Header().Set("Expires", "Mon, 21 Dec 2026 07:30:00 GMT")
+		case 2, 3:
+			answerProblem(w, http.StatusNotFound, "not-found")
+		default:
+			accept(w, r)
+		}
+	}))
+	_, err := c.Update(t.Context(), "k", func(old *client.Value) (client.Value, error) {
+		if old == nil {
+			return client.Value{}, nil
+		}
+		return *old, nil
+	})
+	if err != nil || requests != 4 {
+		t.Errorf("got %v after %d requests, want success after 4", err, requests)
 	}
 }
