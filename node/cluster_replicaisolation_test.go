@@ -114,7 +114,7 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 	a := run(t, Config{Name: "a", Memory: largeNode})
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error)
-	cfg := Config{Name: "r", Data: t.TempDir(), Join: []string{a.Address()}, Replica: true, Memory: 4 << 20}
+	cfg := Config{Name: "r", Data: t.TempDir(), Join: []string{a.Address()}, Replica: true, Memory: 16 << 20}
 	go func() { served <- Serve(ctx, cfg) }()
 	defer func() {
 		cancel()
@@ -137,7 +137,7 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 	c := a.dialRedis(t)
 	_ = c.SetDeadline(time.Time{})
 	keys := 0
-	fillTo := func(bytes uint64) { // the index of the replica has a limit of 1 MiB
+	fillTo := func(bytes uint64) { // the index of the replica has a limit of 4 MiB
 		for a.index.Usage().Used < bytes {
 			command := []string{"mset"}
 			for range 100 {
@@ -154,9 +154,9 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 		return strings.HasPrefix(got, "503") && strings.Contains(got, "too little memory")
 	}
 	awaitState(membership.Alive)
-	fillTo(1200 << 10)
+	fillTo(4800 << 10)
 	awaitTrue(t, "a replica that is not ready", isTooSmall)
-	fillTo(1700 << 10)
+	fillTo(6800 << 10)
 	awaitState(membership.Joining)
 	awaitTrue(t, "a replica that still reports the reason", isTooSmall)
 	a.createAtomic(t, atomicdb.Settings{}) // needs every enrolled node

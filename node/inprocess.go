@@ -20,14 +20,30 @@ const (
 
 // createClient creates the clients that call the node within the process.
 func (s *Server) createClient() {
-	s.http = &http.Client{Transport: &http.Transport{
+	transport := &http.Transport{
 		DialContext:           s.dial,
 		ExpectContinueTimeout: time.Second,
 		MaxIdleConnsPerHost:   64,
 		IdleConnTimeout:       time.Minute,
 		DisableCompression:    true,
-	}}
+	}
+	s.http = &http.Client{Transport: serverTransport{transport, s}}
 	s.client, _ = client.New(client.Config{Servers: []string{inProcessURL}, HTTPClient: s.http}) // the URL is valid
+}
+
+// serverTransport adds ErrStopped to the errors of requests that were waiting for the node when it stopped.
+type serverTransport struct {
+	*http.Transport
+	server *Server
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t serverTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.Transport.RoundTrip(r)
+	if err != nil && r.URL.Host == inProcessHost && isClosed(t.server.done) {
+		err = t.server.stoppedError()
+	}
+	return response, err
 }
 
 // dial connects to the embedded node, or over the network to any other address.

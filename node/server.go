@@ -19,6 +19,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/inprocess"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/internal/status"
+	"github.com/protocol7/snakes/node/internal/wire"
 )
 
 // pollInterval is how often a Server checks the state that a caller waits for.
@@ -26,7 +27,7 @@ const pollInterval = 50 * time.Millisecond
 
 // ErrStopped matches the errors of [Start], of the methods of [Server] and of its client if the node
 // has stopped. The error also wraps the reason, if there is one.
-var ErrStopped = errors.New("the node has stopped")
+var ErrStopped = wire.ErrStopped
 
 // Server is a node that runs in the background of an application. It is safe for concurrent use.
 //

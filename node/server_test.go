@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -135,6 +137,85 @@ func TestClosedServerReturnsErrStopped(t *testing.T) {
 	wantError(t, err, ErrStopped, "")
 	if errors.Is(err, client.ErrMaybeExecuted) {
 		t.Errorf("got %v for a write that was never sent", err)
+	}
+}
+
+func TestWaitingCallsReturnErrStoppedAfterClose(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, Config{})
+	c := s.Client()
+	ctx := within(t, 30*time.Second)
+	var waiting, running sync.WaitGroup
+	start := func(name string, call func(isWaiting func()) error) {
+		waiting.Add(1)
+		running.Go(func() {
+			isWaiting := sync.OnceFunc(waiting.Done)
+			defer isWaiting()
+			if err := call(isWaiting); !errors.Is(err, ErrStopped) || ctx.Err() != nil {
+				t.Errorf("%s: got %v, want ErrStopped before the timeout", name, err)
+			}
+		})
+	}
+	start("watch", func(isWaiting func()) error { return lastError(c.Watch(ctx, client.Watch{Patience: -1}), isWaiting) })
+	start("events", func(isWaiting func()) error { return lastError(c.Events(ctx, true), isWaiting) })
+	start("subscribe", func(isWaiting func()) error {
+		return lastError(c.Subscribe(ctx, client.Subscription{Channel: "news", Patience: -1}), isWaiting)
+	})
+	for name, holders := range map[string]int{"lock": 1, "semaphore": 2} {
+		cfg := client.LockConfig{Holders: holders, TTL: time.Hour}
+		for range holders {
+			lock, err := c.Lock(ctx, name, cfg)
+			cluster.Must(t, err)
+			start("unlock", func(isWaiting func()) error {
+				isWaiting()
+				<-s.Done()
+				return lock.Unlock(ctx)
+			})
+		}
+		start(name, func(isWaiting func()) error {
+			cfg.Waits = func(string) { isWaiting() }
+			_, err := c.Lock(ctx, name, cfg)
+			return err
+		})
+	}
+	waiting.Wait()
+	cluster.Must(t, s.Close())
+	running.Wait()
+}
+
+// lastError returns the error that ends a stream. It calls onItem for each item.
+func lastError[T any](stream iter.Seq2[T, error], onItem func()) (err error) {
+	for _, err = range stream {
+		onItem()
+	}
+	return err
+}
+
+func TestStartRejectsTooLittleMemory(t *testing.T) {
+	t.Parallel()
+	for _, memory := range []int64{-1, 256, 256 << 10, 16<<20 - 1} {
+		_, err := Start(t.Context(), Config{Data: t.TempDir(), Memory: memory})
+		wantError(t, err, nil, fmt.Sprintf("Config.Memory of %d bytes is below the 16 MiB", memory))
+	}
+}
+
+// A write on an idle connection could otherwise cross the node's closing of that connection.
+func TestStoppingNodeKeepsARecentlyUsedConnectionOpen(t *testing.T) {
+	t.Parallel()
+	other := startReady(t, Config{})
+	s := startReady(t, Config{Join: []string{other.Address()}})
+	conn, err := net.Dial("tcp", s.Address())
+	cluster.Must(t, err)
+	defer conn.Close()
+	sent := time.Now()
+	_, err = io.WriteString(conn, "GET /-/healthy HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	cluster.Must(t, err)
+	_, err = conn.Read(make([]byte, 1))
+	cluster.Must(t, err)
+	s.stop()
+	_, _ = io.Copy(io.Discard, conn) // until it is closed or reset
+	if open := time.Since(sent); open < wire.KeepAliveTime {
+		t.Errorf("the connection was closed after %v, want at least %v", open, wire.KeepAliveTime)
 	}
 }
 

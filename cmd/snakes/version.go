@@ -3,22 +3,17 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"runtime"
 	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
-)
 
-// sourceVersion is the version of this source tree. It equals the first heading of CHANGELOG.md.
-const sourceVersion = "1.14.0"
+	"github.com/protocol7/snakes/node"
+)
 
 // version is the release number. Release builds set it with -ldflags "-X main.version=1.0.0".
 var version string
-
-// maxReleaseBytes is the maximum length of the version string that nodes exchange.
-const maxReleaseBytes = 32
 
 // build describes what the program was built from.
 type build struct {
@@ -30,7 +25,7 @@ type build struct {
 }
 
 func readBuild() build {
-	b := build{Version: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := build{Version: releaseName(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = new(debug.BuildInfo)
@@ -43,36 +38,11 @@ func readBuild() build {
 			b.Modified = setting.Value == "true"
 		}
 	}
-	b.Version = cmp.Or(b.Version, b.versionOfModule(info.Main.Version))
 	return b
 }
 
-// pseudoVersion matches the timestamp and the revision at the end of a module pseudo-version.
-var pseudoVersion = regexp.MustCompile(`[.-][0-9]{14}-([0-9a-f]{12})$`)
-
-// versionOfModule returns the version of a build that is not a release build, given the version that
-// Go has recorded for the main module. An unmodified tag, as in "go install MODULE@v1.5.0", is that
-// release. Anything else is marked as a source build: 1.5.0+source, or 1.5.0+source.e7419cd if the
-// revision is known, so that members that run different commits report different versions.
-func (b build) versionOfModule(module string) string {
-	tag, isTag := strings.CutPrefix(module, "v")
-	revision := b.Revision
-	if match := pseudoVersion.FindStringSubmatch(module); match != nil {
-		isTag, revision = false, match[1]
-	}
-	switch {
-	case isTag && !b.Modified && len(tag) <= maxReleaseBytes:
-		return tag
-	case revision == "":
-		return sourceVersion + "+source"
-	case b.Modified:
-		return fmt.Sprintf("%s+source.%.7s.dirty", sourceVersion, revision)
-	}
-	return fmt.Sprintf("%s+source.%.7s", sourceVersion, revision)
-}
-
 // releaseName returns the version string that is shown to users and other nodes.
-func releaseName() string { return readBuild().Version }
+func releaseName() string { return cmp.Or(version, node.Version()) }
 
 // String returns the line that 'snakes version' prints.
 func (b build) String() string {

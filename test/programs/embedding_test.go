@@ -127,6 +127,25 @@ func TestTheEmbeddingGuidesServiceElectsANewLeader(t *testing.T) {
 	awaitLog(t, successor.address+" stopped", others...)
 }
 
+func TestTheEmbeddingGuidesServiceExitsCleanlyWithoutAMajority(t *testing.T) {
+	binary := filepath.Join(goInNewModule(t, "main.go", embeddingBlocks(t)[0], "build", "-o", "app"), "app")
+	leader := startInstance(t, binary)
+	awaitLog(t, "leading with token", leader)
+	instances := []*instance{startInstance(t, binary, leader.address), startInstance(t, binary, leader.address), leader}
+	for _, number := range []int{2, 3} {
+		awaitLog(t, fmt.Sprint("start number ", number), instances...)
+	}
+	for _, i := range instances {
+		awaitLog(t, i.address+" alive", leader)
+	}
+	for _, i := range instances {
+		must(t, i.Process.Signal(os.Interrupt))
+		if err := i.Wait(); err != nil {
+			t.Errorf("%v: %s", err, i.log())
+		}
+	}
+}
+
 func TestTheEmbeddingGuidesUnitTestAndLoggerWork(t *testing.T) {
 	const imports = `package app
 

@@ -14,8 +14,8 @@ import (
 const (
 	// WatchBytes is the approximate memory usage of a watch, including its connection.
 	WatchBytes = 32 << 10
-	// baseBytes is the approximate memory usage of a node without keys or clients.
-	baseBytes     = 16 << 20
+	// BaseBytes is the approximate memory usage of a node without keys or clients.
+	BaseBytes     = 16 << 20
 	cacheFraction = 16
 	unlimited     = math.MaxInt64
 )
@@ -77,7 +77,7 @@ func (b *Budget) flexibleShares() []share {
 func Divide(memory int64) Budget {
 	b := Budget{
 		Memory:          memory,
-		Index:           max((memory-baseBytes)/5*2, memory/4),
+		Index:           max((memory-BaseBytes)/5*2, memory/4),
 		AtomicDatabases: max(1, memory/100*8),
 		Watches:         min(memory/8, 8192*WatchBytes), // a node has no more connections
 	}
@@ -87,7 +87,7 @@ func Divide(memory int64) Budget {
 		*s.size = min(memory/s.fraction, s.ceiling)
 		preferred += float64(*s.size) * s.copies
 	}
-	available := memory - min(baseBytes, memory/4) - b.Index - b.AtomicDatabases - b.Watches
+	available := memory - min(BaseBytes, memory/4) - b.Index - b.AtomicDatabases - b.Watches
 	factor := min(1, float64(available)/preferred)
 	for _, s := range shares {
 		*s.size = max(1, int64(float64(*s.size)*factor)) // zero would select a default
