@@ -14,9 +14,9 @@ tag=$1
 project=${GITHUB_REPOSITORY:-protocol7/snakes}
 repository=https://github.com/$project
 version=$(sed -n '/^## /{s/^## \([^[:space:]]*\).*/\1/p;q}' CHANGELOG.md)
-source_version=$(sed -n 's/^const sourceVersion = "\(.*\)".*/\1/p' cmd/snakes/version.go)
+source_version=$(sed -n 's/^const sourceVersion = "\(.*\)".*/\1/p' node/version.go)
 if [[ $tag != "v$version" || $tag != "v$source_version" ]]; then
-  echo "the tag $tag does not match the version: CHANGELOG.md has $version, and cmd/snakes/version.go has $source_version" >&2
+  echo "the tag $tag does not match the version: CHANGELOG.md has $version, and node/version.go has $source_version" >&2
   exit 1
 fi
 [[ $# -eq 1 ]] || exit 0
