@@ -78,7 +78,7 @@
 //	journal/<16 hex>    a journal segment; see package journal
 //	journal/spare*      files of removed segments, kept for reuse; removed by Open and Close
 //	index-a, index-b    the two snapshots
-//	fences/<16 hex>     a segment of the promise journal; created with the first promise
+//	fences/<16 hex>     a segment of the promise journal; created with the first record or promise
 //	begin               after archiving: the origins and clock floor to continue with
 //	state/roster        named state
 //	state/loss          the data lost from the journal, and whether an operator has accepted the loss
@@ -187,9 +187,9 @@
 // journal. Deletes and additions to the seen set continue while the journal has space, which is
 // between one and almost two segments of 4 MiB. State, snapshots and overwrites within the journal
 // may use the ballast. After that, Open, Close, reads and RegisterOrigin still work. Atomic databases
-// share that journal space; see [Store.LimitReserve]. On a copy-on-write file system such as btrfs,
-// every write to the journal needs free blocks. Deletes and RegisterOrigin can therefore fail once
-// the space of the ballast is used.
+// share that journal space; see [Store.LimitReserve]. btrfs with one device overwrites the journals
+// in place. With several devices, after a snapshot, or on ZFS, every write to them needs free blocks.
+// Deletes and RegisterOrigin can then fail once the space of the ballast is used.
 //
 // The index is limited to 32 GiB, of which the last GiB is also headroom. The index space of
 // removed keys counts as free only after the next Open. Archiving needs enough space for the files

@@ -2,12 +2,15 @@ package disk
 
 import (
 	"bytes"
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"maps"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -194,4 +197,63 @@ func TestABallastWithoutSpaceAtItsSyncIsNone(t *testing.T) {
 	}
 	files.on = nil
 	apply(t, s, put("a", 1, "v"))
+}
+
+func TestPromisesNeedNoNewSpace(t *testing.T) {
+	const segmentBytes = 32 << 10
+	for _, usedBefore := range []int64{0, segmentBytes * 3 / 4} {
+		synctest.Test(t, func(t *testing.T) {
+			files := newMemFS()
+			s := mustOpen(t, Config{fs: files, segmentBytes: segmentBytes})
+			count := 0
+			promise := func() {
+				count++
+				time.Sleep(promiseAhead) // so that no horizon covers it
+				mustPromise(t, s, fmt.Sprintf("%0200d", count), count)
+			}
+			for usedBefore > 0 && (count == 0 || s.promises.journal.End().Offset < usedBefore) {
+				promise()
+			}
+			apply(t, s, put("k", 1, "v"))
+			must(t, s.flushRound())
+			files.on = failsWith(syscall.ENOSPC, files.needsRoom)
+			for range 50 { // almost half a segment
+				promise()
+			}
+		})
+	}
+}
+
+// A copy-on-write file system needs space even to overwrite the format file.
+func TestHeadsAreStoredIfTheFormatFileNeedsSpace(t *testing.T) {
+	files, s := openTiny(t)
+	files.on = func(next step) error {
+		if isStep("write", formatFile)(next) && s.volume.keepsBallast() {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	apply(t, s, put(headKey, 1, "with the space of the ballast"))
+	must(t, s.Close())
+
+	s = mustOpen(t, tiny(files))
+	files.on = failsWith(syscall.ENOSPC, isStep("write", formatFile))
+	apply(t, s, put(headKey, 2, "with the mark of the previous process"))
+	if o := s.Apply([]replication.Record{put(replication.ZeroHeadKey, 3, "v")})[0]; !errors.Is(o.Err, replication.ErrDiskFull) {
+		t.Errorf("a head that needs a higher format: got %v, want ErrDiskFull", o.Err)
+	}
+}
+
+func TestTheBallastCannotBeCompressed(t *testing.T) {
+	files := newMemFS()
+	mustOpen(t, Config{fs: files})
+	content, err := files.ReadFile(ballastFile)
+	must(t, err)
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	_, err = w.Write(content)
+	must(t, errors.Join(err, w.Close()))
+	if compressed.Len() < defaultBallastBytes {
+		t.Errorf("got %d bytes, want at least %d", compressed.Len(), defaultBallastBytes)
+	}
 }

@@ -26,7 +26,7 @@ type promises struct {
 
 	store     *Store
 	journalMu sync.Mutex       // held while journal is set
-	journal   *journal.Journal // nil if there never was a promise
+	journal   *journal.Journal // nil until openOnce or load has opened it
 
 	mu                sync.Mutex // guards the fields below
 	current, previous promiseGeneration

@@ -137,21 +137,6 @@ func TestADamagedRecordIsRepairedDespiteAPromise(t *testing.T) {
 	}
 }
 
-// Without promises, the layout is that of earlier releases.
-func TestPromisesNeedNoDirectoryBeforeTheFirst(t *testing.T) {
-	files, s := openTiny(t)
-	apply(t, s, put("k", 1, "v"))
-	must(t, s.Close())
-	s = mustOpen(t, tiny(files))
-	if _, there := files.root.names[promisesDir]; there {
-		t.Error("there is a directory of fences without any")
-	}
-	mustPromise(t, s, "k", 2)
-	if _, there := files.root.names[promisesDir]; !there {
-		t.Error("there is no directory of fences")
-	}
-}
-
 // The test makes each step in turn run out of file handles.
 func TestAPromiseWithoutFileHandlesDoesNotFailTheStore(t *testing.T) {
 	for failing, failed := 1, true; failed; failing++ {

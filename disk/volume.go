@@ -33,6 +33,7 @@ type volume struct {
 	fullCount    atomic.Uint64 // how often there was no space
 	onFull       func()        // called when values start to be rejected; must not block
 
+	writeModes      writeModes
 	reserve         journalReserve
 	unsyncedJournal atomic.Int64 // bytes written to both journals since the last Store.syncFiles began
 

@@ -45,6 +45,7 @@ func Open(cfg Config, from uint64, replay Replay) (*Journal, error) {
 		reservedBytes: cmp.Or(cfg.ReservedBytes, defaultReservedBytes),
 		maxSpares:     cmp.Or(cfg.Spares, 1),
 		isTemporary:   cfg.IsTemporary,
+		isOutdated:    cfg.IsOutdated,
 		onSync:        cfg.OnSync,
 		retryLeft:     cmp.Or(cfg.RetryTimeout, defaultRetryTimeout),
 		leader:        make(chan struct{}, 1),
@@ -53,6 +54,9 @@ func Open(cfg Config, from uint64, replay Replay) (*Journal, error) {
 	}
 	if j.isTemporary == nil {
 		j.isTemporary = func(error) bool { return false }
+	}
+	if j.isOutdated == nil {
+		j.isOutdated = func(string) bool { return false }
 	}
 	if j.onSync == nil {
 		j.onSync = func(time.Duration) {}

@@ -259,6 +259,27 @@ func (v *Volume) Fill(leave int64) error {
 	return nil
 }
 
+// AddMirror adds a second device to a btrfs volume and converts it to RAID1.
+func (v *Volume) AddMirror() error {
+	f, err := os.Create(v.file.Name() + ".mirror")
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := f.Truncate(1 << 30); err != nil {
+		return err
+	}
+	loop, err := attachLoopDevice(f, 0)
+	if err != nil {
+		return err
+	}
+	defer loop.Close() // the mount keeps it
+	if err := runTool([]string{"btrfs", "device", "add", loop.Name(), v.Dir}); err != nil {
+		return err
+	}
+	return runTool([]string{"btrfs", "balance", "start", "-dconvert=raid1", "-mconvert=raid1", v.Dir})
+}
+
 // Empty frees the space and inodes that Fill has used.
 func (v *Volume) Empty() error { return os.RemoveAll(v.ballastDir()) }
 
