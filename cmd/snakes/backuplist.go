@@ -28,7 +28,8 @@ func (r *remoteCommands) newBackupsCommand() *cobra.Command {
 in each Redis database. It needs no private key, and does not contact the cluster.
 
 The state is "complete" if a file has the size in its manifest, "truncated" if it has another size,
-and "unchecked" if there is no manifest. To check the content, use snakes verify.
+"unchecked" if there is no manifest, and "archived" if the manifest is in a storage class such as
+Glacier. To check the content, use snakes verify.
 "incomplete" means that the backup lacks unreadable keys, and "suspect" that it has a suspect database.`,
 		Example:     "  snakes backups /var/backups/snakes\n  snakes backups s3://my-bucket/snakes",
 		Annotations: localWithStorage,
@@ -203,6 +204,9 @@ func checkEntry(
 		return nil
 	case backupstore.Truncated:
 		return fmt.Errorf("%w: it has %d bytes instead of %d", backup.ErrDamaged, entry.Size, entry.Manifest.Size)
+	case backupstore.Archived:
+		return errors.New("this backup is archived; retrieve it with the tools of the storage service, " +
+			"and then specify its URL")
 	}
 	stored, _, err := store.Open(ctx, entry.String())
 	if err != nil {

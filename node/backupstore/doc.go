@@ -10,7 +10,8 @@
 //
 // [Save] writes a file that is invisible until it is complete: an S3 upload, or a local file whose
 // name ends in ".partial". It then stores the manifest, commits the file, reads it back, and removes
-// it if it differs. Memory use does not depend on the size of the backup.
+// it if it differs. If the reply to the commit is lost, the read decides the outcome.
+// Memory use does not depend on the size of the backup.
 //
 // # Names and manifests
 //

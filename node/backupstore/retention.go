@@ -29,11 +29,15 @@ func NextSequence(ctx context.Context, store Store, owner Owner) (uint64, error)
 // keys. entries must be sorted newest first.
 //
 // A flawed backup never displaces a good one. Backups of both kinds displace a flawed one, so that a
-// database that stays suspect does not fill the destination.
+// database that stays suspect does not fill the destination. An archived backup never expires, because
+// only its manifest shows whether it precedes a loss.
 func selectExpired(entries []Entry, keep int) (expired, protected []Name) {
 	var good, all []Entry
 	isGood := make(map[Name]bool)
 	for _, entry := range entries {
+		if entry.State == Archived {
+			continue
+		}
 		if entry.Manifest.IsFlawed() {
 			entry.Manifest.IsExtra = false
 		} else {

@@ -25,7 +25,7 @@ const (
 	defaultEndpoint = "https://s3.amazonaws.com"
 	// defaultIdleTimeout allows a service some time to assemble the parts of an upload.
 	defaultIdleTimeout = 90 * time.Second
-	// maxAttempts limits the attempts of each S3 request.
+	// maxAttempts limits the attempts of each S3 request, except as in retryThrottled.
 	maxAttempts = 5
 )
 
@@ -143,12 +143,26 @@ func openBucket(ctx context.Context, url string, options Options) (*bucket, erro
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint %s: %w", endpoint, err)
 	}
+	if location.endpoint != "" {
+		keepEndpoint(core, endpoint, location.bucket)
+	}
 	b := &bucket{s3Location: location, core: core, transport: transport}
-	if err := b.findRegion(ctx); err != nil {
+	if _, err := retryThrottled(func() (string, error) { return b.findRegion(ctx) }); err != nil {
 		b.Close()
-		return nil, err
+		return nil, b.wrap("look up the region of", "", err)
 	}
 	return b, nil
+}
+
+// keepEndpoint stops the S3 client from replacing an Amazon endpoint with the dual-stack name of
+// its region, which private VPC endpoints do not serve. Other services are not affected.
+func keepEndpoint(core *minio.Core, endpoint *url.URL, bucket string) {
+	core.SetS3EnableDualstack(strings.Contains(endpoint.Host, "dualstack"))
+	// Only this setting keeps the name of a region that the client does not know. It rejects dots.
+	isRegional := strings.HasPrefix(endpoint.Host, "s3.") && s3utils.GetRegionFromURL(*endpoint) != ""
+	if isRegional && !strings.Contains(bucket, ".") {
+		core.SetS3TransferAccelerate(endpoint.Host)
+	}
 }
 
 // trust adds the CA certificates in the file bundle to config, unless bundle is empty.

@@ -55,7 +55,10 @@ func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, int64, e
 func (d *download) request(options minio.GetObjectOptions) (info minio.ObjectInfo, header http.Header, err error) {
 	var ctx context.Context
 	ctx, d.disconnect = context.WithCancel(d.ctx)
-	d.body, info, header, err = d.store.core.GetObject(ctx, d.store.bucket, d.store.key+d.name, options)
+	d.body, err = retryThrottled(func() (body io.ReadCloser, err error) {
+		body, info, header, err = d.store.core.GetObject(ctx, d.store.bucket, d.store.key+d.name, options)
+		return body, err
+	})
 	return info, header, err
 }
 

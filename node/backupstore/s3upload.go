@@ -65,7 +65,9 @@ func (w *objectWriter) sendPart() (err error) {
 		return fmt.Errorf("a backup in S3 cannot exceed %d GiB; use a directory", partSize*maxParts>>30)
 	}
 	if w.id == "" {
-		w.id, err = b.core.NewMultipartUpload(w.ctx, b.bucket, b.key+w.name, minio.PutObjectOptions{})
+		w.id, err = retryThrottled(func() (string, error) {
+			return b.core.NewMultipartUpload(w.ctx, b.bucket, b.key+w.name, minio.PutObjectOptions{})
+		})
 		if err != nil {
 			return b.wrap("create", w.name, err)
 		}
@@ -73,8 +75,10 @@ func (w *objectWriter) sendPart() (err error) {
 	options := minio.PutObjectPartOptions{DisableContentSha256: true}
 	options.Md5Base64, options.Sha256Hex = w.checksums()
 	number := len(w.parts) + 1
-	part, err := b.core.PutObjectPart(
-		w.ctx, b.bucket, b.key+w.name, w.id, number, bytes.NewReader(w.buffer), int64(len(w.buffer)), options)
+	part, err := retryThrottled(func() (minio.ObjectPart, error) {
+		return b.core.PutObjectPart(
+			w.ctx, b.bucket, b.key+w.name, w.id, number, bytes.NewReader(w.buffer), int64(len(w.buffer)), options)
+	})
 	if err != nil {
 		return b.wrap("upload", w.name, err)
 	}
@@ -87,18 +91,23 @@ func (w *objectWriter) commit() error {
 	b := w.store
 	if w.id == "" {
 		md5Base64, sha256Hex := w.checksums()
-		_, err := b.core.PutObject(w.ctx, b.bucket, b.key+w.name, bytes.NewReader(w.buffer), int64(len(w.buffer)),
-			md5Base64, sha256Hex, minio.PutObjectOptions{DisableContentSha256: true})
+		_, err := retryThrottled(func() (minio.UploadInfo, error) {
+			return b.core.PutObject(w.ctx, b.bucket, b.key+w.name, bytes.NewReader(w.buffer), int64(len(w.buffer)),
+				md5Base64, sha256Hex, minio.PutObjectOptions{DisableContentSha256: true})
+		})
 		return b.wrap("upload", w.name, err)
 	}
 	if err := w.sendPart(); err != nil {
 		return err
 	}
-	_, err := b.core.CompleteMultipartUpload(w.ctx, b.bucket, b.key+w.name, w.id, w.parts, minio.PutObjectOptions{})
-	if err == nil {
-		w.id = ""
+	_, err := retryThrottled(func() (minio.UploadInfo, error) {
+		return b.core.CompleteMultipartUpload(w.ctx, b.bucket, b.key+w.name, w.id, w.parts, minio.PutObjectOptions{})
+	})
+	if err != nil { // the reply may be lost, and then a retry finds no upload
+		return unconfirmedError{b.wrap("complete", w.name, err)}
 	}
-	return b.wrap("complete", w.name, err)
+	w.id = ""
+	return nil
 }
 
 func (w *objectWriter) abort() {

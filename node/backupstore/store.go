@@ -33,12 +33,16 @@ type Store interface {
 // fileWriter writes a new file.
 type fileWriter interface {
 	io.Writer
-	// commit makes the file durable and visible. It replaces any file with the same name.
+	// commit makes the file durable and visible. It replaces any file with the same name. After an
+	// unconfirmedError, it may have done so.
 	commit() error
 	// abort discards the file unless it has been committed. It ignores errors, because the remains
 	// are never mistaken for a backup, and Prune removes those of scheduled backups.
 	abort()
 }
+
+// unconfirmedError is the error of a commit whose outcome is unknown.
+type unconfirmedError struct{ error }
 
 // Options configures the connections to S3.
 type Options struct {
