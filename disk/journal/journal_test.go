@@ -773,3 +773,30 @@ func TestADiskThatIsFullAtAnyStepOfABlankSegmentHasNotFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestOutdatedFilesGetNoNewEntries(t *testing.T) {
+	files := newFiles()
+	outdated := make(map[*memFile]bool)
+	j, err := Open(Config{
+		Directory: files, SegmentBytes: 16 << 10,
+		IsOutdated: func(name string) bool { return outdated[files.files[name]] },
+	}, 0, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = j.Rotate()
+	if err := errors.Join(err, j.Prepare(), j.Remove(1), j.ReplaceOutdated()); err != nil || len(files.files) != 3 {
+		t.Fatalf("got %v and %d files, want a spare, the current segment and the next one", err, len(files.files))
+	}
+	for _, f := range files.files {
+		outdated[f] = true
+	}
+	err = j.ReplaceOutdated()
+	at, appendErr := j.Append(nil, []byte("entry"))
+	if err := errors.Join(err, appendErr); err != nil {
+		t.Fatal(err)
+	}
+	if at[0].Segment != 4 || outdated[files.files[segmentName(4)]] {
+		t.Errorf("the entry is in segment %d, want it in a new file for segment 4", at[0].Segment)
+	}
+}
