@@ -51,7 +51,7 @@ func TestManagingAndMonitoringAtomicDatabases(t *testing.T) {
 		{shopToken, "GET /-/databases", `200 [{"number":1,"state":"ready","redeliver":false,"keys":1,"held":0}]`},
 		{shopToken, "GET /-/metrics", `200 snakes_atomic_commits_total{db="1"}`},
 		{monitorToken, "GET /-/members", `200 "atomic_databases":[1,9]`},
-		{adminToken, "GET /-/ui/databases", `200 data-l="Kind">atomic<`},
+		{adminToken, "GET /-/ui/databases", `200 </i>ready<`},
 		{adminToken, "DELETE /-/databases/1", "409 not empty"},
 		{adminToken, "DELETE /-/databases/1?force=1", "204"},
 		{adminToken, "DELETE /-/databases/1", "404"},

@@ -119,7 +119,7 @@ func TestTheDatabasesPageKnowsAnAtomicDatabaseZero(t *testing.T) {
 	c.want("select 0", "OK")
 	awaitTrue(t, "a write", func() bool { return c.do("set", "k", "v") == "OK" })
 	c.fill("queue", 100)
-	want := regexp.MustCompile(`collections Database 0 atomic ready 2 .* queue 100 fields, \S+ kB Empty .*: 1-15 `)
+	want := regexp.MustCompile(`collections Database 0 ready 2 .* queue 100 fields, \S+ kB Empty .*: 1-15 `)
 	awaitTrue(t, "the row of database 0", func() bool {
 		return want.MatchString(markup.ReplaceAllString(r.ask(t, "GET", "/-/ui/databases", ""), " "))
 	})
@@ -160,16 +160,16 @@ func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	textAs := func(token string) string {
 		return markup.ReplaceAllString(n.askAs(t, token, "GET", "/-/ui/databases", ""), " ")
 	}
-	largest := regexp.MustCompile(`Database 9 atomic ready 4 .* first 800 fields, 1\d\d kB second 400 fields, \S+ kB ` +
-		`&lt;third&gt; 200 fields, \S+ kB Empty and unused atomic databases: 2-4 `)
+	largest := regexp.MustCompile(`Database 9 ready 4 .* first 800 fields, 1\d\d kB second 400 fields, \S+ kB ` +
+		`&lt;third&gt; 200 fields, \S+ kB Empty and unused databases: 2-4 `)
 	awaitTrue(t, "the page lists the written collections", func() bool { return largest.MatchString(textAs(adminToken)) })
 	n.wantResponse(t, adminToken, "GET /-/ui/databases", `200 href="/-/ui/value?key=9%2Ffirst"`)
 
 	for token, parts := range map[string][]string{
-		adminToken:   {"Database 1 ordinary ready 2 ", "carts 50 fields", "config/web/pages 20 fields", "Database 7 atomic restoring", "!1/carts", "!text"},
+		adminToken:   {"Database 1 plain keys 2 ", "carts 50 fields", "config/web/pages 20 fields", "Database 7 restoring", "!1/carts", "!text"},
 		shopToken:    {"carts 50 fields", "!Database 9", "!Database 7", "!first", "!config/", "!2-4"},
 		webToken:     {"config/web/pages 20 fields", "!carts", "!Database 9"},
-		monitorToken: {"Database 9 atomic ready 4 ", "!first", "!carts", "!config/"},
+		monitorToken: {"Database 9 ready 4 ", "!first", "!carts", "!config/"},
 	} {
 		page := textAs(token)
 		for _, part := range parts {

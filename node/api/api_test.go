@@ -364,7 +364,7 @@ func siteOf(config testConfig, a *API) *web.Mux {
 // undescribed collects the errors that tests received although the route does not declare them.
 var undescribed sync.Map
 
-func noteUndescribed(w *web.Response, r *http.Request, p wire.Problem) bool {
+func noteUndescribed(w *web.Response, r *http.Request, p wire.Problem, _ error) bool {
 	route := findRoute(r.Method, w.Pattern)
 	if _, inBatch := w.ResponseWriter.(*web.SubResponse); inBatch { // a batch has errors of its own
 		route = nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
 )
 
 // maxDraft is the size limit in bytes of a form that contains a value. Form encoding takes up to
@@ -154,7 +155,7 @@ func (p *Page) submitValue(w *web.Response, r *http.Request) error {
 	}
 	query, err := v.Draft.query()
 	if err := cmp.Or(keyErr, err, v.Draft.checkCollection()); err != nil {
-		return p.showUnsaved(w, r, v, http.StatusBadRequest, "Nothing was saved. "+errkind.Detail(err))
+		return p.showUnsaved(w, r, v, http.StatusBadRequest, "Nothing was saved. "+errkind.DetailWithoutLevel(err))
 	}
 	if err := v.Draft.checkJSON(); err != nil && !fields.Has("anyway") {
 		v.IsInvalidJSON = true
@@ -197,10 +198,11 @@ func (p *Page) saveDraft(w *web.Response, r *http.Request, v valuePage, key stri
 		return p.showChanged(w, r, key, d)
 	case put.Err != nil && put.Status >= http.StatusInternalServerError && !errkind.IsRetryable(put.Err, true):
 		return p.showUnsaved(w, r, v, put.Status,
-			"Your change may or may not have been saved, and is still in the form below. "+errkind.Detail(put.Err))
+			"Your change may or may not have been saved, and is still in the form below. "+
+				errkind.DetailWithoutLevel(put.Err))
 	case put.Err != nil:
 		return p.showUnsaved(w, r, v, put.Status,
-			"Your change was not saved, but is still in the form below. "+errkind.Detail(put.Err))
+			"Your change was not saved, but is still in the form below. "+errkind.DetailWithoutLevel(put.Err))
 	case !d.KeepsValue:
 		return p.showSaved(w, key, newValue(put, []byte(d.Text), d.Type, 0))
 	}
@@ -229,7 +231,7 @@ func (p *Page) showChanged(w *web.Response, r *http.Request, key string, d *draf
 	v.ShowBoth = current != nil && !d.KeepsValue
 	if err != nil { // the draft keeps its ETag, so saving again leads here again
 		v.Error = "This value was changed since you opened it, so your change was not saved. " +
-			"The current value cannot be read: " + errkind.Detail(err)
+			"The current value cannot be read: " + errkind.DetailWithoutLevel(err)
 		return v.send(w, http.StatusPreconditionFailed)
 	}
 	if isConflictETag(d.ETag) {
@@ -241,10 +243,10 @@ func (p *Page) showChanged(w *web.Response, r *http.Request, key string, d *draf
 			return v.send(w, http.StatusPreconditionFailed)
 		}
 	}
-	if d.isStoredAs(current) {
+	if d.isStoredAs(current, time.Now()) {
 		return p.showSaved(w, key, current)
 	}
-	v.Error = describeChange(d, current)
+	v.Error = describeChange(d, current, current != nil || p.mayCreate(w, r, key))
 	d.rebase(current)
 	if current == nil && d.KeepsValue {
 		v.Draft = nil
@@ -252,12 +254,22 @@ func (p *Page) showChanged(w *web.Response, r *http.Request, key string, d *draf
 	return v.send(w, http.StatusPreconditionFailed)
 }
 
+// mayCreate reports whether --keys allows creating a key that does not exist.
+func (p *Page) mayCreate(w *web.Response, r *http.Request, key string) bool {
+	response := p.api.SendSubRequest(w, r, http.MethodGet, "/"+key, make(http.Header), nil)
+	defer response.Close()
+	return !errors.Is(response.Err, replication.ErrBadKey)
+}
+
 // describeChange explains why d did not replace the current value.
-func describeChange(d *draft, current *value) string {
+func describeChange(d *draft, current *value, maySave bool) string {
 	const gone = "This value was deleted or has expired since you opened it"
 	switch {
 	case current == nil && d.KeepsValue:
 		return gone + "."
+	case !maySave:
+		return gone + ", so your text was not saved. " +
+			"To create a key with this name, use a Redis client or start the nodes with --keys any."
 	case current == nil && d.Expires && d.TTL == "":
 		return gone + ", so your text was not saved. Save again to store it anyway. " +
 			"It will not expire unless you enter a TTL."

@@ -20,7 +20,7 @@ func (twoDatabases) Databases() map[int]disk.Usage {
 	return map[int]disk.Usage{1: {Keys: 1234, Expiring: 1200, Bytes: 5 << 20}, 10: {Keys: 77, Bytes: 1 << 20}}
 }
 
-func (s twoDatabases) Usage(prefix string) disk.Usage { return s.Databases()[databaseOf(prefix)] }
+func (s twoDatabases) Usage(prefix string) disk.Usage { return s.Databases()[token.DatabaseOf(prefix)] }
 
 func TestTheClientsPageShowsEachApplication(t *testing.T) {
 	set, err := token.Parse([]byte("write the-token-of-the-shop name=shop db=1 max-size=4MiB\nwrite the-token-of-the-blog name=blog db=10\nmonitor the-token-of-prometheus\n"))

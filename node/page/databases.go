@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/internal/dbhealth"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sizes"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
@@ -20,32 +22,40 @@ const (
 	maxLargest = 3
 	// maxSearchedKeys is how many index entries one page may visit to find them, in all databases together.
 	maxSearchedKeys = 200_000
+	// plainKeys is the number of the row for the keys without a database number.
+	plainKeys = metrics.OtherDatabases - 1
+	// unconverted is the state of a numbered prefix that has keys, but is not a database yet.
+	unconverted = "plain keys"
 )
 
 // databaseList is the Databases section.
 type databaseList struct {
 	dialog
 	Rows []databaseRow
-	// Unused lists the atomic databases that have no row, such as "0-8, 10".
+	// Unused lists the databases that have no row, such as "0-8, 10".
 	Unused string
 	// IsPartial is set if the search for the largest collections has not examined all keys.
 	IsPartial bool
+	// HasUnconverted is set if a row has the state unconverted.
+	HasUnconverted bool
 }
 
 // databaseRow is a row in the table of Redis databases.
 type databaseRow struct {
 	metrics.DatabaseReport
-	Path     string // of its keys; empty if the user may not browse them
-	IsAtomic bool
-	State    string
-	Largest  []largeCollection
+	Path    string // of its keys; empty if the user may not browse them
+	State   string
+	Largest []largeCollection
 }
 
 // IsOther reports whether the row aggregates the databases that are not listed individually.
 func (d databaseRow) IsOther() bool { return d.Number == metrics.OtherDatabases }
 
-// IsReady reports whether the database works normally.
-func (d databaseRow) IsReady() bool { return d.State == dbhealth.Ready }
+// IsPlain reports whether the row is that of the keys without a database number.
+func (d databaseRow) IsPlain() bool { return d.Number == plainKeys }
+
+// IsHealthy reports whether the keys can be used normally.
+func (d databaseRow) IsHealthy() bool { return d.State == dbhealth.Ready || d.State == unconverted }
 
 // largeCollection is one of the largest collections of a database.
 type largeCollection struct {
@@ -64,7 +74,7 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 	list := databaseList{dialog: p.newDialog(w, sectionDatabases, "Databases")}
 	list.Command = p.command("db list")
 	view := api.RestrictView(p.api.Status.View(), w.Grant)
-	reports := p.api.Metrics.Applications.Databases(w.Grant)
+	reports := p.separatePlainKeys(p.api.Metrics.Applications.Databases(w.Grant), w.Grant)
 	inUse := p.api.Metrics.Applications.Keyspace(w.Grant)
 	var unused []int
 	health := make(map[int]dbhealth.Record)
@@ -74,7 +84,7 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 		_, hasKeys := inUse[number]
 		switch {
 		case slices.ContainsFunc(reports, func(r metrics.DatabaseReport) bool { return r.Number == number }):
-		case stateOf(record) != dbhealth.Ready:
+		case stateOf(record, false, "") != dbhealth.Ready:
 			reports = append(reports, metrics.DatabaseReport{Number: number})
 		case !hasKeys && record.State == dbhealth.Ready: // one with keys is among "All others"
 			unused = append(unused, number)
@@ -85,11 +95,12 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 		list.Rows = append(list.Rows, databaseRow{DatabaseReport: report})
 	}
 	slices.SortFunc(list.Rows, func(a, b databaseRow) int { return cmp.Compare(uint(a.Number), uint(b.Number)) })
+	outage := p.findOutage()
 	for i := range list.Rows {
-		if row := &list.Rows[i]; !row.IsOther() {
-			row.IsAtomic = p.isAtomic(row.Number)
-			row.State = stateOf(health[row.Number])
-		}
+		row := &list.Rows[i]
+		isUnconverted := row.Number >= 0 && row.Usage != nil && !p.hasHead(row.Number)
+		row.State = stateOf(health[row.Number], isUnconverted, outage)
+		list.HasUnconverted = list.HasUnconverted || row.State == unconverted
 	}
 	if list.Banner.MayRead {
 		search := func() error {
@@ -103,17 +114,62 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 	return sendPage(w, http.StatusOK, "databases", list)
 }
 
-func (p *Page) isAtomic(number int) bool {
+// separatePlainKeys gives the keys without a database number a report of their own. The metrics count
+// them in database 0 or nowhere.
+func (p *Page) separatePlainKeys(reports []metrics.DatabaseReport, grant token.Grant) []metrics.DatabaseReport {
+	if token.DatabaseOf(grant.Prefix) != token.NoDatabase {
+		return reports
+	}
+	plain := p.api.Store.Usage(grant.Prefix)
+	var zero disk.Usage
+	if grant.Prefix == "" {
+		databases := p.api.Store.Databases()
+		zero = p.api.Store.Usage(databasePrefix(0))
+		databases[0] = zero
+		for _, usage := range databases {
+			plain = plain.Minus(usage)
+		}
+	}
+	if len(reports) > 0 && reports[0].Number == 0 {
+		reports[0].Usage = nil
+		if zero.Keys > 0 {
+			reports[0].Usage = &zero
+		} else if reports[0].Redis == nil {
+			reports = reports[1:]
+		}
+	}
+	if plain.Keys > 0 {
+		reports = append(reports, metrics.DatabaseReport{Number: plainKeys, Usage: &plain})
+	}
+	return reports
+}
+
+func (p *Page) hasHead(number int) bool {
 	return p.api.Databases.Store != nil && p.api.Databases.Store.HasHead(number)
 }
 
-// stateOf returns the health of a database in one word. An ordinary database has the zero record.
-func stateOf(health dbhealth.Record) string {
+// findOutage returns the state of all databases if this node cannot write to a majority, and otherwise "".
+func (p *Page) findOutage() string {
+	switch err := p.api.Coordinator.Writable(); {
+	case err == nil:
+		return ""
+	case errkind.LacksOnlySpace(err):
+		return "disks full"
+	}
+	return "unavailable"
+}
+
+// stateOf returns the health of a database in a word or two. health is zero if it has no head.
+func stateOf(health dbhealth.Record, isUnconverted bool, outage string) string {
 	switch {
 	case health.State != "" && health.State != dbhealth.Ordinary && health.State != dbhealth.Ready:
 		return health.State
+	case outage != "":
+		return outage
 	case len(health.Warnings) > 0:
 		return health.Warnings[0]
+	case isUnconverted:
+		return unconverted
 	}
 	return dbhealth.Ready
 }
@@ -131,7 +187,7 @@ func (p *Page) addKeys(list *databaseList, grant token.Grant, maxKeys int) {
 		if row.IsOther() {
 			continue
 		}
-		prefix := optionPrefix(row.Number, row.IsAtomic)
+		prefix := databasePrefix(max(row.Number, token.NoDatabase))
 		row.Path = position{Prefix: prefix}.Path()
 		if row.Usage == nil {
 			continue
@@ -139,7 +195,7 @@ func (p *Page) addKeys(list *databaseList, grant token.Grant, maxKeys int) {
 		search := sizes.Search{Prefix: prefix, Hints: hints, Count: maxLargest, MaxKeys: maxKeys}
 		search.Skip = func(key string) string {
 			if prefix == "" {
-				return databasePrefix(databaseOf(key))
+				return databasePrefix(token.DatabaseOf(key))
 			}
 			return ""
 		}

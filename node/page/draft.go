@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -16,6 +17,9 @@ import (
 
 // noTTL is the value of the TTL field that removes the TTL, as in 'snakes put --ttl none'.
 const noTTL = "none"
+
+// maxResubmitDelay is how much the expiry times of two submissions of one form may differ.
+const maxResubmitDelay = 5 * time.Second
 
 // draft is the content of the form that changes a key.
 type draft struct {
@@ -83,14 +87,18 @@ func (d *draft) setText(text string) {
 }
 
 // checkCollection returns an error if the content type of d is that of a collection, but Redis
-// commands could not decode its text.
+// commands could not decode its text, or would have deleted the key.
 func (d *draft) checkCollection() error {
 	of := collection.TypeOf(d.Type)
 	if d.KeepsValue || of == collection.String {
 		return nil
 	}
-	if _, err := collection.Decode(of, []byte(d.Text)); err != nil {
+	members, err := collection.Decode(of, []byte(d.Text))
+	if err != nil {
 		return errkind.Errorf(errkind.ErrBadParameter, "The text is %v.", err)
+	}
+	if len(members) == 0 && of != collection.Stream {
+		return errkind.Errorf(errkind.ErrBadParameter, "A Redis %s cannot be empty. Delete the key instead.", of)
 	}
 	return nil
 }
@@ -140,7 +148,14 @@ func (d *draft) headers() http.Header {
 
 // isStoredAs reports whether saving d would not change the current value, as happens when a form is
 // submitted twice.
-func (d *draft) isStoredAs(current *value) bool {
-	return current != nil && !d.KeepsValue && string(current.Data) == d.Text && current.ContentType == d.Type &&
-		d.TTL == "" && d.Expires == !current.Ends.IsZero()
+func (d *draft) isStoredAs(current *value, now time.Time) bool {
+	if current == nil || !d.KeepsValue && (string(current.Data) != d.Text || current.ContentType != d.Type) {
+		return false
+	}
+	query, _ := d.query() // it has been checked
+	ttl, err := time.ParseDuration(query.Get("ttl"))
+	if err != nil { // the draft keeps the expiry time, or wants none
+		return query.Has("ttl") != current.Ends.IsZero()
+	}
+	return now.Add(ttl).Sub(current.Ends).Abs() <= maxResubmitDelay
 }

@@ -225,3 +225,32 @@ func TestAWarningInTheHeadlineNamesItsCause(t *testing.T) {
 	node.Status.ClockUnsynchronised = func() bool { return true }
 	expectText(t, node.start(t).Request("GET", "/-/ui/", "").Text, `WARNING</h3><div role="status"><p>The clock of`)
 }
+
+func TestASecondSubmissionIsRecognizedByItsExpiryTime(t *testing.T) {
+	now := time.Now()
+	for _, test := range []struct {
+		draft draft
+		left  time.Duration // 0 if the value does not expire
+		want  bool
+	}{
+		{draft{TTL: "1h"}, time.Hour - time.Second, true},
+		{draft{TTL: "1h"}, 59 * time.Minute, false},
+		{draft{TTL: "1h"}, 2 * time.Hour, false},
+		{draft{TTL: "1h"}, 0, false},
+		{draft{TTL: "1h", Text: "other"}, time.Hour, false},
+		{draft{TTL: "1h", KeepsValue: true}, time.Hour, true},
+		{draft{TTL: "none", Expires: true}, 0, true},
+		{draft{TTL: "none", Expires: true}, time.Hour, false},
+		{draft{Expires: true}, time.Hour, true},
+		{draft{Expires: true}, 0, false},
+		{draft{}, time.Hour, false},
+	} {
+		current := new(value)
+		if test.left > 0 {
+			current.Ends = now.Add(test.left)
+		}
+		if got := test.draft.isStoredAs(current, now); got != test.want {
+			t.Errorf("%+v: got %v", test, got)
+		}
+	}
+}

@@ -195,3 +195,7 @@ func someVersion(n uint64) version.Version {
 }
 
 func (store) HasAtomicZero() bool { return false }
+
+func (store) Usage(string) disk.Usage { return disk.Usage{} }
+
+func (store) Databases() map[int]disk.Usage { return make(map[int]disk.Usage) }

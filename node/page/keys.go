@@ -64,14 +64,14 @@ func (at position) FirstPage(flat bool) position { return position{Prefix: at.Pr
 
 // parsePosition returns the position that the parameters describe. If they include a database, the
 // prefix is relative to it.
-func parsePosition(parameters map[string]string, isZeroAtomic bool) (position, error) {
+func parsePosition(parameters map[string]string) (position, error) {
 	database, err := strconv.Atoi(cmp.Or(parameters["db"], strconv.Itoa(allKeys)))
-	if err != nil || database < allKeys || database > maxDatabase {
+	if err != nil || database < allKeys || database > token.MaxDatabase {
 		return position{}, errkind.Errorf(errkind.ErrBadParameter, "db must be a number from 0 to %d, not %q.",
-			maxDatabase, web.Truncate(parameters["db"]))
+			token.MaxDatabase, web.Truncate(parameters["db"]))
 	}
 	typed := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
-	prefix := parsePrefix(optionPrefix(database, isZeroAtomic) + typed)
+	prefix := parsePrefix(databasePrefix(database) + typed)
 	return position{prefix, parameters["after"], parameters["flat"] != ""}, nil
 }
 
@@ -101,33 +101,15 @@ type databaseOption struct {
 	Number   int
 	Keys     int64
 	Selected bool
-	// HasAll is set if the option shows the keys of all databases.
-	HasAll bool
 }
 
-// allKeys is the number of the option that shows all keys while database 0 is atomic, and therefore does not.
+// allKeys is the number of the option that shows the plain keys and all databases.
 const allKeys = token.NoDatabase
-
-// optionOf returns the number of the option that contains prefix.
-func optionOf(prefix string, isZeroAtomic bool) int {
-	if isZeroAtomic {
-		return token.DatabaseOf(prefix)
-	}
-	return databaseOf(prefix)
-}
-
-// optionPrefix returns the prefix of the keys of an option.
-func optionPrefix(number int, isZeroAtomic bool) string {
-	if number == 0 && isZeroAtomic {
-		return "0/"
-	}
-	return databasePrefix(max(0, number))
-}
 
 // folder is a row of the list that represents all keys with a prefix.
 type folder struct {
 	Name, Path string
-	Database   int // the Redis database stored under this prefix, or 0
+	Database   int // the Redis database that this row leads into, or token.NoDatabase
 	Keys       int64
 }
 
@@ -145,7 +127,7 @@ func (p *Page) showKeys(w *web.Response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	at, err := parsePosition(parameters, p.api.Store.HasAtomicZero())
+	at, err := parsePosition(parameters)
 	if err != nil {
 		return err
 	}
@@ -161,8 +143,7 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 	if strings.HasPrefix(root, at.Prefix) {
 		at.Prefix = root
 	}
-	isZeroAtomic := store.HasAtomicZero()
-	database := optionOf(at.Prefix, isZeroAtomic)
+	database := token.DatabaseOf(at.Prefix)
 	list = keyList{
 		dialog:    p.newDialog(w, sectionKeys, "Keys"),
 		position:  at,
@@ -170,11 +151,11 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 		MayWrite:  mayWrite(w),
 		IsScoped:  root != "",
 		Databases: p.listDatabases(w.Grant, database),
-		Search:    displayName(at.Prefix[len(optionPrefix(database, isZeroAtomic)):]),
+		Search:    displayName(at.Prefix[len(databasePrefix(database)):]),
 	}
 	page, status, err := p.fetchKeys(w, r, at)
 	if err != nil {
-		list.Error = errkind.Detail(err)
+		list.Error = errkind.DetailWithoutLevel(err)
 		return list, status
 	}
 	list.Command = p.command("keys -l")
@@ -187,14 +168,18 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 	list.Usage = store.Usage(at.Prefix)
 	for _, prefix := range page.Folders {
 		f := folder{
-			Name: displayName(prefix[len(parent):]),
-			Path: position{Prefix: prefix}.Path(),
-			Keys: store.Usage(prefix).Keys,
+			Name:     displayName(prefix[len(parent):]),
+			Path:     position{Prefix: prefix}.Path(),
+			Database: token.NoDatabase,
+			Keys:     store.Usage(prefix).Keys,
 		}
 		if parent == "" {
-			f.Database = databaseOf(prefix)
+			f.Database = token.DatabaseOf(prefix)
 		}
 		list.Folders = append(list.Folders, f)
+	}
+	if database == allKeys && root == "" && at.Prefix != "" && at.After == "" {
+		list.addDatabaseMatches(store.Usage)
 	}
 	for _, listed := range page.Keys {
 		e := entry{Key: listed.Key, Name: displayName(cmp.Or(listed.Key.Key[len(parent):], listed.Key.Key))}
@@ -205,6 +190,21 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 		list.NextPath = position{at.Prefix, page.Next, at.Flat}.Path()
 	}
 	return list, http.StatusOK
+}
+
+// addDatabaseMatches adds a folder for each database in which the search finds keys, because Redis
+// clients know their keys without the prefix of the database.
+func (l *keyList) addDatabaseMatches(usageOf func(prefix string) disk.Usage) {
+	for _, option := range l.Databases {
+		at := position{Prefix: databasePrefix(option.Number) + l.Prefix, Flat: l.Flat}
+		if strings.HasPrefix(at.Prefix, l.Prefix) { // the list has these keys already
+			continue
+		}
+		if usage := usageOf(at.Prefix); usage.Keys > 0 {
+			l.Folders = append(l.Folders, folder{displayName(at.Prefix) + "…", at.Path(), option.Number, usage.Keys})
+			l.Usage = l.Usage.Plus(usage)
+		}
+	}
 }
 
 // fetchKeys lists the keys and folders of a page. It does not request values, because a few large
@@ -246,24 +246,24 @@ func (p *Page) describeListed(w *web.Response, r *http.Request, listed client.Ke
 	return k, excerpt
 }
 
-// listDatabases returns the entries of the database selector: one for all keys, database 0,
-// the databases that have keys, and the selected one. A scoped token gets only its own database.
+// listDatabases returns the entries of the database selector: one for all keys, the databases that
+// have keys, and the selected one. A scoped token gets only its own database.
 func (p *Page) listDatabases(grant token.Grant, selected int) (options []databaseOption) {
 	store := p.api.For(grant).Store
 	if grant.Prefix != "" {
 		return []databaseOption{{Number: selected, Keys: store.Usage(grant.Prefix).Keys, Selected: true}}
 	}
 	usage := store.Databases()
-	numbers := append(slices.Collect(maps.Keys(usage)), 0, selected)
-	if store.HasAtomicZero() {
-		numbers = append(numbers, allKeys)
+	if usage[0].Keys > 0 { // that may include plain keys
+		usage[0] = store.Usage(databasePrefix(0))
 	}
+	usage[allKeys] = store.Usage("")
+	numbers := append(slices.Collect(maps.Keys(usage)), selected)
 	slices.Sort(numbers)
 	for _, number := range slices.Compact(numbers) {
-		option := databaseOption{Number: number, Keys: usage[number].Keys, Selected: number == selected}
-		options = append(options, option)
+		if keys := usage[number].Keys; keys > 0 || number == allKeys || number == selected {
+			options = append(options, databaseOption{Number: number, Keys: keys, Selected: number == selected})
+		}
 	}
-	options[0].Keys = store.Usage("").Keys
-	options[0].HasAll = true
 	return options
 }

@@ -44,7 +44,7 @@ func TestTheKeyListShowsFoldersTypesAndTTLs(t *testing.T) {
 	kept.list([]string{"2/user:", "2/user:%3Ci%3EJ%C3%B6rg"}, []string{"2/user:42:"})
 	kept.listing.Next = "2/user:42:"
 	expectText(t, node.start(t).Request("GET", "/-/ui/keys?prefix=2/user:", "").Text,
-		`<option value="0">Database 0 (all 1,000,000 keys)</option><option value="2" selected>Database 2 (1 key)</option><option value="10">`, `value="user:"`,
+		`<option value="-1">All keys (1,000,000 keys)</option><option value="2" selected>Database 2 (1 key)</option><option value="10">`, `value="user:"`,
 		`href="/-/ui/keys">All keys</a>`, `href="/-/ui/keys?prefix=2%2F">Database 2</a>`, `href="/-/ui/keys?prefix=2%2Fuser%3A">user:</a>`,
 		"<b>1,000,000 keys</b> · 1,200 with a TTL · 4.1 GB on disk",
 		`href="/-/ui/keys?prefix=2%2Fuser%3A42%3A"`, `>42:</span>`, `colspan="4">1,000,000 keys<`,
@@ -59,7 +59,8 @@ func TestASearchIsAcceptedAsPeopleTypeIt(t *testing.T) {
 	n := node.start(t)
 	for query, want := range map[string]string{
 		"":                          ` after "" by /,:`,
-		"db=0&prefix=user:":         `user: after "" by /,:`,
+		"db=-1&prefix=user:":        `user: after "" by /,:`,
+		"db=0&prefix=user:":         `0/user: after "" by /,:`,
 		"db=3&prefix=+user:*+":      `3/user: after "" by /,:`,
 		"db=3&prefix=":              `3/ after "" by /,:`,
 		"prefix=J%C3%B6rg+B":        `J%C3%B6rg%20B after "" by /,:`,

@@ -9,14 +9,12 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
 
 // delimiters are the characters that end a folder name.
 const delimiters = "/:"
-
-// maxDatabase is the highest Redis database number.
-const maxDatabase = 9999
 
 // displayName decodes a key, or part of one, for display: "J%C3%B6rg" becomes "Jörg". It keeps the
 // URL-encoded form if the name would be invisible or ambiguous.
@@ -57,19 +55,9 @@ func parsePrefix(text string) string {
 // folderOf returns key up to and including its last delimiter.
 func folderOf(key string) string { return key[:strings.LastIndexAny(key, delimiters)+1] }
 
-// databaseOf returns the number of the Redis database that contains key, or 0.
-func databaseOf(key string) int {
-	first, _, found := strings.Cut(key, "/")
-	number, err := strconv.Atoi(first)
-	if found && err == nil && number > 0 && number <= maxDatabase && strconv.Itoa(number) == first {
-		return number
-	}
-	return 0
-}
-
-// databasePrefix returns the prefix of the keys in a Redis database.
+// databasePrefix returns the prefix of the keys in a Redis database, or "" for token.NoDatabase.
 func databasePrefix(number int) string {
-	if number == 0 {
+	if number == token.NoDatabase {
 		return ""
 	}
 	return strconv.Itoa(number) + "/"
@@ -91,7 +79,7 @@ func breadcrumbs(root, folder string) []link {
 
 // crumbName returns the name of a folder within its parent.
 func crumbName(parent, folder string) string {
-	if number := databaseOf(folder); number > 0 && folder == databasePrefix(number) {
+	if number := token.DatabaseOf(folder); number != token.NoDatabase && folder == databasePrefix(number) {
 		return "Database " + strconv.Itoa(number)
 	}
 	return displayName(folder[len(parent):])

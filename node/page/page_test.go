@@ -389,7 +389,10 @@ func TestABrowserShowsATokenAsAPassword(t *testing.T) {
 	as := func(method, path, token string) webtest.Reply {
 		return n.Request(method, path, "x=1", password(token)...)
 	}
-	for _, path := range []string{"/-/ui/", "/-/ui/live", "/-/ui/leave", "/-/ui/page.css"} {
+	if a := n.Request("GET", assetPath("page.css"), ""); a.StatusCode != 200 {
+		t.Errorf("the stylesheet without a token: got %d, want 200", a.StatusCode)
+	}
+	for _, path := range []string{"/-/ui/", "/-/ui/live", "/-/ui/leave", "/-/ui/keys"} {
 		a := n.Request("GET", path, "", "Accept", "text/html")
 		if a.StatusCode != 401 || !strings.HasPrefix(a.Header.Get("WWW-Authenticate"), "Basic realm=") || !strings.Contains(a.Text, "<h2>Unauthorized</h2>") {
 			t.Errorf("%s without a token: got %d, %v", path, a.StatusCode, a.Header)

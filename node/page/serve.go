@@ -37,7 +37,7 @@ func (p *Page) Routes(route web.HandleFunc) {
 		get(token.Monitor, api.PagePath+name, p.showPrompt)
 		route(api.PagePath+name, token.Admin, p.runOperation, http.MethodPost)
 	}
-	get(token.Monitor, api.PagePath+"{asset}", serveAsset)
+	get(token.None, api.PagePath+"{asset}", serveAsset) // the page that asks for a token needs them too
 }
 
 // showPage serves the overview. If it has to look up a key, everything above the result is sent
@@ -67,7 +67,7 @@ func (p *Page) showPage(w *web.Response, r *http.Request) error {
 func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
 	if err != nil {
-		return lookup{Inspection: client.Inspection{Key: web.Truncate(key)}, Error: errkind.Detail(err)}
+		return lookup{Inspection: client.Inspection{Key: web.Truncate(key)}, Error: errkind.DetailWithoutLevel(err)}
 	}
 	slices.SortStableFunc(found.Replicas, func(a, b client.Replica) int { return strings.Compare(a.Name, b.Name) })
 	return lookup{Inspection: found, Conflict: p.findConflict(w, r, found.Key)}
@@ -75,14 +75,14 @@ func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 
 // Show renders an error as HTML if the request is for the web UI and comes from a browser. It
 // reports whether it did so.
-func (p *Page) Show(w *web.Response, r *http.Request, problem wire.Problem) bool {
+func (p *Page) Show(w *web.Response, r *http.Request, problem wire.Problem, err error) bool {
 	if !api.IsPage(r) || !web.WantsHTML(r) {
 		return false
 	}
 	var b bytes.Buffer
 	// The guard may have rejected the request, so the banner omits the name of the cluster.
 	top := banner{Self: p.api.Name(), MayRead: w.Grant.Role != token.Monitor}
-	render(&b, "dialog", dialog{Banner: top, Title: problem.Title, Text: []string{problem.Detail}})
+	render(&b, "dialog", dialog{Banner: top, Title: problem.Title, Text: []string{errkind.DetailWithoutLevel(err)}})
 	setPageHeaders(w)
 	w.SendEarly(r, problem.Status, htmlType, b.Bytes())
 	return true

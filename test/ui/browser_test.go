@@ -18,6 +18,7 @@ import (
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/fetch"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
@@ -99,18 +100,24 @@ type tab struct {
 // fails if the page sent a request to another server, or if the browser logged an error.
 func open(t testing.TB, n *cluster.Node, path string, l look) *tab {
 	t.Helper()
+	return openAt(t, n.Addr(), path, l)
+}
+
+// openAt is open for the address of a node or a proxy.
+func openAt(t testing.TB, host, path string, l look) *tab {
+	t.Helper()
 	ctx, cancel := chromedp.NewContext(browser(t), chromedp.WithNewBrowserContext())
 	b := &tab{t: t, ctx: ctx, look: l}
 	t.Cleanup(func() {
 		cancel()
-		b.check(n.Addr())
+		b.check(host)
 	})
 	must(t, chromedp.Listen(ctx, b.note))
 	scheme := "light"
 	if l.dark {
 		scheme = "dark"
 	}
-	address := url.URL{Scheme: "http", Host: n.Addr()}
+	address := url.URL{Scheme: "http", Host: host}
 	if name, password, given := strings.Cut(l.userinfo, ":"); given {
 		address.User = url.UserPassword(name, password)
 	}
@@ -126,13 +133,35 @@ func open(t testing.TB, n *cluster.Node, path string, l look) *tab {
 	return b
 }
 
+// cancelLogins cancels each prompt for a password from now on, as a user can.
+func (b *tab) cancelLogins() {
+	b.t.Helper()
+	must(b.t, chromedp.Listen(b.ctx, func(event any) {
+		var reply chromedp.Action[chromedp.Void]
+		switch e := event.(type) {
+		case *fetch.EventRequestPaused:
+			reply = send(fetch.ContinueRequest, fetch.ContinueRequestParams{RequestID: e.RequestID})
+		case *fetch.EventAuthRequired:
+			reply = send(fetch.ContinueWithAuth, fetch.ContinueWithAuthParams{
+				RequestID: e.RequestID, AuthChallengeResponse: &fetch.AuthChallengeResponse{Response: "CancelAuth"},
+			})
+		default:
+			return
+		}
+		go try(b, reply) // it fails only if the page has closed
+	}))
+	b.do(send(fetch.Enable, fetch.EnableParams{HandleAuthRequests: new(true)}))
+}
+
 // note records an event of the browser.
 func (b *tab) note(event any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch e := event.(type) {
 	case *network.EventRequestWillBeSent:
-		b.asked = append(b.asked, e.Request.URL)
+		if !strings.HasPrefix(e.DocumentURL, "chrome-error:") { // the browser's own page has images
+			b.asked = append(b.asked, e.Request.URL)
+		}
 	case *log.EventEntryAdded:
 		// A node that is down causes network errors, which the page must tolerate.
 		if e.Entry.Level == log.EntryLevelError && e.Entry.Source != log.EntrySourceNetwork {

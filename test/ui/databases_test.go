@@ -11,12 +11,17 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// storeExampleQueues makes the databases 8 to 15 atomic. Database 9 gets a backlog of jobs, and a stream with
-// consumer groups.
-func storeExampleQueues(t *testing.T, n *cluster.Node) {
-	for number := 8; number <= 15; number++ {
+func createDatabases(t *testing.T, n *cluster.Node, numbers ...int) {
+	t.Helper()
+	for _, number := range numbers {
 		must(t, n.Retry(http.MethodPut, fmt.Sprintf("/-/databases/%d?atomic=true", number), "").Expect(http.StatusOK))
 	}
+}
+
+// storeExampleQueues creates the databases 8 to 15. Database 9 gets a backlog of jobs, and a stream with
+// consumer groups.
+func storeExampleQueues(t *testing.T, n *cluster.Node) {
+	createDatabases(t, n, 8, 9, 10, 11, 12, 13, 14, 15)
 	do := dialRedis(t, n)
 	do("SELECT", "9")
 	for batch := range 12 {
@@ -42,6 +47,7 @@ func TestAQueueIsOneClickFromTheListOfDatabases(t *testing.T) {
 	c := startAny(t, 1)
 	n := c.Node(0)
 	storeExampleQueues(t, n)
+	createDatabases(t, n, 0)
 	do := dialRedis(t, n)
 	do("SET", "greeting", "hello")
 	do("EVAL", "redis.pcall('geoadd', 'k', 1, 1, 'm') return 'OK'", "0")
@@ -51,7 +57,7 @@ func TestAQueueIsOneClickFromTheListOfDatabases(t *testing.T) {
 		page.await("#verdict table", "EVAL", "UNSUPPORTED")
 		page.examine("rejections")
 		page.follow("Databases")
-		page.await("#databases", "ordinary", "atomic", "ready", "4,866 elements", "8, 10-15")
+		page.await("#databases", "Database 0", "Database 9", "ready", "4,866 elements", "8, 10-15")
 		page.examine("databases")
 		page.follow("queue:mail")
 		page.await("#view", "OrderMailer")

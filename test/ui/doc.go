@@ -6,6 +6,6 @@
 // the design. That directory is not in the repository. TestManualScreenshots retakes the
 // screenshots in the manual.
 //
-// Tests that need Chromium, or npm to fetch axe-core, are skipped with an explanation if the tool
+// Tests that need Chromium, nginx, or npm to fetch axe-core, are skipped with an explanation if the tool
 // is missing. With CI=true they fail instead.
 package ui

@@ -50,8 +50,9 @@ func (b *tab) visit(n *cluster.Node, path string) {
 // The nodes have default flags, and a Redis client writes the keys.
 func TestKeysAreBrowsedEditedAndDeleted(t *testing.T) {
 	c := start(t, 3)
+	createDatabases(t, c.Node(1), 0, 2)
+	must(t, c.Node(1).Put("greeting", "hello").Expect(201))
 	do := dialRedis(t, c.Node(1))
-	do("SET", "greeting", "hello")
 	do("SET", "config/mail/host", "smtp.example.com")
 	do("SELECT", "2")
 	for i := range 52 {
@@ -63,7 +64,7 @@ func TestKeysAreBrowsedEditedAndDeleted(t *testing.T) {
 		c.AwaitConverged(time.Minute)
 		page := open(t, c.Node(0), "/-/ui/", l)
 		page.follow("Keys")
-		page.await("main", "55 keys", "database 2", "53 keys", "config/", "greeting", "hello")
+		page.await("main", "55 keys", "database 2", "53 keys", "database 0", "greeting", "hello")
 		page.examine("keys")
 
 		page.use("#db", "e.value = '2'; e.dispatchEvent(new Event('change'))")
@@ -131,6 +132,7 @@ func TestAKeyIsCreatedFromTheList(t *testing.T) {
 func TestEveryKindOfValueIsShownAsText(t *testing.T) {
 	const markup = `<img src=x>"'&amp;`
 	n := startAny(t, 1).Node(0)
+	createDatabases(t, n, 0)
 	do := dialRedis(t, n)
 	do("CLIENT", "SETNAME", "<b>worker</b>")
 	do("SET", markup+":"+markup, markup)
@@ -138,10 +140,10 @@ func TestEveryKindOfValueIsShownAsText(t *testing.T) {
 	do("SET", "json", fmt.Sprintf(`{%q:[%[1]q,1.5,null]}`, markup))
 	do("SET", strings.Repeat("long", 63), strings.Repeat("long", 1000))
 	for kind, value := range map[string]string{"hash": `{%q:"value","name":"Ann"}`, "set": "[%q]", "zset": `{%q:1.5}`, "list": `[%q,"second"]`} {
-		must(t, n.Do(http.MethodPut, "/"+kind, fmt.Sprintf(value, markup), "Content-Type: application/json; redis="+kind).Expect(201))
+		must(t, n.Do(http.MethodPut, "/0/"+kind, fmt.Sprintf(value, markup), "Content-Type: application/json; redis="+kind).Expect(201))
 	}
 	for _, l := range []look{{width: 1400, dark: true}, {width: 320}} {
-		page := open(t, n, "/-/ui/keys", l)
+		page := open(t, n, "/-/ui/keys?db=0", l)
 		check := func(name, selector string, want ...string) {
 			t.Helper()
 			page.await(selector, want...)
@@ -158,14 +160,14 @@ func TestEveryKindOfValueIsShownAsText(t *testing.T) {
 		page.click("a[title=Edit]")
 		check("", "h2", markup+":"+markup)
 		page.follow("Delete…")
-		check("", "h2", "Delete "+markup)
+		check("", "h2", "Delete 0/"+markup)
 		for key, name := range map[string]string{"hash": "hash", "set": "", "zset": "", "list": "", "json": ""} {
-			page.visit(n, "/-/ui/value?key="+key)
+			page.visit(n, "/-/ui/value?key=0/"+key)
 			check(name, "#view", "<img src=x>")
 		}
-		page.visit(n, "/-/ui/value?key=pickle")
+		page.visit(n, "/-/ui/value?key=0/pickle")
 		check("binary", "#view", "80 04 95 3c 69", "|...<img src=x>")
-		page.visit(n, "/-/ui/value?key="+strings.Repeat("long", 63))
+		page.visit(n, "/-/ui/value?key=0/"+strings.Repeat("long", 63))
 		check("long", "h2", "longlong")
 		page.follow("Clients")
 		check("clients", "main", "default", "<b>worker</b>")

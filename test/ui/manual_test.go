@@ -35,6 +35,7 @@ func TestManualScreenshots(t *testing.T) {
 	}
 	c.Start()
 	began, n := time.Now(), c.Node(0)
+	createDatabases(t, n, 1)
 	do := dialRedis(t, n)
 	do("SELECT", "1")
 	for age := time.Since(began); age < 170*time.Second; age = time.Since(began) {

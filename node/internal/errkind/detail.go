@@ -10,6 +10,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
+const localDataAdvice = " With r=1 and w=1, it serves requests from its local data."
+
 // detailError is an error with a message for the client.
 type detailError struct {
 	cause  error
@@ -48,6 +50,9 @@ func describe(err error, namesLevel bool) string {
 	}
 	if e, ok := errors.AsType[*membership.AmbiguousError](err); ok {
 		return fmt.Sprintf("%s. Specify the member by its id.", e.Error())
+	}
+	if !namesLevel {
+		return strings.TrimSuffix(Of(err).detail, localDataAdvice)
 	}
 	return Of(err).detail
 }

@@ -133,3 +133,10 @@ func TestAnUnknownTimeIsNotReportedAsMissingMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestAJoiningNodeSuggestsALevelOnlyWhereOneCanBeChosen(t *testing.T) {
+	with, without := Detail(replication.ErrNotReady), DetailWithoutLevel(replication.ErrNotReady)
+	if !strings.Contains(with, "r=1") || strings.Contains(without, "r=1") {
+		t.Errorf("got %q and %q, want a level only in the first", with, without)
+	}
+}

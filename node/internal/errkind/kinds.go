@@ -120,8 +120,7 @@ var kinds = []Kind{
 		Class: Conflict, Code: "conflict", Title: "Ambiguous member name",
 	},
 	newKind(replication.ErrNotReady, "joining", Unavailable, "not-ready", "Node is joining",
-		"This node has not reached its cluster or has not caught up yet. Retry, or use another member. "+
-			"With r=1 and w=1, it serves requests from its local data."),
+		"This node has not reached its cluster or has not caught up yet. Retry, or use another member."+localDataAdvice),
 	newKind(replication.ErrBehind, "behind", Unavailable, "not-ready", "Node is behind",
 		"This node is waiting for writes that other members have. Retry, or use another member."),
 	newKind(ErrStarting, "starting", Unavailable, "not-ready", "Node is starting",

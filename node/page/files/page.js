@@ -1,5 +1,6 @@
 "use strict";
-// Live updates for the overview, copy buttons and a few shortcuts. The UI also works without this script.
+// Live updates for the overview, copy buttons, unsent drafts and a few shortcuts.
+// The UI also works without this script.
 (() => {
   const root = document.documentElement;
   const byId = (id) => document.getElementById(id);
@@ -34,6 +35,22 @@
   // The field for a new key starts with the current folder, so typing continues after it.
   const key = document.querySelector("#key[autofocus]");
   key?.setSelectionRange(key.value.length, key.value.length);
+
+  // A draft stays in this tab from its submission until the node responds, because the browser discards the
+  // form if the node is down. It includes the ETag, so that it cannot overwrite a newer value.
+  const editor = byId("edit");
+  if (editor) {
+    const slot = "draft " + (editor.elements.new ? "" : editor.elements.key.value);
+    if (address) sessionStorage.clear(); // this page is the response
+    editor.addEventListener("submit", () => sessionStorage.setItem(slot, JSON.stringify([...new FormData(editor)])));
+    editor.querySelector("a")?.addEventListener("click", () => sessionStorage.removeItem(slot)); // Cancel
+    addEventListener("pageshow", () => {
+      const fields = JSON.parse(sessionStorage.getItem(slot));
+      if (!fields?.every(([name]) => editor.elements[name] || name === "ends" || name === "crlf")) return;
+      for (const [name, value] of fields) if (editor.elements[name]) editor.elements[name].value = value;
+      byId("restored").hidden = false;
+    });
+  }
 
   const pause = byId("pause");
   if (!pause) return;
@@ -98,9 +115,9 @@
     source = undefined;
     byId("link").textContent = "";
   };
-  const start = () => {
-    if (source || document.hidden || pause.getAttribute("aria-pressed") === "true") return;
-    lastUpdate = Date.now();
+  const isWatching = () => !document.hidden && pause.getAttribute("aria-pressed") !== "true";
+  const connect = () => {
+    if (source || !isWatching()) return;
     source = new EventSource("/-/ui/live");
     source.addEventListener("page", showUpdate);
     source.onopen = () => { byId("link").textContent = "live"; };
@@ -108,12 +125,16 @@
       byId("link").textContent = "";
       if (source.readyState === EventSource.CLOSED) { // the response was not a stream
         stop();
-        setTimeout(start, 2000);
+        setTimeout(connect, 2000);
       }
     };
   };
+  const start = () => {
+    lastUpdate = Date.now();
+    connect();
+  };
   setInterval(() => {
-    if (source && Date.now() - lastUpdate > 6000) showLost();
+    if (isWatching() && Date.now() - lastUpdate > 6000) showLost();
   }, 1000);
   pause.addEventListener("click", () => {
     const paused = pause.getAttribute("aria-pressed") !== "true";
