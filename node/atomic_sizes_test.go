@@ -141,7 +141,7 @@ func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
 	n.createAtomic(t, atomicdb.Settings{})
-	for _, number := range []int{2, 3, 4, 7} {
+	for _, number := range []int{1, 2, 3, 4, 7} {
 		if _, err := n.databases.Catalogue.Create(t.Context(), number, atomicdb.Settings{}); err != nil {
 			t.Fatal(err)
 		}
@@ -161,12 +161,12 @@ func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 		return markup.ReplaceAllString(n.askAs(t, token, "GET", "/-/ui/databases", ""), " ")
 	}
 	largest := regexp.MustCompile(`Database 9 ready 4 .* first 800 fields, 1\d\d kB second 400 fields, \S+ kB ` +
-		`&lt;third&gt; 200 fields, \S+ kB Empty and unused databases: 2-4 `)
+		`&lt;third&gt; 200 fields, \S+ kB (Plain keys .*)?Empty and unused databases: 2-4 `)
 	awaitTrue(t, "the page lists the written collections", func() bool { return largest.MatchString(textAs(adminToken)) })
 	n.wantResponse(t, adminToken, "GET /-/ui/databases", `200 href="/-/ui/value?key=9%2Ffirst"`)
 
 	for token, parts := range map[string][]string{
-		adminToken:   {"Database 1 plain keys 2 ", "carts 50 fields", "config/web/pages 20 fields", "Database 7 restoring", "!1/carts", "!text"},
+		adminToken:   {"Database 1 ready 2 ", "carts 50 fields", "config/web/pages 20 fields", "Database 7 restoring", "!1/carts", "!text"},
 		shopToken:    {"carts 50 fields", "!Database 9", "!Database 7", "!first", "!config/", "!2-4"},
 		webToken:     {"config/web/pages 20 fields", "!carts", "!Database 9"},
 		monitorToken: {"Database 9 ready 4 ", "!first", "!carts", "!config/"},

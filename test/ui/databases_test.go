@@ -66,3 +66,10 @@ func TestAQueueIsOneClickFromTheListOfDatabases(t *testing.T) {
 		page.examine("stream")
 	}
 }
+
+func TestANumberedPrefixHoldsPlainKeysUntilItIsConverted(t *testing.T) {
+	n := startAny(t, 1).Node(0)
+	must(t, n.Put("2024/report", "text").Expect(201))
+	page := open(t, n, "/-/ui/databases", look{width: 1400})
+	page.await("#databases", "Database 2024", "plain keys", "snakes db create N")
+}
