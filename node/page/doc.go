@@ -28,7 +28,7 @@
 //   - Data never becomes markup, because html/template escapes everything. Pages have no inline
 //     styles or scripts, and their content security policy forbids both.
 //   - The UI conveys nothing by colour alone and works without JavaScript. Its script only updates
-//     parts, copies commands, keeps a draft that got no response, and saves some clicks.
+//     parts, copies commands, keeps a submitted draft, and saves some clicks.
 //   - Values are untrusted. A value is shown as text, in hex, or as an image of a type that cannot
 //     run code. It is never served as a page of its own.
 //   - Saving a draft changes only what the user edited. A value that a text field cannot preserve

@@ -157,19 +157,21 @@ func TestADraftSurvivesASaveWhileTheNodeIsDown(t *testing.T) {
 		n.Start()
 		must(t, n.Retry(http.MethodGet, "/greeting", "").Expect(200))
 		if isChanged { // the reloaded page has a newer ETag than the draft
-			must(t, n.Put("greeting", "newer").Expect(201))
-			page.visit(n, "/-/ui/value?key=greeting")
-			page.await("#edit", "the draft that you submitted")
+			must(t, n.Put("greeting", "changed").Expect(201))
+			eval[int](page, "setTimeout(() => location.reload()); 0")
+			page.await("main", "7 bytes", "the draft that you submitted")
 		}
 		page.click("//button[text()='Save']")
 		if isChanged {
 			page.await("main", "This value was changed since you opened it")
-			must(t, n.Get("greeting").Expect(200, "newer"))
+			must(t, n.Get("greeting").Expect(200, "changed"))
 			page.click("//button[text()='Save']")
 		}
 		page.await("main", "Saved.")
 		must(t, n.Get("greeting").Expect(200, "typed with care"))
-		page.visit(n, "/-/ui/value?key=greeting")
+		page.follow("All keys")
+		page.follow("greeting")
+		page.use("#text", "")
 		if text := eval[string](page, textOf("#edit")); strings.Contains(text, "the draft that") {
 			t.Error("a saved draft was restored")
 		}

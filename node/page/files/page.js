@@ -25,7 +25,7 @@
 
   // After a form was submitted, reloading the page should not submit it again.
   const { location: address } = document.body.dataset;
-  if (address) history.replaceState(null, "", address);
+  if (address) history.replaceState(history.state, "", address);
 
   byId("db")?.addEventListener("change", (e) => {
     byId("prefix").value = "";
@@ -36,21 +36,15 @@
   const key = document.querySelector("#key[autofocus]");
   key?.setSelectionRange(key.value.length, key.value.length);
 
-  // A draft stays in this tab from its submission until the node responds, because the browser discards the
-  // form if the node is down. It includes the ETag, so that it cannot overwrite a newer value.
+  // A submitted draft stays in the history entry of its form, in case the node is down and the user goes back.
+  // It includes the ETag, so that it cannot overwrite a newer value.
   const editor = byId("edit");
-  if (editor) {
-    const slot = "draft " + (editor.elements.new ? "" : editor.elements.key.value);
-    if (address) sessionStorage.clear(); // this page is the response
-    editor.addEventListener("submit", () => sessionStorage.setItem(slot, JSON.stringify([...new FormData(editor)])));
-    editor.querySelector("a")?.addEventListener("click", () => sessionStorage.removeItem(slot)); // Cancel
-    addEventListener("pageshow", () => {
-      const fields = JSON.parse(sessionStorage.getItem(slot));
-      if (!fields?.every(([name]) => editor.elements[name] || name === "ends" || name === "crlf")) return;
-      for (const [name, value] of fields) if (editor.elements[name]) editor.elements[name].value = value;
-      byId("restored").hidden = false;
-    });
-  }
+  editor?.addEventListener("submit", () => history.replaceState([...new FormData(editor)], ""));
+  addEventListener("pageshow", () => {
+    if (!editor || !history.state) return;
+    for (const [name, value] of history.state) if (editor.elements[name]) editor.elements[name].value = value;
+    byId("restored").hidden = false;
+  });
 
   const pause = byId("pause");
   if (!pause) return;
