@@ -120,7 +120,8 @@ var kinds = []Kind{
 		Class: Conflict, Code: "conflict", Title: "Ambiguous member name",
 	},
 	newKind(replication.ErrNotReady, "joining", Unavailable, "not-ready", "Node is joining",
-		"This node has not reached its cluster or has not caught up yet. Retry, or use another member."+localDataAdvice),
+		"This node has not reached its cluster or has not caught up yet. Retry, or use another member."+
+			localDataAdvice),
 	newKind(replication.ErrBehind, "behind", Unavailable, "not-ready", "Node is behind",
 		"This node is waiting for writes that other members have. Retry, or use another member."),
 	newKind(ErrStarting, "starting", Unavailable, "not-ready", "Node is starting",
