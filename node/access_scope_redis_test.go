@@ -217,7 +217,7 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 					replies := runExample(c, example, "$KEY", input, "$PREFIX", input, "$OWN", "config/web/own")
 					check(example+" with "+input, strings.Join(replies, "\n"))
 					isForeign := text != shopToken && !strings.HasPrefix(input, "config/web/")
-					mustFail := isForeign && cmd.AtomicOnly == 0 && strings.Contains(example, "$KEY") && !strings.ContainsAny(example, ";(")
+					mustFail := isForeign && strings.Contains(example, "$KEY") && !strings.ContainsAny(example, ";(")
 					if mustFail && !strings.HasPrefix(replies[0], "-NOPERM") && !strings.HasPrefix(replies[0], "-CROSSSLOT") {
 						t.Errorf("%s with %s: got %s, want NOPERM; if the arguments are invalid, add the command to commandExamples", example, input, replies[0])
 					}

@@ -71,9 +71,9 @@ func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 // putConflicting stores a value together with a conflicting one.
 func (n *sharedNode) putConflicting(t testing.TB, key, value string) {
 	t.Helper()
-	loser := replication.ConflictValue{Record: replication.Record{Key: key, Value: []byte(value), ContentType: web.PlainText, Version: n.put(t, key, value).Version}}
+	loser := replication.Record{Key: key, Value: []byte(value), ContentType: web.PlainText, Version: n.put(t, key, value).Version}
 	n.put(t, key, value)
-	if err := n.replication.WriteAll(t.Context(), []replication.Record{loser.AsRecord()}, replication.LevelDefault)[0].Err; err != nil {
+	if err := n.replication.Replica.KeepConflict(loser); err != nil {
 		t.Fatal(err)
 	}
 }

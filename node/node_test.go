@@ -271,7 +271,6 @@ func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
 		"nothing to join":   {Config{JoinOnly: true}, "--join-only requires --join"},
 		"a page, no origin": {Config{AllowOrigins: []string{"app.example.com"}}, `--allow-origin: "app.example.com" is not an origin`},
 		"all, no tokens":    {Config{AllowOrigins: []string{"*"}}, "--allow-origin '*' requires --token-file"},
-		"multi-key, tokens": {Config{SecretFile: "secret", TokenFile: "tokens", NonAtomic: true}, "add multi-key=non-atomic to the tokens"},
 		"tokens, no secret": {Config{TokenFile: "tokens"}, "--token-file requires --secret-file"},
 		"advertise no port": {Config{Advertise: "a b"}, `"a b"`},
 		"advertise all":     {Config{Advertise: "0.0.0.0"}, "advertised address 0.0.0.0 is a wildcard address"},

@@ -5,8 +5,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -105,13 +105,11 @@ func TestNoPausedWriteTakesEffectLate(t *testing.T) {
 		{"FLUSHALL", redisRequest("FLUSHALL"), "- - -"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			for _, other := range []struct{ command, want string }{
-				{"MSET k1 7 k2 7 k3 7", "7 7 7"},
-				{"DEL k1 k2 k3", "- - -"},
-			} {
-				unpaused := pauseAtEachStep(t, test.request, other.command, func(step int, got string) {
-					if got != other.want {
-						t.Errorf("paused at step %d, then %s: got %q, want %q", step, other.command, got, other.want)
+			for value, want := range map[string]string{"7": "7 7 7", "-": "- - -"} {
+				overwrite := func(t *testing.T, n *pausableNode) { setAll(t, n, test.request, value, pausedKeys...) }
+				unpaused := pauseAtEachStep(t, test.request, overwrite, func(step int, got string) {
+					if got != want {
+						t.Errorf("paused at step %d: got %q, want %q", step, got, want)
 					}
 				})
 				if unpaused != test.want {
@@ -124,23 +122,55 @@ func TestNoPausedWriteTakesEffectLate(t *testing.T) {
 
 // The pause stands for any interruption, including a crash: the check runs while the node is still paused.
 func TestInterruptedRenameLeavesTheValueUnderOneName(t *testing.T) {
-	pauseAtEachStep(t, redisRequest("RENAME k1 k3"), "EXISTS k1 k3", func(step int, got string) {
-		if !slices.Contains([]string{"1 1 -", "1 1 1", "- 1 1"}, got) {
-			t.Errorf("paused at step %d: got %q, want the value under k1 or k3", step, got)
+	t.Parallel()
+	checkNames := func(t *testing.T, n *pausableNode) {
+		if reply := mustSend(t, n, redisRequest("EXISTS k1 k3")); reply != ":1" {
+			t.Errorf("during the pause: %s of the two names exist, want one", reply)
+		}
+	}
+	pauseAtEachStep(t, redisRequest("RENAME k1 k3"), checkNames, func(step int, got string) {
+		if got != "1 1 -" && got != "- 1 1" {
+			t.Errorf("paused at step %d: got %q, want the value under either k1 or k3", step, got)
 		}
 	})
 }
 
-// pauseAtEachStep runs request once for each of its steps, pauses its node at that step, and sends command
-// through another node during the pause. It passes the final values of pausedKeys to check. It returns the
+// isHTTP reports whether a request uses plain keys. The others use database 0.
+func isHTTP(request string) bool { return strings.Contains(request, " HTTP/1.1\r\n") }
+
+// setAll sets keys, or deletes them if value is "-", over the protocol of request.
+func setAll(t *testing.T, n *pausableNode, request, value string, keys ...string) {
+	t.Helper()
+	for _, key := range keys {
+		switch {
+		case isHTTP(request) && value == "-":
+			mustSend(t, n, httpRequest("DELETE /"+key, ""))
+		case isHTTP(request):
+			mustSend(t, n, httpRequest("PUT /"+key, value))
+		case value == "-":
+			mustSend(t, n, redisRequest("DEL "+key))
+		default:
+			mustSend(t, n, redisRequest("SET "+key+" "+value))
+		}
+	}
+}
+
+// pauseAtEachStep runs request once for each of its steps, pauses its node at that step, and calls meanwhile
+// with another node during the pause. It passes the final values of pausedKeys to check. It returns the
 // values after a request that was not paused.
-func pauseAtEachStep(t *testing.T, request, command string, check func(step int, values string)) (unpaused string) {
-	for step := 1; unpaused == ""; step++ {
+func pauseAtEachStep(
+	t *testing.T, request string, meanwhile func(*testing.T, *pausableNode), check func(step int, values string),
+) (unpaused string) {
+	prefix := "0/"
+	if isHTTP(request) {
+		prefix = ""
+	}
+	for step := 1; unpaused == "" && !t.Failed(); step++ {
 		synctest.Test(t, func(t *testing.T) {
 			cluster := newPausableCluster(t)
 			a := cluster["a"]
 			b := cluster["b"]
-			mustRun(t, b, "MSET k1 1 k2 1")
+			setAll(t, b, request, "1", "k1", "k2")
 			client, hangUp := a.dial()
 			time.Sleep(2 * time.Second)
 			a.pauseAt(step)
@@ -150,42 +180,42 @@ func pauseAtEachStep(t *testing.T, request, command string, check func(step int,
 			if !a.isPaused() {
 				a.pauseAt(-1)
 				time.Sleep(time.Minute)
-				unpaused = finalValues(t, cluster)
+				unpaused = finalValues(t, b, prefix)
 				return
 			}
+			resume := sync.OnceFunc(func() { close(a.resumed) })
+			defer resume() // if meanwhile fails
 			b.setDown("a")
 			time.Sleep(6 * time.Second)
-			if reply := mustRun(t, b, command); strings.HasPrefix(command, "EXISTS") && reply == ":0" {
-				t.Errorf("paused at step %d: neither key exists", step)
-			}
+			meanwhile(t, b)
 			time.Sleep(2 * time.Second)
 			b.setDown("")
-			close(a.resumed)
+			resume()
 			time.Sleep(time.Minute)
-			check(step, finalValues(t, cluster))
+			check(step, finalValues(t, b, prefix))
 		})
 	}
 	return unpaused
 }
 
-// mustRun sends a Redis command whose reply is one line, and returns that line.
-func mustRun(t *testing.T, n *pausableNode, command string) string {
+// mustSend sends a request that must succeed, and returns the first line of the response.
+func mustSend(t *testing.T, n *pausableNode, request string) string {
 	t.Helper()
 	client, _ := n.dial()
-	_, err := client.Write([]byte(redisRequest(command)))
+	_, err := client.Write([]byte(request))
 	reply, _ := bufio.NewReader(client).ReadString('\n')
-	if err != nil || reply == "" || reply[0] == '-' {
-		t.Fatalf("%s: got %q, %v", command, reply, err)
+	if err != nil || reply == "" || reply[0] == '-' || isHTTP(request) && !strings.HasPrefix(reply, "HTTP/1.1 2") {
+		t.Fatalf("%q: got %q, %v", request, reply, err)
 	}
 	return strings.TrimSpace(reply)
 }
 
 // finalValues returns the newest values of pausedKeys on any replica, on which anti-entropy would converge.
-func finalValues(t *testing.T, cluster map[string]*pausableNode) string {
+func finalValues(t *testing.T, n *pausableNode, prefix string) string {
 	t.Helper()
 	var values []string
 	for _, key := range pausedKeys {
-		record, _, err := cluster["b"].Get(t.Context(), key, replication.LevelAll)
+		record, _, err := n.router.Get(t.Context(), prefix+key, replication.LevelAll)
 		switch {
 		case errors.Is(err, replication.ErrNotFound):
 			values = append(values, "-")

@@ -1,29 +1,21 @@
 package node
 
-import (
-	"testing"
-
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-)
+import "testing"
 
 func TestScriptsCanInspectTheNode(t *testing.T) {
 	t.Parallel()
-	n := run(t, Config{NonAtomic: true})
-	n.createAtomic(t, atomicdb.Settings{})
+	n := run(t, Config{})
 	n.dialRedis(t).want("subscribe news", "subscribe news :1")
 	const call = `eval "redis.call('incr', 'n') return redis.call(unpack(ARGV))" 0 `
 	client := n.dialAtomic(t)
-	for _, database := range []string{"1", "9"} {
-		client.want("select "+database, "OK")
-		client.want(call+"wait 5 0", "0")
-		client.want(call+"wait x 0", "-ERR value is out of range...")
-		client.want(call+"waitaof 0 5 0", "[0 0]")
-		client.want(call+"pubsub numsub news other", "[news 1 other 0]")
-		client.want(call+"pubsub channels n*", "[news]")
-		client.want(call+"command getkeys get k", "[k]")
-		client.want(call+"info cluster", "# Cluster...")
-		// The reply to INFO changes all the time, but not when the script is resumed at its second key.
-		client.want(`eval "local info = redis.call('info') redis.call('set', 'a', info) redis.call('set', 'b', 1) `+
-			`return redis.call('get', 'a') == info" 0`, "1")
-	}
+	client.want(call+"wait 5 0", "0")
+	client.want(call+"wait x 0", "-ERR value is out of range...")
+	client.want(call+"waitaof 0 5 0", "[0 0]")
+	client.want(call+"pubsub numsub news other", "[news 1 other 0]")
+	client.want(call+"pubsub channels n*", "[news]")
+	client.want(call+"command getkeys get k", "[k]")
+	client.want(call+"info cluster", "# Cluster...")
+	// The reply to INFO changes all the time, but not when the script is resumed at its second key.
+	client.want(`eval "local info = redis.call('info') redis.call('set', 'a', info) redis.call('set', 'b', 1) `+
+		`return redis.call('get', 'a') == info" 0`, "1")
 }

@@ -13,8 +13,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/metrics"
@@ -77,6 +79,8 @@ type pausableNode struct {
 	id       string
 	cluster  map[string]*pausableNode
 	store    *storetest.Memory
+	router   atomicdb.Router
+	commands *redis.Server
 	view     atomic.Pointer[replication.View]
 	accepted chan net.Conn
 	closed   chan struct{} // closed at the end of the test
@@ -102,11 +106,40 @@ func newPausableCluster(t *testing.T) map[string]*pausableNode {
 		}
 		n.Replica.Time.SetAgreed()
 		t.Cleanup(n.Node.Close)
+		n.addDatabases(t)
 		cluster[id] = n
 	}
 	cluster["a"].serve(t)
 	cluster["b"].serve(t)
 	return cluster
+}
+
+// addDatabases sets n.router. The maintenance of the databases does not run, because it would add steps without end.
+func (n *pausableNode) addDatabases(t *testing.T) {
+	databases := atomicdb.New(atomicdb.Config{
+		Coordinator: n.Node, Replica: n.Replica, State: syncedState(n.id), Logger: hclog.NewNullLogger(),
+		CacheBytes: 1 << 20, WorkBytes: 64 << 20, MaxValue: 1 << 20, MinOmitted: replication.MinRenewalBytes,
+		RangeValues:      pausingStore{n.store, n.pauser}.Range,
+		Preload:          func(context.Context, []string) {}, // the records are in memory
+		HasSlowSyncs:     func() bool { return false },
+		CheckFeature:     func(membership.Feature) error { return nil },
+		Distance:         func(string) time.Duration { return 0 },
+		HasNotifications: func(string) bool { return false },
+		Redeliver:        redis.Redeliver,
+		Forward: func(_ context.Context, id string, message []byte) ([]byte, error) {
+			n.step()
+			defer n.step()
+			if n.cluster[id].isPaused() {
+				return nil, context.DeadlineExceeded
+			}
+			return n.cluster[id].router.Databases.Engine.HandleForwarded(message)
+		},
+		Decode: func(number int, request []byte) (atomicdb.Remote, error) {
+			return n.commands.DecodeForwarded(number, request)
+		},
+	})
+	t.Cleanup(databases.Engine.Close)
+	n.router = atomicdb.Router{Backend: pausingCoordinator{n.Node, n.pauser}, Databases: databases}
 }
 
 // setDown makes n consider the member with the given id as failed, and all others as live.
@@ -123,20 +156,19 @@ func (n *pausableNode) serve(t *testing.T) {
 	log := hclog.NewNullLogger()
 	registry := metrics.New("")
 	store := localReader{store: pausingStore{n.store, n.pauser}}
-	coordinator := pausingCoordinator{n.Node, n.pauser}
 	name := func() string { return n.id }
 	clock := n.Replica.Time
 	handlers := api.New(api.Config{
 		Name: name, MaxValue: 1 << 20, Limits: budget.Divide(16 << 30).NewLimits(64 << 20), AnyKeys: true,
-		Coordinator: coordinator, Store: store, ToWall: clock.ToWall, FromWall: clock.FromWall,
+		Coordinator: n.router, Databases: n.router.Databases, Store: store, ToWall: clock.ToWall, FromWall: clock.FromWall,
 		Metrics: registry, Log: log, EventLog: log,
 	})
-	commands := redis.New(redis.Config{
+	n.commands = redis.New(redis.Config{
 		Writable: func() error { return nil },
-		Name:     name, MaxValue: 1 << 20, Limits: handlers.Limits, Budget: budget.Divide(16 << 30), Coordinator: coordinator, Store: store,
+		Name:     name, MaxValue: 1 << 20, Limits: handlers.Limits, Budget: budget.Divide(16 << 30), Coordinator: n.router, Databases: n.router.Databases, Store: store,
 		Now: n.Replica.ClusterTime, ToWall: clock.ToWall,
-		Ready: func() error { return nil }, IsMemberDown: func() bool { return isMemberDown(n.view.Load()) },
-		Metrics: registry.NewCommands(command.Names()), Log: log, EventLog: log, NonAtomic: true,
+		Ready:   func() error { return nil },
+		Metrics: registry.NewCommands(command.Names()), Log: log, EventLog: log,
 	})
 	connections := clientconn.NewLimiter()
 	connections.HasHungUp = func(c net.Conn) bool { return c.(*pausingConn).hasHungUp.Load() }
@@ -148,11 +180,11 @@ func (n *pausableNode) serve(t *testing.T) {
 		})
 	})
 	server := web.NewServer(web.NewMux(web.Config{Guard: handlers.Check, Metrics: registry}, handlers.Routes), log)
-	server.Start(clientconn.SplitHTTP(connections.Listen(pipeListener{n}, nil, log), commands.Serve))
+	server.Start(clientconn.SplitHTTP(connections.Listen(pipeListener{n}, nil, log), n.commands.Serve))
 	t.Cleanup(func() {
 		close(n.closed)
 		server.DrainAndClose(time.Second)
-		_ = commands.Drain(context.Background())
+		_ = n.commands.Drain(context.Background())
 		running.Wait()
 		time.Sleep(time.Minute) // connections linger after they are closed
 	})
@@ -257,25 +289,11 @@ func (c pausingCoordinator) Write(ctx context.Context, w replication.Write) (rep
 	return c.Node.Write(ctx, w)
 }
 
-func (c pausingCoordinator) WriteAll(
-	ctx context.Context, records []replication.Record, level replication.Level,
-) []replication.Result {
-	c.node.step()
-	return c.Node.WriteAll(ctx, records, level)
-}
-
 func (c pausingCoordinator) Update(
 	ctx context.Context, key string, level replication.Level, change access.Change,
 ) (replication.Receipt, error) {
 	c.node.step()
 	return c.Node.Update(ctx, key, level, change)
-}
-
-func (c pausingCoordinator) BeginUpdate(
-	ctx context.Context, key string, level replication.Level, change access.Change,
-) func() (replication.Receipt, error) {
-	c.node.step()
-	return c.Node.BeginUpdate(ctx, key, level, change)
 }
 
 // localReader is the store as the servers see it. They call no other methods during a write.

@@ -9,8 +9,8 @@ import (
 func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
 	t.Parallel()
 	for name, commands := range map[string][]string{
-		"deleted key": {"select 1", "set key v", "del key"},
-		"drained queue":        {"rpush queue v", "lpop queue"},
+		"deleted key":   {"select 1", "set key v", "del key"},
+		"drained queue": {"rpush queue v", "lpop queue"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -7,7 +7,6 @@ func TestExceeds(t *testing.T) {
 		{Grant{Role: Read, Prefix: "1/"}, Grant{Role: Monitor}},
 		{Grant{Role: Write, MaxSize: 1, DenyBulkDelete: true}, Grant{Role: Read}},
 		{Grant{Role: Read}, Grant{Role: Read, Prefix: "1/"}},
-		{Grant{Role: Read, NonAtomic: true}, Grant{Role: Read}},
 		{Grant{Role: Write}, Grant{Role: Write, MaxSize: 1}},
 		{Grant{Role: Write, MaxSize: 2}, Grant{Role: Write, MaxSize: 1}},
 		{Grant{Role: Write}, Grant{Role: Write, DenyBulkDelete: true}},

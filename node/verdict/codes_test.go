@@ -82,9 +82,6 @@ func TestSeverityAndLabelOfTheWorstProblem(t *testing.T) {
 		{[]string{"a:+|w"}, func(m *client.Members) {
 			m.RedisRejections = []client.RedisRejection{{Command: "blpop", Count: 1}}
 		}, CodeRedisRejected, SeverityWarning, "WARNING", false},
-		{healthy, func(m *client.Members) {
-			m.LargeCollections = []client.LargeCollection{{Key: "tags", Size: 8, Limit: 10}}
-		}, CodeCollectionLarge, SeverityWarning, "WARNING", false},
 		{healthy, func(m *client.Members) { m.Disk = client.Disk{Free: 1, Size: 100} }, CodeDiskSpaceLow, SeverityWarning, "WARNING", false},
 		{healthy, func(m *client.Members) { m.Exposed = true }, CodeInsecure, SeverityWarning, "INSECURE", true},
 		{healthy, func(m *client.Members) {

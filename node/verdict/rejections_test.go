@@ -11,23 +11,20 @@ import (
 
 func TestRejectionsOfAllNodesFormOneTable(t *testing.T) {
 	all := views("a:+++|w", "b:+++|w", "c:+++|w")
-	streams := client.RedisRejection{Command: "xadd", Code: "UNSUPPORTED", Feature: "streams in an ordinary database", Count: 3}
-	earlier, later := streams, streams
+	search := client.RedisRejection{Command: "ft.search", Code: "UNSUPPORTED", Feature: "search", Count: 3}
+	earlier, later := search, search
 	earlier.Client, earlier.Last = "10.0.0.7:4000", now.Add(-time.Minute)
 	later.Client, later.Last = "10.0.0.8:4000", now
 	old := client.RedisRejection{Command: "set", Code: "TOOLARGE", Count: 1, Client: "10.0.0.9:1", Last: now.Add(-time.Second)}
 	all[0].Members.RedisRejections = []client.RedisRejection{old, earlier}
 	all[2].Members.RedisRejections = []client.RedisRejection{later}
 	want := [][]string{
-		{"XADD", "UNSUPPORTED", streams.Feature, "6", "10.0.0.8:4000 on c", "0s ago"},
+		{"FT.SEARCH", "UNSUPPORTED", search.Feature, "6", "10.0.0.8:4000 on c", "0s ago"},
 		{"SET", "TOOLARGE", "-", "1", "10.0.0.9:1 on a", "1s ago"},
 	}
 	problems := Of(all, now).Problems
 	if len(problems) != 1 || !reflect.DeepEqual(problems[0].Table.Rows, want) {
 		t.Fatalf("got %+v, want one problem with the rows %q", problems, want)
-	}
-	if !strings.Contains(problems[0].Do, "atomic database") {
-		t.Errorf("got the advice %q, want an atomic database", problems[0].Do)
 	}
 	if want := "redis-cli -u redis://10.0.0.3:9000 client list"; problems[0].Command != want {
 		t.Errorf("got %q, want %q", problems[0].Command, want)
