@@ -196,7 +196,7 @@ func TestListedDatabasesWaitForAllMembersAndHideNoData(t *testing.T) {
 
 	b.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 0 is listed")
 	b.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 1 is listed")
-	b.awaitProblem(t, verdict.CodeDatabasePending, "Databases 2, 3 are not atomic yet and reject writes: "+
+	b.awaitProblem(t, verdict.CodeDatabasePending, "Databases 2, 3 do not exist yet and reject writes: "+
 		"the creation needs all members, and these are down: c")
 	c := b.dialZero(t)
 	c.retry("incr session", "2")

@@ -170,6 +170,9 @@ func pauseAtEachStep(
 			cluster := newPausableCluster(t)
 			a := cluster["a"]
 			b := cluster["b"]
+			if !isHTTP(request) {
+				createDatabase(t, cluster)
+			}
 			setAll(t, b, request, "1", "k1", "k2")
 			client, hangUp := a.dial()
 			time.Sleep(2 * time.Second)

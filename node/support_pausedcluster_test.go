@@ -114,7 +114,21 @@ func newPausableCluster(t *testing.T) map[string]*pausableNode {
 	return cluster
 }
 
-// addDatabases sets n.router. The maintenance of the databases does not run, because it would add steps without end.
+// createDatabase creates database 0. The databases are maintained only meanwhile, because that adds steps without end.
+func createDatabase(t *testing.T, cluster map[string]*pausableNode) {
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	for _, n := range cluster {
+		running.Go(func() { n.router.Databases.Run(ctx) })
+	}
+	if _, err := cluster["b"].router.Databases.Catalogue.Create(ctx, 0, atomicdb.Settings{}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// addDatabases sets n.router.
 func (n *pausableNode) addDatabases(t *testing.T) {
 	databases := atomicdb.New(atomicdb.Config{
 		Coordinator: n.Node, Replica: n.Replica, State: syncedState(n.id), Logger: hclog.NewNullLogger(),

@@ -49,7 +49,7 @@ use, it picks free ports instead. Every node serves the HTTP API, the Redis prot
 on its port.
 
 The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTERM.`,
-		Example:     "  snakes demo\n  snakes demo --atomic-db 0-15\n  snakes demo --nodes 5 -p 9100",
+		Example:     "  snakes demo\n  snakes demo --nodes 5 -p 9100",
 		Annotations: localCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if d.nodes < 1 || d.nodes > maxDemoNodes {
@@ -162,7 +162,7 @@ func checkPort(port int) error {
 	return errors.Join(tcp.Close(), udp.Close())
 }
 
-// awaitCluster waits until each node sees all nodes alive and synced, and has its atomic databases.
+// awaitCluster waits until each node sees all nodes alive and synced, and has the databases of --atomic-db.
 func awaitCluster(ctx context.Context, addresses []string) error {
 	c, err := client.New(client.Config{Servers: addresses})
 	if err != nil {
@@ -216,20 +216,16 @@ func (d *demo) formatGuide(dir string, addresses []string) string {
 		b.WriteString("\n")
 	}
 	_, lastPort, _ := net.SplitHostPort(addresses[last])
-	redisCommand := "get foo"
-	if len(d.atomicDatabases) > 0 { // an atomic database 0 does not see the keys of HTTP clients
-		redisCommand = "incr visits"
-	}
 	fmt.Fprintf(&b, `
 Try these commands in another terminal:
 
   curl -X PUT -d "some value" http://%s/foo
   curl "http://%s/foo?r=2"
   curl "http://%s/-/members?format=text"
-  redis-cli -p %s %s
+  redis-cli -p %s incr visits
   snakes get foo --server http://%s
 
 The web UI is at http://%s/-/ui/
-`, addresses[0], addresses[last], addresses[last/2], lastPort, redisCommand, addresses[last], addresses[0])
+`, addresses[0], addresses[last], addresses[last/2], lastPort, addresses[last], addresses[0])
 	return b.String()
 }

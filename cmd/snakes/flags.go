@@ -48,8 +48,8 @@ const (
 		"user/ann@example.com (default: plain for HTTP clients, any for Redis clients)"
 )
 
-const atomicDatabasesUsage = "`NUMBERS` of the Redis databases to make atomic, such as 0-15, or 0-8,9:redeliver to " +
-	"also switch on redelivery; recommended for Redis applications"
+const atomicDatabasesUsage = "`NUMBERS` of the Redis databases to create before their first use, such as 0-15, " +
+	"or 0-8,9:redeliver to also switch on redelivery"
 
 // newKeysFlag returns the value of --keys. It starts empty, because the default differs from both
 // choices: see setKeys.

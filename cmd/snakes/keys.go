@@ -58,7 +58,7 @@ func suggestDatabase(err error, key string) error {
 	if !isMissing || hasNumber {
 		return err
 	}
-	hint := fmt.Sprintf("For a Redis key in an atomic database, add the database number, as in %q.", "0/"+key)
+	hint := fmt.Sprintf("For a Redis key, add the database number, as in %q.", "0/"+key)
 	return fmt.Errorf("%w\n%s", err, hint)
 }
 

@@ -29,7 +29,7 @@ var redisServerFlags = map[string]string{
 	"save":                   durabilityHint,
 	"dbfilename":             "To load an RDB file into a running node, use: snakes import FILE",
 	"dir":                    "Use --data.",
-	"databases":              "Use --atomic-db, as in --atomic-db 0-15.",
+	"databases":              "Omit it. A database from 0 to 9999 is created at its first use.",
 	"loglevel":               "Use --log-level.",
 	"maxmemory":              evictionHint,
 	"maxmemory-policy":       evictionHint,

@@ -53,7 +53,7 @@ server responds.
 
 With --wait, the command polls until a condition holds. "ready" waits until every member is alive
 and ready, and "alive=3" waits until every responding node sees at least 3 members alive.
-"atomic=0-15" waits until these databases are atomic on every responding node. All conditions ignore
+"atomic=0-15" waits until these databases are ready on every responding node. All conditions ignore
 replicas, except one at --server. The exit code is then 0, or 4 if --timeout (default 1m) expires
 first.
 

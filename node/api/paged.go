@@ -24,7 +24,7 @@ type readPagedFunc = func(ctx context.Context, key string, read func(*collection
 // instead of its JSON.
 type wantsRoot struct{}
 
-// ReadCollection reads a key of an atomic database for the client of w. If the key holds a paged
+// ReadCollection reads a key of a database for the client of w. If the key holds a paged
 // collection, it calls read as Config.ReadPaged does.
 func (a *API) ReadCollection(
 	w *web.Response, r *http.Request, key string, read func(*collection.Paged),

@@ -7,7 +7,7 @@ import (
 )
 
 // Download is like [Client.Get], but copies the value to w, so its size is not limited. It is meant
-// for large collections in atomic databases. The returned Value has no Data.
+// for large collections in databases. The returned Value has no Data.
 //
 // After an error, w may have received a part of the value. The error wraps [io.ErrUnexpectedEOF] if
 // the node has aborted the transfer, which it does if the collection changes meanwhile.

@@ -11,7 +11,7 @@ type RedisRejection struct {
 	Code string `json:"code"`
 	// Feature describes what snakes lacks, such as "streams".
 	Feature string `json:"feature,omitempty"`
-	// Detail is the last error for a transaction above the limits of an atomic database. It names the limit, the
+	// Detail is the last error for a transaction above the limits of a database. It names the limit, the
 	// script and the database, and says what helps.
 	Detail string `json:"detail,omitempty"`
 	// Count is the number of rejections. It restarts after an hour without any.

@@ -7,7 +7,7 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// AtomicStats are the counters and the health of one atomic database on this node.
+// AtomicStats are the counters and the health of one database on this node.
 type AtomicStats struct {
 	Transactions, Commits uint64
 	Forwarded             uint64
@@ -23,13 +23,13 @@ type atomicTotals struct {
 	suspect, unavailable, stalled float64
 }
 
-// AddAtomicDatabases enables the metrics of atomic databases. stats returns those that a token may see, in
+// AddAtomicDatabases enables the metrics of databases. stats returns those that a token may see, in
 // ascending order. It must be called at most once, before the first request.
 func (m *Metrics) AddAtomicDatabases(stats func(token.Grant) []AtomicStats) {
 	m.Applications.atomic = stats
 }
 
-// collectAtomic writes the metrics of the first MaxDatabases atomic databases that the viewer may see, and
+// collectAtomic writes the metrics of the first MaxDatabases databases that the viewer may see, and
 // the sum of the others.
 func (a applicationSource) collectAtomic(w metricWriter) {
 	if a.atomic == nil {
@@ -57,7 +57,7 @@ func (a applicationSource) collectAtomic(w metricWriter) {
 		byLabel[label] = sum
 	}
 	for label, s := range byLabel {
-		w.writeCounter("atomic_transactions_total", "Transactions of this node in an atomic database.",
+		w.writeCounter("atomic_transactions_total", "Transactions of this node in a database.",
 			s.Transactions, "db", label)
 		w.writeCounter("atomic_forwarded_total", "Transactions of this node that the owner of the database ran.",
 			s.Forwarded, "db", label)

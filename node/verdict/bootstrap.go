@@ -74,7 +74,7 @@ func (c *cluster) twoClustersProblems() []Problem {
 	isDisplaced := func(m client.Member) bool { return isCounted(m) && isDown(m.State) && m.Address == addresses[0] }
 	if i := slices.IndexFunc(first.Members, isDisplaced); i >= 0 && len(addresses) == 1 {
 		p.Do = fmt.Sprintf("If that node is %[1]s and has lost its data, restart it with --join %[2]s. "+
-			"If it has keys in atomic databases or stored tokens, first back it up with -r 1 and move its data "+
+			"If it has keys in databases or stored tokens, first back it up with -r 1 and move its data "+
 			"directory aside. If its cluster is intended, stop this cluster's nodes, or forget %[1]s and remove its "+
 			"address from --join. To see the members and key counts of the other cluster:",
 			first.Members[i].Name, reporters[0].self.Address)

@@ -9,7 +9,7 @@ func (c *cluster) intentProblems() (problems []Problem) {
 		p := Problem{
 			Code: CodeSingleNode, Word: OK, What: "This is a single-node cluster.",
 			Do: "To grow it, let empty nodes join it. To merge it into another cluster, restart it with --join and " +
-				"a member's address; keys in atomic databases prevent that. Its events show any attempts to join:",
+				"a member's address; keys in Redis databases prevent that. Its events show any attempts to join:",
 			Command: snakesCommand("events", server),
 		}
 		if v.HasSeeds {

@@ -6,17 +6,17 @@ import (
 	"github.com/protocol7/snakes/node/internal/dbhealth"
 )
 
-// restoreProblems reports the atomic databases that a restore has closed. Their state does not show
+// restoreProblems reports the databases that a restore has closed. Their state does not show
 // whether that restore is still running.
 func (c *cluster) restoreProblems() []Problem {
 	numbers := c.databasesWith(dbhealth.Restoring)
 	if len(numbers) == 0 {
 		return nil
 	}
-	what := "The restore of atomic databases %s has not finished, so clients cannot use them and backups omit them."
+	what := "The restore of databases %s has not finished, so clients cannot use them and backups omit them."
 	drop := "each database with 'snakes db drop NUMBER'."
 	if len(numbers) == 1 {
-		what = "The restore of atomic database %s has not finished, so clients cannot use the " +
+		what = "The restore of database %s has not finished, so clients cannot use the " +
 			"database and backups omit it."
 		drop = fmt.Sprintf("the database with 'snakes db drop %d'.", numbers[0])
 	}

@@ -34,7 +34,7 @@ func TestASecondFailedDiskIsNamedWhileAMemberReturns(t *testing.T) {
 	all[1].Members.Disk.Latched = true
 	v := Of(all, now)
 	want := []string{
-		"NO WRITES: Writes fail, and so can reads of atomic databases: " +
+		"NO WRITES: Writes fail, and so can reads of Redis databases: " +
 			"2 of 3 members must store each write, but 1 can: the disk of b failed.",
 		"DEGRADED: c has returned, but cannot become a member again, because the disk of b failed.",
 	}

@@ -36,7 +36,7 @@ func (c *cluster) failure() string {
 	case c.service() != ReadsOnly:
 		return "Reads and writes fail"
 	case len(v.AtomicDatabases) > 0 && c.lacksWorkingDisks(): // a read may have to store a head
-		return "Writes fail, and so can reads of atomic databases"
+		return "Writes fail, and so can reads of Redis databases"
 	}
 	return "Writes fail, but reads continue"
 }

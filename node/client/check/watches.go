@@ -35,7 +35,7 @@ type watchState struct {
 	database string // the prefix that was removed from the key
 }
 
-// watchAll watches the keys with a prefix, and also those in the atomic database of redisPrefix, if any.
+// watchAll watches the keys with a prefix, and also those in the database of redisPrefix, if any.
 func watchAll(clients []*client.Client, prefix, redisPrefix string) *watches {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &watches{cancel: cancel, reported: make([]map[string]watchState, len(clients))}

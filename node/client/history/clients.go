@@ -36,7 +36,7 @@ type Clients struct {
 	Nodes   []Endpoint
 	// Prefix is the prefix of all keys.
 	Prefix string
-	// RedisPrefix is what HTTP clients prepend to a key of Redis clients: "0/" if database 0 is atomic.
+	// RedisPrefix is what HTTP clients prepend to a key of Redis clients, such as "0/".
 	RedisPrefix string
 	// Plain lists the settings of most clients by their letters, and Mixed those of one more client
 	// per node. A repeated letter is chosen more often. Clients with the same list use the same

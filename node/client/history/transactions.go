@@ -37,7 +37,7 @@ const (
 		return ids`
 )
 
-// Transactions is a workload for an atomic database. Its clients transfer amounts between accounts whose total
+// Transactions is a workload for a database. Its clients transfer amounts between accounts whose total
 // is 0, append to and read several lists at a time, and build and delete large hashes.
 type Transactions struct {
 	// Nodes need a [Pool] that selects the database.

@@ -22,7 +22,7 @@ const (
 	Unreadable = "unreadable"
 	Lost       = "lost"     // only the mark of a suspect database is left
 	Pending    = "pending"  // listed in --atomic-db, and not created yet
-	Ordinary   = "ordinary" // listed in --atomic-db, but it has ordinary keys
+	Ordinary   = "ordinary" // listed in --atomic-db, but its plain keys are not converted yet
 )
 
 // The values in Record.Warnings.

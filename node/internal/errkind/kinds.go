@@ -60,13 +60,13 @@ var (
 	ErrUnconfirmed = errors.New("no majority has acknowledged the message")
 )
 
-// These errors reject a request for an atomic database.
+// These errors reject a request for a database.
 var (
 	// ErrDatabaseBusy means that the database cannot run the request now.
 	ErrDatabaseBusy = errors.New("database is busy")
 	// ErrDatabaseState means that the contents or the mode of the database do not allow the request.
 	ErrDatabaseState = errors.New("not possible in this database")
-	// ErrSharedKeys means that an atomic database 0 would hide existing keys from Redis clients.
+	// ErrSharedKeys means that database 0 would hide existing keys from Redis clients.
 	ErrSharedKeys = errors.New("database 0 has keys")
 	// ErrTransactionSize means that a transaction was rolled back because it exceeded a limit.
 	ErrTransactionSize = fmt.Errorf("transaction is %w", ErrTooLarge)

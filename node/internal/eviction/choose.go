@@ -28,7 +28,7 @@ type excess struct {
 	// keys estimates the number of keys that have this size.
 	keys int64
 	// isDue is set if the excess fills half of a batch, or half of the headroom. Smaller steps would cost as much,
-	// and in an atomic database each is a commit that competes with those of other nodes.
+	// and in a database each is a commit that competes with those of other nodes.
 	isDue bool
 	// isAboveLimit is set if the excess is larger than the headroom.
 	isAboveLimit bool
@@ -114,7 +114,7 @@ func (cfg *Config) choose(scope token.Scope, e excess) (victims []replication.En
 		valueBytes += victim.Size
 		e.diskBytes -= disk.FileBytes(victim.Key, victim.Size)
 		e.memoryBytes -= index.EntryBytes(victim.Key, victim.Meta)
-		if !victim.Version.IsWriteBack() { // only atomic databases have pages
+		if !victim.Version.IsWriteBack() { // only databases have pages
 			continue
 		}
 		if tree := cfg.Pages.TreeOf(victim.Key); tree != "" {
