@@ -92,20 +92,21 @@ func TestAnApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
 
 func TestRaisingTheSizeLimitAppliesToOpenConnections(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, "write "+cacheToken+" prefix=cache: max-size=8KiB")
+	n := runShared(t, "write "+cacheToken+" db=0 prefix=cache: max-size=8KiB")
 	n.put(t, "other", "does not count")
 	c := n.dialAs(t, cacheToken)
 	c.want("set cache:large "+strings.Repeat("x", 9000), "-OOM This token is limited to max-size=8KiB, and this value alone...",
 		"set cache:a 1", "+OK", "set cache:b 1", "+OK", "set cache:c 1", "-OOM...")
-	n.reload(t, "write "+cacheToken+" prefix=cache: max-size=12KiB")
+	n.reload(t, "write "+cacheToken+" db=0 prefix=cache: max-size=12KiB")
 	c.want("set cache:c 1", "+OK", "set cache:d 1", "-OOM...")
 }
 
 // Each way to write gets the same verdict and the same message in both protocols.
 func TestBothProtocolsShareOneScopeAndSizeLimit(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, "write "+cacheToken+" name=cache prefix=cache/ max-size=8KiB")
+	n := runShared(t, "write "+cacheToken+" name=cache db=0 prefix=cache/ max-size=8KiB")
 	c := n.dialAs(t, cacheToken)
+	c.want("dbsize", ":0") // creates the database
 	wantHTTP := func(method, target, status, detail string) {
 		t.Helper()
 		body := ""
@@ -117,15 +118,15 @@ func TestBothProtocolsShareOneScopeAndSizeLimit(t *testing.T) {
 			t.Errorf("%s %s: got %s, want %s %s", method, target, got, status, detail)
 		}
 	}
-	wantHTTP("PUT", "/cache/a", "201", "")
+	wantHTTP("PUT", "/0/cache/a", "201", "")
 	c.want("set cache/b 1", "+OK") // each protocol has now used half of the limit
 
 	const full = "The token cache has reached its limit of max-size=8KiB"
-	const foreign = "The token cache can access only keys that start with cache/"
+	const foreign = "The token cache can access only keys that start with 0/cache/"
 	for _, row := range []struct{ command, method, target string }{
-		{"set KEY 1", "PUT", "/KEY"},
-		{"set KEY 1 ex 100", "PUT", "/KEY?ttl=100s"},
-		{"incr KEY", "POST", "/KEY?add=1"},
+		{"set KEY 1", "PUT", "/0/KEY"},
+		{"set KEY 1 ex 100", "PUT", "/0/KEY?ttl=100s"},
+		{"incr KEY", "POST", "/0/KEY?add=1"},
 	} {
 		c.want(strings.Replace(row.command, "KEY", "cache/c", 1), "-OOM "+full+"...")
 		wantHTTP(row.method, strings.Replace(row.target, "KEY", "cache/c", 1), "507", full)
@@ -135,28 +136,25 @@ func TestBothProtocolsShareOneScopeAndSizeLimit(t *testing.T) {
 
 	// A delete in either protocol frees space for the other one.
 	c.want("del cache/a", ":1")
-	wantHTTP("PUT", "/cache/c", "201", "")
-	wantHTTP("DELETE", "/cache/b", "204", "")
+	wantHTTP("PUT", "/0/cache/c", "201", "")
+	wantHTTP("DELETE", "/0/cache/b", "204", "")
 	c.want("set cache/d 1", "+OK")
 }
 
-func TestNonAtomicCommandsFollowTheirToken(t *testing.T) {
+func TestScriptsAndCopiesFollowTheirToken(t *testing.T) {
 	t.Parallel()
 	const writerToken, readerToken = "token-of-the-small-cache", "token-of-the-cache-reader"
-	n := runShared(t, sharedTokens+
-		"write "+writerToken+" name=cache db=2 max-size=16KiB multi-key=non-atomic\n"+
-		"read "+readerToken+" db=2 multi-key=non-atomic\n")
+	n := runShared(t, "write "+writerToken+" name=cache db=2 max-size=16KiB\nread "+readerToken+" db=2\n")
 	const oom = "-OOM The token cache has reached its limit..."
-	n.dialAs(t, writerToken).want(
-		"rpush a x y", ":2",
-		"eval redis.call('set','b',1)redis.call('mset','c',1,'d',1)redis.call('set','e',1) 0",
-		unserved+"only some of the keys were written: The token cache has reached its limit...",
-		"keys *", "a b c d",
+	writer := n.dialAs(t, writerToken)
+	writer.want("rpush a x y", ":2", "mset b 1 c 1 d 1", "+OK")
+	n.awaitWriteBacks(t)
+	writer.want(
 		"copy a e", oom,
-		"eval return(redis.call('rpoplpush','a','e')) 0", unserved+"only some of the keys were written...",
-		"lrange a 0 -1", "x y",
-		"copy a a db 1", "-NOPERM...",
-		"eval redis.pcall('mset','e',1,'f',1)return(redis.call('del','c','d')) 0", ":2",
+		"eval redis.call('set','b',2)redis.call('mset','e',1,'f',1) 0", oom,
+		"get b", "1",
+		"keys *", "a b c d",
+		"eval return(redis.call('del','c','d')) 0", ":2",
 	)
 	n.dialAs(t, readerToken).want(
 		"eval_ro return(redis.call('keys','*')) 0", "a b",
@@ -164,5 +162,4 @@ func TestNonAtomicCommandsFollowTheirToken(t *testing.T) {
 		"eval return(redis.call('del','a','b')) 0", "-NOPERM...",
 		"copy a c", "-NOPERM...",
 	)
-	n.dialAs(t, shopToken).want("eval return(redis.call('mget','a','b')) 0", "-CROSSSLOT...", "copy a b", "-CROSSSLOT...")
 }

@@ -188,7 +188,7 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 	for _, key := range foreignKeys {
 		names = append(names, client.DecodeName(key))
 	}
-	forEachRestrictedToken(t, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
+	forEachRestrictedToken(t, redisTokens, (*sharedNode).plantDatabaseCanaries, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
 		n.dialAs(t, adminToken).want("config set slowlog-log-slower-than 0", "+OK", "get 2/k"+canary, canary, "config set slowlog-log-slower-than -1", "+OK")
 		for _, name := range command.Names() {
 			cmd, _ := command.Find([]byte(name))
@@ -228,7 +228,7 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 	})
 }
 
-func TestNoCommandLeavesItsScopeInAnAtomicDatabase(t *testing.T) {
+func TestNoCommandLeavesItsScopeWithinADatabase(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, "admin "+adminToken+"\nwrite "+webToken+" prefix=9/web:\n")
 	n.createAtomic(t, atomicdb.Settings{})
@@ -258,18 +258,21 @@ func TestNoCommandLeavesItsScopeInAnAtomicDatabase(t *testing.T) {
 
 func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
-	n.plantCanaries(t)
+	const plainToken = "token-for-plain-keys"
+	n := runShared(t, redisTokens+"write "+plainToken+" prefix=config/\n")
+	n.plantDatabaseCanaries(t)
+	n.dialAs(t, plainToken).want("get config/k", "-NOPERM the keys of this token are in no Redis database...")
 	n.dialAs(t, shopToken).want("set k mine", "+OK", "keys *", "k", "dbsize", ":1", "randomkey", "k", "select 1", "+OK",
 		"select 0", "-NOPERM this token can access only database 1...", "script flush", "-NOPERM...", "reset", "+RESET", "get k", "-NOAUTH...")
+	n.awaitWriteBacks(t)
 	if got := n.dialAs(t, shopToken).do("info", "keyspace"); strings.Count(got, "keys=") != 1 || !strings.Contains(got, "db1:keys=1,") {
 		t.Errorf("INFO: got %s, want only database 1", got)
 	}
 	n.dialRedis(t).want("hello 2 auth default "+shopToken, "server...", "get k", "mine")
-	n.dialRedis(t).want("auth "+adminToken, "+OK", "get 1/k", "mine")
+	n.dialRedis(t).want("auth "+adminToken, "+OK", "select 1", "+OK", "get k", "mine")
 
 	site := n.dialAs(t, webToken)
-	site.want("mset config/web/a 1 config/k 2", "-NOPERM The token web can access only keys that start with config/web/", "dbsize", ":0", "randomkey", "$-1",
+	site.want("mset config/web/a 1 config/k 2", "-NOPERM The token web can access only keys that start with 0/config/web/", "dbsize", ":0", "randomkey", "$-1",
 		"mset config/web/a 1 config/web/b 2", "+OK", "keys *", "config/web/a config/web/b", "keys 2/*", "", "dbsize", ":2", "select 1", "-NOPERM...", "select 0", "+OK")
 	cursor, first, _ := strings.Cut(site.do("scan", "0", "count", "1"), " ")
 	if rest := site.do("scan", cursor); first != "config/web/a" || rest != "0 config/web/b" {
@@ -305,11 +308,13 @@ func TestAScopedTokenSeesAndClosesOnlyClientsInItsScope(t *testing.T) {
 
 func TestAConnectionNeverMixesThePermissionsOfTwoTokens(t *testing.T) {
 	t.Parallel()
-	const reader = "token-that-only-reads"
-	n := runShared(t, sharedTokens+"read "+reader+" db=2\n")
-	n.put(t, "2/k", "kept")
-	n.dialAs(t, shopToken).want("multi", "+OK", "auth "+reader, "+QUEUED", "set k x", "+QUEUED", "flushdb", "+QUEUED", "get k", "+QUEUED",
-		"exec", "+OK -NOPERM...", "get k", "kept")
+	const reader, shopReader = "token-that-only-reads", "token-that-reads-the-shop"
+	n := runShared(t, sharedTokens+"read "+reader+" db=2\nread "+shopReader+" db=1\n")
+	n.dialAs(t, adminToken).want("select 1", "+OK", "set k kept", "+OK", "select 2", "+OK", "set k kept", "+OK")
+	for text, want := range map[string]string{reader: "-CROSSSLOT...", shopReader: "+OK -NOPERM..."} {
+		n.dialAs(t, shopToken).want("multi", "+OK", "auth "+text, "+QUEUED", "set k x", "+QUEUED", "flushdb", "+QUEUED", "get k", "+QUEUED",
+			"exec", want, "get k", "kept")
+	}
 
 	pipeline := n.dialAs(t, shopToken)
 	if _, err := io.WriteString(pipeline, "set k mine\r\nauth "+reader+"\r\nget k\r\n"); err != nil {
@@ -322,14 +327,13 @@ func TestAConnectionNeverMixesThePermissionsOfTwoTokens(t *testing.T) {
 
 func TestOpenConnectionsFollowTheTokenFile(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
-	n.put(t, "config/web/secret", "x")
-	n.put(t, "2/k", "two")
+	n := runShared(t, redisTokens)
+	n.dialAs(t, adminToken).want("set config/web/secret x", "+OK", "select 2", "+OK", "set k two", "+OK")
 	shop, site, admin := n.dialAs(t, shopToken), n.dialAs(t, webToken), n.dialAs(t, adminToken)
 	site.want("multi", "+OK", "get config/web/secret", "+QUEUED")
 	admin.want("multi", "+OK", "flushall", "+QUEUED")
 
-	n.reload(t, "write "+shopToken+" db=2\nwrite "+webToken+" prefix=config/web/public/\n")
+	n.reload(t, "write "+shopToken+" db=2\nwrite "+webToken+" db=0 prefix=config/web/public/\n")
 	site.want("exec", "-EXECABORT...", "get config/web/secret", "-NOPERM...", "set config/web/public/a 1", "+OK")
 	admin.want("exec", "-NOAUTH...")
 	shop.want("set k x", "-NOPERM...")

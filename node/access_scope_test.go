@@ -31,9 +31,12 @@ const (
 
 	sharedTokens = "admin " + adminToken + "\n" +
 		"write " + shopToken + " name=shop db=1\n" +
-		"write " + webToken + " name=web prefix=config/web/ multi-key=non-atomic\n" +
+		"write " + webToken + " name=web prefix=config/web/\n" +
 		"monitor " + monitorToken + " name=prometheus\n"
 )
+
+// redisTokens is sharedTokens with the scope of webToken in database 0, where Redis clients can reach it.
+var redisTokens = strings.Replace(sharedTokens, "name=web", "name=web db=0", 1)
 
 // canary is in the value of every foreign key, and in the names of those that no request mentions. It
 // must never appear in a response to a restricted token.
@@ -61,7 +64,7 @@ func runShared(t testing.TB, tokens string) *sharedNode {
 // put stores a value without a token.
 func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 	t.Helper()
-	receipt, err := n.replication.Put(t.Context(), key, []byte(value), web.PlainText, replication.LevelDefault)
+	receipt, err := n.router.Write(t.Context(), replication.Write{Key: key, Value: []byte(value), ContentType: web.PlainText})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,6 +91,32 @@ func (n *sharedNode) plantCanaries(t testing.TB) {
 	n.events.Add("replication", hclog.Warn, "node rejected a write", []any{"key", "2/k" + canary, "error", errors.New("put 2/k" + canary)})
 }
 
+// plantDatabaseCanaries is plantCanaries for Redis clients. The foreign keys are also names in database 0.
+func (n *sharedNode) plantDatabaseCanaries(t testing.TB) {
+	t.Helper()
+	n.plantCanaries(t)
+	for _, key := range foreignKeys {
+		n.put(t, "0/"+key, canary)
+		n.put(t, "0/"+key+canary, canary)
+	}
+	for _, number := range []string{"0", "2", "10"} {
+		c := n.dialAs(t, adminToken)
+		c.want("select "+number, "+OK")
+		awaitTrue(t, "the conversion of database "+number, func() bool { return strings.HasPrefix(c.do("dbsize"), ":") })
+	}
+	n.awaitWriteBacks(t)
+}
+
+// awaitWriteBacks waits until the records show all commits.
+func (n *sharedNode) awaitWriteBacks(t testing.TB) {
+	t.Helper()
+	for _, number := range n.databases.Store.Local() {
+		if err := n.databases.Engine.WriteBackAll(t.Context(), number); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // foreignState returns the version of each record outside a scope, including conflicting values.
 func (n *sharedNode) foreignState(t testing.TB, grant token.Grant) map[string]version.Version {
 	t.Helper()
@@ -108,12 +137,15 @@ func (n *sharedNode) foreignState(t testing.TB, grant token.Grant) map[string]ve
 
 // forEachRestrictedToken calls walk with each restricted token, on a node with canaries. walk calls
 // check with every response, which fails the test if it has a canary or a foreign record has changed.
-func forEachRestrictedToken(t *testing.T, walk func(t *testing.T, n *sharedNode, text string, check func(request, response string))) {
+func forEachRestrictedToken(
+	t *testing.T, tokens string, plant func(*sharedNode, testing.TB),
+	walk func(t *testing.T, n *sharedNode, text string, check func(request, response string)),
+) {
 	for _, text := range []string{shopToken, webToken, monitorToken} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
-			n := runShared(t, sharedTokens)
-			n.plantCanaries(t)
+			n := runShared(t, tokens)
+			plant(n, t)
 			grant := n.tokens.Load().Lookup(text)
 			before := n.foreignState(t, grant)
 			walk(t, n, text, func(request, response string) {
@@ -126,6 +158,10 @@ func forEachRestrictedToken(t *testing.T, walk func(t *testing.T, n *sharedNode,
 					before = after
 				}
 			})
+			n.awaitWriteBacks(t)
+			if !maps.Equal(before, n.foreignState(t, grant)) {
+				t.Error("one of the last requests changed a foreign key")
+			}
 		})
 	}
 }
@@ -279,7 +315,7 @@ func expand(example string) (requests []string, namesKey bool) {
 
 func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
 	t.Parallel()
-	forEachRestrictedToken(t, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
+	forEachRestrictedToken(t, sharedTokens, (*sharedNode).plantCanaries, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
 		walk := func(path string, role token.Role, _ web.Handler, methods ...string) {
 			for _, method := range methods {
 				examples := examplesFor(method, path, role)
@@ -309,9 +345,14 @@ func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
 // names keys must therefore reveal a canary or change a key.
 func TestTheRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
-	n.plantCanaries(t)
+	plain, databases := runShared(t, sharedTokens), runShared(t, sharedTokens)
+	plain.plantCanaries(t)
+	databases.plantDatabaseCanaries(t)
 	for route, examples := range routeExamples {
+		n := plain
+		if strings.Contains(route, web.RedisPath) { // a command would convert the plain keys
+			n = databases
+		}
 		method, _, _ := strings.Cut(route, " ")
 		for _, example := range examples {
 			if !strings.Contains(example, "$") && !strings.Contains(example, "all=1") && route != "GET /-/events" {
@@ -326,6 +367,7 @@ func TestTheRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
 				before := n.foreignState(t, token.Grant{})
 				target, body, _ := strings.Cut(request, " ")
 				answer := n.askAs(t, adminToken, method, target, body)
+				n.awaitWriteBacks(t)
 				describesKey := strings.HasPrefix(answer, "200") && strings.Contains(answer, foreignKeys[0]) || strings.HasPrefix(answer, "409")
 				return strings.Contains(answer, canary) || describesKey || !maps.Equal(before, n.foreignState(t, token.Grant{}))
 			}

@@ -221,6 +221,7 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 	_, err := n.databases.Catalogue.Create(t.Context(), 1, atomicdb.Settings{})
 	cluster.Must(t, err)
 	shop := n.createToken(t, "shop", "").Token
+	n.wantStatus(t, shop, "PUT /1/local?w=all v", 201)
 	nodes[1].stop(t)()
 	nodes[2].stop(t)()
 	const unconfirmed = "cannot confirm the token"
@@ -254,7 +255,7 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 			t.Errorf("%s: got %s, want a retryable error about the token", lines, got)
 		}
 	}
-	n.dialAs(t, shop).want("readonly", "+OK", "get k", "v", "select 1", "+OK", "exists k", ":0")
+	n.dialAs(t, shop).want("readonly", "+OK", "select 1", "+OK", "get local", "v", "exists k", ":0")
 	newer, _ := token.GenerateStored()
 	for _, line := range []string{"blpop k 0", "subscribe a", "auth " + newer} {
 		c := n.dialAs(t, shop)

@@ -175,13 +175,13 @@ func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
 		}
 	}
 	outside := n.dialAs(t, adminToken)
-	outside.want("lpush 9/jobs x", ":1", "lpush 9/jobs y", ":2")
+	outside.want("select 9", "+OK", "lpush jobs x", ":1", "lpush jobs y", ":2")
 	wantHolds(3)
 	t.Log(n.askAs(t, adminToken, "DELETE", "/-/keys?prefix=9/http", ""))
 	wantHolds(2)
 	n.dialAtomicAs(t, cacheToken).wantExec("[OK]", "flushdb")
 	wantHolds(1)
-	outside.want("del 9/jobs", ":1")
+	outside.want("del jobs", ":1")
 	wantHolds(0)
 }
 

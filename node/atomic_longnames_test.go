@@ -98,9 +98,13 @@ func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 	name := strings.Repeat("k", 300)
 	c.fill(longName, 2500)
 	c.want("set "+name+" value", "OK")
-	c.want("select 8", "OK")
-	c.want("mset short value "+name+" value "+name+"2 value", "OK")
-	c.want("del "+name+"2", "1")
+	for _, plain := range []string{"short", name, name + "2"} { // as an earlier release stored database 8
+		key, _ := longname.RecordKey("8/" + plain)
+		n.call(t, "PUT /"+key+" value").want("201")
+		if plain == name+"2" {
+			n.call(t, "DELETE /"+key).want("204")
+		}
+	}
 	stream, _, err := n.newClient(t, "").Backup(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -132,8 +136,7 @@ func TestListingsOmitLongKeysThatAreBeingDeleted(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.createAtomic(t, atomicdb.Settings{})
-	writer, reader, shared := a.dialAtomic(t), b.dialAtomic(t), b.dialAtomic(t)
-	shared.want("select 0", "OK") // an ordinary database that sees all keys
+	writer, reader := a.dialAtomic(t), b.dialAtomic(t)
 	forKeys := func(call string) string {
 		return `eval "for i = 1, 100 do ` + call + ` end return 1" 0 ` + longName
 	}
@@ -153,8 +156,6 @@ func TestListingsOmitLongKeysThatAreBeingDeleted(t *testing.T) {
 		func() string { return reader.do("keys", "*") },
 		func() string { return reader.do("scan", "0") },
 		func() string { return reader.do("randomkey") },
-		func() string { return shared.do("keys", "*") },
-		func() string { return shared.do("randomkey") },
 		export,
 	}, 3) {
 		writer.want(forKeys("redis.call('set', ARGV[1] .. i, 1)"), "1")

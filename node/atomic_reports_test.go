@@ -108,13 +108,13 @@ func TestTheSlowLogHasTheCommandsOfAnAtomicTransaction(t *testing.T) {
 	}
 }
 
-func TestAPipelineKeepsItsOrderAcrossKindsOfDatabase(t *testing.T) {
+func TestAPipelineKeepsItsOrderAcrossDatabases(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
 	n.createAtomic(t, atomicdb.Settings{})
 	c := n.dialAtomic(t)
-	c.send("set k first", "select 0", "get 9/k", "set 9/k second", "select 9", "get k")
-	for _, want := range []string{"OK", "OK", "first", "OK", "OK", "second"} {
+	c.send("set k first", "select 0", "get k", "set k second", "select 9", "get k", "flushall", "select 0", "get k")
+	for _, want := range []string{"OK", "OK", "nil", "OK", "OK", "first", "OK", "OK", "nil"} {
 		c.wantNext(want)
 	}
 }

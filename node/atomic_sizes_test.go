@@ -34,7 +34,7 @@ func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
 	n.createAtomic(t, atomicdb.Settings{})
-	c, zero := n.dialDatabase(t, adminToken, 9), n.dialDatabase(t, adminToken, 0)
+	c := n.dialDatabase(t, adminToken, 9)
 	c.want("set small abc", "OK")
 	c.fill("big", 1000) // of 200 bytes each
 	check := func(name string) {
@@ -46,11 +46,9 @@ func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
 			}
 		}
 		n.wantResponse(t, adminToken, "GET /-/ui/keys?db=9", `200 class="n size">20`)
-		own := c.do("memory", "usage", name)
-		size, _ := strconv.Atoi(own)
-		zero.want("memory usage 9/"+name, fmt.Sprint(size+len("9/")))
-		zero.want("hlen 9/"+name, "1000")
-		zero.want("llen 9/"+name, "-WRONGTYPE...")
+		if size, _ := strconv.Atoi(c.do("memory", "usage", name)); size < 200_000 || size > 230_000 {
+			t.Errorf("%s: got a memory usage of %d, want about 200,000 bytes", name, size)
+		}
 	}
 	check("big")
 	c.want("rename big renamed", "OK")
@@ -139,7 +137,7 @@ var markup = regexp.MustCompile(`(\s|<[^>]*>)+`)
 
 func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
+	n := runShared(t, redisTokens)
 	n.createAtomic(t, atomicdb.Settings{})
 	for _, number := range []int{2, 3, 4, 7} {
 		if _, err := n.databases.Catalogue.Create(t.Context(), number, atomicdb.Settings{}); err != nil {
@@ -153,7 +151,7 @@ func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	queue.want("rename staged second", "OK")
 	shop.fill("carts", 50)
 	shop.want("set text "+strings.Repeat("x", 20_000), "OK")
-	zero.fill("config/web/pages", 20)
+	zero.fill("config/web/pages", 100)
 	if _, err := n.databases.Recovery.BeginRestore(t.Context(), 7, false); err != nil {
 		t.Fatal(err)
 	}
@@ -166,9 +164,9 @@ func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	n.wantResponse(t, adminToken, "GET /-/ui/databases", `200 href="/-/ui/value?key=9%2Ffirst"`)
 
 	for token, parts := range map[string][]string{
-		adminToken:   {"Database 1 ordinary ready 2 ", "carts 50 fields", "config/web/pages 20 fields", "Database 7 atomic restoring", "!1/carts", "!text"},
+		adminToken:   {"Database 1 atomic ready 2 ", "carts 50 fields", "config/web/pages 100 fields", "Database 7 atomic restoring", "!1/carts", "!text"},
 		shopToken:    {"carts 50 fields", "!Database 9", "!Database 7", "!first", "!config/", "!2-4"},
-		webToken:     {"config/web/pages 20 fields", "!carts", "!Database 9"},
+		webToken:     {"config/web/pages 100 fields", "!carts", "!Database 9"},
 		monitorToken: {"Database 9 atomic ready 4 ", "!first", "!carts", "!config/"},
 	} {
 		page := textAs(token)

@@ -17,7 +17,7 @@ import (
 	"github.com/protocol7/snakes/test/resptest"
 )
 
-// createAtomic makes database 9 atomic.
+// createAtomic creates database 9.
 func (r *running) createAtomic(t testing.TB, settings atomicdb.Settings) {
 	t.Helper()
 	awaitTrue(t, "a ready node", func() bool { return r.status.Ready() == nil })
@@ -173,8 +173,6 @@ func TestAtomicCommandsOnSeveralKeys(t *testing.T) {
 	x.want("randomkey", "only")
 	x.wantExec("-CROSSSLOT ...", "set lost 1", "select 3")
 	x.want("exists lost", "0")
-	x.want("select 3", "OK")
-	x.want("blpop queue 1", "-UNSUPPORTED 'blpop' needs an atomic database...")
 }
 
 func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
@@ -244,7 +242,7 @@ func TestAtomicTransfersKeepTheirTotal(t *testing.T) {
 	nodes[1].dialAtomic(t).want("get transfers", "270")
 }
 
-func TestAtomicKeysOverHTTPAndThroughDatabaseZero(t *testing.T) {
+func TestKeysOfADatabaseAreReachableOverHTTPButNotFromDatabaseZero(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.createAtomic(t, atomicdb.Settings{})
@@ -261,11 +259,10 @@ func TestAtomicKeysOverHTTPAndThroughDatabaseZero(t *testing.T) {
 	c.want("incr n", "6")
 	zero := b.dialAtomic(t)
 	zero.want("select 0", "OK")
-	zero.want("incr 9/n", "7")
-	zero.want("mset 9/m 1 plain 2", "OK")
-	zero.want("rename 9/n outside", "-CROSSSLOT ...")
+	zero.want("incr 9/n", "1")
 	zero.want("flushdb", "OK")
-	c.want("mget n m", "[7 1]")
+	wantHTTP("PUT", "/9/m", "1", "201")
+	c.want("mget n m", "[6 1]")
 	wantHTTP("DELETE", "/9/m", "", "204")
 	c.want("mset p1 1 p2 2", "OK")
 	deleted, _, err := b.router.DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "9/p"})
@@ -295,15 +292,15 @@ func TestPagesAreReclaimed(t *testing.T) {
 	}
 }
 
-func TestCreatingAndDroppingAnAtomicDatabase(t *testing.T) {
+func TestCreatingAndDroppingADatabase(t *testing.T) {
 	t.Parallel()
-	a, b := runTwo(t, Config{})
+	a, b := runTwo(t, Config{AnyKeys: true})
 	c := b.dialAtomic(t)
-	c.want("set key 1", "OK")
+	b.call(t, "PUT /9/key 1").want("201")
 	if _, err := a.databases.Catalogue.Create(t.Context(), 9, atomicdb.Settings{}); !errors.Is(err, errkind.ErrDatabaseState) {
 		t.Errorf("create with a key: got %v", err)
 	}
-	c.want("del key", "1")
+	b.call(t, "DELETE /9/key").want("204")
 	for _, want := range []bool{true, false} {
 		if isNew, err := a.databases.Catalogue.Create(t.Context(), 9, atomicdb.Settings{}); isNew != want || err != nil {
 			t.Errorf("create: got %t, %v, want %t", isNew, err, want)
@@ -317,8 +314,8 @@ func TestCreatingAndDroppingAnAtomicDatabase(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitTrue(t, "empty stores", func() bool { return a.countRecords("")+b.countRecords("") == 0 })
-	c.want("set key 2", "OK")
-	c.want("msetnx a 1 b 2", "-CROSSSLOT ...")
+	c.want("msetnx key 1 other 2", "1")
+	a.dialAtomic(t).want("dbsize", "2")
 }
 
 func TestAtomicMessagesAndNotificationsFollowTheCommit(t *testing.T) {

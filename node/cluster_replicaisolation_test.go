@@ -58,7 +58,7 @@ func TestARestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", path, got, want)
 			}
 		}
-		r.dialRedis(t).want("readonly", "+OK", "get plain", "value", "select 9", "+OK", "get atomic", "value")
+		r.dialRedis(t).want("readonly", "+OK", "select 9", "+OK", "get atomic", "value")
 	}
 	if err := r.store.RemoveState("synced"); err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestAStoppedReplicaDoesNotBlockACreation(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
 	other := runReplica(t, a, Config{Name: "other"})
-	r := runReplica(t, a, Config{Name: "r"})
+	r := runReplica(t, a, Config{Name: "r", AnyKeys: true}) // any other replica may miss a creation
 	r.stop(t)()
 	for _, n := range []*running{a, other} {
 		awaitTrue(t, "a stopped replica", func() bool {
@@ -82,8 +82,8 @@ func TestAStoppedReplicaDoesNotBlockACreation(t *testing.T) {
 		})
 	}
 	_, err := other.databases.Catalogue.Create(t.Context(), 9, atomicdb.Settings{})
-	if err == nil || !strings.Contains(err.Error(), "all replicas") || !strings.Contains(err.Error(), "snakes forget r'") {
-		t.Errorf("got %v through a replica, want the role and the command", err)
+	if err == nil || !strings.Contains(err.Error(), "--keys any") || !strings.Contains(err.Error(), "snakes forget r'") {
+		t.Errorf("got %v through a replica, want the reason and the command", err)
 	}
 	a.createAtomic(t, atomicdb.Settings{})
 	if _, isKnown := a.membership.Snapshot().Member(r.id); isKnown {
@@ -159,7 +159,7 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 	fillTo(1700 << 10)
 	awaitState(membership.Joining)
 	awaitTrue(t, "a replica that still reports the reason", isTooSmall)
-	a.createAtomic(t, atomicdb.Settings{}) // needs every enrolled node
+	a.createAtomic(t, atomicdb.Settings{})
 	if now, _ := a.membership.Snapshot().Member(r.ID); now.State != membership.Joining {
 		t.Errorf("the replica is %q, want it to stay out", now.State)
 	}

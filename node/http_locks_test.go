@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/wire"
 )
 
@@ -44,7 +45,7 @@ func (r *running) acquireLock(t testing.TB, target string) (grant wire.LockGrant
 
 func TestLockRoutes(t *testing.T) {
 	t.Parallel()
-	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+	forPlainKeysAndADatabase(t, func(t *testing.T, prepare func(*running)) {
 		const reader, limited = "token-of-a-reading-app", "token-of-a-limited-app"
 		n := runShared(t, sharedTokens+"read "+reader+"\nwrite "+limited+" name=small db=9 max-size=1MiB\n")
 		prepare(n.running)
@@ -94,7 +95,7 @@ func TestLockRoutes(t *testing.T) {
 
 func TestLockWaitersKeepTheirPlaceWhenANodeIsDrained(t *testing.T) {
 	t.Parallel()
-	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+	forPlainKeysAndADatabase(t, func(t *testing.T, prepare func(*running)) {
 		a, b := runTwo(t, Config{AnyKeys: true})
 		prepare(a)
 		awaitTrue(t, "a ready node", func() bool { return b.status.Ready() == nil })
@@ -281,7 +282,7 @@ func BenchmarkWaitingRequests(b *testing.B) {
 
 func TestReleasedLockExpiresAfterItsTTLAndItsToken(t *testing.T) {
 	t.Parallel()
-	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+	forPlainKeysAndADatabase(t, func(t *testing.T, prepare func(*running)) {
 		n := run(t, Config{AnyKeys: true})
 		prepare(n)
 		c := n.lockClient(t)
@@ -314,7 +315,7 @@ func TestReleasedLockExpiresAfterItsTTLAndItsToken(t *testing.T) {
 
 func TestLockingLeavesOtherJSONAlone(t *testing.T) {
 	t.Parallel()
-	forBothKindsOfDatabase(t, func(t *testing.T, prepare func(*running)) {
+	forPlainKeysAndADatabase(t, func(t *testing.T, prepare func(*running)) {
 		n := run(t, Config{AnyKeys: true})
 		prepare(n)
 		for record, holders := range map[string]int{
@@ -330,5 +331,18 @@ func TestLockingLeavesOtherJSONAlone(t *testing.T) {
 				t.Errorf("%s: got %s and %v, and then the value %s", record, response, err, after)
 			}
 		}
+	})
+}
+
+// forPlainKeysAndADatabase runs test twice. prepare creates database 9 in one run, and leaves its prefix plain in the
+// other.
+func forPlainKeysAndADatabase(t *testing.T, test func(t *testing.T, prepare func(*running))) {
+	t.Run("plain", func(t *testing.T) {
+		t.Parallel()
+		test(t, func(r *running) { awaitTrue(t, "a ready node", func() bool { return r.status.Ready() == nil }) })
+	})
+	t.Run("database", func(t *testing.T) {
+		t.Parallel()
+		test(t, func(r *running) { r.createAtomic(t, atomicdb.Settings{}) })
 	})
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ func TestAWatchPreservesTheTypeOfACollection(t *testing.T) {
 	n := runShared(t, sharedTokens)
 	redis := n.dialAs(t, adminToken)
 	redis.want("hset from:hash f v", ":1", "sadd from:set m", ":1", "zadd from:zset 1.5 m", ":1", "rpush from:list e", ":1")
+	n.awaitWriteBacks(t)
 	c, err := client.New(client.Config{Servers: []string{n.Address()}, Token: adminToken})
 	if err != nil {
 		t.Fatal(err)
@@ -21,9 +23,9 @@ func TestAWatchPreservesTheTypeOfACollection(t *testing.T) {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for e, err := range c.Watch(ctx, client.Watch{Prefix: "from:", Values: true, Complete: true, Marker: client.Beginning}) {
+	for e, err := range c.Watch(ctx, client.Watch{Prefix: "0/from:", Values: true, Complete: true, Marker: client.Beginning}) {
 		if err == nil && e.Type == client.Put {
-			_, err = c.Put(ctx, "copy:"+e.Key, *e.Value, client.Default)
+			_, err = c.Put(ctx, strings.Replace(e.Key, "/", "/copy:", 1), *e.Value, client.Default)
 		}
 		if err != nil {
 			t.Fatal(err)

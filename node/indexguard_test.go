@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -43,6 +44,9 @@ func (n *sharedNode) writeAll(t *testing.T, records []replication.Record) {
 	t.Helper()
 	for i := range records {
 		records[i].Version = version.Version{Timestamp: version.Timestamp{Wall: time.Now().UnixNano()}, Dot: n.replication.Replica.NextDot()}
+		if n.databases.Store.HasHead(atomicdb.NumberOf(records[i].Key)) {
+			records[i].Version.Timestamp = version.WriteBackAt(records[i].Version.Wall, version.ByClient)
+		}
 	}
 	for _, result := range n.replication.Replica.Write(records) {
 		if result.Err != nil {
@@ -127,6 +131,7 @@ func TestOnlyUnscopedTokensSeeOtherApplications(t *testing.T) {
 	for _, command := range []string{"SET a 1", "SET b 1", "XADD s * a b", "FLUSHDB", "SET a 1"} {
 		shop.do(strings.Fields(command)...)
 	}
+	n.awaitWriteBacks(t)
 	n.put(t, "config/web/a", "1")
 	n.writeAll(t, floodRecords())
 	awaitTrue(t, "the shop is throttled", func() bool { return n.index.Throttled() != nil })

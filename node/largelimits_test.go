@@ -15,7 +15,7 @@ const (
 	largeNode  = 1_800_000_000
 )
 
-func TestAtomicDatabasesAcceptLargeValuesByDefault(t *testing.T) {
+func TestDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{Memory: mediumNode, AnyKeys: true})
 	a.createAtomic(t, atomicdb.Settings{})
@@ -47,13 +47,13 @@ func TestAtomicDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	}
 
 	c.want("select 8", "OK")
-	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", DefaultMaxValue))
+	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", atomicdb.LargeValue))
 	c.want("config get atomic-max-bulk-len", fmt.Sprintf("[atomic-max-bulk-len %d]", atomicdb.LargeValue))
-	if got := c.doRetrying("set", "string", value); !strings.HasPrefix(got, "-TOOLARGE") {
-		t.Errorf("got %.300s in an ordinary database", got)
+	if got := c.doRetrying("set", "string", value); got != "OK" {
+		t.Errorf("got %.300s at the first use of a database", got)
 	}
-	if got := a.ask(t, "PUT", "/8/http", value); !strings.HasPrefix(got, "413") {
-		t.Errorf("got %.300s for a PUT in an ordinary database", got)
+	if got := a.ask(t, "PUT", "/7/http", value); !strings.HasPrefix(got, "413") {
+		t.Errorf("got %.300s for a PUT of a plain key", got)
 	}
 }
 

@@ -35,7 +35,7 @@ func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 		"atomic here":          {isAtomicHere: true},
 		"atomic there":         {isAtomicThere: true},
 		"atomic after joining": {flag: []string{"0-3"}},
-		"ordinary":             {wantMerge: true},
+		"plain":                {wantMerge: true},
 		"deleted":              {isAtomicHere: true, command: "del k", reply: ":1", wantMerge: true},
 		"flushed":              {isAtomicHere: true, command: "flushdb", reply: "+OK", wantMerge: true},
 		"expired":              {isAtomicHere: true, command: "pexpire k 900", reply: ":1", wantMerge: true},
@@ -45,11 +45,9 @@ func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 			other := runWithDatabase(t, "other", row.isAtomicThere)
 			n := runWithDatabase(t, "single", row.isAtomicHere)
 			n.ask(t, "PUT", "/plain", "v")
-			conn := n.dialRedis(t)
-			conn.want("select 1", "+OK")
-			conn.want("set k v", "+OK")
+			n.call(t, "PUT /1/k v").want("201")
 			if row.command != "" {
-				conn.want(row.command, row.reply)
+				n.dialRedis(t).want("select 1", "+OK", row.command, row.reply)
 			}
 			n.stop(t)()
 			stop := serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.port, Join: []string{other.Address()}, AtomicDatabases: row.flag})

@@ -109,7 +109,8 @@ func TestKeyspaceEventsFollowWritesThroughAnotherNode(t *testing.T) {
 		{"set é 1", "é set"},
 		{"expire é 100", "é expire"},
 		{"persist é", "é persist"},
-		{"set é 1 ex 100", "é set,é expire"},
+		{"set é 2 ex 200", "é set,é expire"},
+		{"set é 2 ex 100", "é expire"},
 		{"incr é", "é set"},
 		{"rename é k", "k set,k expire,é rename_from"},
 		{"del missing é k", "k del"},
@@ -132,7 +133,7 @@ func TestKeyspaceEventsFollowWritesThroughAnotherNode(t *testing.T) {
 
 func TestApplicationsHaveSeparateChannelsAndEvents(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
+	n := runShared(t, redisTokens)
 	shop, site, admin := n.dialAs(t, shopToken), n.dialAs(t, webToken), n.dialAs(t, adminToken)
 	shop.want("config set notify-keyspace-events EA", "+OK")
 	n.dialAs(t, monitorToken).want("config set notify-keyspace-events EA", "-NOPERM...")
@@ -144,14 +145,14 @@ func TestApplicationsHaveSeparateChannelsAndEvents(t *testing.T) {
 	}
 	wantEvent := subscribeHTTP(t, n.newClient(t, shopToken), client.Subscription{Pattern: "*"})
 	site.want("set config/web/a 1", "+OK", "publish c foreign", ":0")
-	admin.want("set 10/k 1", "+OK", "publish c foreign", ":0")
+	admin.want("select 10", "+OK", "set k 1", "+OK", "publish c foreign", ":0")
 	for token, want := range map[string]int{webToken: 0, shopToken: 1} {
 		if got, err := n.newClient(t, token).Publish(t.Context(), "c", []byte(token)); got != want || err != nil {
 			t.Errorf("got %d and %v, want %d", got, err, want)
 		}
 	}
 	wantEvent(client.Received, shopToken)
-	admin.want("set 1/own 1", "+OK")
+	admin.want("select 1", "+OK", "set own 1", "+OK")
 	wantEvent(client.Received, "own")
 	shop.do("config", "set", "notify-keyspace-events", "")
 	shop.want("set silent 1", "+OK", "publish c last", ":1")
@@ -178,7 +179,7 @@ func TestTokensCannotRemoveEachOthersFlags(t *testing.T) {
 
 func TestRenameIsAnnouncedOnlyInScopesWithEvents(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
+	n := runShared(t, redisTokens)
 	shop, site := n.dialAs(t, shopToken), n.dialAs(t, webToken)
 	shop.want("config set notify-keyspace-events Eg", "+OK")
 	site.want("set config/web/a 1", "+OK", "rename config/web/a config/web/b", "+OK")

@@ -76,11 +76,10 @@ func exampleOf(cmd *command.Command) string {
 // commandTable sends commands to one database. The scope "free:" has no size limit, and "full:" has reached it.
 type commandTable struct {
 	*testing.T
-	node     *sharedNode
-	number   int
-	isAtomic bool
-	admin    *redisClient
-	sha      string
+	node   *sharedNode
+	number int
+	admin  *redisClient
+	sha    string
 }
 
 const (
@@ -91,33 +90,28 @@ const (
 // TestEveryCommandTakesTheCommonPath takes its commands from the registry, so a new one joins it automatically.
 func TestEveryCommandTakesTheCommonPath(t *testing.T) {
 	t.Parallel()
-	for kind, number := range map[string]int{"ordinary": 8, "atomic": 9} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			table := newCommandTable(t, number)
-			var commands []*command.Command
-			for _, name := range command.Names() {
-				cmd, _ := command.Find([]byte(name))
-				commands = append(commands, cmd)
-			}
-			// Pops come last, because they leave an allowance to the commands after them.
-			slices.SortStableFunc(commands, func(a, b *command.Command) int {
-				return int(a.Traits&command.Pops) - int(b.Traits&command.Pops)
-			})
-			for _, cmd := range commands {
-				table.check(cmd)
-			}
-		})
+	table := newCommandTable(t, 9)
+	var commands []*command.Command
+	for _, name := range command.Names() {
+		cmd, _ := command.Find([]byte(name))
+		commands = append(commands, cmd)
+	}
+	// Pops come last, because they leave an allowance to the commands after them.
+	slices.SortStableFunc(commands, func(a, b *command.Command) int {
+		return int(a.Traits&command.Pops) - int(b.Traits&command.Pops)
+	})
+	for _, cmd := range commands {
+		table.check(cmd)
 	}
 }
 
 func newCommandTable(t *testing.T, number int) *commandTable {
 	n := runShared(t, fmt.Sprintf("admin %s\n"+
-		"write %s prefix=%[4]d/free: multi-key=non-atomic\n"+
-		"write %[3]s prefix=%[4]d/full: multi-key=non-atomic max-size=1MiB\n", adminToken, freeToken, fullToken, number))
+		"write %s prefix=%[4]d/free:\n"+
+		"write %[3]s prefix=%[4]d/full: max-size=1MiB\n", adminToken, freeToken, fullToken, number))
 	n.quotas.HotKeys.SamplesAll = true
 	n.createAtomic(t, atomicdb.Settings{})
-	c := &commandTable{T: t, node: n, number: number, isAtomic: number == 9, admin: n.dialAs(t, adminToken)}
+	c := &commandTable{T: t, node: n, number: number, admin: n.dialAs(t, adminToken)}
 	_ = c.admin.SetDeadline(time.Time{}) // it stays open during all commands
 	c.admin.want("select "+strconv.Itoa(number), "+OK", "config set slowlog-log-slower-than 0", "+OK",
 		"setrange full:ballast 1048575 x", ":1048576", "set foreign "+canary, "+OK")
@@ -138,8 +132,7 @@ func (c *commandTable) check(cmd *command.Command) {
 	awaitTrue(c.T, "the counts of AUTH and "+cmd.Name, func() bool { return c.measure().commands == before.commands+2 })
 	after := c.measure()
 	c.checkAccounting(cmd, before, after)
-	lacksAtomicity := strings.HasPrefix(reply, "-CROSSSLOT") || strings.HasPrefix(reply, "-UNSUPPORTED")
-	if len(keys) == 0 || lacksAtomicity && !c.isAtomic {
+	if len(keys) == 0 {
 		return
 	}
 	if strings.HasPrefix(reply, "-") {
@@ -236,7 +229,7 @@ func (c *commandTable) checkScope(example, key string) {
 }
 
 // checkQuota sends an example of which one key is missing. At the size limit, it must fail if and only if it
-// otherwise adds a key. In an atomic database, a command that moves a member may do so.
+// otherwise adds a key. A command that moves a member may do so.
 func (c *commandTable) checkQuota(cmd *command.Command, example string, keys []string, missing string) {
 	if cmd.Role < token.Write {
 		return
@@ -246,7 +239,7 @@ func (c *commandTable) checkQuota(cmd *command.Command, example string, keys []s
 	addsKey := c.admin.do("exists", "free:a", "free:b") == fmt.Sprint(":", len(keys))
 	c.seed(cmd, "full:", keys, missing)
 	reply := c.send(fullToken, example, "full:")
-	want := addsKey && !(c.isAtomic && cmd.Has(command.Pops|command.Removes))
+	want := addsKey && !cmd.Has(command.Pops|command.Removes)
 	if strings.Contains(reply, "has reached its limit") != want {
 		c.Errorf("%s without %s at the size limit: got %s, want rejected=%t", example, missing, reply, want)
 	}

@@ -108,7 +108,7 @@ func TestEventsNameMembersAndTheDatabaseOfAFlush(t *testing.T) {
 	a.logger.Warn("cannot pull", "node", b.id, "error", "no reply from "+b.id)
 	a.logger.Info("member changed state", "node", "former", "id", "0123456789abcdef")
 	a.logger.Info("tombstones wait", "node", "0123456789abcdef")
-	client := a.dialAtomic(t) // database 9 is ordinary here
+	client := a.dialAtomic(t)
 	client.want("set k v", "OK")
 	client.want("flushdb", "OK")
 	events := a.ask(t, "GET", "/-/events?follow=0", "")

@@ -49,11 +49,11 @@ func TestOneStoreHasTwoProtocolsOnOnePort(t *testing.T) {
 	a, b := runTwo(t, Config{})
 	client := a.dialRedis(t)
 	for _, step := range []struct{ sent, want, path, read string }{
-		{"set user:1 ann", "+OK", "/user:1", "200 ann"},
-		{"incr visits", ":1", "/visits", "200 1"},
-		{"append visits 0", ":2", "/visits", "200 10"},
-		{"set page:https://a.b x", "+OK", "/page:https:/%01/a.b", "200 x"},
-		{"del visits", ":1", "/visits", "404"},
+		{"set user:1 ann", "+OK", "/0/user:1", "200 ann"},
+		{"incr visits", ":1", "/0/visits", "200 1"},
+		{"append visits 0", ":2", "/0/visits", "200 10"},
+		{"set page:https://a.b x", "+OK", "/0/page:https:/%01/a.b", "200 x"},
+		{"del visits", ":1", "/0/visits", "404"},
 	} {
 		if got := client.ask(step.sent); got != step.want {
 			t.Errorf("%s: got %s, want %s", step.sent, got, step.want)
@@ -62,11 +62,14 @@ func TestOneStoreHasTwoProtocolsOnOnePort(t *testing.T) {
 			t.Errorf("GET %s: got %s, want %s", step.path, got, step.read)
 		}
 	}
-	if got := b.ask(t, "PUT", "/fromhttp", "a value"); !strings.HasPrefix(got, "201") {
+	if got := b.ask(t, "PUT", "/0/fromhttp", "a value"); !strings.HasPrefix(got, "201") {
 		t.Fatal(got)
 	}
 	if got := client.ask("get fromhttp"); got != "a value" {
 		t.Errorf("got %s", got)
+	}
+	if got := b.ask(t, "PUT", "/plain", "a value"); got != "201" || client.ask("get plain") != "$-1" {
+		t.Errorf("got %s, want a plain key that Redis clients do not see", got)
 	}
 	if got := a.ask(t, "GET", "/-/metrics", ""); !strings.Contains(got, `snakes_redis_commands_total{command="set",result="ok"} 2`) {
 		t.Error("the metrics do not count two SETs")

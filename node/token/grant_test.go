@@ -28,7 +28,7 @@ func TestAttributesDescribeTheGrant(t *testing.T) {
 		"write T bulk-delete=deny":               {Role: Write, DenyBulkDelete: true},
 		"write T max-size=1.25Mi":                {Role: Write, MaxSize: 5 << 18},
 		"write T max-size=1024mib":               {Role: Write, MaxSize: 1 << 30, maxSizeText: "1024MiB"},
-		"read T multi-key=non-atomic":            {Role: Read}, // earlier releases wrote it
+		"read T multi-key=non-atomic":            {Role: Read},
 		"write T multi-key=reject":               {Role: Write},
 		"write T name=shop db=1 max-size=2GiB":   {Role: Write, Name: "shop", Prefix: "1/", MaxSize: 2 << 30},
 		"read\tT\tprefix=config/web/  name=web":  {Role: Read, Name: "web", Prefix: "config/web/"},

@@ -11,15 +11,15 @@ import (
 
 func TestRejectionsOfAllNodesFormOneTable(t *testing.T) {
 	all := views("a:+++|w", "b:+++|w", "c:+++|w")
-	search := client.RedisRejection{Command: "ft.search", Code: "UNSUPPORTED", Feature: "search", Count: 3}
-	earlier, later := search, search
+	missing := client.RedisRejection{Command: "geoadd", Code: "UNSUPPORTED", Feature: "geospatial indexes", Count: 3}
+	earlier, later := missing, missing
 	earlier.Client, earlier.Last = "10.0.0.7:4000", now.Add(-time.Minute)
 	later.Client, later.Last = "10.0.0.8:4000", now
 	old := client.RedisRejection{Command: "set", Code: "TOOLARGE", Count: 1, Client: "10.0.0.9:1", Last: now.Add(-time.Second)}
 	all[0].Members.RedisRejections = []client.RedisRejection{old, earlier}
 	all[2].Members.RedisRejections = []client.RedisRejection{later}
 	want := [][]string{
-		{"FT.SEARCH", "UNSUPPORTED", search.Feature, "6", "10.0.0.8:4000 on c", "0s ago"},
+		{"GEOADD", "UNSUPPORTED", missing.Feature, "6", "10.0.0.8:4000 on c", "0s ago"},
 		{"SET", "TOOLARGE", "-", "1", "10.0.0.9:1 on a", "1s ago"},
 	}
 	problems := Of(all, now).Problems
