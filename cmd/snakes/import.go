@@ -51,8 +51,10 @@ With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or redi
 command copies the strings, hashes, sets, sorted sets and lists of a Redis, Valkey or snakes
 database, with their expiry times. The password can also be in REDISCLI_AUTH. If FILE is an RDB file,
 such as dump.rdb or dump.rdb.gz, the command copies all its databases in the same way. Neither
-requires --keys any, but streams and large collections require an atomic database, which --atomic
-creates. If a key of a supported type cannot be copied, the exit code is 1. The other keys of a server
+requires --keys any, and missing databases are created as for any Redis client. In a text file, keys
+such as 9/name belong to a database only once it exists, so pass --atomic to create it first.
+
+If a key of a supported type cannot be copied, the exit code is 1. The other keys of a server
 are still copied, but nothing is written from a file unless you pass --skip-invalid.
 
 The command reports how many keys only the target database has. --delete-stale deletes them after a
@@ -63,7 +65,7 @@ confirmation and a complete copy. --match restricts both the copy and the deleti
 			"  etcdctl get --prefix \"\" -w json > keys.json\n" +
 			"  snakes import keys.json\n" +
 			"  consul kv export | snakes import - --if-absent\n" +
-			"  snakes import dump.rdb --atomic\n" +
+			"  snakes import dump.rdb\n" +
 			"  snakes import redis://redis.example.com:6379/1",
 		Args: options.checkArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -79,7 +81,7 @@ confirmation and a complete copy. --match restricts both the copy and the deleti
 	cmd.Flags().StringVar(&options.Prefix, "prefix", "", "`TEXT` to prepend to each key, such as app/")
 	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
 	cmd.Flags().BoolVar(&options.KeepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
-	cmd.Flags().BoolVar(&options.Atomic, "atomic", false, "make the target databases atomic, unless they already are")
+	cmd.Flags().BoolVar(&options.Atomic, "atomic", false, "create the missing target databases first")
 	cmd.Flags().BoolVar(&options.force, "force", false,
 		"import the base of an append-only file without its later writes")
 	options.addCopyFlags(cmd.Flags())
