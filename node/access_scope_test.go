@@ -76,7 +76,7 @@ func (n *sharedNode) putConflicting(t testing.TB, key, value string) {
 	t.Helper()
 	loser := replication.Record{Key: key, Value: []byte(value), ContentType: web.PlainText, Version: n.put(t, key, value).Version}
 	n.put(t, key, value)
-	if err := n.replication.Replica.KeepConflict(loser); err != nil {
+	if err := n.replication.Replica.StoreConflictRecords([]replication.Record{replication.ConflictValue{Record: loser}.AsRecord()}); err != nil {
 		t.Fatal(err)
 	}
 }
