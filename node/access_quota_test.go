@@ -46,6 +46,7 @@ func TestAnApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
 	writers.Wait()
 	for i := 0; i < limit/pageOnDisk && cache.do("set", fmt.Sprint("last:", i), page) == "+OK"; i++ { // writes in flight count twice for a moment
 	}
+	n.awaitWriteBacks(t)
 	if used := n.store.Usage("2/").Bytes; used < limit || used >= limit+pageOnDisk {
 		t.Errorf("the cache uses %d bytes, want its limit of %d plus less than one value", used, limit)
 	}
@@ -63,7 +64,9 @@ func TestAnApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
 	}
 	cache.want("rename hits moved", "+OK", "rename moved hits", "+OK")
 	fillsBlock := strings.Repeat("b", 3900) // with a long name, the file needs a second block
-	cache.want("set hits "+fillsBlock, "+OK", "rename hits "+strings.Repeat("n", 200), oom, "strlen hits", ":3900", "set hits 0", "+OK")
+	cache.want("set hits "+fillsBlock, "+OK")
+	n.awaitWriteBacks(t)
+	cache.want("rename hits "+strings.Repeat("n", 200), oom, "strlen hits", ":3900", "set hits 0", "+OK")
 	for request, want := range map[string]string{
 		"PUT /2/new x": "507", "PUT /2/new?ttl=1h x": "507", "POST /2/new?add=1": "507", `LOCK /2/new {"ID":"a"}`: "507",
 		`POST /-/batch [{"put":"2/new","value":"x"}]`: `"status":507`, "PUT /2/hits " + page: "max-size=1MiB",
@@ -120,6 +123,7 @@ func TestBothProtocolsShareOneScopeAndSizeLimit(t *testing.T) {
 	}
 	wantHTTP("PUT", "/0/cache/a", "201", "")
 	c.want("set cache/b 1", "+OK") // each protocol has now used half of the limit
+	n.awaitWriteBacks(t)
 
 	const full = "The token cache has reached its limit of max-size=8KiB"
 	const foreign = "The token cache can access only keys that start with 0/cache/"
@@ -136,6 +140,7 @@ func TestBothProtocolsShareOneScopeAndSizeLimit(t *testing.T) {
 
 	// A delete in either protocol frees space for the other one.
 	c.want("del cache/a", ":1")
+	n.awaitWriteBacks(t)
 	wantHTTP("PUT", "/0/cache/c", "201", "")
 	wantHTTP("DELETE", "/0/cache/b", "204", "")
 	c.want("set cache/d 1", "+OK")

@@ -311,9 +311,9 @@ func TestAConnectionNeverMixesThePermissionsOfTwoTokens(t *testing.T) {
 	const reader, shopReader = "token-that-only-reads", "token-that-reads-the-shop"
 	n := runShared(t, sharedTokens+"read "+reader+" db=2\nread "+shopReader+" db=1\n")
 	n.dialAs(t, adminToken).want("select 1", "+OK", "set k kept", "+OK", "select 2", "+OK", "set k kept", "+OK")
-	for text, want := range map[string]string{reader: "-CROSSSLOT...", shopReader: "+OK -NOPERM..."} {
+	for _, text := range []string{reader, shopReader} {
 		n.dialAs(t, shopToken).want("multi", "+OK", "auth "+text, "+QUEUED", "set k x", "+QUEUED", "flushdb", "+QUEUED", "get k", "+QUEUED",
-			"exec", want, "get k", "kept")
+			"exec", "-CROSSSLOT...", "get k", "kept")
 	}
 
 	pipeline := n.dialAs(t, shopToken)

@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -64,7 +66,11 @@ func runShared(t testing.TB, tokens string) *sharedNode {
 // put stores a value without a token.
 func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 	t.Helper()
-	receipt, err := n.router.Write(t.Context(), replication.Write{Key: key, Value: []byte(value), ContentType: web.PlainText})
+	var backend access.Backend = n.replication // unlike the router, it works before the node is ready
+	if n.databases.Store.HasHead(atomicdb.NumberOf(key)) {
+		backend = n.router
+	}
+	receipt, err := backend.Write(t.Context(), replication.Write{Key: key, Value: []byte(value), ContentType: web.PlainText})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -221,7 +221,7 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 	_, err := n.databases.Catalogue.Create(t.Context(), 1, atomicdb.Settings{})
 	cluster.Must(t, err)
 	shop := n.createToken(t, "shop", "").Token
-	n.wantStatus(t, shop, "PUT /1/local?w=all v", 201)
+	n.wantStatus(t, adminToken, "PUT /1/local?w=all v", 201)
 	nodes[1].stop(t)()
 	nodes[2].stop(t)()
 	const unconfirmed = "cannot confirm the token"

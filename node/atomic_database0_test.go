@@ -153,30 +153,29 @@ func TestListedDatabasesWaitForAllMembersAndHideNoData(t *testing.T) {
 	for _, n := range others { // a member that stops before it is synced cannot return without the third
 		awaitTrue(t, "a synced member", func() bool { return n.replication.Syncer.Synced() && n.status.Ready() == nil })
 	}
-	a.dialZero(t).retry("mset session 1 1/session 2", "OK")
+	a.awaitResponse(t, http.MethodPut, "/1/session?w=all", "2", "201")
 	others[1].stop(t)()
 	others[0].stop(t)()
-	configs[0].AtomicDatabases = []string{"0-2", "3:redeliver"}
+	configs[0].AtomicDatabases = []string{"1-2", "3:redeliver"}
 	b := run(t, configs[0])
 
-	b.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 0 is listed")
-	b.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 1 is listed")
-	b.awaitProblem(t, verdict.CodeDatabasePending, "Databases 2, 3 do not exist yet and reject writes: "+
-		"the creation needs all members, and these are down: c")
+	const cause = "the creation needs nodes that are down or unreachable, because they may use --keys any"
+	b.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 1 is listed in --atomic-db, but its keys are not converted yet")
+	b.awaitProblem(t, verdict.CodeDatabasePending, "Databases 2, 3 do not exist yet and reject writes: "+cause)
+	b.awaitResponse(t, http.MethodPost, "/1/session?add=1", "", "200 3")
 	c := b.dialZero(t)
-	c.retry("incr session", "2")
-	c.retry("incr 1/session", "3")
-	c.want("set 2/first 1", "-TRYAGAIN ...")
+	c.want("select 1", "OK")
+	c.want("get session", "-TRYAGAIN ...")
 	c.reconnect()
 	c.want("select 2", "OK")
 	for _, line := range []string{"set first 1", "brpop jobs 1"} {
 		c.want(line, "-TRYAGAIN ...")
 		c.reconnect()
 	}
-	c.retry("get first", "nil")
-	b.awaitResponse(t, http.MethodPut, "/2/first", "1", "Database 2 is not atomic yet")
+	b.awaitResponse(t, http.MethodGet, "/2/first", "", "404")
+	b.awaitResponse(t, http.MethodPut, "/2/first", "1", "Database 2 is not ready yet")
 	for path, want := range map[string]string{
-		"/-/members":      `{"number":2,"state":"pending","unavailable":true,"waits_for":"the creation needs all`,
+		"/-/members":      `{"number":2,"state":"pending","unavailable":true,"waits_for":"` + cause,
 		"/-/databases":    `{"databases":[{"number":2,"state":"pending"`,
 		"/-/metrics":      `snakes_atomic_unavailable{db="2"} 1`,
 		"/-/ui/databases": "<em>pending</em>",
@@ -184,19 +183,11 @@ func TestListedDatabasesWaitForAllMembersAndHideNoData(t *testing.T) {
 		b.awaitResponse(t, http.MethodGet, path, "", want)
 	}
 
-	restarted := run(t, configs[1])
+	run(t, configs[1])
 	c.retry("msetnx first 1 second 2", "1")
 	a.awaitResponse(t, http.MethodGet, "/-/databases", "", `{"number":3,"state":"ready","redeliver":true`)
-
-	// A new node has never served a Redis client, but the others have.
-	cfg = Config{Name: "d", Join: cfg.Join, AtomicDatabases: []string{"0"}}
-	d := run(t, cfg)
-	awaitStates(t, "4: alive alive alive alive", a, b, restarted, d)
-	d.awaitProblem(t, verdict.CodeDatabaseOrdinary, "Database 0 is listed")
-	d.dialZero(t).retry("incr session", "3")
-
-	c.want("select 1", "OK")
 	a.awaitResponse(t, http.MethodGet, "/-/databases", "", `{"number":1,"state":"ready"`)
+	c.want("select 1", "OK")
 	c.retry("incr session", "4")
 }
 

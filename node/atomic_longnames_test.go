@@ -99,7 +99,10 @@ func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 	c.fill(longName, 2500)
 	c.want("set "+name+" value", "OK")
 	for _, plain := range []string{"short", name, name + "2"} { // as an earlier release stored database 8
-		key, _ := longname.RecordKey("8/" + plain)
+		key := "8/" + plain
+		if len(key) > replication.MaxKeyBytes {
+			key = client.ShortenName(key)
+		}
 		n.call(t, "PUT /"+key+" value").want("201")
 		if plain == name+"2" {
 			n.call(t, "DELETE /"+key).want("204")

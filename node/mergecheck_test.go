@@ -64,9 +64,8 @@ func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 				}
 			}
 			cluster.Must(t, stop())
-			if got := run(t, Config{Data: n.cfg.Data}).ask(t, "GET", "/1/k", ""); got != "200 v" {
-				t.Errorf("after a restart without --join: got %s, want the value", got)
-			}
+			// The flag may have started a conversion, which the node finishes after a restart without --join.
+			run(t, Config{Data: n.cfg.Data}).awaitResponse(t, "GET", "/1/k", "", "200 v")
 		})
 	}
 }

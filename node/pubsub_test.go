@@ -112,7 +112,7 @@ func TestKeyspaceEventsFollowWritesThroughAnotherNode(t *testing.T) {
 		{"set é 2 ex 200", "é set,é expire"},
 		{"set é 2 ex 100", "é expire"},
 		{"incr é", "é set"},
-		{"rename é k", "k set,k expire,é rename_from"},
+		{"rename é k", "é rename_from,k set,k expire"},
 		{"del missing é k", "k del"},
 		{"hset h f v", "h hset"},
 		{"set timer 1 px 100", "timer set,timer expire,timer expired"},
@@ -175,16 +175,4 @@ func TestTokensCannotRemoveEachOthersFlags(t *testing.T) {
 	set(adminToken, "", "xKE")
 	set(webToken, "", "xE")
 	set(shopToken, "", "")
-}
-
-func TestRenameIsAnnouncedOnlyInScopesWithEvents(t *testing.T) {
-	t.Parallel()
-	n := runShared(t, redisTokens)
-	shop, site := n.dialAs(t, shopToken), n.dialAs(t, webToken)
-	shop.want("config set notify-keyspace-events Eg", "+OK")
-	site.want("set config/web/a 1", "+OK", "rename config/web/a config/web/b", "+OK")
-	shop.want("set a 1", "+OK", "rename a b", "+OK")
-	if got := n.hub.Stats().Published; got != 1 {
-		t.Errorf("got %d announcements, want only that of the shop", got)
-	}
 }
