@@ -67,7 +67,7 @@ func runShared(t testing.TB, tokens string) *sharedNode {
 func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 	t.Helper()
 	var backend access.Backend = n.replication // unlike the router, it works before the node is ready
-	if n.databases.Store.HasHead(atomicdb.NumberOf(key)) {
+	if number := atomicdb.NumberOf(key); number != atomicdb.None && n.databases.Store.HasHead(number) {
 		backend = n.router
 	}
 	receipt, err := backend.Write(t.Context(), replication.Write{Key: key, Value: []byte(value), ContentType: web.PlainText})
