@@ -272,7 +272,7 @@ func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
 	n.dialRedis(t).want("auth "+adminToken, "+OK", "select 1", "+OK", "get k", "mine")
 
 	site := n.dialAs(t, webToken)
-	site.want("mset config/web/a 1 config/k 2", "-NOPERM The token web can access only keys that start with 0/config/web/", "dbsize", ":0", "randomkey", "$-1",
+	site.want("mset config/web/a 1 config/k 2", "-NOPERM The token web can access only keys that start with 0/config/web/, which are in Redis database 0.", "dbsize", ":0", "randomkey", "$-1",
 		"mset config/web/a 1 config/web/b 2", "+OK", "keys *", "config/web/a config/web/b", "keys 2/*", "", "dbsize", ":2", "select 1", "-NOPERM...", "select 0", "+OK")
 	cursor, first, _ := strings.Cut(site.do("scan", "0", "count", "1"), " ")
 	if rest := site.do("scan", cursor); first != "config/web/a" || rest != "0 config/web/b" {
