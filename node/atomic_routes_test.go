@@ -55,9 +55,9 @@ func TestManagingAndMonitoringAtomicDatabases(t *testing.T) {
 		{adminToken, "DELETE /-/databases/1", "409 not empty"},
 		{adminToken, "DELETE /-/databases/1?force=1", "204"},
 		{adminToken, "DELETE /-/databases/1", "404"},
-		{adminToken, "GET /-/events?follow=0", "200 atomic database created"},
-		{adminToken, "GET /-/events?follow=0", "200 atomic database changed"},
-		{adminToken, "GET /-/events?follow=0", "200 atomic database dropped"},
+		{adminToken, "GET /-/events?follow=0", "200 database created"},
+		{adminToken, "GET /-/events?follow=0", "200 database changed"},
+		{adminToken, "GET /-/events?follow=0", "200 database dropped"},
 	} {
 		n.wantResponse(t, step[0], step[1], step[2])
 	}

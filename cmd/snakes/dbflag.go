@@ -34,7 +34,7 @@ func (s keySelection) excludes(key string) bool {
 	return s.isUnnumbered && token.DatabaseOf(key) != token.NoDatabase
 }
 
-// selectDatabase resolves the value of --db. Database 0 has a prefix only if it is atomic.
+// selectDatabase resolves the value of --db. The database 0 of an earlier release has no prefix.
 func (r *remoteCommands) selectDatabase(cmd *cobra.Command) (keySelection, error) {
 	text := cmd.Flag("db").Value.String()
 	number, isNumber := token.ParseDatabase(text)
@@ -48,7 +48,7 @@ func (r *remoteCommands) selectDatabase(cmd *cobra.Command) (keySelection, error
 		return keySelection{prefix: text + "/"}, nil
 	}
 	members, err := r.requestMembers(cmd.Context())
-	if slices.Contains(members.AtomicDatabases, 0) {
+	if members.SeparateZero || slices.Contains(members.AtomicDatabases, 0) {
 		return keySelection{prefix: "0/"}, nil
 	}
 	return keySelection{isUnnumbered: true}, err

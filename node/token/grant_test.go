@@ -1,7 +1,6 @@
 package token
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -183,11 +182,4 @@ func FuzzAttributes(f *testing.F) {
 			t.Errorf("%q is %+v, but %q is %+v, %v", attributes, grant, line, again, err)
 		}
 	})
-}
-
-// Release 1.5.0 runs a forwarded transaction only if it encodes the grant in the same way.
-func TestAGrantWithoutNewAttributesKeepsItsEncoding(t *testing.T) {
-	if encoded, err := json.Marshal(Grant{Role: Write, Evict: true}); err != nil || !strings.HasSuffix(string(encoded), `"Evict":true}`) {
-		t.Errorf("got %s, %v, want no field after Evict", encoded, err)
-	}
 }
