@@ -120,6 +120,7 @@ func TestBothProtocolsShareOneScopeAndSizeLimit(t *testing.T) {
 		if !strings.HasPrefix(got, status) || !strings.Contains(got, detail) {
 			t.Errorf("%s %s: got %s, want %s %s", method, target, got, status, detail)
 		}
+		n.awaitWriteBacks(t) // until then, a write can count twice
 	}
 	wantHTTP("PUT", "/0/cache/a", "201", "")
 	c.want("set cache/b 1", "+OK") // each protocol has now used half of the limit

@@ -36,7 +36,7 @@ func TestFirstUseWorksWithoutAMemberAfterARestart(t *testing.T) {
 	a = run(t, cfg)
 	awaitTrue(t, "a majority", func() bool { return strings.HasPrefix(a.ask(t, "PUT", "/plain?w=2", "v"), "20") })
 	c := a.dialAtomic(t)
-	awaitTrue(t, "the first command", func() bool { return c.ask("set key value") == "OK" })
+	awaitTrue(t, "the first command", func() bool { return c.ask("set key value") == "+OK" })
 	b.dialAtomic(t).want("get key", "value")
 }
 
@@ -69,7 +69,7 @@ func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
 				for strings.HasPrefix(got, "-TRYAGAIN") { // on a busy machine
 					got = c.ask("get key")
 				}
-				if got != "nil" {
+				if got != "$-1" {
 					t.Errorf("database %d: got %s", number, got)
 				}
 			}
