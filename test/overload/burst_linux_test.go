@@ -6,11 +6,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -106,13 +108,59 @@ func TestANodeServesDuringABurstAndRecovers(t *testing.T) {
 			after := offer(baseLoad, 5*time.Second) / baseLoad
 			t.Logf("capacity %.0f/s; at five times that load, %.0f%% of it; 10 s later, %.0f%% of the base load",
 				capacity, 100*during, 100*after)
-			if during < 0.15 || after < 0.9 {
-				t.Error("want at least 15% and 90%")
+			if during < 0.25 || after < 0.9 {
+				t.Error("want at least 25% and 90%")
 			}
 			if log := stopProxy(); strings.Contains(log, "Server ") {
 				t.Errorf("HAProxy has changed the state of a node:\n%s", log)
 			}
 		})
+	}
+}
+
+// countConnections returns how many connections the node has served as requests, and how many it has shed.
+func countConnections(t *testing.T, n *cluster.Node) (served, shed int) {
+	metrics := n.Get("-/metrics").Body
+	count := func(kind string) int {
+		_, rest, _ := strings.Cut(metrics, fmt.Sprintf("\nsnakes_port_connections_total{kind=%q} ", kind))
+		text, _, _ := strings.Cut(rest, "\n")
+		value, err := strconv.Atoi(text)
+		cluster.Must(t, err)
+		return value
+	}
+	return count("requests"), count("crowded")
+}
+
+// The share of the capacity varies too much to show whether a node serves clients that have left, so this test counts
+// them. The backlog admits fewer than 200 connections before their wait is long, and a slow machine admits even fewer.
+func TestTheAbandonedConnectionsOfABurstAreNotServed(t *testing.T) {
+	const abandoned = 600
+	c := cluster.New(t, cluster.Options{Nodes: 1})
+	c.Start()
+	n := c.Node(0)
+	servedBefore, shedBefore := countConnections(t, n)
+	n.Freeze()
+	for range abandoned {
+		conn, err := net.DialTimeout("tcp", n.Addr(), 10*time.Second)
+		cluster.Must(t, err)
+		_, err = io.WriteString(conn, "PING\r\n")
+		cluster.Must(t, errors.Join(err, conn.Close()))
+	}
+	time.Sleep(100 * time.Millisecond) // the node uses its backlog only after it has accepted a connection late
+	n.Thaw()
+	var served, shed int
+	c.Await(time.Minute, "the backlog is empty", func() error {
+		served, shed = countConnections(t, n)
+		served -= servedBefore
+		shed -= shedBefore
+		if served+shed < abandoned {
+			return fmt.Errorf("%d connections were served, and %d shed", served, shed)
+		}
+		return nil
+	})
+	t.Logf("%d connections were served, and %d shed", served, shed)
+	if shed < abandoned/2 {
+		t.Errorf("want at least %d of %d to be shed", abandoned/2, abandoned)
 	}
 }
 
