@@ -34,6 +34,7 @@ func (d *database) startLocalRead(c *call) (hasReply bool) {
 
 // readLocally reports whether it has executed a read on this node's copy of its key.
 func (d *database) readLocally(c *call) bool {
+	defer d.recoverLocalRead()
 	s := d.session
 	name, apply := singleStep(c.Command, c.Args)
 	if apply == nil {
@@ -59,12 +60,26 @@ func (d *database) replyFromCache(cmd *command.Command, args [][]byte) bool {
 	c := &d.cachedCall
 	*c = s.newCall(cmd, args)
 	defer func() { *c = call{} }()
-	if !d.executor.ReadCached(atomicrun.LocalRead{Call: &c.Call, Key: key, Apply: cmd.Apply}, s.conn.Buffered()) {
+	if !d.readCached(c, key) {
 		return false
 	}
 	s.showToMonitors(cmd, args)
 	s.deliver(c, c.Reply)
 	return true
+}
+
+func (d *database) readCached(c *call, key string) bool {
+	defer d.recoverLocalRead()
+	read := atomicrun.LocalRead{Call: &c.Call, Key: key, Apply: c.Command.Apply}
+	return d.executor.ReadCached(read, d.session.conn.Buffered())
+}
+
+// recoverLocalRead must be deferred. After a panic, its caller returns false and the read runs as a transaction, in
+// which a panic fails only that command.
+func (d *database) recoverLocalRead() {
+	if value := recover(); value != nil {
+		d.session.server.logPanic(value)
+	}
 }
 
 // singleStep returns the key of a read and the function that executes it, or nil unless it names exactly one key.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,6 +62,7 @@ func TestErrorCodeSaysWhetherToRetry(t *testing.T) {
 		{"incr a", quorum(replication.WrittenUnknown), "-ERR "},
 		{"incr a", replication.ErrClusterTimeUnknown, "-TRYAGAIN "},
 		{"get a", quorum(replication.WrittenNo), "-TRYAGAIN "},
+		{"get a", replication.ErrClusterTimeUnknown, "-TRYAGAIN This node cannot determine"},
 		{"get a", replication.ErrNotReady, "-TRYAGAIN "},
 		{"incr a", errors.New("open /data/key: no"), "-ERR "},
 		{"incr a", replication.ErrClosed, "-LOADING "},
@@ -209,6 +211,29 @@ func TestWaitCountsCopies(t *testing.T) {
 	client.want("set a 2", "OK", "wait 1 0", "1", "wait 2 20", "1")
 	time.AfterFunc(20*time.Millisecond, func() { c.acks.Store(3) })
 	client.want("wait 2 0", "2")
+}
+
+func TestPanicKeepsTheConnectionOpen(t *testing.T) {
+	var isBroken atomic.Bool
+	client := newCluster().start(t, func(config *Config) {
+		config.ToWall = func(ms int64) int64 { // every command on a key calls it
+			if isBroken.Load() {
+				panic("a fault")
+			}
+			return ms
+		}
+	}).dial()
+	const internal = unserved + "An internal error occurred. The node's log has the details."
+	client.want("set a 1", "OK")
+	for _, mode := range []string{"readwrite", "readonly"} {
+		client.want(mode, "OK")
+		isBroken.Store(true)
+		client.want("get a", internal)
+		client.want("ping", "PONG", "mget a", internal, "incr a", "-ERR...", "set b 1", "-ERR...")
+		client.want("multi", "OK", "incr a", "QUEUED", "exec", "-ERR...")
+		isBroken.Store(false)
+		client.want("mget a b", `["1" nil]`)
+	}
 }
 
 func TestKeysOfAllBytesAreSpelledAsForHTTP(t *testing.T) {

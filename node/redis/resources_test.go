@@ -185,6 +185,23 @@ func TestALongPipelineOnOneKeyNeedsFewWrites(t *testing.T) {
 	}
 }
 
+func TestAPipelineThatTakesTooLongIsSplitInsteadOfRejected(t *testing.T) {
+	t.Parallel()
+	c := newCluster()
+	client := c.start(t, nil).dial()
+	endless := `eval "redis.call('get', KEYS[1]) while true do end" 1 a`
+	const tooLong = unserved + "the script exceeded its CPU time limit..."
+	client.want("incr a", "1", endless, tooLong, endless, tooLong, "incr a", "2", "get a", `"2"`)
+
+	// Each script takes longer than a round, so the writes before it do not wait for those after it.
+	const slow = `eval "local start = os.clock() while os.clock() - start < 0.03 do end return redis.call('incr', 'b')" 0`
+	before := c.commits.Load()
+	client.want(slow, "1", slow, "2", slow, "3", slow, "4", slow, "5", slow, "6")
+	if got := c.commits.Load() - before; got < 6 {
+		t.Errorf("got %d commits for 6 slow scripts, want one for each", got)
+	}
+}
+
 func TestAnExpensivePatternIsRejectedInCollectionScans(t *testing.T) {
 	t.Parallel()
 	client := newCluster().start(t, nil).dial()

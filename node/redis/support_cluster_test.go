@@ -34,7 +34,9 @@ type cluster struct {
 	acks    atomic.Int64 // the number of nodes that seem to have each write
 	commits atomic.Int64
 	fails   atomic.Pointer[func(op string) error]
-	broken  sync.Map // from the key of a head to the error of its operations
+	// afterRound, if set, is called when a round has run its transactions and still has all its memory.
+	afterRound atomic.Pointer[func()]
+	broken     sync.Map // from the key of a head to the error of its operations
 }
 
 // The operations that the function of setFails receives.
@@ -155,7 +157,12 @@ func (c *cluster) UpdateHead(
 		return replication.Receipt{}, err
 	}
 	c.commits.Add(1)
-	receipt, err := c.Node.UpdateHead(ctx, key, s, change)
+	receipt, err := c.Node.UpdateHead(ctx, key, s, func(current replication.Record) (replication.Record, bool) {
+		if f := c.afterRound.Load(); f != nil {
+			defer (*f)()
+		}
+		return change(current)
+	})
 	receipt.Acks = int(c.acks.Load())
 	return receipt, err
 }

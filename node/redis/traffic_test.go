@@ -6,8 +6,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -170,6 +172,28 @@ func TestDrainAnswersAWholePipeline(t *testing.T) {
 		}
 	}
 	client.wantEnd()
+}
+
+// A key must not take more than the 400 bytes that the cache of a database counts for it.
+func TestManySmallKeysTakeLittleMemory(t *testing.T) {
+	const keys = 50_000
+	del := []string{"del"}
+	for i := range keys {
+		del = append(del, fmt.Sprintf("%06d", i))
+	}
+	c := newCluster()
+	client := c.start(t, nil).dial()
+	client.want("set 000000 1", "OK")
+	before := liveHeap()
+	var most atomic.Int64
+	c.afterRound.Store(new(func() { most.Store(max(most.Load(), liveHeap()-before)) }))
+	if errors, last := client.stream(del); errors != nil || last != ":1" {
+		t.Errorf("got %s and %s, want 1", errors, last)
+	}
+	runtime.KeepAlive(del)
+	if perKey := most.Load() / keys; perKey <= 0 || perKey > 400 {
+		t.Errorf("DEL takes %d bytes for each key", perKey)
+	}
 }
 
 func TestCloseDoesNotWaitForAHangingCommand(t *testing.T) {
