@@ -449,15 +449,21 @@ func TestCloseDoesNotWaitForAPausedWatch(t *testing.T) {
 	t.Parallel()
 	s := startReady(t, Config{DrainTimeout: time.Minute})
 	cluster.Must(t, putText(t.Context(), s, "key", "value"))
-	n := s.node.Load()
+	stallTimeout := s.node.Load().mux.StallTimeout
 	for _, err := range s.Client().Watch(t.Context(), client.Watch{Key: "key", Marker: client.Beginning}) {
 		cluster.Must(t, err)
-		cluster.Must(t, putText(t.Context(), s, "key", "another value"))
-		n.streams.Close()
-		ctx := within(t, 5*time.Second) // half of the time after which the node disconnects a stalled client
-		cluster.Must(t, n.server.Drain(ctx))
-		break
+		paused := time.Now()
+		for i := range 10 { // these events are never read
+			cluster.Must(t, putText(t.Context(), s, "key", fmt.Sprint(i)))
+		}
+		cluster.Must(t, s.Close())
+		if took := time.Since(paused); took >= stallTimeout {
+			t.Errorf("Close returned after %v, want less than the %v after which a stalled client is disconnected",
+				took, stallTimeout)
+		}
+		return
 	}
+	t.Error("the watch has ended without an event")
 }
 
 // BenchmarkStartUntilReady measures how long a new node takes to become ready, and how much longer two
