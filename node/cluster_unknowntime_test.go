@@ -74,6 +74,7 @@ func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 			const rejected = "-TRYAGAIN This node cannot determine..."
 			redis.want("select "+db, "+OK", "get live", rejected, "incr live", rejected, "exists live", rejected,
 				"getdel live", rejected, "set live 3 get", rejected, "persist live", rejected, "rename live other", rejected,
+				"append live x", rejected,
 				"set set 2", "+OK", "get set", "2", "del del", ":1", "exists del", ":0",
 				"get doubtful", rejected, "exists doubtful", rejected, "set doubtful 2 nx", rejected,
 				"set new 1 ex 60", rejected, "expire live 60", rejected)
