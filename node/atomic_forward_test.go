@@ -28,11 +28,9 @@ func (r *rivals) dial(node int, token string) atomicClient {
 	return c
 }
 
-// forwarded counts the transactions that a node has sent to the owner. On a disk with slow syncs, it runs reads
-// directly instead, so those count too.
+// forwarded counts the transactions that a node has sent to the owner.
 func (r *rivals) forwarded(node int) uint64 {
-	stats := r.nodes[node].databases.Engine.Stats()[9]
-	return stats.Forwarded + stats.DirectReads
+	return r.nodes[node].databases.Engine.Stats()[9].Forwarded
 }
 
 // compete writes through both nodes until one of them forwards, and returns that node.
@@ -64,13 +62,21 @@ func (r *rivals) untilForwarded(want uint64, scenario func(sender int, key strin
 	})
 }
 
+// runWithFastSyncs starts a node that never considers its disk slow. It would otherwise run reads directly instead of
+// forwarding them.
+func runWithFastSyncs(t *testing.T, cfg Config) *running {
+	n := mustOpen(t, cfg)
+	n.hasSlowSyncs = func() bool { return false }
+	return started(t, n)
+}
+
 func startRivals(t *testing.T, settings atomicdb.Settings) *rivals {
 	tokens := savedFile(t, "admin "+adminToken+"\nwrite "+shopToken+" prefix=9/app\n")
 	cfg := Config{Name: "a", TokenFile: tokens, SecretFile: savedFile(t, oldSecret), Bind: loopback, AnyKeys: true}
-	a := run(t, cfg)
+	a := runWithFastSyncs(t, cfg)
 	cfg.Name = "b"
 	cfg.Join = []string{a.Address()}
-	b := run(t, cfg)
+	b := runWithFastSyncs(t, cfg)
 	for _, n := range []*running{a, b} {
 		awaitTrue(t, "two synced members", func() bool {
 			view := n.members.View()

@@ -38,6 +38,12 @@ type running struct {
 
 func run(t testing.TB, cfg Config) *running {
 	t.Helper()
+	return started(t, mustOpen(t, cfg))
+}
+
+// mustOpen returns a node that does not run yet.
+func mustOpen(t testing.TB, cfg Config) *Node {
+	t.Helper()
 	if cfg.Data == "" {
 		cfg.Data = t.TempDir()
 	}
@@ -48,7 +54,7 @@ func run(t testing.TB, cfg Config) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return started(t, n)
+	return n
 }
 
 // started runs n until the test ends.
