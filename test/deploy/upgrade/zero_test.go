@@ -106,8 +106,8 @@ func TestRedisWritesDuringADowngradeMakeDatabaseZeroShared(t *testing.T) {
 	// A node that misses both the choice and the drop does not bring the state back.
 	last := c.Node(2)
 	c.AwaitConverged(patience)
-	awaitCommand(c, first, current, "db", "create", "0", "--yes")
 	last.Kill()
+	awaitCommand(c, first, current, "db", "create", "0", "--yes")
 	awaitCommand(c, first, current, "db", "drop", "0")
 	last.Start()
 	c.AwaitMembers(patience)
