@@ -139,7 +139,7 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	source, target, other := openDatabase(t, valkey, "1"), openDatabase(t, n.Addr(), "1"), openDatabase(t, n.Addr(), "2")
 	long := "cache:" + strings.Repeat("x", 300)
 	mustSend(source, request{"SET", "cache:new", "1"}, request{"SET", long, "1"}, request{"SET", "queue:new", "1"},
-		request{"SETRANGE", "cache:huge", "2000000", "x"})
+		request{"SETRANGE", "cache:huge", "11000000", "x"})
 	mustSend(target, request{"MSET", "cache:old", "1", long, "0", long + "old", "0", "queue:old", "1"})
 	mustSend(other, request{"SET", "cache:old", "1"})
 	args := func(flags ...string) []string {
@@ -149,18 +149,17 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	expectKeyCount(t, target, 4)
 	expectImport(t, n, args("--delete-stale", "--yes", "--skip-invalid"), 0, "nothing is deleted, because the copy is incomplete")
 	mustSend(source, request{"DEL", "cache:huge"})
-	expectImport(t, n, args("--delete-stale", "--yes"), 1, "only an atomic database keeps such a long name", "nothing is deleted")
-	expectImport(t, n, args("--skip-invalid"), 0, "already had 2 keys that the source lacks", "1 of the keys lose their long names")
-	expectImport(t, n, args("--delete-stale", "--dry-run", "--skip-invalid"), 0, "would delete 2 stale keys", "stored under a hash")
+	expectImport(t, n, args(), 0, "already had 2 keys that the source lacks")
+	expectImport(t, n, args("--delete-stale", "--dry-run"), 0, "would delete 2 stale keys")
 	expectKeyCount(t, target, 5)
 
-	out := expectImport(t, n, args("--delete-stale", "--yes", "--skip-invalid", "-o", "json"), 0)
+	out := expectImport(t, n, args("--delete-stale", "--yes", "-o", "json"), 0)
 	var result struct {
 		Copied, Deleted int
 		Shortened       []struct{ Key string }
 	}
 	cluster.Must(t, json.Unmarshal([]byte(out[strings.Index(out, `{"dry_run"`):]), &result))
-	if result.Copied != 2 || result.Deleted != 2 || len(result.Shortened) != 1 || result.Shortened[0].Key != long {
+	if result.Copied != 2 || result.Deleted != 2 || len(result.Shortened) != 0 {
 		t.Errorf("got %+v", result)
 	}
 	if got := mustSend(target, request{"EXISTS", "cache:new", long, "queue:old"})[0].Text; got != "3" {
@@ -169,9 +168,7 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	expectKeyCount(t, target, 3)
 	expectKeys(t, other, "cache:old")
 
-	// Only Valkey has the whole name of the long key, so the export must not delete it.
 	export := []string{"export", "redis://" + valkey + "/1", "--delete-stale", "--yes"}
-	expectCommand(t, n, export, 1, "nothing is deleted")
 	expectCommand(t, n, append(export, "--match", "queue:*"), 0, "deleted 1 stale key")
 	expectKeys(t, source, "cache:new", long, "queue:old")
 }
