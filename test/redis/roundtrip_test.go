@@ -190,11 +190,15 @@ func TestADryRunReportsWhatTheImportReports(t *testing.T) {
 				`1 of the sorted sets, such as "shops"`, `skipped "list": a member`, "without its pending entries that were deleted or released with XNACK (entries: 1)")
 		}
 	}
-	expectImport(t, n, []string{"redis://" + valkey + "/1", "--db", "3", "--dry-run"}, 1, "(keys: 2), which only an atomic")
+	expectImport(t, n, []string{"redis://" + valkey + "/1", "--db", "3", "--dry-run"}, 1, "would create database 3", "2 keys could not be imported")
 
 	plain := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "plain"}})
 	plain.Start()
-	expectImport(t, plain.Node(0), []string{"redis://" + valkey + "/1", "--dry-run"}, 1, `skipped "due": the nodes run with --keys plain`)
+	mustSend(source, request{"SET", "not:plain", "1"})
+	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
+		expectImport(t, plain.Node(0), []string{"redis://" + valkey + "/1", "--skip-invalid", flag}, 0, " 3 keys\n",
+			`skipped "not:plain": the nodes run with --keys plain`)
+	}
 }
 
 func TestTheBaseOfAnAppendOnlyFileIsNotMistakenForASnapshot(t *testing.T) {
