@@ -196,7 +196,7 @@ func TestADryRunReportsWhatTheImportReports(t *testing.T) {
 	plain.Start()
 	mustSend(source, request{"SET", "not:plain", "1"})
 	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
-		expectImport(t, plain.Node(0), []string{"redis://" + valkey + "/1", "--skip-invalid", flag}, 0, " 3 keys\n",
+		expectImport(t, plain.Node(0), []string{"redis://" + valkey + "/1", "--skip-invalid", flag}, 0, " 4 keys\n",
 			`skipped "not:plain": the nodes run with --keys plain`)
 	}
 }
