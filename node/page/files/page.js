@@ -1,5 +1,6 @@
 "use strict";
-// Live updates for the overview, copy buttons and a few shortcuts. The UI also works without this script.
+// Live updates for the overview, copy buttons, unsent drafts and a few shortcuts.
+// The UI also works without this script.
 (() => {
   const root = document.documentElement;
   const byId = (id) => document.getElementById(id);
@@ -24,7 +25,7 @@
 
   // After a form was submitted, reloading the page should not submit it again.
   const { location: address } = document.body.dataset;
-  if (address) history.replaceState(null, "", address);
+  if (address) history.replaceState(history.state, "", address);
 
   byId("db")?.addEventListener("change", (e) => {
     byId("prefix").value = "";
@@ -34,6 +35,16 @@
   // The field for a new key starts with the current folder, so typing continues after it.
   const key = document.querySelector("#key[autofocus]");
   key?.setSelectionRange(key.value.length, key.value.length);
+
+  // A submitted draft stays in the history entry of its form, in case the node is down and the user goes back.
+  // It includes the ETag, so that it cannot overwrite a newer value.
+  const editor = byId("edit");
+  editor?.addEventListener("submit", () => history.replaceState([...new FormData(editor)], ""));
+  addEventListener("pageshow", () => {
+    if (!editor || !history.state) return;
+    for (const [name, value] of history.state) if (editor.elements[name]) editor.elements[name].value = value;
+    byId("restored").hidden = false;
+  });
 
   const pause = byId("pause");
   if (!pause) return;
@@ -98,9 +109,9 @@
     source = undefined;
     byId("link").textContent = "";
   };
-  const start = () => {
-    if (source || document.hidden || pause.getAttribute("aria-pressed") === "true") return;
-    lastUpdate = Date.now();
+  const isWatching = () => !document.hidden && pause.getAttribute("aria-pressed") !== "true";
+  const connect = () => {
+    if (source || !isWatching()) return;
     source = new EventSource("/-/ui/live");
     source.addEventListener("page", showUpdate);
     source.onopen = () => { byId("link").textContent = "live"; };
@@ -108,12 +119,16 @@
       byId("link").textContent = "";
       if (source.readyState === EventSource.CLOSED) { // the response was not a stream
         stop();
-        setTimeout(start, 2000);
+        setTimeout(connect, 2000);
       }
     };
   };
+  const start = () => {
+    lastUpdate = Date.now();
+    connect();
+  };
   setInterval(() => {
-    if (source && Date.now() - lastUpdate > 6000) showLost();
+    if (isWatching() && Date.now() - lastUpdate > 6000) showLost();
   }, 1000);
   pause.addEventListener("click", () => {
     const paused = pause.getAttribute("aria-pressed") !== "true";
