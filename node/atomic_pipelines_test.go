@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 )
@@ -20,6 +21,13 @@ func (c atomicClient) wantPipeline(commands, replies string) {
 
 func (r *rivals) commits() uint64 {
 	return r.nodes[0].databases.Engine.Stats()[9].Commits + r.nodes[1].databases.Engine.Stats()[9].Commits
+}
+
+// isUsable reports whether a write to a database succeeds through a node.
+func (r *rivals) isUsable(node int, database string) bool {
+	c := r.dial(node, adminToken)
+	defer c.Close()
+	return c.do("select", database) == "OK" && c.do("set", "used", "1") == "OK"
 }
 
 // throughEachNode runs a scenario through the owner and through a node that forwards to it. The
@@ -52,7 +60,7 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 				}
 				return all
 			}
-			before := r.commits()
+			before, began := r.commits(), time.Now()
 			r.admin[node].send(repeat(step)...)
 			for _, want := range repeat("[message NAME #]") {
 				subscriber.wantNext(want)
@@ -61,7 +69,8 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 			for _, want := range repeat(reply) {
 				r.admin[node].wantNext(want)
 			}
-			if got := r.commits() - before; got > steps/2 {
+			splits := uint64(time.Since(began) / atomicdb.MaxRoundTime) // a slow machine needs more rounds
+			if got := r.commits() - before; got > steps/5+splits {
 				t.Errorf("%d times %q took %d commits", steps, step, got)
 			}
 		})
@@ -100,6 +109,9 @@ func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T) {
 	t.Parallel()
 	r := startRivals(t, atomicdb.Settings{})
+	awaitTrue(t, "database 1 on both nodes", func() bool { // its creation could time out within the pipeline
+		return r.isUsable(0, "1") && r.isUsable(1, "1")
+	})
 	const script = "eval redis.call([[incr]],KEYS[1])redis.call([[publish]],KEYS[1],ARGV[1]) 1 NAME "
 	const commands = script + "1, publish NAME 2, multi, publish NAME 3, " + script + "4, exec, " +
 		"multi, publish NAME 5, client getname, exec, incr NAME, select 1, publish NAME 6, " + script + "7, " +

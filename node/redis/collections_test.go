@@ -67,9 +67,8 @@ func TestAPipelineOnALargeCollectionSharesItsCommit(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	c.write("h", "application/json; redis=hash", fmt.Sprintf(`{"large":%q}`, strings.Repeat("x", 500<<10)))
-	before := c.commits.Load()
-	client.want(slices.Repeat([]string{"hincrby h n 1", "..."}, 50)...)
-	if got := c.commits.Load() - before; got > 10 { // maintenance commits too
+	got := c.countCommits(func() { client.want(slices.Repeat([]string{"hincrby h n 1", "..."}, 50)...) })
+	if got > 10 { // maintenance commits too
 		t.Errorf("got %d commits", got)
 	}
 }

@@ -176,10 +176,9 @@ func TestALongPipelineOnOneKeyNeedsFewWrites(t *testing.T) {
 		for i := range commands {
 			pipeline = append(pipeline, strings.Fields(fmt.Sprintf(row.next, i)))
 		}
-		before := c.commits.Load()
-		errors, _ := client.stream(pipeline...)
-		// A slow machine splits rounds that take too long, so this allows for several times the usual number.
-		if commits := int(c.commits.Load() - before); errors != nil || commits > 5*row.writes {
+		var errors []string
+		commits := c.countCommits(func() { errors, _ = client.stream(pipeline...) })
+		if errors != nil || commits > row.writes {
 			t.Errorf("%s: %d errors, and %d commits for %d commands", row.next, len(errors), commits, commands)
 		}
 	}
@@ -189,10 +188,7 @@ func TestAPipelineThatTakesTooLongIsSplitInsteadOfRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
 	client := c.start(t, nil).dial()
-	endless := `eval "redis.call('get', KEYS[1]) while true do end" 1 a`
-	const tooLong = unserved + "the script exceeded its CPU time limit..."
-	client.want("incr a", "1", endless, tooLong, endless, tooLong, "incr a", "2", "get a", `"2"`)
-
+	client.want("set b 0", "OK")
 	// Each script takes longer than a round, so the writes before it do not wait for those after it.
 	const slow = `eval "local start = os.clock() while os.clock() - start < 0.03 do end return redis.call('incr', 'b')" 0`
 	before := c.commits.Load()

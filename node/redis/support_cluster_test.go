@@ -106,6 +106,14 @@ func (c *cluster) settle(number int) {
 	c.must(c.router.Databases.Engine.WriteBackAll(c.t.Context(), number))
 }
 
+// countCommits returns the number of commits during f, less one for each time that a round could have run out of time.
+// A slow machine therefore does not raise the result.
+func (c *cluster) countCommits(f func()) int {
+	before, began := c.commits.Load(), time.Now()
+	f()
+	return int(c.commits.Load()-before) - int(time.Since(began)/atomicdb.MaxRoundTime)
+}
+
 // setFails makes fails decide the errors of all further operations, including those in the background. Database 0 is
 // created first. If fails is nil, all operations succeed.
 func (c *cluster) setFails(fails func(op string) error) {
