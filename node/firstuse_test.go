@@ -2,6 +2,8 @@ package node
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -99,5 +101,31 @@ func TestAStandaloneNodeWithEmptyDatabasesStartsEmptyOnceItHasSeeds(t *testing.T
 	defer server.Close()
 	if n := server.node.Load(); n.membership.Snapshot().Joined() || n.writeCount() > 0 {
 		t.Error("the node has kept its cluster or its databases, so it is ready without reaching a member")
+	}
+}
+
+func TestBackupsOfAnUnusedDatabaseZeroSelectNoPlainKeys(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{})
+	a.ask(t, "PUT", "/greeting", "hello")
+	if got := a.ask(t, "GET", "/-/backup?db=0", ""); !strings.HasPrefix(got, "200 ") || strings.Contains(got, "greeting") {
+		t.Errorf("the backup of database 0: got %q", got)
+	}
+	response, err := http.Get("http://" + a.Address() + "/-/backup") // ask trims the body
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	file, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(string(file), "greeting") {
+		t.Fatalf("the whole backup: got %q", file)
+	}
+	b := run(t, Config{})
+	restored := b.ask(t, "POST", "/-/restore?db=0", string(file))
+	if got := b.ask(t, "GET", "/greeting", ""); !strings.HasPrefix(restored, "200 ") || !strings.HasPrefix(got, "404") {
+		t.Errorf("after the restore of database 0 (%s): got %s", restored, got)
 	}
 }

@@ -49,10 +49,10 @@ func ParseScope(database, prefix string) (Scope, error) {
 	return s, nil
 }
 
-// Resolve returns the scope that s stands for in a cluster or a backup. Database 0 is the prefix "0/" if it is
-// atomic there.
-func (s Scope) Resolve(isZeroAtomic bool) Scope {
-	if isZeroAtomic && s.DatabaseZero && !s.Unnumbered {
+// Resolve returns the scope that s stands for in a cluster or a backup. Database 0 is the prefix "0/" unless it
+// shares the keys without a number there; see [Header.SeparateZero].
+func (s Scope) Resolve(isZeroSeparate bool) Scope {
+	if isZeroSeparate && s.DatabaseZero && !s.Unnumbered {
 		return Scope{Prefix: "0/" + s.Prefix}
 	}
 	return s
