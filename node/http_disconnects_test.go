@@ -194,7 +194,7 @@ func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {
 	markSuspect()
 	finish(http.MethodPost, "/-/accept/7", ready)
 	markSuspect()
-	finish(http.MethodDelete, "/-/databases/7", atomicdb.Info{Number: 7, State: atomicdb.Ordinary})
+	finish(http.MethodDelete, "/-/databases/7", atomicdb.Info{Number: 7, State: atomicdb.Absent})
 }
 
 func TestADisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {

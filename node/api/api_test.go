@@ -86,7 +86,7 @@ func (f *fakeCoordinator) Write(_ context.Context, w replication.Write) (replica
 func (f *fakeCoordinator) DeletePrefix(
 	ctx context.Context, d replication.PrefixDeletion,
 ) (replication.PrefixDeleted, replication.Receipt, error) {
-	backpressure.EndAdmission(ctx) // as an atomic database does before a wait
+	backpressure.EndAdmission(ctx) // as a database does before a wait
 	done, err := f.deletePrefix(d)
 	return done, replication.Receipt{Acks: 2, N: 3}, err
 }

@@ -35,7 +35,7 @@ type atomicRestore struct {
 	saved             *backup.AtomicDatabase // nil if the database is ordinary in the backup
 }
 
-// begin creates and empties the selected atomic databases of a backup. It checks and creates all of
+// begin creates and empties the selected databases of a backup. It checks and creates all of
 // them before it deletes any key.
 func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 	r.savedScope = from.Header().Scope
@@ -60,7 +60,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		if err != nil {
 			return err
 		}
-		if current.State == atomicdb.Ordinary && !r.dryRun {
+		if current.State == atomicdb.Absent && !r.dryRun {
 			missing = append(missing, saved.Number)
 		}
 		selected = append(selected, saved)
@@ -70,7 +70,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		if err != nil {
 			return err
 		}
-		if current.State == atomicdb.Ordinary && !r.dryRun {
+		if current.State == atomicdb.Absent && !r.dryRun {
 			missing = append(missing, 0)
 		}
 	}

@@ -10,7 +10,7 @@
 //
 //   - Nothing is deleted unless the disk is nearly full, or a later vacancy has left a newer archive. After an
 //     accidental flush, a spare archive may be the last copy.
-//   - Nothing is deleted while a majority is unreachable, or an atomic database is suspect.
+//   - Nothing is deleted while a majority is unreachable, or a database is suspect.
 //   - A record is deleted only if it is readable, and a majority has seen its write. The merge skips such records,
 //     so a crash at any point loses no value that only this node had.
 //   - The directory of an archive remains, because the merge of older archives depends on it.

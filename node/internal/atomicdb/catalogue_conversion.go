@@ -13,8 +13,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// A conversion turns the ordinary records of a database into write-backs. It starts as a creation, which stops the
-// ordinary writes (A7). Once every node has all of them, the database enters the state Converting, in which it rejects
+// A conversion turns the plain records of a database into write-backs. It starts as a creation, which stops the
+// plain writes (A7). Once every node has all of them, the database enters the state Converting, in which it rejects
 // its clients. Any node can then list the records on a majority, and commit their values in key order. The head has
 // the last key, so each is committed once, and the work resumes after any crash.
 //
@@ -23,7 +23,7 @@ import (
 // maxConvertedBytes is the size of the values from which a batch takes no further one.
 const maxConvertedBytes = maxHeadBytes / 2
 
-// Convert is like Create, but keeps the ordinary keys of the database. It returns when their conversion has finished,
+// Convert is like Create, but keeps the plain keys of the database. It returns when their conversion has finished,
 // which the members complete in the background if ctx is done first. hidesShared lets database 0 hide the keys without
 // a number from Redis clients.
 func (c *Catalogue) Convert(ctx context.Context, number int, s Settings, hidesShared bool) (isNew bool, _ error) {
@@ -144,12 +144,12 @@ func (c *Catalogue) continueConversion(ctx context.Context, number int, h *head)
 	}
 }
 
-// readBatch is readOrdinary for both phases of a conversion that may be a copy.
+// readBatch is readPlain for both phases of a conversion that may be a copy.
 func (c *Catalogue) readBatch(ctx context.Context, number int, copies bool, after string) ([]record, string, error) {
 	if key, isCopying := strings.CutPrefix(after, copyCursor); isCopying {
 		return c.readCopied(ctx, key)
 	}
-	values, last, err := c.readOrdinary(ctx, number, after)
+	values, last, err := c.readPlain(ctx, number, after)
 	if last == "" && copies {
 		last = copyCursor
 	}
@@ -167,9 +167,9 @@ func (tx *Tx) addBatch(values []record, after string) error {
 	return nil
 }
 
-// readOrdinary returns a batch of the values that follow a key. last is the key up to which it has read, or "" if
+// readPlain returns a batch of the values that follow a key. last is the key up to which it has read, or "" if
 // there is none left. Expired values are included, and the database deletes them once it is ready.
-func (c *Catalogue) readOrdinary(
+func (c *Catalogue) readPlain(
 	ctx context.Context, number int, after string,
 ) (values []record, last string, _ error) {
 	span := replication.Span{Prefix: Prefix(number), After: after, Limit: replication.MaxSpan}
@@ -180,7 +180,7 @@ func (c *Catalogue) readOrdinary(
 	return c.readListed(ctx, number, page)
 }
 
-// readListed is the part of readOrdinary that reads the first values of a page.
+// readListed is the part of readPlain that reads the first values of a page.
 func (c *Catalogue) readListed(
 	ctx context.Context, number int, page replication.Listing,
 ) (values []record, last string, _ error) {
@@ -255,7 +255,7 @@ func (c *Catalogue) readReadable(ctx context.Context, number int, keys []string)
 	return records, nil
 }
 
-// isUnconverted reports whether a local record is an ordinary value. In a database that is ready, this node may then
+// isUnconverted reports whether a local record is a plain value. In a database that is ready, this node may then
 // lack the write-back of the conversion, so it must not conclude that the key is missing.
 func isUnconverted(m replication.Meta) bool {
 	return !m.Deleted && !m.Version.IsZero() && !m.Version.IsWriteBack()

@@ -186,7 +186,7 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 		},
 		"drop": func(n *backupNode) {
 			n.must(n.d.Catalogue.Drop(n.t.Context(), 9, true))
-			n.wantInfo(Ordinary, 0, false)
+			n.wantInfo(Absent, 0, false)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

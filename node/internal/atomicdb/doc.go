@@ -64,7 +64,7 @@
 //   - [Store] reads heads and records outside of transactions.
 //   - [Engine] runs transactions, and is the only part that knows lanes and rounds.
 //   - [Recovery] checks, repairs, snapshots and restores databases (recovery*.go).
-//   - [Catalogue] creates, converts, lists and drops databases, and knows which are atomic (catalogue*.go).
+//   - [Catalogue] creates, converts, lists and drops databases, and knows which exist (catalogue*.go).
 //
 // The last two use the engine only through the interface transactor. In the other direction, the engine's
 // maintenance finishes creations and drops through the interface lifecycle. [Router] uses all parts to offer the
@@ -114,7 +114,7 @@
 //     began, with records that include every write-back that has left the heads up to that one.
 //   - A16: a local read returns a record, or an entry of a head that is known to be committed. It returns no value that
 //     has expired, or that is at or below the floor of the local head.
-//   - A17: a conversion starts only when every node has every ordinary write of the database, and no value changes
+//   - A17: a conversion starts only when every node has every plain write of the database, and no value changes
 //     until it has finished. Any majority therefore has all values, and all conflicts have been detected.
 //   - A18: a creation leaves a node out only if it has announced that it creates no plain keys under the prefix, and no
 //     confirming node has a plain record there. Such a node asks a majority before it concludes that a head is missing.
@@ -128,9 +128,9 @@
 // [State] shows the life of a database. The catalogue adds these terms:
 //
 //   - first use: the creation of a database by a client (catalogue_use.go).
-//   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it is
-//     atomic or is found to have ordinary keys that cannot be converted yet.
-//   - conversion: the creation of a database that has ordinary keys, which it keeps (catalogue_conversion.go).
+//   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it
+//     exists or is found to have plain keys that cannot be converted yet.
+//   - conversion: the creation of a database that has plain keys, which it keeps (catalogue_conversion.go).
 //   - shared: database 0 while Redis clients of an earlier release may need the keys without a number
 //     (catalogue_zero.go).
 //   - pristine: a node that has no reason to assume that database 0 is shared.

@@ -9,16 +9,16 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// VersionDeleter deletes given versions of the keys of ordinary databases. See replication.Coordinator.
+// VersionDeleter deletes given versions of plain keys. See replication.Coordinator.
 type VersionDeleter interface {
 	DeleteVersions(ctx context.Context, entries []replication.Entry) (deleted int, _ error)
 }
 
 // DeleteVersions deletes the values with the given versions, and returns their number, even with an error. It
-// keeps the keys that have been written since. The keys of atomic databases are deleted in transactions, and
-// the others are passed to ordinary.
+// keeps the keys that have been written since. The keys of databases are deleted in transactions, and
+// the others are passed to plain.
 func (e *Engine) DeleteVersions(
-	ctx context.Context, entries []replication.Entry, ordinary VersionDeleter,
+	ctx context.Context, entries []replication.Entry, plain VersionDeleter,
 ) (deleted int, err error) {
 	var atomic, others []replication.Entry
 	for _, listed := range entries {
@@ -28,10 +28,10 @@ func (e *Engine) DeleteVersions(
 			others = append(others, listed)
 		}
 	}
-	// The tombstone of an ordinary value is just above the value, and so below every later write-back.
-	// The creation of an atomic database therefore does not have to wait for it.
+	// The tombstone of a plain value is just above the value, and so below every later write-back.
+	// The creation of a database therefore does not have to wait for it.
 	if len(others) > 0 {
-		if deleted, err = ordinary.DeleteVersions(ctx, others); err != nil {
+		if deleted, err = plain.DeleteVersions(ctx, others); err != nil {
 			return deleted, err
 		}
 	}

@@ -17,7 +17,7 @@ func TestAFlushChoosesDatabasesByTheirState(t *testing.T) {
 	}{
 		{Ready, []int{1, 2}, nil},
 		{Unreadable, []int{1, 2}, nil},
-		{Ordinary, []int{1}, nil},
+		{Absent, []int{1}, nil},
 		{Creating, []int{1}, nil},
 		{Cancelled, []int{1}, nil},
 		{Dropping, []int{1}, nil},

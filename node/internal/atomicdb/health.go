@@ -4,7 +4,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/dbhealth"
 )
 
-// Health returns this node's view of the databases that are atomic, suspect or listed. local is the result of
+// Health returns this node's view of the databases that exist, are suspect or are listed. local is the result of
 // Store.Local, which waits while a starting node sorts its keys.
 func (d Databases) Health(local []int) []dbhealth.Record {
 	all := make(dbhealth.Builder)

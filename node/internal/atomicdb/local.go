@@ -101,7 +101,7 @@ func (h *head) entryAfter(key string, r *record) *entry {
 	return nil
 }
 
-// ReadLocal returns a committed value of a key in an atomic database, which may be stale. The record is zero if the key
+// ReadLocal returns a committed value of a key in a database, which may be stale. The record is zero if the key
 // is missing, and must not be modified. ReadLocal may read from the disk, but contacts no other node.
 //
 // It returns false if only a transaction can read the key, for example because it is a paged collection, is about to

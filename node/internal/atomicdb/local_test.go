@@ -22,7 +22,7 @@ func TestALocalReadChoosesACommittedValue(t *testing.T) {
 	}{
 		"record":                  {old, chain(0, nil, 1), nil, "old"},
 		"no record":               {record{}, chain(0, nil, 1), nil, ""},
-		"ordinary record":         {record{Version: version.Version{Timestamp: version.Timestamp{Wall: 9}}, Value: old.Value}, chain(0, nil, 1), nil, declined},
+		"plain record":            {record{Version: version.Version{Timestamp: version.Timestamp{Wall: 9}}, Value: old.Value}, chain(0, nil, 1), nil, declined},
 		"uncommitted entry":       {old, chain(0, newer, 2, 1), chain(0, nil, 1), "old"},
 		"uncommitted deletion":    {old, chain(0, &entry{stamp: 20, isDeleted: true}, 2, 1), nil, "old"},
 		"committed entry":         {old, chain(0, newer, 1), chain(0, newer, 1), "new"},

@@ -23,7 +23,7 @@ const (
 	mixedRead            bug = "A4 a newer record forces no commit"
 	repeatedCommit       bug = "A5 an unknown outcome is retried"
 	expiryOutsideHead    bug = "A6 records expire without a transaction"
-	uncountedWrite       bug = "A7 a creation does not wait for ordinary writes"
+	uncountedWrite       bug = "A7 a creation does not wait for plain writes"
 	noGarbageMarker      bug = "A8 a dropped tree gets no marker"
 	loserCountsAsStored  bug = "A9 a write-back that loses counts as stored"
 	lowCreation          bug = "A9 a creation ignores the tombstones of the past"

@@ -17,7 +17,7 @@ import (
 const (
 	unreplicatedConversion bug = "A17 a conversion starts before every node has every write"
 	localConversion        bug = "A17 a conversion lists the records of one node"
-	uncountedConvertedKey  bug = "A17 a conversion does not wait for ordinary writes"
+	uncountedConvertedKey  bug = "A17 a conversion does not wait for plain writes"
 	deletedWhileConverting bug = "A17 a delete by prefix ignores a conversion"
 )
 

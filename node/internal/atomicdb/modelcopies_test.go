@@ -20,7 +20,7 @@ func (p *process) rejectKey(key string) {
 	}))
 }
 
-// These are the steps of WAIT. In the atomic database, one member stores every head, but no write-back.
+// These are the steps of WAIT. In the database, one member stores every head, but no write-back.
 func TestAMemberCountsAsACopyOnlyOnceItHasTheWrite(t *testing.T) {
 	for _, key := range []string{"9/key", "ordinary"} {
 		check(t, func(w *world) {

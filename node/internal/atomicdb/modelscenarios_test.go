@@ -233,14 +233,14 @@ func runHiddenLearner(w *world) {
 	end := w.start(m, creator.ledger.Roster()).databases.Catalogue.BeginRangeWrite()
 	time.Sleep(2 * time.Second)
 	if _, err := creator.databases.Catalogue.Create(context.Background(), database, atomicdb.Settings{}); err == nil {
-		w.report(lostWrite, "the database was created during an ordinary write of a learner")
+		w.report(lostWrite, "the database was created during a plain write of a learner")
 	}
 	end(nil)
 	w.create()
 	w.count("creations")
 }
 
-// runUnknownLearner checks that a learner makes no ordinary write before a creation would wait for it.
+// runUnknownLearner checks that a learner makes no plain write before a creation would wait for it.
 func runUnknownLearner(w *world) {
 	learner := w.start(w.newMachine(), w.pick().ledger.Roster())
 	for _, member := range w.all() {

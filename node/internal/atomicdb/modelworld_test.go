@@ -36,7 +36,7 @@ const (
 	wrongStamp      anomaly = "wrong stamp"
 	lateWrite       anomaly = "late abandoned write"
 	lostJob         anomaly = "lost job"
-	lostWrite       anomaly = "lost ordinary write"
+	lostWrite       anomaly = "lost plain write"
 	lostRestore     anomaly = "lost restored value"
 	needlessError   anomaly = "error without a fault"
 	stuck           anomaly = "no recovery"

@@ -30,8 +30,8 @@ func checkFlush(policy Policy, prefix string) error {
 	return policy.CheckWrite(prefix)
 }
 
-// countKeys passes the keys of a transaction's first run to the sampling of the busiest keys. As in an ordinary
-// database, a write that changes nothing still counts as one.
+// countKeys passes the keys of a transaction's first run to the sampling of the busiest keys. As for a plain
+// key, a write that changes nothing still counts as one.
 func (tx *Tx) countKeys() {
 	t := tx.transaction
 	if t.Policy == nil || t.isCounted || isMiss(t.Err) {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// Recovery checks, repairs, snapshots and restores atomic databases, and tracks the suspect ones. It is safe for
+// Recovery checks, repairs, snapshots and restores databases, and tracks the suspect ones. It is safe for
 // concurrent use.
 type Recovery struct {
 	cfg    *Config

@@ -75,7 +75,7 @@ func (r *Recovery) rebuildHead(ctx context.Context, number int) error {
 		Level:       replication.LevelAll,
 	})
 	if err == nil {
-		r.cfg.Logger.Warn("rebuilt the unreadable head of an atomic database", "db", number, "keys", h.Keys)
+		r.cfg.Logger.Warn("rebuilt the unreadable head of a database", "db", number, "keys", h.Keys)
 	}
 	return err
 }

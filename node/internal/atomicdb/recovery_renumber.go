@@ -118,7 +118,7 @@ func (n *Renumbering) moveShortened(key string, isDeleted bool) string {
 	return moved
 }
 
-// Database returns the new form of the description of an atomic database. The caller must pass the result to
+// Database returns the new form of the description of a database. The caller must pass the result to
 // FinishHolds after the last record.
 func (n *Renumbering) Database(saved backup.AtomicDatabase) (_ backup.AtomicDatabase, err error) {
 	if saved.Number != n.From {

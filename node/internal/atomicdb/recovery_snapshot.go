@@ -24,7 +24,7 @@ var errNoSnapshot = errkind.Errorf(errkind.ErrDatabaseBusy,
 	"This node could not catch up with a database in time for a consistent snapshot. "+
 		"Retry the backup, or use another node.")
 
-// Snapshot is a backup in which each atomic database has the state of one committed head. It is not safe for
+// Snapshot is a backup in which each database has the state of one committed head. It is not safe for
 // concurrent use, and must be closed. It is taken in three steps:
 //
 //  1. Pin the head, so that no entry leaves it.
@@ -137,7 +137,7 @@ func (r *Recovery) selectedBy(scope backup.Scope) (numbers []int, _ error) {
 	return numbers, nil
 }
 
-// Selects reports whether scope contains an atomic database. It fails if scope is only a part of it.
+// Selects reports whether scope contains a database. It fails if scope is only a part of it.
 func Selects(scope backup.Scope, number int) (bool, error) {
 	if NumberOf(scope.Prefix) == number && scope.Prefix != Prefix(number) {
 		return false, errkind.Errorf(errkind.ErrDatabaseState,
@@ -176,7 +176,7 @@ func (r *Recovery) newSnapshot(
 		records.Close()
 		return nil, errCopying
 	}
-	// In the other states, a database has at most ordinary keys.
+	// In the other states, a database has at most plain keys.
 	maps.DeleteFunc(heads, func(_ int, h *head) bool { return !h.hasContent() && h.State != Restoring })
 	s := &Snapshot{Backup: records, heads: heads, suspect: make(map[int]bool)}
 	for number, h := range heads {
@@ -217,7 +217,7 @@ func (s *Snapshot) includes(e replication.Entry) bool {
 	return !e.Version.IsWriteBack() && !replication.IsHeadKey(e.Key) && !strings.HasPrefix(e.Key, suspectPrefix)
 }
 
-// Databases describes the atomic databases in ascending order. toWall converts expiry times.
+// Databases describes the databases in ascending order. toWall converts expiry times.
 func (s *Snapshot) Databases(toWall func(ends int64) int64) (all []backup.AtomicDatabase) {
 	for _, number := range slices.Sorted(maps.Keys(s.heads)) {
 		h := s.heads[number]
@@ -243,7 +243,7 @@ func (s *Snapshot) CountKeys() (uint64, error) {
 	return count, err
 }
 
-// Records is like replication.Backup.Records. It yields no tombstones of atomic databases, and heads only as
+// Records is like replication.Backup.Records. It yields no tombstones of databases, and heads only as
 // unreadable records.
 func (s *Snapshot) Records(ctx context.Context) iter.Seq2[record, error] {
 	return func(yield func(record, error) bool) {

@@ -4,7 +4,7 @@
 // A request acquires its cost from a [Limiter] before it starts, and releases it when it has
 // finished. If the limiter is full, the request waits in a queue, which slows down its client.
 // After [MaxWait] it fails with errkind.ErrOverloaded. [Limits] holds the limiters that all
-// clients of a node share. A write releases its cost early if it has to wait for an atomic database;
+// clients of a node share. A write releases its cost early if it has to wait for a database;
 // see [EndAdmission].
 //
 // # Fairness

@@ -88,7 +88,7 @@ func (f *Finder) largestPaged(s Search) (largest []Collection) {
 	var trees []Collection
 	left := s.MaxKeys / keysPerRead
 	for tree, bytes := range f.trees(s.Prefix) {
-		if left--; left < 0 || s.Prefix == "" { // keys without a prefix are in no atomic database
+		if left--; left < 0 || s.Prefix == "" { // keys without a prefix are in no database
 			break
 		}
 		if bytes > 0 {
