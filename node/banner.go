@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/replication"
 )
@@ -45,7 +46,7 @@ func (n *Node) printBanner() {
 	}
 	url := client.ServerURL(net.JoinHostPort(host, port), n.certificate != nil)
 	wait := n.describeWait()
-	example := verdict.Quote(url + "/foo")
+	example := text.Quote(url + "/foo")
 	switch {
 	case wait == "":
 	case n.cfg.Replica:
@@ -54,7 +55,7 @@ func (n *Node) printBanner() {
 		wait += "; until then only ?w=1 and ?r=1 are served\n"
 		example = fmt.Sprintf(`"%s/foo?w=1"`, url)
 	}
-	nextNode := fmt.Sprintf("snakes -p %d -d data%[1]d%s --join %s", next+1, n.sharedFlags(), verdict.Quote(n.address))
+	nextNode := fmt.Sprintf("snakes -p %d -d data%[1]d%s --join %s", next+1, n.sharedFlags(), text.Quote(n.address))
 	if n.cfg.usesPassword() && n.cfg.SecretFile == "" {
 		nextNode = "first restart this node with --secret-file"
 	}
@@ -103,7 +104,7 @@ func (n *Node) warnOfRedisFiles() {
 			path := filepath.Join(dir, name)
 			if fileExists(path) && !fileExists(filepath.Join(dir, verdict.ImportMarker)) {
 				n.cfg.Logger.Warn("found data of Redis, which this node does not load; import it once and remove it",
-					"command", "snakes import "+verdict.Quote(path))
+					"command", "snakes import "+text.Quote(path))
 				return
 			}
 		}
@@ -119,17 +120,17 @@ func (n *Node) sharedFlags() (flags string) {
 		}
 	}
 	addIf(c.Bind != c.defaultBind(), "--bind "+c.Bind)
-	addIf(c.SecretFile != "", "--secret-file "+verdict.Quote(c.SecretFile))
-	addIf(c.TokenFile != "", "--token-file "+verdict.Quote(c.TokenFile))
-	addIf(c.TLSCert != "", "--tls-cert "+verdict.Quote(c.TLSCert)+" --tls-key "+verdict.Quote(c.TLSKey))
-	addIf(c.TLSCAKey != "", "--tls-ca-key "+verdict.Quote(c.TLSCAKey))
-	addIf(len(c.TLSSANs) > 0, "--tls-san "+verdict.Quote(strings.Join(c.extraHosts(), ",")))
+	addIf(c.SecretFile != "", "--secret-file "+text.Quote(c.SecretFile))
+	addIf(c.TokenFile != "", "--token-file "+text.Quote(c.TokenFile))
+	addIf(c.TLSCert != "", "--tls-cert "+text.Quote(c.TLSCert)+" --tls-key "+text.Quote(c.TLSKey))
+	addIf(c.TLSCAKey != "", "--tls-ca-key "+text.Quote(c.TLSCAKey))
+	addIf(len(c.TLSSANs) > 0, "--tls-san "+text.Quote(strings.Join(c.extraHosts(), ",")))
 	addIf(c.isExposed(), "--insecure")
 	addIf(c.OpenToClients, "--open-to-clients")
 	addIf(c.Replica, "--replica")
 	addIf(c.Cluster != DefaultCluster, "--cluster "+c.Cluster)
 	for _, flag := range slices.Sorted(maps.Keys(n.settings.Flags)) {
-		flags += " " + flag + " " + verdict.Quote(n.settings.Flags[flag])
+		flags += " " + flag + " " + text.Quote(n.settings.Flags[flag])
 	}
 	return flags
 }

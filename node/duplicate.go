@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // duplicateState exists once the data directory was rejected because another process had its node id. Without it, a
@@ -36,5 +36,5 @@ func (n *Node) duplicateError() error {
 		"in either case, start this node with an empty volume or data directory (mv %[4]s %[4]s.copy), "+
 		"and with --join to rejoin; to use this data instead, stop the other process permanently and delete %[3]s",
 		membership.ErrDuplicateID, n.cfg.Data, filepath.Join(n.directory(), "state", duplicateState),
-		verdict.Quote(n.cfg.Data))
+		text.Quote(n.cfg.Data))
 }

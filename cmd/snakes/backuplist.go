@@ -17,6 +17,7 @@ import (
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 const chooseAdvice = "list the backups with 'snakes backups', and select one with --before TIME"
@@ -251,7 +252,7 @@ func describeLoss(chosen backupstore.Entry, older []backupstore.Entry, scope bac
 			if had > 2*has && (scope.IsAll() || number == selected) {
 				return fmt.Sprintf("warning: database %d has %s in this backup, but %d in the one that "+
 					"--before %s selects\n",
-					number, cli.Pluralize(has, "key"), had, entry.Time.Add(time.Second).Format(time.RFC3339))
+					number, text.Pluralize(has, "key"), had, entry.Time.Add(time.Second).Format(time.RFC3339))
 			}
 		}
 	}

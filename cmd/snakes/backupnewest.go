@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // checkIsNewest returns an error if the cluster has a later scheduled backup than file, and the directory of file
@@ -29,7 +29,7 @@ func (r *remoteCommands) checkIsNewest(cmd *cobra.Command, c *client.Client, fil
 	}
 	return fmt.Errorf("the node %s has a newer backup, %s; nothing was restored\n"+
 		"Run this command on that node's machine. To restore the older backup anyway:\n  $ snakes restore %s%s",
-		cli.Printable(holder), newest, verdict.Quote(file.name), formatGivenFlags(cmd))
+		cli.Printable(holder), newest, text.Quote(file.name), formatGivenFlags(cmd))
 }
 
 // noBackupError reports that a directory or an S3 prefix has no usable backup.
@@ -68,7 +68,7 @@ func (r *remoteCommands) findNewerBackup(
 }
 
 // formatGivenFlags returns the flags that the user has set, except for the omitted ones, each after a space.
-func formatGivenFlags(cmd *cobra.Command, omitted ...string) (text string) {
+func formatGivenFlags(cmd *cobra.Command, omitted ...string) (flags string) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if slices.Contains(omitted, flag.Name) {
 			return
@@ -78,11 +78,11 @@ func formatGivenFlags(cmd *cobra.Command, omitted ...string) (text string) {
 			values = list.GetSlice()
 		}
 		for _, value := range values {
-			text += " --" + flag.Name
+			flags += " --" + flag.Name
 			if value != flag.NoOptDefVal || value == "" {
-				text += "=" + verdict.Quote(value)
+				flags += "=" + text.Quote(value)
 			}
 		}
 	})
-	return text
+	return flags
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/node/text"
 )
 
 const (
@@ -166,7 +167,7 @@ func (b *bench) describeEffect(m client.Members) string {
 		keys = "overwrite"
 	}
 	return fmt.Sprintf("bench will load cluster %s (%s, %d alive) %s for %v.\nIt will %s keys that start with %s0.",
-		m.Cluster, cli.Pluralize(m.Known, "member"), m.Alive, pace,
+		m.Cluster, text.Pluralize(m.Known, "member"), m.Alive, pace,
 		b.duration*time.Duration(len(b.workloads)), keys, b.prefix)
 }
 

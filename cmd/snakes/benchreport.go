@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // benchReport is the result of bench, as -o json prints it.
@@ -70,7 +71,7 @@ func (r benchReport) checkFailures() error {
 func (r benchReport) formatTable() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s: %s, %d alive; %d connections, %d keys of %v",
-		r.Cluster, cli.Pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, new(byteSize(r.Size)))
+		r.Cluster, text.Pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, new(byteSize(r.Size)))
 	if r.Rate > 0 {
 		fmt.Fprintf(&b, ", target rate %v requests/s", r.Rate)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 )
 
 func (r *remoteCommands) newDeleteCommand() *cobra.Command {
@@ -92,11 +92,11 @@ func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeleti
 			return err
 		}
 		if err == nil || done.Deleted > 0 {
-			fmt.Fprintf(r.stderr, "deleted %s\n", cli.Pluralize(done.Deleted, "key"))
+			fmt.Fprintf(r.stderr, "deleted %s\n", text.Pluralize(done.Deleted, "key"))
 		}
 		if err != nil && done.Marker != "" {
 			fmt.Fprintf(r.stderr, "To delete the rest, repeat the command with --marker %s\n",
-				verdict.Quote(done.Marker))
+				text.Quote(done.Marker))
 		}
 		return err
 	})
@@ -119,7 +119,7 @@ func (r *remoteCommands) describeDeletion(ctx context.Context, many client.Prefi
 			keys = max(keys, m.Keys)
 		}
 		what = fmt.Sprintf("This deletes everything in cluster %s: %s.",
-			cli.Printable(cluster.Cluster), cli.Pluralize(keys, "key"))
+			cli.Printable(cluster.Cluster), text.Pluralize(keys, "key"))
 		return nil
 	})
 	return what, err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 )
 
 const (
@@ -71,7 +71,7 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 		}
 		effect := fmt.Sprintf("This permanently removes %s at %s from cluster %s.\n"+
 			"The cluster has %s and will have %d.",
-			members.Self, node.Servers()[0], members.Cluster, cli.Pluralize(members.Known, "member"), remaining)
+			members.Self, node.Servers()[0], members.Cluster, text.Pluralize(members.Known, "member"), remaining)
 		if err := r.confirm(ctx, effect); err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func (d *departure) await(ctx context.Context) error {
 		case ctx.Err() != nil:
 		case err == nil && findMember(other, d.leaving.ID).ID == "":
 			fmt.Fprintf(d.stderr, "%s has left; the cluster has %s\n",
-				d.leaving.Name, cli.Pluralize(other.Known, "member"))
+				d.leaving.Name, text.Pluralize(other.Known, "member"))
 			return nil
 		case own == nil:
 			if now.Sub(lastAnswer) > d.silenceLimit {
@@ -176,8 +176,8 @@ func (d *departure) explainExit(other client.Members, err error) error {
 		return err
 	}
 	return fmt.Errorf("%s has exited but is still a member; start it, or forget it: snakes forget %s --server %s",
-		d.leaving.Name, verdict.Quote(d.leaving.ID),
-		verdict.Quote(client.ServerURL(findMember(other, other.SelfID).Address, other.TLS)))
+		d.leaving.Name, text.Quote(d.leaving.ID),
+		text.Quote(client.ServerURL(findMember(other, other.SelfID).Address, other.TLS)))
 }
 
 // fetchMembers returns the members as a server of c sees them. c may be nil, see departure.others.

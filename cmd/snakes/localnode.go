@@ -17,6 +17,7 @@ import (
 
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/textfile"
 	"github.com/protocol7/snakes/node/verdict"
 )
@@ -132,7 +133,7 @@ func (r *remoteCommands) explainLocalNode(ctx context.Context, server string, ca
 			fmt.Fprintf(r.stderr, "  $ sudo journalctl -u %s -n 50\n", found.unit)
 		}
 	case elsewhere != asked.Host && acceptsConnections(ctx, elsewhere):
-		ask := []verdict.Problem{{Command: "snakes status --server " + verdict.Quote(asked.Scheme+"://"+elsewhere)}}
+		ask := []verdict.Problem{{Command: "snakes status --server " + text.Quote(asked.Scheme+"://"+elsewhere)}}
 		r.completeCommands(ask)
 		fmt.Fprintf(r.stderr,
 			"SNAKES_PORT or SNAKES_BIND sets a different address for the local node. Query it there:\n  $ %s\n",

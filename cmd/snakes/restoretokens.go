@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // addTokensFlag adds --tokens to the restore command.
@@ -48,6 +48,6 @@ func describeRestoredTokens(restored client.Restored) string {
 	if len(restored.Tokens) == 0 {
 		return verb + " no tokens: the selected part of the backup has none that the cluster lacks\n"
 	}
-	count := cli.Pluralize(len(restored.Tokens), "token")
+	count := text.Pluralize(len(restored.Tokens), "token")
 	return fmt.Sprintf("%s %s:\n%s", verb, count, formatStoredTokens(restored.Tokens))
 }

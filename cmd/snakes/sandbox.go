@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/protocol7/snakes/node"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // hiddenDirs maps the directories that snakes.service cannot see to the settings that hide them.
@@ -84,10 +84,10 @@ func adviseOwner(path string) string {
 	}
 	chown := "chown -R"
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		chown = "mkdir -p " + verdict.Quote(path) + " && chown -R"
+		chown = "mkdir -p " + text.Quote(path) + " && chown -R"
 	} else if err == nil && !info.IsDir() {
 		chown = "chown"
 	}
 	return fmt.Sprintf("The node runs as the user %s, which needs access to this path: %s %s %s",
-		strings.TrimSuffix(self, ":"), chown, verdict.Quote(self), verdict.Quote(path))
+		strings.TrimSuffix(self, ":"), chown, text.Quote(self), text.Quote(path))
 }

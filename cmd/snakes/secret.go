@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -110,7 +110,7 @@ func (p program) createAuthority(path string, args []string, tokens string) (err
 		}
 	}
 	fmt.Fprintf(p.stderr, "wrote a certificate authority to %s and %s; "+
-		"start each node with --tls-ca-key %[1]s, and give clients only %[2]s\n", verdict.Quote(path), publicPath)
+		"start each node with --tls-ca-key %[1]s, and give clients only %[2]s\n", text.Quote(path), publicPath)
 	return nil
 }
 
@@ -128,16 +128,16 @@ func (p program) createSecret(path, tokens string) error {
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s already exists and was not changed; to add a secret: snakes secret --add %s",
-			path, verdict.Quote(path))
+			path, text.Quote(path))
 	}
 	switch {
 	case err == nil && tokens != "":
 		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s and an admin token to %s; "+
 			"copy both to all nodes and start each with --secret-file %[1]s --token-file %[2]s\n",
-			verdict.Quote(path), verdict.Quote(tokens))
+			text.Quote(path), text.Quote(tokens))
 	case err == nil:
 		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s; copy it to all nodes and start each with "+
-			"--secret-file %[1]s, and with --token-file or SNAKES_PASSWORD\n", verdict.Quote(path))
+			"--secret-file %[1]s, and with --token-file or SNAKES_PASSWORD\n", text.Quote(path))
 	}
 	return err
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/verdict"
 )
@@ -182,11 +183,11 @@ func (r *remoteCommands) completeCommands(problems []verdict.Problem) {
 	curlFlags := ""
 	local := cmp.Or(r.local, new(localServer))
 	if file := cmp.Or(r.tokenFile, local.tokenFile); file != "" {
-		flags += " --token-file " + verdict.Quote(file)
+		flags += " --token-file " + text.Quote(file)
 	}
 	if file := cmp.Or(r.caFile, local.certFile); file != "" {
-		flags += " --cacert " + verdict.Quote(file)
-		curlFlags = " --cacert " + verdict.Quote(file)
+		flags += " --cacert " + text.Quote(file)
+		curlFlags = " --cacert " + text.Quote(file)
 	}
 	complete := func(command *string) {
 		if strings.HasPrefix(*command, "snakes ") && strings.Contains(*command, " --server ") {
@@ -313,7 +314,7 @@ func formatStatus(report statusReport, now time.Time) string {
 	}
 	if keys := countConflicts(report.Views); keys > 0 {
 		fmt.Fprintf(&b, "%s conflicting values; list them with 'snakes conflicts'\n",
-			verdict.Count(keys, "key has", "keys have"))
+			text.Count(keys, "key has", "keys have"))
 	}
 	b.WriteString("\n")
 	cluster := bestView(report.Views)
@@ -321,7 +322,7 @@ func formatStatus(report statusReport, now time.Time) string {
 		return b.String()
 	}
 	fmt.Fprintf(&b, "cluster %s: %s, %d alive, quorum %d",
-		cluster.Cluster, cli.Pluralize(cluster.Known, "member"), cluster.Alive, cluster.Quorum)
+		cluster.Cluster, text.Pluralize(cluster.Known, "member"), cluster.Alive, cluster.Quorum)
 	if replicas := verdict.DescribeReplicas(cluster.Members); replicas != "" {
 		b.WriteString(", " + replicas)
 	}
@@ -424,13 +425,13 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 				disk += fmt.Sprintf(", %dMiB in aside/", size)
 			}
 		}
-		printRow(m.Name, layoutOf(m), m.Address, formatState(m), verdict.Ago(now.Sub(m.Since)), ready, writes, sees,
+		printRow(m.Name, layoutOf(m), m.Address, formatState(m), text.Ago(now.Sub(m.Since)), ready, writes, sees,
 			fmt.Sprint(m.Keys),
 			fmt.Sprint(m.Behind), fmt.Sprint(m.Blocks), skewOf(m.ID), disk, m.Version)
 	}
 	_ = t.Flush() // writing to a buffer never fails
 	if omitted := len(nodes) - len(listed); omitted > 0 {
-		fmt.Fprintf(b, "and %s; 'snakes members' lists all nodes\n", cli.Pluralize(omitted, "more replica"))
+		fmt.Fprintf(b, "and %s; 'snakes members' lists all nodes\n", text.Pluralize(omitted, "more replica"))
 	}
 }
 
@@ -539,12 +540,12 @@ func formatDisk(d client.Disk) string {
 func describeBackups(last *client.BackupInfo, interval float64) string {
 	schedule := ""
 	if interval > 0 {
-		schedule = "; scheduled every " + verdict.AgoSeconds(interval)
+		schedule = "; scheduled every " + text.AgoSeconds(interval)
 	}
 	switch {
 	case last != nil:
 		return fmt.Sprintf("last backup: %s (%s ago) by %s, %s, %d bytes%s\n", last.Time.UTC().Format(time.RFC3339),
-			verdict.AgoSeconds(last.Age), cli.Printable(last.Node), cli.Pluralize(last.Keys, "key"),
+			text.AgoSeconds(last.Age), cli.Printable(last.Node), text.Pluralize(last.Keys, "key"),
 			last.Size, schedule)
 	case interval > 0:
 		return "last backup: none yet" + schedule + "\n"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // rotate creates a copy of a stored token with a new secret.
@@ -44,7 +44,7 @@ func (t *tokenCommand) rotate(cmd *cobra.Command, name string) error {
 			"once 'snakes token usage %s' shows that the old one is idle, run:\n", grant.Name)
 		for _, s := range old {
 			fmt.Fprintf(t.stderr, "  $ snakes token revoke %s --id %s%s\n",
-				grant.Name, verdict.Quote(cli.Printable(s.ID)), formatGivenFlags(cmd, "id"))
+				grant.Name, text.Quote(cli.Printable(s.ID)), formatGivenFlags(cmd, "id"))
 		}
 		return nil
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/requestlog"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -270,5 +270,5 @@ func describeCounts(options replication.RestoreOptions, counts replication.Resto
 		return "Nothing was written."
 	}
 	return fmt.Sprintf("Before the error, %s written; nothing needs to be undone.",
-		verdict.Count(int(counts.Written), "record was", "records were"))
+		text.Count(int(counts.Written), "record was", "records were"))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -84,7 +85,7 @@ func describeState(m client.Member) string {
 // summarize returns the first line of the table.
 func summarize(m client.Members) string {
 	facts := []string{
-		verdict.Count(m.Known, "member", "members"),
+		text.Count(m.Known, "member", "members"),
 		fmt.Sprintf("%d alive", m.Alive),
 		fmt.Sprintf("quorum %d", m.Quorum),
 	}
@@ -97,11 +98,11 @@ func summarize(m client.Members) string {
 	add(!m.Writable, "not writable")
 	add(m.Protected, verdict.Protection([]client.View{{Members: m}}))
 	add(!m.Protected && m.Exposed, "INSECURE")
-	add(m.Tombstones > 0, verdict.Count(int(m.Tombstones), "tombstone", "tombstones"))
+	add(m.Tombstones > 0, text.Count(int(m.Tombstones), "tombstone", "tombstones"))
 	learners := len(slices.DeleteFunc(slices.Clone(m.Members), func(m client.Member) bool {
 		return !m.Learner || m.IsReplica()
 	}))
-	add(learners > 0, verdict.Count(learners, "learner", "learners"))
+	add(learners > 0, text.Count(learners, "learner", "learners"))
 	replicas := verdict.DescribeReplicas(m.Members)
 	add(replicas != "", replicas)
 	return "cluster " + m.Cluster + ": " + strings.Join(facts, ", ")

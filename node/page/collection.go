@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/collection"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -128,7 +128,7 @@ func (t *table) Summary() string {
 	case collection.List:
 		return formatQuantity(int64(t.length), "element")
 	case collection.Stream:
-		return verdict.Count(t.length, "entry", "entries")
+		return text.Count(t.length, "entry", "entries")
 	}
 	return formatQuantity(int64(t.length), "member")
 }

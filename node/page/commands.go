@@ -6,6 +6,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
 )
 
@@ -17,7 +18,7 @@ func (p *Page) command(command string) string { return "snakes " + command + p.c
 
 func (p *Page) commandOptions() string {
 	self, _ := p.api.Cluster.Snapshot().Member(p.api.Self)
-	options := " --server " + verdict.Quote(client.ServerURL(self.Address, p.api.TLS))
+	options := " --server " + text.Quote(client.ServerURL(self.Address, p.api.TLS))
 	if p.api.TLS {
 		options += caOption
 	}
@@ -45,9 +46,9 @@ func addCAOption(problems []verdict.Problem) {
 // keyCommand returns the command line for a subcommand that takes a key.
 func keyCommand(command, key, options string) string {
 	if key[0] == '-' {
-		return "snakes " + command + options + " -- " + verdict.Quote(key)
+		return "snakes " + command + options + " -- " + text.Quote(key)
 	}
-	return "snakes " + command + " " + verdict.Quote(key) + options
+	return "snakes " + command + " " + text.Quote(key) + options
 }
 
 // uniqueName returns the name of a member for a command, or its id if another member has the same

@@ -12,8 +12,8 @@ import (
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sizes"
 	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -90,7 +90,7 @@ func (p *Page) showDatabases(w *web.Response, r *http.Request) error {
 			unused = append(unused, number)
 		}
 	}
-	list.Unused = verdict.FormatRanges(unused)
+	list.Unused = text.FormatRanges(unused)
 	for _, report := range reports {
 		list.Rows = append(list.Rows, databaseRow{DatabaseReport: report})
 	}

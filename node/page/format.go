@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/textfile"
 )
 
@@ -76,21 +77,8 @@ func formatAge(since, now time.Time) string {
 	}
 }
 
-// formatTTL returns the time from now until ends in at most two units, in a form that the TTL field
-// accepts.
-func formatTTL(ends, now time.Time) string {
-	left := max(0, ends.Sub(now))
-	const day = 24 * time.Hour
-	switch {
-	case left < time.Minute:
-		return fmt.Sprintf("%ds", left/time.Second)
-	case left < time.Hour:
-		return fmt.Sprintf("%dm %ds", left/time.Minute, left%time.Minute/time.Second)
-	case left < day:
-		return fmt.Sprintf("%dh %dm", left/time.Hour, left%time.Hour/time.Minute)
-	}
-	return fmt.Sprintf("%dd %dh", left/day, left%day/time.Hour)
-}
+// formatTTL returns the time from now until ends in a form that the TTL field accepts.
+func formatTTL(ends, now time.Time) string { return text.TTL(ends.Sub(now)) }
 
 // formatMillis formats a number of milliseconds with two or three significant digits.
 func formatMillis(v float64) string {

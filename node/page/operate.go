@@ -8,7 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/api"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -140,7 +140,7 @@ func (p *Page) askForget(m *membership.Member) dialog {
 	if m.Counted {
 		question.Text = append(question.Text, fmt.Sprintf("The cluster will have %s instead of %d. "+
 			"A majority is then %s.",
-			verdict.Count(known-1, "member", "members"), known, verdict.Count((known-1)/2+1, "member", "members")))
+			text.Count(known-1, "member", "members"), known, text.Count((known-1)/2+1, "member", "members")))
 	}
 	question.Text = append(question.Text,
 		"Do this only if the member will never return. If it does return, it joins as a new node, "+
@@ -166,5 +166,5 @@ func (p *Page) runForget(ctx context.Context, m *membership.Member, force bool) 
 		return "", err
 	}
 	return fmt.Sprintf("%s was forgotten. The cluster now has %s.",
-		m.Name, verdict.Count(p.api.Cluster.Snapshot().Known(), "member", "members")), nil
+		m.Name, text.Count(p.api.Cluster.Snapshot().Known(), "member", "members")), nil
 }

@@ -8,12 +8,13 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
 )
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"ago":        formatAge,
-	"agoSeconds": verdict.AgoSeconds,
+	"agoSeconds": text.AgoSeconds,
 	"asset":      assetPath,
 	"brief":      formatMillisBriefly,
 	"class":      className,

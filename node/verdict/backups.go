@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // LastBackup returns the newest successful backup that any view reports, or nil.
@@ -25,9 +26,6 @@ func newerBackup(a, b *client.BackupInfo) *client.BackupInfo {
 	}
 	return a
 }
-
-// AgoSeconds is [Ago] for a number of seconds.
-func AgoSeconds(seconds float64) string { return Ago(time.Duration(seconds * float64(time.Second))) }
 
 // backupProblems reports failed backups that no success has superseded, and a schedule that has
 // missed a whole interval. The latter matches the SnakesBackupOverdue alert.
@@ -63,7 +61,7 @@ func (c *cluster) backupProblems() (problems []Problem) {
 		if success != nil && success.Age < failure.Age {
 			continue
 		}
-		what := fmt.Sprintf("A %s backup failed on %s %s ago", kind, c.label(n), AgoSeconds(failure.Age))
+		what := fmt.Sprintf("A %s backup failed on %s %s ago", kind, c.label(n), text.AgoSeconds(failure.Age))
 		if failure.Reason != "" {
 			what += fmt.Sprintf(": %.500q", failure.Reason)
 		}
@@ -81,7 +79,7 @@ func (c *cluster) backupProblems() (problems []Problem) {
 			Code: CodeBackupOverdue,
 			Word: OK,
 			What: fmt.Sprintf("The last successful backup is %s old, but one is scheduled every %s.",
-				AgoSeconds(last.Age), AgoSeconds(interval)),
+				text.AgoSeconds(last.Age), text.AgoSeconds(interval)),
 			Do:      "Backups need a majority of the members and a working destination. Check the events for failures:",
 			Command: snakesCommand("events --all", c.bestNode().url()),
 		})

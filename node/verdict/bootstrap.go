@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // ExclusionPrefix starts the reason why a node that may not join its cluster serves no keys. Released nodes and
@@ -62,7 +63,7 @@ func (c *cluster) twoClustersProblems() []Problem {
 		Code: CodeTwoClusters,
 		Word: Split,
 		What: fmt.Sprintf("Two clusters are named %s, and they do not share data: %s %s met the other cluster at %s.",
-			first.Cluster, joinNames(namesOf(reporters)), plural(len(reporters), "has", "have"),
+			first.Cluster, joinNames(namesOf(reporters)), text.Plural(len(reporters), "has", "have"),
 			joinNames(addresses)),
 		Do: "Suspend automatic replacement of machines, and choose the cluster to keep. " +
 			"Export any keys that you need from the other cluster. Then stop all its nodes, " +
@@ -91,7 +92,7 @@ func (c *cluster) adviseTakeover(n, lost *node) *Step {
 	step := &Step{
 		Do: fmt.Sprintf("As a last resort, if it is permanently lost, let %s take its place "+
 			"with the data that it has:", n.name()),
-		Command: snakesCommand("forget "+Quote(c.uniqueName(lost))+" --force", n.url()),
+		Command: snakesCommand("forget "+text.Quote(c.uniqueName(lost))+" --force", n.url()),
 	}
 	if !n.self.Synced {
 		step.Command = snakesCommand("recover --accept-loss", n.url()) + " && " + step.Command

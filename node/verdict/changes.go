@@ -3,6 +3,8 @@ package verdict
 import (
 	"fmt"
 	"slices"
+
+	"github.com/protocol7/snakes/node/text"
 )
 
 // isLeaving reports whether n rejects writes because it is leaving the cluster.
@@ -22,7 +24,7 @@ func (c *cluster) addLeaveAdvice(p *Problem, n *node) {
 			return isCounted(m) && !isDown(m.State) && m.Behind > 0
 		})
 		if behind != nil {
-			awaited = joinNames(namesOf(behind)) + plural(len(behind), " has", " have")
+			awaited = joinNames(namesOf(behind)) + text.Plural(len(behind), " has", " have")
 		}
 		p.What = fmt.Sprintf("%s is leaving the cluster, and waits until %s its data.", c.label(n), awaited)
 		p.Do = "Keep it running, because a restart cancels the leave. The column BEHIND shows the progress:"
@@ -66,7 +68,7 @@ func (c *cluster) blockingLeaveProblem() Problem {
 		Code: CodeNoWrites,
 		Word: NoWrites,
 		What: fmt.Sprintf("%s: %d of %d members must store each write, but only %d can while %s %s leaving.",
-			c.failure(), v.Quorum, v.Known, c.countWritable(), joinNames(names), plural(len(names), "is", "are")),
+			c.failure(), v.Quorum, v.Known, c.countWritable(), joinNames(names), text.Plural(len(names), "is", "are")),
 		Do:      "A leave finishes or is cancelled within seconds. Check again:",
 		Command: snakesCommand("status", c.bestNode().url()),
 	}
@@ -96,7 +98,7 @@ func (c *cluster) promotionProblems() []Problem {
 		Command: snakesCommand("members", c.bestNode().url()),
 		LastResort: &Step{
 			"If it will never return, remove it:",
-			snakesCommand("forget "+Quote(c.uniqueName(awaited[0])), c.bestNode().url()),
+			snakesCommand("forget "+text.Quote(c.uniqueName(awaited[0])), c.bestNode().url()),
 		},
 	}}
 }

@@ -3,6 +3,8 @@ package verdict
 import (
 	"fmt"
 	"strings"
+
+	"github.com/protocol7/snakes/node/text"
 )
 
 // minCrashes is the number of recent crashes that is a problem. A power cut causes one. The alert
@@ -27,7 +29,7 @@ func (c *cluster) crashProblems() (problems []Problem) {
 		}
 		p.What = fmt.Sprintf("%s has %s in the last ten minutes.", c.label(n), strings.Join(facts, " and "))
 		if n.view.Unit != "" {
-			p.Command = "sudo journalctl -u " + Quote(n.view.Unit) + " --since -15min"
+			p.Command = "sudo journalctl -u " + text.Quote(n.view.Unit) + " --since -15min"
 		}
 		problems = append(problems, p)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // Disks lists the nodes whose disks cannot store values. Each list holds sorted node names.
@@ -25,11 +26,11 @@ func (d Disks) What() string {
 		if len(names) == 0 {
 			return
 		}
-		disks := plural(len(names), "the disk", "the disks")
+		disks := text.Plural(len(names), "the disk", "the disks")
 		if len(parts) > 0 {
-			disks = plural(len(names), "that", "those")
+			disks = text.Plural(len(names), "that", "those")
 		}
-		parts = append(parts, fmt.Sprintf("%s of %s %s", disks, joinNames(names), plural(len(names), one, many)))
+		parts = append(parts, fmt.Sprintf("%s of %s %s", disks, joinNames(names), text.Plural(len(names), one, many)))
 	}
 	add(d.Full, "is full", "are full")
 	add(d.Failed, "failed", "failed")
@@ -49,7 +50,7 @@ func (d Disks) Do() string {
 	}
 	if len(d.Failed) > 0 {
 		parts = append(parts,
-			adviseKernelLog(d.Failed)+". Then restart the "+plural(len(d.Failed), "node", "nodes")+".")
+			adviseKernelLog(d.Failed)+". Then restart the "+text.Plural(len(d.Failed), "node", "nodes")+".")
 	}
 	if len(d.Hanging) > 0 {
 		parts = append(parts, adviseKernelLog(d.Hanging)+
@@ -60,7 +61,7 @@ func (d Disks) Do() string {
 }
 
 func adviseKernelLog(names []string) string {
-	return "Check the kernel " + plural(len(names), "log", "logs") + " on " + joinNames(names) + " for disk errors"
+	return "Check the kernel " + text.Plural(len(names), "log", "logs") + " on " + joinNames(names) + " for disk errors"
 }
 
 // Add adds the named node if state is "full", "failed" or "hangs", as in [client.Member].Disk.
@@ -164,7 +165,7 @@ func showSpace(d client.Disk, of string) string {
 		command = "df -i"
 	}
 	if d.Directory != "" {
-		command += " " + Quote(d.Directory)
+		command += " " + text.Quote(d.Directory)
 	}
 	return command
 }

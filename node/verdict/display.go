@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // maxRepeats is the number of nodes with the same problem that are displayed individually.
@@ -61,9 +62,9 @@ func DescribeReplicas(nodes []client.Member) string {
 	case replicas == 0:
 		return ""
 	case down == 0:
-		return Count(replicas, "replica", "replicas")
+		return text.Count(replicas, "replica", "replicas")
 	}
-	return fmt.Sprintf("%s (%d down)", Count(replicas, "replica", "replicas"), down)
+	return fmt.Sprintf("%s (%d down)", text.Count(replicas, "replica", "replicas"), down)
 }
 
 // LayoutColumns returns the names of the columns ROLE and ZONE as far as a table of nodes needs them,

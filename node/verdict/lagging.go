@@ -3,6 +3,8 @@ package verdict
 import (
 	"fmt"
 	"net"
+
+	"github.com/protocol7/snakes/node/text"
 )
 
 // lagProblems reports the members that respond later than the others, and the likely cause.
@@ -31,7 +33,7 @@ func (c *cluster) lagProblems() (problems []Problem) {
 				Code: CodeMemberLate, Word: OK,
 				What:    fmt.Sprintf("%s often responds late to %s.", c.label(n), joinNames(namesOf(late))),
 				Do:      "Check whether its link is saturated or loses packets. From another machine:",
-				Command: "ping -c 100 -i 0.2 " + Quote(host),
+				Command: "ping -c 100 -i 0.2 " + text.Quote(host),
 			})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // remedy describes why one node cannot reach another, and how to fix it. In do, {from} is replaced
@@ -34,7 +35,7 @@ var remedies = map[client.Cause]remedy{
 	client.CauseNoRoute: {
 		"there is no route to that address",
 		"Check that its machine is running and has that address. Then check the route on the machine of {from}:",
-		func(host, _ string) string { return "ip route get " + Quote(host) },
+		func(host, _ string) string { return "ip route get " + text.Quote(host) },
 	},
 	client.CauseNoNetwork: {
 		"its own machine has no network connection or no route to that address",
@@ -50,7 +51,7 @@ var remedies = map[client.Cause]remedy{
 		"small packets arrive but full-size packets are lost, which indicates an MTU problem such as a tunnel",
 		"Lower the MTU of both machines to the path MTU, or allow ICMP so that path MTU discovery works. " +
 			"Test with a full-size packet from the machine of {from}:",
-		func(host, _ string) string { return "ping -c 3 -M do -s 1472 " + Quote(host) },
+		func(host, _ string) string { return "ping -c 3 -M do -s 1472 " + text.Quote(host) },
 	},
 	client.CauseUDP: {
 		"TCP works but UDP does not, so the node may be marked as failed",

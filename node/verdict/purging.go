@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // AwaitsDisk is part of all responses of a removed node that is waiting for its disk.
@@ -31,15 +32,15 @@ func (c *cluster) purgeProblem(n *node, blocker client.Member) Problem {
 		Code: CodePurgingBlocked, Word: OK, Node: blocker.Name,
 		What: fmt.Sprintf("%s has kept %s from purging tombstones for %v, and %s. They take more and more memory.",
 			blocker.Name, c.label(n), time.Duration(blocker.BlockingSeconds)*time.Second,
-			Count(int(blocker.Blocks), "is waiting", "are waiting")),
+			text.Count(int(blocker.Blocks), "is waiting", "are waiting")),
 		Do:      AdviseBlocker(blocker, blocker.ID == n.self.ID) + " To follow the progress:",
 		Command: snakesCommand("members", n.url()),
 	}
 	if blocker.ID == n.self.ID {
 		p.What = fmt.Sprintf("%s cannot purge %s with a timestamp in the future.",
-			c.label(n), Count(int(blocker.Blocks), "tombstone", "tombstones"))
+			c.label(n), text.Count(int(blocker.Blocks), "tombstone", "tombstones"))
 	} else {
-		p.LastResort = &Step{RemoveBlocker, snakesCommand("forget "+Quote(blocker.Name), n.url())}
+		p.LastResort = &Step{RemoveBlocker, snakesCommand("forget "+text.Quote(blocker.Name), n.url())}
 	}
 	return p
 }

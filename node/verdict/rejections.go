@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // maxRejectionRows is the number of kinds of rejection that the warning lists.
@@ -30,7 +31,7 @@ func (c *cluster) rejectionProblems() []Problem {
 	for _, r := range rejections[:min(len(rejections), maxRejectionRows)] {
 		table.Rows = append(table.Rows, []string{
 			strings.ToUpper(r.Command), r.Code, cmp.Or(r.Feature, "-"), strconv.FormatUint(r.Count, 10),
-			r.Client + " on " + r.node.name(), Ago(c.now.Sub(r.Last)) + " ago",
+			r.Client + " on " + r.node.name(), text.Ago(c.now.Sub(r.Last)) + " ago",
 		})
 	}
 	names := c.namesWhere(func(v *client.Members) bool { return len(v.RedisRejections) > 0 })
@@ -38,10 +39,10 @@ func (c *cluster) rejectionProblems() []Problem {
 		Code: CodeRedisRejected,
 		Word: OK,
 		What: fmt.Sprintf("%s %s rejected Redis commands in the last hour. Applications often ignore such errors.",
-			joinNames(names), plural(len(names), "has", "have")),
+			joinNames(names), text.Plural(len(names), "has", "have")),
 		Table: table,
 		Do:    "Identify the application among the clients:",
-		Command: "redis-cli -u " + Quote(strings.Replace(rejections[0].node.url(), "http", "redis", 1)) +
+		Command: "redis-cli -u " + text.Quote(strings.Replace(rejections[0].node.url(), "http", "redis", 1)) +
 			" client list",
 	}
 	if len(names) == 1 {

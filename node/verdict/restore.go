@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/protocol7/snakes/node/internal/dbhealth"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // restoreProblems reports the atomic databases that a restore has closed. Their state does not show
@@ -23,7 +24,7 @@ func (c *cluster) restoreProblems() []Problem {
 	return []Problem{{
 		Code: CodeRestoring,
 		Word: Degraded,
-		What: fmt.Sprintf(what, FormatRanges(numbers)),
+		What: fmt.Sprintf(what, text.FormatRanges(numbers)),
 		Do:   "If the restore was interrupted, repeat the same 'snakes restore' command, or delete " + drop,
 	}}
 }

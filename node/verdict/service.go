@@ -1,6 +1,10 @@
 package verdict
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/protocol7/snakes/node/text"
+)
 
 // Service describes which client requests succeed at the default consistency level.
 type Service string
@@ -93,7 +97,7 @@ func (c *cluster) tolerance(ofAll string) string {
 	case spare <= 0:
 		return what + " stop if one more fails."
 	case writable == v.Known:
-		return fmt.Sprintf("%s continue if %d %s %s.", what, spare, ofAll, plural(spare, "fails", "fail"))
+		return fmt.Sprintf("%s continue if %d %s %s.", what, spare, ofAll, text.Plural(spare, "fails", "fail"))
 	}
-	return fmt.Sprintf("%s continue if %d more %s.", what, spare, plural(spare, "fails", "fail"))
+	return fmt.Sprintf("%s continue if %d more %s.", what, spare, text.Plural(spare, "fails", "fail"))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 const (
@@ -72,7 +73,7 @@ func (c *cluster) sizeMismatchProblems() []Problem {
 	p := Problem{
 		Code: CodeSizeMismatch, Word: OK,
 		What: fmt.Sprintf("The cluster has %s, but --cluster-size is %d.",
-			Count(best.view.Known, "member", "members"), size),
+			text.Count(best.view.Known, "member", "members"), size),
 		Do:      "Start more nodes with --join. To wait for them:",
 		Command: snakesCommand(fmt.Sprintf("status --wait alive=%d --timeout 10m", size), best.url()),
 	}
@@ -107,14 +108,14 @@ func (c *cluster) replacementProblems() []Problem {
 		What: fmt.Sprintf("%s is a new member, and %s %s down. If machines are being replaced, "+
 			"the old members still count toward the quorum, "+
 			"and further replacements will stop the cluster.", c.label(successor), joinNames(namesOf(replaced)),
-			plural(len(replaced), "is", "are")),
+			text.Plural(len(replaced), "is", "are")),
 		Do: fmt.Sprintf("Start new nodes with --cluster-size %d, so that replaced members are removed "+
 			"automatically. To list the members:",
 			max(smallestSize, v.Known-len(replaced))),
 		Command: snakesCommand("members", c.bestNode().url()),
 		LastResort: &Step{
 			"If a machine no longer exists, remove its member now:",
-			snakesCommand("forget "+Quote(c.uniqueName(replaced[0])), c.bestNode().url()),
+			snakesCommand("forget "+text.Quote(c.uniqueName(replaced[0])), c.bestNode().url()),
 		},
 	}}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // Word is a verdict in one word.
@@ -177,7 +178,7 @@ func (c *cluster) summarize(v Verdict) string {
 		}
 	}
 	if others > 0 {
-		what += fmt.Sprintf(" (and %s)", Count(others, "other problem", "other problems"))
+		what += fmt.Sprintf(" (and %s)", text.Count(others, "other problem", "other problems"))
 	}
 	if len(c.members()) == 1 {
 		return what + "."
@@ -200,5 +201,5 @@ func (c *cluster) describeHealthy() string {
 
 func (c *cluster) describeWriters() string {
 	names := c.namesWhere(func(v *client.Members) bool { return v.Writable })
-	return joinNames(names) + " " + plural(len(names), "serves", "serve") + " reads and writes"
+	return joinNames(names) + " " + text.Plural(len(names), "serves", "serve") + " reads and writes"
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 var now = time.Date(2026, 11, 22, 12, 4, 12, 0, time.UTC)
@@ -411,7 +412,7 @@ func TestAgoHasTwoUnits(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		-time.Second: "0s", 59 * time.Second: "59s", 252 * time.Second: "4m12s", 3*time.Hour + 5*time.Minute: "3h5m", 50 * time.Hour: "2d2h",
 	} {
-		if got := Ago(d); got != want {
+		if got := text.Ago(d); got != want {
 			t.Errorf("%v: got %s, want %s", d, got, want)
 		}
 	}

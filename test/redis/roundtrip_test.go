@@ -221,8 +221,8 @@ func TestTheBaseOfAnAppendOnlyFileIsNotMistakenForASnapshot(t *testing.T) {
 		out = expectImport(t, n, []string{path}, 1, "append-only file", "--dir "+filepath.Dir(dir)+" ")
 	}
 	// The advice works.
-	_, advice, _ := strings.Cut(out, "'redis-server --port 6380 ")
-	advice, _, _ = strings.Cut(advice, "'")
+	_, advice, _ := strings.Cut(out, `"redis-server --port 6380 `)
+	advice, _, _ = strings.Cut(advice, `"`)
 	expectImport(t, n, []string{"redis://" + awaitLoaded(t, startValkey(t, strings.Fields(advice)...))}, 0, "imported 1 key")
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -77,7 +77,7 @@ func PublicWriteError(err error) error {
 	if !ok || failsOnlyHere(e) {
 		return errors.New(Detail(err))
 	}
-	members := verdict.Count(e.Known, "member", "members")
+	members := text.Count(e.Known, "member", "members")
 	if d := failingDisks(e); d.Count() > 0 {
 		return fmt.Errorf("a plain PUT needs %d of %s, and %s", e.Need, members, describeWritableMembers(e, d))
 	}
@@ -85,6 +85,6 @@ func PublicWriteError(err error) error {
 	if names := e.Receipt.Missing; len(names) > 0 {
 		missing = "; missing: " + strings.Join(names, ", ")
 	}
-	alive := verdict.Count(e.Alive, "is", "are")
+	alive := text.Count(e.Alive, "is", "are")
 	return fmt.Errorf("a plain PUT needs %d of %s; %s alive%s", e.Need, members, alive, missing)
 }

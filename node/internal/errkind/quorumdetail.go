@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/replication"
 )
@@ -60,7 +61,7 @@ func describeWritableMembers(e *replication.QuorumError, d verdict.Disks) string
 // describeDisks returns the message for a write that failed because of disks. It does not depend on
 // which node coordinated the write.
 func describeDisks(e *replication.QuorumError, d verdict.Disks, namesLevel bool) string {
-	members := verdict.Count(e.Known, "member", "members")
+	members := text.Count(e.Known, "member", "members")
 	text := fmt.Sprintf("This request needs %d of %s, and %s.%s %s",
 		e.Need, members, describeWritableMembers(e, d), describeWriteOutcome(e.Written), d.Do())
 	if level := passingLevel(e); namesLevel && level != "" {
@@ -93,11 +94,11 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 	if e.JustExpired {
 		b.WriteString("This value has expired, and only a majority can determine whether it was deleted or renewed. ")
 	}
-	able := verdict.Count(e.Alive, "is alive", "are alive")
+	able := text.Count(e.Alive, "is alive", "are alive")
 	if e.Written == "" && e.Alive < e.Need {
 		able = fmt.Sprintf("%d can respond", e.Alive) // a live member that is catching up cannot
 	}
-	fmt.Fprintf(&b, "This request needs %d of %s; %s", e.Need, verdict.Count(e.Known, "member", "members"), able)
+	fmt.Fprintf(&b, "This request needs %d of %s; %s", e.Need, text.Count(e.Known, "member", "members"), able)
 	// The number of responses means nothing if the request was never sent to the members.
 	wasSent := e.Alive >= e.Need && e.Written != replication.WrittenNo
 	if wasSent || e.Acks > 0 {

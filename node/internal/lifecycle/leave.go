@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sleep"
-	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -87,7 +87,7 @@ func (l *Leaver) Check() error {
 		}
 		return errkind.Errorf(missed,
 			"%d of %s must agree before this node can leave, but only %s alive. Retry when more members are alive.",
-			majority, verdict.Count(s.Known(), "member", "members"), verdict.Count(live, "is", "are"))
+			majority, text.Count(s.Known(), "member", "members"), text.Count(live, "is", "are"))
 	case self.Counted && !l.Bridge.Replication.Syncer.Synced():
 		return errkind.Errorf(replication.ErrNotReady,
 			"This node cannot leave until it has caught up. Retry when it is ready, or stop it and then forget it.")
@@ -98,7 +98,7 @@ func (l *Leaver) Check() error {
 		return errkind.Errorf(membership.ErrTooFewStay,
 			"Of the %s that would remain, %s alive, which is too few for any write. "+
 				"Start the other members, or forget any that are permanently lost, and then retry.",
-			verdict.Count(s.Known()-1, "member", "members"), verdict.Count(live-1, "is", "are"))
+			text.Count(s.Known()-1, "member", "members"), text.Count(live-1, "is", "are"))
 	}
 	return nil
 }

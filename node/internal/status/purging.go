@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
 )
 
@@ -15,7 +16,7 @@ func DescribeBlocker(s *membership.Snapshot, id string) string {
 		return ""
 	}
 	advice := verdict.AdviseBlocker(newMember(m), id == s.Self)
-	command := verdict.RemoveBlocker + " snakes forget " + verdict.Quote(m.Name)
+	command := verdict.RemoveBlocker + " snakes forget " + text.Quote(m.Name)
 	if id == s.Self {
 		command = "For details, run: snakes status"
 	}

@@ -10,14 +10,6 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// Pluralize returns "1 key" or "n keys" for the noun "key".
-func Pluralize[N int | uint64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // Printable replaces each unprintable character with a space, because text from a server may
 // contain terminal control sequences.
 func Printable(text string) string {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/rdb"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // This file recognizes the files of Redis that an import cannot use, and explains how to get at their data.
@@ -23,24 +24,17 @@ const importFromServer = "and run 'snakes import redis://localhost:6380/0' for e
 // adviseReplay explains how to import the append-only file that path is a part of.
 func adviseReplay(path string) string {
 	dir, name := filepath.Split(path)
-	options := fmt.Sprintf("--dir %s --appendfilename %s", quoteForShell(filepath.Clean(dir)), quoteForShell(name))
+	options := fmt.Sprintf("--dir %s --appendfilename %s", text.Quote(filepath.Clean(dir)), text.Quote(name))
 	if parts := aofPart.FindStringSubmatch(name); parts != nil {
 		dir, _ = filepath.Abs(dir) // it fails only without a working directory
 		options = fmt.Sprintf("--dir %s --appenddirname %s --appendfilename %s",
-			quoteForShell(filepath.Dir(dir)), quoteForShell(filepath.Base(dir)), quoteForShell(parts[1]))
+			text.Quote(filepath.Dir(dir)), text.Quote(filepath.Base(dir)), text.Quote(parts[1]))
 	} else if path == "-" || !strings.HasSuffix(name, ".aof") {
 		options = "--dir DIRECTORY_WITH_APPENDONLYDIR"
 	}
 	return fmt.Sprintf("import from the URL of the server if it still runs. Otherwise start a temporary one, "+
-		"preferably on a copy of the files, with 'redis-server --port 6380 --appendonly yes %s', %s",
+		"preferably on a copy of the files, with \"redis-server --port 6380 --appendonly yes %s\", %s",
 		options, importFromServer)
-}
-
-func quoteForShell(word string) string {
-	if strings.ContainsAny(word, " \t'\"\\$`&;|<>()*?[]#") {
-		return `"` + strings.NewReplacer(`"`, `\"`, `\`, `\\`, "$", `\$`, "`", "\\`").Replace(word) + `"`
-	}
-	return word
 }
 
 // explainDump adds a workaround to the error for an RDB file.

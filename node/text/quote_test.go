@@ -1,4 +1,4 @@
-package shell
+package text
 
 import (
 	"os/exec"
