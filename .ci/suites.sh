@@ -9,12 +9,12 @@ declare -A areas=(
     node/marker/ node/verdict/ node/internal/status/ node/internal/indexguard/ node/internal/lifecycle/
     test/*.go test/clock/ test/machines/ test/release/ go.mod'
   [server]='cmd/snakes/ node/backupstore/ node/*.go node/api/ node/web/ node/internal/ node/docs/reference/api.md test/programs/ go.mod
-    node/client/ node/docs/*.go node/events/ node/keyfile/ node/metrics/ node/page/ node/text/ node/textfile/ node/token/'
+    node/client/ node/docs/*.go node/events/ node/keyfile/ node/metrics/ node/osinfo/ node/page/ node/text/ node/textfile/ node/token/'
   [redis]='node/redis/ node/client/redis/ node/token/ node/internal/ node/docs/libraries.md node/docs/redis.md node/docs/queues.md test/redis/ test/release/'
   [pubsub]='node/internal/pubsub/ node/internal/keyevents/ node/pubsub.go node/api/pubsub.go node/peer/
     node/client/check/'
   [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/release/ go.mod
-    node/secret/ node/web/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
+    node/osinfo/ node/secret/ node/web/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
   [chart]='deploy/helm/ test/deploy/kubernetes/ node/docs/kubernetes.md'
   [binaries]='deploy/release/ go.mod'
 )

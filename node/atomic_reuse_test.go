@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -45,7 +46,7 @@ func (u *reuseClient) pipeline(round int) (commands, replies []string) {
 // run sends pipelines until stop is closed. It abandons every fifth one, on a connection of its own.
 func (u *reuseClient) run(t *testing.T, stop chan struct{}) {
 	c := u.rivals.dial(u.node, adminToken)
-	for round := 0; !isClosed(stop) && !t.Failed(); round++ {
+	for round := 0; !sleep.IsClosed(stop) && !t.Failed(); round++ {
 		commands, replies := u.pipeline(round)
 		if round%5 == 4 {
 			abandoned, _ := (&reuseClient{name: "abandoned:" + u.name}).pipeline(round)

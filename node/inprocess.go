@@ -10,6 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/inprocess"
+	"github.com/protocol7/snakes/node/internal/sleep"
 )
 
 const (
@@ -40,7 +41,7 @@ type serverTransport struct {
 // RoundTrip implements http.RoundTripper.
 func (t serverTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.Transport.RoundTrip(r)
-	if err != nil && r.URL.Host == inProcessHost && isClosed(t.server.done) {
+	if err != nil && r.URL.Host == inProcessHost && sleep.IsClosed(t.server.done) {
 		err = t.server.stoppedError()
 	}
 	return response, err
@@ -51,7 +52,7 @@ func (s *Server) dial(ctx context.Context, network, address string) (net.Conn, e
 	switch {
 	case address != inProcessHost+":80":
 		return (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, network, address)
-	case isClosed(s.done):
+	case sleep.IsClosed(s.done):
 		return nil, s.stoppedError()
 	}
 	return inprocess.Dial(s.conns, s.done), nil

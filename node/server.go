@@ -202,9 +202,9 @@ func hasSameState(a, b client.Member) bool {
 func (s *Server) Leave(ctx context.Context) error {
 	n := s.node.Load()
 	_, err := s.client.Leave(ctx)
-	for err == nil && !isClosed(s.left) {
+	for err == nil && !sleep.IsClosed(s.left) {
 		err = sleep.For(ctx, pollInterval)
-		if isClosed(s.done) {
+		if sleep.IsClosed(s.done) {
 			err = s.stoppedError()
 		} else if current := s.node.Load(); current != nil && current != n {
 			err = errors.New("leave: the node has restarted itself; retry when it is ready")
@@ -212,7 +212,7 @@ func (s *Server) Leave(ctx context.Context) error {
 			err = fmt.Errorf("leave: %w: %s", client.ErrConflict, inprocess.NameFields(reason))
 		}
 	}
-	if isClosed(s.left) {
+	if sleep.IsClosed(s.left) {
 		return s.Close()
 	}
 	return err
@@ -229,13 +229,4 @@ func (s *Server) Close() error {
 	s.stop()
 	<-s.done
 	return s.err
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -121,14 +122,14 @@ func TestClosedServerReturnsErrStopped(t *testing.T) {
 	t.Parallel()
 	s := startReady(t, Config{})
 	address := s.Address()
-	if isClosed(s.Done()) {
+	if sleep.IsClosed(s.Done()) {
 		t.Error("Done is closed while the node runs")
 	}
 	for range s.WatchMembers(t.Context()) { // must end with the node
 		cluster.Must(t, s.Close())
 	}
 	cluster.Must(t, s.Close())
-	if !isClosed(s.Done()) || s.Address() != address {
+	if !sleep.IsClosed(s.Done()) || s.Address() != address {
 		t.Errorf("got address %q, want %q and a closed Done", s.Address(), address)
 	}
 	wantError(t, s.WaitReady(t.Context()), ErrStopped, "")
@@ -400,7 +401,7 @@ func TestLeaveRemovesTheNodeAndClosesTheServer(t *testing.T) {
 	replica := startReady(t, Config{Join: cfg.Join, Replica: true, WaitAfterLeave: true})
 	for _, s := range []*Server{replica, member} {
 		cluster.Must(t, s.Leave(ctx))
-		if !isClosed(s.Done()) {
+		if !sleep.IsClosed(s.Done()) {
 			t.Error("the server runs after Leave")
 		}
 		cluster.Must(t, s.Leave(ctx))
@@ -425,7 +426,7 @@ func TestLeaveReturnsTheReasonIfTheNodeStays(t *testing.T) {
 		go func() { results <- s.Leave(within(t, 30*time.Second)) }()
 	}
 	first, second := <-results, <-results
-	if (first == nil) == (second == nil) || isClosed(a.Done()) == isClosed(b.Done()) {
+	if (first == nil) == (second == nil) || sleep.IsClosed(a.Done()) == sleep.IsClosed(b.Done()) {
 		t.Fatalf("got %v and %v, want exactly one node to leave", first, second)
 	}
 	wantError(t, errors.Join(first, second), client.ErrConflict, "")

@@ -17,6 +17,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -68,7 +69,7 @@ func (p *pauser) wait() {
 	}
 }
 
-func (p *pauser) isPaused() bool { return isClosed(p.paused) && !isClosed(p.resumed) }
+func (p *pauser) isPaused() bool { return sleep.IsClosed(p.paused) && !sleep.IsClosed(p.resumed) }
 
 // pausableNode is one node of the cluster.
 type pausableNode struct {

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -100,7 +99,7 @@ func (t outputTarget) save(_ context.Context, source io.Reader, to backupstore.R
 
 func (outputTarget) discard() {}
 
-// fileTarget writes a backup to a temporary file, which only its owner can read. commit renames it.
+// fileTarget writes a backup to a temporary file, which only its owner can read. save renames it.
 type fileTarget struct {
 	*os.File
 	path string
@@ -135,34 +134,11 @@ func (f *fileTarget) save(ctx context.Context, source io.Reader, to backupstore.
 	if err != nil {
 		return summary, err
 	}
-	return summary, f.commit()
-}
-
-// commit syncs the data before the rename, and the directory after it,
-// so that a power cut leaves either the old file or the whole backup.
-func (f *fileTarget) commit() error {
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), f.path); err != nil {
-		return err
-	}
-	return syncDirectory(filepath.Dir(f.path))
+	return summary, backupstore.CommitFile(f.File, f.path)
 }
 
 // discard implements backupTarget.
 func (f *fileTarget) discard() {
-	_ = f.Close()           // fails after commit
-	_ = os.Remove(f.Name()) // fails after commit, which has renamed the file
-}
-
-func syncDirectory(path string) error {
-	if runtime.GOOS == "windows" {
-		return nil // Windows cannot sync directories
-	}
-	directory, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(directory.Sync(), directory.Close())
+	_ = f.Close()           // fails after save
+	_ = os.Remove(f.Name()) // fails after save, which has renamed the file
 }

@@ -3,13 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os/user"
 	"strconv"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
+
+	"github.com/protocol7/snakes/node/osinfo"
 )
 
 // checkListener returns an error unless the server of conn runs on this machine as the node's user. That is the
@@ -23,42 +23,24 @@ func checkListener(conn net.Conn, tokenFile string) error {
 	if packaged, err := user.Lookup("snakes"); err == nil && file.Uid == 0 && file.Mode&unix.S_IRGRP != 0 {
 		owner = packaged.Uid
 	}
-	sockets, err := listSockets()
-	if err != nil {
-		return err
-	}
 	own, server := conn.LocalAddr().(*net.TCPAddr), conn.RemoteAddr().(*net.TCPAddr)
-	isFound := false
-	for _, s := range sockets {
-		isAtServer := int(s.LocalPort) == server.Port && (s.LocalAddr.IsUnspecified() || s.LocalAddr.Equal(server.IP))
-		// The other end of conn counts too, because its listener may be closed by now. It has no inode, and no
-		// reliable owner, until it is accepted.
-		if !isAtServer || s.Inode == 0 || s.RemPort != 0 && int(s.RemPort) != own.Port {
-			continue
+	found := ""
+	err := osinfo.VisitSockets(func(s osinfo.Socket) bool {
+		ip := s.Local.Addr()
+		isAtServer := int(s.Local.Port()) == server.Port && (ip.IsUnspecified() || server.IP.Equal(ip.AsSlice()))
+		// The other end of conn counts too, because its listener may be closed by now.
+		if isAtServer && (s.Remote.Port() == 0 || int(s.Remote.Port()) == own.Port) {
+			found = strconv.Itoa(s.UID)
 		}
-		if strconv.FormatUint(s.UID, 10) != owner {
-			return fmt.Errorf("the server belongs to user %d, but the node's user is %s", s.UID, owner)
-		}
-		isFound = true
-	}
-	if !isFound || !server.IP.IsLoopback() && !server.IP.Equal(own.IP) {
+		return found == "" || found == owner
+	})
+	switch {
+	case err != nil:
+		return err
+	case found != "" && found != owner:
+		return fmt.Errorf("the server belongs to user %s, but the node's user is %s", found, owner)
+	case found == "" || !server.IP.IsLoopback() && !server.IP.Equal(own.IP):
 		return errors.New("the server is not a process of this machine")
 	}
 	return nil
-}
-
-// listSockets returns the TCP sockets of this network namespace.
-func listSockets() (procfs.NetTCP, error) {
-	proc, err := procfs.NewDefaultFS()
-	if err != nil {
-		return nil, err
-	}
-	//lint:ignore SA1019 The replacement, netlink, needs a kernel module and another dependency.
-	v4, err := proc.NetTCP()
-	//lint:ignore SA1019 See above.
-	v6, v6Err := proc.NetTCP6()
-	if !errors.Is(v6Err, fs.ErrNotExist) { // IPv6 may be disabled
-		err = errors.Join(err, v6Err)
-	}
-	return append(v4, v6...), err
 }

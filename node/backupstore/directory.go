@@ -102,18 +102,26 @@ type localFile struct {
 	path string
 }
 
-// commit syncs the directory, so that the new name is durable before older backups are removed.
-func (f localFile) commit() error {
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+func (f localFile) commit() error { return CommitFile(f.File, f.path) }
+
+// CommitFile closes file and renames it to path. It syncs the data before the rename and the
+// directory after it, so that a power cut leaves either the old file or the whole new one.
+func CommitFile(file *os.File, path string) error {
+	if err := errors.Join(file.Sync(), file.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), f.path); err != nil {
+	if err := os.Rename(file.Name(), path); err != nil {
 		return err
 	}
+	return SyncDirectory(filepath.Dir(path))
+}
+
+// SyncDirectory makes the names in a directory durable.
+func SyncDirectory(path string) error {
 	if runtime.GOOS == "windows" {
 		return nil // Windows cannot sync directories
 	}
-	dir, err := os.Open(filepath.Dir(f.path))
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/membership/advertise"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/web"
@@ -46,7 +47,8 @@ func newConnections(identity *secret.Identity, logger hclog.Logger) *connections
 	if logger == nil {
 		logger = hclog.NewNullLogger()
 	}
-	c := &connections{identity: identity, logger: logger, names: nameDialer{lookup: lookupInSystem, connect: dialTCP}}
+	c := &connections{identity: identity, logger: logger}
+	c.names = nameDialer{lookup: advertise.LookupInSystem, connect: dialTCP}
 	c.current.Store(c.newTransport())
 	c.small = c.newTransport()
 	c.small.DisableKeepAlives = true

@@ -1,10 +1,8 @@
 package web
 
 import (
-	"encoding/binary"
 	"net"
 	"net/netip"
-	"strings"
 	"testing"
 )
 
@@ -42,22 +40,6 @@ func TestTheKernelNamesTheUserOfAConnection(t *testing.T) {
 }
 
 func TestProxiesAreKnownByTheirUser(t *testing.T) {
-	const table = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
-   0: 0100007F:2328 00000000:0000 0A 00000000:00000000 00:00000000 00000000   998        0 1 1 0 100 0 0 10 0
-   1: 0100007F:2328 0100007F:A0A0 01 00000000:00000000 00:00000000 00000000   998        0 2 1 0 20 4 30 10 -1
-   2: 0100007F:A0A1 0100007F:2328 06 00000000:00000000 03:00001770 00000000     0        0 0 3 0
-   3: 0100007F:A0A0 0100007F:2328 01 00000000:00000000 00:00000000 00000000    33        0 3 1 0 20 4 30 10 -1
-`
-	if binary.NativeEndian.Uint16([]byte{0, 1}) == 1 {
-		t.Skip("the table is of a machine with the other order of bytes")
-	}
-	node := netip.MustParseAddrPort("127.0.0.1:9000")
-	if uid, found := findSocketOwner(strings.NewReader(table), netip.MustParseAddrPort("127.0.0.1:41120"), node); uid != 33 || !found {
-		t.Errorf("got user %d, %v, want 33", uid, found)
-	}
-	if uid, found := findSocketOwner(strings.NewReader(table), netip.MustParseAddrPort("127.0.0.1:41121"), node); found {
-		t.Errorf("a connection that has ended: got user %d, want none", uid)
-	}
 	for uid, want := range map[int]Sender{
 		0: SenderPerson, 33: SenderService, 998: SenderPerson, 999: SenderService, 1000: SenderPerson, 60000: SenderPerson,
 		61184: SenderService, 65534: SenderService, 100100: SenderPerson, 1234600500: SenderPerson,

@@ -8,7 +8,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/osinfo"
 )
 
 const (
@@ -124,11 +124,8 @@ func (b Budget) TransactionCommands() int64 { return min(max(100_000, b.Memory/(
 
 // ProcessMemory returns the memory that this process may use.
 func ProcessMemory() int64 {
-	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
+	provider := func() (uint64, error) { return osinfo.Memory("/proc/meminfo") }
 	limit := debug.SetMemoryLimit(-1) // a negative argument only reads the limit
-	if total, err := textfile.ReadMemTotal("/proc/meminfo"); err == nil {
-		limit = min(limit, total)
-	}
 	return availableMemory(provider, limit)
 }
 

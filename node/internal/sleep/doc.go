@@ -1,2 +1,2 @@
-// Package sleep implements the pause between retries.
+// Package sleep implements the pause between retries, and checks whether a wait is over.
 package sleep

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -107,7 +108,7 @@ func (w *WarmUp) update(view *membership.Snapshot, canServe bool) membership.War
 	if w.outcome == waiting {
 		w.outcome = decideWait(waitFacts{
 			isLoading: store.IsRunning, uptime: time.Since(w.Started), view: view,
-			knowsMembers: canServe && (isClosed(w.Discovered) || time.Since(w.servingAt) >= maxDiscoveryWait),
+			knowsMembers: canServe && (sleep.IsClosed(w.Discovered) || time.Since(w.servingAt) >= maxDiscoveryWait),
 		})
 	}
 	if store.FileReads >= busyReads {
@@ -143,13 +144,4 @@ func (w *WarmUp) readSpeed(view *membership.Snapshot, store disk.WarmUp) members
 		return membership.FastReads
 	}
 	return 0
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

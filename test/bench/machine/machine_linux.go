@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/osinfo"
 )
 
 // This describes the machine that the caller runs on, and the file system of dir, which has the
@@ -24,7 +24,7 @@ func This(dir string) (Machine, error) {
 	}
 	m.Kernel = "Linux " + unix.ByteSliceToString(name.Release[:]) + " " + runtime.GOARCH
 	cpu, cpuErr := os.ReadFile("/proc/cpuinfo")
-	memory, memoryErr := textfile.ReadMemTotal("/proc/meminfo")
+	memory, memoryErr := osinfo.ReadMemTotal("/proc/meminfo")
 	if err := errors.Join(cpuErr, memoryErr); err != nil {
 		return m, err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/osinfo"
 )
 
 // minReserve is the headroom above Go's memory limit. It covers kernel memory charged to the
@@ -31,12 +31,8 @@ func goMemoryLimit(memory uint64) uint64 { return memory - max(memory/10, min(mi
 // keeps the kernel from throttling or killing the process. GOMEMLIMIT overrides the limit. root is
 // the parent of proc and sys, and is "/" except in tests.
 func limitMemory(root string, logger hclog.Logger) {
-	most := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	available := func() (uint64, error) {
-		memory, err := most()
-		if total, err := textfile.ReadMemTotal(filepath.Join(root, "proc/meminfo")); err == nil {
-			memory = min(memory, uint64(total))
-		}
+		memory, err := osinfo.Memory(filepath.Join(root, "proc/meminfo"))
 		high, found := findMemoryHigh(filepath.Join(root, "proc/self/cgroup"), filepath.Join(root, "sys/fs/cgroup"))
 		if found && (err != nil || high < memory) {
 			return goMemoryLimit(high), nil
