@@ -18,7 +18,7 @@ import (
 func quieted(level hclog.Level) (*webtest.Lines, hclog.Logger, *time.Time) {
 	out, log := webtest.Log(level)
 	now := time.Unix(0, 0)
-	q := newDedupLogger(log, events.New(), func() {})
+	q := newDedupLogger(log, events.New())
 	q.history.now = func() time.Time { return now }
 	return out, q, &now
 }
@@ -163,10 +163,9 @@ func TestLinesOfAllPartsBecomeEventsWhateverTheLevelOfTheLog(t *testing.T) {
 	}
 }
 
-func TestEachDifferentPanicIsLoggedAndAllAreCounted(t *testing.T) {
+func TestEachDifferentPanicIsLogged(t *testing.T) {
 	out, output := webtest.Log(hclog.Info)
-	count := 0
-	log := newDedupLogger(output, events.New(), func() { count++ }).Named("databases").With("db", 9)
+	log := newDedupLogger(output, events.New()).Named("databases").With("db", 9)
 	for _, p := range []struct{ value, stack string }{
 		{"index out of range [3]", "goroutine 7: pop(0x1a40)"},
 		{"index out of range [4]", "goroutine 8: pop(0x2b80)"}, // the same panic again
@@ -176,7 +175,7 @@ func TestEachDifferentPanicIsLoggedAndAllAreCounted(t *testing.T) {
 		log.Error("panic in a transaction", "panic", p.value, "stack", p.stack)
 	}
 	log.Error("failure", "error", "panic")
-	if lines := out.Take(t); len(lines) != 4 || count != 4 {
-		t.Errorf("got %d counted panics and the lines %v, want 4 panics, and lines for 3 of them and the failure", count, lines)
+	if lines := out.Take(t); len(lines) != 4 {
+		t.Errorf("got the lines %v, want lines for 3 panics and the failure", lines)
 	}
 }
