@@ -81,6 +81,23 @@ func TestIdleQueueKeepsNoLongText(t *testing.T) {
 	})
 }
 
+func TestCloseStopsTheTimersOfIdleQueues(t *testing.T) {
+	simulate(t, func(b *testbed) {
+		n := b.nodes[1]
+		b.want(0, "holder", 0, nil)
+		b.want(1, "me", 0, errkind.ErrLockHeld)
+		linger := n.byKey["k"].linger
+		n.Close()
+		if linger.Stop() {
+			b.Error("the timer is still running")
+		}
+		b.want(1, "me", 0, errkind.ErrLockHeld)
+		if countQueues(n) > 0 {
+			b.Error("a request after Close has left a queue")
+		}
+	})
+}
+
 func countQueues(qs *Queues) int {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
