@@ -34,8 +34,6 @@ const (
 type outcome struct {
 	result result
 	reason string // set if the key is reported individually
-	// needsAtomic is set if an atomic database would accept the key.
-	needsAtomic bool
 }
 
 // Error implements error.
@@ -50,17 +48,13 @@ type tally struct {
 	onSkip  func(name, reason string)
 	onFound func(name string) // called for each key that the source has; may be nil
 
-	mu         sync.Mutex // guards the fields below
-	counts     [resultFailed + 1]uint64
-	needAtomic uint64
+	mu     sync.Mutex // guards the fields below
+	counts [resultFailed + 1]uint64
 }
 
 func (t *tally) add(r *record, o outcome) {
 	t.mu.Lock()
 	t.counts[o.result]++
-	if o.needsAtomic {
-		t.needAtomic++
-	}
 	t.mu.Unlock()
 	if o.result != resultExpired && t.onFound != nil {
 		t.onFound(r.name)
