@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -57,6 +58,8 @@ func (f *fakeNews) Rejected(err error) {
 
 // pair is a client on node A and a server on node B.
 type pair struct {
+	panics atomic.Int32 // recovered by the server in a pipeline
+
 	asking  *Client
 	news    *fakeNews
 	clock   *version.Clock
@@ -101,6 +104,7 @@ func newPair(t *testing.T) *pair {
 	config.Exchange = func(from string, theirs replication.Status) replication.Status { return p.answer(from, theirs) }
 	p.room = backpressure.NewLimiter(1 << 20)
 	config.BodyMemory = p.room
+	config.OnPanic = func() { p.panics.Add(1) }
 	server := httptest.NewUnstartedServer(nil)
 	server.Config = web.NewServer(newAnswering(config), nil).Server
 	server.Start()
@@ -114,6 +118,14 @@ func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
+}
+
+func TestAPanicInAPipelineIsCounted(t *testing.T) {
+	p := newPair(t)
+	p.replica.lookup = func(string) (replication.Meta, error) { panic("in a lookup") }
+	if _, err := p.asking.Lookup(within(t, time.Minute), idB, "foo"); err == nil || p.panics.Load() != 1 {
+		t.Errorf("got %v and %d panics, want an error and one panic", err, p.panics.Load())
+	}
 }
 
 func TestLargeAnswersToOtherNodesTakeTheirRoom(t *testing.T) {

@@ -59,10 +59,13 @@ type panickingLogger struct{ hclog.Logger }
 
 func (panickingLogger) Log(hclog.Level, string, ...any) { panic("in the interpreter") }
 
-// The node counts the errors that have the field "panic".
-func TestAPanicOfTheInterpreterIsLoggedAsAPanic(t *testing.T) {
+func TestAPanicOfTheInterpreterIsLoggedAndCounted(t *testing.T) {
 	var log strings.Builder
-	e := New(Config{Log: panickingLogger{hclog.New(&hclog.LoggerOptions{Output: &log, JSONFormat: true})}})
+	panics := 0
+	e := New(Config{
+		Log:     panickingLogger{hclog.New(&hclog.LoggerOptions{Output: &log, JSONFormat: true})},
+		OnPanic: func() { panics++ },
+	})
 	reply := run(t, e, &command.Entry{}, "redis.call('get', KEYS[1]) redis.log(redis.LOG_WARNING, 'text')")
 	if got := valkeytest.Show(reply); !strings.Contains(got, "internal error in the Lua interpreter") {
 		t.Errorf("got %s, want an internal error", got)
@@ -71,6 +74,9 @@ func TestAPanicOfTheInterpreterIsLoggedAsAPanic(t *testing.T) {
 	err := json.Unmarshal([]byte(log.String()), &line)
 	if err != nil || line["@level"] != "error" || !strings.Contains(line["panic"], "in the interpreter") {
 		t.Errorf("got the log %s (%v), want one error with the panic", &log, err)
+	}
+	if panics != 1 {
+		t.Errorf("%d panics were counted, want 1", panics)
 	}
 }
 

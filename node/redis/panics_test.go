@@ -1,0 +1,19 @@
+package redis
+
+import (
+	"sync/atomic"
+	"testing"
+)
+
+func TestAPanicInACommandIsCountedAndClosesTheConnection(t *testing.T) {
+	var panics atomic.Int32
+	client := newCluster().start(t, func(config *Config) {
+		config.Ready = func() error { panic("in a command") }
+		config.OnPanic = func() { panics.Add(1) }
+	}).dial()
+	client.send("ping")
+	client.wantEnd()
+	if got := panics.Load(); got != 1 {
+		t.Errorf("%d panics were counted, want 1", got)
+	}
+}
