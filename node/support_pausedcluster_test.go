@@ -19,6 +19,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/atomicdb"
 	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -70,7 +71,7 @@ func (p *pauser) wait() {
 	}
 }
 
-func (p *pauser) isPaused() bool { return isClosed(p.paused) && !isClosed(p.resumed) }
+func (p *pauser) isPaused() bool { return sleep.IsClosed(p.paused) && !sleep.IsClosed(p.resumed) }
 
 // pausableNode is one node of the cluster.
 type pausableNode struct {
