@@ -101,7 +101,7 @@ system_wait='
   test/faults:InARollingUpgrade         pubsub
   test/faults:CheckFinds                all
   test/programs/queues:TwentyFaults     all
-  test/faults:AtomicDatabaseUnderFaults cluster redis
+  test/faults:UnderCommonFaults         cluster redis
   test/faults:ZonesOnThreeMembers       cluster redis
   test/faults:ThePreviousRelease        cluster
   test/faults                           all

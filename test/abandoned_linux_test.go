@@ -15,13 +15,13 @@ import (
 
 // abandonedWrites are requests by the key that they write.
 var abandonedWrites = map[string]string{
-	"redisset":   "SET redisset 7\r\n",
-	"redisincr":  "INCR redisincr\r\n",
-	"redismulti": "MULTI\r\nSET redismulti 7\r\nEXEC\r\n",
-	"redisflush": "FLUSHALL\r\n",
-	"httpput":    "PUT /httpput HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n7",
-	"httpredis":  "POST /-/redis/0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 21\r\n\r\n" + `["SET","httpredis",7]`,
-	"httpdelete": "DELETE /httpdelete HTTP/1.1\r\nHost: localhost\r\n\r\n",
+	"0/redisset":   "SET redisset 7\r\n",
+	"0/redisincr":  "INCR redisincr\r\n",
+	"0/redismulti": "MULTI\r\nSET redismulti 7\r\nEXEC\r\n",
+	"0/redisflush": "FLUSHALL\r\n",
+	"httpput":      "PUT /httpput HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n7",
+	"0/httpredis":  "POST /-/redis/0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 21\r\n\r\n" + `["SET","httpredis",7]`,
+	"httpdelete":   "DELETE /httpdelete HTTP/1.1\r\nHost: localhost\r\n\r\n",
 }
 
 // A client sends writes to a node that does not respond, disconnects, and writes newer values through
@@ -42,6 +42,7 @@ func TestAbandonedWritesAreNotExecuted(t *testing.T) {
 			t.Parallel()
 			c := cluster.New(t, cluster.Options{Nodes: 3, Network: fault.network})
 			c.Start()
+			must(t, c.Node(1).Retry("PUT", "/0/other", "1").Expect(http.StatusCreated))
 			connections := make(map[string]*net.TCPConn)
 			for key, request := range abandonedWrites {
 				connections[key] = connectFrom(t, c.Node(1), c.Node(0), request)
@@ -69,7 +70,7 @@ func TestAbandonedWritesAreNotExecuted(t *testing.T) {
 			if reply, _ := io.ReadAll(patient); string(reply) != "+OK\r\n+OK\r\n" {
 				t.Errorf("client that stayed connected: got %q, want OK", reply)
 			}
-			for _, key := range []string{"redisset", "httpput"} {
+			for _, key := range []string{"0/redisset", "httpput"} {
 				c.Await(time.Minute, "a new half-closed connection is served", func() error {
 					conn := connectFrom(t, c.Node(1), c.Node(0), abandonedWrites[key])
 					sendAndHalfClose(t, conn, abandonedWrites[key])
@@ -117,7 +118,7 @@ const slowScript = `"local function now() return tonumber(redis.call('info', 'se
 
 func TestOnlyALargeScriptOutlastsItsClientAndBlockedClientsStayConnected(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{Nodes: 1, Memory: 2_000_000_000, Args: []string{"--atomic-db", "0"}})
+	c := cluster.New(t, cluster.Options{Nodes: 1, Memory: 2_000_000_000})
 	c.Start()
 	n := c.Node(0)
 	c.Await(time.Minute, "the database", func() error { return n.Put("0/other", "1").Expect(http.StatusCreated) })

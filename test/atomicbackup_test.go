@@ -50,10 +50,9 @@ func transferRandomly(address string, count int) (last int, err error) {
 	return last, err
 }
 
-func TestBackupsOfAnAtomicDatabaseKeepTheTotalThroughFailures(t *testing.T) {
+func TestBackupsOfADatabaseKeepTheTotalThroughFailures(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--keys", "any"}})
-	c.Start()
+	c := cluster.Start(t, 3)
 	snakes := func(n *cluster.Node, args ...string) {
 		t.Helper()
 		c.Await(2*time.Minute, "snakes "+args[0], func() error {
@@ -72,7 +71,6 @@ func TestBackupsOfAnAtomicDatabaseKeepTheTotalThroughFailures(t *testing.T) {
 		})
 		return reply
 	}
-	snakes(c.Node(0), "db", "create", "9", "--atomic")
 	ask(c.Node(0), "eval", openBank, "0")
 
 	dir := t.TempDir()
@@ -106,8 +104,7 @@ func TestBackupsOfAnAtomicDatabaseKeepTheTotalThroughFailures(t *testing.T) {
 		backUp(c.Node(2))
 	}()
 
-	fresh := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "any"}})
-	fresh.Start()
+	fresh := cluster.Start(t, 1)
 	for i, least := range acknowledged {
 		for _, n := range []*cluster.Node{fresh.Node(0), c.Node(i % 3)} {
 			snakes(n, "restore", file(i), "--replace")

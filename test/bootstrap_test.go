@@ -100,7 +100,7 @@ func newProtectedTrio(t *testing.T) (c *cluster.Cluster, seeds string) {
 
 func TestGrowingToThreeNodesKeepsAllKeysInEveryStartOrder(t *testing.T) {
 	t.Parallel()
-	keys := []string{"plain", "0/atomic", "1/atomic", "99/ordinary"}
+	keys := []string{"plain", "0/key", "1/key", "99/plain"}
 	for _, order := range []string{"012", "021", "102", "201", "120", "210"} {
 		t.Run(order, func(t *testing.T) {
 			c, seeds := newProtectedTrio(t)

@@ -5,6 +5,7 @@ package test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,11 +38,32 @@ func TestAKeyIsInvisibleAfterItsTTL(t *testing.T) {
 			return fmt.Sprint(e.Request(method, "/"+key+query, "", header).Status)
 		}
 	}
-	for i, c := range []struct {
+	type use struct {
 		name string
-		use  func(e history.Endpoint, key string) string
+		run  func(e history.Endpoint, key string) string
 		want string
-	}{
+	}
+	check := func(prefix string, uses []use, write func(e history.Endpoint, key string)) {
+		for i, u := range uses {
+			key := fmt.Sprint(prefix, i)
+			write(nodes[i%3], key)
+			time.Sleep(ttl)
+			if got := u.run(nodes[(i+1)%3], key); got != u.want {
+				t.Errorf("%s of %s after the TTL: got %q, want %q", u.name, key, got, u.want)
+			}
+		}
+	}
+	set := func(e history.Endpoint, key string) {
+		if got := redis("SET", "41", "PX", fmt.Sprint(ttl.Milliseconds()))(e, strings.TrimPrefix(key, "0/")); got != "OK" {
+			t.Fatalf("SET: %s", got)
+		}
+	}
+	put := func(e history.Endpoint, key string) {
+		if got := web(http.MethodPut, "?ttl="+ttl.String(), nil)(e, key); got != "201" {
+			t.Fatalf("PUT: %s", got)
+		}
+	}
+	overRedis := []use{
 		{"GET", redis("GET"), ""},
 		{"PTTL", redis("PTTL"), "-2"},
 		{"EXISTS", redis("EXISTS"), "0"},
@@ -49,22 +71,27 @@ func TestAKeyIsInvisibleAfterItsTTL(t *testing.T) {
 		{"INCR", redis("INCR"), "1"},
 		{"SET NX", redis("SET", "new", "NX"), "OK"},
 		{"KEYS", redis("KEYS"), ""},
+	}
+	overHTTP := []use{
 		{"HTTP GET", web(http.MethodGet, "", nil), "404"},
 		{"HTTP GET with r=1", web(http.MethodGet, "?r=1", nil), "404"},
 		{"HTTP renewal", web(http.MethodPut, "?value=keep&ttl=1h", nil), "404"},
 		{"HTTP If-None-Match", web(http.MethodPut, "", http.Header{"If-None-Match": {"*"}}), "201"},
-	} {
-		key := fmt.Sprint("key", i)
-		if got := redis("SET", "41", "PX", fmt.Sprint(ttl.Milliseconds()))(nodes[i%3], key); got != "OK" {
-			t.Fatalf("SET: %s", got)
-		}
-		time.Sleep(ttl)
-		if got := c.use(nodes[(i+1)%3], key); got != c.want {
-			t.Errorf("%s after the TTL: got %q, want %q", c.name, got, c.want)
-		}
 	}
+	check("key", overRedis, set)
+	check("0/shared", overHTTP, set)
+	check("plain", overHTTP, put)
 
 	// A busy machine delays single requests, but without a measured margin all take half a second.
+	cluster.Await(t, time.Minute, "a read of a plain key right after its expiry time is fast", func() error {
+		web(http.MethodPut, "?ttl=1ms", nil)(nodes[0], "short")
+		time.Sleep(time.Millisecond)
+		began := time.Now()
+		if got := web(http.MethodGet, "", nil)(nodes[1], "short"); got != "404" || time.Since(began) > 100*time.Millisecond {
+			return fmt.Errorf("got %s after %v", got, time.Since(began))
+		}
+		return nil
+	})
 	cluster.Await(t, time.Minute, "a read right after the expiry time is fast", func() error {
 		redis("SET", "v", "PX", "1")(nodes[0], "short")
 		time.Sleep(time.Millisecond)

@@ -87,7 +87,7 @@ func TestHAProxyFailsOverBothProtocols(t *testing.T) {
 	c, _ := startForSentinel(t)
 	address, web := startHAProxy(t, c, ""), &http.Client{Timeout: 10 * time.Second}
 	defer web.CloseIdleConnections()
-	url := "http://" + address + "/greeting"
+	url := "http://" + address + "/0/greeting"
 	putThrough(c, web, url)
 	if got, err := redisCommand(address, "get", "greeting"); got != "hello" {
 		t.Errorf("GET: got %q, %v; want the value written over HTTP", got, err)
@@ -158,7 +158,7 @@ func TestHAProxyPassesTLSThrough(t *testing.T) {
 	c.Node(0).Start()
 	c.StartAll("--join", c.Node(0).Addr())
 	address := startHAProxy(t, c, ca.file)
-	putThrough(c, ca.client(), "https://"+address+"/greeting")
+	putThrough(c, ca.client(), "https://"+address+"/0/greeting")
 	client := goredis.NewClient(&goredis.Options{Addr: address, TLSConfig: ca.trusts()})
 	defer client.Close()
 	c.Await(time.Minute, "the value written over HTTPS is readable", func() error { return client.Get(t.Context(), "greeting").Err() })

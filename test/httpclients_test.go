@@ -71,7 +71,7 @@ func TestTheGuidesLoopFollowsAKeyWithoutSpinning(t *testing.T) {
 
 // followKey runs the loop behind a proxy that holds each request until the test has prepared the next step.
 func followKey(t *testing.T, loop, key string) {
-	c := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--atomic-db", "0", "--tombstone-age", "3s"}})
+	c := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--tombstone-age", "3s"}})
 	c.Start()
 	n := c.Node(0)
 	arrived := make(chan chan struct{})

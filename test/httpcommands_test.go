@@ -17,13 +17,13 @@ import (
 
 const applicationToken = "token-of-an-http-application"
 
-// startWithApplicationToken starts three nodes that require applicationToken, with an atomic database 0.
+// startWithApplicationToken starts three nodes that require applicationToken.
 func startWithApplicationToken(t *testing.T) *cluster.Cluster {
 	secret := filepath.Join(t.TempDir(), "secret")
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	must(t, os.WriteFile(secret, []byte("a-secret-of-some-length-or-other\n"), 0o600))
 	must(t, os.WriteFile(tokens, []byte("write "+applicationToken+"\n"), 0o600))
-	args := []string{"--bind", "127.0.0.1", "--secret-file", secret, "--token-file", tokens, "--atomic-db", "0"}
+	args := []string{"--bind", "127.0.0.1", "--secret-file", secret, "--token-file", tokens}
 	c := cluster.New(t, cluster.Options{Nodes: 3, Args: args})
 	var join []string
 	for _, n := range c.Nodes() {
@@ -59,7 +59,7 @@ func TestUpstashLibrariesWorkThroughThreeNodes(t *testing.T) {
 
 func TestHTTPWaitsEndWhenTheirNodeIsIsolated(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces, Args: []string{"--atomic-db", "0"}})
+	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces})
 	c.Start()
 	n := c.Node(0)
 	c.Await(time.Minute, "the database", func() error { return n.Put("0/ready", "1").Expect(http.StatusCreated) })

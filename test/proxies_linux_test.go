@@ -30,6 +30,7 @@ func TestAbandonedWritesAreNotExecutedBehindProxies(t *testing.T) {
 		c := cluster.Start(t, 3)
 		address := startProxy(t, proxy, c.Node(0).Addr())
 		must(t, sendThrough(address, "GET", "/-/healthy", "").Expect(http.StatusOK))
+		must(t, c.Node(1).Retry("PUT", "/0/other", "1").Expect(http.StatusCreated))
 		c.Node(0).Freeze()
 		var keys []string
 		var clients sync.WaitGroup
@@ -38,13 +39,13 @@ func TestAbandonedWritesAreNotExecutedBehindProxies(t *testing.T) {
 			{"delete", "DELETE", "/delete", ""},
 			{"add", "POST", "/add?add=1", ""},
 			{"batch", "POST", "/-/batch", `[{"put":"batch","value":"7"}]`},
-			{"command", "POST", "/-/redis/0", `["SET","command","7"]`},
+			{"0/command", "POST", "/-/redis/0", `["SET","command","7"]`},
 		} {
 			keys = append(keys, row.key)
 			clients.Go(func() { abandon(t, address, row.method, row.target, row.body) })
 		}
 		for key, request := range abandonedWrites {
-			if proxy == "HAProxy" && strings.HasPrefix(key, "redis") {
+			if proxy == "HAProxy" && strings.HasPrefix(key, "0/redis") {
 				keys = append(keys, key)
 				conn, err := net.Dial("tcp", address)
 				must(t, err)

@@ -80,11 +80,10 @@ func sendThrough(address, method, target, body string, headers ...string) cluste
 	return cluster.Response{Status: response.StatusCode, Header: response.Header, Body: string(text), Err: err}
 }
 
-// startBehindProxy starts a node with the atomic database 1, and returns it with the address of its proxy.
+// startBehindProxy starts a node with database 1, and returns it with the address of its proxy.
 func startBehindProxy(t *testing.T, proxy string) (*cluster.Node, string) {
 	t.Helper()
-	c := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "any", "--atomic-db", "1"}})
-	c.Start()
+	c := cluster.Start(t, 1)
 	n := c.Node(0)
 	c.Await(time.Minute, "the database", func() error { return n.Put("1/other", "1").Expect(http.StatusCreated) })
 	return n, startProxy(t, proxy, n.Addr())

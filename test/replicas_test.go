@@ -48,7 +48,7 @@ func TestARemovedReplicaRejoinsWithoutResurrectingAKey(t *testing.T) {
 			return err
 		})
 	}
-	mustSnakes(t, c.Node(0), "db", "create", "9", "--atomic")
+	mustSnakes(t, c.Node(0), "db", "create", "9")
 
 	r.Start()
 	awaitReady(t, r, time.Minute)
@@ -95,7 +95,7 @@ func TestRecoveryFromAReplica(t *testing.T) {
 			c := cluster.Start(t, 3)
 			members := c.Nodes()
 			must(t, c.Node(0).Put("key?w=all", "value").Expect(http.StatusCreated))
-			mustSnakes(t, c.Node(0), "db", "create", "9", "--atomic")
+			mustSnakes(t, c.Node(0), "db", "create", "9")
 			replicas := startReplicas(t, c, 2)
 			r := replicas[0]
 			for _, n := range members {

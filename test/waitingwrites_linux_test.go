@@ -15,7 +15,7 @@ import (
 
 // The script occupies a core, so this test does not run in parallel.
 func TestHTTPWritesThatWaitForAScriptDoNotBlockOtherKeys(t *testing.T) {
-	c := cluster.New(t, cluster.Options{Nodes: 1, Memory: 2_000_000_000, Args: []string{"--atomic-db", "0"}})
+	c := cluster.New(t, cluster.Options{Nodes: 1, Memory: 2_000_000_000})
 	c.Start()
 	n := c.Node(0)
 	c.Await(time.Minute, "the database", func() error { return n.Put("0/key", "1").Expect(http.StatusCreated) })

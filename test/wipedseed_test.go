@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// startWithOneSeed starts a protected cluster with atomic databases and the keys "key" and "1/key".
+// startWithOneSeed starts a protected cluster with the keys "key" and "1/key".
 // The first node is the seed of the others, and gets firstArgs.
 func startWithOneSeed(t *testing.T, c *cluster.Cluster, firstArgs ...string) {
 	c.Node(0).Start(firstArgs...)
@@ -49,7 +49,7 @@ func TestWipedSeedJoinsWithoutServingOnItsOwn(t *testing.T) {
 
 func TestTwoWipedSeedsJoinTheirCluster(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{Nodes: 5, Protected: true, Args: []string{"--atomic-db", "1"}})
+	c := cluster.New(t, cluster.Options{Nodes: 5, Protected: true})
 	seeds := c.Nodes()[:2]
 	join := []string{"--join", seeds[0].Addr() + "," + seeds[1].Addr()}
 	for _, n := range c.Nodes() {
@@ -96,7 +96,7 @@ func TestWipedSeedJoinsAfterItHasCreatedItsDatabases(t *testing.T) {
 
 func TestSuspensionCoversReplicasRedisAndRestarts(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--atomic-db", "1"}})
+	c := cluster.New(t, cluster.Options{Nodes: 3})
 	startWithOneSeed(t, c)
 	first := c.Node(0)
 	members := others(c, first)

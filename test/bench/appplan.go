@@ -30,9 +30,9 @@ func (d appData) randomKey() string { return d.prefix + strconv.Itoa(rand.IntN(d
 // appWorkload is a pattern of Redis commands that applications send.
 type appWorkload struct {
 	name string
-	// goal is the throughput to reach, relative to Valkey's, and atomicGoal replaces it with -atomic. Zero means none.
-	goal, atomicGoal float64
-	data             appData // the zero value means none
+	// goal is the throughput to reach, relative to Valkey's. Zero means none.
+	goal float64
+	data appData // the zero value means none
 	// connections is the number of clients, or 0 for baseConnections.
 	connections int
 	// operations is how many operations one call of run counts as, or 0 for one.
@@ -44,7 +44,8 @@ type appWorkload struct {
 	members appCollection
 	// groupKey is a stream with a consumer group that the workload needs. Empty means none.
 	groupKey string
-	// isAtomic selects the atomic database, and usesAllNodes spreads the clients over the nodes of snakes.
+	// isAtomic selects atomicDatabase instead of database 0,
+	// and usesAllNodes spreads the clients over the nodes of snakes.
 	isAtomic, usesAllNodes bool
 }
 
@@ -62,35 +63,35 @@ func planAppWorkloads() []appWorkload {
 	sets := pipelineSets(small, 16)
 	limiter := scriptID(limiterScript)
 	return []appWorkload{
-		{name: "GET", goal: 0.6, atomicGoal: 0.55, data: small, run: get},
+		{name: "GET", goal: 0.55, data: small, run: get},
 		{name: "GET, 1 client", data: small, connections: 1, run: get},
 		{name: "GET of one key", data: hot, run: pipelineGets(hot, 1)},
 		{name: "GET of missing keys", run: func(c *appClient) error {
 			c.expectsMisses = true
 			return check(c.add("GET", "missing:"+strconv.Itoa(rand.Int())).roundTrip())
 		}},
-		{name: "GET, pipeline of 16", goal: 0.4, atomicGoal: 0.5, data: small, operations: 16, run: gets},
+		{name: "GET, pipeline of 16", goal: 0.5, data: small, operations: 16, run: gets},
 		{name: "GET, pipeline of 16, 3 nodes", data: small, operations: 16, usesAllNodes: true, run: gets},
 		{name: "MGET of 100 keys", goal: 0.25, data: small, connections: 4, operations: 100, run: multiGet(small, 100)},
-		{name: "90% GET, 10% SET", goal: 1, atomicGoal: 0.7, data: small, run: func(c *appClient) error {
+		{name: "90% GET, 10% SET", goal: 0.7, data: small, run: func(c *appClient) error {
 			if rand.IntN(10) == 0 {
 				return set(c)
 			}
 			return get(c)
 		}},
-		{name: "SET with EX", goal: 1.3, atomicGoal: 1.1, data: small, run: pipelineSets(small, 1, "EX", longTTL)},
+		{name: "SET with EX", goal: 1.1, data: small, run: pipelineSets(small, 1, "EX", longTTL)},
 		{name: "SET, 1 client", data: small, connections: 1, run: set},
-		{name: "SET, pipeline of 16", goal: 0.6, atomicGoal: 0.65, data: small, operations: 16, run: sets},
+		{name: "SET, pipeline of 16", goal: 0.65, data: small, operations: 16, run: sets},
 		{name: "SET, pipeline of 16, 3 nodes", data: small, operations: 16, usesAllNodes: true, run: sets},
 		{name: "INCR over many keys", goal: 0.7, run: func(c *appClient) error {
 			return check(c.add("INCR", counters.randomKey()).write())
 		}},
 		{
-			name: "INCR, pipeline of 100", atomicGoal: 0.55,
+			name: "INCR, pipeline of 100", goal: 0.55,
 			connections: 4, operations: 100, run: pipelineIncrements(counters, 100),
 		},
 		{name: "INCR of one key", run: func(c *appClient) error { return check(c.add("INCR", "hot").write()) }},
-		{name: "rate limiter script", goal: 0.7, atomicGoal: 0.9, run: func(c *appClient) error {
+		{name: "rate limiter script", goal: 0.9, run: func(c *appClient) error {
 			return check(c.add("EVALSHA", limiter, "1", "rate:"+counters.randomKey(), longTTL+"000").write())
 		}},
 		{name: "SET NX, then release by script", goal: 0.7, run: lockAndRelease()},

@@ -67,8 +67,8 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 	if err != nil {
 		return nil, nil, err
 	}
-	for i := 0; b.atomic && i < len(running); i++ {
-		if err := running[i].createAtomic(ctx, binary, "0"); err != nil {
+	for _, s := range running {
+		if err := s.createAtomic(ctx, binary, "0"); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -89,9 +89,6 @@ func (b *bench) runApps(
 	ctx context.Context, binary string, running []*system, workloads []appWorkload, stored map[any]bool,
 ) (outcomes []appOutcome, err error) {
 	for _, w := range workloads {
-		if b.atomic {
-			w.goal = cmp.Or(w.atomicGoal, w.goal)
-		}
 		o := appOutcome{w, make(map[string]*appSample)}
 		able := slices.DeleteFunc(slices.Clone(running), func(s *system) bool { return s.isTooOldFor(ctx, w) })
 		for _, s := range able {

@@ -21,7 +21,7 @@ const (
 )
 
 const churnText = `
-The same workloads run again after a period of churn. Database 0 and the atomic database have then each received 600
+The same workloads run again after a period of churn. Databases 0 and 9 have then each received 600
 short-lived keys per second: counters that expire, sessions and locks that are deleted, and reads of missing keys.`
 
 func inParallel(count int, run func(i int) error) error {

@@ -28,7 +28,7 @@ const (
 )
 
 const commandsText = `
-The CPU time of one node with an atomic database and of one Valkey for each command, in microseconds. Both sync each
+The CPU time of one node with a database and of one Valkey for each command, in microseconds. Both sync each
 write before its reply. One client sends pipelines of 16, or single commands if they visit 100,000 members.`
 
 // commandCost is the CPU time of one repetition of a row, in microseconds.

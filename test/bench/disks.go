@@ -34,7 +34,7 @@ const (
 )
 
 const disksText = `
-One server with an atomic database, on ext4 with 500 IOPS and 60 MB/s. Values have 1 KB. The server is restarted with an
+One server with a database, on ext4 with 500 IOPS and 60 MB/s. Values have 1 KB. The server is restarted with an
 empty page cache, so snakes reads each value on first use, whereas Valkey loads all values before it serves requests.`
 
 // measureDisks measures each system on a slow volume of its own.

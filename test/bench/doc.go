@@ -37,11 +37,11 @@
 //     equally. The main workloads and those selected by -work run three rounds and report the
 //     median throughput. The others run one round.
 //   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks,
-//     session renewals and collections, and those of an atomic database, including streams and consumer groups.
+//     session renewals and collections, including streams and consumer groups.
 //     One client drives snakes, Valkey and the other build, in turns. -work
-//     selects among these workloads too. With -atomic, all of them run in an atomic database.
+//     selects among these workloads too.
 //     With -churn 10m, they run again after ten minutes of short-lived keys, and should keep 0.9 of their rates.
-//   - scans: the CPU time of SCAN and KEYS in an atomic database, also beside writers and tombstones, if -parts
+//   - scans: the CPU time of SCAN and KEYS in a database, also beside writers and tombstones, if -parts
 //     names it.
 //   - commands: the CPU time of each family of Redis commands on small and large inputs, on one node and as a
 //     multiple of one Valkey's. -work selects among its rows. It needs Valkey, and runs only if -parts names it.
@@ -70,7 +70,7 @@
 //     of 500 IOPS, for snakes, the other build and Valkey. It needs root and FUSE, and runs only if
 //     -parts names it.
 //   - reboots: a rolling reboot and a power cut of three nodes on such volumes, under clients. -work
-//     selects among its cases, such as "atomic, power cut". It has the same requirements.
+//     selects among its cases, such as "power cut". It has the same requirements.
 //   - crowds: lock turns, writes beside held locks, and watch delivery, with etcd, if -parts names it.
 //   - sizing: the traffic between members and their CPU time at fixed rates, and the memory of each key and
 //     connection. It needs root, and runs only if -parts names it.

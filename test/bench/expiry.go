@@ -17,7 +17,7 @@ import (
 )
 
 const expiryText = `
-In an atomic database, 16 clients create keys of 200 bytes that live for a second, in pipelines of 32. "Overdue" is the
+In a database, 16 clients create keys of 200 bytes that live for a second, in pipelines of 32. "Overdue" is the
 highest number of expired keys that were not deleted yet. Before that, 300 overwrites per second run beside a mass
 expiry.`
 

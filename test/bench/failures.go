@@ -21,9 +21,9 @@ import (
 )
 
 const failureText = `
-What the clients of the two healthy servers notice when the third one fails. "owner" is the owner of the atomic
+What the clients of the two healthy servers notice when the third one fails. "owner" is the owner of the
 database, or the leader of etcd. "longest wait" includes retries, and is followed by its maximum over the rounds. "p90"
-is for the requests after the fifth second of a slowdown. Both are medians of the rounds. "HTTP" uses ordinary keys, for
+is for the requests after the fifth second of a slowdown. Both are medians of the rounds. "HTTP" uses plain keys, for
 which the owner is a member like any other, and "atomic" uses the Redis protocol.`
 
 const (
@@ -241,7 +241,7 @@ func (b *bench) runFailureOf(
 	return healthy, cmp.Or(patience.Err(), err)
 }
 
-// storeThroughOwner stores keys through one server. In an atomic database, those commits make it the owner.
+// storeThroughOwner stores keys through one server. In a database, those commits make it the owner.
 func storeThroughOwner(ctx context.Context, s distantSystem, server int, w latencyWorkload) (*sessions, error) {
 	c, err := s.connect(ctx, server, w)
 	if err != nil {

@@ -45,14 +45,12 @@ func BenchmarkHTTPCommands(b *testing.B) {
 		return start(b, s, err)
 	}
 	binary := buildSnakes(b)
-	for kind, db := range map[string]string{"ordinary": "5", "atomic": "9"} {
-		b.Run(kind, func(b *testing.B) {
-			s := startSnakes(b, binary)
-			compareSides(b,
-				side{"set", s, sendHTTP("POST /-/redis/"+db, `["SET","KEY","`+value+`"]`)},
-				side{"put", s, sendHTTP("PUT /"+db+"/KEY", value)})
-		})
-	}
+	b.Run("set", func(b *testing.B) {
+		s := startSnakes(b, binary)
+		compareSides(b,
+			side{"set", s, sendHTTP("POST /-/redis/9", `["SET","KEY","`+value+`"]`)},
+			side{"put", s, sendHTTP("PUT /9/KEY", value)})
+	})
 	b.Run("transaction", func(b *testing.B) {
 		cluster.NeedPrograms(b, "etcd")
 		program, _ := exec.LookPath("etcd")

@@ -30,9 +30,8 @@ var latencyWorkloads = []latencyWorkload{
 	{name: "atomic, 18 on three nodes", clients: 18, servers: 3, isAtomic: true, runsOnEtcd: true},
 	{name: "atomic, 18 on three nodes, BRPOP", clients: 18, servers: 3, isAtomic: true, workers: 6},
 	{name: "atomic, 18 on three nodes, HTTP", clients: 18, servers: 3, isAtomic: true, usesHTTP: true},
-	{name: "ordinary, 18 on one node", clients: 18, servers: 1},
-	{name: "ordinary, 18 on three nodes", clients: 18, servers: 3},
-	{name: "ordinary, 18 on three nodes, HTTP", clients: 18, servers: 3, usesHTTP: true},
+	{name: "plain keys, 18 on one node, HTTP", clients: 18, servers: 1, usesHTTP: true},
+	{name: "plain keys, 18 on three nodes, HTTP", clients: 18, servers: 3, usesHTTP: true},
 }
 
 const latencyText = `

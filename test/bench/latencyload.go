@@ -24,7 +24,7 @@ var sessionValue = bytes.Repeat([]byte("v"), 200)
 
 func (k *sessions) next() string { return "s" + strconv.FormatInt(k.used.Add(1)%k.count, 10) }
 
-// storeSessions stores at least count keys in the database of w. It uses the last server, so that the
+// storeSessions stores at least count keys where w uses them. It uses the last server, so that the
 // workloads on the first one do not find the keys among its recent writes.
 func storeSessions(ctx context.Context, s distantSystem, w latencyWorkload, count int) (*sessions, error) {
 	const writers = 200
@@ -34,7 +34,7 @@ func storeSessions(ctx context.Context, s distantSystem, w latencyWorkload, coun
 	var running sync.WaitGroup
 	for i := range writers {
 		running.Go(func() {
-			c, err := s.connect(ctx, nodes-1, latencyWorkload{isAtomic: w.isAtomic})
+			c, err := s.connect(ctx, nodes-1, latencyWorkload{isAtomic: w.isAtomic, usesHTTP: !w.isAtomic})
 			if err == nil {
 				defer c.Close()
 			}

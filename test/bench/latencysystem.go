@@ -144,9 +144,7 @@ func (s distantSystem) connect(ctx context.Context, server int, w latencyWorkloa
 		}
 	default:
 		c.requestConn = &valkeyConn{Conn: redis.NewConn(conn), isSnakes: true}
-		if w.isAtomic {
-			_, err = c.command("SELECT", atomicDatabase)
-		}
+		_, err = c.command("SELECT", atomicDatabase)
 	}
 	if err != nil {
 		return c, errors.Join(err, conn.Close())

@@ -60,7 +60,7 @@ var errUsage = errors.New("usage")
 
 // settings are the values of the flags.
 type settings struct {
-	quick, keep, secret, atomic        bool
+	quick, keep, secret                bool
 	partList, sizeList, connectionList string
 	only, linkList                     string
 	duration, warmup, fillTime         time.Duration
@@ -131,7 +131,6 @@ func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f.IntVar(&s.scannedKeys, "scanned", 100_000, `number of keys in the part "scans"`)
 	f.DurationVar(&s.rowTime, "row", 400*time.Millisecond, `duration of each row of the part "commands" on one server`)
 	f.BoolVar(&s.secret, "secret", true, "also measure a cluster with a secret")
-	f.BoolVar(&s.atomic, "atomic", false, `make database 0 atomic in the part "apps"`)
 	f.BoolVar(&s.keep, "keep", false, "keep the data and logs of the servers")
 	return f
 }

@@ -16,7 +16,7 @@ import (
 )
 
 const pipelineText = `
-One connection to an atomic database repeatedly sends a pipeline of 200 requests on different keys, and reads the
+One connection to a database repeatedly sends a pipeline of 200 requests on different keys, and reads the
 replies. "ratio" compares the rate with that of the first row for the same link and system.`
 
 const pipelineDepth = 200

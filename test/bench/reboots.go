@@ -63,7 +63,7 @@ type rebootCluster struct {
 	memory  int
 }
 
-// measureReboots measures the cases that -work selects, in both kinds of database.
+// measureReboots measures the cases that -work selects.
 func (b *bench) measureReboots(ctx context.Context, binary string, rivals []rival) (*table, error) {
 	t := &table{header: []string{
 		"case", "system", "ready", "requests", "failed", "recovered", "p99", "p99 of the warm cluster",
@@ -75,28 +75,23 @@ func (b *bench) measureReboots(ctx context.Context, binary string, rivals []riva
 			builds = append(builds, r)
 		}
 	}
-	for _, kind := range []string{"atomic", "ordinary"} {
-		var cases []rebootCase
-		for _, c := range rebootCases {
-			if c.name = kind + ", " + c.name; b.chosen.MatchString(c.name) {
-				cases = append(cases, c)
-			}
-		}
-		if len(cases) == 0 {
-			continue
-		}
-		if err := b.measureRebootCases(ctx, t, kind, cases, builds); err != nil {
-			return t, fmt.Errorf("%s: %w", kind, err)
+	var cases []rebootCase
+	for _, c := range rebootCases {
+		if b.chosen.MatchString(c.name) {
+			cases = append(cases, c)
 		}
 	}
-	return t, nil
+	if len(cases) == 0 {
+		return t, nil
+	}
+	return t, b.measureRebootCases(ctx, t, cases, builds)
 }
 
 // measureRebootCases runs all cases and builds on the same files, and adds their rows to t.
 func (b *bench) measureRebootCases(
-	ctx context.Context, t *table, kind string, cases []rebootCase, builds []rival,
+	ctx context.Context, t *table, cases []rebootCase, builds []rival,
 ) (err error) {
-	c, err := b.newRebootCluster(kind)
+	c, err := b.newRebootCluster()
 	if err != nil {
 		return err
 	}
@@ -130,12 +125,12 @@ func (b *bench) measureRebootCases(
 	return nil
 }
 
-func (b *bench) newRebootCluster(kind string) (*rebootCluster, error) {
+func (b *bench) newRebootCluster() (*rebootCluster, error) {
 	ports, err := freePorts(nodes)
 	if err != nil {
 		return nil, err
 	}
-	c := &rebootCluster{system: &system{name: kind, servers: loopbackURLs(ports), ready: checkSnakes}}
+	c := &rebootCluster{system: &system{name: "snakes", servers: loopbackURLs(ports), ready: checkSnakes}}
 	for i := range b.keys {
 		c.keys = append(c.keys, "session:"+strconv.Itoa(i))
 	}
@@ -156,11 +151,9 @@ func (b *bench) newRebootCluster(kind string) (*rebootCluster, error) {
 		if i > 0 {
 			line = append(line, "--join", loopback(ports[0]))
 		}
-		if kind == "atomic" {
-			line = append(line, "--atomic-db", "0")
-		}
+		line = append(line, "--atomic-db", "0") // the other build may need it
 		starts++
-		return startProcess(name, filepath.Join(b.dir, fmt.Sprintf("%s-%s-%d.log", kind, name, starts)), "env", line...)
+		return startProcess(name, filepath.Join(b.dir, fmt.Sprintf("reboots-%s-%d.log", name, starts)), "env", line...)
 	}
 	return c, nil
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -14,7 +15,7 @@ import (
 
 const regionsText = `
 Each member is in its own region. The columns for clients show the mean milliseconds per read / write. "failover" is the
-longest wait on the other nodes after the first node freezes, which is the owner of the atomic database. "join" is the
+longest wait on the other nodes after the first node freezes, which is the owner of the database. "join" is the
 time until its replacement has copied 5,000 values of 2 kB and is ready. "errors" omits the frozen node.`
 
 const (
@@ -24,7 +25,7 @@ const (
 	keysPerMSET      = 500
 )
 
-// measureRegions runs the part "regions" in both kinds of database, with each of the links.
+// measureRegions runs the part "regions" for plain keys and a database, with each of the links.
 func (b *bench) measureRegions(ctx context.Context, binary string) (*table, error) {
 	t := &table{header: []string{
 		"link", "system", "clients on one node", "clients on three nodes", "failover", "join", "errors",
@@ -49,7 +50,7 @@ func (b *bench) measureRegions(ctx context.Context, binary string) (*table, erro
 	return t, nil
 }
 
-// runRegions returns the figures of one row. The first server commits first, so it owns an atomic database.
+// runRegions returns the figures of one row. The first server commits first, so it owns a database.
 func (b *bench) runRegions(
 	ctx context.Context, s distantSystem, w latencyWorkload, link time.Duration,
 ) (cells []string, err error) {
@@ -86,7 +87,10 @@ func (b *bench) runRegions(
 
 // storeInBatches stores the keys through the first server. One request per key would take minutes.
 func storeInBatches(ctx context.Context, s distantSystem, isAtomic bool) (*sessions, error) {
-	c, err := s.connect(ctx, 0, latencyWorkload{isAtomic: isAtomic})
+	if !isAtomic {
+		return storePlainKeys(ctx, s)
+	}
+	c, err := s.connect(ctx, 0, latencyWorkload{isAtomic: true})
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +107,24 @@ func storeInBatches(ctx context.Context, s distantSystem, isAtomic bool) (*sessi
 		}
 	}
 	return keys, nil
+}
+
+// storePlainKeys is storeInBatches for keys outside databases.
+func storePlainKeys(ctx context.Context, s distantSystem) (*sessions, error) {
+	const writers = 200
+	keys := &sessions{count: regionKeys}
+	value := bytes.Repeat([]byte("v"), regionValueBytes)
+	return keys, inParallel(writers, func(int) error {
+		c, err := s.connect(ctx, 0, latencyWorkload{usesHTTP: true})
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		for i := 0; i < regionKeys/writers && err == nil; i++ {
+			err = c.do(storeRequest{isWrite: true, key: keys.next(), value: value})
+		}
+		return err
+	})
 }
 
 // replaceFirstServer starts the first server with an empty disk, and returns the time until it is ready.

@@ -52,7 +52,7 @@ func TestLatencyIncludesTheDelayOfTheLinks(t *testing.T) {
 	}
 	var stdout, stderr bytes.Buffer
 	err := run(t.Context(), []string{
-		"-parts", "latency", "-links", "10", "-work", "BRPOP|ordinary.*HTTP", "-keys", "200", "-duration", "1s",
+		"-parts", "latency", "-links", "10", "-work", "BRPOP|plain keys.*three nodes", "-keys", "200", "-duration", "1s",
 		"-warmup", "100ms", "-rounds", "1", "-valkey", "", "-etcd", "", "-other", "", "-dir", t.TempDir(), "-out", "",
 		"-binary", buildSnakes(t),
 	}, &stdout, &stderr)
@@ -148,7 +148,7 @@ func TestCommandsRunOnANodeAndOnValkey(t *testing.T) {
 func TestEveryCommandRowSucceeds(t *testing.T) {
 	dir := t.TempDir()
 	node, err := startSingle(t.Context(), "snakes", dir, buildSnakes(t),
-		"--data", filepath.Join(dir, "data"), "--atomic-db", atomicDatabase)
+		"--data", filepath.Join(dir, "data"))
 	cluster.Must(t, err)
 	defer node.close()
 	for _, row := range planCommands() {

@@ -23,7 +23,7 @@ const (
 )
 
 const scansText = `
-One client repeats a whole scan of %s keys in an atomic database. "CPU" is that of all servers for one scan. The
+One client repeats a whole scan of %s keys in a database. "CPU" is that of all servers for one scan. The
 writers overwrite 300 of those keys per second through another node, or through the primary of Valkey.`
 
 // scanRow is a workload of the part "scans".

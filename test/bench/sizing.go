@@ -21,7 +21,7 @@ import (
 )
 
 const trafficText = `
-Three members have a secret and an atomic database, and all clients use the first one. "bytes" is the traffic between
+Three members have a secret and a database, and all clients use the first one. "bytes" is the traffic between
 the members for one request, including IP headers. For the idle cluster, it is the traffic of one second. "millicores"
 is the CPU time of the busiest member.`
 
@@ -246,7 +246,7 @@ func readIndexSize(s distantSystem) (float64, error) {
 	return parseMetric(metrics, "snakes_index_bytes")
 }
 
-// dialSizingClients connects to the atomic database on the first member. The caller must close the clients, even
+// dialSizingClients connects to the database on the first member. The caller must close the clients, even
 // after an error.
 func dialSizingClients(ctx context.Context, s distantSystem, count int) (clients []*appClient, _ error) {
 	for range count {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/history"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -36,8 +37,8 @@ func Scan(nodes []history.Endpoint) (map[string]history.Found, error) {
 			return nil, err
 		}
 		want := digestOf(has)
-		if d.Digest != want && d.Keys == len(has) && hasConflicts(n) {
-			want = d.Digest // conflicting values are part of the digest, but not of lists
+		if d.Digest != want && d.Keys == len(has) && (hasConflicts(n) || hasDatabases(n)) {
+			want = d.Digest // conflicting values and the heads of databases are part of the digest, but not of lists
 		}
 		if d.Digest != want || d.Keys != len(has) {
 			return nil, fmt.Errorf("%s reports digest %s of %d keys, but its listing has digest %s of %d keys",
@@ -64,6 +65,12 @@ func digestOf(has map[string]history.Found) string {
 func hasConflicts(e history.Endpoint) bool {
 	a := e.Request(http.MethodGet, "/-/conflicts?limit=1", "", nil)
 	return a.Err == nil && a.Status == http.StatusOK && strings.Contains(a.Body, `"lost":`)
+}
+
+// hasDatabases reports whether a node has a database.
+func hasDatabases(e history.Endpoint) bool {
+	var members client.Members
+	return getJSON(e, "/-/members", &members) == nil && len(members.AtomicDatabases) > 0
 }
 
 func getJSON(e history.Endpoint, path string, into any) error {

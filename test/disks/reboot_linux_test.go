@@ -32,7 +32,7 @@ const (
 // slowReads makes a warm-up last for minutes, while the node can still start and write.
 var slowReads = volume.Speed{IOPS: 1e5, BytesPerSecond: 1e9, ReadLatency: 20 * time.Millisecond}
 
-// rebooted is a cluster with an atomic database 0, whose nodes each have a volume.
+// rebooted is a cluster with database 0, whose nodes each have a volume.
 type rebooted struct {
 	*cluster.Cluster
 	t       *testing.T
@@ -44,7 +44,6 @@ func startRebooted(t *testing.T, options cluster.Options) *rebooted {
 }
 
 func startRebootedOn(t *testing.T, fileSystem string, options cluster.Options) *rebooted {
-	options.Args = []string{"--atomic-db", "0"}
 	c := &rebooted{cluster.New(t, options), t, make(map[*cluster.Node]*volume.Volume)}
 	for _, n := range c.Nodes() {
 		v := volume.New(t, volume.Kind{Type: fileSystem, IsLimited: true}, 1<<30)
@@ -53,8 +52,8 @@ func startRebootedOn(t *testing.T, fileSystem string, options cluster.Options) *
 		c.volumes[n] = v
 	}
 	c.Start()
-	c.Await(time.Minute, "an atomic database", func() error {
-		_, err := c.Node(0).Exec(cluster.Binary(t), "status", "--wait", "atomic=0")
+	c.Await(time.Minute, "the database", func() error {
+		_, err := c.Node(0).Snakes(t, "db", "create", "0")
 		return err
 	})
 	return c

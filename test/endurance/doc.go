@@ -1,7 +1,7 @@
 // Package endurance tests that a cluster keeps serving while one node stays impaired. Unlike in package
 // faults, the fault lasts for the whole workload.
 //
-// Three members and one replica run with atomic databases, a secret, tokens, TLS and scheduled backups.
+// Three members and one replica run with a secret, tokens, TLS and scheduled backups.
 // Applications use sessions, a job queue, locks, a cache with eviction, pub/sub and a watch. Each row of
 // the test impairs a member or the replica, churns three times as many keys as the index holds, and
 // checks that:

@@ -76,35 +76,33 @@ func (w *workload) awaitVacancy(reason string) {
 // makes the cluster accept values again.
 func (w *workload) fillOtherDisksAndDelete() {
 	value := strings.Repeat("v", 500_000)
-	for _, db := range []string{"5", "21"} { // atomic and ordinary
-		c := w.connect(0, db)
-		set := func() error {
-			_, err := c.do("SET", w.newKey(), value)
-			return err
-		}
-		for range 60 {
-			w.Await(patience, "the cluster accepts values", set)
-		}
-		for node := range lastMember {
-			w.Await(patience, "the disk is full", func() error {
-				view, err := w.members(node)
-				if err != nil || view.Disk.Full {
-					return err
-				}
-				var space unix.Statfs_t
-				cluster.Must(w.t, unix.Statfs(w.volumes[node].Dir, &space))
-				reserved := int64(space.Bavail)*space.Bsize - int64(view.Disk.Free)
-				cluster.Must(w.t, w.volumes[node].Fill(max(2<<20, reserved-100_000)))
-				return errors.New("it still has space")
-			})
-		}
-		w.Await(patience, "the keys are deleted", func() error {
-			_, err := c.do("FLUSHDB")
-			return err
-		})
-		w.Await(patience, "the cluster accepts values again", set)
-		cluster.Must(w.t, errors.Join(w.volumes[0].Empty(), w.volumes[1].Empty()))
+	c := w.connect(0, "5")
+	set := func() error {
+		_, err := c.do("SET", w.newKey(), value)
+		return err
 	}
+	for range 60 {
+		w.Await(patience, "the cluster accepts values", set)
+	}
+	for node := range lastMember {
+		w.Await(patience, "the disk is full", func() error {
+			view, err := w.members(node)
+			if err != nil || view.Disk.Full {
+				return err
+			}
+			var space unix.Statfs_t
+			cluster.Must(w.t, unix.Statfs(w.volumes[node].Dir, &space))
+			reserved := int64(space.Bavail)*space.Bsize - int64(view.Disk.Free)
+			cluster.Must(w.t, w.volumes[node].Fill(max(2<<20, reserved-100_000)))
+			return errors.New("it still has space")
+		})
+	}
+	w.Await(patience, "the keys are deleted", func() error {
+		_, err := c.do("FLUSHDB")
+		return err
+	})
+	w.Await(patience, "the cluster accepts values again", set)
+	cluster.Must(w.t, errors.Join(w.volumes[0].Empty(), w.volumes[1].Empty()))
 }
 
 // checkArchive checks that the last member has rejoined only once, and has archived no tombstones.
@@ -123,7 +121,7 @@ func (w *workload) checkArchive() {
 
 func TestOutOfMemoryNamesTheNodeThatBlocksPurging(t *testing.T) {
 	w := &workload{testbed: startTestbed(t, build(t), row{})}
-	c := w.connect(0, ordinaryDB)
+	c := w.connect(0, cartDB)
 	keys, err := w.create(c, 1)
 	cluster.Must(t, err)
 	w.Node(lastMember).Kill()

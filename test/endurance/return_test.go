@@ -83,7 +83,7 @@ func (w *workload) vacateWithValue(key string) {
 		return err
 	})
 	w.Node(lastMember).Kill()
-	c := w.connect(0, ordinaryDB)
+	c := w.connect(0, cartDB)
 	w.Await(patience, "the member is vacated", func() error {
 		keys, _ := w.create(c, 100) // fails while tombstones fill the index
 		_, _ = c.do(append([]string{"DEL"}, keys...)...)

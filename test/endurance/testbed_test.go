@@ -110,7 +110,7 @@ func startTestbed(t *testing.T, binary string, r row) *testbed {
 		Nodes: replica + 1, Network: cmp.Or(r.network, cluster.Namespaces), Secret: true,
 		Binary: binary, Env: []string{"GOMEMLIMIT=1GiB"},
 		Args: []string{
-			"--atomic-db", "0-15", "--token-file", tokens, "--tls-cert", b.certificate, "--tls-key", key,
+			"--token-file", tokens, "--tls-cert", b.certificate, "--tls-key", key,
 			"--backup-to", b.backups, "--backup-interval", "20s",
 			"--tombstone-age", "2s", "--checkpoint-size", "16MiB",
 		},
@@ -159,7 +159,7 @@ func (b *testbed) newClient(n *cluster.Node) *client.Client {
 	return c
 }
 
-// awaitHealthy waits until every node is ready, sees three live members and has the atomic databases.
+// awaitHealthy waits until every node is ready, sees three live members and serves a database.
 func (b *testbed) awaitHealthy() {
 	for i := range b.Nodes() {
 		c := b.connect(i, "15")

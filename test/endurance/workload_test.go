@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	sessionDB  = "1"
-	queueDB    = "2"
-	lockDB     = "3"
-	cacheDB    = "4"
-	ordinaryDB = "20"
+	sessionDB = "1"
+	queueDB   = "2"
+	lockDB    = "3"
+	cacheDB   = "4"
+	cartDB    = "20"
 
 	// keyLength makes few keys fill the index. entryBytes is less than the memory of such a key.
 	keyLength  = 230
@@ -35,7 +35,7 @@ const (
 
 // applications has the name of each database's token. The other databases use the admin token.
 var applications = map[string]string{
-	sessionDB: "sessions", queueDB: "jobs", lockDB: "locks", cacheDB: "cache", ordinaryDB: "ordinary",
+	sessionDB: "sessions", queueDB: "jobs", lockDB: "locks", cacheDB: "cache", cartDB: "carts",
 }
 
 // workload runs the applications, and remembers what the cluster has acknowledged.
@@ -68,10 +68,10 @@ func (b *testbed) startWorkload(victim int) *workload {
 	var holders atomic.Int64
 	for _, node := range w.healthy {
 		w.repeat(w.sessions(node, sessionDB, batchSize))
-		w.repeat(w.sessions(node, ordinaryDB, batchSize))
+		w.repeat(w.sessions(node, cartDB, batchSize))
 		w.repeat(w.lock(node, &holders))
 	}
-	for _, db := range []string{sessionDB, ordinaryDB} {
+	for _, db := range []string{sessionDB, cartDB} {
 		step := w.sessions(victim, db, 2)
 		w.repeat(func() error {
 			_ = step() // the step still checks all acknowledged writes

@@ -28,9 +28,9 @@ const auditBackup = `local total, torn, count, seen = 0, 0, 0, {}
 	end
 	return {total, torn + math.abs(redis.call('hlen', 'ids') - count), count}`
 
-// TestAtomicDatabaseUnderFaults runs the workload of 'snakes check --atomic-db', and restores the backups that
+// TestTransactionsUnderCommonFaults runs the workload of 'snakes check --atomic-db', and restores the backups that
 // it takes meanwhile.
-func TestAtomicDatabaseUnderFaults(t *testing.T) {
+func TestTransactionsUnderCommonFaults(t *testing.T) {
 	t.Parallel()
 	for _, names := range [][]string{
 		{"frozen node", "kill -9 of one", "short pauses", "kill -9 of all", "wiped disk"},
@@ -45,7 +45,7 @@ func TestAtomicDatabaseUnderFaults(t *testing.T) {
 }
 
 // These are the rows of the failure table in the manual that neither the test above, nor packages endurance and
-// recovery cover for atomic databases.
+// recovery cover for databases.
 func TestTransactionsUnderRarerFaults(t *testing.T) {
 	t.Parallel()
 	for _, names := range [][]string{
@@ -89,10 +89,10 @@ func withOldNode(f fault, binary string) fault {
 	return f
 }
 
-// createAtomic returns an endpoint on each node for the atomic database 9, which it creates if necessary.
-func (s *testbed) createAtomic(t *testing.T) (nodes []history.Endpoint) {
+// createDatabase returns an endpoint on each node for database 9, which it creates if necessary.
+func (s *testbed) createDatabase(t *testing.T) (nodes []history.Endpoint) {
 	for _, n := range s.Nodes() {
-		nodes = append(nodes, contents.CreateAtomic(t, n, 9))
+		nodes = append(nodes, contents.CreateDatabase(t, n, 9))
 	}
 	return nodes
 }
@@ -100,7 +100,7 @@ func (s *testbed) createAtomic(t *testing.T) (nodes []history.Endpoint) {
 // checkTransactions injects the named faults into a cluster that is prepared for the first of them.
 func (s *testbed) checkTransactions(t *testing.T, names []string) {
 	s.load = new(history.Clients) // no other requests are pending
-	load := &history.Transactions{Nodes: s.createAtomic(t), Pause: 100 * time.Millisecond, Seed: *seed}
+	load := &history.Transactions{Nodes: s.createDatabase(t), Pause: 100 * time.Millisecond, Seed: *seed}
 	pipelines, stopPipelines := s.startPipelines(t, load.Nodes)
 	defer stopPipelines()
 	overHTTP, stopHTTP := s.startHTTPClients(t)
@@ -119,7 +119,7 @@ func (s *testbed) checkTransactions(t *testing.T, names []string) {
 		}
 		return err
 	})
-	checkAtomicBackups(t, backups)
+	checkBackups(t, backups)
 	t.Logf("%d transactions and %d backups under %q", load.Succeeded(), len(backups), names)
 }
 
@@ -168,9 +168,9 @@ func runUntilSuccess(t *testing.T, n *cluster.Node, args ...string) {
 	})
 }
 
-func checkAtomicBackups(t *testing.T, backups []string) {
+func checkBackups(t *testing.T, backups []string) {
 	n := cluster.Start(t, 1).Node(0)
-	e := contents.CreateAtomic(t, n, 9)
+	e := contents.CreateDatabase(t, n, 9)
 	previous := 0
 	for i, file := range backups {
 		runUntilSuccess(t, n, "restore", file, "--replace")

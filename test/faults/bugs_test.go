@@ -31,11 +31,11 @@ type bug struct {
 	within int    // the limit of rounds: many times the average, because each round is a random trial
 
 	// These override the fields of the fault, unless they are zero.
-	plain, mixed string
-	args         []string
-	mount        string
-	interval     time.Duration
-	load         int
+	plain, mixed, database string
+	args                   []string
+	mount                  string
+	interval               time.Duration
+	load                   int
 }
 
 // wideInterval is an interval between faults in which the cluster recovers and serves 'snakes
@@ -190,7 +190,7 @@ var bugs = []bug{
 		// Two updates of the same value both succeed: conditional writes, increments or lock
 		// requests.
 		causes: []history.Anomaly{history.NotLinearizable, history.LostWrite, history.BrokenLock},
-		fault:  "delay and jitter", within: 300, plain: "cn", load: 100,
+		fault:  "delay and jitter", within: 300, plain: "cm", load: 100,
 	},
 	{
 		name: "increment retried after an unknown outcome",
@@ -200,7 +200,7 @@ var bugs = []bug{
 			new:  "len(p.maybeAccepted) > 1<<20 {\n\t\t\treturn p.proposeAgain",
 		},
 		causes: []history.Anomaly{history.AppliedTwice},
-		fault:  "delay and jitter", within: 160, plain: "n", load: 60,
+		fault:  "delay and jitter", within: 160, plain: "m", load: 60,
 	},
 	{
 		name: "late update joins a round",
@@ -210,9 +210,7 @@ var bugs = []bug{
 			new:  "updates = c.updates.snapshot(t)\nreturn applyAll(updates, ",
 		},
 		causes: []history.Anomaly{history.NotLinearizable},
-		// The fault already selects the mixed setting. Naming it here would make 'snakes check' use Redis
-		// too, and send only a third as many of the overlapping HTTP increments that expose this bug.
-		fault: "inbound packets delayed", within: 120,
+		fault:  "inbound packets delayed", within: 120,
 	},
 	{
 		name: "superseded write is resent",
@@ -225,24 +223,14 @@ var bugs = []bug{
 		fault:  "short pauses", within: 160, plain: "m",
 	},
 	{
-		name: "rejected SET counts as a blind write",
-		patch: patch{
-			file: "node/redis/internal/executor/run.go",
-			old:  "t.steps[0].Reply.Kind == resp.Error {",
-			new:  "t.steps[0].Reply.Kind == resp.Error && !entry.Changed {",
-		},
-		causes: []history.Anomaly{history.NotLinearizable},
-		fault:  "short pauses", within: 20, plain: "m",
-	},
-	{
 		name: "WATCH on a missing key ignores tombstones",
 		patch: patch{
-			file: "node/redis/internal/executor/transaction.go",
-			old:  "if current.Version.IsZero() {",
-			new:  "if current.Version.IsZero() || current.Deleted {",
+			file: "node/internal/atomicdb/tx.go",
+			old:  "return stamp > w.asOf",
+			new:  "return false",
 		},
 		causes: []history.Anomaly{history.NotLinearizable},
-		fault:  "short pauses", within: 60, plain: "m",
+		fault:  "short pauses", within: 60, database: "m",
 	},
 	{
 		name: "members that gossip has forgotten are not dialed",

@@ -38,7 +38,7 @@ func (s *testbed) runCheckIgnoring(
 	defer cancel()
 	cfg := check.Config{
 		HTTPClient: s.NewClient(), Prefix: "check", Round: checkRound, Recovery: settleLimit,
-		Load: faults[0].load, Redis: s.redis, Ignore: ignore,
+		Load: faults[0].load, Redis: s.database != "", Ignore: ignore,
 	}
 	for _, n := range s.nodes {
 		cfg.Servers = append(cfg.Servers, n.URL)
@@ -144,17 +144,4 @@ func TestCheckFindsNothingWrong(t *testing.T) {
 			t.Logf("%+v, served within %v", result.Counts, result.Slowest)
 		})
 	}
-}
-
-// The lock of 'snakes check' is renewed and released by scripts, which take another path if the
-// nodes allow non-atomic ones.
-func TestCheckFindsNothingWrongWithNonAtomicScripts(t *testing.T) {
-	t.Parallel()
-	faults := []fault{faultNamed(t, "kill -9 of one"), faultNamed(t, "frozen node")}
-	s := newTestbed(t, faults[0], cluster.Options{Args: []string{"--multi-key", "non-atomic"}})
-	result, _, err := s.runCheckIgnoring(faults, *seed, max(4, *rounds), nil)
-	if err != nil || len(result.Violations) > 0 || !result.Recovered || result.Operations == 0 {
-		t.Errorf("error %v, recovered %t, %+v\n%s", err, result.Recovered, result.Counts, history.Summary(result.Violations))
-	}
-	t.Logf("%+v", result.Counts)
 }

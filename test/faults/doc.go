@@ -52,8 +52,9 @@
 //
 //   - the default level, quorum, r=1 with w=all, or r=1 with w=1
 //   - the default level, with most writes conditional on the last version seen
-//   - Redis commands for sessions, or for counters
-//   - mixed: plain writes, updates, pipelines and WATCH of both protocols on one key
+//   - mixed: writes and updates of one plain key
+//   - in database 0, Redis commands for sessions, or for counters
+//   - in database 0, mixed: writes, updates, pipelines and WATCH of both protocols on one key
 //
 // Victims are the nodes that a fault hits. The minority are the nodes that it leaves without a
 // majority.
@@ -68,8 +69,8 @@
 //     writes that only its node acknowledged are exempt. No node finds that it lacks data that it
 //     reported to others, unless its disk was lost or detached while it ran, see
 //     history.Circumstances.
-//   - I2, I4: within 15 s all nodes are ready, see each other, and have the same digest. The digest
-//     matches the keys that each node lists and serves, plus the conflicting values.
+//   - I2, I4: within 15 s all nodes are ready, see each other, and have the same digest. The nodes
+//     list and serve the same versions.
 //   - I5: deleted keys stay deleted, even in rounds after their tombstones were purged.
 //   - I6: every response is one complete value that was written to that key, with at most two
 //     versions. No version has two values.

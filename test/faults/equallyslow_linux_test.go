@@ -29,7 +29,7 @@ func TestNothingIsLostOnSlowDisksOrSaturatedCPUs(t *testing.T) {
 			c := cluster.Start(t, members)
 			var nodes []history.Endpoint
 			for _, n := range c.Nodes() {
-				nodes = append(nodes, contents.CreateAtomic(t, n, 9))
+				nodes = append(nodes, contents.CreateDatabase(t, n, 9))
 			}
 			var subscribers []*redis.Conn
 			for _, n := range c.Nodes() {

@@ -82,7 +82,7 @@ func findEachBug(t *testing.T, search checker) {
 			f.plain = cmp.Or(b.plain, f.plain)
 			f.mixed = cmp.Or(b.mixed, f.mixed)
 			s := newTestbed(t, f, cluster.Options{Binary: b.patch.build(t)})
-			s.redis = strings.ContainsAny(b.plain, "snm") // the settings with Redis commands
+			s.database = b.database
 			y := newTally(b.causes)
 			search(t, s, []fault{f}, b.within, y)
 			if len(y.found) == 0 {

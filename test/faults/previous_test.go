@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client/history"
 	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/contents"
 	"github.com/protocol7/snakes/test/release"
 )
 
@@ -28,6 +29,7 @@ func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
 				}
 			}
 			s := newTestbed(t, f, cluster.Options{})
+			contents.CreateDatabase(t, s.Node(0), 0) // the previous release does not create it at its first use
 			for i := range max(3, *rounds) {
 				r := s.runRound(f, *seed+uint64(i))
 				if len(r.violations) > 0 {

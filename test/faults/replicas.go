@@ -48,7 +48,7 @@ var replicaFaults = []fault{
 func withReplicas(f fault) fault {
 	f.replicas = true
 	if f.mixed == "" {
-		f.mixed = "qqooccccsnmm"
+		f.mixed = "qqooccccmm"
 	}
 	return f
 }

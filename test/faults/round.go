@@ -101,16 +101,8 @@ func (s *testbed) runRound(f fault, seed uint64) report {
 	random := rand.New(rand.NewPCG(seed, 1))
 	s.rounds++
 	h := history.New()
-	load := &history.Clients{
-		History: h, Nodes: s.nodes, Prefix: fmt.Sprintf("r%d", s.rounds),
-		Plain: s.plain, Mixed: s.mixed, Misuse: true, Seed: seed,
-		Rest: func(random *rand.Rand, _ history.Operation) time.Duration {
-			return time.Duration(random.Int64N(int64(cmp.Or(f.pause, defaultPause))))
-		},
-	}
-	s.load = load
-	load.PutOnce()
-	load.Start()
+	prefix := fmt.Sprintf("r%d", s.rounds)
+	load, stopClients := s.startClients(h, prefix, cmp.Or(f.pause, defaultPause), seed)
 	time.Sleep(draw(random, between(200*time.Millisecond, 500*time.Millisecond)))
 
 	injecting := h.Now()
@@ -126,7 +118,7 @@ func (s *testbed) runRound(f fault, seed uint64) report {
 	active.heal()
 	healedAt := time.Now()
 	time.Sleep(draw(random, between(200*time.Millisecond, 400*time.Millisecond)))
-	load.Stop()
+	stopClients()
 
 	r := report{seed: seed, what: active.what, operations: len(h.Operations), history: h}
 	for _, message := range miscounted {
@@ -142,7 +134,7 @@ func (s *testbed) runRound(f fault, seed uint64) report {
 		c.Minority[node] = history.Period{From: injected, To: healing}
 	}
 	if s.awaitRecovery(&r, healedAt) {
-		c.Final = s.checkStoredData(&r, load.Prefix, active)
+		c.Final = s.checkStoredData(&r, prefix, active)
 	}
 	if c.Final == nil {
 		// The final state of this round's keys is unknown, so later rounds must not judge them.
@@ -191,13 +183,15 @@ func (s *testbed) checkStoredData(r *report, prefix string, active activeFault) 
 		r.addViolation(history.InvalidResponse, "%v", err)
 		return nil
 	}
-	r.violations = append(r.violations, s.compareWithEarlier(stored, r.history.Operations)...)
+	r.violations = append(r.violations, s.compareWithEarlier(byName(stored), r.history.Operations)...)
 	final, err := contents.Values(s.nodes, stored, prefix)
-	if err != nil {
+	inDatabase, databaseErr := contents.Values(s.nodes, stored, databasePrefix+prefix)
+	if err := errors.Join(err, databaseErr); err != nil {
 		r.addViolation(history.InvalidResponse, "%v", err)
 		return nil
 	}
-	return final
+	maps.Copy(final, inDatabase)
+	return byName(final)
 }
 
 // checkHistory verifies the results that the clients received.

@@ -174,12 +174,19 @@ func (s *scanClients) awaitProgress(scans int64) {
 	})
 }
 
-// testScans makes each member in turn the owner of an atomic database, and then lets it fail. The last member runs
+// databaseFlags returns the flags that a cluster needs for some databases if one member runs the previous release.
+// There are none if that binary is empty.
+func databaseFlags(previous, numbers string) []string {
+	if previous == "" {
+		return nil
+	}
+	return []string{"--atomic-db", numbers}
+}
+
+// testScans makes each member in turn the owner of a database, and then lets it fail. The last member runs
 // the given binary, or this release if that is empty.
 func testScans(t *testing.T, binary string) {
-	c := cluster.New(t, cluster.Options{
-		Nodes: 3, Network: cluster.Namespaces, Secret: true, Args: []string{"--keys", "any", "--atomic-db", "0"},
-	})
+	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces, Secret: true, Args: databaseFlags(binary, "0")})
 	c.Node(2).Binary = binary
 	c.Start()
 	join := []string{"--join", c.Node(0).Addr(), "--join", c.Node(1).Addr()}

@@ -95,7 +95,7 @@ func starveOneAndKillAnother(s *testbed, random *rand.Rand) activeFault {
 	}
 }
 
-func TestOrdinaryKeysWithSlowMembers(t *testing.T) {
+func TestPlainKeysWithSlowMembers(t *testing.T) {
 	t.Parallel()
 	for name, binary := range map[string]string{"one release": "", "two releases": buildPrevious(t)} {
 		t.Run(name, func(t *testing.T) {

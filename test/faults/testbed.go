@@ -30,8 +30,9 @@ type testbed struct {
 	asides      int                      // how often a node has set its data aside
 
 	plain, mixed string           // the clients' settings, see history.Clients
-	redis        bool             // 'snakes check' also uses Redis commands
-	load         *history.Clients // the clients of the current round
+	database     string           // the settings of the clients of database 0; empty means that there are none
+	load         *history.Clients // the clients of plain keys in the current round
+	databaseLoad *history.Clients // those of database 0
 	volumes      []*volume.Volume // the nodes' disks, if they have their own
 }
 
@@ -65,8 +66,8 @@ func newTestbed(t testing.TB, f fault, o cluster.Options) *testbed {
 		t:         t,
 		name:      o.ClusterName,
 		plain:     cmp.Or(f.plain, "d"),
-		mixed:     cmp.Or(f.mixed, "qqaooccccsnmm"),
-		redis:     true,
+		mixed:     cmp.Or(f.mixed, "qqaooccccmm"),
+		database:  "snmm",
 		stored:    map[string]history.Found{},
 		uncertain: map[string]bool{},
 	}
@@ -112,7 +113,7 @@ var errDiverged = errors.New("the replicas differ")
 // checkSettled returns nil if no request is pending, and all nodes are ready, see each other alive,
 // have processed the data that they set aside, and have the same digest.
 func (s *testbed) checkSettled() error {
-	if n := s.load.Pending(); n > 0 {
+	if n := s.pending(); n > 0 {
 		return fmt.Errorf("%d requests are pending", n)
 	}
 	if err := s.checkMembers(); err != nil {

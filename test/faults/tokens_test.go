@@ -136,7 +136,7 @@ func (k *tokenClients) revoke(n *cluster.Node) {
 // testStoredTokens runs the member with the faults on the given binary, or on this release if that is empty.
 func testStoredTokens(t *testing.T, binary string) {
 	c := cluster.New(t, cluster.Options{
-		Nodes: 3, Network: cluster.Namespaces, Secret: true, Password: true, Args: []string{"--keys", "any", "--atomic-db", "1"},
+		Nodes: 3, Network: cluster.Namespaces, Secret: true, Password: true, Args: append(databaseFlags(binary, "1-2"), "--keys", "any"),
 	})
 	c.Node(2).Binary = binary
 	c.Start()

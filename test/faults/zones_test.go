@@ -59,7 +59,7 @@ func checkAcrossZones(t *testing.T, c topology) {
 			s.Shape(from, to, cluster.Link{Delay: 5 * time.Millisecond})
 		}
 	}
-	checkJobs := startJobs(t, s.createAtomic(t))
+	checkJobs := startJobs(t, s.createDatabase(t))
 	s.checkTransactions(t, names)
 	directReads := regexp.MustCompile(`(?m)^snakes_atomic_direct_reads_total\S* [1-9]\d*`)
 	var counts []string

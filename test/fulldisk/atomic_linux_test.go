@@ -19,7 +19,7 @@ import (
 )
 
 // The disks differ in size, so one node receives write-backs for which it has no space.
-func TestAFullClusterDrainsAndFlushesAnAtomicDatabase(t *testing.T) {
+func TestAFullClusterDrainsAndFlushesADatabase(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 3})
 	for i, n := range c.Nodes() {
@@ -75,7 +75,7 @@ func TestAFullClusterDrainsAndFlushesAnAtomicDatabase(t *testing.T) {
 }
 
 // The other file keeps taking all space that the nodes free, as a log would.
-func TestAnAtomicDatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *testing.T) {
+func TestADatabaseServesReadsAndDeletesWhenAnotherFileFillsTwoDisks(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	c := cluster.New(t, cluster.Options{Nodes: 3})

@@ -20,7 +20,7 @@ import (
 func TestAConversionResumesAfterAllDisksWereFull(t *testing.T) {
 	t.Parallel()
 	const keys = 600
-	c := cluster.New(t, cluster.Options{Nodes: 3})
+	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--keys", "any"}})
 	var volumes []*volume.Volume
 	for _, n := range c.Nodes() {
 		v := disk{kind: volume.Kind{Type: "ext4"}, size: 200 << 20, bytes: 150 << 20}.new(t)
@@ -33,12 +33,12 @@ func TestAConversionResumesAfterAllDisksWereFull(t *testing.T) {
 	defer db.Close()
 	valueOf := func(i int) string { return fmt.Sprint(i, strings.Repeat(".", 64<<10)) }
 	for i := range keys {
-		c.Await(time.Minute, "a write", func() error { return db.Set(t.Context(), fmt.Sprint(i), valueOf(i), 0).Err() })
+		must(t, c.Node(1).Retry("PUT", fmt.Sprint("/9/", i), valueOf(i)).Expect(201))
 	}
 	c.AwaitConverged(time.Minute)
 	var creation sync.WaitGroup
 	defer creation.Wait()
-	creation.Go(func() { c.Node(0).Do("PUT", "/-/databases/9?atomic=true", "") }) // it may time out
+	creation.Go(func() { c.Node(0).Do("POST", "/-/redis/9", `["DBSIZE"]`) }) // it may time out
 	isConverting := func() bool { return strings.Contains(c.Node(0).Do("GET", "/-/members", "").Body, "converted_keys") }
 	for began := time.Now(); !isConverting(); time.Sleep(time.Millisecond) {
 		if time.Since(began) > time.Minute {

@@ -25,8 +25,6 @@ func TestPhpredisRaisesOnAFullDiskWhileWorkersContinue(t *testing.T) {
 	t.Cleanup(n.KillIfRunning)
 	n.Data = filepath.Join(v.Dir, "data")
 	c.Start()
-	must(t, n.Retry("PUT", "/-/databases/9?atomic=true", "").Expect(200))
-	must(t, n.Retry("PUT", "/kept", "v").Err)
 	db := redis.NewClient(&redis.Options{Addr: n.Addr(), DB: 9, MaxRetries: -1, ReadTimeout: time.Minute})
 	defer db.Close()
 	must(t, db.Set(t.Context(), "kept", "v", 0).Err())
@@ -38,11 +36,9 @@ func TestPhpredisRaisesOnAFullDiskWhileWorkersContinue(t *testing.T) {
 		}
 		return nil
 	})
-	const common = `push=raised block=raised script=raised delete=["v",1] `
-	for database, want := range map[string]string{"0": common, "9": common + `move=["a",1] record=["b",[1]] `} {
-		got, err := exec.Command("php", "testdata/phpredis.php", n.Host, fmt.Sprint(n.Port), database).CombinedOutput()
-		if err != nil || string(got) != want {
-			t.Errorf("database %s: got %s (%v), want %s", database, got, err, want)
-		}
+	const want = `push=raised block=raised script=raised delete=["v",1] move=["a",1] record=["b",[1]] `
+	got, err := exec.Command("php", "testdata/phpredis.php", n.Host, fmt.Sprint(n.Port), "9").CombinedOutput()
+	if err != nil || string(got) != want {
+		t.Errorf("got %s (%v), want %s", got, err, want)
 	}
 }

@@ -87,7 +87,7 @@ func TestASmallNodeStaysWithinItsMemoryUnderMixedPressure(t *testing.T) {
 	}
 	const limit = 256_000_000
 	c := cluster.New(t, cluster.Options{
-		Nodes: 1, Memory: limit, Env: []string{"GOMAXPROCS=8"}, Args: []string{"--multi-key", "non-atomic"},
+		Nodes: 1, Memory: limit, Env: []string{"GOMAXPROCS=8"},
 	})
 	c.Start()
 	n := c.Node(0)

@@ -22,7 +22,7 @@ import (
 var cores = flag.Float64("cores", 0.1, "CPU limit of each node during a burst")
 
 func startProtected(t *testing.T) *cluster.Cluster {
-	c := cluster.New(t, cluster.Options{Nodes: 3, Protected: true, Args: []string{"--atomic-db", "0-15"}})
+	c := cluster.New(t, cluster.Options{Nodes: 3, Protected: true})
 	c.Start()
 	p := newPool(c.Node(0), c.Node(0).Addr(), false, time.Minute)
 	defer p.close()

@@ -26,8 +26,8 @@ var cacheTime = flag.Duration("cache-time", 0, "how long TestACacheAtItsShareOfT
 // cacheRate is the number of new keys per second that sizing.md states for nodes of 256 MB.
 const cacheRate = 500
 
-// sharedCluster has three nodes of 256 MB, with a cache in database 1, sessions in database 2 and a queue in the
-// atomic database 9. The token of each application is its name followed by tokenSuffix.
+// sharedCluster has three nodes of 256 MB, with a cache in database 1, sessions in database 2 and a queue in
+// database 9. The token of each application is its name followed by tokenSuffix.
 type sharedCluster struct {
 	*cluster.Cluster
 	t         *testing.T
@@ -37,7 +37,7 @@ type sharedCluster struct {
 
 const tokenSuffix = "-token-for-this-test"
 
-func startSharedCluster(t *testing.T, cacheAttributes string, atomicDatabases ...string) *sharedCluster {
+func startSharedCluster(t *testing.T, cacheAttributes string) *sharedCluster {
 	dir := t.TempDir()
 	c := &sharedCluster{t: t, tokenFile: filepath.Join(dir, "tokens")}
 	tokens := fmt.Sprintf("admin admin%[1]s\nwrite pages%[1]s name=pages db=1 %s\n"+
@@ -54,9 +54,6 @@ func startSharedCluster(t *testing.T, cacheAttributes string, atomicDatabases ..
 		n.Launch("--join", c.Node(0).Addr())
 	}
 	c.awaitThreeMembers()
-	for _, number := range append(atomicDatabases, "9") {
-		c.Node(0).MustSnakes(t, "db", "create", number, "--atomic", "--token-file", c.tokenFile)
-	}
 	return c
 }
 
@@ -189,16 +186,12 @@ func (c *sharedCluster) wantCacheKeys(least, most int) {
 }
 
 func TestACacheWritesTenTimesItsLimit(t *testing.T) {
-	for kind, atomicDatabases := range map[string][]string{"ordinary": nil, "atomic": {"1"}} {
-		t.Run(kind, func(t *testing.T) {
-			const limit = 4096 // keys
-			c := startSharedCluster(t, "max-size=16MiB evict=true", atomicDatabases...)
-			finish := c.runOthers()
-			c.writeThroughAKill(10*limit, 10*time.Second)
-			finish()
-			c.wantCacheKeys(limit*3/4, limit)
-		})
-	}
+	const limit = 4096 // keys
+	c := startSharedCluster(t, "max-size=16MiB evict=true")
+	finish := c.runOthers()
+	c.writeThroughAKill(10*limit, 10*time.Second)
+	finish()
+	c.wantCacheKeys(limit*3/4, limit)
 }
 
 func TestACacheAtItsShareOfTheMemory(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 
 // startCommandNode starts a node with 512 MiB. The test fails if the kernel kills it.
 func startCommandNode(t *testing.T) *cluster.Node {
-	c := cluster.New(t, cluster.Options{Nodes: 1, Memory: 512 << 20, Args: []string{"--atomic-db", "0"}})
+	c := cluster.New(t, cluster.Options{Nodes: 1, Memory: 512 << 20})
 	c.Start()
 	c.Await(time.Minute, "the database", func() error {
 		return c.Node(0).Put("0/escaped", strings.Repeat("\x01", 1<<20)).Expect(http.StatusCreated)

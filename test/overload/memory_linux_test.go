@@ -125,7 +125,7 @@ func TestNewKeysAreRejectedBeforeMemoryRunsOut(t *testing.T) {
 	}
 	t.Logf("after %d keys, with an RSS of %d MiB: %s", keys.written, readGauge(t, a, "process_resident_memory_bytes")>>20, rejection)
 	c.Await(time.Minute, "both nodes to reject new keys", func() error {
-		_, err := b.Put(fmt.Sprint("new", time.Now().UnixNano()), "v").ExpectProblem(507, "memory-full")
+		_, err := b.Put(fmt.Sprint("0/new", time.Now().UnixNano()), "v").ExpectProblem(507, "memory-full")
 		return err
 	})
 	cluster.Must(t, errors.Join(b.Put("changed", "new").Expect(201), b.Delete("deleted").Expect(204), b.Do(http.MethodGet, "/-/ready", "").Expect(200)))

@@ -16,7 +16,7 @@ import (
 func TestAPowerCutTearsNoTransaction(t *testing.T) {
 	r := newRig(t, late, "data")
 	cluster.Must(t, r.startNode(plan{checkpoint: 1}, nil))
-	e := contents.CreateAtomic(t, r.node, 9)
+	e := contents.CreateDatabase(t, r.node, 9)
 	load := &history.Transactions{
 		Nodes: []history.Endpoint{e, e, e}, Pause: 5 * time.Millisecond,
 		IsUnreliable: func() bool { return !r.volume.Outage().Began.IsZero() }, // see volume.Volume.Cut

@@ -76,7 +76,7 @@ func TestTheOpenAPIDocumentIsValidAndTrue(t *testing.T) {
 		{"POST /-/redis/9", "application/json", `[]`, 400},
 		{"POST /-/redis/9/pipeline", "application/json", `[["SET","n",1],["LLEN","n"]]`, 200},
 		{"POST /-/redis/9/multi-exec", "application/json", `[["INCR","n"],["DEL","n"]]`, 200},
-		{"POST /-/redis/8/multi-exec", "application/json", `[["INCR","n"]]`, 409},
+		{"POST /-/redis/8/multi-exec", "application/json", `[["INCR","n"]]`, 200},
 		{"GET /-/databases", "", "", 200},
 		{"POST /-/check/9?repair=1", "", "", 200},
 		{"POST /-/accept/9", "", "", 204},

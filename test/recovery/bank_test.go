@@ -38,7 +38,7 @@ const (
 	consistent = "total 0, missing jobs 0, keys 22"
 )
 
-// bank is a cluster with the bank in the atomic database 9.
+// bank is a cluster with the bank in database 9.
 type bank struct {
 	*cluster.Cluster
 	t *testing.T
@@ -58,7 +58,6 @@ func newBank(t *testing.T, nodes int) *bank {
 func newBankOn(t *testing.T, c *cluster.Cluster) *bank {
 	b := &bank{Cluster: c, t: t, backup: filepath.Join(t.TempDir(), "backup")}
 	first := b.Node(0)
-	b.run(first, "db", "create", "9", "--atomic")
 	b.do(first, "eval", openBank, "0")
 	b.work(first)
 	b.run(first, "backup", b.backup, "--yes")
@@ -147,7 +146,7 @@ func (b *bank) wantSuspect(n *cluster.Node) {
 	b.t.Helper()
 	b.Await(patience, "the report of a suspect database", func() error {
 		status, _ := n.Exec(cluster.Binary(b.t), "status") // it fails unless the cluster is OK
-		if !strings.HasPrefix(status, "DEGRADED") || !strings.Contains(status, "Atomic database 9 is suspect") {
+		if !strings.HasPrefix(status, "DEGRADED") || !strings.Contains(status, "atabase 9 is suspect") {
 			return fmt.Errorf("got the status %s", status)
 		}
 		if !strings.Contains(n.Get("-/metrics").Body, `snakes_atomic_suspect{db="9"} 1`) {

@@ -55,7 +55,6 @@ func TestDissolvingTheSecondOfTwoClusters(t *testing.T) {
 	other[0].Start()
 	other[1].Start("--join", other[0].Addr())
 	b.AwaitMembers(patience, other...)
-	b.run(other[0], "db", "create", "9", "--atomic")
 	b.do(other[0], "mset", "account0", "1000", "stranger", "1")
 	other[1].Stop()
 	other[1].Start("--join", kept.Addr())

@@ -19,7 +19,6 @@ func TestCheckingAMillionMembersFailsNoRequest(t *testing.T) {
 	c.Start()
 	n := c.Node(0)
 	b := &bank{Cluster: c, t: t}
-	b.run(n, "db", "create", "9", "--atomic")
 	conn, err := dial(t, n)
 	cluster.Must(t, err)
 	for first := 0; first < members; first += batch {

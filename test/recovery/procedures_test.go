@@ -310,7 +310,7 @@ func TestCorruptFilesOnAllMembers(t *testing.T) {
 	b.run(n, "db", "drop", "8", "--yes")
 
 	corrupt("*,db,9*")
-	wantFailure("The metadata record of atomic database 9 is corrupt", "status")
+	wantFailure("database 9 is corrupt", "status")
 	wantFailure("no node could read -/db/9", "backup", incomplete, "--yes")
 	b.run(n, "db", "check", "9", "--repair")
 	b.wantSuspect(n)

@@ -26,35 +26,19 @@ func runFeature(t *testing.T, n *cluster.Node, feature string) string {
 	return string(output)
 }
 
-func TestSymfonyInvalidatesTagsWithNonAtomicScripts(t *testing.T) {
+func TestFeaturesWhoseScriptsNeedSeveralKeysWork(t *testing.T) {
 	t.Parallel()
-	nodes := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--multi-key", "non-atomic"}})
-	nodes.Start()
-	n := nodes.Node(0)
-	if got, want := runFeature(t, n, "symfony-tags"), "invalidated, cached: apple"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+	n := cluster.Start(t, 3).Node(0)
+	for feature, want := range map[string]string{
+		"symfony-tags":      "invalidated, cached: apple",
+		"symfony-semaphore": "acquired",
+		"laravel-funnel":    "acquired",
+	} {
+		if got := runFeature(t, n, feature); got != want {
+			t.Errorf("%s: got %q, want %q", feature, got, want)
+		}
 	}
 	if log := n.Log(); strings.Contains(log, "redis command rejected") {
 		t.Errorf("want no rejection, got\n%s", log)
-	}
-}
-
-func TestStatusShowsApplicationsThatNeedSeveralKeys(t *testing.T) {
-	t.Parallel()
-	for feature, want := range map[string]string{
-		"symfony-tags":      "failed, cached: hat coat apple",
-		"symfony-semaphore": "CROSSSLOT",
-		"laravel-funnel":    "CROSSSLOT",
-	} {
-		t.Run(feature, func(t *testing.T) {
-			n := cluster.Start(t, 1).Node(0)
-			if got := runFeature(t, n, feature); got != want {
-				t.Errorf("got %q, want %q", got, want)
-			}
-			status, err := n.Snakes(t, "status")
-			if err != nil || !strings.Contains(status, "EVAL") || !strings.Contains(status, "atomic database") {
-				t.Errorf("want a status that names EVAL and atomic databases, got %v:\n%s", err, status)
-			}
-		})
 	}
 }

@@ -40,9 +40,6 @@ func TestStreamsAndLargeCollectionsMoveBothWays(t *testing.T) {
 		expectSameKeys(t, source, target, keys...)
 		expectKeyCount(t, target, len(keys))
 	}
-	for _, database := range []string{"1", "2", "3"} {
-		expectCommand(t, n, []string{"db", "create", database, "--atomic"}, 0)
-	}
 	expectImport(t, n, []string{"redis://" + valkey + "/1"}, 0)
 	expectCopy(n.Addr(), "1")
 	expectImport(t, n, []string{saveDump(source), "--database", "2"}, 0)
@@ -59,13 +56,12 @@ func TestStreamsAndLargeCollectionsMoveBothWays(t *testing.T) {
 	expectCopy(n.Addr(), "1")
 }
 
-func TestAnOrdinaryDatabaseMovesIntoAnAtomicOne(t *testing.T) {
+func TestADatabaseMovesIntoAnotherOfTheSameCluster(t *testing.T) {
 	t.Parallel()
 	n := cluster.Start(t, 1).Node(0)
 	for from, to := range map[string]string{"0": "8", "1": "9"} {
 		source := openDatabase(t, n.Addr(), from)
 		keys := writeAllTypes(source, 12_000)
-		expectCommand(t, n, []string{"db", "create", to, "--atomic"}, 0)
 		for range 2 { // the second copy of database 0 must not include the first
 			expectImport(t, n, []string{"redis://" + n.Addr() + "/" + from, "--database", to}, 0, "imported 5 keys")
 		}

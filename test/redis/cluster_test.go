@@ -3,6 +3,7 @@
 package redis
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -86,16 +88,15 @@ func TestSilentConnectionStaysOpen(t *testing.T) {
 	}
 }
 
-// Every script reads and then writes a counter, which loses increments unless that part is atomic. Some
-// scripts go on to a second key, which must not repeat their write.
-func TestScriptsStayAtomicOnTheirFirstKey(t *testing.T) {
+// Every script reads and then writes a counter, which loses increments unless it is atomic. Every third
+// script also writes a second key.
+func TestScriptsThroughAllNodesAreAtomic(t *testing.T) {
 	t.Parallel()
 	const script = `local n = (redis.call('get', ARGV[1]) or 0) + 1
 		redis.call('set', ARGV[1], n)
 		if n % 3 == 0 then redis.call('incr', ARGV[2]) end
 		return n`
-	nodes := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--multi-key", "non-atomic"}})
-	nodes.Start()
+	nodes := cluster.Start(t, 3)
 	var mu sync.Mutex // guards seen and failures
 	seen := make(map[string]bool)
 	failures := 0
@@ -121,31 +122,37 @@ func TestScriptsStayAtomicOnTheirFirstKey(t *testing.T) {
 	c := connectTo(t, nodes.Node(0))
 	count, _ := strconv.Atoi(doOrRetry(t, c, "get", "count"))
 	thirds, _ := strconv.Atoi(doOrRetry(t, c, "get", "thirds"))
-	if len(seen) < failures || count < len(seen) || count > len(seen)+failures || thirds > count/3 || thirds < count/3-failures {
+	if len(seen) < failures || count < len(seen) || count > len(seen)+failures || thirds != count/3 {
 		t.Errorf("got the counters %d and %d after %d successful and %d failed scripts", count, thirds, len(seen), failures)
 	}
 }
 
-func TestShutdownStopsALongScriptWithAReply(t *testing.T) {
+func TestShutdownDuringALongScriptSendsAReplyAndWritesNothing(t *testing.T) {
 	t.Parallel()
-	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--multi-key", "non-atomic", "--drain-timeout", "1m"}})
+	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--drain-timeout", "1m"}})
 	nodes.Start()
 	n := nodes.Node(0)
 	application := connectTo(t, n)
 	observer := connectTo(t, n)
+	doOrRetry(t, application, "set", "a", "0")
 	result := make(chan error, 1)
 	go func() {
-		_, err := application.Do("eval", "while true do redis.call('incr', 'a') redis.call('incr', 'b') end", "0")
+		_, err := application.Do("eval", "redis.call('incr', 'a') redis.call('incr', 'b') while true do end", "0")
 		result <- err
 	}()
-	nodes.Await(time.Minute, "the script has reached its second key", func() error {
-		if reply, err := observer.Do("exists", "b"); string(reply) != "1" {
+	nodes.Await(time.Minute, "the node has received the script", func() error {
+		if reply, err := observer.Do("client", "list"); !strings.Contains(string(reply), "cmd=eval") {
 			return fmt.Errorf("got %q, %v", reply, err)
 		}
 		return nil
 	})
 	n.Stop()
-	if got := fmt.Sprint(<-result); !strings.Contains(got, "earlier writes remain") || !strings.Contains(got, "shutting down") {
-		t.Errorf("got %s, want an error that reports the shutdown and the earlier writes", got)
+	err := <-result
+	if _, isReply := errors.AsType[redis.ServerError](err); !isReply {
+		t.Errorf("got %v, want an error reply", err)
+	}
+	n.Start()
+	if got := doOrRetry(t, connectTo(t, n), "eval", "return redis.call('get', 'a') + redis.call('exists', 'b')", "0"); got != "0" {
+		t.Errorf("%s writes of the aborted script remain", got)
 	}
 }

@@ -53,7 +53,6 @@ var (
 	keySyntax = []string{
 		"DEL|TYPE|EXISTS|PERSIST <key>", "DEL <key> <key>", "PEXPIREAT <key> <unixMilliseconds>", "RENAME|RENAMENX <key> <key>",
 	}
-	// storeSyntax needs --multi-key non-atomic, and moveSyntax also needs a script.
 	storeSyntax = []string{
 		"SUNIONSTORE|SINTERSTORE|SDIFFSTORE <key> <key> <key>|_", "COPY <key> <key> REPLACE|REPLACE|_|X",
 		"ZUNIONSTORE|ZINTERSTORE <key> 2 <key> <key> <weights>|_ <aggregate>|_ _|_|_|_|WITHSCORES",
@@ -111,9 +110,6 @@ func isUnordered(r request) bool {
 		"KEYS", "SMEMBERS", "SSCAN", "SPOP", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "SUNION", "SINTER", "SDIFF",
 	}, strings.ToUpper(r[0]))
 }
-
-// isRename reports whether r is RENAME or RENAMENX, which transactions reject.
-func isRename(r request) bool { return strings.HasPrefix(strings.ToUpper(r[0]), "RENAME") }
 
 // readCollection returns the commands that read a key if it holds a collection.
 func readCollection(key string) []request {

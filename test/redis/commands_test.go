@@ -171,7 +171,7 @@ func (g *generator) command() request { return g.commandOn(keys) }
 // nestedCommand returns a command whose reply can be compared exactly inside another reply.
 func (g *generator) nestedCommand(keys []string) request {
 	for {
-		if r := g.commandOn(keys); !readsExpiry(r) && !isUnordered(r) && !isRename(r) {
+		if r := g.commandOn(keys); !readsExpiry(r) && !isUnordered(r) {
 			return r
 		}
 	}
@@ -228,7 +228,7 @@ func (g *generator) scriptOnSeveralKeys() []request {
 }
 
 // scriptOn returns a script that runs commands on the given keys and returns their replies. It catches all
-// errors, because only Valkey keeps the writes of a script that fails.
+// errors, so that it compares the reply to every command.
 func (g *generator) scriptOn(keys ...string) request {
 	key := keys[0]
 	source := "local out = {}\n" + g.pick("", "", "redis.setresp(3)\n")

@@ -97,13 +97,13 @@ func cpuTime(b *testing.B, nodes *cluster.Cluster) (total time.Duration) {
 }
 
 // BenchmarkPagedCollections compares the CPU time that three nodes with 512 MB spend on a command for a
-// million members with that for a thousand, in an atomic database. Members are chosen at random.
+// million members with that for a thousand. Members are chosen at random.
 //
 //	go test -tags e2e ./test/redis -run '^$' -bench Paged -benchtime 3x
 func BenchmarkPagedCollections(b *testing.B) {
 	const small, large = 1000, 1_000_000
 	b.Setenv("GOMEMLIMIT", "512000000")
-	nodes := startWithPages(b, 3)
+	nodes := cluster.Start(b, 3)
 	clients := make([]*redis.Conn, 64)
 	for i := range clients {
 		clients[i] = connectTo(b, nodes.Node(0))

@@ -23,9 +23,6 @@ import (
 func TestDifferential(t *testing.T) {
 	valkey := startValkey(t)
 	snakes := fmt.Sprintf("127.0.0.1:%d", cluster.Start(t, 1).Node(0).Port)
-	lenient := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--multi-key", "non-atomic"}})
-	lenient.Start()
-	nonAtomic := fmt.Sprintf("127.0.0.1:%d", lenient.Node(0).Port)
 	t.Logf("RAPID_SEED=%d", cluster.Seed())
 
 	t.Run("accepted differences", func(t *testing.T) { checkAcceptedDifferences(t, snakes, valkey) })
@@ -49,20 +46,16 @@ func TestDifferential(t *testing.T) {
 		{"lists", 300, using(listSyntax, keySyntax[:1])},
 		{"all types", 600, using(allSyntax)},
 		{"cmsgpack and struct", 200, (*generator).luaBinaryCalls},
-		{"non-atomic commands", 500, using(storeSyntax, storeSyntax, fillSyntax)},
-		{"non-atomic ranges of names", 100, using(lexSyntax[:1], lexStoreSyntax)},
-		{"non-atomic scripts", 300, (*generator).scriptOnSeveralKeys},
+		{"commands that store", 500, using(storeSyntax, storeSyntax, fillSyntax)},
+		{"stored ranges of names", 100, using(lexSyntax[:1], lexStoreSyntax)},
+		{"scripts on several keys", 300, (*generator).scriptOnSeveralKeys},
 	} {
 		for _, protocol := range []int{2, 3} {
 			t.Run(fmt.Sprintf("%s/RESP%d", workload.name, protocol), func(t *testing.T) {
 				t.Parallel()
 				database := 2*i + protocol // Each subtest has its own keys and its own random sequence.
 				g := &generator{Rand: rand.New(rand.NewPCG(cluster.Seed(), uint64(database))), syntax: commandSyntax}
-				node := snakes
-				if strings.HasPrefix(workload.name, "non-atomic") {
-					node = nonAtomic
-				}
-				p := connectPair(t, node, valkey, protocol, database)
+				p := connectPair(t, snakes, valkey, protocol, database)
 				for round := range workload.rounds {
 					if p.compare(workload.generate(g)); round%50 == 0 {
 						p.compareState()

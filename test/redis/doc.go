@@ -12,7 +12,7 @@
 // testdata/differences.txt lists the accepted differences, each with its reason. To cover a new
 // command, add its syntax to commandSyntax or to the list for its type in collections_test.go.
 //
-// TestDifferentialOnHyperLogLogs compares counts and registers instead of bytes, in both kinds of database.
+// TestDifferentialOnHyperLogLogs compares counts and registers instead of bytes.
 //
 // # Frameworks
 //

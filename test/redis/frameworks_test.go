@@ -101,8 +101,11 @@ func testFrameworks(t *testing.T, dir, password string, frameworks ...framework)
 		for _, f := range frameworks {
 			want += strings.Count(frameworkDatabases[f.heading], database)
 		}
-		if keys, err := ask(nodes[1], password, "keys", database+"/*"); err != nil || strings.Count(keys, database+"/") != want {
-			t.Errorf("database %s has the keys %q, %v; want %d", database, keys, err, want)
+		conn := connectTo(t, nodes[1])
+		doOrRetry(t, conn, "auth", "default", password)
+		doOrRetry(t, conn, "select", database)
+		if got := doOrRetry(t, conn, "dbsize"); got != strconv.Itoa(want) {
+			t.Errorf("database %s has the keys %q, want %d", database, doOrRetry(t, conn, "keys", "*"), want)
 		}
 	}
 }

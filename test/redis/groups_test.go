@@ -74,7 +74,7 @@ func roundTimes(r reply) reply {
 func TestDifferentialOfConsumerGroups(t *testing.T) {
 	t.Parallel()
 	valkey := startValkey(t)
-	snakes := startWithPages(t, 1).Node(0).Addr()
+	snakes := cluster.Start(t, 1).Node(0).Addr()
 	reports := []string{
 		"XINFO STREAM <key> FULL <popCount>", "XINFO STREAM <key>", "XINFO CONSUMERS <key> <group>",
 		"XPENDING <key> <group> -|(5-1|<entry> +|(5-4|<entry> <count> <consumer>|_",
@@ -142,9 +142,6 @@ func TestConsumerGroupsMoveBothWays(t *testing.T) {
 			valkey, n := startValkey(t), nodes.Node(0)
 			source := openDatabase(t, valkey, "1")
 			writeGroups(source, count)
-			for _, database := range []string{"1", "2"} {
-				n.MustSnakes(t, "db", "create", database, "--atomic")
-			}
 			first := openDatabase(t, n.Addr(), "1")
 			n.MustSnakes(t, "import", "redis://"+valkey+"/1")
 			expectSameGroups(t, "live import", source, first)

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/contents"
 )
 
 // The templates neither read nor edit the bytes of a counter, for the reasons in testdata/differences.txt.
@@ -97,9 +96,7 @@ func (p *pair) compareCounters() {
 func TestDifferentialOnHyperLogLogs(t *testing.T) {
 	t.Parallel()
 	valkey := startValkey(t)
-	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--multi-key", "non-atomic"}})
-	nodes.Start()
-	n := nodes.Node(0)
+	n := cluster.Start(t, 1).Node(0)
 	t.Run("invalid values", func(t *testing.T) {
 		p := connectPair(t, n.Addr(), valkey, 2, 1)
 		const header = "HYLL\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x80"
@@ -115,25 +112,20 @@ func TestDifferentialOnHyperLogLogs(t *testing.T) {
 			})
 		}
 	})
-	for i, kind := range []string{"ordinary", "atomic"} {
-		for _, protocol := range []int{2, 3} {
-			t.Run(fmt.Sprintf("%s/RESP%d", kind, protocol), func(t *testing.T) {
-				t.Parallel()
-				database := 2*i + protocol
-				if kind == "atomic" {
-					contents.CreateAtomic(t, n, database)
-				}
-				g := &generator{Rand: rand.New(rand.NewPCG(cluster.Seed(), uint64(database)))}
-				g.syntax = slices.Concat(counterSyntax, mergeSyntax)
-				p := connectPair(t, n.Addr(), valkey, protocol, database)
+	for _, protocol := range []int{2, 3} {
+		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {
+			t.Parallel()
+			database := protocol
+			g := &generator{Rand: rand.New(rand.NewPCG(cluster.Seed(), uint64(database)))}
+			g.syntax = slices.Concat(counterSyntax, mergeSyntax)
+			p := connectPair(t, n.Addr(), valkey, protocol, database)
+			for range 20 {
 				for range 20 {
-					for range 20 {
-						p.compare(withoutReadOnlyScripts(g.onCounters()))
-					}
-					p.compareCounters()
+					p.compare(withoutReadOnlyScripts(g.onCounters()))
 				}
-			})
-		}
+				p.compareCounters()
+			}
+		})
 	}
 }
 
@@ -150,56 +142,52 @@ func TestHyperLogLogsMoveBothWays(t *testing.T) {
 	if got := replies[len(replies)-1].Text; got != "12304" {
 		t.Fatalf("the dense counter has %s bytes", got)
 	}
-	contents.CreateAtomic(t, n, 3)
-	for _, database := range []string{"2", "3"} {
-		expectImport(t, n, []string{"redis://" + valkey + "/1", "--database", database}, 0, "imported 3 keys")
-		p := &pair{t: t, snakes: openDatabase(t, n.Addr(), database), valkey: openDatabase(t, valkey, database)}
-		expectSameKeys(t, source, p.snakes, names...)
-		mustSend(p.snakes, request{"PFCOUNT", "dense"}, request{"PFCOUNT", "sparse"})
-		expectCommand(t, n, []string{"export", "redis://" + valkey + "/" + database}, 0)
-		expectSameKeys(t, source, p.valkey, names...)
+	const database = "2"
+	expectImport(t, n, []string{"redis://" + valkey + "/1", "--database", database}, 0, "imported 3 keys")
+	p := &pair{t: t, snakes: openDatabase(t, n.Addr(), database), valkey: openDatabase(t, valkey, database)}
+	expectSameKeys(t, source, p.snakes, names...)
+	mustSend(p.snakes, request{"PFCOUNT", "dense"}, request{"PFCOUNT", "sparse"})
+	expectCommand(t, n, []string{"export", "redis://" + valkey + "/" + database}, 0)
+	expectSameKeys(t, source, p.valkey, names...)
 
-		// Both servers continue the counters, and then Valkey continues those that snakes has changed.
-		for range 2 {
-			for _, name := range names {
-				p.compare([]request{{"PFCOUNT", name}, g.addRandom(name, 500), {"PFCOUNT", name}})
-			}
-			expectCommand(t, n, []string{"export", "redis://" + valkey + "/" + database}, 0)
+	// Both servers continue the counters, and then Valkey continues those that snakes has changed.
+	for range 2 {
+		for _, name := range names {
+			p.compare([]request{{"PFCOUNT", name}, g.addRandom(name, 500), {"PFCOUNT", name}})
 		}
+		expectCommand(t, n, []string{"export", "redis://" + valkey + "/" + database}, 0)
 	}
 }
 
 func TestConcurrentPFAddsThroughAllNodesLoseNoElement(t *testing.T) {
 	t.Parallel()
 	nodes := cluster.Start(t, 3)
-	contents.CreateAtomic(t, nodes.Node(0), 2)
-	for _, database := range []string{"1", "2"} {
-		all := request{"PFADD", "expected"}
-		var clients sync.WaitGroup
-		for i, n := range nodes.Nodes() {
-			var adds []request
-			for j := range 20 {
-				element := strconv.Itoa(100*i + j)
-				adds = append(adds, request{"PFADD", "shared", element})
-				all = append(all, element)
-			}
-			c := openDatabase(t, n.Addr(), database)
-			clients.Go(func() {
-				for _, add := range adds {
-					reply := c.send([]request{add})[0]
-					for attempt := 0; reply.Kind == '-' && attempt < 5; attempt++ { // PFADD is idempotent
-						reply = c.send([]request{add})[0]
-					}
-					if reply.Kind == '-' {
-						t.Errorf("%s: %s", add, reply)
-					}
+	const database = "1"
+	all := request{"PFADD", "expected"}
+	var clients sync.WaitGroup
+	for i, n := range nodes.Nodes() {
+		var adds []request
+		for j := range 20 {
+			element := strconv.Itoa(100*i + j)
+			adds = append(adds, request{"PFADD", "shared", element})
+			all = append(all, element)
+		}
+		c := openDatabase(t, n.Addr(), database)
+		clients.Go(func() {
+			for _, add := range adds {
+				reply := c.send([]request{add})[0]
+				for attempt := 0; reply.Kind == '-' && attempt < 5; attempt++ { // PFADD is idempotent
+					reply = c.send([]request{add})[0]
 				}
-			})
-		}
-		clients.Wait()
-		c := openDatabase(t, nodes.Node(0).Addr(), database)
-		if got := mustSend(c, all, request{"GET", "expected"}, request{"GET", "shared"}); got[1].Text != got[2].Text {
-			t.Errorf("database %s: got %q, want %q", database, got[2].Text, got[1].Text)
-		}
+				if reply.Kind == '-' {
+					t.Errorf("%s: %s", add, reply)
+				}
+			}
+		})
+	}
+	clients.Wait()
+	c := openDatabase(t, nodes.Node(0).Addr(), database)
+	if got := mustSend(c, all, request{"GET", "expected"}, request{"GET", "shared"}); got[1].Text != got[2].Text {
+		t.Errorf("got %q, want %q", got[2].Text, got[1].Text)
 	}
 }

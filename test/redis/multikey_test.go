@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/contents"
 )
 
 var multiKeySyntax = slices.Concat(storeSyntax, moveSyntax, fillSyntax, fillSyntax, keySyntax, []string{
@@ -18,7 +17,7 @@ var multiKeySyntax = slices.Concat(storeSyntax, moveSyntax, fillSyntax, fillSynt
 	"HSET <key> <member> <value>", "ZUNION|ZINTER|ZDIFF 2 <key> <key> WITHSCORES", "SINTERCARD 2 <key> <key>",
 })
 
-// TestDifferentialOnSeveralKeys is TestDifferential for atomic databases. The client moves between three nodes.
+// TestDifferentialOnSeveralKeys is TestDifferential with a client that moves between three nodes.
 func TestDifferentialOnSeveralKeys(t *testing.T) {
 	valkey := startValkey(t)
 	nodes := cluster.Start(t, 3)
@@ -34,7 +33,6 @@ func TestDifferentialOnSeveralKeys(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/RESP%d", workload.name, protocol), func(t *testing.T) {
 				t.Parallel()
 				database := 2*i + protocol
-				contents.CreateAtomic(t, nodes.Node(0), database)
 				var pairs []*pair
 				for _, n := range nodes.Nodes() {
 					pairs = append(pairs, connectPair(t, fmt.Sprint("127.0.0.1:", n.Port), valkey, protocol, database))

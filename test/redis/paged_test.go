@@ -56,18 +56,10 @@ func onLongMembers(fill string, syntax ...[]string) (templates []string) {
 	return templates
 }
 
-// startWithPages starts a cluster in which database 9 is atomic.
-func startWithPages(t testing.TB, nodes int) *cluster.Cluster {
-	c := cluster.New(t, cluster.Options{Nodes: nodes, Args: []string{"--keys", "any"}})
-	c.Start()
-	c.Node(0).MustSnakes(t, "db", "create", "9", "--atomic")
-	return c
-}
-
 func TestDifferentialOfPagedCollections(t *testing.T) {
 	t.Parallel()
 	valkey := startValkey(t)
-	snakes := startWithPages(t, 1).Node(0).Addr()
+	snakes := cluster.Start(t, 1).Node(0).Addr()
 	for name, syntax := range map[string][]string{
 		"hashes":      onLongMembers("HSET <member> <value>", hashSyntax),
 		"sets":        onLongMembers("SADD <member>", setSyntax, storeSyntax[:1], moveSyntax[:1]),
@@ -105,7 +97,7 @@ func expectContains(t *testing.T, what, text string, parts ...string) {
 
 func TestPagedCollectionsOutsideRedis(t *testing.T) {
 	t.Parallel()
-	n := startWithPages(t, 1).Node(0)
+	n := cluster.Start(t, 1).Node(0)
 	c := connectTo(t, n)
 	cluster.Must(t, c.SetDeadline(time.Now().Add(5*time.Minute)))
 	doOrRetry(t, c, "select", "9")
@@ -190,7 +182,7 @@ return batch`
 
 func TestKillsLoseNoMemberAndLeaveNoPage(t *testing.T) {
 	t.Parallel()
-	nodes := startWithPages(t, 3)
+	nodes := cluster.Start(t, 3)
 	random := rand.New(rand.NewPCG(cluster.Seed(), 0))
 	acknowledged := 0
 	for round := range 6 {

@@ -52,12 +52,7 @@ func (r recipes) application(heading, language, interpreter, name string) func(a
 func TestCacheRecipesKeepSessionsAndJobs(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "/usr/bin/python3", "ruby", "php")
-	t.Run("atomic cache", func(t *testing.T) { testCacheRecipes(t, "1-2") })
-	t.Run("ordinary cache", func(t *testing.T) { testCacheRecipes(t, "1") })
-}
-
-func testCacheRecipes(t *testing.T, atomic string) {
-	args := []string{"--bind", "127.0.0.1", "--atomic-db", atomic}
+	args := []string{"--bind", "127.0.0.1"}
 	c := cluster.New(t, cluster.Options{Nodes: 3, Secret: true, Password: true, Args: args})
 	c.Start()
 	n := c.Node(0)
@@ -68,7 +63,6 @@ func testCacheRecipes(t *testing.T, atomic string) {
 		}
 		return output
 	}
-	snakes("status --timeout 1m --wait atomic=" + atomic)
 	page, err := os.ReadFile("../../node/docs/redis.md")
 	cluster.Must(t, err)
 	tokens := make(map[string]string)

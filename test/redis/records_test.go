@@ -33,10 +33,10 @@ func TestCollectionsSurviveBackupAndRestore(t *testing.T) {
 func TestCollectionWrittenOverHTTP(t *testing.T) {
 	t.Parallel()
 	n := cluster.Start(t, 1).Node(0)
-	response := n.Do(http.MethodPut, "/scores", "{\n  \"ann\": 2,\n  \"bob\": 1\n}\n", "Content-Type: application/json; charset=utf-8; redis=zset")
+	response := n.Do(http.MethodPut, "/0/scores", "{\n  \"ann\": 2,\n  \"bob\": 1\n}\n", "Content-Type: application/json; charset=utf-8; redis=zset")
 	cluster.Must(t, response.Expect(http.StatusCreated))
 	doOrRetry(t, connectTo(t, n), "zincrby", "scores", "0.5", "ann")
-	cluster.Must(t, n.Get("scores").Expect(http.StatusOK, `{"bob":1,"ann":2.5}`))
+	cluster.Must(t, n.Get("0/scores").Expect(http.StatusOK, `{"bob":1,"ann":2.5}`))
 }
 
 // A session must not be duplicated if two requests rotate its ID through different nodes.
@@ -62,7 +62,7 @@ func TestRenamesThroughDifferentNodesHaveAtMostOneWinner(t *testing.T) {
 				t.Fatalf("the rename to %s returned %v; the destination exists: %t", destinations[i], err, found)
 			}
 		}
-		if copies := doOrRetry(t, admin, "exists", "session", "first", "second"); copies != "0" && copies != "1" {
+		if copies := doOrRetry(t, admin, "exists", "session", "first", "second"); copies != "1" {
 			t.Fatalf("there are %s copies after renames that returned %v", copies, errs)
 		}
 	}

@@ -28,12 +28,11 @@ func TestRenewalsSurviveAMixedClusterAndADowngrade(t *testing.T) {
 	nodes.Start()
 	coordinator := nodes.Node(0)
 	value := strings.Repeat("session ", 2<<10)
-	c := connectTo(t, coordinator)
-	doOrRetry(t, c, "set", "session", value, "ex", "1000")
+	cluster.Must(t, coordinator.Retry(http.MethodPut, "/session?ttl=1000s", value).Expect(http.StatusCreated))
 
 	for _, n := range nodes.Nodes() {
 		nodes.Await(time.Minute, "a renewal in the journal", func() error {
-			doOrRetry(t, c, "getex", "session", "ex", "200000")
+			cluster.Must(t, coordinator.Retry(http.MethodPut, "/session?value=keep&ttl=200000s", "").Expect(http.StatusCreated))
 			format, err := os.ReadFile(filepath.Join(n.Data, "format"))
 			if string(format) != "snakes data format 3\n" {
 				return fmt.Errorf("the format is %q, %v", format, err)

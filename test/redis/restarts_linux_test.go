@@ -82,7 +82,7 @@ func (r *restartBench) path(name string) string { return filepath.Join(r.dir, na
 
 func startRestartBench(b *testing.B, hasTLS bool) *restartBench {
 	r := &restartBench{b: b, dir: b.TempDir(), proxy: cluster.FreeAddress(b)}
-	args := []string{"--bind", "127.0.0.1", "--keys", "any", "--atomic-db", "1"}
+	args := []string{"--bind", "127.0.0.1"}
 	changes := []string{"127.0.0.1:6379", r.proxy, "user haproxy", "", "group haproxy", "maxconn 200"}
 	if hasTLS {
 		cluster.Must(b, exec.Command(cluster.Binary(b), "secret", r.path("secret"), "--ca", r.path("ca.key")).Run())

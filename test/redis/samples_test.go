@@ -61,11 +61,10 @@ func writeSamples(t *testing.T, n *cluster.Node) {
 	}
 }
 
-// wantSamplesOverHTTP works with every release.
 func wantSamplesOverHTTP(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for key, s := range samples {
-		response := n.Retry(http.MethodGet, "/"+key, "")
+		response := n.Retry(http.MethodGet, "/0/"+key, "")
 		cluster.Must(t, response.Expect(http.StatusOK, s.json))
 		if got, want := response.Header.Get("Content-Type"), "application/json; redis="+key; got != want {
 			t.Errorf("%s at %s: got the content type %q, want %q", key, n, got, want)

@@ -35,7 +35,7 @@ func doInDatabase(n *cluster.Node, args ...string) (string, error) {
 }
 
 // The nodes are killed before each change, so each release opens the journal and the promises of the other.
-func TestAnAtomicDatabaseAndItsBackupSurviveAnUpgradeAndADowngrade(t *testing.T) {
+func TestADatabaseAndItsBackupSurviveAnUpgradeAndADowngrade(t *testing.T) {
 	t.Parallel()
 	old := buildPrevious(t)
 	current := cluster.Binary(t)

@@ -37,7 +37,7 @@ func TestLockClientsExcludeEachOtherInAMixedCluster(t *testing.T) {
 func TestLockClientsExcludeEachOtherWithWrongClocks(t *testing.T) {
 	t.Parallel()
 	program := clock.Build(t)
-	for name, key := range map[string]string{"ordinary": "job", "atomic": "9/job"} {
+	for name, key := range map[string]string{"plain key": "job", "database": "9/job"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces})

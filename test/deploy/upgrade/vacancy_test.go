@@ -3,15 +3,11 @@
 package upgrade
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -60,28 +56,18 @@ func resynchronizeOldMember(t *testing.T, old string) {
 	}
 }
 
-// writeExpiringKeys writes long keys that expire after a second, in Redis pipelines.
+// writeExpiringKeys writes long plain keys that expire after a second, in batches.
 func writeExpiringKeys(t *testing.T, n *cluster.Node, count int) {
-	conn, err := net.Dial("tcp", n.Addr())
-	cluster.Must(t, err)
-	defer conn.Close()
-	const pipeline = 250
-	replies := bufio.NewScanner(conn)
+	const batch = 250
 	for sent, stored := 0, 0; stored < count; {
-		var commands strings.Builder
-		for range pipeline {
+		var puts strings.Builder
+		for range batch {
 			sent++
-			fmt.Fprintf(&commands, "SET %0200d 1 EX 1\r\n", sent)
+			fmt.Fprintf(&puts, `{"put":"%0200d","value":"1","ttl":"1s"}`, sent)
 		}
-		_, err := io.WriteString(conn, commands.String())
-		cluster.Must(t, errors.Join(err, conn.SetReadDeadline(time.Now().Add(patience))))
-		for range pipeline {
-			if !replies.Scan() || sent > 2*count {
-				t.Fatalf("stored %d of %d keys: %q, %v", stored, sent, replies.Text(), replies.Err())
-			}
-			if replies.Text() == "+OK" {
-				stored++
-			}
+		response := n.Do(http.MethodPost, "/-/batch", puts.String())
+		if stored += strings.Count(response.Body, `"status":201`); sent > 2*count {
+			t.Fatalf("stored %d of %d keys: %.500s", stored, sent, response)
 		}
 	}
 }

@@ -10,11 +10,10 @@ $operations = [
     'block' => fn () => $redis->multi()->del('kept')->set('new', $job)->exec(),
     'script' => fn () => $redis->multi()->eval("return redis.call('rpush', KEYS[1], ARGV[1])", ['new', $job], 1)->exec(),
     'delete' => fn () => $redis->multi()->get('kept')->eval("return redis.call('del', KEYS[1])", ['kept'], 1)->exec(),
+    // Workers record the jobs that they take.
+    'move' => fn () => $redis->multi()->lPop('jobs')->rPush('active', 'a')->exec(),
+    'record' => fn () => [$redis->lPop('jobs'), $redis->multi()->hSet('unacked', 'b', 1)->exec()],
 ];
-if ($database === '9') { // workers record the jobs that they take
-    $operations['move'] = fn () => $redis->multi()->lPop('jobs')->rPush('active', 'a')->exec();
-    $operations['record'] = fn () => [$redis->lPop('jobs'), $redis->multi()->hSet('unacked', 'b', 1)->exec()];
-}
 foreach ($operations as $name => $operation) {
     try {
         $result = json_encode($operation());

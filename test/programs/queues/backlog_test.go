@@ -17,18 +17,15 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// backlog is a cluster with default limits and the atomic databases 8 and 9.
+// backlog is a cluster with default limits.
 type backlog struct {
 	*cluster.Cluster
 	t *testing.T
 }
 
 func startBacklog(t *testing.T, memory int64) backlog {
-	b := backlog{cluster.New(t, cluster.Options{Nodes: servers, Memory: memory, Args: []string{"--keys", "any"}}), t}
+	b := backlog{cluster.New(t, cluster.Options{Nodes: servers, Memory: memory}), t}
 	b.Start()
-	for _, number := range []string{"8", "9"} {
-		b.retry(b.Node(0), "db", "create", number, "--atomic")
-	}
 	return b
 }
 

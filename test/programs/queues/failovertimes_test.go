@@ -101,8 +101,6 @@ func TestFailoverTimes(t *testing.T) {
 
 func testFailover(b *testbed, fault failoverFault, libraries ...library) {
 	t := b.t
-	b.runCommand(0, "db", "create", "1", "--atomic")
-	b.runCommand(0, "db", "create", "2", "--atomic")
 
 	// go-redis keeps the Sentinel that replies first, so it must reach only node 0 while it starts.
 	isGo := func(l library) bool { return strings.HasSuffix(l.driver, ".go") }

@@ -101,8 +101,7 @@ func (b *testbed) startNodes(tokenOptions ...string) *testbed {
 		b.servers = append(b.servers, n)
 	}
 	b.awaitMaster()
-	b.runCommand(0, "db", "create", "8", "--atomic")
-	b.runCommand(0, "db", "create", "9", "--atomic", "--redeliver")
+	b.runCommand(0, "db", "create", "9", "--redeliver")
 	return b
 }
 

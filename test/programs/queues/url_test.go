@@ -20,7 +20,7 @@ func TestLibrariesNeedOnlyAURL(t *testing.T) {
 	log, err := os.OpenFile(logPath, os.O_WRONLY, 0)
 	cluster.Must(t, err)
 	defer log.Close()
-	demo := exec.CommandContext(t.Context(), cluster.Binary(t), "demo", "--atomic-db", "0-15")
+	demo := exec.CommandContext(t.Context(), cluster.Binary(t), "demo")
 	demo.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 	demo.Stdout, demo.Stderr = log, log
 	cluster.Must(t, b.Node(appMachine).Spawn(demo))

@@ -10,10 +10,11 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// CreateAtomic makes a database atomic, and returns an endpoint of n that selects it.
-func CreateAtomic(t testing.TB, n *cluster.Node, database int) history.Endpoint {
+// CreateDatabase creates a database in a way that the previous release supports too,
+// and returns an endpoint of n that selects it.
+func CreateDatabase(t testing.TB, n *cluster.Node, database int) history.Endpoint {
 	t.Helper()
-	cluster.Await(t, time.Minute, "the database is atomic", func() error {
+	cluster.Await(t, time.Minute, "the database exists", func() error {
 		return n.Do(http.MethodPut, fmt.Sprintf("/-/databases/%d?atomic=true", database), "").Expect(http.StatusOK)
 	})
 	e := EndpointOf(n)
