@@ -96,8 +96,7 @@
 //   - A5: a transaction whose commit may have succeeded never runs again.
 //   - A6: a value expires only through a transaction that commits its deletion.
 //   - A7: a database accepts transactions only after every member has stored the head and finished its
-//     ordinary writes to the database. From then on, no member starts another one. For database 0, that
-//     includes the writes of Redis clients to the shared database.
+//     ordinary writes to the database. From then on, no member starts another one.
 //   - A8: every tree belongs to a key or has a garbage marker, which is committed with the change that
 //     has dropped the tree.
 //   - A9: a write-back loses only against a later write of its database. A creation starts above the records
@@ -127,8 +126,9 @@
 //   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it is
 //     atomic or is found to have ordinary keys that cannot be converted yet.
 //   - conversion: the creation of a database that has ordinary keys, which it keeps (catalogue_conversion.go).
-//   - shared: database 0 while it has no head. Redis clients then use the keys of HTTP clients, without a prefix.
-//   - pristine: a node that has had database 0 pending or atomic since its data directory was empty.
+//   - shared: database 0 while Redis clients of an earlier release may need the keys without a number
+//     (catalogue_zero.go).
+//   - pristine: a node that has no reason to assume that database 0 is shared.
 //
 // # Recovery
 //

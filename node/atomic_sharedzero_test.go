@@ -1,0 +1,176 @@
+package node
+
+import (
+	"bytes"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+const refusedZero = "-ERR ...'snakes db create 0 --copy' to give Redis clients a copy of the keys without a number, " +
+	"or 'snakes db create 0 --yes' to start empty. Over HTTP, send PUT /-/databases/0 with copy=1 or force=1. " +
+	"HTTP clients keep their keys either way."
+
+// forgetPristine does to the data of a stopped node what release 1.13.0 does when it starts.
+func forgetPristine(t *testing.T, n *running) {
+	t.Helper()
+	cluster.Must(t, os.RemoveAll(filepath.Join(n.cfg.Data, "state", "pristine")))
+}
+
+// upgradeInPlace restarts a node as if release 1.13.0 had run on its data in between.
+func upgradeInPlace(t *testing.T, n *running) *running {
+	t.Helper()
+	n.stop(t)()
+	forgetPristine(t, n)
+	return run(t, Config{Data: n.cfg.Data, AnyKeys: true})
+}
+
+// runUpgraded returns an upgraded node with keys whose values are their names.
+func runUpgraded(t *testing.T, keys ...string) *running {
+	t.Helper()
+	n := run(t, Config{AnyKeys: true})
+	for _, key := range keys {
+		n.awaitResponse(t, http.MethodPut, "/"+key, key, "201")
+	}
+	return upgradeInPlace(t, n)
+}
+
+func (r *running) download(t *testing.T) (file string, isShared bool) {
+	t.Helper()
+	awaitTrue(t, "a ready node", func() bool { return r.status.Ready() == nil })
+	var saved bytes.Buffer
+	response, err := http.Get("http://" + r.Address() + "/-/backup")
+	cluster.Must(t, err)
+	defer response.Body.Close()
+	_, err = saved.ReadFrom(response.Body)
+	cluster.Must(t, err)
+	file = saved.String()
+	from, err := backup.NewReader(&saved)
+	cluster.Must(t, err)
+	return file, from.IsZeroShared()
+}
+
+func TestRedisClientsOfASharedDatabaseZeroAreRefusedUntilTheChoice(t *testing.T) {
+	t.Parallel()
+	n := runUpgraded(t, "cart")
+	awaitTrue(t, "the mark", func() bool { return n.countRecords(atomicdb.SharedMarkKey) == 1 })
+	if health := n.databaseHealth(); len(health) > 0 {
+		t.Errorf("got %+v before any Redis client was refused", health)
+	}
+	c := n.dialZero(t)
+	for _, line := range []string{"get cart", "set cart 1", "dbsize", "flushdb"} {
+		c.retry(line, refusedZero)
+	}
+	c.retry("publish channel message", "0")
+	n.awaitProblem(t, verdict.CodeDatabaseShared, "Redis commands on keys fail in database 0")
+	n.awaitResponse(t, http.MethodPut, "/-/databases/0", "", "error:shared-keys")
+
+	n.awaitResponse(t, http.MethodPut, "/-/databases/0?force=1", "", `"state":"ready"`)
+	n.awaitResponse(t, http.MethodPut, "/-/databases/0?copy=1", "", "nothing was copied")
+	n.awaitResponse(t, http.MethodDelete, "/-/databases/0", "", "204")
+	if _, isShared := n.download(t); isShared || len(n.databaseHealth()) > 0 {
+		t.Errorf("after a drop, the backup is shared: %t, and the health is %+v", isShared, n.databaseHealth())
+	}
+	c.retry("incr cart", "1")
+	n.awaitResponse(t, http.MethodGet, "/cart", "", "200 cart")
+
+	// The earlier choice does not cover what Redis clients write during a downgrade.
+	n.awaitResponse(t, http.MethodDelete, "/-/databases/0?force=1", "", "204")
+	upgradeInPlace(t, n).dialZero(t).retry("get cart", refusedZero)
+}
+
+func TestKeysThatArriveAfterTheUpgradeNeedNoChoice(t *testing.T) {
+	t.Parallel()
+	n := runUpgraded(t, "5/numbered")
+	awaitTrue(t, "the end of the upgrade", func() bool { return !n.databases.Catalogue.MayBeShared() })
+	n.awaitResponse(t, http.MethodPut, "/config", "http", "201")
+	n.stop(t)()
+	run(t, Config{Data: n.cfg.Data}).dialZero(t).retry("incr config", "1")
+}
+
+func TestTheCopyIntoDatabaseZero(t *testing.T) {
+	t.Parallel()
+	almostTooLong := strings.Repeat("a", 254)
+	shortened := client.ShortenName(strings.Repeat("b", 300))
+	n := runUpgraded(t, "cart", "both", "0/both", "0/own", "5/other", "%01/-/x", almostTooLong, shortened)
+	n.awaitResponse(t, http.MethodPut, "/session?ttl=1000s", "1", "201")
+	const create = "/-/databases/0?copy=1"
+	n.awaitResponse(t, http.MethodPut, "/-/databases/5?copy=1", "", "only to database 0")
+	n.awaitResponse(t, http.MethodPut, create, "", "1 name exists both without a number and under 0/, such as both.")
+	c := n.dialZero(t)
+	c.retry("get cart", refusedZero)
+
+	n.awaitResponse(t, http.MethodPut, create+"&force=1", "", `"keys":7`)
+	for name, want := range map[string]string{
+		"cart": "cart", "both": "0/both", "own": "0/own", "/-/x": "%01/-/x", almostTooLong: almostTooLong,
+	} {
+		c.retry("get "+name, want)
+	}
+	c.retry("keys aaa*", "["+almostTooLong+"]")
+	c.retry("expire session 900 lt", "1")
+	c.retry("ttl cart", "-1")
+	c.retry("del cart", "1")
+	for _, want := range []string{`"keys":6`, "with that number: 5.", "shortened names of 1 long key"} {
+		n.awaitResponse(t, http.MethodPut, create, "", want) // a repetition copies nothing
+	}
+	c.retry("flushdb", "OK")
+	for _, key := range []string{"cart", "both", "5/other"} {
+		n.awaitResponse(t, http.MethodGet, "/"+key, "", "200 "+key)
+	}
+}
+
+func TestARestorePassesOnASharedDatabaseZero(t *testing.T) {
+	t.Parallel()
+	shared, isShared := runUpgraded(t, "cart").download(t)
+	if !isShared {
+		t.Fatal("the backup of an upgraded cluster does not carry the state")
+	}
+	n := run(t, Config{})
+	n.awaitResponse(t, http.MethodPost, "/-/restore?dry-run=1", shared, `"http_only":1`)
+	if _, isShared := n.download(t); isShared {
+		t.Error("a dry run has made database 0 shared")
+	}
+	n.awaitResponse(t, http.MethodPost, "/-/restore?as-new=1", shared, `"http_only":1`)
+	n.dialZero(t).retry("get cart", refusedZero)
+
+	n = run(t, Config{})
+	n.awaitResponse(t, http.MethodPost, "/-/restore?db=0&into=0", shared, `"replaced":[0]`)
+	n.awaitResponse(t, http.MethodPost, "/-/restore", shared, "error:shared-keys")
+	n.awaitResponse(t, http.MethodGet, "/cart", "", "404")
+	n.awaitResponse(t, http.MethodPost, "/-/restore?http-only=1", shared, `"written":1`)
+	n.dialZero(t).retry("get cart", "cart")
+
+	n = run(t, Config{})
+	n.awaitResponse(t, http.MethodPost, "/-/restore?http-only=1", shared, `"written":1`)
+	separate, isShared := n.download(t)
+	if isShared {
+		t.Error("the backup of a new cluster carries the state")
+	}
+	n.dialZero(t).retry("incr cart", "1")
+	n.awaitResponse(t, http.MethodPost, "/-/restore", separate, `"present":1`)
+	withZero, _ := n.download(t)
+
+	n = run(t, Config{})
+	n.awaitResponse(t, http.MethodPost, "/-/restore", separate, `"written":1`)
+	n.awaitResponse(t, http.MethodPost, "/-/restore", withZero, `"replaced":[0]`)
+	n.dialZero(t).retry("incr cart", "2")
+}
+
+func TestARestoreDoesNotConvertPlainKeys(t *testing.T) {
+	t.Parallel()
+	source := run(t, Config{AtomicDatabases: []string{"5"}})
+	source.awaitResponse(t, http.MethodPut, "/5/job", "redis", "201")
+	file, _ := source.download(t)
+	n := run(t, Config{AnyKeys: true})
+	n.awaitResponse(t, http.MethodPut, "/5/report", "http", "201")
+	n.awaitResponse(t, http.MethodPost, "/-/restore?replace=1", file, "which a restore does not convert")
+	n.awaitResponse(t, http.MethodGet, "/-/databases", "", `{"databases":[]}`)
+}
