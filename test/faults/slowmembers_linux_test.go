@@ -24,7 +24,7 @@ func TestTransactionsAndJobsWithSlowMembers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := c.start(t, faultNamed(t, "packet loss"))
-			load := &history.Transactions{Nodes: s.createAtomic(t), Pause: 50 * time.Millisecond, Seed: *seed}
+			load := &history.Transactions{Nodes: s.createDatabase(t), Pause: 50 * time.Millisecond, Seed: *seed}
 			checkJobs := startJobs(t, load.Nodes)
 			load.Start()
 			s.slowDownByTurns(t, c.members, load)

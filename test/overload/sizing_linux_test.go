@@ -47,7 +47,7 @@ func TestSizingRules(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startSharedCluster(t, "max-size=2GiB evict=true", "2")
+			c := startSharedCluster(t, "max-size=2GiB evict=true")
 			create := rule.start(c)
 			c.sustain("healthy", create, rule.rate, healthyTime)
 			c.Node(2).Kill()

@@ -18,7 +18,6 @@ func TestCheckingAMillionMembersFailsNoRequest(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Nodes: 1, Memory: 256 << 20})
 	c.Start()
 	n := c.Node(0)
-	b := &bank{Cluster: c, t: t}
 	conn, err := dial(t, n)
 	cluster.Must(t, err)
 	for first := 0; first < members; first += batch {

@@ -31,9 +31,9 @@
 //   - TAIR_SUITE: a checkout of github.com/tair-opensource/compatibility-test-suite-for-redis. It is
 //     not packaged, so .ci/run only runs it if the variable is set.
 //
-// Valkey's tests of collections run with testdata/encodings.tcl. Its files list-2.tcl and list-3.tcl are left
+// Valkey's tests of hashes run with testdata/encodings.tcl. Its files list-2.tcl and list-3.tcl are left
 // out, because they only stress the internals of its list encodings. The files with blocking pops,
-// streams, commands on several keys and pub/sub run in an atomic database, with testdata/harness.tcl.
+// streams, commands on several keys and pub/sub run with testdata/harness.tcl.
 //
 // The skipped-*.txt files in testdata list the excluded tests, each with its reason. To run the rest:
 //

@@ -133,27 +133,27 @@ func TestImportCopiesAllTypesFromValkey(t *testing.T) {
 	}
 	mustSend(source, writes...)
 	mustSend(source, request{"XADD", "events", "*", "a", "1"}, request{"HEXPIRE", "hash", "9000", "FIELDS", "1", "a"})
-	keys := []string{"n:1499"}
+	keys := []string{"n:1499", "events"}
 	for _, w := range writes[:13] {
 		keys = append(keys, w[1])
 	}
 	url := "redis://" + valkey + "/2"
 
-	expectImport(t, n, []string{url, "--dry-run"}, 0, "would import 1509 keys\n")
+	expectImport(t, n, []string{url, "--dry-run"}, 0, "would import 1510 keys\n")
 	if got := mustSend(target, request{"DBSIZE"})[0].Text; got != "0" {
 		t.Fatalf("a dry run wrote %s keys", got)
 	}
-	expectImport(t, n, []string{url}, 0, "imported 1509 keys\n", `skipped "events": streams need an atomic database`,
+	expectImport(t, n, []string{url}, 0, "imported 1510 keys\n",
 		"database 0 is not copied (keys: 1)", "1 of the hashes have TTLs on fields")
 	expectSameKeys(t, source, target, keys...)
 
 	// A repeated import replaces keys, whatever their type and TTL, instead of merging them.
 	mustSend(source, request{"HDEL", "hash", "a"}, request{"PERSIST", "list"}, request{"DEL", "user:1", "set"}, request{"SADD", "user:1", "x"}, request{"SET", "set", "x"})
-	expectImport(t, n, []string{url}, 0, "imported 1509 keys\n")
+	expectImport(t, n, []string{url}, 0, "imported 1510 keys\n")
 	expectSameKeys(t, source, target, keys...)
 
 	mustSend(target, request{"DEL", "zset", "n:1499"}, request{"SET", "list", "mine"}, request{"SET", "n:0", "mine"})
-	expectImport(t, n, []string{url, "--if-absent"}, 0, "imported 2 keys\n", "skipped 1507 keys that already existed")
+	expectImport(t, n, []string{url, "--if-absent"}, 0, "imported 2 keys\n", "skipped 1508 keys that already existed")
 	expectSameKeys(t, source, target, "zset", "n:1499")
 	if got := mustSend(target, request{"MGET", "list", "n:0"})[0].String(); got != `*[$"mine" $"mine"]` {
 		t.Errorf("--if-absent overwrote keys: got %s", got)
@@ -167,10 +167,12 @@ func TestImportCopiesAllTypesFromValkey(t *testing.T) {
 
 func TestImportSkipsKeysAboveTheLimitWithoutReadingThem(t *testing.T) {
 	t.Parallel()
-	valkey, n := startValkey(t), cluster.Start(t, 1).Node(0)
-	source, target := connect(t, valkey), connect(t, n.Addr())
 	const limit = 1 << 20
-	fitting := strings.Repeat("x", limit-len(`[""]`))
+	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--max-value", "1MiB"}})
+	nodes.Start()
+	valkey, n := startValkey(t), nodes.Node(0)
+	source, target := connect(t, valkey), connect(t, n.Addr())
+	fitting := strings.Repeat("x", limit)
 	mustSend(source, request{"SETRANGE", "string", "30000000", "x"}, request{"HSET", "hash", "a", strings.Repeat("x", 8*limit)},
 		request{"SADD", "fits", fitting}, request{"SADD", "exceeds", fitting + "x"}, request{"SET", strings.Repeat("k", 70_000), "v"})
 	mustSend(target, request{"SET", "exceeds", "old"})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -59,11 +61,13 @@ func saveDump(c *connection) string {
 
 func TestImportReadsAnRDBFile(t *testing.T) {
 	t.Parallel()
-	valkey, n := startValkey(t), cluster.Start(t, 1).Node(0)
+	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--max-value", "1MiB"}})
+	nodes.Start()
+	valkey, n := startValkey(t), nodes.Node(0)
 	first, second := openDatabase(t, valkey, "1"), openDatabase(t, valkey, "2")
 	small, large := writeAllTypes(first, 3), writeAllTypes(second, 2000)
 	mustSend(first, request{"XADD", "events", "*", "a", "1"}, request{"XGROUP", "CREATE", "events", "g", "0"},
-		request{"RPUSH", "huge", strings.Repeat("x", 1<<20), "y"})
+		request{"RPUSH", "huge", strings.Repeat("x", 1<<20+1), "y"})
 	path := saveDump(first)
 	dump, err := os.ReadFile(path)
 	cluster.Must(t, err)
@@ -77,14 +81,14 @@ func TestImportReadsAnRDBFile(t *testing.T) {
 		expectImport(t, n, []string{path + ".rdb"}, 1, want)
 	}
 	expectImport(t, n, []string{path, "--database", "5"}, 2, "requires --source-db")
-	expectImport(t, n, []string{path, "--dry-run", "--skip-invalid"}, 0, "would import 5 keys")
-	expectImport(t, n, []string{path, "--dry-run"}, 1, `skipped "huge": the list (members: 2)`, "would write nothing")
-	expectImport(t, n, []string{path}, 1, `cannot import "huge"`, "nothing was written", "(keys: 2), which only an atomic")
-	expectKeyCount(t, connect(t, n.Addr()), 0)
+	expectImport(t, n, []string{path, "--dry-run", "--skip-invalid"}, 0, "would import 6 keys", "would import 5 keys")
+	expectImport(t, n, []string{path, "--dry-run"}, 1, `skipped "huge": a member of the list`, "would write nothing")
+	expectImport(t, n, []string{path}, 1, `cannot import "huge"`, "nothing was written")
+	expectKeyCount(t, openDatabase(t, n.Addr(), "1"), 0)
+	expectKeyCount(t, openDatabase(t, n.Addr(), "2"), 0)
 
-	expectImport(t, n, []string{path, "--skip-invalid"}, 0, `skipped "events": streams need an atomic database`,
-		`skipped "huge": the list (members: 2)`, "1 key that could not be imported")
-	expectSameKeys(t, first, openDatabase(t, n.Addr(), "1"), small...)
+	expectImport(t, n, []string{path, "--skip-invalid"}, 0, `skipped "huge": a member of the list`, "1 key that could not be imported")
+	expectSameKeys(t, first, openDatabase(t, n.Addr(), "1"), append(small, "events")...)
 	expectSameKeys(t, second, openDatabase(t, n.Addr(), "2"), large...)
 
 	var compressed bytes.Buffer
@@ -112,7 +116,9 @@ func TestExportCopiesADatabaseToValkey(t *testing.T) {
 	expectSameKeys(t, source, target, keys...)
 	expectKeyCount(t, target, len(keys))
 
-	mustSend(connect(t, n.Addr()), request{"SET", "short", "v"}, request{"SET", strings.Repeat("long", 100), "v"})
+	// A database does not know the whole name of a key that was created over HTTP.
+	mustSend(connect(t, n.Addr()), request{"SET", "short", "v"})
+	cluster.Must(t, n.Put(client.ShortenName("0/"+strings.Repeat("long", 100)), "v").Expect(http.StatusCreated))
 	expectCommand(t, n, []string{"export", url + "/2", "--database", "0"}, 1, "exported 1 key\n", "only a hash of this long key")
 	expectCommand(t, n, []string{"export", url + "/99"}, 1, "DB index is out of range")
 	expectCommand(t, n, []string{"export", url, "--format", "csv"}, 2, "--format only applies")

@@ -152,20 +152,6 @@ func TestPagedCollectionsOutsideRedis(t *testing.T) {
 	}
 }
 
-func TestStatusWarnsBeforeACollectionIsFull(t *testing.T) {
-	t.Parallel()
-	n := cluster.Start(t, 1).Node(0)
-	c := connectTo(t, n)
-	doOrRetry(t, c, "hset", "tags", "a", strings.Repeat("x", 820<<10), "b", "1")
-	expectContains(t, "the status", n.MustSnakes(t, "status"), `"tags"`, "(80%)")
-	_, err := c.Do("hset", "tags", "c", strings.Repeat("x", 300<<10))
-	expectContains(t, "the error", fmt.Sprint(err), "TOOLARGE", "atomic database")
-	doOrRetry(t, c, "hdel", "tags", "a")
-	if status := n.MustSnakes(t, "status"); strings.Contains(status, `"tags"`) {
-		t.Errorf("the warning remains:\n%s", status)
-	}
-}
-
 // churnScript adds one batch of members to a list and a sorted set, removes the oldest members, and
 // replaces a copy. Every call splits, frees and abandons pages.
 const churnScript = `

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/seed"
 )
@@ -86,7 +88,7 @@ func TestRandomDatabasesMoveToSnakesAndBackUnchanged(t *testing.T) {
 			writeRandomKeys(source, random)
 			dump = saveDump(source)
 			if round%2 == 0 {
-				expectImport(t, n, []string{"redis://" + valkey + "/" + database, "--atomic", "--delete-stale", "--yes"}, 0)
+				expectImport(t, n, []string{"redis://" + valkey + "/" + database, "--delete-stale", "--yes"}, 0)
 			}
 		}
 		if round%2 == 1 {
@@ -139,7 +141,7 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	source, target, other := openDatabase(t, valkey, "1"), openDatabase(t, n.Addr(), "1"), openDatabase(t, n.Addr(), "2")
 	long := "cache:" + strings.Repeat("x", 300)
 	mustSend(source, request{"SET", "cache:new", "1"}, request{"SET", long, "1"}, request{"SET", "queue:new", "1"},
-		request{"SETRANGE", "cache:huge", "2000000", "x"})
+		request{"SETRANGE", "cache:huge", "20000000", "x"})
 	mustSend(target, request{"MSET", "cache:old", "1", long, "0", long + "old", "0", "queue:old", "1"})
 	mustSend(other, request{"SET", "cache:old", "1"})
 	args := func(flags ...string) []string {
@@ -149,8 +151,8 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	expectKeyCount(t, target, 4)
 	expectImport(t, n, args("--delete-stale", "--yes", "--skip-invalid"), 0, "nothing is deleted, because the copy is incomplete")
 	mustSend(source, request{"DEL", "cache:huge"})
-	expectImport(t, n, args(), 0, "already had 2 keys that the source lacks", "1 of the keys lose their long names")
-	expectImport(t, n, args("--delete-stale", "--dry-run"), 0, "would delete 2 stale keys", "stored under a hash")
+	expectImport(t, n, args(), 0, "already had 2 keys that the source lacks")
+	expectImport(t, n, args("--delete-stale", "--dry-run"), 0, "would delete 2 stale keys")
 	expectKeyCount(t, target, 5)
 
 	out := expectImport(t, n, args("--delete-stale", "--yes", "-o", "json"), 0)
@@ -159,7 +161,7 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 		Shortened       []struct{ Key string }
 	}
 	cluster.Must(t, json.Unmarshal([]byte(out[strings.Index(out, `{"dry_run"`):]), &result))
-	if result.Copied != 2 || result.Deleted != 2 || len(result.Shortened) != 1 || result.Shortened[0].Key != long {
+	if result.Copied != 2 || result.Deleted != 2 || len(result.Shortened) != 0 {
 		t.Errorf("got %+v", result)
 	}
 	if got := mustSend(target, request{"EXISTS", "cache:new", long, "queue:old"})[0].Text; got != "3" {
@@ -168,7 +170,9 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	expectKeyCount(t, target, 3)
 	expectKeys(t, other, "cache:old")
 
-	// Only Valkey has the whole name of the long key, so the export must not delete it.
+	// Only Valkey has the whole name of a long key that was created over HTTP, so the export must not delete it.
+	mustSend(target, request{"DEL", long})
+	cluster.Must(t, n.Put(client.ShortenName("1/"+long), "1").Expect(http.StatusCreated))
 	export := []string{"export", "redis://" + valkey + "/1", "--delete-stale", "--yes"}
 	expectCommand(t, n, export, 1, "nothing is deleted")
 	expectCommand(t, n, append(export, "--match", "queue:*"), 0, "deleted 1 stale key")
@@ -188,11 +192,10 @@ func TestADryRunReportsWhatTheImportReports(t *testing.T) {
 		request{"XDEL", "events", "1-1"})
 	for i, from := range []string{"redis://" + valkey + "/1", saveDump(source)} {
 		for _, flag := range []string{"--dry-run", "--dry-run=false"} {
-			expectImport(t, n, []string{from, "--db", fmt.Sprint(i + 1), "--atomic", "--skip-invalid", flag}, 0, " 3 keys\n",
+			expectImport(t, n, []string{from, "--db", fmt.Sprint(i + 1), "--skip-invalid", flag}, 0, " 3 keys\n",
 				`1 of the sorted sets, such as "shops"`, `skipped "list": a member`, "no longer contains are not copied (entries: 1)")
 		}
 	}
-	expectImport(t, n, []string{"redis://" + valkey + "/1", "--db", "3", "--dry-run"}, 1, "(keys: 2), which only an atomic")
 
 	plain := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "plain"}})
 	plain.Start()
@@ -237,7 +240,7 @@ func awaitLoaded(t *testing.T, address string) string {
 	return address
 }
 
-func TestTheLargestValuesOfAnAtomicDatabaseMove(t *testing.T) {
+func TestTheLargestValuesOfADatabaseMove(t *testing.T) {
 	t.Parallel()
 	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "any"}})
 	nodes.Start()
@@ -246,7 +249,7 @@ func TestTheLargestValuesOfAnAtomicDatabaseMove(t *testing.T) {
 	cluster.Must(t, err)
 	source, value := openDatabase(t, valkey, "1"), strings.Repeat("x", limit)
 	mustSend(source, request{"SET", "string", value}, request{"HSET", "hash", "result", value})
-	expectImport(t, n, []string{saveDump(source), "--atomic"}, 0, "imported 2 keys")
+	expectImport(t, n, []string{saveDump(source)}, 0, "imported 2 keys")
 
 	file := filepath.Join(t.TempDir(), "keys.json")
 	text := strings.ReplaceAll(expectCommand(t, n, []string{"export"}, 0), `"key":"1/`, `"key":"2/`)

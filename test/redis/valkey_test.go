@@ -17,18 +17,17 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// units are those of Valkey's test files that concern strings, keys, transactions, scripts and the
-// protocol, with how many tests of each have to pass at least.
+// units are those of Valkey's test files that concern strings, expiry, scripts and the protocol, with how many
+// tests of each have to pass at least.
 var units = map[string]int{
-	"type/incr": 25, "type/string": 60, "expire": 35, "keyspace": 10, "multi": 10, "protocol": 10,
-	"scripting": 60, "bitfield": 14,
+	"type/incr": 25, "type/string": 60, "expire": 35, "protocol": 10, "scripting": 60, "bitfield": 14,
 }
 
-// collectionUnits are the same for the test files of hashes, sets, sorted sets, lists and scans.
-var collectionUnits = map[string]int{"type/hash": 60, "type/set": 80, "type/zset": 160, "type/list": 95, "scan": 15}
+// hashUnits are the same for the test files of hashes and scans.
+var hashUnits = map[string]int{"type/hash": 60, "scan": 15}
 
-// atomicUnits are the same for the test files with commands that need an atomic database, and for pub/sub.
-var atomicUnits = map[string]int{
+// multiKeyUnits are the same for the test files with commands that block or use several keys, and for pub/sub.
+var multiKeyUnits = map[string]int{
 	"type/set": 105, "type/zset": 270, "type/list": 230, "keyspace": 40, "multi": 20, "bitops": 35, "pubsub": 20,
 	"type/stream": 60, "type/stream-cgroups": 50,
 }
@@ -49,34 +48,24 @@ func copyValkeySource(t testing.TB) string {
 	return dir
 }
 
-func TestValkeysOwnTestsInAnAtomicDatabase(t *testing.T) {
+func TestValkeysOwnTestsOnSeveralKeys(t *testing.T) {
 	dir := copyValkeySource(t)
-	for unit := range atomicUnits {
+	for unit := range multiKeyUnits {
 		addPrelude(t, dir, unit, "testdata/harness.tcl")
 	}
-	runUnits(t, dir, writeSkipFile(t, dir, "testdata/skipped-atomic.txt"), atomicUnits, startAtomicNode(t))
-}
-
-// startAtomicNode starts a node on which database 9, which Valkey's tests select, is atomic.
-func startAtomicNode(t testing.TB) *cluster.Node {
-	n := cluster.Start(t, 1).Node(0)
-	if out, err := n.Exec(cluster.Binary(t), "db", "create", "9", "--atomic"); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return n
+	runUnits(t, dir, writeSkipFile(t, dir, "testdata/skipped-multikey.txt"), multiKeyUnits, cluster.Start(t, 1).Node(0))
 }
 
 func TestValkeysOwnTests(t *testing.T) {
 	dir := copyValkeySource(t)
 	runScriptsByEvalOnly(t, dir)
 	skipped := writeSkipFile(t, dir, "testdata/skipped-valkey.txt")
-	nodes := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--max-value", "64MiB"}})
-	nodes.Start()
+	nodes := cluster.Start(t, 3)
 	runUnits(t, dir, skipped, units, nodes.Node(0), "--singledb")
-	for unit := range collectionUnits {
+	for unit := range hashUnits {
 		addPrelude(t, dir, unit, "testdata/encodings.tcl")
 	}
-	runUnits(t, dir, skipped, collectionUnits, cluster.Start(t, 1).Node(0), "--singledb") // one node, because they write a lot
+	runUnits(t, dir, skipped, hashUnits, cluster.Start(t, 1).Node(0), "--singledb") // one node, because they write a lot
 }
 
 func runUnits(t *testing.T, dir, skipped string, units map[string]int, n *cluster.Node, flags ...string) {

@@ -5,9 +5,11 @@ package redis
 import (
 	"bytes"
 	"testing"
+
+	"github.com/protocol7/snakes/test/cluster"
 )
 
-// BenchmarkValkeySuite counts how many of Valkey's tests pass in an atomic database. Unlike the tests in
+// BenchmarkValkeySuite counts how many of Valkey's tests pass. Unlike the tests in
 // valkey_test.go, it also runs those that are known to fail. With -v, it lists the failures.
 // Each sub-benchmark is one row of the table in test/bench/README.md.
 func BenchmarkValkeySuite(b *testing.B) {
@@ -30,7 +32,7 @@ func countValkeyTests(b *testing.B, files ...string) {
 	var passed, failed int
 	for _, unit := range files {
 		addPrelude(b, dir, unit, "testdata/harness.tcl")
-		output := runUnit(b, dir, skipped, unit, startAtomicNode(b).Port, nil)
+		output := runUnit(b, dir, skipped, unit, cluster.Start(b, 1).Node(0).Port, nil)
 		results, _, isFinished := bytes.Cut(output, []byte("The End")) // the summary repeats the failures
 		unitPassed := bytes.Count(results, []byte("[ok]: "))
 		if !isFinished || unitPassed == 0 {

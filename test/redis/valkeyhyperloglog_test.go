@@ -15,11 +15,5 @@ func TestValkeysOwnTestsOfHyperLogLogs(t *testing.T) {
 	for range 2 {
 		replaceInUnit(t, dir, "hyperloglog", "$x < 10000}", "$x < 2000}")
 	}
-	passing := map[string]int{"hyperloglog": 18}
-	t.Run("atomic", func(t *testing.T) { runUnits(t, dir, skipped, passing, startAtomicNode(t)) })
-	t.Run("ordinary", func(t *testing.T) {
-		nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--multi-key", "non-atomic"}})
-		nodes.Start()
-		runUnits(t, dir, skipped, passing, nodes.Node(0))
-	})
+	runUnits(t, dir, skipped, map[string]int{"hyperloglog": 18}, cluster.Start(t, 1).Node(0))
 }
