@@ -193,7 +193,7 @@ func TestADryRunReportsWhatTheImportReports(t *testing.T) {
 	for i, from := range []string{"redis://" + valkey + "/1", saveDump(source)} {
 		for _, flag := range []string{"--dry-run", "--dry-run=false"} {
 			expectImport(t, n, []string{from, "--db", fmt.Sprint(i + 1), "--skip-invalid", flag}, 0, " 3 keys\n",
-				`1 of the sorted sets, such as "shops"`, `skipped "list": a member`, "no longer contains are not copied (entries: 1)")
+				`1 of the sorted sets, such as "shops"`, `skipped "list": a member`, "without its pending entries that were deleted or released with XNACK (entries: 1)")
 		}
 	}
 
