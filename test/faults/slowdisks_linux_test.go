@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,22 +30,22 @@ func slowDown(t testing.TB, n *cluster.Node, latency time.Duration) {
 	})
 }
 
-// incrementFor runs 64 clients, spread over nodes, that increment one key for the given time. If
-// useHTTP is set, half of them use HTTP. It returns the increments per second. Every increment must
-// succeed.
-func incrementFor(t testing.TB, duration time.Duration, useHTTP bool, nodes ...*cluster.Node) float64 {
+// incrementFor runs 64 clients, spread over nodes, that increment one key for the given time. In database 0,
+// half of them use the Redis protocol. It returns the increments per second. Every increment must succeed.
+func incrementFor(t testing.TB, duration time.Duration, key string, nodes ...*cluster.Node) float64 {
+	name, isInDatabase := strings.CutPrefix(key, databasePrefix)
 	var done, failed atomic.Int64
 	var running sync.WaitGroup
 	began := time.Now()
 	for client := range 64 {
 		e := contents.EndpointOf(nodes[client%len(nodes)])
 		increment := func() error {
-			_, err := e.Do("INCR", "counter")
+			_, err := e.Do("INCR", name)
 			return err
 		}
-		if useHTTP && client%2 == 0 {
+		if !isInDatabase || client%2 == 0 {
 			increment = func() error {
-				if r := e.Request(http.MethodPost, "/counter?add=1", "", nil); r.Status != http.StatusOK {
+				if r := e.Request(http.MethodPost, "/"+key+"?add=1", "", nil); r.Status != http.StatusOK {
 					return fmt.Errorf("%+v", r)
 				}
 				return nil
@@ -70,19 +71,25 @@ func incrementFor(t testing.TB, duration time.Duration, useHTTP bool, nodes ...*
 }
 
 func TestAContendedCounterOnSlowDisksHasNoErrors(t *testing.T) {
+	t.Run("plain key", func(t *testing.T) { contendOnSlowDisks(t, "") })
+	t.Run("database", func(t *testing.T) { contendOnSlowDisks(t, databasePrefix) })
+}
+
+func contendOnSlowDisks(t *testing.T, prefix string) {
 	c := cluster.Start(t, members)
+	cluster.Must(t, c.Node(0).Retry(http.MethodPut, "/"+prefix+"warmup", "0").Expect(http.StatusCreated))
 	for _, n := range c.Nodes() {
 		slowDown(t, n, 100*time.Millisecond)
 	}
 	// A disk that slows down during a turn may cause an unknown outcome. These writes take the additional syncs of
 	// new journals, and let the leases adapt to the latency.
 	for i := range 3 * members {
-		cluster.Must(t, c.Node(i%members).Retry(http.MethodPost, "/warmup?add=1", "").Expect(http.StatusOK))
+		cluster.Must(t, c.Node(i%members).Retry(http.MethodPost, "/"+prefix+"warmup?add=1", "").Expect(http.StatusOK))
 	}
-	t.Logf("%.0f increments per second", incrementFor(t, 15*time.Second, true, c.Nodes()...))
+	t.Logf("%.0f increments per second", incrementFor(t, 15*time.Second, prefix+"counter", c.Nodes()...))
 }
 
-// BenchmarkOneSlowDisk reports the throughput of a contended INCR while one node needs 200 ms per
+// BenchmarkOneSlowDisk reports the throughput of a contended plain counter while one node needs 200 ms per
 // sync, relative to the same cluster before. The clients use the other two nodes. Each node is the
 // slow one once, so one of the results has a slow arbiter.
 func BenchmarkOneSlowDisk(b *testing.B) {
@@ -90,10 +97,10 @@ func BenchmarkOneSlowDisk(b *testing.B) {
 		b.Run(fmt.Sprint("node ", slow), func(b *testing.B) {
 			c := cluster.Start(b, members)
 			healthy := []*cluster.Node{c.Node((slow + 1) % members), c.Node((slow + 2) % members)}
-			before := incrementFor(b, 5*time.Second, false, healthy...)
+			before := incrementFor(b, 5*time.Second, "counter", healthy...)
 			slowDown(b, c.Node(slow), 200*time.Millisecond)
-			after := incrementFor(b, 10*time.Second, false, healthy...)
-			b.ReportMetric(before, "INCR/s")
+			after := incrementFor(b, 10*time.Second, "counter", healthy...)
+			b.ReportMetric(before, "increments/s")
 			b.ReportMetric(after/before, "ratio")
 			b.ReportMetric(0, "ns/op")
 		})

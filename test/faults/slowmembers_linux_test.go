@@ -102,6 +102,7 @@ func TestPlainKeysWithSlowMembers(t *testing.T) {
 			f := fault{name: "slow members", hold: between(3*time.Second, 4*time.Second), inject: starveOne}
 			f.prepare = func(s *testbed, _ string) { s.Node(0).Binary = cmp.Or(binary, s.Node(0).Binary) }
 			s := newTestbed(t, f, cluster.Options{})
+			s.database = ""
 			for i := range members + max(1, *rounds) {
 				if i == members {
 					f.inject = starveOneAndKillAnother
