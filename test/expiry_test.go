@@ -43,7 +43,7 @@ func TestAKeyIsInvisibleAfterItsTTL(t *testing.T) {
 		run  func(e history.Endpoint, key string) string
 		want string
 	}
-	check := func(prefix string, uses []use, write func(e history.Endpoint, key string)) {
+	check := func(prefix string, uses []use, ttl time.Duration, write func(e history.Endpoint, key string)) {
 		for i, u := range uses {
 			key := fmt.Sprint(prefix, i)
 			write(nodes[i%3], key)
@@ -59,7 +59,7 @@ func TestAKeyIsInvisibleAfterItsTTL(t *testing.T) {
 		}
 	}
 	put := func(e history.Endpoint, key string) {
-		if got := web(http.MethodPut, "?ttl="+ttl.String(), nil)(e, key); got != "201" {
+		if got := web(http.MethodPut, "?ttl=1s", nil)(e, key); got != "201" {
 			t.Fatalf("PUT: %s", got)
 		}
 	}
@@ -78,14 +78,14 @@ func TestAKeyIsInvisibleAfterItsTTL(t *testing.T) {
 		{"HTTP renewal", web(http.MethodPut, "?value=keep&ttl=1h", nil), "404"},
 		{"HTTP If-None-Match", web(http.MethodPut, "", http.Header{"If-None-Match": {"*"}}), "201"},
 	}
-	check("key", overRedis, set)
-	check("0/shared", overHTTP, set)
-	check("plain", overHTTP, put)
+	check("key", overRedis, ttl, set)
+	check("0/shared", overHTTP, ttl, set)
+	check("plain", overHTTP, time.Second, put)
 
 	// A busy machine delays single requests, but without a measured margin all take half a second.
 	cluster.Await(t, time.Minute, "a read of a plain key right after its expiry time is fast", func() error {
-		web(http.MethodPut, "?ttl=1ms", nil)(nodes[0], "short")
-		time.Sleep(time.Millisecond)
+		web(http.MethodPut, "?ttl=1s", nil)(nodes[0], "short")
+		time.Sleep(time.Second)
 		began := time.Now()
 		if got := web(http.MethodGet, "", nil)(nodes[1], "short"); got != "404" || time.Since(began) > 100*time.Millisecond {
 			return fmt.Errorf("got %s after %v", got, time.Since(began))

@@ -83,9 +83,10 @@ func sendThrough(address, method, target, body string, headers ...string) cluste
 // startBehindProxy starts a node with database 1, and returns it with the address of its proxy.
 func startBehindProxy(t *testing.T, proxy string) (*cluster.Node, string) {
 	t.Helper()
-	c := cluster.Start(t, 1)
+	c := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "any"}})
+	c.Start()
 	n := c.Node(0)
-	c.Await(time.Minute, "the database", func() error { return n.Put("1/other", "1").Expect(http.StatusCreated) })
+	must(t, n.Retry("POST", "/-/redis/1", `["SET","other",1]`).Expect(http.StatusOK))
 	return n, startProxy(t, proxy, n.Addr())
 }
 

@@ -184,7 +184,7 @@ func testScheduledBackups(t *testing.T, s3 *s3Server) {
 		minio.PutObjectOptions{DisableContentSha256: true})
 	must(t, err)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Env: s3.env, Args: []string{
-		"--keys", "any", "--backup-to", destination, "--backup-interval", "4s", "--backup-keep", "2",
+		"--backup-to", destination, "--backup-interval", "4s", "--backup-keep", "2",
 		"--backup-recipient", recipient,
 	}})
 	c.Start()
@@ -264,7 +264,7 @@ func testScheduledBackups(t *testing.T, s3 *s3Server) {
 	if out, err := s3.snakes(n, "restore", good, "--db", "1"); err == nil || !strings.Contains(out, "--identity") {
 		t.Errorf("restore without the private key: got %q, %v", out, err)
 	}
-	s3.awaitOutput(n, "restored", "restore", good, "--identity", identity, "--db", "1", "--as-new", "--yes")
+	s3.awaitOutput(n, "restored", "restore", good, "--identity", identity, "--db", "1", "--replace", "--yes")
 	for i := range shopKeys {
 		must(t, n.Retry(http.MethodGet, fmt.Sprint("/1/blob", i), "").Expect(http.StatusOK, blob))
 	}

@@ -106,7 +106,9 @@ func TestImportReadsAnRDBFile(t *testing.T) {
 
 func TestExportCopiesADatabaseToValkey(t *testing.T) {
 	t.Parallel()
-	valkey, n := startValkey(t, "--rename-command", "CONFIG", ""), cluster.Start(t, 1).Node(0)
+	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "any"}})
+	nodes.Start()
+	valkey, n := startValkey(t, "--rename-command", "CONFIG", ""), nodes.Node(0)
 	source, target := openDatabase(t, n.Addr(), "1"), openDatabase(t, valkey, "1")
 	keys := append(writeAllTypes(source, 3), writeAllTypes(source, 20_000)...)
 	mustSend(target, request{"SET", "list3", "old"}, request{"SET", "set20000", "old", "EX", "600"})

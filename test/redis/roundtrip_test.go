@@ -137,7 +137,9 @@ func TestAnImportStaysInItsDatabase(t *testing.T) {
 
 func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	t.Parallel()
-	valkey, n := startValkey(t), cluster.Start(t, 1).Node(0)
+	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "any"}})
+	nodes.Start()
+	valkey, n := startValkey(t), nodes.Node(0)
 	source, target, other := openDatabase(t, valkey, "1"), openDatabase(t, n.Addr(), "1"), openDatabase(t, n.Addr(), "2")
 	long := "cache:" + strings.Repeat("x", 300)
 	mustSend(source, request{"SET", "cache:new", "1"}, request{"SET", long, "1"}, request{"SET", "queue:new", "1"},
