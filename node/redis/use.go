@@ -25,6 +25,9 @@ func (s *session) useDatabase() error {
 	return s.server.config.Databases.Catalogue.Use(context.Background(), number, s.readLevel(), mayConvert)
 }
 
+// HasPlainKeys implements command.Session.
+func (s *session) HasPlainKeys() bool { return s.server.config.PlainKeys }
+
 // checkScope rejects a token that can reach only plain keys.
 func (s *session) checkScope() error {
 	if scope := s.client.Grant.Prefix; scope != "" && token.DatabaseOf(scope) == token.NoDatabase {

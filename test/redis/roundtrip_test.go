@@ -201,7 +201,12 @@ func TestADryRunReportsWhatTheImportReports(t *testing.T) {
 
 	plain := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "plain"}})
 	plain.Start()
-	expectImport(t, plain.Node(0), []string{"redis://" + valkey + "/1", "--dry-run"}, 1, `skipped "due": the nodes run with --keys plain`)
+	mustSend(openDatabase(t, valkey, "2"), request{"MSET", "user1", "ann", "user:2", "bob"})
+	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
+		expectImport(t, plain.Node(0), []string{"redis://" + valkey + "/2", flag}, 1, " 1 key\n",
+			`skipped "user:2": the nodes run with --keys plain`)
+	}
+	expectKeys(t, openDatabase(t, plain.Node(0).Addr(), "2"), "user1")
 }
 
 func TestTheBaseOfAnAppendOnlyFileIsNotMistakenForASnapshot(t *testing.T) {
