@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -117,7 +118,7 @@ func Values(nodes []history.Endpoint, has map[string]history.Found, prefix strin
 		}
 		for _, n := range nodes {
 			a := n.Request(http.MethodGet, "/"+key+"?r=1", "", nil)
-			number, err := history.NumberOf(key, a.Body)
+			number, err := history.NumberOf(path.Base(key), a.Body) // without the prefix of a database
 			if err = errors.Join(a.Err, err); err != nil || a.Status != http.StatusOK || a.Version != has[key].Version {
 				errs = append(errs, fmt.Errorf("%s returned %d for %s at %v, want %v; error: %v",
 					n.URL, a.Status, key, a.Version, has[key].Version, err))
