@@ -20,7 +20,7 @@ import (
 // units are those of Valkey's test files that concern strings, expiry, scripts and the protocol, with how many
 // tests of each have to pass at least.
 var units = map[string]int{
-	"type/incr": 25, "type/string": 60, "expire": 35, "protocol": 10, "scripting": 60, "bitfield": 14,
+	"type/incr": 25, "type/string": 70, "expire": 50, "protocol": 10, "scripting": 170, "bitfield": 14,
 }
 
 // hashUnits are the same for the test files of hashes and scans.
