@@ -278,7 +278,7 @@ func testScheduledBackups(t *testing.T, s3 *s3Server) {
 
 	// The backup command writes to S3 too, and restore finds the newest backup below a prefix.
 	s3.awaitOutput(n, "saved as", "backup", "s3://"+s3Bucket+"/manual/")
-	s3.awaitOutput(n, "-11keys.backup\n", "restore", "s3://"+s3Bucket+"/manual", "--dry-run")
+	s3.awaitOutput(n, "-11keys.backup\n", "restore", "s3://"+s3Bucket+"/manual", "--replace", "--dry-run")
 }
 
 // keepCounting increments a counter until stop is called, and counts the successful increments. It
