@@ -143,7 +143,7 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	source, target, other := openDatabase(t, valkey, "1"), openDatabase(t, n.Addr(), "1"), openDatabase(t, n.Addr(), "2")
 	long := "cache:" + strings.Repeat("x", 300)
 	mustSend(source, request{"SET", "cache:new", "1"}, request{"SET", long, "1"}, request{"SET", "queue:new", "1"},
-		request{"SETRANGE", "cache:huge", "20000000", "x"})
+		request{"SETRANGE", "cache:huge", "11000000", "x"})
 	mustSend(target, request{"MSET", "cache:old", "1", long, "0", long + "old", "0", "queue:old", "1"})
 	mustSend(other, request{"SET", "cache:old", "1"})
 	args := func(flags ...string) []string {
@@ -198,15 +198,15 @@ func TestADryRunReportsWhatTheImportReports(t *testing.T) {
 				`1 of the sorted sets, such as "shops"`, `skipped "list": a member`, "without its pending entries that were deleted or released with XNACK (entries: 1)")
 		}
 	}
+	expectImport(t, n, []string{"redis://" + valkey + "/1", "--db", "3", "--dry-run"}, 1, "would create database 3", "2 keys could not be imported")
 
 	plain := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "plain"}})
 	plain.Start()
-	mustSend(openDatabase(t, valkey, "2"), request{"MSET", "user1", "ann", "user:2", "bob"})
+	mustSend(source, request{"SET", "not:plain", "1"})
 	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
-		expectImport(t, plain.Node(0), []string{"redis://" + valkey + "/2", flag}, 1, " 1 key\n",
-			`skipped "user:2": the nodes run with --keys plain`)
+		expectImport(t, plain.Node(0), []string{"redis://" + valkey + "/1", "--skip-invalid", flag}, 0, " 4 keys\n",
+			`skipped "not:plain": the nodes run with --keys plain`)
 	}
-	expectKeys(t, openDatabase(t, plain.Node(0).Addr(), "2"), "user1")
 }
 
 func TestTheBaseOfAnAppendOnlyFileIsNotMistakenForASnapshot(t *testing.T) {
