@@ -146,7 +146,7 @@ func (b *bank) wantSuspect(n *cluster.Node) {
 	b.t.Helper()
 	b.Await(patience, "the report of a suspect database", func() error {
 		status, _ := n.Exec(cluster.Binary(b.t), "status") // it fails unless the cluster is OK
-		if !strings.HasPrefix(status, "DEGRADED") || !strings.Contains(status, "atabase 9 is suspect") {
+		if !strings.HasPrefix(status, "DEGRADED") || !strings.Contains(status, "Database 9 is suspect") {
 			return fmt.Errorf("got the status %s", status)
 		}
 		if !strings.Contains(n.Get("-/metrics").Body, `snakes_atomic_suspect{db="9"} 1`) {

@@ -3,9 +3,6 @@
 package upgrade
 
 import (
-	"bufio"
-	"fmt"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -14,10 +11,11 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/contents"
 )
 
-// Coordinators of both releases compete for one key in every mixture of a rolling upgrade and a
-// rolling downgrade. No increment may be lost or applied twice.
+// Coordinators of both releases compete for a plain key and one in a database, in every mixture of
+// a rolling upgrade and a rolling downgrade. No increment may be lost or applied twice.
 func TestConcurrentIncrementsCountOnceInMixedClusters(t *testing.T) {
 	t.Parallel()
 	incrementInMixedClusters(t, buildPrevious(t))
@@ -27,19 +25,22 @@ func incrementInMixedClusters(t *testing.T, old string) {
 	current := cluster.Binary(t)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Binary: old})
 	c.Start()
-	tally := counter{returned: make(map[int]bool)}
+	contents.CreateDatabase(t, c.Node(0), 0)
+	tallies := []*counter{newCounter("counter"), newCounter("0/counter")}
 	for _, binary := range []string{current, old} {
 		for _, n := range c.Nodes() {
 			n.Stop()
 			n.Binary = binary
 			n.Start()
 			c.AwaitMembers(patience)
-			var clients sync.WaitGroup
-			for i := range 6 {
-				clients.Go(func() { tally.increment(t, c.Node(i%3), 20) })
+			for _, tally := range tallies {
+				var clients sync.WaitGroup
+				for i := range 6 {
+					clients.Go(func() { tally.increment(t, c.Node(i%3), 20) })
+				}
+				clients.Wait()
+				tally.check(t, c)
 			}
-			clients.Wait()
-			tally.check(t, c)
 		}
 	}
 	c.AwaitConverged(patience)
@@ -53,7 +54,7 @@ func TestADowngradeKeepsThePromisesOfUpdates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := cluster.New(t, cluster.Options{Nodes: 1})
 			c.Start()
-			n, tally := c.Node(0), counter{returned: make(map[int]bool)}
+			n, tally := c.Node(0), newCounter("counter")
 			tally.increment(t, n, 100)
 			if isCrash {
 				n.Kill()
@@ -72,36 +73,33 @@ func TestADowngradeKeepsThePromisesOfUpdates(t *testing.T) {
 	}
 }
 
-// counter records the replies to INCR commands for one key.
+// counter records the responses to the increments of one key.
 type counter struct {
+	key string
+
 	mu       sync.Mutex   // guards the fields below
-	returned map[int]bool // values that INCR returned
-	unknown  int          // commands that failed and may have been applied
+	returned map[int]bool // values that increments returned
+	unknown  int          // increments that failed and may have been applied
 }
 
-// increment sends INCR to the node until it has succeeded the given number of times.
+func newCounter(key string) *counter { return &counter{key: key, returned: make(map[int]bool)} }
+
+// increment sends increments to the node until the given number has succeeded.
 func (c *counter) increment(t *testing.T, n *cluster.Node, times int) {
-	conn, err := net.Dial("tcp", n.Addr())
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience)) // fails only if conn is closed, which the read reports
-	replies := bufio.NewScanner(conn)
-	for times > 0 {
-		if _, err := fmt.Fprint(conn, "*2\r\n$4\r\nINCR\r\n$7\r\ncounter\r\n"); err != nil || !replies.Scan() {
-			t.Errorf("%s: %d increments left, last reply %q: %v, %v", n, times, replies.Text(), err, replies.Err())
+	for began := time.Now(); times > 0; {
+		response := n.Do(http.MethodPost, "/"+c.key+"?add=1", "")
+		if time.Since(began) > patience {
+			t.Errorf("%d increments left, last response: %s", times, response)
 			return
 		}
-		value, err := strconv.Atoi(strings.TrimPrefix(replies.Text(), ":"))
+		value, err := strconv.Atoi(strings.TrimSpace(response.Body))
 		c.mu.Lock()
 		if err != nil {
-			t.Logf("%s: %s", n, replies.Text())
+			t.Log(response)
 			c.unknown++
 		} else {
 			if c.returned[value] {
-				t.Errorf("%s: INCR returned %d a second time", n, value)
+				t.Errorf("%s: an increment of %s returned %d a second time", n, c.key, value)
 			}
 			c.returned[value] = true
 			times--
@@ -114,7 +112,7 @@ func (c *counter) increment(t *testing.T, n *cluster.Node, times int) {
 func (c *counter) check(t *testing.T, nodes *cluster.Cluster) {
 	t.Helper()
 	for _, n := range nodes.Nodes() {
-		response := n.Get("counter?r=all")
+		response := n.Get(c.key + "?r=all")
 		cluster.Must(t, response.Expect(http.StatusOK))
 		value, err := strconv.Atoi(response.Body)
 		if least := len(c.returned); err != nil || value < least || value > least+c.unknown {
