@@ -184,7 +184,7 @@ func testScheduledBackups(t *testing.T, s3 *s3Server) {
 		minio.PutObjectOptions{DisableContentSha256: true})
 	must(t, err)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Env: s3.env, Args: []string{
-		"--keys", "any", "--backup-to", destination, "--backup-interval", "4s", "--backup-keep", "2",
+		"--backup-to", destination, "--backup-interval", "4s", "--backup-keep", "2",
 		"--backup-recipient", recipient,
 	}})
 	c.Start()
@@ -264,7 +264,7 @@ func testScheduledBackups(t *testing.T, s3 *s3Server) {
 	if out, err := s3.snakes(n, "restore", good, "--db", "1"); err == nil || !strings.Contains(out, "--identity") {
 		t.Errorf("restore without the private key: got %q, %v", out, err)
 	}
-	s3.awaitOutput(n, "restored", "restore", good, "--identity", identity, "--db", "1", "--as-new", "--yes")
+	s3.awaitOutput(n, "restored", "restore", good, "--identity", identity, "--db", "1", "--replace", "--yes")
 	for i := range shopKeys {
 		must(t, n.Retry(http.MethodGet, fmt.Sprint("/1/blob", i), "").Expect(http.StatusOK, blob))
 	}
@@ -278,7 +278,7 @@ func testScheduledBackups(t *testing.T, s3 *s3Server) {
 
 	// The backup command writes to S3 too, and restore finds the newest backup below a prefix.
 	s3.awaitOutput(n, "saved as", "backup", "s3://"+s3Bucket+"/manual/")
-	s3.awaitOutput(n, "-11keys.backup\n", "restore", "s3://"+s3Bucket+"/manual", "--dry-run")
+	s3.awaitOutput(n, "-11keys.backup\n", "restore", "s3://"+s3Bucket+"/manual", "--replace", "--dry-run")
 }
 
 // keepCounting increments a counter until stop is called, and counts the successful increments. It

@@ -7,9 +7,11 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/history"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -36,8 +38,8 @@ func Scan(nodes []history.Endpoint) (map[string]history.Found, error) {
 			return nil, err
 		}
 		want := digestOf(has)
-		if d.Digest != want && d.Keys == len(has) && hasConflicts(n) {
-			want = d.Digest // conflicting values are part of the digest, but not of lists
+		if d.Digest != want && d.Keys == len(has) && (hasConflicts(n) || hasDatabases(n)) {
+			want = d.Digest // conflicting values and the heads of databases are part of the digest, but not of lists
 		}
 		if d.Digest != want || d.Keys != len(has) {
 			return nil, fmt.Errorf("%s reports digest %s of %d keys, but its listing has digest %s of %d keys",
@@ -64,6 +66,12 @@ func digestOf(has map[string]history.Found) string {
 func hasConflicts(e history.Endpoint) bool {
 	a := e.Request(http.MethodGet, "/-/conflicts?limit=1", "", nil)
 	return a.Err == nil && a.Status == http.StatusOK && strings.Contains(a.Body, `"lost":`)
+}
+
+// hasDatabases reports whether a node has a database.
+func hasDatabases(e history.Endpoint) bool {
+	var members client.Members
+	return getJSON(e, "/-/members", &members) == nil && len(members.AtomicDatabases) > 0
 }
 
 func getJSON(e history.Endpoint, path string, into any) error {
@@ -110,7 +118,7 @@ func Values(nodes []history.Endpoint, has map[string]history.Found, prefix strin
 		}
 		for _, n := range nodes {
 			a := n.Request(http.MethodGet, "/"+key+"?r=1", "", nil)
-			number, err := history.NumberOf(key, a.Body)
+			number, err := history.NumberOf(path.Base(key), a.Body) // without the prefix of a database
 			if err = errors.Join(a.Err, err); err != nil || a.Status != http.StatusOK || a.Version != has[key].Version {
 				errs = append(errs, fmt.Errorf("%s returned %d for %s at %v, want %v; error: %v",
 					n.URL, a.Status, key, a.Version, has[key].Version, err))

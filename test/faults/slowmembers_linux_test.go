@@ -24,7 +24,7 @@ func TestTransactionsAndJobsWithSlowMembers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := c.start(t, faultNamed(t, "packet loss"))
-			load := &history.Transactions{Nodes: s.createAtomic(t), Pause: 50 * time.Millisecond, Seed: *seed}
+			load := &history.Transactions{Nodes: s.createDatabase(t), Pause: 50 * time.Millisecond, Seed: *seed}
 			checkJobs := startJobs(t, load.Nodes)
 			load.Start()
 			s.slowDownByTurns(t, c.members, load)
@@ -95,13 +95,14 @@ func starveOneAndKillAnother(s *testbed, random *rand.Rand) activeFault {
 	}
 }
 
-func TestOrdinaryKeysWithSlowMembers(t *testing.T) {
+func TestPlainKeysWithSlowMembers(t *testing.T) {
 	t.Parallel()
 	for name, binary := range map[string]string{"one release": "", "two releases": buildPrevious(t)} {
 		t.Run(name, func(t *testing.T) {
 			f := fault{name: "slow members", hold: between(3*time.Second, 4*time.Second), inject: starveOne}
 			f.prepare = func(s *testbed, _ string) { s.Node(0).Binary = cmp.Or(binary, s.Node(0).Binary) }
 			s := newTestbed(t, f, cluster.Options{})
+			s.database = ""
 			for i := range members + max(1, *rounds) {
 				if i == members {
 					f.inject = starveOneAndKillAnother

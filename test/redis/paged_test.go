@@ -56,18 +56,10 @@ func onLongMembers(fill string, syntax ...[]string) (templates []string) {
 	return templates
 }
 
-// startWithPages starts a cluster in which database 9 is atomic.
-func startWithPages(t testing.TB, nodes int) *cluster.Cluster {
-	c := cluster.New(t, cluster.Options{Nodes: nodes, Args: []string{"--keys", "any"}})
-	c.Start()
-	c.Node(0).MustSnakes(t, "db", "create", "9", "--atomic")
-	return c
-}
-
 func TestDifferentialOfPagedCollections(t *testing.T) {
 	t.Parallel()
 	valkey := startValkey(t)
-	snakes := startWithPages(t, 1).Node(0).Addr()
+	snakes := cluster.Start(t, 1).Node(0).Addr()
 	for name, syntax := range map[string][]string{
 		"hashes":      onLongMembers("HSET <member> <value>", hashSyntax),
 		"sets":        onLongMembers("SADD <member>", setSyntax, storeSyntax[:1], moveSyntax[:1]),
@@ -105,7 +97,7 @@ func expectContains(t *testing.T, what, text string, parts ...string) {
 
 func TestPagedCollectionsOutsideRedis(t *testing.T) {
 	t.Parallel()
-	n := startWithPages(t, 1).Node(0)
+	n := cluster.Start(t, 1).Node(0)
 	c := connectTo(t, n)
 	cluster.Must(t, c.SetDeadline(time.Now().Add(5*time.Minute)))
 	doOrRetry(t, c, "select", "9")
@@ -160,20 +152,6 @@ func TestPagedCollectionsOutsideRedis(t *testing.T) {
 	}
 }
 
-func TestStatusWarnsBeforeACollectionIsFull(t *testing.T) {
-	t.Parallel()
-	n := cluster.Start(t, 1).Node(0)
-	c := connectTo(t, n)
-	doOrRetry(t, c, "hset", "tags", "a", strings.Repeat("x", 820<<10), "b", "1")
-	expectContains(t, "the status", n.MustSnakes(t, "status"), `"tags"`, "(80%)")
-	_, err := c.Do("hset", "tags", "c", strings.Repeat("x", 300<<10))
-	expectContains(t, "the error", fmt.Sprint(err), "TOOLARGE", "atomic database")
-	doOrRetry(t, c, "hdel", "tags", "a")
-	if status := n.MustSnakes(t, "status"); strings.Contains(status, `"tags"`) {
-		t.Errorf("the warning remains:\n%s", status)
-	}
-}
-
 // churnScript adds one batch of members to a list and a sorted set, removes the oldest members, and
 // replaces a copy. Every call splits, frees and abandons pages.
 const churnScript = `
@@ -190,7 +168,7 @@ return batch`
 
 func TestKillsLoseNoMemberAndLeaveNoPage(t *testing.T) {
 	t.Parallel()
-	nodes := startWithPages(t, 3)
+	nodes := cluster.Start(t, 3)
 	random := rand.New(rand.NewPCG(cluster.Seed(), 0))
 	acknowledged := 0
 	for round := range 6 {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/seed"
 )
@@ -86,7 +88,7 @@ func TestRandomDatabasesMoveToSnakesAndBackUnchanged(t *testing.T) {
 			writeRandomKeys(source, random)
 			dump = saveDump(source)
 			if round%2 == 0 {
-				expectImport(t, n, []string{"redis://" + valkey + "/" + database, "--atomic", "--delete-stale", "--yes"}, 0)
+				expectImport(t, n, []string{"redis://" + valkey + "/" + database, "--delete-stale", "--yes"}, 0)
 			}
 		}
 		if round%2 == 1 {
@@ -135,7 +137,9 @@ func TestAnImportStaysInItsDatabase(t *testing.T) {
 
 func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	t.Parallel()
-	valkey, n := startValkey(t), cluster.Start(t, 1).Node(0)
+	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "any"}})
+	nodes.Start()
+	valkey, n := startValkey(t), nodes.Node(0)
 	source, target, other := openDatabase(t, valkey, "1"), openDatabase(t, n.Addr(), "1"), openDatabase(t, n.Addr(), "2")
 	long := "cache:" + strings.Repeat("x", 300)
 	mustSend(source, request{"SET", "cache:new", "1"}, request{"SET", long, "1"}, request{"SET", "queue:new", "1"},
@@ -168,7 +172,11 @@ func TestStaleKeysAreDeletedOnlyAfterACompleteAndConfirmedCopy(t *testing.T) {
 	expectKeyCount(t, target, 3)
 	expectKeys(t, other, "cache:old")
 
+	// Only Valkey has the whole name of a long key that was created over HTTP, so the export must not delete it.
+	mustSend(target, request{"DEL", long})
+	cluster.Must(t, n.Put(client.ShortenName("1/"+long), "1").Expect(http.StatusCreated))
 	export := []string{"export", "redis://" + valkey + "/1", "--delete-stale", "--yes"}
+	expectCommand(t, n, export, 1, "nothing is deleted")
 	expectCommand(t, n, append(export, "--match", "queue:*"), 0, "deleted 1 stale key")
 	expectKeys(t, source, "cache:new", long, "queue:old")
 }
@@ -186,7 +194,7 @@ func TestADryRunReportsWhatTheImportReports(t *testing.T) {
 		request{"XDEL", "events", "1-1"})
 	for i, from := range []string{"redis://" + valkey + "/1", saveDump(source)} {
 		for _, flag := range []string{"--dry-run", "--dry-run=false"} {
-			expectImport(t, n, []string{from, "--db", fmt.Sprint(i + 1), "--atomic", "--skip-invalid", flag}, 0, " 3 keys\n",
+			expectImport(t, n, []string{from, "--db", fmt.Sprint(i + 1), "--skip-invalid", flag}, 0, " 3 keys\n",
 				`1 of the sorted sets, such as "shops"`, `skipped "list": a member`, "without its pending entries that were deleted or released with XNACK (entries: 1)")
 		}
 	}
@@ -239,7 +247,7 @@ func awaitLoaded(t *testing.T, address string) string {
 	return address
 }
 
-func TestTheLargestValuesOfAnAtomicDatabaseMove(t *testing.T) {
+func TestTheLargestValuesOfADatabaseMove(t *testing.T) {
 	t.Parallel()
 	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--keys", "any"}})
 	nodes.Start()
@@ -248,7 +256,7 @@ func TestTheLargestValuesOfAnAtomicDatabaseMove(t *testing.T) {
 	cluster.Must(t, err)
 	source, value := openDatabase(t, valkey, "1"), strings.Repeat("x", limit)
 	mustSend(source, request{"SET", "string", value}, request{"HSET", "hash", "result", value})
-	expectImport(t, n, []string{saveDump(source), "--atomic"}, 0, "imported 2 keys")
+	expectImport(t, n, []string{saveDump(source)}, 0, "imported 2 keys")
 
 	file := filepath.Join(t.TempDir(), "keys.json")
 	text := strings.ReplaceAll(expectCommand(t, n, []string{"export"}, 0), `"key":"1/`, `"key":"2/`)
