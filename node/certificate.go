@@ -9,12 +9,12 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/node/web"
 )
 
-// certificateSource provides the certificate for clients. It is a [web.Certificate] from the
-// operator, or a [web.Authority].
+// certificateSource provides the certificate for clients. It is a [certs.Certificate] from the
+// operator, or a [certs.Authority].
 type certificateSource interface {
 	Load() error
 	Current(hosts []string) (*tls.Certificate, error)
@@ -28,10 +28,10 @@ func (n *Node) loadCertificate() (err error) {
 	switch c := n.cfg; {
 	case c.TLSCAKey != "":
 		n.files = append(n.files, watchFiles(secret.ReadFile, (*Node).reloadCertificate, c.TLSCAKey))
-		n.certificate, err = web.LoadAuthority(c.TLSCAKey)
+		n.certificate, err = certs.LoadAuthority(c.TLSCAKey)
 	case c.TLSCert != "":
 		n.files = append(n.files, watchFiles(os.ReadFile, (*Node).reloadCertificate, c.TLSCert, c.TLSKey))
-		n.certificate, err = web.LoadCertificate(c.TLSCert, c.TLSKey)
+		n.certificate, err = certs.LoadCertificate(c.TLSCert, c.TLSKey)
 	}
 	return err
 }
@@ -39,7 +39,7 @@ func (n *Node) loadCertificate() (err error) {
 // findCertificateHosts checks that the CA permits the hosts that clients are directed to, and starts collecting
 // the other hosts of this node. The port must be open.
 func (n *Node) findCertificateHosts() error {
-	ca, ok := n.certificate.(*web.Authority)
+	ca, ok := n.certificate.(*certs.Authority)
 	if !ok {
 		return nil
 	}
@@ -118,7 +118,7 @@ func (c Config) checkTLS(addIf func(isBroken bool, format string, args ...any)) 
 		"--tls-ca-key cannot be used with --tls-cert or --tls-key, because the node issues its own certificate")
 	addIf(!c.hasSecret(), needsSecret, "--tls-ca-key")
 	for _, host := range c.extraHosts() {
-		addIf(!web.IsCertifiable(host),
+		addIf(!certs.IsCertifiable(host),
 			"--tls-san %q must be an ASCII host name or an IP address, without a scheme or port", host)
 	}
 }

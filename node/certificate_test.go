@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/node/verdict"
@@ -19,7 +20,7 @@ import (
 
 // newCA returns the private file of a new CA, and the roots of its clients.
 func newCA(t *testing.T) (string, *x509.CertPool) {
-	private, public, err := web.GenerateAuthority()
+	private, public, err := certs.GenerateAuthority()
 	cluster.Must(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(public)
@@ -35,7 +36,7 @@ func TestACertificateCoversOnlyTheNodesOwnNames(t *testing.T) {
 	})
 	machine, _ := os.Hostname()
 	for host, want := range map[string]bool{
-		"localhost": true, "127.0.0.1": true, "::1": true, "db1": true, machine: web.IsCertifiable(machine),
+		"localhost": true, "127.0.0.1": true, "::1": true, "db1": true, machine: certs.IsCertifiable(machine),
 		"lb.example": true, "192.0.2.1": true, "2001:db8::1": true, "bank.example": false, "192.0.2.2": false,
 	} {
 		conn, err := tls.Dial("tcp", n.Address(), &tls.Config{RootCAs: roots, ServerName: host})

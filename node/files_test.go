@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/node/web"
 )
 
 func TestAFileIsTakenInOnceTwoLooksFindTheSame(t *testing.T) {
@@ -61,10 +61,10 @@ func TestAFileThatOnlyItsOwnerMayReadFromNowOnHasChanged(t *testing.T) {
 }
 
 // lasting returns a certificate that is valid from now for the given lifetime.
-func lasting(t *testing.T, lifetime time.Duration) *web.Certificate {
+func lasting(t *testing.T, lifetime time.Duration) *certs.Certificate {
 	t.Helper()
 	cert, key := pemPairOf(t, &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now(), NotAfter: time.Now().Add(lifetime)})
-	c, err := web.LoadCertificate(savedFile(t, cert), savedFile(t, key))
+	c, err := certs.LoadCertificate(savedFile(t, cert), savedFile(t, key))
 	if err != nil {
 		t.Fatal(err)
 	}

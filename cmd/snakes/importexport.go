@@ -13,9 +13,9 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
 	"github.com/protocol7/snakes/cmd/snakes/internal/transfer"
+	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // This file connects the commands import and export to package transfer.
@@ -118,7 +118,7 @@ func (r *remoteCommands) parseRedisURL(rawURL string, o redisOptions) (redisimpo
 	case o.certFile == "" && o.keyFile != "":
 		return server, fmt.Errorf("--%[1]s-key requires --%[1]s-cert", o.side)
 	case o.certFile != "":
-		certificate, err := web.LoadKeyPair(o.certFile, cmp.Or(o.keyFile, o.certFile))
+		certificate, err := certs.LoadKeyPair(o.certFile, cmp.Or(o.keyFile, o.certFile))
 		if err != nil {
 			return server, fmt.Errorf("--%s-cert: %w", o.side, err)
 		}

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -123,7 +123,7 @@ func TestTheLocalNodeIsVerifiedByItsCA(t *testing.T) {
 	p := program{stderr: t.Output()}
 	cluster.Must(t, p.createAuthority(file, nil, ""))
 	cluster.Must(t, p.createAuthority(other, nil, ""))
-	ca, err := web.LoadAuthority(file)
+	ca, err := certs.LoadAuthority(file)
 	cluster.Must(t, err)
 	certificate, err := ca.Current([]string{"127.0.0.1"})
 	cluster.Must(t, err)
@@ -142,11 +142,11 @@ func TestTheLocalNodeIsVerifiedByItsCA(t *testing.T) {
 		}
 	}
 	check(file, localToken)
-	check(other, "checked against "+web.PublicAuthorityFile(other))
+	check(other, "checked against "+certs.PublicAuthorityFile(other))
 	cluster.Must(t, os.Rename(file, other))
 	check(other, localToken) // its ca.pem is outdated
 	check(file, localToken)  // only ca.pem is readable
-	cluster.Must(t, os.Remove(web.PublicAuthorityFile(file)))
+	cluster.Must(t, os.Remove(certs.PublicAuthorityFile(file)))
 	check(file, "Cannot use the local node's certificate: open "+file)
 }
 

@@ -20,9 +20,9 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/client/check"
 	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -202,7 +202,7 @@ func TestTheTokenOfAFileIsShown(t *testing.T) {
 func TestCertificateFilesWithMixedEncodingsAreRejected(t *testing.T) {
 	url := fake(t, func(http.ResponseWriter, *http.Request) {})
 	source := strings.Replace(url, "http:", "rediss:", 1)
-	private, public, err := web.GenerateAuthority()
+	private, public, err := certs.GenerateAuthority()
 	cluster.Must(t, err)
 	appended := strings.Join(strings.Split(string(public), ""), "\x00") + "\x00" // in UTF-16
 	path := filepath.Join(t.TempDir(), "chain.pem")

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/text"
-	"github.com/protocol7/snakes/node/web"
 )
 
 func newSecretCommand(p program) *cobra.Command {
@@ -54,7 +54,7 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 				return usageErrorf(cmd, "--tokens only applies when creating a new secret FILE")
 			case ca != "" && (add || use || drop):
 				return usageErrorf(cmd, "--ca cannot be used while rotating the secret")
-			case filepath.Clean(ca) == web.PublicAuthorityFile(ca):
+			case filepath.Clean(ca) == certs.PublicAuthorityFile(ca):
 				return usageErrorf(cmd, "--ca names the private file, such as ca.key; ca.pem is written next to it")
 			case ca != "":
 				return p.createAuthority(ca, args, tokens)
@@ -83,7 +83,7 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 // createAuthority writes a CA to the new file path and to ca.pem. If args names a file, it also
 // calls createSecret. After an error, none of the new files remain.
 func (p program) createAuthority(path string, args []string, tokens string) (err error) {
-	private, public, err := web.GenerateAuthority()
+	private, public, err := certs.GenerateAuthority()
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (p program) createAuthority(path string, args []string, tokens string) (err
 		return err
 	}
 	defer removeAfterError(path)
-	publicPath := web.PublicAuthorityFile(path)
+	publicPath := certs.PublicAuthorityFile(path)
 	if err := secret.CreateFile(publicPath, string(public)); err != nil {
 		return fmt.Errorf("%w; each CA needs its own directory", err)
 	}

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/protocol7/snakes/node/redis/command"
 )
 
 // commandInput is the size of the data that a row of the part "commands" uses.
@@ -64,23 +62,25 @@ func (r commandRow) depth() int {
 	return 16
 }
 
-// commands returns the registry's entries for the commands of the row.
-func (r commandRow) commands() (all []*command.Command) {
+// commands returns the names of the commands of the row.
+func (r commandRow) commands() (names []string) {
 	for line := range strings.SplitSeq(r.template, ";") {
-		c, _ := command.Find([]byte(strings.Fields(line)[0])) // a test checks the names
-		all = append(all, c)
+		names = append(names, strings.Fields(line)[0])
 	}
-	return all
+	return names
+}
+
+func (r commandRow) hasAny(names string) bool {
+	isListed := func(name string) bool { return slices.Contains(strings.Fields(names), name) }
+	return slices.ContainsFunc(r.commands(), isListed)
 }
 
 func (r commandRow) isWrite() bool {
-	return slices.ContainsFunc(r.commands(), func(c *command.Command) bool { return c.Flags&command.Write != 0 })
+	return r.hasAny("SET APPEND MSET BITOP SETBIT PFMERGE PFADD HSET COPY SADD ZUNIONSTORE ZINCRBY RPUSH XADD")
 }
 
 // isRead is false for a write, and also for a script or a command without keys.
-func (r commandRow) isRead() bool {
-	return !slices.ContainsFunc(r.commands(), func(c *command.Command) bool { return c.Flags&command.ReadOnly == 0 })
-}
+func (r commandRow) isRead() bool { return !r.isWrite() && !r.hasAny("EVAL PUBLISH PING") }
 
 // planCommands returns the rows with the writes last, so that all others see the data of storeCommandData.
 func planCommands() (rows []commandRow) {

@@ -14,17 +14,14 @@ func TestEveryCommandFamilyHasASmallAndALargeInput(t *testing.T) {
 			t.Errorf("two rows are called %s", row)
 		}
 		seen[row.String()] = true
-		for _, c := range row.commands() {
-			if c == nil {
-				t.Fatalf("%s has an unknown command", row)
-			}
-			sizes[c.Group] = append(sizes[c.Group], row.input.size)
+		for _, name := range row.commands() {
+			sizes[name] = append(sizes[name], row.input.size)
 		}
 		row.queue(new(appClient)) // panics for an unknown variable
 	}
-	for _, family := range []string{
-		"string", "bitmap", "hyperloglog", "hash", "set", "sorted-set", "list", "stream",
-		"generic", "transactions", "scripting", "pubsub", "connection",
+	for _, family := range []string{ // one command stands for each
+		"GET", "BITCOUNT", "PFADD", "HGET", "SISMEMBER", "ZINCRBY", "LINDEX", "XADD",
+		"COPY", "MULTI", "EVAL", "PUBLISH", "PING",
 	} {
 		if all := sizes[family]; len(all) == 0 || slices.Max(all) < 100*slices.Min(all) {
 			t.Errorf("the inputs of %s have the sizes %v, want a range of at least 1 to 100", family, all)

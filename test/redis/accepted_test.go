@@ -6,11 +6,10 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/protocol7/snakes/node/redis/valkeytest"
 )
 
 const differencesFile = "testdata/differences.txt"
@@ -59,6 +58,9 @@ func isAccepted(got, want reply) bool {
 	return got.Text == want.Text
 }
 
+// argument matches a word or a quoted string.
+var argument = regexp.MustCompile(`"(?:\\.|[^"\\])*"|\S+`)
+
 // checkAcceptedDifferences checks that every entry has a reason and an example whose replies still
 // differ, so that the list cannot go stale.
 func checkAcceptedDifferences(t *testing.T, snakes, valkey string) {
@@ -70,8 +72,13 @@ func checkAcceptedDifferences(t *testing.T, snakes, valkey string) {
 		var got, want []reply
 		for _, line := range d.example {
 			var r request
-			for _, arg := range valkeytest.Split(t, line) {
-				r = append(r, string(arg))
+			for _, arg := range argument.FindAllString(line, -1) {
+				if unquoted, err := strconv.Unquote(arg); err == nil {
+					arg = unquoted
+				} else if arg[0] == '"' {
+					t.Fatalf("%s: %v", line, err)
+				}
+				r = append(r, arg)
 			}
 			got, want = append(got, p.snakes.send([]request{r})...), append(want, p.valkey.send([]request{r})...)
 		}

@@ -2,7 +2,6 @@ package check
 
 import (
 	"bufio"
-	"bytes"
 	"io"
 	"net"
 	"strconv"
@@ -10,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/test/resptest"
 )
 
 // between listens in front of a node. What it gets by HTTP it passes on; change says what becomes
@@ -49,19 +48,16 @@ func between(t *testing.T, node string, change func(words []string, do func(word
 }
 
 func changeCommands(c net.Conn, in io.Reader, node *redis.Conn, change func(words []string, do func(words ...string) string) string) {
-	commands := resp.NewReader(in, resp.Limits{Value: 1 << 20, Command: 1 << 20})
+	commands := bufio.NewReader(in)
 	for {
-		words, err := commands.Next()
+		command, err := resptest.Read(commands)
 		if err != nil {
 			return
 		}
-		if words == nil {
-			if commands.Fill() != nil {
-				return
-			}
-			continue
+		var text []string
+		for _, word := range command.Items {
+			text = append(text, word.Text)
 		}
-		text := strings.Split(string(bytes.Join(words, []byte("\x00"))), "\x00")
 		tamper := change
 		if len(text) < 2 || strings.Contains(text[1], "mcount") { // test/faults plants bugs for mixed keys
 			tamper = func(words []string, do func(words ...string) string) string { return do(words...) }

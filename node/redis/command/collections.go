@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/protocol7/snakes/node/glob"
 	"github.com/protocol7/snakes/node/internal/collection"
-	"github.com/protocol7/snakes/node/redis/internal/glob"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 

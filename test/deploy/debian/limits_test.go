@@ -11,13 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/test/cluster"
 )
 
 // The default is longer than nodes of 1.0.0 keep a connection. Package web tests the ten minutes of
 // load balancers with fake time.
-var idle = flag.Duration("idle", web.IdleTime+5*time.Second, "how long a connection waits between two requests")
+var idle = flag.Duration("idle", 125*time.Second, "how long a connection waits between two requests")
 
 func TestTheServiceKeepsAnIdleConnection(t *testing.T) {
 	t.Parallel()

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/redis"
+	"github.com/protocol7/snakes/node/glob"
 )
 
 // Patterns selects the names that match any of its elements, or all names if it has none.
@@ -23,7 +23,7 @@ type pattern struct {
 // CompilePatterns parses patterns with the syntax of KEYS.
 func CompilePatterns(texts []string) (patterns Patterns) {
 	for _, text := range texts {
-		patterns = append(patterns, pattern{text, redis.CompileKeyPattern(text), new(atomic.Bool)})
+		patterns = append(patterns, pattern{text, glob.Compile([]byte(text), MaxName).Match, new(atomic.Bool)})
 	}
 	return patterns
 }

@@ -1,4 +1,4 @@
-package web
+package certs
 
 import (
 	"crypto/tls"
