@@ -90,7 +90,7 @@ is_selected() {
   for area; do
     if area_changed "$area"; then return 0; fi
   done
-  changed "$package/*.go" test/cluster/
+  changed "$package/*.go" test/support/cluster/
 }
 
 # selected_suites TIER prints "TIER LANE PACKAGE TEST|TEST..." for each suite that has to run.

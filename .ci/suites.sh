@@ -4,17 +4,17 @@
 # An area is a list of paths. A directory includes its subdirectories, whereas * stays within one
 # directory. A page of the manual belongs to the area whose suites run its examples.
 declare -A areas=(
-  [storage]='disk/ replication/internal/kv/ replication/seen/ replication/version/ test/volume/'
-  [cluster]='disk/ membership/ replication/ node/*.go node/peer/ node/backup/ node/client/ node/secret/
-    node/marker/ node/verdict/ node/internal/status/ node/internal/indexguard/ node/internal/lifecycle/
-    test/*.go test/clock/ test/machines/ test/release/ go.mod'
-  [server]='cmd/snakes/ node/backupstore/ node/*.go node/api/ node/web/ node/internal/ node/docs/reference/api.md test/programs/ go.mod
-    node/client/ node/docs/*.go node/events/ node/keyfile/ node/metrics/ node/osinfo/ node/page/ node/text/ node/textfile/ node/token/'
-  [redis]='node/redis/ node/client/redis/ node/token/ node/internal/ node/docs/libraries.md node/docs/redis.md node/docs/queues.md test/redis/ test/release/'
-  [pubsub]='node/internal/pubsub/ node/internal/keyevents/ node/pubsub.go node/api/pubsub.go node/peer/
-    node/client/check/'
-  [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/release/ go.mod
-    node/osinfo/ node/secret/ node/web/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
+  [storage]='disk/ replication/internal/kv/ replication/seen/ replication/version/ test/support/volume/'
+  [cluster]='disk/ membership/ replication/ node/*.go node/internal/cluster/peer/ node/backup/ node/client/ node/secret/
+    node/internal/http/marker/ node/verdict/ node/internal/health/status/ node/internal/memory/indexguard/ node/internal/cluster/lifecycle/
+    test/*.go test/support/clock/ test/machines/ test/support/release/ go.mod'
+  [server]='cmd/snakes/ node/backupstore/ node/*.go node/internal/http/api/ node/internal/http/web/ node/internal/ node/docs/reference/api.md test/programs/ go.mod
+    node/client/ node/docs/*.go node/internal/health/events/ node/keyfile/ node/internal/health/metrics/ node/osinfo/ node/internal/http/page/ node/text/ node/textfile/ node/token/'
+  [redis]='node/internal/redis/ cmd/snakes/redis/ node/token/ node/internal/ node/docs/libraries.md node/docs/redis.md node/docs/queues.md test/redis/ test/support/release/'
+  [pubsub]='node/internal/service/pubsub/ node/internal/service/keyevents/ node/pubsub.go node/internal/http/api/pubsub.go node/internal/cluster/peer/
+    cmd/snakes/check/'
+  [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/support/release/ go.mod
+    node/osinfo/ node/secret/ node/internal/http/web/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
   [chart]='deploy/helm/ test/deploy/kubernetes/ node/docs/kubernetes.md'
   [binaries]='deploy/release/ go.mod'
 )
@@ -24,7 +24,7 @@ declare -A areas=(
 #   PACKAGE:WORD   the tests of the package whose names contain the word; the first such line wins
 #   PACKAGE        all other tests of the package in that tier
 #
-# A suite also runs if its own package or test/cluster changed. A suite without areas always runs,
+# A suite also runs if its own package or test/support/cluster changed. A suite without areas always runs,
 # and one marked "all" runs only with .ci/run all. With "all AREA", it also runs if that area differs
 # from a base commit, but not merely because there is no base commit.
 #
@@ -51,12 +51,12 @@ e2e_wait='
   test/faults
   test/machines
   cmd/snakes
-  node/client/check
-  node/client/load
-  node/redis
-  test/cluster
+  cmd/snakes/check
+  cmd/snakes/load
+  node/internal/redis
+  test/support/cluster
   test/deploy/systemd
-  test/readme
+  test/support/readme
   test/scale
   test/smoke
 '
@@ -76,18 +76,18 @@ system_cpu='
   test/power:BehindFUSE                 all
   test/power:AbortedExt4                all
   test/deploy/release                   all
-  test/release:Older                    all
-  test/clock                            all
+  test/support/release:Older                    all
+  test/support/clock                            all
   replication/model                     all
-  node/internal/lifecycle/simulation:Planted  all
+  node/internal/cluster/lifecycle/simulation:Planted  all
   disk                                  all
-  node/internal/atomicdb                all
+  node/internal/database/atomicdb                all
   test/programs                         all
   test/deploy/container                 all
   test/smoke                            all
   test/power:APowerCutLosesNothing      storage
-  test/release                          cluster redis packaging
-  node/internal/lifecycle/simulation    cluster
+  test/support/release                          cluster redis packaging
+  node/internal/cluster/lifecycle/simulation    cluster
   replication                           cluster
   test/deploy/manifests:Chart
   test/deploy/manifests                 packaging
@@ -119,7 +119,7 @@ system_wait='
   test/deploy/join                      all
   test/deploy/systemd                   packaging
   test/deploy/machine                   all
-  test/volume                           all
+  test/support/volume                           all
   test:Clock                            all
 '
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/membership/membertest"
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 // longWait exceeds every timeout after which a node without a size would bootstrap a cluster.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/membership/membertest"
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 // Machines cloned from one image start in random order within a few seconds. Each but the first has

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/redis/command"
-	"github.com/protocol7/snakes/test/resptest"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/redis/command"
+	"github.com/protocol7/snakes/test/support/resptest"
 )
 
 // do sends a command and returns its reply. The elements of an array are joined by spaces.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // awaitStatus repeats a request of the form "METHOD TARGET" until it gets the given status.

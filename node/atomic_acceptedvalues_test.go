@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 func TestAcceptedValuesOutliveALowerLimit(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 func TestAPipelinedAtomicGetMakesFewAllocations(t *testing.T) {

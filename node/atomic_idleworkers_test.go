@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 // A node admits 512 writes at a time, so the final push also shows that waiters hold no admission slot.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 // addEntries appends entries of a megabyte to a stream that has the group g. Their only field is named after it.

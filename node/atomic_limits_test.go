@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/collection"
 )
 
 // transact runs a transaction in database 9.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/redis/command"
 )
 
 func (r *running) dialReadOnly(t testing.TB) atomicClient {

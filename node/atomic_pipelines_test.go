@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 // wantPipeline sends commands in one write, and checks their replies. Both are separated by ", ".

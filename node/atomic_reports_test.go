@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/backpressure"
-	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/node/internal/redis/resp"
 	"github.com/protocol7/snakes/node/token"
 )
 

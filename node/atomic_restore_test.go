@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/token"
 )
 

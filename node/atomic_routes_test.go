@@ -11,8 +11,8 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/lifecycle"
+	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/replication"
 )
 

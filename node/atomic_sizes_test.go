@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/api"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/dbhealth"
-	"github.com/protocol7/snakes/node/internal/sizes"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/health/dbhealth"
+	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/node/internal/http/sizes"
 	"github.com/protocol7/snakes/replication"
 )
 

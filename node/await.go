@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 const (

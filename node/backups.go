@@ -9,8 +9,8 @@ import (
 
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/backups"
-	"github.com/protocol7/snakes/node/internal/sentinel"
+	"github.com/protocol7/snakes/node/internal/service/backups"
+	"github.com/protocol7/snakes/node/internal/service/sentinel"
 )
 
 // Defaults of scheduled backups.

@@ -23,9 +23,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/node/internal/backpressure"
-	"github.com/protocol7/snakes/node/peer"
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/cluster/peer"
+	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )

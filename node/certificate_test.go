@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/verdict"
-	"github.com/protocol7/snakes/node/web"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // newCA returns the private file of a new CA, and the roots of its clients.

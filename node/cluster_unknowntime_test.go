@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/sentinel"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/service/sentinel"
 	"github.com/protocol7/snakes/node/verdict"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/node/events"
-	"github.com/protocol7/snakes/node/web/webtest"
+	"github.com/protocol7/snakes/node/internal/health/events"
+	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 )
 
 // quieted returns a node's logger whose time only the test moves.

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/verdict"
-	"github.com/protocol7/snakes/node/web"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestThePrefixOfADatabaseIsAllowedByDefault(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/replication"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 )
 
 // A drained node keeps taking part in quorums, but directs clients to other nodes.

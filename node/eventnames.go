@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/internal/health/events"
 )
 
 // namedEvents returns events in which members have their names instead of their IDs. It replaces them when the

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 func TestOnlyCommandsOnKeysCreateADatabase(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/errkind"
-	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/redis/command"
 )
 
 // httpCall is an HTTP request in progress.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // The values of disconnectHeader select when an impatientCluster cancels the context of a request.

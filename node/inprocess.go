@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/inprocess"
-	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/internal/frontend/inprocess"
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 const (

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 // checkFeature returns why the cluster cannot use a feature, or nil.

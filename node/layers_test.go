@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // Package node wires the layers together. A layer, including its subpackages, may import only the

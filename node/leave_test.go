@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/events"
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/health/events"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/budget"
-	"github.com/protocol7/snakes/node/peer"
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/cluster/peer"
+	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/memory/budget"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/protocol7/snakes/test/clock"
+	"github.com/protocol7/snakes/test/support/clock"
 )
 
 // The uptime must also be unaffected when the clock is set, and must need few system calls.

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // runWithDatabase runs a single node. With isAtomic, it creates database 1 without the flag.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 const (

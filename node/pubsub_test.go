@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/pubsub"
+	"github.com/protocol7/snakes/node/internal/service/pubsub"
 )
 
 // wantMessages fails unless these are the next messages.

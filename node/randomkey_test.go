@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 func TestRandomKeySkipsExpiredKeys(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/collection"
-	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/token"
 )
 

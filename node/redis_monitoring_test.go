@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 )
 
 // runWithAtomic returns a single node whose database 9 is atomic.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 // outgrownPercent is the size of the index, relative to its limit, at which a replica leaves. Members stop at 125%,

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/node/internal/backpressure"
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 // heavyRequests returns requests of the shop that reserve every kind of memory, in both protocols.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/errkind"
-	"github.com/protocol7/snakes/node/internal/lifecycle"
-	"github.com/protocol7/snakes/node/web/webtest"
+	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )

@@ -16,10 +16,10 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/inprocess"
-	"github.com/protocol7/snakes/node/internal/sleep"
-	"github.com/protocol7/snakes/node/internal/status"
-	"github.com/protocol7/snakes/node/internal/wire"
+	"github.com/protocol7/snakes/node/internal/frontend/inprocess"
+	"github.com/protocol7/snakes/node/internal/health/status"
+	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 // pollInterval is how often a Server checks the state that a caller waits for.

@@ -13,7 +13,7 @@ import (
 	"weak"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // processUsage is what the process holds after a garbage collection.

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/sleep"
-	"github.com/protocol7/snakes/node/internal/wire"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/sleep"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // startServer starts a node that runs until the test ends.

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/http/web"
 )
 
 func TestShutdownKeepsToTheDrainTimeout(t *testing.T) {

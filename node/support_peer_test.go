@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/backpressure"
-	"github.com/protocol7/snakes/node/peer"
+	"github.com/protocol7/snakes/node/internal/cluster/peer"
+	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/replication/version"
 )

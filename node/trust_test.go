@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/sentinel"
+	"github.com/protocol7/snakes/node/internal/service/sentinel"
 )
 
 func TestAMemberWithOtherTLSSettingsIsNotTheSentinelMaster(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // isUrgent implements transport.Config.IsUrgent. It recognizes other nodes and health checks by their ALPN protocol,

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 // lookups are the ways in which a request can see the key k. Each reports whether it did.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 // cut isolates a node from all others until heal is called.

@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var besideTime = flag.Duration("beside", 6*time.Second, "how long Prometheus looks at a healthy cluster; for a real try: 15m, with -timeout 1h")

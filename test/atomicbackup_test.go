@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // The bank has accounts in 200 strings and in the 200 fields of a hash that is large enough for pages. A string

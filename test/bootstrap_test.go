@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // checkStatus returns an error unless "snakes status" on n reports a problem code, or does not.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/clock"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/clock"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // Values and locks must last for exactly their TTL when the clocks of one or all nodes are set. The

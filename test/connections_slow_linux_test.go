@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/test/bench/proc"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // siegeTime is how long each measurement takes. The tests print the results, but no test depends on

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // A node that starts while the others are down cannot know the cluster time. It still serves its

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // An interrupted import reports a lower bound on the imported keys. After it is repeated, every key

@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/readme"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/readme"
 )
 
 const recommendedToken = "the-token-of-the-operator"

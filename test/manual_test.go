@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/readme"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/test/support/readme"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 // userPages returns the paths of README.md and of all other pages for users.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestMovedSeedNameDoesNotMergeClusters(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // nginxFile is the shipped configuration.

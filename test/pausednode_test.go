@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // A process that was paused for a second, as during a VM migration, finds its peers' responses when

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // rulesFile and dashboardFile are the shipped alerts and dashboard.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // abandon sends a request through a proxy, and disconnects after a second without a response.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // checkKeyEvent returns nil if a new subscriber on one node is notified of a write through another.

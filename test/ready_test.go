@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var readyRounds = flag.Int("ready-rounds", 3, "how often nodes with data join a cluster and are lost when they say that they are ready")

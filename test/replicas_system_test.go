@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestKillingSeventeenReplicasAndAMemberLosesNoWrite(t *testing.T) {

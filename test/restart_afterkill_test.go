@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/load"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var startKeys = flag.Uint64("start-keys", 3_000, "how many keys there are when a node is killed or stopped; for figures, on a quiet machine: 1000000, with -v -timeout 1h")

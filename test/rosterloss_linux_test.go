@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/verdict"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // startBeforeDistantNodes starts the first members nodes of a cluster, and stores a key. The links of the other

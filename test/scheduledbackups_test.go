@@ -27,9 +27,9 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/backupstore"
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 const (

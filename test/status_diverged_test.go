@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // addUnseen adds a record to a stopped node. It reuses the dot of an overwritten value, which all

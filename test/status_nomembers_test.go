@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/verdict"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // All data directories are wiped, the last one after the other nodes have copied the data but

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // patience is the latency limit for a plain request when a member is lost: the 950 ms timeout plus

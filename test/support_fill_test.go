@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // fill puts and deletes keys through all given nodes, several at a time.

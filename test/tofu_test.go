@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // The test uses the backend configuration from the manual. While one apply runs, other clients are

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // On every node, a directory is in the place of one key's file, as after a faulty copy.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // reaction writes the value of a key to a file of its name, and removes the file if there is no

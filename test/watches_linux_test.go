@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/load"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // crowd is a set of watches at one node, each on its own connection, that read as fast as they can.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // A watch leaves a node that is cut off. One that knows no other node keeps getting its local writes.

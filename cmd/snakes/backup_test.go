@@ -15,7 +15,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	versions "github.com/protocol7/snakes/replication/version"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // aBackup returns a complete backup with a value of size bytes.

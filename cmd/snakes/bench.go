@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/node/text"
 )
 

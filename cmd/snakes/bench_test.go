@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/client/load"
 )
 
 // benchNode is a fake node that records its keys.

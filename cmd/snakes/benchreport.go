@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/node/text"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // The script's shell exits on SIGTERM. Its program ignores that signal, and exits at the end of its input.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 const localToken = "the-token-of-the-local-node"

@@ -19,11 +19,11 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/check"
+	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/certs"
-	"github.com/protocol7/snakes/node/client/check"
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // result is the exit code and the output of one run in this process.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestAnotherUsersDataInTheWorkingDirectoryIsIgnored(t *testing.T) {

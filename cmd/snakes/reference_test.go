@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/protocol7/snakes/test/reference"
+	"github.com/protocol7/snakes/test/support/reference"
 )
 
 func TestReferencePageIsCurrent(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
-	_ "github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/cluster"
+	_ "github.com/protocol7/snakes/test/support/seed"
 )
 
 // listValues returns the values of the keys that start with prefix, by name.

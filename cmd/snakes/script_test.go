@@ -22,7 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/protocol7/snakes/node"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/tuning"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // A node re-executes itself to set its timer slack. Tools such as pgrep must still find the process

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // PowerShell is not checked, because Debian has no package for it.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 const rounds = 4

@@ -12,7 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/protocol7/snakes/node/internal/sleep"
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 const (

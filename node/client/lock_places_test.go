@@ -13,7 +13,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func lockPlace(t *testing.T, c *client.Client, holders int, ttl time.Duration) (*client.Lock, error) {

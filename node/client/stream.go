@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/sleep"
-	"github.com/protocol7/snakes/node/internal/wire"
+	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 const (

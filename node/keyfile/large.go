@@ -4,7 +4,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/database/collection"
 )
 
 // WriteFrom is like Write, but reads the value from a reader. In the format Lines, it does not hold a

@@ -3,7 +3,7 @@ package keyfile
 import (
 	"strings"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/http/web"
 )
 
 // Losses counts the entries that an import of the written file would not reproduce, by cause.

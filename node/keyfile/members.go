@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/database/collection"
 )
 
 // partBytes is about how much of the JSON of a collection is decoded at a time.

@@ -14,9 +14,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/keyfile"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // record is what a round trip must reproduce of a key.

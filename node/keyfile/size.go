@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/database/collection"
 )
 
 // StoredSize returns the number of bytes that a Redis value counts towards --max-value. typeName is

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/clock"
+	"github.com/protocol7/snakes/test/support/clock"
 )
 
 const (

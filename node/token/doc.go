@@ -3,7 +3,7 @@
 // This package is not a public API and may change in any release.
 //
 // The caller extracts the token from a request and decides which role the request requires. Package
-// node/internal/access enforces scopes and size limits, and package node/internal/tokenstore adds the
+// node/internal/frontend/access enforces scopes and size limits, and package node/internal/service/tokenstore adds the
 // tokens that the cluster stores. A token file has one line per token:
 //
 //	admin M8hJ0iQ1vS7n4uFz6LkTtRxPp3aGdWeB

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/dbhealth"
+	"github.com/protocol7/snakes/node/internal/health/dbhealth"
 )
 
 func TestTheHealthOfADatabaseDecidesItsProblem(t *testing.T) {

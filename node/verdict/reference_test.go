@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/reference"
+	"github.com/protocol7/snakes/test/support/reference"
 )
 
 func TestReferencePageIsCurrent(t *testing.T) {

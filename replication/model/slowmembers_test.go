@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 // slowDownByTurns slows down one of the first three machines after the other, until the faults stop.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 )
 
 // appTimeout limits one round trip of an appClient.

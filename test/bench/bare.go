@@ -9,7 +9,7 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 )
 
 // bareFlag makes this program an HTTP server without a store, at the address that follows.

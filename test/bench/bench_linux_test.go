@@ -17,9 +17,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/test/bench/machine"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // coldCopyLimit is how long a new node may take to copy all keys.

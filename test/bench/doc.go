@@ -7,7 +7,7 @@
 //	go run ./test/bench -parts work -work 'PUT w=3' -valkey '' -etcd '' -other PROGRAM
 //
 // The last command compares two builds of snakes. Bench builds ./cmd/snakes, starts nodes with
-// their data on disk, and generates load with package node/client/load. It writes RESULTS.md to the
+// their data on disk, and generates load with package cmd/snakes/load. It writes RESULTS.md to the
 // directory given by -out. It requires Linux, because it reads /proc. All servers exit with this
 // process, and their data is removed unless -keep is set.
 //

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 const failureText = `

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/cmd/snakes/load"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 // notMeasured is the verdict on a goal that the run has no figures for.

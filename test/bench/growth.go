@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/test/bench/proc"
 )
 

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 // side is one of two compared workloads. connect returns the function that sends one request of a client.

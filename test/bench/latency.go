@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // latencyWorkload is traffic like that of a web application, which mostly reads sessions.

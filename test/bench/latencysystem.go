@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // distantSystem is a system with one server on each of the hosts. Its clients run next to their server.

@@ -20,10 +20,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/test/bench/machine"
-	"github.com/protocol7/snakes/test/release"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/release"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // The main goroutine stays on the main thread, as startProcess requires.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 )
 
 // The main workloads have values of baseSize bytes and baseConnections connections.

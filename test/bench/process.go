@@ -117,7 +117,7 @@ func waitFor(ctx context.Context, limit time.Duration, what string, check func()
 }
 
 // freePorts returns n ports of the loopback address that are free for TCP and UDP. Outgoing
-// connections and the clusters of package test/cluster use higher ports, so neither takes the port
+// connections and the clusters of package test/support/cluster use higher ports, so neither takes the port
 // of a node that is down.
 func freePorts(n int) ([]int, error) {
 	var ports []int

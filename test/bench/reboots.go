@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/test/bench/machine"
 )
 

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 // rival is a store, or another build of snakes, that snakes is compared with.

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/test/bench/proc"
 )
 

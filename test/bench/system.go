@@ -14,8 +14,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/test/bench/proc"
 )
 

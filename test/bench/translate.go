@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 )
 
 // storeRequest is a write or a read of one key.

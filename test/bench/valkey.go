@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 )
 
 // newValkey returns a system of a primary of Valkey with two replicas and data under dir. Each of

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/protocol7/snakes/node/client/load"
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/cmd/snakes/load"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 )
 
 // TestValkeyIsDrivenAsHTTPIs checks that a load counts the replies of Valkey like answers of HTTP.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 )
 
 // sample is the results of a workload on one system, from one round or from several together.

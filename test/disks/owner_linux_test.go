@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 var forwardedCounter = regexp.MustCompile(`\nsnakes_atomic_forwarded_total.*`)

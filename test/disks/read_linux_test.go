@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // obeying returns a program that runs snakes without root's privilege to ignore the permissions of

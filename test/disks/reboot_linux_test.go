@@ -16,10 +16,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/resptest"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/resptest"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/test/bench/proc"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // detection is the time in which the cluster must notice a fault. A hung disk takes the longest.

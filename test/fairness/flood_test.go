@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // flood is a workload that sends commands as fast as the node replies.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/contents"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/contents"
 )
 
 // auditBackup returns the total of the accounts, the number of transactions that are only in the lists or only

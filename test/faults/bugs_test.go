@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
+	"github.com/protocol7/snakes/cmd/snakes/history"
 )
 
 // patch replaces one piece of the source code of snakes. The zero value changes nothing.
@@ -225,7 +225,7 @@ var bugs = []bug{
 	{
 		name: "WATCH on a missing key ignores tombstones",
 		patch: patch{
-			file: "node/internal/atomicdb/tx.go",
+			file: "node/internal/database/atomicdb/tx.go",
 			old:  "return stamp > w.asOf",
 			new:  "return false",
 		},
@@ -280,7 +280,7 @@ var controls = []control{
 	{
 		name: "2 percent of PUTs rejected",
 		patch: patch{
-			file: "node/api/keys.go",
+			file: "node/internal/http/api/keys.go",
 			old:  putHandler,
 			new: putHandler + `if controlrand.IntN(50) == 0 {
 					return w.Send(503, "application/problem+json", []byte("{\"written\":false}"))

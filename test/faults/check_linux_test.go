@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // TestCheckFindsDisksThatDropSyncs cuts the power of all nodes after two disks have dropped syncs.

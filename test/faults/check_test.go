@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/check"
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/check"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // checkRound is the length of a round of 'snakes check' in these tests. It spans about two faults.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // A write may still take effect after its client has timed out, so the nodes must not be compared

@@ -16,9 +16,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // diskFaults cut the power of disks, fill them, make them fail, or corrupt their files.

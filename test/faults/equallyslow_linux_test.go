@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/contents"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/contents"
 )
 
 // If all members are equally slow, the short timeouts for a single slow member must not affect any client.

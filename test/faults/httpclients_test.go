@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // httpClients runs transactions and a job queue over HTTP. Each transaction pushes a job and increments two

@@ -5,8 +5,8 @@ package faults
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // TestWhichSettingsAreLinearizable verifies on a slow network that exactly those settings are

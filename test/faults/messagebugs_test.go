@@ -3,7 +3,7 @@ package faults
 import (
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
+	"github.com/protocol7/snakes/cmd/snakes/history"
 )
 
 // messageBug is a planted defect of pub/sub, which only 'snakes check' exercises. Its fields are
@@ -20,7 +20,7 @@ type messageBug struct {
 var messageBugs = []messageBug{
 	{
 		name:   "subscribers survive a gap",
-		patch:  patch{file: "node/internal/pubsub/lease.go", old: "s.closeFor(reason)", new: "_ = s"},
+		patch:  patch{file: "node/internal/service/pubsub/lease.go", old: "s.closeFor(reason)", new: "_ = s"},
 		causes: []history.Anomaly{history.LostMessage},
 		fault:  "one node partitioned", within: 5, hold: 10 * time.Second,
 	},
@@ -29,7 +29,7 @@ var messageBugs = []messageBug{
 		// checker has stopped waiting for the missing messages.
 		name: "lease never expires",
 		patch: patch{
-			file: "node/internal/pubsub/lease.go",
+			file: "node/internal/service/pubsub/lease.go",
 			old:  "leaseTime = 4 * time.Second",
 			new:  "leaseTime = time.Hour",
 		},
@@ -50,7 +50,7 @@ var messageBugs = []messageBug{
 		// If the publisher already has its replies, the message that is too early counts as a gap.
 		name: "batches are sent in reverse order",
 		patch: patch{
-			file: "node/internal/pubsub/publish.go",
+			file: "node/internal/service/pubsub/publish.go",
 			old:  "b.messages[i] = p.message",
 			new:  "b.messages[len(publications)-1-i] = p.message",
 		},

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/check"
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/cmd/snakes/check"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 var messageAnomalies = []history.Anomaly{history.LostMessage, history.RepeatedMessage}

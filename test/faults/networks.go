@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // networkFaults drop, delay, duplicate or reorder packets.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var pausedBinary = flag.String("paused-binary", "", "the `executable` for the checks after pauses")

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // phaseFaults kill a process during a rare event, which they detect by polling the members.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/resptest"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/resptest"
 )
 
 const blocksPerPipeline = 8

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // build builds snakes with the patch and returns the path of the binary.
@@ -142,7 +142,7 @@ func TestCheckFindsEachPlantedBug(t *testing.T) { findEachBug(t, searchWithCheck
 // Only 'snakes check' takes locks through the lock routes.
 func TestPlantedBugInTheLockRoutesIsFound(t *testing.T) {
 	t.Parallel()
-	ignoresTTL := patch{file: "node/internal/lockstate/claim.go", old: "freeAt.Add(time.Duration(s.Holder.TTL))", new: "o.since"}
+	ignoresTTL := patch{file: "node/internal/service/lockstate/claim.go", old: "freeAt.Add(time.Duration(s.Holder.TTL))", new: "o.since"}
 	f := faultNamed(t, "short pauses")
 	y := newTally([]history.Anomaly{history.BrokenLock})
 	searchWithCheck(t, newTestbed(t, f, cluster.Options{Binary: ignoresTTL.build(t)}), []fault{f}, 10, y)

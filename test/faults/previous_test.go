@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/contents"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 // A cluster in the middle of a rolling upgrade gives the full guarantees, so the

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // replicaNodes are the indexes of the replicas in a cluster that has any. With one member, they are a

@@ -5,7 +5,7 @@ package faults
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // TestSampleOfFaults runs every sixth fault, starting at one that the commit selects.

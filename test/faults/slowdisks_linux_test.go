@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/contents"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/contents"
 )
 
 // slowDown delays every sync of a node until the end of the test.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // TestTransactionsAndJobsWithSlowMembers starves each member in turn, which includes the owner, and then lets its

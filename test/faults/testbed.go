@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/contents"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // testbed is the cluster under test, and the state that is carried from round to round.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // tokenClients write through every node over both protocols, with one token.

@@ -12,8 +12,8 @@ import (
 	storage "github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // The journal takes half of the disk when that first becomes full, so the remaining values fit only after a checkpoint.

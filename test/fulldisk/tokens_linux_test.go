@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // startWithToken returns a protected cluster, a stored token, and a function that fills the disk of a node.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/machines"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // cause is a network problem that firewall rules simulate on the third machine.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/clock"
 	"github.com/protocol7/snakes/test/machines"
+	"github.com/protocol7/snakes/test/support/clock"
 )
 
 // Nodes must stay available when the clocks of all machines jump together.

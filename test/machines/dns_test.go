@@ -5,8 +5,8 @@ package machines_test
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/machines"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestNewMachineBehindTheSeedNameJoins(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/machines"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/test/bench/machine"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // pressure is a group of Redis clients, each of which repeats a pipeline on its own key.

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var cores = flag.Float64("cores", 0.1, "CPU limit of each node during a burst")

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // startCommandNode starts a node with 512 MiB. The test fails if the kernel kills it.

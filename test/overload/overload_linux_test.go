@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/test/bench/machine"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // openStore opens the test's store on the given file system.

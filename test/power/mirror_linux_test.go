@@ -9,7 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // TestAPowerCutBehindFUSELosesNothingAcknowledged cuts the power of an idle store, so that no

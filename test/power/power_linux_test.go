@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 var (

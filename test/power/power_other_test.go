@@ -5,7 +5,7 @@ package power
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestAPowerCutLosesNothingAcknowledged(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
-	"github.com/protocol7/snakes/test/volume"
+	"github.com/protocol7/snakes/test/support/volume"
 )
 
 // TestAPowerCutBreaksNoPromise cuts the power while a store makes promises, most of them without a

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication/version"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // session is a key whose value is written once, and whose TTL one client renews.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // embeddingBlocks returns the Go code of the guide: the service, the unit test and the logger.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // forget removes dead members through a survivor.

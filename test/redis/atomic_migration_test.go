@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // writeStreams writes streams whose last ID is not that of an entry, and returns their keys.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // groupSyntax has the commands whose replies contain no times. An entry is idle for a whole number of hours, plus

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // The templates neither read nor edit the bytes of a counter, for the reasons in testdata/differences.txt.

@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // openDatabase connects to a server and selects a database.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // recipes is the guide for Redis clients, with the tokens and the address of a real cluster.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestCollectionsSurviveBackupAndRestore(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 // A crash leaves renewals in the journal, in data format 3. Each release must replay those of the other.

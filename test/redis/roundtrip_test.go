@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 // awkwardParts are the parts of generated keys and values. They are special in URLs, patterns, the Redis

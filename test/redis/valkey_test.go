@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // units are those of Valkey's test files that concern strings, expiry, scripts and the protocol, with how many

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // BenchmarkValkeySuite counts how many of Valkey's tests pass. Unlike the tests in

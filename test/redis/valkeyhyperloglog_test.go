@@ -5,7 +5,7 @@ package redis
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestValkeysOwnTestsOfHyperLogLogs(t *testing.T) {

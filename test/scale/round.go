@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // patience is the timeout of each step. It is generous, so that no test fails on a slow machine.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/test/bench/machine"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var (

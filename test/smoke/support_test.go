@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/readme"
-	"github.com/protocol7/snakes/test/resptest"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/readme"
+	"github.com/protocol7/snakes/test/support/resptest"
 )
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }

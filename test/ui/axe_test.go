@@ -17,7 +17,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // axe-core finds accessibility problems of pages. It is not part of this module: npm fetches the

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // The test runs on a desktop and on a phone. To create a conflict, it writes the same key through

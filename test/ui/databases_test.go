@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func createDatabases(t *testing.T, n *cluster.Node, numbers ...int) {

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestMain(m *testing.M) {

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // startProxy returns the address of a proxy for n, which responds with 502 while n is down. If

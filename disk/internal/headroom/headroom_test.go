@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/protocol7/snakes/test/seed"
+	_ "github.com/protocol7/snakes/test/support/seed"
 )
 
 const segment = 1 << 20

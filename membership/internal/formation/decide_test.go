@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/protocol7/snakes/test/seed"
+	_ "github.com/protocol7/snakes/test/support/seed"
 )
 
 type change = func(*Facts)

@@ -1,3 +1,3 @@
 package repair
 
-import _ "github.com/protocol7/snakes/test/seed" // fixes the seed of property tests
+import _ "github.com/protocol7/snakes/test/support/seed" // fixes the seed of property tests

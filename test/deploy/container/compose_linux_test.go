@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // configurePodman writes settings that suit a machine whose root is an overlay, and whose hard limits may be low.

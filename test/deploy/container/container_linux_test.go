@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // listArchive returns the names of the files in a tar archive, which may be compressed.
@@ -71,7 +71,7 @@ func sentByCompose(t *testing.T, checkout string) []string {
 func TestComposeSendsTheInputsOfBothDockerfilesAndNoSecrets(t *testing.T) {
 	cluster.NeedPrograms(t, "docker-compose")
 	inputs := strings.Fields(`go.mod go.sum LICENSE cmd/snakes/main.go deploy/release/main.go disk/index/doc.go
-		membership/doc.go replication/doc.go node/docs/reference/api.md node/page/files/index.html
+		membership/doc.go replication/doc.go node/docs/reference/api.md node/internal/http/page/files/index.html
 		deploy/container/data/README deploy/container/Dockerfile deploy/container/Dockerfile.source
 		dist/snakes-1.0.0-linux-amd64 dist/LICENSES.txt`)
 	secrets := strings.Fields(`secret.txt tokens.txt password .env .git/config data/keys/greeting dist/secret.txt

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // buildGoImage builds a stand-in for the Go image, whose name follows. Containers get the toolchain and
@@ -69,7 +69,7 @@ func TestTheBuildFromSourceCopiesNoSecrets(t *testing.T) {
 		t.Errorf("the build has copied:\n%s", found)
 	}
 	// The compiler would not notice that some of the embedded files are missing.
-	m.Run(inCheckout + "diff -r node/page/files " + builder + "/src/node/page/files")
+	m.Run(inCheckout + "diff -r node/internal/http/page/files " + builder + "/src/node/internal/http/page/files")
 	m.Run(builder + "/usr/bin/snakes version")
 }
 

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
-	"github.com/protocol7/snakes/test/readme"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/readme"
 )
 
 // sentinelDrivers maps sections of the manual to the programs that run their examples. Each program

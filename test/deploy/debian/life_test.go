@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 // fails fails the test if the line of bash succeeds.

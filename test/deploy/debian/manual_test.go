@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
-	"github.com/protocol7/snakes/test/readme"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/readme"
 )
 
 // page is a page of the manual.

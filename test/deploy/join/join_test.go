@@ -18,8 +18,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // After a power cut, the DNS server may start last. Meanwhile the unit stays active, reports the

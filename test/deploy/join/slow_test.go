@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // Every lookup takes the resolver's timeout of 5 s, because the first name server never responds.

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/deploy/machine"
-	"github.com/protocol7/snakes/test/readme"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/readme"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // Commands on a simulated machine must not affect the host, where other tests are running.

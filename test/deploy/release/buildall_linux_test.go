@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 const buildAll = "deploy/release/build-all.sh"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // fakeTools replaces the programs that would contact GitHub. They log their calls on descriptor 3.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // mostExposed is the highest acceptable exposure score of the unit, on systemd's scale of 0 to 10.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/test/machines"
-	"github.com/protocol7/snakes/test/release"
+	"github.com/protocol7/snakes/test/support/release"
 )
 
 // memberlist rejects a new address for a node that it considers alive, in the previous release too.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/contents"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/contents"
 )
 
 // Coordinators of both releases compete for a plain key and one in a database, in every mixture of

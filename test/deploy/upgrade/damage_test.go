@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // A node of either release replaces a corrupt value with the copy from a node of the other.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // enqueue adds a job to a large list unless it has been added already, and returns the length of the list.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // counters has clients that never retry. They increment a key in each database, and write a plain key.

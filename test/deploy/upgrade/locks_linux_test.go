@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/clock"
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/clock"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // beforeLockRoutes is the last release whose clients write all locks themselves.

@@ -5,7 +5,7 @@ package upgrade
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // An autoscaling group upgrades by replacing its machines, so at first only the new ones have the flag.

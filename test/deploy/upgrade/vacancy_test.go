@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // A member of the previous release is frozen, so that it never restarts, until the others have purged

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // awaitRefusal fails the test as soon as n serves database 0.

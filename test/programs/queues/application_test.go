@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // application is a running producer and worker of one library, with the history of their jobs.

@@ -17,7 +17,7 @@ import (
 	_ "github.com/hibiken/asynq" // keeps the module of testdata/asynq_app.go in go.mod
 	"github.com/redis/go-redis/v9"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var sentinelAddresses = []string{subnet + "1:9000", subnet + "2:9000", subnet + "3:9000"}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestNestJSThrottlerKeepsItsLimitAcrossAKill(t *testing.T) {

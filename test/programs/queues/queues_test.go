@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var withValkey = flag.Bool("valkey", false, "also inject the twenty faults into Valkey with Sentinel")

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 func TestLibrariesNeedOnlyAURL(t *testing.T) {

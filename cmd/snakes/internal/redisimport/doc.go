@@ -22,7 +22,7 @@
 //   - Memory usage depends on the size of single strings and members, not on that of collections.
 //     It also grows by a digest for each key that the target has at the start, and for each entry
 //     of the current stream.
-//     Common client libraries cannot limit the size of a reply, so it uses node/client/redis.
+//     Common client libraries cannot limit the size of a reply, so it uses cmd/snakes/redis.
 //   - No error or note contains the password.
 //
 // # Failures

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 )
 
 // fieldSearch finds the hashes that have TTLs on fields. No command reports that for a whole hash, so

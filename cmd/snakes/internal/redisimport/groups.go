@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 )
 
 // This file copies consumer groups. They follow the entries of a stream as members of these forms, which are

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/protocol7/snakes/node/client"
-	_ "github.com/protocol7/snakes/test/seed"
+	_ "github.com/protocol7/snakes/test/support/seed"
 )
 
 // A wrong answer for a shortened name would delete a key outside the pattern, or leave one out silently.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/cmd/snakes/redis"
 )
 
 // pageMembers limits the members that are requested with one command.

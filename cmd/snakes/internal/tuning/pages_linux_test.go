@@ -12,7 +12,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 var garbage []byte

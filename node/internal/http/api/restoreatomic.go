@@ -1,0 +1,195 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/replication"
+)
+
+// atomicRestorer replaces the databases that are atomic in a backup or in the cluster.
+type atomicRestorer struct {
+	databases       atomicdb.Databases // zero only in tests of ordinary backups
+	scope           backup.Scope
+	renumbering     *atomicdb.Renumbering
+	replace, dryRun bool
+	// createsZero is set if database 0 is the target of a renumbering, even from ordinary keys.
+	createsZero bool
+
+	savedScope backup.Scope // of the backup
+	// unfinished has the databases that are closed to clients, or would be without dryRun.
+	unfinished map[int]*atomicRestore
+	// replaced, omitted and suspect list databases. written counts the client keys of the backup, and deleted
+	// those that the databases had before.
+	replaced, omitted, suspect []int
+	written, deleted           uint64
+}
+
+type atomicRestore struct {
+	*atomicdb.Restore                        // nil in a dry run
+	saved             *backup.AtomicDatabase // nil if the database is ordinary in the backup
+}
+
+// begin creates and empties the selected databases of a backup. It checks and creates all of
+// them before it deletes any key.
+func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
+	r.savedScope = from.Header().Scope
+	r.unfinished = make(map[int]*atomicRestore)
+	var selected []backup.AtomicDatabase
+	var missing []int
+	for _, saved := range from.AtomicDatabases() {
+		switch isSelected, err := atomicdb.Selects(r.scope, saved.Number); {
+		case err != nil:
+			return err
+		case !isSelected:
+			continue
+		case saved.Omitted:
+			r.omitted = append(r.omitted, saved.Number)
+			continue
+		}
+		saved, err := r.renumbering.Database(saved)
+		if err != nil {
+			return err
+		}
+		current, err := r.databases.Catalogue.CheckRestore(ctx, saved.Number, r.replace)
+		if err != nil {
+			return err
+		}
+		if current.State == atomicdb.Absent && !r.dryRun {
+			missing = append(missing, saved.Number)
+		}
+		selected = append(selected, saved)
+	}
+	if r.createsZero && len(selected) == 0 {
+		current, err := r.databases.Catalogue.CheckRestore(ctx, 0, r.replace)
+		if err != nil {
+			return err
+		}
+		if current.State == atomicdb.Absent && !r.dryRun {
+			missing = append(missing, 0)
+		}
+	}
+	for _, number := range missing {
+		// An interrupted creation would close the database until it times out.
+		_, err := r.databases.Catalogue.Create(context.WithoutCancel(ctx), number, atomicdb.Settings{})
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+	}
+	for _, saved := range selected {
+		if err := r.beginDatabase(ctx, saved.Number, &saved); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *atomicRestorer) beginDatabase(ctx context.Context, number int, saved *backup.AtomicDatabase) error {
+	if r.dryRun {
+		current, err := r.databases.Catalogue.CheckRestore(ctx, number, r.replace)
+		if err == nil {
+			r.unfinished[number] = &atomicRestore{saved: saved}
+			r.deleted += uint64(max(0, current.Keys))
+		}
+		return err
+	}
+	restore, err := r.databases.Recovery.BeginRestore(ctx, number, r.replace)
+	if err == nil {
+		r.unfinished[number] = &atomicRestore{restore, saved}
+		r.deleted += uint64(max(0, restore.Deleted))
+	}
+	return err
+}
+
+// route writes a batch of one database through its head, or passes it to ordinary. It returns the
+// number of tombstones that it has skipped.
+func (r *atomicRestorer) route(
+	ctx context.Context, batch []replication.Record, ordinary func() error,
+) (skipped uint64, err error) {
+	number := backup.OwnerOf(batch[0].Key)
+	if r.databases.Catalogue == nil || number == atomicdb.None {
+		return 0, ordinary()
+	}
+	if r.unfinished[number] == nil {
+		// A listed database may be about to become atomic. Its head decides below.
+		_, _ = r.databases.Catalogue.Resolve(ctx, number, replication.LevelQuorum, false)
+		end := r.databases.Catalogue.BeginRangeWrite() // a concurrent creation waits for the batch
+		if !r.databases.Store.HasHead(number) {
+			err = ordinary()
+			end(err)
+			return 0, err
+		}
+		end(nil)
+	}
+	values := slices.DeleteFunc(batch, func(record replication.Record) bool { return record.Deleted })
+	if len(values) > 0 {
+		err = r.write(ctx, number, values)
+	}
+	return uint64(len(batch) - len(values)), err
+}
+
+func (r *atomicRestorer) write(ctx context.Context, number int, values []replication.Record) error {
+	if r.unfinished[number] == nil { // it has become atomic since the backup
+		for _, scope := range []backup.Scope{r.scope, r.savedScope} {
+			scope.Prefix = r.renumbering.Key(scope.Prefix)
+			if _, err := atomicdb.Selects(scope, number); err != nil {
+				return err
+			}
+		}
+		if err := r.beginDatabase(ctx, number, nil); err != nil {
+			return err
+		}
+	}
+	if !r.dryRun {
+		if err := r.unfinished[number].Write(ctx, values); err != nil {
+			return err
+		}
+	}
+	for i := range values {
+		if !replication.IsInternalKey(values[i].Key) {
+			r.written++
+		}
+	}
+	return nil
+}
+
+// finish opens the databases. The whole backup must have been verified and written, so a disconnect no longer
+// stops the restore.
+func (r *atomicRestorer) finish(ctx context.Context, from *backup.Reader) error {
+	ctx = context.WithoutCancel(ctx)
+	isSuspect := make(map[int]bool)
+	for _, number := range from.SuspectDatabases() {
+		if r.scope.Contains(atomicdb.Prefix(number)) {
+			isSuspect[atomicdb.NumberOf(r.renumbering.Key(atomicdb.Prefix(number)))] = true
+		}
+	}
+	for _, number := range slices.Sorted(maps.Keys(r.unfinished)) {
+		restore := r.unfinished[number]
+		r.renumbering.FinishHolds(restore.saved)
+		if !r.dryRun {
+			if err := restore.Finish(ctx, restore.saved, isSuspect[number]); err != nil {
+				return err
+			}
+		}
+		delete(r.unfinished, number)
+		r.replaced = append(r.replaced, number)
+		if isSuspect[number] {
+			r.suspect = append(r.suspect, number)
+		}
+	}
+	return nil
+}
+
+// describeUnfinished returns a sentence about the databases that a failed restore leaves closed, or "".
+func (r *atomicRestorer) describeUnfinished() string {
+	if r.dryRun || len(r.unfinished) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The databases %v are unavailable until they are restored again or dropped.",
+		slices.Sorted(maps.Keys(r.unfinished)))
+}

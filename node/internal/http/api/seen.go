@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// parseSeen parses the seen parameter, which lists the ETags of writes that a read must reflect.
+func parseSeen(_, text string, into *arguments) error {
+	for rest := skipCommas(text); rest != ""; rest = skipCommas(rest) {
+		var tag string
+		tag, _, rest = cutTag(rest)
+		v, err := version.Parse(strings.Trim(tag, `"`))
+		if err != nil {
+			return errkind.Errorf(errkind.ErrBadParameter,
+				"seen contains %s, which is not a snakes ETag. Send the ETag exactly as the node returned it; "+
+					"a proxy or client library may have changed it.", web.Truncate(tag))
+		}
+		into.seen = append(into.seen, v)
+	}
+	if len(into.seen) == 0 || len(into.seen) > client.MaxSeen {
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"seen must be a comma-separated list of at most %d ETags, but it has %d.", client.MaxSeen, len(into.seen))
+	}
+	return nil
+}
+
+// resolvePlaceholders returns the level and the writes for a read that must reflect writes. No node ever sees a
+// placeholder version, but it belongs to a commit, which every read at a majority reflects.
+func resolvePlaceholders(level replication.Level, writes []version.Version) (replication.Level, []version.Version) {
+	if !slices.ContainsFunc(writes, atomicdb.IsPlaceholder) {
+		return level, writes
+	}
+	if level == replication.LevelOne {
+		level = replication.LevelQuorum
+	}
+	return level, slices.DeleteFunc(slices.Clone(writes), atomicdb.IsPlaceholder)
+}
+
+// awaitWrites waits until this node has seen the writes. The error is meant for the client.
+func (a *API) awaitWrites(ctx context.Context, key string, level replication.Level, writes []version.Version) error {
+	err := a.Coordinator.Await(ctx, key, level, writes)
+	unseen, ok := errors.AsType[*replication.UnseenError](err)
+	if !ok {
+		return err
+	}
+	tag := formatETag(unseen.Version)
+	switch {
+	case unseen.Lost:
+		return errkind.Errorf(errkind.ErrPrecondition,
+			"No member has the write with ETag %s: either the only node that had it lost it, "+
+				"or it was made in another cluster. Remove it from seen to read the current value.", tag)
+	case len(unseen.Missing) > 0:
+		return errkind.Errorf(replication.ErrBehind,
+			"This node has not seen the write with ETag %s and cannot reach %s. "+
+				"Retry on another member, or remove the ETag from seen to read this node's value.",
+			tag, strings.Join(unseen.Missing, " and "))
+	}
+	return errkind.Errorf(replication.ErrBehind,
+		"This node has not seen the write with ETag %s yet. Retry, or use another member.", tag)
+}

@@ -1,0 +1,96 @@
+package page
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/replication"
+)
+
+// parseOrigin returns the position in the key list from which the user chose to delete key. from is
+// its query string. If it is empty or invalid, the result is the key's folder.
+func parseOrigin(from, key string) position {
+	query, err := url.ParseQuery(from)
+	if err != nil || from == "" {
+		return position{Prefix: folderOf(key)}
+	}
+	return position{query.Get("prefix"), query.Get("after"), query.Has("flat")}
+}
+
+// showDeletePrompt serves the confirmation prompt for deleting a key.
+func (p *Page) showDeletePrompt(w *web.Response, r *http.Request) error {
+	key, parameters, err := parseKeyQuery(r, "etag", "from")
+	if err != nil {
+		return err
+	}
+	question := p.newDialog(w, sectionKeys, fmt.Sprintf("Delete %s?", displayName(key)))
+	question.Text = []string{
+		"This deletes the key on all members. If another client changes the value first, nothing is deleted.",
+	}
+	question.Action = deletePath
+	question.Key = key
+	question.ETag = parameters["etag"]
+	question.Back = valuePath(key)
+	if from, isFromList := parameters["from"]; isFromList {
+		question.From = from
+		question.Back = parseOrigin(from, key).Path()
+	}
+	question.Command = keyCommand("delete", key, p.commandOptions())
+	if mayWrite(w) {
+		question.Button = "Delete key"
+		question.Danger = true
+	} else {
+		question.Text = append(question.Text, "Your token does not allow this. Run the command with a write token.")
+	}
+	return question.send(w)
+}
+
+// deleteValue deletes a value if it has not changed since the user saw it, and returns to the list.
+func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
+	fields, err := p.api.ReadForm(w, r, maxForm)
+	if err != nil {
+		return err
+	}
+	key, err := parseKey(fields.Get("key"))
+	if err != nil {
+		return err
+	}
+	condition := http.Header{"If-Match": {fields.Get("etag")}}
+	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, condition, nil)
+	defer deleted.Close()
+	// A key that is already gone fails the condition, or is a bad key if --keys does not allow
+	// creating it.
+	isChanged := errors.Is(deleted.Err, errkind.ErrPrecondition)
+	if isChanged || errors.Is(deleted.Err, replication.ErrBadKey) {
+		switch current, err := p.readValue(w, r, key); {
+		case err != nil:
+			return err
+		case current != nil && isChanged:
+			return p.showNotDeleted(w, key, fields.Get("etag"), current)
+		case current != nil:
+			return deleted.Err
+		}
+	} else if deleted.Err != nil {
+		return deleted.Err
+	}
+	list, _ := p.listKeys(w, r, parseOrigin(fields.Get("from"), key)) // the delete succeeded even if the listing fails
+	list.Text = []string{displayName(key) + " was deleted."}
+	list.Location = list.Path()
+	return sendPage(w, http.StatusOK, "keys", list)
+}
+
+// showNotDeleted shows the current value of a key that no longer has the ETag that the user saw.
+func (p *Page) showNotDeleted(w *web.Response, key, etag string, current *value) error {
+	v := p.newValuePage(w, key)
+	v.show(current)
+	v.Error = "This value was changed since you opened it, so it was not deleted. Below is the current value."
+	if isConflictETag(etag) {
+		v.Error = "The values of this key were changed since you opened it, so nothing was deleted. " +
+			"Look up the key to see all values."
+	}
+	return v.send(w, http.StatusPreconditionFailed)
+}

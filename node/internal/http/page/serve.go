@@ -1,0 +1,89 @@
+package page
+
+import (
+	"bytes"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// Routes registers the routes of the web UI. Changing a value requires the same role as a PUT of
+// its key.
+func (p *Page) Routes(route web.HandleFunc) {
+	get := func(role token.Role, path string, h web.Handler) {
+		route(path, role, h, http.MethodGet, http.MethodHead)
+	}
+	get(token.Monitor, strings.TrimSuffix(api.PagePath, "/"), p.showPage)
+	get(token.Monitor, sectionOverview, p.showPage)
+	get(token.Monitor, api.PagePath+"live", p.streamUpdates)
+	get(token.Monitor, sectionDatabases, p.showDatabases)
+	get(token.Monitor, sectionClients, p.showClients)
+	get(token.Monitor, sectionEvents, p.showEvents)
+	get(token.Read, keysPath, p.showKeys)
+	get(token.Read, newPath, p.showNewKey)
+	get(token.Read, filePath, p.serveFile)
+	get(token.Read, editPath, p.showValue)
+	route(editPath, token.Write, p.submitValue, http.MethodPost)
+	get(token.Read, deletePath, p.showDeletePrompt)
+	route(deletePath, token.Write, p.deleteValue, http.MethodPost)
+	for _, name := range operationNames {
+		get(token.Monitor, api.PagePath+name, p.showPrompt)
+		route(api.PagePath+name, token.Admin, p.runOperation, http.MethodPost)
+	}
+	get(token.None, api.PagePath+"{asset}", serveAsset) // the page that asks for a token needs them too
+}
+
+// showPage serves the overview. If it has to look up a key, everything above the result is sent
+// first, so that an unresponsive member delays only the result.
+func (p *Page) showPage(w *web.Response, r *http.Request) error {
+	parameters, err := web.ParseQuery(r, "key")
+	if err != nil {
+		return err
+	}
+	var findKey func() lookup
+	if key, found := parameters["key"]; found {
+		findKey = func() lookup { return p.inspectKey(w, r, key) }
+	}
+	state := p.loadState(r.Context(), w.Grant)
+	state.Banner = p.newBanner(w, sectionOverview)
+	setPageHeaders(w)
+	w.WriteHeader(http.StatusOK)
+	if r.Method == http.MethodHead {
+		return nil
+	}
+	flush := func() { _ = http.NewResponseController(w).Flush() } // the next write has the same error
+	_ = writePage(w, state, flush, findKey)                       // after an error the client is gone
+	return nil
+}
+
+// inspectKey returns each member's replica of key.
+func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
+	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
+	if err != nil {
+		return lookup{Inspection: client.Inspection{Key: web.Truncate(key)}, Error: errkind.DetailWithoutLevel(err)}
+	}
+	slices.SortStableFunc(found.Replicas, func(a, b client.Replica) int { return strings.Compare(a.Name, b.Name) })
+	return lookup{Inspection: found, Conflict: p.findConflict(w, r, found.Key)}
+}
+
+// Show renders an error as HTML if the request is for the web UI and comes from a browser. It
+// reports whether it did so.
+func (p *Page) Show(w *web.Response, r *http.Request, problem wire.Problem, err error) bool {
+	if !api.IsPage(r) || !web.WantsHTML(r) {
+		return false
+	}
+	var b bytes.Buffer
+	// The guard may have rejected the request, so the banner omits the name of the cluster.
+	top := banner{Self: p.api.Name(), MayRead: w.Grant.Role != token.Monitor}
+	render(&b, "dialog", dialog{Banner: top, Title: problem.Title, Text: []string{errkind.DetailWithoutLevel(err)}})
+	setPageHeaders(w)
+	w.SendEarly(r, problem.Status, htmlType, b.Bytes())
+	return true
+}

@@ -1,0 +1,38 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"testing"
+
+	"github.com/protocol7/snakes/membership"
+
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+)
+
+func TestEveryClassOfErrorHasAStatus(t *testing.T) {
+	for class := errkind.Invalid; class < errkind.NumClasses; class++ {
+		status := statuses[class]
+		if status < http.StatusBadRequest || class.IsServerError() != (status >= http.StatusInternalServerError) {
+			t.Errorf("class %d has status %d, and IsServerError is %t", class, status, class.IsServerError())
+		}
+	}
+}
+
+func TestAWriteThatTimesOutOnTheNodeHasAnUnknownOutcome(t *testing.T) {
+	for method, want := range map[string]any{"GET": nil, "PUT": "unknown", "POST": "unknown", "DELETE": "unknown"} {
+		if got := newProblem(context.DeadlineExceeded, method).Written; got != want {
+			t.Errorf("%s: got written %v, want %v", method, got, want)
+		}
+	}
+}
+
+func TestProposedRosterChangeHasAnUnknownOutcome(t *testing.T) {
+	if got := newProblem(membership.ErrNoMajority, http.MethodDelete).Written; got != "unknown" {
+		t.Errorf("after the proposal: got %v, want unknown", got)
+	}
+	if got := newProblem(errors.Join(membership.ErrNoMajority, membership.ErrMinority), http.MethodDelete).Written; got != nil {
+		t.Errorf("without a proposal: got %v, want no outcome", got)
+	}
+}

@@ -1,0 +1,172 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/node/internal/redis/command"
+	"github.com/protocol7/snakes/node/internal/redis/internal/admission"
+	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/internal/redis/resp"
+)
+
+const (
+	// MaxBatchBytes is how many bytes of replies a pipeline accumulates before they are sent.
+	MaxBatchBytes = 1 << 20
+	// maxBacklog is the size of the replies above which they are sent even in the middle of a batch. It is larger
+	// than MaxBatchBytes, because that costs a further commit.
+	maxBacklog = 4 << 20
+	// minReplyLimit limits the replies of one command or transaction, unless values may be larger.
+	minReplyLimit = 64 << 20
+	// SmallReply is larger than the reply to any command that changes the state of a connection.
+	SmallReply = 4 << 10
+)
+
+// Replies accounts for the replies that have not been sent yet. Only Charge, ChargeAlone, Refund, CheckSize and
+// IsBackedUp are safe for concurrent use.
+type Replies struct {
+	// Expected estimates the size of the replies of the pending commands.
+	Expected int64
+
+	limit   int64
+	used    atomic.Int64 // the engine charges it from its own goroutines
+	account admission.Account
+	memory  admission.Reservation
+	// shortage is the error with which ReserveKeyless has failed in this batch, or nil.
+	shortage error
+}
+
+// Charge accounts for a reply of the given size, unless that exceeds the limit.
+func (b *Replies) Charge(size int64) error {
+	if b.used.Add(size) > b.limit {
+		b.used.Add(-size)
+		return b.ErrTooLarge()
+	}
+	return nil
+}
+
+// ChargeAlone is Charge with a limit that ignores the other replies. The caller bounds those with IsBackedUp.
+func (b *Replies) ChargeAlone(size int64) error {
+	err := b.CheckSize(size)
+	if err == nil {
+		b.used.Add(size)
+	}
+	return err
+}
+
+// IsBackedUp reports whether the replies must be sent before another transaction runs.
+func (b *Replies) IsBackedUp() bool { return b.used.Load() > maxBacklog }
+
+// Release frees the memory of the replies, which have been sent.
+func (b *Replies) Release() {
+	b.memory.ShrinkTo(0)
+	b.used.Store(0)
+	b.shortage = nil
+}
+
+// Refund undoes Charge.
+func (b *Replies) Refund(size int64) { b.used.Add(-size) }
+
+// Available returns the size of the replies that can still be charged.
+func (b *Replies) Available() int64 { return b.limit - b.used.Load() }
+
+// CheckSize returns an error if replies of the given total size could never be sent.
+func (b *Replies) CheckSize(size int64) error {
+	if size > b.limit {
+		return b.ErrTooLarge()
+	}
+	return nil
+}
+
+// Cover reserves the memory for replies that have turned out to be larger than expected.
+func (b *Replies) Cover() error {
+	used := b.used.Load()
+	if used <= max(backpressure.SmallBody, b.memory.Held()) {
+		return nil
+	}
+	b.memory.ShrinkTo(0) // the limit admits more than its size only to a connection that holds nothing
+	return b.memory.Grow(used)
+}
+
+// AreSmall reports whether the replies need no reservation.
+func (b *Replies) AreSmall() bool { return b.used.Load() <= backpressure.SmallBody }
+
+// TryCover reports whether the replies have their memory. It reserves that only if it need not wait.
+func (b *Replies) TryCover() bool {
+	missing := b.used.Load() - b.memory.Held()
+	if b.AreSmall() || missing <= 0 {
+		return true
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return b.memory.GrowOptionally(ctx, missing) == nil
+}
+
+// Reserve ensures that there is memory for the unsent replies and for expected more bytes.
+func (b *Replies) Reserve(expected int64) error {
+	total := b.used.Load() + expected
+	switch {
+	case expected > b.limit:
+		return b.ErrTooLarge()
+	case total <= max(backpressure.SmallBody, b.memory.Held()):
+		return nil
+	}
+	return b.memory.Grow(total - b.memory.Held())
+}
+
+// ErrTooLarge returns the error for replies that exceed the limit.
+func (b *Replies) ErrTooLarge() error {
+	return errreply.Unserved(fmt.Sprintf("ERR the reply would exceed %d bytes; request less data at a time", b.limit))
+}
+
+// ReplySize returns the approximate memory usage of a reply.
+func ReplySize(r resp.Reply) int64 {
+	size := int64(len(r.Text)) + command.ReplyOverhead
+	for _, item := range r.Items {
+		size += ReplySize(item)
+	}
+	return size
+}
+
+// ChargeReply accounts for a reply that no stage has produced. It returns that reply, or an error reply if
+// the unsent replies would be too large.
+func (b *Replies) ChargeReply(reply resp.Reply) resp.Reply {
+	if err := b.Charge(ReplySize(reply)); err != nil {
+		return errreply.ForRead(err)
+	}
+	return reply
+}
+
+// ReserveKeyless is ChargeReply for a command that has not written. It also reserves the memory, and replaces
+// a large reply by an error if there is none. A small reply is kept, because its command may have changed the
+// state of the connection.
+func (b *Replies) ReserveKeyless(reply resp.Reply) resp.Reply {
+	size := ReplySize(reply)
+	if err := b.Charge(size); err != nil {
+		return errreply.ForRead(err)
+	}
+	// After a shortage, each further reply would wait as well.
+	if b.shortage == nil && b.used.Load() > max(backpressure.SmallBody, b.memory.Held()) {
+		b.shortage = b.Reserve(backpressure.SmallBody) // more than needed, to reserve rarely
+	}
+	if b.shortage != nil && size > SmallReply {
+		b.used.Add(-size)
+		return errreply.ForRead(b.shortage)
+	}
+	return reply
+}
+
+// ReserveMore reserves n more bytes for a reply that is built in parts.
+func (b *Replies) ReserveMore(n int64) error {
+	if b.memory.Held()+n > b.limit {
+		return b.ErrTooLarge()
+	}
+	return b.memory.Grow(n)
+}
+
+// IsFull reports whether the replies should be sent before more commands are added.
+func (b *Replies) IsFull() bool {
+	return b.Expected+b.used.Load() > MaxBatchBytes
+}

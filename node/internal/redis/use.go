@@ -1,0 +1,45 @@
+package redis
+
+import (
+	"context"
+
+	"github.com/protocol7/snakes/node/internal/redis/command"
+	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/token"
+)
+
+const errScopeOutsideDatabases = errreply.Error("NOPERM the keys of this token are in no Redis database; " +
+	"add db=0 to the token")
+
+// useDatabase creates the selected database if necessary, or returns why it cannot be used. It precedes every command
+// that accesses keys, because an operator can drop a database at any time.
+func (s *session) useDatabase() error {
+	number := s.client.Database
+	if s.database.executor.IsPendingIn(number) { // a transaction fails if its database has been dropped
+		return nil
+	}
+	if err := s.checkScope(); err != nil {
+		return err
+	}
+	mayConvert := s.client.Grant.Role >= token.Write
+	return s.server.config.Databases.Catalogue.Use(context.Background(), number, s.readLevel(), mayConvert)
+}
+
+// checkScope rejects a token that can reach only plain keys.
+func (s *session) checkScope() error {
+	if scope := s.client.Grant.Prefix; scope != "" && token.DatabaseOf(scope) == token.NoDatabase {
+		return errScopeOutsideDatabases
+	}
+	return nil
+}
+
+// prepareDatabase is useDatabase for the commands that need their database.
+func (s *session) prepareDatabase(cmd *command.Command) error {
+	switch {
+	case cmd.Has(command.SpansDatabases):
+		return s.checkScope()
+	case cmd.AccessesKeys():
+		return s.useDatabase()
+	}
+	return nil
+}

@@ -1,2 +1,0 @@
-// Package sleep implements the pause between retries, and checks whether a wait is over.
-package sleep

@@ -1,3 +1,0 @@
-package peer
-
-import _ "github.com/protocol7/snakes/test/seed" // fixes the seed of property tests
