@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/atomicdb"
-	"github.com/protocol7/snakes/node/internal/health/dbhealth"
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/sizes"
 	"github.com/protocol7/snakes/replication"

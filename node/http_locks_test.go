@@ -15,7 +15,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/atomicdb"
-	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 )
 
 const someHolder = "holder=0123456789+abcdefghij"

@@ -17,8 +17,8 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/inprocess"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/health/status"
-	"github.com/protocol7/snakes/node/internal/http/wire"
 	"github.com/protocol7/snakes/node/sleep"
 )
 

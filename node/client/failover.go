@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 )
 
 // hedgeDelay is how long a read waits for data from a server before it also tries the next one.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/sleep"
 )
 

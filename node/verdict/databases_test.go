@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/health/dbhealth"
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
 )
 
 func TestTheHealthOfADatabaseDecidesItsProblem(t *testing.T) {

@@ -3,7 +3,7 @@ package verdict
 import (
 	"fmt"
 
-	"github.com/protocol7/snakes/node/internal/health/dbhealth"
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
 	"github.com/protocol7/snakes/node/text"
 )
 

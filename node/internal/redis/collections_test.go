@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 )
 
 func TestCollectionsAreStoredAsJSON(t *testing.T) {

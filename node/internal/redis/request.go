@@ -6,9 +6,9 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/http/redisjson"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/internal/redis/redisjson"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 	"github.com/protocol7/snakes/replication"
 )

@@ -1,9 +1,9 @@
 package redis
 
 import (
-	"github.com/protocol7/snakes/node/internal/http/redisjson"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/internal/redis/redisjson"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/health/dbhealth"
 	"github.com/protocol7/snakes/replication"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/health/dbhealth"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/replication"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/health/dbhealth"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/storetest"
 )

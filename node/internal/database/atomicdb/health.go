@@ -1,7 +1,7 @@
 package atomicdb
 
 import (
-	"github.com/protocol7/snakes/node/internal/health/dbhealth"
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
 )
 
 // Health returns this node's view of the databases that exist, are suspect or are listed. local is the result of

@@ -14,8 +14,8 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
-	"github.com/protocol7/snakes/node/internal/http/wire"
 	"github.com/protocol7/snakes/node/internal/service/lockqueue"
 	"github.com/protocol7/snakes/node/internal/service/lockstate"
 	"github.com/protocol7/snakes/node/textfile"

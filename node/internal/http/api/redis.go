@@ -9,9 +9,9 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/http/redisjson"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/memory/budget"
+	"github.com/protocol7/snakes/node/internal/redis/redisjson"
 	"github.com/protocol7/snakes/node/text"
 )
 

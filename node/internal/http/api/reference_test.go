@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/docs"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
-	"github.com/protocol7/snakes/node/internal/http/wire"
 	"github.com/protocol7/snakes/node/token"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/http/redisjson"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
-	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/internal/redis/redisjson"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 )
 
 // schema is a JSON schema, or another object of an OpenAPI document.

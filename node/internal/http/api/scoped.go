@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
-	"github.com/protocol7/snakes/node/internal/health/dbhealth"
 	"github.com/protocol7/snakes/node/internal/health/events"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"

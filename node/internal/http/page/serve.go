@@ -8,9 +8,9 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/web"
-	"github.com/protocol7/snakes/node/internal/http/wire"
 	"github.com/protocol7/snakes/node/token"
 )
 

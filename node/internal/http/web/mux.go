@@ -17,8 +17,8 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/inprocess"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
-	"github.com/protocol7/snakes/node/internal/http/wire"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
-	"github.com/protocol7/snakes/node/internal/http/wire"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
