@@ -5,16 +5,18 @@
 # directory. A page of the manual belongs to the area whose suites run its examples.
 declare -A areas=(
   [storage]='disk/ replication/internal/kv/ replication/seen/ replication/version/ test/support/volume/'
-  [cluster]='disk/ membership/ replication/ node/*.go node/internal/cluster/peer/ node/backup/ node/client/ node/secret/
-    node/internal/http/marker/ node/verdict/ node/internal/health/status/ node/internal/memory/indexguard/ node/internal/cluster/lifecycle/
+  [cluster]='disk/ membership/ replication/ node/*.go node/backup/ node/client/ node/secret/ node/sleep/ node/verdict/
+    node/internal/cluster/ node/internal/http/marker/ node/internal/health/status/ node/internal/memory/indexguard/
     test/*.go test/support/clock/ test/machines/ test/support/release/ go.mod'
-  [server]='cmd/snakes/ node/backupstore/ node/*.go node/internal/http/api/ node/internal/http/web/ node/internal/ node/docs/reference/api.md test/programs/ go.mod
-    node/client/ node/docs/*.go node/internal/health/events/ node/keyfile/ node/internal/health/metrics/ node/osinfo/ node/internal/http/page/ node/text/ node/textfile/ node/token/'
-  [redis]='node/internal/redis/ cmd/snakes/redis/ node/token/ node/internal/ node/docs/libraries.md node/docs/redis.md node/docs/queues.md test/redis/ test/support/release/'
-  [pubsub]='node/internal/service/pubsub/ node/internal/service/keyevents/ node/pubsub.go node/internal/http/api/pubsub.go node/internal/cluster/peer/
-    cmd/snakes/check/'
-  [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/support/release/ go.mod
-    node/osinfo/ node/secret/ node/internal/http/web/ node/textfile/ node/token/ node/docs/deployment.md node/docs/operations.md node/docs/security.md'
+  [server]='cmd/snakes/ node/*.go node/internal/ node/backupstore/ node/certs/ node/client/ node/keyfile/ node/osinfo/
+    node/text/ node/textfile/ node/token/ node/docs/*.go node/docs/reference/api.md test/programs/ go.mod'
+  [redis]='node/internal/ node/glob/ node/token/ cmd/snakes/redis/ test/redis/ test/support/release/
+    node/docs/libraries.md node/docs/redis.md node/docs/queues.md'
+  [pubsub]='node/pubsub.go node/internal/service/pubsub/ node/internal/service/keyevents/
+    node/internal/http/api/pubsub.go node/internal/cluster/peer/ cmd/snakes/check/'
+  [packaging]='deploy/ cmd/snakes/ node/*.go node/certs/ node/osinfo/ node/secret/ node/textfile/ node/token/
+    node/internal/http/web/ test/deploy/ test/support/release/ go.mod
+    node/docs/deployment.md node/docs/operations.md node/docs/security.md'
   [chart]='deploy/helm/ test/deploy/kubernetes/ node/docs/kubernetes.md'
   [binaries]='deploy/release/ go.mod'
 )
@@ -76,18 +78,18 @@ system_cpu='
   test/power:BehindFUSE                 all
   test/power:AbortedExt4                all
   test/deploy/release                   all
-  test/support/release:Older                    all
-  test/support/clock                            all
+  test/support/release:Older            all
+  test/support/clock                    all
   replication/model                     all
-  node/internal/cluster/lifecycle/simulation:Planted  all
+  node/internal/cluster/lifecycle/simulation:Planted all
   disk                                  all
-  node/internal/database/atomicdb                all
+  node/internal/database/atomicdb       all
   test/programs                         all
   test/deploy/container                 all
   test/smoke                            all
   test/power:APowerCutLosesNothing      storage
-  test/support/release                          cluster redis packaging
-  node/internal/cluster/lifecycle/simulation    cluster
+  test/support/release                  cluster redis packaging
+  node/internal/cluster/lifecycle/simulation cluster
   replication                           cluster
   test/deploy/manifests:Chart
   test/deploy/manifests                 packaging
@@ -119,7 +121,7 @@ system_wait='
   test/deploy/join                      all
   test/deploy/systemd                   packaging
   test/deploy/machine                   all
-  test/support/volume                           all
+  test/support/volume                   all
   test:Clock                            all
 '
 

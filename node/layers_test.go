@@ -4,7 +4,9 @@ import (
 	"go/parser"
 	gotoken "go/token"
 	"io/fs"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,20 +17,25 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// Package node wires the layers together. A layer, including its subpackages, may import only the
-// layers listed for it, and never package node.
-func TestRoomsKnowOnlyThoseBelow(t *testing.T) {
-	below := map[string][]string{"page": {"api", "web"}, "redis": {"api", "web"}, "api": {"web"}, "peer": {"web"}, "web": nil}
-	const here = "github.com/protocol7/snakes/node"
-	for room, may := range below {
-		imports := importsBelow(t, room)
-		if len(imports) == 0 {
-			t.Errorf("found no imports in %s", room)
+// The doc.go of each group in internal lists the groups that it may import. No group imports package node.
+func TestGroupsImportOnlyTheGroupsInTheirDocumentation(t *testing.T) {
+	const node = "github.com/protocol7/snakes/node"
+	groups, err := os.ReadDir("internal")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, group := range groups {
+		dir := filepath.Join("internal", group.Name())
+		doc, _ := os.ReadFile(filepath.Join(dir, "doc.go")) // without it, there is no rule
+		rule := regexp.MustCompile(`It imports no other group|It may import the groups? ([a-z, ]+)\.`).FindSubmatch(doc)
+		if rule == nil {
+			t.Errorf("%s/doc.go does not say which groups it may import", dir)
+			continue
 		}
-		for path, file := range imports {
-			rest, within := strings.CutPrefix(path, here+"/")
-			other, _, _ := strings.Cut(rest, "/")
-			if _, isRoom := below[other]; path == here || within && isRoom && other != room && !slices.Contains(may, other) {
+		allowed := append(strings.Fields(strings.ReplaceAll(string(rule[1]), ",", "")), group.Name())
+		for path, file := range importsBelow(t, dir) {
+			rest, isGroup := strings.CutPrefix(path, node+"/internal/")
+			if other, _, _ := strings.Cut(rest, "/"); path == node || isGroup && !slices.Contains(allowed, other) {
 				t.Errorf("%s imports %s", file, path)
 			}
 		}

@@ -4,7 +4,7 @@
 //	server := redis.New(config)
 //	served := web.NewServer(mux, logger).Start(clientconn.SplitHTTP(listener, server.Serve))
 //
-// This package is not a public API and may change in any release.
+// It may import the groups frontend, memory, database, service and health.
 //
 // # Structure
 //

@@ -1,8 +1,6 @@
 // Package lifecycle connects a node's membership to its replication, and decides how the node leaves
 // and rejoins its cluster.
 //
-// This package is not a public API and may change in any release.
-//
 // It opens no file and no socket, so package node and the simulation in its subdirectory run the
 // same code.
 //

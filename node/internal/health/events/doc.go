@@ -1,7 +1,5 @@
 // Package events keeps a node's recent events in memory so that clients can query them.
 //
-// This package is not a public API and may change in any release.
-//
 // An event is a line that a component of the node logs at level info or above, such as a member
 // changing state, a finished catch-up, a repair or a failed disk. All events come from the log,
 // so the two always agree. A [Log] holds the last [MaxEvents] events regardless of the logger's

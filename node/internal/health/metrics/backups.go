@@ -3,25 +3,14 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/service/backups"
 )
-
-// Backups is the state of a node's backups.
-type Backups struct {
-	client.BackupStatus
-	BackupCounts
-}
-
-// BackupCounts counts the backups that a node has taken since it started.
-type BackupCounts struct {
-	Scheduled, Manual struct{ Succeeded, Failed uint64 }
-}
 
 // AddBackups registers the metrics of backups, for which read is called on each scrape. It must be
 // called only once.
-func (m *Metrics) AddBackups(read func() Backups) { m.registry.MustRegister(backupSource(read)) }
+func (m *Metrics) AddBackups(read func() backups.Stats) { m.registry.MustRegister(backupSource(read)) }
 
-type backupSource func() Backups
+type backupSource func() backups.Stats
 
 // Describe implements prometheus.Collector. Like Sources, it describes nothing.
 func (backupSource) Describe(chan<- *prometheus.Desc) {}

@@ -1,7 +1,5 @@
 // Package metrics exposes one node's metrics to Prometheus.
 //
-// This package is not a public API and may change in any release.
-//
 // Each [Metrics] has its own registry, so several nodes can run in one process. Client requests,
 // requests between nodes and journal syncs are measured as they happen. All other metrics are read
 // from the node's components at scrape time and cost nothing between scrapes. Those components know

@@ -17,6 +17,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/health/crashes"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
+	"github.com/protocol7/snakes/node/internal/service/backups"
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/test/support/reference"
@@ -99,8 +100,8 @@ func scrapeEveryMetric(t *testing.T) map[string]*dto.MetricFamily {
 	m.AddCrashes(new(crashes.History).Stats)
 	m.AddIndex(func() metrics.Index { return metrics.Index{} })
 	m.AddPubSub(func() pubsub.Stats { return pubsub.Stats{Disconnects: map[pubsub.Reason]uint64{pubsub.Slow: 1}} })
-	m.AddBackups(func() metrics.Backups {
-		return metrics.Backups{BackupStatus: client.BackupStatus{Last: new(client.BackupInfo)}}
+	m.AddBackups(func() backups.Stats {
+		return backups.Stats{BackupStatus: client.BackupStatus{Last: new(client.BackupInfo)}}
 	})
 	all := make(map[string]*dto.MetricFamily)
 	for _, c := range causes {

@@ -1,7 +1,5 @@
 // Package api implements a node's HTTP API for clients. Applications use package client.
 //
-// This package is not a public API and may change in any release.
-//
 // A handler parses a request, makes one call, and responds using the types of package client.
 // Package replication defines the semantics of reads and writes, and package membership supplies
 // the members. Package web handles the concerns common to all requests, such as errors and

@@ -2,8 +2,6 @@
 // on any node of the cluster. The position is the set of writes delivered so far, represented as a
 // seen set; see package seen.
 //
-// This package is not a public API and may change in any release.
-//
 // A marker travels in an HTTP header, which proxies limit to 8 KiB, but a seen set grows with every
 // process (origin) that has ever written. There are therefore two forms. The whole form contains
 // the set itself and is used as long as it fits. The folded form has the same length for any number

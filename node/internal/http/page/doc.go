@@ -1,7 +1,5 @@
 // Package page serves the web UI, in which operators inspect the cluster, its keys and its clients.
 //
-// This package is not a public API and may change in any release.
-//
 // The UI offers the same information and actions as package api, and shows the equivalent command
 // line next to each action. Other packages handle access control (api.Guard), assess the cluster's
 // health (verdict) and send responses (web).

@@ -2,8 +2,6 @@
 // problem details. The parts that it shares with the Redis server are in packages errkind,
 // backpressure, clientconn and requestlog.
 //
-// This package is not a public API and may change in any release.
-//
 // Packages api, peer and page register their routes with a [Mux]. A handler parses the request,
 // makes one call, and either responds or returns an error:
 //

@@ -1,7 +1,5 @@
 // Package command is the registry of Redis commands and defines what each one does.
 //
-// This package is not a public API and may change in any release.
-//
 // Every command is one [Command] in a table of the registry. The row declares the command's arity, keys,
 // required role, handler and [Traits], such as whether it pops, pushes or replaces. No code selects behaviour
 // by the name or the documentation group of a command.

@@ -1,7 +1,5 @@
 // Package lua runs untrusted Lua 5.1 scripts within limits on CPU time and memory.
 //
-// This package is not a public API and may change in any release.
-//
 // [Machine.Compile] translates source text into a tree of Go closures in a single pass, and
 // [Machine.Run] calls them. No state outlives a run: the global tables are read-only, so any number
 // of machines can share them and run the same [Program] concurrently.

@@ -1,8 +1,6 @@
 // Package resp parses commands and encodes replies in versions 2 and 3 of the Redis protocol (RESP2
 // and RESP3), as specified at https://valkey.io/topics/protocol/.
 //
-// This package is not a public API and may change in any release.
-//
 // The package knows nothing about individual commands. A [Reader] returns the arguments of each
 // command, and [Append] encodes a [Reply]. An [Encoder] can divide large replies into parts.
 //

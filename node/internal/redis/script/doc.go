@@ -1,7 +1,5 @@
 // Package script implements EVAL, EVALSHA and SCRIPT.
 //
-// This package is not a public API and may change in any release.
-//
 // An [Engine] caches the scripts that the node has received. [Engine.Parse] turns a command into a
 // [Call], and [Call.Run] runs the whole script in the caller's transaction, on any number of keys. As in
 // Redis, the writes that precede an error persist, unless the script has exceeded a limit.

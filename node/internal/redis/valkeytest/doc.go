@@ -1,7 +1,5 @@
 // Package valkeytest replays commands and compares the replies with those recorded from Valkey.
 //
-// This package is not a public API and may change in any release.
-//
 // A recording lists commands, each followed by the output of redis-cli --no-raw:
 //
 //	> set k v

@@ -12,7 +12,6 @@ import (
 
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/health/metrics"
 )
 
 // stateName is the name of the Tracker's entry in the node's saved state.
@@ -47,7 +46,7 @@ type Tracker struct {
 	isRunning bool
 	failure   *client.BackupFailure // of this node's last attempt, if no success has superseded it
 	failedAt  time.Time
-	counts    metrics.BackupCounts
+	counts    Counts
 
 	destinationError string // see Scheduler.CheckDestination
 }
@@ -160,12 +159,23 @@ func (t *Tracker) Status() client.BackupStatus {
 	return status
 }
 
+// Stats is the state of a node's backups.
+type Stats struct {
+	client.BackupStatus
+	Counts
+}
+
+// Counts counts the backups that a node has taken since it started.
+type Counts struct {
+	Scheduled, Manual struct{ Succeeded, Failed uint64 }
+}
+
 // Metrics returns the values of the backup metrics.
-func (t *Tracker) Metrics() metrics.Backups {
+func (t *Tracker) Metrics() Stats {
 	status := t.Status()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return metrics.Backups{BackupStatus: status, BackupCounts: t.counts}
+	return Stats{BackupStatus: status, Counts: t.counts}
 }
 
 // RecordSuccess records a complete backup of all keys that this node has taken. started must come

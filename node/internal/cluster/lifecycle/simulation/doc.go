@@ -1,8 +1,6 @@
 // Package simulation tests forming and roster changes under faults. It runs the real packages membership (with
 // memberlist), replication and lifecycle together, in memory and on simulated time.
 //
-// This package is not a public API and may change in any release.
-//
 // It simulates the network, the disks and the process that restarts a node. A removed node's archive is
 // discarded instead of merged, clocks are exact, and programs end before tombstones are purged. Package
 // replication/model covers those.

@@ -1,0 +1,5 @@
+// Package database groups the transactions of the numbered databases, and the formats of their
+// collections and records.
+//
+// It may import the group frontend.
+package database
