@@ -132,7 +132,7 @@ func (r *restartBench) ask(address string, args ...any) string {
 	return fmt.Sprint(reply)
 }
 
-// awaitReady waits until the node at address sees the other members, and serves the atomic database.
+// awaitReady waits until the node at address sees the other members, and serves the database.
 func (r *restartBench) awaitReady(address string) {
 	r.Await(time.Minute, address+" is ready", func() error {
 		info := r.ask(address, "info", "replication")

@@ -14,7 +14,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// queuePanels are the panels about Redis commands and atomic databases.
+// queuePanels are the panels about Redis commands and databases.
 var queuePanels = []string{
 	"Redis commands", "Redis command latency", "Redis errors", "Transactions and commits",
 	"Blocked Redis clients", "Databases with problems",
