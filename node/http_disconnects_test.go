@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // The values of disconnectHeader select when an impatientCluster cancels the context of a request.
@@ -194,7 +194,7 @@ func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {
 	markSuspect()
 	finish(http.MethodPost, "/-/accept/7", ready)
 	markSuspect()
-	finish(http.MethodDelete, "/-/databases/7", atomicdb.Info{Number: 7, State: atomicdb.Ordinary})
+	finish(http.MethodDelete, "/-/databases/7", atomicdb.Info{Number: 7, State: atomicdb.Absent})
 }
 
 func TestADisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {

@@ -14,15 +14,16 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/api"
-	"github.com/protocol7/snakes/node/internal/access"
-	"github.com/protocol7/snakes/node/internal/atomicdb"
-	"github.com/protocol7/snakes/node/internal/budget"
-	"github.com/protocol7/snakes/node/internal/clientconn"
-	"github.com/protocol7/snakes/node/metrics"
-	"github.com/protocol7/snakes/node/redis"
-	"github.com/protocol7/snakes/node/redis/command"
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/frontend/access"
+	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
+	"github.com/protocol7/snakes/node/internal/health/metrics"
+	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/memory/budget"
+	"github.com/protocol7/snakes/node/internal/redis"
+	"github.com/protocol7/snakes/node/internal/redis/command"
+	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/storetest"
@@ -70,7 +71,7 @@ func (p *pauser) wait() {
 	}
 }
 
-func (p *pauser) isPaused() bool { return isClosed(p.paused) && !isClosed(p.resumed) }
+func (p *pauser) isPaused() bool { return sleep.IsClosed(p.paused) && !sleep.IsClosed(p.resumed) }
 
 // pausableNode is one node of the cluster.
 type pausableNode struct {

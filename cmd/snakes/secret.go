@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/node/verdict"
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/text"
 )
 
 func newSecretCommand(p program) *cobra.Command {
@@ -54,7 +54,7 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 				return usageErrorf(cmd, "--tokens only applies when creating a new secret FILE")
 			case ca != "" && (add || use || drop):
 				return usageErrorf(cmd, "--ca cannot be used while rotating the secret")
-			case filepath.Clean(ca) == web.PublicAuthorityFile(ca):
+			case filepath.Clean(ca) == certs.PublicAuthorityFile(ca):
 				return usageErrorf(cmd, "--ca names the private file, such as ca.key; ca.pem is written next to it")
 			case ca != "":
 				return p.createAuthority(ca, args, tokens)
@@ -83,7 +83,7 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 // createAuthority writes a CA to the new file path and to ca.pem. If args names a file, it also
 // calls createSecret. After an error, none of the new files remain.
 func (p program) createAuthority(path string, args []string, tokens string) (err error) {
-	private, public, err := web.GenerateAuthority()
+	private, public, err := certs.GenerateAuthority()
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (p program) createAuthority(path string, args []string, tokens string) (err
 		return err
 	}
 	defer removeAfterError(path)
-	publicPath := web.PublicAuthorityFile(path)
+	publicPath := certs.PublicAuthorityFile(path)
 	if err := secret.CreateFile(publicPath, string(public)); err != nil {
 		return fmt.Errorf("%w; each CA needs its own directory", err)
 	}
@@ -110,7 +110,7 @@ func (p program) createAuthority(path string, args []string, tokens string) (err
 		}
 	}
 	fmt.Fprintf(p.stderr, "wrote a certificate authority to %s and %s; "+
-		"start each node with --tls-ca-key %[1]s, and give clients only %[2]s\n", verdict.Quote(path), publicPath)
+		"start each node with --tls-ca-key %[1]s, and give clients only %[2]s\n", text.Quote(path), publicPath)
 	return nil
 }
 
@@ -128,16 +128,16 @@ func (p program) createSecret(path, tokens string) error {
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s already exists and was not changed; to add a secret: snakes secret --add %s",
-			path, verdict.Quote(path))
+			path, text.Quote(path))
 	}
 	switch {
 	case err == nil && tokens != "":
 		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s and an admin token to %s; "+
 			"copy both to all nodes and start each with --secret-file %[1]s --token-file %[2]s\n",
-			verdict.Quote(path), verdict.Quote(tokens))
+			text.Quote(path), text.Quote(tokens))
 	case err == nil:
 		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s; copy it to all nodes and start each with "+
-			"--secret-file %[1]s, and with --token-file or SNAKES_PASSWORD\n", verdict.Quote(path))
+			"--secret-file %[1]s, and with --token-file or SNAKES_PASSWORD\n", text.Quote(path))
 	}
 	return err
 }

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/seed"
+	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/seed"
 )
 
 // awkwardParts are the parts of generated keys and values. They are special in URLs, patterns, the Redis
@@ -230,8 +230,8 @@ func TestTheBaseOfAnAppendOnlyFileIsNotMistakenForASnapshot(t *testing.T) {
 		out = expectImport(t, n, []string{path}, 1, "append-only file", "--dir "+filepath.Dir(dir)+" ")
 	}
 	// The advice works.
-	_, advice, _ := strings.Cut(out, "'redis-server --port 6380 ")
-	advice, _, _ = strings.Cut(advice, "'")
+	_, advice, _ := strings.Cut(out, `"redis-server --port 6380 `)
+	advice, _, _ = strings.Cut(advice, `"`)
 	expectImport(t, n, []string{"redis://" + awaitLoaded(t, startValkey(t, strings.Fields(advice)...))}, 0, "imported 1 key")
 }
 

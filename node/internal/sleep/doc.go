@@ -1,2 +1,0 @@
-// Package sleep implements the pause between retries.
-package sleep
