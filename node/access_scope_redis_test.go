@@ -273,13 +273,17 @@ func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
 
 	site := n.dialAs(t, webToken)
 	site.want("mset config/web/a 1 config/k 2", "-NOPERM The token web can access only keys that start with 0/config/web/, which are in Redis database 0.", "dbsize", ":0", "randomkey", "$-1",
-		"mset config/web/a 1 config/web/b 2", "+OK", "keys *", "config/web/a config/web/b", "keys 2/*", "", "dbsize", ":2", "select 1", "-NOPERM...", "select 0", "+OK")
+		"mset config/web/a 1 config/web/b 2", "+OK", "keys *", "config/web/a config/web/b", "keys 2/*", "", "select 1", "-NOPERM...", "select 0", "+OK")
+	n.awaitWriteBacks(t) // DBSIZE counts the records of a part of a database
+	site.want("dbsize", ":2")
 	cursor, first, _ := strings.Cut(site.do("scan", "0", "count", "1"), " ")
 	if rest := site.do("scan", cursor); first != "config/web/a" || rest != "0 config/web/b" {
 		t.Errorf("SCAN: got %s and %s", first, rest)
 	}
 	site.want("rename config/web/a config/k", "-NOPERM...", "rename config/k config/web/a", "-NOPERM...", "get config/web/a", "1")
-	site.want("flushall", "+OK", "dbsize", ":0")
+	site.want("flushall", "+OK", "keys *", "")
+	n.awaitWriteBacks(t)
+	site.want("dbsize", ":0")
 	n.dialAs(t, shopToken).want("dbsize", ":1")
 
 	n.dialAs(t, monitorToken).want("info server", "# Server...", "config get appendonly", "appendonly yes", "client setname exporter", "+OK", "dbsize", "-NOPERM...")

@@ -3,6 +3,8 @@
 package fulldisk
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -24,6 +26,15 @@ func TestReadsAndDeletesInAnUnusedDatabaseWorkOnFullDisks(t *testing.T) {
 		volumes = append(volumes, v)
 	}
 	c.Start()
+	c.Await(time.Minute, "a plain key", func() error { return c.Node(0).Put("plain?w=3", "value").Expect(201) })
+	c.Await(time.Minute, "the journals for promises", func() error {
+		var errs []error
+		for _, n := range c.Nodes() {
+			_, err := os.Stat(filepath.Join(n.Data, "fences"))
+			errs = append(errs, err)
+		}
+		return errors.Join(errs...)
+	})
 	for _, v := range volumes {
 		must(t, v.Fill(0))
 	}

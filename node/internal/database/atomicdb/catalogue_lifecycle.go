@@ -304,7 +304,7 @@ func (c *Catalogue) Configure(ctx context.Context, number int, settings Settings
 }
 
 // Drop deletes a database. Unless force is set, it fails with errkind.ErrDatabaseState if there are keys. It fails
-// with errkind.ErrNoResource if the database does not exist. If it is interrupted, the members finish it in the background.
+// with errkind.ErrNoResource if the database does not exist. If it is interrupted, the members finish it.
 func (c *Catalogue) Drop(ctx context.Context, number int, force bool) error {
 	if number == 0 { // trackSharing may not have seen the database yet
 		_ = c.recordSharing(ctx) // a full disk must not prevent a drop, and at worst the operator decides again

@@ -51,8 +51,8 @@
 //
 // A failure prints its seed and the story of the program. The seed fixes the operation and the faults, but
 // not the timing of memberlist, the network and the clients. Repeat a seed 200 times, which reproduces
-// most failures. With -logs, the nodes log too.
+// most failures. With -logs, the nodes log too. In this directory:
 //
-//	go test ./node/internal/cluster/lifecycle/simulation -run 'TestRandomPrograms/^1234$' -programs 1235 -count 200 -failfast
-//	go test ./node/internal/cluster/lifecycle/simulation -run TestRandomPrograms -programs 5000 -timeout 2h
+//	go test . -run 'TestRandomPrograms/^1234$' -programs 1235 -count 200 -failfast
+//	go test . -run TestRandomPrograms -programs 5000 -timeout 2h
 package simulation
