@@ -119,6 +119,10 @@ func (s *testbed) checkSettled() error {
 	if err := s.checkMembers(); err != nil {
 		return err
 	}
+	// This listing waits for the write-backs of all databases, which would otherwise arrive after the comparison.
+	if err := s.Nodes()[0].Do(http.MethodGet, "/-/keys?r=quorum&limit=1", "").Expect(http.StatusOK); err != nil {
+		return err
+	}
 	var first cluster.Digest
 	for i, n := range s.Nodes() {
 		if err := n.Do(http.MethodGet, "/-/ready", "").Expect(http.StatusOK); err != nil {

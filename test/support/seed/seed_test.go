@@ -29,7 +29,7 @@ func TestEachSeedHasASeriesOfItsOwn(t *testing.T) {
 func TestEveryPackageWithPropertyTestsImportsThisOne(t *testing.T) {
 	const self = "github.com/protocol7/snakes/test/support/seed"
 	cluster.TrackSources(t)
-	out, err := exec.Command("go", "list", "-tags=e2e,system", "-f", `{{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}}`, "../../...").Output()
+	out, err := exec.Command("go", "list", "-tags=e2e,system", "-f", `{{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}}`, "../../../...").Output()
 	cluster.Must(t, err)
 	found := 0
 	for line := range strings.Lines(string(out)) {
