@@ -193,7 +193,7 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	}
 	database := describeDatabase(info)
 	if args.hasAny("copy") {
-		database.Warnings = a.describeUncopied()
+		database.Warning = strings.Join(a.describeUncopied(), "\n")
 	}
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(database))
 }
