@@ -4,10 +4,10 @@ package upgrade
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -316,7 +316,7 @@ func (d *dataset) checkTTLs(n *cluster.Node, prefix string, want time.Duration) 
 
 // doRedis sends one command, whose arguments are separated by spaces. It returns the reply in the same form.
 func doRedis(n *cluster.Node, database int, line string) (string, error) {
-	conn, err := net.Dial("tcp", n.Addr())
+	conn, err := n.Dial(context.Background(), "tcp", n.Addr())
 	if err != nil {
 		return "", err
 	}
