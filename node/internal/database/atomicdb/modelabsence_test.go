@@ -45,13 +45,15 @@ type faultyGuard struct {
 	bug bug
 }
 
+// isAbsent is true for the bugs that do harm only on members without a guard, such as those of release 1.13.0.
+func (g faultyGuard) isAbsent() bool { return g.bug == lowCreation || g.bug == expiryOutsideHead }
+
 func (g faultyGuard) Reject(key string, m replication.Meta) bool {
-	// A low creation does harm only beside members without a guard, such as those of release 1.13.0.
-	return g.bug != storedStray && g.bug != lowCreation && g.StrayGuard.Reject(key, m)
+	return g.bug != storedStray && !g.isAbsent() && g.StrayGuard.Reject(key, m)
 }
 
 func (g faultyGuard) Ignore(key string, m replication.Meta) bool {
-	return g.bug != confirmedStray && g.StrayGuard.Ignore(key, m)
+	return g.bug != confirmedStray && !g.isAbsent() && g.StrayGuard.Ignore(key, m)
 }
 
 // putAsClient writes a key like a Redis session, which first makes sure that the database exists.
