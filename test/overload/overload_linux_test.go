@@ -166,14 +166,14 @@ func TestBoundsFollowTheMemoryThatThereIs(t *testing.T) {
 			if err != nil || bytes <= 0 {
 				t.Errorf("%s: share for %s: got %s", name, m[1], m[2])
 			}
-			if m[1] == "collections" {
+			if m[1] == "atomic" {
 				cache[name] = bytes
 			}
 		}
 	}
 	for name, least := range map[string]float64{"256 MiB": 0.88, "1 GiB": 3.6, "1 GiB, GOMEMLIMIT=256MiB": 0.9, "none": 0.9} {
-		if got := cache[name] * 20 / (256 << 20); got < least-0.01 || got > least/0.9+0.01 && name != "none" {
-			t.Errorf("with %s the collection cache is a twentieth of %.2f times 256 MiB, want %.1f to %.1f", name, got, least, least/0.9)
+		if got := cache[name] / 0.08 / (256 << 20); got < least-0.01 || got > least/0.9+0.01 && name != "none" {
+			t.Errorf("with %s the share of the databases is 8%% of %.2f times 256 MiB, want %.1f to %.1f", name, got, least, least/0.9)
 		}
 	}
 }

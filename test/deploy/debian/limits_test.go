@@ -42,11 +42,11 @@ func TestTheServiceSizesItselfForMemoryHigh(t *testing.T) {
 	}
 	configure(m, settings...)
 	m.Run("systemctl restart snakes")
-	share := m.Run(`curl -s localhost:9000/-/metrics | sed -n 's/^snakes_memory_share_bytes{use="collections"} //p'`)
+	share := m.Run(`curl -s localhost:9000/-/metrics | sed -n 's/^snakes_memory_share_bytes{use="atomic"} //p'`)
 	got, err := strconv.ParseFloat(share, 64)
 	cluster.Must(t, err)
 	// The kernel rounds the limit down to whole pages.
-	if want := 0.9 * high / 20; got > want || got < 0.999*want {
-		t.Errorf("got a cache of %.0f bytes, want %.0f: a twentieth of nine tenths of MemoryHigh=", got, want)
+	if want := 0.9 * high * 0.08; got > want || got < 0.999*want {
+		t.Errorf("got a share of %.0f bytes, want %.0f: 8%% of nine tenths of MemoryHigh=", got, want)
 	}
 }
