@@ -77,6 +77,7 @@ func TestAnApplicationWithTooManyTombstonesIsRejectedFirst(t *testing.T) {
 			awaitTrue(t, "only the shop is throttled", func() bool {
 				return n.store.TombstoneCount() == len(records) && n.index.Throttled() != nil
 			})
+			n.index.Update(n.membership.Snapshot().Members, n.members.View()) // the last one may precede the expiry
 
 			const blame = "New keys of the application with the token shop are rejected"
 			shop := n.dialAs(t, shopToken)

@@ -13,7 +13,5 @@ func TestAPanicInACommandIsCountedAndClosesTheConnection(t *testing.T) {
 	}).dial()
 	client.send("ping")
 	client.wantEnd()
-	if got := panics.Load(); got != 1 {
-		t.Errorf("%d panics were counted, want 1", got)
-	}
+	awaitCondition(t, "one counted panic", func() bool { return panics.Load() == 1 }) // the connection closes first
 }

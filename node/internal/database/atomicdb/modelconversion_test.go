@@ -137,7 +137,11 @@ func (w *world) convertOn(p *process) error {
 
 // beginConversion returns as soon as p has the head of a conversion. The others finish it if p crashes.
 func (w *world) beginConversion(p *process) {
-	w.background.Go(func() { _ = w.convertOn(p) }) // the scenario checks the outcome
+	w.background.Go(func() { // like an operator, it retries while a node lacks writes
+		for w.convertOn(p) != nil && !p.hasCrashed() && p.databaseState() != atomicdb.Converting {
+			time.Sleep(time.Second)
+		}
+	})
 	for began := time.Now(); p.databaseState() != atomicdb.Converting; time.Sleep(time.Millisecond) {
 		if time.Since(began) > patience {
 			w.report(stuck, "the conversion has not started")
