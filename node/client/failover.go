@@ -220,7 +220,10 @@ type serverError struct {
 	err    error
 }
 
+// Error names the server, without its password, and the cause.
 func (e *serverError) Error() string { return fmt.Sprintf("%s: %v", e.server.Redacted(), e.err) }
+
+// Unwrap returns the cause.
 func (e *serverError) Unwrap() error { return e.err }
 
 // result returns the outcome of a call in which no server gave a final response.

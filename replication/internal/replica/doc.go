@@ -15,4 +15,6 @@
 //     conflicting values that it keeps.
 //   - Everything that a replica reports to other nodes is durable.
 //   - A node that is not synced serves neither lookups nor pulls.
+//
+// A [StrayGuard] can make a replica reject the plain records of keys that only write-backs may change.
 package replica
