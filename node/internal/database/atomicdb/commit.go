@@ -50,13 +50,28 @@ func (l *lane) commitRound(a *attempt) (clients int) {
 	}
 	r := a.round
 	l.adopt(r, began)
-	var settleErr error
-	if r.pass.settles || r.pass.writes && l.cfg.HasNotifications(l.prefix) {
-		settleErr = withoutEffect(l.writeBacks.settle())
-	}
+	settleErr := withoutEffect(l.settle(r))
 	clients = l.arrived() + len(r.pass.progress)
 	l.finish(r, result, settleErr)
 	return clients
+}
+
+// settle writes the head of a round back, if the round needs that. A write-back that meets a newer record reads the
+// head, which a distant node may never manage beside a busy owner. Maintenance therefore stops waiting once there is
+// an owner, so that the clients of this lane can be forwarded.
+func (l *lane) settle(r *round) error {
+	if r.pass.isHeadFull || r.pass.writes && l.cfg.HasNotifications(l.prefix) {
+		return l.writeBacks.settle(context.Background())
+	}
+	if !r.pass.settles {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	if !slices.ContainsFunc(r.pass.progress, func(p progress) bool { return p.request.settlesForClient() }) {
+		go l.cancelOnceOwned(ctx, cancel) // ends with ctx
+	}
+	return l.writeBacks.settle(ctx)
 }
 
 // commit runs a round on the current head, and commits it if it has written.

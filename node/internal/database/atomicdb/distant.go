@@ -54,7 +54,7 @@ func (a *attempt) getHead() (record, receipt, error) {
 	return l.cfg.Coordinator.Get(a.ctx, l.headKey, replication.LevelQuorum)
 }
 
-// cancelOnceOwned cancels a slow read of the head once another node is the active owner.
+// cancelOnceOwned cancels a slow step once another node is the active owner.
 func (l *lane) cancelOnceOwned(ctx context.Context, cancel func()) {
 	for pause := competitionTime; sleep.For(ctx, pause) == nil; pause = minRivalTime {
 		if l.store.isOwnedElsewhere(l.store.localHead(l.number, nil)) {

@@ -37,6 +37,11 @@ func (s *Store) Owner(number int) string { return s.localHead(number, nil).Owner
 // Term is like Owner for the id of its term.
 func (s *Store) Term(number int) uint64 { return s.localHead(number, nil).Ownership.Term }
 
+// SettleForMaintenance writes the head back like a maintainer that has seen the current head.
+func (e *Engine) SettleForMaintenance(ctx context.Context, number int) error {
+	return e.WriteBackAll(forMaintenance(ctx, e.store.localHead(number, nil)), number)
+}
+
 // PlanMaintenance returns a function that commits like a maintainer that has seen the current head.
 func (e *Engine) PlanMaintenance(ctx context.Context, number int) (run func() error) {
 	ctx = forMaintenance(ctx, e.store.localHead(number, nil))

@@ -144,6 +144,12 @@ func forMaintenance(ctx context.Context, h *head) context.Context {
 	return context.WithValue(ctx, maintainedHeadKey{}, h.id())
 }
 
+// settlesForClient reports whether a request waits for write-backs, and is not maintenance.
+func (r *request) settlesForClient() bool {
+	settles := slices.ContainsFunc(r.transactions, func(t *Transaction) bool { return t.settles })
+	return settles && r.ctx.Value(maintainedHeadKey{}) == nil
+}
+
 // dropObsoleteMaintenance fails the queued maintenance that has passed to an owner since it was planned. It cannot be
 // forwarded, so the clients of this lane would wait while it competes with that owner.
 func (l *lane) dropObsoleteMaintenance() {

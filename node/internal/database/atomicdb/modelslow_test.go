@@ -388,6 +388,25 @@ func runDeadAndSlow(w *world) {
 	})
 }
 
+func TestMaintenanceStopsWaitingForItsWriteBackOnceThereIsAnOwner(t *testing.T) {
+	check(t, func(w *world) {
+		w.create()
+		owner, sender := w.all()[0], w.all()[1]
+		const pause = 20 * time.Second
+		sender.writeBackPause.Store(int64(pause))
+		must(w.increment(sender, "9/n", 0))
+		began := time.Now()
+		var maintainer sync.WaitGroup
+		maintainer.Go(func() { sender.databases.Engine.SettleForMaintenance(context.Background(), database) })
+		defer maintainer.Wait()
+		time.Sleep(100 * time.Millisecond) // until the lane waits
+		defer w.keepBusy(owner)()
+		if _, err := w.increment(sender, "9/m", 0); err != nil || time.Since(began) >= pause {
+			w.report(stuck, "the client has waited for maintenance for %v: %v", time.Since(began), err)
+		}
+	})
+}
+
 func TestLateMaintenanceDoesNotCompeteWithTheOwner(t *testing.T) {
 	withBusyOwner(t, func(w *world, _, sender *process) {
 		run := sender.databases.Engine.PlanMaintenance(context.Background(), database)

@@ -207,7 +207,6 @@ func (r *round) runPass() error {
 		}
 	}
 	r.pass.isHeadFull = r.pass.headBytes >= maxHeadBytes
-	r.pass.settles = r.pass.isHeadFull
 	if err := r.checkReservation(); err != nil {
 		return err
 	}

@@ -288,17 +288,25 @@ func (w *writeBacks) awaitLarge() {
 	}
 }
 
-// settle writes all entries of the head back.
-func (w *writeBacks) settle() error {
-	w.await()
+// settle writes all entries of the head back. If ctx ends first, the write-back in flight continues.
+func (w *writeBacks) settle(ctx context.Context) error {
+	isEarlier := w.inFlight != nil // its entries get another try if it fails
 	for {
-		w.start(1, func(*entry) bool { return true })
+		if w.inFlight == nil {
+			w.start(1, func(*entry) bool { return true })
+		}
 		if w.inFlight == nil {
 			return nil
 		}
-		if err := w.await(); err != nil {
+		select {
+		case <-w.inFlight.done:
+		case <-ctx.Done():
+			return errContended
+		}
+		if err := w.await(); err != nil && !isEarlier {
 			return err
 		}
+		isEarlier = false
 	}
 }
 

@@ -68,7 +68,7 @@ func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
 	if want := []string{added, page}; !slices.Equal(riders, want) {
 		t.Errorf("got the riders %q, want %q", riders, want)
 	}
-	err := w.settle()
+	err := w.settle(t.Context())
 	if want := []string{added, page, deleted}; err != nil || !slices.Equal(written, want) {
 		t.Errorf("wrote %q with the error %v, want %q", written, err, want)
 	}
