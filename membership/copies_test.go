@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 	"github.com/protocol7/snakes/test/support/seed"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // suspect reports a failed request to target on each observer.

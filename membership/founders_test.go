@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 func TestANewClusterAwaitsAMajorityOfItsFounders(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // defaultTiming gives a node the intervals of production, whose ratios decide the race for an empty seed.

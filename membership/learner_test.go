@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // holds fails the test if cond becomes false within a time that is long enough for a bug to show.

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 func TestMain(m *testing.M) {

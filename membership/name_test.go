@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // hostNamed gives a node a name that counts as derived from its host name.

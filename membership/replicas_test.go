@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // replicaTime is the LearnerTime of the members in these tests.

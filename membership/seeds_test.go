@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // identifying sets the result of Config.IsNode for all addresses.

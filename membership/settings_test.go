@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 var errExcluded = errors.New("excluded by the test")

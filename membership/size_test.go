@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 func sized(size int) option { return func(n *node) { n.config.ClusterSize = size } }

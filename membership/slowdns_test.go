@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // withSlowDNS adds a seed, and makes all names lead to the given address once finished is closed. If the address is

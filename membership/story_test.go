@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // pair returns a cluster of two members.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // crowdResult holds the measurements of one crowd.

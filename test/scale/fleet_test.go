@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 var fleetSize = flag.Int("fleet", 100, "the number of nodes in TestAFleetConverges")

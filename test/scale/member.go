@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // member is one member of a crowd. It has no keys, so that it is synced from the start.

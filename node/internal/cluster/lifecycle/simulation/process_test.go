@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/membership/membertest"
 	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/storetest"
 	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // machine outlives the processes that run on it.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/membership/membertest"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // These are parts of the messages of a roster change, and of its second phase.

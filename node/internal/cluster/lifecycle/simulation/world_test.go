@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/membership/membertest"
 	"github.com/protocol7/snakes/node/sleep"
+	"github.com/protocol7/snakes/test/support/membertest"
 )
 
 // tick is the interval at which the simulation polls.
