@@ -31,12 +31,12 @@ func (m *Metrics) AddAtomicDatabases(stats func(token.Grant) []AtomicStats) {
 
 // collectAtomic writes the metrics of the first MaxDatabases databases that the viewer may see, and
 // the sum of the others.
-func (a applicationSource) collectAtomic(w metricWriter) {
+func (a *Applications) collectAtomic(w metricWriter, viewer token.Grant) {
 	if a.atomic == nil {
 		return
 	}
 	byLabel := make(map[string]atomicTotals)
-	for _, s := range a.atomic(a.viewer) {
+	for _, s := range a.atomic(viewer) {
 		if s.Health.State == dbhealth.Ordinary && len(s.Health.Warnings) == 0 {
 			continue
 		}

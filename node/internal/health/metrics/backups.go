@@ -1,24 +1,14 @@
 package metrics
 
 import (
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/protocol7/snakes/node/internal/service/backups"
 )
 
 // AddBackups registers the metrics of backups, for which read is called on each scrape. It must be
 // called only once.
-func (m *Metrics) AddBackups(read func() backups.Stats) { m.registry.MustRegister(backupSource(read)) }
+func (m *Metrics) AddBackups(read func() backups.Stats) { addSource(m, read, writeBackups) }
 
-type backupSource func() backups.Stats
-
-// Describe implements prometheus.Collector. Like Sources, it describes nothing.
-func (backupSource) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (read backupSource) Collect(ch chan<- prometheus.Metric) {
-	w := metricWriter(ch)
-	b := read()
+func writeBackups(w metricWriter, b backups.Stats) {
 	count := func(kind, result string, n uint64) {
 		w.writeCounter("backups_total",
 			"Backups that this node has taken, by kind (scheduled or manual) and result (ok or failed).",

@@ -42,7 +42,7 @@ func (m *Metrics) NewCommands(names []string) *Commands {
 		c.byName[name] = new(commandCounters)
 	}
 	c.byName[other] = new(commandCounters)
-	m.registry.MustRegister(commandSource{c}, durations)
+	m.registry.MustRegister(collector(c.write), durations)
 	for result, count := range map[string]*atomic.Uint64{"hit": &c.hits, "miss": &c.misses} {
 		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "snakes_redis_lookups_total", Help: "Keys that Redis commands read, by whether they existed.",

@@ -96,25 +96,18 @@ func (c *Commands) ByError() map[string]uint64 {
 	return all
 }
 
-// commandSource collects the counters of all commands.
-type commandSource struct{ *Commands }
-
-// Describe implements prometheus.Collector.
-func (commandSource) Describe(chan<- *prometheus.Desc) {}
-
 var commandsDesc = prometheus.NewDesc("snakes_redis_commands_total",
 	"Redis commands processed, by whether the reply was an error.", []string{"command", "result"}, nil)
 
-// Collect implements prometheus.Collector.
-func (c commandSource) Collect(ch chan<- prometheus.Metric) {
+func (c *Commands) write(w metricWriter) {
 	for name, counters := range c.byName {
 		s := counters.load()
-		ch <- prometheus.MustNewConstMetric(commandsDesc, prometheus.CounterValue,
+		w <- prometheus.MustNewConstMetric(commandsDesc, prometheus.CounterValue,
 			float64(s.Calls-s.Failed), name, "ok")
-		ch <- prometheus.MustNewConstMetric(commandsDesc, prometheus.CounterValue,
+		w <- prometheus.MustNewConstMetric(commandsDesc, prometheus.CounterValue,
 			float64(s.Failed+s.Rejected), name, "error")
 	}
 	const help = "Reads and writes of keys that lacked a quorum, space or capacity, or hit an internal error."
-	metricWriter(ch).writeCounter("redis_failures_total", help, c.reads.failed.Load(), "kind", "read")
-	metricWriter(ch).writeCounter("redis_failures_total", help, c.writes.failed.Load(), "kind", "write")
+	w.writeCounter("redis_failures_total", help, c.reads.failed.Load(), "kind", "read")
+	w.writeCounter("redis_failures_total", help, c.writes.failed.Load(), "kind", "write")
 }

@@ -17,7 +17,7 @@ func (a *Applications) Evictions(prefix string) (cache token.Scope, evicted uint
 }
 
 // collectEvictions writes one series for each name of a token with eviction.
-func (a applicationSource) collectEvictions(w metricWriter) {
+func (a *Applications) collectEvictions(w metricWriter, viewer token.Grant) {
 	if a.grants == nil {
 		return
 	}
@@ -25,7 +25,7 @@ func (a applicationSource) collectEvictions(w metricWriter) {
 	isCounted := make(map[[2]string]bool) // by name and prefix
 	for _, g := range a.grants() {
 		id := [2]string{g.Label(), g.Prefix}
-		isVisible := seesAll(a.viewer) || g.Label() == a.viewer.Label() && g.Prefix == a.viewer.Prefix
+		isVisible := seesAll(viewer) || g.Label() == viewer.Label() && g.Prefix == viewer.Prefix
 		if g.Evict && isVisible && !isCounted[id] {
 			isCounted[id] = true
 			_, evicted := a.Evictions(g.Prefix)

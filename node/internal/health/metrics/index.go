@@ -3,8 +3,6 @@ package metrics
 import (
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -19,17 +17,9 @@ type Index struct {
 
 // AddIndex registers the metrics of the index, for which read is called on each scrape. It must be
 // called only once.
-func (m *Metrics) AddIndex(read func() Index) { m.registry.MustRegister(indexSource(read)) }
+func (m *Metrics) AddIndex(read func() Index) { addSource(m, read, writeIndex) }
 
-type indexSource func() Index
-
-// Describe implements prometheus.Collector. Like Sources, it describes nothing.
-func (indexSource) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (read indexSource) Collect(ch chan<- prometheus.Metric) {
-	w := metricWriter(ch)
-	x := read()
+func writeIndex(w metricWriter, x Index) {
 	w.writeGauge("index_bytes", "Estimated memory for the index of keys and tombstones.", float64(x.Used))
 	w.writeGauge("index_reusable_bytes",
 		"Memory of removed keys that the index keeps for new keys of about the same length.", float64(x.Reusable))

@@ -49,7 +49,7 @@ func New(version string) *Metrics {
 		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(
 			collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile("^/gc/heap/live:bytes$")})),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		build, m.syncs, &m.peers,
+		build, m.syncs, collector(m.peers.write),
 	)
 	return m
 }
@@ -65,7 +65,7 @@ func (m *Metrics) Write(w io.Writer) error { return m.WriteFor(w, token.Grant{Ro
 func (m *Metrics) WriteFor(w io.Writer, viewer token.Grant) error {
 	applications := prometheus.NewRegistry()
 	if m.Applications.store != nil { // set by AddApplications
-		applications.MustRegister(applicationSource{m.Applications, viewer})
+		applications.MustRegister(collector(func(w metricWriter) { m.Applications.write(w, viewer) }))
 	}
 	families, err := prometheus.Gatherers{m.registry, applications}.Gather()
 	if err != nil {

@@ -82,12 +82,7 @@ func (p *peers) snapshot() *membership.Snapshot {
 	return new(membership.Snapshot)
 }
 
-// Describe implements prometheus.Collector. It describes nothing, because the metrics change with
-// the members.
-func (p *peers) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (p *peers) Collect(ch chan<- prometheus.Metric) {
+func (p *peers) write(w metricWriter) {
 	current := p.counters.update(p.dropFormer)
 	labels := peerLabels(p.snapshot())
 	for c, counters := range current {
@@ -96,8 +91,8 @@ func (p *peers) Collect(ch chan<- prometheus.Metric) {
 			continue // the node is a replica, or was removed since the update
 		}
 		named := prometheus.Labels{"peer": label}
-		prometheus.WrapCollectorWith(named, counters.duration).Collect(ch)
-		prometheus.WrapCollectorWith(named, counters.failures).Collect(ch)
+		prometheus.WrapCollectorWith(named, counters.duration).Collect(w)
+		prometheus.WrapCollectorWith(named, counters.failures).Collect(w)
 	}
 }
 

@@ -1,24 +1,14 @@
 package metrics
 
 import (
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
 )
 
 // AddPubSub registers the metrics of pub/sub, for which read is called on each scrape. It must be
 // called only once.
-func (m *Metrics) AddPubSub(read func() pubsub.Stats) { m.registry.MustRegister(pubSubSource(read)) }
+func (m *Metrics) AddPubSub(read func() pubsub.Stats) { addSource(m, read, writePubSub) }
 
-type pubSubSource func() pubsub.Stats
-
-// Describe implements prometheus.Collector. Like Sources, it describes nothing.
-func (pubSubSource) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (read pubSubSource) Collect(ch chan<- prometheus.Metric) {
-	w := metricWriter(ch)
-	s := read()
+func writePubSub(w metricWriter, s pubsub.Stats) {
 	w.writeGauge("pubsub_subscribers", "Clients of this node that have subscriptions.", float64(s.Subscribers))
 	w.writeGauge("pubsub_subscriptions", "Subscriptions to channels and patterns.", float64(s.Subscriptions))
 	w.writeGauge("pubsub_subscription_bytes", "Estimated memory for subscriptions.", float64(s.SubscriptionBytes))

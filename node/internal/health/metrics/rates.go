@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 	"time"
+
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 // rateInterval is the period over which the current request rates are measured.
@@ -11,15 +13,8 @@ const rateInterval = 2 * time.Second
 
 // Run measures the current request rates until ctx is done.
 func (a *Applications) Run(ctx context.Context) {
-	ticker := time.NewTicker(rateInterval)
-	defer ticker.Stop()
-	for last := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		now := time.Now() // a tick may be late
+	for last := time.Now(); sleep.For(ctx, rateInterval) == nil; {
+		now := time.Now() // the sleep may end late
 		for _, counter := range a.tokens.all() {
 			counter.measureRate(now.Sub(last))
 		}

@@ -79,16 +79,10 @@ type Load struct {
 func (m *Metrics) AddSources(s Sources) {
 	members := s.Members.Snapshot
 	m.peers.members.Store(&members)
-	m.registry.MustRegister(s)
+	m.registry.MustRegister(collector(s.write))
 }
 
-// Describe implements prometheus.Collector. It describes nothing, because the metrics change with
-// the members.
-func (s Sources) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (s Sources) Collect(ch chan<- prometheus.Metric) {
-	w := metricWriter(ch)
+func (s Sources) write(w metricWriter) {
 	snapshot := s.Members.Snapshot()
 	s.writeNode(w, snapshot)
 	s.writePeers(w, snapshot)
@@ -97,6 +91,19 @@ func (s Sources) Collect(ch chan<- prometheus.Metric) {
 	s.writeDisk(w)
 	s.writePort(w)
 	writeGossip(w, s.Members.Stats().Gossip)
+}
+
+// collector is a prometheus.Collector that writes its metrics at each scrape. It describes nothing,
+// because the series change with the members, tokens and databases.
+type collector func(metricWriter)
+
+func (collector) Describe(chan<- *prometheus.Desc) {}
+
+func (c collector) Collect(ch chan<- prometheus.Metric) { c(ch) }
+
+// addSource registers the metrics that write derives from the result of read.
+func addSource[T any](m *Metrics, read func() T, write func(metricWriter, T)) {
+	m.registry.MustRegister(collector(func(w metricWriter) { write(w, read()) }))
 }
 
 // metricWriter receives the metrics of one scrape. In its methods, labels are alternating names and
