@@ -3,6 +3,7 @@ package disk
 import (
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/protocol7/snakes/disk/index"
 	"github.com/protocol7/snakes/replication"
@@ -59,13 +60,27 @@ func (s *Store) Damaged() (count int, records iter.Seq2[string, replication.Meta
 	}
 }
 
-// Buckets returns the digest of each of the replication.DigestBuckets buckets. See
-// [replication.BucketsOf].
-func (s *Store) Buckets() []uint64 { return replication.BucketsOf(s) }
+// Buckets returns the digest of each of the replication.DigestBuckets buckets, which is the XOR of
+// [replication.DigestOf] over the bucket's live records. It scans the whole store.
+func (s *Store) Buckets() []uint64 {
+	buckets := make([]uint64, replication.DigestBuckets)
+	for key, meta := range s.Scan("") {
+		if !meta.Deleted {
+			buckets[replication.BucketOf(key)] ^= replication.DigestOf(key, meta.Version)
+		}
+	}
+	return buckets
+}
 
-// Contents returns the intact records in the given buckets. See [replication.ContentsOf].
-func (s *Store) Contents(buckets ...int) []replication.KeyVersion {
-	return replication.ContentsOf(s, buckets)
+// Contents returns the versions of the intact records in the given buckets, including tombstones,
+// in ascending key order. It ignores invalid bucket numbers. It scans the whole store.
+func (s *Store) Contents(buckets ...int) (contents []replication.KeyVersion) {
+	for key, meta := range s.Scan("") {
+		if slices.Contains(buckets, replication.BucketOf(key)) {
+			contents = append(contents, replication.KeyVersion{Key: key, Version: meta.Version, Deleted: meta.Deleted})
+		}
+	}
+	return contents
 }
 
 // Tombstones implements replication.Store. It does no I/O.

@@ -78,8 +78,8 @@ func TestTheLoserOfASplitIsOnAllNodes(t *testing.T) {
 					t.Errorf("node %s: losers of %.10s: got %q, want %q", id, key, got, want)
 				}
 			}
-			page, _, err := cl[id].Conflicts(t.Context(), "", 2, replication.LevelDefault)
-			rest, _, restErr := cl[id].Conflicts(t.Context(), page.Next, 2, replication.LevelDefault)
+			page, _, err := cl[id].ConflictsWithin(t.Context(), "", "", 2, replication.LevelDefault)
+			rest, _, restErr := cl[id].ConflictsWithin(t.Context(), "", page.Next, 2, replication.LevelDefault)
 			var keys []string
 			for _, found := range append(page.Found, rest.Found...) {
 				keys = append(keys, found.Key)
@@ -167,7 +167,7 @@ func TestTheLargestLosersGoFirst(t *testing.T) {
 		}
 		time.Sleep(20 * time.Second)
 		var left []string
-		page, _, err := a.Conflicts(t.Context(), "", 10, replication.LevelDefault)
+		page, _, err := a.ConflictsWithin(t.Context(), "", "", 10, replication.LevelDefault)
 		for _, found := range page.Found {
 			left = append(left, found.Key)
 		}

@@ -31,17 +31,9 @@ type Conflicts struct {
 	Next string
 }
 
-// Conflicts lists up to limit keys that have conflicting values, at the given consistency level.
-// after is empty for the first page, and otherwise the Next of the previous page. The errors are
-// those of List.
-func (c *Coordinator) Conflicts(
-	ctx context.Context, after string, limit int, level quorum.Level,
-) (Conflicts, kv.Receipt, error) {
-	return c.ConflictsWithin(ctx, "", after, limit, level)
-}
-
-// ConflictsWithin is like Conflicts, but lists only the keys that start with prefix. The cursor never
-// refers to another key.
+// ConflictsWithin lists up to limit keys that start with prefix and have conflicting values, at the
+// given consistency level. after is empty for the first page, and otherwise the Next of the previous
+// page, which never refers to a key without that prefix. The errors are those of List.
 func (c *Coordinator) ConflictsWithin(
 	ctx context.Context, prefix, after string, limit int, level quorum.Level,
 ) (page Conflicts, receipt kv.Receipt, err error) {

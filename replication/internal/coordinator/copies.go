@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
-	"github.com/protocol7/snakes/replication/internal/quorum"
-	"github.com/protocol7/snakes/replication/internal/request"
 	"github.com/protocol7/snakes/replication/internal/wait"
 	"github.com/protocol7/snakes/replication/seen"
 )
@@ -20,13 +18,7 @@ func (c *Coordinator) AcknowledgedWrites(ctx context.Context) (*seen.Set, error)
 		return nil, err
 	}
 	defer c.leave()
-	r := c.sender.NewRequest(request.OpBackup, quorum.LevelQuorum)
-	if err := r.CheckStart(); err != nil {
-		return nil, err
-	}
-	r.Start()
-	defer r.Stop()
-	writes, err := c.gatherSeen(ctx, &r)
+	writes, _, _, err := c.gatherSeen(ctx)
 	if err != nil {
 		return nil, err
 	}

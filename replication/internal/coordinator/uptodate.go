@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
-	"github.com/protocol7/snakes/replication/internal/quorum"
-	"github.com/protocol7/snakes/replication/internal/request"
 	"github.com/protocol7/snakes/replication/internal/wait"
 )
 
@@ -36,14 +34,8 @@ func (c *Coordinator) ConfirmCurrent(ctx context.Context, entries []kv.Entry) (c
 // node, which must have an Observer. It retries failed requests, and returns only errors of ctx.
 func (c *Coordinator) AwaitObserved(ctx context.Context) error {
 	for {
-		r := c.sender.NewRequest(request.OpBackup, quorum.LevelQuorum)
-		if r.CheckStart() == nil {
-			r.Start()
-			writes, err := c.gatherSeen(ctx, &r)
-			r.Stop()
-			if err == nil {
-				return wait.Until(ctx, func() (bool, error) { return c.replica.HasObserved(writes), nil })
-			}
+		if writes, _, _, err := c.gatherSeen(ctx); err == nil {
+			return wait.Until(ctx, func() (bool, error) { return c.replica.HasObserved(writes), nil })
 		}
 		if err := wait.Sleep(ctx, kv.DefaultSilence/4); err != nil {
 			return err

@@ -3,7 +3,6 @@ package kv
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"slices"
 
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -28,29 +27,6 @@ const bucketBits = 12
 func BucketOf(key string) int {
 	hash := sha256.Sum256([]byte(key))
 	return int(binary.BigEndian.Uint16(hash[:]) >> (16 - bucketBits))
-}
-
-// BucketsOf returns the digest of each of the DigestBuckets buckets, which is the XOR of DigestOf
-// over the bucket's live records. It scans the whole store.
-func BucketsOf(s Store) []uint64 {
-	buckets := make([]uint64, DigestBuckets)
-	for key, meta := range s.Scan("") {
-		if !meta.Deleted {
-			buckets[BucketOf(key)] ^= DigestOf(key, meta.Version)
-		}
-	}
-	return buckets
-}
-
-// ContentsOf returns the versions of the intact records in the given buckets, including tombstones,
-// in ascending key order. It ignores invalid bucket numbers. It scans the whole store.
-func ContentsOf(s Store, buckets []int) (contents []KeyVersion) {
-	for key, meta := range s.Scan("") {
-		if slices.Contains(buckets, BucketOf(key)) {
-			contents = append(contents, KeyVersion{Key: key, Version: meta.Version, Deleted: meta.Deleted})
-		}
-	}
-	return contents
 }
 
 // KeyVersion identifies the current record of a key, without its value.

@@ -161,9 +161,7 @@ func (cfg Config) WithDefaults() Config {
 		cfg.Uptime = func() time.Duration { return time.Since(began) }
 	}
 	cfg.Boot = cmp.Or(cfg.Boot, noBoot)
-	if cfg.Logger == nil {
-		cfg.Logger = hclog.NewNullLogger()
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, hclog.NewNullLogger())
 	cfg.Logger = cfg.Logger.Named("replication")
 	return cfg
 }
