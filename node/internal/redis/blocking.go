@@ -142,7 +142,7 @@ func (b *blockedCall) checkClient() error {
 	switch {
 	case b.isRevoked():
 		return errRevoked
-	case b.session.presence.isKilled.Load() || b.session.conn.HasHungUp():
+	case b.session.presence.isKilled.Load() || b.session.raw.HasHungUp():
 		return errClientLeft
 	}
 	return nil

@@ -54,7 +54,7 @@ func (p *presence) noteTransaction(t *transaction) {
 
 // describe returns the published state of the session. Any goroutine may call it.
 func (s *session) describe() command.Connection {
-	c := command.Connection{Client: *s.published.Load(), Idle: s.conn.Idle(), Queued: int(s.presence.queued.Load()) - 1}
+	c := command.Connection{Client: *s.published.Load(), Idle: s.raw.Idle(), Queued: int(s.presence.queued.Load()) - 1}
 	c.User = s.server.Metrics.Applications.NameOf(c.Grant)
 	if last := s.presence.lastCommand.Load(); last != nil {
 		c.LastCommand = last.Name

@@ -73,7 +73,7 @@ func (d *database) Run() { d.executor.Run() }
 // returns false if the command has failed.
 func (d *database) prepare(c *call) bool {
 	if c.Command.Has(command.RunsScript) {
-		c.Script, c.Reply = scripts{d.session}.parse(c.Args)
+		c.Script, c.Reply = d.session.parseScript(c.Args)
 	}
 	return c.Reply.Kind != resp.Error
 }

@@ -223,11 +223,7 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 	} else {
 		s.showToMonitors(cmd, args)
 	}
-	return s.startCall(cmd, args)
-}
 
-// startCall is start for a command that the client has not necessarily sent itself.
-func (s *session) startCall(cmd *command.Command, args [][]byte) *call {
 	c := s.unusedCalls.Get()
 	*c = s.newCall(cmd, args)
 	if err := s.prepareDatabase(cmd); err != nil {

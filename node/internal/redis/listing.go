@@ -26,7 +26,7 @@ func (s *session) untilClientLeaves(parent context.Context) (context.Context, co
 	check = func() {
 		switch {
 		case ctx.Err() != nil:
-		case s.conn.HasHungUp():
+		case s.raw.HasHungUp():
 			cancel()
 		default:
 			time.AfterFunc(hangUpInterval, check)

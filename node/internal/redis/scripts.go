@@ -10,16 +10,13 @@ func (s *Server) HandleScriptQuery(request []byte) ([]byte, error) {
 	return s.scripts.HandlePeer(request)
 }
 
-// scripts implements command.Scripts for one session.
-type scripts struct{ *session }
-
-// Script implements command.Scripts.
-func (s scripts) Script(args [][]byte) resp.Reply {
+// Script implements command.Session.
+func (s *session) Script(args [][]byte) resp.Reply {
 	return s.server.scripts.Script(s.view.scriptContext, args)
 }
 
-// parse returns the call for EVAL or one of its variants, or nil and an error reply.
-func (s scripts) parse(args [][]byte) (*script.Call, resp.Reply) {
+// parseScript returns the call for EVAL or one of its variants, or nil and an error reply.
+func (s *session) parseScript(args [][]byte) (*script.Call, resp.Reply) {
 	s.missingScripts.Advance(s.raw.Received.Load())
 	call, problem := s.server.scripts.Parse(s.view.scriptContext, args, &s.missingScripts)
 	if call != nil {

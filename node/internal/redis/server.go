@@ -213,9 +213,6 @@ func (s *Server) grantOf(text string) token.Grant {
 
 func (s *Server) maxCommand() int64 { return max(minCommandLimit, 2*s.config.MaxValue) }
 
-// Refuse replies with err, whatever the client has requested, and closes c. It does not block.
-func Refuse(c *clientconn.Conn, err error) { transport.Refuse(c, errreply.ForRead(err)) }
-
 // Serve serves c in a new goroutine, and closes it when the connection ends.
 func (s *Server) Serve(c *clientconn.Conn) {
 	s.mu.Lock()
@@ -223,9 +220,9 @@ func (s *Server) Serve(c *clientconn.Conn) {
 	switch {
 	case c.IsAboveLimit():
 		s.rejected++
-		Refuse(c, errTooManyClients)
+		transport.Refuse(c, errTooManyClients.Reply())
 	case s.config.TLS && !c.HasTLS:
-		Refuse(c, errTLSRequired)
+		transport.Refuse(c, errTLSRequired.Reply())
 	case s.stopping:
 		go s.serveLate(newSession(s, c, s.nextID())) // ends after lateLifetime
 	default:

@@ -9,14 +9,12 @@ import (
 )
 
 // MaxValue implements command.Session.
-func (s *session) MaxValue() int64 { return s.server.maxValue() }
-
-// maxValue returns the current maximum size of a value.
-func (s *Server) maxValue() int64 {
-	if s.config.LargestValue > s.config.MaxValue {
-		return s.config.Databases.Engine.MaxValue()
+func (s *session) MaxValue() int64 {
+	config := &s.server.config
+	if config.LargestValue > config.MaxValue {
+		return config.Databases.Engine.MaxValue()
 	}
-	return s.config.MaxValue
+	return config.MaxValue
 }
 
 // checkSizes returns an error if an argument exceeds the current limit. The transport applies only the highest

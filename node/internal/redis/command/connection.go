@@ -83,6 +83,14 @@ func hello(env *Env, args [][]byte) resp.Reply {
 
 func bulk(text string) resp.Reply { return resp.Value([]byte(text)) }
 
+// bulks returns a bulk string for each text.
+func bulks[T string | []byte](texts ...T) (items []resp.Reply) {
+	for _, text := range texts {
+		items = append(items, resp.Value([]byte(text)))
+	}
+	return items
+}
+
 func selectDatabase(env *Env, args [][]byte) resp.Reply {
 	env.Client.BeginSelect(args)
 	number, err := strconv.Atoi(string(args[1]))

@@ -12,13 +12,7 @@ import (
 // ReplyOverhead is the approximate memory that a reply needs in addition to its text.
 const ReplyOverhead = 80
 
-func dbSize(env *Env, _ [][]byte) resp.Reply {
-	size, err := env.Session.Database().Size()
-	if err != nil {
-		return errreply.ForRead(err)
-	}
-	return resp.Number(size)
-}
+func dbSize(env *Env, _ [][]byte) resp.Reply { return resp.Number(env.Session.Database().Size()) }
 
 func randomKey(env *Env, _ [][]byte) resp.Reply {
 	name, err := env.Session.Database().RandomKey()

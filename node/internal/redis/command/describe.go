@@ -46,14 +46,16 @@ func Describe(args [][]byte) resp.Reply {
 		return describeAll(names)
 	case "docs":
 		return docs(names)
-	case "count", "list":
-		if len(names) > 0 && subcommand == "count" {
-			return WrongArity("command|" + subcommand)
+	case "count":
+		if len(names) > 0 {
+			return WrongArity("command|count")
 		}
-		if subcommand == "count" {
-			return resp.Number(int64(len(registry)))
+		return resp.Number(int64(len(registry)))
+	case "list":
+		if len(names) > 0 {
+			return errSyntax
 		}
-		return list(names)
+		return resp.List(bulks(Names()...)...)
 	case "getkeys":
 		return getKeys(names)
 	case "help":
@@ -140,22 +142,8 @@ func docs(names [][]byte) resp.Reply {
 		if c == nil {
 			continue
 		}
-		var fields []resp.Reply
-		for _, text := range []string{"summary", c.Summary, "since", c.Since, "group", c.Group} {
-			fields = append(fields, resp.Value([]byte(text)))
-		}
+		fields := bulks("summary", c.Summary, "since", c.Since, "group", c.Group)
 		reply.Items = append(reply.Items, resp.Value([]byte(c.Name)), resp.Reply{Kind: resp.Map, Items: fields})
-	}
-	return reply
-}
-
-func list(filter [][]byte) resp.Reply {
-	if len(filter) > 0 {
-		return errSyntax
-	}
-	reply := resp.List()
-	for _, c := range registry {
-		reply.Items = append(reply.Items, resp.Value([]byte(c.Name)))
 	}
 	return reply
 }
@@ -179,9 +167,5 @@ func getKeys(args [][]byte) resp.Reply {
 	if len(keys) == 0 {
 		return resp.Errorf("ERR The command has no key arguments")
 	}
-	reply = resp.List()
-	for _, key := range keys {
-		reply.Items = append(reply.Items, resp.Value(key))
-	}
-	return reply
+	return resp.List(bulks(keys...)...)
 }

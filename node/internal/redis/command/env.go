@@ -15,7 +15,6 @@ type Env struct {
 	Session     Session
 	Transaction Transaction
 	Node        Node
-	Scripts     Scripts
 	Sentinel    Sentinel
 	PubSub      PubSub
 	Activity    Activity
@@ -73,6 +72,8 @@ type Session interface {
 	Flush(all bool) error
 	// TypesOf returns the reply to TYPE for each name. Only a barrier may call it.
 	TypesOf(names [][]byte) []resp.Reply
+	// Script executes SCRIPT.
+	Script(args [][]byte) resp.Reply
 	// ReserveReply reserves n more bytes of memory for the reply that is being built.
 	ReserveReply(n int64) error
 	// KeyEvents returns notify-keyspace-events for the connection's scope, and EnableKeyEvents changes
@@ -96,7 +97,7 @@ type Transaction interface {
 // Database lists the keys of one database. A nil pattern matches every key.
 type Database interface {
 	// Size returns the number of keys on this node.
-	Size() (int64, error)
+	Size() int64
 	// RandomKey returns a key on this node, or nil if there is none.
 	RandomKey() ([]byte, error)
 	// Scan returns about count keys and the next cursor. Cursor 0 is both the start and the end.
@@ -127,10 +128,4 @@ type NodeSettings struct {
 type NodeStatus struct {
 	Name        string
 	LiveMembers int
-}
-
-// Scripts is the script engine.
-type Scripts interface {
-	// Script executes SCRIPT.
-	Script(args [][]byte) resp.Reply
 }

@@ -140,11 +140,7 @@ func listChannels(hub Channels, kind pubsub.Kind, patterns [][]byte) resp.Reply 
 	if err != nil {
 		return errreply.ForRead(err)
 	}
-	reply := resp.List()
-	for _, name := range names {
-		reply.Items = append(reply.Items, bulk(name))
-	}
-	return reply
+	return resp.List(bulks(names...)...)
 }
 
 func countSubscribers(hub Channels, kind pubsub.Kind, channels [][]byte) resp.Reply {

@@ -151,12 +151,8 @@ func describeSentinels(s Sentinel) resp.Reply {
 // describePeer returns the fields that all instances have, followed by more names and values.
 func describePeer(p Peer, name, flags string, more ...string) resp.Reply {
 	host, port := p.HostPort()
-	reply := resp.Reply{Kind: resp.Map}
 	common := []string{"name", name, "ip", host, "port", port, "runid", p.runID(), "flags", flags}
-	for _, text := range append(common, more...) {
-		reply.Items = append(reply.Items, bulk(text))
-	}
-	return reply
+	return resp.Reply{Kind: resp.Map, Items: bulks(append(common, more...)...)}
 }
 
 // role executes ROLE. Every node accepts writes, so each one is a master without replicas.

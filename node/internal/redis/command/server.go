@@ -104,7 +104,7 @@ func manageScripts(env *Env, args [][]byte) resp.Reply {
 		return resp.Errorf("NOPERM a scoped token cannot flush scripts, " +
 			"because all applications share the script cache")
 	}
-	return env.Scripts.Script(args)
+	return env.Session.Script(args)
 }
 
 // functions executes FUNCTION. snakes has no functions, but test suites flush and list them on startup.

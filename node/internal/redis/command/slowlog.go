@@ -47,13 +47,9 @@ func getSlowEntries(entries []slowlog.Entry, args [][]byte) resp.Reply {
 	}
 	reply := resp.List()
 	for _, e := range entries {
-		words := resp.List()
-		for _, arg := range e.Args {
-			words.Items = append(words.Items, resp.Value(arg))
-		}
 		reply.Items = append(reply.Items, resp.List(
 			resp.Number(e.ID), resp.Number(e.Finished.Unix()), resp.Number(e.Took.Microseconds()),
-			words, bulk(e.Addr), bulk(e.ClientName),
+			resp.List(bulks(e.Args...)...), bulk(e.Addr), bulk(e.ClientName),
 		))
 	}
 	return reply

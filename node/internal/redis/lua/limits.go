@@ -58,9 +58,6 @@ func (m *Machine) Work(steps int) {
 // CheckTime aborts the script if it is out of time. Call it after work of unknown cost.
 func (m *Machine) CheckTime() { m.checkTime(0) }
 
-// Allocated returns the bytes that have been charged so far.
-func (m *Machine) Allocated() int { return m.allocated }
-
 // checkTime aborts the script unless it has time left for the upcoming steps. Looking ahead keeps a
 // long operation that cannot be interrupted from starting.
 func (m *Machine) checkTime(upcoming int) {

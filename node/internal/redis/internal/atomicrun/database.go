@@ -85,9 +85,9 @@ type database struct {
 }
 
 // Size implements command.Database. For a part of the database, it counts the records of this node.
-func (d database) Size() (int64, error) {
+func (d database) Size() int64 {
 	if d.runner.reachesAll() {
-		return d.runner.tx.Len(), nil
+		return d.runner.tx.Len()
 	}
 	return d.Database.Size()
 }

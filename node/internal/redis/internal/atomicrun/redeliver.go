@@ -2,11 +2,11 @@ package atomicrun
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"slices"
 
 	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/fields"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
@@ -31,7 +31,7 @@ func (r *runner) finishPop(c *pipeline.Call, reply resp.Reply) {
 // its length.
 func encodeUndo(c *pipeline.Call, reply resp.Reply) (encoded []byte) {
 	for _, arg := range c.Command.UndoPop(c.Args, reply) {
-		encoded = append(binary.AppendUvarint(encoded, uint64(len(arg))), arg...)
+		encoded = fields.Append(encoded, arg)
 	}
 	return encoded
 }
@@ -41,15 +41,11 @@ var errBadHold = errors.New("the held elements of a pop are invalid")
 // Redeliver implements atomicdb.Config.Redeliver. It discards the elements if the key has another type by now.
 func Redeliver(tx *atomicdb.Tx, key string, encoded []byte, ends int64) error {
 	var args [][]byte
-	for len(encoded) > 0 {
-		length, n := binary.Uvarint(encoded)
-		if n <= 0 || length > uint64(len(encoded)-n) {
-			return errBadHold
-		}
-		args = append(args, bytes.Clone(encoded[n:][:length]))
-		encoded = encoded[n:][length:]
+	r := fields.NewReader(encoded)
+	for len(r.Rest()) > 0 {
+		args = append(args, bytes.Clone(r.Bytes()))
 	}
-	if len(args) < 2 {
+	if !r.IsComplete() || len(args) < 2 {
 		return errBadHold
 	}
 	cmd, found := command.Find(args[0])

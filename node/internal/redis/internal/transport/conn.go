@@ -235,12 +235,6 @@ func (c *Conn) wake() {
 	_ = c.raw.SetReadDeadline(time.Now()) // fails only on a closed connection
 }
 
-// Idle returns how long the connection has been waiting for the client.
-func (c *Conn) Idle() time.Duration { return c.raw.Idle() }
-
-// HasHungUp reports whether the client has closed its side of the connection.
-func (c *Conn) HasHungUp() bool { return c.raw.HasHungUp() }
-
 // CloseAfterReplies closes the connection once the replies of the current batch have been sent.
 func (c *Conn) CloseAfterReplies() { c.closing = true }
 
