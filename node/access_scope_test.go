@@ -424,7 +424,7 @@ func TestAScopedTokenUsesItsOwnKeysOverHTTP(t *testing.T) {
 func (n *sharedNode) reload(t *testing.T, tokens string) {
 	t.Helper()
 	writeSecrets(t, n.tokenFile, tokens)
-	if err := n.loadTokens(); err != nil {
+	if err := n.reloadTokens(n.logger); err != nil {
 		t.Fatal(err)
 	}
 }

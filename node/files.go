@@ -14,6 +14,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/secret"
+	"github.com/protocol7/snakes/node/token"
 )
 
 const (
@@ -164,10 +165,12 @@ func (n *Node) reloadCertificate(logger hclog.Logger) error {
 }
 
 func (n *Node) reloadTokens(logger hclog.Logger) error {
-	if err := n.loadTokens(); err != nil {
+	tokens, err := token.Load(n.cfg.TokenFile)
+	if err != nil {
 		logger.Error("cannot reload the token file; keeping the current tokens", "file", err)
 		return err
 	}
+	n.storedTokens.SetFile(tokens)
 	logger.Info("token file loaded", "path", n.cfg.TokenFile)
 	return nil
 }

@@ -44,10 +44,7 @@ type connections struct {
 }
 
 func newConnections(identity *secret.Identity, logger hclog.Logger) *connections {
-	if logger == nil {
-		logger = hclog.NewNullLogger()
-	}
-	c := &connections{identity: identity, logger: logger}
+	c := &connections{identity: identity, logger: cmp.Or(logger, hclog.NewNullLogger())}
 	c.names = nameDialer{lookup: advertise.LookupInSystem, connect: dialTCP}
 	c.current.Store(c.newTransport())
 	c.small = c.newTransport()

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -237,10 +238,5 @@ func (s *resolver) findValues(r *compactRecord) (hasAll bool) {
 }
 
 func (s *resolver) hasValues(r *compactRecord) bool {
-	for _, ref := range r.references {
-		if len(s.values[ref.id]) != ref.size {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(r.references, func(ref reference) bool { return len(s.values[ref.id]) != ref.size })
 }

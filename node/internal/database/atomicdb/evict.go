@@ -9,17 +9,10 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// VersionDeleter deletes given versions of plain keys. See replication.Coordinator.
-type VersionDeleter interface {
-	DeleteVersions(ctx context.Context, entries []replication.Entry) (deleted int, _ error)
-}
-
 // DeleteVersions deletes the values with the given versions, and returns their number, even with an error. It
 // keeps the keys that have been written since. The keys of databases are deleted in transactions, and
-// the others are passed to plain.
-func (e *Engine) DeleteVersions(
-	ctx context.Context, entries []replication.Entry, plain VersionDeleter,
-) (deleted int, err error) {
+// the others by the coordinator.
+func (e *Engine) DeleteVersions(ctx context.Context, entries []replication.Entry) (deleted int, err error) {
 	var atomic, others []replication.Entry
 	for _, listed := range entries {
 		if listed.Version.IsWriteBack() {
@@ -31,7 +24,7 @@ func (e *Engine) DeleteVersions(
 	// The tombstone of a plain value is just above the value, and so below every later write-back.
 	// The creation of a database therefore does not have to wait for it.
 	if len(others) > 0 {
-		if deleted, err = plain.DeleteVersions(ctx, others); err != nil {
+		if deleted, err = e.cfg.Coordinator.DeleteVersions(ctx, others); err != nil {
 			return deleted, err
 		}
 	}

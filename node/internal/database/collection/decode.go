@@ -2,6 +2,7 @@ package collection
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -107,11 +108,7 @@ type parser struct {
 	problem string
 }
 
-func (p *parser) fail(problem string) {
-	if p.problem == "" {
-		p.problem = problem
-	}
-}
+func (p *parser) fail(problem string) { p.problem = cmp.Or(p.problem, problem) }
 
 // peek skips whitespace and returns the next byte. It returns 0 at the end and after a problem.
 func (p *parser) peek() byte {

@@ -8,10 +8,6 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Condition reports whether a write may replace the current record. It receives the zero Meta if
-// there is none. It may be called more than once, and must not block.
-type Condition = func(current replication.Meta) bool
-
 // Change computes the next record of a key from the current one, or returns false to leave the key
 // unchanged. It may be called more than once.
 type Change = func(current replication.Record) (next replication.Record, write bool)

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
+
+	"github.com/protocol7/snakes/node/sleep"
 )
 
 // The client's end of a connection buffers up to bufferedChunks writes of chunkBytes. A net.Pipe has
@@ -69,14 +71,7 @@ func (*ServerConn) RemoteAddr() net.Addr { return address{} }
 func (*ServerConn) CloseWrite() error { return nil }
 
 // HasHungUp reports whether the client has closed its end.
-func (c *ServerConn) HasHungUp() bool {
-	select {
-	case <-c.clientClosed:
-		return true
-	default:
-		return false
-	}
-}
+func (c *ServerConn) HasHungUp() bool { return sleep.IsClosed(c.clientClosed) }
 
 // clientConn is the application's end of a connection. Only one goroutine may read from it.
 type clientConn struct {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/replication"
 )
 
 // Window is how long a crash or a panic counts as recent.
@@ -15,13 +17,6 @@ const Window = 10 * time.Minute
 
 // stateName names the state that exists while a process runs. It is a JSON array of the times of crashes.
 const stateName = "running"
-
-// State stores small files in the data directory. *disk.Store implements it.
-type State interface {
-	LoadState(name string) ([]byte, error)
-	SaveState(name string, data []byte) error
-	RemoveState(name string) error
-}
 
 // History has the crashes and panics of one node. The zero value is empty. It is safe for concurrent use.
 type History struct {
@@ -33,7 +28,7 @@ type History struct {
 
 // Start loads the earlier crashes, and records that a process is running. A graceful shutdown must call stop
 // before it closes state.
-func (h *History) Start(state State, log hclog.Logger) (stop func()) {
+func (h *History) Start(state replication.State, log hclog.Logger) (stop func()) {
 	now := time.Now()
 	var crashes []time.Time
 	if data, err := state.LoadState(stateName); !errors.Is(err, fs.ErrNotExist) {

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/health/events"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
 	"github.com/protocol7/snakes/node/internal/health/status"
@@ -110,7 +111,7 @@ type Config struct {
 	Backups backupTracker
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may
 	// be nil.
-	RedisConnections func(viewer token.Grant) []RedisConnection
+	RedisConnections func(viewer token.Grant) []clientconn.RedisClient
 	// Redis runs Redis commands. It may be nil if no request has any.
 	Redis redisServer
 	// WorkerWatches is the part of Limits.Watches that waiting Redis commands may use.

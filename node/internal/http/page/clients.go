@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
-	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/web"
 )
 
@@ -23,9 +23,9 @@ type clientList struct {
 	HasTokens   bool
 	Tokens      []metrics.TokenReport
 	HotKeys     []client.HotKey
-	Connected   int64                 // all Redis connections that the user may see
-	Connections []api.RedisConnection // the oldest maxConnections of them
-	ByToken     map[string]int        // the number of connections by token name
+	Connected   int64                    // all Redis connections that the user may see
+	Connections []clientconn.RedisClient // the oldest maxConnections of them
+	ByToken     map[string]int           // the number of connections by token name
 }
 
 // showClients serves the usage per token, and the Redis connections. All sources filter by

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
-	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/token"
 )
 
@@ -32,9 +32,9 @@ func TestTheClientsPageShowsEachApplication(t *testing.T) {
 	node.Metrics.AddApplications(twoDatabases{}, set.Grants)
 	node.Metrics.Applications.CountToken(set.Lookup("the-token-of-the-shop"), metrics.ProtocolRedis, metrics.Traffic{Requests: 54321, Errors: 17})
 	node.Metrics.Applications.CountDatabase(1, metrics.Traffic{Requests: 43210, Errors: 16})
-	node.RedisConnections = func(viewer token.Grant) (all []api.RedisConnection) {
+	node.RedisConnections = func(viewer token.Grant) (all []clientconn.RedisClient) {
 		for range maxConnections + 1 {
-			c := api.RedisConnection{User: "shop", Idle: 3 * time.Minute, LastCommand: "get"}
+			c := clientconn.RedisClient{User: "shop", Idle: 3 * time.Minute, LastCommand: "get"}
 			c.IsBlocked = true
 			c.Addr, c.Name, c.Library, c.Connected = "192.0.2.1:4000", "<b>worker</b>", "redis-py", time.Now()
 			if viewer.Name != "blog" {

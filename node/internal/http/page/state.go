@@ -37,12 +37,14 @@ type state struct {
 }
 
 // Own returns the member entry of this node.
-func (s state) Own() client.Member {
-	i := slices.IndexFunc(s.Members.Members, func(m client.Member) bool { return m.ID == s.SelfID })
-	if i < 0 {
-		return client.Member{}
+func (s state) Own() client.Member { return findMember(s.Members.Members, s.SelfID) }
+
+// findMember returns the member with the given id, or the zero Member.
+func findMember(members []client.Member, id string) client.Member {
+	if i := slices.IndexFunc(members, func(m client.Member) bool { return m.ID == id }); i >= 0 {
+		return members[i]
 	}
-	return s.Members.Members[i]
+	return client.Member{}
 }
 
 // AliveReplicas returns the number of replicas that are alive.
@@ -67,13 +69,7 @@ type row struct {
 func (r row) IsDown() bool { return r.State == "failed" || r.State == "stopped" }
 
 // Sees returns this member's report about other. The State is empty if it does not know other.
-func (r row) Sees(other row) client.Member {
-	i := slices.IndexFunc(r.View.Members.Members, func(m client.Member) bool { return m.ID == other.ID })
-	if i < 0 {
-		return client.Member{}
-	}
-	return r.View.Members.Members[i]
-}
+func (r row) Sees(other row) client.Member { return findMember(r.View.Members.Members, other.ID) }
 
 // action is an administrative action that the overview lists.
 type action struct {

@@ -25,10 +25,9 @@ type viewCache struct {
 	ctx       context.Context // for the fetches, which may outlive the browser's request
 	cancel    context.CancelFunc
 
-	mu       sync.Mutex // guards the fields below, and keeps fetch from calling running.Go after close
-	isClosed bool
-	views    map[string]*cachedView // by id
-	running  sync.WaitGroup
+	mu      sync.Mutex             // guards the fields below, and keeps fetch from calling running.Go after close
+	views   map[string]*cachedView // by id
+	running sync.WaitGroup
 }
 
 // cachedView is the last view of a member.
@@ -48,9 +47,8 @@ func newViewCache(fetchView func(ctx context.Context, id string) (client.Members
 // close cancels all requests and waits for them. Later calls of fetch send none.
 func (c *viewCache) close() {
 	c.mu.Lock()
-	c.isClosed = true
-	c.mu.Unlock()
 	c.cancel()
+	c.mu.Unlock()
 	c.running.Wait()
 }
 
@@ -92,7 +90,7 @@ func (c *viewCache) startRequests(ids []string) (pending []<-chan struct{}) {
 			v = new(cachedView)
 		}
 		views[id] = v
-		if v.pending == nil && !c.isClosed && time.Since(v.requested) >= minViewInterval {
+		if v.pending == nil && c.ctx.Err() == nil && time.Since(v.requested) >= minViewInterval {
 			v.pending = make(chan struct{})
 			c.running.Go(func() { c.update(id, v) })
 		}
