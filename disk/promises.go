@@ -2,6 +2,7 @@ package disk
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -138,14 +139,9 @@ func (p *promises) get(key string) version.Version {
 		promised = p.heads.get(key)
 	}
 	candidates := []version.Version{
-		p.current.versions[key], p.previous.versions[key], p.current.floor, p.previous.floor,
+		promised, p.current.versions[key], p.previous.versions[key], p.current.floor, p.previous.floor,
 	}
-	for _, v := range candidates {
-		if v.Compare(promised) > 0 {
-			promised = v
-		}
-	}
-	return promised
+	return slices.MaxFunc(candidates, version.Version.Compare)
 }
 
 // forAllKeys returns the promise that covers every key, or zero if there is none.

@@ -66,10 +66,7 @@ func (v *volume) failure() error {
 func (v *volume) writable() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.failed != nil {
-		return v.failed
-	}
-	return v.full
+	return cmp.Or(v.failed, v.full)
 }
 
 // setFailed makes the volume read-only because of err, and returns the error for the caller.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 
 	"golang.org/x/net/ipv4"
 )
@@ -122,10 +123,5 @@ func isLocal(from *net.UDPAddr, how *ipv4.ControlMessage, on []network) bool {
 		return true
 	}
 	ip := from.AddrPort().Addr().Unmap()
-	for _, n := range on {
-		if n.own.Masked().Contains(ip) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(on, func(n network) bool { return n.own.Masked().Contains(ip) })
 }

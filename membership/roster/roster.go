@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Roster is the set of nodes that should exist. The zero Roster belongs to no cluster. A Roster is
@@ -155,14 +156,7 @@ func validateIDs(ids []string) error {
 	return nil
 }
 
-func isID(s string) bool {
-	for _, c := range []byte(s) {
-		if (c < '0' || c > '9') && (c < 'a' || c > 'f') {
-			return false
-		}
-	}
-	return len(s) == 32
-}
+func isID(s string) bool { return len(s) == 32 && strings.Trim(s, "0123456789abcdef") == "" }
 
 func contains(ids []string, id string) bool {
 	_, found := slices.BinarySearch(ids, id)
