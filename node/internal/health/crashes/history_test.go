@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/replication"
 )
 
 // files is a State in memory. Writes fail with err, unless it is nil.
@@ -37,7 +39,7 @@ func (f *files) RemoveState(name string) error {
 	return f.err
 }
 
-func start(state State) (h *History, stop func()) {
+func start(state replication.State) (h *History, stop func()) {
 	h = new(History)
 	return h, h.Start(state, hclog.NewNullLogger())
 }
