@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 )
@@ -21,15 +20,11 @@ import (
 func (c *Client) Add(
 	ctx context.Context, key string, n int64, ttl time.Duration, level Level,
 ) (sum int64, receipt Receipt, err error) {
-	q := request{
-		method: http.MethodPost,
-		want:   http.StatusOK,
-		result: &sum,
-		query:  url.Values{"add": {strconv.FormatInt(n, 10)}},
-	}
+	q := newCall("add to", http.MethodPost, "", http.StatusOK, &sum)
+	q.query.Set("add", strconv.FormatInt(n, 10))
 	if ttl != 0 {
 		q.query.Set("ttl", formatTTL(ttl))
 	}
-	receipt, err = c.writeKey(ctx, "add to", key, level, q)
+	receipt, err = c.writeKey(ctx, q.verb, key, level, q)
 	return sum, receipt, err
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 )
@@ -64,20 +62,13 @@ type ConflictValue struct {
 // first page, and the previous page's Next for later pages. limit is the maximum page size, from 1
 // to [MaxPage]. Zero means the node's default of 100.
 func (c *Client) Conflicts(ctx context.Context, after string, limit int) (Conflicts, error) {
-	query := make(url.Values)
-	setNonEmpty(query, "after", after)
-	if limit != 0 {
-		query.Set("limit", strconv.Itoa(limit))
-	}
 	var page Conflicts
-	r, err := c.do(ctx, request{
-		verb:   "list conflicts",
-		method: http.MethodGet,
-		path:   "/-/conflicts",
-		query:  query,
-		want:   http.StatusOK,
-		result: &page,
-	})
+	q := newGet("list conflicts", "/-/conflicts", &page)
+	setNonEmpty(q.query, "after", after)
+	if limit != 0 {
+		q.query.Set("limit", strconv.Itoa(limit))
+	}
+	r, err := c.do(ctx, q)
 	page.Body = r.body
 	return page, err
 }
@@ -107,13 +98,7 @@ func (c *Client) AllConflicts(ctx context.Context) iter.Seq2[Conflict, error] {
 // conflicting values from newest to oldest.
 func (c *Client) Values(ctx context.Context, key string) (Values, error) {
 	var values Values
-	r, err := c.doFor(ctx, key, request{
-		verb:   "values of",
-		method: http.MethodGet,
-		path:   "/-/conflicts/",
-		want:   http.StatusOK,
-		result: &values,
-	})
+	r, err := c.doFor(ctx, key, newGet("values of", "/-/conflicts/", &values))
 	values.Body = r.body
 	return values, err
 }
@@ -121,13 +106,9 @@ func (c *Client) Values(ctx context.Context, key string) (Values, error) {
 // GetConflicting returns the conflicting value of key that has the given ETag. The error is
 // [ErrNotFound] if it no longer exists.
 func (c *Client) GetConflicting(ctx context.Context, key, etag string) (Value, error) {
-	r, err := c.doFor(ctx, key, request{
-		verb:   "conflicting value of",
-		method: http.MethodGet,
-		path:   "/-/conflicts/",
-		query:  url.Values{"etag": {etag}},
-		want:   http.StatusOK,
-	})
+	q := newGet("conflicting value of", "/-/conflicts/", nil)
+	q.query.Set("etag", etag)
+	r, err := c.doFor(ctx, key, q)
 	if err != nil {
 		return Value{}, err
 	}

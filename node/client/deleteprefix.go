@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 )
@@ -69,25 +68,14 @@ func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDele
 func (c *Client) deleteSome(
 	ctx context.Context, d PrefixDeletion, marker string, limit int,
 ) (step PrefixDeleted, err error) {
-	query := make(url.Values)
-	setNonEmpty(query, "prefix", d.Prefix)
-	setNonEmpty(query, "marker", marker)
-	if d.All {
-		query.Set("all", "1")
-	}
+	q := newCall("delete by prefix", http.MethodDelete, "/-/keys", http.StatusOK, &step)
+	q.isBulk = true
+	q.isIdempotent = marker != "" // the marker has the time at which the deletion started
+	setNonEmpty(q.query, "prefix", d.Prefix)
+	setNonEmpty(q.query, "marker", marker)
+	setFlag(q.query, "all", d.All)
 	if limit > 0 {
-		query.Set("limit", strconv.Itoa(limit))
-	}
-	q := request{
-		verb:   "delete by prefix",
-		method: http.MethodDelete,
-		path:   "/-/keys",
-		query:  query,
-		want:   http.StatusOK,
-		result: &step,
-		isBulk: true,
-
-		isIdempotent: marker != "", // the marker has the time at which the deletion started
+		q.query.Set("limit", strconv.Itoa(limit))
 	}
 	// The retry skips the silent server.
 	for untried := len(c.servers.load()) - 1; ; untried-- {

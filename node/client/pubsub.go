@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,15 +23,10 @@ func (c *Client) Publish(ctx context.Context, channel string, data []byte) (rece
 	if data == nil {
 		data = []byte{} // nil would omit the body
 	}
-	_, err = c.do(ctx, request{
-		verb:   "publish",
-		method: http.MethodPost,
-		path:   "/-/publish",
-		query:  url.Values{"channel": {channel}},
-		body:   data,
-		want:   http.StatusOK,
-		result: &result,
-	})
+	q := newCall("publish", http.MethodPost, "/-/publish", http.StatusOK, &result)
+	q.query.Set("channel", channel)
+	q.body = data
+	_, err = c.do(ctx, q)
 	return result.Receivers, err
 }
 
@@ -78,22 +74,17 @@ type Message struct {
 // 20 s.
 func (c *Client) Subscribe(ctx context.Context, sub Subscription) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
-		query := make(url.Values)
-		setNonEmpty(query, "channel", sub.Channel)
-		setNonEmpty(query, "pattern", sub.Pattern)
-		patience := sub.Patience
-		if patience == 0 {
-			patience = DefaultPatience
-		}
+		q := newGet("", "/-/subscribe", nil)
+		setNonEmpty(q.query, "channel", sub.Channel)
+		setNonEmpty(q.query, "pattern", sub.Pattern)
+		patience := cmp.Or(sub.Patience, DefaultPatience)
 		var reason string // from the node's last event
 		s := &eventStream{
 			client:        c,
 			firstPatience: min(patience, 0),
 			patience:      patience,
 			maxLine:       2*DefaultMaxValue + maxEventLine,
-			newRequest: func(*url.URL) request {
-				return request{method: http.MethodGet, path: "/-/subscribe", query: query}
-			},
+			newRequest:    func(*url.URL) request { return q },
 			handle: func(_ *url.URL, node string, e serverEvent) (more bool, err error) {
 				m, err := decodeMessage(e)
 				switch {
@@ -108,11 +99,8 @@ func (c *Client) Subscribe(ctx context.Context, sub Subscription) iter.Seq2[Mess
 				return true, nil
 			},
 			onLoss: func(err error) bool {
-				m := Message{Type: Disconnected, Reason: err.Error()}
-				if reason != "" {
-					m.Reason = reason
-					reason = ""
-				}
+				m := Message{Type: Disconnected, Reason: cmp.Or(reason, err.Error())}
+				reason = ""
 				return yield(m, nil)
 			},
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -190,7 +189,7 @@ func (c *Client) fetchView(ctx context.Context, server *url.URL) View {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	var v View
-	q := request{method: http.MethodGet, path: "/-/members", want: http.StatusOK, result: &v.Members}
+	q := newGet("", "/-/members", &v.Members)
 	if _, err := c.withServers([]*url.URL{server}).do(ctx, q); err != nil {
 		return View{Err: err}
 	}
