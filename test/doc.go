@@ -19,8 +19,8 @@
 //	suites                    deploy, disks, endurance, fairness, faults, fulldisk, overload, power,
 //	                          programs, recovery, redis, scale, smoke, ui
 //	a suite and its library   machines
-//	libraries                 clock, cluster, collections, contents, readme, reference, release,
-//	                          resptest, seed, volume
+//	libraries                 clock, cluster, collections, contents, histories, readme, reference,
+//	                          release, resptest, seed, volume
 //	a program                 bench
 //
 // # Requirements

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // auditBackup returns the total of the accounts, the number of transactions that are only in the lists or only
@@ -115,7 +116,7 @@ func (s *testbed) checkTransactions(t *testing.T, names []string) {
 	s.Await(time.Minute, "the final state can be read", func() error {
 		wrong, err := load.Check(load.Nodes[0])
 		if len(wrong) > 0 {
-			t.Fatalf("seed %d: %s", *seed, history.Summary(wrong))
+			t.Fatalf("seed %d: %s", *seed, histories.Summary(wrong))
 		}
 		return err
 	})

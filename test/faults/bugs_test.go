@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // patch replaces one piece of the source code of snakes. The zero value changes nothing.
@@ -89,7 +90,7 @@ var bugs = []bug{
 		},
 		// 'snakes check' does not know the partition, but sees that each side misses the other's
 		// writes.
-		causes: []history.Anomaly{history.ServedByMinority, history.StaleRead, history.LostWrite},
+		causes: []history.Anomaly{histories.ServedByMinority, history.StaleRead, history.LostWrite},
 		fault:  "one node partitioned", within: 40,
 	},
 	{
@@ -130,7 +131,7 @@ var bugs = []bug{
 				`,
 		},
 		// A replica takes the seat of a member that is down, so both sides have a majority.
-		causes: []history.Anomaly{history.ServedByMinority, history.StaleRead, history.LostWrite},
+		causes: []history.Anomaly{histories.ServedByMinority, history.StaleRead, history.LostWrite},
 		fault:  "replicas partitioned with one member", within: 20,
 	},
 	{
@@ -241,7 +242,7 @@ var bugs = []bug{
 		},
 		// All nodes are partitioned, because 'snakes check' accepts that a minority stays
 		// unavailable.
-		causes: []history.Anomaly{history.LastingPartition},
+		causes: []history.Anomaly{histories.LastingPartition},
 		fault:  "long partition of all nodes", within: 1,
 	},
 	{
@@ -349,7 +350,7 @@ func TestEachPlantedBugHasAPlace(t *testing.T) {
 // A slow machine can make requests fail and delay recovery, so neither is evidence of a bug.
 func TestNoPlantedBugIsDetectedBySlowness(t *testing.T) {
 	for _, b := range bugs {
-		bySlowness := slices.Contains(b.causes, history.FailedRequest) || slices.Contains(b.causes, history.SlowRecovery)
+		bySlowness := slices.Contains(b.causes, history.FailedRequest) || slices.Contains(b.causes, histories.SlowRecovery)
 		if len(b.causes) == 0 || bySlowness {
 			t.Errorf("%s: is detected by %q, want anomalies that only a defect causes", b.name, b.causes)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // TestCheckFindsDisksThatDropSyncs cuts the power of all nodes after two disks have dropped syncs.
@@ -22,5 +23,5 @@ func TestCheckFindsDisksThatDropSyncs(t *testing.T) {
 	if err != nil || !slices.ContainsFunc(result.Violations, isLostLedgerKey) {
 		t.Errorf("%v, no lost key of the ledger: %+v", err, result.Counts)
 	}
-	t.Log(history.Summary(result.Violations))
+	t.Log(histories.Summary(result.Violations))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/check"
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // checkRound is the length of a round of 'snakes check' in these tests. It spans about two faults.
@@ -139,7 +140,7 @@ func TestCheckFindsNothingWrong(t *testing.T) {
 			needs(t, f)
 			result, err := newTestbed(t, f, cluster.Options{}).runCheck(f, *seed, max(3, *rounds))
 			if err != nil || len(result.Violations) > 0 || !result.Recovered || result.Operations == 0 {
-				t.Errorf("error %v, recovered %t, %+v\n%s", err, result.Recovered, result.Counts, history.Summary(result.Violations))
+				t.Errorf("error %v, recovered %t, %+v\n%s", err, result.Recovered, result.Counts, histories.Summary(result.Violations))
 			}
 			t.Logf("%+v, served within %v", result.Counts, result.Slowest)
 		})

@@ -2,12 +2,14 @@ package faults
 
 import (
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 const (
@@ -27,8 +29,9 @@ func (s *testbed) startClients(
 		overHTTP[i].Redis = nil
 	}
 	load = &history.Clients{
-		History: h, Nodes: overHTTP, Prefix: prefix, Plain: s.plain, Mixed: s.mixed, Misuse: true, Seed: seed,
-		Rest: restFor(pause),
+		History: h, Nodes: overHTTP, Prefix: prefix, Plain: s.plain, Mixed: s.mixed, Seed: seed,
+		Misuse: misuseRequest,
+		Rest:   restFor(pause),
 	}
 	s.load = load
 	load.PutOnce()
@@ -68,10 +71,23 @@ func (s *testbed) pending() int {
 }
 
 // byName returns stored keys under the names that the history has, which lack the prefix of the database.
-func byName(stored map[string]history.Found) map[string]history.Found {
-	named := make(map[string]history.Found)
+func byName(stored map[string]histories.Found) map[string]histories.Found {
+	named := make(map[string]histories.Found)
 	for key, found := range stored {
 		named[strings.TrimPrefix(key, databasePrefix)] = found
 	}
 	return named
+}
+
+// misuseRequest returns a query and header that make a PUT invalid. Its value must never be seen.
+func misuseRequest(random *rand.Rand, query string) (string, http.Header) {
+	switch random.IntN(4) {
+	case 0:
+		return "?w=0", nil
+	case 1:
+		return "?r=1", nil
+	case 2:
+		return "?w=1&w=1", nil
+	}
+	return query, http.Header{"If-Match": {`"1"`}}
 }

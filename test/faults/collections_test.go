@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/collections"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // TestCollectionsUnderFaults checks that concurrent commands on collections through all nodes lose
@@ -28,7 +29,7 @@ func TestCollectionsUnderFaults(t *testing.T) {
 			for i := range max(2, *rounds) {
 				if r := s.runCollectionRound(t, f, *seed+uint64(i)); len(r.violations) > 0 {
 					t.Fatalf("seed %d: %s, history in %s:\n  %s",
-						r.seed, r.what, saveHistory(t, f, r), history.Summary(r.violations))
+						r.seed, r.what, saveHistory(t, f, r), histories.Summary(r.violations))
 				}
 			}
 		})

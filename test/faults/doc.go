@@ -68,7 +68,7 @@
 //   - I3, I9: the final state has every acknowledged write or a newer one. If a disk is lost,
 //     writes that only its node acknowledged are exempt. No node finds that it lacks data that it
 //     reported to others, unless its disk was lost or detached while it ran, see
-//     history.Circumstances.
+//     histories.Circumstances.
 //   - I2, I4: within 15 s all nodes are ready, see each other, and have the same digest. The nodes
 //     list and serve the same versions.
 //   - I5: deleted keys stay deleted, even in rounds after their tombstones were purged.

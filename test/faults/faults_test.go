@@ -14,15 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 var (
-	rounds    = flag.Int("rounds", 0, "number of rounds of each fault; 0 means one")
-	seed      = flag.Uint64("seed", cluster.Seed(), "seed of the first round; by default RAPID_SEED, or a fixed seed")
-	duration  = flag.Duration("duration", 0, "minimum time for which each fault is repeated, regardless of -rounds")
-	histories = flag.String("histories", filepath.Join(os.TempDir(), "snakes-histories"),
+	rounds     = flag.Int("rounds", 0, "number of rounds of each fault; 0 means one")
+	seed       = flag.Uint64("seed", cluster.Seed(), "seed of the first round; by default RAPID_SEED, or a fixed seed")
+	duration   = flag.Duration("duration", 0, "minimum time for which each fault is repeated, regardless of -rounds")
+	historyDir = flag.String("histories", filepath.Join(os.TempDir(), "snakes-histories"),
 		"directory for the histories of failed rounds")
 )
 
@@ -71,7 +71,7 @@ func runFaults(t *testing.T, faults []fault) {
 				}
 				if len(r.violations) > 0 {
 					t.Fatalf("seed %d: %s: %d violations, history in %s:\n  %s",
-						r.seed, r.what, len(r.violations), saveHistory(t, f, r), history.Summary(r.violations))
+						r.seed, r.what, len(r.violations), saveHistory(t, f, r), histories.Summary(r.violations))
 				}
 			}
 		})
@@ -104,8 +104,8 @@ func needs(t *testing.T, f fault) {
 // message.
 func saveHistory(t *testing.T, f fault, r report) string {
 	t.Helper()
-	path := filepath.Join(*histories, fmt.Sprintf("%s-%d.jsonl", strings.ReplaceAll(f.name, " ", "-"), r.seed))
-	if err := os.MkdirAll(*histories, 0o755); err != nil {
+	path := filepath.Join(*historyDir, fmt.Sprintf("%s-%d.jsonl", strings.ReplaceAll(f.name, " ", "-"), r.seed))
+	if err := os.MkdirAll(*historyDir, 0o755); err != nil {
 		return err.Error()
 	}
 	file, err := os.Create(path)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // TestWhichSettingsAreLinearizable verifies on a slow network that exactly those settings are
@@ -23,7 +24,7 @@ func TestWhichSettingsAreLinearizable(t *testing.T) {
 	for i := 0; i < least || i < most && (examples["a"] == "" || examples["o"] == ""); i++ {
 		r := s.runRound(f, *seed+uint64(i)) // this checks the linearizable settings
 		if len(r.violations) > 0 {
-			t.Fatalf("seed %d: %s", r.seed, history.Summary(r.violations))
+			t.Fatalf("seed %d: %s", r.seed, histories.Summary(r.violations))
 		}
 		for letter := range history.Settings {
 			found := history.OrderOf(r.history.Operations, letter, linearLimit)

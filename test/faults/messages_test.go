@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/check"
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 	"github.com/protocol7/snakes/test/support/release"
 )
 
@@ -22,7 +23,7 @@ var messageAnomalies = []history.Anomaly{history.LostMessage, history.RepeatedMe
 func wantNoMessageAnomaly(t *testing.T, result check.Result, err error, y *tally) {
 	t.Helper()
 	if err != nil || len(y.found) > 0 || result.Messages == 0 {
-		t.Errorf("%v, %d messages\n%s", err, result.Messages, history.Summary(y.found))
+		t.Errorf("%v, %d messages\n%s", err, result.Messages, histories.Summary(y.found))
 	}
 	t.Logf("%d messages, %d outages; ignored: %v", result.Messages, result.Outages, y.ignored)
 }
@@ -111,7 +112,7 @@ func TestCheckFindsEachPlantedBugInMessages(t *testing.T) {
 			if len(y.found) == 0 {
 				t.Fatalf("none of %q was found in %d rounds; ignored: %v", b.causes, s.rounds, y.ignored)
 			}
-			t.Logf("found in round %d; ignored: %v\n%s", s.rounds, y.ignored, history.Summary(y.found[:1]))
+			t.Logf("found in round %d; ignored: %v\n%s", s.rounds, y.ignored, histories.Summary(y.found[:1]))
 		})
 	}
 }

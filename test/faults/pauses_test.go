@@ -14,6 +14,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 var pausedBinary = flag.String("paused-binary", "", "the `executable` for the checks after pauses")
@@ -88,7 +89,7 @@ func (s *testbed) checkPauses(t *testing.T, faults []fault) {
 		return true
 	})
 	if err != nil || len(y.found) > 0 {
-		t.Errorf("%v, %v\n%s", err, y.counted, history.Summary(y.found))
+		t.Errorf("%v, %v\n%s", err, y.counted, histories.Summary(y.found))
 	}
 	t.Logf("%d operations; ignored: %v", result.Operations, y.ignored)
 }

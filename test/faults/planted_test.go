@@ -10,6 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // build builds snakes with the patch and returns the path of the binary.
@@ -64,7 +65,7 @@ func searchWithCheck(t *testing.T, s *testbed, faults []fault, limit int, y *tal
 	result, _, err := s.runCheckIgnoring(faults, *seed, limit, y.ignore)
 	cluster.Must(t, err)
 	if !result.Recovered {
-		y.ignore(history.Violationf(history.LastingPartition, "no majority is available after the last fault"))
+		y.ignore(history.Violationf(histories.LastingPartition, "no majority is available after the last fault"))
 	}
 }
 
@@ -89,7 +90,7 @@ func findEachBug(t *testing.T, search checker) {
 				t.Fatalf("none of %q was found in %d rounds; ignored: %v", b.causes, s.rounds, y.ignored)
 			}
 			t.Logf("found in round %d: %v; ignored: %v\n%s",
-				s.rounds, y.counted, y.ignored, history.Summary(y.found[:1]))
+				s.rounds, y.counted, y.ignored, histories.Summary(y.found[:1]))
 		})
 	}
 }
@@ -122,7 +123,7 @@ func passEachControl(t *testing.T, search checker) {
 			y := newTally(anomalies)
 			search(t, s, faults, max(len(faults), *rounds), y)
 			if len(y.found) > 0 {
-				t.Errorf("round %d would count as a detection:\n  %s", s.rounds, history.Summary(y.found))
+				t.Errorf("round %d would count as a detection:\n  %s", s.rounds, histories.Summary(y.found))
 			}
 			if c.failsRequests && y.ignored[history.FailedRequest] == 0 {
 				t.Error("no failed request was reported, so the control had no effect")

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/histories"
 	"github.com/protocol7/snakes/test/support/release"
 )
 
@@ -33,7 +33,7 @@ func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
 			for i := range max(3, *rounds) {
 				r := s.runRound(f, *seed+uint64(i))
 				if len(r.violations) > 0 {
-					t.Fatalf("seed %d, history in %s:\n  %s", r.seed, saveHistory(t, f, r), history.Summary(r.violations))
+					t.Fatalf("seed %d, history in %s:\n  %s", r.seed, saveHistory(t, f, r), histories.Summary(r.violations))
 				}
 			}
 		})

@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 const (
@@ -122,12 +123,12 @@ func (s *testbed) runRound(f fault, seed uint64) report {
 
 	r := report{seed: seed, what: active.what, operations: len(h.Operations), history: h}
 	for _, message := range miscounted {
-		r.addViolation(history.ChangedRoster, "%s", message)
+		r.addViolation(histories.ChangedRoster, "%s", message)
 	}
 	if active.falseSync {
-		h.MarkUnknown(active.victims, history.Period{From: injecting, To: h.At(healedAt)})
+		histories.MarkUnknown(h, active.victims, history.Period{From: injecting, To: h.At(healedAt)})
 	}
-	c := history.Circumstances{
+	c := histories.Circumstances{
 		Victims: active.victims, Minority: map[int]history.Period{}, DiskLost: active.diskLost,
 	}
 	for _, node := range active.minority {
@@ -155,15 +156,15 @@ func (s *testbed) awaitRecovery(r *report, healedAt time.Time) bool {
 	took := r.recovery.Round(time.Millisecond)
 	if err == nil {
 		if r.recovery > recoveryLimit {
-			r.addViolation(history.SlowRecovery, "recovered %v after the fault, want at most %v", took, recoveryLimit)
+			r.addViolation(histories.SlowRecovery, "recovered %v after the fault, want at most %v", took, recoveryLimit)
 		}
 		return true
 	}
-	anomaly := history.SlowRecovery
+	anomaly := histories.SlowRecovery
 	if errors.Is(err, errDiverged) {
 		anomaly = history.DivergedReplicas
 	} else if s.isPartitioned() {
-		anomaly = history.LastingPartition
+		anomaly = histories.LastingPartition
 	}
 	r.addViolation(anomaly, "not recovered %v after the fault: %v", took, err)
 	return false
@@ -171,7 +172,7 @@ func (s *testbed) awaitRecovery(r *report, healedAt time.Time) bool {
 
 // checkStoredData verifies the nodes' data, including the keys of earlier rounds. It returns the
 // values of the keys with the given prefix, or nil if they could not be read.
-func (s *testbed) checkStoredData(r *report, prefix string, active activeFault) map[string]history.Found {
+func (s *testbed) checkStoredData(r *report, prefix string, active activeFault) map[string]histories.Found {
 	asides := s.countAsides()
 	if asides > s.asides && !active.diskLost && !active.falseSync {
 		r.addViolation(history.LostWrite,
@@ -195,8 +196,8 @@ func (s *testbed) checkStoredData(r *report, prefix string, active activeFault) 
 }
 
 // checkHistory verifies the results that the clients received.
-func (r *report) checkHistory(c history.Circumstances) {
-	r.violations = append(r.violations, history.Check(r.history.Operations, c)...)
+func (r *report) checkHistory(c histories.Circumstances) {
+	r.violations = append(r.violations, histories.Check(r.history.Operations, c)...)
 	for letter, setting := range history.Settings {
 		if setting.Quorate {
 			found := history.OrderOf(r.history.Operations, letter, linearLimit)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // TestTransactionsAndJobsWithSlowMembers starves each member in turn, which includes the owner, and then lets its
@@ -31,7 +32,7 @@ func TestTransactionsAndJobsWithSlowMembers(t *testing.T) {
 			s.Await(time.Minute, "the final state can be read", func() error {
 				wrong, err := load.Check(load.Nodes[0])
 				if len(wrong) > 0 {
-					t.Fatalf("seed %d: %s", *seed, history.Summary(wrong))
+					t.Fatalf("seed %d: %s", *seed, histories.Summary(wrong))
 				}
 				return err
 			})
@@ -110,7 +111,7 @@ func TestPlainKeysWithSlowMembers(t *testing.T) {
 				r := s.runRound(f, *seed+uint64(i))
 				if len(r.violations)+len(r.failed) > 0 {
 					t.Fatalf("seed %d: %s: %d failed requests, history in %s:\n  %s",
-						r.seed, r.what, len(r.failed), saveHistory(t, f, r), history.Summary(r.violations))
+						r.seed, r.what, len(r.failed), saveHistory(t, f, r), histories.Summary(r.violations))
 				}
 				t.Logf("%s: %d operations, recovered after %v", r.what, r.operations, r.recovery)
 			}

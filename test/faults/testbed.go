@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/histories"
 	"github.com/protocol7/snakes/test/support/volume"
 )
 
@@ -24,10 +25,10 @@ type testbed struct {
 	name        string // of the cluster
 	nodes       []history.Endpoint
 	hasReplicas bool
-	rounds      int                      // the number of faults so far
-	stored      map[string]history.Found // the stored keys after the last round
-	uncertain   map[string]bool          // keys that may still change, such as by a write with an unknown outcome
-	asides      int                      // how often a node has set its data aside
+	rounds      int                        // the number of faults so far
+	stored      map[string]histories.Found // the stored keys after the last round
+	uncertain   map[string]bool            // keys that may still change, such as by a write with an unknown outcome
+	asides      int                        // how often a node has set its data aside
 
 	plain, mixed string           // the clients' settings, see history.Clients
 	database     string           // the settings of the clients of database 0; empty means that there are none
@@ -68,7 +69,7 @@ func newTestbed(t testing.TB, f fault, o cluster.Options) *testbed {
 		plain:     cmp.Or(f.plain, "d"),
 		mixed:     cmp.Or(f.mixed, "qqaooccccmm"),
 		database:  "snmm",
-		stored:    map[string]history.Found{},
+		stored:    map[string]histories.Found{},
 		uncertain: map[string]bool{},
 	}
 	if f.prepare != nil {
@@ -162,7 +163,7 @@ func (s *testbed) isPartitioned() bool {
 
 // compareWithEarlier verifies that the keys of earlier rounds have not changed, and remembers
 // stored for the next round. past holds the operations of the current round.
-func (s *testbed) compareWithEarlier(stored map[string]history.Found, past []history.Operation) []history.Violation {
+func (s *testbed) compareWithEarlier(stored map[string]histories.Found, past []history.Operation) []history.Violation {
 	var wrong []history.Violation
 	for key, was := range s.stored {
 		is, there := stored[key]

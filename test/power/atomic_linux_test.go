@@ -11,6 +11,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 func TestAPowerCutTearsNoTransaction(t *testing.T) {
@@ -25,7 +26,7 @@ func TestAPowerCutTearsNoTransaction(t *testing.T) {
 		e.Redis.Close() // the connections to the previous process
 		wrong, err := load.Check(e)
 		if len(wrong) > 0 {
-			return fmt.Errorf("%w: %s", errDataLoss, history.Summary(wrong))
+			return fmt.Errorf("%w: %s", errDataLoss, histories.Summary(wrong))
 		}
 		return err
 	}

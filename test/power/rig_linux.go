@@ -19,6 +19,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/contents"
+	"github.com/protocol7/snakes/test/support/histories"
 	"github.com/protocol7/snakes/test/support/volume"
 )
 
@@ -329,7 +330,7 @@ func judgeHistory(h *history.History, power volume.Outage) (writes int, err erro
 		}
 	}
 	if !power.Began.IsZero() {
-		h.MarkUnknown([]int{0}, history.Period{From: h.At(power.Began), To: math.MaxInt64})
+		histories.MarkUnknown(h, []int{0}, history.Period{From: h.At(power.Began), To: math.MaxInt64})
 	}
 	return writes, err
 }
@@ -446,17 +447,17 @@ func (r *rig) checkHistory() error {
 	if has, err = contents.Values(node, has, ""); err != nil {
 		return err
 	}
-	violations := history.Check(r.history.Operations, history.Circumstances{Alone: true, Final: has})
+	violations := histories.Check(r.history.Operations, histories.Circumstances{Alone: true, Final: has})
 	isLoss := func(v history.Violation) bool {
 		return v.Anomaly == history.LostWrite || v.Anomaly == history.RevivedKey
 	}
 	if slices.ContainsFunc(violations, isLoss) {
-		return fmt.Errorf("%w: %s", errDataLoss, history.Summary(violations))
+		return fmt.Errorf("%w: %s", errDataLoss, histories.Summary(violations))
 	}
 	if len(violations) > 0 {
-		return errors.New(history.Summary(violations))
+		return errors.New(histories.Summary(violations))
 	}
-	r.history.ResetTo(has)
+	histories.ResetTo(r.history, has)
 	return nil
 }
 

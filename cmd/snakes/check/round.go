@@ -204,6 +204,6 @@ func (r *run) judgeHistory(h *history.History, began time.Time) {
 			r.members.countUndecided(found.Undecided)
 		}
 	}
-	r.report(history.Check(h.Operations, history.Circumstances{})...)
+	r.report(history.Check(h.Operations)...)
 	r.members.recordOperations(began, slices.Clone(h.Operations)...)
 }

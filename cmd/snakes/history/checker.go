@@ -2,7 +2,6 @@ package history
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -15,26 +14,10 @@ type Period struct{ From, To time.Duration }
 // contains reports whether o started and finished within p.
 func (p Period) contains(o Operation) bool { return p.From < o.Start && o.End < p.To }
 
-// Circumstances are the facts that the checker needs besides the operations.
-type Circumstances struct {
-	// Victims are the nodes that the fault hit.
-	Victims []int
-	// Minority maps nodes to a period during which they could not reach a majority.
-	Minority map[int]Period
-	// DiskLost is true if a node lost its data. Writes that only that node acknowledged may be
-	// gone.
-	DiskLost bool
-	// Alone is true if there is only one node, which never gives a write a second version.
-	Alone bool
-	// Final holds the values that all nodes store after the round. Absent keys are omitted. If
-	// Final is nil, the final state is not checked.
-	Final map[string]Found
-}
-
 // Check returns the violations of the cluster's invariants that are visible in a history. It
 // examines each operation by itself, and the order of each key's versions. OrderOf checks
 // linearizability.
-func Check(operations []Operation, c Circumstances) []Violation {
+func Check(operations []Operation) []Violation {
 	var wrong []Violation
 	byKey := map[string][]Operation{}
 	for _, o := range operations {
@@ -42,39 +25,19 @@ func Check(operations []Operation, c Circumstances) []Violation {
 		if o.Note != "" {
 			wrong = append(wrong, Violationf(InvalidResponse, "%v: %s", o, o.Note))
 		}
-		// I7: a node without a majority must not complete a quorum operation.
-		isolated, inMinority := c.Minority[o.Node]
-		if inMinority && Settings[o.Setting].Quorate && isolated.contains(o) && o.Answered() {
-			wrong = append(wrong, Violationf(ServedByMinority,
-				"%v: served by a node that was partitioned from the majority", o))
-		}
-	}
-	for key, last := range c.Final {
-		if len(byKey[key]) == 0 {
-			wrong = append(wrong, Violationf(PhantomValue,
-				"%s: the final value is %d at %v, although no client wrote this key", key, last.Value, last.Version))
-		}
 	}
 	for key, past := range byKey {
-		k := newKeyChecker(key, past, c)
-		if k.setting.Counts {
+		slices.SortFunc(past, func(a, b Operation) int { return cmp.Compare(a.Start, b.Start) })
+		k := &keyChecker{key: key, setting: Settings[past[0].Setting], past: past}
+		switch {
+		case k.setting.Counts:
 			k.checkCounts()
-			wrong = append(wrong, k.wrong...)
-			continue
+		case !k.setting.Mixed: // only OrderOf can judge a mixed key
+			k.checkValues()
+			if k.setting.Quorate {
+				k.checkReads()
+			}
 		}
-		if k.setting.Mixed {
-			k.checkFinal()
-			wrong = append(wrong, k.wrong...)
-			continue
-		}
-		k.checkValues()
-		if k.setting.Quorate {
-			k.checkReads()
-		} else if k.setting.W == "?w=all" {
-			k.checkReadsAfterWrites()
-		}
-		k.checkReplicas()
-		k.checkFinal()
 		wrong = append(wrong, k.wrong...)
 	}
 	Sort(wrong)
@@ -86,13 +49,7 @@ type keyChecker struct {
 	key     string
 	setting Setting
 	past    []Operation // sorted by start time
-	c       Circumstances
 	wrong   []Violation
-}
-
-func newKeyChecker(key string, past []Operation, c Circumstances) *keyChecker {
-	slices.SortFunc(past, func(a, b Operation) int { return cmp.Compare(a.Start, b.Start) })
-	return &keyChecker{key: key, setting: Settings[past[0].Setting], past: past, c: c}
 }
 
 func (k *keyChecker) report(anomaly Anomaly, format string, args ...any) {
@@ -113,15 +70,8 @@ func (k *keyChecker) checkValues() {
 	}
 	versions := map[uint64][]version.Version{}
 	values := map[version.Version]Operation{}
-	most := 2
-	if last, there := k.c.Final[k.key]; k.c.Alone {
-		most = 1
-		if there {
-			versions[last.Value] = []version.Version{last.Version}
-		}
-	}
 	for _, o := range k.past {
-		if o.Kind == Get && o.Value != 0 { // including reads that MarkUnknown has marked
+		if o.Kind == Get && o.Value != 0 { // including reads that a test has marked as unknown
 			origin, known := puts[o.Value]
 			switch {
 			case !known || origin.Start >= o.End:
@@ -143,10 +93,8 @@ func (k *keyChecker) checkValues() {
 		}
 	}
 	for value, all := range versions {
-		if !k.c.Alone {
-			all = slices.DeleteFunc(all, version.Version.MayBeUpdate)
-		}
-		if len(all) > most && !k.setting.Conditional {
+		all = slices.DeleteFunc(all, version.Version.MayBeUpdate)
+		if len(all) > 2 && !k.setting.Conditional {
 			k.report(AmbiguousVersion, "%s: value %d was seen at %d versions: %v", k.key, value, len(all), all)
 		}
 	}
@@ -213,7 +161,7 @@ func (k *keyChecker) raisedBy(o Operation, began floor) floor {
 func (k *keyChecker) checkRead(o Operation, f floor) {
 	switch {
 	case o.Outcome == Absent:
-		if !f.above && f.why.Kind != Remove && !f.version.IsZero() && !k.mayBeDeleted(f.version, o.End) {
+		if !f.above && f.why.Kind != Remove && !f.version.IsZero() && !MayBeDeleted(k.past, f.version, o.End) {
 			k.report(f.anomaly(), "%v: found no value after %v", o, f.why)
 		}
 	case f.above && o.Version.Compare(f.version) <= 0:
@@ -223,98 +171,10 @@ func (k *keyChecker) checkRead(o Operation, f floor) {
 	}
 }
 
-// mayBeDeleted reports whether version v may have been deleted by the given time.
-func (k *keyChecker) mayBeDeleted(v version.Version, by time.Duration) bool {
-	return slices.ContainsFunc(k.past, func(o Operation) bool {
+// MayBeDeleted reports whether the operations of a key may have deleted its version v by the given time.
+func MayBeDeleted(past []Operation, v version.Version, by time.Duration) bool {
+	return slices.ContainsFunc(past, func(o Operation) bool {
 		mayBeNewer := o.Outcome == Unknown || o.Version.Compare(v) >= 0
 		return o.Kind == Remove && o.mayHaveWritten() && o.Start < by && mayBeNewer
 	})
-}
-
-// checkReadsAfterWrites verifies that with w=all and r=1 no read returns a value older than one
-// acknowledged before it. A node that lost its disk is exempt until it has rejoined.
-func (k *keyChecker) checkReadsAfterWrites() {
-	for _, o := range k.past {
-		if o.Kind != Get || !o.Answered() || k.c.DiskLost && slices.Contains(k.c.Victims, o.Node) {
-			continue
-		}
-		var newest floor
-		for _, w := range k.past {
-			if w.Kind != Get && w.Outcome == Done && w.End < o.Start && w.Version.Compare(newest.version) > 0 {
-				newest = floor{version: w.Version, why: w}
-			}
-		}
-		k.checkRead(o, newest)
-	}
-}
-
-// checkReplicas verifies that a node's own copy never gets older (I1). Victims are exempt, because
-// they may forward reads while they catch up.
-func (k *keyChecker) checkReplicas() {
-	if k.setting.R != "?r=1" {
-		return
-	}
-	ended := slices.SortedFunc(slices.Values(k.past), func(a, b Operation) int { return cmp.Compare(a.End, b.End) })
-	for i, o := range ended {
-		if o.Kind != Get || o.Outcome != Done || slices.Contains(k.c.Victims, o.Node) {
-			continue
-		}
-		for _, later := range ended[i+1:] {
-			isLaterRead := later.Kind == Get && later.Outcome == Done && later.Node == o.Node && later.Start > o.End
-			if isLaterRead && later.Version.Compare(o.Version) < 0 {
-				k.report(NonMonotonicRead, "%v: the node returned an older value than before: %v", later, o)
-			}
-		}
-	}
-}
-
-// finalRead returns a read of the final state that follows all other operations.
-func (k *keyChecker) finalRead() Operation {
-	last, there := k.c.Final[k.key]
-	read := Operation{
-		Client: -1, Node: -1, Kind: Get, Key: k.key, Setting: k.setting.Letter, Value: last.Value,
-		Outcome: Absent, Start: math.MaxInt64, End: math.MaxInt64,
-	}
-	if there {
-		read.Outcome = Done
-		read.Version = last.Version
-	}
-	return read
-}
-
-// checkFinal verifies that the final state reflects all acknowledged writes (I3, I5, I9).
-func (k *keyChecker) checkFinal() {
-	if k.c.Final == nil || k.c.DiskLost && !k.setting.durable {
-		return
-	}
-	if k.setting.Redis || k.setting.Mixed { // there are no versions to compare
-		order := OrderOf(append(slices.Clone(k.past), k.finalRead()), k.setting.Letter, exampleLimit)
-		k.wrong = append(k.wrong, order.Violations()...)
-		return
-	}
-	var newest Operation // the newest write that was acknowledged, or read at quorum
-	for _, o := range k.past {
-		seen := o.Kind != Get || k.setting.Quorate
-		if seen && o.Outcome == Done && o.Version.Compare(newest.Version) > 0 {
-			newest = o
-		}
-	}
-	last, there := k.c.Final[k.key]
-	isWritten := slices.ContainsFunc(k.past, func(o Operation) bool {
-		return o.Kind == Put && o.mayHaveWritten() && o.Value == last.Value
-	})
-	switch {
-	case there && last.Version.Compare(newest.Version) < 0:
-		anomaly := LostWrite
-		if newest.Kind == Remove {
-			anomaly = RevivedKey
-		}
-		k.report(anomaly, "%s: the final value is %d at %v, which is older than %v",
-			k.key, last.Value, last.Version, newest)
-	case there && !isWritten:
-		k.report(PhantomValue, "%s: the final value is %d at %v, which no client wrote or whose write was rejected",
-			k.key, last.Value, last.Version)
-	case !there && newest.Value != 0 && !k.mayBeDeleted(newest.Version, time.Duration(1<<62)):
-		k.report(LostWrite, "%s: the key is finally absent, after %v", k.key, newest)
-	}
 }

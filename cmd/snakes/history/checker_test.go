@@ -17,7 +17,7 @@ func at(wall int64) version.Version {
 }
 
 // op is an operation of a key with default levels from one second to another.
-func op(k kind, value uint64, v int64, from, to int, came outcome) Operation {
+func op(k Kind, value uint64, v int64, from, to int, came Outcome) Operation {
 	o := Operation{
 		Kind: k, Key: "r1d0", Setting: "d", Value: value, Start: time.Duration(from) * time.Second, End: time.Duration(to) * time.Second,
 		Outcome: came,
@@ -37,53 +37,31 @@ func in(letter string, past ...Operation) []Operation {
 }
 
 func TestCheckerFindsWhatMustNotBe(t *testing.T) {
-	alone := Circumstances{Minority: map[int]Period{0: {2 * time.Second, 9 * time.Second}}}
-	final := func(key string, value uint64, v int64) Circumstances {
-		return Circumstances{Final: map[string]Found{key: {Version: at(v), Value: value}}}
-	}
 	for _, c := range []struct {
 		name string
 		past []Operation
-		c    Circumstances
 		want string // part of what is wrong; empty: nothing is
 	}{
-		{"read of what was acknowledged", []Operation{op(Put, 1, 1, 0, 1, Done), op(Get, 1, 1, 2, 3, Done)}, Circumstances{}, ""},
-		{"read of what is being written", []Operation{op(Put, 1, 1, 0, 5, Done), op(Get, 1, 1, 2, 3, Done)}, Circumstances{}, ""},
-		{"read of what may have been written", []Operation{op(Put, 1, 0, 0, 1, Unknown), op(Get, 1, 1, 2, 3, Done)}, Circumstances{}, ""},
-		{"nothing, where nobody knows whether a delete was done", []Operation{op(Put, 1, 1, 0, 1, Done), op(Remove, 0, 0, 1, 2, Unknown), op(Get, 0, 0, 3, 4, Absent)}, Circumstances{}, ""},
-		{"lost write", []Operation{op(Put, 1, 1, 0, 1, Done), op(Get, 0, 0, 2, 3, Absent)}, Circumstances{}, "found no value after"},
-		{"stale read", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 1, 2, Done), op(Get, 1, 1, 3, 4, Done)}, Circumstances{}, "older than"},
-		{"stale read of another writer's", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 1, 9, Done), op(Get, 2, 2, 3, 4, Done), op(Get, 1, 1, 5, 6, Done)}, Circumstances{}, "older than"},
-		{"reads at the same time may differ", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 1, 9, Done), op(Get, 2, 2, 3, 6, Done), op(Get, 1, 1, 4, 5, Done)}, Circumstances{}, ""},
-		{"back from the dead", []Operation{op(Put, 1, 1, 0, 1, Done), op(Remove, 0, 2, 1, 2, Done), op(Get, 1, 1, 3, 4, Done)}, Circumstances{}, "older than"},
-		{"seen, gone, seen again", []Operation{op(Put, 1, 1, 0, 1, Done), op(Remove, 0, 0, 1, 2, Unknown), op(Get, 0, 0, 3, 4, Absent), op(Get, 1, 1, 5, 6, Done)}, Circumstances{}, "already deleted"},
-		{"refused and seen", []Operation{op(Put, 1, 0, 0, 1, Refused), op(Get, 1, 1, 2, 3, Done)}, Circumstances{}, "rejected"},
-		{"never put", []Operation{op(Get, 7, 1, 2, 3, Done)}, Circumstances{}, "no client had written"},
-		{"read before it was put", []Operation{op(Get, 1, 1, 0, 1, Done), op(Put, 1, 1, 2, 3, Done)}, Circumstances{}, "no client had written"},
-		{"two values of one version", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 1, 0, 1, Done)}, Circumstances{}, "version of another value"},
-		{"two versions of one value", []Operation{op(Put, 1, 2, 0, 9, Done), op(Get, 1, 1, 2, 3, Done), op(Get, 1, 2, 4, 5, Done)}, Circumstances{}, ""},
-		{"three versions of one value", []Operation{op(Put, 1, 3, 0, 9, Done), op(Get, 1, 1, 2, 3, Done), op(Get, 1, 2, 4, 5, Done)}, Circumstances{}, "3 versions"},
-		{"two versions of one value of a node alone", []Operation{op(Put, 1, 2, 0, 9, Done), op(Get, 1, 1, 2, 3, Done)}, Circumstances{Alone: true}, "2 versions"},
-		{"another version after a restart", []Operation{op(Put, 1, 1, 0, 9, Done)}, Circumstances{Alone: true, Final: map[string]Found{"r1d0": {Version: at(2), Value: 1}}}, "2 versions"},
-		{"never put, and the answer is in doubt", []Operation{op(Get, 7, 0, 2, 3, Unknown)}, Circumstances{}, "no client had written"},
-		{"answered without a majority", []Operation{op(Put, 1, 1, 3, 4, Done)}, alone, "partitioned"},
-		{"answered before the cut", []Operation{op(Put, 1, 1, 1, 3, Done)}, alone, ""},
-		{"one node is enough for w=1", in("o", op(Put, 1, 1, 3, 4, Done)), alone, ""},
-		{"node that goes back", in("o", op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 0, 1, Done), op(Get, 2, 2, 2, 3, Done), op(Get, 1, 1, 4, 5, Done)), Circumstances{}, "older value than before"},
-		{"node that goes back after it was hit", in("o", op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 0, 1, Done), op(Get, 2, 2, 2, 3, Done), op(Get, 1, 1, 4, 5, Done)), Circumstances{Victims: []int{0}}, ""},
-		{"r=1 after w=all", in("a", op(Put, 1, 1, 0, 1, Done), op(Get, 0, 0, 2, 3, Absent)), Circumstances{}, "found no value after"},
-		{"r=1 after w=1", in("o", op(Put, 1, 1, 0, 1, Done), op(Get, 0, 0, 2, 3, Absent)), Circumstances{}, ""},
-		{"lost in the end", []Operation{op(Put, 1, 1, 0, 1, Done)}, Circumstances{Final: map[string]Found{}}, "finally absent"},
-		{"lost with its disk", in("o", op(Put, 1, 1, 0, 1, Done)), Circumstances{Final: map[string]Found{}, DiskLost: true}, ""},
-		{"w=1 lost with no disk", in("o", op(Put, 1, 1, 0, 1, Done)), Circumstances{Final: map[string]Found{}}, "finally absent"},
-		{"overwritten by something older", []Operation{op(Put, 1, 1, 0, 9, Done), op(Put, 2, 2, 0, 9, Done)}, final("r1d0", 1, 1), "older than"},
-		{"deleted and there in the end", []Operation{op(Put, 1, 1, 0, 1, Done), op(Remove, 0, 2, 1, 2, Done)}, final("r1d0", 1, 1), "older than"},
-		{"refused and there in the end", []Operation{op(Put, 1, 0, 0, 1, Refused)}, final("r1d0", 1, 1), "rejected"},
-		{"there in the end without a write", []Operation{op(Put, 1, 1, 0, 1, Done)}, Circumstances{Final: map[string]Found{"r1d0": {at(1), 1}, "r1d1": {at(2), 2}}}, "no client wrote this key"},
-		{"all well in the end", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 1, 2, Done)}, final("r1d0", 2, 2), ""},
+		{"read of what was acknowledged", []Operation{op(Put, 1, 1, 0, 1, Done), op(Get, 1, 1, 2, 3, Done)}, ""},
+		{"read of what is being written", []Operation{op(Put, 1, 1, 0, 5, Done), op(Get, 1, 1, 2, 3, Done)}, ""},
+		{"read of what may have been written", []Operation{op(Put, 1, 0, 0, 1, Unknown), op(Get, 1, 1, 2, 3, Done)}, ""},
+		{"nothing, where nobody knows whether a delete was done", []Operation{op(Put, 1, 1, 0, 1, Done), op(Remove, 0, 0, 1, 2, Unknown), op(Get, 0, 0, 3, 4, Absent)}, ""},
+		{"lost write", []Operation{op(Put, 1, 1, 0, 1, Done), op(Get, 0, 0, 2, 3, Absent)}, "found no value after"},
+		{"stale read", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 1, 2, Done), op(Get, 1, 1, 3, 4, Done)}, "older than"},
+		{"stale read of another writer's", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 1, 9, Done), op(Get, 2, 2, 3, 4, Done), op(Get, 1, 1, 5, 6, Done)}, "older than"},
+		{"reads at the same time may differ", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 1, 9, Done), op(Get, 2, 2, 3, 6, Done), op(Get, 1, 1, 4, 5, Done)}, ""},
+		{"back from the dead", []Operation{op(Put, 1, 1, 0, 1, Done), op(Remove, 0, 2, 1, 2, Done), op(Get, 1, 1, 3, 4, Done)}, "older than"},
+		{"seen, gone, seen again", []Operation{op(Put, 1, 1, 0, 1, Done), op(Remove, 0, 0, 1, 2, Unknown), op(Get, 0, 0, 3, 4, Absent), op(Get, 1, 1, 5, 6, Done)}, "already deleted"},
+		{"refused and seen", []Operation{op(Put, 1, 0, 0, 1, Refused), op(Get, 1, 1, 2, 3, Done)}, "rejected"},
+		{"never put", []Operation{op(Get, 7, 1, 2, 3, Done)}, "no client had written"},
+		{"read before it was put", []Operation{op(Get, 1, 1, 0, 1, Done), op(Put, 1, 1, 2, 3, Done)}, "no client had written"},
+		{"two values of one version", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 1, 0, 1, Done)}, "version of another value"},
+		{"two versions of one value", []Operation{op(Put, 1, 2, 0, 9, Done), op(Get, 1, 1, 2, 3, Done), op(Get, 1, 2, 4, 5, Done)}, ""},
+		{"three versions of one value", []Operation{op(Put, 1, 3, 0, 9, Done), op(Get, 1, 1, 2, 3, Done), op(Get, 1, 2, 4, 5, Done)}, "3 versions"},
+		{"never put, and the answer is in doubt", []Operation{op(Get, 7, 0, 2, 3, Unknown)}, "no client had written"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := Summary(Check(c.past, c.c))
+			got := summary(Check(c.past))
 			if c.want == "" && got != "" || !strings.Contains(got, c.want) {
 				t.Errorf("found %q, want %q", got, c.want)
 			}
@@ -187,4 +165,12 @@ func TestValueIsKnownByItsBytes(t *testing.T) {
 			t.Errorf("a value that is %s passes for that of %d", name, number)
 		}
 	}
+}
+
+// summary returns the anomalies and messages of the violations.
+func summary(violations []Violation) (text string) {
+	for _, v := range violations {
+		text += string(v.Anomaly) + ": " + v.Message + "\n"
+	}
+	return text
 }

@@ -47,8 +47,8 @@ type Clients struct {
 	// Broad, unless 0, is the number of keys per setting. A few keys still get a quarter of the
 	// requests. Values then have any size, and three of four requests are puts.
 	Broad int
-	// Misuse adds invalid requests, which nodes must reject.
-	Misuse bool
+	// Misuse, if not nil, returns a query and a header that make a PUT invalid. Nodes must reject it.
+	Misuse func(random *rand.Rand, query string) (string, http.Header)
 	// Rest returns how long a client pauses after an operation.
 	Rest func(*rand.Rand, Operation) time.Duration
 	Seed uint64
@@ -175,8 +175,8 @@ func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operatio
 	default:
 		o.Kind = Put
 		query = s.W
-		if n == 39 && c.Misuse {
-			query, header = misuseRequest(random, query)
+		if n == 39 && c.Misuse != nil {
+			query, header = c.Misuse(random, query)
 		} else if seen, known := c.seen.Load(o.Key); known && n > 23 {
 			last := seen.(Operation)
 			o.Conditional = true
@@ -225,19 +225,6 @@ func (c *Clients) drawKey(letter string, random *rand.Rand) string {
 		}
 	}
 	return fmt.Sprintf("%s%s%d", c.Prefix, letter, number)
-}
-
-// misuseRequest returns a query and header that make a PUT invalid. Its value must never be seen.
-func misuseRequest(random *rand.Rand, query string) (string, http.Header) {
-	switch random.IntN(4) {
-	case 0:
-		return "?w=0", nil
-	case 1:
-		return "?r=1", nil
-	case 2:
-		return "?w=1&w=1", nil
-	}
-	return query, http.Header{"If-Match": {`"1"`}}
 }
 
 // record sends the request of o with ask, waits for at most ClientTimeout, and records the result.

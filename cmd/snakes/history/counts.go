@@ -22,9 +22,6 @@ func (k *keyChecker) checkCounts() {
 			unknown = append(unknown, o.Start)
 		}
 	}
-	if k.c.Final != nil {
-		known = append(known, k.finalRead())
-	}
 	slices.SortFunc(known, func(a, b Operation) int { // a read follows the increment that produced its result
 		return cmp.Or(
 			cmp.Compare(a.Value, b.Value),

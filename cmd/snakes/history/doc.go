@@ -9,10 +9,10 @@
 // protocol, where replies have no versions.
 //
 //	h := history.New()
-//	h.Do(history.Operation{Kind: history.Put, Key: "foo", Setting: "d"}, func(method, body string) history.Answer {
+//	h.Do(history.Operation{Kind: history.Put, Key: "foo", Setting: "d"}, func(method, body string) history.Response {
 //		return node.Request(method, "/foo", body, nil)
 //	})
-//	violations := history.Check(h.Operations, history.Circumstances{})
+//	violations := history.Check(h.Operations)
 //
 // Each [Violation] has an [Anomaly], such as [StaleRead] or [LostWrite]. Callers decide which
 // failed requests are violations, because that depends on the faults. [FindOutages] distinguishes
@@ -29,5 +29,5 @@
 //
 // 'snakes check' uses this package on its users' clusters, test/faults under injected faults, and
 // test/power on a node whose disk loses power. The documentation of test/faults lists the
-// properties.
+// properties. The checks that need to know the faults or the final state are in test/support/histories.
 package history

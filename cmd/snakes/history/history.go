@@ -7,7 +7,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,33 +15,33 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// kind is the type of an operation.
-type kind string
+// Kind is the type of an operation.
+type Kind string
 
 // The kinds of operations.
 const (
-	Put    kind = "put"
-	Remove kind = "delete"
-	Get    kind = "get"
+	Put    Kind = "put"
+	Remove Kind = "delete"
+	Get    Kind = "get"
 	// Add increments a number. Its Value is the result.
-	Add kind = "add"
+	Add Kind = "add"
 	// Take deletes a value and returns it, like GETDEL.
-	Take kind = "getdel"
+	Take Kind = "getdel"
 )
 
-// outcome is what a client knows about an operation after it has finished.
-type outcome string
+// Outcome is what a client knows about an operation after it has finished.
+type Outcome string
 
 const (
 	// Done means that a write was acknowledged, or that a read found a value.
-	Done outcome = "done"
+	Done Outcome = "done"
 	// Absent means that a Get or Take found no value.
-	Absent outcome = "absent"
+	Absent Outcome = "absent"
 	// Refused means that the operation had no effect: the status was 4xx, or "written" was false.
-	Refused outcome = "refused"
+	Refused Outcome = "refused"
 	// Unknown means that there was no response, or an inconclusive one. A write may then take
 	// effect at any later time.
-	Unknown outcome = "unknown"
+	Unknown Outcome = "unknown"
 )
 
 // Setting is the workload and the consistency levels that all clients of a key use. Different
@@ -53,8 +52,6 @@ type Setting struct {
 	// Quorate is true if every read quorum overlaps every write quorum. Operations must then be
 	// linearizable, and only one side of a network partition may serve them.
 	Quorate bool
-	// durable is true if an acknowledged write survives the loss of one disk.
-	durable bool
 	// Conditional is true if most writes are conditional on the version that was seen last.
 	Conditional bool
 	// Redis is true if clients use the Redis protocol, which reports no versions. Counts is true if
@@ -83,14 +80,14 @@ func (s Setting) String() string {
 
 // Settings are all settings, by their letters.
 var Settings = map[string]Setting{
-	"d": {Letter: "d", Quorate: true, durable: true},
-	"q": {Letter: "q", R: "?r=quorum", W: "?w=quorum", Quorate: true, durable: true},
-	"c": {Letter: "c", Quorate: true, durable: true, Conditional: true},
-	"a": {Letter: "a", R: "?r=1", W: "?w=all", durable: true},
+	"d": {Letter: "d", Quorate: true},
+	"q": {Letter: "q", R: "?r=quorum", W: "?w=quorum", Quorate: true},
+	"c": {Letter: "c", Quorate: true, Conditional: true},
+	"a": {Letter: "a", R: "?r=1", W: "?w=all"},
 	"o": {Letter: "o", R: "?r=1", W: "?w=1"},
-	"s": {Letter: "s", Quorate: true, durable: true, Redis: true},
-	"n": {Letter: "n", Quorate: true, durable: true, Redis: true, Counts: true},
-	"m": {Letter: "m", Quorate: true, durable: true, Mixed: true},
+	"s": {Letter: "s", Quorate: true, Redis: true},
+	"n": {Letter: "n", Quorate: true, Redis: true, Counts: true},
+	"m": {Letter: "m", Quorate: true, Mixed: true},
 }
 
 // Operation is one request of a client and its result. Times are relative to the start of the
@@ -98,7 +95,7 @@ var Settings = map[string]Setting{
 type Operation struct {
 	Client  int
 	Node    int // the coordinator
-	Kind    kind
+	Kind    Kind
 	Key     string
 	Setting string // its letter
 	// Via describes how an operation on a mixed key was sent.
@@ -113,7 +110,7 @@ type Operation struct {
 	Existing   uint64 `json:",omitempty"`
 	Start      time.Duration
 	End        time.Duration
-	Outcome    outcome
+	Outcome    Outcome
 	Version    version.Version // of the value that was written or returned, zero if not reported
 	Status     int             // 0 if there was no response
 	Note       string          // why the response is invalid by itself, empty if it is valid
@@ -165,12 +162,6 @@ func (o Operation) precondition() http.Header {
 
 // Answered reports whether the node executed the operation.
 func (o Operation) Answered() bool { return o.Outcome == Done || o.Outcome == Absent }
-
-// Found is the value that a node stores for a key.
-type Found struct {
-	Version version.Version
-	Value   uint64
-}
 
 // History holds the operations of one round. It is safe for concurrent use.
 type History struct {
@@ -266,33 +257,6 @@ func (h *History) Keys() map[string]string {
 		keys[o.Key] = o.Setting
 	}
 	return keys
-}
-
-// ResetTo replaces the operations with one completed put per key in stored. All other writes are
-// thereby declared not to have happened, and must not take effect later.
-func (h *History) ResetTo(stored map[string]Found) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.Operations = nil
-	for key, f := range stored {
-		h.Operations = append(h.Operations, Operation{
-			Kind: Put, Key: key, Setting: "d", Value: f.Value, Version: f.Version,
-			Start: h.Now(), End: h.Now(), Outcome: Done,
-		})
-	}
-}
-
-// MarkUnknown marks the outcome of all operations at the given nodes that overlap p as unknown.
-// Check still verifies that the values they returned had been written.
-func (h *History) MarkUnknown(nodes []int, p Period) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for i := range h.Operations {
-		if o := &h.Operations[i]; slices.Contains(nodes, o.Node) && o.End > p.From && o.Start < p.To {
-			o.Outcome = Unknown
-			o.Version = version.Version{}
-		}
-	}
 }
 
 // Save writes one line of JSON for each operation.

@@ -96,7 +96,7 @@ func (c *Clients) mixedKey(home int) string {
 	return fmt.Sprintf("%sm%s%dn%d", c.Prefix, counted, number, home)
 }
 
-func overHTTP(k kind, query string) func(*Clients, Operation) Operation {
+func overHTTP(k Kind, query string) func(*Clients, Operation) Operation {
 	return func(c *Clients, o Operation) Operation {
 		o.Kind = k
 		o.Via = "HTTP"
@@ -140,7 +140,7 @@ func (c *Clients) putIfMatch(o Operation) Operation {
 }
 
 // overRedis returns a request that consists of one command. ifAbsent makes a Put a SET NX.
-func overRedis(k kind, ifAbsent bool) func(*Clients, Operation) Operation {
+func overRedis(k Kind, ifAbsent bool) func(*Clients, Operation) Operation {
 	return func(c *Clients, o Operation) Operation {
 		o.Kind = k
 		o.Via = "Redis"
@@ -156,7 +156,7 @@ var errAccepted = errors.New("SET with EX 0 was accepted")
 
 // afterRejectedSet is overRedis for a command that follows an invalid SET in one pipeline. The
 // rejected SET must not affect it.
-func afterRejectedSet(k kind, ifAbsent bool) func(*Clients, Operation) Operation {
+func afterRejectedSet(k Kind, ifAbsent bool) func(*Clients, Operation) Operation {
 	return func(c *Clients, o Operation) Operation {
 		o.Kind = k
 		o.Via = "a pipeline after a rejected SET"

@@ -16,7 +16,7 @@ import (
 const v1, v2, v3 = 1 * valueSpacing, 2 * valueSpacing, 3 * valueSpacing
 
 // step is an operation on a mixed key from one second to another.
-func step(k kind, value uint64, from, to int, came outcome) Operation {
+func step(k Kind, value uint64, from, to int, came Outcome) Operation {
 	return in("m", op(k, value, 0, from, to, came))[0]
 }
 
@@ -87,7 +87,7 @@ func TestMixedHistories(t *testing.T) {
 func simulate(random *rand.Rand, length int) (past []Operation) {
 	var value uint64
 	for i := range length {
-		o := step([]kind{Get, Put, Put, Remove, Add, Take}[random.IntN(6)], 0, 10*i-random.IntN(30), 10*i+random.IntN(30), Done)
+		o := step([]Kind{Get, Put, Put, Remove, Add, Take}[random.IntN(6)], 0, 10*i-random.IntN(30), 10*i+random.IntN(30), Done)
 		next := value
 		switch o.Kind {
 		case Put:
@@ -133,15 +133,6 @@ func TestSimulatedMixedHistories(t *testing.T) {
 		}
 		if got := mixedCounterExample(past); !strings.HasSuffix(got, "can come next:\n"+stale.String()+"\n") {
 			t.Fatalf("seed %d: the counterexample does not end with the stale GETDEL:\n%s", seed, got)
-		}
-	}
-}
-
-func TestALostWriteToAMixedKeyIsFoundAtTheEnd(t *testing.T) {
-	past := []Operation{step(Put, v1, 0, 1, Done), step(Add, v1+1, 2, 3, Done)}
-	for final, want := range map[uint64]int{v1: 1, v1 + 1: 0} {
-		if got := Check(past, Circumstances{Final: map[string]Found{"r1m0": {Value: final}}}); len(got) != want {
-			t.Errorf("final value %d: got %q, want %d violations", final, got, want)
 		}
 	}
 }

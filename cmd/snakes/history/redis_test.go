@@ -34,15 +34,9 @@ func TestACountIsNeitherMissingNorTwice(t *testing.T) {
 		"one that had not begun":            {[]Operation{add(2, 0, 1), unknown(2, 3)}, "twice"},
 		"a refused one that counted":        {[]Operation{op(Add, 0, 0, 0, 1, Refused), add(2, 2, 3)}, "twice"},
 	} {
-		got := Summary(Check(in("n", c.past...), Circumstances{}))
+		got := summary(Check(in("n", c.past...)))
 		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%s: found %q, want %q", name, got, c.want)
-		}
-	}
-	past := in("n", add(1, 0, 1), add(2, 2, 3))
-	for value, want := range map[uint64]int{1: 1, 2: 0, 3: 1} {
-		if got := Check(past, Circumstances{Final: map[string]Found{"r1n0": {Value: value}}}); len(got) != want {
-			t.Errorf("%d in the end: got %q", value, got)
 		}
 	}
 }
@@ -60,15 +54,6 @@ func TestALostSessionIsFound(t *testing.T) {
 	lost := in("s", op(Put, 1, 0, 0, 1, Done), op(Get, 0, 0, 2, 3, Absent))
 	if got := OrderOf(lost, "s", time.Minute); len(got.Wrong) != 1 {
 		t.Errorf("an acknowledged write that is gone: got %+v", got)
-	}
-	for value, want := range map[uint64]int{1: 0, 0: 1} {
-		c := Circumstances{Final: map[string]Found{}}
-		if value > 0 {
-			c.Final["r1s0"] = Found{Version: at(1), Value: value}
-		}
-		if got := Check(lost[:1], c); len(got) != want {
-			t.Errorf("value %d in the end: got %q", value, got)
-		}
 	}
 }
 
@@ -96,9 +81,9 @@ func answer(t *testing.T, reply string) Endpoint {
 
 func TestWhatARedisReplySaysOfACommand(t *testing.T) {
 	for _, c := range []struct {
-		kind    kind
+		kind    Kind
 		reply   string
-		outcome outcome
+		outcome Outcome
 		invalid bool
 	}{
 		{Add, ":7\r\n", Done, false},

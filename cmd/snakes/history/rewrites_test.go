@@ -18,13 +18,11 @@ func TestRewritesOfAValueAreNotAmbiguousVersions(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		versions    []version.Version
-		isAlone     bool
 		isAmbiguous bool
 	}{
 		{name: "two rewrites", versions: []version.Version{root, rewrite(2e9), rewrite(3e9)}},
 		{name: "two rewrites of an early write", versions: []version.Version{early, rewriteEarly(2e9), rewriteEarly(3e9)}},
 		{name: "three plain writes", versions: []version.Version{root, plain(2e9), plain(3e9)}, isAmbiguous: true},
-		{name: "a single node", versions: []version.Version{root, rewrite(2e9)}, isAlone: true, isAmbiguous: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			past := []Operation{op(Put, 1, 0, 0, 1, Unknown)}
@@ -34,7 +32,7 @@ func TestRewritesOfAValueAreNotAmbiguousVersions(t *testing.T) {
 				past = append(past, read)
 			}
 			var got, want []Anomaly
-			for _, violation := range Check(past, Circumstances{Alone: c.isAlone}) {
+			for _, violation := range Check(past) {
 				got = append(got, violation.Anomaly)
 			}
 			if c.isAmbiguous {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // Anomaly is the kind of a [Violation]. Tests use it to verify that a bug is detected for the right
@@ -35,8 +34,6 @@ const (
 	NotSerializable Anomaly = "not serializable"
 	// WrongTotal is a sum of balances that transfers have changed.
 	WrongTotal Anomaly = "wrong total"
-	// ServedByMinority is a quorum operation that succeeded on a node without a majority.
-	ServedByMinority Anomaly = "served by a minority"
 	// BrokenLock is a lock that had two holders, was lost early, or reused a fencing token.
 	BrokenLock Anomaly = "broken lock"
 	// RepeatedMessage is a published message that a subscriber received twice or out of order.
@@ -51,8 +48,6 @@ const (
 	FalseEvent Anomaly = "false event"
 	// LostEvent is a keyspace notification that a subscriber missed without being disconnected.
 	LostEvent Anomaly = "lost event"
-	// ChangedRoster is a node that counts the wrong number of members.
-	ChangedRoster Anomaly = "changed roster"
 )
 
 // Anomalies in availability and convergence, which are judged by timeouts.
@@ -66,11 +61,6 @@ const (
 	DivergedReplicas Anomaly = "diverged replicas"
 	// BrokenWatch is a watch that failed, missed a change, or reported changes out of order.
 	BrokenWatch Anomaly = "broken watch"
-	// SlowRecovery means that the cluster was late to recover from a fault. An overloaded machine
-	// can cause it.
-	SlowRecovery Anomaly = "slow recovery"
-	// LastingPartition means that the members stay partitioned long after the network has healed.
-	LastingPartition Anomaly = "lasting partition"
 )
 
 // Violation is an observation that contradicts the cluster's guarantees.
@@ -95,17 +85,4 @@ func (v Violation) MarshalText() ([]byte, error) { return []byte(v.Message), nil
 // Sort sorts violations by their messages.
 func Sort(violations []Violation) {
 	slices.SortFunc(violations, func(a, b Violation) int { return cmp.Compare(a.Message, b.Message) })
-}
-
-// Summary formats the first few violations.
-func Summary(violations []Violation) string {
-	const shown = 8
-	var lines []string
-	for _, v := range violations[:min(len(violations), shown)] {
-		lines = append(lines, fmt.Sprintf("%s: %s", v.Anomaly, v.Message))
-	}
-	if more := len(violations) - shown; more > 0 {
-		lines = append(lines, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(lines, "\n  ")
 }

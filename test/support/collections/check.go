@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // Check returns the violations in the history of a [Workload]. final is the
@@ -42,11 +43,11 @@ func checkScore(past []history.Operation, final []uint64) []history.Violation {
 	for i := range past {
 		past[i].Setting = counters
 	}
-	found := map[string]history.Found{}
+	found := map[string]histories.Found{}
 	for _, score := range final {
-		found[sortedSetKey] = history.Found{Value: score}
+		found[sortedSetKey] = histories.Found{Value: score}
 	}
-	return history.Check(past, history.Circumstances{Final: found})
+	return histories.Check(past, histories.Circumstances{Final: found})
 }
 
 // keyChecker checks the operations on a hash, set or list.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 func TestCheck(t *testing.T) {
@@ -49,7 +50,7 @@ func TestCheck(t *testing.T) {
 		for i := range c.past {
 			c.past[i].Key, c.past[i].Start, c.past[i].End = c.key, time.Duration(2*i), time.Duration(2*i+1)
 		}
-		got := history.Summary(Check(c.past, map[string][]uint64{c.key: c.final}))
+		got := histories.Summary(Check(c.past, map[string][]uint64{c.key: c.final}))
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/histories"
 )
 
 // EndpointOf returns an endpoint for n with persistent connections. The caller must close the idle
@@ -26,8 +27,8 @@ func EndpointOf(n *cluster.Node) history.Endpoint {
 
 // Scan returns all keys of the nodes. It returns an error unless all nodes have the same keys and
 // versions, and each node's digest matches its keys.
-func Scan(nodes []history.Endpoint) (map[string]history.Found, error) {
-	var all map[string]history.Found
+func Scan(nodes []history.Endpoint) (map[string]histories.Found, error) {
+	var all map[string]histories.Found
 	for i, n := range nodes {
 		has, err := listKeys(n)
 		if err != nil {
@@ -47,14 +48,14 @@ func Scan(nodes []history.Endpoint) (map[string]history.Found, error) {
 		}
 		if i == 0 {
 			all = has
-		} else if !maps.EqualFunc(all, has, func(a, b history.Found) bool { return a.Version == b.Version }) {
+		} else if !maps.EqualFunc(all, has, func(a, b histories.Found) bool { return a.Version == b.Version }) {
 			return nil, fmt.Errorf("%s has other keys or versions than %s, with the same digest", n.URL, nodes[0].URL)
 		}
 	}
 	return all, nil
 }
 
-func digestOf(has map[string]history.Found) string {
+func digestOf(has map[string]histories.Found) string {
 	var sum uint64
 	for key, f := range has {
 		sum ^= replication.DigestOf(key, f.Version)
@@ -83,8 +84,8 @@ func getJSON(e history.Endpoint, path string, into any) error {
 }
 
 // listKeys returns the keys that one node has.
-func listKeys(e history.Endpoint) (map[string]history.Found, error) {
-	has := map[string]history.Found{}
+func listKeys(e history.Endpoint) (map[string]histories.Found, error) {
+	has := map[string]histories.Found{}
 	for after := ""; ; {
 		var page struct {
 			Keys []struct{ Key, ETag string }
@@ -98,7 +99,7 @@ func listKeys(e history.Endpoint) (map[string]history.Found, error) {
 			if err != nil {
 				return nil, fmt.Errorf("list the keys of %s: %s: %w", e.URL, k.Key, err)
 			}
-			has[k.Key] = history.Found{Version: v}
+			has[k.Key] = histories.Found{Version: v}
 		}
 		after = page.Next
 		if after == "" {
@@ -109,8 +110,10 @@ func listKeys(e history.Endpoint) (map[string]history.Found, error) {
 
 // Values reads each key that starts with prefix from each node's local copy, and returns the
 // values. It returns an error if a node's version differs from the one in has.
-func Values(nodes []history.Endpoint, has map[string]history.Found, prefix string) (map[string]history.Found, error) {
-	values := map[string]history.Found{}
+func Values(
+	nodes []history.Endpoint, has map[string]histories.Found, prefix string,
+) (map[string]histories.Found, error) {
+	values := map[string]histories.Found{}
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(has)) {
 		if !strings.HasPrefix(key, prefix) {
@@ -124,7 +127,7 @@ func Values(nodes []history.Endpoint, has map[string]history.Found, prefix strin
 					n.URL, a.Status, key, a.Version, has[key].Version, err))
 				continue
 			}
-			values[key] = history.Found{Version: a.Version, Value: number}
+			values[key] = histories.Found{Version: a.Version, Value: number}
 		}
 	}
 	return values, errors.Join(errs...)
