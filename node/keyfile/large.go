@@ -3,14 +3,12 @@ package keyfile
 import (
 	"io"
 	"strings"
-
-	"github.com/protocol7/snakes/node/internal/database/collection"
 )
 
 // WriteFrom is like Write, but reads the value from a reader. In the format Lines, it does not hold a
 // collection or a stream in memory.
 func (w *Writer) WriteFrom(e Entry, value io.Reader) (err error) {
-	if w.format != Lines || !isCollection(e.Type) {
+	if w.format != Lines || e.CollectionType() == "" {
 		if e.Value, err = io.ReadAll(value); err != nil {
 			return err
 		}
@@ -29,10 +27,6 @@ func (w *Writer) WriteFrom(e Entry, value io.Reader) (err error) {
 	}
 	w.writeText(end)
 	return w.err
-}
-
-func isCollection(contentType string) bool {
-	return collection.TypeOf(contentType) != collection.String || collection.IsStreamJSON(contentType)
 }
 
 // jsonQuoter escapes JSON text for use in a JSON string. JSON contains no other control characters.

@@ -25,7 +25,7 @@ func (w *Writer) countLosses(e Entry) {
 	if !e.ExpiresAt.IsZero() {
 		w.losses.TTLs++
 	}
-	if isCollection(e.Type) {
+	if e.CollectionType() != "" {
 		w.losses.Collections++
 	} else if e.Type != "" && e.Type != web.PlainText {
 		w.losses.ContentTypes++

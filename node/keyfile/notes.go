@@ -1,6 +1,9 @@
 package keyfile
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // maxNotes limits the number of distinct notes, because every line could have a different unknown
 // field.
@@ -28,24 +31,19 @@ func (n Note) String() string {
 
 // notes collects notes, and merges those with the same text.
 type notes struct {
-	list   []Note
-	byText map[string]int // indexes into list
-	held   []Note         // the losses of the entry that is being read
+	list []Note
+	held []Note // the losses of the entry that is being read
 }
 
 func (n *notes) add(line int, isLoss bool, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	i, known := n.byText[text]
-	if !known && len(n.list) >= maxNotes {
+	hasText := func(note Note) bool { return note.Text == text }
+	if len(n.list) >= maxNotes && !slices.ContainsFunc(n.list, hasText) {
 		text = "further parts of the file are ignored or changed, too many to list"
-		i, known = n.byText[text]
 	}
-	if !known {
-		if n.byText == nil {
-			n.byText = make(map[string]int)
-		}
+	i := slices.IndexFunc(n.list, hasText)
+	if i < 0 {
 		i = len(n.list)
-		n.byText[text] = len(n.list)
 		n.list = append(n.list, Note{Line: line, Text: text})
 	}
 	n.list[i].Count++

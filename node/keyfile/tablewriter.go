@@ -31,8 +31,7 @@ var innerFormula = regexp.MustCompile(`[;\t\n][ "]*[=+@-]`)
 
 // tableWriter formats the rows of a table.
 type tableWriter struct {
-	pending        [][]string // rows that have not been returned yet, without the column keep_slash
-	marked         []bool     // whether each pending row needs keep_slash
+	pending        [][]string // rows that have not been returned yet, each with a last cell for keep_slash
 	hasHeader      bool       // the header has been returned
 	hasSlashColumn bool
 }
@@ -47,9 +46,12 @@ func (t *tableWriter) add(e Entry) (string, error) {
 		return "", fmt.Errorf("key %q starts with a slash, but the header was written without the column "+
 			"keep_slash; use --format json", e.Key)
 	}
-	t.hasSlashColumn = t.hasSlashColumn || e.needsSlashMark()
-	t.pending = append(t.pending, row)
-	t.marked = append(t.marked, e.needsSlashMark())
+	slashCell := ""
+	if e.needsSlashMark() {
+		slashCell = "true"
+		t.hasSlashColumn = true
+	}
+	t.pending = append(t.pending, append(row, slashCell))
 	if !t.hasHeader && !t.hasSlashColumn && len(t.pending) < lookahead {
 		return "", nil
 	}
@@ -60,25 +62,17 @@ func (t *tableWriter) add(e Entry) (string, error) {
 func (t *tableWriter) flush() string {
 	var b strings.Builder
 	out := csv.NewWriter(&b)
-	write := func(row []string, slashCell string) {
-		if t.hasSlashColumn {
-			row = append(slices.Clip(row), slashCell)
+	if !t.hasHeader {
+		t.pending = slices.Insert(t.pending, 0, append(slices.Clip(exportHeader), fieldKeepSlash))
+	}
+	for _, row := range t.pending {
+		if !t.hasSlashColumn {
+			row = row[:len(exportHeader)]
 		}
 		_ = out.Write(row) // writing to a strings.Builder cannot fail
 	}
-	if !t.hasHeader {
-		write(exportHeader, fieldKeepSlash)
-	}
-	for i, row := range t.pending {
-		if t.marked[i] {
-			write(row, "true")
-		} else {
-			write(row, "")
-		}
-	}
 	out.Flush()
 	t.pending = nil
-	t.marked = nil
 	t.hasHeader = true
 	return b.String()
 }

@@ -70,17 +70,14 @@ func (p *pass) skipEmpty(line int, path []string) {
 }
 
 // treeWriter collects the entries of a tree, which can only be written once it is complete.
-type treeWriter struct{ root map[string]any }
+type treeWriter map[string]any
 
-func (t *treeWriter) add(e Entry) error {
+func (t treeWriter) add(e Entry) error {
 	if !utf8.ValidString(e.Key) || !utf8.Valid(e.Value) {
 		return fmt.Errorf("key %q or its value is not valid UTF-8, which the tree format requires; use --format json",
 			e.Key)
 	}
-	if t.root == nil {
-		t.root = make(map[string]any)
-	}
-	node := t.root
+	node := t
 	parts := strings.Split(e.Key, "/")
 	if e.needsSlashMark() {
 		parts[0] = "/" // the joined parts start with two slashes, and an import removes one
@@ -105,14 +102,11 @@ func (t *treeWriter) add(e Entry) error {
 	return nil
 }
 
-func (t *treeWriter) text() (string, error) {
+func (t treeWriter) text() (string, error) {
 	var b strings.Builder
 	out := json.NewEncoder(&b)
 	out.SetEscapeHTML(false)
 	out.SetIndent("", "  ")
-	if t.root == nil {
-		t.root = map[string]any{}
-	}
-	err := out.Encode(t.root)
+	err := out.Encode(t)
 	return b.String(), err
 }

@@ -22,7 +22,9 @@ type Writer struct {
 }
 
 // NewWriter returns a Writer that writes format to to. The caller must call Close.
-func NewWriter(to io.Writer, format Format) *Writer { return &Writer{to: to, format: format} }
+func NewWriter(to io.Writer, format Format) *Writer {
+	return &Writer{to: to, format: format, tree: make(treeWriter), env: make(envWriter)}
+}
 
 // Write writes an entry. Each key must be written at most once.
 func (w *Writer) Write(e Entry) error {
