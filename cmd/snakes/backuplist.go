@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -65,9 +64,7 @@ type listedBackup struct {
 
 func (r *remoteCommands) printBackups(store backupstore.Store, entries []backupstore.Entry) error {
 	listed := []listedBackup{}
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "TIME\tBYTES\tSTATE\tNAME\tKEYS")
+	rows := []string{"TIME\tBYTES\tSTATE\tNAME\tKEYS"}
 	for _, e := range slices.Backward(entries) {
 		item := listedBackup{
 			Location:  store.Location(e.String()),
@@ -86,15 +83,14 @@ func (r *remoteCommands) printBackups(store backupstore.Store, entries []backups
 			counts = append(counts, fmt.Sprintf("db%d=%d", number, item.Databases[number]))
 		}
 		listed = append(listed, item)
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\n",
-			e.Time.Format(time.RFC3339), e.Size, item.State, e.Name, strings.Join(counts, " "))
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%s\t%s\t%s",
+			e.Time.Format(time.RFC3339), e.Size, item.State, e.Name, strings.Join(counts, " ")))
 	}
-	_ = table.Flush() // writing to a strings.Builder does not fail
 	if len(entries) == 0 {
-		text.Reset()
+		rows = nil
 		fmt.Fprintln(r.stderr, "no backups in", store.Location(""))
 	}
-	return r.printResult(map[string]any{"backups": listed}, text.String())
+	return r.printResult(map[string]any{"backups": listed}, alignColumns(rows))
 }
 
 // describeBackupState returns the state of a file, or the flaw of its content if the file is complete.

@@ -21,17 +21,12 @@ func (r *remoteCommands) confirm(ctx context.Context, what string) error {
 	if !cli.IsTerminal(r.stdin) {
 		return &usageError{what, "Pass --yes to confirm."}
 	}
-	yes, err := r.ask(ctx, what+"\nContinue?")
+	fmt.Fprintf(r.stderr, "%s\nContinue? [y/N] ", what)
+	yes, err := readYes(ctx, r.stdin)
 	if err == nil && !yes {
 		err = errors.New("cancelled; nothing was changed")
 	}
 	return err
-}
-
-// ask asks a yes-or-no question at the terminal.
-func (r *remoteCommands) ask(ctx context.Context, question string) (bool, error) {
-	fmt.Fprintf(r.stderr, "%s [y/N] ", question)
-	return readYes(ctx, r.stdin)
 }
 
 // readYes reads a line and reports whether it is "y" or "yes".

@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -85,19 +83,17 @@ func (r *remoteCommands) listConflicts(ctx context.Context, c *client.Client) er
 }
 
 func formatValues(all client.Values) string {
-	var b strings.Builder
-	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "ETAG\t\tWRITTEN\tNODE\tSIZE\tVALUE")
+	rows := []string{"ETAG\t\tWRITTEN\tNODE\tSIZE\tVALUE"}
 	for _, v := range all.Values {
 		state := "lost"
 		if v.Current {
 			state = "current"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n",
-			strings.Trim(v.ETag, `"`), state, v.Written.Format(time.RFC3339), cmp.Or(v.Node, "-"), v.Size, excerptOf(v))
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%d\t%s",
+			strings.Trim(v.ETag, `"`), state, v.Written.Format(time.RFC3339), cmp.Or(v.Node, "-"), v.Size,
+			excerptOf(v)))
 	}
-	_ = t.Flush() // writing to a buffer never fails
-	return b.String()
+	return alignColumns(rows)
 }
 
 // maxExcerpt is how many characters of a value a table shows.
@@ -119,8 +115,5 @@ func excerptOf(v client.ConflictValue) string {
 	if runes := []rune(text); len(runes) > maxExcerpt {
 		text = string(runes[:maxExcerpt]) + "..."
 	}
-	if strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }) {
-		return fmt.Sprintf("%q", text)
-	}
-	return text
+	return quoteUnprintable(text)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -80,16 +81,11 @@ func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeleti
 			return err
 		}
 	}
-	if !cmd.Flags().Changed("timeout") {
-		r.timeout = 0
-	}
+	r.setDefaultTimeout(cmd, 0)
 	return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 		done, err := c.DeletePrefix(ctx, many)
 		if r.wantsJSON() {
-			if printErr := r.printJSON(done); err == nil {
-				err = printErr
-			}
-			return err
+			return cmp.Or(err, r.printJSON(done))
 		}
 		if err == nil || done.Deleted > 0 {
 			fmt.Fprintf(r.stderr, "deleted %s\n", text.Pluralize(done.Deleted, "key"))
@@ -103,24 +99,16 @@ func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeleti
 }
 
 // describeDeletion describes a bulk delete for the confirmation prompt.
-func (r *remoteCommands) describeDeletion(ctx context.Context, many client.PrefixDeletion) (what string, err error) {
-	err = r.sendRequest(ctx, func(ctx context.Context, c *client.Client) error {
-		cluster, err := c.Members(ctx)
-		if err != nil {
-			return err
-		}
-		if !many.All {
-			what = fmt.Sprintf("This deletes all keys that start with %s in cluster %s.",
-				cli.Printable(many.Prefix), cli.Printable(cluster.Cluster))
-			return nil
-		}
-		keys := uint64(0) // the maximum, because a member that is catching up has fewer
-		for _, m := range cluster.Members {
-			keys = max(keys, m.Keys)
-		}
-		what = fmt.Sprintf("This deletes everything in cluster %s: %s.",
-			cli.Printable(cluster.Cluster), text.Pluralize(keys, "key"))
-		return nil
-	})
-	return what, err
+func (r *remoteCommands) describeDeletion(ctx context.Context, many client.PrefixDeletion) (string, error) {
+	cluster, err := r.requestMembers(ctx)
+	if !many.All {
+		return fmt.Sprintf("This deletes all keys that start with %s in cluster %s.",
+			cli.Printable(many.Prefix), cli.Printable(cluster.Cluster)), err
+	}
+	keys := uint64(0) // the maximum, because a member that is catching up has fewer
+	for _, m := range cluster.Members {
+		keys = max(keys, m.Keys)
+	}
+	return fmt.Sprintf("This deletes everything in cluster %s: %s.",
+		cli.Printable(cluster.Cluster), text.Pluralize(keys, "key")), err
 }

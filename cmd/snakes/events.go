@@ -48,10 +48,7 @@ respond for 5s, it switches to the next node in --server. It exits when no node 
 
 // printAllEvents prints the events of all responding members in chronological order.
 func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) error {
-	if err := r.rejectLocalToken(); err != nil {
-		return err
-	}
-	views, err := c.Survey(ctx)
+	views, err := r.surveyWithToken(ctx, c)
 	if err != nil {
 		return err
 	}

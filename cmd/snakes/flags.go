@@ -348,3 +348,9 @@ func rejectRepetition(cmd *cobra.Command, names ...string) {
 		flag.Value = &once{Value: flag.Value}
 	}
 }
+
+// adviseDashes explains a flag error of a command that runs a COMMAND, to which the flag may belong.
+func adviseDashes(cmd *cobra.Command, err error) error {
+	hint := fmt.Sprintf(`Run '%s --help' for usage. Put "--" before a COMMAND that has flags.`, cmd.CommandPath())
+	return &usageError{describeFlagError(err), hint}
+}

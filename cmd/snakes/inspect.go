@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -41,14 +40,7 @@ func formatInspection(found client.Inspection) []byte {
 		fmt.Fprintf(&b, ", %s", found.Why)
 	}
 	b.WriteString("\n")
-	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	printRow := func(cells ...string) {
-		for i, cell := range cells {
-			cells[i] = cmp.Or(cell, "-")
-		}
-		fmt.Fprintln(t, strings.Join(cells, "\t"))
-	}
-	printRow("NAME", "STATE", "WINS", "VERSION", "SIZE", "CHECKSUM", "ID", "ERROR")
+	rows := []string{"NAME\tSTATE\tWINS\tVERSION\tSIZE\tCHECKSUM\tID\tERROR"}
 	for _, replica := range found.Replicas {
 		wins := ""
 		size := ""
@@ -58,8 +50,13 @@ func formatInspection(found client.Inspection) []byte {
 		if replica.State == "present" {
 			size = fmt.Sprint(replica.Size)
 		}
-		printRow(replica.Name, replica.State, wins, replica.Version, size, replica.Checksum, replica.ID, replica.Error)
+		cells := []string{
+			replica.Name, replica.State, wins, replica.Version, size, replica.Checksum, replica.ID, replica.Error,
+		}
+		for i, cell := range cells {
+			cells[i] = cmp.Or(cell, "-")
+		}
+		rows = append(rows, strings.Join(cells, "\t"))
 	}
-	_ = t.Flush() // writing to a buffer never fails
-	return b.Bytes()
+	return append(b.Bytes(), alignColumns(rows)...)
 }

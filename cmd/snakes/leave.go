@@ -81,10 +81,8 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if r.wantsJSON() {
-			if err := r.print(leaving.Body); err != nil {
-				return err
-			}
+		if err := r.printResult(leaving.Body, ""); err != nil {
+			return err
 		}
 		fmt.Fprintf(r.stderr, "%s is leaving. %s\n", leaving.Name, leaving.Detail)
 		d := departure{

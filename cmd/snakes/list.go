@@ -64,13 +64,14 @@ With --db, it lists one Redis database, and prints the keys without the number.`
 func (r *remoteCommands) listKeys(
 	ctx context.Context, c *client.Client, span client.Span, level client.Level, limit int, long bool,
 ) error {
-	remaining := limit
 	listed := 0
 	for {
 		if limit > 0 {
-			span.Limit = min(remaining, client.MaxPage)
+			span.Limit = min(limit-listed, client.MaxPage)
 		}
-		page, err := r.fetchPage(ctx, c, span, level)
+		limited, cancel := r.withTimeout(ctx)
+		page, err := c.Keys(limited, span, level)
+		cancel()
 		if err != nil {
 			return err
 		}
@@ -83,8 +84,7 @@ func (r *remoteCommands) listKeys(
 			return err
 		}
 		listed += len(page.Keys) + len(page.Folders)
-		remaining = limit - listed
-		if page.Next == "" || limit > 0 && remaining <= 0 {
+		if page.Next == "" || limit > 0 && listed >= limit {
 			if listed == 0 && strings.Contains(span.Prefix, "*") {
 				fmt.Fprintf(r.stderr, "no key starts with %s; PREFIX is not a pattern, so omit the *\n",
 					cli.Printable(span.Prefix))
@@ -93,14 +93,6 @@ func (r *remoteCommands) listKeys(
 		}
 		span.After = page.Next
 	}
-}
-
-func (r *remoteCommands) fetchPage(
-	ctx context.Context, c *client.Client, span client.Span, level client.Level,
-) (client.Page, error) {
-	limited, cancel := r.withTimeout(ctx)
-	defer cancel()
-	return c.Keys(limited, span, level)
 }
 
 // formatKeys returns the keys and folders of a page, sorted by name, one per line, and without trim.

@@ -5,19 +5,15 @@ import (
 	"fmt"
 
 	"github.com/protocol7/snakes/node/backupstore"
-	"github.com/protocol7/snakes/node/client"
 )
 
 // confirmLostCluster returns the cluster that the target of a restore replaces, or "" if the backups do not show one.
 // After a total loss, the new cluster adds empty backups to those of the old one.
 func (r *remoteCommands) confirmLostCluster(
 	ctx context.Context, entries []backupstore.Entry, isDryRun bool,
-) (lost backupstore.Owner, err error) {
-	err = r.sendRequest(ctx, func(ctx context.Context, c *client.Client) error {
-		target, err := c.Members(ctx)
-		lost = findLostCluster(entries, backupstore.Owner(target.Backups.Owner))
-		return err
-	})
+) (backupstore.Owner, error) {
+	target, err := r.requestMembers(ctx)
+	lost := findLostCluster(entries, backupstore.Owner(target.Backups.Owner))
 	if err != nil || lost == "" {
 		return "", err
 	}

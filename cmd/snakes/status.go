@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -78,9 +77,7 @@ other members are down.`,
 			if err != nil {
 				return usageErrorf(cmd, "%v", err)
 			}
-			if !cmd.Flags().Changed("timeout") {
-				r.timeout = defaultStatusWait
-			}
+			r.setDefaultTimeout(cmd, defaultStatusWait)
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				return r.awaitStatus(ctx, c, wait, reached)
 			})
@@ -103,7 +100,7 @@ func (r *remoteCommands) checkReady(ctx context.Context) error {
 // exitSilently converts an error response or an unreachable server to a *silentExit. Other errors
 // concern the command line, and are returned unchanged.
 func exitSilently(err error) error {
-	if _, answered := errors.AsType[*client.Error](err); answered {
+	if isA[*client.Error](err) {
 		return &silentExit{4}
 	}
 	if errors.Is(err, client.ErrUnreachable) {
@@ -298,9 +295,8 @@ func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait
 // the server is not a snakes node.
 func isPermanent(err error) bool {
 	answer, isAnswer := errors.AsType[*client.Error](err)
-	_, isCertificate := errors.AsType[*tls.CertificateVerificationError](err)
-	return isCertificate || isAnswer && answer.Status >= 400 && answer.Status < 500 &&
-		answer.Status != http.StatusTooManyRequests
+	return isA[*tls.CertificateVerificationError](err) ||
+		isAnswer && answer.Status/100 == 4 && answer.Status != http.StatusTooManyRequests
 }
 
 // formatStatus returns a status as text: the verdict, a table of the members, and the problems.
@@ -330,7 +326,9 @@ func formatStatus(report statusReport, now time.Time) string {
 		b.WriteString(", " + report.protection)
 	}
 	b.WriteString("\n")
-	b.WriteString(describeAtomicDatabases(cluster.AtomicDatabases))
+	if len(cluster.AtomicDatabases) > 0 {
+		fmt.Fprintf(&b, "databases: %s\n", text.FormatRanges(cluster.AtomicDatabases))
+	}
 	b.WriteString(describeBackups(report.LastBackup, cluster.Backups.Interval))
 	writeMemberTable(&b, report.Views, now)
 	for _, p := range problems {
@@ -346,12 +344,11 @@ func formatStatus(report statusReport, now time.Time) string {
 // writeAdvice writes the details of a problem, and what to do about it.
 func writeAdvice(w io.Writer, p verdict.Problem) {
 	if p.Table != nil {
-		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		fmt.Fprintf(t, "  %s\n", strings.ToUpper(strings.Join(p.Table.Columns, "\t")))
+		rows := []string{"  " + strings.ToUpper(strings.Join(p.Table.Columns, "\t"))}
 		for _, row := range p.Table.Rows {
-			fmt.Fprintf(t, "  %s\n", strings.Join(row, "\t"))
+			rows = append(rows, "  "+strings.Join(row, "\t"))
 		}
-		_ = t.Flush() // writing to a buffer never fails
+		fmt.Fprint(w, alignColumns(rows))
 	}
 	fmt.Fprintf(w, "  %s\n", p.Do)
 	if p.Command != "" {
@@ -401,14 +398,14 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 		}
 	}
 	skewOf := measureSkews(views)
-	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-	printRow := func(name string, layout []string, cells ...string) {
-		fmt.Fprintln(t, strings.Join(slices.Concat([]string{name}, layout, cells), "\t"))
+	var rows []string
+	addRow := func(name string, layout []string, cells ...string) {
+		rows = append(rows, strings.Join(slices.Concat([]string{name}, layout, cells), "\t"))
 	}
 	byName := func(a, b client.Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) }
 	nodes := verdict.WithoutRefilled(slices.SortedFunc(maps.Values(members), byName))
 	layoutNames, layoutOf := verdict.LayoutColumns(nodes)
-	printRow("NAME", layoutNames, "ADDRESS", "STATE", "FOR", "READY", "WRITES", "SEES", "KEYS", "BEHIND", "BLOCKS",
+	addRow("NAME", layoutNames, "ADDRESS", "STATE", "FOR", "READY", "WRITES", "SEES", "KEYS", "BEHIND", "BLOCKS",
 		"SKEW", "DISK", "VERSION")
 	listed := selectRows(nodes, answers)
 	for _, m := range listed {
@@ -425,11 +422,10 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 				disk += fmt.Sprintf(", %dMiB in aside/", size)
 			}
 		}
-		printRow(m.Name, layoutOf(m), m.Address, formatState(m), text.Ago(now.Sub(m.Since)), ready, writes, sees,
-			fmt.Sprint(m.Keys),
-			fmt.Sprint(m.Behind), fmt.Sprint(m.Blocks), skewOf(m.ID), disk, m.Version)
+		addRow(m.Name, layoutOf(m), m.Address, formatState(m), text.Ago(now.Sub(m.Since)), ready, writes, sees,
+			fmt.Sprint(m.Keys), fmt.Sprint(m.Behind), fmt.Sprint(m.Blocks), skewOf(m.ID), disk, m.Version)
 	}
-	_ = t.Flush() // writing to a buffer never fails
+	fmt.Fprint(b, alignColumns(rows))
 	if omitted := len(nodes) - len(listed); omitted > 0 {
 		fmt.Fprintf(b, "and %s; 'snakes members' lists all nodes\n", text.Pluralize(omitted, "more replica"))
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -46,16 +45,14 @@ func releaseName() string { return cmp.Or(version, node.Version()) }
 
 // String returns the line that 'snakes version' prints.
 func (b build) String() string {
-	var text strings.Builder
-	fmt.Fprintf(&text, "snakes %s", b.Version)
+	text := "snakes " + b.Version
 	if b.Revision != "" {
-		fmt.Fprintf(&text, ", revision %.12s", b.Revision)
+		text += fmt.Sprintf(", revision %.12s", b.Revision)
 		if b.Modified {
-			text.WriteString(" and changes")
+			text += " and changes"
 		}
 	}
-	fmt.Fprintf(&text, ", %s, %s", b.Go, b.Platform)
-	return text.String()
+	return text + ", " + b.Go + ", " + b.Platform
 }
 
 func (r *remoteCommands) newVersionCommand() *cobra.Command {

@@ -148,14 +148,9 @@ func writeDocuments(ctx context.Context, files, version string, at time.Time) er
 // writeGzip writes content to a file, compressed as by gzip -9n.
 func writeGzip(path string, content []byte) error {
 	var b bytes.Buffer
-	w, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
-	if err != nil {
-		return err
-	}
-	if _, err := w.Write(content); err != nil {
-		return err
-	}
-	if err := w.Close(); err != nil {
+	w, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // the level is valid
+	_, err := w.Write(content)
+	if err := errors.Join(err, w.Close()); err != nil {
 		return err
 	}
 	return os.WriteFile(path, b.Bytes(), 0o644)

@@ -1,5 +1,7 @@
 package verdict
 
+import "slices"
+
 // intentProblems returns notes for a single-node cluster and for a cluster whose keys are all gone.
 // These states are usually intended, but are emergencies otherwise.
 func (c *cluster) intentProblems() (problems []Problem) {
@@ -18,7 +20,8 @@ func (c *cluster) intentProblems() (problems []Problem) {
 		}
 		problems = append(problems, p)
 	}
-	if v.Tombstones > 0 && !c.hasKeys() {
+	hasKeys := func(n *node) bool { return n.status().Keys > 0 }
+	if v.Tombstones > 0 && !slices.ContainsFunc(c.members(), hasKeys) {
 		problems = append(problems, Problem{
 			Code: CodeAllKeysDeleted, Word: OK, What: "All keys have been deleted or have expired.",
 			Do: "If this is unexpected, restore a backup with 'snakes restore --as-new'. " +
@@ -27,14 +30,4 @@ func (c *cluster) intentProblems() (problems []Problem) {
 		})
 	}
 	return problems
-}
-
-// hasKeys reports whether any member has a value.
-func (c *cluster) hasKeys() bool {
-	for _, n := range c.members() {
-		if n.status().Keys > 0 {
-			return true
-		}
-	}
-	return false
 }

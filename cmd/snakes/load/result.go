@@ -76,10 +76,7 @@ func (r Result) Max() time.Duration { return r.Quantile(1) }
 // if there are none.
 func (r Result) Reasons() string {
 	reasons := slices.SortedFunc(maps.Keys(r.Failed), func(a, b string) int {
-		if r.Failed[a] != r.Failed[b] {
-			return int(int64(r.Failed[b]) - int64(r.Failed[a]))
-		}
-		return strings.Compare(a, b)
+		return cmp.Or(cmp.Compare(r.Failed[b], r.Failed[a]), strings.Compare(a, b))
 	})
 	for i, reason := range reasons {
 		reasons[i] = strconv.FormatUint(r.Failed[reason], 10) + " x " + reason

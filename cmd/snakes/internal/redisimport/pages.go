@@ -114,8 +114,7 @@ func (p *pager) readStream(add func(member) error) error {
 
 func (p *pager) readEntries(add func(member) error) error {
 	for start := "-"; ; { // an exclusive start would need Redis 6.2
-		p.conn.send("XRANGE", p.record.name, start, p.record.lastID, "COUNT", strconv.Itoa(p.count))
-		entries, err := p.conn.receiveEntries()
+		entries, err := p.conn.requestEntries(p.record, start, p.count)
 		if err != nil {
 			return err
 		}
@@ -155,24 +154,14 @@ func (p *pager) readStreamInfo() (hasGroups bool, _ error) {
 	return fieldOf(info, "groups") != "0", nil
 }
 
-// receiveEntries returns the reply to XRANGE, in which an entry has the form [ID, [FIELD, VALUE...]].
-func (c *conn) receiveEntries() (entries []member, err error) {
-	if err := c.out.Flush(); err != nil {
-		return nil, err
-	}
-	arrays := 0
-	err = c.in.Walk(pageLimit, func(e redis.Element) error {
-		switch {
-		case e.Kind != redis.Value:
-			arrays++
-		case arrays%2 == 0:
-			entries = append(entries, member{string(e.Text)})
-		case len(entries) == 0:
-			return redis.ErrProtocol
-		default:
-			entries[len(entries)-1] = append(entries[len(entries)-1], string(e.Text))
+// requestEntries sends XRANGE, in whose reply an entry has the form [ID, [FIELD, VALUE...]].
+func (c *conn) requestEntries(r *record, start string, count int) (entries []member, err error) {
+	rows, err := c.requestRows("XRANGE", r.name, start, r.lastID, "COUNT", strconv.Itoa(count))
+	for entry := range slices.Chunk(rows, 2) {
+		if len(entry[0]) != 1 {
+			return nil, redis.ErrProtocol
 		}
-		return nil
-	})
+		entries = append(entries, slices.Concat(entry...))
+	}
 	return entries, err
 }

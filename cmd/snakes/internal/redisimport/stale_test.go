@@ -31,7 +31,7 @@ func TestDeleteStaleKeepsCopiedKeysAndKeysThatAppearLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if survey, err := c.Survey(t.Context()); survey.Stale != 1 || err != nil {
+	if survey, err := c.Survey(t.Context()); survey != 1 || err != nil {
 		t.Fatalf("got %+v, %v, want one stale key", survey, err)
 	}
 	if err := c.Run(t.Context()); err != nil {
