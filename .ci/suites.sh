@@ -4,7 +4,8 @@
 # An area is a list of paths. A directory includes its subdirectories, whereas * stays within one
 # directory. A page of the manual belongs to the area whose suites run its examples.
 declare -A areas=(
-  [storage]='disk/ replication/internal/kv/ replication/seen/ replication/version/ test/support/volume/'
+  [storage]='disk/ replication/internal/kv/ replication/seen/ replication/version/ test/support/volume/
+    test/support/storesuite/'
   [cluster]='disk/ membership/ replication/ node/*.go node/backup/ node/client/ node/secret/ node/sleep/ node/verdict/
     node/internal/cluster/ node/internal/http/marker/ node/internal/health/status/ node/internal/memory/indexguard/
     test/*.go test/support/clock/ test/support/membertest/ test/machines/ test/support/release/ go.mod'

@@ -21,8 +21,8 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
-	"github.com/protocol7/snakes/replication/storetest"
 	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/test/support/storesuite"
 )
 
 func TestMain(m *testing.M) {
@@ -120,7 +120,7 @@ func flipLast(t *testing.T, file string) {
 func TestStoreConforms(t *testing.T) {
 	t.Parallel()
 	dirs := map[replication.Store]string{}
-	storetest.Suite{
+	storesuite.Suite{
 		Open: func(t *testing.T) replication.Store {
 			dir := t.TempDir()
 			s := mustOpen(t, Config{Dir: dir})
@@ -147,7 +147,7 @@ func TestStoreConforms(t *testing.T) {
 func TestStoreConformsAfterAKill(t *testing.T) {
 	t.Parallel()
 	disks := map[replication.Store]*memFS{}
-	storetest.Suite{
+	storesuite.Suite{
 		Open: func(t *testing.T) replication.Store {
 			files, s := openTiny(t)
 			disks[s] = files

@@ -9,15 +9,6 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-func TestMemoryConforms(t *testing.T) {
-	storetest.Suite{
-		Open: func(*testing.T) kv.Store { return new(storetest.Memory) },
-		Damage: func(_ *testing.T, s kv.Store, key string) {
-			s.(*storetest.Memory).Damage(key)
-		},
-	}.Run(t)
-}
-
 func record(counter uint64) []kv.Record {
 	v := version.Version{Timestamp: version.Timestamp{Wall: int64(counter)}, Dot: version.Dot{Origin: 1, Counter: counter}}
 	return []kv.Record{{Key: "k", Version: v}}

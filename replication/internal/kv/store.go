@@ -9,7 +9,7 @@ import (
 )
 
 // Store durably stores one record per key and the set of dots that this node has seen. Package
-// storetest has the conformance suite that every Store must pass, and an in-memory Store.
+// test/support/storesuite has the conformance tests that every Store must pass.
 //
 // Reads return only durable data: a record, version or dot becomes visible only once it would
 // survive a power failure. All methods are safe for concurrent use.

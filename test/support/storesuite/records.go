@@ -1,4 +1,4 @@
-package storetest
+package storesuite
 
 import (
 	"bytes"
@@ -9,36 +9,38 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/storetest"
 )
 
-func testValues(t *testing.T, s kv.Store) {
+func testValues(t *testing.T, s replication.Store) {
 	every := make([]byte, 256)
 	for i := range every {
 		every[i] = byte(i)
 	}
 	long := bytes.Repeat(every, 4097) // a bit more than 1 MiB
-	var batch []kv.Record
+	var batch []replication.Record
 	for _, value := range [][]byte{nil, {}, {0}, []byte("\n"), []byte("\r\n\n"), every, long} {
 		for _, contentType := range []string{"", "text/plain; charset=utf-8", "a \"quoted\"\ttype\n\x00\xff and ü"} {
 			n := len(batch) + 1
-			record := kv.Record{Key: fmt.Sprint("key", n), Version: at(n), ContentType: contentType, Value: value}
+			key := fmt.Sprint("key", n)
+			record := replication.Record{Key: key, Version: at(n), ContentType: contentType, Value: value}
 			batch = append(batch, record)
 		}
 	}
 	applyToBoth(t, s, batch)
 }
 
-// applyToBoth applies records to the store and to a Memory, and compares their contents.
-func applyToBoth(t *testing.T, s kv.Store, batch []kv.Record) {
-	model := new(Memory)
+// applyToBoth applies records to the store and to a storetest.Memory, and compares their contents.
+func applyToBoth(t *testing.T, s replication.Store, batch []replication.Record) {
+	model := new(storetest.Memory)
 	apply(t, model, batch...)
 	apply(t, s, batch...)
 	wantSame(t, model, s, "with all records")
 }
 
-func testKeys(t *testing.T, s kv.Store) {
+func testKeys(t *testing.T, s replication.Store) {
 	keys := []string{
 		"foo", "Foo", "FOO", "fOO", "0", "00", "con", "CON", "nul", "NUL", "aux", "prn", "com1", "COM1", "lpt9",
 		"metrics", "health", strings.Repeat("a", 255), strings.Repeat("A", 255), strings.Repeat("A", 254) + "a",
@@ -47,22 +49,23 @@ func testKeys(t *testing.T, s kv.Store) {
 		"50%25", "%C3%A4", "%FF", "-/own", "-a", "--",
 		strings.Repeat("a/", 127) + "b", strings.Repeat("a/", 127) + "c", strings.Repeat("%20", 85),
 	}
-	var batch []kv.Record
+	var batch []replication.Record
 	for i, key := range keys {
 		batch = append(batch, put(key, i+1, "value of "+key))
 	}
 	applyToBoth(t, s, batch)
 }
 
-func testBadKeys(t *testing.T, s kv.Store) {
+func testBadKeys(t *testing.T, s replication.Store) {
 	keys := []string{
 		"", "..", "a/../b", "a/./b", "a//b", "/a", "a/", "-", "-/", "ä", "a\x00", "a b", "a+b",
 		"%c3%a4", "%41", "%2F", "%", "a%2", strings.Repeat("a", 256),
 	}
 	for i, key := range keys {
 		good := put("good", i+1, "v")
-		got := s.Apply([]kv.Record{put(key, 99, "v"), good})
-		if len(got) != 2 || !errors.Is(got[0].Err, kv.ErrBadKey) || got[1].Err != nil || got[1].Current != good.Meta() {
+		got := s.Apply([]replication.Record{put(key, 99, "v"), good})
+		if len(got) != 2 || !errors.Is(got[0].Err, replication.ErrBadKey) ||
+			got[1].Err != nil || got[1].Current != good.Meta() {
 			t.Errorf("key %.20q and a good one: got %v, want ErrBadKey and %v", key, got, good.Meta())
 		}
 	}
@@ -72,7 +75,7 @@ func testBadKeys(t *testing.T, s kv.Store) {
 }
 
 // testOwnership checks that the store and its caller share no mutable data.
-func testOwnership(t *testing.T, s kv.Store) {
+func testOwnership(t *testing.T, s replication.Store) {
 	given := put("a", 1, "value")
 	apply(t, s, given)
 	copy(given.Value, "XXXXX")
@@ -97,9 +100,9 @@ func testOwnership(t *testing.T, s kv.Store) {
 }
 
 // testIterators modifies the store from the body of each iterator's loop, and stops the loop early.
-func testIterators(t *testing.T, s kv.Store) {
+func testIterators(t *testing.T, s replication.Store) {
 	const keys = 700
-	batch := make([]kv.Record, keys)
+	batch := make([]replication.Record, keys)
 	for i := range batch {
 		batch[i] = put(fmt.Sprintf("k%03d", i), i+1, "old")
 		batch[i].Ends = int64(i % 100)

@@ -1,4 +1,4 @@
-package storetest
+package storesuite
 
 import (
 	"bytes"
@@ -9,8 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/storetest"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -46,12 +47,12 @@ func versionOf(writer, i int) version.Version {
 
 // raceOnFewKeys writes a few keys concurrently. A reader checks that versions never decrease and
 // that no record is torn.
-func raceOnFewKeys(t *testing.T, s kv.Store) {
+func raceOnFewKeys(t *testing.T, s replication.Store) {
 	const writers, rounds, keys = 8, 12, 3
-	record := func(writer, i int) kv.Record {
+	record := func(writer, i int) replication.Record {
 		v := versionOf(writer, i)
 		value := bytes.Repeat([]byte(v.String()), 1+i*50)
-		return kv.Record{Key: fmt.Sprint("hot", (writer+i)%keys), Version: v, Value: value}
+		return replication.Record{Key: fmt.Sprint("hot", (writer+i)%keys), Version: v, Value: value}
 	}
 	write := func(writer int) {
 		for _, i := range rand.Perm(rounds) {
@@ -63,7 +64,7 @@ func raceOnFewKeys(t *testing.T, s kv.Store) {
 		for k := range keys {
 			key := fmt.Sprint("hot", k)
 			r, err := s.Get(key)
-			if errors.Is(err, kv.ErrNotFound) && last[key].IsZero() {
+			if errors.Is(err, replication.ErrNotFound) && last[key].IsZero() {
 				continue
 			}
 			text := []byte(r.Version.String())
@@ -78,7 +79,7 @@ func raceOnFewKeys(t *testing.T, s kv.Store) {
 			last[key] = after.Version
 		}
 	})
-	model := new(Memory)
+	model := new(storetest.Memory)
 	for writer := range writers {
 		for i := range rounds {
 			apply(t, model, record(writer, i))
@@ -89,12 +90,12 @@ func raceOnFewKeys(t *testing.T, s kv.Store) {
 
 // raceWithLacking checks the property that pulls rely on: for each dot of an earlier seen set,
 // Lacking returns the key of its record or of a newer one.
-func raceWithLacking(t *testing.T, s kv.Store) {
+func raceWithLacking(t *testing.T, s replication.Store) {
 	const writers, rounds = 4, 15
 	key := func(writer, i int) string { return fmt.Sprintf("k%dof%d", i%5, writer) }
 	write := func(writer int) {
 		for i := range rounds {
-			apply(t, s, kv.Record{Key: key(writer, i), Version: versionOf(writer, i)})
+			apply(t, s, replication.Record{Key: key(writer, i), Version: versionOf(writer, i)})
 		}
 	}
 	race(writers, write, func() {
@@ -114,12 +115,12 @@ func raceWithLacking(t *testing.T, s kv.Store) {
 }
 
 // raceWithDrop drops tombstones while newer records of their keys are applied.
-func raceWithDrop(t *testing.T, s kv.Store) {
+func raceWithDrop(t *testing.T, s replication.Store) {
 	race(4, func(writer int) {
 		key := fmt.Sprint("k", writer)
 		for i := 0; i < 20; i += 2 {
-			deleted := kv.Record{Key: key, Version: versionOf(writer, i), Deleted: true}
-			newer := kv.Record{Key: key, Version: versionOf(writer, i+1), Deleted: i%4 == 0}
+			deleted := replication.Record{Key: key, Version: versionOf(writer, i), Deleted: true}
+			newer := replication.Record{Key: key, Version: versionOf(writer, i+1), Deleted: i%4 == 0}
 			apply(t, s, deleted)
 			var dropping sync.WaitGroup
 			dropping.Go(func() {
@@ -136,18 +137,18 @@ func raceWithDrop(t *testing.T, s kv.Store) {
 
 // raceWithPromises checks that a promise returns a concurrent older record exactly if the store
 // accepted that record.
-func raceWithPromises(t *testing.T, s kv.Store) {
+func raceWithPromises(t *testing.T, s replication.Store) {
 	race(8, func(writer int) {
 		key := fmt.Sprint("k", writer)
 		for i := 0; i < 40; i += 2 {
-			r := kv.Record{Key: key, Version: versionOf(writer, i)}
+			r := replication.Record{Key: key, Version: versionOf(writer, i)}
 			ballot := versionOf(writer, i+1)
-			var o kv.Outcome
+			var o replication.Outcome
 			var writing sync.WaitGroup
-			writing.Go(func() { o = s.Apply([]kv.Record{r})[0] })
+			writing.Go(func() { o = s.Apply([]replication.Record{r})[0] })
 			current, err := promiseOne(s, key, ballot)
 			writing.Wait()
-			if err != nil || o.Err != nil && !errors.Is(o.Err, kv.ErrFenced) {
+			if err != nil || o.Err != nil && !errors.Is(o.Err, replication.ErrFenced) {
 				t.Errorf("%s at %v: got %v, then %v", key, ballot, err, o.Err)
 			}
 			if accepted := o.Err == nil; accepted != (current.Version == r.Version) {

@@ -1,3 +1,3 @@
-package storetest_test
+package storesuite
 
 import _ "github.com/protocol7/snakes/test/support/seed" // fixes the seed of property tests

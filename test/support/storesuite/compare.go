@@ -1,4 +1,4 @@
-package storetest
+package storesuite
 
 import (
 	"fmt"
@@ -11,15 +11,16 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/storetest"
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// compareWithMemory applies the same random operations to the store and to a Memory. Both must
+// compareWithMemory applies the same random operations to the store and to a storetest.Memory. Both must
 // return the same results, and then agree in all read methods.
-func (s Suite) compareWithMemory(t *testing.T, store kv.Store) {
-	model := new(Memory)
+func (s Suite) compareWithMemory(t *testing.T, store replication.Store) {
+	model := new(storetest.Memory)
 	isUnseen := func(loser, winner version.Version) bool { return (loser.Counter+winner.Counter)%4 == 0 }
 	store.RefuseConflicts(isUnseen)
 	model.RefuseConflicts(isUnseen)
@@ -47,7 +48,7 @@ type round struct {
 	*rapid.T
 	number  int
 	writes  int // the last counter that was drawn
-	written []kv.Record
+	written []replication.Record
 }
 
 // drawVersion returns an unused version, which may be older or newer than others of the round.
@@ -64,11 +65,11 @@ func (r *round) drawKey() string {
 }
 
 // drawRecord returns a new record, or one that was written before.
-func (r *round) drawRecord() kv.Record {
+func (r *round) drawRecord() replication.Record {
 	if len(r.written) > 0 && rapid.IntRange(0, 3).Draw(r.T, "again") == 0 {
 		return rapid.SampledFrom(r.written).Draw(r.T, "record")
 	}
-	record := kv.Record{Key: r.drawKey(), Version: r.drawVersion(), Deleted: rapid.Bool().Draw(r.T, "deleted")}
+	record := replication.Record{Key: r.drawKey(), Version: r.drawVersion(), Deleted: rapid.Bool().Draw(r.T, "deleted")}
 	if !record.Deleted {
 		record.ContentType = "text/plain"
 		record.Value = fmt.Append(nil, "value ", r.writes)
@@ -89,37 +90,37 @@ func (r *round) drawDots() *seen.Set {
 
 // drawChange returns an operation that can be applied to several stores, and that returns its
 // result as text.
-func (r *round) drawChange() func(kv.Store) string {
+func (r *round) drawChange() func(replication.Store) string {
 	switch rapid.IntRange(0, 7).Draw(r.T, "change") {
 	case 0:
 		key := r.drawKey()
 		ballot := r.drawVersion()
-		return func(s kv.Store) string {
+		return func(s replication.Store) string {
 			current, err := promiseOne(s, key, ballot)
 			return answerOf(current, err)
 		}
 	case 1:
 		record := r.drawRecord()
-		return func(s kv.Store) string {
+		return func(s replication.Store) string {
 			o := s.Adopt(record)
 			return answerOf(o.Current, o.Err)
 		}
 	case 2:
 		key := r.drawKey()
-		return func(s kv.Store) string {
+		return func(s replication.Store) string {
 			current, _ := s.Lookup(key) // zero if there is none
 			dropped, err := s.Drop(key, current.Version)
-			return answerOf(kv.Meta{Deleted: dropped}, err)
+			return answerOf(replication.Meta{Deleted: dropped}, err)
 		}
 	case 3:
 		set := r.drawDots()
-		return func(s kv.Store) string { return answerOf(kv.Meta{}, s.Unite(set)) }
+		return func(s replication.Store) string { return answerOf(replication.Meta{}, s.Unite(set)) }
 	}
-	batch := make([]kv.Record, rapid.IntRange(0, 4).Draw(r.T, "batch"))
+	batch := make([]replication.Record, rapid.IntRange(0, 4).Draw(r.T, "batch"))
 	for i := range batch {
 		batch[i] = r.drawRecord()
 	}
-	return func(s kv.Store) (answers string) {
+	return func(s replication.Store) (answers string) {
 		for _, o := range s.Apply(batch) {
 			answers += answerOf(o.Current, o.Err) + "; "
 		}
@@ -128,12 +129,12 @@ func (r *round) drawChange() func(kv.Store) string {
 }
 
 // answerOf formats the result of an operation.
-func answerOf(current kv.Meta, err error) string {
-	return fmt.Sprintf("%+v %s", current, describe(kv.Meta{}, err))
+func answerOf(current replication.Meta, err error) string {
+	return fmt.Sprintf("%+v %s", current, describe(replication.Meta{}, err))
 }
 
 // wantSame fails the test unless store and model have the same contents.
-func wantSame(t *testing.T, model *Memory, store kv.Store, when string) {
+func wantSame(t *testing.T, model *storetest.Memory, store replication.Store, when string) {
 	t.Helper()
 	if diff := cmp.Diff(everything.read(model), everything.read(store), cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", when, diff)
@@ -143,22 +144,22 @@ func wantSame(t *testing.T, model *Memory, store kv.Store, when string) {
 // query holds the arguments for the read methods of a store.
 type query struct {
 	After  string
-	Span   kv.Span
+	Span   replication.Span
 	Theirs *seen.Set
 	By     int64
 }
 
 // everything is a query for the entire contents of a store.
-var everything = query{Span: kv.Span{Limit: math.MaxInt, All: true}, Theirs: new(seen.Set), By: math.MaxInt64}
+var everything = query{Span: replication.Span{Limit: math.MaxInt, All: true}, Theirs: new(seen.Set), By: math.MaxInt64}
 
 // drawQuery returns a query for the records of this round, and for some others.
-func (r *round) drawQuery(s kv.Store) query {
+func (r *round) drawQuery(s replication.Store) query {
 	key := rapid.OneOf(rapid.Just(""), rapid.Custom(func(*rapid.T) string { return r.drawKey() }))
 	q := query{
 		After:  key.Draw(r.T, "scan after"),
 		Theirs: r.drawDots(),
 		By:     rapid.Int64Range(-1, 4).Draw(r.T, "by"),
-		Span: kv.Span{
+		Span: replication.Span{
 			Prefix: rapid.SampledFrom([]string{"", "-", "-/", "r", fmt.Sprint("r", r.number), "s"}).Draw(r.T, "prefix"),
 			After:  key.Draw(r.T, "after"),
 			Limit:  rapid.IntRange(1, 9).Draw(r.T, "limit"),
@@ -172,18 +173,19 @@ func (r *round) drawQuery(s kv.Store) query {
 }
 
 // read returns the results of the read methods of s, by method name.
-func (q query) read(s kv.Store) map[string]any {
+func (q query) read(s replication.Store) map[string]any {
 	keys, complete := s.Lacking(q.Theirs)
 	found, err := s.Range(q.Span)
 	all := map[string]any{
-		"Lacking": keys, "Lacking is complete": complete, "Range": found, "Range fails": describe(kv.Meta{}, err),
-		"Scan": entriesOf(s.Scan(q.After)), "Ending": entriesOf(s.ScanExpiring(q.By)),
+		"Lacking": keys, "Lacking is complete": complete, "Range": found,
+		"Range fails": describe(replication.Meta{}, err),
+		"Scan":        entriesOf(s.Scan(q.After)), "Ending": entriesOf(s.ScanExpiring(q.By)),
 		"Digest": s.Digest(), "Seen": s.Seen().String(), "SeenHash": s.SeenHash(),
 		"Len": s.Len(), "TombstoneCount": s.TombstoneCount(), "Writable": s.Writable(),
 	}
-	var tombstones []kv.KeyVersion
+	var tombstones []replication.KeyVersion
 	for key, v := range s.Tombstones() {
-		tombstones = append(tombstones, kv.KeyVersion{Key: key, Version: v, Deleted: true})
+		tombstones = append(tombstones, replication.KeyVersion{Key: key, Version: v, Deleted: true})
 	}
 	all["Tombstones"] = tombstones
 	count, damaged := s.Damaged()
@@ -203,15 +205,15 @@ func (q query) read(s kv.Store) map[string]any {
 	return all
 }
 
-func entriesOf(records iter.Seq2[string, kv.Meta]) (entries []kv.Entry) {
+func entriesOf(records iter.Seq2[string, replication.Meta]) (entries []replication.Entry) {
 	for key, meta := range records {
-		entries = append(entries, kv.Entry{Key: key, Meta: meta})
+		entries = append(entries, replication.Entry{Key: key, Meta: meta})
 	}
 	return entries
 }
 
 // textOf formats the result of Get as text, which is fast to compare.
-func textOf(r kv.Record, err error) string {
+func textOf(r replication.Record, err error) string {
 	return fmt.Sprintf("%v deleted=%t expires=%d type=%q value=%q %s",
-		r.Version, r.Deleted, r.Ends, r.ContentType, r.Value, describe(kv.Meta{}, err))
+		r.Version, r.Deleted, r.Ends, r.ContentType, r.Value, describe(replication.Meta{}, err))
 }

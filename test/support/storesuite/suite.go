@@ -1,4 +1,4 @@
-package storetest
+package storesuite
 
 import (
 	"maps"
@@ -7,26 +7,26 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
 
 // Suite is the conformance suite. Its fields are hooks into the store under test.
 type Suite struct {
 	// Open returns an empty store, which it closes with t.Cleanup.
-	Open func(t *testing.T) kv.Store
+	Open func(t *testing.T) replication.Store
 	// Reopen closes a store that Open or Reopen returned, and opens a new one on the same data. It
 	// is nil if the store is not durable.
-	Reopen func(t *testing.T, s kv.Store) kv.Store
+	Reopen func(t *testing.T, s replication.Store) replication.Store
 	// Damage corrupts the existing record of key. If it is nil, the tests of corruption are
 	// omitted.
-	Damage func(t *testing.T, s kv.Store, key string)
+	Damage func(t *testing.T, s replication.Store, key string)
 }
 
 // Run runs every test of the suite as a subtest of t, each with a new store. If Reopen is set, Run
 // reopens the store after each test and checks that its contents are unchanged.
 func (s Suite) Run(t *testing.T) {
-	tests := map[string]func(*testing.T, kv.Store){
+	tests := map[string]func(*testing.T, replication.Store){
 		"ItAnswersAsMemoryDoes":                  s.compareWithMemory,
 		"LastVersionWinsInAnyOrder":              s.testSteps(recordSteps),
 		"ABallotCoversAllVersionsOfItsWallTime":  testBallotRange,
@@ -71,16 +71,16 @@ func at(n int) version.Version {
 	}
 }
 
-func put(key string, n int, value string) kv.Record {
-	return kv.Record{Key: key, Version: at(n), ContentType: "text/plain", Value: []byte(value)}
+func put(key string, n int, value string) replication.Record {
+	return replication.Record{Key: key, Version: at(n), ContentType: "text/plain", Value: []byte(value)}
 }
 
-func tombstone(key string, n int) kv.Record {
-	return kv.Record{Key: key, Version: at(n), Deleted: true}
+func tombstone(key string, n int) replication.Record {
+	return replication.Record{Key: key, Version: at(n), Deleted: true}
 }
 
 // apply applies records as one batch, and fails the test if any is rejected.
-func apply(t *testing.T, s kv.Store, records ...kv.Record) {
+func apply(t *testing.T, s replication.Store, records ...replication.Record) {
 	t.Helper()
 	for i, o := range s.Apply(records) {
 		if o.Err != nil {
@@ -90,7 +90,7 @@ func apply(t *testing.T, s kv.Store, records ...kv.Record) {
 }
 
 // wantRecord checks that the store has exactly want.
-func wantRecord(t *testing.T, s kv.Store, want kv.Record) {
+func wantRecord(t *testing.T, s replication.Store, want replication.Record) {
 	t.Helper()
 	text := textOf(want, nil)
 	if got := textOf(s.Get(want.Key)); got != text {

@@ -1,11 +1,12 @@
-package storetest
+package storesuite
 
 import (
 	"errors"
 	"fmt"
 	"testing"
 
-	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/storetest"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -104,13 +105,13 @@ var damageSteps = []step{
 	{"put a 5", "5"},
 }
 
-// testSteps returns a test that applies steps to the store and to a Memory. After each step, both
+// testSteps returns a test that applies steps to the store and to a storetest.Memory. After each step, both
 // must have the same contents.
-func (s Suite) testSteps(steps []step) func(*testing.T, kv.Store) {
-	return func(t *testing.T, store kv.Store) {
-		model := new(Memory)
+func (s Suite) testSteps(steps []step) func(*testing.T, replication.Store) {
+	return func(t *testing.T, store replication.Store) {
+		model := new(storetest.Memory)
 		for _, step := range steps {
-			for _, each := range []kv.Store{model, store} {
+			for _, each := range []replication.Store{model, store} {
 				if got := s.runStep(t, each, step.change); got != step.want {
 					t.Errorf("%s in a %T: got %q, want %q", step.change, each, got, step.want)
 				}
@@ -121,21 +122,21 @@ func (s Suite) testSteps(steps []step) func(*testing.T, kv.Store) {
 }
 
 // runStep executes one operation and returns its result in the format of step.want.
-func (s Suite) runStep(t *testing.T, store kv.Store, change string) string {
+func (s Suite) runStep(t *testing.T, store replication.Store, change string) string {
 	var verb, key string
 	var n int
 	_, _ = fmt.Sscan(change, &verb, &key, &n) // damage needs no number
 	record := put(key, n, fmt.Sprint("value ", n))
-	var o kv.Outcome
+	var o replication.Outcome
 	switch verb {
 	case "damage":
-		if m, ok := store.(*Memory); ok {
+		if m, ok := store.(*storetest.Memory); ok {
 			m.Damage(key)
 		} else {
 			s.Damage(t, store, key)
 		}
 		_, err := store.Get(key) // the read detects the corruption
-		return describe(kv.Meta{}, err)
+		return describe(replication.Meta{}, err)
 	case "promise":
 		return describe(promiseOne(store, key, at(n)))
 	case "drop":
@@ -147,9 +148,9 @@ func (s Suite) runStep(t *testing.T, store kv.Store, change string) string {
 	case "adopt":
 		o = store.Adopt(record)
 	case "delete":
-		o = store.Apply([]kv.Record{tombstone(key, n)})[0]
+		o = store.Apply([]replication.Record{tombstone(key, n)})[0]
 	default:
-		o = store.Apply([]kv.Record{record})[0]
+		o = store.Apply([]replication.Record{record})[0]
 	}
 	if !store.Seen().Has(record.Version.Dot) {
 		return describe(o.Current, o.Err) + ", not seen"
@@ -158,19 +159,19 @@ func (s Suite) runStep(t *testing.T, store kv.Store, change string) string {
 }
 
 // describe formats the result of an operation like step.want.
-func describe(current kv.Meta, err error) string {
-	if fenced, ok := errors.AsType[*kv.FencedError](err); ok {
+func describe(current replication.Meta, err error) string {
+	if fenced, ok := errors.AsType[*replication.FencedError](err); ok {
 		return fmt.Sprint("below ", fenced.Highest.Counter)
 	}
-	if loss, ok := errors.AsType[*kv.ConflictError](err); ok {
+	if loss, ok := errors.AsType[*replication.ConflictError](err); ok {
 		return fmt.Sprint("would lose ", loss.Loser.Counter)
 	}
 	switch {
-	case errors.Is(err, kv.ErrDamaged):
+	case errors.Is(err, replication.ErrDamaged):
 		return "damaged"
-	case errors.Is(err, kv.ErrBadKey):
+	case errors.Is(err, replication.ErrBadKey):
 		return "bad key"
-	case errors.Is(err, kv.ErrNotFound):
+	case errors.Is(err, replication.ErrNotFound):
 		return "not found"
 	case err != nil:
 		return err.Error()
@@ -180,7 +181,7 @@ func describe(current kv.Meta, err error) string {
 
 // testLosses checks that a store consults the conflict callback before it discards a value, or a
 // tombstone that loses to a value.
-func (s Suite) testLosses(t *testing.T, store kv.Store) {
+func (s Suite) testLosses(t *testing.T, store replication.Store) {
 	store.RefuseConflicts(func(loser, _ version.Version) bool { return loser != at(9) })
 	for _, step := range lossSteps {
 		if got := s.runStep(t, store, step.change); got != step.want {
@@ -191,7 +192,7 @@ func (s Suite) testLosses(t *testing.T, store kv.Store) {
 
 // testRepeatedRecord applies a batch in which a record loses without a conflict and then appears
 // again. Its dot is seen by then, so it must not be reported as a conflict with a later winner.
-func testRepeatedRecord(t *testing.T, store kv.Store) {
+func testRepeatedRecord(t *testing.T, store replication.Store) {
 	store.RefuseConflicts(func(loser, winner version.Version) bool {
 		return loser == at(1) && winner == at(3) || loser == at(4) && winner == at(6)
 	})
