@@ -97,11 +97,15 @@ func (w *world) early(tombstone replication.Record) {
 	if !w.timely || !tombstone.Deleted || tombstone.Version.Logical%2 == 0 {
 		return
 	}
+	var ended replication.Record // of concurrent writes with one timestamp, the one that has replaced the others
 	for _, r := range w.records {
-		due := w.due[string(r.Value)]
-		if r.Key == tombstone.Key && r.Version.Timestamp.Next() == tombstone.Version.Timestamp && r.Ends != 0 && time.Now().Before(due) {
-			w.broken = append(w.broken, fmt.Sprintf("end: %v of %s was ended %v too early", r.Version, r.Key, time.Until(due)))
+		isEnded := r.Key == tombstone.Key && r.Version.Timestamp.Next() == tombstone.Version.Timestamp
+		if isEnded && r.Version.Compare(ended.Version) > 0 {
+			ended = r
 		}
+	}
+	if due := w.due[string(ended.Value)]; ended.Ends != 0 && time.Now().Before(due) {
+		w.broken = append(w.broken, fmt.Sprintf("end: %v of %s was ended %v too early", ended.Version, ended.Key, time.Until(due)))
 	}
 }
 
