@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
+	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -42,6 +44,11 @@ func Scan(nodes []history.Endpoint) (map[string]histories.Found, error) {
 		if d.Digest != want && d.Keys == len(has) && (hasConflicts(n) || hasDatabases(n)) {
 			want = d.Digest // conflicting values and the heads of databases are part of the digest, but not of lists
 		}
+		if d.Digest != want { // a cluster that has run an earlier release has an internal record
+			if want, err = digestWithInternalKeys(n, has); err != nil {
+				return nil, err
+			}
+		}
 		if d.Digest != want || d.Keys != len(has) {
 			return nil, fmt.Errorf("%s reports digest %s of %d keys, but its listing has digest %s of %d keys",
 				n.URL, d.Digest, d.Keys, want, len(has))
@@ -61,6 +68,26 @@ func digestOf(has map[string]histories.Found) string {
 		sum ^= replication.DigestOf(key, f.Version)
 	}
 	return fmt.Sprintf("%016x", sum)
+}
+
+// digestWithInternalKeys returns the digest of listed keys and a node's internal ones, which only a backup shows.
+func digestWithInternalKeys(e history.Endpoint, listed map[string]histories.Found) (string, error) {
+	a := e.Request(http.MethodGet, "/-/backup?r=1", "", nil)
+	if a.Err != nil || a.Status != http.StatusOK {
+		return "", fmt.Errorf("backup of %s: status %d %.200q: %w", e.URL, a.Status, a.Body, a.Err)
+	}
+	all := maps.Clone(listed)
+	reader, err := backup.NewReader(strings.NewReader(a.Body))
+	for err == nil {
+		var r replication.Record
+		if r, err = reader.Next(); err == nil && !r.Deleted && replication.IsInternalKey(r.Key) {
+			all[r.Key] = histories.Found{Version: r.Version}
+		}
+	}
+	if err != io.EOF {
+		return "", fmt.Errorf("backup of %s: %w", e.URL, err)
+	}
+	return digestOf(all), nil
 }
 
 // hasConflicts reports whether a node has conflicting values.
