@@ -168,8 +168,8 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "own databases count as use",
-		file: invitations, old: "(f.HasClientWrites ||", new: "(f.HasWrites ||",
-		script: "TestSeedWithItsOwnDatabaseRejoins", violation: "the unused seed to join",
+		file: "membership/config.go", old: " && !c.HasOnlyOwnWrites()", new: "",
+		script: "TestSeedWithItsOwnDatabaseRejoins", violation: "second cluster",
 	},
 	{
 		name: "first node bootstraps without listening",
