@@ -109,8 +109,8 @@ func IsRetryable(reply resp.Reply) bool {
 		(bytes.HasPrefix(reply.Text, []byte("TRYAGAIN ")) || bytes.HasPrefix(reply.Text, []byte("LOADING ")))
 }
 
-// PartlyWritten is the reason for NotRetryable if a command on several keys failed for some of them.
-const PartlyWritten = "only some of the keys were written"
+// PartlyWritten is the reason for NotRetryable if a command fails inside a block that has run.
+const PartlyWritten = "the other commands of the transaction have run"
 
 // NotRetryable replaces the code of a retryable reply by ERR and the reason. It does the same for
 // OOM after a partial write, because that code means that nothing was written. It returns other
