@@ -1,0 +1,37 @@
+package replication_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// A store syncs separately for each call that has the same key.
+func TestConcurrentWriteBacksOfOneKeyShareABatch(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		const writes = 30
+		a := cl["a"]
+		cl.spoil("bc", takes(time.Millisecond))
+		a.store.BeforeApply = func([]replication.Record) { time.Sleep(time.Millisecond) } // the sync
+		now := time.Now().UnixNano()
+		var all []func()
+		for i := range int64(writes) {
+			all = append(all, func() {
+				records := []replication.Record{{Key: "9/k"}}
+				records[0].Version.Timestamp = version.WriteBackAt(now-i, 0)
+				_, newer, err := a.WriteBack(replication.EnsureDeadline(t.Context()), records, replication.LevelQuorum)
+				if err != nil || (len(newer) > 0) != (i > 0) { // the first one is the newest
+					t.Errorf("write-back %d: got the newer records %v and the error %v", i, newer, err)
+				}
+			})
+		}
+		inOneRound(all[0], all[1:]...)
+		synctest.Wait()
+		if got := a.countCalls("write"); got != 4 {
+			t.Errorf("got %d calls, want two batches for each peer", got)
+		}
+	})
+}
