@@ -47,6 +47,11 @@ type Node struct {
 // generates ID, Origin and Address if they are missing. With synced, the node always announces that
 // it is synced, as if it caught up instantly.
 func (n *Network) Start(config membership.Config, synced bool) (*Node, error) {
+	return n.StartWith(config, synced, func(*membership.Membership) {})
+}
+
+// StartWith is like Start, and calls wire before any other goroutine can use the membership.
+func (n *Network) StartWith(config membership.Config, synced bool, wire func(*membership.Membership)) (*Node, error) {
 	if config.ID == "" {
 		config.ID = RandomID()
 	}
@@ -72,6 +77,7 @@ func (n *Network) Start(config membership.Config, synced bool) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, port.Shutdown())
 	}
+	wire(node.Membership)
 	n.mu.Lock()
 	n.nodes[config.Address] = node
 	n.mu.Unlock()

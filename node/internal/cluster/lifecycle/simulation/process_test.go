@@ -93,20 +93,26 @@ func (w *world) start(m *machine) {
 		return newView(s, before)
 	}
 	var err error
-	if p.node, err = w.net.Start(cfg, false); err != nil {
-		p.exit()
-		w.restartAfter(m, err)
-		return
-	}
-	p.Membership = p.node.Membership
-	p.Replication, err = replication.New(replication.Config{
-		Store: store, State: store, Members: p.Bridge, Peers: p, Clock: p.clock, Origin: origin, Boot: "1",
-		Uptime:     func() time.Duration { return time.Since(w.began) },
-		OnRollback: func(err error) { w.fail("%s mistakes its data for an old copy: %v", m.name, err) },
-		Logger:     logger,
+	p.node, err = w.net.StartWith(cfg, false, func(members *membership.Membership) {
+		p.Membership = members
+		created, err := replication.New(replication.Config{
+			Store: store, State: store, Members: p.Bridge, Peers: p, Clock: p.clock, Origin: origin, Boot: "1",
+			Uptime:     func() time.Duration { return time.Since(w.began) },
+			OnRollback: func(err error) { w.fail("%s mistakes its data for an old copy: %v", m.name, err) },
+			Logger:     logger,
+		})
+		if err != nil {
+			panic(err)
+		}
+		p.Replication = created
 	})
 	if err != nil {
-		panic(err)
+		p.exit()
+		if p.Replication != nil {
+			p.Replication.Close()
+		}
+		w.restartAfter(m, err)
+		return
 	}
 	p.leaver = lifecycle.NewLeaver(lifecycle.LeaverConfig{
 		Bridge: p.Bridge, IsMerged: func() bool { return true }, SetLeaving: p.setLeaving, Logger: logger,
