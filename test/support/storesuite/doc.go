@@ -1,5 +1,7 @@
 // Package storesuite provides the conformance tests that every [replication.Store] must pass.
 //
+// This package is not a public API and may change in any release.
+//
 // A package that implements a Store runs the suite from one of its own tests:
 //
 //	func TestStoreConforms(t *testing.T) {
