@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,5 +34,28 @@ func TestConcurrentWriteBacksOfOneKeyShareABatch(t *testing.T) {
 		if got := a.countCalls("write"); got != 4 {
 			t.Errorf("got %d calls, want two batches for each peer", got)
 		}
+	})
+}
+
+// The queue has the size of that of a node with 128 MB. Without the third member, a rejection would fail the write.
+func TestBatchesOfSmallWriteBacksFitIntoASmallQueue(t *testing.T) {
+	inCluster(t, "abc", setup{ownBytes: 4 << 20}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		cl.spoil("c", refuses)
+		a.store.BeforeApply = func([]replication.Record) { time.Sleep(time.Millisecond) } // the sync
+		var all []func()
+		for batch := range 5 {
+			records := make([]replication.Record, 1000)
+			for i := range records {
+				records[i].Key = fmt.Sprintf("9/%d-%d", batch, i)
+				records[i].Version.Timestamp = version.WriteBackAt(time.Now().UnixNano(), 0)
+			}
+			all = append(all, func() {
+				if _, _, err := a.WriteBack(replication.EnsureDeadline(t.Context()), records, replication.LevelQuorum); err != nil {
+					t.Errorf("batch %d: %v", batch, err)
+				}
+			})
+		}
+		inOneRound(all[0], all[1:]...)
 	})
 }
