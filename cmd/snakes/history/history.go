@@ -29,7 +29,7 @@ const (
 	Take Kind = "getdel"
 )
 
-// Outcome is what a client knows about an operation after it has finished.
+// Outcome is the result of a finished operation, as its client knows it.
 type Outcome string
 
 const (

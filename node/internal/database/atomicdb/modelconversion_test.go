@@ -139,7 +139,7 @@ func (w *world) convertOn(p *process) error {
 func (w *world) beginConversion(p *process) {
 	w.background.Go(func() { // like an operator, it retries while a node lacks writes
 		for w.convertOn(p) != nil && !p.hasCrashed() && p.databaseState() != atomicdb.Converting {
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // fake time, in which the node catches up
 		}
 	})
 	for began := time.Now(); p.databaseState() != atomicdb.Converting; time.Sleep(time.Millisecond) {

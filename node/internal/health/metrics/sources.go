@@ -97,8 +97,10 @@ func (s Sources) write(w metricWriter) {
 // because the series change with the members, tokens and databases.
 type collector func(metricWriter)
 
+// Describe implements prometheus.Collector.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
+// Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) { c(ch) }
 
 // addSource registers the metrics that write derives from the result of read.
