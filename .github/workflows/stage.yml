@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 150
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # Privileged tests create network namespaces, mount loop devices and boot systemd. They limit memory and CPU, which
       # cgroup v2 does not allow below the container's own group. Without privileges, .ci/run cannot mount its tmpfs.
       options: --init ${{ inputs.privileged && '--privileged --cgroupns=host --volume /dev:/dev' || '--tmpfs /tmp:exec' }}
