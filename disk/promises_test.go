@@ -70,7 +70,7 @@ func TestDamagedPromisesHoldForAllKeys(t *testing.T) {
 		segment := files.root.names[promisesDir].names["0000000000000001"]
 		segment.data[100] ^= 1
 		s = mustOpen(t, tiny(files))
-		now := version.Version{Timestamp: version.Timestamp{Wall: time.Now().Add(time.Second).UnixNano()}, Dot: version.Dot{Origin: 1, Counter: 1}}
+		now := version.Version{Wall: time.Now().Add(time.Second).UnixNano(), Origin: 1, Counter: 1}
 		if !isRefused(s, "other", 5) {
 			t.Error("an old record is taken though fences were lost")
 		}
@@ -79,7 +79,7 @@ func TestDamagedPromisesHoldForAllKeys(t *testing.T) {
 			t.Errorf("a new record: %v", o.Err)
 		}
 		for n := range 10 { // other keys get promises all the time
-			b := version.Version{Timestamp: version.Timestamp{Wall: time.Now().Add(time.Second).UnixNano()}, Dot: version.Dot{Origin: 1, Counter: 2}}
+			b := version.Version{Wall: time.Now().Add(time.Second).UnixNano(), Origin: 1, Counter: 2}
 			if _, err := s.Promise(fmt.Sprint("k", n), b); err != nil {
 				t.Fatal(err)
 			}

@@ -216,7 +216,7 @@ func (s *Store) applyChange(c *change) {
 		s.index.Set(index.Entry{Key: key, Meta: c.meta, At: c.at})
 	case c.dropped:
 		s.index.Remove(key)
-		s.dirty.put(key, &dirtyRecord{Meta: replication.Meta{Version: v}, dropped: true, at: c.at})
+		s.dirty.put(key, &dirtyRecord{Version: v, dropped: true, at: c.at})
 	case known || c.meta.Deleted:
 		// The key is a part of a larger string.
 		s.publishRecord(strings.Clone(key), &dirtyRecord{Meta: c.meta, at: c.at})

@@ -163,8 +163,8 @@ func TestStoreConformsAfterAKill(t *testing.T) {
 
 func at(n int) version.Version {
 	return version.Version{
-		Timestamp: version.Timestamp{Wall: int64(n)},
-		Dot:       version.Dot{Origin: 7, Counter: uint64(n)},
+		Wall:   int64(n),
+		Origin: 7, Counter: uint64(n),
 	}
 }
 

@@ -26,7 +26,7 @@ func newDataDirectory() (dir string, remove func()) {
 	check(err)
 	clock := version.NewClock(nil, floor)
 	stamp := func(counter uint64) version.Version {
-		return version.Version{Timestamp: clock.Next(), Dot: version.Dot{Origin: origin, Counter: counter}}
+		return version.Version{Timestamp: clock.Next(), Origin: origin, Counter: counter}
 	}
 	for _, outcome := range store.Apply([]replication.Record{
 		{Key: "greeting", Version: stamp(1), ContentType: "text/plain", Value: []byte("hello")},

@@ -15,7 +15,7 @@ func TestUsageCountsTheBlocksOfTheFilesAndSurvivesARestart(t *testing.T) {
 	s := mustOpen(t, Config{Dir: dir})
 	var records []replication.Record
 	for i, size := range []int{0, 10, 3500, 4096, 100_000} {
-		v := version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 1, Counter: uint64(i + 1)}}
+		v := version.Version{Wall: 1, Origin: 1, Counter: uint64(i + 1)}
 		records = append(records, replication.Record{Key: fmt.Sprint("1/k", i), Version: v, Value: make([]byte, size), Ends: int64(i % 2)})
 	}
 	for _, outcome := range s.Apply(records) {

@@ -261,8 +261,8 @@ func (benchMembers) SetSynced(bool)                  {}
 // benchRecord returns the record of the i-th key that is made by the given write.
 func benchRecord(i, size int, write uint64) replication.Record {
 	v := version.Version{
-		Timestamp: version.Timestamp{Wall: time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC).UnixNano() + int64(write)},
-		Dot:       version.Dot{Origin: 0xabc, Counter: write},
+		Wall:   time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC).UnixNano() + int64(write),
+		Origin: 0xabc, Counter: write,
 	}
 	return replication.Record{
 		Key: fmt.Sprintf("%s%09d", *benchPrefix, i), Version: v, ContentType: "text/plain", Value: bytes.Repeat([]byte("v"), size),

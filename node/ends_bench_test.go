@@ -58,7 +58,7 @@ func applyRecords(b *testing.B, nodes []*running, records int, record func(i int
 		var batch []replication.Record
 		for i := from; i < min(records, from+1000); i++ {
 			r := record(i)
-			r.Version = version.Version{Timestamp: version.Timestamp{Wall: now}, Dot: version.Dot{Origin: uint64(now), Counter: uint64(i + 1)}}
+			r.Version = version.Version{Wall: now, Origin: uint64(now), Counter: uint64(i + 1)}
 			batch = append(batch, r)
 		}
 		var running sync.WaitGroup

@@ -31,7 +31,7 @@ func TestAFileIsTakenInOnceTwoLooksFindTheSame(t *testing.T) {
 		f.loaded = f.hash()
 		var got strings.Builder
 		f.load = func(*Node, hclog.Logger) error { got.WriteString(found); return nil }
-		for _, look := range strings.Split(row.looks, "") {
+		for look := range strings.SplitSeq(row.looks, "") {
 			if found = look; f.hasChanged() {
 				f.reload(nil, nil)
 			} else {

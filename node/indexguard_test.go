@@ -43,7 +43,7 @@ func floodRecords() (records []replication.Record) {
 func (n *sharedNode) writeAll(t *testing.T, records []replication.Record) {
 	t.Helper()
 	for i := range records {
-		records[i].Version = version.Version{Timestamp: version.Timestamp{Wall: time.Now().UnixNano()}, Dot: n.replication.Replica.NextDot()}
+		records[i].Version = version.Version{Wall: time.Now().UnixNano(), Dot: n.replication.Replica.NextDot()}
 		if n.databases.Store.HasHead(atomicdb.NumberOf(records[i].Key)) {
 			records[i].Version.Timestamp = version.WriteBackAt(records[i].Version.Wall, version.ByClient)
 		}
@@ -137,7 +137,7 @@ func TestOnlyUnscopedTokensSeeOtherApplications(t *testing.T) {
 	n.writeAll(t, floodRecords())
 	awaitTrue(t, "the shop is throttled", func() bool { return n.index.Throttled() != nil })
 
-	for _, path := range strings.Fields("/-/metrics /-/members /-/events?follow=0 /-/ui/ /-/ui/live /-/ui/events /-/ui/clients") {
+	for path := range strings.FieldsSeq("/-/metrics /-/members /-/events?follow=0 /-/ui/ /-/ui/live /-/ui/events /-/ui/clients") {
 		for _, text := range []string{adminToken, webToken, monitorToken, shopToken, webToken} {
 			got := n.askAs(t, text, "GET", path, "")
 			if sees := strings.Contains(got, canary); sees != (text != webToken) || !strings.HasPrefix(got, "200") {

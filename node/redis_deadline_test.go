@@ -32,7 +32,7 @@ func backupOf(t *testing.T, keys ...string) string {
 	var file bytes.Buffer
 	writer, err := backup.NewWriter(&file, backup.Header{Cluster: "other", Time: time.Now()}, new(seen.Set))
 	for i, key := range keys {
-		v := version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 9, Counter: uint64(i + 1)}}
+		v := version.Version{Wall: 1, Origin: 9, Counter: uint64(i + 1)}
 		err = errors.Join(err, writer.Write(replication.Record{Key: key, Version: v, ContentType: "text/plain", Value: []byte("2")}))
 	}
 	if _, closed := writer.Close(new(seen.Set)); err != nil || closed != nil {

@@ -45,6 +45,6 @@ func newAsking(id string, from func() string, addresses func(id string) (string,
 // numbered returns the n-th version of one origin.
 func numbered(n uint64) version.Version {
 	return version.Version{
-		Timestamp: version.Timestamp{Wall: time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC).UnixNano()}, Dot: version.Dot{Origin: 0xabc, Counter: n},
+		Wall: time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC).UnixNano(), Origin: 0xabc, Counter: n,
 	}
 }

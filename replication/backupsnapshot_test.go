@@ -20,7 +20,7 @@ func TestBackupIgnoresLaterWritesAndCollectedTombstones(t *testing.T) {
 		want := make(map[string]string)
 		v := at(1)
 		change := func(values map[string]string) {
-			v = version.Version{Timestamp: version.Timestamp{Wall: v.Timestamp.Wall + 1}, Dot: v.Dot}
+			v = version.Version{Wall: v.Timestamp.Wall + 1, Dot: v.Dot}
 			v.Dot.Counter++
 			key := fmt.Sprint("key", random.IntN(keys))
 			if random.IntN(3) > 0 {

@@ -100,7 +100,7 @@ func TestRejectedWritesReachNoReplica(t *testing.T) {
 // expireIn stores values on all nodes that expire after ttl. Their dots start at first.
 func (cl cluster) expireIn(t *testing.T, ttl time.Duration, first, count int) {
 	for i := first; i < first+count; i++ {
-		r := record(fmt.Sprint("k", i), "v", version.Version{Timestamp: at(0).Timestamp, Dot: version.Dot{Origin: 99, Counter: uint64(1 + i)}})
+		r := record(fmt.Sprint("k", i), "v", version.Version{Timestamp: at(0).Timestamp, Origin: 99, Counter: uint64(1 + i)})
 		r.Ends = time.Now().Add(ttl).UnixMilli()
 		cl.put(t, "abc", r)
 	}

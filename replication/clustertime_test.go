@@ -40,11 +40,11 @@ func livesThroughJump(t *testing.T, ids, jumping string, jump time.Duration, res
 		}
 	}
 	putAll("before")
-	for _, id := range strings.Split(restarting, "") {
+	for id := range strings.SplitSeq(restarting, "") {
 		stops[id]()
 	}
 	jumps.Store(int64(jump))
-	for _, id := range strings.Split(restarting, "") {
+	for id := range strings.SplitSeq(restarting, "") {
 		cl[id].Close()
 		cl[id].start(t)
 		run(id)

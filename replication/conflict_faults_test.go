@@ -57,7 +57,7 @@ func putEarly(t *testing.T, n *node, value string, keys ...string) {
 	t.Helper()
 	for _, key := range keys {
 		time.Sleep(time.Millisecond)
-		early := version.Version{Timestamp: version.Timestamp{Wall: time.Now().UnixNano()}, Dot: version.Dot{Origin: rand.Uint64(), Counter: 1}}
+		early := version.Version{Wall: time.Now().UnixNano(), Origin: rand.Uint64(), Counter: 1}
 		if out := n.Replica.Write([]replication.Record{record(key, value, early.Over(version.Version{}, true))}); out[0].Err != nil {
 			t.Fatal(out[0].Err)
 		}
@@ -171,7 +171,7 @@ func TestALoserEndsWhenItsValueWouldHave(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a, ends := cl["a"], time.Now().Add(time.Minute).UnixMilli()
 		session := record("session", "token", version.Version{
-			Timestamp: version.Timestamp{Wall: time.Now().UnixNano()}, Dot: version.Dot{Origin: 77, Counter: 1},
+			Wall: time.Now().UnixNano(), Origin: 77, Counter: 1,
 		}.Over(version.Version{}, true))
 		session.Ends = ends
 		for _, r := range []replication.Record{session, record("session", "rival", at(5))} {

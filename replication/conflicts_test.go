@@ -157,8 +157,8 @@ func TestTheLargestLosersGoFirst(t *testing.T) {
 		time.Sleep(time.Second)
 		for i, size := range []int{1000, 1500, 10, 1000, 20} {
 			key, now := fmt.Sprint("k", i), time.Now().UnixNano()
-			v := version.Version{Timestamp: version.Timestamp{Wall: now}, Dot: version.Dot{Origin: 8, Counter: uint64(i + 1)}}
-			rival := version.Version{Timestamp: version.Timestamp{Wall: now + 1}, Dot: version.Dot{Origin: 9, Counter: uint64(i + 1)}}
+			v := version.Version{Wall: now, Origin: 8, Counter: uint64(i + 1)}
+			rival := version.Version{Wall: now + 1, Origin: 9, Counter: uint64(i + 1)}
 			for _, r := range []replication.Record{record(key, strings.Repeat("x", size), v.Over(version.Version{}, true)), record(key, "rival", rival)} {
 				if out := a.Replica.Write([]replication.Record{r}); out[0].Err != nil {
 					t.Fatal(out[0].Err)

@@ -29,8 +29,7 @@ func ExampleNew() {
 	fmt.Println(receipt.Acks, "of", receipt.N, err)
 
 	_, err = c.Put(context.Background(), "foo", []byte("baz"), "text/plain", replication.LevelQuorum)
-	var missed *replication.QuorumError
-	if errors.As(err, &missed) {
+	if missed, ok := errors.AsType[*replication.QuorumError](err); ok {
 		fmt.Println("need", missed.Need, "alive", missed.Alive, "written:", missed.Written)
 	}
 

@@ -12,7 +12,7 @@ import (
 func TestAPromiseDoesNotStallTheSecondOfTwoMembers(t *testing.T) {
 	inCluster(t, "ab", setup{blank: "b"}, func(t *testing.T, cl cluster) {
 		at := func(wall int64) version.Version {
-			return version.Version{Timestamp: version.Timestamp{Wall: wall}, Dot: version.Dot{Origin: 9, Counter: 1}}
+			return version.Version{Wall: wall, Origin: 9, Counter: 1}
 		}
 		head := replication.Record{Key: replication.HeadPrefix + "9", Version: at(10), Value: []byte("head")}
 		if err := cl["a"].store.Apply([]replication.Record{head})[0].Err; err != nil {

@@ -259,7 +259,7 @@ func endless(replication.RangeResult) replication.RangeResult {
 // nonsense puts a key before all others.
 func nonsense(key string) func(replication.RangeResult) replication.RangeResult {
 	return func(s replication.RangeResult) replication.RangeResult {
-		s.Entries = append([]replication.Entry{{Key: key, Meta: replication.Meta{Version: at(-1)}}}, s.Entries...)
+		s.Entries = append([]replication.Entry{{Key: key, Version: at(-1)}}, s.Entries...)
 		return s
 	}
 }

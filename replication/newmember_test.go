@@ -323,7 +323,7 @@ func TestHandoffSkipsBrokenDisksButNeedsAMajority(t *testing.T) {
 	for broken, want := range map[string]error{"d": nil, "cd": context.DeadlineExceeded} {
 		runInCluster(t, broken, "abcd", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
-			for _, id := range strings.Split("abcd", "") {
+			for id := range strings.SplitSeq("abcd", "") {
 				if !strings.Contains(broken, id) {
 					cl.put(t, id, record("k", "v", at(-9)))
 					continue

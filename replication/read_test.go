@@ -501,7 +501,7 @@ func TestReadFollowsNoWriterForEver(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "new", at(-9)))
 		// Another client always writes to b before the repair arrives.
-		next := version.Version{Timestamp: at(0).Timestamp, Dot: version.Dot{Origin: 98}}
+		next := version.Version{Timestamp: at(0).Timestamp, Origin: 98}
 		cl["b"].store.BeforeApply = func(records []replication.Record) {
 			if records[0].Version == at(-9) {
 				next.Counter++

@@ -667,7 +667,7 @@ func TestMemberThatComesBackUnderWayDoesNotFailTheWrite(t *testing.T) {
 // A version that overflowed into the distant past would be superseded by every other.
 func TestNoWriteIsStampedBeyondTheLastTimestamp(t *testing.T) {
 	last := version.Version{
-		Timestamp: version.Timestamp{Wall: version.MaxWall, Logical: 1<<30 - 4}, Dot: version.Dot{Origin: 99, Counter: 1},
+		Wall: version.MaxWall, Logical: 1<<30 - 4, Origin: 99, Counter: 1,
 	}
 	for name, row := range map[string]struct {
 		stored int64 // wall

@@ -65,7 +65,7 @@ func (p *production) path(name string) string { return filepath.Join(p.dir, name
 
 // variables expands a list such as "KEYS=any TLS_KEY=@key", in which @ is the directory of the files.
 func (p *production) variables(list string) (env []string) {
-	for _, word := range strings.Fields(list) {
+	for word := range strings.FieldsSeq(list) {
 		env = append(env, "SNAKES_"+strings.Replace(word, "@", p.dir+"/", 1))
 	}
 	return env

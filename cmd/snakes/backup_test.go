@@ -24,7 +24,7 @@ func aBackup(t *testing.T, size int) []byte {
 	var file bytes.Buffer
 	w, err := backup.NewWriter(&file, backup.Header{Cluster: "snakes", Node: "a"}, new(seen.Set))
 	cluster.Must(t, err)
-	v := versions.Version{Timestamp: versions.Timestamp{Wall: 1}, Dot: versions.Dot{Origin: 1, Counter: 1}}
+	v := versions.Version{Wall: 1, Origin: 1, Counter: 1}
 	cluster.Must(t, w.Write(replication.Record{Key: "foo", Version: v, Value: make([]byte, size)}))
 	if _, err := w.Close(new(seen.Set)); err != nil {
 		t.Fatal(err)

@@ -60,7 +60,7 @@ func TestAnArchivedBackupIsNamedAndNotSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	r := &remoteCommands{program: program{stderr: io.Discard}}
+	r := &remoteCommands{stderr: io.Discard}
 	chosen, err := r.chooseBackup(t.Context(), store, time.Time{}, nil, sourceFlags{})
 	if err == nil || !strings.Contains(err.Error(), archived) || !strings.Contains(err.Error(), "is archived") {
 		t.Errorf("got %q, %v, want an error that names %s", chosen, err, archived)

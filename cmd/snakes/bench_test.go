@@ -145,7 +145,7 @@ func TestBenchGoesOnOnlyAfterYes(t *testing.T) {
 
 func TestBenchTableIsAligned(t *testing.T) {
 	report := benchReport{
-		Cluster: "c", Known: 3, Alive: 2, benchOptions: benchOptions{Connections: 64, Keys: 10, Size: 16 << 10, Rate: 100},
+		Cluster: "c", Known: 3, Alive: 2, Connections: 64, Keys: 10, Size: 16 << 10, Rate: 100,
 		Results: []benchResult{
 			{Workload: "put", Seconds: 9, Requests: 135000, PerSecond: 15000.4, P50: 4.1, P99: 9.25, P999: 12, Max: 30.125},
 			{Workload: "mix", Seconds: 9, Requests: 9, PerSecond: 1, P50: 400, P99: 1000, P999: 1000, Max: 1000, Failures: 12},

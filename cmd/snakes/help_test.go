@@ -89,7 +89,7 @@ func TestTextsOfManualPagesAreNoCommands(t *testing.T) {
 func TestTheFirstScreenOfHelpHasWhatPeopleNeedFirst(t *testing.T) {
 	help := runHere(context.Background(), strings.NewReader(""), "--help").stdout
 	screen := strings.Join(strings.Split(help, "\n")[:24], "\n")
-	for _, name := range strings.Fields("get put delete keys watch lock status members events drain leave forget") {
+	for name := range strings.FieldsSeq("get put delete keys watch lock status members events drain leave forget") {
 		if !strings.Contains(screen, "\n  "+name+" ") {
 			t.Errorf("%s is not among the first 24 lines:\n%s", name, screen)
 		}

@@ -17,7 +17,7 @@ import (
 
 // at returns the n-th version of one node.
 func at(n int) version.Version {
-	return version.Version{Timestamp: version.Timestamp{Wall: int64(n)}, Dot: version.Dot{Origin: 7, Counter: uint64(n)}}
+	return version.Version{Wall: int64(n), Origin: 7, Counter: uint64(n)}
 }
 
 func value(n int) replication.Meta { return replication.Meta{Version: at(n), Size: 1} }

@@ -221,7 +221,7 @@ func (j *Journal) setEnd(r *replayer, written *scanResult) error {
 	last := &r.last
 	if last.segment == nil { // there is no segment, or the last one has no valid header
 		j.oldest = min(j.oldest, r.expected)
-		j.current = &segment{header: header{number: r.expected - 1}}
+		j.current = &segment{number: r.expected - 1}
 		return j.startNext()
 	}
 	j.current = last.segment

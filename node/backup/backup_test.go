@@ -34,7 +34,7 @@ var someHeader = backup.Header{
 }
 
 func at(n uint64) version.Version {
-	return version.Version{Timestamp: version.Timestamp{Wall: int64(n) << 32, Logical: 1}, Dot: version.Dot{Origin: 7, Counter: n}}
+	return version.Version{Wall: int64(n) << 32, Logical: 1, Origin: 7, Counter: n}
 }
 
 // someRecords cover every field of a record.

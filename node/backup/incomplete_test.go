@@ -14,7 +14,7 @@ import (
 )
 
 func writeBackOf(key string, isDeleted bool) replication.Record {
-	v := version.Version{Timestamp: version.WriteBackAt(5, version.ByClient), Dot: version.Dot{Origin: 1, Counter: 1}}
+	v := version.Version{Timestamp: version.WriteBackAt(5, version.ByClient), Origin: 1, Counter: 1}
 	return replication.Record{Key: key, Version: v, Deleted: isDeleted}
 }
 

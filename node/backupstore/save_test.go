@@ -29,7 +29,7 @@ func backupOf(t *testing.T, keys ...string) []byte {
 	}, new(seen.Set))
 	must(t, err)
 	for i, key := range keys {
-		v := version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 1, Counter: uint64(i + 1)}}
+		v := version.Version{Wall: 1, Origin: 1, Counter: uint64(i + 1)}
 		must(t, w.Write(replication.Record{Key: key, Version: v, Value: []byte("value")}))
 	}
 	_, err = w.Close(new(seen.Set))

@@ -175,7 +175,7 @@ func TestOnlyAnUndetectedRollbackExcusesABrokenCondition(t *testing.T) {
 	undetected := &disk{copied: true, wasSynced: true}
 	empty := &disk{wasSynced: true}
 	at := func(n uint64) version.Version {
-		return version.Version{Timestamp: version.Timestamp{Wall: int64(n)}, Dot: version.Dot{Origin: 1, Counter: n}}
+		return version.Version{Wall: int64(n), Origin: 1, Counter: n}
 	}
 	read := at(1)
 	written := at(2)
@@ -208,7 +208,7 @@ func TestOnlyAnUndetectedRollbackExcusesABrokenCondition(t *testing.T) {
 
 func TestAWriteBelowAnUpdateIsOverwrittenOnlyByALaterWrite(t *testing.T) {
 	at := func(n uint64) version.Version {
-		return version.Version{Timestamp: version.Timestamp{Wall: int64(n) * 1e6}, Dot: version.Dot{Origin: 1, Counter: n}}
+		return version.Version{Wall: int64(n) * 1e6, Origin: 1, Counter: n}
 	}
 	write := replication.Record{Key: "k", Version: at(1).AsRoot(version.Timestamp{})}
 	update := replication.Record{Key: "k", Version: at(2).AsBallot().DerivedFrom(version.Version{})}

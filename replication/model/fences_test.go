@@ -3,6 +3,7 @@ package model
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -196,7 +197,5 @@ var fenceMutants = map[string]mutant{
 }
 
 func init() {
-	for name, m := range fenceMutants {
-		mutants[name] = m
-	}
+	maps.Copy(mutants, fenceMutants)
 }

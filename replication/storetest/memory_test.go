@@ -10,7 +10,7 @@ import (
 )
 
 func record(counter uint64) []kv.Record {
-	v := version.Version{Timestamp: version.Timestamp{Wall: int64(counter)}, Dot: version.Dot{Origin: 1, Counter: counter}}
+	v := version.Version{Wall: int64(counter), Origin: 1, Counter: counter}
 	return []kv.Record{{Key: "k", Version: v}}
 }
 

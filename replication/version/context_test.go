@@ -47,7 +47,7 @@ func TestACausalContextTellsWhatAWriteFollowed(t *testing.T) {
 // missed all writes of that process since.
 func TestWhatAProcessWroteBeforeIsPassedOn(t *testing.T) {
 	at := func(wall int64, origin uint64) version.Version {
-		return version.Version{Timestamp: version.Timestamp{Wall: wall}, Dot: version.Dot{Origin: origin, Counter: uint64(wall)}}
+		return version.Version{Wall: wall, Origin: origin, Counter: uint64(wall)}
 	}
 	common := at(1, 7)
 	first := at(2, 9).Over(common, true)

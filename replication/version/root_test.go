@@ -11,14 +11,14 @@ import (
 
 // after returns a version that a clock could issue up to gap after v.
 func after(t *rapid.T, v version.Version, gap time.Duration) version.Version {
-	next := version.Version{Timestamp: v.Later(), Dot: version.Dot{Origin: rapid.Uint64Range(1, 3).Draw(t, "origin"), Counter: v.Counter + 1}}
+	next := version.Version{Timestamp: v.Later(), Origin: rapid.Uint64Range(1, 3).Draw(t, "origin"), Counter: v.Counter + 1}
 	if more := rapid.Int64Range(0, int64(gap)).Draw(t, "gap"); more > 0 {
 		next.Timestamp = version.Timestamp{Wall: next.Wall + more}
 	}
 	return next
 }
 
-var start = version.Version{Timestamp: version.Timestamp{Wall: 1 << 60}, Dot: version.Dot{Origin: 1, Counter: 1}}
+var start = version.Version{Wall: 1 << 60, Origin: 1, Counter: 1}
 
 // The history of a key is a random sequence of plain writes and updates. Each write may also be lost,
 // so that the next update derives from the record before it.

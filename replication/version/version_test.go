@@ -14,11 +14,9 @@ import (
 func generate(t *rapid.T, label string) version.Version {
 	return rapid.Custom(func(t *rapid.T) version.Version {
 		return version.Version{
-			Timestamp: version.Timestamp{
-				Wall:    rapid.Int64Range(0, 1<<63-1).Draw(t, "wall"),
-				Logical: rapid.Uint32().Draw(t, "logical"),
-			},
-			Dot: version.Dot{Origin: rapid.Uint64().Draw(t, "origin"), Counter: rapid.Uint64().Draw(t, "counter")},
+			Wall:    rapid.Int64Range(0, 1<<63-1).Draw(t, "wall"),
+			Logical: rapid.Uint32().Draw(t, "logical"),
+			Origin:  rapid.Uint64().Draw(t, "origin"), Counter: rapid.Uint64().Draw(t, "counter"),
 		}
 	}).Draw(t, label)
 }
@@ -58,8 +56,8 @@ func TestBinaryFormsSortLikeVersions(t *testing.T) {
 func TestOrderIsClockThenOriginThenCounter(t *testing.T) {
 	at := func(wall int64, logical uint32, origin, counter uint64) version.Version {
 		return version.Version{
-			Timestamp: version.Timestamp{Wall: wall, Logical: logical},
-			Dot:       version.Dot{Origin: origin, Counter: counter},
+			Wall: wall, Logical: logical,
+			Origin: origin, Counter: counter,
 		}
 	}
 	ascending := []version.Version{

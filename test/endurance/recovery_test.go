@@ -51,7 +51,7 @@ func TestVacatedMemberRejoinsOnceItsDiskWorks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := startTestbed(t, binary, row{fault: fault{needsExt4: true}, node: lastMember}).startWorkload(lastMember)
+			w := startTestbed(t, binary, row{needsExt4: true, node: lastMember}).startWorkload(lastMember)
 			story(w)
 			w.awaitHealthy()
 			w.checkNothingLost(0, lastMember)

@@ -36,7 +36,7 @@ func TestThreeVacanciesKeepDiskUseLevelAndLoseNoValue(t *testing.T) {
 	for _, percent := range []uint64{15, 60} {
 		t.Run(fmt.Sprint(percent, " percent"), func(t *testing.T) {
 			t.Parallel()
-			w := &workload{testbed: startTestbed(t, binary, row{fault: fault{heal: emptyDisk}, node: lastMember})}
+			w := &workload{testbed: startTestbed(t, binary, row{heal: emptyDisk, node: lastMember})}
 			w.fillWithValues(lastMember, percent)
 			n := w.Node(lastMember)
 			live := w.countFiles("keys/*/*bulk*", 0)

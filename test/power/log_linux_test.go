@@ -43,7 +43,7 @@ func TestAnAbortedExt4JournalLosesNothingAcknowledged(t *testing.T) {
 			failed <- v.Forbid()
 		}()
 		for n := acknowledged + 1; ; n++ {
-			at := version.Version{Timestamp: version.Timestamp{Wall: int64(n)}, Dot: version.Dot{Origin: 1, Counter: n}}
+			at := version.Version{Wall: int64(n), Origin: 1, Counter: n}
 			if s.Apply([]replication.Record{{Key: "foo", Value: value, Version: at}})[0].Err != nil {
 				break
 			}

@@ -25,7 +25,7 @@ func TestAPowerCutBreaksNoPromise(t *testing.T) {
 		var below []replication.Record
 		for end := time.Now().Add(time.Duration(300+random.IntN(400)) * time.Millisecond); time.Now().Before(end); {
 			key := fmt.Sprintf("r%dk%d", round, len(below))
-			ballot := version.Version{Dot: version.Dot{Origin: 1, Counter: uint64(total + 1)}}
+			ballot := version.Version{Origin: 1, Counter: uint64(total + 1)}
 			ballot.Wall = time.Now().UnixNano()
 			if _, err := s.Promise(key, ballot); err == nil {
 				ballot.Wall--

@@ -3,6 +3,7 @@
 package redis
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -77,7 +78,7 @@ var (
 )
 
 func init() {
-	for kind, templates := range map[string][]string{
+	maps.Copy(argumentSyntax, map[string][]string{
 		"scanOption": {"_", "_", "MATCH a*|*|?|[bc]", "COUNT 1|100|0|x", "NOVALUES|NOSCORES|X"},
 		"limit":      {"LIMIT 0|0|1|2|9|-1 1|2|9|-1|0|x"},
 		"countLimit": {"_", "LIMIT 0|1|5|-1|x"},
@@ -85,10 +86,8 @@ func init() {
 		"weights":    {"WEIGHTS 1|2|-1|0.5|0 1|3|-0.25|0"},
 		"aggregate":  {"AGGREGATE SUM|MIN|MAX"},
 		"search":     {"RANK 1|2|-1|-2|0|x|-9223372036854775808", "COUNT <count>", "MAXLEN <count>"},
-	} {
-		argumentSyntax[kind] = templates
-	}
-	for kind, values := range map[string][]string{
+	})
+	maps.Copy(argumentValues, map[string][]string{
 		"member":     {"a", "a", "b", "b", "c", "ab", "", "1", "é\"\\\n", "\xff\x00", "base64:YQ=="},
 		"count":      {"0", "1", "1", "2", "3", "100", "-1", "x"},
 		"all":        {"0", "100", "100", "9223372036854775807", "-9223372036854775808", "x"},
@@ -99,9 +98,7 @@ func init() {
 		},
 		"scoreBound": {"-inf", "-inf", "+inf", "+inf", "0", "1", "(1", "2", "(2", "(3", "1.5", "(-inf", "(inf", "1e999", "1e-999", "nan", "x"},
 		"lexBound":   {"-", "-", "+", "+", "[a", "(a", "[b", "(b", "[c", "[", "(", "[\xff", "a", "", "+a"},
-	} {
-		argumentValues[kind] = values
-	}
+	})
 }
 
 // isUnordered reports whether Redis leaves the order of the elements in the reply unspecified.

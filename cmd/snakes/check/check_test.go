@@ -19,7 +19,7 @@ import (
 )
 
 func at(wall int64) version.Version {
-	return version.Version{Timestamp: version.Timestamp{Wall: wall}, Dot: version.Dot{Origin: 1, Counter: uint64(wall)}}
+	return version.Version{Wall: wall, Origin: 1, Counter: uint64(wall)}
 }
 
 // A rejection counts only if a majority is available and includes the server that received the

@@ -13,7 +13,7 @@ import (
 )
 
 func at(wall int64) version.Version {
-	return version.Version{Timestamp: version.Timestamp{Wall: wall}, Dot: version.Dot{Origin: 1, Counter: uint64(wall)}}
+	return version.Version{Wall: wall, Origin: 1, Counter: uint64(wall)}
 }
 
 // op is an operation of a key with default levels from one second to another.

@@ -182,7 +182,7 @@ func (s *session) handle(args [][]byte) {
 		if err := s.transaction.enqueue(cmd, args); err != nil {
 			s.reject(cmd.Name, errreply.ForRead(err))
 		} else {
-			s.calls = append(s.calls, &call{Call: pipeline.Call{Reply: queued}, isQueued: true})
+			s.calls = append(s.calls, &call{Reply: queued, isQueued: true})
 		}
 		return
 	}
@@ -213,7 +213,7 @@ func (s *session) newCall(cmd *command.Command, args [][]byte) call {
 }
 
 func (s *session) rejectedCall(name string, reply resp.Reply) *call {
-	return &call{Call: pipeline.Call{Reply: reply}, name: name, database: s.client.Database}
+	return &call{Reply: reply, name: name, database: s.client.Database}
 }
 
 // start starts a command. The reply of a key command is available after the database has run.

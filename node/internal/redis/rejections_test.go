@@ -90,7 +90,7 @@ func TestEveryMissingFeatureIsReported(t *testing.T) {
 func TestRejectionWarningsAreRateLimitedAndRejectionsExpire(t *testing.T) {
 	var output bytes.Buffer
 	l := RejectionLog{Log: hclog.New(&hclog.LoggerOptions{Output: &output})}
-	from := &command.Client{Addr: "10.0.0.7:4000", Settings: command.Settings{Name: "shop"}}
+	from := &command.Client{Addr: "10.0.0.7:4000", Name: "shop"}
 	start := time.Now()
 	for second := range 100 {
 		l.record("hset", resp.Errorf("UNSUPPORTED secret"), from, start.Add(time.Duration(second)*time.Second))

@@ -11,7 +11,7 @@ import (
 
 // Nodes of different releases compare their digests.
 func TestDigestOfIsTheSameInAllReleases(t *testing.T) {
-	v := version.Version{Timestamp: version.Timestamp{Wall: 1, Logical: 2}, Dot: version.Dot{Origin: 3, Counter: 4}}
+	v := version.Version{Wall: 1, Logical: 2, Origin: 3, Counter: 4}
 	// printf '\0\0\0\0\0\0\0\1\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4foo' | sha256sum | cut -c1-16
 	if got, want := kv.DigestOf("foo", v), uint64(0x4a1f4af63a10ef34); got != want {
 		t.Errorf("got %016x, want %016x", got, want)
@@ -19,7 +19,7 @@ func TestDigestOfIsTheSameInAllReleases(t *testing.T) {
 }
 
 func TestDigestOfTellsKeysAndVersionsApart(t *testing.T) {
-	v := version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 3, Counter: 4}}
+	v := version.Version{Wall: 1, Origin: 3, Counter: 4}
 	others := map[string]version.Version{"wall": v, "logical": v, "origin": v, "counter": v}
 	for name, other := range others {
 		switch name {

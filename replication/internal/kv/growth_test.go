@@ -7,7 +7,7 @@ import (
 )
 
 func TestWhichWritesAddData(t *testing.T) {
-	v := version.Version{Dot: version.Dot{Origin: 1, Counter: 1}}
+	v := version.Version{Origin: 1, Counter: 1}
 	value := func(size, ends int64) Meta { return Meta{Version: v, Size: size, Ends: ends} }
 	tombstone := Meta{Version: v, Deleted: true}
 	for name, test := range map[string]struct {

@@ -19,7 +19,7 @@ func TestAgreedIsWhatAMajorityHoldsAndNothingNewerIs(t *testing.T) {
 		if rapid.Bool().Draw(t, "changes") {
 			q.Indexes = append(q.Indexes, subset.Draw(t, "proposed"))
 		}
-		numbered := func(i int) version.Version { return version.Version{Dot: version.Dot{Counter: uint64(i)}} }
+		numbered := func(i int) version.Version { return version.Version{Counter: uint64(i)} }
 		got, sure := q.CommittedVersion(func(place int) (version.Version, bool) { return numbered(held[place]), held[place] != untold })
 
 		// passes reports whether a majority of each roster has v or newer, given the version of the

@@ -177,10 +177,7 @@ func dumbNeed(level Level, n, live int) int {
 	case level >= 1:
 		return int(level)
 	}
-	need := 3
-	if n < 3 {
-		need = n
-	}
+	need := min(n, 3)
 	if need < majority {
 		need = majority
 	}
@@ -260,7 +257,7 @@ func TestNoTwoSidesOfASplitBothPass(t *testing.T) {
 		there := func(id string) VoteState { return Acked - here(id) + Failed }
 		thereView := View{Self: "a", Rosters: [][]string{rapid.SampledFrom(q.View.Rosters).Draw(t, "roster there")}}
 		hereView := View{Self: "a", Rosters: q.View.Rosters}
-		for _, id := range strings.Split("abcdefghij", "") {
+		for id := range strings.SplitSeq("abcdefghij", "") {
 			m, _ := q.View.Member(id) // an unknown member counts as not live
 			m.ID = id
 			hereView.Members = append(hereView.Members, m)

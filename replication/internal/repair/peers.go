@@ -37,7 +37,7 @@ type peers struct {
 // peer returns the entry for id, and creates it if necessary. The caller holds mu.
 func (p *peers) peer(id string) *peer {
 	if p.byID[id] == nil {
-		p.byID[id] = &peer{source: source{isAway: true}}
+		p.byID[id] = &peer{isAway: true}
 	}
 	return p.byID[id]
 }

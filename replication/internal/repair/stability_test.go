@@ -15,7 +15,7 @@ import (
 )
 
 func tick(counter uint64) version.Version {
-	return version.Version{Timestamp: version.Timestamp{Wall: int64(counter)}, Dot: version.Dot{Origin: 1, Counter: counter}}
+	return version.Version{Wall: int64(counter), Origin: 1, Counter: counter}
 }
 
 // Each row gives the nodes that this node, x, knows, and those that it has pulled the tombstone
@@ -55,7 +55,7 @@ func TestTombstoneIsStableOnceItWasPulledFromAllWhoMayHoldARecord(t *testing.T) 
 			for id := range strings.SplitSeq(row.members, "") {
 				view.Members = append(view.Members, quorum.Member{ID: strings.ToLower(id), Live: id == strings.ToUpper(id)})
 			}
-			for _, roster := range strings.Fields(row.rosters) {
+			for roster := range strings.FieldsSeq(row.rosters) {
 				view.Rosters = append(view.Rosters, strings.Split(roster, ""))
 			}
 			grave := tick(5)

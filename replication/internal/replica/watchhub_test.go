@@ -39,7 +39,7 @@ func TestStepsThatAreKeptForSlowWatchesAreLimited(t *testing.T) {
 				t.Fatal(err)
 			}
 			write := func(key string, second int) {
-				v := version.Version{Timestamp: version.Timestamp{Wall: int64(second) * int64(time.Second)}, Dot: version.Dot{Origin: 2, Counter: uint64(second)}}
+				v := version.Version{Wall: int64(second) * int64(time.Second), Origin: 2, Counter: uint64(second)}
 				if out := r.Write([]kv.Record{{Key: key, Version: v}}); out[0].Err != nil {
 					t.Fatal(out[0].Err)
 				}

@@ -217,7 +217,7 @@ func TestMissingSkipsButNotInCI(t *testing.T) {
 	for _, c := range []struct{ ci, want string }{{"", "skipped"}, {"true", "failed"}} {
 		t.Setenv("CI", c.ci)
 		got := "neither"
-		r := &skipRecorder{recorder: recorder{TB: t}}
+		r := &skipRecorder{TB: t}
 		var wg sync.WaitGroup
 		wg.Go(func() { SkipMissing(r, "no %s", "moon") })
 		wg.Wait()

@@ -49,7 +49,7 @@ func open(t *testing.T, dir string) *disk.Store {
 func createArchive(t *testing.T, dir, formerID string) (path string) {
 	s := open(t, dir)
 	for i := uint64(1); i <= 10; i++ {
-		v := version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 1, Counter: i}}
+		v := version.Version{Wall: 1, Origin: 1, Counter: i}
 		r := replication.Record{Key: fmt.Sprint("k", i), Version: v, ContentType: "text/plain", Value: []byte("v")}
 		must(t, s.Apply([]replication.Record{r})[0].Err)
 	}

@@ -515,7 +515,7 @@ func TestEveryCallOfManyGetsItsOwnAnswer(t *testing.T) {
 			}
 			return answers, nil
 		},
-		size: func(call string) int { return len(call) }, batchLimits: batchLimits{calls: 5, bytes: 30, width: 3, queueCalls: 40, maxBytes: 200},
+		size: func(call string) int { return len(call) }, calls: 5, bytes: 30, width: 3, queueCalls: 40, maxBytes: 200,
 		newContext: func(int) (context.Context, context.CancelFunc) { return context.WithCancel(context.Background()) }, running: &running,
 	}
 	for c := range 64 {

@@ -24,8 +24,8 @@ var sameSets = cmp.Comparer(func(a, b *seen.Set) bool { return a == nil && b == 
 
 func drawVersion(t *rapid.T) version.Version {
 	return version.Version{
-		Timestamp: version.Timestamp{Wall: rapid.Int64Range(0, version.MaxWall).Draw(t, "wall"), Logical: rapid.Uint32().Draw(t, "logical")},
-		Dot:       version.Dot{Origin: rapid.Uint64Min(1).Draw(t, "origin"), Counter: rapid.Uint64Min(1).Draw(t, "counter")},
+		Wall: rapid.Int64Range(0, version.MaxWall).Draw(t, "wall"), Logical: rapid.Uint32().Draw(t, "logical"),
+		Origin: rapid.Uint64Min(1).Draw(t, "origin"), Counter: rapid.Uint64Min(1).Draw(t, "counter"),
 	}
 }
 

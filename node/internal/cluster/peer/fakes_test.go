@@ -95,8 +95,8 @@ func (f *fakeRoster) HandleMessage(_ context.Context, hello membership.Hello, me
 // someVersion returns the nth version of one origin, at a fixed time.
 func someVersion(n uint64) version.Version {
 	return version.Version{
-		Timestamp: version.Timestamp{Wall: time.Date(2026, 11, 22, 12, 0, 0, 123, time.UTC).UnixNano()},
-		Dot:       version.Dot{Origin: 0xabc, Counter: n},
+		Wall:   time.Date(2026, 11, 22, 12, 0, 0, 123, time.UTC).UnixNano(),
+		Origin: 0xabc, Counter: n,
 	}
 }
 

@@ -52,7 +52,7 @@ func TestDeadKeysLeaveTheCache(t *testing.T) {
 		"deleted by another node": func(n *backupNode, name string) {
 			n.forKeys(name, perRound, func(tx *Tx, key string) {
 				c := tx.round.cache
-				c.add(&item{key: key, Value: Value{Exists: true}})
+				c.add(&item{key: key, Exists: true})
 				c.items[key].epoch--
 			})
 		},
@@ -175,7 +175,7 @@ func TestAnIdleDatabaseLeavesCacheToOthers(t *testing.T) {
 func TestWhichHeadsAreReleased(t *testing.T) {
 	withValue := func(size int) *head { return &head{entries: map[string]*entry{"9/k": {value: make([]byte, size)}}} }
 	withResults := func(size int) *head {
-		return &head{control: control{Ownership: ownership{Marks: []mark{{Results: make([]byte, size)}}}}}
+		return &head{Ownership: ownership{Marks: []mark{{Results: make([]byte, size)}}}}
 	}
 	const never = 1000
 	for name, c := range map[string]struct {

@@ -161,7 +161,7 @@ func (s *directReads) run(ctx context.Context, base *head, transactions []*Trans
 		cfg: s.cfg, number: s.number, prefix: s.prefix, maxRead: maxDirectBytes, maxValue: s.maxValue(), ctx: ctx,
 		readLocal: func(key string) (record, bool) { return s.readSmall(key, maxDirectBytes) },
 		cache:     &cache{items: make(map[string]*item), total: new(atomic.Int64)},
-		isDirect:  true, base: base, roundClock: roundClock{began: time.Now()}, pass: pass{next: base},
+		isDirect:  true, base: base, began: time.Now(), pass: pass{next: base},
 	}
 	for _, t := range transactions {
 		tx := r.beginIn(&r.tx, t)

@@ -165,7 +165,7 @@ func TestAReadCommitsAnInterruptedHeadOnFullDisks(t *testing.T) {
 		head := must(p.memory.Get(atomicdb.HeadKey(database)))
 		next := func() version.Version {
 			time.Sleep(time.Millisecond) // for a later timestamp
-			return version.Version{Timestamp: version.Timestamp{Wall: time.Now().UnixNano()}, Dot: p.Replica.NewDot()}
+			return version.Version{Wall: time.Now().UnixNano(), Dot: p.Replica.NewDot()}
 		}
 		versions := []version.Version{next(), next(), next()}
 		ballot := next()

@@ -66,7 +66,7 @@ func (l *lane) noteActivity() {
 func (l *lane) releaseHead() {
 	h := l.committed
 	// Without an id, it matches no stored head.
-	l.committed = &head{control: control{Settings: h.Settings, State: h.State, Floor: h.Floor}, stamp: h.stamp}
+	l.committed = &head{Settings: h.Settings, State: h.State, Floor: h.Floor, stamp: h.stamp}
 	l.coverage.head = nil
 	l.coverage.lacking = nil
 	l.writeBacks.head = new(head)

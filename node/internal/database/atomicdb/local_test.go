@@ -9,7 +9,7 @@ import (
 func TestALocalReadChoosesACommittedValue(t *testing.T) {
 	const key, declined, expired = "9/key", "(declined)", 1
 	chain := func(floor int64, e *entry, lineage ...uint64) *head {
-		return &head{control: control{State: Ready, Floor: floor}, lineage: lineage, entries: map[string]*entry{key: e}}
+		return &head{State: Ready, Floor: floor, lineage: lineage, entries: map[string]*entry{key: e}}
 	}
 	written := func(stamp int64, value string) *entry { return &entry{stamp: stamp, value: []byte(value)} }
 	old := written(10, "old").record(key)
@@ -38,7 +38,7 @@ func TestALocalReadChoosesACommittedValue(t *testing.T) {
 		"expired record":          {(&entry{stamp: 10, ends: expired}).record(key), chain(0, nil, 1), nil, declined},
 		"expired entry":           {old, chain(0, &entry{stamp: 20, ends: expired}, 1), nil, declined},
 		"committed renewal":       {(&entry{stamp: 10, ends: expired}).record(key), chain(0, newer, 1), chain(0, newer, 1), "new"},
-		"restore":                 {old, &head{control: control{State: Restoring}}, nil, declined},
+		"restore":                 {old, &head{State: Restoring}, nil, declined},
 		"unreadable head":         {old, nil, nil, declined},
 	} {
 		s := new(Store)

@@ -143,7 +143,7 @@ func (a *attempt) newRound(base *head) *round {
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
 		competition: &l.competition, queue: l.queue, base: base, isNewHead: base != l.committed,
 		records: make(map[string]record), coverage: &l.coverage, missedAt: &l.missedAt,
-		roundClock: roundClock{began: time.Now()},
+		began: time.Now(),
 	}
 }
 

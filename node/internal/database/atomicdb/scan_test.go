@@ -18,7 +18,7 @@ import (
 func TestACoveredPageHasTheFirstLiveKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var store storetest.Memory
-		h := &head{control: control{State: Ready, Floor: 1}, entries: make(map[string]*entry)}
+		h := &head{State: Ready, Floor: 1, entries: make(map[string]*entry)}
 		var live []string
 		for i := range rapid.IntRange(0, 30).Draw(t, "keys") {
 			key := fmt.Sprintf("9/%02d", i)

@@ -171,7 +171,7 @@ func (s *Store) readHeadOrDamage(ctx context.Context, number int) (*head, error)
 	return h, err
 }
 
-func unreadableHead() *head { return &head{control: control{State: Unreadable}} }
+func unreadableHead() *head { return &head{State: Unreadable} }
 
 // isLostHead reports whether err, from a request for a head, shows that waiting for a member would not help.
 func (s *Store) isLostHead(err error) bool {

@@ -21,10 +21,10 @@ func argumentsFor(method reflect.Type, key string) (args []reflect.Value) {
 		replication.Span{Prefix: key},
 		replication.PrefixDeletion{Prefix: key},
 	}
-	for i := range method.NumIn() {
-		arg := reflect.Zero(method.In(i))
+	for in := range method.Ins() {
+		arg := reflect.Zero(in)
 		for _, example := range examples {
-			if reflect.TypeOf(example) == method.In(i) {
+			if reflect.TypeOf(example) == in {
 				arg = reflect.ValueOf(example)
 			}
 		}

@@ -101,7 +101,7 @@ func scrapeEveryMetric(t *testing.T) map[string]*dto.MetricFamily {
 	m.AddIndex(func() metrics.Index { return metrics.Index{} })
 	m.AddPubSub(func() pubsub.Stats { return pubsub.Stats{Disconnects: map[pubsub.Reason]uint64{pubsub.Slow: 1}} })
 	m.AddBackups(func() backups.Stats {
-		return backups.Stats{BackupStatus: client.BackupStatus{Last: new(client.BackupInfo)}}
+		return backups.Stats{Last: new(client.BackupInfo)}
 	})
 	all := make(map[string]*dto.MetricFamily)
 	for _, c := range causes {

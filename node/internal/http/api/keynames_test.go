@@ -195,7 +195,7 @@ func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 	config.AnyKeys = true
 	keys := writes(coordinator)
 	coordinator.list = func(span replication.Span, _ replication.Level) (replication.Listing, replication.Receipt, error) {
-		return replication.Listing{Keys: []replication.Entry{{Key: span.Prefix + "x", Meta: replication.Meta{Version: someVersion(1)}}}}, replication.Receipt{}, nil
+		return replication.Listing{Keys: []replication.Entry{{Key: span.Prefix + "x", Version: someVersion(1)}}}, replication.Receipt{}, nil
 	}
 	coordinator.deletePrefix = func(d replication.PrefixDeletion) (replication.PrefixDeleted, error) {
 		*keys = append(*keys, d.Prefix)

@@ -18,8 +18,8 @@ func TestListAnswersAPage(t *testing.T) {
 		}
 		return replication.Listing{
 			Keys: []replication.Entry{
-				{Key: "foo", Meta: replication.Meta{Version: someVersion(7), Size: 10}},
-				{Key: fmt.Sprintf("%s.%s.%d.%v", span.Prefix, span.After, span.Limit, level), Meta: replication.Meta{Version: someVersion(8)}},
+				{Key: "foo", Version: someVersion(7), Size: 10},
+				{Key: fmt.Sprintf("%s.%s.%d.%v", span.Prefix, span.After, span.Limit, level), Version: someVersion(8)},
 			},
 			Next: "foo",
 		}, receipt, nil

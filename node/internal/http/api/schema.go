@@ -100,8 +100,7 @@ type field struct {
 
 // fieldsOf returns the JSON fields of a struct, in the order of their encoding.
 func fieldsOf(t reflect.Type) (all []field) {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		pointer := f.Type.Kind() == reflect.Pointer
 		switch {

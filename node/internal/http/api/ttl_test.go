@@ -117,7 +117,7 @@ func TestAnswersSayWhenAValueExpires(t *testing.T) {
 	}
 	coordinator.list = func(replication.Span, replication.Level) (replication.Listing, replication.Receipt, error) {
 		return replication.Listing{Keys: []replication.Entry{
-			{Key: "a", Meta: replication.Meta{Version: someVersion(7), Ends: ends.UnixMilli()}}, {Key: "b", Meta: replication.Meta{Version: someVersion(7)}},
+			{Key: "a", Version: someVersion(7), Ends: ends.UnixMilli()}, {Key: "b", Version: someVersion(7)},
 		}}, replication.Receipt{}, nil
 	}
 	n := start(t, config)

@@ -160,7 +160,7 @@ func (unreadable) GetWithLocal(context.Context, string, replication.Level) (r re
 func TestListWithSeenHasOnlyLocalValues(t *testing.T) {
 	config, coordinator := fakes()
 	coordinator.list = func(replication.Span, replication.Level) (replication.Listing, replication.Receipt, error) {
-		return replication.Listing{Keys: []replication.Entry{{Key: "foo", Meta: replication.Meta{Version: someVersion(8)}}}}, replication.Receipt{}, nil
+		return replication.Listing{Keys: []replication.Entry{{Key: "foo", Version: someVersion(8)}}}, replication.Receipt{}, nil
 	}
 	config.Coordinator = unreadable{coordinator}
 	n := start(t, config)

@@ -75,7 +75,7 @@ func TestWatchGoesOnAfterTenThousandStarts(t *testing.T) {
 
 	// The other node has later writes from fifty new processes and from an existing one.
 	for origin := range uint64(50) {
-		v := version.Version{Timestamp: someVersion(2).Timestamp, Dot: version.Dot{Origin: 1000 + origin, Counter: 1}}
+		v := version.Version{Timestamp: someVersion(2).Timestamp, Origin: 1000 + origin, Counter: 1}
 		if out := other.Write([]replication.Record{{Key: "sometimes", Version: v}}); out[0].Err != nil {
 			t.Fatal(out[0].Err)
 		}

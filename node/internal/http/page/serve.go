@@ -67,7 +67,7 @@ func (p *Page) showPage(w *web.Response, r *http.Request) error {
 func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
 	if err != nil {
-		return lookup{Inspection: client.Inspection{Key: web.Truncate(key)}, Error: errkind.DetailWithoutLevel(err)}
+		return lookup{Key: web.Truncate(key), Error: errkind.DetailWithoutLevel(err)}
 	}
 	slices.SortStableFunc(found.Replicas, func(a, b client.Replica) int { return strings.Compare(a.Name, b.Name) })
 	return lookup{Inspection: found, Conflict: p.findConflict(w, r, found.Key)}

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/verdict"
 )
 
@@ -79,7 +78,7 @@ func TestADomainThatAllShareIsLeftOutInTheMatrix(t *testing.T) {
 	} {
 		var members []row
 		for name := range strings.FieldsSeq(names) {
-			members = append(members, row{Member: client.Member{Name: name}})
+			members = append(members, row{Name: name})
 		}
 		if got := strings.Join(shortNames(members), " "); got != want {
 			t.Errorf("short names of %s: got %s, want %s", names, got, want)
@@ -90,7 +89,7 @@ func TestADomainThatAllShareIsLeftOutInTheMatrix(t *testing.T) {
 func TestEachVerdictHasATitleAnIconAndAClassOfItsOwn(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, word := range append([]verdict.Word{"SOMETHING NEW"}, verdict.Words...) {
-		s := state{Members: client.Members{Self: "n0"}, Now: time.Unix(0, 0), Verdict: verdict.Verdict{Word: word, Sentence: "It is so.", Problems: []verdict.Problem{{
+		s := state{Self: "n0", Now: time.Unix(0, 0), Verdict: verdict.Verdict{Word: word, Sentence: "It is so.", Problems: []verdict.Problem{{
 			Word: word, What: "This is wrong.", Do: "Do that.", Command: "snakes status", LastResort: &verdict.Step{Do: "Else do this:", Command: "snakes forget n1"},
 		}}}}
 		icon := assetPath(iconName(word))
@@ -142,7 +141,7 @@ func TestALookUpBeginsWhenAllBeforeItWasSent(t *testing.T) {
 	err := writePage(&b, state{Now: time.Unix(0, 0), Banner: banner{MayRead: true}}, func() { order = append(order, fmt.Sprint("flush ", strings.Contains(b.String(), "h-members"))) },
 		func() lookup {
 			order = append(order, "look up")
-			return lookup{Inspection: client.Inspection{Key: "foo", Why: "none has it"}}
+			return lookup{Key: "foo", Why: "none has it"}
 		})
 	if err != nil || fmt.Sprint(order) != "[flush true look up]" || !strings.Contains(b.String(), "none has it.") {
 		t.Errorf("got %v, %q", err, order)

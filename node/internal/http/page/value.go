@@ -65,7 +65,7 @@ type value struct {
 
 // parseValue determines the kind of a value. offset is the first row of a collection to show.
 func parseValue(data []byte, contentType string, offset int) *value {
-	v := &value{Value: client.Value{Data: data, ContentType: contentType}}
+	v := &value{Data: data, ContentType: contentType}
 	if of := collection.TypeOf(contentType); of != collection.String {
 		table, err := parseTable(data, contentType, offset)
 		if err == nil {

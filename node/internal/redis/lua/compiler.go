@@ -23,7 +23,7 @@ func (m *Machine) Compile(source string) (p *Program, err error) {
 }
 
 func (m *Machine) compile(source string) *proto {
-	c := &compiler{lexer: lexer{machine: m, rest: source, line: 1}}
+	c := &compiler{machine: m, rest: source, line: 1}
 	c.advance()
 	c.openFunction()
 	c.variadic = true

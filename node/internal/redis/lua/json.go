@@ -24,7 +24,7 @@ func jsonEncode(c Call) []Value {
 	if len(c.Args) != 1 {
 		c.failArg(0, "expected 1 argument")
 	}
-	w := &jsonWriter{Call: c, buffer: buffer{machine: c.Machine}}
+	w := &jsonWriter{Call: c, machine: c.Machine}
 	w.value(c.Args[0])
 	return one(w.String())
 }

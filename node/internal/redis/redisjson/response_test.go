@@ -41,8 +41,8 @@ func TestResultsAreEncodedInTheShapeOfRESP2(t *testing.T) {
 	}{
 		{Result{Reply: resp.OK}, true, `{"result":"OK"}`},
 		{Result{Reply: resp.List(pair...)}, true, `{"result":["T0s=",1]}`},
-		{Result{Reply: resp.Reply{Kind: resp.Map, Items: pair}}, false, `{"result":["OK",1]}`},
-		{Result{Reply: resp.Reply{Kind: resp.NestedMap, Items: pair}}, false, `{"result":[["OK",1]]}`},
+		{Result{Kind: resp.Map, Items: pair}, false, `{"result":["OK",1]}`},
+		{Result{Kind: resp.NestedMap, Items: pair}, false, `{"result":[["OK",1]]}`},
 		{Result{Reply: resp.List(resp.List(), resp.Reply{Kind: resp.Null}, failure)}, false, `{"result":[[],null,{"error":"ERR ?"}]}`},
 		{Result{failure, Invalid}, true, `{"error":"ERR ?"}`},
 		{Result{failure, Unavailable}, false, `{"error":"ERR ?","written":false}`},

@@ -57,7 +57,7 @@ func newTracker(state State, clusterID string) *Tracker {
 func writeRecords(w io.Writer, keys int, value []byte, each func(i int)) error {
 	out, err := backup.NewWriter(w, backup.Header{Cluster: "snakes", ClusterID: "id", Time: time.Now()}, new(seen.Set))
 	for i := 0; i < keys && err == nil; i++ {
-		v := version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 1, Counter: uint64(i + 1)}}
+		v := version.Version{Wall: 1, Origin: 1, Counter: uint64(i + 1)}
 		err = out.Write(replication.Record{Key: fmt.Sprintf("key%05d", i), Version: v, Value: value})
 		each(i)
 	}

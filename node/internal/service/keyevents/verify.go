@@ -36,7 +36,7 @@ type heldEvent struct {
 // deliver delivers an event after all earlier ones. An unconfirmed event is true only if this node has
 // missed no write, so it waits for the next check.
 func (n *Notifier) deliver(scope, channel, payload string, isUnconfirmed bool) {
-	e := heldEvent{Message: pubsub.Message{Scope: scope, Channel: channel, Payload: []byte(payload)}}
+	e := heldEvent{Scope: scope, Channel: channel, Payload: []byte(payload)}
 	h := &n.held
 	h.mu.Lock()
 	defer h.mu.Unlock()

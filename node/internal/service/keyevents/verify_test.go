@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-var someVersion = version.Version{Timestamp: version.Timestamp{Wall: 1}}
+var someVersion = version.Version{Wall: 1}
 
 var writeBack = version.Version{Timestamp: version.WriteBackAt(2, 0)}
 

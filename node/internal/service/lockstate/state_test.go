@@ -57,7 +57,7 @@ func TestKeyExpiry(t *testing.T) {
 		"all clocks were set forward": {token: 5 * hour, offset: 4 * hour, previous: 2 * hour, want: 2 * hour},
 		"released by a direct client": {token: hour},
 	} {
-		s := State{Place: Place{Token: row.token.Microseconds()}, isRenewed: row.isRenewed}
+		s := State{Token: row.token.Microseconds(), isRenewed: row.isRenewed}
 		if row.ttl > 0 {
 			s.Holder = &Holder{TTL: Duration(row.ttl)}
 		}
@@ -74,7 +74,7 @@ func TestTokenIncreasesAcrossExpiryWithAClockErrorBelowAMinute(t *testing.T) {
 		}
 		now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 		offset := draw("offset", 24*time.Hour)
-		s := State{Place: Place{Token: now.Add(draw("stored", 24*time.Hour)).UnixMicro()}, TokenTime: now.Add(offset)}
+		s := State{Token: now.Add(draw("stored", 24*time.Hour)).UnixMicro(), TokenTime: now.Add(offset)}
 		s.Grant(&s.Place, Holder{ID: "me", TTL: Duration(time.Second)})
 		ends := s.KeyExpiry(0, now.UnixMilli(), offset)
 		s.FreePlace("me")

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
@@ -39,7 +38,7 @@ func TestOnlyTheCommandsOfASuccessfulStageAreReleased(t *testing.T) {
 	}{
 		"beside a WATCH":   {transaction{kind: kindWatch}, true},
 		"beside a block":   {transaction{kind: kindBlock}, true},
-		"beside a failure": {transaction{kind: kindCommand, Transaction: atomicdb.Transaction{Err: errBadForward}}, false},
+		"beside a failure": {transaction{kind: kindCommand, Err: errBadForward}, false},
 	} {
 		command := &transaction{kind: kindCommand}
 		new(Executor).release([]*transaction{command, &c.other})

@@ -168,7 +168,7 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	}
 	d, isDecoded := v.Decoded.(*decoded)
 	if !isDecoded {
-		d = &decoded{Entry: command.Entry{Exists: v.Exists, Value: v.Bytes, ContentType: v.ContentType}}
+		d = &decoded{Exists: v.Exists, Value: v.Bytes, ContentType: v.ContentType}
 		d.Type = collection.TypeOf(v.ContentType)
 	}
 	if v.Exists {
