@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/job"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -24,6 +25,7 @@ const maxQueuedKeys = 100
 type reactor struct {
 	*watcher // changesOnly is cleared once the initial state is complete
 	command  []string
+	job      *job.Job
 
 	keys  map[string]*keyState // always contains the key of a single-key watch
 	queue []string             // keys that wait for their command, in order
@@ -42,7 +44,7 @@ type keyState struct {
 	running bool          // whether the key's command is running
 }
 
-// commandResult reports that a command has finished. err is set only if it could not be started.
+// commandResult reports that a command has finished. err is set only if its failure could not be printed.
 type commandResult struct {
 	key string
 	err error
@@ -61,6 +63,7 @@ func (r *reactor) runCommands(ctx context.Context, c *client.Client, what client
 	what.Values = true
 	what.Complete = true
 	what.Outages = true
+	r.job = r.newCommandJob()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	events := make(chan client.Event)
@@ -68,6 +71,9 @@ func (r *reactor) runCommands(ctx context.Context, c *client.Client, what client
 	go func() { end <- r.forwardEvents(ctx, c.Watch(ctx, what), events) }()
 	err := r.handleEvents(ctx, events, end)
 	stop()
+	if r.running > 0 {
+		defer r.job.Terminate(job.GraceTime).Stop()
+	}
 	for ; r.running > 0; r.running-- {
 		<-r.results
 	}
@@ -79,7 +85,9 @@ func (r *reactor) runCommands(ctx context.Context, c *client.Client, what client
 func (r *reactor) handleEvents(ctx context.Context, events <-chan client.Event, end <-chan error) error {
 	for {
 		for r.running < r.parallel && len(r.queue) > 0 && (r.limit == 0 || r.started < r.limit) {
-			r.startNext(ctx)
+			if err := r.startNext(ctx); err != nil {
+				return err
+			}
 		}
 		if r.limit > 0 && r.started == r.limit && r.running == 0 {
 			return nil
@@ -168,15 +176,20 @@ func (r *reactor) handleChange(e client.Event) {
 }
 
 // startNext starts the command for the key that has waited longest.
-func (r *reactor) startNext(ctx context.Context) {
+func (r *reactor) startNext(ctx context.Context) error {
 	k := r.keys[r.queue[0]]
 	e := *k.next
 	r.queue = r.queue[1:]
 	k.next = nil
+	done, err := r.startChild(r.job, r.commandFor(e))
+	if err != nil {
+		return err
+	}
 	k.running = true
 	r.running++
 	r.started++
-	go func() { r.results <- commandResult{e.Key, r.runCommand(ctx, e)} }()
+	go func() { r.results <- commandResult{e.Key, r.printFailure(ctx, <-done)} }()
+	return nil
 }
 
 // handleResult queues a key again if it has changed while its command ran.
@@ -191,9 +204,8 @@ func (r *reactor) handleResult(key string) {
 	}
 }
 
-// runCommand runs the command with the event's value on standard input, and terminates it when ctx
-// is done. It returns an error only if the command cannot be started. Other failures are printed.
-func (r *reactor) runCommand(ctx context.Context, e client.Event) error {
+// commandFor returns the command for an event, with the value on standard input.
+func (r *reactor) commandFor(e client.Event) *exec.Cmd {
 	cmd := exec.Command(r.command[0], r.command[1:]...)
 	cmd.Stdout = r.stdout
 	cmd.Stderr = r.stderr
@@ -207,18 +219,15 @@ func (r *reactor) runCommand(ctx context.Context, e client.Event) error {
 		"SNAKES_WATCH_ETAG="+e.ETag)
 	// A background process of the command may keep standard input open.
 	cmd.WaitDelay = time.Second
-	child := &child{cmd: cmd, ownGroup: true}
-	if err := r.startChild(child); err != nil {
-		return err
+	return cmd
+}
+
+// printFailure prints the result of a command that has failed, unless the watch is stopping.
+func (r *reactor) printFailure(ctx context.Context, result error) error {
+	failure := exitOfChild(result)
+	if failure == nil || errors.Is(failure, exec.ErrWaitDelay) || ctx.Err() != nil {
+		return nil
 	}
-	select {
-	case err := <-child.done:
-		if failure := exitOfChild(err); failure != nil && !errors.Is(failure, exec.ErrWaitDelay) && ctx.Err() == nil {
-			fmt.Fprintf(r.stderr, "snakes: %s failed with %v\n", r.command[0], failure)
-		}
-	case <-ctx.Done():
-		defer child.terminate(childGraceTime).Stop()
-		<-child.done
-	}
-	return nil
+	_, err := fmt.Fprintf(r.stderr, "snakes: %s failed with %v\n", r.command[0], failure)
+	return err
 }
