@@ -94,6 +94,7 @@ func TestRedisCommandsOverHTTP(t *testing.T) {
 		{`9/pipeline [["PING"],["BRPOP","q",0.01],["GET","a"]]`, `200 [{"result":"PONG"},{"result":null},{"result":"1"}]`},
 		{`9 ["EVAL","#!lua flags=allow-key-locking\nreturn 7",0]`, `200 {"result":7}`},
 		{`9 ["EVAL","return redis.error_reply('TRYAGAIN later')",0]`, `400 {"error":"TRYAGAIN later"}`},
+		{`9/pipeline [["NOSUCH"],["ECHO","hexpire"]]`, `200 [{"error":"ERR unknown command ..."},{"result":"hexpire"}]`},
 		{`6/multi-exec [["SET","first",1]]`, `200 [{"result":"OK"}]`},
 		{"9/pipeline " + increments, `200 [{"result":1},...{"result":2000}]`},
 		{"9/multi-exec " + increments, `200 [{"result":2001},...{"result":4000}]`},
@@ -101,6 +102,9 @@ func TestRedisCommandsOverHTTP(t *testing.T) {
 
 		// None of these may write x.
 		{`9/pipeline [["SET","x",1],["SET"`, `400 ..."written":false,"error":"...not JSON...curl -d '[[.../-/redis/9/pipeline"}`},
+		{`9/pipeline [["HSET","x","f",1],["hExpire","x",1,"FIELDS",1,"f"],["SET","x",1]]`, `400 {"error":"UNSUPPORTED unknown command 'hExpire'...no command of the pipeline was executed","written":false}`},
+		{`9/pipeline ` + strings.ReplaceAll(strings.TrimSuffix(increments, "]"), `"n"`, `"x"`) + `,["S\u004fRT","x"]]`, `400 {"error":"UNSUPPORTED ...`},
+		{`9 ["EVAL","redis.call('hset','x','f',1) redis.call('hexpire','x',1,'FIELDS',1,'f')",0]`, `400 {"error":"UNSUPPORTED ...","written":false}`},
 		{`9/multi-exec [["SET","x",1],["EXEC"]]`, `400 {"error":"ERR this command needs a Redis connection...`},
 		{`9/multi-exec [["SET","x",1],["SET","y",null]]`, `400 {"error":"ERR argument 2...`},
 		{`9/multi-exec [["SET","x",1],["NOSUCH"]]`, `400 {"error":"ERR unknown command...`},

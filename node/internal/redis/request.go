@@ -80,11 +80,31 @@ func (r *request) begin() error {
 		return errkind.Errorf(errkind.ErrForbidden,
 			"NOPERM this token can access only database %[1]d; use /-/redis/%[1]d", s.client.Grant.Database())
 	}
-	if r.Form == redisjson.Transaction {
+	switch r.Form {
+	case redisjson.Transaction:
 		s.transaction.Multi()
 		r.needsExec = true
+	case redisjson.Pipeline:
+		r.rejectIfUnsupported()
 	}
 	return nil
+}
+
+// rejectIfUnsupported replaces a pipeline that names an unsupported command by the error for that command. The other
+// commands would leave a state that the application does not expect, such as a hash field without its TTL.
+func (r *request) rejectIfUnsupported() {
+	for name := range r.Commands.Names() {
+		if _, found := command.Find(name); found { // the common case needs no allocation
+			continue
+		}
+		if reply, isUnsupported := command.Unsupported(name); isUnsupported {
+			reply.Text = append(reply.Text, ", so no command of the pipeline was executed"...)
+			r.session.reject(knownName(name), reply.As(resp.Unserved))
+			r.Form = redisjson.Single
+			r.Commands = redisjson.Commands{}
+			return
+		}
+	}
 }
 
 // serveBatch runs the next batch, encodes its results and releases its memory.

@@ -31,6 +31,38 @@ func TestAFailedScriptKeepsItsEarlierWrites(t *testing.T) {
 	)
 }
 
+func TestScriptThatFailsWithUnsupportedIsUndone(t *testing.T) {
+	const expire = "('hexpire', 'h', 1, 'fields', 1, 'f')"
+	script := func(end string) string {
+		return `eval "redis.call('hset', 'h', 'f', 1) redis.call('publish', 'news', 'written') ` + end + `" 0`
+	}
+	n := newCluster().start(t, nil)
+	client, subscriber := n.dial(), n.dial()
+	subscriber.want("subscribe news", `["subscribe" "news" 1]`)
+	for end, reply := range map[string]string{
+		"redis.call" + expire:                   "-UNSUPPORTED unknown command 'hexpire'...",
+		"return redis.pcall" + expire:           "-UNSUPPORTED unknown command 'hexpire'...",
+		"error(redis.pcall" + expire + ".err)":  unserved + "user_script:1: UNSUPPORTED...",
+		"redis.call('flushdb')":                 "-UNSUPPORTED FLUSHDB...",
+		"redis.call('delex', 'k', 'ifdeq', 12)": "-UNSUPPORTED DELEX...",
+	} {
+		client.want("set before 1", "OK", script(end), reply, "del before h", "1")
+		client.want("multi", "OK", "set a 1", "QUEUED", script(end), "QUEUED", "exec", reply, "exists a h", "0")
+	}
+	client.want("publish news last", "1")
+	subscriber.wantReplies(`["message" "news" "last"]`)
+
+	// A script can fall back to other commands, and its own errors undo nothing.
+	for end, reply := range map[string]string{
+		"if redis.pcall" + expire + ".err then return redis.call('expire', 'h', 9) end": "1",
+		"redis.pcall" + expire + " error('stop')":                                       "-ERR user_script:1: stop...",
+		"return redis.error_reply('UNSUPPORTED currency')":                              "-UNSUPPORTED currency",
+	} {
+		client.want(script(end), reply, "del h", "1")
+	}
+	client.want("hset h f 1", "1", "hexpire h 1 fields 1 f", "-UNSUPPORTED...", "del h", "1")
+}
+
 func TestCommandsCannotReachAnotherDatabase(t *testing.T) {
 	newCluster().start(t, nil).dial().want(
 		"set a 1", "OK", "copy a b db 0", "1", "copy a a db 0", "-ERR source and destination...",

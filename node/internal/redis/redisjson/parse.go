@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"unicode/utf8"
 
 	"github.com/protocol7/snakes/node/internal/redis/resp"
@@ -40,6 +41,17 @@ func Parse(body []byte, form Form) (Commands, error) {
 		return Commands{}, errors.New("it is not an array with at least one command")
 	}
 	return all, nil
+}
+
+// Names yields the names of the commands, without taking them.
+func (c Commands) Names() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for array, rest := cutValue(c.rest); len(array) > 0; array, rest = cutValue(rest) {
+			if !yield(Command{JSON: elementsOf(array)}.Name()) {
+				return
+			}
+		}
+	}
 }
 
 // Command is a command that has not been decoded yet.

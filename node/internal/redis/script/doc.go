@@ -2,7 +2,8 @@
 //
 // An [Engine] caches the scripts that the node has received. [Engine.Parse] turns a command into a
 // [Call], and [Call.Run] runs the whole script in the caller's transaction, on any number of keys. As in
-// Redis, the writes that precede an error persist, unless the script has exceeded a limit.
+// Redis, the writes that precede an error persist, unless the script has exceeded a limit or fails with
+// UNSUPPORTED.
 //
 // # Other nodes
 //

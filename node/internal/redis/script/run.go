@@ -1,6 +1,7 @@
 package script
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -27,8 +28,8 @@ var errStopped = errors.New("the script cannot continue")
 type Execute func(cmd *command.Command, args [][]byte) (resp.Reply, error)
 
 // Run runs a script in a transaction, and may be called again.
-// An error means that the script has exceeded a limit or was aborted, and that the caller must roll it back.
-// After an error reply, the earlier writes and messages of the script remain.
+// An error means that the script has exceeded a limit, was aborted or has failed because of an unsupported command,
+// and that the caller must roll it back. After an error reply, its earlier writes and messages remain.
 //
 // isExclusive selects the higher limits. The script then uses none of the engine's CPU slots and shared memory, so
 // the caller must run only one such script at a time.
@@ -44,14 +45,22 @@ func (c *Call) Run(ctx context.Context, maxValue int64, isExclusive bool, execut
 		return reply, s.aborted
 	}
 	if err != nil {
-		c.Messages = nil
 		reply = s.engine.abortReply(s.script, err)
-		s.noteMissing(reply.Lacks)
-		reply = reply.Lacking(s.lacks)
-		return reply, errreply.Limit{Text: errreply.Error(reply.Text), Lacks: reply.Lacks}
 	}
 	s.noteMissing(reply.Lacks)
-	return reply.Lacking(s.lacks), nil
+	reply = reply.Lacking(s.lacks)
+	if err != nil || isUnsupported(reply) {
+		c.Messages = nil
+		return reply, errreply.Limit{Text: errreply.Error(reply.Text), Lacks: reply.Lacks}
+	}
+	return reply, nil
+}
+
+// isUnsupported reports whether the final reply of a script is the error of an unsupported command. The script may
+// have wrapped that error in its own text. Redis would have run the rest of the script, so its author has not planned
+// for the state at that point, such as a hash field without its TTL.
+func isUnsupported(reply resp.Reply) bool {
+	return reply.Kind == resp.Error && reply.Lacks != 0 && bytes.Contains(reply.Text, []byte(command.CodeUnsupported))
 }
 
 // abort stops the script and its transaction.
