@@ -3,7 +3,7 @@ package keyfile
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -133,21 +133,20 @@ func splitString(text []byte) (n int, isClosed bool) {
 var highSurrogate = regexp.MustCompile(`^\\u[dD][89abAB]`)
 
 // writeUnquoted decodes a part of a JSON string and appends it to the temporary file.
-func (s *Spool) writeUnquoted(line int, part []byte) (err error) {
-	quoted := fmt.Appendf(nil, `"%s"`, part)
-	var text string
-	if err := json.Unmarshal(quoted, &text); err != nil {
-		return errorAt(line, "the value is not a valid JSON string: %v", err)
-	}
-	if !utf8.Valid(part) || findLoneSurrogate(quoted) >= 0 {
+func (s *Spool) writeUnquoted(line int, part []byte) error {
+	text, err := jsontext.AppendUnquote(nil, fmt.Appendf(nil, `"%s"`, part))
+	if !utf8.Valid(part) {
 		return errorAt(line, "the value is not valid Unicode text; save the file as UTF-8")
+	}
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return errorAt(line, "the value is not a valid JSON string: %v", syntax.Err)
 	}
 	if s.file == nil {
 		s.values = make(map[int]*io.SectionReader)
 		s.file, err = os.CreateTemp("", "snakes-import-")
 	}
 	if err == nil {
-		_, err = s.file.WriteString(text)
+		_, err = s.file.Write(text)
 	}
 	if err != nil {
 		return fmt.Errorf("a large collection needs a temporary file (set TMPDIR): %w", err)

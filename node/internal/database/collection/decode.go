@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"slices"
-	"strconv"
-	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -18,8 +16,7 @@ import (
 // Except in a list, the last of several members with the same name counts. The members of a sorted
 // set are returned in the order of [Compare], and all others in the order of the JSON.
 //
-// Decode does not use encoding/json, because it runs for every command and must not allocate per
-// member.
+// Decode does not use a jsontext.Decoder, which is slower, because it runs for every command.
 func Decode(t Type, data []byte) ([]Member, error) {
 	members := make([]Member, 0, maxMembers(data))
 	if err := parse(t, data, &members); err != nil {
@@ -198,7 +195,7 @@ func (p *parser) scalar() []byte {
 	}
 	text := p.data[p.at:end:end]
 	isInteger = isInteger && len(text) > 0 && text[0] != '0' // the common case needs no further check
-	if !isInteger && (string(text) == "null" || !json.Valid(text)) {
+	if !isInteger && (string(text) == "null" || !jsontext.Value(text).IsValid()) {
 		p.fail("expected a string or a number")
 		return nil
 	}
@@ -250,51 +247,9 @@ func (p *parser) unescape(rest []byte, plain int) (text []byte, length int) {
 	if !hasEscapes {
 		return rest, length
 	}
-	text = make([]byte, 0, length)
-	for {
-		before, after, found := bytes.Cut(rest, []byte(`\`))
-		text = append(text, before...)
-		if !found {
-			return text, length
-		}
-		r, width := parseEscape(after)
-		if width == 0 {
-			p.fail("the string contains an invalid escape sequence")
-			return nil, 0
-		}
-		text = utf8.AppendRune(text, r)
-		rest = after[width:]
+	text, err := jsontext.AppendUnquote(make([]byte, 0, length), p.data[p.at:p.at+length+len(`""`)])
+	if err != nil {
+		p.fail("the string contains an invalid escape sequence")
 	}
-}
-
-// parseEscape parses the escape sequence at the start of text, which follows a backslash and must
-// not be empty. The width is 0 if the sequence is invalid.
-func parseEscape(text []byte) (r rune, width int) {
-	if i := bytes.IndexByte([]byte(`"\/bfnrt`), text[0]); i >= 0 {
-		return rune("\"\\/\b\f\n\r\t"[i]), 1
-	}
-	const unit = len("u0000")
-	r, ok := parseCodeUnit(text)
-	if !ok {
-		return 0, 0
-	}
-	if !utf16.IsSurrogate(r) {
-		return r, unit
-	}
-	second, isEscape := bytes.CutPrefix(text[unit:], []byte(`\`))
-	low, _ := parseCodeUnit(second) // 0 on error, which DecodeRune rejects
-	r = utf16.DecodeRune(r, low)
-	if !isEscape || r == utf8.RuneError {
-		return 0, 0
-	}
-	return r, 2*unit + 1
-}
-
-// parseCodeUnit parses "u" and four hexadecimal digits at the start of text.
-func parseCodeUnit(text []byte) (rune, bool) {
-	if len(text) < len("u0000") || text[0] != 'u' {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(string(text[1:5]), 16, 16)
-	return rune(n), err == nil
+	return text, length
 }

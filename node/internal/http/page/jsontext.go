@@ -3,8 +3,11 @@ package page
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 )
 
@@ -18,52 +21,29 @@ func isJSON(data []byte) bool {
 	return len(data) > 0 && (data[0] == '{' || data[0] == '[') && json.Valid(data)
 }
 
+// verbatim makes jsontext accept and preserve all that a stored value may contain.
+var verbatim = []jsontext.Options{
+	jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true), jsontext.PreserveRawStrings(true),
+}
+
 // indentJSON returns text with one element per line. Only white space changes, so large numbers,
 // escapes, duplicate fields and the order of fields are preserved.
 func indentJSON(text string) (string, error) {
-	var compact, indented bytes.Buffer
-	if err := json.Unmarshal([]byte(text), new(json.RawMessage)); err != nil {
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			return "", fmt.Errorf("line %d: %w", 1+strings.Count(text[:max(0, syntax.Offset-1)], "\n"), err)
-		}
-		return "", err
-	}
-	if jsonDepth(text) > maxDepth {
-		return "", fmt.Errorf("it is nested more than %d levels deep", maxDepth)
-	}
-	if err := json.Compact(&compact, []byte(text)); err != nil {
-		return "", err
-	}
-	err := json.Indent(&indented, compact.Bytes(), "", "  ")
-	return indented.String(), err
-}
-
-// jsonDepth returns how deeply valid JSON is nested.
-func jsonDepth(text string) (deepest int) {
-	depth := 0
-	for i := 0; i < len(text); i++ {
-		switch text[i] {
-		case '"':
-			i += stringLength(text[i:]) - 1
-		case '{', '[':
-			depth++
-			deepest = max(deepest, depth)
-		case '}', ']':
-			depth--
+	in := jsontext.NewDecoder(bytes.NewBufferString(text), verbatim...)
+	for _, err := in.ReadToken(); err == nil; _, err = in.ReadToken() { // AppendFormat reports the error
+		if in.StackDepth() > maxDepth {
+			return "", fmt.Errorf("it is nested more than %d levels deep", maxDepth)
 		}
 	}
-	return deepest
-}
-
-// stringLength returns the length of the valid JSON string at the start of text, with its quotes.
-func stringLength(text string) int {
-	i := 1
-	for ; text[i] != '"'; i++ {
-		if text[i] == '\\' {
-			i++
+	indented, err := jsontext.AppendFormat(nil, text, append(slices.Clip(verbatim), jsontext.WithIndent("  "))...)
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		cause := syntax.Err
+		if errors.Is(cause, io.ErrUnexpectedEOF) {
+			cause = errors.New("unexpected end of JSON input")
 		}
+		return "", fmt.Errorf("line %d: %w", 1+strings.Count(text[:syntax.ByteOffset], "\n"), cause)
 	}
-	return i + 1
+	return string(indented), err
 }
 
 // span is a piece of highlighted text. Class is its CSS class, and is empty for punctuation.
@@ -72,26 +52,22 @@ type span struct{ Class, Text string }
 // highlightJSON splits the output of indentJSON into field names, strings, other literals and
 // punctuation.
 func highlightJSON(text string) (spans []span) {
-	const punctuation = "{}[],: \n"
-	for text != "" {
-		class := ""
-		n := len(text) - len(strings.TrimLeft(text, punctuation))
-		switch {
-		case text[0] == '"':
+	in := jsontext.NewDecoder(bytes.NewBufferString(text), verbatim...)
+	done := 0
+	for token, err := in.ReadToken(); err == nil; token, err = in.ReadToken() {
+		end := int(in.InputOffset())
+		class := "literal"
+		switch kind := token.Kind(); {
+		case strings.ContainsRune("{}[]", rune(kind)):
+			continue
+		case strings.HasPrefix(text[end:], ":"):
+			class = "field"
+		case kind == '"':
 			class = "string"
-			n = stringLength(text)
-			if strings.HasPrefix(text[n:], ":") {
-				class = "field"
-			}
-		case n == 0:
-			class = "literal"
-			n = strings.IndexAny(text, punctuation)
-			if n < 0 {
-				n = len(text)
-			}
 		}
-		spans = append(spans, span{class, text[:n]})
-		text = text[n:]
+		start := end - len(strings.TrimLeft(text[done:end], "{}[],: \n"))
+		spans = append(spans, span{"", text[done:start]}, span{class, text[start:end]})
+		done = end
 	}
-	return spans
+	return append(spans, span{"", text[done:]})
 }

@@ -3,6 +3,7 @@ package redisjson
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"iter"
@@ -105,9 +106,9 @@ func decodeArg(text []byte) []byte {
 		}
 		return binary.Base64
 	case bytes.IndexByte(text, '\\') >= 0:
-		var unescaped string
-		_ = json.Unmarshal(text, &unescaped) // Parse has validated it
-		return []byte(unescaped)
+		// Parse has validated the string, except that half of a surrogate pair becomes U+FFFD.
+		unescaped, _ := jsontext.AppendUnquote(make([]byte, 0, len(text)), text)
+		return unescaped
 	case text[0] == '"':
 		text = text[1 : len(text)-1]
 	}
@@ -126,7 +127,7 @@ func elementsOf(value []byte) []byte {
 }
 
 // cutValue splits a comma-separated list of valid JSON values after the first one, which is empty if there is none.
-// Unlike json.Decoder, it neither copies nor allocates.
+// Unlike jsontext.Decoder, it neither validates again nor allocates.
 func cutValue(list []byte) (first, rest []byte) {
 	depth := 0
 	isInString := false
