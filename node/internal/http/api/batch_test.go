@@ -145,6 +145,11 @@ func TestABatchThatMakesNoSenseDoesNothing(t *testing.T) {
 		`["foo"]`:                               "Operation 1 of the batch is invalid: expected an object, not a string.",
 		`[{"get":"a"`:                           "Operation 1 of the batch is invalid: the JSON is truncated.",
 		`[{"gte":"a"}]`:                         `Operation 1 of the batch is invalid: unknown field "gte".`,
+		`{"get":"a"} 5`:                         "Operation 2 of the batch is invalid: expected an object, not a number.",
+		`[{"get":"a"}`:                          "Operation 2 of the batch is invalid: the JSON is truncated.",
+		`[{"put":"a","base64":"!"}]`:            "Operation 1 of the batch is invalid: base64: illegal base64 data",
+		`[{"put":"a","base64":["x"]}]`:          "Operation 1 of the batch is invalid: base64 must be a string, not an array.",
+		`[{"put":"a","ttl":true}]`:              "Operation 1 of the batch is invalid: ttl: expected a string or a number.",
 	} {
 		if detail, _ := n.Request("POST", "/-/batch", body).Problem(t)["detail"].(string); !strings.HasPrefix(detail, want) {
 			t.Errorf("%s: got %q, want %q", body, detail, want)
