@@ -142,6 +142,17 @@ func TestHeadersBeyondTheLimitAreRefused(t *testing.T) {
 	}
 }
 
+func TestManySmallHeadersWithinTheLimitAreAccepted(t *testing.T) {
+	webtest.Parallel(t)
+	n := start(t, new(shelf), Config{})
+	const line = "A: b"
+	want := n.Raw("GET /foo HTTP/1.1").StatusCode
+	headers := slices.Repeat([]string{line}, (MaxHeader-100)/len(line+"\r\n"))
+	if a := n.Raw("GET /foo HTTP/1.1", headers...); a.StatusCode != want {
+		t.Errorf("got %d with %d headers, want %d", a.StatusCode, len(headers), want)
+	}
+}
+
 func TestSlowRequestsAreWarnedOf(t *testing.T) {
 	out, log := webtest.Log(hclog.Info)
 	site := new(shelf).site(Config{Log: log})

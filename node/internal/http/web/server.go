@@ -52,7 +52,9 @@ func NewServer(handler http.Handler, log hclog.Logger) *Server {
 		ReadHeaderTimeout: clientconn.HeaderTime,
 		IdleTimeout:       clientIdleTime,
 		MaxHeaderBytes:    MaxHeader,
-		ErrorLog:          log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
+		// Only the size of the headers is limited. Each value takes at least one byte.
+		MaxHeaderValueCount: MaxHeader,
+		ErrorLog:            log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
 		// The handler also serves "OPTIONS *".
 		DisableGeneralOptionsHandler: true,
 		ConnContext:                  withConnState,
