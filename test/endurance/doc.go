@@ -8,7 +8,7 @@
 //
 //   - after the first seconds, the clients of the healthy nodes get no errors.
 //   - no acknowledged write or delete is lost.
-//   - memory and disk use level off.
+//   - memory and disk use level off, and no goroutine is blocked permanently.
 //   - snakes status names the node if an operator has to act.
 //   - when a disk works again, its node returns automatically, although its values fill 60% of that disk.
 //

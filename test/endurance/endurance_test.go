@@ -5,11 +5,14 @@ package endurance
 import (
 	"fmt"
 	"io/fs"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/pprof/profile"
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/test/bench/proc"
@@ -199,6 +202,27 @@ func (r row) run(b *testbed) {
 		r.heal(b, r.node)
 		b.awaitHealthy()
 		w.checkNothingLost(r.node)
+		b.checkNoLeakedGoroutines(r.node)
+	}
+	for _, node := range w.healthy {
+		b.checkNoLeakedGoroutines(node)
+	}
+}
+
+// checkNoLeakedGoroutines checks that the node's goroutineleak profile is empty.
+func (b *testbed) checkNoLeakedGoroutines(node int) {
+	n := b.Node(node)
+	request, err := http.NewRequestWithContext(b.t.Context(), http.MethodGet,
+		"https://"+n.Addr()+"/-/debug/pprof/goroutineleak", nil)
+	cluster.Must(b.t, err)
+	request.Header.Set("Authorization", "Bearer "+adminToken)
+	response, err := b.newHTTPClient(n).Do(request)
+	cluster.Must(b.t, err)
+	defer response.Body.Close()
+	leaked, err := profile.Parse(response.Body)
+	cluster.Must(b.t, err)
+	if len(leaked.Sample) > 0 {
+		b.t.Errorf("%s has leaked goroutines:\n%s", n.Name, leaked)
 	}
 }
 

@@ -149,11 +149,15 @@ func (b *testbed) createCertificate() (key string) {
 	return key
 }
 
-func (b *testbed) newClient(n *cluster.Node) *client.Client {
+func (b *testbed) newHTTPClient(n *cluster.Node) *http.Client {
 	transport := &http.Transport{DialContext: n.Dial, TLSClientConfig: b.tls.Clone()}
 	b.t.Cleanup(transport.CloseIdleConnections)
+	return &http.Client{Transport: transport}
+}
+
+func (b *testbed) newClient(n *cluster.Node) *client.Client {
 	c, err := client.New(client.Config{
-		Servers: []string{"https://" + n.Addr()}, Token: adminToken, HTTPClient: &http.Client{Transport: transport},
+		Servers: []string{"https://" + n.Addr()}, Token: adminToken, HTTPClient: b.newHTTPClient(n),
 	})
 	cluster.Must(b.t, err)
 	return c

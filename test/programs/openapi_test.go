@@ -101,6 +101,7 @@ func TestTheOpenAPIDocumentIsValidAndTrue(t *testing.T) {
 		{"GET /-/debug/pprof/heap", "", "", 200},
 		{"GET /-/debug/pprof/allocs", "", "", 200},
 		{"GET /-/debug/pprof/goroutine", "", "", 200},
+		{"GET /-/debug/pprof/goroutineleak", "", "", 200},
 		{"GET /-/backup", "", "", 200},
 		{"POST /-/restore?dry-run=1", "application/octet-stream", string(backup), 200},
 		{"POST /-/repair?accept-loss=1", "", "", 409},

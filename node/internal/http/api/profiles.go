@@ -40,11 +40,13 @@ var profileRoutes = []Route{
 	snapshotRoute("getHeapProfile", "heap", "get a profile of the memory that this node uses"),
 	snapshotRoute("getAllocationProfile", "allocs", "get a profile of this node's allocations since its start"),
 	snapshotRoute("getGoroutineProfile", "goroutine", "get a profile of this node's goroutines"),
+	snapshotRoute("getGoroutineLeakProfile", "goroutineleak",
+		"get a profile of this node's permanently blocked goroutines, after a garbage collection"),
 }
 
 var profileResponse = okResponse("the profile, for `go tool pprof`", anyBody)
 
-// snapshotRoute returns the route for a profile that the runtime records continuously.
+// snapshotRoute returns the route for a profile that needs no recording period.
 func snapshotRoute(name, profile, summary string) Route {
 	return Route{
 		Name:      name,

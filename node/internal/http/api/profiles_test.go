@@ -16,6 +16,7 @@ func TestProfilesAreInTheFormatOfPprof(t *testing.T) {
 	n := start(t, config)
 	for path, sampleType := range map[string]string{
 		"profile?seconds=1": "cpu", "heap": "inuse_space", "allocs": "alloc_space", "goroutine": "goroutine",
+		"goroutineleak": "goroutineleak",
 	} {
 		a := n.Request("GET", "/-/debug/pprof/"+path, "")
 		unzipped, err := gzip.NewReader(strings.NewReader(a.Text))
