@@ -289,7 +289,7 @@ func typedFlag(cmd *cobra.Command, err error) string {
 func describeValueError(flag *pflag.Flag, value string, err error) string {
 	switch flag.Value.Type() {
 	case "int":
-		if errors.Is(err, strconv.ErrRange) {
+		if _, err := strconv.ParseInt(value, 0, 0); errors.Is(err, strconv.ErrRange) {
 			return "is out of range"
 		}
 		return "is not a number"

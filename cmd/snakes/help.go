@@ -50,10 +50,26 @@ func describeRoot(root *cobra.Command) {
 	})
 	root.Annotations = map[string]string{
 		commandList:    listCommands(root),
-		commonFlagList: common.FlagUsagesWrapped(helpWidth),
-		otherFlagList:  others.FlagUsagesWrapped(helpWidth),
+		commonFlagList: listFlags(common),
+		otherFlagList:  listFlags(others),
 	}
-	root.SetUsageTemplate(fmt.Sprintf(usageTemplate, helpWidth))
+	root.SetUsageTemplate(usageTemplate)
+}
+
+func init() { cobra.AddTemplateFunc("listFlags", listFlags) }
+
+// listFlags returns the help of flags, with "--replica" instead of pflag's "--replica[=true|false]".
+func listFlags(flags *pflag.FlagSet) string {
+	listed := pflag.NewFlagSet("listed", pflag.ContinueOnError)
+	listed.SortFlags = false
+	flags.VisitAll(func(flag *pflag.Flag) {
+		copied := *flag
+		if flag.Value.Type() == "bool" {
+			copied.Value = struct{ pflag.Value }{flag.Value} // hides the method IsBoolFlag
+		}
+		listed.AddFlag(&copied)
+	})
+	return listed.FlagUsagesWrapped(helpWidth)
 }
 
 // nodeFlag returns a flag of root for the help of a node. Only --token-file is described differently
@@ -105,7 +121,7 @@ func rejectUnknownHelpTopics(root *cobra.Command) {
 
 // usageTemplate matches cobra's template, except for the root command. Its help shows the commands
 // before the examples, and divides the flags into common node flags, other node flags and client
-// flags. It is a format string that takes the width.
+// flags.
 const usageTemplate = `Usage:
 {{- if .HasParent}}
   {{.UseLine}}
@@ -124,12 +140,12 @@ Commands:
 {{- if .HasAvailableLocalFlags}}
 
 Flags:
-{{.LocalFlags.FlagUsagesWrapped %[1]d | trimTrailingWhitespaces}}
+{{listFlags .LocalFlags | trimTrailingWhitespaces}}
 {{- end}}
 {{- if and .HasAvailableInheritedFlags (not .Annotations)}}
 
 Client flags:
-{{.InheritedFlags.FlagUsagesWrapped %[1]d | trimTrailingWhitespaces}}
+{{listFlags .InheritedFlags | trimTrailingWhitespaces}}
 {{- end}}
 {{- else}}
   snakes [flags]            run a node
@@ -147,6 +163,6 @@ Other node flags:
 {{index .Annotations "other flags" | trimTrailingWhitespaces}}
 
 Client flags:
-{{.PersistentFlags.FlagUsagesWrapped %[1]d | trimTrailingWhitespaces}}
+{{listFlags .PersistentFlags | trimTrailingWhitespaces}}
 {{- end}}
 `
