@@ -68,7 +68,11 @@ var buildReleased = sync.OnceValue(func() error {
 	if err != nil {
 		return fmt.Errorf("find the history: %w", err)
 	}
-	return buildPackage(source, previous, "GIT_DIR="+string(history[:len(history)-1])) // for the time of the commit
+	toolchain, err := release.Toolchain(context.Background(), source)
+	if err != nil {
+		return err
+	}
+	return buildPackage(source, previous, toolchain, "GIT_DIR="+string(history[:len(history)-1])) // for the time of the commit
 })
 
 func buildPackage(source, version string, environment ...string) error {

@@ -1,7 +1,9 @@
 package release
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -28,9 +30,25 @@ func Build(ctx context.Context, name, dir string) (program, commit string, err e
 	if slices.ContainsFunc(All(), func(r Release) bool { return r.Version == name }) {
 		version = name
 	}
-	err = run(ctx, "go", "build", "-C", source, "-buildvcs=false", "-ldflags", "-X main.version="+version,
-		"-o", program, "./cmd/snakes")
+	toolchain, err := Toolchain(ctx, source)
+	if err != nil {
+		return "", "", err
+	}
+	err = run(ctx, "env", toolchain, "go", "build", "-C", source, "-buildvcs=false",
+		"-ldflags", "-X main.version="+version, "-o", program, "./cmd/snakes")
 	return program, commit, err
+}
+
+// Toolchain returns the environment variable that selects the Go release named by the go.mod in source. The
+// binaries of a release's users were built with it, and may behave differently from those of a later one.
+func Toolchain(ctx context.Context, source string) (string, error) {
+	text, err := exec.CommandContext(ctx, "go", "mod", "edit", "-json", filepath.Join(source, "go.mod")).Output()
+	if err != nil {
+		return "", fmt.Errorf("read go.mod in %s: %w", source, err)
+	}
+	var module struct{ Go, Toolchain string }
+	err = json.Unmarshal(text, &module)
+	return "GOTOOLCHAIN=" + cmp.Or(module.Toolchain, "go"+module.Go), err
 }
 
 // Extract writes the source of a release or commit into a new directory in dir. It returns that

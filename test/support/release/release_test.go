@@ -3,8 +3,10 @@
 package release
 
 import (
+	"debug/buildinfo"
 	"errors"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -28,6 +30,14 @@ func testBuilds(t *testing.T, releases ...Release) {
 			out, err := exec.Command(program, "version").CombinedOutput()
 			if err != nil || !strings.Contains(string(out), r.Version) {
 				t.Errorf("got version %q, %v; want %s", out, err, r.Version)
+			}
+			module, err := runGit(t.Context(), ".", "show", r.Commit+":go.mod")
+			cluster.Must(t, err)
+			named := regexp.MustCompile(`(?m)^(?:go |toolchain go)(\S+)$`).FindAllStringSubmatch(module, -1)
+			info, err := buildinfo.ReadFile(program)
+			cluster.Must(t, err)
+			if want := "go" + named[len(named)-1][1]; info.GoVersion != want {
+				t.Errorf("the release was built with %s, want %s", info.GoVersion, want)
 			}
 		})
 	}
