@@ -236,9 +236,8 @@ func joinPath(dir, name string) string {
 
 // splitPath is the reverse of joinPath.
 func splitPath(path string) (dir, name string) {
-	at := strings.LastIndexByte(path, '/')
-	if at < 0 {
-		return topDir, path
+	if dir, name, found := strings.CutLast(path, "/"); found {
+		return dir, name
 	}
-	return path[:at], path[at+1:]
+	return topDir, path
 }

@@ -57,15 +57,15 @@ func ParseURL(text string) (e Endpoint, err error) {
 	if strings.Contains(rest, "?password=") || strings.Contains(rest, "&password=") {
 		return Endpoint{}, errors.New("the URL has a password parameter; use the form " + urlForm)
 	}
-	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
-		user, password, hasUser := strings.Cut(rest[:at], ":")
+	if credentials, host, found := strings.CutLast(rest, "@"); found {
+		user, password, hasUser := strings.Cut(credentials, ":")
 		if !hasUser {
 			password = user
 			user = ""
 		}
 		e.User = unescape(user)
 		e.Password = unescape(password)
-		rest = rest[at+1:]
+		rest = host
 	}
 	u, err := url.Parse("redis://" + rest)
 	if err != nil || u.Fragment != "" || strings.Contains(u.Hostname(), ":") && !strings.HasPrefix(u.Host, "[") {
