@@ -17,9 +17,10 @@ install_linters() {
 install_e2e_tools() {
   local status=0
   install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
-    openssl:openssl mkfs.ext4:e2fsprogs chromium:chromium npm:npm groff:groff-base zsh:zsh fish:fish \
+    openssl:openssl mkfs.ext4:e2fsprogs chromium:chromium groff:groff-base zsh:zsh fish:fish \
     wget:wget || status=1
   unpack_debian nginx usr/sbin/nginx || status=1
+  install_node || status=1
   install_haproxy || status=1
   unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
   unpack_debian prometheus-redis-exporter usr/bin/prometheus-redis-exporter || status=1
@@ -124,6 +125,12 @@ install_conda() {
   command -v micromamba >/dev/null || { echo "$1 is missing: install it, or install micromamba"; return 1; }
   rm -rf "${tools:?}/$1"
   micromamba create -y -q -p "$tools/$1" --override-channels -c conda-forge "${@:2}" && ln -s -f "$tools/$1/bin/$1" "$tools/bin/"
+}
+
+# install_node installs Node.js 26 with npm, unless the machine has it. Debian 12 has only version 18.
+install_node() {
+  node -e 'process.exitCode = Number(parseInt(process.versions.node) < 26)' 2>/dev/null && command -v npm >/dev/null && return
+  install_conda nodejs-26 nodejs=26 && ln -s -f "$tools"/nodejs-26/bin/{node,npm,npx} "$tools/bin/" && hash -r
 }
 
 # install_current_curl installs a recent curl as curl-current, beside Debian's.

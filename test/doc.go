@@ -31,7 +31,7 @@
 //	Linux, root, iproute2, nftables   network partitions and firewalls (cluster, machines, faults)
 //	bash, curl, python3, redis-cli    the examples in the manual
 //	wget, node, curl-current          passwords and ETags; the last is a recent curl under that name
-//	chromium, npm                     the web UI; screenshots are saved in test/ui/screenshots
+//	chromium, Node.js 26              the web UI; screenshots are saved in test/ui/screenshots
 //	nginx, prometheus, tofu           the proxy configuration, the alerts, the OpenTofu backend
 //	prometheus-redis-exporter         INFO as monitoring tools read it
 //	haproxy                           the load balancer configuration

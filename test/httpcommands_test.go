@@ -43,7 +43,7 @@ func TestUpstashLibrariesWorkThroughThreeNodes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	install := exec.Command("npm", "install", "--prefix", dir, "--prefer-offline", "--no-audit", "--no-fund",
-		"--ignore-scripts", "@upstash/redis@1.41.1", "@upstash/ratelimit@2.2.3", "@vercel/kv@3.0.0")
+		"--ignore-scripts", "@upstash/redis@1.41.1", "@upstash/ratelimit@2.2.4", "@vercel/kv@3.0.0")
 	if output, err := install.CombinedOutput(); err != nil {
 		cluster.SkipMissing(t, "npm install: %v: %s", err, output)
 	}

@@ -32,6 +32,9 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Install bzip2 and xz for the tool archives
         run: apt-get update -qq && apt-get install -qq -y bzip2 xz-utils
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

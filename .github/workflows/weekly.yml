@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [lint, unit, e2e, api, platforms, newest, race, fuzz, simulate, vuln]
+        stage: [lint, unit, e2e, api, platforms, race, fuzz, simulate, vuln]
     uses: ./.github/workflows/stage.yml
     with:
       arguments: all ${{ matrix.stage }}

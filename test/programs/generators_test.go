@@ -21,6 +21,7 @@ var generators = []struct {
 	programs map[string][]string
 }{
 	{
+		// openapi-typescript requires TypeScript 5.
 		"npm install --silent --no-audit --no-fund --ignore-scripts --prefer-offline",
 		map[string][]string{
 			"hey":   {"npx --offline openapi-ts -i openapi.json -o hey", bundled + " hey.ts --outfile=hey.mjs", "node hey.mjs ADDRESS"},
@@ -28,7 +29,7 @@ var generators = []struct {
 		},
 	},
 	{
-		"go get github.com/oapi-codegen/runtime@v1.10.0 github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen@v2.9.0",
+		"go get github.com/oapi-codegen/runtime@v1.11.1 github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen@v2.9.0",
 		map[string][]string{
 			"oapi": {"go run github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen -generate types,client -package main -o client.go openapi.json", "go run . ADDRESS"},
 		},

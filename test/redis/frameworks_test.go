@@ -57,7 +57,7 @@ func installFrameworks(t *testing.T) string {
 	cluster.NeedPrograms(t, "/usr/bin/python3", "ruby", "php", "node", "npm")
 	dir := t.TempDir()
 	install := exec.Command("npm", "install", "--prefix", dir, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
-		"express-session@1.19.0", "connect-redis@9.0.0", "redis@5.12.5", "ioredis@6.2.0")
+		"express-session@1.19.0", "connect-redis@11.0.0", "redis@6.4.0", "ioredis@6.2.0")
 	if output, err := install.CombinedOutput(); err != nil {
 		cluster.SkipMissing(t, "npm install: %v: %s", err, output)
 	}

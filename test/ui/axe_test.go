@@ -23,8 +23,8 @@ import (
 // axe-core finds accessibility problems of pages. It is not part of this module: npm fetches the
 // package, which must have exactly this checksum.
 const (
-	axePackage = "axe-core@4.14.1"
-	axeSum     = "FHfa+lmNjQZfJz1q8wKqIDwC6DExcHt/pkjNQb09a3NPjCKg2rhu5qb2S4r76ASyFNNtuFooJpZe37OgudVGtQ=="
+	axePackage = "axe-core@4.14.2"
+	axeSum     = "POyDiMUcBlYvKLxbdT37keTrHmXPypL5mdSbI3teL1D0hVD4WyRkz/qSZ8xgS+xnHf10W2cd1Ss6VzMWX7cVWA=="
 )
 
 // errNoAxe means that npm cannot fetch the package.

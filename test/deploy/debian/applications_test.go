@@ -53,7 +53,7 @@ func (f *fleet) startApplications(t *testing.T) *applications {
 	)
 	a.write("ca.pem", readText(t, f.checkout.Work, "ca.pem"))
 	install := exec.Command("npm", "install", "--prefix", a.home, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
-		"express-session@1.19.0", "connect-redis@9.0.0", "redis@5.12.5", "ioredis@6.2.0", "@valkey/valkey-glide@2.5.3")
+		"express-session@1.19.0", "connect-redis@11.0.0", "redis@6.4.0", "ioredis@6.2.0", "@valkey/valkey-glide@2.6.2")
 	if output, err := install.CombinedOutput(); err != nil {
 		cluster.SkipMissing(t, "npm install: %v: %s", err, output)
 	}

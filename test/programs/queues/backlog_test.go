@@ -92,7 +92,7 @@ func (b backlog) driver(interpreter, file string) func(want string, args ...stri
 	cluster.NeedPrograms(b.t, interpreter)
 	path := writeFile(b.t, file, readFile(b.t, filepath.Join("testdata", file)))
 	if interpreter == "node" {
-		installNPM(b.t, filepath.Dir(path), "bullmq@6.9.0", "ioredis@6.2.0")
+		installNPM(b.t, filepath.Dir(path), "bullmq@6.9.14", "ioredis@6.2.0")
 	}
 	return func(want string, args ...string) {
 		b.t.Helper()

@@ -33,7 +33,7 @@ func sentinelRecipes() []library {
 	olderBullMQ := bullMQ
 	olderBullMQ.name = "BullMQ with ioredis 5"
 	olderBullMQ.section = "queues.md#bullmq"
-	olderBullMQ.packages = []string{"bullmq@6.9.0", ioredis5}
+	olderBullMQ.packages = []string{"bullmq@6.9.14", ioredis5}
 	olderBullMQ.edits = []string{"TOKEN", adminToken, "db: 9", "db: 8"}
 	// Sidekiq adds a long random delay to retries, which use the same connection as delayed jobs.
 	quickSidekiq := sidekiq
@@ -42,7 +42,7 @@ func sentinelRecipes() []library {
 		goRedis,
 		store("Django", "redis.md#django", frameworks+"django_cache.py"),
 		store("Rails", "redis.md#rails", frameworks+"rails_cache.rb"),
-		store("Express", "libraries.md#node-redis", frameworks+"express_session.mjs", "express-session@1.19.0", "connect-redis@9.0.0", "redis@5.12.5"),
+		store("Express", "libraries.md#node-redis", frameworks+"express_session.mjs", "express-session@1.19.0", "connect-redis@11.0.0", "redis@6.4.0"),
 		store("ioredis 5", "libraries.md#ioredis", frameworks+"ioredis_client.mjs", ioredis5),
 		currentIoredis, olderBullMQ, bullMQ, asynqLibrary, quickSidekiq, celery, rq,
 	}

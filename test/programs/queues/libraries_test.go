@@ -49,7 +49,7 @@ var forIoredis6 = []string{`: \w+, // with ioredis 6.1 or later: (\w+)`, ": $1,"
 var (
 	bullMQ = library{
 		name: "BullMQ", driver: "bullmq_app.mjs", kinds: allKinds, safe: allKinds, burst: 60,
-		edits: forIoredis6, packages: []string{"bullmq@6.9.0", ioredis6},
+		edits: forIoredis6, packages: []string{"bullmq@6.9.14", ioredis6},
 	}
 	asynqLibrary = library{
 		name: "asynq", driver: "asynq_app.go", kinds: allKinds, safe: allKinds, burst: 60,

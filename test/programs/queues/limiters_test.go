@@ -17,8 +17,9 @@ import (
 func TestNestJSThrottlerKeepsItsLimitAcrossAKill(t *testing.T) {
 	t.Parallel()
 	driver := writeFile(t, "throttler.mjs", readFile(t, "testdata/nestjs_throttler.mjs"))
+	// The storage package does not accept NestJS 12.
 	installNPM(t, filepath.Dir(driver), "@nest-lab/throttler-storage-redis@1.2.0", "ioredis@6.2.0",
-		"@nestjs/common@11.2.14", "@nestjs/core@11.2.14", "@nestjs/throttler@6.8.0")
+		"@nestjs/common@11.2.16", "@nestjs/core@11.2.16", "@nestjs/throttler@6.8.0")
 	testLimiter(t, "node", driver)
 }
 

@@ -100,7 +100,7 @@ func (b *testbed) startNodeLibraries() (finish func() []tally) {
 	t := b.t
 	cluster.NeedPrograms(t, "node")
 	path := writeFile(t, "restarts.mjs", localize(readFile(t, "testdata/restarts.mjs")))
-	installNPM(t, filepath.Dir(path), "bullmq@6.9.0", "ioredis@6.2.0", "redis@6.4.0")
+	installNPM(t, filepath.Dir(path), "bullmq@6.9.14", "ioredis@6.2.0", "redis@6.4.0")
 	var output, log bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), "node", path)
 	cmd.Stdout = &output
