@@ -35,8 +35,7 @@ func TestScrubFindsDamageWithoutReads(t *testing.T) {
 			if _, err := s.Lookup("foo"); err != nil {
 				t.Fatalf("%s: got %v before anybody has read it", name, err)
 			}
-			time.Sleep(7 * maxScrubPause) // from any of the two keys to the end and all over again
-			synctest.Wait()
+			synctest.Sleep(7 * maxScrubPause) // from any of the two keys to the end and all over again
 			if _, err := s.Lookup("foo"); !errors.Is(err, replication.ErrDamaged) {
 				t.Errorf("%s: got %v, want ErrDamaged", name, err)
 			}

@@ -200,8 +200,7 @@ func flushBesideWrites(t *testing.T, cfg Config, write func(*Store)) (*Store, *m
 	done := make(chan error, 1)
 	go func() { done <- s.flushRound() }()
 	for len(done) == 0 {
-		time.Sleep(10 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Millisecond)
 		if files.hooks.TryLock() { // fake time would stand still while a write waited for a sync
 			files.hooks.Unlock()
 			write(s)

@@ -307,8 +307,7 @@ func TestCloseWaitsForAReadThatHasToAgree(t *testing.T) {
 				_, _, _ = cl["a"].Get(t.Context(), "k", replication.LevelAll) // whatever it finds
 				ended.Store(true)
 			})
-			time.Sleep(time.Duration(after) * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(time.Duration(after) * time.Millisecond)
 			cl["a"].Close()
 			synctest.Wait()
 			if !ended.Load() {

@@ -288,8 +288,7 @@ func TestNodeReliesOnItsDataOnceEveryLiveMemberWasCompared(t *testing.T) {
 			s := a.syncer(t)
 			synctest.Wait()
 			for !s.Synced() && time.Since(started) < time.Minute {
-				time.Sleep(10 * ms)
-				synctest.Wait()
+				synctest.Sleep(10 * ms)
 			}
 			if got := time.Since(started); got < row.min || got > row.max {
 				t.Errorf("synced after %v, want %v to %v", got, row.min, row.max)

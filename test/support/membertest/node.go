@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,13 +16,9 @@ import (
 	"github.com/protocol7/snakes/membership/transport"
 )
 
-// Simulate runs a test in a testing/synctest bubble. It changes GOMAXPROCS, so the test must not
-// run in parallel with others.
+// Simulate runs a test in a testing/synctest bubble.
 func Simulate(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
-	// The race detector crashes if two threads run timers of one bubble at once (golang/go#78156),
-	// and memberships have many.
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
 		// A memberlist probe in progress only returns when it times out, and the fake clock stops
 		// when the bubble's root goroutine returns.

@@ -325,8 +325,7 @@ func TestFewBatchesAreOnTheirWayToASilentNode(t *testing.T) {
 		r := newRoad(t, defaultLimits(64<<20))
 		for range int(3 * batchTimeout / (overdueAfter / 4)) {
 			r.begin("foo")
-			time.Sleep(overdueAfter / 4)
-			synctest.Wait()
+			synctest.Sleep(overdueAfter / 4)
 			r.batcher.mu.Lock()
 			flying, queued := len(r.batcher.batches), len(r.queue)
 			r.batcher.mu.Unlock()

@@ -56,8 +56,7 @@ func TestNoRoundRunsInlineAfterConcurrentClients(t *testing.T) {
 		}
 		running.Wait()
 		for _, want := range []bool{false, true} {
-			time.Sleep(maxGather)
-			synctest.Wait()
+			synctest.Sleep(maxGather)
 			if got := n.runAsClient(putBytes("9/key", 2)); got != want {
 				t.Errorf("the transaction has run inline: %t, want %t", got, want)
 			}

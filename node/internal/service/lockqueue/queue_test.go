@@ -40,8 +40,7 @@ func simulate(t *testing.T, test func(*testbed)) {
 		b := &testbed{T: t, value: []byte(`{"token":7}` + "\n"), followers: make(map[chan struct{}]bool)}
 		b.nodes = [3]*Queues{New(b), New(b), New(b)}
 		test(b)
-		time.Sleep(lingerTime)
-		synctest.Wait()
+		synctest.Sleep(lingerTime)
 		for _, n := range b.nodes {
 			if len(n.byKey)+n.idle.Len()+len(b.followers) > 0 || b.isolation == nil && strings.Contains(string(b.value), "waiting") {
 				t.Errorf("%d queues and %d followers are left, and the value is %s", len(n.byKey), len(b.followers), b.value)

@@ -104,7 +104,7 @@ func (w *world) awaitResume(ctx context.Context, id string) error {
 	if !time.Now().Before(until) {
 		return nil
 	}
-	return pause(ctx, time.Until(until))
+	return sleep.For(ctx, time.Until(until))
 }
 
 func (w *world) sender(from string, isBatch bool) SendFunc {
@@ -117,7 +117,7 @@ func (w *world) sender(from string, isBatch bool) SendFunc {
 			}
 		})
 		defer w.awaitResume(context.Background(), from)
-		if err := errors.Join(pause(ctx, f.delay), w.awaitResume(ctx, to)); err != nil {
+		if err := errors.Join(sleep.For(ctx, f.delay), w.awaitResume(ctx, to)); err != nil {
 			return nil, err
 		}
 		handle := w.hub(to).HandleBatch
@@ -510,13 +510,4 @@ func (w *world) checkPromise(seed uint64, l *listener, successes []success) (owe
 		}
 	}
 	return owed
-}
-
-// pause is sleep.For, but starts no timer that is already due. Such timers can crash the race detector
-// when two goroutines of a bubble run them concurrently.
-func pause(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return ctx.Err()
-	}
-	return sleep.For(ctx, d)
 }
