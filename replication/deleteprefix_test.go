@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -189,6 +191,32 @@ func TestDeletePrefixCountsUnconfirmedTombstonesAgainstItsLimit(t *testing.T) {
 		done, _, err := cl["a"].DeletePrefix(t.Context(), replication.PrefixDeletion{Limit: 1})
 		if err != nil || done.Done || done.Keys != 0 || done.After != "k0" {
 			t.Errorf("got %+v, %v, want no deleted key and a continuation after k0", done, err)
+		}
+	})
+}
+
+// Each read that confirms a missed delete holds the old value until the node has stored the tombstone.
+func TestDeletePrefixConfirmsTheDeletesOfLargeValuesInSteps(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		const keys = 20
+		value := strings.Repeat("v", 1<<20)
+		for i := range keys {
+			key := fmt.Sprint("k", i)
+			cl.put(t, "abc", record(key, value, at(2*i+1)))
+			cl.put(t, "bc", tombstone(key, at(2*i+2)))
+		}
+		a := cl["a"]
+		var repaired atomic.Int64
+		a.store.BeforeApply = func(records []replication.Record) {
+			time.Sleep(time.Millisecond) // until the concurrent reads have started, on the fake clock
+			if pending := int64(a.countCalls("lookup"))/2 - repaired.Load(); pending > 4 {
+				t.Errorf("%d reads hold a value, want at most 4", pending)
+			}
+			repaired.Add(int64(len(records)))
+		}
+		done, _, err := a.DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "k"})
+		if err != nil || !done.Done || repaired.Load() != keys {
+			t.Errorf("got %+v and the error %v after %d repairs, want %d repairs", done, err, repaired.Load(), keys)
 		}
 	})
 }

@@ -11,15 +11,17 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-func (n *backupNode) Confirm(ctx context.Context, known []replication.KeyVersion) (stale []record, _ error) {
+func (n *backupNode) Confirm(
+	ctx context.Context, known []replication.KeyVersion, maxBytes int64,
+) (stale []record, _ []replication.KeyVersion, _ error) {
 	for _, k := range known {
 		stale = append(stale, record{Key: k.Key})
 	}
 	if !n.isBehind.Load() {
-		return n.Node.Confirm(ctx, known)
+		return n.Node.Confirm(ctx, known, maxBytes)
 	}
 	time.Sleep(10 * time.Millisecond) // a round trip, on the fake clock
-	return stale, nil
+	return stale, nil, nil
 }
 
 // run runs a transaction under quota, which may be nil.

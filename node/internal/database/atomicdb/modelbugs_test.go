@@ -111,12 +111,14 @@ func (c coordinator) UpdateHead(
 	return result, err
 }
 
-func (c coordinator) Confirm(ctx context.Context, known []replication.KeyVersion) ([]replication.Record, error) {
+func (c coordinator) Confirm(
+	ctx context.Context, known []replication.KeyVersion, maxBytes int64,
+) ([]replication.Record, []replication.KeyVersion, error) {
 	if c.w.bug == unconfirmedRead {
-		return nil, nil
+		return nil, nil, nil
 	}
 	c.pause()
-	return c.Node.Confirm(ctx, known)
+	return c.Node.Confirm(ctx, known, maxBytes)
 }
 
 func (c coordinator) WriteBack(

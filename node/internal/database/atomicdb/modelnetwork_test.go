@@ -128,6 +128,9 @@ func (n peers) BeginLookupAll(id string, keys []string, done func(outcomes, erro
 }
 
 func (n peers) BeginFetch(id, key string, done func(replication.Record, error)) replication.Call {
+	if !replication.IsHeadKey(key) {
+		n.from.w.count("fetched values")
+	}
 	return begin(n.from, id, time.Time{}, done, func(to *process) (replication.Record, error) { return to.Replica.Fetch(key) })
 }
 

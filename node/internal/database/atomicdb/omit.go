@@ -80,7 +80,7 @@ func (s *Store) fetchOmitted(ctx context.Context, key string, e *entry) ([]byte,
 	if local, _ := s.readLocal(key); e.isValueIn(local) {
 		return local.Value, nil
 	}
-	newest, err := s.cfg.Coordinator.Confirm(ctx, []replication.KeyVersion{{Key: key}})
+	newest, _, err := s.cfg.Coordinator.Confirm(ctx, []replication.KeyVersion{{Key: key}}, 0)
 	switch {
 	case isDamage(err), err == nil && len(newest) == 0:
 	case err != nil:

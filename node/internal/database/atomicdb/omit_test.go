@@ -103,8 +103,8 @@ type fixedMajority struct {
 	newest []record
 }
 
-func (m fixedMajority) Confirm(context.Context, []replication.KeyVersion) ([]record, error) {
-	return m.newest, nil
+func (m fixedMajority) Confirm(context.Context, []replication.KeyVersion, int64) ([]record, []keyVersion, error) {
+	return m.newest, nil, nil
 }
 
 // All values have the same size, so only their stamps distinguish them.

@@ -75,7 +75,8 @@ type round struct {
 	// unreadable holds the keys whose records have only their metadata.
 	unreadable  map[string]bool
 	stalePasses int
-	loadedBytes int64
+	staleSteps  int           // of the last stale pass, which the next one may repeat even after MaxRoundTime
+	loadedBytes int64         // since the last stale pass
 	diskWait    time.Duration // see shortDiskWait
 	// newest is the highest wall time among those records, and hasSeenNewer is set if a write-back is newer
 	// than base.
@@ -166,7 +167,9 @@ func (r *round) execute() error {
 		}
 		r.stalePasses++
 		r.rejected = nil
-		r.minSteps = r.pass.steps
+		r.minSteps = 0
+		r.staleSteps = r.pass.steps
+		r.loadedBytes = 0
 	}
 	for _, err := range r.rejected {
 		if p, ok := errors.AsType[*replication.PanicError](err); ok && !r.hasSeenNewer {
@@ -233,7 +236,8 @@ func (r *round) hasRoomFor(t *Transaction) bool {
 	if r.hasFullHead() && !t.ReadOnly {
 		return false
 	}
-	return r.pass.steps < max(1, r.minSteps) || r.loadedBytes < largeRound && r.elapsed < MaxRoundTime
+	hasTime := r.elapsed < MaxRoundTime || r.pass.steps < r.staleSteps
+	return r.pass.steps < max(1, r.minSteps) || r.loadedBytes < largeRound && hasTime
 }
 
 func (r *round) runRequest(q *request) error {
