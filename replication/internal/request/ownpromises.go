@@ -34,7 +34,7 @@ func (q *ownPromises) add(s *Sender, requests []kv.PromiseRequest, answer answer
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.queued >= maxOwnPromises {
-		answer(nil, kv.ErrLocalQueueFull)
+		answer(nil, kv.ErrQueueFull)
 		return
 	}
 	q.calls = append(q.calls, ownPromiseCall{requests, answer})

@@ -55,9 +55,6 @@ func defaultLimits(maxBytes int64) batchLimits {
 	return batchLimits{batchCalls, batchBytes, maxBatches, queueCalls, int(maxBytes)}
 }
 
-// errTooManyCalls is the error of a call that is rejected because the queue is full.
-var errTooManyCalls = fmt.Errorf("%w: too many requests are queued for that node", replication.ErrNotSent)
-
 // batcher combines calls of one kind to one peer into batches. Q is the request type of a call, and
 // A its response type.
 //
@@ -134,7 +131,7 @@ type batch[Q, A any] struct {
 // any goroutine. If the call is rejected, that happens before start returns. The call expires at
 // the deadline, or up to checkInterval later. A zero deadline means that it does not expire.
 //
-// The callback's error is the error of send, errTooManyCalls, context.DeadlineExceeded, or the
+// The callback's error is the error of send, replication.ErrQueueFull, context.DeadlineExceeded, or the
 // error passed to Cancel. It wraps replication.ErrNotSent if the call was never sent.
 func (b *batcher[Q, A]) start(req Q, deadline time.Time, callback func(A, error)) *queuedCall[Q, A] {
 	c := &queuedCall[Q, A]{batcher: b, req: req, size: b.size(req), deadline: deadline, callback: callback}
@@ -150,7 +147,7 @@ func (b *batcher[Q, A]) start(req Q, deadline time.Time, callback func(A, error)
 	}
 	b.mu.Unlock()
 	if rejected {
-		callback(*new(A), errTooManyCalls)
+		callback(*new(A), replication.ErrQueueFull)
 	}
 	return c
 }

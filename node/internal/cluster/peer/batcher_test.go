@@ -229,7 +229,7 @@ func TestWhatIsTooMuchToWaitIsRefusedAtOnce(t *testing.T) {
 				a, b, c := r.begin("aaa"), r.begin("bbb"), r.begin("ccc")
 				time.Sleep(time.Millisecond)
 				refused := r.begin("ddd")
-				refused.wantError(t, errTooManyCalls, 0)
+				refused.wantError(t, replication.ErrQueueFull, 0)
 				refused.wantError(t, replication.ErrNotSent, 0)
 				r.arrive(0, nil)
 				r.arrive(1, nil)
@@ -274,7 +274,7 @@ func TestOneHugeCallAndSmallOnesDoNotRejectEachOther(t *testing.T) {
 				t.Errorf("call %d failed with %v", i, c.err)
 			}
 		}
-		r.begin(huge).wantError(t, errTooManyCalls, 0)
+		r.begin(huge).wantError(t, replication.ErrQueueFull, 0)
 	})
 }
 
@@ -534,7 +534,7 @@ func TestEveryCallOfManyGetsItsOwnAnswer(t *testing.T) {
 					t.Errorf("%s: got %q, carried %d times, want one answer of its own", text, answer, times)
 				case errors.Is(err, replication.ErrNotSent) && times != 0:
 					t.Errorf("%s: got %v, but it was carried", text, err)
-				case err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, errTooManyCalls):
+				case err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, replication.ErrQueueFull):
 					t.Errorf("%s: got %v", text, err)
 				}
 				cancel()

@@ -104,6 +104,16 @@ func TestAQuorumErrorNamesASaturatedDisk(t *testing.T) {
 	}
 }
 
+func TestAQuorumErrorReportsAFullQueueAsOverload(t *testing.T) {
+	e := &replication.QuorumError{Need: 2, Alive: 2, Known: 3, Acks: 1, Written: replication.WrittenUnknown}
+	e.Receipt.Missing = []string{"b", "c"}
+	e.Causes = []replication.Cause{{Name: "b", Err: replication.ErrQueueFull}}
+	const want = "This node is overloaded: its queue for b is full. Reduce the load. Missing: c. Start them"
+	if got := Detail(e); !strings.Contains(got, want) {
+		t.Errorf("got %q, want it to contain %q", got, want)
+	}
+}
+
 func TestAFailedReadNamesAFullDisk(t *testing.T) {
 	e := &replication.QuorumError{Need: 2, Alive: 2, Known: 2, Acks: 1}
 	e.Receipt.Missing = []string{"a"}

@@ -126,14 +126,18 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 	return b.String() + "."
 }
 
-// describeRunningMembers returns sentences about the members that have timed out or lack space for a read repair, and
-// the missing members that may have stopped. This node is running, so it can only have waited for its disk.
+// describeRunningMembers returns sentences about the members that have timed out, have a full queue or lack space for
+// a read repair, and the missing members that may have stopped. This node is running, so it can only have waited for
+// its disk.
 func describeRunningMembers(e *replication.QuorumError) (text string, missing []string) {
 	missing = slices.Clone(e.Receipt.Missing)
 	for _, cause := range e.Causes {
 		switch {
 		case errors.Is(cause.Err, replication.ErrDiskFull):
 			text += fmt.Sprintf(" Free disk space on %s, which must store a record for this read.", cause.Name)
+			missing = slices.DeleteFunc(missing, func(name string) bool { return name == cause.Name })
+		case errors.Is(cause.Err, replication.ErrQueueFull) && e.Alive >= e.Need:
+			text += fmt.Sprintf(" This node is overloaded: its queue for %s is full. Reduce the load.", cause.Name)
 			missing = slices.DeleteFunc(missing, func(name string) bool { return name == cause.Name })
 		case !errors.Is(cause.Err, replication.ErrResponseTimeout):
 		case cause.Self:
