@@ -82,6 +82,7 @@
 //	begin               after archiving: the origins and clock floor to continue with
 //	state/roster        named state
 //	state/loss          the data lost from the journal, and whether an operator has accepted the loss
+//	state/redis-import  the receipt of an import with --redis-dir
 //	aside/<time>-<why>/ an archive, laid out like this directory; contains "settled" once merged
 //	setting-aside       exists while data is being archived
 //	import.partial/     while Populate prepares the first data; renamed to import.complete/ and moved up

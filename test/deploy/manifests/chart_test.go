@@ -228,7 +228,7 @@ func TestChartOmitsTheIDsOnOpenShift(t *testing.T) {
 func TestChartAcceptsEveryNodeFlagThatItDoesNotManage(t *testing.T) {
 	// The chart or the image sets these, or they do not apply to members with tokens.
 	excluded := strings.Fields(`bind bootstrap-expect cluster cluster-size data insecure join name
-		open-to-clients port redis-dir replica secret-file tls-cert tls-key token-file version`)
+		open-to-clients port redis-dir redis-reimport replica secret-file tls-cert tls-key token-file version`)
 	table := regexp.MustCompile(`(?s)generated: node flags.*?<!-- end`).Find(read(t, "../../../node/docs/reference/cli.md"))
 	var want []string
 	for _, row := range regexp.MustCompile("(?m)^\\| `(?:-\\w, )?--([\\w-]+)").FindAllStringSubmatch(string(table), -1) {

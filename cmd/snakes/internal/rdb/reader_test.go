@@ -100,6 +100,15 @@ func TestKeysEqualThoseOfTheServerThatWroteTheFile(t *testing.T) {
 	}
 }
 
+func TestOnlyModuleRecordsWithDataAreCounted(t *testing.T) {
+	for content, want := range map[string]int{"": 0, "\x02\x00": 0, "\x02\x01": 1, "\x02\x00\x05\x01a": 1, "\x05\x00\x02\x00": 1} {
+		file := "REDIS0012\xf7\x81moduleid\x02\x02" + content + "\x00\xff" + strings.Repeat("\x00", 8)
+		if _, omitted, err := readAll([]byte(file)); err != io.EOF || omitted.ModuleRecords != want {
+			t.Errorf("%q: got %d records and %v, want %d", content, omitted.ModuleRecords, err, want)
+		}
+	}
+}
+
 func TestConsumerGroupsAreRead(t *testing.T) {
 	const rest = "pending group worker 3-18; pending group worker 4-17; "
 	for name, want := range map[string]string{

@@ -88,7 +88,7 @@ func (r *Reader) decoderFor(encoding uint64) (typeName string, read func()) {
 	case stream1, stream2, stream3, stream4, stream5:
 		return "stream", func() { r.readStream(encoding) }
 	case moduleValue:
-		return "", r.skipModuleValue
+		return "", func() { r.skipModuleValue() }
 	}
 	return "", nil
 }
@@ -189,15 +189,18 @@ func moduleTypeName(id uint64) string {
 	return string(name[:])
 }
 
-// skipModuleValue skips a sequence of tagged numbers and strings.
-func (r *Reader) skipModuleValue() {
+// skipModuleValue skips a sequence of tagged numbers and strings, and reports whether it has only integers that are 0.
+func (r *Reader) skipModuleValue() (isEmpty bool) {
 	const end, signed, unsigned, float, double, text = 0, 1, 2, 3, 4, 5
+	isEmpty = true
 	for r.err == nil {
 		switch r.readLength() {
 		case end:
-			return
+			return isEmpty
 		case signed, unsigned:
-			r.readLength()
+			if r.readLength() == 0 {
+				continue
+			}
 		case float:
 			r.readFixed(4)
 		case double:
@@ -207,5 +210,7 @@ func (r *Reader) skipModuleValue() {
 		default:
 			r.failCorrupt("invalid module data")
 		}
+		isEmpty = false
 	}
+	return false
 }
