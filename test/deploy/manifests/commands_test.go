@@ -55,10 +55,6 @@ func newPod(t *testing.T, program string, lines ...string) *pod {
 	if err != nil {
 		t.Fatal(err)
 	}
-	probe := m.set.Spec.Template.Spec.Containers[0].LivenessProbe
-	if got := m.set.Spec.Template.Annotations["prometheus.io/scheme"]; !strings.EqualFold(got, string(probe.HTTPGet.Scheme)) {
-		t.Errorf("Prometheus scrapes with the scheme %q, but the probes use %q", got, probe.HTTPGet.Scheme)
-	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

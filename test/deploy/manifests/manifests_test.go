@@ -97,6 +97,21 @@ func TestFieldsThatDoNotExistAreRefused(t *testing.T) {
 	}
 }
 
+// A scrape by annotation sends no token.
+func TestManifestIsScrapedWithATokenThroughTheHeadlessService(t *testing.T) {
+	m := decoded(t)
+	if got, found := m.set.Spec.Template.Annotations["prometheus.io/scrape"]; found {
+		t.Errorf("the pods have the annotation prometheus.io/scrape: %q", got)
+	}
+	_, example, _ := strings.Cut(string(read(t, "../../../node/docs/kubernetes.md")), "- job_name: snakes\n")
+	example, _, _ = strings.Cut(example, "```")
+	for _, want := range []string{"credentials_file:", "names: [" + m.set.Spec.ServiceName + ".", "port: 9000"} {
+		if !strings.Contains(example, want) {
+			t.Errorf("the job in the manual lacks %q:\n%s", want, example)
+		}
+	}
+}
+
 func TestServicesReachThePods(t *testing.T) {
 	m := decoded(t)
 	pods := m.set.Spec.Template

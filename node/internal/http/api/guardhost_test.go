@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/http/web"
@@ -63,6 +64,24 @@ func TestAPublicNameIsRejectedOnlyIfItMayBeRebound(t *testing.T) {
 		headers := append(row.headers, "Host", "www.example.org")
 		if got := statusOf(start(t, config), "GET /-/members", headers...); got != row.want {
 			t.Errorf("%s: got %s, want %s", name, got, row.want)
+		}
+	}
+}
+
+func TestRejectedHostNameErrorListsTheNamesThatWork(t *testing.T) {
+	check := func(host string) error {
+		r := httptest.NewRequest(http.MethodGet, "http://"+host+"/key", nil)
+		r.Header.Set("User-Agent", "Deno/2.5.0")
+		r.Header.Set("Accept-Language", "*")
+		return new(Guard).checkHost(r)
+	}
+	rejection := check("snakes.production")
+	for _, domain := range privateDomains {
+		if rejection == nil || !strings.Contains(rejection.Error(), " "+domain) {
+			t.Errorf("got %v, want an error that lists %s", rejection, domain)
+		}
+		if err := check("snakes.production" + domain); err != nil {
+			t.Error(err)
 		}
 	}
 }
