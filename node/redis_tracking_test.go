@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -42,4 +43,37 @@ func TestTrackingInvalidatesWhatAClientHasCached(t *testing.T) {
 	reader.want("client tracking on", "+OK", "get f", "_")
 	a.stop(t)()
 	reader.wantMessages("invalidate _")
+}
+
+func TestRedirectedTrackingCoversOtherNodesExpiriesAndFlushes(t *testing.T) {
+	t.Parallel()
+	a, b := runTwo(t, Config{AnyKeys: true})
+	awaitRoster(t, a, b)
+	writer := a.dialRedis(t)
+	for _, mode := range []string{"", " bcast noloop"} {
+		reader, target := b.dialRedis(t), b.dialRedis(t)
+		target.want("hello 3", "server...")
+		id := strings.TrimPrefix(target.do("client", "id"), ":")
+		reader.want("select 1", "+OK", fmt.Sprint("client tracking on redirect ", id, mode), "+OK")
+
+		reader.want("get a", "$-1")
+		a.call(t, "PUT /2/plain 1").want("20...")
+		a.call(t, "PUT /1/a 1").want("20...")
+		target.wantMessages("invalidate a")
+		for _, command := range []string{"flushdb", "flushall"} {
+			reader.want("get a", "1")
+			writer.want("select 1", "+OK", command, "+OK")
+			target.wantMessages("invalidate a")
+			reader.want("get a", "$-1")
+			writer.want("set a 1", "+OK")
+			target.wantMessages("invalidate a")
+		}
+
+		reader.want("get a", "1")
+		writer.want("pexpire a 1500", ":1")
+		target.wantMessages("invalidate a")
+		if reader.do("get", "a") == "1" { // on a slow machine, it may have expired already
+			target.wantMessages("invalidate a")
+		}
+	}
 }

@@ -56,6 +56,9 @@ func (s *session) account(c *call, reply resp.Reply) {
 		s.tally.database = s.tally.database.Plus(one)
 	}
 	if c.Command != nil {
+		if s.tracker != nil && s.tracker.options.NoLoop {
+			s.tracker.noteReply(c, reply)
+		}
 		if readsKeys(c.Command) {
 			s.tally.hits += uint64(c.Trace.Found)
 			s.tally.misses += uint64(c.Trace.Missing)

@@ -89,6 +89,9 @@ func (s *session) ServeBatch() (hasMore bool) {
 func (s *session) RepliesSent() {
 	s.pipeline.EndBatch()
 	s.isBusy.Store(false)
+	if s.tracker != nil {
+		s.tracker.noteRepliesSent()
+	}
 }
 
 // HoldsMemory implements transport.Handler.
@@ -177,7 +180,9 @@ func (s *session) handle(args [][]byte) {
 		s.reject(cmd.Name, errreply.ForRead(err))
 		return
 	}
-	s.tracker.noteCommand(cmd, args)
+	if s.tracker != nil {
+		s.tracker.noteCommand(cmd, args)
+	}
 	if s.transaction.isOpen() && !cmd.Immediate {
 		if err := s.transaction.enqueue(cmd, args); err != nil {
 			s.reject(cmd.Name, errreply.ForRead(err))

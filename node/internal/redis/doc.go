@@ -33,7 +33,8 @@
 // node has subscribers, one goroutine checks the master and publishes its changes.
 //
 // Package node/internal/service/pubsub delivers published messages. pubsub.go connects a session to it. PUBLISH
-// (publish.go) waits until earlier writes, the transaction or the script have been committed.
+// (publish.go) waits until earlier writes, the transaction or the script have been committed. The same hub carries
+// the changes for client-side caching (tracking.go).
 //
 // # Invariants
 //

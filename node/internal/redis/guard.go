@@ -35,6 +35,7 @@ func (s *session) updateGrant() {
 // useGrant makes all further commands run with the given grant. No command may be pending.
 func (s *session) useGrant(grant token.Grant) {
 	s.subscriptions.checkGrant(grant)
+	s.checkTracking(grant)
 	s.checkMonitor(grant)
 	s.dropGrant()
 	s.releaseGrant = grant.Hold()
@@ -61,7 +62,8 @@ func (s *session) dropGrant() {
 
 // watchGrant makes a revocation start a batch on a connection that only listens, so that updateGrant closes it.
 func (s *session) watchGrant() {
-	if s.stopWatching == nil && (s.subscriptions.IsSubscribed() || s.monitor.Load() != nil) {
+	isTracking := s.tracker != nil || len(s.trackers.list()) > 0
+	if s.stopWatching == nil && (s.subscriptions.IsSubscribed() || s.monitor.Load() != nil || isTracking) {
 		s.stopWatching = s.client.Grant.OnRevoke(s.conn.WakeFeed)
 	}
 }

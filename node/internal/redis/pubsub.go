@@ -47,6 +47,8 @@ type subscriptions struct {
 	// Any goroutine may read them.
 	counts      [len(kindPrefixes)]atomic.Int64
 	hasMessages atomic.Bool
+	// isOnlyInvalidations is set if invalidateChannel is the only subscription at the hub.
+	isOnlyInvalidations atomic.Bool
 }
 
 func (s *subscriptions) count(kind pubsub.Kind) int { return int(s.counts[kind].Load()) }
@@ -158,16 +160,23 @@ func (s *subscriptions) addMessages(sub subscription) (err error) {
 
 // notify is called by the hub, see pubsub.Hub.NewSubscriber.
 func (s *subscriptions) notify(closed error) {
-	switch closed {
-	case nil:
+	switch {
+	case closed == nil:
 		s.session.server.feeder.Feed(s.session.conn)
-	case pubsub.Slow:
-		s.session.cancel()
-		go s.session.conn.Abort() // it interrupts a blocked write, and ends with the batch
-	default:
+	case closed == pubsub.Slow:
+		s.session.abort()
+	case !s.survives(closed):
 		s.session.conn.WakeFeed()
 		s.session.drain()
 	}
+}
+
+// survives reports whether the connection stays open after the hub has closed its subscriber for a reason. A target
+// that waits only for invalidations gets a flush instead, because some clients do not enable tracking again after a
+// disconnect. Any goroutine may call it.
+func (s *subscriptions) survives(reason error) bool {
+	_, isReason := errors.AsType[pubsub.Reason](reason)
+	return isReason && reason != pubsub.Slow && s.isOnlyInvalidations.Load() && len(s.session.trackers.list()) > 0
 }
 
 // Unsubscribe implements command.PubSub.
@@ -252,6 +261,8 @@ func (s *subscriptions) recount() {
 			s.closeMessages()
 		}
 	}
+	isOneChannel := counts == [len(counts)]int{pubsub.Channel: 1}
+	s.isOnlyInvalidations.Store(isOneChannel && s.messages.Has(pubsub.Channel, invalidateChannel))
 	for _, sub := range s.session.sentinel.subscriber.list() {
 		if s.messages == nil || !s.messages.Has(sub.kind, sub.name) {
 			counts[sub.kind]++
@@ -282,7 +293,6 @@ func (s *subscriptions) reset() {
 
 // checkGrant closes the connection if grant does not allow its subscriptions.
 func (s *subscriptions) checkGrant(grant token.Grant) {
-	s.session.tracker.flushSoon()
 	if s.messages != nil && (grant.Role < token.Read || grant.Prefix != s.messages.Scope()) {
 		s.closeMessages()
 		s.session.conn.CloseAfterReplies()
@@ -295,8 +305,13 @@ func (s *subscriptions) checkGrant(grant token.Grant) {
 // feed queues the waiting messages. If the hub has closed the subscriber, it closes the connection,
 // which is how the client learns that it may have missed a message. It implements transport.Conn.Feed.
 func (s *subscriptions) feed() {
-	s.session.tracker.feed()
-	if s.messages != nil && s.messages.Receive(s.send) != nil {
+	for _, t := range s.session.trackers.list() {
+		t.feed()
+	}
+	if s.messages == nil {
+		return
+	}
+	if err := s.messages.Receive(s.send); err != nil && !s.survives(err) {
 		s.messages.Close()
 		s.session.conn.CloseAfterReplies()
 	}

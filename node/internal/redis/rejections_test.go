@@ -53,7 +53,7 @@ func TestEveryMissingFeatureIsReported(t *testing.T) {
 		`eval "redis.pcall('copy', 'a', 'b', 'db', 1)" 1 a`:         "eval CROSSSLOT transactions across databases",
 		`eval "redis.pcall('setrange', KEYS[1], 2e6, 'x')" 1 a`:     "eval TOOLARGE data above the size limits",
 		`eval "return ('x'):rep(1e9)" 0`:                            "eval TOOLARGE transactions above the limits",
-		"client tracking on bcast":                                  "client UNSUPPORTED client-side caching",
+		"client getredir":                                           "client UNSUPPORTED client-side caching",
 		"config set maxmemory 1":                                    "config UNSUPPORTED changing the configuration",
 		"JSON.SET a $ 1":                                            "json.* UNSUPPORTED modules",
 		"memory stats":                                              "memory UNSUPPORTED this command",

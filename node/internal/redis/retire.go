@@ -26,6 +26,9 @@ func (s *Server) EndConnectionsWithin(lastCall time.Duration) {
 func (s *session) retire(lastCall time.Duration) {
 	s.conn.Retire(lastCall)
 	s.cancel()
+	if len(s.trackers.list()) > 0 {
+		s.conn.WakeFeed() // some clients keep their cache after a disconnect, so it is flushed first
+	}
 }
 
 // InTransaction implements transport.Handler.

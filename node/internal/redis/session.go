@@ -69,7 +69,8 @@ type session struct {
 
 	subscriptions subscriptions
 	outbox        outbox
-	tracker       tracker
+	tracker       *tracker                // nil while tracking is off
+	trackers      trackerList             // those that send to this session
 	monitor       atomic.Pointer[monitor] // nil without MONITOR; any goroutine may read it
 
 	sentinel sentinelSession
@@ -122,7 +123,6 @@ func newUnlistedSession(server *Server, raw *clientconn.Conn, token string) *ses
 	s.outbox.session = s
 	s.sentinel = sentinelSession{session: s}
 	s.subscriptions.session = s
-	s.tracker.session = s
 	s.conn.Feed = s.feed
 	s.conn.FeedFew = s.subscriptions.feedFew
 	s.env = command.Env{
@@ -151,13 +151,20 @@ func (s *session) drain() {
 	s.cancel()
 }
 
+// abort closes the connection without further replies. Any goroutine may call it.
+func (s *session) abort() {
+	s.cancel()
+	go s.conn.Abort() // it interrupts a blocked write, and ends with the batch
+}
+
 // release frees what the session holds after its connection has closed.
 func (s *session) release() {
 	s.cancel()
 	s.dropGrant()
 	s.server.watcher.remove(s)
 	s.subscriptions.closeMessages()
-	s.tracker.close()
+	s.endTracking()
+	s.trackers.close()
 	s.stopMonitor()
 	s.transaction.reset()
 	s.pipeline.EndBatch()
@@ -185,6 +192,7 @@ func (s *session) writeCount() uint64 { return s.pipeline.WriteCount() + s.outbo
 // Reset implements command.Session.
 func (s *session) Reset() {
 	s.stopMonitor()
+	s.stopTracking()
 	s.subscriptions.reset()
 	s.client.Settings = defaultSettings
 	s.token = ""

@@ -143,6 +143,7 @@ func (t *transaction) Exec() resp.Reply {
 	defer t.reset()
 	commands := t.queue.commands
 	reply := t.exec(commands)
+	t.session.client.HasOpted = false // a queued CLIENT CACHING applies only to its block
 	if command.MissingFeature(reply) == resp.SeveralDatabases {
 		for _, q := range commands {
 			if client := &t.session.client; q.Has(command.Selects) && q.ChangesContext(q.args, client.Database) {

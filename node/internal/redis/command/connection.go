@@ -213,13 +213,15 @@ func client(env *Env, args [][]byte) resp.Reply {
 		return c.setReplyMode(strings.ToLower(string(rest[0])))
 	case subcommand == "no-evict" && len(rest) == 1, subcommand == "no-touch" && len(rest) == 1: // these have no effect
 	case subcommand == "tracking" && len(rest) > 0:
-		return c.setTracking(rest[0], rest[1:])
+		return setTracking(env, rest[0], rest[1:])
+	case subcommand == "trackinginfo" && len(rest) == 0:
+		return trackingInfo(env)
 	case subcommand == "caching" && len(rest) == 1:
-		return c.setCaching(rest[0])
+		return setCaching(env, rest[0])
 	default:
 		return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'client|%.40s'. "+
-			"Supported subcommands are CACHING, GETNAME, ID, INFO, KILL, LIST, REPLY, SETINFO, SETNAME and TRACKING.",
-			subcommand).Lacking(subcommandFeature(args))
+			"Supported subcommands are CACHING, GETNAME, ID, INFO, KILL, LIST, REPLY, SETINFO, SETNAME, "+
+			"TRACKING and TRACKINGINFO.", subcommand).Lacking(subcommandFeature(args))
 	}
 	return resp.OK
 }

@@ -44,8 +44,7 @@ type Settings struct {
 	LocalReads bool
 	// Muted and SkipNext are set by CLIENT REPLY.
 	Muted, SkipNext bool
-	// Tracking is set by CLIENT TRACKING, and HasOpted by CLIENT CACHING.
-	Tracking Tracking
+	// HasOpted is set by CLIENT CACHING.
 	HasOpted bool
 	// Purpose is set by the username in AUTH or HELLO.
 	Purpose Purpose
@@ -80,6 +79,9 @@ type Session interface {
 	// it. See keyevents.Notifier.
 	KeyEvents() keyevents.Flags
 	EnableKeyEvents(keyevents.Flags) error
+	// Tracking returns the options of client-side caching, and Track changes them.
+	Tracking() TrackingOptions
+	Track(TrackingOptions) error
 	// AwaitCopies waits until need nodes have the connection's writes or the timeout expires, and
 	// returns how many nodes have it.
 	AwaitCopies(need int, timeout time.Duration) int

@@ -75,7 +75,7 @@ var absent = byCommand(map[resp.Feature]string{
 // absentSubcommands is like absent for subcommands. It leaves out the probes CLIENT CAPA and
 // CLIENT MAINT_NOTIFICATIONS.
 var absentSubcommands = byCommand(map[resp.Feature]string{
-	resp.Tracking: "client|getredir client|trackinginfo",
+	resp.Tracking: "client|getredir",
 	resp.OtherCommand: `client|pause client|unblock client|unpause command|getkeysandflags latency|doctor
 		latency|graph memory|doctor memory|malloc-stats memory|purge memory|stats sentinel|failover
 		sentinel|monitor sentinel|remove sentinel|reset sentinel|set`,

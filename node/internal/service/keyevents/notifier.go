@@ -38,7 +38,7 @@ type Notifier struct {
 	dropped droppedNames
 	wake    chan struct{} // requests a check from Run
 
-	trackers atomic.Int64 // see StartTracking
+	trackers, broadcasters atomic.Int64 // see StartTracking
 }
 
 // New returns a Notifier. The caller must call Run, and pass the hub's internal messages to HandleInternal.
@@ -60,7 +60,7 @@ func (n *Notifier) IsEnabledWithin(prefix string) bool {
 
 // IsActive implements replication.Observer.
 func (n *Notifier) IsActive() bool {
-	return n.trackers.Load() > 0 || n.cfg.Hub.HasSubscribers() && len(n.current()) > 0
+	return n.isTracking() || n.cfg.Hub.HasSubscribers() && len(n.current()) > 0
 }
 
 // event is a notification, and the letter of its class.
@@ -121,16 +121,12 @@ func (n *Notifier) Observe(t replication.Transition) {
 	if replication.IsInternalKey(key) {
 		return
 	}
-	n.invalidate(key)
+	n.invalidate(&t)
 	events := n.eventsOf(&t)
-	if len(events) == 0 {
+	if len(events) == 0 || !isInDatabase(&t.After) {
 		return
 	}
-	number := token.DatabaseOf(key)
-	if number == token.NoDatabase || !t.After.Version.IsWriteBack() { // a plain key
-		return
-	}
-	database := strconv.Itoa(number)
+	database := strconv.Itoa(token.DatabaseOf(key))
 	name := strings.TrimPrefix(n.nameOf(key), database+"/")
 	for scope, flags := range n.current() {
 		if !strings.HasPrefix(key, scope) {

@@ -64,12 +64,14 @@ func (n *Notifier) Missed() {
 	n.disconnect()
 }
 
-// disconnect closes the subscribers of notifications and drops the held events. It reads no record,
-// because the disk may hang. The caller holds n.held.mu.
+// disconnect closes the subscribers of notifications and changes, and drops the held events. It reads no
+// record, because the disk may hang. The caller holds n.held.mu.
 func (n *Notifier) disconnect() {
 	for scope := range n.setting.Load().scopes {
 		n.cfg.Hub.CloseMatching(scope, pubsub.KeyspacePrefix, pubsub.Behind)
 	}
+	n.cfg.Hub.CloseMatching(TrackingScope, "", pubsub.Behind)
+	n.cfg.Hub.CloseMatching(BroadcastScope, "", pubsub.Behind)
 	n.held.events = nil
 	n.held.bytes = 0
 }
@@ -99,7 +101,7 @@ func (n *Notifier) check(ctx context.Context, deadline time.Time, awaitObserved 
 	n.held.mu.Lock()
 	n.held.checks++
 	number := n.held.checks
-	isIdle := len(n.held.events) == 0 && n.trackers.Load() == 0 && !n.cfg.Hub.HasKeyspaceSubscribers()
+	isIdle := len(n.held.events) == 0 && !n.isTracking() && !n.cfg.Hub.HasKeyspaceSubscribers()
 	n.held.mu.Unlock()
 	if isIdle {
 		return true
