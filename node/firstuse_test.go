@@ -15,7 +15,7 @@ func TestOnlyCommandsOnKeysCreateADatabase(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
 	c := a.dialAtomic(t)
-	for _, command := range []string{"ping", "info", "client list", "config get maxmemory", "publish news 1", "flushall"} {
+	for _, command := range []string{"ping", "info", "client list", "config get maxmemory", "publish news 1"} {
 		c.ask(command)
 	}
 	if numbers := a.databases.Store.Local(); numbers != nil {
@@ -65,7 +65,7 @@ func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
 	for first := range 100 {
 		c := a.dialAtomic(t)
 		clients.Go(func() {
-			for number := first; number < 1000; number += 100 {
+			for number := 16 + first; number < 1016; number += 100 {
 				c.ask(fmt.Sprint("select ", number))
 				got := c.ask("get key")
 				for strings.HasPrefix(got, "-TRYAGAIN") { // on a busy machine
@@ -87,6 +87,8 @@ func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.want("set key value", "OK")
+	c.want("select 15", "OK")
+	c.retry("set key value", "OK")
 }
 
 func TestAStandaloneNodeWithEmptyDatabasesStartsEmptyOnceItHasSeeds(t *testing.T) {

@@ -40,7 +40,7 @@
 //
 //   - A database is strictly serializable, except for the local reads of a connection that has sent
 //     READONLY (localreads.go). A connection's commands take effect in order.
-//   - A command that accesses no keys creates no database, and neither does FLUSHALL.
+//   - A command that accesses no keys creates no database. FLUSHALL creates or converts only the selected one.
 //   - TRYAGAIN and LOADING mean that nothing was written, either by the command or by the rest of its
 //     batch, because client libraries retry the command or the whole pipeline. An unknown outcome is ERR.
 //     The connection stays open, because libraries also retry after a disconnect. Only a node that is

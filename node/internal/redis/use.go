@@ -21,8 +21,8 @@ func (s *session) useDatabase() error {
 	if err := s.checkScope(); err != nil {
 		return err
 	}
-	mayConvert := s.client.Grant.Role >= token.Write
-	return s.server.config.Databases.Catalogue.Use(context.Background(), number, s.readLevel(), mayConvert)
+	mayWrite := s.client.Grant.Role >= token.Write
+	return s.server.config.Databases.Catalogue.Use(context.Background(), number, s.readLevel(), mayWrite)
 }
 
 // checkScope rejects a token that can reach only plain keys.
@@ -35,10 +35,7 @@ func (s *session) checkScope() error {
 
 // prepareDatabase is useDatabase for the commands that need their database.
 func (s *session) prepareDatabase(cmd *command.Command) error {
-	switch {
-	case cmd.Has(command.SpansDatabases):
-		return s.checkScope()
-	case cmd.AccessesKeys():
+	if cmd.AccessesKeys() {
 		return s.useDatabase()
 	}
 	return nil

@@ -41,7 +41,7 @@ func TestOnlyCommandsOnKeysCreateADatabase(t *testing.T) {
 	client.want(
 		"ping", "PONG", "info", "...", "hello 3", "[...", "select 3", "OK", "client tracking on", "OK",
 		"config get atomic-database", `["atomic-database" "yes"]`, "config get *", "[...",
-		`script load "return 1"`, `"...`, "publish c x", "0", "wait 0 0", "2", "flushall", "OK",
+		`script load "return 1"`, `"...`, "publish c x", "0", "wait 0 0", "2",
 		"multi", "OK", "exec", "[]", "multi", "OK", "set a 1", "QUEUED", "discard", "OK",
 		"multi", "OK", "publish c x", "QUEUED", "echo x", "QUEUED", "exec", `[0 "x"]`,
 	)
@@ -61,7 +61,7 @@ func TestRedisClientsNeitherSeeNorDeletePlainKeys(t *testing.T) {
 	client.wantText("info keyspace", "!db")
 	client.want("keys *", "[]", "dbsize", "0", "randomkey", "nil", "get greeting", "nil", "del greeting 2024/report", "0")
 	client.want("set a 1", "OK", "select 5", "OK", "set a 1", "OK", "flushdb", "OK", "select 0", "OK", "dbsize", "1")
-	client.want("select 2024", "OK", "flushall", "OK", "select 0", "OK", "dbsize", "0", "flushdb", "OK")
+	client.want("flushall", "OK", "select 0", "OK", "dbsize", "0", "flushdb", "OK")
 	c.wantPlain(plain...)
 	c.wantDatabases(0, 5)
 }
@@ -78,10 +78,21 @@ func TestOnlyAWriteTokenConvertsADatabase(t *testing.T) {
 		}
 	}
 	writer := n.dialAs("shop")
-	writer.want("flushall", "OK")
 	c.wantPlain("1/a")
 	writer.awaitText("get a", "plain")
 	reader.want("get a", `"plain"`)
+}
+
+func TestFlushAllEmptiesASelectedDatabaseThatHasPlainKeys(t *testing.T) {
+	c := newCluster()
+	client := c.start(t, nil).dial()
+	c.putPlain("5/a", "2024/report")
+	client.want("set a 1", "OK", "select 5", "OK")
+	client.awaitText("flushall", "OK")
+	client.want("get a", "nil", "dbsize", "0", "select 0", "OK", "dbsize", "0")
+	c.wantPlain("2024/report")
+	client.want("select 2024", "OK")
+	client.awaitText("get report", "plain")
 }
 
 func TestAFlushStaysWithinTheScopeOfItsToken(t *testing.T) {

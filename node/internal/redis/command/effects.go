@@ -38,8 +38,6 @@ const (
 	// VisitsAllKeys marks commands that visit every key of a database, or are one step of doing so. Outside MULTI
 	// and scripts they are not transactions, so that they do not delay other clients.
 	VisitsAllKeys
-	// SpansDatabases marks FLUSHALL, which acts on the databases that exist and creates none.
-	SpansDatabases
 	// PicksKey marks RANDOMKEY, which may have to visit every dead key.
 	PicksKey
 	// Blocks marks commands whose plan can have a Wait.
