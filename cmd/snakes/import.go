@@ -47,15 +47,16 @@ a server. --skip-invalid accepts the losses that the error lists.
 
 It is safe to repeat an interrupted import. A leading slash is removed from each key, unless
 'snakes export' has marked it as part of the name: /app/name in etcd becomes app/name, at
-http://HOST:PORT/app/name. Keys with characters other than letters and digits require nodes that run
-with --keys any.
+http://HOST:PORT/app/name.
 
 With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the
 command copies the strings, hashes, sets, sorted sets and lists of a Redis, Valkey or snakes
 database, with their expiry times. The password can also be in REDISCLI_AUTH. If FILE is an RDB file,
-such as dump.rdb or dump.rdb.gz, the command copies all its databases in the same way. Neither
-requires --keys any, and missing databases are created as for any Redis client. In a text file, keys
-such as 9/name belong to a database only once it exists, so pass --atomic to create it first.
+such as dump.rdb or dump.rdb.gz, the command copies all its databases in the same way. Missing
+databases are created as for any Redis client.
+
+In a text file, a key such as 2024/report, with a number above 15, creates its database only if the
+file marks it or the value needs one. --atomic creates the databases of all numbers in the file.
 
 The command reports how many keys only the target database has. --delete-stale deletes them after a
 confirmation and a complete copy. --match restricts both the copy and the deletion.

@@ -46,6 +46,8 @@ type Entry struct {
 	TTL       time.Duration
 	// KeepSlash means that a leading slash in Key is part of the name.
 	KeepSlash bool
+	// InDatabase means that the number with which Key starts is that of a database. Only [Lines] stores it.
+	InDatabase bool
 	// Tag is a custom YAML tag, such as !vault, on the value or on a node that contains it. Such a
 	// value only has its intended meaning after an application has processed it.
 	Tag string

@@ -20,6 +20,8 @@ const (
 	fieldEnds      = "ends"
 	fieldTTL       = "ttl"
 	fieldKeepSlash = "keep_slash"
+	// fieldInDatabase exists only in the format Lines.
+	fieldInDatabase = "in_database"
 )
 
 var entryFields = []string{fieldKey, fieldValue, fieldBase64, fieldType, fieldEnds, fieldTTL, fieldKeepSlash}

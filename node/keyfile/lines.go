@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -16,7 +17,7 @@ import (
 const lineExample = `{"key":"a","value":"b"}`
 
 // lineFields are the fields of a line. Key listings also have a name.
-var lineFields = append(slices.Clone(entryFields), "name")
+var lineFields = append(slices.Clone(entryFields), "name", fieldInDatabase)
 
 // readLines reads one object per key, at the top level or in arrays.
 func (p *pass) readLines() error {
@@ -74,6 +75,11 @@ func (p *pass) readLine(v jsonValue) error {
 	if err != nil {
 		return err
 	}
+	if mark := fields[fieldInDatabase]; !mark.isNull() {
+		if e.InDatabase, err = strconv.ParseBool(mark.String()); err != nil {
+			return errorAt(line, "expected true or false for %s, not %.80q", fieldInDatabase, mark.String())
+		}
+	}
 	if name := fields["name"]; !name.isAbsent() && name.String() != e.Key {
 		p.notes.hold(line, `the field "name" differs from the key and is ignored`)
 	}
@@ -115,11 +121,13 @@ func unescapeKey(key string) string {
 // formatLine returns the line for an entry.
 func formatLine(e Entry) (string, error) {
 	key := client.EncodeLongName(e.Key)
+	content := client.ContentOf(&client.Value{Data: e.Value, ContentType: e.Type})
 	line, err := json.Marshal(struct {
-		Key       string    `json:"key"`
-		KeepSlash bool      `json:"keep_slash,omitempty"`
-		Ends      time.Time `json:"ends,omitzero"`
+		Key        string    `json:"key"`
+		KeepSlash  bool      `json:"keep_slash,omitempty"`
+		InDatabase bool      `json:"in_database,omitempty"`
+		Ends       time.Time `json:"ends,omitzero"`
 		client.Content
-	}{key, e.needsSlashMark(), e.ExpiresAt, client.ContentOf(&client.Value{Data: e.Value, ContentType: e.Type})})
+	}{key, e.needsSlashMark(), e.InDatabase, e.ExpiresAt, content})
 	return string(line) + "\n", err
 }

@@ -18,8 +18,8 @@ import (
 const longLine = 2 << 20
 
 // collectionStart matches the line that a Writer writes for a collection, up to its value.
-var collectionStart = regexp.MustCompile(`^\x{FEFF}?\{"key":"[^"\\]*",(?:"keep_slash":true,)?(?:"ends":"[^"\\]*",)?` +
-	`"type":"application/json; redis=(?:hash|set|zset|list|stream)","value":"`)
+var collectionStart = regexp.MustCompile(`^\x{FEFF}?\{"key":"[^"\\]*",(?:"(?:keep_slash|in_database)":true,)?` +
+	`(?:"ends":"[^"\\]*",)?"type":"application/json; redis=(?:hash|set|zset|list|stream)","value":"`)
 
 // Spool keeps the large collections of one export in a temporary file. It recognizes lines only as a
 // [Writer] writes them, so a file that has been reformatted stays in memory. The zero value is ready

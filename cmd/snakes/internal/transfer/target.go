@@ -14,7 +14,7 @@ import (
 
 // This file checks and prepares the target of an import, for all sources and for dry and real runs.
 
-var errPlainKeys = errors.New("--atomic does not convert them")
+var errPlainKeys = errors.New("the import does not convert them")
 
 // checkEmpty fails with errPlainKeys if a missing database has keys under its prefix. Other clients may own them.
 func (c *Cluster) checkEmpty(ctx context.Context, number int) error {
@@ -70,11 +70,16 @@ func (c *Cluster) probe(ctx context.Context, key string, size int64) error {
 	}
 }
 
-// probeName returns the error with which the nodes would reject a new key like key. A rejection
-// names key instead of the one that was sent.
+// probeName returns the error with which the nodes would reject a new key like key. It sends a read,
+// which creates no database. A rejection names key instead of the one that was sent.
 func (c *Cluster) probeName(ctx context.Context, key string) error {
 	unused := unusedKeyLike(key)
-	err := c.probe(ctx, unused, 0)
+	ctx, cancel := cli.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	_, _, err := c.Client.Get(ctx, unused, client.Default)
+	if errors.Is(err, client.ErrNotFound) {
+		return nil
+	}
 	if e, ok := errors.AsType[*client.Error](err); ok {
 		e.Detail = strings.ReplaceAll(e.Detail, unused, key)
 		e.Body = []byte(strings.ReplaceAll(string(e.Body), unused, key))
@@ -83,7 +88,7 @@ func (c *Cluster) probeName(ctx context.Context, key string) error {
 	return err
 }
 
-// unusedKeyLike returns a key that does not exist and starts like key. Nodes with default flags accept
+// unusedKeyLike returns a key that does not exist and starts like key. Nodes return
 // any key that already exists, so a key from the file would prove nothing.
 func unusedKeyLike(key string) string {
 	key = key[:min(len(key), 200)]
