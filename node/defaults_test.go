@@ -23,7 +23,7 @@ func TestThePrefixOfADatabaseIsAllowedByDefault(t *testing.T) {
 	r.dialZero(t).want("get bob", "2")
 	for request, want := range map[string]string{
 		"GET /0/ann": "404", "DELETE /0/eve": "204", "GET /-/inspect/0/ann": "200",
-		"PUT /0/a:b": "400", "PUT /0/a/b": "400", "PUT /00/a": "400", "PUT /10000/a": "400",
+		"PUT /0/a:b": "201", "PUT /0/a/b": "201", "PUT /00/a": "201", "PUT /10000/a": "201",
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		if got := r.ask(t, method, path, ""); !strings.HasPrefix(got, want) {
@@ -36,7 +36,7 @@ func TestAPutCreatesItsDatabase(t *testing.T) {
 	t.Parallel()
 	r := run(t, Config{})
 	r.call(t, "GET /5/name").want("404 ...")
-	r.call(t, "PUT /5/a:b x").want("400 ...")
+	r.call(t, "PUT /5/a//b x").want("400 ...")
 	if got := r.databases.Store.Local(); len(got) > 0 {
 		t.Errorf("got the databases %v, want none after a read and a rejected write", got)
 	}
@@ -54,7 +54,7 @@ func TestAPutCreatesItsDatabase(t *testing.T) {
 
 func TestANumberedKeyStaysPlainUntilARedisClientUsesItsDatabase(t *testing.T) {
 	t.Parallel()
-	r := run(t, Config{AnyKeys: true})
+	r := run(t, Config{})
 	r.call(t, "PUT /2024/report text").want("201")
 	r.dialRedis(t).want("set k v", "+OK", "flushall", "+OK", "select 2024", "+OK", "ping", "+PONG")
 	r.call(t, "GET /2024/report").want("200 text")

@@ -235,14 +235,14 @@ func TestSecondRunReturnsAnError(t *testing.T) {
 
 func TestServerClientErrorsNameConfigFields(t *testing.T) {
 	t.Parallel()
-	s := startReady(t, Config{MaxValue: 1000})
+	s := startReady(t, Config{MaxValue: 1000, PlainKeys: true})
 	c := s.Client()
 	_, err := c.Lock(t.Context(), "my-service-leader", client.LockConfig{})
-	wantError(t, err, client.ErrBadRequest, "start the node with Config.AnyKeys")
+	wantError(t, err, client.ErrBadRequest, "the node runs with Config.PlainKeys")
 	_, err = c.Batch(t.Context(), []client.Operation{{Method: http.MethodPut, Key: "a-b"}, {Key: "a"}})
-	wantError(t, err, client.ErrBadRequest, "start the node with Config.AnyKeys")
+	wantError(t, err, client.ErrBadRequest, "the node runs with Config.PlainKeys")
 	wantError(t, putText(t.Context(), s, "large", strings.Repeat("v", 5<<20)), client.ErrTooLarge, "")
-	if got := ask(t, s.Address(), "PUT", "/a-b", ""); !strings.Contains(got, "--keys any") {
+	if got := ask(t, s.Address(), "PUT", "/a-b", ""); !strings.Contains(got, "--keys plain") {
 		t.Errorf("over the network: got %s, want the flag", got)
 	}
 }

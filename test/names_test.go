@@ -20,7 +20,7 @@ func TestKeysOfAllCharactersAreKeysLikeOthers(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 3})
 	first, plain := c.Node(0), c.Node(2)
-	first.Args, c.Node(1).Args = []string{"--keys", "any"}, []string{"--keys", "any"}
+	plain.Args = []string{"--keys", "plain"}
 	c.Start()
 	want := map[string]string{client.KeyOf("user", "Jörg/B.", "name"): "a slash of his own"}
 	for _, key := range []string{"my-key", "user:1", "user/1", "user/ann@example.com", "2f1c8a0e-9f0b-4c9e-8a39-0e6f2f6c2d11", "user", "userann"} {

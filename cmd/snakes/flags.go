@@ -44,8 +44,8 @@ func newLogLevelFlag(value string) choice {
 
 const (
 	anyKeys   = "any"
-	keysUsage = "allowed keys: plain is ASCII letters and digits only, any also allows keys like " +
-		"user/ann@example.com (default: plain for HTTP clients, any for Redis clients)"
+	keysUsage = "plain allows only keys of ASCII letters and digits; any keeps HTTP writes from creating the " +
+		"databases 0 to 15 (default: neither, and any key is allowed)"
 )
 
 const atomicDatabasesUsage = "`NUMBERS` of the Redis databases to create before their first use, such as 0-15, " +

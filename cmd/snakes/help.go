@@ -24,7 +24,7 @@ var commandGroups = []struct{ title, names string }{
 const helpWidth = 100
 
 // commonFlags are the flags of a node that most nodes need.
-var commonFlags = strings.Fields("port data join replica secret-file token-file keys name")
+var commonFlags = strings.Fields("port data join replica secret-file token-file name")
 
 // Annotations of the root command that hold sections of its help.
 const (

@@ -108,12 +108,12 @@ func TestTheFirstScreenOfHelpHasWhatPeopleNeedFirst(t *testing.T) {
 	})
 }
 
-// Without --keys, Redis clients may use any key, so the default is not the same as --keys plain.
+// The default differs from both --keys plain and --keys any.
 func TestHelpStatesTheRealDefaultOfKeys(t *testing.T) {
 	for _, args := range [][]string{{"--help"}, {"demo", "--help"}} {
 		help := runHere(context.Background(), strings.NewReader(""), args...).stdout
 		unwrapped := strings.Join(strings.Fields(help), " ")
-		if !strings.Contains(unwrapped, "(default: plain for HTTP clients, any for Redis clients) -") {
+		if !strings.Contains(unwrapped, "(default: neither, and any key is allowed) -") {
 			t.Errorf("%v: got no description that ends with the default of --keys:\n%s", args, help)
 		}
 	}

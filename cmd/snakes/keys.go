@@ -51,11 +51,8 @@ With -o json, it prints one line with the value and its ETag, which you can pass
 // suggestDatabase adds the name of the corresponding Redis key to the error for a missing key that has no database
 // number. It does not look that key up, because the request could be outside the scope of the token.
 func suggestDatabase(err error, key string) error {
-	// Without --keys any, a node reports a missing key such as user:1 as a bad key.
-	rejection, ok := errors.AsType[*client.Error](err)
-	isMissing := errors.Is(err, client.ErrNotFound) || ok && rejection.Code == "bad-key"
 	hasNumber := strings.HasPrefix(strings.TrimLeft(key, "0123456789"), "/")
-	if !isMissing || hasNumber {
+	if !errors.Is(err, client.ErrNotFound) || hasNumber {
 		return err
 	}
 	hint := fmt.Sprintf("For a Redis key, add the database number, as in %q.", "0/"+key)

@@ -9,8 +9,7 @@ import (
 
 // EncodeKey URL-encodes text as a key. For example, "Jörg B." becomes "J%C3%B6rg%20B.". Slashes are
 // not escaped, because they separate the segments of a key; use [KeyOf] for text that may contain
-// slashes. Nodes accept keys with characters other than letters and digits only if they run with
-// --keys any. The encoded key must not exceed 255 characters.
+// slashes. The encoded key must not exceed 255 characters.
 func EncodeKey(text string) string { return keyEscapes.Replace(url.QueryEscape(text)) }
 
 // keyEscapes converts query escaping to key escaping.

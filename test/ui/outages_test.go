@@ -243,12 +243,11 @@ func TestPlainKeysAndRedisKeysAreCountedAndFound(t *testing.T) {
 	page.await("tbody", "Ann")
 }
 
-// Without --keys any, only a Redis client can create the key t:3.
 func TestSavingAgainIsAdvisedOnlyIfItWorks(t *testing.T) {
 	n := start(t, 1).Node(0)
 	createDatabases(t, n, 0)
 	do := dialRedis(t, n)
-	for key, advice := range map[string]string{"t:3": "use a Redis client", "t3": "Save again"} {
+	for _, key := range []string{"t:3", "t3"} {
 		do("SET", key, "old", "EX", "3600")
 		page := open(t, n, "/-/ui/value?key=0/"+key, look{width: 1400})
 		page.fill("#text", "new")
@@ -260,10 +259,8 @@ func TestSavingAgainIsAdvisedOnlyIfItWorks(t *testing.T) {
 			return nil
 		})
 		page.click("//button[text()='Save']")
-		page.await("[role=alert]", "not saved", advice)
-		if text := eval[string](page, textOf("main")); strings.Contains(text, "Save again") {
-			page.click("//button[text()='Save']")
-			page.await("main", "Saved.")
-		}
+		page.await("[role=alert]", "not saved", "Save again")
+		page.click("//button[text()='Save']")
+		page.await("main", "Saved.")
 	}
 }

@@ -85,8 +85,8 @@ func TestALookUpShowsEveryReplica(t *testing.T) {
 		page.await("#lookup", "3 of 3 members hold it", "n0", "n1", "n2", "present", "snakes inspect foo --server http://"+c.Node(0).Addr())
 		page.examine("lookup")
 	}
-	page := open(t, c.Node(0), "/-/ui/?key=no-key", look{width: 320})
-	page.await("#lookup", "ASCII letters and digits")
+	page := open(t, c.Node(0), "/-/ui/?key=no//key", look{width: 320})
+	page.await("#lookup", "segment between slashes")
 	page.examine("badkey")
 	open(t, c.Node(0), "/-/ui/?key=nothing", look{width: 1400}).await("#lookup", "none has a record of the key", "absent")
 }

@@ -37,6 +37,8 @@ type creation struct {
 	copies     bool
 	// isFirstUse is set if clients wait for the creation. After an error, the next client continues it.
 	isFirstUse bool
+	// isByReader is set if those clients may only read.
+	isByReader bool
 }
 
 // create returns once a database is ready or is being converted.
@@ -104,8 +106,8 @@ func (c *Catalogue) beginCreation(ctx context.Context, number int, wanted creati
 	return c.engine.administer(ctx, number, func(tx *Tx) error {
 		if h := tx.head; h.State == Absent {
 			*tx.control() = control{
-				State: Creating, Settings: wanted.Settings, Created: rand.Int64(),
-				Hides: wanted.hides, Converts: converts, Copies: wanted.copies,
+				State: Creating, Settings: wanted.Settings, Created: rand.Int64(), ByReader: wanted.isByReader,
+				Hides: wanted.hides, Converts: converts, Copies: wanted.copies, NeedsAll: c.isPlainByDefault(number),
 			}
 			if wanted.copies { // release 1.13.0 ignores Copies, and must not finish this creation
 				h.Hides = hideNothing
@@ -226,6 +228,7 @@ func (c *Catalogue) finishCreation(ctx context.Context, number int, h *head, wan
 			if h.Converts {
 				next.State = Converting
 			}
+			next.ByReader = h.ByReader && wanted.isByReader
 			next.Converts = false
 			next.NeedsAll = false
 			next.Confirmed = nil
@@ -278,10 +281,10 @@ func (c *Catalogue) continueCreation(ctx context.Context, number int, h *head, i
 		_, err = c.changeCreation(ctx, number, h, func(next *head) { next.State = Cancelled })
 	case !slices.Contains(h.Confirmed, self) && c.mode(number).writes.Load() == 0 && c.rangeWrites.Load() == 0:
 		highest := c.store.highestLocalWall(number)
-		hasPlainRecords := c.store.hasPlainRecords(number)
+		needsAll := c.needsAll(number)
 		_, err = c.changeCreation(ctx, number, h, func(next *head) {
 			next.stamp = max(next.stamp, highest)
-			next.NeedsAll = next.NeedsAll || hasPlainRecords
+			next.NeedsAll = next.NeedsAll || needsAll
 			if next.Hides == hideIfPristine && !c.isPristine.Load() {
 				next.Hides = hideNothing
 			}

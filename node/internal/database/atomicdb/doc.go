@@ -116,8 +116,10 @@
 //     has expired, or that is at or below the floor of the local head.
 //   - A17: a conversion starts only when every node has every plain write of the database, and no value changes
 //     until it has finished. Any majority therefore has all values, and all conflicts have been detected.
-//   - A18: a creation leaves a node out only if it has announced that it creates no plain keys under the prefix, and no
-//     confirming node has a plain record there. Such a node asks a majority before it concludes that a head is missing.
+//   - A18: a creation leaves a node out only if it has announced that it runs without --keys any, and no confirming node
+//     has a plain record under the prefix. Above database 15, they must all see a node of release 1.14.0 as well. A node
+//     that may be left out asks a majority before it concludes that a head is missing, and acknowledges a plain write at
+//     a majority only if every creation must find it (catalogue_claim.go).
 //   - A19: a stray, which is a plain record that reaches a database nevertheless, gets no majority and changes no
 //     transaction. It becomes a conflicting value (strays.go).
 //
@@ -128,6 +130,7 @@
 // [State] shows the life of a database. The catalogue adds these terms:
 //
 //   - first use: the creation of a database by a client (catalogue_use.go).
+//   - claimed: a prefix that has a plain record on a majority, so that its creation needs every node.
 //   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it
 //     exists or is found to have plain keys that cannot be converted yet.
 //   - conversion: the creation of a database that has plain keys, which it keeps (catalogue_conversion.go).

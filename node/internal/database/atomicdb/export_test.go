@@ -166,3 +166,6 @@ func (c *Catalogue) ContinueConversion(ctx context.Context, number int) error {
 
 // StrayGuard returns the guard that New has passed to the replica.
 func (d Databases) StrayGuard() replication.StrayGuard { return d.strays }
+
+// AssumeClaimed makes this node trust its plain records under the prefix of a database.
+func (c *Catalogue) AssumeClaimed(number int) { c.mode(number).isClaimed.Store(true) }

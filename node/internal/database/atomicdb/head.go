@@ -49,7 +49,7 @@ type control struct {
 	// lists the members that have stopped their plain writes since.
 	Created   int64    `json:"created"`
 	Confirmed []string `json:"confirmed,omitempty"`
-	// NeedsAll is set during a creation by a node that has plain records under the prefix, even tombstones.
+	// NeedsAll is set during a creation by a node for which Catalogue.needsAll is true.
 	NeedsAll bool `json:"needs_all,omitempty"`
 	// Hides matters only while database 0 is being created.
 	Hides hiding `json:"hides,omitempty"`
@@ -58,6 +58,8 @@ type control struct {
 	Converted string `json:"converted,omitempty"`
 	// Copies is set if database 0 was created by Catalogue.CopyZero.
 	Copies bool `json:"copies,omitempty"`
+	// ByReader is set if only clients with a read token have asked for the creation. See maxFirstUses.
+	ByReader bool `json:"by_reader,omitempty"`
 	// Floor is the stamp of the last flush, and Swept is the floor up to which records have been deleted.
 	Floor int64 `json:"floor"`
 	Swept int64 `json:"swept"`

@@ -74,6 +74,12 @@ type coordinator struct{ *process }
 
 func (c coordinator) Get(ctx context.Context, key string, l replication.Level) (replication.Record, replication.Receipt, error) {
 	defer c.pause()
+	if replication.IsHeadKey(key) {
+		c.w.headReads.Add(1)
+		if c.missesHead.Swap(false) {
+			return replication.Record{}, replication.Receipt{}, replication.ErrNotFound
+		}
+	}
 	return c.Node.Get(ctx, key, l)
 }
 
@@ -82,6 +88,10 @@ func (c coordinator) Write(ctx context.Context, w replication.Write) (replicatio
 	if c.w.strikes(2) {
 		time.Sleep(c.w.upTo(3 * time.Second))
 	}
+	if before := c.beforeWrite.Swap(nil); before != nil {
+		(*before)()
+	}
+	defer c.missesHead.Store(c.w.bug == unverifiedClaim)
 	return c.Node.Write(ctx, w)
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/node/sleep"
@@ -38,6 +37,8 @@ type machine struct {
 	isOldRelease atomic.Bool
 	// mayBeAbsent is atomicdb.Config.MayBeAbsent, and hasNoGuard lets strays in. Both apply to the next process.
 	mayBeAbsent, hasNoGuard bool
+	// seesOldRelease is set if the node runs release 1.14.0, or believes that another node does.
+	seesOldRelease atomic.Bool
 }
 
 func (m *machine) now() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
@@ -60,6 +61,10 @@ type process struct {
 	interceptBatch atomic.Pointer[func(deliver func() ([]byte, error)) ([]byte, error)]
 	// interceptCommit, if set, is called before the next update of a head. An error takes the place of that update.
 	interceptCommit atomic.Pointer[func(changeFunc) error]
+	// beforeWrite, if set, is called before the next plain write, after the router has chosen that path.
+	beforeWrite atomic.Pointer[func()]
+	// missesHead makes the next read of a head find nothing.
+	missesHead atomic.Bool
 	// linkDelay is added to each message from or to the process.
 	linkDelay atomic.Int64
 	// stalls, if set, returns how long a message from or to the process is held up.
@@ -101,7 +106,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 		Preload:          func(context.Context, []string) {}, // the records are in memory
 		HasSlowSyncs:     w.hasSlowSyncs.Load,
 		RangeValues:      v.rangeValues,
-		CheckFeature:     func(membership.Feature) error { return nil },
+		CheckFeature:     m.checkFeature,
 		HasNotifications: func(string) bool { return false },
 		Redeliver:        push,
 		Forward:          p.forward, Decode: p.decode, Distance: p.distanceTo,

@@ -46,13 +46,14 @@ const (
 type world struct {
 	markMember atomic.Pointer[func(*replication.Member)] // see announce
 
-	bug      bug
-	began    time.Time
-	serial   atomic.Uint64 // for unique numbers, and for the order of events
-	isFaulty atomic.Bool
-	syncTime atomic.Int64 // is added to each write of records
-	latency  atomic.Int64 // is added to each message
-	window   atomic.Int64 // of all links; above 1, it allows direct reads
+	bug       bug
+	began     time.Time
+	serial    atomic.Uint64 // for unique numbers, and for the order of events
+	isFaulty  atomic.Bool
+	headReads atomic.Int64 // counts the reads of heads at a majority
+	syncTime  atomic.Int64 // is added to each write of records
+	latency   atomic.Int64 // is added to each message
+	window    atomic.Int64 // of all links; above 1, it allows direct reads
 	// hasSlowSyncs is what all stores report. It allows direct reads on short links.
 	hasSlowSyncs  atomic.Bool
 	background    sync.WaitGroup

@@ -82,8 +82,14 @@ func (s *Store) localRecords(prefix string) iter.Seq2[string, replication.Meta] 
 }
 
 func recordsOf(store replication.Store, prefix string) iter.Seq2[string, replication.Meta] {
+	return recordsIn(store, replication.Span{Prefix: prefix})
+}
+
+// recordsIn yields the records of a span, and ignores its limit.
+func recordsIn(store replication.Store, all replication.Span) iter.Seq2[string, replication.Meta] {
 	return func(yield func(string, replication.Meta) bool) {
-		span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
+		span := all
+		span.Limit = replication.MaxSpan
 		for {
 			page, _ := store.Range(span) // maintenance resumes once corrupt records are repaired
 			for _, e := range page.Entries {

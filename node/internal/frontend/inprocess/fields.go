@@ -52,8 +52,8 @@ var fields = map[string]string{
 var setting = regexp.MustCompile(`'snakes [^']*'|"(?:[^"\\]|\\.)*"|` +
 	`(^|[\s(])(--keys [a-z]+|--[a-z-]+|SNAKES_[A-Z_]+)`)
 
-// NameFields replaces the node flags in a message with their fields. For example, "start the node
-// with --keys any" becomes "start the node with Config.AnyKeys".
+// NameFields replaces the node flags in a message with their fields. For example, "the node runs
+// with --keys plain" becomes "the node runs with Config.PlainKeys".
 func NameFields(message string) string {
 	return setting.ReplaceAllStringFunc(message, func(match string) string {
 		groups := setting.FindStringSubmatch(match)

@@ -103,7 +103,7 @@ func TestAddRefusesWhatItWouldIgnore(t *testing.T) {
 		{"/visits?add=1&ttl=keep", "", "", "400 bad-parameter"},
 		{"/visits?add=1", "", "If-Match", "501 unsupported"},
 		{"/visits?add=1", "", "If-None-Match", "501 unsupported"},
-		{"/a-b?add=1", "", "", "400 bad-key"},
+		{"/a/./b?add=1", "", "", "400 bad-key"},
 	} {
 		var headers []string
 		if row.header != "" {

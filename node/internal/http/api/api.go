@@ -68,9 +68,9 @@ type Config struct {
 	// MaxValueOf, unless nil, replaces MaxValue for keys. It returns at most LargestValue.
 	MaxValueOf   func(key string) int64
 	LargestValue int64
-	// AnyKeys lets clients create keys that contain characters other than letters and digits.
+	// AnyKeys keeps writes from creating databases.
 	AnyKeys bool
-	// PlainKeys forbids changing or deleting such keys even if they exist.
+	// PlainKeys forbids writing keys that contain characters other than letters and digits.
 	PlainKeys bool
 	// Limits are shared with the other protocols.
 	Limits backpressure.Limits

@@ -85,7 +85,7 @@ func TestEachOperationOfABatchIsAnsweredAsIfItCameAlone(t *testing.T) {
 		{`{"put":"foo","value":"bar","if-none-match":"*"}`, "412 precondition-failed"},
 		{`{"put":"foo","value":"bar","if-match":""}`, "400 bad-header"},
 		{`{"put":"foo","value":"0123456789a"}`, "413 too-large"},
-		{`{"put":"a-b","value":"bar"}`, "400 bad-key"},
+		{`{"put":"a//b","value":"bar"}`, "400 bad-key"},
 		{`{"put":"foo?w=1","value":"bar"}`, "400 bad-key"},
 		{`{"put":"-/log-level","value":"debug"}`, "400 bad-key"},
 		{`{"put":"","value":"bar"}`, "400 bad-key"},

@@ -93,7 +93,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 	case all == (d.Prefix != ""):
 		return d, errkind.Errorf(errkind.ErrBadParameter,
 			"Specify which keys to delete: either prefix=TEXT for the keys with that prefix, or all=1 for all keys.")
-	case !all && a.PlainKeys:
+	case !all:
 		if err := a.checkAccepted(d.Prefix); err != nil {
 			return d, err
 		}

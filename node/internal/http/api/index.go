@@ -23,7 +23,7 @@ var indexText = sync.OnceValue(func() []byte {
 	}
 	_ = t.Flush() // writing to a buffer does not fail
 	b.WriteString(`
-A KEY is 1 to 255 ASCII letters and digits. With --keys any, keys such as user/ann@example.com are also allowed.
+A KEY is a URL-encoded name of 1 to 255 characters, such as greeting or user/ann@example.com.
 The web UI is at /-/ui/
 `)
 	return b.Bytes()

@@ -26,7 +26,6 @@ func writes(c *fakeCoordinator) *[]string {
 
 func TestAnyKeyHasOneSpelling(t *testing.T) {
 	config, coordinator := fakes()
-	config.AnyKeys = true
 	keys := writes(coordinator)
 	n := start(t, config)
 	for target, says := range map[string]string{
@@ -58,7 +57,6 @@ func TestAnyKeyHasOneSpelling(t *testing.T) {
 
 func TestAnEscapedPathOfTheNodeIsNoKeyAndNoPath(t *testing.T) {
 	config, coordinator := fakes()
-	config.AnyKeys = true
 	keys := writes(coordinator)
 	n := start(t, config)
 	for _, path := range []string{"/%2D/leave", "/%2d%2Fleave", "/-%2Fleave", "/%2D"} {
@@ -73,7 +71,6 @@ func TestAnEscapedPathOfTheNodeIsNoKeyAndNoPath(t *testing.T) {
 // These are the encodings of one key by JavaScript, Python, Go and curl, and by hand.
 func TestAllSpellingsOfAKeyMeanTheOneThatIsStored(t *testing.T) {
 	config, coordinator := fakes()
-	config.AnyKeys = true
 	keys := writes(coordinator)
 	var read string
 	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
@@ -134,8 +131,8 @@ func TestAPlainNodeReadsWhatOthersTookAndSaysHowToTakeMore(t *testing.T) {
 				if a.StatusCode != 200 {
 					t.Errorf("%s of what is there: got %d %s", request, a.StatusCode, a.Text)
 				}
-			} else if a.StatusCode != 400 || a.Code(t) != "bad-key" || !strings.Contains(a.Text, "--keys any") {
-				t.Errorf("%s, there %t: got %d %s, want how to allow it", request, there, a.StatusCode, a.Text)
+			} else if a.StatusCode != 400 || a.Code(t) != "bad-key" || !strings.Contains(a.Text, "--keys plain") {
+				t.Errorf("%s, there %t: got %d %s, want the flag that forbids it", request, there, a.StatusCode, a.Text)
 			}
 		}
 	}
@@ -144,47 +141,20 @@ func TestAPlainNodeReadsWhatOthersTookAndSaysHowToTakeMore(t *testing.T) {
 	}
 }
 
-// With default flags, HTTP clients can change and delete keys that Redis clients created, but cannot
-// create such keys.
-func TestExistingKeysAreWritableWhateverTheirCharacters(t *testing.T) {
+func TestAnyKeyIsWritableByDefaultWithoutARead(t *testing.T) {
 	config, coordinator := fakes()
 	keys := writes(coordinator)
 	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
-		switch key {
-		case "user:live":
-			return replication.Record{Key: key, Version: someVersion(1), Value: []byte("1")}, replication.Receipt{}, nil
-		case "user:deleted":
-			return replication.Record{}, replication.Receipt{Version: someVersion(1)}, replication.ErrNotFound
-		case "user:unknown":
-			return replication.Record{}, replication.Receipt{}, replication.ErrNotReady
-		}
+		t.Errorf("the write has read %s", key)
 		return replication.Record{}, replication.Receipt{}, replication.ErrNotFound
 	}
 	n := start(t, config)
-	for _, row := range []struct {
-		method, target string
-		header         []string
-		want           int
-	}{
-		{"PUT", "/user:live", nil, 201},
-		{"PUT", "/-/value?name=user:live&w=1", nil, 201},
-		{"PUT", "/user:live?value=keep&ttl=1h", nil, 201},
-		{"POST", "/user:live?add=1", nil, 200},
-		{"DELETE", "/user:live", nil, 204},
-		{"PUT", "/user:new", nil, 400},
-		{"PUT", "/-/value?name=user:new", nil, 400},
-		{"POST", "/user:new?add=1", nil, 400},
-		{"DELETE", "/user:new", nil, 400},
-		{"PUT", "/user:deleted", nil, 400},
-		{"POST", "/user:deleted?add=1", nil, 400},
-		{"PUT", "/user:deleted", []string{"If-Match", formatETag(someVersion(1))}, 412},
-		{"DELETE", "/user:deleted", nil, 204},
-		{"PUT", "/user:unknown", nil, 503},
+	for request, key := range map[string]string{
+		"PUT /my-key": "my-key", "PUT /-/value?name=user:1&w=1": "user:1", "DELETE /app/db/host": "app/db/host",
 	} {
 		*keys = nil
-		a := n.Request(row.method, row.target, "", row.header...)
-		if written := len(*keys) > 0; a.StatusCode != row.want || written != (row.want < 300) || row.want == 400 && a.Code(t) != "bad-key" {
-			t.Errorf("%s %s: got %d %s and writes to %q, want %d", row.method, row.target, a.StatusCode, a.Text, *keys, row.want)
+		if a := n.Raw(request+" HTTP/1.1", "Content-Length: 0"); a.StatusCode/100 != 2 || !slices.Equal(*keys, []string{key}) {
+			t.Errorf("%s: got %d %s and writes to %q, want %s", request, a.StatusCode, a.Text, *keys, key)
 		}
 	}
 }
@@ -192,7 +162,6 @@ func TestExistingKeysAreWritableWhateverTheirCharacters(t *testing.T) {
 // A name= that looks URL-encoded is taken literally, in every request that names a key.
 func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 	config, coordinator := fakes()
-	config.AnyKeys = true
 	keys := writes(coordinator)
 	coordinator.list = func(span replication.Span, _ replication.Level) (replication.Listing, replication.Receipt, error) {
 		return replication.Listing{Keys: []replication.Entry{{Key: span.Prefix + "x", Version: someVersion(1)}}}, replication.Receipt{}, nil

@@ -106,11 +106,13 @@ func TestKeysAreTakenFromThePathAsSent(t *testing.T) {
 	got = ""
 	for want, targets := range map[string][]string{
 		"400 bad-key": {
-			"/" + longest + "a", "/" + strings.Repeat("a", 5000), "/a-b", "/-", "/foo/", "/foo/bar", "//foo", "//", "///-/members", "/..", "/../foo", "/./foo",
-			"/%2e%2e%2f", "/%00", "/foo%00", "/foo%20", "/%C3%A4", "/\u00e4", "/foo#bar", "/foo;r=1", "/%2d/members", "/-%2fmembers", "*",
-			"http://other//foo", "/-/inspect/a-b",
+			"/" + longest + "a", "/" + strings.Repeat("a", 5000), "/-", "/foo/", "//foo", "//", "///-/members", "/..", "/../foo", "/./foo",
+			"/%2e%2e%2f", "/%2d/members", "/-%2fmembers", "*", "http://other//foo", "/-/inspect/a//b",
 		},
-		"404 not-found": {"/-/nothing", "/-/members/", "/-//members", "/-/../foo", "/-/peer/", "/-/ui/nothing"},
+		"404 not-found": {
+			"/-/nothing", "/-/members/", "/-//members", "/-/../foo", "/-/peer/", "/-/ui/nothing",
+			"/a-b", "/foo/bar", "/%00", "/foo%00", "/foo%20", "/%C3%A4", "/\u00e4", "/foo#bar", "/foo;r=1",
+		},
 	} {
 		for _, target := range targets {
 			a := n.Raw("GET " + target + " HTTP/1.1")

@@ -8,7 +8,6 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/web"
-	"github.com/protocol7/snakes/replication"
 )
 
 // parseOrigin returns the position in the key list from which the user chose to delete key. from is
@@ -62,17 +61,12 @@ func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
 	condition := http.Header{"If-Match": {fields.Get("etag")}}
 	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, condition, nil)
 	defer deleted.Close()
-	// A key that is already gone fails the condition, or is a bad key if --keys does not allow
-	// creating it.
-	isChanged := errors.Is(deleted.Err, errkind.ErrPrecondition)
-	if isChanged || errors.Is(deleted.Err, replication.ErrBadKey) {
+	if errors.Is(deleted.Err, errkind.ErrPrecondition) { // the key has changed, or is already gone
 		switch current, err := p.readValue(w, r, key); {
 		case err != nil:
 			return err
-		case current != nil && isChanged:
-			return p.showNotDeleted(w, key, fields.Get("etag"), current)
 		case current != nil:
-			return deleted.Err
+			return p.showNotDeleted(w, key, fields.Get("etag"), current)
 		}
 	} else if deleted.Err != nil {
 		return deleted.Err

@@ -69,7 +69,7 @@ func TestANewKeyIsCreatedOnlyIfItIsValidAndDoesNotExist(t *testing.T) {
 	form := formIn(t, n.Request("GET", "/-/ui/new?prefix=user:", "").Text)
 	form.Set("text", "mine")
 	form.Set("ttl", "1h")
-	for key, want := range map[string]string{"user:1": "--keys any", "": "A key must have 1 to", "-/x": "reserved"} {
+	for key, want := range map[string]string{"": "A key must have 1 to", "-/x": "reserved"} {
 		form.Set("key", key)
 		a := post(n, "/-/ui/value", form)
 		if expectText(t, a.Text, want); a.StatusCode != 400 || kept.value != nil || formIn(t, a.Text).Encode() != form.Encode() {

@@ -236,7 +236,7 @@ func TestALookUpIsOnThePage(t *testing.T) {
 	if strings.Contains(a.Text, "/data/secret") || strings.Index(a.Text, ">node-a</th><td role") > strings.Index(a.Text, ">node-b</th><td role") {
 		t.Error("the look-up shows a path, or is in no order")
 	}
-	if a := n.Request("GET", "/-/ui/?key=a-b", ""); a.StatusCode != 200 || !strings.Contains(a.Text, `class="error">A key must be 1 to 255`) {
+	if a := n.Request("GET", "/-/ui/?key=a//b", ""); a.StatusCode != 200 || !strings.Contains(a.Text, `class="error">A key must not have an empty`) {
 		t.Errorf("of a bad key: got %d, want a page that says so", a.StatusCode)
 	}
 }

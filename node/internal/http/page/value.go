@@ -110,7 +110,7 @@ func (p *Page) readValue(w *web.Response, r *http.Request, key string) (*value, 
 func (p *Page) readValueFrom(w *web.Response, r *http.Request, key string, offset int) (*value, error) {
 	response := p.api.SendSubRequest(w, r, http.MethodGet, "/"+key, make(http.Header), nil)
 	defer response.Close()
-	// The API reports a missing key as a bad key if --keys does not allow creating it.
+	// The API reports a missing key as a bad key if --keys plain does not allow it.
 	if errors.Is(response.Err, replication.ErrNotFound) || errors.Is(response.Err, replication.ErrBadKey) {
 		return nil, nil
 	}
