@@ -21,9 +21,6 @@ x-environment: &environment
   SNAKES_JOIN: node1,node2,node3
   # Keeps nodes with empty volumes from bootstrapping a second cluster. It must equal the number of services.
   SNAKES_CLUSTER_SIZE: "3"
-  # With SNAKES_KEYS=any, the first use of a database needs all nodes, so create these in advance.
-  SNAKES_ATOMIC_DB: 0-15
-  SNAKES_KEYS: any
 services:
   node1:
     <<: *node

@@ -48,7 +48,7 @@ func TestTheComposeFilesServeRedisClients(t *testing.T) {
 	const dump = `printf 'REDIS0009\xfe\x00\x00\x08greeting\x05hello\xff\0\0\0\0\0\0\0\0' | `
 
 	m.Run(compose + "compose.yaml up --detach")
-	await(compose+"compose.yaml exec -T node1 snakes status --wait atomic=0-15", "All 3 members")
+	await(compose+"compose.yaml exec -T node1 snakes status --wait alive=3", "All 3 members")
 	await("redis-cli -p 9000 lpush jobs first && redis-cli -p 9001 brpop jobs 5", "first")
 	await(dump+"podman exec -i snakes-node1-1 snakes import - && redis-cli -p 9002 get greeting", "hello")
 	m.Run("curl -fsS -X PUT -d x http://127.0.0.1:9002/any:key")

@@ -133,7 +133,7 @@ func testResizing(_ *testing.T, n namespace) {
 func testMovingFromTheManifest(_ *testing.T, n namespace) {
 	n.followGuide("gitops")
 	n.followGuide("manifest")
-	n.run("kubectl exec snakes-0 -- snakes status --wait atomic=0-15 && kubectl exec snakes-0 -- snakes put 1/kept kept")
+	n.run("kubectl exec snakes-0 -- snakes status --wait alive=3 && kubectl exec snakes-0 -- snakes put 1/kept kept")
 	n.expectRejection(install("snakes", "existingSecret=snakes-secret"), "Set clusterName")
 	n.followGuide("moving")
 	n.awaitCluster("snakes", 3)

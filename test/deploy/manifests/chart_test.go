@@ -170,7 +170,7 @@ func TestChartAppliesEveryValue(t *testing.T) {
 	equal(t, "probe", m.container().ReadinessProbe.HTTPGet.Scheme, core.URISchemeHTTPS)
 	equal(t, "generated Secret", m.secret.Name, "")
 	for name, want := range map[string]string{
-		"SNAKES_CLUSTER_SIZE": "5", "SNAKES_MAX_VALUE": "10485760", "SNAKES_JOIN_ONLY": "true", "SNAKES_KEYS": "any",
+		"SNAKES_CLUSTER_SIZE": "5", "SNAKES_MAX_VALUE": "10485760", "SNAKES_JOIN_ONLY": "true", "SNAKES_KEYS": "",
 		"SNAKES_ALLOW_ORIGIN": "https://a.example,https://b.example", "SNAKES_LOG_FORMAT": "",
 	} {
 		equal(t, name, m.env()[name], want)

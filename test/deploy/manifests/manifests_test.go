@@ -204,8 +204,8 @@ func TestMembersSpreadOverZonesAndServeRedisClients(t *testing.T) {
 	if !slices.Equal(keys, []string{core.LabelHostname, core.LabelTopologyZone}) {
 		t.Errorf("the pods are spread by %q, want hosts and zones", keys)
 	}
-	if args := pod.Containers[0].Args; !slices.Contains(args, "--atomic-db=0-15") || !slices.Contains(args, "--keys=any") {
-		t.Errorf("got the arguments %q, want the recommended ones", args)
+	if args := pod.Containers[0].Args; slices.Contains(args, "--atomic-db=0-15") || slices.Contains(args, "--keys=any") {
+		t.Errorf("got the arguments %q, want the defaults for keys and databases", args)
 	}
 	for name, s := range m.services {
 		if protocol := s.Spec.Ports[0].AppProtocol; protocol == nil || *protocol != "tcp" {
@@ -259,7 +259,7 @@ func TestTheSidecarIsAReplicaThatJoinsTheMembers(t *testing.T) {
 	if c.RestartPolicy == nil || *c.RestartPolicy != core.ContainerRestartPolicyAlways {
 		t.Error("the replica is not a sidecar, so the application would never start")
 	}
-	for _, want := range []string{"--replica", "--atomic-db=0-15", "--keys=any", "--join=" + members.set.Spec.ServiceName} {
+	for _, want := range []string{"--replica", "--join=" + members.set.Spec.ServiceName} {
 		if !slices.Contains(c.Args, want) {
 			t.Errorf("arguments: got %q, want %s", c.Args, want)
 		}

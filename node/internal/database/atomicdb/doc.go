@@ -116,10 +116,10 @@
 //     has expired, or that is at or below the floor of the local head.
 //   - A17: a conversion starts only when every node has every plain write of the database, and no value changes
 //     until it has finished. Any majority therefore has all values, and all conflicts have been detected.
-//   - A18: a creation leaves a node out only if it has announced that it runs without --keys any, and no confirming node
-//     has a plain record under the prefix. Above database 15, they must all see a node of release 1.14.0 as well. A node
-//     that may be left out asks a majority before it concludes that a head is missing, and acknowledges a plain write at
-//     a majority only if every creation must find it (catalogue_claim.go).
+//   - A18: a creation leaves a node out only if it has announced that it runs without --keys any, and no confirming
+//     node has a plain record under the prefix. Above database 15, each confirming node must also see one of release
+//     1.14.0. A node that may be left out asks a majority before it concludes that a head is missing. It acknowledges
+//     a plain write at a majority only if every creation must find that write (catalogue_claim.go).
 //   - A19: a stray, which is a plain record that reaches a database nevertheless, gets no majority and changes no
 //     transaction. It becomes a conflicting value (strays.go).
 //
