@@ -41,7 +41,7 @@ func (r *remoteCommands) newImportCommand() *cobra.Command {
 The format is detected from the content or from the extensions .yaml, .yml, .env and .csv.
 Otherwise, pass --format.
 
-The import fails if it would lose or change data, such as an unknown field, a lease of etcd, a module
+The import fails if it would lose or change data, such as a misspelt ttl, a lease of etcd, a module
 type or the TTL of a hash field. It then writes nothing from a file, but still copies the other keys of
 a server. --skip-invalid accepts the losses that the error lists.
 

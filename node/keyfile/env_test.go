@@ -48,6 +48,20 @@ func TestABackslashEscapesASingleQuoteUnlessThatEndsTheValue(t *testing.T) {
 	}
 }
 
+func TestAReferenceOutsideSingleQuotesIsReported(t *testing.T) {
+	for want, values := range map[bool][]string{
+		true:  {`postgres://${HOST}/shop`, `$HOST`, `"$HOST"`, `"${HOST:-a}"`, `$(date)`, `"a\\$HOST"`, "\"a\n$_b\""},
+		false: {`'${HOST}'`, `"\$HOST"`, `"\\\$HOST"`, `5$`, `"$5 or 6 $"`, `a # $HOST`, `"a" # $HOST`},
+	} {
+		for _, value := range values {
+			got := describe(t, "a.env", "A="+value+"\nB='$C'\n")
+			if isReported := strings.Contains(got[len(got)-1], `line 1: the value of "A" has a $`); isReported != want {
+				t.Errorf("%s: got %q, want a note: %t", value, got, want)
+			}
+		}
+	}
+}
+
 func TestAWrappedBase64ValueIsRejected(t *testing.T) {
 	data := []byte(strings.Repeat("\xfb\xffany text", 20))
 	for _, encoding := range []*base64.Encoding{base64.StdEncoding, base64.URLEncoding} {

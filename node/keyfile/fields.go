@@ -42,6 +42,9 @@ func (p *pass) readAttributes(line int, e *Entry, field func(name string) string
 	}
 	// Redis reports the TTL -1 for a key that does not expire.
 	if text := field(fieldTTL); text != "" && text != "-1" && !strings.EqualFold(text, "none") {
+		if seconds, err := strconv.ParseFloat(text, 64); err == nil && strings.ContainsAny(text, "eE") {
+			text = strconv.FormatFloat(seconds, 'f', -1, 64) // a spreadsheet may write 3600 as 3.6E+03
+		}
 		e.TTL, err = client.ParseTTL(text)
 		if err != nil {
 			return errorAt(line, "the ttl %.80q %v; leave it empty for a key that does not expire", text, err)

@@ -81,7 +81,7 @@ func (p *pass) readLine(v jsonValue) error {
 		}
 	}
 	if name := fields["name"]; !name.isAbsent() && name.String() != e.Key {
-		p.notes.hold(line, `the field "name" differs from the key and is ignored`)
+		p.notes.holdNote(line, false, `the field "name" differs from the key and is ignored`)
 	}
 	return p.emit(line, e)
 }

@@ -32,7 +32,7 @@ func (n Note) String() string {
 // notes collects notes, and merges those with the same text.
 type notes struct {
 	list []Note
-	held []Note // the losses of the entry that is being read
+	held []Note // the notes on the entry that is being read
 }
 
 func (n *notes) add(line int, isLoss bool, format string, args ...any) {
@@ -51,14 +51,17 @@ func (n *notes) add(line int, isLoss bool, format string, args ...any) {
 }
 
 // hold records a loss in the entry that is being read, until release decides whether it matters.
-func (n *notes) hold(line int, format string, args ...any) {
-	n.held = append(n.held, Note{Line: line, Text: fmt.Sprintf(format, args...)})
+func (n *notes) hold(line int, format string, args ...any) { n.holdNote(line, true, format, args...) }
+
+// holdNote is like hold for a note that need not be a loss.
+func (n *notes) holdNote(line int, isLoss bool, format string, args ...any) {
+	n.held = append(n.held, Note{Line: line, Text: fmt.Sprintf(format, args...), IsLoss: isLoss})
 }
 
-// release adds the held losses, or discards them if their entry is not going to be imported.
+// release adds the held notes, or discards them if their entry is not going to be imported.
 func (n *notes) release(isImported bool) {
 	for i := 0; isImported && i < len(n.held); i++ {
-		n.add(n.held[i].Line, true, "%s", n.held[i].Text)
+		n.add(n.held[i].Line, n.held[i].IsLoss, "%s", n.held[i].Text)
 	}
 	n.held = nil
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // exportHeader is the header of an exported table. The column base64 has the values that are not
-// text or contain an innerFormula.
+// text, contain an innerFormula or have an otherFormulaStart.
 var exportHeader = []string{fieldKey, fieldValue, fieldBase64}
 
 // lookahead is the number of rows that a tableWriter inspects before it writes the header. Listings
@@ -25,9 +25,14 @@ const lookahead = 1000
 // unguard removes it on import.
 const formulaStart = "=+-@\t"
 
+// otherFormulaStart matches the rest of OWASP's list, except for CR, which no cell has. Exports before 1.15.0 have
+// values such as '＝x without a guard, so one apostrophe cannot mark these. A key gets two, and a value is written as
+// base64.
+var otherFormulaStart = regexp.MustCompile(`^[\n＝＋－＠]`)
+
 // innerFormula matches a formula inside a text, such as "x;=1+1". A spreadsheet that splits lines
 // at semicolons or tabs begins a cell there, and quotes around the text do not prevent that.
-var innerFormula = regexp.MustCompile(`[;\t\n][ "]*[=+@-]`)
+var innerFormula = regexp.MustCompile(`[;\t\n][ "]*[=+@＝＋－＠-]`)
 
 // tableWriter formats the rows of a table.
 type tableWriter struct {
@@ -85,7 +90,7 @@ func formatRow(e Entry) ([]string, error) {
 	if innerFormula.MatchString(e.Key) {
 		return nil, fmt.Errorf("a spreadsheet could run part of key %q as a formula; use --format json", e.Key)
 	}
-	if !isCell(string(e.Value)) || innerFormula.Match(e.Value) {
+	if !isCell(string(e.Value)) || innerFormula.Match(e.Value) || otherFormulaStart.Match(e.Value) {
 		// Base64 may start with "+", so it also needs a guard.
 		return []string{guard(e.Key), "", guard(base64.StdEncoding.EncodeToString(e.Value))}, nil
 	}
@@ -101,6 +106,9 @@ func isCell(text string) bool {
 }
 
 func guard(text string) string {
+	if otherFormulaStart.MatchString(text) {
+		return "''" + text
+	}
 	if text != "" && strings.ContainsRune(formulaStart, rune(text[0])) || isGuarded(text) {
 		return "'" + text
 	}
@@ -108,6 +116,9 @@ func guard(text string) string {
 }
 
 func unguard(cell string) string {
+	if text, found := strings.CutPrefix(cell, "''"); found && otherFormulaStart.MatchString(text) {
+		return text
+	}
 	if isGuarded(cell) {
 		return cell[1:]
 	}
