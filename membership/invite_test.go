@@ -441,14 +441,17 @@ func TestReplicasOfASuspendedNodeAreSuspended(t *testing.T) {
 }
 
 func TestStrayMemberSuspendsNoOtherCluster(t *testing.T) {
-	for _, kind := range []string{"other name", "other address", "other cluster name", "had writes", "restarted", "older"} {
+	t.Run("same name", func(t *testing.T) { testStrayMember(t, "a") })
+	t.Run("new name", func(t *testing.T) { testStrayMember(t, "x") })
+}
+
+func testStrayMember(t *testing.T, name string) {
+	for _, kind := range []string{"other address", "other cluster name", "had writes", "restarted", "older"} {
 		t.Run(kind, func(t *testing.T) {
 			simulateWipedFirstNode(t, func(t *testing.T, net *network, lost *node, members []*node) {
 				net.split(members...)
-				options := []option{named("a"), at(lost.address), defaultTiming()}
+				options := []option{named(name), at(lost.address), defaultTiming()}
 				switch kind {
-				case "other name":
-					options = append(options, named("x"))
 				case "other address":
 					options = append(options, at(newAddresses(1)[0]))
 				case "other cluster name":

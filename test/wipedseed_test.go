@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -156,6 +157,39 @@ func TestWipedFirstNodeRejectsItsFirstRequest(t *testing.T) {
 	first.Start()
 	must(t, errors.Join(first.Get("key").Expect(503), first.Put("key", "lost").Expect(503)))
 	must(t, checkStatus(t, first, "mistaken-bootstrap", true))
+}
+
+func TestWipedFirstNodeWithANewNameFollowsEitherAdvice(t *testing.T) {
+	t.Parallel()
+	for _, joins := range []bool{true, false} {
+		t.Run(fmt.Sprint("joins=", joins), func(t *testing.T) {
+			t.Parallel()
+			c, _ := newProtectedTrio(t)
+			startWithOneSeed(t, c)
+			first := c.Node(0)
+			oldName := first.Name
+			first.Kill()
+			first.Wipe()
+			c.AwaitState(time.Minute, "failed", first)
+			first.Name = "new"
+			first.Start()
+			must(t, errors.Join(first.Get("key").Expect(503), first.Do("POST", "/-/locks/job", "").Expect(503)))
+			reason := first.Get("-/ready").Body
+			advice := regexp.MustCompile(`restart it with --join (\S+);.* forget (\S+) in the old cluster`).FindStringSubmatch(reason)
+			if advice == nil || advice[2] != oldName {
+				t.Fatalf("got %s, want the advice to join or to forget %s", reason, oldName)
+			}
+			if joins {
+				first.Stop()
+				first.Start("--join", advice[1])
+				must(t, first.Retry("GET", "/key", "").Expect(200, "old"))
+				c.AwaitMembers(time.Minute)
+				return
+			}
+			c.Node(1).MustSnakes(t, "forget", advice[2], "--yes")
+			c.Await(time.Minute, "the new cluster", func() error { return first.Get("key").Expect(404) })
+		})
+	}
 }
 
 func TestWipedFirstNodeRejectsRequestsAndCanJoin(t *testing.T) {

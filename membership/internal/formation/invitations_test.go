@@ -84,6 +84,25 @@ func TestInviter(t *testing.T) {
 	}
 }
 
+func TestExpectedAs(t *testing.T) {
+	for name, row := range map[string]struct {
+		missing          []string
+		isSeed, hasSeeds bool
+		want             string
+	}{
+		"same name":                    {missing: []string{"old", "own"}, want: "own"},
+		"same name, with seeds":        {missing: []string{"own"}, hasSeeds: true, want: "own"},
+		"new name at a seed":           {missing: []string{"old"}, isSeed: true, want: "old"},
+		"new name at another address":  {missing: []string{"old"}},
+		"new name, with seeds":         {missing: []string{"old"}, isSeed: true, hasSeeds: true},
+		"seed without a missing member": {isSeed: true},
+	} {
+		if got := (Flags{HasSeeds: row.hasSeeds}).ExpectedAs("own", row.missing, row.isSeed); got != row.want {
+			t.Errorf("%s: got %q, want %q", name, got, row.want)
+		}
+	}
+}
+
 // expectedAfter describes a node without seeds that a member first contacts this long after its bootstrap.
 func expectedAfter(seconds time.Duration) change {
 	return func(f *Facts) {
@@ -91,11 +110,12 @@ func expectedAfter(seconds time.Duration) change {
 		noSeeds(f)
 		f.BootstrappedAt = time.Unix(1000, 0)
 		f.Invitations = Invitations{AsMemberBy: "host8", AsMemberSince: f.BootstrappedAt.Add(seconds * time.Second)}
+		f.Invitations.AsMemberName = "first"
 	}
 }
 
 func TestSuspension(t *testing.T) {
-	const waysOut = "restart it with --join host8; if the new cluster is intended, stop the old nodes, or forget"
+	const waysOut = "restart it with --join host8; if the new cluster is intended, stop the old nodes, or forget first"
 	for name, row := range map[string]struct {
 		facts Facts
 		want  string // part of the reason, or "" if the node serves

@@ -15,7 +15,7 @@
 //   - With --cluster-size, it adds members and then stops all old ones together.
 //   - It wipes a tolerable set of seeds, or moves their name to a replacement or to a second cluster.
 //   - It starts new nodes that cannot reach their seeds at first.
-//   - It wipes a first node without seeds, which may then restart and get replicas.
+//   - It wipes a first node without seeds, which may then change its name, restart and get replicas.
 //
 // Up to three faults follow, each right after a random step of a roster change. A step is a saved promise,
 // proposal, roster or synced state, or a pull for a catch-up.

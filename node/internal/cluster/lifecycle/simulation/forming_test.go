@@ -217,23 +217,28 @@ func (w *world) startSuccessorAfter(pause time.Duration, isSeedDown, isRestarted
 	w.listSeeds(w.seeds)
 }
 
-func (w *world) wipeFirstNode(*machine) { w.wipeFirstNodeWith(w.chance(2), w.chance(2), w.chance(2)) }
+func (w *world) wipeFirstNode(*machine) {
+	w.wipeFirstNodeWith(firstNodeLoss{w.chance(2), w.chance(2), w.chance(2), w.chance(2)})
+}
+
+// firstNodeLoss describes how a node without seeds returns with an empty disk.
+type firstNodeLoss struct{ hasEarlyReplica, isRestarted, hasLateReplica, hasNewName bool }
 
 // wipeFirstNodeWith lets the node without seeds bootstrap a second cluster, which probeStrayClusters tests. An operator
 // finally restarts it with a seed. Its replicas know no other node, so it must keep running until they have followed it.
-func (w *world) wipeFirstNodeWith(hasEarlyReplica, isRestarted, hasLateReplica bool) {
+func (w *world) wipeFirstNodeWith(loss firstNodeLoss) {
 	w.destroy(w.seeds[0], false)
 	w.sleep(tick)
 	member := w.present()[slices.IndexFunc(w.present(), (*machine).isMember)]
 	old := w.present()
-	if hasEarlyReplica {
+	if loss.hasEarlyReplica {
 		for _, m := range old {
 			w.net.Split(m.address)
 		}
 	}
-	first := w.replaceSeed(0, true, false)
+	first := w.replaceSeed(0, !loss.hasNewName, false)
 	addReplica := func() *machine { return w.add(&machine{seeds: []string{first.address}, isReplica: true}) }
-	if hasEarlyReplica {
+	if loss.hasEarlyReplica {
 		replica := addReplica()
 		w.require("the replica", func() bool { return replica.view().Synced })
 		for _, m := range old {
@@ -243,10 +248,10 @@ func (w *world) wipeFirstNodeWith(hasEarlyReplica, isRestarted, hasLateReplica b
 		w.fail("second cluster: %s starts to serve, although the members can reach it", first.name)
 	}
 	w.require("the first contact", first.isReached.Load)
-	if isRestarted {
+	if loss.isRestarted {
 		w.crash(first, tick)
 	}
-	if hasLateReplica {
+	if loss.hasLateReplica {
 		addReplica()
 	}
 	w.sleep(5 * time.Second)
@@ -356,17 +361,21 @@ func TestSuccessorStaysSeparateWhileASeedIsDown(t *testing.T) {
 }
 
 func TestWipedFirstNodeNeverServes(t *testing.T) {
-	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(false, false, false) })
+	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(firstNodeLoss{}) })
+}
+
+func TestWipedFirstNodeWithANewNameNeverServes(t *testing.T) {
+	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(firstNodeLoss{hasNewName: true}) })
 }
 
 func TestSuspensionHoldsAfterARestart(t *testing.T) {
-	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(false, true, false) })
+	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(firstNodeLoss{isRestarted: true}) })
 }
 
 func TestSuspensionCoversAnEarlierReplica(t *testing.T) {
-	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(true, false, false) })
+	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(firstNodeLoss{hasEarlyReplica: true}) })
 }
 
 func TestSuspensionCoversALaterReplica(t *testing.T) {
-	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(false, false, true) })
+	seedScript(t, noSeed, 3, func(w *world) { w.wipeFirstNodeWith(firstNodeLoss{hasLateReplica: true}) })
 }

@@ -177,6 +177,11 @@ var plantedBugs = []plantedBug{
 		script: "TestWipedFirstNodeNeverServes", violation: "second cluster",
 	},
 	{
+		name: "first node is expected only under its old name",
+		file: invitations, old: "case isSeed && !f.HasSeeds", new: "case false && !f.HasSeeds",
+		script: "TestWipedFirstNodeWithANewNameNeverServes", violation: "second cluster",
+	},
+	{
 		name: "restart ends a suspension",
 		file: "membership/membership.go", old: "m.joiner.loadSuspension()", new: "",
 		script: "TestSuspensionHoldsAfterARestart", violation: "second cluster",
