@@ -3,6 +3,9 @@
 package machines_test
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/protocol7/snakes/test/machines"
@@ -32,6 +35,35 @@ func TestNewMachineBehindTheSeedNameJoins(t *testing.T) {
 	m.Start(0, "--join", "seed")
 	cluster.Must(t, seed.Retry("GET", "/key", "").Expect(200, "old"))
 	m.AwaitMembers(patience)
+}
+
+func TestClusterFormsAlthoughSeedNamesHaveUnusableAddresses(t *testing.T) {
+	t.Parallel()
+	for _, problem := range []string{"unroutable IPv6", "loopback alias"} {
+		t.Run(problem, func(t *testing.T) {
+			t.Parallel()
+			// With a secret, the nodes listen on all addresses of both families, and otherwise only on their own.
+			m := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces, Secret: problem == "unroutable IPv6"})
+			for i, n := range m.Nodes() {
+				var hosts string
+				for j, other := range m.Nodes() {
+					switch {
+					case problem == "unroutable IPv6":
+						hosts += fmt.Sprintf("%s n%d\n2001:db8::%[2]d n%[2]d\n", other.Host, j)
+					case i == j:
+						hosts += fmt.Sprintf("127.0.1.1 n%d\n", j)
+					default:
+						hosts += fmt.Sprintf("%s n%d\n", other.Host, j)
+					}
+				}
+				n.Hosts = filepath.Join(t.TempDir(), "hosts")
+				cluster.Must(t, os.WriteFile(n.Hosts, []byte(hosts), 0o644))
+				n.Launch("--join", "n0,n1,n2")
+			}
+			m.AwaitMembers(patience)
+			cluster.Must(t, m.Node(0).Retry("PUT", "/key?w=all", "v").Expect(201))
+		})
+	}
 }
 
 func TestMembersReconnectWhileTheirNamesDoNotResolve(t *testing.T) {

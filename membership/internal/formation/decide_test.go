@@ -47,6 +47,10 @@ func silent(id string) change {
 	}
 }
 
+func unroutable(f *Facts) {
+	f.Round.Unroutable = Failures{{Address: "host9", Seed: "name", Cause: "no route"}}
+}
+
 // nearby makes the first failure that of an mDNS result.
 func nearby(f *Facts) { f.Round.Failures[0].Seed = "" }
 
@@ -107,6 +111,10 @@ func TestDecide(t *testing.T) {
 		{"expect, too few", factsWith(expecting, empty("6")), Wait, "2 of the 3 empty nodes that --bootstrap-expect"},
 		{"expect, silent seed", factsWith(expecting, empty("6"), empty("7"), silent("8")), Wait, "host8: refused"},
 		{"expect, cluster of one", factsWith(expecting, single("6", true), notDialed, after(0)), Join, ""},
+		{"unroutable address, new nodes", factsWith(ownSeed, unroutable, empty("6")), Bootstrap, "lowest id"},
+		{"unroutable address, size", factsWith(ownSeed, unroutable, sized, empty("6"), empty("7"), polled("6", "7")), Bootstrap, "enough"},
+		{"unroutable address, alone", factsWith(ownSeed, unroutable, aloneFor(5)), Wait, "host9: no route"},
+		{"unroutable address, expects one", factsWith(ownSeed, unroutable, polled(), func(f *Facts) { f.BootstrapExpect = 1 }), Wait, "host9: no route"},
 		{"seed is a node", factsWith(empty("6"), unjoined), Wait, "host9: other secret; correct that"},
 		{"seed is a node, first round is slow", factsWith(empty("6"), unjoined, notDialed), Wait, "host9"},
 		{"seed is a node, joined since", factsWith(empty("9"), unjoined), Bootstrap, ""},

@@ -90,11 +90,11 @@ func TestExpectedAs(t *testing.T) {
 		isSeed, hasSeeds bool
 		want             string
 	}{
-		"same name":                    {missing: []string{"old", "own"}, want: "own"},
-		"same name, with seeds":        {missing: []string{"own"}, hasSeeds: true, want: "own"},
-		"new name at a seed":           {missing: []string{"old"}, isSeed: true, want: "old"},
-		"new name at another address":  {missing: []string{"old"}},
-		"new name, with seeds":         {missing: []string{"old"}, isSeed: true, hasSeeds: true},
+		"same name":                     {missing: []string{"old", "own"}, want: "own"},
+		"same name, with seeds":         {missing: []string{"own"}, hasSeeds: true, want: "own"},
+		"new name at a seed":            {missing: []string{"old"}, isSeed: true, want: "old"},
+		"new name at another address":   {missing: []string{"old"}},
+		"new name, with seeds":          {missing: []string{"old"}, isSeed: true, hasSeeds: true},
 		"seed without a missing member": {isSeed: true},
 	} {
 		if got := (Flags{HasSeeds: row.hasSeeds}).ExpectedAs("own", row.missing, row.isSeed); got != row.want {

@@ -34,6 +34,9 @@ type Network struct {
 	Dropped atomic.Uint64
 	// Latency is added to the random latency. It must be set before the first use.
 	Latency time.Duration
+	// IsDualStack makes the nodes listen on all addresses of both families, although each is only reachable at its own
+	// address. It must be set before the first use.
+	IsDualStack bool
 	// Delivered, if not nil, is called when the node at an address has handled a membership.Link message. It must be
 	// set before the first use.
 	Delivered func(to, message string)
@@ -195,7 +198,12 @@ func (n *Network) portAt(address string) *Port {
 }
 
 // Addr implements membership.Transport.
-func (p *Port) Addr() netip.AddrPort { return p.addr }
+func (p *Port) Addr() netip.AddrPort {
+	if p.net.IsDualStack {
+		return netip.AddrPortFrom(netip.IPv6Unspecified(), p.addr.Port())
+	}
+	return p.addr
+}
 
 // FinalAdvertiseAddr implements memberlist.Transport.
 func (p *Port) FinalAdvertiseAddr(string, int) (net.IP, int, error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -59,13 +60,16 @@ func (n *Network) StartWith(config membership.Config, synced bool, wire func(*me
 	}
 	node := &Node{net: n}
 	if config.Name == "" {
-		config.Name = port.Addr().Addr().String()
+		config.Name = port.addr.Addr().String()
 	}
-	config.Address = port.Addr().String()
+	config.Address = port.addr.String()
 	config.Transport = port
 	config.Link = link{n, node}
 	if config.LookupHost == nil {
 		config.LookupHost = n.lookupHost
+	}
+	if config.HasRoute == nil {
+		config.HasRoute = func(netip.Addr) bool { return true }
 	}
 	node.Config = config
 	node.Membership, err = membership.New(config)

@@ -26,9 +26,9 @@
 // The random faults start only after an operation on seeds has finished. They would otherwise reach the
 // limit that the manual states: a second cluster that is in use before the first contact.
 //
-// The scripts in scripts_test.go, forming_test.go and size_test.go force orders of events that random programs
-// rarely reach. The system tier plants bugs in the product, and requires that a script or a random program
-// detects each.
+// The scripts in scripts_test.go, forming_test.go, names_test.go and size_test.go force orders of events that
+// random programs rarely reach. The system tier plants bugs in the product, and requires that a script or a
+// random program detects each.
 //
 // # Checked properties
 //

@@ -127,6 +127,26 @@ var plantedBugs = []plantedBug{
 		script: "TestNewNodesWaitForSilentSeedsOfOthers", violation: "second cluster",
 	},
 	{
+		name: "unroutable addresses count as silent seeds",
+		file: "membership/discovery.go", old: "findUnroutable(usable, d.cfg.HasRoute)", new: "usable[:0]",
+		script: "TestNodesIgnoreAnUnroutableAddressOfTheirSeed", violation: "waiting for one cluster",
+	},
+	{
+		name: "routable addresses of the other family are skipped",
+		file: "membership/discovery.go", old: "d.cfg.HasRoute", new: "netip.Addr.Is4",
+		script: "TestNodesWaitForARoutableSeedOfTheOtherFamily", violation: "second cluster",
+	},
+	{
+		name: "node bootstraps alone beside an unroutable address",
+		file: "membership/discovery.go", old: ", Unroutable: targets.unroutable", new: "",
+		script: "TestSeedsWithoutACommonFamilyDoNotBootstrap", violation: "second cluster",
+	},
+	{
+		name: "loopback alias counts as a silent seed",
+		file: "membership/discovery.go", old: "d.isLoopbackAlias(ctx, target, at)", new: "!at.IsValid()",
+		script: "TestNodesRecognizeTheirLoopbackAlias", violation: "waiting for one cluster",
+	},
+	{
 		name: "no seed has moved",
 		file: "membership/invite.go", old: "|| !isHostName(t.listed[at.String()])", new: "|| true",
 		script: "TestSuccessorStaysSeparateAfterRestarts", violation: "absorbed cluster",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,9 @@ type machine struct {
 	seeds         []string
 	size          int // --cluster-size
 	isReplica     bool
+	// hasRoute and lookupHost replace the defaults of the network, unless they are nil.
+	hasRoute   func(netip.Addr) bool
+	lookupHost func(context.Context, string) ([]netip.Addr, error)
 	// rejoins makes the machine restart after it has left, as under a supervisor.
 	rejoins bool
 	// isSuccessor marks a node of an intended second cluster. isReached is set once a member has invited any other node.
@@ -83,6 +87,7 @@ func (w *world) start(m *machine) {
 	cfg := p.Configure(membership.Config{
 		ID: p.id, Name: m.name, Address: m.address, Origin: origin, Cluster: "test", Version: "test",
 		Seeds: m.seeds, ClusterSize: m.size, Replica: m.isReplica, Storage: store, Logger: logger,
+		HasRoute: m.hasRoute, LookupHost: m.lookupHost,
 		MayBeExpected:    true,
 		Writes:           func() uint64 { return store.Seen().Missing(new(seen.Set)) },
 		HasOnlyOwnWrites: func() bool { return store.Len() == 0 }, // heads are internal keys
