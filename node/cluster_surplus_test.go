@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -16,4 +17,27 @@ func TestSurplusMemberLeavesWhenItStopsAndRejoinsDespiteNoRejoin(t *testing.T) {
 	awaitStates(t, "3: alive alive alive", nodes[:3]...)
 	serve(t, Config{Name: "d", Data: surplus.cfg.Data, ClusterSize: 3, NoRejoin: true})
 	awaitStates(t, "4: alive alive alive alive", nodes[:3]...)
+}
+
+func TestSurplusStepOutlastsItsDeadlineOnlyForTheQuorum(t *testing.T) {
+	t.Parallel()
+	nodes := runCluster(t, Config{ClusterSize: 3, DrainTimeout: time.Minute}, "a", "b", "c", "d")
+	rival := nodes[0].membership
+	if err := rival.AwaitTurnToLeave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	hasLeftAfterDeadline := func(n *running) bool {
+		if err := n.runStep(t.Context(), n.surplusStep(time.Now().Add(-time.Minute))); err != nil {
+			t.Error(err)
+		}
+		return !slices.Contains(n.membership.Snapshot().Rosters[0], n.id)
+	}
+	if hasLeftAfterDeadline(nodes[2]) {
+		t.Fatal("c has left without its turn")
+	}
+	awaitStates(t, "4: alive alive draining alive", nodes[3])
+	time.AfterFunc(10*minStepTime, rival.EndTurnToLeave)
+	if !hasLeftAfterDeadline(nodes[3]) {
+		t.Error("d has stopped trying to leave, although c is stopping too")
+	}
 }

@@ -222,9 +222,9 @@ func (s *Server) Leave(ctx context.Context) error {
 // cluster or has failed. [Server.Close] then returns the reason for a failure.
 func (s *Server) Done() <-chan struct{} { return s.done }
 
-// Close shuts the node down gracefully within [Config].DrainTimeout. The node remains a member of its
-// cluster, unless that exceeds [Config].ClusterSize. Close returns the error with which the node has stopped,
-// if any. It may be called more than once.
+// Close shuts the node down gracefully, as described at [Config].DrainTimeout. The node remains a member
+// of its cluster, unless that exceeds [Config].ClusterSize. Close returns the error with which the node has
+// stopped, if any. It may be called more than once.
 func (s *Server) Close() error {
 	s.stop()
 	<-s.done

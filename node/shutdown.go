@@ -31,6 +31,8 @@ type step struct {
 	awaited  string    // what the step waits for, for the log
 	deadline time.Time // deadline of the context passed to run
 	run      func(ctx context.Context) error
+	// extend, if not nil, replaces that context with one that may outlast the deadline.
+	extend func(context.Context) (context.Context, context.CancelFunc)
 	// progress, if not nil, returns a counter that changes while the step makes progress. Such a
 	// step may exceed its deadline; see awaitProgress.
 	progress func() int64
@@ -114,13 +116,17 @@ func (n *Node) runSteps(ctx context.Context, steps []step) error {
 func (n *Node) runStep(process context.Context, s step) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(minStepTime, time.Until(s.deadline)))
 	defer cancel()
+	if s.extend != nil {
+		ctx, cancel = s.extend(ctx)
+		defer cancel()
+	}
 	done := make(chan error, 1)
 	go func() { done <- s.run(ctx) }()
 	var err error
 	select {
 	case err = <-done:
 	case <-ctx.Done():
-		err = ctx.Err()
+		err = context.Cause(ctx)
 		if s.progress != nil && process.Err() == nil {
 			err = n.awaitProgress(process, s.progress, done)
 		}

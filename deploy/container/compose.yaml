@@ -12,7 +12,8 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  stop_grace_period: 20s
+  # A surplus member may need three times --drain-timeout to leave.
+  stop_grace_period: 40s
   # Repeats the Dockerfile's health check, which OCI images (as built by podman) do not include.
   healthcheck: {test: [CMD, /usr/bin/snakes, healthy], interval: 10s, timeout: 6s, start_period: 30s, retries: 3}
 x-environment: &environment

@@ -189,8 +189,8 @@ func TestPodsJoinProbeAndKeepTheSecret(t *testing.T) {
 	if got := m.set.Spec.MinReadySeconds; got <= 30 {
 		t.Errorf("an update continues after %d s, but DNS may return the old address of a pod for 30", got)
 	}
-	if *pod.TerminationGracePeriodSeconds < 30 {
-		t.Errorf("a pod has %d s to stop; draining takes 5, load balancers get 10, and --drain-timeout is 10", *pod.TerminationGracePeriodSeconds)
+	if *pod.TerminationGracePeriodSeconds <= 45 {
+		t.Errorf("a pod has %d s to stop; draining takes 5, load balancers get 10, and a surplus member needs up to 30", *pod.TerminationGracePeriodSeconds)
 	}
 }
 

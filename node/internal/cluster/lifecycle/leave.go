@@ -134,38 +134,6 @@ func (l *Leaver) Run(ctx context.Context) {
 	}
 }
 
-// LeaveIfSurplus removes this node before a graceful shutdown, if its cluster has more members than its intended
-// size. Otherwise a deployment that stops all old members together would leave the new ones without a quorum. The
-// node stays a member unless the others have its data before ctx is done. It must stop afterwards in either case.
-//
-// prepare is called before the leave starts, and an error prevents the leave.
-func (l *Leaver) LeaveIfSurplus(ctx context.Context, prepare func() error) (hasLeft bool) {
-	if l.isLeaving.Load() || !l.Bridge.LeaveOnlyIfSurplus(ctx) {
-		return false
-	}
-	err := l.Check()
-	if err == nil {
-		err = prepare()
-	}
-	if err == nil {
-		if !l.isLeaving.CompareAndSwap(false, true) {
-			return false
-		}
-		l.SetLeaving(true)
-		err = l.leaveOrStay(ctx)
-		l.Bridge.EndTurnToLeave()
-	}
-	if err == nil {
-		l.Logger.Info("left the cluster, because it was above its size; this node rejoins at its next start")
-		return true
-	}
-	if !l.mayBeRemoved() {
-		l.thaw()
-	}
-	l.Logger.Info("stopping without leaving the cluster", "reason", err)
-	return false
-}
-
 // StayReason returns the reason why the last leave was cancelled. It returns "" while a leave is in
 // progress or if none was requested.
 func (l *Leaver) StayReason() string {
@@ -235,8 +203,7 @@ func (l *Leaver) retry(ctx context.Context, step func(context.Context) error) er
 		} else {
 			tooFew = 0
 		}
-		isNeeded := errors.Is(err, membership.ErrLastMember) || errors.Is(err, membership.ErrNotSurplus)
-		if err == nil || isNeeded || tooFew == maxTooFew || ctx.Err() != nil {
+		if err == nil || mustStay(err) || tooFew == maxTooFew || ctx.Err() != nil {
 			return err
 		}
 		l.Logger.Warn("cannot leave the cluster yet; retrying", "error", err, "again_in", leavePause)
@@ -244,6 +211,11 @@ func (l *Leaver) retry(ctx context.Context, step func(context.Context) error) er
 			return err
 		}
 	}
+}
+
+// mustStay reports whether err means that the cluster would be too small without this member.
+func mustStay(err error) bool {
+	return errors.Is(err, membership.ErrLastMember) || errors.Is(err, membership.ErrNotSurplus)
 }
 
 func (l *Leaver) attempt(ctx context.Context, step func(context.Context) error) error {

@@ -15,7 +15,10 @@ type plantedBug struct {
 	isFoundAtRandom   bool   // a random program must report the violation too
 }
 
-const invitations = "membership/internal/formation/invitations.go"
+const (
+	invitations = "membership/internal/formation/invitations.go"
+	surplus     = "node/internal/cluster/lifecycle/surplus.go"
+)
 
 var plantedBugs = []plantedBug{
 	{
@@ -79,6 +82,21 @@ var plantedBugs = []plantedBug{
 		name: "surplus member stops without leaving",
 		file: "membership/size.go", old: "return len(r.Members()) > all.Size", new: "return false",
 		script: "TestOldMembersStopTogether", violation: "lost quorum",
+	},
+	{
+		name: "surplus member stops at the drain timeout",
+		file: surplus, old: "drainTimeout * 27 / 10", new: "drainTimeout * 7 / 10",
+		script: "TestSurplusMembersKeepTryingWhileTheQuorumNeedsThem", violation: "lost quorum",
+	},
+	{
+		name: "surplus member stops after a failed attempt",
+		file: surplus, old: "err == nil || mustStay(err)", new: "true",
+		script: "TestSurplusMembersKeepTryingWhileTheQuorumNeedsThem", violation: "lost quorum",
+	},
+	{
+		name: "surplus member keeps trying although the quorum is safe",
+		file: surplus, old: "limited.Err() == nil && exitCostsQuorum(l.Bridge.Snapshot())", new: "limited.Err() == nil",
+		script: "TestSurplusMembersKeepTryingWhileTheQuorumNeedsThem", violation: "slow exit",
 	},
 	{
 		name: "surplus members ignore each other's removal",

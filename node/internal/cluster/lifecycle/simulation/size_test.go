@@ -6,10 +6,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
 )
 
-// surplusTime is the part of the default drain timeout in which a stopping member may leave.
-const surplusTime = 7 * time.Second
+// drainTimeout is the default of a node.
+const drainTimeout = 10 * time.Second
 
 // stop shuts a machine down gracefully, and reports whether it has left its cluster.
 func (w *world) stop(m *machine) (hasLeft bool) {
@@ -19,8 +21,14 @@ func (w *world) stop(m *machine) (hasLeft bool) {
 	}
 	w.note("%s stops", m.name)
 	p.isStopping.Store(true)
-	ctx, cancel := context.WithTimeout(p.life, surplusTime)
+	usual, limit := lifecycle.SurplusTimes(drainTimeout)
+	ctx, cancel := context.WithTimeout(p.life, usual)
 	defer cancel()
+	ctx, cancel = p.leaver.ExtendForQuorum(ctx, time.Now().Add(limit))
+	defer cancel()
+	context.AfterFunc(p.life, cancel)
+	p.SetDraining(true)
+	w.sleep(w.balancerTime)
 	hasLeft = p.leaver.LeaveIfSurplus(ctx, func() error {
 		w.history.recordLeave(p.id, nil)
 		return nil
@@ -56,6 +64,7 @@ func (w *world) addSurplus(n, size int) (added []*machine) {
 func (w *world) deploy(target *machine) {
 	old := slices.DeleteFunc(w.present(), func(m *machine) bool { return m.isReplica })
 	w.addSurplus(1+w.dice.IntN(3), target.size)
+	w.balancerTime = oneOf(w, 0, drainTimeout/3)
 	w.faults.Add(1)
 	w.running.Go(func() {
 		defer w.faults.Done()
@@ -75,6 +84,64 @@ func TestOldMembersStopTogether(t *testing.T) {
 		w.addSurplus(3, 3)
 		if stayed := w.stopTogether(old); len(stayed) > 0 {
 			w.fail("lost quorum: %d old members have stayed\n%s", len(stayed), w.describe())
+		}
+	})
+}
+
+// stopBlue adds three members to three, lets disturb prepare a fault, and stops the old members together. It
+// returns how many have left, and how long that took. It restarts the others only if they are needed for a quorum.
+func (w *world) stopBlue(disturb func()) (left int, took time.Duration) {
+	old := w.form(3, 0, 3)
+	w.clients.start()
+	w.addSurplus(3, 3)
+	w.balancerTime = drainTimeout / 3
+	disturb()
+	began := time.Now()
+	stayed := w.stopTogether(old)
+	took = time.Since(began)
+	w.loseMessages("")
+	w.sleep(tick)
+	for _, m := range stayed {
+		if len(stayed) == len(old) {
+			w.start(m)
+		} else {
+			m.isGone.Store(true)
+		}
+	}
+	return len(old) - len(stayed), took
+}
+
+func TestOldMembersKeepTheQuorumOnSlowLinks(t *testing.T) {
+	script(t, func(w *world) {
+		w.net.Latency = 100 * time.Millisecond
+		if left, took := w.stopBlue(func() {}); left == 0 || took > drainTimeout {
+			w.fail("lost quorum or slow exit: %d old members have left in %v", left, took)
+		}
+	})
+}
+
+// The first attempt to leave fails, because the roster cannot change for longer than a member rejects writes.
+func TestSurplusMembersKeepTryingWhileTheQuorumNeedsThem(t *testing.T) {
+	const outage = 18 * time.Second
+	script(t, func(w *world) {
+		w.net.Latency = 100 * time.Millisecond
+		left, took := w.stopBlue(func() {
+			w.loseMessages(anyPhase)
+			time.AfterFunc(outage, func() { w.loseMessages("") })
+		})
+		if left == 0 {
+			w.fail("lost quorum: all old members have stayed")
+		}
+		if left > 1 {
+			w.fail("slow exit: %d old members have left in %v, although one is enough", left, took)
+		}
+	})
+}
+
+func TestSurplusMembersStopWithinThreeDrainTimeouts(t *testing.T) {
+	script(t, func(w *world) {
+		if _, took := w.stopBlue(func() { w.loseMessages(anyPhase) }); took < 2*drainTimeout || took > 3*drainTimeout {
+			w.fail("wrong outcome: the old members have stopped after %v", took)
 		}
 	})
 }

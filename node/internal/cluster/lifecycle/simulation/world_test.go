@@ -28,6 +28,8 @@ type world struct {
 	began   time.Time
 	clients *clients
 	history *history
+	// balancerTime is how long a stopping node waits for load balancers. It is set before the first stop.
+	balancerTime time.Duration
 	// Only the program's goroutine uses layout and seeds, which has the current seeds of the cluster.
 	layout layout
 	seeds  []*machine
