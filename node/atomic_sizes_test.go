@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/sizes"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/support/cluster"
 )
 
 // listedSizes returns the size of each key in the response to a listing.
@@ -58,6 +59,23 @@ func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
 	c.want("del renamed", "1")
 	c.fill(long, 1000)
 	check(long)
+}
+
+func TestLongKeysAreNotReportedAsRenamed(t *testing.T) {
+	t.Parallel()
+	r := runWithAtomic(t)
+	c := r.dialAtomic(t)
+	c.want(`eval "for i = 1, 300 do redis.call('set', 'job' .. i, i) end" 0`, "nil")
+	c.want("set "+strings.Repeat("string", 60)+" v", "OK")
+	c.fill(strings.Repeat("queue", 60), 100)
+	finder := sizes.Finder{Store: r.store}
+	search := sizes.Search{Prefix: "9/", Skip: func(string) string { return "" }, Count: 3, MaxKeys: 200}
+	cluster.Await(t, 20*time.Second, "only the collection, with its length", func() error {
+		if got, _ := finder.Largest(search); len(got) != 1 || got[0].IsMoved || got[0].Len != 100 {
+			return fmt.Errorf("got %+v", got)
+		}
+		return nil
+	})
 }
 
 // readCounter counts the records that are read from a store.

@@ -136,6 +136,12 @@ func openAt(t testing.TB, host, path string, l look) *tab {
 // cancelLogins cancels each prompt for a password from now on, as a user can.
 func (b *tab) cancelLogins() {
 	b.t.Helper()
+	b.replyToLogins(func() *fetch.AuthChallengeResponse { return &fetch.AuthChallengeResponse{Response: "CancelAuth"} })
+}
+
+// replyToLogins calls respond for each prompt for a password from now on.
+func (b *tab) replyToLogins(respond func() *fetch.AuthChallengeResponse) {
+	b.t.Helper()
 	must(b.t, chromedp.Listen(b.ctx, func(event any) {
 		var reply chromedp.Action[chromedp.Void]
 		switch e := event.(type) {
@@ -143,7 +149,7 @@ func (b *tab) cancelLogins() {
 			reply = send(fetch.ContinueRequest, fetch.ContinueRequestParams{RequestID: e.RequestID})
 		case *fetch.EventAuthRequired:
 			reply = send(fetch.ContinueWithAuth, fetch.ContinueWithAuthParams{
-				RequestID: e.RequestID, AuthChallengeResponse: &fetch.AuthChallengeResponse{Response: "CancelAuth"},
+				RequestID: e.RequestID, AuthChallengeResponse: respond(),
 			})
 		default:
 			return

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/fetch"
+
 	"github.com/protocol7/snakes/test/support/cluster"
 )
 
@@ -101,7 +103,27 @@ func TestAPageShowsThatItsPasswordNoLongerWorks(t *testing.T) {
 	page.cancelLogins()
 	must(t, os.WriteFile(tokenFile, []byte("read the-second-password\n"), 0o600))
 	n.Restart()
-	page.await("#lost", "No response from this node since")
+	page.await("#lost", "Your login is no longer valid")
+}
+
+func TestRevokedTokenAsksForALogin(t *testing.T) {
+	n, tokenFile := startWithPassword(t)
+	page := open(t, n, "/-/ui/", look{width: 1400, userinfo: "me:the-first-password"})
+	page.await("#link", "live")
+	var prompts atomic.Int32
+	page.replyToLogins(func() *fetch.AuthChallengeResponse {
+		prompts.Add(1)
+		return &fetch.AuthChallengeResponse{Response: "ProvideCredentials", Username: "me", Password: "the-second-password"}
+	})
+	must(t, os.WriteFile(tokenFile, []byte("read the-second-password\n"), 0o600))
+	page.awaitTitle("LOGIN REQUIRED")
+	page.examine("revoked")
+	if prompts.Load() != 0 {
+		t.Error("the browser has prompted for a password before the user chose to log in")
+	}
+	page.follow("Log in again")
+	page.awaitTitle("OK")
+	page.await("#link", "live")
 }
 
 func TestACancelledLoginExplainsThePassword(t *testing.T) {
@@ -174,6 +196,29 @@ func TestADraftSurvivesASaveWhileTheNodeIsDown(t *testing.T) {
 		page.use("#text", "")
 		if text := eval[string](page, textOf("#edit")); strings.Contains(text, "the draft that") {
 			t.Error("a saved draft was restored")
+		}
+	}
+}
+
+func TestSavedDraftDoesNotReturn(t *testing.T) {
+	n := start(t, 1).Node(0)
+	must(t, n.Put("greeting", "hello").Expect(201))
+	page := open(t, n, "/-/ui/value?key=greeting", look{width: 1400})
+	page.fill("#text", "first draft")
+	page.fill("#ttl", "soon")
+	page.click("//button[text()='Save']")
+	page.await("main", "Nothing was saved")
+	page.fill("#ttl", "")
+	page.click("//button[text()='Save']")
+	page.await("main", "Saved.")
+	for i, move := range []string{"location.reload()", "history.back()", "location.reload()", "history.back()"} {
+		current := strings.Repeat("x", 20+i)
+		must(t, n.Put("greeting", current).Expect(201))
+		eval[int](page, "setTimeout(() => "+move+"); 0")
+		page.await(".details", fmt.Sprint(len(current), " bytes"))
+		page.use("#text", "")
+		if text := eval[string](page, `document.getElementById("text").value`); text != current {
+			t.Errorf("step %d, %s: the form has %q, want the current value", i, move, text)
 		}
 	}
 }

@@ -97,7 +97,11 @@ func (h *HotKeys) busiest(limit int, isVisible func(key string) bool) []client.H
 	if h == nil {
 		return nil
 	}
-	keys := slices.SortedFunc(maps.Values(h.sum(isVisible)), func(a, b client.HotKey) int {
+	totals := h.sum(isVisible)
+	if !h.SamplesAll { // a single sample may be the only operation on its key
+		maps.DeleteFunc(totals, func(_ string, k client.HotKey) bool { return k.Reads+k.Writes == sampleOneIn })
+	}
+	keys := slices.SortedFunc(maps.Values(totals), func(a, b client.HotKey) int {
 		return cmp.Or(cmp.Compare(b.Reads+b.Writes, a.Reads+a.Writes), strings.Compare(a.Key, b.Key))
 	})
 	return keys[:min(len(keys), limit)]

@@ -47,8 +47,18 @@ func TestHotKeysSurviveAFloodOfOtherKeysAndExpire(t *testing.T) {
 	})
 }
 
+func TestKeyWithOneSampleIsNotHot(t *testing.T) {
+	quotas := NewQuotas(nil, nil)
+	quotas.HotKeys.addSample("once", false)
+	quotas.HotKeys.addSample("twice", false)
+	quotas.HotKeys.addSample("twice", true)
+	if got := quotas.Policy(token.Grant{Role: token.Read}).HotKeys(10); len(got) != 1 || got[0].Key != "twice" {
+		t.Errorf("got %+v, want only the key with two samples", got)
+	}
+}
+
 func TestEveryReadAndWriteOfAKeyIsSampled(t *testing.T) {
-	const calls = 40 * sampleOneIn // the chance of no sample is e^-40
+	const calls = 40 * sampleOneIn // the chance of fewer than two samples is 41 e^-40
 	for name, isWrite := range map[string]bool{
 		"Get": false, "GetWithLocal": false, "Write": true, "Update": true,
 	} {

@@ -155,6 +155,9 @@ func localIP(r *http.Request) netip.Addr {
 	return local.AddrPort().Addr().Unmap()
 }
 
+// LivePath is the stream of updates for an open page of the web UI.
+const LivePath = PagePath + "live"
+
 // refuseToken sets the authentication challenge for a request that lacks the needed role, and
 // returns the error.
 func refuseToken(w *web.Response, r *http.Request, need token.Role) error {
@@ -166,14 +169,18 @@ func refuseToken(w *web.Response, r *http.Request, need token.Role) error {
 		return errkind.Errorf(errkind.ErrForbidden,
 			"This request requires a token with the %s role, but the token has the %s role.", need, role)
 	}
-	if IsPage(r) {
+	// An open page reports a revoked token itself. A prompt would hold up the response, as if the node were down.
+	// The browser forgets a rejected password, so the HEAD request with which the page then checks the status has none.
+	_, hasToken := tokenOf(r)
+	isBackground := r.URL.Path == LivePath && (hasToken || r.Method == http.MethodHead)
+	if IsPage(r) && !isBackground {
 		h.Set("WWW-Authenticate", basic) // the browser prompts for a password, and sends it with all requests of the UI
 		return errkind.Errorf(errkind.ErrUnauthorized,
 			"This page requires a token. Enter it as the password, with any user name.")
 	}
 	challenge := bearer
 	message := "This request requires a token: send it as a header, Authorization: Bearer TOKEN."
-	if _, present := tokenOf(r); present {
+	if hasToken {
 		challenge += `, error="invalid_token"`
 		message = "The token is not valid on this node."
 	} else if _, _, hasPassword := r.BasicAuth(); hasPassword {
@@ -181,7 +188,7 @@ func refuseToken(w *web.Response, r *http.Request, need token.Role) error {
 			"have no header of a browser. " + message
 	}
 	h.Set("WWW-Authenticate", challenge)
-	if acceptsPassword(r) {
+	if acceptsPassword(r) && !isBackground {
 		h.Add("WWW-Authenticate", basic) // wget and Python's urllib send a password only after this challenge
 	}
 	return errkind.Errorf(errkind.ErrUnauthorized, "%s", message)

@@ -17,7 +17,7 @@ func parseOrigin(from, key string) position {
 	if err != nil || from == "" {
 		return position{Prefix: folderOf(key)}
 	}
-	return position{query.Get("prefix"), query.Get("after"), query.Has("flat")}
+	return position{Prefix: query.Get("prefix"), After: query.Get("after"), Flat: query.Has("flat")}
 }
 
 // showDeletePrompt serves the confirmation prompt for deleting a key.

@@ -32,8 +32,8 @@
 //   - Saving a draft changes only what the user edited. A value that a text field cannot preserve
 //     byte for byte gets no text field.
 //   - No page walks all keys. A page of the key browser costs one listing, which skips the contents
-//     of folders, and one index lookup or local read per row. The search for the largest collections
-//     stops after a fixed number of keys.
+//     of folders, and one index lookup or local read per row. The searches for the largest collections
+//     and for long names stop after a fixed number of keys.
 //   - Keys, counts and events come from sub-requests or from api.API.For, so a token sees only its
 //     scope.
 //   - A draft replaces only the value that it was based on. If it could not be stored, the UI shows
@@ -55,6 +55,6 @@
 //
 //   - Routes and shared layout: serve, page, layout, render, assets, commands, format.
 //   - Overview: state, views, live, history, plot, operate, conflict.
-//   - Key browser: keys, names, change, draft, delete, file, value, jsontext, collection.
+//   - Key browser: keys, search, names, change, draft, delete, file, value, jsontext, collection.
 //   - Other pages: databases, clients, events.
 package page

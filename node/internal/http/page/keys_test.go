@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -67,6 +68,8 @@ func TestASearchIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		"prefix=J%25C3%25B6":        `J%C3%B6 after "" by /,:`,
 		"prefix=page:https://a":     `page:https:/%01/a after "" by /,:`,
 		"prefix=a&after=a:b&flat=1": `a after "a:b" by nothing`,
+
+		"db=3&prefix=" + strings.Repeat("a", 5000): "3/" + strings.Repeat("a", 181) + ` after "" by nothing`,
 	} {
 		kept.listed = nil
 		if a := n.Request("GET", "/-/ui/keys?"+query, ""); a.StatusCode != 200 || !slices.Equal(kept.listed, []string{want}) {
@@ -74,7 +77,7 @@ func TestASearchIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]string{
-		"prefix=-/": "reserved for the node", "prefix=" + strings.Repeat("a", 5000): "at most 255 characters", "db=10000": "db must be a number", "db=x": "db must be a number",
+		"prefix=-/": "reserved for the node", "db=10000": "db must be a number", "db=x": "db must be a number",
 	} {
 		if a := n.Request("GET", "/-/ui/keys?"+query, "", "Accept", "text/html"); a.StatusCode != 400 || !strings.Contains(a.Text, want) {
 			t.Errorf("%.20s: got %d, want 400 and %q", query, a.StatusCode, want)
@@ -146,6 +149,20 @@ func TestADisplayedNameLeadsBackToItsKey(t *testing.T) {
 			t.Fatalf("%s has the breadcrumbs %q", key, crumbs)
 		}
 	})
+}
+
+func TestErrorsShowNamesInsteadOfStoredKeys(t *testing.T) {
+	for message, want := range map[string]string{
+		`not "%01/a".`:                  `not "/a".`,
+		`The record 3/J%C3%B6rg is bad`: `The record "3/Jörg" is bad`,
+		`not "50%25", but "a%0Ab"`:      `not "50%", but "a\nb"`,
+		`GET /-/conflicts/a%20b`:        `GET /-/conflicts/a%20b`,
+		`90% full, not "a b%20c"`:       `90% full, not "a b%20c"`,
+	} {
+		if got := describeError(errkind.Errorf(errkind.ErrBadParameter, "%s", message)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
 }
 
 func TestEventsHaveAPageOfTheirOwn(t *testing.T) {

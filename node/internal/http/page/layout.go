@@ -62,6 +62,8 @@ type dialog struct {
 	// Location is the address at which a GET shows the result of a POST. The script puts it in the
 	// address bar, so that reloading the page does not submit the form again.
 	Location string
+	// IsSaved reports that the submitted draft was stored, so that the script does not restore it.
+	IsSaved bool
 }
 
 // newDialog returns a dialog for the current user.

@@ -2,12 +2,14 @@ package page
 
 import (
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -26,6 +28,19 @@ func displayName(key string) string {
 		return key
 	}
 	return name
+}
+
+// encodedKey matches a word of an error message that may be a URL-encoded key, with its quotes.
+var encodedKey = regexp.MustCompile(`"?[\w.~:@/%-]*%[0-9A-F]{2}[\w.~:@/%-]*"?`)
+
+// describeError returns the message of err for users, who know a key by its name instead of its stored form.
+func describeError(err error) string {
+	return encodedKey.ReplaceAllStringFunc(errkind.DetailWithoutLevel(err), func(word string) string {
+		if key := strings.Trim(word, `"`); isKeyPrefix(key) && strings.Count(word, `"`) != 1 {
+			return strconv.Quote(client.DecodeName(key))
+		}
+		return word
+	})
 }
 
 func isKeyPrefix(text string) bool { return replication.Span{Prefix: text, Limit: 1}.Valid() == nil }

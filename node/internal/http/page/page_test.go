@@ -397,7 +397,9 @@ func TestABrowserShowsATokenAsAPassword(t *testing.T) {
 		if a.StatusCode != 401 || !strings.HasPrefix(a.Header.Get("WWW-Authenticate"), "Basic realm=") || !strings.Contains(a.Text, "<h2>Unauthorized</h2>") {
 			t.Errorf("%s without a token: got %d, %v", path, a.StatusCode, a.Header)
 		}
-		if a := as("GET", path, "no-token-of-this-node"); a.StatusCode != 401 || !strings.HasPrefix(a.Header.Get("WWW-Authenticate"), "Basic realm=") {
+		a = as("GET", path, "no-token-of-this-node")
+		prompts := strings.Contains(strings.Join(a.Header.Values("WWW-Authenticate"), ","), "Basic realm=")
+		if a.StatusCode != 401 || prompts == (path == "/-/ui/live") { // the browser must not prompt in the background
 			t.Errorf("%s with another token: got %d", path, a.StatusCode)
 		}
 	}

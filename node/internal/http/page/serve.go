@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/web"
@@ -22,7 +21,7 @@ func (p *Page) Routes(route web.HandleFunc) {
 	}
 	get(token.Monitor, strings.TrimSuffix(api.PagePath, "/"), p.showPage)
 	get(token.Monitor, sectionOverview, p.showPage)
-	get(token.Monitor, api.PagePath+"live", p.streamUpdates)
+	get(token.Monitor, api.LivePath, p.streamUpdates)
 	get(token.Monitor, sectionDatabases, p.showDatabases)
 	get(token.Monitor, sectionClients, p.showClients)
 	get(token.Monitor, sectionEvents, p.showEvents)
@@ -67,7 +66,7 @@ func (p *Page) showPage(w *web.Response, r *http.Request) error {
 func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
 	if err != nil {
-		return lookup{Key: web.Truncate(key), Error: errkind.DetailWithoutLevel(err)}
+		return lookup{Key: web.Truncate(key), Error: describeError(err)}
 	}
 	slices.SortStableFunc(found.Replicas, func(a, b client.Replica) int { return strings.Compare(a.Name, b.Name) })
 	return lookup{Inspection: found, Conflict: p.findConflict(w, r, found.Key)}
@@ -82,7 +81,7 @@ func (p *Page) Show(w *web.Response, r *http.Request, problem wire.Problem, err 
 	var b bytes.Buffer
 	// The guard may have rejected the request, so the banner omits the name of the cluster.
 	top := banner{Self: p.api.Name(), MayRead: w.Grant.Role != token.Monitor}
-	render(&b, "dialog", dialog{Banner: top, Title: problem.Title, Text: []string{errkind.DetailWithoutLevel(err)}})
+	render(&b, "dialog", dialog{Banner: top, Title: problem.Title, Text: []string{describeError(err)}})
 	setPageHeaders(w)
 	w.SendEarly(r, problem.Status, htmlType, b.Bytes())
 	return true

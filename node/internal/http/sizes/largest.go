@@ -42,15 +42,26 @@ func (f *Finder) Largest(s Search) (largest []Collection, isComplete bool) {
 	entries, isComplete := f.walk(s)
 	largest = f.largestPaged(s)
 	if slices.ContainsFunc(largest, func(c Collection) bool { return c.IsMoved }) {
-		for _, e := range entries[:min(len(entries), s.MaxKeys/keysPerRead)] {
-			if mayBeRoot(e.Meta) {
-				f.readRoot(e.Key)
+		f.readRoots(entries, s.MaxKeys/keysPerRead)
+		for _, c := range largest {
+			if c.IsMoved { // c.Key may be only the beginning of a long key
+				similar, _ := f.walk(Search{Prefix: c.Key, Skip: s.Skip, MaxKeys: s.MaxKeys / keysPerRead})
+				f.readRoots(similar, s.MaxKeys/keysPerRead/len(largest))
 			}
 		}
 		largest = f.largestPaged(s)
 	}
 	largest = append(largest, f.largestRecords(entries)...)
 	return keepLargest(largest, s.Count), isComplete
+}
+
+// readRoots lets findRoot find the paged collections among the first limit entries.
+func (f *Finder) readRoots(entries []replication.Entry, limit int) {
+	for _, e := range entries[:min(len(entries), limit)] {
+		if mayBeRoot(e.Meta) {
+			f.readRoot(e.Key)
+		}
+	}
 }
 
 func keepLargest(list []Collection, count int) []Collection {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -96,7 +97,7 @@ func (f *Finder) measureAll(prefix string, limit int) (sizes map[string]int64, i
 }
 
 // trees yields the name and the disk space of each tree of pages that was created for a key with a prefix. A tree
-// that has only tombstones left takes no space.
+// that has only tombstones left takes no space. Neither does the name record of a long key, which shares the prefix.
 func (f *Finder) trees(prefix string) iter.Seq2[string, int64] {
 	return func(yield func(string, int64) bool) {
 		span := replication.Span{Prefix: replication.PagePrefix + prefix, Limit: 1}
@@ -107,7 +108,11 @@ func (f *Finder) trees(prefix string) iter.Seq2[string, int64] {
 			}
 			key := page.Entries[0].Key
 			tree := strings.TrimRight(key, "0123456789")
-			if !yield(tree, f.Store.Usage(tree).Bytes) {
+			var bytes int64
+			if !longname.IsRecordKey(key) {
+				bytes = f.Store.Usage(tree).Bytes
+			}
+			if !yield(tree, bytes) {
 				return
 			}
 			span.After = tree + afterAll

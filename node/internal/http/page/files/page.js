@@ -27,10 +27,12 @@
   const { location: address } = document.body.dataset;
   if (address) history.replaceState(history.state, "", address);
 
+  // Choosing a database repeats the search there. The fragment returns the focus to the selector.
   byId("db")?.addEventListener("change", (e) => {
-    byId("prefix").value = "";
+    e.target.form.action = "/-/ui/keys#selector";
     e.target.form.submit();
   });
+  if (location.hash === "#selector") byId("db")?.focus();
 
   // The field for a new key starts with the current folder, so typing continues after it.
   const key = document.querySelector("#key[autofocus]");
@@ -38,11 +40,24 @@
 
   // A submitted draft stays in the history entry of its form, in case the node is down and the user goes back.
   // It includes the ETag, so that it cannot overwrite a newer value.
+  // The session records the latest unsaved draft of each key, so that no draft returns after a save.
   const editor = byId("edit");
-  editor?.addEventListener("submit", () => history.replaceState([...new FormData(editor)], ""));
-  addEventListener("pageshow", () => {
-    if (!editor || !history.state) return;
-    for (const [name, value] of history.state) if (editor.elements[name]) editor.elements[name].value = value;
+  editor?.addEventListener("submit", () => {
+    const draft = { slot: "draft " + editor.elements.key.value, id: String(Math.random()) };
+    history.replaceState({ ...draft, fields: [...new FormData(editor)] }, "");
+    sessionStorage.setItem(draft.slot, draft.id);
+    sessionStorage.setItem("submitted", draft.slot);
+  });
+  if ("saved" in document.body.dataset) sessionStorage.removeItem(sessionStorage.getItem("submitted"));
+  addEventListener("pageshow", (e) => {
+    const draft = history.state;
+    if (!editor || !draft) return;
+    if (sessionStorage.getItem(draft.slot) !== draft.id) {
+      history.replaceState(null, "");
+      if (e.persisted) location.reload(); // the browser has kept the outdated form
+      return;
+    }
+    for (const [name, value] of draft.fields) if (editor.elements[name]) editor.elements[name].value = value;
     byId("restored").hidden = false;
   });
 
@@ -71,15 +86,24 @@
     old.slice(fresh.length).forEach((node) => node.remove());
   };
 
-  let source, lastUpdate, build, isLost = false;
-  const showLost = () => {
-    if (isLost) return;
+  const liveURL = location.origin + "/-/ui/live"; // fetch rejects a base URL with a password
+  let source, lastUpdate, build, isLost = false, needsLogin = false;
+  const showOutdated = (title, ...notice) => {
     isLost = true;
     root.classList.add("lost");
-    byId("lost").textContent = "No response from this node since " + document.querySelector(".asof time").textContent +
+    byId("lost").replaceChildren(...notice);
+    document.title = title + " · " + document.title.replace(/^.*? · /, "");
+  };
+  const showLost = () => {
+    if (isLost) return;
+    showOutdated("NO RESPONSE", "No response from this node since " + document.querySelector(".asof time").textContent +
       ". The data below is out of date. Updates resume when the node responds." +
-      " Every other member also serves the web UI.";
-    document.title = "NO RESPONSE · " + document.title.replace(/^.*? · /, "");
+      " Every other member also serves the web UI.");
+  };
+  const showLogin = () => {
+    needsLogin = true;
+    const link = Object.assign(document.createElement("a"), { href: location.origin + "/-/ui/", textContent: "Log in again" });
+    showOutdated("LOGIN REQUIRED", "Your login is no longer valid, so the data below is out of date. ", link);
   };
   const showUpdate = (e) => {
     const update = JSON.parse(e.data);
@@ -109,18 +133,20 @@
     source = undefined;
     byId("link").textContent = "";
   };
-  const isWatching = () => !document.hidden && pause.getAttribute("aria-pressed") !== "true";
+  const isWatching = () => !needsLogin && !document.hidden && pause.getAttribute("aria-pressed") !== "true";
   const connect = () => {
     if (source || !isWatching()) return;
     source = new EventSource("/-/ui/live");
     source.addEventListener("page", showUpdate);
     source.onopen = () => { byId("link").textContent = "live"; };
-    source.onerror = () => {
+    source.onerror = async () => {
       byId("link").textContent = "";
-      if (source.readyState === EventSource.CLOSED) { // the response was not a stream
-        stop();
-        setTimeout(connect, 2000);
-      }
+      if (source.readyState !== EventSource.CLOSED) return;
+      // The response was not a stream, and EventSource does not reveal its status.
+      stop();
+      const response = await fetch(liveURL, { method: "HEAD", signal: AbortSignal.timeout(3000) }).catch(() => null);
+      if (response?.status === 401) showLogin();
+      else setTimeout(connect, 2000);
     };
   };
   const start = () => {

@@ -1,0 +1,143 @@
+package page
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+)
+
+// maxComparedNames is the number of keys whose whole names one page of a long search examines.
+const maxComparedNames = 1000
+
+// parsePosition returns the position that the parameters describe. If they include a database, the prefix is a
+// search that the user has typed.
+func (p *Page) parsePosition(grant token.Grant, parameters map[string]string) (position, error) {
+	database, err := strconv.Atoi(cmp.Or(parameters["db"], strconv.Itoa(allKeys)))
+	if err != nil || database < allKeys || database > token.MaxDatabase {
+		return position{}, errkind.Errorf(errkind.ErrBadParameter, "db must be a number from 0 to %d, not %q.",
+			token.MaxDatabase, web.Truncate(parameters["db"]))
+	}
+	typed := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
+	at := position{Prefix: parsePrefix(typed), After: parameters["after"], Flat: parameters["flat"] != ""}
+	if parameters["db"] != "" {
+		hasKeys := func(prefix string) bool { return p.api.For(grant).Store.Usage(storedPrefix(prefix)).Keys > 0 }
+		at.Prefix = resolveSearch(typed, database, grant.Prefix, hasKeys)
+		at.isEverywhere = database == allKeys
+	}
+	return at, nil
+}
+
+// resolveSearch returns the key prefix for a search in a database, by a token with the given scope. Users may repeat
+// the number of the database, and omit the prefix of their scope. The first reading that has keys applies.
+func resolveSearch(typed string, database int, scope string, hasKeys func(prefix string) bool) string {
+	literal := joinPrefix(databasePrefix(database), typed)
+	readings := []string{literal}
+	if database != allKeys && token.DatabaseOf(typed) == database {
+		readings = append(readings, parsePrefix(typed))
+	}
+	fallback := literal
+	if scope != "" && (database == allKeys || database == token.DatabaseOf(scope)) {
+		readings = append(readings, joinPrefix(scope, typed))
+		if !strings.HasPrefix(literal, scope) && !strings.HasPrefix(scope, literal) {
+			fallback = joinPrefix(scope, typed)
+		}
+	}
+	for _, prefix := range readings {
+		if strings.HasPrefix(storedPrefix(prefix), scope) && hasKeys(prefix) {
+			return prefix
+		}
+	}
+	return fallback
+}
+
+// joinPrefix is like parsePrefix for text that follows a valid prefix.
+func joinPrefix(prefix, text string) string {
+	if isKeyPrefix(prefix + text) {
+		return prefix + text
+	}
+	return parsePrefix(client.DecodeName(prefix) + text)
+}
+
+// nameOfPrefix returns the beginning of the names that a result of parsePrefix stands for.
+func nameOfPrefix(prefix string) string {
+	if isKeyPrefix(prefix) {
+		return client.DecodeName(prefix)
+	}
+	return prefix // too long to encode
+}
+
+// storedPrefix returns what the keys with a prefix have in common in the index. That is the prefix itself, unless it
+// extends into the part that a database replaces with a hash in a long key.
+func storedPrefix(prefix string) string {
+	if token.DatabaseOf(prefix) == token.NoDatabase && isKeyPrefix(prefix) {
+		return prefix
+	}
+	name := nameOfPrefix(prefix)
+	kept, _, _ := client.CutShortened(client.ShortenName(name + strings.Repeat("x", replication.MaxKeyBytes)))
+	if len(kept) >= len(name) {
+		return prefix
+	}
+	stored, _ := client.EncodePrefix(kept) // kept is short enough
+	return stored
+}
+
+// findKeys returns the keys and folders of a page. A search beyond storedPrefix compares the whole names, and has no
+// folders.
+func (p *Page) findKeys(w *web.Response, r *http.Request, at position) (page api.KeyPage, status int, err error) {
+	stored := storedPrefix(at.Prefix)
+	if stored == at.Prefix {
+		return p.fetchKeys(w, r, at, listLimit)
+	}
+	listed, status, err := p.fetchKeys(w, r, position{Prefix: stored, After: at.After, Flat: true}, maxComparedNames)
+	page.Next = listed.Next
+	wanted := nameOfPrefix(at.Prefix)
+	for _, candidate := range listed.Keys {
+		key := candidate.Key.Key
+		name, err := p.api.Databases.Name(r.Context(), key, replication.LevelDefault)
+		if err != nil && !errors.Is(err, replication.ErrNotFound) {
+			return page, http.StatusServiceUnavailable, err
+		}
+		if !strings.HasPrefix(name, wanted) && !strings.HasPrefix(key, at.Prefix) {
+			continue
+		}
+		if len(page.Keys) == listLimit {
+			page.Next = page.Keys[listLimit-1].Key.Key
+			break
+		}
+		page.Keys = append(page.Keys, candidate)
+	}
+	return page, status, err
+}
+
+// addDatabaseMatches adds a folder for each database in which the search finds keys, because Redis
+// clients know their keys without the prefix of the database.
+func (p *Page) addDatabaseMatches(w *web.Response, r *http.Request, l *keyList) {
+	for _, option := range l.Databases {
+		at := position{Prefix: joinPrefix(databasePrefix(option.Number), l.Prefix), Flat: l.Flat}
+		if strings.HasPrefix(at.Prefix, l.Prefix) { // the list has these keys already
+			continue
+		}
+		stored := storedPrefix(at.Prefix)
+		usage := p.api.For(w.Grant).Store.Usage(stored)
+		if usage.Keys > 0 && stored != at.Prefix {
+			l.IsLong = true
+			// If the keys on one page are not all, the count from the index remains as an upper bound.
+			if page, _, err := p.findKeys(w, r, at); err == nil && page.Next == "" {
+				usage.Keys = int64(len(page.Keys))
+			}
+		}
+		if usage.Keys > 0 {
+			l.Folders = append(l.Folders, folder{displayName(stored) + "…", at.Path(), option.Number, usage.Keys})
+			l.Usage = l.Usage.Plus(usage)
+		}
+	}
+}
