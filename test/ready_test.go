@@ -7,6 +7,9 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -108,5 +111,62 @@ func TestAWipedNodeIsReadySoon(t *testing.T) {
 	c.AwaitMembers(time.Minute)
 	if idOf(t, wiped) == id {
 		t.Errorf("it has the id of the node whose data is lost")
+	}
+}
+
+// The second member counts for writes, but it cannot catch up before the third one is back.
+func TestANodeWithoutAMajorityForReadsIsNotReady(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	healthy, behind, down := c.Node(0), c.Node(1), c.Node(2)
+	must(t, healthy.Put("foo", "bar").Expect(201))
+	down.Stop()
+	behind.Stop()
+	must(t, os.Remove(filepath.Join(behind.Data, "state", "synced"))) // as after damage to its journal
+	behind.Start()
+	c.Await(time.Minute, "the failed check", func() error {
+		if r := healthy.Do("GET", "/-/ready", ""); r.Status != 503 || !strings.Contains(r.Body, "[-] default read level") {
+			return fmt.Errorf("got %d %s", r.Status, r.Body)
+		}
+		return nil
+	})
+	must(t, healthy.Get("foo").Expect(503))
+	must(t, healthy.Do("GET", "/-/healthy", "").Expect(200))
+
+	down.Start()
+	for _, n := range c.Nodes() {
+		awaitReady(t, n, time.Minute)
+		must(t, n.Get("foo").Expect(200, "bar"))
+	}
+}
+
+func TestRestartsCanRelyOnReadiness(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{"default": nil, "fixed size": {"--cluster-size", "3"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := cluster.New(t, cluster.Options{Nodes: 3, Args: args})
+			c.Start()
+			must(t, c.Node(0).Retry("PUT", "/foo", "bar").Expect(201))
+			for _, n := range c.Nodes() {
+				n.Stop()
+			}
+			for _, n := range c.Nodes() {
+				n.Start()
+			}
+			for _, n := range c.Nodes() {
+				awaitReady(t, n, time.Minute)
+				must(t, n.Get("foo").Expect(200, "bar"))
+			}
+			for _, n := range slices.Repeat(c.Nodes(), 2) { // each stops as soon as the previous one is ready
+				n.Stop()
+				for _, other := range c.Running() {
+					must(t, other.Do("GET", "/-/ready", "").Expect(200))
+					must(t, other.Get("foo").Expect(200, "bar"))
+				}
+				n.Start()
+				awaitReady(t, n, time.Minute)
+			}
+		})
 	}
 }

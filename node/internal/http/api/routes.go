@@ -666,7 +666,7 @@ var nodeRoutes = []Route{
 		Methods: getMethods,
 		Summary: "readiness check: 200 if this node is ready, otherwise 503 with the reasons",
 		Description: "A node is ready if it has joined and caught up, its disk is writable, " +
-			"a PUT at the default level can succeed, " +
+			"a GET and a PUT at the default level can succeed, " +
 			"its clock agrees with the other members, and it is neither drained nor stopping. " +
 			"After a reboot, it can also [wait for its warm-up](limits.md#warm-up-after-a-reboot). " +
 			"If full disks block writes in the whole cluster, a node stays ready for reads and deletes. " +

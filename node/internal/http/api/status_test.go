@@ -251,6 +251,9 @@ func TestReadyNamesWhatIsMissing(t *testing.T) {
 				}
 			}
 		}, []string{"[-] default write level reachable: a plain PUT needs 2 of 3 members; 1 is alive; missing: b, c"}},
+		{"too few have caught up", func(_ *testConfig, coordinator *fakeCoordinator) {
+			coordinator.readError = &replication.QuorumError{Need: 2, Alive: 1, Known: 3}
+		}, []string{"[-] default read level reachable: a GET needs 2 of 3 members, but only 1 is alive and caught up"}},
 		{"other disks refuse", func(_ *testConfig, coordinator *fakeCoordinator) {
 			coordinator.writable = func() error {
 				return &replication.QuorumError{Need: 2, Alive: 3, Known: 3, Written: replication.WrittenNo, Causes: []replication.Cause{
@@ -292,8 +295,12 @@ func TestReadyNamesWhatIsMissing(t *testing.T) {
 			if !slices.EqualFunc(missing, row.lines, strings.HasPrefix) {
 				t.Errorf("got %q, want lines that begin with %q", missing, row.lines)
 			}
-			if got := strings.Count(a.Text, "\n"); got != 6 {
-				t.Errorf("got %d lines, want one for each of 6 conditions: %s", got, a.Text)
+			conditions := 6
+			if coordinator.readError != nil {
+				conditions++
+			}
+			if got := strings.Count(a.Text, "\n"); got != conditions {
+				t.Errorf("got %d lines, want one for each of %d conditions: %s", got, conditions, a.Text)
 			}
 			if strings.Contains(a.Text, "secret") {
 				t.Errorf("the answer tells a path: %s", a.Text)
