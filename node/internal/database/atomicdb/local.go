@@ -101,13 +101,24 @@ func (h *head) entryAfter(key string, r *record) *entry {
 	return nil
 }
 
+// shouldAskMajority reports whether this node's disk rejects the writes of other members, while a majority could serve
+// the current values. Its records then stay stale for as long as the disk is full or broken.
+func shouldAskMajority(view *replication.View) bool {
+	if len(view.Others) == 0 || view.SelfIndex < 0 || view.Members[view.SelfIndex].Disk == "" {
+		return false
+	}
+	canRead := func(i int) bool { return view.Members[i].Live && view.Members[i].Synced }
+	return view.Members[view.SelfIndex].Disk.WriteError(false) != nil && view.HasMajority(canRead)
+}
+
 // ReadLocal returns a committed value of a key in a database, which may be stale. The record is zero if the key
 // is missing, and must not be modified. ReadLocal may read from the disk, but contacts no other node.
 //
 // It returns false if only a transaction can read the key, for example because it is a paged collection, is about to
 // expire, or is outside the scope of policy.
 func (s *Store) ReadLocal(key string, policy Policy) (_ replication.Record, ok bool) {
-	if policy.CheckRead(key) != nil || !s.cfg.Replica.Members.View().ServesOne {
+	members := s.cfg.Replica.Members.View()
+	if policy.CheckRead(key) != nil || !members.ServesOne || shouldAskMajority(members) {
 		return record{}, false
 	}
 	began := s.cfg.Replica.Instant()
