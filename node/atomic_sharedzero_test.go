@@ -2,11 +2,15 @@ package node
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
@@ -125,6 +129,47 @@ func TestTheCopyIntoDatabaseZero(t *testing.T) {
 	for _, key := range []string{"cart", "both", "5/other"} {
 		n.awaitResponse(t, http.MethodGet, "/"+key, "", "200 "+key)
 	}
+}
+
+func TestTheCopyIntoDatabaseZeroMustFitOnEveryMember(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{Name: "a", AnyKeys: true})
+	small := newNode(Config{Name: "small", Data: t.TempDir(), Bind: loopback, AnyKeys: true, Join: []string{a.Address()}})
+	small.budget.Index = smallIndex
+	cluster.Must(t, small.open(t.Context()))
+	b := started(t, small)
+	awaitTrue(t, "two members", func() bool { return b.status.Ready() == nil && b.membership.Snapshot().Known() == 2 })
+	for i := 0; b.store.IndexMemory().Used < smallIndex*3/4; i++ {
+		a.awaitResponse(t, http.MethodPut, fmt.Sprintf("/k%0200d", i), "value", "201")
+	}
+	a.awaitResponse(t, http.MethodPut, "/-/databases/0?copy=1&force=1", "", "does not fit: small lacks")
+	if a.databases.Store.HasHead(0) {
+		t.Error("the creation has started")
+	}
+}
+
+func TestDroppingACopyThatLacksMemoryFreesThatMemory(t *testing.T) {
+	t.Parallel()
+	const limit = 1 << 20
+	opened := newNode(Config{Data: t.TempDir(), Bind: loopback, AnyKeys: true, TombstoneAge: time.Second})
+	opened.budget.Index = limit
+	cluster.Must(t, opened.open(t.Context()))
+	opened.status.Index = func() client.Index { return client.Index{} } // so that the copy starts
+	n := started(t, opened)
+	for i := 0; n.store.IndexMemory().Used < limit*9/10; i++ {
+		n.awaitResponse(t, http.MethodPut, fmt.Sprintf("/k%0240d", i), "value", "201")
+	}
+	var copying sync.WaitGroup
+	defer copying.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	copying.Go(func() { _, _ = n.databases.Catalogue.CopyZero(ctx, atomicdb.Settings{}, false) }) // the drop fails it
+	awaitTrue(t, "a full index", func() bool { return n.index.Admit("new", false) != nil })
+	if health := n.databaseHealth(); len(health) != 1 || !health[0].Copying {
+		t.Fatalf("got %+v, want a copy in progress", health)
+	}
+	cluster.Must(t, n.databases.Catalogue.Drop(t.Context(), 0, true))
+	n.awaitResponse(t, http.MethodPut, "/new", "value", "201")
 }
 
 func TestARestorePassesOnASharedDatabaseZero(t *testing.T) {

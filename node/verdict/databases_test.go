@@ -35,6 +35,17 @@ func TestTheHealthOfADatabaseDecidesItsProblem(t *testing.T) {
 	}
 }
 
+func TestOnlyACopyCanBeCancelledByADrop(t *testing.T) {
+	for _, isCopy := range []bool{false, true} {
+		all := views("a:++|w", "b:++|w")
+		all[1].Members.DatabaseHealth = []dbhealth.Record{{State: dbhealth.Converting, Copying: isCopy}}
+		problems := Of(all, now).Problems
+		if len(problems) != 1 || strings.Contains(problems[0].Do, "snakes db drop 0") != isCopy {
+			t.Errorf("copy %t: got %+v", isCopy, problems)
+		}
+	}
+}
+
 func TestASharedDatabaseZeroDegradesTheClusterOnlyAfterARefusal(t *testing.T) {
 	for hasRefused, want := range map[bool]Word{false: OK, true: Degraded} {
 		all := views("a:++|w", "b:++|w")

@@ -96,6 +96,9 @@ func (c *Catalogue) beginCreation(ctx context.Context, number int, wanted creati
 	case err == nil:
 		err = c.checkAbsent(ctx, number)
 	}
+	if err == nil && wanted.copies {
+		err = c.checkCopyFits(ctx)
+	}
 	if err == nil && converts {
 		ctx, err = replication.NextStep(ctx)
 	}
@@ -313,6 +316,12 @@ func (c *Catalogue) Drop(ctx context.Context, number int, force bool) error {
 		_ = c.recordSharing(ctx) // a full disk must not prevent a drop, and at worst the operator decides again
 	}
 	err := c.beginDrop(ctx, number, force)
+	// The large commits of a copy can use up the reserve of a full disk, until its next checkpoint.
+	for began := time.Now(); err != nil && isOutOfSpace(err) && time.Since(began) < replication.RequestTimeout; {
+		if err = sleep.For(ctx, tickInterval); err == nil {
+			err = c.beginDrop(ctx, number, force)
+		}
+	}
 	if c.store.isLostHead(err) {
 		err = errUnreadableHead(number)
 		if force {

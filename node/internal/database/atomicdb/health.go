@@ -13,6 +13,7 @@ func (d Databases) Health(local []int) []dbhealth.Record {
 		if record.State == dbhealth.Converting {
 			if h := d.Store.localHead(number, nil); h != nil {
 				record.ConvertedKeys = h.Keys
+				record.Copying = h.Copies
 			}
 		}
 		all[number] = record

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership/roster"
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
@@ -111,6 +112,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 		Redeliver:        push,
 		Forward:          p.forward, Decode: p.decode, Distance: p.distanceTo,
 		MayMiss: w.mayMiss, MayBeAbsent: m.mayBeAbsent,
+		ViewOf: func(context.Context, string) (client.Members, error) { return client.Members{}, nil }, // no limits
 		Logger: hclog.NewNullLogger(),
 	})
 	p.Replica.SetStrayGuard(faultyGuard{p.databases.StrayGuard(), w.bug})
