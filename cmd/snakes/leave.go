@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"time"
 
@@ -75,9 +77,8 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 		if err := r.confirm(ctx, effect); err != nil {
 			return err
 		}
-		limited, cancel := r.withTimeout(ctx)
-		defer cancel()
-		leaving, err := node.Leave(limited)
+		leaving, err := r.startOnConfirmed(ctx, node, members, (*client.Client).Leave,
+			"if it has left, restart it so that it rejoins")
 		if err != nil {
 			return err
 		}
@@ -152,10 +153,23 @@ func (d *departure) askMembers(ctx context.Context) (own *client.Members, other 
 	if err == nil && answer.SelfID == d.leaving.ID {
 		own = &answer
 	} else if err == nil && !isJoining(answer) {
-		return nil, answer, nil // a gateway may route the node's address to another member
+		return d.askThroughGateway(ctx, answer), answer, nil
 	}
 	other, err = d.fetchMembers(ctx, d.others)
 	return own, other, err
+}
+
+// askThroughGateway returns the member list of the leaving node, or nil if it does not respond. A
+// gateway has routed the node's address to the member that returned other, which relays the request.
+func (d *departure) askThroughGateway(ctx context.Context, other client.Members) *client.Members {
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	var own client.Members
+	body, err := d.node.Raw(ctx, "/-/members?address="+url.QueryEscape(findMember(other, d.leaving.ID).Address))
+	if err != nil || json.Unmarshal(body, &own) != nil || own.SelfID != d.leaving.ID {
+		return nil
+	}
+	return &own
 }
 
 // isLeaving reports whether the responding node is leaving. A node that has left, and is still

@@ -165,3 +165,20 @@ func TestAdviceOfNodesIsGivenInFlags(t *testing.T) {
 		t.Errorf("got %+v, want exit code 4 and %q", got, want)
 	}
 }
+
+// A load balancer no longer routes to a leaving node, which must not be mistaken for an exit.
+func TestLeaveFollowsTheNodeThroughAGateway(t *testing.T) {
+	t.Parallel()
+	gateway := fake(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("address") == "127.0.0.1:1" {
+			fmt.Fprintf(w, `{"self_id":%q,"stays":"Too few."}`, leavingID)
+			return
+		}
+		membersOf(w, "b", true, "")
+	})
+	r := newRemoteCommands(program{getenv: func(string) string { return "" }, stderr: new(bytes.Buffer)})
+	d := departure{remoteCommands: r, leaving: client.Accepted{ID: leavingID, Name: "c"}, node: clientOf(t, gateway)}
+	if err := d.await(t.Context()); err == nil || !strings.Contains(err.Error(), "c did not leave") {
+		t.Errorf("got %v, want the reason why c stays", err)
+	}
+}

@@ -34,14 +34,18 @@ may be missing because part of the journal is unreadable.`,
 				}
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
-				effect := fmt.Sprintf("The node at %s will continue without the data that only dead members have. "+
-					"That data will be lost.\nThis can undo the recent revocation of a token.", c.Servers()[0])
+				members, err := r.fetchMembers(cmd.Context(), c)
+				if err != nil {
+					return err
+				}
+				effect := fmt.Sprintf("%s at %s will continue without the data that only dead members have. "+
+					"That data will be lost.\nThis can undo the recent revocation of a token.",
+					members.Self, c.Servers()[0])
 				if err := r.confirm(cmd.Context(), effect); err != nil {
 					return err
 				}
-				limited, cancel := r.withTimeout(cmd.Context())
-				defer cancel()
-				begun, err := c.Repair(limited)
+				begun, err := r.startOnConfirmed(cmd.Context(), c, members, (*client.Client).Repair,
+					"check 'snakes status', and use each node's own address")
 				if err != nil {
 					return err
 				}

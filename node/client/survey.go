@@ -121,7 +121,7 @@ func (c *Client) withServers(servers []*url.URL) *Client {
 // clone returns a client that shares the servers, connections and configuration of c, but not its
 // session.
 func (c *Client) clone() *Client {
-	clone := &Client{servers: c.servers, token: c.token, http: c.http, maxValue: c.maxValue}
+	clone := &Client{servers: c.servers, token: c.token, http: c.http, maxValue: c.maxValue, nodeID: c.nodeID}
 	clone.firstServer.Store(c.firstServer.Load())
 	return clone
 }

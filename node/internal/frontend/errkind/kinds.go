@@ -39,6 +39,8 @@ var (
 var (
 	// ErrLeaving means that the node cannot be undrained, because it is leaving its cluster.
 	ErrLeaving = errors.New("node is leaving")
+	// ErrWrongNode means that the request names another node, as it can behind a load balancer.
+	ErrWrongNode = errors.New("request is for another node")
 	// ErrSynced means that the node needs no repair.
 	ErrSynced = errors.New("node is synced")
 	// ErrProfiling means that the process is already recording a CPU profile.
@@ -211,6 +213,7 @@ var kinds = []Kind{
 		"Client sent an HTTP request to an HTTPS server."),
 	newKind(ErrTooLarge, "too-large", TooLarge, "too-large", "Too large", ""),
 	newKind(ErrMisdirected, "misdirected", Misdirected, "misdirected", "Misdirected", ""),
+	newKind(ErrWrongNode, "wrong-node", Misdirected, "wrong-node", "Wrong node", ""),
 	newKind(ErrOverloaded, "overloaded", Unavailable, "overloaded", "Node is overloaded",
 		"This node is overloaded and did not execute the request. Retry later or on another member."),
 	newKind(ErrPrecondition, "precondition", PreconditionFailed, "precondition-failed", "Precondition failed", ""),

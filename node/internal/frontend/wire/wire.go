@@ -57,3 +57,6 @@ const (
 	LockWaiting = "waiting" // the data is the last known lockstate.Holder, or null
 	LockGranted = "granted" // the data is a LockGrant
 )
+
+// NodeIDHeader has the id of the only node that may execute an administrative request.
+const NodeIDHeader = "Snakes-Node-Id"

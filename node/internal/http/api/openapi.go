@@ -211,6 +211,9 @@ func (r *Route) problems() []problem {
 	if r.Role > token.None {
 		codes = append(codes, authorizationErrors...)
 	}
+	if r.Role == token.Admin {
+		codes = append(codes, "wrong-node")
+	}
 	return slices.DeleteFunc(slices.Clone(problems), func(p problem) bool { return !slices.Contains(codes, p.Code) })
 }
 

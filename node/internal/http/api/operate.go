@@ -27,6 +27,21 @@ type operations interface {
 	AcceptLoss() error
 }
 
+// CheckNodeID returns errkind.ErrWrongNode unless id is empty or the id of this node.
+func (a *API) CheckNodeID(id string) error {
+	if id == "" || id == a.Self {
+		return nil
+	}
+	target, found := a.Cluster.Snapshot().Member(id)
+	if !found || target.Address == "" {
+		return errkind.Errorf(errkind.ErrWrongNode, "This request is for the node with the id %q, but it reached %s, "+
+			"which knows no address of that node. Nothing was changed.", web.Truncate(id), a.Name())
+	}
+	return errkind.Errorf(errkind.ErrWrongNode, "This request is for %s, but it reached %s, for example through a "+
+		"load balancer. Nothing was changed. Use the address of %[1]s: %[3]s",
+		target.Name, a.Name(), client.ServerURL(target.Address, a.TLS))
+}
+
 // sendAccepted responds with 202 for an operation that continues in the background.
 func (a *API) sendAccepted(w *web.Response, detail string) error {
 	return w.Send(http.StatusAccepted, "application/json",

@@ -7,6 +7,8 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -65,5 +67,30 @@ func TestOperationsAnswerWhatWillHappenOrWhyNot(t *testing.T) {
 		if got := strings.Join(called, " "); got != row.called {
 			t.Errorf("%s: called %q, want %q", row.path, got, row.called)
 		}
+	}
+}
+
+func TestAdminRequestsForAnotherNodeAreRejected(t *testing.T) {
+	config, _ := fakes()
+	calls := 0
+	count := func() error { calls++; return nil }
+	config.Operations = &fakeOperations{leave: count, acceptLoss: count, drain: count, undrain: count}
+	n := start(t, config)
+	other, _ := config.Cluster.Snapshot().Member(idB)
+	variables := strings.NewReplacer("{member}", idB, "{number}", "1", "{key}", "k")
+	for _, route := range routes {
+		if route.Role != token.Admin {
+			continue
+		}
+		for id, want := range map[string]string{idB: "http://" + other.Address, "unknown": "knows no address"} {
+			a := n.Request(route.Methods[0], variables.Replace(route.Path), "", wire.NodeIDHeader, id)
+			if a.StatusCode != 421 || a.Code(t) != "wrong-node" || !strings.Contains(a.Text, want) || calls != 0 {
+				t.Errorf("%s for %s: got %d %s and %d calls, want 421 with %q",
+					route.Name, id, a.StatusCode, a.Text, calls, want)
+			}
+		}
+	}
+	if a := n.Request("POST", "/-/drain", "", wire.NodeIDHeader, idA); a.StatusCode != 202 || calls != 1 {
+		t.Errorf("with its own id: got %d %s and %d calls, want 202 and one call", a.StatusCode, a.Text, calls)
 	}
 }

@@ -77,14 +77,14 @@ func (p *Page) listActions(s state) (actions []action) {
 		}
 	}
 	drain := action{
-		Path:    "drain",
+		Path:    "drain?member=" + p.api.Self,
 		Title:   "Drain",
 		Text:    "Moves clients away from " + p.api.Name() + " until it is restarted.",
 		Command: p.command("drain"),
 	}
 	if p.api.Status.Drained() {
 		drain = action{
-			Path:    "undrain",
+			Path:    "undrain?member=" + p.api.Self,
 			Title:   "Undrain",
 			Text:    "Lets clients use " + p.api.Name() + " again.",
 			Command: p.command("undrain"),
@@ -93,7 +93,7 @@ func (p *Page) listActions(s state) (actions []action) {
 	return slices.Concat(actions, []action{
 		drain,
 		{
-			Path:  "leave",
+			Path:  "leave?member=" + p.api.Self,
 			Title: "Leave",
 			Text: "Removes " + p.api.Name() +
 				" from the cluster permanently, once the other members have all its data.",

@@ -54,6 +54,8 @@ type dialog struct {
 	// Button is the label of the button that sends a POST to Action, with Member, or with Key, ETag
 	// and From. It is empty if there is nothing to do.
 	Button, Action, Member, Key, ETag, From string
+	// Node is the id of the only node that may execute the form. It is empty if any node may.
+	Node string
 
 	Danger  bool   // the action cannot be undone
 	Force   string // the label of a check box; empty if there is none

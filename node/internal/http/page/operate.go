@@ -34,6 +34,7 @@ func (p *Page) operations() map[string]operation {
 	do := p.api.Operations
 	// ofSelf returns an operation that targets this node. done is the success message.
 	ofSelf := func(question dialog, run func() error, done string) operation {
+		question.Node = p.api.Self
 		return operation{
 			ask: func(*membership.Member) dialog { return question },
 			run: func(context.Context, *membership.Member, bool) (string, error) { return done, run() },
@@ -87,6 +88,11 @@ func (p *Page) showPrompt(w *web.Response, r *http.Request) error {
 	}
 	name, o, m := p.findOperation(r, parameters["member"])
 	question := o.ask(m)
+	if name != "forget" { // the overview of another node may have linked here
+		if err := p.api.CheckNodeID(parameters["member"]); err != nil {
+			return err
+		}
+	}
 	question.Banner = p.newBanner(w, sectionOverview)
 	question.Action = api.PagePath + name
 	if question.Button != "" && !p.api.MayChangeCluster(r) {
@@ -104,6 +110,9 @@ func (p *Page) showPrompt(w *web.Response, r *http.Request) error {
 func (p *Page) runOperation(w *web.Response, r *http.Request) error {
 	fields, err := p.api.ReadForm(w, r, maxForm)
 	if err != nil {
+		return err
+	}
+	if err := p.api.CheckNodeID(fields.Get("node")); err != nil {
 		return err
 	}
 	name, o, m := p.findOperation(r, fields.Get("member"))
@@ -154,6 +163,7 @@ func (p *Page) askForget(m *membership.Member) dialog {
 			"If any of them is still running, the cluster may split in two. " +
 			"It can also undo recent writes, including the revocation of a token."
 		question.Command = p.command("forget " + p.uniqueName(m) + " --force")
+		question.Node = p.api.Self // the cluster continues from the node that executes the removal
 	}
 	return question
 }

@@ -349,7 +349,7 @@ func TestADrainedNodeOffersToCallThatOff(t *testing.T) {
 		path, button string
 		drained      bool
 	}{{"drain", "Drain node-a", true}, {"undrain", "Undrain node-a", false}} {
-		if a := n.Request("GET", "/-/ui/", ""); !strings.Contains(a.Text, `<a class="act" href="/-/ui/`+row.path+`">`) || !strings.Contains(a.Text, ">snakes "+row.path+" --server http://127.0.0.1:9000<") {
+		if a := n.Request("GET", "/-/ui/", ""); !strings.Contains(a.Text, `<a class="act" href="/-/ui/`+row.path+`?member=`+idA+`">`) || !strings.Contains(a.Text, ">snakes "+row.path+" --server http://127.0.0.1:9000<") {
 			t.Errorf("the page does not offer to %s", row.path)
 		}
 		if a := n.Request("GET", "/-/ui/"+row.path, ""); !strings.Contains(a.Text, "<button>"+row.button+"</button>") || drained.Load() == row.drained {
