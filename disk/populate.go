@@ -14,7 +14,7 @@ const (
 
 // errUnfinished keeps Open from treating an interrupted Populate as an empty or a complete store.
 var errUnfinished = errors.New("an import into it was interrupted; start the node with --redis-dir again, " +
-	"or delete the directory")
+	"or use another data directory")
 
 // Populate gives a new data directory its first content, and does nothing if dir already has a store.
 // fill must create a store in the directory that it receives, and close it.

@@ -104,7 +104,7 @@ func (n *Node) warnOfRedisFiles() {
 			path := filepath.Join(dir, name)
 			if fileExists(path) && !fileExists(filepath.Join(dir, verdict.ImportMarker)) {
 				n.cfg.Logger.Warn("found data of Redis, which this node does not load; import it once and remove it",
-					"command", "snakes import "+text.Quote(path))
+					"command", n.formatCommand("import "+text.Quote(path), n.address))
 				return
 			}
 		}

@@ -223,7 +223,7 @@ func TestWipedFirstNodeRejectsRequestsAndCanJoin(t *testing.T) {
 	first.Stop()
 	first.Start("--join", members[0].Addr())
 	c.Await(time.Minute, "advice that keeps the data of the members", func() error {
-		if got := first.Get("-/ready").Body; !strings.Contains(got, "restart it without --join, back it up") {
+		if got := first.Get("-/ready").Body; !strings.Contains(got, "If its data is not needed, stop it") {
 			return fmt.Errorf("got %s", got)
 		}
 		return nil
@@ -232,7 +232,10 @@ func TestWipedFirstNodeRejectsRequestsAndCanJoin(t *testing.T) {
 	first.Wipe()
 	first.Start("--join", members[0].Addr())
 	c.AwaitMembers(time.Minute)
+	_, err = first.Exec(cluster.Binary(t), "restore", file, "--db", "1", "--into", "2", "--yes")
+	must(t, err)
 	must(t, first.Retry("GET", "/1/key", "").Expect(200, "old"))
+	must(t, first.Retry("GET", "/2/stray", "").Expect(200, "new"))
 }
 
 func TestRestoreBesideASurvivingMember(t *testing.T) {

@@ -68,6 +68,7 @@ func (c *cluster) twoClustersProblems() []Problem {
 		Do: "Suspend automatic replacement of machines, and choose the cluster to keep. " +
 			"Export any keys that you need from the other cluster. Then stop all its nodes, " +
 			"move their data directories aside, and start them with --join and --join-only. " +
+			"Import the keys with --if-absent. " +
 			"If the clusters are meant to be separate, remove these addresses from --join and forget any member " +
 			"that had them. To see the members and key counts of the other cluster:",
 		Command: snakesCommand("members", c.urlOf(first.ForeignNodes[0])),
@@ -76,7 +77,8 @@ func (c *cluster) twoClustersProblems() []Problem {
 	if i := slices.IndexFunc(first.Members, isDisplaced); i >= 0 && len(addresses) == 1 {
 		p.Do = fmt.Sprintf("If that node is %[1]s and has lost its data, restart it with --join %[2]s. "+
 			"If it has keys in databases or stored tokens, first back it up with -r 1 and move its data "+
-			"directory aside. If its cluster is intended, stop this cluster's nodes, or forget %[1]s and remove its "+
+			"directory aside, and restore its databases only under unused numbers, with --into. "+
+			"If its cluster is intended, stop this cluster's nodes, or forget %[1]s and remove its "+
 			"address from --join. To see the members and key counts of the other cluster:",
 			first.Members[i].Name, reporters[0].self.Address)
 	}

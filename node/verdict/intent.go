@@ -24,7 +24,7 @@ func (c *cluster) intentProblems() (problems []Problem) {
 	if v.Tombstones > 0 && !slices.ContainsFunc(c.members(), hasKeys) {
 		problems = append(problems, Problem{
 			Code: CodeAllKeysDeleted, Word: OK, What: "All keys have been deleted or have expired.",
-			Do: "If this is unexpected, restore a backup with 'snakes restore --as-new'. " +
+			Do: "If this is unexpected, restore a backup with " + c.quoteCommand("restore FILE --as-new") + ". " +
 				"The events show who ran a bulk delete, and when:",
 			Command: snakesCommand("events --all", server),
 		})

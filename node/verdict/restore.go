@@ -15,11 +15,11 @@ func (c *cluster) restoreProblems() []Problem {
 		return nil
 	}
 	what := "The restore of databases %s has not finished, so clients cannot use them and backups omit them."
-	drop := "each database with 'snakes db drop NUMBER'."
+	drop := "each database with " + c.quoteCommand("db drop NUMBER") + "."
 	if len(numbers) == 1 {
 		what = "The restore of database %s has not finished, so clients cannot use the " +
 			"database and backups omit it."
-		drop = fmt.Sprintf("the database with 'snakes db drop %d'.", numbers[0])
+		drop = "the database with " + c.quoteCommand("db drop %d", numbers[0]) + "."
 	}
 	return []Problem{{
 		Code: CodeRestoring,

@@ -45,3 +45,9 @@ func curlCommand(server, path string) string { return "curl -sS -m 5 " + text.Qu
 func snakesCommand(command, server string) string {
 	return "snakes " + command + " --server " + text.Quote(server)
 }
+
+// quoteCommand returns a command for use within a sentence. It names a server, because the reader's default server
+// may belong to another cluster.
+func (c *cluster) quoteCommand(format string, args ...any) string {
+	return "'" + snakesCommand(fmt.Sprintf(format, args...), c.bestNode().url()) + "'"
+}

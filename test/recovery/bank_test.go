@@ -155,7 +155,7 @@ func (b *bank) wantSuspect(n *cluster.Node) {
 		return nil
 	})
 	b.AwaitMembers(patience)
-	b.run(n, "restore", b.backup, "--replace")
+	b.run(n, "restore", b.backup, "--db", "9", "--replace")
 	b.transfers = 0
 	b.wantIntact(n)
 }

@@ -224,13 +224,14 @@ func TestMergingASingleNodeIntoACluster(t *testing.T) {
 	})
 	single.Stop()
 	single.Start()
-	backup := filepath.Join(t.TempDir(), "backup")
-	b.run(single, "backup", backup, "--yes")
+	b.AwaitMembers(patience, single)
+	_, err := single.Exec("sh", "-c", cluster.Binary(t)+" export > before-join.json")
+	cluster.Must(t, err)
 	single.Stop()
 	single.Wipe()
 	single.Start("--join", other.Addr())
 	b.AwaitMembers(patience)
-	b.run(other, "restore", backup)
+	b.run(other, "import", "before-join.json", "--if-absent")
 	b.wantIntact(other)
 }
 

@@ -44,7 +44,7 @@ func (c *Catalogue) CopyZero(ctx context.Context, s Settings, force bool) (isNew
 	}
 	if err == nil && !h.Copies {
 		err = errkind.Errorf(errkind.ErrDatabaseState, "Database 0 exists already, so nothing was copied. "+
-			"To replace it with a copy, run 'snakes db drop 0' first.")
+			"To delete its keys and replace it with a copy, run 'snakes db drop 0' first.")
 	}
 	return isNew && err == nil, err
 }

@@ -67,7 +67,8 @@ func (c *Catalogue) create(ctx context.Context, number int, wanted creation) (is
 			err = c.removeHead(step, number)
 		default:
 			err = errkind.Errorf(errkind.ErrDatabaseState,
-				"Database %d is in the state %q. Retry when that has finished, or drop it.", number, h.State)
+				"Database %d is in the state %q. Retry when that has finished, or drop it if its keys are not needed.",
+				number, h.State)
 		}
 		if err != nil {
 			return false, err

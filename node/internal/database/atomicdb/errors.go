@@ -78,6 +78,7 @@ func errUnreadableKey(key string) error {
 func errUnreadableHead(number int) error {
 	return errkind.Errorf(errkind.ErrDatabaseState,
 		"The metadata record of database %d is corrupt, and too few members have a readable copy. "+
-			"Rebuild it with: snakes db check %[1]d --repair. Or restore the database with --replace, or drop it.",
+			"Rebuild it with: snakes db check %[1]d --repair. "+
+			"Or restore the database with --db %[1]d --replace, or drop it.",
 		number)
 }

@@ -50,7 +50,8 @@ func (h *head) checkReplace(number int, replace bool) error {
 	case (h.Keys > 0 || len(h.holds) > 0) && !replace:
 		return errkind.Errorf(errkind.ErrDatabaseState,
 			"Database %d is not empty, and a restore would delete all its current keys (%d). "+
-				"Confirm that with ?replace=1, or restore other databases one by one.", number, h.Keys)
+				"Confirm that with ?replace=1, which also deletes the keys of every other restored database. "+
+				"To restore only one, select it with ?db=NUMBER.", number, h.Keys)
 	}
 	return nil
 }

@@ -209,7 +209,7 @@ func TestReadyRemarksWhatIsToBeDoneSoon(t *testing.T) {
 		"[!] nearly full: the disk has 4% of its room left\n":   {room: disk.Space{Free: 49, Size: 1000, FreeFiles: 0, Files: 0}},
 		"[!] nearly full: the disk has 0% of its inodes left\n": {room: disk.Space{Free: 49, Size: 1000, FreeFiles: 0, Files: 100}},
 		"[!] writes may be missing: part of its journal has been unreadable since 2026-12-22 01:02 UTC, and the writes in that part may not exist on any other member; " +
-			"to accept the loss, run: snakes recover --accept-loss\n": {stats: disk.Stats{Lost: time.Date(2026, 12, 22, 1, 2, 3, 0, time.UTC)}},
+			"to accept the loss, run: snakes recover --accept-loss --server http://127.0.0.1:9000\n": {stats: disk.Stats{Lost: time.Date(2026, 12, 22, 1, 2, 3, 0, time.UTC)}},
 	} {
 		config, _ := fakes()
 		config.Store = &store
