@@ -13,13 +13,16 @@ type Neighbour struct {
 	Live bool
 	// Replica is Member.Replica.
 	Replica bool
+	// Stopped reports that the node has announced its shutdown. It may have restarted since, with
+	// settings that keep it from announcing that.
+	Stopped bool
 	// UDPBlocked reports that the node responds to requests, but not to gossip probes.
 	UDPBlocked bool
 }
 
 // Neighbours returns all nodes that this node should be able to reach, in no particular order.
-// These are the enrolled and the gossiping nodes, except those that have announced their shutdown
-// or were removed. A joining node therefore has neighbours before its snapshot lists any. Replicas
+// These are the enrolled and the gossiping nodes, except removed nodes and replicas that have
+// stopped. A joining node therefore has neighbours before its snapshot lists any. Replicas
 // are neighbours of each other only while they gossip but fail requests, so the number of links grows
 // linearly with the fleet.
 //
@@ -36,19 +39,23 @@ func (m *Membership) Neighbours() (all []Neighbour) {
 	}
 	for id, p := range m.peers {
 		isSkipped := m.areReplicas(p) && (!p.gossiping || !p.unresponsive)
-		if p.info.Address == "" || p.info.Stopped || isSkipped || known.Roster.HasRemoved(id) {
+		if p.info.Address == "" || isSkipped || known.Roster.HasRemoved(id) {
 			continue
 		}
 		if !known.HasEnrolled(id) && (!p.gossiping || p.info.At < last[p.info.Address]) {
 			continue
 		}
 		member, _ := s.Member(id)
+		if p.info.Stopped && (member.Replica || !known.HasEnrolled(id)) {
+			continue
+		}
 		all = append(all, Neighbour{
 			ID:         id,
 			Name:       p.info.Name,
 			Address:    p.info.Address,
 			Live:       member.Live,
 			Replica:    member.Replica,
+			Stopped:    p.info.Stopped,
 			UDPBlocked: p.isUDPBlocked(len(m.peers)+1, m.cfg.ProbeInterval, m.resumedAt),
 		})
 	}

@@ -60,7 +60,8 @@ var remedies = map[client.Cause]remedy{
 	},
 	client.CauseSecret: {
 		"they do not share a cluster secret",
-		"Start both nodes with the same --secret-file. " +
+		"Start all nodes with the same --secret-file. To add the first secret, restart them all together, " +
+			"because a node with a secret cannot reach those without one. " +
 			"To see whether a node has reloaded or rejected that file, run on its machine:",
 		command("snakes events"),
 	},

@@ -84,7 +84,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{"a:++-|w", "b:++-|w", "c"},
 			[]string{"a>c secret", "b>c secret"},
 			[]string{
-				"DEGRADED: c failed at " + since + ". They do not share a cluster secret. Reads and writes continue. They stop if one more fails.",
+				"DEGRADED: c failed at " + since + ", but it is running. The nodes do not share a cluster secret. Reads and writes continue. They stop if one more fails.",
 			},
 			"snakes events",
 		},

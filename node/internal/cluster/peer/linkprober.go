@@ -3,6 +3,7 @@ package peer
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"maps"
@@ -48,6 +49,9 @@ const (
 //
 // A LinkProber is safe for concurrent use.
 type LinkProber struct {
+	// IsNode is Client.IsNode. It must be set before Run.
+	IsNode func(ctx context.Context, address string) (bool, error)
+
 	neighbours func() []membership.Neighbour
 	// check sends a probe and waits for the response.
 	check func(ctx context.Context, id, address string) error
@@ -168,7 +172,16 @@ func (p *LinkProber) linkTo(id string) *linkState {
 // probeLink returns the reason why this node cannot reach a peer, or "" if it can.
 func (p *LinkProber) probeLink(ctx context.Context, to membership.Neighbour) client.Cause {
 	err := p.check(ctx, to.ID, to.Address)
-	if cause, known := causeOf(err); known {
+	cause, known := causeOf(err)
+	if errors.As(err, new(tls.RecordHeaderError)) { // this node has a secret, and the server speaks no TLS
+		if isNode, err := p.IsNode(ctx, to.Address); err == nil && !isNode {
+			cause = client.CauseNotSnakes
+		}
+	}
+	if to.Stopped && cause != client.CauseSecret {
+		return "" // it is expected to be unreachable
+	}
+	if known {
 		if cause == "" && to.UDPBlocked {
 			return client.CauseUDP
 		}
@@ -211,6 +224,9 @@ func causeOf(err error) (cause client.Cause, known bool) {
 		return client.CauseOtherNode, true
 	case errors.Is(err, errkind.ErrProtocol):
 		return client.CauseRelease, true
+	case errors.Is(err, errPeerHasSecret), errors.As(err, new(tls.RecordHeaderError)):
+		// Only one side has a secret, and therefore uses TLS.
+		return client.CauseSecret, true
 	case errors.Is(err, errkind.ErrBadMessage), errors.Is(err, secret.ErrNoNode):
 		return client.CauseNotSnakes, true
 	case isExpired && expired.Reason == x509.Expired:
@@ -241,14 +257,14 @@ func (p *LinkProber) recordResult(to membership.Neighbour, found client.Cause, n
 	if found == "" {
 		state.heardAt = time.Time{}
 	}
-	if found != "" && found != client.CauseLarge && found != client.CauseUDP {
+	if to.Stopped || found != "" && found != client.CauseLarge && found != client.CauseUDP {
 		state.back = "" // stale, because the peer no longer responds
 	}
 	cause := state.cause
 	trouble := state.trouble(to.ID)
 	p.mu.Unlock()
 	switch {
-	case cause == before:
+	case cause == before, cause == "" && to.Stopped:
 	case cause == "":
 		p.logger.Info("node is reachable again", "node", to.Name, "address", to.Address)
 	default:
@@ -284,10 +300,10 @@ func (p *LinkProber) recordSource(id, from string) client.Cause {
 	return state.current()
 }
 
-// current returns the reported cause, or "" if the peer has changed its address or become live
-// since the last probe.
+// current returns the reported cause, or "" if the peer has changed its address, stopped or become
+// live since the last probe.
 func (s *linkState) current() client.Cause {
-	if s.probed.Address != s.to.Address || s.to.Live && !s.probed.Live {
+	if s.probed.Address != s.to.Address || s.to.Live && !s.probed.Live || s.to.Stopped != s.probed.Stopped {
 		return ""
 	}
 	return s.cause

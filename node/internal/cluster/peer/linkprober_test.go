@@ -3,6 +3,7 @@ package peer
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -83,6 +84,38 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 		}
 		if got := w.probeLink(t.Context(), membership.Neighbour{UDPBlocked: row.deaf, Live: true}); got != row.want {
 			t.Errorf("%s, and it is live: got %q, want %q", name, got, row.want)
+		}
+	}
+}
+
+func TestProbeFindsASecretOnOneSide(t *testing.T) {
+	rejection := func(status int, node string) error {
+		return checkResponder(&http.Response{StatusCode: status, Header: http.Header{"Snakes-Node": {node}}}, "id")
+	}
+	plain := fmt.Errorf("authenticate: %w", tls.RecordHeaderError{})
+	for name, row := range map[string]struct {
+		err    error
+		isNode bool
+		want   client.Cause
+	}{
+		"the peer has no secret":    {plain, true, client.CauseSecret},
+		"a web server without TLS":  {plain, false, client.CauseNotSnakes},
+		"the peer has a secret":     {rejection(403, "b"), true, client.CauseSecret},
+		"the peer has tokens":       {rejection(401, "b"), true, client.CauseSecret},
+		"the peer requires TLS":     {rejection(400, "b"), true, client.CauseSecret},
+		"a web server with a login": {rejection(401, ""), false, client.CauseNotSnakes},
+		"nothing listens":           {transport.ErrRefused, false, client.CauseRefused},
+	} {
+		p := newTestProber(new([]membership.Neighbour), func(bool) error { return row.err }, nil)
+		p.IsNode = func(context.Context, string) (bool, error) { return row.isNode, nil }
+		if got := p.probeLink(t.Context(), membership.Neighbour{}); got != row.want {
+			t.Errorf("%s: got %q, want %q", name, got, row.want)
+		}
+		if row.want != client.CauseSecret {
+			row.want = ""
+		}
+		if got := p.probeLink(t.Context(), membership.Neighbour{Stopped: true}); got != row.want {
+			t.Errorf("%s, after a shutdown: got %q, want %q", name, got, row.want)
 		}
 	}
 }
