@@ -50,6 +50,10 @@ func (l *lane) commitRound(a *attempt) (clients int) {
 	}
 	r := a.round
 	l.adopt(r, began)
+	if wanted := r.pass.wanted; len(wanted) > 0 {
+		// Keyspace events need the records of a transaction in the order of one write-back.
+		l.replied = l.writeBacks.writeThrough(wanted, l.cfg.HasNotifications(l.prefix))
+	}
 	settleErr := withoutEffect(l.settle(r))
 	clients = l.arrived() + len(r.pass.progress)
 	l.finish(r, result, settleErr)

@@ -26,6 +26,8 @@
 //
 //   - Consecutive commits of a node share one ballot. A write-back can be a rider, which shares the messages and
 //     the sync of a later head.
+//   - The clients of [Router] need the version of a record. The lane that has committed their values writes these
+//     back immediately, in one write-through for the whole round (writethrough.go, forwardreceipts.go).
 //   - The only client of an idle lane runs its round inline, in place of the lane's goroutine (inline.go).
 //   - A lane with coverage, the proof that its node has every write-back, skips step 2 (coverage.go).
 //   - On long links or slow disks, a read-only transaction is usually a direct read. It runs outside the lane, and
@@ -148,8 +150,8 @@
 // # Goroutines
 //
 // [Databases.Run] starts one goroutine for the maintenance of each database, and one each for recoveries, strays and
-// the listed databases. A lane starts with its first transaction, and has one more goroutine during a
-// write-back, a batch or a catch-up. [Engine.Close] stops the lanes.
+// the listed databases. A lane starts with its first transaction, and has one more goroutine for each
+// write-back, batch or catch-up in flight. [Engine.Close] stops the lanes.
 //
 // The maintainer of an idle database sleeps until its head changes or one of its keys expires (dormant.go). All
 // maintainers share one scan for expired keys (expiredkeys.go). An idle lane releases the heads that it has decoded,

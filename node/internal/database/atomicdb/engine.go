@@ -19,6 +19,8 @@ type Engine struct {
 	limits  *limits
 	expired *expiredKeys
 	ticks   int // only tick uses it
+	// receipts maps the tickets of recent batches to the results of offerReceipts.
+	receipts sync.Map
 
 	mu      sync.Mutex // guards lanes, and orders running.Go before running.Wait
 	lanes   map[int]*lane
@@ -147,6 +149,10 @@ type Transaction struct {
 	isUrgent bool
 	// settles delays the result until all entries have been written back.
 	settles bool
+	// writesThrough is a hint that it writes, and calls Tx.wantRecord.
+	writesThrough bool
+	// awaitRecord is the result of Tx.wantRecord once the transaction has succeeded. It may be nil.
+	awaitRecord awaitFunc
 	// usesOwnClock lets it read values with a TTL while the cluster time is unknown.
 	usesOwnClock bool
 	// hasWaited is set once it has waited for a value to expire on all members.

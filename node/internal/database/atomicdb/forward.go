@@ -124,6 +124,7 @@ func (l *lane) newBatch(plan batchPlan, o ownership) (*sentBatch, []byte) {
 			if len(body) >= maxBatchBytes || count > 0 && !t.Portable.CanForward() {
 				break
 			}
+			t.awaitRecord = nil // an earlier round may have failed after the transaction has run
 			payload = payload[:0]
 			if r.waiter != nil {
 				payload = l.waiters.appendPoll(payload, r, plan.polls)
@@ -164,6 +165,7 @@ func (l *lane) applyResponse(b *sentBatch) (clients int) {
 		f.avoidedTerm = b.term
 		f.resumesAt = time.Now().Add(handBackPause)
 	}
+	l.replied = b.shareReceipts(l.cfg)
 	return l.applyOutcomes(b, response.outcomes, response.receipt)
 }
 

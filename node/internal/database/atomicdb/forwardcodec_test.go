@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/database/fields"
 )
 
@@ -36,10 +37,25 @@ func FuzzDecodeResponse(f *testing.F) {
 	})
 }
 
+func FuzzDecodeReceipts(f *testing.F) {
+	valid := []receipt{{}, {Version: placeholderVersion(1, 0), Acks: 2, N: 3, Missing: []string{"c"}}}
+	if diff := cmp.Diff(valid, decodeReceipts(encodeReceipts(valid))); diff != "" {
+		f.Errorf("the receipts differ after a round trip:\n%s", diff)
+	}
+	f.Add(encodeReceipts(valid))
+	f.Fuzz(func(t *testing.T, response []byte) {
+		want := decodeReceipts(response)
+		if diff := cmp.Diff(want, decodeReceipts(encodeReceipts(want))); diff != "" {
+			t.Errorf("the receipts differ after a round trip:\n%s", diff)
+		}
+	})
+}
+
 func FuzzDecodeRequest(f *testing.F) {
 	d := &Engine{cfg: new(Config)}
 	d.cfg.Decode = func(int, []byte) (Remote, error) { return withoutResult(nil), nil }
-	swap := &keyUpdate{key: "9/key", writes: true, next: record{Value: []byte("value")}}
+	d.cfg.CheckFeature = func(membership.Feature) error { return nil }
+	swap := &keyUpdate{engine: d, key: "9/key", writes: true, next: record{Value: []byte("value")}}
 	if _, err := d.decodeRequest(ticket{number: 8}, swap.AppendRequest(nil)); err == nil {
 		f.Error("a key of another database was accepted")
 	}

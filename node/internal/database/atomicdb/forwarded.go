@@ -33,6 +33,8 @@ type Remote struct {
 	// IsVital, unless nil, reports whether the last result is the only copy of some data, such as a popped job. The
 	// mark then keeps it, so that it survives a crash of the owner.
 	IsVital func() bool
+
+	writesThrough bool
 }
 
 // receivedBatch is the batch of another node. It is one request in the queue of the owner, and runs in one round.
@@ -63,6 +65,9 @@ func (e *Engine) HandleForwarded(message []byte) ([]byte, error) {
 	if t.deadline == listingDeadline {
 		return e.listForPeer(t.number, stages[0][0].request)
 	}
+	if t.deadline == receiptsDeadline {
+		return e.awaitReceipts(t), nil
+	}
 	view := e.cfg.Replica.Members.View()
 	timeLeft := t.timeLeft(e.cfg.Replica)
 	if timeLeft < minTimeLeft || !view.Synced || !e.store.HasHead(t.number) {
@@ -92,6 +97,8 @@ func (e *Engine) HandleForwarded(message []byte) ([]byte, error) {
 		b.response = batchResponse{}
 	case r.err != nil || b.isRepeated:
 		return nil, nil
+	default:
+		e.offerReceipts(b)
 	}
 	b.response.distance = e.cfg.Distance(view.Self)
 	return b.response.encode(), nil
@@ -112,6 +119,7 @@ func (e *Engine) newRemote(batch ticket, sent sentTransaction) *remoteTransactio
 	t.Transaction = Transaction{ReadOnly: remote.ReadOnly, Policy: remote.Policy, hasWaited: sent.hasWaited}
 	t.Keys = remote.Keys
 	t.isRemote = true
+	t.writesThrough = remote.writesThrough
 	t.Run = func(tx *Tx) (runErr error) {
 		t.earned = 0
 		if err != nil {

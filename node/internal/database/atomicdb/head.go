@@ -96,7 +96,7 @@ type head struct {
 	holds   holds
 }
 
-// entry is a write in a head. It is immutable, except that the lane sets isStored.
+// entry is a write in a head. It is immutable, except that the lane sets isStored and flight.
 type entry struct {
 	stamp    int64
 	sequence uint64 // of the head that added it
@@ -114,6 +114,8 @@ type entry struct {
 	isHot    bool
 	growth   int64
 	isStored bool
+	// flight is the write-back that is storing the entry, or nil.
+	flight *flightResult
 }
 
 // size returns the approximate size of e with its value.

@@ -89,7 +89,9 @@ func (l *lane) becomeIdle() {
 }
 
 // isIdle reports whether no write-back is in flight or scheduled.
-func (w *writeBacks) isIdle() bool { return w.inFlight == nil && w.due.IsZero() }
+func (w *writeBacks) isIdle() bool {
+	return w.inFlight == nil && len(w.writeThroughs) == 0 && w.due.IsZero()
+}
 
 // releaseHeads is called periodically for the heads that are shared outside the lane, with the number of the tick.
 func (s *headStatus) releaseHeads(tick int) {

@@ -15,6 +15,8 @@ import (
 const (
 	// maxGather limits the pause in which the clients of a round can return with their next transactions.
 	maxGather = 2 * time.Millisecond
+	// maxHold limits the pauses that delay only writes with a write-through.
+	maxHold = 10 * time.Millisecond
 	// After maxFutile consecutive pauses in which no client has arrived, only one in futileCycle takes place. The
 	// clients of a web application do not return immediately, so a pause would only delay the others.
 	maxFutile   = 3
@@ -75,6 +77,7 @@ type lane struct {
 		released   []HoldID
 		expected   int // the number of requests below which submit need not wake the lane
 		isTicked   bool
+		isHeld     bool // see holdWrites
 		isOccupied bool // by an exclusive run
 		isClosed   bool
 	}
@@ -83,8 +86,10 @@ type lane struct {
 	// except that a client can borrow them while it waits, see runInline.
 	vacant chan struct{}
 
-	alarm     *time.Timer
-	clients   int // the number that the last round expects for the next one
+	alarm   *time.Timer
+	clients int // the number that the last round expects for the next one
+	// replied is closed once the write-through of the last round or batch has finished. It is nil without one.
+	replied   <-chan struct{}
 	queue     []*request
 	exclusive *request // waits for its exclusive run, or nil
 	cache     cache
@@ -134,8 +139,8 @@ func newLane(e *Engine, number int) *lane {
 		cfg: e.cfg, number: number, prefix: l.prefix, headKey: l.headKey,
 		readLocal: e.store.readLocal, maxValue: e.limits.maxValue, committed: &e.store.status(number).committed,
 	}
-	store := func(ctx context.Context, records []record) (blockers, error) {
-		return e.store.storeEntries(ctx, number, records)
+	store := func(ctx context.Context, records []record, l level) (receipt, blockers, error) {
+		return e.store.storeEntries(ctx, number, records, l)
 	}
 	l.series.CheckRetry = l.checkRetry
 	l.writeBacks = newWriteBacks(e.cfg.Replica.Origin(), store, e.store.fetchOmitted, l.signal)
@@ -175,7 +180,7 @@ func (l *lane) submit(r *request) {
 	if r.waiter != nil {
 		l.waiters.count.Add(1)
 	}
-	if len(l.inbox.requests) >= l.inbox.expected {
+	if len(l.inbox.requests) >= l.inbox.expected || l.inbox.isHeld && !r.writesThrough() {
 		l.signal()
 	}
 }
@@ -208,6 +213,7 @@ func (l *lane) run() {
 		l.runRound()
 	}
 	l.writeBacks.await()
+	l.writeBacks.awaitWriteThroughs(context.Background(), 0)
 }
 
 // step runs or forwards one round, unless there is nothing to forward. It returns how long the clients of that round
@@ -218,6 +224,7 @@ func (l *lane) step() (pause time.Duration, hasRun bool) {
 	l.competition.beginRound()
 	l.direct.hasNoWindow.Store(l.cfg.Coordinator.Window() == 1)
 	l.clients = 0
+	l.replied = nil
 	if l.isExclusiveDue() {
 		l.runExclusive(l.takeExclusive())
 	} else if plan, canForward := l.planBatch(); !canForward {
@@ -342,15 +349,24 @@ func (l *lane) takeExclusive() *request {
 
 // gather waits at most limit for the clients of the last round. Without the pause, each round would serve
 // only the half of the clients that the previous one has not.
+//
+// The clients of a write-through return only after it. On short links, further such writes therefore wait for it, and
+// then for as long as the round and the write-through have taken, like the writes of plain keys.
 func (l *lane) gather(clients int, limit time.Duration) {
 	if clients <= 1 || len(l.queue) > 0 {
 		return
 	}
 	l.writeBacks.poll()
 	l.futile++
+	began := time.Now()
+	mayHold := l.replied != nil && l.direct.hasNoWindow.Load() && l.waiters.isEmpty()
+	isHeld := mayHold && l.holdWrites(clients, maxHold, l.replied)
 	before := l.arrived()
 	if l.futile <= maxFutile || l.futile%futileCycle == 0 {
-		l.awaitClients(clients, limit)
+		turn := l.forwarding.lastRound + time.Since(began)
+		if !isHeld || !l.holdWrites(clients, min(turn, maxHold), nil) {
+			l.awaitClients(clients, limit)
+		}
 	}
 	if before >= clients || l.arrived() > before {
 		l.futile = 0

@@ -135,7 +135,11 @@ func (c coordinator) WriteBack(
 	ctx context.Context, records []replication.Record, l replication.Level,
 ) (replication.Receipt, []replication.KeyVersion, error) {
 	c.pause()
+	c.w.count("write-backs")
 	time.Sleep(time.Duration(c.writeBackPause.Swap(0)))
+	if l == replication.LevelDefault && c.failsNextWriteThrough.Swap(false) {
+		return replication.Receipt{}, nil, replication.ErrReadOnly
+	}
 	switch c.w.bug {
 	case noDeadline:
 		ctx = replication.EnsureDeadline(context.Background())

@@ -22,7 +22,7 @@ const (
 
 // checkFeature implements atomicdb.Config.CheckFeature.
 func (m *machine) checkFeature(f membership.Feature) error {
-	if f == membership.PlainPrefixes && m.seesOldRelease.Load() {
+	if (f == membership.PlainPrefixes || f == membership.OwnerWriteThrough) && m.seesOldRelease.Load() {
 		return &membership.FeatureError{Feature: f}
 	}
 	return nil

@@ -70,6 +70,8 @@ type process struct {
 	linkDelay atomic.Int64
 	// stalls, if set, returns how long a message from or to the process is held up.
 	stalls atomic.Pointer[func() time.Duration]
+	// failsNextWriteThrough fails the next write-back at the default level.
+	failsNextWriteThrough atomic.Bool
 	// losesWrites keeps the records of this process from reaching other nodes.
 	losesWrites atomic.Bool
 	// beforeApply, if set, is called with each record before it is stored. An error rejects its batch.

@@ -184,6 +184,9 @@ func (r *Recovery) newSnapshot(
 		for key, e := range h.entries {
 			if stored := e.record(key); h.State == Ready && h.isVisible(stored.Meta()) {
 				stored.Version.Dot = placeholderDot // a restore does not use the version
+				if local, _ := r.store.cfg.Replica.Store.Lookup(key); local.Version.IsSameWrite(stored.Version) {
+					stored.Version = local.Version
+				}
 				s.entries = append(s.entries, stored)
 			}
 		}

@@ -106,6 +106,7 @@ type pass struct {
 	started  int        // the queued requests that have had their turn
 	progress []progress // of the requests that return to their clients
 	serving  waiterPass
+	wanted   []wantedRecord
 
 	settles, isHeadFull, hasReleased bool
 	hasAppointed                     bool // next has a new owner

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/database/fields"
 	"github.com/protocol7/snakes/replication"
@@ -13,9 +14,11 @@ import (
 // The change of an update is a Go function, which cannot travel. Its node therefore applies it to the record that it
 // expects, and forwards the result as a compare-and-swap. A read is a swap that does not write.
 //
-//	request: key, kind, writes, expected stamp, next record
+//	request: key, kind, writes, expected stamp, next record, optionally whether a majority is enough
 //	result:  has swapped, record, which has no value after a swap
 //	record:  stamp, cause, is deleted, expiry time, content type, value
+//
+// The optional field makes the owner write the value through, see forwardreceipts.go.
 
 const (
 	// maxSwaps is how often an update is forwarded. If the key keeps changing, it then runs in a local round.
@@ -30,7 +33,7 @@ type keyUpdate struct {
 	key    string
 	kind   writeKind
 	change change // nil for a read
-	level  level  // of a read
+	level  level
 
 	// current is the last argument of change, and next and writes are its results.
 	current, next record
@@ -40,6 +43,11 @@ type keyUpdate struct {
 	// found is the result of the last such swap. Unlike current, it never comes from a round that has failed, whose
 	// stamps the owner may have used for other values.
 	found record
+
+	// hasAskedOwner is set if the last request makes the owner write the value through. awaitRecord is that of the last
+	// transaction.
+	hasAskedOwner bool
+	awaitRecord   awaitFunc
 }
 
 // execute runs u until it has an outcome.
@@ -49,11 +57,13 @@ func (u *keyUpdate) execute(ctx context.Context) (receipt, error) {
 	}
 	for {
 		u.mustRepeat = false
-		t := &Transaction{Run: u.run, ReadOnly: u.change == nil, Keys: u, Portable: u}
+		t := &Transaction{Run: u.runForClient, ReadOnly: u.change == nil, Keys: u, Portable: u}
+		t.writesThrough = u.change != nil
 		t.usesOwnClock = u.change != nil || u.level == replication.LevelOne // as for a plain key
 		err := u.engine.do(ctx, NumberOf(u.key), t)
 		if err != nil || !u.mustRepeat {
 			u.next.Version.Timestamp = version.WriteBackAt(t.Stamp, version.ByClient)
+			u.awaitRecord = t.awaitRecord
 			return t.Receipt, err
 		}
 	}
@@ -62,7 +72,22 @@ func (u *keyUpdate) execute(ctx context.Context) (receipt, error) {
 // KnownKeys implements KeySource.
 func (u *keyUpdate) KnownKeys() []string { return []string{u.key} }
 
-// run implements Transaction.Run.
+// runForClient implements Transaction.Run.
+func (u *keyUpdate) runForClient(tx *Tx) error {
+	err := u.run(tx)
+	l := replication.LevelDefault
+	if u.isMajorityEnough() {
+		l = replication.LevelQuorum
+	}
+	tx.wantRecord(u.key, l)
+	return err
+}
+
+// isMajorityEnough reports whether the client need not wait for more copies of its record than a majority.
+func (u *keyUpdate) isMajorityEnough() bool {
+	return !u.writes || u.level == replication.LevelQuorum || u.level == replication.LevelOne
+}
+
 func (u *keyUpdate) run(tx *Tx) error {
 	if u.kind == editing {
 		u.current = currentRecord(tx, u.key)
@@ -109,7 +134,12 @@ func (u *keyUpdate) CanForward() bool {
 // AppendRequest implements Portable.
 func (u *keyUpdate) AppendRequest(b []byte) []byte {
 	b = fields.AppendNumbers(fields.Append(appendOperation(b, opSwap), u.key), uint64(u.kind))
-	return appendRecord(fields.AppendNumbers(fields.AppendFlags(b, u.writes), valueStamp(u.current)), u.next)
+	b = appendRecord(fields.AppendNumbers(fields.AppendFlags(b, u.writes), valueStamp(u.current)), u.next)
+	u.hasAskedOwner = u.engine.cfg.CheckFeature(membership.OwnerWriteThrough) == nil
+	if u.hasAskedOwner {
+		b = fields.AppendFlags(b, u.isMajorityEnough())
+	}
+	return b
 }
 
 // SetResult implements Portable.
@@ -140,11 +170,19 @@ func decodeSwap(r *fields.Reader, number int) Remote {
 	writes := r.Flag()
 	expected := r.Number()
 	next := readRecord(r, u.key)
+	run := u.run
+	isAsked := len(r.Rest()) > 0
+	if isAsked {
+		run = u.runForClient
+		if r.Flag() {
+			u.level = replication.LevelQuorum
+		}
+	}
 	u.change = func(current record) (record, bool) {
 		return next, writes && (u.kind == overwriting || valueStamp(current) == expected)
 	}
-	return Remote{ReadOnly: !writes, Keys: u, Run: func(tx *Tx) ([]byte, error) {
-		err := u.run(tx)
+	return Remote{ReadOnly: !writes, Keys: u, writesThrough: writes && isAsked, Run: func(tx *Tx) ([]byte, error) {
+		err := run(tx)
 		found := u.current
 		if u.writes {
 			found = u.next

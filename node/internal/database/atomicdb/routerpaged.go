@@ -16,6 +16,7 @@ func (e *Engine) ReadPaged(ctx context.Context, key string, read func(*collectio
 	var root record
 	t := &Transaction{ReadOnly: true, Keys: KeyList{key}, Run: func(tx *Tx) error {
 		root = currentRecord(tx, key)
+		tx.wantRecord(key, replication.LevelQuorum)
 		if !collection.IsPaged(root.ContentType) {
 			return nil
 		}
@@ -26,7 +27,7 @@ func (e *Engine) ReadPaged(ctx context.Context, key string, read func(*collectio
 		return err
 	}}
 	err := e.do(ctx, NumberOf(key), t)
-	return e.store.completeRead(ctx, replication.Result{Record: root, Receipt: t.Receipt, Err: err})
+	return e.store.completeRead(ctx, replication.Result{Record: root, Receipt: t.Receipt, Err: err}, t.awaitRecord)
 }
 
 // putStream stores a stream that a client has sent as JSON.

@@ -43,12 +43,12 @@ var errBlocked = errkind.Errorf(errkind.ErrDatabaseBusy,
 // database has no later write of those keys.
 type blockers map[string]version.Timestamp
 
-// writeBacks copies the entries of committed heads to their records. One write-back is in flight at a time.
-// Only the goroutine of the lane may call its methods, except for isFailing.
+// writeBacks copies the entries of committed heads to their records. Apart from write-throughs, one write-back is in
+// flight at a time. Only the goroutine of the lane may call its methods, except for isFailing.
 type writeBacks struct {
 	origin uint64
 	// store makes one write-back, and wake is called when its result is available.
-	store func(context.Context, []record) (blockers, error)
+	store storeFunc
 	wake  func()
 	fetch fetchFunc // returns a value that an entry lacks
 
@@ -68,26 +68,28 @@ type writeBacks struct {
 	// followsRival is set if another node has committed since the previous head that noteHead has received.
 	followsRival bool
 
-	inFlight *flight                  // or nil
-	failures atomic.Pointer[failures] // nil after a success
+	inFlight      *flight // or nil
+	writeThroughs []*flight
+	failures      atomic.Pointer[failures] // nil after a success
 }
+
+// storeFunc is Store.storeEntries for one database.
+type storeFunc func(context.Context, []record, level) (receipt, blockers, error)
 
 // flight is a write-back in flight.
 type flight struct {
-	records    []record
-	bytes      int64
-	done       chan struct{} // closed once the fields below are set
+	*flightResult
+	records []record
+	bytes   int64
+	// These fields are set before done is closed.
 	blocked    blockers
 	unreadable map[string]error // the keys that were left out, because their omitted values are unavailable
-	err        error
 }
 
 // failures describes consecutive failed write-backs.
 type failures struct{ first, last time.Time }
 
-func newWriteBacks(
-	origin uint64, store func(context.Context, []record) (blockers, error), fetch fetchFunc, wake func(),
-) *writeBacks {
+func newWriteBacks(origin uint64, store storeFunc, fetch fetchFunc, wake func()) *writeBacks {
 	return &writeBacks{
 		origin:      origin,
 		store:       store,
@@ -99,15 +101,19 @@ func newWriteBacks(
 	}
 }
 
-// markStored copies isStored to the entries of a head that has been decoded. The heads that the lane builds share their
-// entries instead.
+// markStored copies isStored and flight to the entries of a head that has been decoded. The heads that the lane builds
+// share their entries instead.
 func (w *writeBacks) markStored(h *head) {
 	if h == w.head {
 		return
 	}
 	for key, e := range h.entries {
 		known := w.head.entries[key]
-		e.isStored = known != nil && known.isStored && known.stamp == e.stamp
+		if known == nil || known.stamp != e.stamp {
+			known = &entry{}
+		}
+		e.isStored = known.isStored
+		e.flight = known.flight
 	}
 }
 
@@ -163,7 +169,7 @@ func (w *writeBacks) riders(base, next *head) (records []record) {
 	bytes := int64(0)
 	records = make([]record, 0, min(len(base.entries)-w.stored, largeWriteBack/entryOverhead))
 	for key, e := range base.entries {
-		isRider := !e.isStored && (w.awaitsRide || next.entries[key] == e) && !e.lacksValue()
+		isRider := !e.isStored && e.flight == nil && (w.awaitsRide || next.entries[key] == e) && !e.lacksValue()
 		if isRider && !endsSweep(key, e) && bytes+e.storedSize(key) <= largeWriteBack {
 			records = append(records, e.record(key))
 			bytes += e.storedSize(key)
@@ -189,6 +195,7 @@ func (w *writeBacks) noteStored(records []record) {
 // poll collects the result of a write-back and starts the next one, without waiting. It returns when to call
 // it again, or 0 if that can wait for the next call of wake.
 func (w *writeBacks) poll() (after time.Duration) {
+	w.collectWriteThroughs()
 	if w.inFlight != nil && sleep.IsClosed(w.inFlight.done) {
 		w.await()
 	}
@@ -213,10 +220,15 @@ func (w *writeBacks) poll() (after time.Duration) {
 
 // start starts to write the selected entries of the head back, if they have at least minBytes.
 func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
+	w.inFlight = w.send(minBytes, selects, replication.LevelQuorum, w.wake)
+}
+
+// send is like start, but returns the flight, or nil. It calls onDone once that has its result.
+func (w *writeBacks) send(minBytes int64, selects func(*entry) bool, l level, onDone func()) *flight {
 	var keys, last []string
 	bytes := int64(0)
 	for key, e := range w.head.entries {
-		if !selects(e) || e.isStored {
+		if e.isStored || e.flight != nil || !selects(e) {
 			continue
 		}
 		if endsSweep(key, e) {
@@ -227,27 +239,33 @@ func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
 		bytes += e.storedSize(key)
 	}
 	if bytes < minBytes {
-		return
+		return nil
 	}
 	slices.Sort(keys) // keyspace events need the name record of a key to arrive no later than the key
 	keys = append(keys, last...)
 	keys = keys[:min(len(keys), maxFlightRecords)]
-	f := &flight{records: make([]record, 0, len(keys)), done: make(chan struct{})}
+	f := &flight{records: make([]record, 0, len(keys)), flightResult: &flightResult{done: make(chan struct{})}}
 	for i := 0; i < len(keys) && f.bytes < maxFlightBytes; i++ {
 		e := w.head.entries[keys[i]]
 		f.records = append(f.records, e.record(keys[i]))
 		f.bytes += e.size(keys[i])
+		e.flight = f.flightResult
 	}
-	w.inFlight = f
 	ctx := w.confirmedAt
 	h := w.head
 	go func() { // the lane waits for it
-		if complete := f.addValues(ctx, h, w.fetch); len(complete) > 0 {
-			f.blocked, f.err = w.store(ctx, complete)
+		complete := f.addValues(ctx, h, w.fetch)
+		if len(complete) > 0 {
+			f.receipt, f.blocked, f.err = w.store(ctx, complete, l)
+		}
+		f.versions = make(map[string]version.Version, len(complete))
+		for i := range complete {
+			f.versions[complete[i].Key] = complete[i].Version
 		}
 		close(f.done)
-		w.wake()
+		onDone()
 	}()
+	return f
 }
 
 // endsSweep reports whether an entry deletes a garbage marker. It must be stored after the deletions of the pages,
@@ -265,6 +283,16 @@ func (w *writeBacks) await() error {
 	}
 	<-f.done
 	w.inFlight = nil
+	return w.collect(f)
+}
+
+// collect applies the result of a flight that has finished.
+func (w *writeBacks) collect(f *flight) error {
+	for i := range f.records {
+		if e := w.head.entries[f.records[i].Key]; e != nil && e.flight == f.flightResult {
+			e.flight = nil
+		}
+	}
 	err := f.err
 	for i := 0; f.err == nil && i < len(f.records); i++ {
 		key := f.records[i].Key
@@ -281,8 +309,9 @@ func (w *writeBacks) await() error {
 	return err
 }
 
-// awaitLarge waits for the write-back in flight if the next commit would otherwise repeat many bytes.
+// awaitLarge waits for the write-backs in flight that the next commit would otherwise repeat with many bytes.
 func (w *writeBacks) awaitLarge() {
+	w.awaitWriteThroughs(context.Background(), largeWriteBack)
 	if w.inFlight != nil && w.inFlight.bytes >= largeWriteBack {
 		w.await()
 	}
@@ -290,6 +319,9 @@ func (w *writeBacks) awaitLarge() {
 
 // settle writes all entries of the head back. If ctx ends first, the write-back in flight continues.
 func (w *writeBacks) settle(ctx context.Context) error {
+	if !w.awaitWriteThroughs(ctx, 0) {
+		return errContended
+	}
 	isEarlier := w.inFlight != nil // its entries get another try if it fails
 	for {
 		if w.inFlight == nil {
@@ -330,16 +362,16 @@ func (w *writeBacks) isFailing() bool {
 	return f != nil && f.last.Sub(f.first) >= failureTime && time.Since(f.last) < failureTime
 }
 
-// storeEntries writes entries of a database back to a majority. A newer record is usually a later write of the
-// database. It is not if the current head still has an entry below it.
-func (s *Store) storeEntries(ctx context.Context, number int, records []record) (blockers, error) {
-	_, newer, err := s.cfg.Coordinator.WriteBack(ctx, records, replication.LevelQuorum)
+// storeEntries writes entries of a database back to at least a majority. A newer record is usually a later write of
+// the database. It is not if the current head still has an entry below it.
+func (s *Store) storeEntries(ctx context.Context, number int, records []record, l level) (receipt, blockers, error) {
+	result, newer, err := s.cfg.Coordinator.WriteBack(ctx, records, l)
 	if err != nil || len(newer) == 0 {
-		return nil, err
+		return result, nil, err
 	}
 	current, err := s.readHead(ctx, number)
 	if err != nil {
-		return nil, err
+		return result, nil, err
 	}
 	blocked := make(blockers)
 	for _, winner := range newer {
@@ -348,5 +380,5 @@ func (s *Store) storeEntries(ctx context.Context, number int, records []record) 
 			blocked[winner.Key] = t
 		}
 	}
-	return blocked, nil
+	return result, blocked, nil
 }

@@ -54,9 +54,9 @@ func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
 		return keys
 	}
 	var written []string
-	store := func(_ context.Context, records []record) (blockers, error) {
+	store := func(_ context.Context, records []record, _ level) (receipt, blockers, error) {
 		written = append(written, keysOf(records)...)
-		return nil, nil
+		return receipt{}, nil, nil
 	}
 	w := newWriteBacks(1, store, nil, func() {})
 	h := &head{writer: 1, entries: map[string]*entry{
