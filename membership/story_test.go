@@ -355,15 +355,15 @@ func TestANodeThatCannotJoinSaysWhy(t *testing.T) {
 
 func TestAnotherClusterAtAReusedAddressIsRejected(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
-		b.kill()
-		x := net.start(t, named("x"), at(b.address))
+		c.kill() // at the address of a seed, such as b, the new node would be suspended
+		x := net.start(t, named("x"), at(c.address))
 		awaitApart(t, x, "expects a member at this address")
 		y := net.start(t, named("y"), seedsOf(x))
 		await(t, "2: x=alive y=alive", x, y)
-		await(t, "3: a=alive b=failed c=alive", a, c)
+		await(t, "3: a=alive b=alive c=failed", a, b)
 		time.Sleep(8 * pace) // long enough for several attempts, which must all fail
 		await(t, "2: x=alive y=alive", x, y)
-		await(t, "3: a=alive b=failed c=alive", a, c)
+		await(t, "3: a=alive b=alive c=failed", a, b)
 		if err := x.JoinProblem(); err != nil {
 			t.Errorf("a cluster of two: got %v", err)
 		}
