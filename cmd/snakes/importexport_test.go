@@ -111,7 +111,7 @@ func TestImportConvertsNoPlainKeys(t *testing.T) {
 	n.run(`{"key":"20/a","in_database":true,"value":"v"}`, "import -")
 	const stream = `{"key":"20/s","type":"application/json; redis=stream","value":"{\"entries\":[]}"}`
 	for file, want := range map[string]string{
-		stream: "run 'snakes db create 20' first",
+		stream: "run 'snakes --server " + n.server + " db create 20' first",
 		`{"key":"21/a","in_database":"maybe","value":"v"}`: "expected true or false for in_database",
 	} {
 		got := runHere(t.Context(), strings.NewReader(file), "import", "-", "--server", n.server)
