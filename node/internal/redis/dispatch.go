@@ -30,6 +30,7 @@ type call struct {
 	database int
 	isQueued bool // the reply is QUEUED
 
+	hangsUp    bool // the connection closes instead of the reply; see guardExec
 	isReusable bool // nothing uses the call once its reply has been delivered
 }
 
@@ -190,6 +191,9 @@ func (s *session) handle(args [][]byte) {
 			s.calls = append(s.calls, &call{Reply: queued, isQueued: true})
 		}
 		return
+	}
+	if cmd.Has(command.RunsQueue) && s.transaction.mayIgnoreFailure() {
+		defer s.guardExec()()
 	}
 	if s.client.Grant.IsStored() && !s.mayReadLocally(cmd) && s.needsMajority(cmd) {
 		if err := s.confirmToken(); err != nil {

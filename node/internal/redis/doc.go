@@ -44,8 +44,8 @@
 //   - TRYAGAIN and LOADING mean that nothing was written, either by the command or by the rest of its
 //     batch, because client libraries retry the command or the whole pipeline. An unknown outcome is ERR.
 //     The connection stays open, because libraries also retry after a disconnect. Only a node that is
-//     not ready closes it after TRYAGAIN, once the whole pipeline has been answered. The other exception
-//     is transaction.failRejected.
+//     not ready closes it after TRYAGAIN, once the whole pipeline has been answered. The other exceptions
+//     are for phpredis; see session.guardExec and transaction.failRejected.
 //   - An ERR that is not the client's fault has a resp.Class or IsFailure, so that phpredis raises an
 //     exception for it (phpredis.go).
 //   - Large replies are sent before further transactions of the connection run.

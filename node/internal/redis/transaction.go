@@ -34,6 +34,7 @@ type transaction struct {
 
 // queue holds the commands between MULTI and EXEC.
 type queue struct {
+	sending
 	commands []queuedCommand // nil once the transaction is poisoned
 	length   int64
 	bytes    int64
@@ -122,7 +123,7 @@ func (t *transaction) Multi() resp.Reply {
 		t.poison()
 		return resp.Errorf("ERR MULTI calls can not be nested")
 	}
-	t.queue = new(queue)
+	t.queue = &queue{sending: sendingOf(t.session)}
 	return resp.OK
 }
 
