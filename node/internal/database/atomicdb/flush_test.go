@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
@@ -51,6 +53,20 @@ func TestAFlushSparesPlainKeys(t *testing.T) {
 		for _, key := range plain {
 			_, _, err := n.Get(t.Context(), key, replication.LevelDefault)
 			n.must(err)
+		}
+	})
+}
+
+func TestAnUnknownOutcomeInOneDatabaseOverridesAnEarlierRejection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		unknown := &replication.QuorumError{Written: replication.WrittenUnknown}
+		errs := []error{errContended, unknown}
+		_, err := visitAll([]int{0, 1}, func(i int) (int, error) {
+			time.Sleep(time.Duration(i+1) * time.Second) // on the fake clock
+			return 0, errs[i]
+		})
+		if err != unknown {
+			t.Errorf("got %v, want the unknown outcome", err)
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestRequestsOnAllDatabasesVisitThemConcurrently(t *testing.T) {
-	const databases, latency = 40, 10 * time.Millisecond
+	const databases, latency = 64, 10 * time.Millisecond
 	for name, request := range map[string]func(context.Context, *process) (count int, _ error){
 		"database list": func(ctx context.Context, p *process) (int, error) {
 			all, err := p.databases.Catalogue.List(ctx)
