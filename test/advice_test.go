@@ -282,9 +282,9 @@ func TestAdviceForAnUnreadableDatabaseChangesOnlyThatDatabase(t *testing.T) {
 	}
 }
 
-func TestAdviceForAnInterruptedRestoreDropsOnlyItsDatabase(t *testing.T) {
-	t.Parallel()
-	o := newOperator(t)
+// interruptRestore leaves database 1 in the middle of a restore.
+func (o *operator) interruptRestore() {
+	t := o.t
 	for i := range 20 {
 		must(t, o.node.Put(fmt.Sprint("1/large", i), strings.Repeat("x", 500_000)).Expect(201))
 	}
@@ -294,6 +294,12 @@ func TestAdviceForAnInterruptedRestoreDropsOnlyItsDatabase(t *testing.T) {
 	request, err := http.NewRequest("POST", "http://"+o.node.Addr()+"/-/restore?replace=1", truncated)
 	must(t, err)
 	must(t, o.node.Send(request).Expect(400))
+}
+
+func TestAdviceForAnInterruptedRestoreDropsOnlyItsDatabase(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t)
+	o.interruptRestore()
 	o.mustRun(o.findAdvice("status", "db drop") + " --yes")
 	o.wantValues(o.node, "current", "-", "current")
 }
