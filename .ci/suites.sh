@@ -56,6 +56,7 @@ e2e_wait='
   cmd/snakes
   cmd/snakes/check
   cmd/snakes/load
+  cmd/snakes/internal/job
   node/internal/redis
   test/support/cluster
   test/deploy/systemd

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main
 
 import (
@@ -85,6 +87,7 @@ func (j *terminalJob) state() string {
 }
 
 func TestJobControlReachesTheWholeJob(t *testing.T) {
+	cluster.NeedPrograms(t, "setsid")
 	server := startNode(t, node.Config{Data: t.TempDir()})
 	const program = `sh -c 'echo $$ >pid; exec sleep 100'`
 	const script = `sh -c '"$@"; true' sh `

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package job
 
 import (
@@ -19,6 +21,7 @@ var processJob = sync.OnceValues(New)
 
 // newJob resets the only job of the test process.
 func newJob(t *testing.T) *Job {
+	cluster.NeedPrograms(t, "setsid")
 	j, err := processJob()
 	cluster.Must(t, err)
 	j.mu.Lock()
