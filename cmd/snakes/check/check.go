@@ -88,6 +88,8 @@ type Result struct {
 	Counts
 	// Prefix is the prefix of all keys of the run.
 	Prefix string `json:"prefix"`
+	// RedisPrefix precedes Prefix in the HTTP names of the keys of Redis clients. It is "" without Config.Redis.
+	RedisPrefix string `json:"-"`
 	// Messages is the number of published messages that subscribers have received.
 	Messages uint64 `json:"messages"`
 	// Transactions is the number of successful transactions in Config.AtomicDatabase.
@@ -119,8 +121,6 @@ type run struct {
 	copies    *copies
 	messages  *messageChecker
 	scenarios *scenarios
-	// redisPrefix is the history.Clients.RedisPrefix.
-	redisPrefix string
 	Result
 }
 

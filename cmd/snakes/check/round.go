@@ -60,10 +60,10 @@ func (r *run) runRound(ctx context.Context, n int) {
 	}
 	load := &history.Clients{
 		History: h, Nodes: r.endpoints, Prefix: prefix, Plain: plain, Mixed: mixed, Seed: rand.Uint64(),
-		RedisPrefix: r.redisPrefix,
+		RedisPrefix: r.RedisPrefix,
 		Rest:        func(_ *rand.Rand, o history.Operation) time.Duration { return r.restAfter(o) },
 	}
-	watches := watchAll(r.each, prefix, r.redisPrefix)
+	watches := watchAll(r.each, prefix, r.RedisPrefix)
 	defer watches.stopAll()
 	load.PutOnce()
 	load.Start()
