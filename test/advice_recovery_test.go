@@ -5,6 +5,7 @@ package test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -131,6 +132,49 @@ func TestAdviceForALostMemberForgetsOnlyThatMember(t *testing.T) {
 	o.mustRun(o.findAdvice("status", "forget") + " --yes")
 	o.AwaitMembers(time.Minute)
 	o.wantValues(o.Node(1), "current", "current", "current")
+}
+
+func TestAdviceForABlockedCreationForgetsOnlyTheLostMember(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t)
+	lost := o.addMembers(2)
+	lost.Kill()
+	o.AwaitState(time.Minute, "failed", lost)
+	o.mustRun(o.findAdvice("db create 20", "forget") + " --yes")
+	o.AwaitMembers(time.Minute)
+	o.mustRun("snakes db create 20 --server " + o.node.Addr())
+	o.wantValues(o.Node(1), "current", "current", "current")
+}
+
+func TestAdviceForAnAppendOnlyFileImportsItsWrites(t *testing.T) {
+	t.Parallel()
+	cluster.NeedPrograms(t, "valkey-server", "redis-cli")
+	dir := t.TempDir()
+	runValkey := func(idle time.Duration, commands string) {
+		server := exec.Command("valkey-server", "--port", "0", "--unixsocket", "socket", "--appendonly", "yes", "--save", "")
+		server.Dir = dir
+		must(t, server.Start())
+		t.Cleanup(func() { _ = server.Process.Kill() }) // it has usually exited
+		send := func(input string) string {
+			client := exec.Command("redis-cli", "-s", "socket")
+			client.Dir = dir
+			client.Stdin = strings.NewReader(input)
+			output, _ := client.CombinedOutput() // it fails until the server listens
+			return string(output)
+		}
+		awaitText(t, "PONG", func() string { return send("PING\n") })
+		time.Sleep(idle)
+		send(commands)
+		must(t, server.Wait())
+	}
+	runValkey(0, "SET key appended\nSHUTDOWN NOSAVE\n")
+	n := cluster.New(t, cluster.Options{Nodes: 1}).Node(0)
+	n.Launch("--redis-dir", dir)
+	n.AwaitExit(time.Minute)
+	wantText(t, n.Log(), "start Redis again without clients, and stop it a few seconds later with SHUTDOWN SAVE")
+	runValkey(2*time.Second, "SHUTDOWN SAVE\n")
+	n.Start("--redis-dir", dir)
+	must(t, n.Retry("GET", "/0/key", "").Expect(200, "appended"))
 }
 
 func TestAdviceOfReadinessAcceptsTheLossOfItsNode(t *testing.T) {
