@@ -35,7 +35,9 @@ func TestDataAndBackupsOfOlderReleasesAreReadWhole(t *testing.T) {
 
 // Database 0 is either ordinary or atomic, and each has its own data format and backup format.
 func openDataAndBackups(t *testing.T, version string) {
-	t.Run("ordinary database 0", func(t *testing.T) { openDataAndBackup(t, version, false) })
+	if isAtLeast(release.LastOrdinary, version) {
+		t.Run("ordinary database 0", func(t *testing.T) { openDataAndBackup(t, version, false) })
+	}
 	if isAtLeast(version, "1.5.0") {
 		t.Run("atomic database 0", func(t *testing.T) { openDataAndBackup(t, version, true) })
 	}

@@ -78,9 +78,9 @@ func TestADatabaseAndItsBackupSurviveAnUpgradeAndADowngrade(t *testing.T) {
 	first := c.Node(0)
 	oldBackup := filepath.Join(t.TempDir(), "old.backup")
 	newBackup := filepath.Join(t.TempDir(), "new.backup")
-	run(first, "is atomic", "db", "create", "9", "--atomic")
+	run(first, "is ready", "db", "create", "9")
 	work()
-	run(first, "with atomic database 9: 4 keys", "backup", oldBackup)
+	run(first, "database 9: 4 keys", "backup", oldBackup)
 
 	changeAll(current)
 	run(first, "has 13 keys", "db", "check", "9")
@@ -90,7 +90,7 @@ func TestADatabaseAndItsBackupSurviveAnUpgradeAndADowngrade(t *testing.T) {
 	jobs = 3
 
 	changeAll(old)
-	run(first, "replaced atomic database 9", "restore", newBackup, "--replace")
+	run(first, "replaced database 9", "restore", newBackup, "--replace")
 	jobs = 12
 	work()
 }

@@ -107,9 +107,9 @@ func doWithToken(t *testing.T, n *cluster.Node, token string, args ...string) (s
 	return string(reply), err
 }
 
-func TestTheFirstCommandThatMayWriteConvertsADatabaseOfThePreviousRelease(t *testing.T) {
+func TestTheFirstCommandThatMayWriteConvertsAnOrdinaryDatabase(t *testing.T) {
 	t.Parallel()
-	old := buildPrevious(t)
+	old := buildOrdinary(t)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Binary: old, Protected: true})
 	c.Start()
 	first := c.Node(0)
@@ -121,11 +121,13 @@ func TestTheFirstCommandThatMayWriteConvertsADatabaseOfThePreviousRelease(t *tes
 	writer := createToken("write")
 	data.mustRedis(ordinaryDatabase, "set session ann ex 100000")
 	data.mustRedis(ordinaryDatabase, "rpush jobs a b")
-	for _, n := range c.Nodes() {
-		n.Stop()
-		n.Binary = cluster.Binary(t)
-		n.Start()
-		c.AwaitMembers(patience)
+	for _, binary := range []string{buildPrevious(t), cluster.Binary(t)} {
+		for _, n := range c.Nodes() {
+			n.Stop()
+			n.Binary = binary
+			n.Start()
+			c.AwaitMembers(patience)
+		}
 	}
 	c.AwaitConverged(patience)
 

@@ -62,6 +62,9 @@ func build(t *testing.T, version string) string {
 // buildPrevious returns the binary of the only release that shares a cluster with this one.
 func buildPrevious(t *testing.T) string { return build(t, release.Previous().Version) }
 
+// buildOrdinary returns the binary of the last release that stores Redis data as plain keys, which need a conversion.
+func buildOrdinary(t *testing.T) string { return build(t, release.LastOrdinary) }
+
 // story is a cluster whose nodes change to other releases while it is used.
 type story struct {
 	*cluster.Cluster

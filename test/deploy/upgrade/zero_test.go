@@ -56,21 +56,32 @@ func relaunch(c *cluster.Cluster, binary string, nodes ...*cluster.Node) {
 	}
 }
 
+// changeRelease restarts all nodes with each binary in turn.
+func changeRelease(c *cluster.Cluster, binaries ...string) {
+	for _, binary := range binaries {
+		relaunch(c, binary, c.Nodes()...)
+		c.AwaitMembers(patience)
+		c.AwaitConverged(patience)
+	}
+}
+
 func TestASharedDatabaseZeroSurvivesTheReplacementOfAllMachines(t *testing.T) {
 	t.Parallel()
-	old := buildPrevious(t)
+	old := buildOrdinary(t)
 	current := cluster.Binary(t)
 	c := cluster.New(t, cluster.Options{Nodes: 1, Binary: old})
 	c.Start()
 	first := c.Node(0)
 	awaitReply(c, first, "set key1 redis", "OK")
 	n := c.AddNode("--join", first.Addr())
-	n.Binary = current
+	n.Binary = buildPrevious(t)
 	n.Start()
 	c.AwaitMembers(patience)
 	awaitCommand(c, first, old, "leave", "--yes")
 	first.KillIfRunning()
-	n.Restart()
+	n.Stop()
+	n.Binary = current
+	n.Start()
 	c.AwaitMembers(patience, n)
 	if status := awaitCommand(c, n, current, "status"); strings.Contains(status, "database") {
 		t.Errorf("before any Redis client has connected, the status is: %s", status)
@@ -86,7 +97,7 @@ func TestASharedDatabaseZeroSurvivesTheReplacementOfAllMachines(t *testing.T) {
 
 func TestRedisWritesDuringADowngradeMakeDatabaseZeroShared(t *testing.T) {
 	t.Parallel()
-	old := buildPrevious(t)
+	old := buildOrdinary(t)
 	current := cluster.Binary(t)
 	c := cluster.New(t, cluster.Options{Nodes: 3})
 	c.Start()
@@ -95,9 +106,10 @@ func TestRedisWritesDuringADowngradeMakeDatabaseZeroShared(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "new.backup")
 	first.MustSnakes(t, "backup", file)
 
-	relaunch(c, old, c.Nodes()...)
+	changeRelease(c, buildPrevious(t), old)
 	awaitReply(c, first, "set key1 redis", "OK")
 	awaitCommand(c, first, old, "restore", file)
+	changeRelease(c, buildPrevious(t))
 	relaunch(c, current, c.Nodes()...)
 	for _, n := range c.Nodes() {
 		awaitRefusal(t, c, n)
@@ -120,32 +132,25 @@ func TestTheCopyIntoDatabaseZeroSurvivesCrashesAndADowngrade(t *testing.T) {
 	t.Parallel()
 	old := buildPrevious(t)
 	current := cluster.Binary(t)
-	c := cluster.New(t, cluster.Options{Nodes: 3, Binary: old})
+	c := cluster.New(t, cluster.Options{Nodes: 3, Binary: buildOrdinary(t)})
 	c.Start()
 	first := c.Node(0)
 	fillOrdinaryDatabase(c, 0)
-	relaunch(c, current, c.Nodes()...)
-	c.AwaitMembers(patience)
-	c.AwaitConverged(patience)
+	changeRelease(c, old, current)
 	var creation sync.WaitGroup
 	creation.Go(func() { _, _ = first.Exec(current, "db", "create", "0", "--copy") }) // the kill interrupts it
-	awaitProgress(t, first, 2000)
+	copied := awaitProgress(t, first, 2000)
 
+	// The previous release continues the copy.
 	relaunch(c, old, c.Nodes()...)
-	creation.Wait()
-	c.AwaitMembers(patience)
-	if got, err := doRedis(first, 0, "exists key9999"); err == nil {
-		t.Errorf("the previous release returned %q", got)
-	}
-	file := filepath.Join(t.TempDir(), "backup")
-	if output, err := first.Exec(old, "backup", file); err == nil {
-		t.Errorf("the backup of the previous release has succeeded: %s", output)
-	}
+	awaitProgress(t, first, copied+2000)
 
 	// Without a majority, the copy cannot continue.
 	relaunch(c, current, first)
+	creation.Wait()
+	file := filepath.Join(t.TempDir(), "backup")
 	c.Await(patience, "a refused backup", func() error {
-		if output, _ := first.Exec(current, "backup", file+"2", "-r", "1"); !strings.Contains(output, "would lack keys") {
+		if output, _ := first.Exec(current, "backup", file, "-r", "1"); !strings.Contains(output, "would lack keys") {
 			return fmt.Errorf("got %s", output)
 		}
 		return nil

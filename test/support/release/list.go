@@ -14,6 +14,9 @@ type Release struct {
 	Commit  string // the full hash
 }
 
+// LastOrdinary is the version of the last release whose Redis databases could consist of plain keys.
+const LastOrdinary = "1.13.0"
+
 // All returns the releases, oldest first.
 func All() []Release {
 	var releases []Release

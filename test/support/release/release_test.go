@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,6 +17,10 @@ import (
 // .ci/run runs these tests before the upgrade tests, which then find the compiled packages in the
 // build cache and do not compile while clusters run.
 func TestThePreviousReleaseBuilds(t *testing.T) { testBuilds(t, Previous()) }
+
+func TestTheLastReleaseWithOrdinaryDatabasesBuilds(t *testing.T) {
+	testBuilds(t, slices.DeleteFunc(All(), func(r Release) bool { return r.Version != LastOrdinary })...)
+}
 
 func TestOlderReleasesBuild(t *testing.T) { testBuilds(t, Older()...) }
 
