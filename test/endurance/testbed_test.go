@@ -128,6 +128,11 @@ func startTestbed(t *testing.T, binary string, r row) *testbed {
 		b.clients = append(b.clients, b.newClient(n))
 	}
 	b.awaitHealthy()
+	carts := b.connect(0, cartDB)
+	b.Await(patience, "a database above 15 is created while all nodes are up", func() error {
+		_, err := carts.do("EXISTS", "key")
+		return err
+	})
 	return b
 }
 
