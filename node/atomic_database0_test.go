@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/test/support/cluster"
 )
@@ -214,7 +214,7 @@ func TestListedDatabasesSurviveARestartWithoutAMember(t *testing.T) {
 	awaitStates(t, "3: alive alive alive", a, b, c)
 	awaitTrue(t, "all databases", func() bool {
 		all, err := c.databases.Catalogue.List(t.Context())
-		isPending := func(info atomicdb.Info) bool { return info.State != atomicdb.Ready }
+		isPending := func(info engine.Info) bool { return info.State != engine.Ready }
 		return err == nil && len(all) == 4 && !slices.ContainsFunc(all, isPending)
 	})
 	b.stop(t)()

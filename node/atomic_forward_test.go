@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 )
 
 // rivals are two nodes that can compete for database 9.
@@ -70,7 +70,7 @@ func runWithFastSyncs(t *testing.T, cfg Config) *running {
 	return started(t, n)
 }
 
-func startRivals(t *testing.T, settings atomicdb.Settings) *rivals {
+func startRivals(t *testing.T, settings engine.Settings) *rivals {
 	tokens := savedFile(t, "admin "+adminToken+"\nwrite "+shopToken+" prefix=9/app\n")
 	cfg := Config{Name: "a", TokenFile: tokens, SecretFile: savedFile(t, oldSecret), Bind: loopback, AnyKeys: true}
 	a := runWithFastSyncs(t, cfg)
@@ -91,7 +91,7 @@ func startRivals(t *testing.T, settings atomicdb.Settings) *rivals {
 
 func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{Redeliver: true})
+	r := startRivals(t, engine.Settings{Redeliver: true})
 	r.untilForwarded(5, func(sender int, key string) { // a pipeline
 		c := r.admin[sender]
 		c.send("set "+key+" 1", "incr "+key, "lpush "+key+" x", "mget "+key+" missing", "getex "+key+" ex 100")
@@ -165,7 +165,7 @@ func (r *rivals) block(node int, line string) atomicClient {
 
 func TestBlockingCommandsAreForwarded(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	const group, readGroup = "xgroup create KEY g $ mkstream", "xreadgroup group g c block 0 streams KEY >"
 	for _, c := range []struct {
 		before, command, after, want string
@@ -200,7 +200,7 @@ func TestBlockingCommandsAreForwarded(t *testing.T) {
 // A result that does not fit into the mark would be lost with the owner.
 func TestLargeJobsAndMessagesStayOnTheirNode(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	large := strings.Repeat("j", 20<<10)
 	r.admin[0].do("rpush", "jobs", large, large, large, large, large)
 	r.admin[0].do("sadd", "set", large)
@@ -228,7 +228,7 @@ func TestLargeJobsAndMessagesStayOnTheirNode(t *testing.T) {
 
 func TestScriptsThatPublishAreForwarded(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	const publish = "redis.call([[publish]],KEYS[1],redis.call([[incr]],KEYS[1]))"
 	for _, c := range []struct {
 		script, want string
@@ -251,7 +251,7 @@ func TestScriptsThatPublishAreForwarded(t *testing.T) {
 // The client's node publishes the messages of a script, so the owner must not commit one whose messages would be lost.
 func TestAForwardedScriptFailsIfItsNodeCannotPublish(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	const script = "redis.call('publish', KEYS[1], 'news') return redis.call('incr', KEYS[1])"
 	r.untilForwarded(1, func(sender int, key string) {
 		r.nodes[sender].hub.Close()
@@ -266,7 +266,7 @@ func TestAForwardedScriptFailsIfItsNodeCannotPublish(t *testing.T) {
 
 func TestHTTPRequestsAreForwarded(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	// Forwarding may stop between two requests on a slow machine, so each of them can succeed in another attempt.
 	wasForwarded := make(map[int]bool)
 	awaitTrue(t, "each request to be forwarded", func() bool {
@@ -312,7 +312,7 @@ func TestAForwardedPopReturnsTheJobOfADisconnectedWorker(t *testing.T) {
 		t.Skip("only Linux reports that a client has disconnected")
 	}
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	r.untilForwarded(2, func(sender int, key string) { // the pop and its reversal
 		owner := r.admin[1-sender]
 		owner.wantExec("[2 1]", "rpush "+key+" a b", "expire "+key+" 1000")
@@ -324,7 +324,7 @@ func TestAForwardedPopReturnsTheJobOfADisconnectedWorker(t *testing.T) {
 			_ = worker.Close()
 		})
 		before := r.forwarded(sender)
-		r.nodes[1-sender].transact(t, func(*atomicdb.Tx) { disconnect() })
+		r.nodes[1-sender].transact(t, func(*engine.Tx) { disconnect() })
 		r.nodes[sender].awaitWaiters(t, 0)
 		if r.forwarded(sender) > before {
 			awaitTrue(t, "the jobs", func() bool { return owner.do("lrange", key, "0", "-1") == "[a b]" })

@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 )
 
 // transact runs a transaction in database 9.
-func (r *running) transact(t *testing.T, f func(*atomicdb.Tx)) {
+func (r *running) transact(t *testing.T, f func(*engine.Tx)) {
 	t.Helper()
-	err := r.databases.Engine.Do(t.Context(), 9, func(tx *atomicdb.Tx) error {
+	err := r.databases.Engine.Do(t.Context(), 9, func(tx *engine.Tx) error {
 		f(tx)
 		return nil
 	})
@@ -24,7 +24,7 @@ func (r *running) transact(t *testing.T, f func(*atomicdb.Tx)) {
 func TestLookupsInPagedSetsAreLimited(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, atomicdb.Settings{})
+	a.createAtomic(t, engine.Settings{})
 	c := a.dialAtomic(t)
 	c.want(`eval "for i = 1, 2000 do redis.call('sadd', 's', i) end" 0`, "nil")
 	c.want("sintercard 3 s s s", "2000")
@@ -34,12 +34,12 @@ func TestLookupsInPagedSetsAreLimited(t *testing.T) {
 func TestDecodedMembersAreLimited(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Memory: mediumNode})
-	a.createAtomic(t, atomicdb.Settings{})
-	list := atomicdb.Value{Exists: true, ContentType: collection.List.ContentType()}
+	a.createAtomic(t, engine.Settings{})
+	list := engine.Value{Exists: true, ContentType: collection.List.ContentType()}
 	list.Bytes = []byte("[1" + strings.Repeat(",1", 199_999) + "]")
 	var reads []string
 	for i := range 7 {
-		a.transact(t, func(tx *atomicdb.Tx) { tx.Put(fmt.Sprint("9/", i), list) })
+		a.transact(t, func(tx *engine.Tx) { tx.Put(fmt.Sprint("9/", i), list) })
 		reads = append(reads, fmt.Sprint("llen ", i))
 	}
 	c := a.dialAtomic(t)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/replication"
 )
@@ -20,7 +20,7 @@ var longName = "cart:" + strings.Repeat("товар", 30) + ":end"
 func TestAnAtomicDatabaseListsWholeNames(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, atomicdb.Settings{})
+	a.createAtomic(t, engine.Settings{})
 	c, other := a.dialAtomic(t), b.dialAtomic(t)
 	listed := "[" + longName + "]"
 	c.want("rpush "+longName+" job", "1")
@@ -56,13 +56,13 @@ func TestAnAtomicDatabaseListsWholeNames(t *testing.T) {
 func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, atomicdb.Settings{})
+	a.createAtomic(t, engine.Settings{})
 	c := a.dialAtomic(t)
 	shortened := strings.TrimPrefix(client.ShortenName("9/"+longName), "9/")
 	c.want("set "+shortened+" 1", "OK")
 	unused, _ := longname.RecordKey(longname.KeyOf("9/" + longName + "2"))
-	a.transact(t, func(tx *atomicdb.Tx) {
-		tx.Put(unused, atomicdb.Value{Exists: true, ContentType: "text/plain", Bytes: []byte("9/" + longName + "2")})
+	a.transact(t, func(tx *engine.Tx) {
+		tx.Put(unused, engine.Value{Exists: true, ContentType: "text/plain", Bytes: []byte("9/" + longName + "2")})
 	})
 	c.want("keys *", "["+shortened+"]")
 	c.want("renamenx "+longName+" "+longName, "0")
@@ -77,7 +77,7 @@ func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
 func TestKeyspaceEventsHaveWholeNames(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, atomicdb.Settings{})
+	a.createAtomic(t, engine.Settings{})
 	c := a.dialAtomic(t)
 	c.want("config set notify-keyspace-events KA", "OK")
 	subscriber := b.dialAtomic(t)
@@ -93,7 +93,7 @@ func TestKeyspaceEventsHaveWholeNames(t *testing.T) {
 func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{AnyKeys: true})
-	n.createAtomic(t, atomicdb.Settings{})
+	n.createAtomic(t, engine.Settings{})
 	c := n.dialAtomic(t)
 	name := strings.Repeat("k", 300)
 	c.fill(longName, 2500)
@@ -138,7 +138,7 @@ func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 func TestListingsOmitLongKeysThatAreBeingDeleted(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, atomicdb.Settings{})
+	a.createAtomic(t, engine.Settings{})
 	writer, reader := a.dialAtomic(t), b.dialAtomic(t)
 	forKeys := func(call string) string {
 		return `eval "for i = 1, 100 do ` + call + ` end return 1" 0 ` + longName

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 )
 
 // wantPipeline sends commands in one write, and checks their replies. Both are separated by ", ".
@@ -47,7 +47,7 @@ func (r *rivals) throughEachNode(scenario func(node int, key string, subscriber 
 func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 	t.Parallel()
 	const steps = 100
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	for step, reply := range map[string]string{
 		"incr NAME, publish NAME #":                    "#, ...",
 		"multi, incr NAME, publish NAME #, ping, exec": "OK, QUEUED, QUEUED, QUEUED, [# ... PONG]",
@@ -69,7 +69,7 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 			for _, want := range repeat(reply) {
 				r.admin[node].wantNext(want)
 			}
-			splits := uint64(time.Since(began) / atomicdb.MaxRoundTime) // a slow machine needs more rounds
+			splits := uint64(time.Since(began) / engine.MaxRoundTime) // a slow machine needs more rounds
 			if got := r.commits() - before; got > steps/5+splits {
 				t.Errorf("%d times %q took %d commits", steps, step, got)
 			}
@@ -79,7 +79,7 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 
 func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	const (
 		begin       = "multi, incr NAME, publish NAME discarded, "
 		beginQueued = "OK, QUEUED, QUEUED, "
@@ -108,7 +108,7 @@ func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 
 func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	awaitTrue(t, "database 1 on both nodes", func() bool { // its creation could time out within the pipeline
 		return r.isUsable(0, "1") && r.isUsable(1, "1")
 	})
@@ -129,7 +129,7 @@ func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T)
 func TestAMessageWaitsForTheWritesBeforeIt(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, atomicdb.Settings{})
+	n.createAtomic(t, engine.Settings{})
 	subscriber, other := n.dialAtomic(t), n.dialAtomic(t)
 	subscriber.want("subscribe news", "[subscribe news 1]")
 	other.want("set warm 1", "OK")
@@ -141,7 +141,7 @@ func TestAMessageWaitsForTheWritesBeforeIt(t *testing.T) {
 			other.want("publish news lone", "1")
 			subscriber.wantNext("[message news lone]")
 		})
-		n.transact(t, func(*atomicdb.Tx) { whileOccupied() })
+		n.transact(t, func(*engine.Tx) { whileOccupied() })
 		subscriber.wantNext("[message news late]")
 	}
 }

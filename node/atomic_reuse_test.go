@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
@@ -76,7 +76,7 @@ func (u *reuseClient) run(t *testing.T, stop chan struct{}) {
 // Connections reuse their calls and transactions. With the race detector, this test also finds any late use of those.
 func TestPipelinesKeepTheirRepliesThroughTimeoutsAndDisconnects(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, atomicdb.Settings{})
+	r := startRivals(t, engine.Settings{})
 	start := func(node int) (clients []*reuseClient, stop func()) {
 		var running sync.WaitGroup
 		stopped := make(chan struct{})
@@ -102,8 +102,8 @@ func TestPipelinesKeepTheirRepliesThroughTimeoutsAndDisconnects(t *testing.T) {
 	awaitTrue(t, "forwarded commands", func() bool { return r.forwarded(0)+r.forwarded(1) > 50 || t.Failed() })
 
 	failedBefore := first[0].failed.Load()
-	stall := sync.OnceFunc(func() { time.Sleep(replication.RequestTimeout) })     // the queued requests time out meanwhile
-	_ = r.nodes[0].databases.Engine.Do(t.Context(), 9, func(*atomicdb.Tx) error { // its own outcome does not matter
+	stall := sync.OnceFunc(func() { time.Sleep(replication.RequestTimeout) })   // the queued requests time out meanwhile
+	_ = r.nodes[0].databases.Engine.Do(t.Context(), 9, func(*engine.Tx) error { // its own outcome does not matter
 		stall()
 		return nil
 	})

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 )
 
 func TestReplicaServesEveryKindOfRequest(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
-	a.createAtomic(t, atomicdb.Settings{})
+	a.createAtomic(t, engine.Settings{})
 	x := run(t, Config{Name: "x", Join: []string{a.Address()}, Replica: true})
 	awaitTrue(t, "a ready replica that the member knows", func() bool {
 		known, _ := a.membership.Snapshot().Member(x.id)

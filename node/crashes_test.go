@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/http/web"
 )
 
@@ -49,12 +49,12 @@ func TestPanicsOfRequestsAndTransactionsAreReported(t *testing.T) {
 		return opened.checkRequest(w, r)
 	}
 	n := started(t, opened)
-	n.createAtomic(t, atomicdb.Settings{})
+	n.createAtomic(t, engine.Settings{})
 	n.wantCrashReport(t, client.Members{}, "snakes_panics_total 0")
 	n.ask(t, http.MethodGet, "/panic", "")
 	n.wantCrashReport(t, client.Members{RecentPanic: true}, "snakes_panics_total 1")
 	for range 2 {
-		if n.databases.Engine.Do(t.Context(), 9, func(*atomicdb.Tx) error { panic("in a transaction") }) == nil {
+		if n.databases.Engine.Do(t.Context(), 9, func(*engine.Tx) error { panic("in a transaction") }) == nil {
 			t.Error("the transaction has succeeded")
 		}
 	}

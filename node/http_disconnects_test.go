@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -60,7 +60,7 @@ func runImpatientCluster(t *testing.T) impatientCluster {
 		view := a.members.View()
 		return view.Synced && len(view.Others) == 1 && view.Others[0].Synced && view.InForce(view.Others[0].ID)
 	})
-	a.createAtomic(t, atomicdb.Settings{})
+	a.createAtomic(t, engine.Settings{})
 	return impatientCluster{a, t}
 }
 
@@ -178,7 +178,7 @@ func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {
 	n := runImpatientCluster(t)
 	catalogue := n.databases.Catalogue
 	// A member of a busy machine can miss a deadline, so each request is repeated. Only a complete request succeeds.
-	finish := func(method, request string, want atomicdb.Info) {
+	finish := func(method, request string, want engine.Info) {
 		t.Helper()
 		awaitTrue(t, method+" "+request, func() bool {
 			n.send(beforeHandler, method, request)
@@ -189,12 +189,12 @@ func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {
 	markSuspect := func() {
 		awaitTrue(t, "the mark", func() bool { return n.databases.Recovery.MarkSuspect(t.Context(), 7) == nil })
 	}
-	ready := atomicdb.Info{Number: 7, State: atomicdb.Ready}
+	ready := engine.Info{Number: 7, State: engine.Ready}
 	finish(http.MethodPut, "/-/databases/7?atomic=true", ready)
 	markSuspect()
 	finish(http.MethodPost, "/-/accept/7", ready)
 	markSuspect()
-	finish(http.MethodDelete, "/-/databases/7", atomicdb.Info{Number: 7, State: atomicdb.Absent})
+	finish(http.MethodDelete, "/-/databases/7", engine.Info{Number: 7, State: engine.Absent})
 }
 
 func TestADisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {
@@ -210,7 +210,7 @@ func TestADisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {
 	})
 	awaitTrue(t, "the state of the database", func() bool {
 		info, err := n.databases.Catalogue.Info(t.Context(), 7)
-		if info.State == atomicdb.Creating {
+		if info.State == engine.Creating {
 			t.Error("the restore has left its database in the middle of the creation")
 		}
 		return err == nil

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 )
 
 // checkFeature returns why the cluster cannot use a feature, or nil.
@@ -11,7 +11,7 @@ func (n *Node) checkFeature(f membership.Feature) error { return n.membership.Sn
 // largestValue returns the highest limit on the size of a value that can apply in any database.
 func (n *Node) largestValue() int64 {
 	if n.hasDefaultLimit && membership.LargeValues.Fits(n.budget.Memory) {
-		return atomicdb.LargeValue
+		return engine.LargeValue
 	}
 	return n.cfg.MaxValue
 }
@@ -19,14 +19,14 @@ func (n *Node) largestValue() int64 {
 // largestArgument is largestValue for Redis commands, which may name a member that larger nodes have accepted.
 func (n *Node) largestArgument() int64 {
 	if n.hasDefaultLimit {
-		return atomicdb.LargeValue
+		return engine.LargeValue
 	}
 	return n.cfg.MaxValue
 }
 
 // maxValueOf returns the current limit on the size of the value of a key.
 func (n *Node) maxValueOf(key string) int64 {
-	if number := atomicdb.NumberOf(key); number != atomicdb.None && n.databases.Store.HasHead(number) {
+	if number := engine.NumberOf(key); number != engine.None && n.databases.Store.HasHead(number) {
 		return n.databases.Engine.MaxValue()
 	}
 	return n.cfg.MaxValue

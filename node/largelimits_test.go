@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
@@ -18,7 +18,7 @@ const (
 func TestDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{Memory: mediumNode, AnyKeys: true})
-	a.createAtomic(t, atomicdb.Settings{})
+	a.createAtomic(t, engine.Settings{})
 	c := a.dialAtomic(t)
 	value := strings.Repeat("v", DefaultMaxValue+1)
 	for _, command := range [][]string{
@@ -34,8 +34,8 @@ func TestDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 			t.Errorf("%s: got %.300s", command[0], got)
 		}
 	}
-	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", atomicdb.LargeValue))
-	c.want(fmt.Sprintf("setrange string %d v", atomicdb.LargeValue), "-TOOLARGE ...")
+	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", engine.LargeValue))
+	c.want(fmt.Sprintf("setrange string %d v", engine.LargeValue), "-TOOLARGE ...")
 	if got := a.ask(t, "PUT", "/9/http", value); !strings.HasPrefix(got, "20") {
 		t.Errorf("got %.300s for a PUT", got)
 	}
@@ -47,8 +47,8 @@ func TestDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	}
 
 	c.want("select 8", "OK")
-	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", atomicdb.LargeValue))
-	c.want("config get atomic-max-bulk-len", fmt.Sprintf("[atomic-max-bulk-len %d]", atomicdb.LargeValue))
+	c.want("config get proto-max-bulk-len", fmt.Sprintf("[proto-max-bulk-len %d]", engine.LargeValue))
+	c.want("config get atomic-max-bulk-len", fmt.Sprintf("[atomic-max-bulk-len %d]", engine.LargeValue))
 	if got := c.doRetrying("set", "string", value); got != "OK" {
 		t.Errorf("got %.300s at the first use of a database", got)
 	}
@@ -61,7 +61,7 @@ func TestASmallNodeOrTheFlagKeepsTheLimitOnValues(t *testing.T) {
 	t.Parallel()
 	for _, cfg := range []Config{{Memory: smallNode}, {Memory: largeNode, MaxValue: DefaultMaxValue}} {
 		n := run(t, cfg)
-		n.createAtomic(t, atomicdb.Settings{})
+		n.createAtomic(t, engine.Settings{})
 		if got := n.dialAtomic(t).doRetrying("set", "k", strings.Repeat("v", DefaultMaxValue+1)); !strings.HasPrefix(got, "-TOOLARGE") {
 			t.Errorf("got %.300s with %d bytes of memory", got, cfg.Memory)
 		}
@@ -74,7 +74,7 @@ const readMuch = `eval "for i = 1, 100 do redis.call('get', KEYS[1]) end return 
 func TestAScriptAboveTheUsualLimitsRunsOnceAndInOrder(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
-	n.createAtomic(t, atomicdb.Settings{})
+	n.createAtomic(t, engine.Settings{})
 	c := n.dialAtomic(t)
 	c.retry("setrange value 999999 v", "1000000")
 	// A busy node may reject the script and run its neighbours, so each attempt starts from zero.
@@ -105,7 +105,7 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 		largeNode:  {"memory limit of 402653184 bytes"},
 	} {
 		n := run(t, Config{Name: "a", Memory: memory})
-		n.createAtomic(t, atomicdb.Settings{})
+		n.createAtomic(t, engine.Settings{})
 		c := n.dialAtomic(t)
 		c.retry("setrange value 999999 v", "1000000")
 		hash := c.doRetrying("script", "load", "redis.call('incr', 'runs') while true do redis.call('get', 'value') end")
@@ -129,7 +129,7 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 func TestAnEndlessLoopGetsNoHigherLimits(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
-	n.createAtomic(t, atomicdb.Settings{})
+	n.createAtomic(t, engine.Settings{})
 	got := n.dialAtomic(t).doRetrying("eval", "while true do string.rep('v', 1e6) end", "0")
 	if !strings.Contains(got, "memory limit of 50331648 bytes") {
 		t.Errorf("got %s", got)

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
@@ -80,7 +80,7 @@ type pausableNode struct {
 	id       string
 	cluster  map[string]*pausableNode
 	store    *storetest.Memory
-	router   atomicdb.Router
+	router   engine.Router
 	commands *redis.Server
 	view     atomic.Pointer[replication.View]
 	accepted chan net.Conn
@@ -124,14 +124,14 @@ func createDatabase(t *testing.T, cluster map[string]*pausableNode) {
 	for _, n := range cluster {
 		running.Go(func() { n.router.Databases.Run(ctx) })
 	}
-	if _, err := cluster["b"].router.Databases.Catalogue.Create(ctx, 0, atomicdb.Settings{}); err != nil {
+	if _, err := cluster["b"].router.Databases.Catalogue.Create(ctx, 0, engine.Settings{}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // addDatabases sets n.router.
 func (n *pausableNode) addDatabases(t *testing.T) {
-	databases := atomicdb.New(atomicdb.Config{
+	databases := engine.New(engine.Config{
 		Coordinator: n.Node, Replica: n.Replica, State: syncedState(n.id), Logger: hclog.NewNullLogger(),
 		CacheBytes: 1 << 20, WorkBytes: 64 << 20, MaxValue: 1 << 20, MinOmitted: replication.MinRenewalBytes,
 		RangeValues:      pausingStore{n.store, n.pauser}.Range,
@@ -149,12 +149,12 @@ func (n *pausableNode) addDatabases(t *testing.T) {
 			}
 			return n.cluster[id].router.Databases.Engine.HandleForwarded(message)
 		},
-		Decode: func(number int, request []byte) (atomicdb.Remote, error) {
+		Decode: func(number int, request []byte) (engine.Remote, error) {
 			return n.commands.DecodeForwarded(number, request)
 		},
 	})
 	t.Cleanup(databases.Engine.Close)
-	n.router = atomicdb.Router{Backend: pausingCoordinator{n.Node, n.pauser}, Databases: databases}
+	n.router = engine.Router{Backend: pausingCoordinator{n.Node, n.pauser}, Databases: databases}
 }
 
 // setDown makes n consider the member with the given id as failed, and all others as live.

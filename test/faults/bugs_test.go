@@ -226,7 +226,7 @@ var bugs = []bug{
 	{
 		name: "WATCH on a missing key ignores tombstones",
 		patch: patch{
-			file: "node/internal/database/atomicdb/tx.go",
+			file: "node/internal/database/engine/tx.go",
 			old:  "return stamp > w.asOf",
 			new:  "return false",
 		},

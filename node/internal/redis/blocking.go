@@ -5,11 +5,11 @@ import (
 	"errors"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/redis/command"
-	"github.com/protocol7/snakes/node/internal/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
@@ -18,7 +18,7 @@ const errRevoked = errreply.Error("NOPERM the command was stopped, because the p
 // blockedCall is a blocking command. It ends its batch, so that the client receives the earlier replies, and
 // runs at the start of the next one.
 type blockedCall struct {
-	atomicrun.Blocking
+	txrun.Blocking
 	session *session
 	call    *call
 }
@@ -30,7 +30,7 @@ func (d *database) blockIfNeeded(c *call) bool {
 	}
 	s := d.session
 	b := &blockedCall{session: s, call: c}
-	b.Blocking = atomicrun.Blocking{Call: &c.Call, Names: s.names(), Plan: c.Command.Plan(c.Args)}
+	b.Blocking = txrun.Blocking{Call: &c.Call, Names: s.names(), Plan: c.Command.Plan(c.Args)}
 	b.CheckClient = b.checkClient
 	if b.Plan.Wait == nil {
 		return false
@@ -58,7 +58,7 @@ func (b *blockedCall) serve() {
 		return
 	case s.request != nil: // an HTTP library would repeat the whole request after a disconnect
 		b.Reply = errreply.For(err, s.request.hasWritten())
-	case atomicdb.IsContended(err),
+	case engine.IsContended(err),
 		errkind.Of(err).Class == errkind.Unavailable && !errors.Is(err, errkind.ErrDatabaseBusy):
 		// All queue libraries reconnect after a closed connection, whereas an error reply stops some workers.
 		s.server.config.Log.Warn("disconnected a blocked client", "db", b.Names.Number, "error", err)
@@ -91,14 +91,14 @@ func (b *blockedCall) await() (err error) {
 	defer s.client.Grant.OnRevoke(cancel)()
 	wait := *b.Plan.Wait
 	if overload != nil { // an available element needs no wait
-		if err := executor.Try(ctx, &b.Blocking); err != atomicdb.ErrWouldBlock {
+		if err := executor.Try(ctx, &b.Blocking); err != engine.ErrWouldBlock {
 			return err
 		}
 		return overload
 	}
 	if wait.Retry != nil {
 		// The position to wait from must come from a run that has been confirmed.
-		if err := executor.Try(ctx, &b.Blocking); err != atomicdb.ErrWouldBlock {
+		if err := executor.Try(ctx, &b.Blocking); err != engine.ErrWouldBlock {
 			return err
 		}
 		b.Plan = wait.Retry()
@@ -121,7 +121,7 @@ func (b *blockedCall) await() (err error) {
 		return ctx.Err()
 	}
 	// A timeout must not hide an element that this node has not heard of yet.
-	if err := executor.Try(ctx, &b.Blocking); err != atomicdb.ErrWouldBlock {
+	if err := executor.Try(ctx, &b.Blocking); err != engine.ErrWouldBlock {
 		return err
 	}
 	b.Reply = resp.Reply{Kind: resp.NullArray}
@@ -137,7 +137,7 @@ func (b *blockedCall) memory() int64 {
 	return int64(size)
 }
 
-// checkClient implements atomicrun.Blocking.CheckClient.
+// checkClient implements txrun.Blocking.CheckClient.
 func (b *blockedCall) checkClient() error {
 	switch {
 	case b.isRevoked():

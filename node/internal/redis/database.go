@@ -3,27 +3,27 @@ package redis
 import (
 	"slices"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/redis/command"
-	"github.com/protocol7/snakes/node/internal/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
+	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
 // watchBytes is the approximate memory of a watched key.
 const watchBytes = 400
 
-// Redeliver implements atomicdb.Config.Redeliver.
-func Redeliver(tx *atomicdb.Tx, key string, elements []byte, ends int64) error {
-	return atomicrun.Redeliver(tx, key, elements, ends)
+// Redeliver implements engine.Config.Redeliver.
+func Redeliver(tx *engine.Tx, key string, elements []byte, ends int64) error {
+	return txrun.Redeliver(tx, key, elements, ends)
 }
 
 // database executes the commands of a session that access keys. Each command, script or MULTI block is one
 // transaction.
 type database struct {
 	session  *session
-	executor atomicrun.Executor
+	executor txrun.Executor
 	// cachedCall is the call of replyFromCache, which saves an allocation.
 	cachedCall call
 }
@@ -31,7 +31,7 @@ type database struct {
 // watches holds the watched keys of one database.
 type watches struct {
 	database int
-	keys     atomicrun.Watches
+	keys     txrun.Watches
 }
 
 // Start starts a command. It has its reply after the next call of Run.
@@ -96,10 +96,10 @@ func (d *database) Watch(names [][]byte) resp.Reply {
 func (d *database) addWatchedKeys(t *transaction, names [][]byte) (keys []string, _ error) {
 	s := d.session
 	if t.watches.keys == nil {
-		t.watches = watches{s.client.Database, make(atomicrun.Watches)}
+		t.watches = watches{s.client.Database, make(txrun.Watches)}
 	}
 	if t.watches.database != s.client.Database {
-		return nil, atomicrun.ErrOtherDatabase
+		return nil, txrun.ErrOtherDatabase
 	}
 	if len(t.watches.keys)+len(names) > manyKeys {
 		if err := t.memory.Grow(int64(len(names)) * watchBytes); err != nil {
@@ -194,7 +194,7 @@ func (d *database) checkExec(commands []queuedCommand) error {
 	t := &d.session.transaction
 	selected := d.session.client.Database
 	if t.watches.keys != nil && t.watches.database != selected {
-		return atomicrun.ErrOtherDatabase
+		return txrun.ErrOtherDatabase
 	}
 	for _, state := range t.watches.keys {
 		if state == nil {
@@ -203,7 +203,7 @@ func (d *database) checkExec(commands []queuedCommand) error {
 	}
 	for _, q := range commands {
 		if q.ChangesContext != nil && q.ChangesContext(q.args, selected) {
-			return atomicrun.ErrOtherDatabase
+			return txrun.ErrOtherDatabase
 		}
 	}
 	return nil

@@ -10,13 +10,13 @@
 //
 // Each connection has one goroutine:
 //
-//	transport ◀──▶ session ──▶ database ──▶ atomicrun ──▶ atomicdb
+//	transport ◀──▶ session ──▶ database ──▶ txrun ──▶ engine
 //
 // The transport (internal/transport) reads commands, writes replies, pushes messages and handles slow
 // clients. The session (this package) looks each command up, authorizes it, queues it after MULTI, and
 // returns the replies in order. It passes the commands that access keys to its database (database.go),
-// where internal/atomicrun makes each command, script or MULTI block one transaction of package
-// node/internal/database/atomicdb. The first such command creates or converts the database (use.go).
+// where internal/txrun makes each command, script or MULTI block one transaction of package
+// node/internal/database/engine. The first such command creates or converts the database (use.go).
 //
 // An HTTP request with commands gets a session of its own (request.go), which takes them from JSON instead of the
 // transport. Each of its commands gets a reply, even where a Redis client would be disconnected.

@@ -46,7 +46,7 @@ func TestThePipelineDoesNotImportDatabases(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, imported := range p.Imports {
-		if strings.HasSuffix(imported, "/atomicdb") || strings.HasSuffix(imported, "/atomicrun") {
+		if strings.HasSuffix(imported, "/engine") || strings.HasSuffix(imported, "/txrun") {
 			t.Errorf("it imports %s", imported)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/redis/command"
-	"github.com/protocol7/snakes/node/internal/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
@@ -44,7 +44,7 @@ func (d *database) readLocally(c *call) bool {
 	if err != nil { // the transaction reports it
 		return false
 	}
-	return d.executor.ReadLocal(atomicrun.LocalRead{Call: &c.Call, Key: key, Apply: apply})
+	return d.executor.ReadLocal(txrun.LocalRead{Call: &c.Call, Key: key, Apply: apply})
 }
 
 // replyFromCache is the fast path for local reads. It reports whether it has replied.
@@ -70,7 +70,7 @@ func (d *database) replyFromCache(cmd *command.Command, args [][]byte) bool {
 
 func (d *database) readCached(c *call, key string) bool {
 	defer d.recoverLocalRead()
-	read := atomicrun.LocalRead{Call: &c.Call, Key: key, Apply: c.Command.Apply}
+	read := txrun.LocalRead{Call: &c.Call, Key: key, Apply: c.Command.Apply}
 	return d.executor.ReadCached(read, d.session.conn.Buffered())
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
@@ -19,12 +19,12 @@ import (
 	"github.com/protocol7/snakes/node/internal/memory/budget"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/admission"
-	"github.com/protocol7/snakes/node/internal/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/internal/redis/internal/slowlog"
 	"github.com/protocol7/snakes/node/internal/redis/internal/transport"
+	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
 	"github.com/protocol7/snakes/node/internal/redis/script"
 	"github.com/protocol7/snakes/node/internal/service/keyevents"
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
@@ -53,7 +53,7 @@ type Config struct {
 	// Copies serves WAIT and WAITAOF.
 	Copies pipeline.CopyCounter
 	// Databases runs the commands on keys.
-	Databases atomicdb.Databases
+	Databases engine.Databases
 	// Now returns the cluster time, by which values expire, and whether this node knows it. ToWall converts
 	// an expiry time to wall time. See replication.ClusterTime.
 	Now    func() (now time.Time, known bool)
@@ -166,7 +166,7 @@ func New(config Config) *Server {
 type view struct {
 	keyspace keyspace.Keyspace
 	pipeline pipeline.Config
-	executor atomicrun.Config
+	executor txrun.Config
 
 	requests, readAhead admission.Limit
 	scriptContext       context.Context // carries the application; it is never cancelled
@@ -192,7 +192,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
 			Copies: c.Copies, WriteBackAll: c.Databases.Engine.WriteBackAll, Metrics: c.Metrics,
 		},
-		executor: atomicrun.Config{
+		executor: txrun.Config{
 			Engine: c.Databases.Engine, Policy: policy, Store: store, Clock: clock, PubSub: c.PubSub,
 			Records: c.Databases.Store, GetCached: coordinator.GetCached,
 			ScriptContext: scriptContext, Identity: s.encodeIdentity(toForwarded(policy.Grant)),

@@ -9,12 +9,12 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/admission"
-	"github.com/protocol7/snakes/node/internal/redis/internal/atomicrun"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
 	"github.com/protocol7/snakes/node/internal/redis/internal/recycle"
 	"github.com/protocol7/snakes/node/internal/redis/internal/transport"
+	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 	"github.com/protocol7/snakes/node/internal/redis/script"
 	"github.com/protocol7/snakes/replication"
@@ -117,7 +117,7 @@ func newUnlistedSession(server *Server, raw *clientconn.Conn, token string) *ses
 	s.stream = s.conn
 	s.transaction = transaction{session: s, memory: s.requests.NewReservation()}
 	s.database.session = s
-	s.database.executor = atomicrun.Executor{Pipeline: s.pipeline, Env: &s.env, OnDelivered: s.conn.OnDelivered}
+	s.database.executor = txrun.Executor{Pipeline: s.pipeline, Env: &s.env, OnDelivered: s.conn.OnDelivered}
 	s.database.executor.Position = func() int { return len(s.calls) }
 	s.database.executor.SendEarly = s.sendEarly
 	s.outbox.session = s

@@ -14,7 +14,7 @@ import (
 // Record is one node's view of a database.
 type Record = client.DatabaseHealth
 
-// The values of Record.State that reports distinguish. The others are those of atomicdb.State.
+// The values of Record.State that reports distinguish. The others are those of engine.State.
 const (
 	Ready      = "ready"
 	Converting = "converting"

@@ -8,7 +8,7 @@
 // tokens use the same types, so every operation of a client passes through this package.
 //
 // Redis commands run as transactions instead of calls of a Coordinator. Each transaction carries the
-// Policy, which atomicdb.Tx consults for every key, for the size limit and for the sampling of keys.
+// Policy, which engine.Tx consults for every key, for the size limit and for the sampling of keys.
 //
 // # Writes
 //

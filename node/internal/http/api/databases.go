@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
 	"github.com/protocol7/snakes/node/internal/database/dbhealth"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
 	"github.com/protocol7/snakes/node/internal/http/web"
@@ -136,7 +136,7 @@ func addHealth(databases []client.Database, all []dbhealth.Record) []client.Data
 }
 
 // describeDatabase returns a database as clients see it.
-func describeDatabase(info atomicdb.Info) client.Database {
+func describeDatabase(info engine.Info) client.Database {
 	return client.Database{
 		Number:    info.Number,
 		State:     string(info.State),
@@ -159,7 +159,7 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	if err != nil {
 		return err
 	}
-	settings := atomicdb.Settings{Redeliver: redeliver}
+	settings := engine.Settings{Redeliver: redeliver}
 	fields := requestlog.AppendTokenName([]any{"database", number, "redeliver", redeliver}, w.Grant)
 	var isNew bool
 	switch force := args.hasAny("force"); {
@@ -210,7 +210,7 @@ func (a *API) describeUncopied() []string {
 	warnings := a.Databases.Catalogue.DescribeUncopied(numbers)
 	var labels []string
 	for _, grant := range a.Tokens.Grants() {
-		if grant.Prefix != "" && atomicdb.NumberOf(grant.Prefix) == atomicdb.None {
+		if grant.Prefix != "" && engine.NumberOf(grant.Prefix) == engine.None {
 			labels = append(labels, grant.Label())
 		}
 	}

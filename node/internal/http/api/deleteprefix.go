@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
 	"github.com/protocol7/snakes/node/internal/http/web"
@@ -75,8 +75,8 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		grant := w.Grant
 		grant.Role = a.roleOf(r) // also recognises a local operator
 		var where []any
-		if prefix, err := parseKeyPrefix(args); err == nil && atomicdb.NumberOf(prefix) != atomicdb.None {
-			where = []any{"db", atomicdb.NumberOf(prefix)}
+		if prefix, err := parseKeyPrefix(args); err == nil && engine.NumberOf(prefix) != engine.None {
+			where = []any{"db", engine.NumberOf(prefix)}
 		}
 		requestlog.LogDeletion(a.EventLog, keys, all, grant, address, where...)
 	}

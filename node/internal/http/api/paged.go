@@ -17,7 +17,7 @@ const partBytes = 2 << 20
 
 var errCollectionChanged = errors.New("the collection changed while it was being sent")
 
-// readPagedFunc is the type of atomicdb.Engine.ReadPaged.
+// readPagedFunc is the type of engine.Engine.ReadPaged.
 type readPagedFunc = func(ctx context.Context, key string, read func(*collection.Paged)) replication.Result
 
 // wantsRoot is the context key of a subrequest that receives the root record of a paged collection

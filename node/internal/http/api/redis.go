@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/web"
@@ -72,7 +72,7 @@ func (c *commandRequest) parse() (err error) {
 	path := strings.TrimPrefix(web.Path(c.r), web.RedisPath+"/")
 	c.Database, _, _ = strings.Cut(path, "/")
 	c.Form = redisjson.Form(path[len(c.Database):])
-	if atomicdb.NumberOf(c.Database+"/") == atomicdb.None {
+	if engine.NumberOf(c.Database+"/") == engine.None {
 		return explainCommandPath(errkind.ErrBadParameter, c.r)
 	}
 	var body []byte

@@ -11,7 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
@@ -35,14 +35,14 @@ func parseBackupScope(args arguments) (backup.Scope, error) {
 	return scope, nil
 }
 
-// parseInto returns the number under which the database of scope is restored, or atomicdb.None.
+// parseInto returns the number under which the database of scope is restored, or engine.None.
 func parseInto(args arguments, scope backup.Scope) (int, error) {
 	text, present := args.lookup("into")
 	if !present {
-		return atomicdb.None, nil
+		return engine.None, nil
 	}
 	into, isValid := token.ParseDatabase(text)
-	if !isValid || !scope.DatabaseZero && atomicdb.NumberOf(scope.Prefix) == atomicdb.None {
+	if !isValid || !scope.DatabaseZero && engine.NumberOf(scope.Prefix) == engine.None {
 		return 0, errkind.Errorf(errkind.ErrBadParameter,
 			"into needs db, and must be a number from 0 to %d.", token.MaxDatabase)
 	}
@@ -53,16 +53,16 @@ func parseInto(args arguments, scope backup.Scope) (int, error) {
 // in the cluster.
 func (r *restorer) selectKeys(ctx context.Context, from *backup.Reader, scope backup.Scope, into int) error {
 	r.scope = scope.Resolve(from.HasAtomicZero() || from.Header().SeparateZero)
-	if into != atomicdb.None {
-		r.renumbering = atomicdb.Renumbering{From: atomicdb.NumberOf(r.scope.Prefix), To: into}
+	if into != engine.None {
+		r.renumbering = engine.Renumbering{From: engine.NumberOf(r.scope.Prefix), To: into}
 	}
-	if r.scope.DatabaseZero && into != atomicdb.None {
-		r.renumbering.From = atomicdb.None
+	if r.scope.DatabaseZero && into != engine.None {
+		r.renumbering.From = engine.None
 	}
 	r.atomic.scope = r.scope
 	r.atomic.renumbering = &r.renumbering
 	r.atomic.createsZero = into == 0
-	if into != atomicdb.None || r.tokens.omitsKeys || atomicdb.NumberOf(r.scope.Prefix) != atomicdb.None {
+	if into != engine.None || r.tokens.omitsKeys || engine.NumberOf(r.scope.Prefix) != engine.None {
 		return nil
 	}
 	return r.zero.begin(ctx, from, scope, r.atomic.dryRun)
@@ -75,7 +75,7 @@ type restorer struct {
 	tokens      tokenRestorer
 	zero        zeroRestorer
 	scope       backup.Scope
-	renumbering atomicdb.Renumbering
+	renumbering engine.Renumbering
 	body        *web.BodyReader
 	fromWall    func(ends int64) int64
 

@@ -8,15 +8,15 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/node/backup"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/replication"
 )
 
 // atomicRestorer replaces the databases that are atomic in a backup or in the cluster.
 type atomicRestorer struct {
-	databases       atomicdb.Databases // zero only in tests of ordinary backups
+	databases       engine.Databases // zero only in tests of ordinary backups
 	scope           backup.Scope
-	renumbering     *atomicdb.Renumbering
+	renumbering     *engine.Renumbering
 	replace, dryRun bool
 	// createsZero is set if database 0 is the target of a renumbering, even from ordinary keys.
 	createsZero bool
@@ -31,8 +31,8 @@ type atomicRestorer struct {
 }
 
 type atomicRestore struct {
-	*atomicdb.Restore                        // nil in a dry run
-	saved             *backup.AtomicDatabase // nil if the database is ordinary in the backup
+	*engine.Restore                        // nil in a dry run
+	saved           *backup.AtomicDatabase // nil if the database is ordinary in the backup
 }
 
 // begin creates and empties the selected databases of a backup. It checks and creates all of
@@ -43,7 +43,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 	var selected []backup.AtomicDatabase
 	var missing []int
 	for _, saved := range from.AtomicDatabases() {
-		switch isSelected, err := atomicdb.Selects(r.scope, saved.Number); {
+		switch isSelected, err := engine.Selects(r.scope, saved.Number); {
 		case err != nil:
 			return err
 		case !isSelected:
@@ -60,7 +60,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		if err != nil {
 			return err
 		}
-		if current.State == atomicdb.Absent && !r.dryRun {
+		if current.State == engine.Absent && !r.dryRun {
 			missing = append(missing, saved.Number)
 		}
 		selected = append(selected, saved)
@@ -70,13 +70,13 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		if err != nil {
 			return err
 		}
-		if current.State == atomicdb.Absent && !r.dryRun {
+		if current.State == engine.Absent && !r.dryRun {
 			missing = append(missing, 0)
 		}
 	}
 	for _, number := range missing {
 		// An interrupted creation would close the database until it times out.
-		_, err := r.databases.Catalogue.Create(context.WithoutCancel(ctx), number, atomicdb.Settings{})
+		_, err := r.databases.Catalogue.Create(context.WithoutCancel(ctx), number, engine.Settings{})
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func (r *atomicRestorer) route(
 	ctx context.Context, batch []replication.Record, ordinary func() error,
 ) (skipped uint64, err error) {
 	number := backup.OwnerOf(batch[0].Key)
-	if r.databases.Catalogue == nil || number == atomicdb.None {
+	if r.databases.Catalogue == nil || number == engine.None {
 		return 0, ordinary()
 	}
 	if r.unfinished[number] == nil {
@@ -137,7 +137,7 @@ func (r *atomicRestorer) write(ctx context.Context, number int, values []replica
 	if r.unfinished[number] == nil { // it has become atomic since the backup
 		for _, scope := range []backup.Scope{r.scope, r.savedScope} {
 			scope.Prefix = r.renumbering.Key(scope.Prefix)
-			if _, err := atomicdb.Selects(scope, number); err != nil {
+			if _, err := engine.Selects(scope, number); err != nil {
 				return err
 			}
 		}
@@ -164,8 +164,8 @@ func (r *atomicRestorer) finish(ctx context.Context, from *backup.Reader) error 
 	ctx = context.WithoutCancel(ctx)
 	isSuspect := make(map[int]bool)
 	for _, number := range from.SuspectDatabases() {
-		if r.scope.Contains(atomicdb.Prefix(number)) {
-			isSuspect[atomicdb.NumberOf(r.renumbering.Key(atomicdb.Prefix(number)))] = true
+		if r.scope.Contains(engine.Prefix(number)) {
+			isSuspect[engine.NumberOf(r.renumbering.Key(engine.Prefix(number)))] = true
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(r.unfinished)) {

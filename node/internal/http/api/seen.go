@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/atomicdb"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
@@ -37,13 +37,13 @@ func parseSeen(_, text string, into *arguments) error {
 // resolvePlaceholders returns the level and the writes for a read that must reflect writes. No node ever sees a
 // placeholder version, but it belongs to a commit, which every read at a majority reflects.
 func resolvePlaceholders(level replication.Level, writes []version.Version) (replication.Level, []version.Version) {
-	if !slices.ContainsFunc(writes, atomicdb.IsPlaceholder) {
+	if !slices.ContainsFunc(writes, engine.IsPlaceholder) {
 		return level, writes
 	}
 	if level == replication.LevelOne {
 		level = replication.LevelQuorum
 	}
-	return level, slices.DeleteFunc(slices.Clone(writes), atomicdb.IsPlaceholder)
+	return level, slices.DeleteFunc(slices.Clone(writes), engine.IsPlaceholder)
 }
 
 // awaitWrites waits until this node has seen the writes. The error is meant for the client.

@@ -27,7 +27,7 @@ type Store interface {
 	SampleExpiring(prefix string, except []string, size int) (entries []replication.Entry, isComplete bool)
 }
 
-// Pages finds the pages of large collections. Package atomicdb implements it and documents its methods.
+// Pages finds the pages of large collections. Package engine implements it and documents its methods.
 type Pages interface {
 	TreeOf(key string) string
 	Garbage(prefix string) (trees []string)

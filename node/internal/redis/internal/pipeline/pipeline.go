@@ -22,7 +22,7 @@ type Config struct {
 	// Reads and Writes limit the operations in flight, and Responses the memory for replies.
 	Reads, Writes, Responses admission.Limit
 	Copies                   CopyCounter
-	// WriteBackAll is atomicdb.Engine.WriteBackAll.
+	// WriteBackAll is engine.Engine.WriteBackAll.
 	WriteBackAll func(ctx context.Context, database int) error
 	Metrics      *metrics.Commands
 }

@@ -1,0 +1,139 @@
+package engine
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/database/dbhealth"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+// All sleeps in this file are on the fake clock.
+
+// makeOrdinary replaces database 9 by an ordinary one. Each of its keys needs a batch of its own.
+func (n *backupNode) makeOrdinary(keys ...string) {
+	n.must(n.d.Catalogue.Drop(n.t.Context(), 9, true))
+	for _, key := range keys {
+		n.writeOrdinary(replication.Write{Key: "9/" + key, Value: []byte(largeValueOf(key))})
+	}
+}
+
+func largeValueOf(key string) string { return strings.Repeat(key, maxConvertedBytes) }
+
+func (n *backupNode) writeOrdinary(w replication.Write) {
+	_, err := n.Write(n.t.Context(), w)
+	n.must(err)
+}
+
+// convertFirstKey starts a slow conversion, and returns when its first batch has been committed.
+func (n *backupNode) convertFirstKey() {
+	n.commitTime.Store(int64(time.Second))
+	_, err := n.d.Catalogue.create(n.t.Context(), 9, creation{mayConvert: true})
+	n.must(err)
+	for n.d.Store.localHead(9, nil).Converted == "" {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func (n *backupNode) convert() {
+	n.t.Helper()
+	_, err := n.d.Catalogue.Convert(n.t.Context(), 9, Settings{}, false)
+	n.must(err)
+}
+
+func TestConversionKeepsValuesTypesAndExpiryTimes(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.makeOrdinary("a", "deleted")
+		n.writeOrdinary(replication.Write{Key: "9/deleted", Delete: true})
+		n.writeOrdinary(replication.Write{Key: "9/empty"})
+		n.writeOrdinary(replication.Write{Key: "9/session", Value: []byte("s"), ContentType: "text/x", TTL: time.Hour})
+		n.writeOrdinary(replication.Write{Key: "90/other", Value: []byte("o")})
+		session, err := n.Replica.Store.Lookup("9/session")
+		n.must(err)
+		if _, err := n.d.Catalogue.Create(t.Context(), 9, Settings{}); !errors.Is(err, errNotEmpty) {
+			t.Fatalf("a creation without a conversion returned %v", err)
+		}
+		n.convert()
+		n.wantValue("9/a", largeValueOf("a"))
+		n.must(n.run(nil, func(tx *Tx) {
+			got := tx.Get("9/session")
+			if got.Ends != session.Ends || got.ContentType != "text/x" || tx.Len() != 3 || !tx.Get("9/empty").Exists {
+				t.Errorf("got %+v and %d keys, want the expiry time %d and 3 keys", got, tx.Len(), session.Ends)
+			}
+		}))
+		time.Sleep(time.Hour + time.Minute)
+		if got := strings.Join(n.storedKeys(""), " "); got != "9/a 9/empty 90/other" {
+			t.Errorf("after the expiry, the keys are %s", got)
+		}
+	})
+}
+
+func TestSnapshotOfAConversionHasEveryKey(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.makeOrdinary("a", "b", "c", "d", "e")
+		n.convertFirstKey()
+		n.wantSnapshot("a=aaaaaaaaaa b=bbbbbbbbbb c=cccccccccc d=dddddddddd e=eeeeeeeeee", func() {
+			time.Sleep(1500 * time.Millisecond)
+		})
+		health := n.d.Health([]int{9})[0]
+		if health.State != dbhealth.Converting || health.ConvertedKeys == 0 || health.ConvertedKeys > 4 {
+			t.Errorf("got %+v, want a conversion in progress", health)
+		}
+	})
+}
+
+func TestOnlyAnUnfinishedConversionHasHeadFormat3(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.makeOrdinary("a", "b", "c")
+		n.convertFirstKey()
+		during, _ := n.d.Store.readLocal(HeadKey(9))
+		n.convert()
+		after, _ := n.d.Store.readLocal(HeadKey(9))
+		if during.ContentType != convertingHeadType || after.ContentType != headType {
+			t.Errorf("got %q during the conversion, and %q after it", during.ContentType, after.ContentType)
+		}
+	})
+}
+
+func TestDroppingAConversionNeedsForceAndDeletesEveryKey(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.makeOrdinary("a", "b", "c", "d", "e")
+		n.convertFirstKey()
+		if err := n.d.Catalogue.Drop(t.Context(), 9, false); !errors.Is(err, errkind.ErrDatabaseState) {
+			t.Errorf("a drop without force returned %v", err)
+		}
+		n.must(n.d.Catalogue.Drop(t.Context(), 9, true))
+		time.Sleep(time.Minute)
+		if keys := n.storedKeys("9/"); len(keys) > 0 || n.d.Store.HasHead(9) {
+			t.Errorf("the drop has left %q or the head", keys)
+		}
+	})
+}
+
+func TestConversionSkipsACorruptKeyAndMarksTheDatabase(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.makeOrdinary("a", "c")
+		n.writeOrdinary(replication.Write{Key: "9/b", Value: []byte("b")})
+		n.memory().Damage("9/b")
+		n.convert()
+		n.wantValue("9/a", largeValueOf("a"))
+		n.wantValue("9/c", largeValueOf("c"))
+		if !n.d.Recovery.IsSuspect(9) {
+			t.Error("the database is not suspect")
+		}
+	})
+}
+
+func TestConversionDoesNotStartOnAFullDisk(t *testing.T) {
+	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		n.makeOrdinary("a")
+		n.isFull.Store(true)
+		_, err := n.d.Catalogue.Convert(t.Context(), 9, Settings{}, false)
+		if !errors.Is(err, errNotEmpty) || !strings.Contains(err.Error(), "disk space") || n.d.Store.HasHead(9) {
+			t.Errorf("got %v, want an error about disk space, and no head", err)
+		}
+	})
+}

@@ -1,0 +1,84 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+func isUnknownOutcome(err error) bool {
+	missed, ok := errors.AsType[*replication.QuorumError](err)
+	return ok && missed.Written == replication.WrittenUnknown
+}
+
+// withoutEffect returns the error of another operation as that of a write that has not been attempted.
+func withoutEffect(err error) error {
+	missed, ok := errors.AsType[*replication.QuorumError](err)
+	if !ok {
+		return err
+	}
+	if missed.Acks >= missed.Need {
+		return errContended
+	}
+	own := *missed
+	own.Op = "update"
+	own.Written = replication.WrittenNo
+	own.Conditional = true
+	return &own
+}
+
+// asRead returns the error of a transaction or a write-back as that of a client's read.
+func asRead(err error) error {
+	missed, ok := errors.AsType[*replication.QuorumError](err)
+	if !ok {
+		return err
+	}
+	own := *missed
+	own.Op = "get"
+	own.Written = ""
+	own.Conditional = false
+	return &own
+}
+
+var errContended = errkind.Errorf(errkind.ErrDatabaseBusy,
+	"The database was too busy to run the request in time. Nothing was written. Retry the request. "+
+		"If this persists, check whether the disks or CPUs are saturated.")
+
+// IsContended reports whether a transaction has failed only because it did not get its turn in time.
+func IsContended(err error) bool { return errors.Is(err, errContended) }
+
+// errNotReady returns the error for a client of a database in another state than Ready.
+func errNotReady(number int, s State) error {
+	s = cmp.Or(s, Dropping) // the client's next command creates it again
+	return errkind.Errorf(errkind.ErrDatabaseBusy,
+		"Database %d is being created, converted, restored or dropped (state %q). Nothing was written. "+
+			"Retry, or check it with: snakes db list", number, s)
+}
+
+func errNotAtomic(number int) error {
+	return errkind.Errorf(errkind.ErrNoResource, "Database %d does not exist.", number)
+}
+
+// isDamage reports whether a corrupt record on any node has contributed to err.
+func isDamage(err error) bool {
+	missed, ok := errors.AsType[*replication.QuorumError](err)
+	return errors.Is(err, replication.ErrDamaged) || ok && slices.ContainsFunc(missed.Causes,
+		func(c replication.Cause) bool { return errors.Is(c.Err, replication.ErrDamaged) })
+}
+
+func errUnreadableKey(key string) error {
+	return errkind.Errorf(errkind.ErrDatabaseBusy,
+		"The record %s is corrupt, and too few members have a readable copy. Nothing was written. "+
+			"Start all members and retry. If that fails, replace or delete the key, or restore the database.", key)
+}
+
+func errUnreadableHead(number int) error {
+	return errkind.Errorf(errkind.ErrDatabaseState,
+		"The metadata record of database %d is corrupt, and too few members have a readable copy. "+
+			"Rebuild it with: snakes db check %[1]d --repair. "+
+			"Or restore the database with --db %[1]d --replace, or drop it.",
+		number)
+}

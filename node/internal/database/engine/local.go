@@ -1,0 +1,140 @@
+package engine
+
+import (
+	"errors"
+
+	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// A local read returns one key from this node alone, without a transaction (A16). Records are committed (A2), but the
+// local head may not be. That head can therefore hide a value or require a transaction, but never supplies a value.
+
+// versionedHead is a decoded head with the version of its record.
+type versionedHead struct {
+	*head
+	version version.Version
+}
+
+// sharedHead combines HasHead and localHead for frequent readers, which share the decoded form of each version.
+func (s *Store) sharedHead(number int) (_ *head, isStored bool) {
+	status := s.status(number)
+	if h, isStored := s.findShared(status); h != nil || !isStored {
+		return h, isStored
+	}
+	status.decoding.Lock() // a large head must not be read by many clients at a time
+	defer status.decoding.Unlock()
+	if h, isStored := s.findShared(status); h != nil || !isStored {
+		return h, isStored
+	}
+	r, ok := s.readLocal(status.headKey)
+	h, err := decodeHead(r, status.committed.Load())
+	if !ok || err != nil {
+		return nil, true
+	}
+	status.shared.Store(&versionedHead{h, r.Version})
+	return h, true
+}
+
+// findShared is sharedHead for a version that has been decoded already.
+func (s *Store) findShared(status *headStatus) (_ *head, isStored bool) {
+	meta, err := s.cfg.Replica.Store.Lookup(status.headKey)
+	if err != nil {
+		return nil, !errors.Is(err, replication.ErrNotFound)
+	}
+	if last := status.shared.Load(); last != nil && last.version == meta.Version {
+		return last.head, !meta.Deleted
+	}
+	return nil, !meta.Deleted
+}
+
+// localView is what a local read knows before it reads the record of its key.
+type localView struct {
+	// local is this node's copy of the head. committed is a recent head that is known to be committed, or nil.
+	local, committed *head
+	// began is zero if the caller has not read the time. No value then counts as expired.
+	began replication.Instant
+}
+
+// viewOf returns the view for the result of sharedHead, or false if the database is not known to be ready.
+func (s *Store) viewOf(number int, local *head) (localView, bool) {
+	committed := s.status(number).committed.Load()
+	if local == nil || local.State != Ready {
+		return localView{}, false
+	}
+	// An older head could revive a key whose tombstone has been purged.
+	if committed != nil && !local.follows(committed) && !committed.descendsFrom(local) {
+		committed = nil
+	}
+	return localView{local: local, committed: committed}, true
+}
+
+// resolve returns the value of key, given its local record, or false if the read needs a transaction. The result is
+// zero for a missing key. mayBeExpired is replication.Replica.MayBeExpired.
+func (v localView) resolve(key string, r record, mayBeExpired func(ends int64) bool) (_ record, ok bool) {
+	if v.committed != nil { // so that clients see the commits of their own node before the write-backs
+		if e := v.committed.entryAfter(key, &r); e != nil && !e.lacksValue() {
+			r = e.record(key)
+		}
+	}
+	meta := r.Meta()
+	newer := v.local.entryAfter(key, &r)
+	switch {
+	case isUnconverted(meta):
+		return record{}, false
+	case !v.local.isVisible(meta), v.committed != nil && !v.committed.isVisible(meta):
+		return record{}, true
+	case newer == nil && v.began.IsGone(r.Ends):
+		return record{}, true
+	case mayBeExpired(r.Ends), newer != nil && mayBeExpired(newer.ends): // the entry may have shortened the TTL
+		return record{}, false
+	}
+	return r, !collection.IsPaged(r.ContentType) // the records of its pages may be from different commits
+}
+
+// entryAfter returns the entry of key if it is a later write than the record r, and otherwise nil.
+func (h *head) entryAfter(key string, r *record) *entry {
+	if e := h.entries[key]; e != nil && (!r.Version.IsWriteBack() || r.Version.Wall < e.stamp) {
+		return e
+	}
+	return nil
+}
+
+// shouldAskMajority reports whether this node's disk rejects the writes of other members, while a majority could serve
+// the current values. Its records then stay stale for as long as the disk is full or broken.
+func shouldAskMajority(view *replication.View) bool {
+	if len(view.Others) == 0 || view.SelfIndex < 0 || view.Members[view.SelfIndex].Disk == "" {
+		return false
+	}
+	canRead := func(i int) bool { return view.Members[i].Live && view.Members[i].Synced }
+	return view.Members[view.SelfIndex].Disk.WriteError(false) != nil && view.HasMajority(canRead)
+}
+
+// ReadLocal returns a committed value of a key in a database, which may be stale. The record is zero if the key
+// is missing, and must not be modified. ReadLocal may read from the disk, but contacts no other node.
+//
+// It returns false if only a transaction can read the key, for example because it is a paged collection, is about to
+// expire, or is outside the scope of policy.
+func (s *Store) ReadLocal(key string, policy Policy) (_ replication.Record, ok bool) {
+	members := s.cfg.Replica.Members.View()
+	if policy.CheckRead(key) != nil || !members.ServesOne || shouldAskMajority(members) {
+		return record{}, false
+	}
+	began := s.cfg.Replica.Instant()
+	number := NumberOf(key)
+	local, _ := s.sharedHead(number)
+	view, ok := s.viewOf(number, local)
+	if !ok {
+		return record{}, false
+	}
+	view.began = began
+	r, ok := s.readLocal(key)
+	if !ok {
+		return record{}, false
+	}
+	if r, ok = view.resolve(key, r, s.cfg.Replica.MayBeExpired); ok {
+		policy.CountKey(key, false)
+	}
+	return r, ok
+}

@@ -1,0 +1,117 @@
+package engine
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// An entry that changes only the expiry time of a key, as the renewal of a session does, omits the value from the
+// stored head. It refers to a write-back that a majority has instead (A11). The node that has made the entry keeps the
+// value in memory, and the others read it from the record.
+
+// omission describes the value of an entry that the stored head lacks. It is zero for other entries.
+type omission struct {
+	// since is the stamp of a write-back that a majority has. All later ones up to the entry have the same value.
+	since int64
+	size  int64
+}
+
+// recordedValue is a value that an entry could omit.
+type recordedValue struct {
+	value []byte
+	since int64 // 0 if there is none
+}
+
+// lacksValue reports whether the value of e must be read from the record of its key.
+func (e *entry) lacksValue() bool { return e.omitted.since != 0 && e.value == nil }
+
+// isValueIn reports whether a record has the value that e omits.
+func (e *entry) isValueIn(r record) bool {
+	return !r.Deleted && r.Version.IsWriteBack() && e.omitted.since <= r.Version.Wall && r.Version.Wall <= e.stamp &&
+		int64(len(r.Value)) == e.omitted.size
+}
+
+// findRecorded returns the value of an item before its first write in the round, if a majority has it as a record.
+func (tx *Tx) findRecorded(it *item) recordedValue {
+	r := tx.round
+	if len(it.Bytes) == 0 || tx.transaction.isInternal || len(it.Bytes) < r.cfg.MinOmitted {
+		return recordedValue{}
+	}
+	if e := r.base.entries[it.key]; e != nil && !e.isStored {
+		return recordedValue{it.Bytes, e.omitted.since}
+	}
+	return recordedValue{it.Bytes, it.stamp}
+}
+
+// takeOmission returns what the entry of a written item omits.
+func (r *round) takeOmission(it *item) omission {
+	recorded := it.recorded
+	it.recorded = recordedValue{}
+	next := r.pass.next
+	// A flush deletes the record, and the backup of a pin may have been started before the record was stored.
+	isSafe := next.Floor == r.base.Floor && len(next.Pins)+len(r.base.Pins) == 0
+	if recorded.since == 0 || !isSafe || !it.Exists || !bytes.Equal(it.Bytes, recorded.value) {
+		return omission{}
+	}
+	return omission{recorded.since, int64(len(it.Bytes))}
+}
+
+// readOmitted is readRecord for an entry that lacks its value. If the record has another one, it is stale or newer
+// than the base, and the round runs again. Otherwise it is corrupt.
+func (tx *Tx) readOmitted(key string, e *entry) record {
+	source := tx.readStored(key)
+	hasValue := e.isValueIn(source)
+	tx.round.setUnreadable(key, !hasValue)
+	stored := e.record(key)
+	if hasValue {
+		stored.Value = source.Value
+	}
+	return stored
+}
+
+// errReplaced means that the write-back of an entry is needless, because that of a later write exists.
+var errReplaced = errors.New("a later write has replaced the entry")
+
+// fetchOmitted returns the value that an entry lacks.
+func (s *Store) fetchOmitted(ctx context.Context, key string, e *entry) ([]byte, error) {
+	if local, _ := s.readLocal(key); e.isValueIn(local) {
+		return local.Value, nil
+	}
+	newest, _, err := s.cfg.Coordinator.Confirm(ctx, []replication.KeyVersion{{Key: key}}, 0)
+	switch {
+	case isDamage(err), err == nil && len(newest) == 0:
+	case err != nil:
+		return nil, err
+	case e.isValueIn(newest[0]):
+		return newest[0].Value, nil
+	case newest[0].Version.IsWriteBack() && newest[0].Version.Wall > e.stamp:
+		return nil, errReplaced
+	}
+	return nil, errUnreadableKey(key)
+}
+
+// addValues completes the records of a flight whose entries lack their values, and returns those to store. One
+// without a readable value does not hold up the others.
+func (f *flight) addValues(ctx context.Context, h *head, fetch fetchFunc) (complete []record) {
+	for _, r := range f.records {
+		var err error
+		if e := h.entries[r.Key]; e.lacksValue() {
+			r.Value, err = fetch(ctx, r.Key, e)
+		}
+		switch {
+		case err == nil:
+			complete = append(complete, r)
+		case err != errReplaced:
+			if f.unreadable == nil {
+				f.unreadable = make(map[string]error)
+			}
+			f.unreadable[r.Key] = err
+		}
+	}
+	return complete
+}
+
+type fetchFunc = func(ctx context.Context, key string, e *entry) ([]byte, error)

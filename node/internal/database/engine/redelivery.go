@@ -1,0 +1,94 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// warnInterval is the minimum time between two warnings about failed redeliveries.
+const warnInterval = time.Minute
+
+// redeliverer returns the overdue holds of one database to their keys. Only the goroutine that maintains the
+// database uses it, except for count.
+type redeliverer struct {
+	number int
+	// run runs a transaction, and putBack is Config.Redeliver.
+	run     func(ctx context.Context, number int, t *Transaction) error
+	putBack func(tx *Tx, key string, elements []byte, ends int64) error
+	logger  hclog.Logger
+
+	count              atomic.Uint64 // of the holds that it has returned
+	failedAt, warnedAt time.Time
+}
+
+// redeliver returns the overdue holds. Each key has a round of its own, because an unreadable record fails the
+// whole round.
+func (d *redeliverer) redeliver(ctx context.Context, all holds, now replication.Instant) {
+	if time.Since(d.failedAt) < takeoverTime/2 {
+		return
+	}
+	overdue := make(map[string]bool)
+	for _, held := range all {
+		if now.IsExpired(held.due) {
+			overdue[held.key] = true
+		}
+	}
+	began := time.Now()
+	for key := range overdue { // the order is random, so a slow key cannot starve the others
+		if ctx.Err() != nil || time.Since(began) > takeoverTime {
+			return
+		}
+		err := d.redeliverKey(ctx, key)
+		if err == nil {
+			continue
+		}
+		d.failedAt = time.Now()
+		if time.Since(d.warnedAt) >= warnInterval {
+			d.warnedAt = time.Now()
+			d.logger.Warn("cannot redeliver popped elements", "db", d.number, "key", key, "error", err)
+		}
+	}
+}
+
+// redeliverKey returns the overdue holds of a key. It starts with the newest, so that the elements of a list
+// regain their order.
+func (d *redeliverer) redeliverKey(ctx context.Context, key string) error {
+	var returned map[HoldID]bool
+	t := &Transaction{isInternal: true}
+	t.Run = func(tx *Tx) error {
+		returned = make(map[HoldID]bool)
+		for _, held := range slices.Backward(slices.Clone(tx.head.holds)) {
+			if held.key != key || !tx.now.IsExpired(held.due) || tx.writeBytes > maxHeadBytes {
+				continue
+			}
+			returned[held.id] = true
+			if err := d.returnHold(tx, held); err != nil {
+				return err
+			}
+		}
+		tx.changesHead = tx.removeHolds(func(held hold) bool { return returned[held.id] })
+		return nil
+	}
+	err := d.run(ctx, d.number, t)
+	if err == nil {
+		d.count.Add(uint64(len(returned)))
+	}
+	return err
+}
+
+func (d *redeliverer) returnHold(tx *Tx, held hold) error {
+	exists := tx.Get(held.key).Exists // this drops the holds of an expired key
+	if !tx.head.holds.contains(held.id) || !exists && tx.now.IsExpired(held.ends) {
+		return nil
+	}
+	if len(held.elements) == 0 {
+		held.elements = tx.Get(held.recordKey()).Bytes
+	}
+	return d.putBack(tx, held.key, held.elements, held.ends)
+}

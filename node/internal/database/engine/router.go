@@ -1,0 +1,128 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/protocol7/snakes/node/internal/frontend/access"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// Router is the [access.Backend] that clients use. It turns each operation on a key of a database
+// into a transaction, and passes all others to the coordinator. It is safe for concurrent use.
+//
+// The value of a paged collection is its root record, which clients can read and delete but not write.
+type Router struct {
+	access.Backend
+	Databases Databases
+}
+
+// GetCached implements access.Backend. It is Store.ReadLocal for a record that is in memory, and declines keys that are
+// in no database. It can wait for the disk once for each version of the head.
+func (r Router) GetCached(key string) (_ record, known bool) {
+	number := NumberOf(key)
+	if number == None {
+		return record{}, false
+	}
+	store := r.Databases.Store
+	local, _ := store.sharedHead(number)
+	view, ok := store.viewOf(number, local)
+	if !ok || shouldAskMajority(store.cfg.Replica.Members.View()) {
+		return record{}, false
+	}
+	stored, known := r.Backend.GetCached(key)
+	if !known {
+		return record{}, false
+	}
+	return view.resolve(key, stored, store.cfg.Replica.MayBeExpired)
+}
+
+// Get implements access.Backend.
+func (r Router) Get(ctx context.Context, key string, l level) (record, receipt, error) {
+	if result, isAtomic := r.getAtomic(ctx, key, l); isAtomic {
+		return result.Record, result.Receipt, result.Err
+	}
+	return r.Backend.Get(ctx, key, l)
+}
+
+// GetWithLocal implements access.Backend.
+func (r Router) GetWithLocal(ctx context.Context, key string, l level) (record, receipt, error) {
+	if result, isAtomic := r.getAtomic(ctx, key, l); isAtomic {
+		return result.Record, result.Receipt, result.Err
+	}
+	return r.Backend.GetWithLocal(ctx, key, l)
+}
+
+// getAtomic reads key and returns true, unless the key is known to be a plain key.
+func (r Router) getAtomic(ctx context.Context, key string, l level) (result replication.Result, isAtomic bool) {
+	d := r.Databases
+	number := NumberOf(key)
+	isAtomic, result.Err = d.Catalogue.IsAtomic(ctx, number, l)
+	if !isAtomic {
+		return result, result.Err != nil
+	}
+	if l == replication.LevelOne {
+		if result, ok := d.Store.getLocal(number, key); ok {
+			return result, true
+		}
+	}
+	d.Catalogue.awaitCreation(ctx, number)
+	ctx = replication.EnsureDeadline(ctx)
+	read := &keyUpdate{engine: d.Engine, key: key, kind: editing, level: l}
+	result.Receipt, result.Err = read.execute(ctx)
+	result.Record = read.current
+	return d.Store.completeRead(ctx, result, read.awaitRecord), true
+}
+
+// completeRead gives the record that a transaction has read the version of its write-back. await may be nil.
+func (s *Store) completeRead(ctx context.Context, result replication.Result, await awaitFunc) replication.Result {
+	if result.Err != nil {
+		return replication.Result{Err: asRead(result.Err)}
+	}
+	found, ok := s.findVersion(ctx, result.Record, await)
+	switch {
+	case ok:
+		result.Receipt.Version = found
+	case result.Record.Deleted:
+		result.Receipt.Version = version.Version{}
+	default:
+		committed := result.Record
+		committed.Version.Dot = version.Dot{}
+		written, err := s.writeBackAlone(ctx, committed, replication.LevelQuorum)
+		if err != nil && isOutOfSpace(err) { // the value is committed even without its write-back
+			result.Receipt.Version = result.Record.Version
+			break
+		}
+		result.Receipt = written
+		result.Err = asRead(err)
+	}
+	return finishRead(result)
+}
+
+func finishRead(result replication.Result) replication.Result {
+	result.Record.Version = result.Receipt.Version
+	if result.Err == nil && result.Record.Deleted {
+		result.Err = replication.ErrNotFound
+	}
+	if result.Err != nil {
+		result.Record = record{}
+	}
+	return result
+}
+
+// getLocal reads this node's record of key, which is committed but may be stale. Unlike ReadLocal, it ignores entries,
+// because they have no complete version.
+func (s *Store) getLocal(number int, key string) (result replication.Result, ok bool) {
+	view := s.cfg.Replica.Members.View()
+	h, _ := s.sharedHead(number)
+	result.Record, ok = s.readLocal(key)
+	if !ok || h == nil || h.State != Ready || !view.ServesOne || s.cfg.Replica.MayBeExpired(result.Record.Ends) {
+		return result, false
+	}
+	if isUnconverted(result.Record.Meta()) {
+		return result, false
+	}
+	result.Receipt = receipt{Version: result.Record.Version, Acks: 1, N: len(view.Indexes[0])}
+	result.Record.Deleted = !h.isVisible(result.Record.Meta())
+	return finishRead(result), true
+}

@@ -1,0 +1,132 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+// Flush deletes the keys of a database that start with prefix, or those of all databases if prefix is empty. It
+// returns their number, even with an error. It creates no database, and never deletes plain keys.
+func (d Databases) Flush(ctx context.Context, prefix string) (deleted int, _ error) {
+	numbers, err := d.findFlushable(ctx, prefix)
+	if err != nil {
+		return 0, withoutEffect(err)
+	}
+	isWhole := prefix == "" || prefix == Prefix(NumberOf(prefix))
+	counts, err := visitAll(numbers, func(number int) (n int, err error) {
+		if ctx.Err() != nil {
+			return 0, ctx.Err()
+		}
+		if isWhole {
+			n, err = d.flushWhole(ctx, number)
+		} else {
+			n, err = d.flushPart(ctx, number, prefix)
+		}
+		if errors.Is(err, errkind.ErrNoResource) { // a database that has just been dropped is empty
+			return n, nil
+		}
+		return n, err
+	})
+	return sum(counts), err
+}
+
+// findFlushable returns the databases that Flush must empty. It asks a majority, because this node may have missed
+// their creation.
+func (d Databases) findFlushable(ctx context.Context, prefix string) ([]int, error) {
+	if prefix == "" {
+		all, err := d.Catalogue.List(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return chooseFlushable(all)
+	}
+	number := NumberOf(prefix)
+	if number == None {
+		return nil, nil
+	}
+	info, err := d.Catalogue.Info(ctx, number)
+	if err != nil {
+		return nil, err
+	}
+	return chooseFlushable([]Info{info})
+}
+
+// chooseFlushable returns the databases that can have keys. It fails if any of them cannot be flushed yet, so that the
+// client can retry the whole command. A database that is being created does not exist yet, and any keys under its
+// prefix are still plain keys.
+func chooseFlushable(all []Info) (numbers []int, _ error) {
+	for _, info := range all {
+		switch info.State {
+		case Ready, Unreadable:
+			numbers = append(numbers, info.Number)
+		case Converting, Restoring:
+			return nil, errNotReady(info.Number, info.State)
+		}
+	}
+	return numbers, nil
+}
+
+// flushWhole deletes all keys of a database atomically.
+func (d Databases) flushWhole(ctx context.Context, number int) (deleted int, _ error) {
+	flush := func() error {
+		step, err := replication.NextStep(ctx)
+		if err != nil {
+			return err
+		}
+		return d.Engine.Do(step, number, func(tx *Tx) error {
+			deleted = int(tx.Len())
+			tx.Flush()
+			return nil
+		})
+	}
+	err := flush()
+	if d.Store.isLostHead(err) {
+		if _, err = d.Recovery.ensureHead(ctx, number); err == nil {
+			err = flush()
+		}
+	}
+	if err != nil {
+		return 0, err
+	}
+	// Clients expect the space to be free and the counts to be right afterwards, but they time out on a large
+	// database. The keys are gone either way, and maintenance finishes the sweep. The wait also keeps the sweeps of all
+	// databases from running at the same time.
+	ctx, cancel := context.WithTimeout(ctx, takeoverTime)
+	defer cancel()
+	_ = d.Engine.awaitSweep(ctx, number)
+	return deleted, nil
+}
+
+// flushPart deletes the keys of a database that start with prefix, each in a transaction of its own.
+func (d Databases) flushPart(ctx context.Context, number int, prefix string) (deleted int, _ error) {
+	if err := d.Engine.dropHolds(ctx, number, prefix, ""); err != nil {
+		return 0, err
+	}
+	h, err := d.Engine.settle(ctx, number) // the listing sees only records
+	if err != nil {
+		return 0, err
+	}
+	isHidden := func(e replication.Entry) bool { return !h.isVisible(e.Meta) }
+	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
+	for ctx.Err() == nil {
+		step, err := replication.NextStep(ctx)
+		if err != nil {
+			return deleted, err
+		}
+		page, err := d.Store.cfg.Coordinator.ListStored(step, span, replication.LevelQuorum)
+		if err != nil {
+			return deleted, err
+		}
+		n, err := d.Engine.deleteListed(ctx, slices.DeleteFunc(page.Keys, isHidden), false)
+		deleted += n
+		if err != nil || page.Next == "" {
+			return deleted, err
+		}
+		span.After = page.Next
+	}
+	return deleted, ctx.Err()
+}

@@ -1,0 +1,257 @@
+package engine
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/node/internal/database/longname"
+	"github.com/protocol7/snakes/replication"
+)
+
+// within returns the databases that can have keys with prefix.
+func (d Databases) within(ctx context.Context, prefix string, l level) ([]int, error) {
+	if number := NumberOf(prefix); number != None {
+		if isAtomic, err := d.Catalogue.IsAtomic(ctx, number, l); !isAtomic {
+			return nil, err
+		}
+		return []int{number}, nil
+	}
+	if strings.Trim(prefix, "0123456789") != "" {
+		return nil, nil
+	}
+	numbers := d.Store.Local()
+	if l != replication.LevelOne && d.Catalogue.mayLackHeads() {
+		all, err := d.Catalogue.List(ctx)
+		if err != nil {
+			return nil, err
+		}
+		numbers = nil
+		for _, info := range all {
+			if info.State != Lost {
+				numbers = append(numbers, info.Number)
+			}
+		}
+	}
+	return slices.DeleteFunc(numbers, func(number int) bool { return !strings.HasPrefix(Prefix(number), prefix) }), nil
+}
+
+// settleWithin returns the heads of the databases within prefix. Unless l is one, all their committed writes
+// are records afterwards.
+func (d Databases) settleWithin(ctx context.Context, prefix string, l level) (map[int]*head, error) {
+	numbers, err := d.within(ctx, prefix, l)
+	if err != nil {
+		return nil, err
+	}
+	settled, err := visitAll(numbers, func(number int) (h *head, err error) {
+		if l == replication.LevelOne {
+			h = d.Store.localHead(number, nil)
+		}
+		if h == nil {
+			h, err = d.Engine.settle(ctx, number)
+		}
+		if d.Store.isLostHead(err) && number != NumberOf(prefix) { // the other databases remain usable
+			return unreadableHead(), nil
+		}
+		return h, err
+	})
+	heads := make(map[int]*head)
+	for i, number := range numbers {
+		heads[number] = settled[i]
+	}
+	return heads, err
+}
+
+// Flushed returns a function that recognizes the values within prefix that have been flushed but not swept yet,
+// or nil without databases. It omits a recent flush that a majority does not confirm, because the local
+// head may never be committed. d may be zero.
+func (d Databases) Flushed(ctx context.Context, prefix string) func(replication.KeyVersion) bool {
+	if d.Engine == nil {
+		return nil
+	}
+	ctx = replication.EnsureDeadline(ctx)
+	numbers, _ := d.within(ctx, prefix, replication.LevelOne) // after an error, the sweep reports the deletions
+	if len(numbers) == 0 {
+		return nil
+	}
+	found, _ := visitAll(numbers, func(number int) (floor int64, _ error) {
+		if h := d.Store.localHead(number, nil); h != nil && h.Swept == h.Floor {
+			floor = h.Floor // the last tombstones of the sweep may not have been written back
+		} else if h, err := d.Engine.settle(ctx, number); err == nil {
+			floor = h.Floor
+		}
+		return floor, nil
+	})
+	floors := make(map[int]int64)
+	for i, number := range numbers {
+		floors[number] = found[i]
+	}
+	return func(c replication.KeyVersion) bool {
+		return !c.Deleted && c.Version.IsWriteBack() && c.Version.Wall <= floors[NumberOf(c.Key)]
+	}
+}
+
+type listFunc = func(context.Context, replication.Span, level) (replication.Listing, receipt, error)
+
+// list lists the records of span without those that a database hides.
+func (r Router) list(
+	ctx context.Context, s replication.Span, l level, f listFunc,
+) (replication.Listing, receipt, error) {
+	heads, err := r.Databases.settleWithin(ctx, s.Prefix, l)
+	if err != nil {
+		return replication.Listing{}, receipt{}, asRead(err)
+	}
+	page, result, err := f(ctx, s, l)
+	return withoutHidden(page, heads), result, err
+}
+
+// withoutHidden removes the records that the databases with the given heads hide.
+func withoutHidden(page replication.Listing, heads map[int]*head) replication.Listing {
+	page.Keys = slices.DeleteFunc(page.Keys, func(e replication.Entry) bool {
+		h := heads[NumberOf(e.Key)]
+		if h != nil && h.State == Ready {
+			return !h.isVisible(e.Meta)
+		}
+		return h != nil && !h.hasPlainValues() && e.Version.IsWriteBack()
+	})
+	return page
+}
+
+// List implements access.Backend. Within a database, it prefers the index of one node (A15).
+func (r Router) List(ctx context.Context, span replication.Span, l level) (replication.Listing, receipt, error) {
+	number := NumberOf(span.Prefix)
+	if number == None || !l.AcceptsMajority() || span.Valid() != nil || !r.Databases.Store.HasHead(number) {
+		return r.list(ctx, span, l, r.Backend.List)
+	}
+	e := r.Databases.Engine
+	if page, result, ok := e.listAtOwner(ctx, number, span); ok {
+		return page, result, nil
+	}
+	scan, err := e.beginScan(ctx, number, span, true)
+	if err != nil {
+		return replication.Listing{}, receipt{}, asRead(err)
+	}
+	if page, ok := scan.listCovered(); ok {
+		return page, scan.receipt, nil
+	}
+	if !scan.isCovered { // the entries have just been written back
+		page, result, err := r.Backend.List(ctx, span, l)
+		return withoutHidden(page, map[int]*head{number: scan.head}), result, err
+	}
+	// The local index has failed, or the page would end with a key that has no record yet. beginScan has not waited
+	// for the write-backs of a covered span, so list does.
+	return r.list(ctx, span, l, r.Backend.List)
+}
+
+// ListWithLocal implements access.Backend.
+func (r Router) ListWithLocal(ctx context.Context, s replication.Span, l level) (replication.Listing, receipt, error) {
+	return r.list(ctx, s, l, r.Backend.ListWithLocal)
+}
+
+// ListFolders implements access.Backend.
+func (r Router) ListFolders(
+	ctx context.Context, span replication.Span, delimiter string, l level, here bool,
+) (replication.Listing, receipt, error) {
+	return r.list(ctx, span, l, func(context.Context, replication.Span, level) (replication.Listing, receipt, error) {
+		return r.Backend.ListFolders(ctx, span, delimiter, l, here)
+	})
+}
+
+// DeletePrefix implements access.Backend.
+func (r Router) DeletePrefix(
+	ctx context.Context, deletion replication.PrefixDeletion,
+) (_ replication.PrefixDeleted, _ receipt, err error) {
+	end := r.Databases.Catalogue.BeginRangeWrite()
+	defer func() { end(err) }()
+	heads, err := r.Databases.settleWithin(ctx, deletion.Prefix, replication.LevelQuorum)
+	for number, h := range heads {
+		if err == nil && h.hasPlainValues() { // the write-back of a converted key would replace its tombstone
+			err = errNotReady(number, h.State)
+		}
+		// A deletion that continues must keep the elements that were pushed and popped since its start.
+		if err == nil && deletion.Began == nil && h.State == Ready && len(h.holds) > 0 {
+			err = r.Databases.Engine.dropHolds(ctx, number, deletion.Prefix, deletion.After)
+		}
+	}
+	if err != nil {
+		return replication.PrefixDeleted{}, receipt{}, withoutEffect(err)
+	}
+	deletion.DeleteAtomic = func(ctx context.Context, entries []replication.Entry) (int, error) {
+		return r.Databases.Engine.deleteListed(ctx, entries, true)
+	}
+	return r.Backend.DeletePrefix(ctx, deletion)
+}
+
+func (e *Engine) dropHolds(ctx context.Context, number int, prefix, after string) error {
+	return e.Do(ctx, number, func(tx *Tx) error {
+		tx.DropHoldsWithin(prefix, after)
+		return nil
+	})
+}
+
+// deleteListed deletes keys, each in a transaction of its own. If onlyUnchanged is set, it keeps those that have been
+// written since they were listed.
+func (e *Engine) deleteListed(ctx context.Context, entries []replication.Entry, onlyUnchanged bool) (int, error) {
+	byNumber := make(map[int][]replication.Entry)
+	for _, listed := range entries {
+		number := NumberOf(listed.Key)
+		byNumber[number] = append(byNumber[number], listed)
+	}
+	counts, err := visitAll(slices.Sorted(maps.Keys(byNumber)), func(number int) (deleted int, _ error) {
+		step, err := replication.NextStep(ctx)
+		if err != nil {
+			return 0, err
+		}
+		var transactions []*Transaction
+		for _, listed := range byNumber[number] {
+			transactions = append(transactions, &Transaction{Keys: KeyList{listed.Key}, Run: func(tx *Tx) error {
+				if !onlyUnchanged || tx.load(listed.Key).stamp == listed.Version.Wall {
+					tx.Delete(listed.Key)
+				}
+				return nil
+			}})
+		}
+		transactions[len(transactions)-1].settles = true
+		e.Execute(step, number, transactions)
+		for _, t := range transactions {
+			if t.Stamp != 0 && !isUnknownOutcome(t.Err) {
+				deleted++
+			}
+			if t.Err != nil {
+				return deleted, t.Err
+			}
+		}
+		return deleted, nil
+	})
+	return sum(counts), err
+}
+
+// Name is like Tx.Name for a key of any database that has just been listed. It may return
+// replication.ErrNotFound if the key has been deleted since. d may be zero.
+func (d Databases) Name(ctx context.Context, key string, l level) (string, error) {
+	recordKey, isShortened := longname.RecordKey(key)
+	if !isShortened {
+		return longname.Name(key, nil), nil
+	}
+	if isAtomic, err := d.Catalogue.IsAtomic(ctx, NumberOf(key), l); !isAtomic {
+		return longname.Name(key, nil), err
+	}
+	stored, _ := d.Store.readLocal(recordKey)
+	if len(stored.Value) > 0 {
+		return longname.Name(key, stored.Value), nil
+	}
+	// Only a transaction can distinguish a key without a name record from one that is being deleted or created.
+	var name string
+	err := d.Engine.do(ctx, NumberOf(key), &Transaction{ReadOnly: true, Keys: KeyList{key}, Run: func(tx *Tx) error {
+		name = ""
+		if tx.GetToReplace(key).Exists {
+			name = tx.Name(key)
+		}
+		return nil
+	}})
+	if err == nil && name == "" {
+		return "", replication.ErrNotFound
+	}
+	return name, asRead(err)
+}

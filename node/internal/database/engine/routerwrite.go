@@ -1,0 +1,161 @@
+package engine
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+// A root record names its pages, so a client that could write one could read and delete those of others.
+var errRootRecord = errkind.Errorf(errkind.ErrDatabaseState,
+	"A stream or a large collection can be written only with Redis commands in its database. "+
+		"Nothing was written.")
+
+// Write implements access.Backend.
+func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err error) {
+	if collection.IsPaged(w.ContentType) {
+		return receipt{}, errRootRecord
+	}
+	number, plain, err := r.Databases.Catalogue.beginWrite(ctx, w.Key, w.Level)
+	if err != nil {
+		return receipt{}, err
+	}
+	if number == None {
+		defer func() { err = plain.finish(ctx, err) }()
+		return r.Backend.Write(ctx, w)
+	}
+	kind := replacing
+	if w.If == nil && w.TTL != replication.KeepTTL {
+		kind = overwriting
+	}
+	return r.Databases.Engine.update(ctx, w.Key, w.Level, kind, func(current record) (record, bool) {
+		next := record{Deleted: w.Delete, Value: w.Value, ContentType: w.ContentType}
+		holds := w.If == nil || w.If(current.Meta())
+		switch {
+		case w.Delete:
+		case w.TTL == 0:
+			next.Ends = w.Ends
+		case w.TTL == replication.KeepTTL:
+			next.Ends = current.Ends
+			holds = holds && !current.Deleted
+		default:
+			now, _ := r.Databases.Store.cfg.Replica.ClusterTime() // Tx.Put checks that it is known
+			next.Ends = now.Add(w.TTL).UnixMilli()
+		}
+		return next, holds
+	})
+}
+
+// concurrently returns the result of run for each item. The transactions of the calls share their rounds.
+func concurrently[T any](items []T, run func(T) replication.Result) []replication.Result {
+	results := make([]replication.Result, len(items))
+	var running sync.WaitGroup
+	for i, item := range items {
+		running.Go(func() { results[i] = run(item) })
+	}
+	running.Wait()
+	return results
+}
+
+// Update implements access.Backend.
+func (r Router) Update(ctx context.Context, key string, l level, c change) (receipt, error) {
+	return r.routeUpdate(ctx, key, l, c, r.Backend.Update)
+}
+
+// UpdateUnbatched implements access.Backend.
+func (r Router) UpdateUnbatched(ctx context.Context, key string, l level, c change) (receipt, error) {
+	return r.routeUpdate(ctx, key, l, c, r.Backend.UpdateUnbatched)
+}
+
+func (r Router) routeUpdate(
+	ctx context.Context, key string, l level, c change,
+	update func(context.Context, string, level, change) (receipt, error),
+) (_ receipt, err error) {
+	number, plain, err := r.Databases.Catalogue.beginWrite(ctx, key, l)
+	switch {
+	case err != nil:
+		return receipt{}, err
+	case number != None:
+		return r.Databases.Engine.update(ctx, key, l, editing, c)
+	}
+	defer func() { err = plain.finish(ctx, err) }()
+	return update(ctx, key, l, c)
+}
+
+// writeKind is how a write relates to the previous value of its key.
+type writeKind int
+
+const (
+	replacing   writeKind = iota // such as PUT, which discards the holds of the key
+	editing                      // such as LPUSH, which keeps them if the result is a collection
+	overwriting                  // like replacing, and independent of the previous value
+)
+
+// update is the coordinator's Update as a transaction. The commit needs a majority at any level.
+func (e *Engine) update(ctx context.Context, key string, l level, kind writeKind, c change) (receipt, error) {
+	if err := replication.ValidKey(key); err != nil {
+		return receipt{}, err
+	}
+	ctx = replication.EnsureDeadline(ctx)
+	u := &keyUpdate{engine: e, key: key, kind: kind, change: c, level: l}
+	began := time.Now()
+	result, err := u.execute(ctx)
+	if err != nil {
+		return result, err
+	}
+	if current := u.current; !u.writes {
+		if found, ok := e.store.findVersion(ctx, current, u.awaitRecord); ok {
+			current.Version = found
+		}
+		result.Version = current.Version
+		return result, &replication.ConditionError{Current: current.Meta()}
+	}
+	keyWait := time.Since(began)
+	result, err = e.store.awaitWritten(ctx, u.next, l, u.awaitRecord)
+	if kind == editing { // as for a plain key, only the last step shows the load of this node
+		result.KeyWait = keyWait
+	}
+	if err != nil {
+		missed, ok := errors.AsType[*replication.QuorumError](err)
+		if !ok {
+			missed = &replication.QuorumError{Op: "put", Err: err}
+		}
+		missed.Written = replication.WrittenUnknown // the client must not assume that it can retry
+		return result, missed
+	}
+	return result, nil
+}
+
+// replaceRecord writes next in place of current. As for a plain key, deleting a missing key is a write.
+func replaceRecord(tx *Tx, current, next record, kind writeKind) error {
+	keepsValue := !next.Deleted && next.ContentType == current.ContentType && bytes.Equal(next.Value, current.Value)
+	editsMembers := kind == editing && !next.Deleted && collection.TypeOf(next.ContentType) != collection.String
+	if !keepsValue && !editsMembers {
+		tx.DropHolds(current.Key)
+	}
+	switch {
+	case next.Deleted:
+		if err := tx.cfg.Replica.Admit(current.Key, true); err != nil {
+			return err
+		}
+		tx.write(tx.load(current.Key), Value{})
+		tx.changesHead = true
+	case collection.IsPaged(next.ContentType) && !keepsValue:
+		return errRootRecord
+	default:
+		if next.Ends < 0 {
+			next.Ends = 1 // any past time has the same effect
+		}
+		if collection.IsStreamJSON(next.ContentType) {
+			return putStream(tx, current.Key, next)
+		}
+		tx.Put(current.Key, Value{Exists: true, ContentType: next.ContentType, Ends: next.Ends, Bytes: next.Value})
+	}
+	return nil
+}

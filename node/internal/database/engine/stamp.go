@@ -1,0 +1,48 @@
+package engine
+
+import (
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// This file keeps the stamps of a database above the versions of its records (A9). Otherwise a write-back
+// would lose against a record of the past, such as a tombstone that a node with a fast clock has written
+// before the database was created.
+
+// firstStamp returns the stamp from which a round on base counts.
+func firstStamp(base *head, replica *replication.Replica) int64 {
+	return max(base.stamp, replica.BoundedTimestamp().Wall)
+}
+
+// highestLocalWall returns the highest wall time among this node's values and tombstones in a database.
+func (s *Store) highestLocalWall(number int) (wall int64) {
+	for _, prefix := range Prefixes(number) {
+		for _, meta := range s.localRecords(prefix) {
+			wall = max(wall, meta.Version.Wall)
+		}
+	}
+	return wall
+}
+
+// isBelow reports whether the write-back of e loses against a record with the given timestamp.
+func (e *entry) isBelow(t version.Timestamp) bool {
+	return version.WriteBackAt(e.stamp, e.cause).Compare(t) < 0
+}
+
+// restampBlocked writes the entries whose write-backs have lost once more, with a stamp above the winners.
+func (r *round) restampBlocked() {
+	var tx *Tx
+	for key, winner := range r.writeBacks.blockedIn(r.base) {
+		if tx == nil {
+			tx = r.begin(&Transaction{isInternal: true})
+		}
+		it := tx.load(key)
+		cause := it.cause
+		tx.write(it, it.Value)
+		it.cause = cause
+		r.newest = max(r.newest, winner.Wall)
+	}
+	if tx != nil {
+		tx.finish()
+	}
+}

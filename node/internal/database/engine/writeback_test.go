@@ -1,0 +1,75 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+// An entry that is wrongly marked as stored would leave the head without a write-back (A3).
+func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
+	headOf := func(stamps map[string]int64) *head {
+		h := &head{entries: make(map[string]*entry)}
+		for key, stamp := range stamps {
+			h.entries[key] = &entry{stamp: stamp}
+		}
+		return h
+	}
+	w := newWriteBacks(1, nil, nil, nil)
+	want := func(h *head, stored ...string) {
+		t.Helper()
+		for key, e := range h.entries {
+			if e.isStored != slices.Contains(stored, key) {
+				t.Errorf("%s is marked as stored: %t", key, e.isStored)
+			}
+		}
+		if w.stored != len(stored) {
+			t.Errorf("%d entries count as stored, want %d", w.stored, len(stored))
+		}
+	}
+	first := headOf(map[string]int64{"kept": 1, "replaced": 2, "dropped": 3, "outdated": 5, "pending": 6})
+	w.noteHead(first, context.Background())
+	written := func(key string, stamp int64) record { return (&entry{stamp: stamp}).record(key) }
+	w.noteStored([]record{
+		written("kept", 1), written("kept", 1), written("replaced", 2), written("dropped", 3),
+		written("outdated", 4), written("unknown", 1),
+	})
+	want(first, "kept", "replaced", "dropped")
+
+	decoded := headOf(map[string]int64{"kept": 1, "replaced": 7, "pending": 6, "new": 8})
+	w.markStored(decoded)
+	w.noteHead(decoded, context.Background())
+	want(decoded, "kept")
+}
+
+func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
+	const added, deleted = garbagePrefix + "9/added", garbagePrefix + "9/deleted"
+	const page = replication.PagePrefix + "9/list~1.0"
+	keysOf := func(records []record) (keys []string) {
+		for _, r := range records {
+			keys = append(keys, r.Key)
+		}
+		return keys
+	}
+	var written []string
+	store := func(_ context.Context, records []record, _ level) (receipt, blockers, error) {
+		written = append(written, keysOf(records)...)
+		return receipt{}, nil, nil
+	}
+	w := newWriteBacks(1, store, nil, func() {})
+	h := &head{writer: 1, entries: map[string]*entry{
+		added: {stamp: 1}, deleted: {stamp: 1, isDeleted: true}, page: {stamp: 1, isDeleted: true},
+	}}
+	w.noteHead(h, context.Background())
+	riders := keysOf(w.riders(h, h))
+	slices.Sort(riders)
+	if want := []string{added, page}; !slices.Equal(riders, want) {
+		t.Errorf("got the riders %q, want %q", riders, want)
+	}
+	err := w.settle(t.Context())
+	if want := []string{added, page, deleted}; err != nil || !slices.Equal(written, want) {
+		t.Errorf("wrote %q with the error %v, want %q", written, err, want)
+	}
+}

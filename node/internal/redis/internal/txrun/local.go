@@ -1,0 +1,121 @@
+package txrun
+
+import (
+	"context"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/node/internal/redis/command"
+	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
+	"github.com/protocol7/snakes/node/internal/redis/resp"
+	"github.com/protocol7/snakes/replication"
+)
+
+// maxLocalCollection is the size of the largest collection that a local read decodes. A larger one is paged, unless it
+// has not changed since its conversion. Only transactions cache its members and account for their memory.
+const maxLocalCollection = 16 << 10
+
+// LocalRead is a command that reads one key from this node's copy, without a transaction.
+type LocalRead struct {
+	*pipeline.Call
+	Key   string
+	Apply command.ApplyFunc
+}
+
+// apply sets the reply for a record, and reports whether the key exists. The zero Record is a missing key.
+func (r LocalRead) apply(record replication.Record, now command.Instant) (found bool) {
+	var entry command.Entry
+	if found = !record.Deleted && !record.Version.IsZero(); found {
+		entry.Exists = true
+		entry.Value = record.Value
+		entry.Type = collection.TypeOf(record.ContentType)
+		entry.ContentType = record.ContentType
+		entry.ExpiresAt = now.ToWall(record.Ends)
+	}
+	r.Reply = r.Apply(&entry, r.Args, now.Wall)
+	return found
+}
+
+// ReadCached executes a read if its value is small and in memory, and reports whether it has. It needs no admission,
+// which makes it faster than ReadLocal. buffered is the size of the unsent replies. No command may be pending.
+func (e *Executor) ReadCached(r LocalRead, buffered int) (hasReply bool) {
+	started := time.Now()
+	now := e.Clock.Read()
+	record, known := e.GetCached(r.Key)
+	if !known || buffered+len(record.Value) > backpressure.SmallBody { // larger replies need a reservation
+		return false
+	}
+	found := r.apply(record, now)
+	if r.Reply.Items != nil && pipeline.ReplySize(r.Reply) > backpressure.SmallBody {
+		return false // it can repeat the members of a collection
+	}
+	e.finishLocal(r, started)
+	r.Trace.AddLookup(found)
+	return true
+}
+
+// ReadLocal immediately executes a read, within the same limits as a stage. It returns false if the read needs a
+// transaction.
+func (e *Executor) ReadLocal(r LocalRead) (hasReply bool) {
+	replies := &e.Pipeline.Replies
+	defer func(expected int64) { replies.Expected = expected }(replies.Expected) // for the pending commands
+	started := time.Now()
+	local, _ := e.Store.Lookup(r.Key) // zero without a readable record
+	var found, needsTransaction bool
+	run := func(context.Context) time.Time {
+		now := e.Clock.Read()
+		record, ok := e.Records.ReadLocal(r.Key, e.Policy)
+		needsTransaction = !ok || r.Command.Has(command.Decodes) && isLargeCollection(record)
+		if !needsTransaction {
+			found = r.apply(record, now)
+		}
+		return time.Time{}
+	}
+	var err error
+	if !r.Command.Has(command.ShortReply) {
+		err = replies.Reserve(local.Size)
+	}
+	if err == nil {
+		err = e.Pipeline.Admit(false, 1, func(int) int64 { return local.Size }, run)
+	}
+	if needsTransaction {
+		return false
+	}
+	if err == nil {
+		err = e.coverReply(r.Reply)
+	}
+	if err != nil {
+		r.Reply = errreply.ForRead(err)
+	} else {
+		r.Trace.AddLookup(found)
+	}
+	e.finishLocal(r, started)
+	return true
+}
+
+// finishLocal accounts for a local read that has its reply.
+func (e *Executor) finishLocal(r LocalRead, started time.Time) {
+	r.Trace.Ran = time.Since(started)
+	e.Pipeline.EndStage(r.Trace.Ran)
+	e.Pipeline.RecordCommand(&r.Trace, false, r.Reply.IsFailure)
+}
+
+func isLargeCollection(r replication.Record) bool {
+	return len(r.Value) > maxLocalCollection && collection.TypeOf(r.ContentType) != collection.String
+}
+
+// coverReply accounts for the reply of a local read, which may be larger than the record in the store.
+func (e *Executor) coverReply(reply resp.Reply) error {
+	replies := &e.Pipeline.Replies
+	size := pipeline.ReplySize(reply)
+	if err := replies.Charge(size); err != nil {
+		return err
+	}
+	err := replies.Cover()
+	if err != nil {
+		replies.Refund(size)
+	}
+	return err
+}
