@@ -174,7 +174,7 @@ func TestAdviceForASharedDatabase0KeepsAllKeys(t *testing.T) {
 func TestConversionRecipeFlushesNothingWithoutABackup(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t)
-	_, recipe, _ := strings.Cut(readFile(t, "../node/docs/upgrades.md"), "### Converting on")
+	_, recipe, _ := strings.Cut(readFile(t, "../CHANGELOG.md"), "### Converting on")
 	recipe = strings.ReplaceAll(strings.Split(recipe, "```")[1], "-p 9000", fmt.Sprint("-p ", o.node.Port))
 	recipe = "export SNAKES_SERVER=" + o.node.Addr() + recipe
 	o.mustRun(recipe)
