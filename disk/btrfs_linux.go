@@ -30,9 +30,9 @@ type writeModes struct {
 
 // enableOnBtrfs must be called before the other methods. root is the data directory.
 func (m *writeModes) enableOnBtrfs(root string) {
-	var volume unix.Statfs_t
+	var info unix.Statfs_t
 	m.root = root
-	m.isEnabled.Store(unix.Statfs(root, &volume) == nil && uint32(volume.Type) == unix.BTRFS_SUPER_MAGIC)
+	m.isEnabled.Store(unix.Statfs(root, &info) == nil && uint32(info.Type) == unix.BTRFS_SUPER_MAGIC)
 }
 
 // set chooses the mode of an empty file. If that fails, as on a zoned device, it disables m,

@@ -17,7 +17,7 @@ import (
 // Names are relative to the data directory and use slashes; "." is the data directory.
 type fileSystem interface {
 	// Lock locks the directory for this process until the lock is closed. If it is locked already,
-	// the error is an *InUseError.
+	// the error is a *lockedError.
 	Lock() (io.Closer, error)
 	// List returns the names in a directory, or fs.ErrNotExist.
 	List(dir string) ([]string, error)
@@ -55,6 +55,7 @@ type directory interface {
 	Close() error
 }
 
+// The flags for fileSystem.OpenFile.
 const (
 	readOnly  = os.O_RDONLY
 	readWrite = os.O_RDWR
@@ -107,6 +108,14 @@ func syncNames(path string) error {
 	return errors.Join(syncDirectory(d), d.Close())
 }
 
+// syncRoot makes the names in the root durable. Unlike a sync of an open directory, it does not use the lock file.
+func (o *osFS) syncRoot() error { return syncNames(o.root) }
+
+// syncsEachFile reports whether closing a file that was opened with inPlace syncs it, because no call is known to
+// sync the whole file system.
+func (o *osFS) syncsEachFile() bool { return o.syncVolume == nil }
+
+// path returns the operating system's path of a name.
 func (o *osFS) path(name string) string { return filepath.Join(o.root, filepath.FromSlash(name)) }
 
 // List implements fileSystem.
@@ -261,7 +270,7 @@ func (o *osFS) Lock() (io.Closer, error) {
 			return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 		}
 		pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-		return nil, &InUseError{Dir: o.root, PID: pid}
+		return nil, &lockedError{PID: pid}
 	}
 	_, err = f.WriteAt(fmt.Appendf(nil, "%-10d\n", os.Getpid()), 0)
 	if err != nil && !isFull(err) { // on a full disk, the lock works without its text
@@ -275,19 +284,11 @@ func (o *osFS) Lock() (io.Closer, error) {
 // errLocked is returned by lockFile if another open file holds the lock.
 var errLocked = errors.New("locked")
 
-// InUseError is returned by Open if another Store has the directory open, in this process or
-// another.
-type InUseError struct {
-	// Dir is the data directory.
-	Dir string
-	// PID is the id of the process that has the directory open, or 0 if it is unknown.
+// lockedError is returned by Lock if another open file holds the lock.
+type lockedError struct {
+	// PID is the id of the process that holds the lock, or 0 if it is unknown.
 	PID int
 }
 
 // Error implements error.
-func (e *InUseError) Error() string {
-	if e.PID == 0 {
-		return fmt.Sprintf("data directory %s is in use by another process", e.Dir)
-	}
-	return fmt.Sprintf("data directory %s is in use by process %d", e.Dir, e.PID)
-}
+func (e *lockedError) Error() string { return fmt.Sprintf("locked by process %d", e.PID) }

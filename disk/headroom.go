@@ -80,7 +80,7 @@ func (s *Store) decideWith(space func() Space) headroom.Decision {
 		Incoming:        headroom.Amount{Bytes: s.incomingBytes.Load(), Files: s.incomingFiles.Load()},
 		Backlog:         s.dirty.backlog(),
 		UnsyncedBytes:   s.unsyncedBytes(),
-		UnsyncedJournal: s.volume.unsyncedJournal.Load(),
+		UnsyncedJournal: s.unsyncedJournal.Load(),
 		Free:            space().amount(),
 		Journal: headroom.Journal{
 			Bytes:         s.journal.Size(),
@@ -92,7 +92,7 @@ func (s *Store) decideWith(space func() Space) headroom.Decision {
 		Values:        int64(s.Len()),
 		SnapshotBytes: s.snapshotBytes.Load(),
 		RelogBytes:    s.relogBytes(),
-		BallastBytes:  int64(s.volume.ballastBytes),
+		BallastBytes:  int64(s.volume.ballastSize()),
 		HasBallast:    s.volume.keepsBallast(),
 		IsFull:        s.volume.writable() != nil,
 		HasRenewed:    s.usedHeadroom.Load(),
@@ -193,7 +193,7 @@ func (s *Store) searchSpace() error {
 	if err == nil {
 		err = s.restoreReserves()
 	}
-	if err == nil && s.unsyncedBytes()+s.volume.unsyncedJournal.Load() > 0 && s.checkHeadroom(0) != nil {
+	if err == nil && s.unsyncedBytes()+s.unsyncedJournal.Load() > 0 && s.checkHeadroom(0) != nil {
 		err = s.syncFiles(false)
 	}
 	if err != nil {
@@ -202,7 +202,7 @@ func (s *Store) searchSpace() error {
 	if err := s.checkHeadroom(0); err != nil {
 		return s.volume.setFull(err)
 	}
-	s.volume.clearFull()
+	s.clearFull()
 	return nil
 }
 
@@ -212,7 +212,7 @@ func (s *Store) flushUntilCovered() (isCovered bool, err error) {
 	var keys []string
 	for n := minPortionFiles; ; n = min(2*n, largePortionFiles) {
 		if s.checkHeadroom(0) == nil && s.restoreReserves() == nil && s.checkHeadroom(0) == nil {
-			s.volume.clearFull()
+			s.clearFull()
 			s.wakeFlusher()
 			return true, nil
 		}
@@ -260,7 +260,7 @@ func (s *Store) reclaimSpace() error {
 		return err
 	}
 	err = s.checkpoints.run(s.checkpoint)
-	s.volume.reserve.isStuck.Store(err != nil)
+	s.reserve.isStuck.Store(err != nil)
 	if err != nil {
 		return err
 	}

@@ -142,9 +142,9 @@ func TestARecordIsNotGivenUpWhileItsFileIsWritten(t *testing.T) {
 }
 
 func TestADiskErrorIsNotAFileError(t *testing.T) {
-	v := &volume{logger: hclog.NewNullLogger()}
+	s := &Store{volume: volumeOn(nil)}
 	for _, err := range []error{syscall.EIO, syscall.EROFS, syscall.ENODEV, errors.New("unknown")} {
-		if err := v.handleFileError(err); !errors.Is(err, replication.ErrReadOnly) {
+		if err := s.handleFileError(err); !errors.Is(err, replication.ErrReadOnly) {
 			t.Errorf("got %v, want %v", err, replication.ErrReadOnly)
 		}
 	}

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 // memFS is an in-memory file system that simulates power cuts. A file keeps its content as of its
@@ -341,7 +343,7 @@ func (m *memFS) Lock() (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.locked {
-		return nil, &InUseError{Dir: "memory"}
+		return nil, &lockedError{}
 	}
 	m.locked = true
 	m.root.set("lock", &memNode{})
@@ -582,3 +584,6 @@ func (memInfo) Mode() fs.FileMode  { return 0o600 }
 func (memInfo) ModTime() time.Time { return time.Time{} }
 func (memInfo) IsDir() bool        { return false }
 func (memInfo) Sys() any           { return nil }
+
+// volumeOn returns a volume for a Store that is not opened.
+func volumeOn(files fileSystem) *volume { return newVolume(files, 0, hclog.NewNullLogger(), func() {}) }

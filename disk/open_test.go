@@ -200,11 +200,11 @@ func FuzzParseSnapshot(f *testing.F) {
 			x.FinishLoading()()
 			c.records, _ = x.Snapshot()
 			generation, _, _ := parseSnapshotHeader(data)
-			v := &volume{fs: newMemFS()}
-			if _, err := v.writeSnapshotFile("again", generation, c); err != nil {
+			s := &Store{volume: volumeOn(newMemFS())}
+			if _, err := s.writeSnapshotFile("again", generation, c); err != nil {
 				t.Fatal(err)
 			}
-			if again, err := v.fs.ReadFile("again"); err != nil || !bytes.Equal(again, data) {
+			if again, err := s.volume.fs.ReadFile("again"); err != nil || !bytes.Equal(again, data) {
 				t.Fatalf("accepted %q, which is written as %q", data, again)
 			}
 		}
@@ -239,6 +239,7 @@ func TestLostDotsAreNotClaimed(t *testing.T) {
 
 func TestFlushingIsDelayedOnlyUnderLoadAndWithSpace(t *testing.T) {
 	cfg := Config{fs: newMemFS(), maxDirtyRecords: 4 * busyWrites, segmentBytes: 1 << 20, CheckpointBytes: 4 << 20}
+	cfg.noGoroutines = true // the flusher would find space again
 	s, n := mustOpen(t, cfg), 0
 	write := func(records, size int) {
 		for range records {
@@ -259,13 +260,9 @@ func TestFlushingIsDelayedOnlyUnderLoadAndWithSpace(t *testing.T) {
 	check("much is written", true)
 	check("no more is written", false)
 	write(busyWrites, 10)
-	s.volume.mu.Lock()
-	s.volume.full = errors.New("full")
-	s.volume.mu.Unlock()
+	_ = s.volume.setFull(errors.New("full"))
 	check("the disk is full", false)
-	s.volume.mu.Lock()
-	s.volume.full = nil
-	s.volume.mu.Unlock()
+	s.volume.clearFull()
 	write(busyWrites+1, 10)
 	check("too many records wait", false)
 	must(t, s.flushRound())

@@ -122,3 +122,18 @@ func isDevice(name string) bool {
 	}
 	return found && len(port) == 1 && '0' <= port[0] && port[0] <= '9'
 }
+
+func joinPath(dir, name string) string {
+	if dir == topDir {
+		return name
+	}
+	return dir + "/" + name
+}
+
+// splitPath is the reverse of joinPath.
+func splitPath(path string) (dir, name string) {
+	if dir, name, found := strings.CutLast(path, "/"); found {
+		return dir, name
+	}
+	return topDir, path
+}

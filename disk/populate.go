@@ -26,15 +26,15 @@ func Populate(dir string, fill func(dir string) error) error {
 	if err != nil {
 		return err
 	}
-	if isNew, err := lacksStore(files); !isNew { // before Lock creates a file
+	if isNew, err := lacksStore(files, dir); !isNew { // before Lock creates a file
 		return err
 	}
-	lock, err := files.Lock()
+	lock, err := lockDir(files, dir)
 	if err != nil {
 		return err
 	}
 	defer closeQuietly(lock)
-	if isNew, err := lacksStore(files); !isNew { // another process may have held the lock
+	if isNew, err := lacksStore(files, dir); !isNew { // another process may have held the lock
 		return err
 	}
 	if _, err := files.List(importedDir); errors.Is(err, fs.ErrNotExist) {
@@ -52,8 +52,8 @@ func Populate(dir string, fill func(dir string) error) error {
 	return moveImported(files)
 }
 
-func lacksStore(files *osFS) (bool, error) {
-	format, err := readFormat(files, files.root)
+func lacksStore(files *osFS, dir string) (bool, error) {
+	format, err := readFormat(files, dir)
 	if errors.Is(err, errUnfinished) {
 		return true, nil
 	}
@@ -64,7 +64,7 @@ func lacksStore(files *osFS) (bool, error) {
 // makes the directory a store.
 func moveImported(files *osFS) error {
 	names, err := files.List(importedDir)
-	if err := errors.Join(err, syncNames(files.root)); err != nil {
+	if err := errors.Join(err, files.syncRoot()); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -75,13 +75,13 @@ func moveImported(files *osFS) error {
 			return err
 		}
 	}
-	if err := syncNames(files.root); err != nil {
+	if err := files.syncRoot(); err != nil {
 		return err
 	}
 	if err := files.Rename(joinPath(importedDir, formatFile), formatFile); err != nil {
 		return err
 	}
-	if err := syncNames(files.root); err != nil {
+	if err := files.syncRoot(); err != nil {
 		return err
 	}
 	return os.RemoveAll(files.path(importedDir))

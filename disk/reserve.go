@@ -31,9 +31,16 @@ type journalReserve struct {
 
 // LimitReserve lets atomic databases use the journal's last space on a full disk only while isNeeded reports that they
 // depend on this store. isNeeded must not block. LimitReserve must be called before the first write.
-func (s *Store) LimitReserve(isNeeded func() bool) { s.volume.reserve.isNeeded = isNeeded }
+func (s *Store) LimitReserve(isNeeded func() bool) { s.reserve.isNeeded = isNeeded }
 
 func (r *journalReserve) isOpen() bool { return r.isNeeded == nil || r.isNeeded() }
+
+// clearFull accepts values again, and forgets how the reserve was used.
+func (s *Store) clearFull() {
+	s.volume.clearFull()
+	s.reserve.isStuck.Store(false)
+	s.reserve.growth.Store(0)
+}
 
 // reserveBytes returns what the journal can take without new disk space.
 func (s *Store) reserveBytes() int64 {
@@ -41,7 +48,7 @@ func (s *Store) reserveBytes() int64 {
 	if !s.journal.IsPrepared() {
 		further = 0 // Capacity also counts a segment whose creation is about to fail
 	}
-	if further > 0 && s.decideSpace(maxSpaceAge).ShouldCheckpoint && !s.volume.reserve.isStuck.Load() {
+	if further > 0 && s.decideSpace(maxSpaceAge).ShouldCheckpoint && !s.reserve.isStuck.Load() {
 		further-- // the checkpoint needs a segment
 	}
 	return int64(1+further)*(s.segmentBytes-min(maxReservedBytes, s.segmentBytes/4)) - used
@@ -50,7 +57,7 @@ func (s *Store) reserveBytes() int64 {
 // admitToReserve accepts those of the rejected writes that may use the reserve.
 func (s *Store) admitToReserve(writes []*pendingWrite) {
 	left := s.reserveBytes()
-	isOpen := s.volume.reserve.isOpen()
+	isOpen := s.reserve.isOpen()
 	if !isOpen {
 		left -= s.segmentBytes * 3 / 4
 	}
@@ -66,8 +73,8 @@ func (s *Store) admitToReserve(writes []*pendingWrite) {
 		case w.err == nil:
 		case (replication.IsHeadKey(r.Key) || isSetting) && left-size >= s.segmentBytes/8:
 		case isOpen && r.Version.IsWriteBack() && left-size >= s.segmentBytes/2 &&
-			growth <= max(0, s.segmentBytes/4-s.volume.reserve.growth.Load()):
-			s.volume.reserve.growth.Add(growth)
+			growth <= max(0, s.segmentBytes/4-s.reserve.growth.Load()):
+			s.reserve.growth.Add(growth)
 		default:
 			continue
 		}
@@ -102,7 +109,7 @@ func (s *Store) limitNewFiles(writes []*pendingWrite, full error) {
 // current head.
 func (s *Store) checkCommitSpace(promise replication.PromiseRequest, headBytes int64) error {
 	err := s.volume.writable()
-	if !errors.Is(err, replication.ErrDiskFull) || !s.volume.reserve.isOpen() {
+	if !errors.Is(err, replication.ErrDiskFull) || !s.reserve.isOpen() {
 		return nil
 	}
 	need := s.segmentBytes/4 + min(headBytes, s.segmentBytes/2) // a flush shrinks even the largest head

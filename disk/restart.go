@@ -3,6 +3,8 @@ package disk
 import (
 	"fmt"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/protocol7/snakes/disk/internal/headroom"
 	"github.com/protocol7/snakes/replication"
 )
@@ -51,7 +53,7 @@ func CheckDirectory(dir string, need Need) error {
 	if err != nil {
 		return err
 	}
-	v := volume{fs: files}
+	v := newVolume(files, 0, hclog.NewNullLogger(), func() {})
 	name := v.stagedName("probe")
 	v.discardFile(name) // an earlier call may have been unable to remove it
 	if err := v.createFile(name, make([]byte, maxSegmentBytes)); err != nil {

@@ -53,7 +53,7 @@ func (s *Store) writeSnapshot(c snapshotContent) error {
 	name := snapshotFileNames[generation%2]
 	var size int64
 	err := s.volume.retryWithBallast(func() (err error) {
-		size, err = s.volume.writeSnapshotFile(name, generation, c)
+		size, err = s.writeSnapshotFile(name, generation, c)
 		return err
 	})
 	if err != nil {
@@ -68,10 +68,10 @@ func (s *Store) writeSnapshot(c snapshotContent) error {
 	return nil
 }
 
-func (v *volume) writeSnapshotFile(name string, generation uint64, c snapshotContent) (size int64, err error) {
-	f, err := v.fs.OpenFile(name, inPlace)
+func (s *Store) writeSnapshotFile(name string, generation uint64, c snapshotContent) (size int64, err error) {
+	f, err := s.volume.fs.OpenFile(name, inPlace)
 	if err != nil {
-		return 0, v.handleError(err)
+		return 0, s.volume.handleError(err)
 	}
 	w := &snapshotWriter{file: f}
 	w.writeHeader(generation)
@@ -80,7 +80,7 @@ func (v *volume) writeSnapshotFile(name string, generation uint64, c snapshotCon
 	if err == nil {
 		err = f.Truncate(w.size)
 	}
-	return w.size, v.handleError(syncAndClose(f, name, err))
+	return w.size, s.volume.handleError(syncAndClose(f, name, err))
 }
 
 type snapshotWriter struct {

@@ -14,7 +14,7 @@ import (
 func (s *Store) LoadState(name string) ([]byte, error) {
 	var data []byte
 	err := s.useState("load", name, func(file string) (err error) {
-		data, err = s.volume.readPayload(file, "state")
+		data, err = s.readPayload(file, "state")
 		return err
 	})
 	return data, err
@@ -74,4 +74,13 @@ func validateName(name string) error {
 		return fmt.Errorf("name %.80q: %w", name, fs.ErrInvalid)
 	}
 	return nil
+}
+
+// readPayload returns the payload of a small file; see wrapPayload.
+func (s *Store) readPayload(name, kind string) ([]byte, error) {
+	data, err := s.volume.fs.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return unwrapPayload(kind, data)
 }

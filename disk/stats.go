@@ -50,7 +50,7 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	stats := Stats{
 		JournalBytes: s.journal.Size(), JournalSegments: s.journal.Count(),
-		Checkpoints: s.checkpointCount.Load(), NoRoom: s.volume.fullCount.Load(),
+		Checkpoints: s.checkpointCount.Load(), NoRoom: s.volume.timesFull(),
 	}
 	if at := s.checkpointedAt.Load(); at != 0 {
 		stats.LastCheckpoint = time.Unix(0, at)

@@ -116,7 +116,7 @@ func TestStatsReportTheStateOfTheDisk(t *testing.T) {
 	if got := s.Stats(); !got.Full || got.Latched || got.NoRoom != 1 {
 		t.Errorf("without room: got %+v, want full once", got)
 	}
-	s.volume.clearFull()
+	s.clearFull()
 	if got := s.Stats(); got.Full || got.Latched || got.NoRoom != 1 {
 		t.Errorf("with room again: got %+v, want not full", got)
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"strings"
+	"path"
 	"sync"
 	"sync/atomic"
 
@@ -14,6 +14,9 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 )
+
+// tmpDir is the directory of staged files.
+const tmpDir = "tmp"
 
 // volume writes files durably and keeps track of errors of the disk.
 //
@@ -33,10 +36,6 @@ type volume struct {
 	fullCount    atomic.Uint64 // how often there was no space
 	onFull       func()        // called when values start to be rejected; must not block
 
-	writeModes      writeModes
-	reserve         journalReserve
-	unsyncedJournal atomic.Int64 // bytes written to both journals since the last Store.syncFiles began
-
 	ballastMu sync.Mutex // held while the ballast is created
 
 	// syncMu is held while names are synced, until a failure is known: the kernel reports it only
@@ -49,11 +48,21 @@ type volume struct {
 	hasBallast bool
 }
 
+// newVolume returns a writable volume without a ballast; see findBallast and restoreBallast. ballastBytes is the
+// size of the ballast. onFull is called when values start to be rejected, and must not block.
+func newVolume(files fileSystem, ballastBytes int, logger hclog.Logger, onFull func()) *volume {
+	return &volume{fs: files, ballastBytes: ballastBytes, logger: logger, onFull: onFull}
+}
+
 // syncError marks an error after which the content of the disk is unknown.
 type syncError struct{ error }
 
 // Unwrap returns the error that e marks.
 func (e syncError) Unwrap() error { return e.error }
+
+// newSyncError marks err as an error after which the content of the disk is unknown, so that handleError never
+// takes it for a temporary error or a full disk.
+func newSyncError(err error) error { return syncError{err} }
 
 // failure returns the error for all writes if v has failed, otherwise nil.
 func (v *volume) failure() error {
@@ -176,7 +185,7 @@ func (v *volume) replaceFile(dir, name, kind string, content []byte) error {
 		if err := v.createFile(staged, content); err != nil {
 			return v.handleError(err)
 		}
-		if err := v.renameFile(staged, joinPath(dir, name)); err != nil {
+		if err := v.renameFile(staged, path.Join(dir, name)); err != nil {
 			v.discardFile(staged)
 			return err
 		}
@@ -189,27 +198,17 @@ func (v *volume) createDir(dir string) error {
 	if err := v.handleError(v.fs.Mkdir(dir)); err != nil {
 		return err
 	}
-	parent, _ := splitPath(dir)
-	return v.syncDir(parent)
+	return v.syncDir(path.Dir(dir))
 }
 
 // removeFiles durably removes those files of a directory that exist.
 func (v *volume) removeFiles(dir string, names ...string) error {
 	for _, name := range names {
-		if err := v.handleError(v.fs.Remove(joinPath(dir, name))); err != nil {
+		if err := v.handleError(v.fs.Remove(path.Join(dir, name))); err != nil {
 			return err
 		}
 	}
 	return v.syncDir(dir)
-}
-
-// readPayload returns the payload of a small file; see wrapPayload.
-func (v *volume) readPayload(name, kind string) ([]byte, error) {
-	data, err := v.fs.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	return unwrapPayload(kind, data)
 }
 
 // syncDir makes all names in dir durable. A killed process may have left names that can be read but
@@ -227,17 +226,11 @@ func (v *volume) syncDir(dir string) error {
 // fail.
 func closeQuietly(c io.Closer) { _ = c.Close() }
 
-func joinPath(dir, name string) string {
-	if dir == topDir {
-		return name
+// listNames returns the names in a directory, or none if it does not exist.
+func (v *volume) listNames(dir string) ([]string, error) {
+	names, err := v.fs.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	}
-	return dir + "/" + name
-}
-
-// splitPath is the reverse of joinPath.
-func splitPath(path string) (dir, name string) {
-	if dir, name, found := strings.CutLast(path, "/"); found {
-		return dir, name
-	}
-	return topDir, path
+	return names, err
 }
