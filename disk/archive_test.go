@@ -81,11 +81,11 @@ func (g *generation) check(s *Store, r Archive) error {
 			return fmt.Errorf("%s: got %s at %v, want %v", r.Path, key, found[key], v)
 		}
 	}
-	if _, err := s.volume.fs.ReadFile(joinPath(r.Path, "node")); g.aside.NewID != (err == nil) {
+	if _, err := s.volume.FS.ReadFile(joinPath(r.Path, "node")); g.aside.NewID != (err == nil) {
 		return fmt.Errorf("%s: node id: %w", r.Path, err)
 	}
-	_, roster := s.volume.fs.ReadFile(joinPath(r.Path, "state/roster"))
-	_, peers := s.volume.fs.ReadFile(joinPath(r.Path, "state/peers"))
+	_, roster := s.volume.FS.ReadFile(joinPath(r.Path, "state/roster"))
+	_, peers := s.volume.FS.ReadFile(joinPath(r.Path, "state/peers"))
 	if roster == nil || g.saved && peers != nil {
 		return fmt.Errorf("%s: roster: %w, peers: %w", r.Path, roster, peers)
 	}
@@ -356,7 +356,7 @@ func TestADamagedIntentKeepsTheStoreFromOpening(t *testing.T) {
 func TestAFailedStoreWritesNothing(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 1))
-	_ = s.volume.handleError(syscall.EIO)
+	_ = s.volume.HandleError(syscall.EIO)
 	files.on = func(at step) error { t.Errorf("step: %v", at); return nil }
 	saved := s.SaveState("roster", nil)
 	if _, err := s.Archive(ArchiveOptions{Reason: "removed"}); !errors.Is(err, replication.ErrReadOnly) || !errors.Is(saved, replication.ErrReadOnly) {

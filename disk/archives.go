@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -34,7 +35,7 @@ func (s *Store) Archives() ([]Archive, error) {
 		return nil, err
 	}
 	defer s.endOperation()
-	names, err := s.volume.listNames(archivesDir)
+	names, err := s.volume.ListNames(archivesDir)
 	if err != nil {
 		return nil, fmt.Errorf("archived data: %w", err)
 	}
@@ -45,7 +46,7 @@ func (s *Store) Archives() ([]Archive, error) {
 		if !ok {
 			continue
 		}
-		files, err := s.volume.listNames(r.Path)
+		files, err := s.volume.ListNames(r.Path)
 		if err != nil {
 			return nil, fmt.Errorf("archived data: %w", err)
 		}
@@ -125,7 +126,7 @@ func (s *Store) listArchive(path, dir string) ([]string, error) {
 	if _, ok := parseArchivePath(path); !ok {
 		return nil, fmt.Errorf("%.80q: %w", path, fs.ErrNotExist)
 	}
-	names, err := s.volume.fs.List(dir)
+	names, err := s.volume.FS.List(dir)
 	slices.Sort(names)
 	return names, err
 }
@@ -135,8 +136,8 @@ func (s *Store) readArchived(path, file string) (replication.Record, error) {
 		return replication.Record{}, err
 	}
 	defer s.endOperation()
-	data, err := s.volume.fs.ReadFile(joinPath(path, file))
-	if isBusy(err) || errors.Is(err, fs.ErrNotExist) {
+	data, err := s.volume.FS.ReadFile(joinPath(path, file))
+	if volume.IsBusy(err) || errors.Is(err, fs.ErrNotExist) {
 		return replication.Record{}, fmt.Errorf("read %s: %w", joinPath(path, file), err)
 	}
 	if err == nil {
@@ -170,7 +171,7 @@ func (s *Store) MarkMerged(path string) error {
 		return err
 	}
 	defer s.endOperation()
-	if err := s.volume.replaceFile(path, settledFile, "settled", nil); err != nil {
+	if err := s.volume.ReplaceFile(path, settledFile, "settled", nil); err != nil {
 		return fmt.Errorf("mark archive as merged: %w", err)
 	}
 	return nil

@@ -36,7 +36,7 @@ func (s *Store) TrimArchive(path string, proceed func() bool, isSpare func(repli
 	}
 	var failure error // of a deletion; the other files may still free space
 	remove := func(file string) {
-		if err := s.volume.fs.Remove(joinPath(path, file)); err != nil {
+		if err := s.volume.FS.Remove(joinPath(path, file)); err != nil {
 			failure = err
 		}
 		s.freeSpace.invalidate()
@@ -58,7 +58,7 @@ func (s *Store) TrimArchive(path string, proceed func() bool, isSpare func(repli
 	dirs, err := s.listArchive(path, joinPath(path, keysDir))
 	for _, dir := range dirs {
 		if isKeyDir(dir) {
-			_ = s.volume.fs.Remove(joinPath(path, joinPath(keysDir, dir))) // fails unless it is empty
+			_ = s.volume.FS.Remove(joinPath(path, joinPath(keysDir, dir))) // fails unless it is empty
 		}
 	}
 	return true, errors.Join(err, failure)

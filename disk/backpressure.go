@@ -47,7 +47,7 @@ func (s *Store) offsetAfter(segment uint64) int64 { return int64(segment) * s.se
 // flushSlack returns the part of its usual pauses that the flusher can afford, from 0 to 1.
 func (s *Store) flushSlack() float64 {
 	isJournalLong := s.journal.Size() >= maxJournalFactor*s.checkpointThreshold()*3/4
-	if isJournalLong || !s.volume.hasSpace() {
+	if isJournalLong || !s.volume.HasSpace() {
 		return 0
 	}
 	fill := max(s.backlogFill(), s.decideSpace(flushPause).Pressure)
@@ -66,7 +66,7 @@ func (s *Store) waitForFlush(records, bytes int) {
 		files := float64(records) + float64(bytes)/bytesPerFile
 		turn = s.writeTurns.take(time.Duration(files * float64(fileDelay) * (fill - delayFill) / (1 - fill)))
 	}
-	for time.Now().Before(turn) && s.backlogFill() > delayFill && s.volume.writable() == nil {
+	for time.Now().Before(turn) && s.backlogFill() > delayFill && s.volume.Writable() == nil {
 		s.wakeFlusher()
 		time.Sleep(min(flushWaitStep, time.Until(turn))) // in steps, because the backlog may shrink earlier
 	}

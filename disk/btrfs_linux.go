@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/protocol7/snakes/disk/internal/volume"
 )
 
 const (
@@ -44,7 +46,7 @@ func (m *writeModes) set(name string) error {
 		if err == nil {
 			err = unix.IoctlSetPointerInt(fd, unix.FS_IOC_SETFLAGS, int(flags|wanted))
 		}
-		if err != nil && !isFull(err) {
+		if err != nil && !volume.IsFull(err) {
 			m.isEnabled.Store(false)
 		}
 		return err

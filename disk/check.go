@@ -3,6 +3,7 @@ package disk
 import (
 	"time"
 
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -35,7 +36,7 @@ func (s *Store) CheckDisk() {
 	}
 	s.trimStaging()
 	switch {
-	case s.volume.writable() != nil: // until restart, or until runFlusher finds space
+	case s.volume.Writable() != nil: // until restart, or until runFlusher finds space
 	case s.checkHeadroom(0) != nil:
 		_ = s.findSpace() // Writable reports the result
 	case !s.opensForWriting() || awaited:
@@ -55,7 +56,7 @@ func (s *Store) hangError() error {
 // because on a frozen file system Linux blocks even such a write (vfs_write in fs/read_write.c),
 // but not the open call.
 func (s *Store) opensForWriting() bool {
-	f, err := s.volume.fs.OpenFile(formatFile, readWrite)
+	f, err := s.volume.FS.OpenFile(formatFile, volume.ReadWrite)
 	if err != nil {
 		return false
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
@@ -478,7 +479,7 @@ func sweep(f fault, seeds uint64, lies func(step, phase) bool) (steps int, err e
 			return f.err
 		}
 		// The number of retries for an unwritable file depends on timing, so a run may be shorter.
-		if !m.live(f.aside) && reached && !isFull(f.err) {
+		if !m.live(f.aside) && reached && !volume.IsFull(f.err) {
 			return steps, fmt.Errorf("nobody noticed that step %d failed with %w", failing, f.err)
 		}
 		if err := m.checkCrash(seeds); err != nil {

@@ -198,6 +198,8 @@
 //
 // # Write errors and hung disks
 //
+// Package internal/volume performs the file operations, and classifies their errors.
+//
 // A single file may be unwritable for reasons of its own: its name is too long for the file system,
 // its directory belongs to another user, or a directory has the same name. The record then becomes
 // journal-only. Reads get it from the journal, and nothing else waits for it. The store retries the

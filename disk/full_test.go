@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -42,7 +43,7 @@ func newRoomyMachine() *machine {
 func (m *machine) liveOnFullDisk() error {
 	for range 3 {
 		s, err := m.open()
-		if m.node == "" && isFull(err) { // a new store cannot be created on a full disk
+		if m.node == "" && volume.IsFull(err) { // a new store cannot be created on a full disk
 			return nil
 		}
 		if err != nil {
@@ -84,7 +85,7 @@ func (m *machine) checkFullDisk(seed uint64) error {
 			m.fullFrom = never
 		}
 		s, err := m.open()
-		if m.node == "" && isFull(err) {
+		if m.node == "" && volume.IsFull(err) {
 			continue
 		}
 		if err != nil {
@@ -228,7 +229,7 @@ func TestPromisesNeedNoNewSpace(t *testing.T) {
 func TestHeadsAreStoredIfTheFormatFileNeedsSpace(t *testing.T) {
 	files, s := openTiny(t)
 	files.on = func(next step) error {
-		if isStep("write", formatFile)(next) && s.volume.keepsBallast() {
+		if isStep("write", formatFile)(next) && s.volume.KeepsBallast() {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -247,13 +248,13 @@ func TestHeadsAreStoredIfTheFormatFileNeedsSpace(t *testing.T) {
 func TestTheBallastCannotBeCompressed(t *testing.T) {
 	files := newMemFS()
 	mustOpen(t, Config{fs: files})
-	content, err := files.ReadFile(ballastFile)
+	content, err := files.ReadFile(volume.BallastFile)
 	must(t, err)
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
 	_, err = w.Write(content)
 	must(t, errors.Join(err, w.Close()))
-	if compressed.Len() < defaultBallastBytes {
-		t.Errorf("got %d bytes, want at least %d", compressed.Len(), defaultBallastBytes)
+	if compressed.Len() < volume.DefaultBallastBytes {
+		t.Errorf("got %d bytes, want at least %d", compressed.Len(), volume.DefaultBallastBytes)
 	}
 }

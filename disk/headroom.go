@@ -92,9 +92,9 @@ func (s *Store) decideWith(space func() Space) headroom.Decision {
 		Values:        int64(s.Len()),
 		SnapshotBytes: s.snapshotBytes.Load(),
 		RelogBytes:    s.relogBytes(),
-		BallastBytes:  int64(s.volume.ballastSize()),
-		HasBallast:    s.volume.keepsBallast(),
-		IsFull:        s.volume.writable() != nil,
+		BallastBytes:  int64(s.volume.BallastBytes()),
+		HasBallast:    s.volume.KeepsBallast(),
+		IsFull:        s.volume.Writable() != nil,
 		HasRenewed:    s.usedHeadroom.Load(),
 	}
 	return headroom.Decide(state)
@@ -164,10 +164,10 @@ func (s *Store) releaseIncoming(reserved headroom.Amount) {
 // full, it returns immediately and leaves the recovery to runFlusher, because that takes a second
 // on some file systems.
 func (s *Store) checkValueSpace() error {
-	if err := s.volume.writable(); err != nil && s.hasGoroutines {
+	if err := s.volume.Writable(); err != nil && s.hasGoroutines {
 		return err
 	}
-	if s.volume.hasSpace() && s.checkHeadroom(maxSpaceAge) == nil {
+	if s.volume.HasSpace() && s.checkHeadroom(maxSpaceAge) == nil {
 		return nil
 	}
 	return s.findSpace()
@@ -182,7 +182,7 @@ func (s *Store) searchSpace() error {
 		return err
 	}
 	// If writes fail although space is reported, as under a quota, only a complete flush proves that there is space.
-	trustsReport := s.volume.hasSpace() || s.wasShort || s.decideSpace(0).IsShort()
+	trustsReport := s.volume.HasSpace() || s.wasShort || s.decideSpace(0).IsShort()
 	defer func() { s.wasShort = s.decideSpace(maxSpaceAge).IsShort() }()
 	if trustsReport {
 		if isFound, err := s.flushUntilCovered(); isFound || err != nil {
@@ -200,7 +200,7 @@ func (s *Store) searchSpace() error {
 		return err
 	}
 	if err := s.checkHeadroom(0); err != nil {
-		return s.volume.setFull(err)
+		return s.volume.SetFull(err)
 	}
 	s.clearFull()
 	return nil
@@ -236,7 +236,7 @@ func (s *Store) flushUntilCovered() (isCovered bool, err error) {
 
 // restoreReserves creates the ballast and the next segment of the journal, unless they exist.
 func (s *Store) restoreReserves() error {
-	if err := s.volume.restoreBallast(); err != nil {
+	if err := s.volume.RestoreBallast(); err != nil {
 		return err
 	}
 	return s.prepareSegment()
@@ -249,14 +249,14 @@ func (s *Store) trimSpares() error {
 		return nil
 	}
 	defer s.freeSpace.invalidate()
-	return s.volume.handleError(s.journal.TrimSpares())
+	return s.volume.HandleError(s.journal.TrimSpares())
 }
 
 // reclaimSpace is findSpace, but also makes a checkpoint if that would shorten the journal.
 func (s *Store) reclaimSpace() error {
-	wasFull := !s.volume.hasSpace() // a large batch may need more space than findSpace demands
+	wasFull := !s.volume.HasSpace() // a large batch may need more space than findSpace demands
 	err := s.findSpace()
-	if err == nil && !wasFull || s.volume.failure() != nil || !s.decideSpace(maxSpaceAge).ShouldCheckpoint {
+	if err == nil && !wasFull || s.volume.Failure() != nil || !s.decideSpace(maxSpaceAge).ShouldCheckpoint {
 		return err
 	}
 	err = s.checkpoints.run(s.checkpoint)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk/internal/headroom"
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -182,7 +183,7 @@ func TestCheckpointsFreeTheSpaceOfRenewals(t *testing.T) {
 	isFull = true
 	s.hasGoroutines = true // so that writers leave the search for space to flushRound
 	defer func() { s.hasGoroutines = false }()
-	_ = s.volume.setFull(replication.ErrDiskFull)
+	_ = s.volume.SetFull(replication.ErrDiskFull)
 	s.freeSpace.invalidate()
 	counter++
 	apply(t, s, put("session", counter, value))
@@ -251,7 +252,7 @@ func TestOverwritingTheJournalMayUseTheBallast(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "bar"))
 	full := failsWith(syscall.ENOSPC, func(st step) bool {
-		reserve, _, _ := files.find(ballastFile)
+		reserve, _, _ := files.find(volume.BallastFile)
 		return st.op == "write" && reserve != nil
 	})
 	files.on = full
@@ -270,7 +271,7 @@ func TestASnapshotMayUseTheBallast(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "bar"))
 	files.on = failsWith(syscall.ENOSPC, func(st step) bool {
-		reserve, _, _ := files.find(ballastFile)
+		reserve, _, _ := files.find(volume.BallastFile)
 		return strings.HasPrefix(st.name, "index-") && reserve != nil
 	})
 	if err := s.checkpoints.run(s.checkpoint); err != nil {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/protocol7/snakes/disk/internal/volume"
 )
 
 // InUseError is returned by Open if another Store has the directory open, in this process or
@@ -24,10 +26,13 @@ func (e *InUseError) Error() string {
 }
 
 // lockDir locks the data directory dir until the lock is closed. If it is locked already, the error is an *InUseError.
-func lockDir(files fileSystem, dir string) (io.Closer, error) {
+func lockDir(files volume.FS, dir string) (io.Closer, error) {
 	lock, err := files.Lock()
-	if locked, ok := errors.AsType[*lockedError](err); ok {
+	if locked, ok := errors.AsType[*volume.LockedError](err); ok {
 		return nil, &InUseError{Dir: dir, PID: locked.PID}
 	}
 	return lock, err
 }
+
+// closeQuietly closes a file that was only read, or that is synced already, so that nothing can fail.
+func closeQuietly(c io.Closer) { _ = c.Close() }

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/disk/internal/volume"
 )
 
 // memFS is an in-memory file system that simulates power cuts. A file keeps its content as of its
@@ -343,7 +345,7 @@ func (m *memFS) Lock() (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.locked {
-		return nil, &lockedError{}
+		return nil, &volume.LockedError{}
 	}
 	m.locked = true
 	m.root.set("lock", &memNode{})
@@ -399,7 +401,7 @@ func (m *memFS) Mkdir(dir string) error {
 	})
 }
 
-func (m *memFS) OpenFile(name string, flag int) (file, error) {
+func (m *memFS) OpenFile(name string, flag int) (volume.File, error) {
 	f := &memFile{m: m, name: name}
 	open := func() error {
 		n, dir, base := m.find(name)
@@ -424,7 +426,7 @@ func (m *memFS) OpenFile(name string, flag int) (file, error) {
 	return f, m.doRead(name, open)
 }
 
-func (m *memFS) OpenDir(dir string) (directory, error) {
+func (m *memFS) OpenDir(dir string) (volume.Directory, error) {
 	f := &memFile{m: m, name: dir}
 	return f, m.doRead(dir, func() error {
 		if f.node, _, _ = m.find(dir); f.node == nil {
@@ -586,4 +588,6 @@ func (memInfo) IsDir() bool        { return false }
 func (memInfo) Sys() any           { return nil }
 
 // volumeOn returns a volume for a Store that is not opened.
-func volumeOn(files fileSystem) *volume { return newVolume(files, 0, hclog.NewNullLogger(), func() {}) }
+func volumeOn(files volume.FS) *volume.Volume {
+	return volume.New(files, 0, hclog.NewNullLogger(), func() {})
+}

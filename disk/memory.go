@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/disk/internal/volume"
 )
 
 // dirtyRecordBytes estimates the memory of a dirty record and its key, without the content.
@@ -26,7 +27,7 @@ func (s *Store) needsNoRemoval(key string) bool {
 	if s.throttleRecords == 0 || s.flushBacklog() < s.throttleRecords/2 {
 		return false
 	}
-	f, err := s.volume.fs.OpenFile(keyPath(key), readOnly)
+	f, err := s.volume.FS.OpenFile(keyPath(key), volume.ReadOnly)
 	if err == nil {
 		closeQuietly(f)
 	}

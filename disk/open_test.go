@@ -204,7 +204,7 @@ func FuzzParseSnapshot(f *testing.F) {
 			if _, err := s.writeSnapshotFile("again", generation, c); err != nil {
 				t.Fatal(err)
 			}
-			if again, err := s.volume.fs.ReadFile("again"); err != nil || !bytes.Equal(again, data) {
+			if again, err := s.volume.FS.ReadFile("again"); err != nil || !bytes.Equal(again, data) {
 				t.Fatalf("accepted %q, which is written as %q", data, again)
 			}
 		}
@@ -239,7 +239,6 @@ func TestLostDotsAreNotClaimed(t *testing.T) {
 
 func TestFlushingIsDelayedOnlyUnderLoadAndWithSpace(t *testing.T) {
 	cfg := Config{fs: newMemFS(), maxDirtyRecords: 4 * busyWrites, segmentBytes: 1 << 20, CheckpointBytes: 4 << 20}
-	cfg.noGoroutines = true // the flusher would find space again
 	s, n := mustOpen(t, cfg), 0
 	write := func(records, size int) {
 		for range records {
@@ -260,9 +259,9 @@ func TestFlushingIsDelayedOnlyUnderLoadAndWithSpace(t *testing.T) {
 	check("much is written", true)
 	check("no more is written", false)
 	write(busyWrites, 10)
-	_ = s.volume.setFull(errors.New("full"))
+	_ = s.volume.SetFull(errors.New("full"))
 	check("the disk is full", false)
-	s.volume.clearFull()
+	s.volume.ClearFull()
 	write(busyWrites+1, 10)
 	check("too many records wait", false)
 	must(t, s.flushRound())

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -73,24 +74,24 @@ func TestOpenReportsItsProgressAndCanBeStopped(t *testing.T) {
 
 // heldKeyFiles opens no key file before until is closed. until must be set before the first write.
 type heldKeyFiles struct {
-	fileSystem
+	volume.FS
 	until <-chan struct{}
 }
 
-func (h *heldKeyFiles) OpenFile(name string, flag int) (file, error) {
+func (h *heldKeyFiles) OpenFile(name string, flag int) (volume.File, error) {
 	if strings.HasPrefix(name, keysDir+"/") {
 		<-h.until
 	}
-	return h.fileSystem.OpenFile(name, flag)
+	return h.FS.OpenFile(name, flag)
 }
 
 // Writing the files would take longer than a supervisor waits before it kills the process.
 func TestCloseLeavesTheFilesOfABurstToTheNextProcess(t *testing.T) {
 	const keys = 3 * maxFilesAtClose
 	cfg := Config{Dir: t.TempDir(), maxDirtyRecords: 1} // so that flushing has begun
-	osFiles, err := newOSFS(cfg.Dir)
+	osFiles, err := volume.NewOSFS(cfg.Dir)
 	must(t, err)
-	held := &heldKeyFiles{fileSystem: osFiles}
+	held := &heldKeyFiles{FS: osFiles}
 	cfg.fs = held
 	s, err := Open(cfg)
 	if err != nil {

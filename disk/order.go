@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/disk/internal/extent"
+	"github.com/protocol7/snakes/disk/internal/volume"
 )
 
 // Files that were flushed together have adjacent blocks, but rarely adjacent keys. Reading all files in key order
@@ -114,10 +115,10 @@ func (s *Store) isCached(key string) bool {
 
 // smallFile returns the operating system's path of the file of key, if that file can share a disk request.
 func (s *Store) smallFile(key string) (path string, ok bool) {
-	files, isReal := s.volume.fs.(*osFS)
+	files, isReal := s.volume.FS.(*volume.OSFS)
 	e, found := s.index.Find(key)
 	if !isReal || !found || e.Meta.Deleted || e.Meta.Size+typicalHeaderBytes > extent.MaxFileBytes {
 		return "", false
 	}
-	return files.path(keyPath(key)), true
+	return files.Path(keyPath(key)), true
 }

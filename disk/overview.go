@@ -24,7 +24,7 @@ func (s *Store) Unite(dots *seen.Set) error {
 		return err
 	}
 	defer s.endOperation()
-	err := s.volume.failure()
+	err := s.volume.Failure()
 	if err == nil && s.history.isMissingAny(dots) {
 		err = s.logHistory(&history{seen: dots.Clone()}, false)
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+
+	"github.com/protocol7/snakes/disk/internal/volume"
 )
 
 // The directories in which Populate prepares the data, before and after it is complete.
@@ -22,7 +24,7 @@ var errUnfinished = errors.New("an import into it was interrupted; start the nod
 // Open never sees a part of that content. After a crash, the next call of Populate calls fill again,
 // or finishes without it if fill had succeeded. dir may be a mount point, so it is never renamed.
 func Populate(dir string, fill func(dir string) error) error {
-	files, err := newOSFS(dir)
+	files, err := volume.NewOSFS(dir)
 	if err != nil {
 		return err
 	}
@@ -38,7 +40,7 @@ func Populate(dir string, fill func(dir string) error) error {
 		return err
 	}
 	if _, err := files.List(importedDir); errors.Is(err, fs.ErrNotExist) {
-		partial := files.path(importingDir)
+		partial := files.Path(importingDir)
 		if err := os.RemoveAll(partial); err != nil {
 			return err
 		}
@@ -52,7 +54,7 @@ func Populate(dir string, fill func(dir string) error) error {
 	return moveImported(files)
 }
 
-func lacksStore(files *osFS, dir string) (bool, error) {
+func lacksStore(files *volume.OSFS, dir string) (bool, error) {
 	format, err := readFormat(files, dir)
 	if errors.Is(err, errUnfinished) {
 		return true, nil
@@ -62,9 +64,9 @@ func lacksStore(files *osFS, dir string) (bool, error) {
 
 // moveImported moves the content of importedDir to the top. The format file goes last, because it
 // makes the directory a store.
-func moveImported(files *osFS) error {
+func moveImported(files *volume.OSFS) error {
 	names, err := files.List(importedDir)
-	if err := errors.Join(err, files.syncRoot()); err != nil {
+	if err := errors.Join(err, files.SyncRoot()); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -75,14 +77,14 @@ func moveImported(files *osFS) error {
 			return err
 		}
 	}
-	if err := files.syncRoot(); err != nil {
+	if err := files.SyncRoot(); err != nil {
 		return err
 	}
 	if err := files.Rename(joinPath(importedDir, formatFile), formatFile); err != nil {
 		return err
 	}
-	if err := files.syncRoot(); err != nil {
+	if err := files.SyncRoot(); err != nil {
 		return err
 	}
-	return os.RemoveAll(files.path(importedDir))
+	return os.RemoveAll(files.Path(importedDir))
 }

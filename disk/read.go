@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/disk/journal"
 	"github.com/protocol7/snakes/replication"
 )
@@ -93,7 +94,7 @@ func (s *Store) getRecord(key string, c *cache) (replication.Record, error) {
 	} else if e.Damaged {
 		err = damaged
 	}
-	if isBusy(err) {
+	if volume.IsBusy(err) {
 		return replication.Record{}, fmt.Errorf("read record: %w", err)
 	}
 	return replication.Record{}, s.handleReadFailure(e, err)
@@ -121,9 +122,9 @@ func (s *Store) readRecord(key string, c *cache) (replication.Record, error) {
 	if u := s.dirtyRecord(key); u != nil && u.Version == want.Version {
 		content, err = s.readContent(key, u)
 	} else {
-		content, err = s.fileReads.measure(func() ([]byte, error) { return s.volume.fs.ReadFile(keyPath(key)) })
+		content, err = s.fileReads.measure(func() ([]byte, error) { return s.volume.FS.ReadFile(keyPath(key)) })
 	}
-	if isBusy(err) {
+	if volume.IsBusy(err) {
 		return replication.Record{}, fmt.Errorf("read record: %w", err)
 	}
 	var r replication.Record

@@ -189,7 +189,7 @@ func (s *Store) retryDamaged(e index.Entry) (replication.Record, error) {
 	if u := s.dirtyRecord(e.Key); u != nil && !u.removesFile() {
 		content, err = s.readContent(e.Key, u)
 	} else {
-		content, err = s.volume.fs.ReadFile(keyPath(e.Key))
+		content, err = s.volume.FS.ReadFile(keyPath(e.Key))
 	}
 	var r replication.Record
 	if err == nil {
@@ -216,7 +216,7 @@ func (s *Store) retryDamaged(e index.Entry) (replication.Record, error) {
 func (s *Store) restoreFromFile(r replication.Record) error {
 	s.applying.RLock()
 	defer s.applying.RUnlock()
-	if err := s.volume.failure(); err != nil {
+	if err := s.volume.Failure(); err != nil {
 		return err
 	}
 	return s.logBatch([]*pendingWrite{{record: &r}}, nil)

@@ -154,7 +154,7 @@ func (s *Store) probe() bool {
 		readers.Go(func() {
 			for i := first; i < min(len(sample), probeFiles) && time.Now().Before(deadline); i += minQueue {
 				// The key may have no file yet, and the scrub reports other errors.
-				_, _ = meter.measure(func() ([]byte, error) { return s.volume.fs.ReadFile(keyPath(sample[i].Key)) })
+				_, _ = meter.measure(func() ([]byte, error) { return s.volume.FS.ReadFile(keyPath(sample[i].Key)) })
 			}
 		})
 	}

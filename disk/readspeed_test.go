@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/disk/internal/volume"
 )
 
 // limitedDisk is a file system whose reads take fake time.
 type limitedDisk struct {
-	fileSystem
+	volume.FS
 	// A read waits for its turn, which takes service, and then for latency.
 	service, latency time.Duration
 	fileBytes        int
@@ -84,14 +85,14 @@ func TestDisksAreClassifiedByTheirReadRate(t *testing.T) {
 }
 
 // newProbedStore returns a store that has only an index and serves probes.
-func newProbedStore(t *testing.T, files fileSystem) *Store {
+func newProbedStore(t *testing.T, files volume.FS) *Store {
 	s := mustOpen(t, Config{fs: newMemFS()})
 	for _, r := range puts(probeFiles) {
 		s.index.Set(index.Entry{Key: r.Key, Meta: r.Meta()})
 	}
-	original := s.volume.fs
-	s.volume.fs = files
-	t.Cleanup(func() { s.volume.fs = original })
+	original := s.volume.FS
+	s.volume.FS = files
+	t.Cleanup(func() { s.volume.FS = original })
 	s.probeRequests = make(chan struct{})
 	s.goroutines.Go(s.runProbes)
 	synctest.Wait()

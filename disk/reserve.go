@@ -37,7 +37,7 @@ func (r *journalReserve) isOpen() bool { return r.isNeeded == nil || r.isNeeded(
 
 // clearFull accepts values again, and forgets how the reserve was used.
 func (s *Store) clearFull() {
-	s.volume.clearFull()
+	s.volume.ClearFull()
 	s.reserve.isStuck.Store(false)
 	s.reserve.growth.Store(0)
 }
@@ -108,7 +108,7 @@ func (s *Store) limitNewFiles(writes []*pendingWrite, full error) {
 // checkCommitSpace returns an error if the head that follows a promise might not fit. headBytes is the size of the
 // current head.
 func (s *Store) checkCommitSpace(promise replication.PromiseRequest, headBytes int64) error {
-	err := s.volume.writable()
+	err := s.volume.Writable()
 	if !errors.Is(err, replication.ErrDiskFull) || !s.reserve.isOpen() {
 		return nil
 	}

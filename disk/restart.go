@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk/internal/headroom"
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -38,7 +39,7 @@ func (s *Store) ShrinkJournal() error {
 			return err
 		}
 	}
-	return s.volume.handleError(s.journal.TrimSpares())
+	return s.volume.HandleError(s.journal.TrimSpares())
 }
 
 // CheckDirectory returns an error unless the disk of a data directory has the given free space, and can
@@ -49,14 +50,14 @@ func CheckDirectory(dir string, need Need) error {
 	if space.Size > 0 && space.Free < need.Bytes || space.Files > 0 && space.FreeFiles < need.Files {
 		return fmt.Errorf("%w: %d bytes and %d inodes are free", replication.ErrDiskFull, space.Free, space.FreeFiles)
 	}
-	files, err := newOSFS(dir)
+	files, err := volume.NewOSFS(dir)
 	if err != nil {
 		return err
 	}
-	v := newVolume(files, 0, hclog.NewNullLogger(), func() {})
-	name := v.stagedName("probe")
-	v.discardFile(name) // an earlier call may have been unable to remove it
-	if err := v.createFile(name, make([]byte, maxSegmentBytes)); err != nil {
+	v := volume.New(files, 0, hclog.NewNullLogger(), func() {})
+	name := v.StagedName("probe")
+	v.DiscardFile(name) // an earlier call may have been unable to remove it
+	if err := v.CreateFile(name, make([]byte, maxSegmentBytes)); err != nil {
 		return err
 	}
 	return files.Remove(name)

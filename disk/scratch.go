@@ -1,6 +1,9 @@
 package disk
 
-import "github.com/protocol7/snakes/replication"
+import (
+	"github.com/protocol7/snakes/disk/internal/volume"
+	"github.com/protocol7/snakes/replication"
+)
 
 // CreateScratch creates a temporary file in the data directory, which its Close or the next [Open]
 // removes. Writes to the file fail while the disk has no space for values.
@@ -13,13 +16,13 @@ func (s *Store) CreateScratch() (replication.Scratch, error) {
 }
 
 func (s *Store) createScratch() (scratchFile, error) {
-	name := s.volume.stagedName("scratch")
-	f, err := s.volume.fs.OpenFile(name, createNew)
+	name := s.volume.StagedName("scratch")
+	f, err := s.volume.FS.OpenFile(name, volume.CreateNew)
 	return scratchFile{f, s, name}, err
 }
 
 type scratchFile struct {
-	file
+	volume.File
 	store *Store
 	name  string
 }
@@ -34,11 +37,11 @@ func (f scratchFile) WriteAt(p []byte, offset int64) (int, error) {
 	if err := f.store.checkHeadroom(maxSpaceAge); err != nil && f.store.decideSpace(maxSpaceAge).Pressure > 1 {
 		return 0, err
 	}
-	return f.file.WriteAt(p, offset)
+	return f.File.WriteAt(p, offset)
 }
 
 // Close implements io.Closer.
 func (f scratchFile) Close() error {
-	defer f.store.volume.discardFile(f.name)
-	return f.file.Close()
+	defer f.store.volume.DiscardFile(f.name)
+	return f.File.Close()
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -59,7 +60,7 @@ func TestScrubReadsEverythingInAPeriodAndNoFaster(t *testing.T) {
 		}
 		checkpointAll(t, s)
 		must(t, s.Close())
-		reads := &readsOf{fileSystem: files}
+		reads := &readsOf{FS: files}
 		s, err := Open(Config{fs: reads})
 		if err != nil {
 			t.Fatal(err)
@@ -77,7 +78,7 @@ func TestScrubReadsEverythingInAPeriodAndNoFaster(t *testing.T) {
 
 // readsOf counts how often files are read.
 type readsOf struct {
-	fileSystem
+	volume.FS
 	mu    sync.Mutex // guards times
 	times map[string]int
 }
@@ -94,7 +95,7 @@ func (r *readsOf) ReadFile(name string) ([]byte, error) {
 		r.times[name]++
 	}
 	r.mu.Unlock()
-	return r.fileSystem.ReadFile(name)
+	return r.FS.ReadFile(name)
 }
 
 // Otherwise a process that is restarted every day would read the same first keys again and again.

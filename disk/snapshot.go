@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -52,14 +53,14 @@ func (s *Store) writeSnapshot(c snapshotContent) error {
 	generation := s.snapshotGeneration + 1
 	name := snapshotFileNames[generation%2]
 	var size int64
-	err := s.volume.retryWithBallast(func() (err error) {
+	err := s.volume.RetryWithBallast(func() (err error) {
 		size, err = s.writeSnapshotFile(name, generation, c)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	if err := s.volume.syncDir(topDir); err != nil { // the file may be new
+	if err := s.volume.SyncDir(topDir); err != nil { // the file may be new
 		return fmt.Errorf("write snapshot: %w", err)
 	}
 	s.snapshotGeneration = generation
@@ -69,9 +70,9 @@ func (s *Store) writeSnapshot(c snapshotContent) error {
 }
 
 func (s *Store) writeSnapshotFile(name string, generation uint64, c snapshotContent) (size int64, err error) {
-	f, err := s.volume.fs.OpenFile(name, inPlace)
+	f, err := s.volume.FS.OpenFile(name, volume.InPlace)
 	if err != nil {
-		return 0, s.volume.handleError(err)
+		return 0, s.volume.HandleError(err)
 	}
 	w := &snapshotWriter{file: f}
 	w.writeHeader(generation)
@@ -80,11 +81,11 @@ func (s *Store) writeSnapshotFile(name string, generation uint64, c snapshotCont
 	if err == nil {
 		err = f.Truncate(w.size)
 	}
-	return w.size, s.volume.handleError(syncAndClose(f, name, err))
+	return w.size, s.volume.HandleError(volume.SyncAndClose(f, name, err))
 }
 
 type snapshotWriter struct {
-	file file
+	file volume.File
 	size int64
 	sum  uint32
 	part []byte // with space for its head in front
@@ -297,11 +298,11 @@ func (s *Store) loadSnapshot(progress *progressReporter) (found bool, err error)
 	}
 	var candidates []candidate
 	for _, name := range snapshotFileNames {
-		data, err := s.volume.fs.ReadFile(name)
+		data, err := s.volume.FS.ReadFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if isBusy(err) {
+		if volume.IsBusy(err) {
 			return false, fmt.Errorf("read snapshot: %w", err)
 		}
 		if err != nil {

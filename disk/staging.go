@@ -34,7 +34,7 @@ func (s *Store) CreateStaging(size int64) (replication.Scratch, error) {
 func (s *Store) canStage(size int64) bool {
 	space := s.freeSpace.current(maxSpaceAge)
 	need, _ := s.headroom()
-	return s.volume.hasSpace() && space.Free >= need+uint64(size)+space.Size/100*stagingFreePercent
+	return s.volume.HasSpace() && space.Free >= need+uint64(size)+space.Size/100*stagingFreePercent
 }
 
 // trimStaging closes the staging file if its space may soon be needed.

@@ -38,13 +38,13 @@ func ReadState(dir, name string) ([]byte, error) {
 // data. It returns the same errors as Apply. On a full disk it may use the reserved ballast space.
 func (s *Store) SaveState(name string, data []byte) error {
 	return s.useState("save", name, func(string) error {
-		return s.volume.replaceFile(stateDir, name, "state", wrapPayload("state", data))
+		return s.volume.ReplaceFile(stateDir, name, "state", wrapPayload("state", data))
 	})
 }
 
 // RemoveState durably removes the data that SaveState stored under name, if any.
 func (s *Store) RemoveState(name string) error {
-	return s.useState("remove", name, func(string) error { return s.volume.removeFiles(stateDir, name) })
+	return s.useState("remove", name, func(string) error { return s.volume.RemoveFiles(stateDir, name) })
 }
 
 // useState calls use with the file of a state, unless the name is invalid or the store is closed.
@@ -78,7 +78,7 @@ func validateName(name string) error {
 
 // readPayload returns the payload of a small file; see wrapPayload.
 func (s *Store) readPayload(name, kind string) ([]byte, error) {
-	data, err := s.volume.fs.ReadFile(name)
+	data, err := s.volume.FS.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}

@@ -50,14 +50,14 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	stats := Stats{
 		JournalBytes: s.journal.Size(), JournalSegments: s.journal.Count(),
-		Checkpoints: s.checkpointCount.Load(), NoRoom: s.volume.timesFull(),
+		Checkpoints: s.checkpointCount.Load(), NoRoom: s.volume.TimesFull(),
 	}
 	if at := s.checkpointedAt.Load(); at != 0 {
 		stats.LastCheckpoint = time.Unix(0, at)
 	}
 	stats.Unfiled, stats.UnfiledBytes = s.dirty.totals()
 	stats.Held, stats.HeldCause = s.dirty.failureStats()
-	err := s.volume.writable()
+	err := s.volume.Writable()
 	stats.Latched = errors.Is(err, replication.ErrReadOnly)
 	stats.Full = errors.Is(err, replication.ErrDiskFull)
 	stats.Hangs = !stats.Latched && s.hangError() != nil

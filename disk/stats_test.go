@@ -112,7 +112,7 @@ func TestStatsReportTheStateOfTheDisk(t *testing.T) {
 	if got := s.Stats(); got.Full || got.Latched || got.NoRoom != 0 {
 		t.Errorf("at first: got %+v, want no trouble", got)
 	}
-	_ = s.volume.handleError(syscall.ENOSPC)
+	_ = s.volume.HandleError(syscall.ENOSPC)
 	if got := s.Stats(); !got.Full || got.Latched || got.NoRoom != 1 {
 		t.Errorf("without room: got %+v, want full once", got)
 	}
@@ -120,7 +120,7 @@ func TestStatsReportTheStateOfTheDisk(t *testing.T) {
 	if got := s.Stats(); got.Full || got.Latched || got.NoRoom != 1 {
 		t.Errorf("with room again: got %+v, want not full", got)
 	}
-	_ = s.volume.handleError(syscall.EIO)
+	_ = s.volume.HandleError(syscall.EIO)
 	if got := s.Stats(); got.Full || !got.Latched {
 		t.Errorf("after an error: got %+v, want latched", got)
 	}

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
@@ -300,11 +301,11 @@ func TestANewVolumeWithLostAndFoundIsBlank(t *testing.T) {
 func TestLeftoversInTmpAreRemovedAtOpen(t *testing.T) {
 	files := newMemFS()
 	must(t, mustOpen(t, Config{fs: files}).Close())
-	if _, err := files.OpenFile("tmp/1-record", createNew); err != nil {
+	if _, err := files.OpenFile("tmp/1-record", volume.CreateNew); err != nil {
 		t.Fatal(err)
 	}
 	mustOpen(t, Config{fs: files})
-	if names, err := files.List(tmpDir); err != nil || len(names) > 0 {
+	if names, err := files.List(volume.TmpDir); err != nil || len(names) > 0 {
 		t.Errorf("tmp: got %v, %v, want nothing", names, err)
 	}
 }
@@ -578,7 +579,7 @@ func TestAFullDiskRefusesValuesUntilKeysAreDeleted(t *testing.T) {
 	if _, err := s.Lookup("new"); !errors.Is(err, replication.ErrNotFound) || !s.Seen().Equal(before) {
 		t.Errorf("a refused write left something: %v, seen %v", err, s.Seen())
 	}
-	if names, err := files.List(tmpDir); err != nil || len(names) > 0 {
+	if names, err := files.List(volume.TmpDir); err != nil || len(names) > 0 {
 		t.Errorf("tmp: got %v, %v, want nothing", names, err)
 	}
 	must(t, s.Close())

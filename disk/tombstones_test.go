@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/protocol7/snakes/disk/internal/volume"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -105,8 +106,8 @@ type slowFS struct {
 	moment time.Duration
 }
 
-func (f slowFS) OpenFile(name string, flag int) (file, error) {
-	if flag == inPlace {
+func (f slowFS) OpenFile(name string, flag int) (volume.File, error) {
+	if flag == volume.InPlace {
 		time.Sleep(f.moment) // of the fake clock
 	}
 	return f.memFS.OpenFile(name, flag)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/disk/index"
 	"github.com/protocol7/snakes/disk/internal/extent"
+	"github.com/protocol7/snakes/disk/internal/volume"
 )
 
 const (
@@ -161,9 +162,9 @@ func (s *Store) loadConcurrency() int {
 
 // files returns the operating system's paths of the files of keys, or nil on a simulated file system.
 func (s *Store) files(keys []string) (paths []string) {
-	if files, isReal := s.volume.fs.(*osFS); isReal {
+	if files, isReal := s.volume.FS.(*volume.OSFS); isReal {
 		for _, key := range keys {
-			paths = append(paths, files.path(keyPath(key)))
+			paths = append(paths, files.Path(keyPath(key)))
 		}
 	}
 	return paths

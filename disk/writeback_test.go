@@ -282,7 +282,7 @@ func TestARestDelaysOnlyWritesThatAreNotDue(t *testing.T) {
 	for name, endRest := range map[string]func(*testing.T, *Store){
 		"idle store":    func(*testing.T, *Store) { time.Sleep(restIdleTime) }, // until the store counts as idle
 		"large backlog": func(t *testing.T, s *Store) { applyMany(t, s, maxRestRecords, 10, shortValue) },
-		"full disk":     func(_ *testing.T, s *Store) { _ = s.volume.setFull(replication.ErrDiskFull) },
+		"full disk":     func(_ *testing.T, s *Store) { _ = s.volume.SetFull(replication.ErrDiskFull) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, s := openNew(t)
@@ -348,7 +348,7 @@ func TestAnEmptiedFileLosesNothing(t *testing.T) {
 
 func TestAFileIsNotEmptiedUnlessItCanBeRestored(t *testing.T) {
 	for name, prepare := range map[string]func(*memFS, *Store){
-		"full disk": func(_ *memFS, s *Store) { _ = s.volume.setFull(replication.ErrDiskFull) },
+		"full disk": func(_ *memFS, s *Store) { _ = s.volume.SetFull(replication.ErrDiskFull) },
 		"unreadable journal": func(files *memFS, s *Store) {
 			must(t, s.writeFile("key", contentOf(put("key", 2, "new"))))
 			files.onRead = func(name string) error {

@@ -1,4 +1,4 @@
-package disk
+package volume
 
 import (
 	"errors"
@@ -25,10 +25,12 @@ func lockFile(f *os.File) error {
 // only claimed for Linux.
 func syncDirectory(*os.File) error { return nil }
 
-func isFull(err error) bool {
+// IsFull reports whether err means that the disk is full.
+func IsFull(err error) bool {
 	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL)
 }
 
-func isBusy(err error) bool {
+// IsBusy reports whether err says that too many files are open, or that another process has the file open.
+func IsBusy(err error) bool {
 	return errors.Is(err, windows.ERROR_TOO_MANY_OPEN_FILES) || errors.Is(err, windows.ERROR_SHARING_VIOLATION)
 }

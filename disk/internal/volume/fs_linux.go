@@ -1,4 +1,4 @@
-package disk
+package volume
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ const keepAccessTime = unix.O_NOATIME
 // them, each sync of the journal would also commit the log of the file system.
 type dataFile struct{ *os.File }
 
-// Sync implements file.
+// Sync implements File.
 func (f dataFile) Sync() error {
 	for {
 		err := unix.Fdatasync(int(f.Fd()))

@@ -1,4 +1,4 @@
-package disk
+package volume
 
 import (
 	"crypto/rand"
@@ -12,42 +12,42 @@ import (
 // that finds no space removes the ballast, and values stay rejected until it is restored. Journal
 // segments are preallocated, but copy-on-write file systems can need space even to overwrite them.
 const (
-	// ballastFile is the name of the ballast.
-	ballastFile = "reserve"
-	// defaultBallastBytes is its usual size.
-	defaultBallastBytes = 256 << 10
+	// BallastFile is the name of the ballast.
+	BallastFile = "reserve"
+	// DefaultBallastBytes is its usual size.
+	DefaultBallastBytes = 256 << 10
 )
 
-// retryWithBallast runs op, which takes little space and must be safe to repeat when the disk is
+// RetryWithBallast runs op, which takes little space and must be safe to repeat when the disk is
 // full. If op finds no space, it removes the ballast and runs op again.
-func (v *volume) retryWithBallast(op func() error) error {
+func (v *Volume) RetryWithBallast(op func() error) error {
 	err := op()
-	if errors.Is(err, replication.ErrDiskFull) && v.releaseBallast() {
+	if errors.Is(err, replication.ErrDiskFull) && v.ReleaseBallast() {
 		err = op()
 	}
 	return err
 }
 
-// hasSpace reports whether the ballast exists and no operation is known to have found the disk
+// HasSpace reports whether the ballast exists and no operation is known to have found the disk
 // full.
-func (v *volume) hasSpace() bool {
+func (v *Volume) HasSpace() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.full == nil && v.hasBallast
 }
 
-// ballastSize returns the size of the ballast in bytes, whether or not it exists.
-func (v *volume) ballastSize() int { return v.ballastBytes }
+// BallastBytes returns the size of the ballast in bytes, whether or not it exists.
+func (v *Volume) BallastBytes() int { return v.ballastBytes }
 
-// keepsBallast reports whether the ballast exists.
-func (v *volume) keepsBallast() bool {
+// KeepsBallast reports whether the ballast exists.
+func (v *Volume) KeepsBallast() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.hasBallast
 }
 
-// setFull starts rejecting values because of err, and returns err.
-func (v *volume) setFull(err error) error {
+// SetFull starts rejecting values because of err, and returns err.
+func (v *Volume) SetFull(err error) error {
 	v.fullCount.Add(1)
 	v.mu.Lock()
 	first := v.full == nil
@@ -60,11 +60,11 @@ func (v *volume) setFull(err error) error {
 	return err
 }
 
-// timesFull returns how often there was no space.
-func (v *volume) timesFull() uint64 { return v.fullCount.Load() }
+// TimesFull returns how often there was no space.
+func (v *Volume) TimesFull() uint64 { return v.fullCount.Load() }
 
-// clearFull accepts values again.
-func (v *volume) clearFull() {
+// ClearFull accepts values again.
+func (v *Volume) ClearFull() {
 	v.mu.Lock()
 	found := v.full != nil
 	v.full = nil
@@ -74,8 +74,8 @@ func (v *volume) clearFull() {
 	}
 }
 
-// releaseBallast removes the ballast and reports whether there was one.
-func (v *volume) releaseBallast() bool {
+// ReleaseBallast removes the ballast and reports whether there was one.
+func (v *Volume) ReleaseBallast() bool {
 	v.mu.Lock()
 	had := v.hasBallast
 	v.hasBallast = false
@@ -83,21 +83,21 @@ func (v *volume) releaseBallast() bool {
 	if had {
 		v.onFull()
 	}
-	return had && v.fs.Remove(ballastFile) == nil
+	return had && v.FS.Remove(BallastFile) == nil
 }
 
-// findBallast checks whether a previous process has left the ballast.
-func (v *volume) findBallast() {
-	content, err := v.fs.ReadFile(ballastFile)
+// FindBallast checks whether a previous process has left the ballast.
+func (v *Volume) FindBallast() {
+	content, err := v.FS.ReadFile(BallastFile)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.hasBallast = err == nil && len(content) == v.ballastBytes
 }
 
-// restoreBallast creates the ballast, unless it exists. It returns an error if there is no space.
+// RestoreBallast creates the ballast, unless it exists. It returns an error if there is no space.
 // Random bytes are written and synced, because btrfs and ZFS compress zeros away. As nothing uses
 // them, a sync that fails for lack of space does no harm, and the name need not be durable.
-func (v *volume) restoreBallast() error {
+func (v *Volume) RestoreBallast() error {
 	v.ballastMu.Lock()
 	defer v.ballastMu.Unlock()
 	v.mu.Lock()
@@ -107,20 +107,20 @@ func (v *volume) restoreBallast() error {
 	if failed != nil || isThere {
 		return failed
 	}
-	name := v.stagedName("reserve")
+	name := v.StagedName("reserve")
 	content := make([]byte, v.ballastBytes)
 	rand.Read(content) // never fails
-	err := v.createFile(name, content)
+	err := v.CreateFile(name, content)
 	if err == nil {
-		err = v.fs.Rename(name, ballastFile)
+		err = v.FS.Rename(name, BallastFile)
 	}
 	if err != nil {
-		v.discardFile(name)
+		v.DiscardFile(name)
 		var unsure syncError
-		if errors.As(err, &unsure) && isFull(err) {
+		if errors.As(err, &unsure) && IsFull(err) {
 			err = unsure.error
 		}
-		return v.handleError(err)
+		return v.HandleError(err)
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()

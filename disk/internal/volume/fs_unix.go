@@ -1,6 +1,6 @@
 //go:build unix
 
-package disk
+package volume
 
 import (
 	"errors"
@@ -34,12 +34,12 @@ func lockFile(f *os.File) error {
 
 func syncDirectory(d *os.File) error { return d.Sync() }
 
-// isFull reports whether err means that the disk or the quota is full. The condition is temporary
+// IsFull reports whether err means that the disk or the quota is full. The condition is temporary
 // and corrupts nothing.
-func isFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+func IsFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-// isBusy reports whether err says that the machine had too many open files or no memory. It says
+// IsBusy reports whether err says that the machine had too many open files or no memory. It says
 // nothing about the disk.
-func isBusy(err error) bool {
+func IsBusy(err error) bool {
 	return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, unix.ENOMEM)
 }

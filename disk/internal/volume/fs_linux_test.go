@@ -1,4 +1,4 @@
-package disk
+package volume
 
 import (
 	"os"
@@ -9,13 +9,19 @@ import (
 )
 
 func TestReadingAFileKeepsItsAccessTime(t *testing.T) {
-	files := &osFS{root: t.TempDir()}
-	path := files.path("key")
-	must(t, os.WriteFile(path, []byte("value"), 0o600))
-	must(t, os.Chtimes(path, time.Unix(1000, 0), time.Time{}))
+	files := &OSFS{root: t.TempDir()}
+	path := files.Path("key")
+	if err := os.WriteFile(path, []byte("value"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chtimes(path, time.Unix(1000, 0), time.Time{}); err != nil {
+		t.Fatal(err)
+	}
 	content, err := files.ReadFile("key")
 	var info unix.Stat_t
-	must(t, unix.Stat(path, &info))
+	if err := unix.Stat(path, &info); err != nil {
+		t.Fatal(err)
+	}
 	if err != nil || string(content) != "value" || info.Atim.Sec != 1000 {
 		t.Errorf("got %q, %v and the access time %d, want the value and 1000", content, err, info.Atim.Sec)
 	}

@@ -1,4 +1,4 @@
-package disk
+package volume
 
 import (
 	"bytes"
@@ -13,27 +13,27 @@ import (
 	"time"
 )
 
-// fileSystem has all operations of the store on files, so that tests can make each of them fail.
+// FS has all operations of a store on files, so that tests can make each of them fail.
 // Names are relative to the data directory and use slashes; "." is the data directory.
-type fileSystem interface {
+type FS interface {
 	// Lock locks the directory for this process until the lock is closed. If it is locked already,
-	// the error is a *lockedError.
+	// the error is a *LockedError.
 	Lock() (io.Closer, error)
 	// List returns the names in a directory, or fs.ErrNotExist.
 	List(dir string) ([]string, error)
 	ReadFile(name string) ([]byte, error)
 	// Mkdir creates a directory, unless it exists.
 	Mkdir(dir string) error
-	OpenFile(name string, flag int) (file, error)
-	OpenDir(dir string) (directory, error)
+	OpenFile(name string, flag int) (File, error)
+	OpenDir(dir string) (Directory, error)
 	// Rename replaces to atomically, if it exists.
 	Rename(from, to string) error
 	// Remove removes a file, unless there is none.
 	Remove(name string) error
 }
 
-// file is an open file.
-type file interface {
+// File is an open file.
+type File interface {
 	io.ReadWriteCloser
 	io.ReaderAt
 	io.WriterAt
@@ -44,8 +44,8 @@ type file interface {
 	Sync() error
 }
 
-// directory is an open directory.
-type directory interface {
+// Directory is an open directory.
+type Directory interface {
 	// Sync makes the names in the directory durable.
 	Sync() error
 	// SyncAll makes durable all files and names below the directory. It fails if any of them could
@@ -55,16 +55,16 @@ type directory interface {
 	Close() error
 }
 
-// The flags for fileSystem.OpenFile.
+// The flags for FS.OpenFile.
 const (
-	readOnly  = os.O_RDONLY
-	readWrite = os.O_RDWR
-	inPlace   = os.O_WRONLY | os.O_CREATE // made durable by SyncAll
-	createNew = os.O_RDWR | os.O_CREATE | os.O_EXCL
+	ReadOnly  = os.O_RDONLY
+	ReadWrite = os.O_RDWR
+	InPlace   = os.O_WRONLY | os.O_CREATE // made durable by SyncAll
+	CreateNew = os.O_RDWR | os.O_CREATE | os.O_EXCL
 )
 
-// osFS is the part of the operating system's file system below root.
-type osFS struct {
+// OSFS is the part of the operating system's file system below root.
+type OSFS struct {
 	root string
 	// syncVolume makes durable everything in the file system of an open directory. It is nil if no
 	// call is known to do that here; then each file is synced after it has been written.
@@ -72,8 +72,8 @@ type osFS struct {
 	lock       *os.File // nil before Lock
 }
 
-// newOSFS durably creates the directory root, unless it exists.
-func newOSFS(root string) (*osFS, error) {
+// NewOSFS durably creates the directory root, unless it exists.
+func NewOSFS(root string) (*OSFS, error) {
 	var made []string
 	for dir := root; ; dir = filepath.Dir(dir) {
 		info, err := os.Stat(dir)
@@ -96,7 +96,7 @@ func newOSFS(root string) (*osFS, error) {
 			return nil, fmt.Errorf("data directory: %w", err)
 		}
 	}
-	return &osFS{root: root, syncVolume: findVolumeSync(root)}, nil
+	return &OSFS{root: root, syncVolume: findVolumeSync(root)}, nil
 }
 
 // syncNames makes the names in a directory durable.
@@ -108,19 +108,19 @@ func syncNames(path string) error {
 	return errors.Join(syncDirectory(d), d.Close())
 }
 
-// syncRoot makes the names in the root durable. Unlike a sync of an open directory, it does not use the lock file.
-func (o *osFS) syncRoot() error { return syncNames(o.root) }
+// SyncRoot makes the names in the root durable. Unlike a sync of an open directory, it does not use the lock file.
+func (o *OSFS) SyncRoot() error { return syncNames(o.root) }
 
-// syncsEachFile reports whether closing a file that was opened with inPlace syncs it, because no call is known to
+// SyncsEachFile reports whether closing a file that was opened with InPlace syncs it, because no call is known to
 // sync the whole file system.
-func (o *osFS) syncsEachFile() bool { return o.syncVolume == nil }
+func (o *OSFS) SyncsEachFile() bool { return o.syncVolume == nil }
 
-// path returns the operating system's path of a name.
-func (o *osFS) path(name string) string { return filepath.Join(o.root, filepath.FromSlash(name)) }
+// Path returns the operating system's path of a name.
+func (o *OSFS) Path(name string) string { return filepath.Join(o.root, filepath.FromSlash(name)) }
 
-// List implements fileSystem.
-func (o *osFS) List(dir string) ([]string, error) {
-	d, err := os.Open(o.path(dir))
+// List implements FS.
+func (o *OSFS) List(dir string) ([]string, error) {
+	d, err := os.Open(o.Path(dir))
 	if err != nil {
 		return nil, err
 	}
@@ -128,12 +128,12 @@ func (o *osFS) List(dir string) ([]string, error) {
 	return names, errors.Join(err, d.Close())
 }
 
-// ReadFile implements fileSystem. It keeps the access time where possible, because the kernel would later write the
+// ReadFile implements FS. It keeps the access time where possible, because the kernel would later write the
 // inodes of all files that were read, in one burst.
-func (o *osFS) ReadFile(name string) ([]byte, error) {
-	f, err := openFile(o.path(name), readOnly|keepAccessTime, 0)
+func (o *OSFS) ReadFile(name string) ([]byte, error) {
+	f, err := openFile(o.Path(name), ReadOnly|keepAccessTime, 0)
 	if errors.Is(err, fs.ErrPermission) { // only the owner of a file may use that flag
-		return os.ReadFile(o.path(name))
+		return os.ReadFile(o.Path(name))
 	}
 	if err != nil {
 		return nil, err
@@ -147,21 +147,21 @@ func (o *osFS) ReadFile(name string) ([]byte, error) {
 	return content.Bytes(), err
 }
 
-// Mkdir implements fileSystem.
-func (o *osFS) Mkdir(dir string) error {
-	if err := os.Mkdir(o.path(dir), 0o700); !errors.Is(err, fs.ErrExist) {
+// Mkdir implements FS.
+func (o *OSFS) Mkdir(dir string) error {
+	if err := os.Mkdir(o.Path(dir), 0o700); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return nil
 }
 
-// OpenFile implements fileSystem. Only the owner can access the files.
-func (o *osFS) OpenFile(name string, flag int) (file, error) {
-	f, err := openFile(o.path(name), flag, 0o600)
+// OpenFile implements FS. Only the owner can access the files.
+func (o *OSFS) OpenFile(name string, flag int) (File, error) {
+	f, err := openFile(o.Path(name), flag, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	if flag == inPlace && o.syncVolume == nil {
+	if flag == InPlace && o.syncVolume == nil {
 		return syncedFile{dataFile{f}}, nil
 	}
 	return dataFile{f}, nil
@@ -171,12 +171,12 @@ func (o *osFS) OpenFile(name string, flag int) (file, error) {
 // forget errors of closed files.
 type syncedFile struct{ dataFile }
 
-// Close implements file.
+// Close implements File.
 func (f syncedFile) Close() error { return errors.Join(f.Sync(), f.File.Close()) }
 
-// OpenDir implements fileSystem.
-func (o *osFS) OpenDir(dir string) (directory, error) {
-	d, err := os.Open(o.path(dir))
+// OpenDir implements FS.
+func (o *OSFS) OpenDir(dir string) (Directory, error) {
+	d, err := os.Open(o.Path(dir))
 	if err != nil {
 		return nil, err
 	}
@@ -185,10 +185,10 @@ func (o *osFS) OpenDir(dir string) (directory, error) {
 
 type openDirectory struct {
 	*os.File
-	fs *osFS
+	fs *OSFS
 }
 
-// Sync implements directory.
+// Sync implements Directory.
 func (d openDirectory) Sync() error {
 	err := syncDirectory(d.File)
 	if err == nil && d.fs.syncVolume == nil {
@@ -200,7 +200,7 @@ func (d openDirectory) Sync() error {
 	return checkLogWrites(d.File)
 }
 
-// SyncAll implements directory.
+// SyncAll implements Directory.
 func (d openDirectory) SyncAll(others bool) error {
 	if d.fs.syncVolume != nil {
 		if err := d.fs.syncVolume(d.File); err != nil {
@@ -235,7 +235,7 @@ func (d openDirectory) SyncAll(others bool) error {
 // not implement that, Linux reports success (fuse_dir_fsync in fs/fuse/dir.c). Most such servers
 // store their files in a file system with a log. When that syncs a file that has just changed, the
 // log includes all earlier changes.
-func (o *osFS) syncLockFile() error {
+func (o *OSFS) syncLockFile() error {
 	now := time.Now()
 	// Without a changed lock file, the sync of the directory has to suffice.
 	if o.lock == nil || os.Chtimes(o.lock.Name(), now, now) != nil {
@@ -244,12 +244,12 @@ func (o *osFS) syncLockFile() error {
 	return o.lock.Sync()
 }
 
-// Rename implements fileSystem.
-func (o *osFS) Rename(from, to string) error { return os.Rename(o.path(from), o.path(to)) }
+// Rename implements FS.
+func (o *OSFS) Rename(from, to string) error { return os.Rename(o.Path(from), o.Path(to)) }
 
-// Remove implements fileSystem.
-func (o *osFS) Remove(name string) error {
-	if err := os.Remove(o.path(name)); !errors.Is(err, fs.ErrNotExist) {
+// Remove implements FS.
+func (o *OSFS) Remove(name string) error {
+	if err := os.Remove(o.Path(name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -258,8 +258,8 @@ func (o *osFS) Remove(name string) error {
 // Lock takes an operating system lock on the file "lock", which is released when the process exits
 // for any reason. The file contains the process id, for the error message of other processes. It is
 // never removed, because another process could lock the file during the removal.
-func (o *osFS) Lock() (io.Closer, error) {
-	f, err := os.OpenFile(o.path("lock"), os.O_RDWR|os.O_CREATE, 0o600)
+func (o *OSFS) Lock() (io.Closer, error) {
+	f, err := os.OpenFile(o.Path("lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -270,10 +270,10 @@ func (o *osFS) Lock() (io.Closer, error) {
 			return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 		}
 		pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-		return nil, &lockedError{PID: pid}
+		return nil, &LockedError{PID: pid}
 	}
 	_, err = f.WriteAt(fmt.Appendf(nil, "%-10d\n", os.Getpid()), 0)
-	if err != nil && !isFull(err) { // on a full disk, the lock works without its text
+	if err != nil && !IsFull(err) { // on a full disk, the lock works without its text
 		f.Close() // the first error is returned
 		return nil, err
 	}
@@ -284,11 +284,11 @@ func (o *osFS) Lock() (io.Closer, error) {
 // errLocked is returned by lockFile if another open file holds the lock.
 var errLocked = errors.New("locked")
 
-// lockedError is returned by Lock if another open file holds the lock.
-type lockedError struct {
+// LockedError is returned by Lock if another open file holds the lock.
+type LockedError struct {
 	// PID is the id of the process that holds the lock, or 0 if it is unknown.
 	PID int
 }
 
 // Error implements error.
-func (e *lockedError) Error() string { return fmt.Sprintf("locked by process %d", e.PID) }
+func (e *LockedError) Error() string { return fmt.Sprintf("locked by process %d", e.PID) }
