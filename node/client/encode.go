@@ -5,15 +5,14 @@ import (
 	"net/url"
 	"path"
 	"strings"
+
+	"github.com/protocol7/snakes/node/internal/frontend/keyname"
 )
 
 // EncodeKey URL-encodes text as a key. For example, "Jörg B." becomes "J%C3%B6rg%20B.". Slashes are
 // not escaped, because they separate the segments of a key; use [KeyOf] for text that may contain
 // slashes. The encoded key must not exceed 255 characters.
-func EncodeKey(text string) string { return keyEscapes.Replace(url.QueryEscape(text)) }
-
-// keyEscapes converts query escaping to key escaping.
-var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/", "%3A", ":", "%40", "@")
+func EncodeKey(text string) string { return keyname.EncodeKey(text) }
 
 // checkKey returns an error if a URL with key in its path could mean something other than this key,
 // for instance after a proxy has cleaned the path. The node checks the length and the characters.

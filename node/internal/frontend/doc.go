@@ -1,5 +1,6 @@
 // Package frontend groups what HTTP and the Redis protocol share: the checks of scopes and size
-// limits, backpressure, client connections, the kinds of error and the request log.
+// limits, backpressure, client connections, the kinds of error, the encoding of names as keys and
+// the request log.
 //
 // It imports no other group.
 package frontend

@@ -3,7 +3,7 @@ package longname
 import (
 	"strings"
 
-	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/keyname"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -17,7 +17,7 @@ const (
 
 // RecordKey returns the key of the name record of a client key, or false if that key is not shortened.
 func RecordKey(key string) (string, bool) {
-	kept, hash, isShortened := client.CutShortened(key)
+	kept, hash, isShortened := keyname.CutShortened(key)
 	if !isShortened || replication.IsInternalKey(key) {
 		return "", false
 	}
@@ -32,7 +32,7 @@ func IsRecordKey(key string) bool {
 
 // KeyOf returns the key for a name of any length.
 func KeyOf(name string) string {
-	key, _ := client.EncodeName(client.ShortenName(name)) // a shortened name fits
+	key, _ := keyname.EncodeName(keyname.ShortenName(name)) // a shortened name fits
 	return key
 }
 
@@ -41,5 +41,5 @@ func Name(key string, stored []byte) string {
 	if len(stored) > 0 && KeyOf(string(stored)) == key {
 		return string(stored)
 	}
-	return client.DecodeName(key)
+	return keyname.DecodeName(key)
 }

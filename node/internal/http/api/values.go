@@ -8,6 +8,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/node/internal/frontend/keyname"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -93,11 +94,11 @@ func (a *API) addValues(
 
 // longKeyOf returns the encoded whole name of a shortened key, or "" if it is unknown.
 func (a *API) longKeyOf(ctx context.Context, key string, level replication.Level) (string, error) {
-	if _, _, isShortened := client.CutShortened(key); !isShortened {
+	if _, _, isShortened := keyname.CutShortened(key); !isShortened {
 		return "", nil
 	}
 	name, err := a.Databases.Name(ctx, key, level)
-	if longKey := client.EncodeLongName(name); err == nil && longKey != key {
+	if longKey := keyname.EncodeLongName(name); err == nil && longKey != key {
 		return longKey, nil
 	}
 	return "", err

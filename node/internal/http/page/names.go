@@ -8,8 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/keyname"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -21,7 +21,7 @@ const delimiters = "/:"
 // displayName decodes a key, or part of one, for display: "J%C3%B6rg" becomes "Jörg". It keeps the
 // URL-encoded form if the name would be invisible or ambiguous.
 func displayName(key string) string {
-	name := client.DecodeName(key)
+	name := keyname.DecodeName(key)
 	isHidden := func(c rune) bool { return !unicode.IsPrint(c) || c == '%' }
 	if name == "" || name != strings.TrimSpace(name) || !utf8.ValidString(name) ||
 		strings.ContainsFunc(name, isHidden) {
@@ -37,7 +37,7 @@ var encodedKey = regexp.MustCompile(`"?[\w.~:@/%-]*%[0-9A-F]{2}[\w.~:@/%-]*"?`)
 func describeError(err error) string {
 	return encodedKey.ReplaceAllStringFunc(errkind.DetailWithoutLevel(err), func(word string) string {
 		if key := strings.Trim(word, `"`); isKeyPrefix(key) && strings.Count(word, `"`) != 1 {
-			return strconv.Quote(client.DecodeName(key))
+			return strconv.Quote(keyname.DecodeName(key))
 		}
 		return word
 	})
@@ -49,7 +49,7 @@ func isKeyPrefix(text string) bool { return replication.Span{Prefix: text, Limit
 func parseKey(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	if !isKeyPrefix(text) {
-		if key, err := client.EncodeName(text); err == nil {
+		if key, err := keyname.EncodeName(text); err == nil {
 			text = key
 		}
 	}
@@ -60,7 +60,7 @@ func parseKey(text string) (string, error) {
 // the listing reports the error.
 func parsePrefix(text string) string {
 	if !isKeyPrefix(text) {
-		if prefix, err := client.EncodePrefix(text); err == nil {
+		if prefix, err := keyname.EncodePrefix(text); err == nil {
 			return prefix
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/keyname"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
@@ -64,13 +64,13 @@ func joinPrefix(prefix, text string) string {
 	if isKeyPrefix(prefix + text) {
 		return prefix + text
 	}
-	return parsePrefix(client.DecodeName(prefix) + text)
+	return parsePrefix(keyname.DecodeName(prefix) + text)
 }
 
 // nameOfPrefix returns the beginning of the names that a result of parsePrefix stands for.
 func nameOfPrefix(prefix string) string {
 	if isKeyPrefix(prefix) {
-		return client.DecodeName(prefix)
+		return keyname.DecodeName(prefix)
 	}
 	return prefix // too long to encode
 }
@@ -82,11 +82,11 @@ func storedPrefix(prefix string) string {
 		return prefix
 	}
 	name := nameOfPrefix(prefix)
-	kept, _, _ := client.CutShortened(client.ShortenName(name + strings.Repeat("x", replication.MaxKeyBytes)))
+	kept, _, _ := keyname.CutShortened(keyname.ShortenName(name + strings.Repeat("x", replication.MaxKeyBytes)))
 	if len(kept) >= len(name) {
 		return prefix
 	}
-	stored, _ := client.EncodePrefix(kept) // kept is short enough
+	stored, _ := keyname.EncodePrefix(kept) // kept is short enough
 	return stored
 }
 

@@ -1,7 +1,7 @@
 package keyspace
 
 import (
-	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/keyname"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 )
 
@@ -34,7 +34,7 @@ func (d *Database) WithLongNames(names LongNames) Database {
 // nameOf returns the name of a key, with the prefix of the database.
 func (d *Database) nameOf(key string) (string, error) {
 	if d.longNames == nil {
-		return client.DecodeName(key), nil
+		return keyname.DecodeName(key), nil
 	}
 	return d.longNames.Name(key)
 }
@@ -44,7 +44,7 @@ func (d *Database) nameOf(key string) (string, error) {
 func keptPrefix(prefix string) string {
 	prefix = prefix[:min(len(prefix), minKeptBytes)]
 	for {
-		if key, err := client.EncodePrefix(prefix); err == nil && len(key) <= minKeptBytes {
+		if key, err := keyname.EncodePrefix(prefix); err == nil && len(key) <= minKeptBytes {
 			return prefix
 		}
 		prefix = prefix[:len(prefix)-1]

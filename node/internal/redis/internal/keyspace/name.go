@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/keyname"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -53,10 +53,10 @@ func (d *Database) encode(name []byte) (string, error) {
 	case !strings.Contains(full, "%") && replication.ValidKey(full) == nil && !replication.IsInternalKey(full):
 		return full, nil // needs no escaping, which EncodeName is slower to find out
 	}
-	if key, err := client.EncodeName(full); err == nil { // it fails only for a long name
+	if key, err := keyname.EncodeName(full); err == nil { // it fails only for a long name
 		return key, nil
 	}
-	key, err := client.EncodeName(client.ShortenName(full))
+	key, err := keyname.EncodeName(keyname.ShortenName(full))
 	if err == nil && d.longNames != nil {
 		d.longNames.Note(key, full)
 	}

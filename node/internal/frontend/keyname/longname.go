@@ -1,4 +1,4 @@
-package client
+package keyname
 
 import (
 	"crypto/sha256"
