@@ -286,3 +286,44 @@ func TestAReadJoinsTheWriteThroughOfItsValue(t *testing.T) {
 		}
 	})
 }
+
+func TestAReadOfAHotKeyReturnsTheVersionOfAWrite(t *testing.T) {
+	onBothPaths(t, func(w *world, _, writer *process) {
+		w.window.Store(replication.MaxWindow) // allows direct reads
+		var written, read sync.Map
+		put := func() error {
+			got, err := putAt(writer, "9/hot", replication.LevelQuorum)
+			written.Store(got.Version, true)
+			return err
+		}
+		get := func() error {
+			got, _, err := writer.router.Get(context.Background(), "9/hot", replication.LevelQuorum)
+			read.Store(got.Version, true)
+			return err
+		}
+		must(0, put())
+		w.withoutFaults(3*time.Second, put, put, get, get, get)
+		for v := range read.Range {
+			if _, ok := written.Load(v); !ok {
+				w.report(wrongVersion, "a read has returned %v, which no write has", v)
+			}
+		}
+	})
+}
+
+func TestAForwardedReadKeepsItsVersionIfTheValueIsReplacedMeanwhile(t *testing.T) {
+	withBusyOwner(t, func(w *world, owner, sender *process) {
+		w.window.Store(1)
+		want := must(putAt(sender, "9/key", replication.LevelAll)).Version
+		replace := func(deliver deliverFunc) ([]byte, error) {
+			response, err := deliver()
+			must(putAt(owner, "9/key", replication.LevelAll))
+			return response, err
+		}
+		sender.interceptBatch.Store(&replace)
+		got, _, err := sender.router.Get(context.Background(), "9/key", replication.LevelQuorum)
+		if err != nil || got.Version != want || sender.interceptBatch.Load() != nil {
+			w.report(wrongVersion, "the read has returned %v, %v, want %v from the owner", got.Version, err, want)
+		}
+	})
+}

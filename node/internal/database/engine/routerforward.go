@@ -15,10 +15,11 @@ import (
 // expects, and forwards the result as a compare-and-swap. A read is a swap that does not write.
 //
 //	request: key, kind, writes, expected stamp, next record, optionally whether a majority is enough
-//	result:  has swapped, record, which has no value after a swap
+//	result:  has swapped, record, which has no value after a swap, optionally the dot of its write-back
 //	record:  stamp, cause, is deleted, expiry time, content type, value
 //
-// The optional field makes the owner write the value through, see forwardreceipts.go.
+// The optional field of the request makes the owner write the value through, see forwardreceipts.go. Only such a
+// request can get a dot.
 
 const (
 	// maxSwaps is how often an update is forwarded. If the key keeps changing, it then runs in a local round.
@@ -75,6 +76,9 @@ func (u *keyUpdate) KnownKeys() []string { return []string{u.key} }
 // runForClient implements Transaction.Run.
 func (u *keyUpdate) runForClient(tx *Tx) error {
 	err := u.run(tx)
+	if !u.writes { // after the round, a later write may have replaced the record
+		u.current.Version = tx.completeVersion(u.current)
+	}
 	l := replication.LevelDefault
 	if u.isMajorityEnough() {
 		l = replication.LevelQuorum
@@ -147,6 +151,9 @@ func (u *keyUpdate) SetResult(result []byte) error {
 	r := fields.NewReader(result)
 	hasSwapped := r.Flag()
 	found := readRecord(r, u.key)
+	if len(r.Rest()) > 0 {
+		found.Version.Dot = version.Dot{Origin: r.Number(), Counter: r.Number()}
+	}
 	switch {
 	case !r.IsComplete():
 		return errBadBatch
@@ -188,7 +195,11 @@ func decodeSwap(r *fields.Reader, number int) Remote {
 			found = u.next
 			found.Value = nil
 		}
-		return appendRecord(fields.AppendFlags(nil, u.writes), found), err
+		result := appendRecord(fields.AppendFlags(nil, u.writes), found)
+		if v := found.Version; isComplete(v) {
+			result = fields.AppendNumbers(result, v.Origin, v.Counter)
+		}
+		return result, err
 	}}
 }
 

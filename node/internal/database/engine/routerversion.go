@@ -33,9 +33,27 @@ var placeholderDot = version.Dot{Origin: 1, Counter: 1}
 // IsPlaceholder reports whether v is the version of a committed value that had no write-back when it was read.
 func IsPlaceholder(v version.Version) bool { return v.IsWriteBack() && v.Dot == placeholderDot }
 
+// isComplete reports whether v has the dot of a write-back.
+func isComplete(v version.Version) bool { return v.IsWriteBack() && v.Dot != placeholderDot }
+
+// completeVersion returns the version of this node's record of a value, or else the version of read.
+func (tx *Tx) completeVersion(read record) version.Version {
+	local, _ := tx.cfg.Replica.Store.Lookup(read.Key) // zero without a readable record
+	if local.Version.IsSameWrite(read.Version) {
+		return local.Version
+	}
+	if !read.Deleted { // only the lane can wait for a write-through that is in flight
+		tx.requireLane()
+	}
+	return read.Version
+}
+
 // findVersion returns the complete version of a value that a transaction has read, or false if the value has no
 // write-back. await is that of the transaction, and may be nil.
 func (s *Store) findVersion(ctx context.Context, read record, await awaitFunc) (version.Version, bool) {
+	if isComplete(read.Version) {
+		return read.Version, true
+	}
 	local, _ := s.cfg.Replica.Store.Lookup(read.Key) // zero without a readable record
 	if isLocal := local.Version.IsSameWrite(read.Version); isLocal || read.Deleted {
 		return local.Version, isLocal
