@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"mime"
+	"strings"
 )
 
 // AppendJSON appends a part of the JSON of the collection, starting at the position from, until out exceeds
@@ -54,6 +55,9 @@ func appendJSONEntry(out []byte, m *Member) []byte {
 
 // IsStreamJSON reports whether a content type is that of the JSON of a stream.
 func IsStreamJSON(contentType string) bool {
+	if !strings.Contains(contentType, "=") { // parsing allocates, and most content types have no parameter
+		return false
+	}
 	media, parameters, err := mime.ParseMediaType(contentType)
 	t, _ := ParseType(parameters["redis"])
 	return err == nil && media == mediaType && t == Stream
