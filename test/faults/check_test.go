@@ -38,7 +38,7 @@ func (s *testbed) runCheckIgnoring(
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	cfg := check.Config{
-		HTTPClient: s.NewClient(), Prefix: "check", Round: checkRound, Recovery: settleLimit,
+		HTTPClient: s.NewClient(), Prefix: s.checkPrefix + "check", Round: checkRound, Recovery: settleLimit,
 		Load: faults[0].load, Redis: s.database != "", Ignore: ignore,
 	}
 	for _, n := range s.nodes {
@@ -143,6 +143,27 @@ func TestCheckFindsNothingWrong(t *testing.T) {
 				t.Errorf("error %v, recovered %t, %+v\n%s", err, result.Recovered, result.Counts, histories.Summary(result.Violations))
 			}
 			t.Logf("%+v, served within %v", result.Counts, result.Slowest)
+		})
+	}
+}
+
+// TestCheckOfHTTPInADatabaseUnderCommonFaults runs 'snakes check' with all its keys in a database.
+func TestCheckOfHTTPInADatabaseUnderCommonFaults(t *testing.T) {
+	t.Parallel()
+	kill := faultNamed(t, "kill -9 of one")
+	for name, f := range map[string]fault{"current": kill, "mixed": withOldNode(kill, buildPrevious(t))} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newTestbed(t, f, cluster.Options{})
+			s.createDatabase(t)
+			s.checkPrefix = "9/"
+			faults := []fault{f, f, faultNamed(t, "kill -9 of all")}
+			result, reconnected, err := s.runCheckIgnoring(faults, *seed, max(6, *rounds), nil)
+			if err != nil || len(result.Violations) > 0 || !reconnected || !result.Recovered || result.Operations == 0 {
+				t.Errorf("error %v, reconnected %t, recovered %t, %+v\n%s",
+					err, reconnected, result.Recovered, result.Counts, histories.Summary(result.Violations))
+			}
+			t.Logf("%+v", result.Counts)
 		})
 	}
 }

@@ -32,6 +32,7 @@ type testbed struct {
 
 	plain, mixed string           // the clients' settings, see history.Clients
 	database     string           // the settings of the clients of database 0; empty means that there are none
+	checkPrefix  string           // precedes the keys of 'snakes check', such as "9/" for a database
 	load         *history.Clients // the clients of plain keys in the current round
 	databaseLoad *history.Clients // those of database 0
 	volumes      []*volume.Volume // the nodes' disks, if they have their own

@@ -37,7 +37,8 @@ type Config struct {
 	// HTTPClient sends the requests, as in client.Config. If its transport is an *http.Transport,
 	// some requests use clones of it.
 	HTTPClient *http.Client
-	// Prefix is the alphanumeric prefix of all test keys. No other key may start with it.
+	// Prefix is the alphanumeric prefix of all test keys. No other key may start with it. Without Redis clients, it may
+	// start with the prefix of a database, such as "9/".
 	Prefix string
 	// Load is the percentage of the time in which clients are active, from 1 to 100; 0 means
 	// DefaultLoad. Clients pause less while responses are slow.

@@ -160,7 +160,7 @@ func (l *ledger) compareOne(o history.Operation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	acknowledged, known := l.entries[o.Key]
-	if known && o.Answered() && o.Version.Compare(acknowledged) < 0 {
+	if known && o.Answered() && history.CompareWrites(o.Version, acknowledged) < 0 {
 		l.wrong = append(l.wrong, history.Violationf(history.LostWrite,
 			"%v: the acknowledged write with version %v is lost", o, acknowledged))
 	}

@@ -80,7 +80,7 @@ func (w *watches) recordEvent(i int, database string, e client.Event) {
 	case client.Put, client.Deleted:
 		v, err := version.Parse(strings.Trim(e.ETag, `"`))
 		before, known := w.reported[i][e.Key]
-		if err != nil || known && v.Compare(before.version) < 0 {
+		if err != nil || known && history.CompareWrites(v, before.version) < 0 {
 			w.wrong = append(w.wrong, history.Violationf(history.BrokenWatch,
 				"the watch on server %d reported %s at version %s after the newer version %v",
 				i, e.Key, e.ETag, before.version))
@@ -127,7 +127,7 @@ func (w *watches) findMissed(last map[string]history.Operation) string {
 			state, known := reported[key]
 			switch {
 			case o.Outcome == history.Absent && known && !state.deleted,
-				o.Outcome == history.Done && (state.deleted || state.version.Compare(o.Version) < 0):
+				o.Outcome == history.Done && (state.deleted || history.CompareWrites(state.version, o.Version) < 0):
 				return fmt.Sprintf("the watch on server %d last reported %s at version %v, "+
 					"and has not reported this state within %v: %v", i, key, state.version, watchLimit, o)
 			}

@@ -100,6 +100,15 @@ func (k *keyChecker) checkValues() {
 	}
 }
 
+// CompareWrites is like v.Compare(w), except that two versions of one write in a database are equal. A write gets a
+// second version if two nodes store its record, and reads can then return the two in any order.
+func CompareWrites(v, w version.Version) int {
+	if v.IsSameWrite(w) {
+		return 0
+	}
+	return v.Compare(w)
+}
+
 // floor is the oldest state that a read may return.
 type floor struct {
 	version version.Version
@@ -121,7 +130,7 @@ func (f floor) anomaly() Anomaly {
 }
 
 func (f floor) isBelow(g floor) bool {
-	if c := f.version.Compare(g.version); c != 0 {
+	if c := CompareWrites(f.version, g.version); c != 0 {
 		return c < 0
 	}
 	return !f.above && g.above
@@ -164,9 +173,9 @@ func (k *keyChecker) checkRead(o Operation, f floor) {
 		if !f.above && f.why.Kind != Remove && !f.version.IsZero() && !MayBeDeleted(k.past, f.version, o.End) {
 			k.report(f.anomaly(), "%v: found no value after %v", o, f.why)
 		}
-	case f.above && o.Version.Compare(f.version) <= 0:
+	case f.above && CompareWrites(o.Version, f.version) <= 0:
 		k.report(f.anomaly(), "%v: returned a value that was already deleted: %v", o, f.why)
-	case o.Version.Compare(f.version) < 0:
+	case CompareWrites(o.Version, f.version) < 0:
 		k.report(f.anomaly(), "%v: returned a value older than %v", o, f.why)
 	}
 }
@@ -174,7 +183,7 @@ func (k *keyChecker) checkRead(o Operation, f floor) {
 // MayBeDeleted reports whether the operations of a key may have deleted its version v by the given time.
 func MayBeDeleted(past []Operation, v version.Version, by time.Duration) bool {
 	return slices.ContainsFunc(past, func(o Operation) bool {
-		mayBeNewer := o.Outcome == Unknown || o.Version.Compare(v) >= 0
+		mayBeNewer := o.Outcome == Unknown || CompareWrites(o.Version, v) >= 0
 		return o.Kind == Remove && o.mayHaveWritten() && o.Start < by && mayBeNewer
 	})
 }

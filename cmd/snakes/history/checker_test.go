@@ -28,6 +28,13 @@ func op(k Kind, value uint64, v int64, from, to int, came Outcome) Operation {
 	return o
 }
 
+// writtenBack gives o the version of the write-back that the node with the given origin has made.
+func writtenBack(o Operation, origin uint64) Operation {
+	o.Version.Timestamp = version.WriteBackAt(o.Version.Wall, version.ByClient)
+	o.Version.Origin = origin
+	return o
+}
+
 // in changes the setting of operations, and with it their key.
 func in(letter string, past ...Operation) []Operation {
 	for i := range past {
@@ -57,6 +64,9 @@ func TestCheckerFindsWhatMustNotBe(t *testing.T) {
 		{"read before it was put", []Operation{op(Get, 1, 1, 0, 1, Done), op(Put, 1, 1, 2, 3, Done)}, "no client had written"},
 		{"two values of one version", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 1, 0, 1, Done)}, "version of another value"},
 		{"two versions of one value", []Operation{op(Put, 1, 2, 0, 9, Done), op(Get, 1, 1, 2, 3, Done), op(Get, 1, 2, 4, 5, Done)}, ""},
+		{"two write-backs of one write", []Operation{writtenBack(op(Put, 1, 1, 0, 1, Done), 2), writtenBack(op(Get, 1, 1, 2, 3, Done), 1)}, ""},
+		{"stale write-back", []Operation{writtenBack(op(Put, 1, 1, 0, 1, Done), 2), writtenBack(op(Put, 2, 2, 1, 2, Done), 1), writtenBack(op(Get, 1, 1, 3, 4, Done), 2)}, "older than"},
+		{"deleted write with a second write-back", []Operation{writtenBack(op(Put, 1, 1, 0, 1, Done), 1), op(Remove, 0, 0, 1, 2, Unknown), op(Get, 0, 0, 3, 4, Absent), writtenBack(op(Get, 1, 1, 5, 6, Done), 2)}, "already deleted"},
 		{"three versions of one value", []Operation{op(Put, 1, 3, 0, 9, Done), op(Get, 1, 1, 2, 3, Done), op(Get, 1, 2, 4, 5, Done)}, "3 versions"},
 		{"never put, and the answer is in doubt", []Operation{op(Get, 7, 0, 2, 3, Unknown)}, "no client had written"},
 	} {
