@@ -68,7 +68,8 @@
 //
 // A backup is read from the store as it is sent, and a restore is written in batches as it arrives.
 // Both hold only a few records in memory and run at the pace of the slower side. A backup that
-// fails midway is aborted, so it lacks its trailer. Package backup defines the format.
+// fails midway is aborted, so it lacks its trailer. Package backup defines the format, package backups
+// produces the content, and package restore writes it back.
 //
 // A client that reads nothing from a stream or a backup for ten seconds is disconnected.
 //

@@ -1,4 +1,4 @@
-package api
+package restore
 
 import (
 	"cmp"
@@ -12,9 +12,9 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// atomicRestorer replaces the databases that are atomic in a backup or in the cluster.
-type atomicRestorer struct {
-	databases       engine.Databases // zero only in tests of ordinary backups
+// databaseRestorer replaces the databases that exist in a backup or in the cluster.
+type databaseRestorer struct {
+	target          engine.Databases // zero only in tests of ordinary backups
 	scope           backup.Scope
 	renumbering     *engine.Renumbering
 	replace, dryRun bool
@@ -23,23 +23,23 @@ type atomicRestorer struct {
 
 	savedScope backup.Scope // of the backup
 	// unfinished has the databases that are closed to clients, or would be without dryRun.
-	unfinished map[int]*atomicRestore
+	unfinished map[int]*databaseRestore
 	// replaced, omitted and suspect list databases. written counts the client keys of the backup, and deleted
 	// those that the databases had before.
 	replaced, omitted, suspect []int
 	written, deleted           uint64
 }
 
-type atomicRestore struct {
+type databaseRestore struct {
 	*engine.Restore                        // nil in a dry run
-	saved           *backup.AtomicDatabase // nil if the database is ordinary in the backup
+	saved           *backup.AtomicDatabase // nil if the backup has its keys as ordinary ones
 }
 
 // begin creates and empties the selected databases of a backup. It checks and creates all of
 // them before it deletes any key.
-func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
+func (r *databaseRestorer) begin(ctx context.Context, from *backup.Reader) error {
 	r.savedScope = from.Header().Scope
-	r.unfinished = make(map[int]*atomicRestore)
+	r.unfinished = make(map[int]*databaseRestore)
 	var selected []backup.AtomicDatabase
 	var missing []int
 	for _, saved := range from.AtomicDatabases() {
@@ -56,7 +56,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		if err != nil {
 			return err
 		}
-		current, err := r.databases.Catalogue.CheckRestore(ctx, saved.Number, r.replace)
+		current, err := r.target.Catalogue.CheckRestore(ctx, saved.Number, r.replace)
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 		selected = append(selected, saved)
 	}
 	if r.createsZero && len(selected) == 0 {
-		current, err := r.databases.Catalogue.CheckRestore(ctx, 0, r.replace)
+		current, err := r.target.Catalogue.CheckRestore(ctx, 0, r.replace)
 		if err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 	}
 	for _, number := range missing {
 		// An interrupted creation would close the database until it times out.
-		_, err := r.databases.Catalogue.Create(context.WithoutCancel(ctx), number, engine.Settings{})
+		_, err := r.target.Catalogue.Create(context.WithoutCancel(ctx), number, engine.Settings{})
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
@@ -89,18 +89,18 @@ func (r *atomicRestorer) begin(ctx context.Context, from *backup.Reader) error {
 	return nil
 }
 
-func (r *atomicRestorer) beginDatabase(ctx context.Context, number int, saved *backup.AtomicDatabase) error {
+func (r *databaseRestorer) beginDatabase(ctx context.Context, number int, saved *backup.AtomicDatabase) error {
 	if r.dryRun {
-		current, err := r.databases.Catalogue.CheckRestore(ctx, number, r.replace)
+		current, err := r.target.Catalogue.CheckRestore(ctx, number, r.replace)
 		if err == nil {
-			r.unfinished[number] = &atomicRestore{saved: saved}
+			r.unfinished[number] = &databaseRestore{saved: saved}
 			r.deleted += uint64(max(0, current.Keys))
 		}
 		return err
 	}
-	restore, err := r.databases.Recovery.BeginRestore(ctx, number, r.replace)
+	restore, err := r.target.Recovery.BeginRestore(ctx, number, r.replace)
 	if err == nil {
-		r.unfinished[number] = &atomicRestore{restore, saved}
+		r.unfinished[number] = &databaseRestore{restore, saved}
 		r.deleted += uint64(max(0, restore.Deleted))
 	}
 	return err
@@ -108,18 +108,18 @@ func (r *atomicRestorer) beginDatabase(ctx context.Context, number int, saved *b
 
 // route writes a batch of one database through its head, or passes it to ordinary. It returns the
 // number of tombstones that it has skipped.
-func (r *atomicRestorer) route(
+func (r *databaseRestorer) route(
 	ctx context.Context, batch []replication.Record, ordinary func() error,
 ) (skipped uint64, err error) {
 	number := backup.OwnerOf(batch[0].Key)
-	if r.databases.Catalogue == nil || number == engine.None {
+	if r.target.Catalogue == nil || number == engine.None {
 		return 0, ordinary()
 	}
 	if r.unfinished[number] == nil {
-		// A listed database may be about to become atomic. Its head decides below.
-		_, _ = r.databases.Catalogue.Resolve(ctx, number, replication.LevelQuorum, false)
-		end := r.databases.Catalogue.BeginRangeWrite() // a concurrent creation waits for the batch
-		if !r.databases.Store.HasHead(number) {
+		// A listed database may be about to be created. Its head decides below.
+		_, _ = r.target.Catalogue.Resolve(ctx, number, replication.LevelQuorum, false)
+		end := r.target.Catalogue.BeginRangeWrite() // a concurrent creation waits for the batch
+		if !r.target.Store.HasHead(number) {
 			err = ordinary()
 			end(err)
 			return 0, err
@@ -133,8 +133,8 @@ func (r *atomicRestorer) route(
 	return uint64(len(batch) - len(values)), err
 }
 
-func (r *atomicRestorer) write(ctx context.Context, number int, values []replication.Record) error {
-	if r.unfinished[number] == nil { // it has become atomic since the backup
+func (r *databaseRestorer) write(ctx context.Context, number int, values []replication.Record) error {
+	if r.unfinished[number] == nil { // it was created after the backup
 		for _, scope := range []backup.Scope{r.scope, r.savedScope} {
 			scope.Prefix = r.renumbering.Key(scope.Prefix)
 			if _, err := engine.Selects(scope, number); err != nil {
@@ -160,7 +160,7 @@ func (r *atomicRestorer) write(ctx context.Context, number int, values []replica
 
 // finish opens the databases. The whole backup must have been verified and written, so a disconnect no longer
 // stops the restore.
-func (r *atomicRestorer) finish(ctx context.Context, from *backup.Reader) error {
+func (r *databaseRestorer) finish(ctx context.Context, from *backup.Reader) error {
 	ctx = context.WithoutCancel(ctx)
 	isSuspect := make(map[int]bool)
 	for _, number := range from.SuspectDatabases() {
@@ -186,7 +186,7 @@ func (r *atomicRestorer) finish(ctx context.Context, from *backup.Reader) error 
 }
 
 // describeUnfinished returns a sentence about the databases that a failed restore leaves closed, or "".
-func (r *atomicRestorer) describeUnfinished() string {
+func (r *databaseRestorer) describeUnfinished() string {
 	if r.dryRun || len(r.unfinished) == 0 {
 		return ""
 	}

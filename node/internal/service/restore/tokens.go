@@ -1,4 +1,4 @@
-package api
+package restore
 
 import (
 	"context"
@@ -8,14 +8,13 @@ import (
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/replication"
 )
 
 // tokenRestorer handles the stored tokens during a restore.
 type tokenRestorer struct {
-	api *API
+	target Target
 	// adds is set if the client has requested the tokens, and omitsKeys if it has requested nothing else.
 	adds, omitsKeys bool
 	// saved is the record of the backup's own cluster, or nil.
@@ -24,34 +23,18 @@ type tokenRestorer struct {
 	areOmitted bool
 }
 
-// newTokenRestorer parses the parameter tokens.
-func (a *API) newTokenRestorer(args arguments) (tokenRestorer, error) {
-	mode, present := args.lookup("tokens")
-	t := tokenRestorer{api: a, adds: present, omitsKeys: mode == "only"}
-	switch {
-	case !present:
-		return t, nil
-	case mode != "1" && mode != "only":
-		return t, errkind.Errorf(errkind.ErrBadParameter, "tokens must be 1 or only, not %q.", web.Truncate(mode))
-	case args.hasAny("into"):
-		return t, errkind.Errorf(errkind.ErrBadParameter,
-			"tokens cannot be combined with into, because a token keeps its database.")
-	}
-	return t, a.Tokens.CheckAvailable()
-}
-
 // skips receives every record of the backup, and reports whether it must not be restored. That is the record of this
 // cluster's tokens, unless the current one is corrupt.
 func (t *tokenRestorer) skips(from *backup.Reader, record replication.Record) bool {
 	if !tokenstore.IsKey(record.Key) {
 		return false
 	}
-	isOwn := record.Key == tokenstore.Key(t.api.Cluster.Snapshot().ClusterID)
+	isOwn := record.Key == tokenstore.Key(t.target.Cluster.Snapshot().ClusterID)
 	if record.Key == tokenstore.Key(from.Header().ClusterID) {
 		t.saved = record.Value
 		t.areOmitted = !t.adds && !isOwn && !tokenstore.IsEmpty(record.Value)
 	}
-	_, err := t.api.Config.Store.Lookup(record.Key)
+	_, err := t.target.Store.Lookup(record.Key)
 	return isOwn && !errors.Is(err, replication.ErrDamaged)
 }
 
@@ -69,27 +52,20 @@ func (t *tokenRestorer) find(from *backup.Reader) error {
 	}
 }
 
-// restoreTokens adds the tokens whose scopes lie within the restored keys, if the client has requested that.
-func (a *API) restoreTokens(
-	ctx context.Context, w *web.Response, r *restorer, isDryRun bool,
-) ([]client.StoredToken, error) {
-	if !r.tokens.adds {
+// add adds the tokens whose scopes lie within the restored keys, if the client has requested that.
+func (t *tokenRestorer) add(ctx context.Context, scope backup.Scope, isDryRun bool) ([]client.StoredToken, error) {
+	if !t.adds {
 		return nil, nil
 	}
 	ctx, err := replication.NextStep(ctx)
 	if err != nil {
 		return nil, err
 	}
-	selects := func(prefix string) bool { return r.scope.IsAll() || prefix != "" && r.scope.Contains(prefix) }
-	tokens, err := a.Tokens.Restore(ctx, r.tokens.saved, selects, isDryRun)
+	selects := func(prefix string) bool { return scope.IsAll() || prefix != "" && scope.Contains(prefix) }
+	tokens, err := t.target.Tokens.Restore(ctx, t.saved, selects, isDryRun)
 	if err != nil {
 		return nil, errkind.Errorf(err, "Only the last step of the restore failed, which adds the tokens. %s",
 			errkind.DetailWithoutLevel(err))
-	}
-	if !isDryRun {
-		for _, t := range tokens {
-			a.logTokenChange(w, "token restored", t)
-		}
 	}
 	return tokens, nil
 }
