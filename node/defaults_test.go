@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/api"
-	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/test/support/cluster"
@@ -94,7 +94,7 @@ func TestAMissingAbsoluteBackupDirectoryIsReportedUntilItExists(t *testing.T) {
 	r := run(t, Config{BackupTo: dir, BackupInterval: time.Second})
 	r.awaitProblem(t, verdict.CodeBackupFailed, "unmounted does not exist; create or mount it")
 	r.awaitResponse(t, http.MethodGet, "/-/members", "", `"reason":"open `)
-	seen := string(web.EncodeLine(api.RestrictView(r.status.View(), token.Grant{Role: token.Monitor}).Backups))
+	seen := string(wire.EncodeLine(api.RestrictView(r.status.View(), token.Grant{Role: token.Monitor}).Backups))
 	if strings.Contains(seen, "does not exist") || strings.Contains(seen, `"reason"`) {
 		t.Errorf("a monitor sees an error text: %s", seen)
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
@@ -73,7 +74,7 @@ func TestOnlyPagesAndNodesAreServedOutsideTheAPI(t *testing.T) {
 	for _, room := range []struct {
 		path   string
 		routes func(web.HandleFunc)
-	}{{api.PagePath, n.page.Routes}, {web.PeerPath, n.peerServer.Routes}} {
+	}{{api.PagePath, n.page.Routes}, {wire.PeerPath, n.peerServer.Routes}} {
 		served := 0
 		room.routes(func(path string, _ token.Role, _ web.Handler, _ ...string) {
 			if served++; !strings.HasPrefix(path+"/", room.path) {

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/health/events"
-	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -119,7 +119,7 @@ func runMute(t *testing.T, cfg Config, mute *atomic.Pointer[running]) *running {
 	answers := n.server.Handler
 	n.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		to := mute.Load()
-		if to == nil || !strings.HasPrefix(r.URL.Path, web.PeerPath) {
+		if to == nil || !strings.HasPrefix(r.URL.Path, wire.PeerPath) {
 			answers.ServeHTTP(w, r)
 			return
 		}

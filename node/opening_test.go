@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -55,7 +56,7 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 			t.Errorf("%s %s: got %q, want %d and %q", row.method, row.path, got, row.status, row.says)
 		}
 	}
-	if got := ask(t, n.address, "POST", web.PeerPath+"exchange", ""); !strings.HasSuffix(got, "EOF") {
+	if got := ask(t, n.address, "POST", wire.PeerPath+"exchange", ""); !strings.HasSuffix(got, "EOF") {
 		t.Errorf("another node got %q, want no answer", got)
 	}
 	gossip, err := net.Dial("tcp", n.address)

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/secret"
 )
 
@@ -16,7 +16,7 @@ func isUrgent(first []byte) bool {
 	marks := []string{secret.Protocol, client.HealthProtocol}
 	if !bytes.HasPrefix(first, []byte(tlsHandshake)) {
 		first, _, _ = bytes.Cut(first, []byte("\n"))
-		marks = []string{" " + web.PeerPath, " /-/healthy", " /-/ready", "OPTIONS / "}
+		marks = []string{" " + wire.PeerPath, " /-/healthy", " /-/ready", "OPTIONS / "}
 	}
 	return slices.ContainsFunc(marks, func(mark string) bool { return bytes.Contains(first, []byte(mark)) })
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -140,7 +140,7 @@ func (p *Client) openPipeline(ctx context.Context, id string, want pipelineParam
 	}
 	// Interrupt the upgrade if ctx is done. No other goroutine uses the connection yet.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	source := &io.LimitedReader{R: conn, N: web.MaxHeader}
+	source := &io.LimitedReader{R: conn, N: wire.MaxHeader}
 	reader := bufio.NewReaderSize(source, 16<<10)
 	err = upgradeConn(conn, reader, request, id)
 	if !stop() {

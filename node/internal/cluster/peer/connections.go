@@ -20,7 +20,7 @@ import (
 
 	"github.com/protocol7/snakes/membership/advertise"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/replication"
 )
@@ -99,9 +99,9 @@ func (c *connections) newTransport() *http.Transport {
 		MaxIdleConnsPerHost: 256, // the number of concurrent requests under load
 		// This is half of the server's idle timeout, so that the client closes idle connections
 		// first and never picks one that the server is closing.
-		IdleConnTimeout:        web.IdleTime / 2,
+		IdleConnTimeout:        wire.PeerIdleTime / 2,
 		DisableCompression:     true,
-		MaxResponseHeaderBytes: web.MaxHeader,
+		MaxResponseHeaderBytes: wire.MaxHeader,
 		ReadBufferSize:         16 << 10,
 		WriteBufferSize:        16 << 10,
 	}

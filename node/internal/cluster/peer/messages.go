@@ -10,7 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
@@ -188,7 +188,7 @@ func codeContentType(c *codec, text *string) {
 		codeText(c, text, replication.MaxContentType)
 		return
 	}
-	*text = cmp.Or(c.contentType, web.PlainText)
+	*text = cmp.Or(c.contentType, wire.PlainText)
 	codeText(c, text, replication.MaxContentType)
 	c.contentType = *text
 }
@@ -382,7 +382,7 @@ func codeStretch(c *codec, s *replication.RangeResult) {
 func codeMembers(c *codec, m *client.Members) {
 	var line []byte
 	if c.writing {
-		line = web.EncodeLine(*m)
+		line = wire.EncodeLine(*m)
 	}
 	codeBytes(c, &line)
 	if c.writing || c.err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/replication"
@@ -474,7 +475,7 @@ func FuzzPipeline(f *testing.F) {
 	a := newAnswering(config).Server
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		here, there := net.Pipe()
-		r := httptest.NewRequest(http.MethodGet, web.PeerPath+pipelineOp, nil)
+		r := httptest.NewRequest(http.MethodGet, wire.PeerPath+pipelineOp, nil)
 		p := &servedPipeline{Server: a, observe: unobserved, conn: there, r: r, from: membership.Hello{ID: idB}}
 		var answers []byte
 		var running sync.WaitGroup
@@ -600,7 +601,7 @@ func TestWhatABrokenQuestionHeldIsGivenBack(t *testing.T) {
 		}
 		here, there := net.Pipe()
 		go io.Copy(io.Discard, here)
-		r := httptest.NewRequest(http.MethodGet, web.PeerPath+pipelineOp, nil)
+		r := httptest.NewRequest(http.MethodGet, wire.PeerPath+pipelineOp, nil)
 		p := &servedPipeline{Server: newAnswering(config).Server, observe: unobserved, conn: there, r: r, from: membership.Hello{ID: idB}}
 		p.serve(bufio.NewReader(bytes.NewReader(sent)))
 		there.Close()

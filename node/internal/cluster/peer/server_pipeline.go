@@ -21,6 +21,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 )
 
@@ -130,7 +131,7 @@ func (s *Server) servePipeline(w *web.Response, r *http.Request) error {
 		return nil //nolint:nilerr // the other node is gone
 	}
 	observe := func(op string, status int, took time.Duration) hclog.Level {
-		return w.Observe(http.MethodPost, web.PeerPath+op, status, took)
+		return w.Observe(http.MethodPost, wire.PeerPath+op, status, took)
 	}
 	p := &servedPipeline{Server: s, observe: observe, conn: conn, r: r, from: from}
 	p.serve(buffered.Reader)
@@ -209,7 +210,7 @@ type requestFrame struct {
 // readRequest reads the next request. It updates the read deadline only if it has to wait for data.
 func (p *servedPipeline) readRequest(r *bufio.Reader) (q requestFrame, err error) {
 	if r.Buffered() < 4+8 {
-		if err := p.pipelines.setReadDeadline(p.conn, time.Now().Add(web.IdleTime)); err != nil {
+		if err := p.pipelines.setReadDeadline(p.conn, time.Now().Add(wire.PeerIdleTime)); err != nil {
 			return q, err
 		}
 	}
@@ -300,7 +301,7 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 	}()
 	ctx := p.r.Context()
 	if err := p.Roster.Admit(ctx, p.from); err != nil {
-		return web.Status(err), encodeError(err, nil), err
+		return errkind.HTTPStatus(err), encodeError(err, nil), err
 	}
 	h, known := p.handlers[q.op]
 	// Only these ops may use a pipeline. The responses of the others need a memory reservation.
@@ -314,7 +315,7 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 		body, err = h.respond(ctx, p.from, q.body)
 	}
 	if err != nil {
-		return web.Status(err), encodeError(err, p.rosterUpdate(q.stamp)), err
+		return errkind.HTTPStatus(err), encodeError(err, p.rosterUpdate(q.stamp)), err
 	}
 	return http.StatusOK, appendText(body, p.rosterUpdate(q.stamp)), nil
 }

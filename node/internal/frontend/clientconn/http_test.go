@@ -18,6 +18,7 @@ import (
 	"github.com/protocol7/snakes/membership/transport"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/node/token"
@@ -41,7 +42,7 @@ func (s *shelf) site(config web.Config) *web.Mux {
 		for _, path := range vitalPaths {
 			route(path, token.Read, s.onGet, http.MethodGet)
 		}
-		route(web.PeerPath+"ask", token.Admin, func(w *web.Response, _ *http.Request) error {
+		route(wire.PeerPath+"ask", token.Admin, func(w *web.Response, _ *http.Request) error {
 			w.PreventEviction()
 			return w.Send(http.StatusOK, web.PlainText, nil)
 		}, http.MethodPost)
@@ -155,7 +156,7 @@ func TestConnectionsThatWorkAndThoseOfPeersStay(t *testing.T) {
 	d := clientconn.NewTestLimiter(4, 2)
 	n := startBehind(t, d, s)
 	peer := n.Dial()
-	ask := "POST " + web.PeerPath + "ask HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n"
+	ask := "POST " + wire.PeerPath + "ask HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n"
 	peer.Send(ask)
 	if a := peer.ReadResponse("POST"); a.StatusCode != 200 {
 		t.Fatalf("peer: got %d %s", a.StatusCode, a.Text)

@@ -88,3 +88,11 @@ func PublicWriteError(err error) error {
 	alive := text.Count(e.Alive, "is", "are")
 	return fmt.Errorf("a plain PUT needs %d of %s; %s alive%s", e.Need, members, alive, missing)
 }
+
+// Truncate shortens input from a client, so that an error message can quote it.
+func Truncate(s string) string {
+	if len(s) > 40 {
+		return s[:40] + "..."
+	}
+	return s
+}

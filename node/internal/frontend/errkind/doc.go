@@ -1,6 +1,6 @@
 // Package errkind classifies the errors of a node and describes them to clients, independently of
-// the protocol. It leaves the replies to its callers: package web maps a [Class] to an HTTP status,
-// and package redis maps it to an error code.
+// the protocol. It leaves the replies to its callers: packages web and peer send the [HTTPStatus] of a
+// [Class], and package redis maps it to an error code.
 //
 // Every error has a [Kind], which [Of] finds in one table. An error that is not in the table is an
 // internal error.

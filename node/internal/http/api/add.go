@@ -76,7 +76,7 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (a
 		add.ttl, err = client.ParseTTL(text)
 		if err != nil {
 			return add, errkind.Errorf(errkind.ErrBadParameter, "ttl %v, not %q. Omit it to keep the current TTL.",
-				err, web.Truncate(text))
+				err, errkind.Truncate(text))
 		}
 	}
 	text, present := args.lookup("add")
@@ -88,7 +88,7 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (a
 	case err != nil:
 		return add, errkind.Errorf(errkind.ErrBadParameter,
 			"add must be an integer from %d to %d, such as 1 or -5, not %q.",
-			math.MinInt64, math.MaxInt64, web.Truncate(text))
+			math.MinInt64, math.MaxInt64, errkind.Truncate(text))
 	case args.hasAny("ID"):
 		return add, errkind.Errorf(errkind.ErrBadParameter, "ID is only for Terraform state. Omit it if you use add.")
 	case r.ContentLength != 0:

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -43,7 +44,7 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrBadSpan) {
 		return errkind.Errorf(errkind.ErrBadParameter, "after must be the next field of the previous page, not %q.",
-			web.Truncate(after))
+			errkind.Truncate(after))
 	}
 	if err != nil {
 		return err
@@ -53,7 +54,7 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 		found := client.Conflict{Key: c.Key, Lost: c.Count, Since: c.Since.Truncate(time.Millisecond)}
 		body.Conflicts[i] = conflict{found, nameOf(c.Key)}
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(body))
 }
 
 // getConflict responds with all values of a key as JSON or, given an etag parameter, with one
@@ -74,7 +75,7 @@ func (a *API) getConflict(w *web.Response, r *http.Request, args arguments) erro
 			return err
 		}
 		w.Set("Etag", body.ETag)
-		return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
+		return w.Send(http.StatusOK, "application/json", wire.EncodeLine(body))
 	})
 }
 
@@ -139,7 +140,7 @@ func (a *API) getConflictingValue(w *web.Response, r *http.Request, key, tag str
 	v, err := version.Parse(strings.Trim(original, `"`))
 	if err != nil {
 		return errkind.Errorf(errkind.ErrBadParameter, "etag must be the ETag of a conflicting value, not %q.",
-			web.Truncate(tag))
+			errkind.Truncate(tag))
 	}
 	var value replication.ConflictValue
 	err = w.WithReadLimit(r.Context(), a.Limits.Reads, a.Coordinator.LargestConflictSize(key), func() error {

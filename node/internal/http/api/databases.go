@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -117,7 +118,7 @@ func (a *API) listDatabases(w *web.Response, r *http.Request, _ arguments) error
 		}
 		list.Databases = addHealth(list.Databases, RestrictView(a.Status.View(), w.Grant).DatabaseHealth)
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(list))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(list))
 }
 
 // addHealth adds this node's warnings and its pending databases to the committed states of the databases.
@@ -195,7 +196,7 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	if args.hasAny("copy") {
 		database.Warning = strings.Join(a.describeUncopied(), "\n")
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(database))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(database))
 }
 
 // describeUncopied returns a sentence for each reason why Redis clients may miss keys after the copy into database 0.
@@ -265,7 +266,7 @@ func (a *API) checkDatabase(w *web.Response, r *http.Request, args arguments) er
 	}
 	fields := []any{"database", number, "repair", repair, "corrupt_keys", report.CorruptKeys}
 	a.EventLog.Info("database checked", requestlog.AppendTokenName(fields, w.Grant)...)
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(result))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(result))
 }
 
 func (a *API) acceptDatabase(w *web.Response, r *http.Request, _ arguments) error {
@@ -290,7 +291,7 @@ func (a *API) parseDatabasePath(r *http.Request) (int, error) {
 	switch {
 	case !isValid:
 		return 0, errkind.Errorf(errkind.ErrBadParameter,
-			"The number of a database must be from 0 to %d, not %q.", token.MaxDatabase, web.Truncate(text))
+			"The number of a database must be from 0 to %d, not %q.", token.MaxDatabase, errkind.Truncate(text))
 	case a.Databases.Catalogue == nil:
 		return 0, errkind.Errorf(errkind.ErrDatabaseState, "This node does not provide databases.")
 	}
@@ -303,7 +304,7 @@ func (args arguments) parseBool(name string) (bool, error) {
 	value, err := strconv.ParseBool(text)
 	if present && err != nil {
 		return false, errkind.Errorf(errkind.ErrBadParameter,
-			"%s must be true or false, not %q.", name, web.Truncate(text))
+			"%s must be true or false, not %q.", name, errkind.Truncate(text))
 	}
 	return value, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -45,7 +46,7 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 		body.Marker = done.After + "," + a.markers.Text(done.Began)
 	}
 	a.recordDeletion(w, r, args, body)
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(body))
 }
 
 // openDeletion is an unfinished bulk deletion, which the client continues by sending marker.
@@ -70,7 +71,7 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		_, all := args.lookup("all")
 		address := r.RemoteAddr
 		if client := r.Header.Get("X-Forwarded-For"); client != "" { // unverified, so it is logged as an addition
-			address += " for " + web.Truncate(client)
+			address += " for " + errkind.Truncate(client)
 		}
 		grant := w.Grant
 		grant.Role = a.roleOf(r) // also recognises a local operator
@@ -102,7 +103,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 		d.Limit, err = strconv.Atoi(text)
 		if err != nil || d.Limit < 1 {
 			return d, errkind.Errorf(errkind.ErrBadParameter, "limit must be a positive integer, not %q.",
-				web.Truncate(text))
+				errkind.Truncate(text))
 		}
 	}
 	d.Time = maxDeleteTime
@@ -111,7 +112,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 		marker, err := a.markers.Parse(began)
 		if err != nil || checkPrefix(after) != nil {
 			return d, errkind.Errorf(errkind.ErrBadParameter,
-				"marker must be the marker from the previous response, not %q.", web.Truncate(text))
+				"marker must be the marker from the previous response, not %q.", errkind.Truncate(text))
 		}
 		d.After = after
 		d.Began = marker

@@ -18,7 +18,7 @@ func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error 
 	follow, _ := args.lookup("follow")
 	if follow != "" && follow != "0" && follow != "1" {
 		return errkind.Errorf(errkind.ErrBadParameter, "follow must be 0 (return past events only) or 1, not %q.",
-			web.Truncate(follow))
+			errkind.Truncate(follow))
 	}
 	last := a.parseEventID(r.Header.Get(headerLastEvent))
 	s, ctx, done := w.Stream(r)

@@ -24,14 +24,14 @@ func (g *Guard) checkHost(r *http.Request) error {
 		return errkind.Errorf(errkind.ErrHost,
 			"This node listens on loopback only and rejects the host name %q to prevent DNS rebinding. "+
 				"Connect to localhost, configure your local proxy to send localhost as the Host header, "+
-				"or start the node with --advertise and this name.", web.Truncate(r.Host))
+				"or start the node with --advertise and this name.", errkind.Truncate(r.Host))
 	case g.LookupToken == nil && g.mayBeRebound(r):
 		return errkind.Errorf(errkind.ErrHost,
 			"This node has no tokens, so it rejects the host name %q from browsers, and from clients that look like "+
 				"one, to prevent DNS rebinding. Use an IP address, a name without a dot, or a name that ends in "+
 				"one of %s (in Kubernetes, SERVICE.NAMESPACE.svc). Alternatively, configure your proxy to send "+
 				"localhost as the Host header, or start the node with --token-file.",
-			web.Truncate(r.Host), strings.Join(privateDomains, ", "))
+			errkind.Truncate(r.Host), strings.Join(privateDomains, ", "))
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -175,7 +175,7 @@ func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 		"50%": "50%25", "50%25": "50%2525", "page/a%20b": "page/a%2520b", "page/a b": "page/a%20b", "foo": "foo", "/a/": "%01/a/%01", "-/leave": "%01-/leave", "": "%01",
 	} {
 		*keys = nil
-		query, text := url.QueryEscape(name), string(web.EncodeLine(name))
+		query, text := url.QueryEscape(name), string(wire.EncodeLine(name))
 		for _, target := range []string{"/-/value?name=" + query, "/-/value?key=&name=" + query} { // generated clients always send key
 			n.Request("PUT", target, "v")
 			n.Request("DELETE", target, "")

@@ -44,7 +44,7 @@ func parseListQuery(args arguments) (q listQuery, err error) {
 	if present && !areDelimiters(delimiter) {
 		return q, errkind.Errorf(errkind.ErrBadParameter,
 			"delimiter must be a separator that can occur in keys, such as a slash, or several separated by commas, "+
-				"not %q.", web.Truncate(q.delimiter))
+				"not %q.", errkind.Truncate(q.delimiter))
 	}
 	return q, nil
 }
@@ -110,7 +110,7 @@ func parseLimit(args arguments) (int, error) {
 	limit, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || limit < 1 || limit > replication.MaxSpan {
 		return 0, errkind.Errorf(errkind.ErrBadParameter, "limit must be an integer from 1 to %d, not %q.",
-			replication.MaxSpan, web.Truncate(text))
+			replication.MaxSpan, errkind.Truncate(text))
 	}
 	return int(limit), nil
 }

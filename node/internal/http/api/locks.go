@@ -79,7 +79,7 @@ func (a *API) acquireLock(w *web.Response, r *http.Request, args arguments) erro
 	case err != nil:
 		return err
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(encodeGrant(grant, received)))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(encodeGrant(grant, received)))
 }
 
 // sendLockEvent ignores errors, because net/http cancels the request after a failed write.
@@ -111,7 +111,7 @@ func (a *API) renewLock(w *web.Response, r *http.Request, args arguments) error 
 		return err
 	}
 	grant := encodeGrant(lockqueue.Grant{Place: s.Place, Start: received}, received)
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(grant))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(grant))
 }
 
 func (a *API) releaseLock(w *web.Response, r *http.Request, args arguments) error {
@@ -152,7 +152,7 @@ func (a *API) getLock(w *web.Response, r *http.Request, args arguments) error {
 	if h := s.Holder; h != nil {
 		status = lockStatus{Held: true, Token: s.Token, Host: h.Host, PID: h.PID, Purpose: h.Purpose, Since: h.Since}
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(status))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(status))
 }
 
 // parseClaim validates an acquisition.
@@ -186,7 +186,7 @@ func parseLockClient(r *http.Request, args arguments) (h lockstate.Holder, err e
 	h.Purpose, _ = args.lookup("purpose")
 	switch {
 	case err != nil:
-		err = errkind.Errorf(errkind.ErrBadParameter, "pid must be a process ID, not %q.", web.Truncate(pid))
+		err = errkind.Errorf(errkind.ErrBadParameter, "pid must be a process ID, not %q.", errkind.Truncate(pid))
 	case len(h.Host) > maxLockText || len(h.Purpose) > maxLockText:
 		err = errkind.Errorf(errkind.ErrBadParameter, "host and purpose are limited to %d bytes each.", maxLockText)
 	case args.hasAny("holder"):
@@ -200,7 +200,8 @@ func parseHolder(args arguments) (string, error) {
 	if !holderPattern.MatchString(id) {
 		return "", errkind.Errorf(errkind.ErrBadParameter,
 			"holder must be a random ID of 20 to 128 ASCII characters, not %q. To renew or release a lock, "+
-				"pass the holder from the response to POST. With POST, omit it or pass a new UUID.", web.Truncate(id))
+				"pass the holder from the response to POST. With POST, omit it or pass a new UUID.",
+			errkind.Truncate(id))
 	}
 	return strings.ReplaceAll(id, " ", "+"), nil // an unescaped + arrives as a space
 }
@@ -219,7 +220,7 @@ func (args arguments) parseDuration(name string, least, most time.Duration) (tim
 	if err != nil || d < least || d > most {
 		return 0, errkind.Errorf(errkind.ErrBadParameter,
 			"%s must be a duration from %v to %.0fh, such as 30s, not %q.",
-			name, least, most.Hours(), web.Truncate(text))
+			name, least, most.Hours(), errkind.Truncate(text))
 	}
 	return d, nil
 }

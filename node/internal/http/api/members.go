@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
@@ -28,7 +29,7 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 	format, present := args.lookup("format")
 	if present && format != "text" {
 		return errkind.Errorf(errkind.ErrBadParameter, "format must be text, or omitted for JSON, not %q.",
-			web.Truncate(format))
+			errkind.Truncate(format))
 	}
 	if address, isRelayed := args.lookup("address"); isRelayed {
 		return a.relayMembers(w, r, address)
@@ -41,13 +42,13 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 	if a.MayChangeCluster(r) { // only administrators need to know the path
 		view.Disk.Directory = a.Status.Directory
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(view))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(view))
 }
 
 // relayMembers responds with the view of the known node that advertises address.
 func (a *API) relayMembers(w *web.Response, r *http.Request, address string) error {
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		return errkind.Errorf(errkind.ErrBadParameter, "address must be HOST:PORT, not %q.", web.Truncate(address))
+		return errkind.Errorf(errkind.ErrBadParameter, "address must be HOST:PORT, not %q.", errkind.Truncate(address))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), relayTimeout)
 	defer cancel()
@@ -57,11 +58,11 @@ func (a *API) relayMembers(w *web.Response, r *http.Request, address string) err
 			continue
 		}
 		if view, err := a.FetchView(ctx, m.ID); err == nil { // a replaced node may have had the same address
-			return w.Send(http.StatusOK, "application/json", web.EncodeLine(RestrictView(view, a.policy.Grant)))
+			return w.Send(http.StatusOK, "application/json", wire.EncodeLine(RestrictView(view, a.policy.Grant)))
 		}
 	}
 	return errkind.Errorf(membership.ErrUnknownMember, "This node reaches no node of its cluster at %q.",
-		web.Truncate(address))
+		errkind.Truncate(address))
 }
 
 // describeState returns the STATE column for a member, including its catch-up progress or its disk

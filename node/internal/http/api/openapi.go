@@ -51,7 +51,7 @@ var openAPIDocument = sync.OnceValue(func() []byte {
 			paths[r.Path].(schema)[strings.ToLower(method)] = operation
 		}
 	}
-	return web.EncodeLine(schema{
+	return wire.EncodeLine(schema{
 		"openapi": "3.1.0",
 		"info": schema{
 			"title": "snakes", "version": "1", "summary": "A replicated key-value store",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/verdict"
 )
@@ -35,7 +36,7 @@ func (a *API) CheckNodeID(id string) error {
 	target, found := a.Cluster.Snapshot().Member(id)
 	if !found || target.Address == "" {
 		return errkind.Errorf(errkind.ErrWrongNode, "This request is for the node with the id %q, but it reached %s, "+
-			"which knows no address of that node. Nothing was changed.", web.Truncate(id), a.Name())
+			"which knows no address of that node. Nothing was changed.", errkind.Truncate(id), a.Name())
 	}
 	return errkind.Errorf(errkind.ErrWrongNode, "This request is for %s, but it reached %s, for example through a "+
 		"load balancer. Nothing was changed. Use the address of %[1]s: %[3]s",
@@ -45,7 +46,7 @@ func (a *API) CheckNodeID(id string) error {
 // sendAccepted responds with 202 for an operation that continues in the background.
 func (a *API) sendAccepted(w *web.Response, detail string) error {
 	return w.Send(http.StatusAccepted, "application/json",
-		web.EncodeLine(client.Accepted{ID: a.Self, Name: a.Name(), Detail: detail}))
+		wire.EncodeLine(client.Accepted{ID: a.Self, Name: a.Name(), Detail: detail}))
 }
 
 func (a *API) drainNode(w *web.Response, r *http.Request, _ arguments) error {

@@ -70,7 +70,7 @@ func (a *API) getCPUProfile(w *web.Response, r *http.Request, args arguments) er
 	seconds, err := strconv.Atoi(cmp.Or(text, defaultProfileSeconds))
 	if err != nil || seconds < 1 || seconds > maxProfileSeconds {
 		return errkind.Errorf(errkind.ErrBadParameter, "seconds must be an integer from 1 to %d, not %q.",
-			maxProfileSeconds, web.Truncate(text))
+			maxProfileSeconds, errkind.Truncate(text))
 	}
 	w.IsWaiting = true
 	ctx, done := w.WaitContext(r)

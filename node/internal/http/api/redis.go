@@ -102,7 +102,7 @@ func commandExample(r *http.Request, database string, form redisjson.Form) strin
 	if form != redisjson.Single {
 		body = "[" + body + "]"
 	}
-	host := web.Truncate(r.Host)
+	host := errkind.Truncate(r.Host)
 	if r.TLS != nil {
 		host = "https://" + host
 	}
@@ -169,7 +169,7 @@ func (c *commandRequest) sendHeader(outcome redisjson.Outcome) {
 	status := outcomeStatuses[outcome]
 	switch {
 	case outcome == redisjson.Unavailable && c.r.Context().Err() != nil: // a worker that leaves is not a server error
-		status = web.Status(context.Canceled)
+		status = errkind.HTTPStatus(context.Canceled)
 	case outcome == redisjson.Unavailable:
 		c.w.DisconnectToRetry(c.r)
 		c.w.Set("Retry-After", "1")

@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/service/restore"
 	"github.com/protocol7/snakes/node/token"
@@ -48,7 +49,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		return err
 	}
 	a.recordRestore(w, restored, options.Scope)
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(restored))
+	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(restored))
 }
 
 func (a *API) restoreTarget() restore.Target {
@@ -82,7 +83,7 @@ func (a *API) parseRestoreOptions(args arguments) (o restore.Options, err error)
 	case !hasTokens:
 		return o, nil
 	case mode != "1" && mode != "only":
-		return o, errkind.Errorf(errkind.ErrBadParameter, "tokens must be 1 or only, not %q.", web.Truncate(mode))
+		return o, errkind.Errorf(errkind.ErrBadParameter, "tokens must be 1 or only, not %q.", errkind.Truncate(mode))
 	case args.hasAny("into"):
 		return o, errkind.Errorf(errkind.ErrBadParameter,
 			"tokens cannot be combined with into, because a token keeps its database.")

@@ -9,7 +9,6 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -23,7 +22,7 @@ func parseSeen(_, text string, into *arguments) error {
 		if err != nil {
 			return errkind.Errorf(errkind.ErrBadParameter,
 				"seen contains %s, which is not a snakes ETag. Send the ETag exactly as the node returned it; "+
-					"a proxy or client library may have changed it.", web.Truncate(tag))
+					"a proxy or client library may have changed it.", errkind.Truncate(tag))
 		}
 		into.seen = append(into.seen, v)
 	}

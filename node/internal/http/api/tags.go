@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -74,7 +74,7 @@ func findForeignTag(headers []string) string {
 			tag, _, rest = cutTag(rest)
 			current, _, _ := strings.Cut(strings.Trim(tag, `"`), "+") // see formatAllValuesTag
 			if _, err := version.Parse(current); err != nil && current != noValue {
-				return web.Truncate(tag)
+				return errkind.Truncate(tag)
 			}
 		}
 	}

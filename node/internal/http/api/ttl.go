@@ -25,14 +25,14 @@ func parseTTL(args arguments, condition precondition) (ttl time.Duration, renews
 	switch {
 	case renews && value != keep:
 		return 0, false, errkind.Errorf(errkind.ErrBadParameter,
-			"value must be keep or omitted, not %q. Send the value in the request body.", web.Truncate(value))
+			"value must be keep or omitted, not %q. Send the value in the request body.", errkind.Truncate(value))
 	case !hasTTL:
 		return 0, renews, nil
 	case text != keep:
 		ttl, err = client.ParseTTL(text)
 		if err != nil {
 			err = errkind.Errorf(errkind.ErrBadParameter,
-				"ttl %v, or keep, not %q. Omit it to store a value that does not expire.", err, web.Truncate(text))
+				"ttl %v, or keep, not %q. Omit it to store a value that does not expire.", err, errkind.Truncate(text))
 		}
 		return ttl, renews, err
 	case renews:
@@ -65,7 +65,7 @@ func (a *API) parseEnds(args arguments) (int64, error) {
 		return ends, nil
 	}
 	return 0, errkind.Errorf(errkind.ErrBadParameter,
-		"ends must be a time such as 2030-01-31T12:00:00Z, at most 3650 days from now, not %q.", web.Truncate(text))
+		"ends must be a time such as 2030-01-31T12:00:00Z, at most 3650 days from now, not %q.", errkind.Truncate(text))
 }
 
 // renewValue changes the TTL of key and keeps its value.

@@ -123,7 +123,7 @@ func (a *API) parseMarker(h http.Header) (replication.Marker, error) {
 		return nil, errkind.Errorf(errkind.ErrBadHeader,
 			"%s %q is not a watch marker. Send a marker exactly as you received it, "+
 				"send 0 to get the current state first, or omit the header to get only new changes.",
-			headerLastEvent, web.Truncate(text))
+			headerLastEvent, errkind.Truncate(text))
 	}
 	return m, nil
 }

@@ -128,7 +128,7 @@ func (d *draft) query() (url.Values, error) {
 		duration, err := client.ParseTTL(ttl)
 		if err != nil {
 			return nil, errkind.Errorf(errkind.ErrBadParameter, "The TTL %v, or %s, not %q.",
-				err, noTTL, web.Truncate(d.TTL))
+				err, noTTL, errkind.Truncate(d.TTL))
 		}
 		query.Set("ttl", duration.String())
 	}

@@ -41,7 +41,8 @@ func (p *Page) showEvents(w *web.Response, r *http.Request) error {
 		list.Events = slices.DeleteFunc(list.Events, func(e events.Event) bool { return e.Level == "info" })
 	case "":
 	default:
-		return errkind.Errorf(errkind.ErrBadParameter, "level must be warn or omitted, not %q.", web.Truncate(level))
+		return errkind.Errorf(errkind.ErrBadParameter, "level must be warn or omitted, not %q.",
+			errkind.Truncate(level))
 	}
 	list.Command = p.command("events")
 	return sendPage(w, http.StatusOK, "eventlog", list)

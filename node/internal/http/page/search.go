@@ -24,7 +24,7 @@ func (p *Page) parsePosition(grant token.Grant, parameters map[string]string) (p
 	database, err := strconv.Atoi(cmp.Or(parameters["db"], strconv.Itoa(allKeys)))
 	if err != nil || database < allKeys || database > token.MaxDatabase {
 		return position{}, errkind.Errorf(errkind.ErrBadParameter, "db must be a number from 0 to %d, not %q.",
-			token.MaxDatabase, web.Truncate(parameters["db"]))
+			token.MaxDatabase, errkind.Truncate(parameters["db"]))
 	}
 	typed := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
 	at := position{Prefix: parsePrefix(typed), After: parameters["after"], Flat: parameters["flat"] != ""}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/web"
@@ -66,7 +67,7 @@ func (p *Page) showPage(w *web.Response, r *http.Request) error {
 func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
 	if err != nil {
-		return lookup{Key: web.Truncate(key), Error: describeError(err)}
+		return lookup{Key: errkind.Truncate(key), Error: describeError(err)}
 	}
 	slices.SortStableFunc(found.Replicas, func(a, b client.Replica) int { return strings.Compare(a.Name, b.Name) })
 	return lookup{Inspection: found, Conflict: p.findConflict(w, r, found.Key)}

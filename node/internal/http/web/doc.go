@@ -27,8 +27,8 @@
 //
 // # Errors
 //
-// Package errkind provides the class, code, title and message of an error, and [Status] maps the
-// class to an HTTP status. An unknown error becomes a 500 with a generic message, and is logged
+// Package errkind provides the class, code, title and message of an error, and the HTTP status
+// of its class. An unknown error becomes a 500 with a generic message, and is logged
 // with the same request id.
 //
 // # Misbehaving clients

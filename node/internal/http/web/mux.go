@@ -230,7 +230,7 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	if errors.Is(err, errkind.ErrPlainHTTP) {
 		// The client uses the wrong scheme and may not expect JSON. Reply as net/http would.
 		w.Header().Set("Connection", "close")
-		w.SendEarly(r, Status(err), PlainText, []byte(errkind.Detail(err)+"\n"))
+		w.SendEarly(r, errkind.HTTPStatus(err), PlainText, []byte(errkind.Detail(err)+"\n"))
 		return
 	}
 	p := newProblem(err, r.Method)
@@ -249,5 +249,5 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	if m.RenderError != nil && m.RenderError(w, r, p, err) {
 		return
 	}
-	w.SendEarly(r, p.Status, "application/problem+json", EncodeLine(p))
+	w.SendEarly(r, p.Status, "application/problem+json", wire.EncodeLine(p))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/replication"
@@ -137,7 +138,7 @@ func TestRequestsAreLoggedOnceByTheirWeight(t *testing.T) {
 func TestHeadersBeyondTheLimitAreRefused(t *testing.T) {
 	webtest.Parallel(t)
 	n := start(t, new(shelf), Config{})
-	if a := n.Raw("GET /foo HTTP/1.1", "X-Large: "+strings.Repeat("x", 2*MaxHeader)); a.StatusCode != 431 {
+	if a := n.Raw("GET /foo HTTP/1.1", "X-Large: "+strings.Repeat("x", 2*wire.MaxHeader)); a.StatusCode != 431 {
 		t.Errorf("got %d, want 431", a.StatusCode)
 	}
 }
@@ -147,7 +148,7 @@ func TestManySmallHeadersWithinTheLimitAreAccepted(t *testing.T) {
 	n := start(t, new(shelf), Config{})
 	const line = "A: b"
 	want := n.Raw("GET /foo HTTP/1.1").StatusCode
-	headers := slices.Repeat([]string{line}, (MaxHeader-100)/len(line+"\r\n"))
+	headers := slices.Repeat([]string{line}, (wire.MaxHeader-100)/len(line+"\r\n"))
 	if a := n.Raw("GET /foo HTTP/1.1", headers...); a.StatusCode != want {
 		t.Errorf("got %d with %d headers, want %d", a.StatusCode, len(headers), want)
 	}

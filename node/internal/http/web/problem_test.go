@@ -7,18 +7,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/membership"
-
-	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 )
-
-func TestEveryClassOfErrorHasAStatus(t *testing.T) {
-	for class := errkind.Invalid; class < errkind.NumClasses; class++ {
-		status := statuses[class]
-		if status < http.StatusBadRequest || class.IsServerError() != (status >= http.StatusInternalServerError) {
-			t.Errorf("class %d has status %d, and IsServerError is %t", class, status, class.IsServerError())
-		}
-	}
-}
 
 func TestAWriteThatTimesOutOnTheNodeHasAnUnknownOutcome(t *testing.T) {
 	for method, want := range map[string]any{"GET": nil, "PUT": "unknown", "POST": "unknown", "DELETE": "unknown"} {

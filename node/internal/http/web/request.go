@@ -7,13 +7,11 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 )
 
-// PeerPath is the prefix of the paths for requests between nodes.
-const PeerPath = "/-/peer/"
-
-// IsPeer reports whether the path of r starts with PeerPath. It does not authenticate the sender.
-func IsPeer(r *http.Request) bool { return strings.HasPrefix(Path(r), PeerPath) }
+// IsPeer reports whether the path of r starts with wire.PeerPath. It does not authenticate the sender.
+func IsPeer(r *http.Request) bool { return strings.HasPrefix(Path(r), wire.PeerPath) }
 
 // Path returns the path of r as the client sent it, neither cleaned nor decoded. It starts with a
 // slash, except for the request targets "*" and "host:port", and for an absolute URL without a
@@ -61,7 +59,7 @@ func ParseQuery(r *http.Request, known ...string) (map[string]string, error) {
 		}
 		if _, repeated := values[name]; repeated {
 			return nil, errkind.Errorf(errkind.ErrBadParameter,
-				"The parameter %q is given more than once.", Truncate(name))
+				"The parameter %q is given more than once.", errkind.Truncate(name))
 		}
 		if !slices.Contains(known, name) {
 			hint := ""
@@ -69,24 +67,11 @@ func ParseQuery(r *http.Request, known ...string) (map[string]string, error) {
 				hint = "; supported parameters: " + strings.Join(known, ", ")
 			}
 			return nil, errkind.Errorf(errkind.ErrBadParameter,
-				"Unknown parameter %q for %s on this path%s.", Truncate(name), r.Method, hint)
+				"Unknown parameter %q for %s on this path%s.", errkind.Truncate(name), r.Method, hint)
 		}
 		values[name] = value
 	}
 	return values, nil
-}
-
-// Truncate shortens input from a client, so that an error message can quote it.
-func Truncate(s string) string {
-	if len(s) > 40 {
-		return s[:40] + "..."
-	}
-	return s
-}
-
-// IsPrintable reports whether s consists of printable ASCII characters, including spaces.
-func IsPrintable(s string) bool {
-	return !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c > '~' })
 }
 
 // vitalPaths report the state of a node.

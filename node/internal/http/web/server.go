@@ -12,18 +12,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 )
 
 const (
-	// IdleTime is how long a connection between nodes may be idle.
-	IdleTime = 2 * time.Minute
 	// clientIdleTime is how long a client's connection may be idle. Google's load balancers reuse
 	// connections for 600 s, and treat an earlier close as a failure
 	// (https://cloud.google.com/load-balancing/docs/https#timeout-keepalive-backends).
 	clientIdleTime = 15 * time.Minute
-	// MaxHeader is the maximum size of the headers of a request or response, in bytes. The longest
-	// key and all headers that a node interprets need less than 2 KiB.
-	MaxHeader = 32 << 10
 	// lastRequestTime is how long newly connected clients may take to send their request during
 	// shutdown.
 	lastRequestTime = time.Second
@@ -51,9 +47,9 @@ func NewServer(handler http.Handler, log hclog.Logger) *Server {
 		Handler:           s.skipClosed(handler),
 		ReadHeaderTimeout: clientconn.HeaderTime,
 		IdleTimeout:       clientIdleTime,
-		MaxHeaderBytes:    MaxHeader,
+		MaxHeaderBytes:    wire.MaxHeader,
 		// Only the size of the headers is limited. Each value takes at least one byte.
-		MaxHeaderValueCount: MaxHeader,
+		MaxHeaderValueCount: wire.MaxHeader,
 		ErrorLog:            log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
 		// The handler also serves "OPTIONS *".
 		DisableGeneralOptionsHandler: true,

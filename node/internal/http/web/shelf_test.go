@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -27,7 +28,7 @@ func (s *shelf) routes(route HandleFunc) {
 		w.Quiet = true
 		return w.Send(http.StatusServiceUnavailable, PlainText, nil)
 	}, http.MethodGet)
-	route(PeerPath+"ask", token.Admin, func(w *Response, _ *http.Request) error {
+	route(wire.PeerPath+"ask", token.Admin, func(w *Response, _ *http.Request) error {
 		w.PreventEviction()
 		return w.Send(http.StatusOK, PlainText, nil)
 	}, http.MethodPost)

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
 )
 
 const eventStream = "text/event-stream"
@@ -54,7 +55,7 @@ func (e *EventText) AddEvent(name, id string, data any) {
 	e.AddField("event", name)
 	e.AddField("id", id)
 	*e = append(*e, "data: "...)
-	*e = append(*e, EncodeLine(data)...)
+	*e = append(*e, wire.EncodeLine(data)...)
 	*e = append(*e, '\n')
 }
 
