@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -11,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
@@ -136,6 +138,11 @@ type answering struct {
 
 func newAnswering(config ServerConfig) answering {
 	a := NewServer(config)
-	site := web.NewMux(web.Config{Name: func() string { return "node-a" }, Guard: a.Guard, Log: config.Log}, a.Routes)
+	guard := func(w *web.Response, r *http.Request) error { return a.Guard(w, r) }
+	site := web.NewMux(web.Config{Name: func() string { return "node-a" }, Guard: guard, Log: config.Log}, func(handle web.HandleFunc) {
+		for _, route := range a.Routes() {
+			handle(route.Path, token.Admin, func(w *web.Response, r *http.Request) error { return route.Serve(w, r) }, route.Method)
+		}
+	})
 	return answering{a, site}
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
-	"github.com/protocol7/snakes/node/internal/http/web"
 )
 
 // pipelineWidth is the maximum number of requests that are handled concurrently on one pipeline.
@@ -103,7 +102,7 @@ func (p *pipelines) Await(ctx context.Context) error {
 }
 
 // servePipeline upgrades the connection to a pipeline and serves it until either side closes it.
-func (s *Server) servePipeline(w *web.Response, r *http.Request) error {
+func (s *Server) servePipeline(w Response, r *http.Request) error {
 	from, admitted, err := s.admitPeer(w, r, false)
 	if err != nil || !admitted {
 		return err

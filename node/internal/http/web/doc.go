@@ -2,8 +2,8 @@
 // problem details. The parts that it shares with the Redis server are in packages errkind,
 // backpressure, clientconn and requestlog.
 //
-// Packages api, peer and page register their routes with a [Mux]. A handler parses the request,
-// makes one call, and either responds or returns an error:
+// Packages api and page register their routes with a [Mux], and the node adds those of package peer.
+// A handler parses the request, makes one call, and either responds or returns an error:
 //
 //	mux := web.NewMux(web.Config{Name: name}, func(handle web.HandleFunc) {
 //		handle("/-/healthy", token.None, func(w *web.Response, r *http.Request) error {

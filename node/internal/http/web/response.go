@@ -60,6 +60,12 @@ type Response struct {
 	used   int
 }
 
+// SetErr sets Err, for a handler that knows w only through an interface.
+func (w *Response) SetErr(err error) { w.Err = err }
+
+// SetMaxWait sets MaxWait, for a handler that knows w only through an interface.
+func (w *Response) SetMaxWait(d time.Duration) { w.MaxWait = d }
+
 // Set sets a response header, whose name must be in canonical form. Unlike http.Header.Set, it
 // usually does not allocate.
 func (w *Response) Set(name, value string) {
