@@ -7,7 +7,6 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
@@ -25,18 +24,15 @@ type blockedCall struct {
 
 // blockIfNeeded sets a blocking command aside, and reports whether c is one.
 func (d *database) blockIfNeeded(c *call) bool {
-	if !c.Command.Has(command.Blocks) || c.Command.Plan == nil {
+	wait := c.Command.WaitOf(c.Args)
+	if wait == nil {
 		return false
 	}
 	s := d.session
 	b := &blockedCall{session: s, call: c}
-	b.Blocking = txrun.Blocking{Call: &c.Call, Names: s.names(), Plan: c.Command.Plan(c.Args)}
-	b.CheckClient = b.checkClient
-	if b.Plan.Wait == nil {
-		return false
-	}
+	b.Blocking = txrun.Blocking{Call: &c.Call, Names: s.names(), Wait: wait, CheckClient: b.checkClient}
 	var err error
-	if b.Keys, err = b.Names.KeysOf(b.Plan.Wait.Keys, 1); err != nil {
+	if b.Keys, err = b.Names.KeysOf(wait.Keys); err != nil {
 		c.Reply = errreply.ForRead(err)
 		return true
 	}
@@ -89,24 +85,22 @@ func (b *blockedCall) await() (err error) {
 	ctx, cancel := s.untilClientLeaves(s.draining)
 	defer cancel()
 	defer s.client.Grant.OnRevoke(cancel)()
-	wait := *b.Plan.Wait
 	if overload != nil { // an available element needs no wait
 		if err := executor.Try(ctx, &b.Blocking); err != engine.ErrWouldBlock {
 			return err
 		}
 		return overload
 	}
-	if wait.Retry != nil {
+	if b.Wait.Retry != nil {
 		// The position to wait from must come from a run that has been confirmed.
 		if err := executor.Try(ctx, &b.Blocking); err != engine.ErrWouldBlock {
 			return err
 		}
-		b.Plan = wait.Retry()
 	}
 	waiting := ctx
-	if wait.Timeout > 0 {
+	if b.Wait.Timeout > 0 {
 		var stop context.CancelFunc
-		waiting, stop = context.WithTimeout(ctx, wait.Timeout)
+		waiting, stop = context.WithTimeout(ctx, b.Wait.Timeout)
 		defer stop()
 	}
 	unblock := s.presence.noteBlocked()

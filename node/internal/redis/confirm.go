@@ -79,8 +79,7 @@ func (s *session) confirm(text string, grant token.Grant, need tokenstore.Need) 
 
 // rejectUnconfirmed replies to a command for which confirmToken has failed.
 func (s *session) rejectUnconfirmed(cmd *command.Command, args [][]byte, err error) {
-	isBlocking := cmd.Has(command.Blocks) && cmd.Plan != nil && cmd.Plan(args).Wait != nil
-	if isBlocking && err == tokenstore.ErrUnconfirmed { // as in blockedCall.serve
+	if err == tokenstore.ErrUnconfirmed && cmd.WaitOf(args) != nil { // as in blockedCall.serve
 		s.conn.CloseAfterReplies()
 		return
 	}

@@ -1,13 +1,10 @@
 package redis
 
 import (
-	"time"
-
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
-	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
 // mayReadLocally reports whether a command outside MULTI may be served without a majority, depending on its keys.
@@ -16,7 +13,7 @@ import (
 // that the client has missed a write.
 func (s *session) mayReadLocally(cmd *command.Command) bool {
 	return s.client.LocalReads && cmd.Flags&command.ReadOnly != 0 && cmd.Type != collection.Stream &&
-		(cmd.Apply != nil || cmd.Plan != nil) && s.transaction.watches.keys == nil
+		(cmd.Apply != nil || cmd.Transact != nil) && s.transaction.watches.keys == nil
 }
 
 // startLocalRead starts a command for which mayReadLocally is true. It returns false if the command must run as a
@@ -36,15 +33,15 @@ func (d *database) startLocalRead(c *call) (hasReply bool) {
 func (d *database) readLocally(c *call) bool {
 	defer d.recoverLocalRead()
 	s := d.session
-	name, apply := singleStep(c.Command, c.Args)
-	if apply == nil {
+	names, _ := c.Command.Keys(c.Args) // the transaction reports invalid arguments
+	if len(names) != 1 {
 		return false
 	}
-	key, err := s.names().Key(name)
+	key, err := s.names().Key(names[0])
 	if err != nil { // the transaction reports it
 		return false
 	}
-	return d.executor.ReadLocal(txrun.LocalRead{Call: &c.Call, Key: key, Apply: apply})
+	return d.executor.ReadLocal(txrun.LocalRead{Call: &c.Call, Key: key})
 }
 
 // replyFromCache is the fast path for local reads. It reports whether it has replied.
@@ -70,7 +67,7 @@ func (d *database) replyFromCache(cmd *command.Command, args [][]byte) bool {
 
 func (d *database) readCached(c *call, key string) bool {
 	defer d.recoverLocalRead()
-	read := txrun.LocalRead{Call: &c.Call, Key: key, Apply: c.Command.Apply}
+	read := txrun.LocalRead{Call: &c.Call, Key: key}
 	return d.executor.ReadCached(read, d.session.conn.Buffered())
 }
 
@@ -79,22 +76,5 @@ func (d *database) readCached(c *call, key string) bool {
 func (d *database) recoverLocalRead() {
 	if value := recover(); value != nil {
 		d.session.server.logPanic(value)
-	}
-}
-
-// singleStep returns the key of a read and the function that executes it, or nil unless it names exactly one key.
-func singleStep(cmd *command.Command, args [][]byte) (name []byte, _ command.ApplyFunc) {
-	if cmd.Apply != nil && len(args) > cmd.KeyArgs.First {
-		return args[cmd.KeyArgs.First], cmd.Apply
-	}
-	if cmd.Plan == nil {
-		return nil, nil
-	}
-	plan := cmd.Plan(args)
-	if plan.Apply == nil || plan.Steps() != 1 {
-		return nil, nil
-	}
-	return plan.Key(0), func(entry *command.Entry, _ [][]byte, now time.Time) resp.Reply {
-		return plan.Join([]resp.Reply{plan.Apply(entry, plan.StepArgs(args[0], 0), now)})
 	}
 }

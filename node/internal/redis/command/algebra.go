@@ -3,7 +3,6 @@ package command
 import (
 	"bytes"
 	"cmp"
-	"iter"
 	"math"
 	"slices"
 	"time"
@@ -12,8 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
-// This file holds the unions, intersections and differences of sets and sorted sets. Like MGET, they read
-// each key in its own step.
+// This file holds the unions, intersections and differences of sets and sorted sets.
 
 // operation is how sets are combined.
 type operation uint8
@@ -27,12 +25,13 @@ const (
 // combination is a parsed command that combines sets.
 type combination struct {
 	operation
-	// weights multiplies the scores of each input, and aggregate combines two scores. Both may be nil.
+	// weights multiplies the scores of each input, and may be nil. aggregate combines two scores. It is nil for the
+	// commands on sets, which accept no sorted sets.
 	weights   []float64
 	aggregate func(a, b float64) float64
 
 	withScores bool
-	// isStored is set for the commands that end in STORE. They need the scores, and have no WITHSCORES.
+	// isStored is set for the commands that end in STORE, which have no WITHSCORES.
 	isStored bool
 	// countOnly is set for SINTERCARD and ZINTERCARD. limit is their LIMIT, or 0.
 	countOnly bool
@@ -40,63 +39,117 @@ type combination struct {
 
 	// invalid is the error in the options. Redis reports a key of the wrong type first.
 	invalid resp.Reply
-	// deferred holds the paged inputs that were not listed.
-	deferred []*members
+	inputs  []input
 }
 
-// readScored returns the members of a set or sorted set, each followed by its score. The members of a set
-// have the score 1.
-func readScored(entry *Entry, args [][]byte, now time.Time) resp.Reply {
-	kind := collection.SortedSet
-	if entry.Type == collection.Set {
-		kind = collection.Set
+// run combines count keys. It stores the result if isStored is set, and replies with it otherwise.
+func (o *combination) run(tx Tx, count int) (reply resp.Reply) {
+	defer recoverTooMany(&reply)
+	if problem := unlessFailed(o.invalid, o.readInputs(tx, count)); problem.Kind == resp.Error {
+		return problem
 	}
-	return on(kind, func(c *members, _ [][]byte) resp.Reply {
-		list := c.all()
-		if kind == collection.Set {
-			list = slices.Clone(list)
-			for i := range list {
-				list[i].Score = 1
-			}
-		}
-		return scoresReply(resp.Pairs, list)
-	})(entry, args, now)
+	o.orderInputs()
+	if problem := checkProbes(o.inputs); problem.Kind == resp.Error {
+		return problem
+	}
+	var result []member
+	switch {
+	case o.countOnly:
+		return resp.Number(o.count())
+	case o.operation == union:
+		result = o.unite()
+	default:
+		result = slices.Collect(o.filter)
+	}
+	kind := collection.Set
+	if o.aggregate == nil {
+		result = inSetOrder(result)
+	} else {
+		kind = collection.SortedSet
+		slices.SortFunc(result, collection.Compare)
+	}
+	switch {
+	case o.isStored:
+		return storeMembers(tx, kind, result)
+	case kind == collection.Set:
+		return namesReply(resp.Set, result)
+	case o.withScores:
+		return scoresReply(resp.Pairs, result)
+	}
+	return namesReply(resp.Array, result)
 }
 
-// plan reads each key with read, which is SMEMBERS or readScored, and passes the result to reply.
-func (o *combination) plan(keys [][]byte, read ApplyFunc, reply func([]member) resp.Reply) Plan {
-	return Plan{Apply: o.deferPaged(read), Args: keys, Width: 1, Join: func(parts []resp.Reply) (joined resp.Reply) {
-		defer recoverTooMany(&joined)
-		if failure := firstError(parts); failure.Kind == resp.Error {
-			return failure
-		} else if o.invalid.Kind == resp.Error {
-			return o.invalid
+// readInputs reads count keys, even if some fail, and returns the first error.
+func (o *combination) readInputs(tx Tx, count int) (failure resp.Reply) {
+	if problem := tx.CheckKeys(); problem.Kind == resp.Error {
+		return problem
+	}
+	first := 0
+	if o.isStored {
+		first = resultKey + 1
+	}
+	o.inputs = make([]input, 0, count)
+	read := o.readInput
+	size := int64(0)
+	for i := range count {
+		reply := tx.Apply(first+i, read, nil)
+		if size += ReplySize(reply) + reply.Integer; i > 0 && size > maxStepBytes {
+			return errTooMuchData
 		}
-		if o.countProbes(parts) > maxProbes {
-			return resp.Errorf("%s the command needs more than %d lookups; combine fewer keys at a time",
-				CodeTooLarge, maxProbes)
-		}
-		switch {
-		case o.countOnly:
-			return resp.Number(o.count(parts))
-		case o.operation == union:
-			return reply(o.unite(parts))
-		}
-		return reply(slices.Collect(o.filter(parts)))
-	}}
+		failure = unlessFailed(reply, failure)
+	}
+	return failure
 }
 
-// unite returns the members of a union in order of first appearance, reading the inputs in inputOrder.
-func (o *combination) unite(inputs []resp.Reply) []member {
+// readInput adds a key to the inputs, and replies with the size of the members that it has listed.
+func (o *combination) readInput(entry *Entry, _ [][]byte, _ time.Time) (reply resp.Reply) {
+	defer recoverTooMany(&reply)
+	kind := collection.Set
+	if o.aggregate != nil && entry.Type != collection.Set {
+		kind = collection.SortedSet
+	}
+	if entry.Exists && entry.Type != kind {
+		return errWrongType
+	}
+	c, problem := entry.decode(kind)
+	if c == nil {
+		return problem
+	}
+	in := input{members: c, weight: 1, isProbed: o.operation != union && c.paged() != nil}
+	if o.weights != nil {
+		in.weight = o.weights[len(o.inputs)]
+	}
+	if !in.isProbed {
+		in.listed = c.all()
+	}
+	if o.aggregate == nil {
+		in.listed = inSetOrder(in.listed)
+	}
+	o.inputs = append(o.inputs, in)
+	return resp.Number(in.listedBytes(o.aggregate != nil))
+}
+
+// orderInputs puts the inputs in the order in which they are combined. Like Redis, it starts with the smallest input
+// when scores are aggregated, because the order affects rounding and ties. It also does so if that saves listing a
+// paged input.
+func (o *combination) orderInputs() {
+	isProbed := func(in input) bool { return in.isProbed }
+	if o.operation != difference && (o.aggregate != nil || slices.ContainsFunc(o.inputs, isProbed)) {
+		slices.SortStableFunc(o.inputs, func(a, b input) int { return cmp.Compare(a.Len(), b.Len()) })
+	}
+}
+
+// unite returns the members of a union in order of first appearance.
+func (o *combination) unite() []member {
 	total := 0
-	for _, input := range inputs {
-		total += o.lengthOf(input)
+	for _, in := range o.inputs {
+		total += len(in.listed)
 	}
 	all := make([]member, 0, total)
 	index := collection.NewIndex(total)
-	for _, i := range o.inputOrder(inputs) {
-		for _, m := range listed(inputs[i]) {
-			m.Score = zeroIfNaN(o.weigh(i, m.Score))
+	for _, in := range o.inputs {
+		for _, m := range in.listed {
+			m.Score = zeroIfNaN(in.weigh(&m))
 			if at := index.Add(all, m.Name, len(all)); at == len(all) {
 				all = append(all, m)
 			} else if o.aggregate != nil {
@@ -107,98 +160,39 @@ func (o *combination) unite(inputs []resp.Reply) []member {
 	return all
 }
 
-// filter iterates over an intersection or difference. It looks each member of the first input in inputOrder up in the
-// other inputs.
-func (o *combination) filter(inputs []resp.Reply) iter.Seq[member] {
-	order := o.inputOrder(inputs)
-	finders := make([]finder, len(order)-1)
-	for n, i := range order[1:] {
-		finders[n] = o.finderOf(inputs[i])
+// filter iterates over an intersection or difference. It looks each member of the first input up in the others.
+func (o *combination) filter(yield func(member) bool) {
+	others := o.inputs[1:]
+	finders := make([]func([]byte) *member, len(others))
+	for i := range others {
+		finders[i] = others[i].finder()
 	}
-	return func(yield func(member) bool) {
-	candidates:
-		for _, m := range o.candidatesOf(inputs[order[0]]) {
-			m.Score = zeroIfNaN(o.weigh(order[0], m.Score))
-			for n, find := range finders {
-				score, found := find(m.Name)
-				if found != (o.operation == intersection) {
-					continue candidates
-				}
-				if found && o.aggregate != nil { // as in Redis, a NaN among these scores is aggregated as it is
-					m.Score = zeroIfNaN(o.aggregate(m.Score, o.weigh(order[n+1], score)))
-				}
+candidates:
+	for _, m := range o.inputs[0].candidates() {
+		m.Score = zeroIfNaN(o.inputs[0].weigh(&m))
+		for i, find := range finders {
+			other := find(m.Name)
+			if (other != nil) != (o.operation == intersection) {
+				continue candidates
 			}
-			if !yield(m) {
-				return
+			if other != nil && o.aggregate != nil { // as in Redis, a NaN among these scores is aggregated as it is
+				m.Score = zeroIfNaN(o.aggregate(m.Score, others[i].weigh(other)))
 			}
+		}
+		if !yield(m) {
+			return
 		}
 	}
 }
 
 // count returns the size of an intersection, and stops at the limit.
-func (o *combination) count(inputs []resp.Reply) (n int64) {
-	for range o.filter(inputs) {
+func (o *combination) count() (n int64) {
+	for range o.filter {
 		if n++; n == o.limit {
 			break
 		}
 	}
 	return n
-}
-
-// inputOrder returns the indexes of the inputs in the order in which they are combined. Like Redis, it
-// starts with the smallest input when scores are aggregated, because the order affects rounding and ties.
-// It also does so if that saves listing a paged input.
-func (o *combination) inputOrder(inputs []resp.Reply) []int {
-	order := make([]int, len(inputs))
-	for i := range order {
-		order[i] = i
-	}
-	if (o.aggregate != nil || o.deferred != nil) && o.operation != difference {
-		slices.SortStableFunc(order, func(a, b int) int {
-			return cmp.Compare(o.lengthOf(inputs[a]), o.lengthOf(inputs[b]))
-		})
-	}
-	return order
-}
-
-// weigh returns the weighted score of a member of input i, which may be NaN.
-func (o *combination) weigh(i int, score float64) float64 {
-	if o.weights == nil {
-		return score
-	}
-	return float64(score * o.weights[i]) // the conversion prevents a fused multiply-add, which rounds differently
-}
-
-// listed iterates over the members in a reply, which holds names, or pairs of names and scores.
-func listed(input resp.Reply) iter.Seq2[int, member] {
-	return func(yield func(int, member) bool) {
-		for i := range countListed(input) {
-			m := member{Name: input.Items[i].Text}
-			if input.Kind == resp.Pairs {
-				m.Name = input.Items[2*i].Text
-				m.Score, _ = collection.ParseScore(input.Items[2*i+1].Text) // scoresReply has formatted it
-			}
-			if !yield(i, m) {
-				return
-			}
-		}
-	}
-}
-
-func countListed(input resp.Reply) int {
-	if input.Kind == resp.Pairs {
-		return len(input.Items) / 2
-	}
-	return len(input.Items)
-}
-
-// membersOf returns the members in a reply.
-func membersOf(input resp.Reply) []member {
-	list := make([]member, countListed(input))
-	for i, m := range listed(input) {
-		list[i] = m
-	}
-	return list
 }
 
 // zeroIfNaN follows Redis, for which infinity times zero and infinity minus infinity are zero.
@@ -209,14 +203,9 @@ func zeroIfNaN(score float64) float64 {
 	return score
 }
 
-// planSetOperation returns the Plan function of SUNION, SINTER or SDIFF key [key ...].
-func planSetOperation(op operation) planFunc {
-	return func(args [][]byte) Plan {
-		o := &combination{operation: op}
-		return o.plan(args[1:], onSet(smembers), func(result []member) resp.Reply {
-			return namesReply(resp.Set, inSetOrder(result))
-		})
-	}
+// combineSets returns the handler of SUNION, SINTER or SDIFF key [key ...].
+func combineSets(op operation) TxFunc {
+	return func(tx Tx, args [][]byte) resp.Reply { return (&combination{operation: op}).run(tx, len(args)-1) }
 }
 
 // setKeys returns the keys of SINTERCARD.
@@ -231,17 +220,17 @@ func setKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return args[2 : 2+n], resp.Reply{}
 }
 
-// planSetCount plans SINTERCARD numkeys key [key ...] [LIMIT limit].
-func planSetCount(args [][]byte) Plan {
+// sinterCard executes SINTERCARD numkeys key [key ...] [LIMIT limit].
+func sinterCard(tx Tx, args [][]byte) resp.Reply {
 	keys, problem := setKeys(args)
 	o := &combination{operation: intersection, countOnly: true}
 	if problem.Kind != resp.Error {
 		problem = o.parse(args[2+len(keys):], len(keys))
 	}
 	if problem.Kind == resp.Error {
-		return Plan{Reply: problem}
+		return problem
 	}
-	return o.plan(keys, onSet(smembers), nil)
+	return o.run(tx, len(keys))
 }
 
 // sortedSetKeys returns the keys of ZUNION and its variants.
@@ -258,24 +247,17 @@ func sortedSetKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return args[2 : 2+n], resp.Reply{}
 }
 
-// planSortedSetOperation returns the Plan function of ZUNION, ZINTER, ZDIFF or ZINTERCARD numkeys key
-// [key ...] [option ...].
-func planSortedSetOperation(preset combination) planFunc {
-	return func(args [][]byte) Plan {
+// combineSortedSets returns the handler of ZUNION, ZINTER, ZDIFF or ZINTERCARD numkeys key [key ...] [option ...].
+func combineSortedSets(preset combination) TxFunc {
+	preset.aggregate = aggregates["sum"]
+	return func(tx Tx, args [][]byte) resp.Reply {
 		keys, problem := sortedSetKeys(args)
 		if problem.Kind == resp.Error {
-			return Plan{Reply: problem}
+			return problem
 		}
 		o := preset
-		o.aggregate = aggregates["sum"]
 		o.invalid = o.parse(args[2+len(keys):], len(keys))
-		return o.plan(keys, readScored, func(result []member) resp.Reply {
-			slices.SortFunc(result, collection.Compare)
-			if o.withScores || o.isStored {
-				return scoresReply(resp.Pairs, result)
-			}
-			return namesReply(resp.Array, result)
-		})
+		return o.run(tx, len(keys))
 	}
 }
 
@@ -313,10 +295,11 @@ func (o *combination) parse(args [][]byte, inputs int) resp.Reply {
 			}
 			args = args[1+inputs:]
 		case combinesScores && isOption(option, "aggregate") && len(args) > 1:
-			o.aggregate, ok = aggregates[lowerName(args[1])]
-			if !ok {
+			aggregate, isKnown := aggregates[lowerName(args[1])]
+			if !isKnown {
 				return errSyntax
 			}
+			o.aggregate = aggregate
 			args = args[2:]
 		case !o.countOnly && !o.isStored && isOption(option, "withscores"):
 			o.withScores = true

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -102,14 +101,7 @@ func checkAlgebra(t *testing.T, hasSorted bool, check func(*rapid.T, []modelInpu
 			inputs = append(inputs, all[i])
 		}
 		check(t, inputs, func(line string, want resp.Reply) {
-			args := bytes.Fields([]byte(line))
-			c, _ := Find(args[0])
-			plan := c.Plan(args)
-			var parts []resp.Reply
-			for i := range plan.Steps() {
-				parts = append(parts, plan.Apply(entries[string(plan.Key(i))], plan.StepArgs(args[0], i), time.Now()))
-			}
-			if got, want := valkeytest.Show(plan.Join(parts)), valkeytest.Show(want); got != want {
+			if got, want := valkeytest.Show(transactLine(entries, line, nil)), valkeytest.Show(want); got != want {
 				t.Fatalf("%s: got\n%s\nwant\n%s", line, got, want)
 			}
 		})
@@ -164,4 +156,16 @@ func TestSortedSetOperationsEqualTheirDefinitions(t *testing.T) {
 		inputs[0].weight = 1
 		expect("zdiff"+keys+" withscores", sorted(difference, inputs))
 	})
+}
+
+func TestRepeatedInputsCountTowardsTheLimitOnData(t *testing.T) {
+	entries := map[string]*Entry{"k": {}}
+	applyLine(entries["k"], "zadd k 1.5 "+strings.Repeat("x", 1<<20))
+	fits := int(maxStepBytes / ReplySize(applyLine(entries["k"], "zrange k 0 -1 withscores")))
+	for count, want := range map[int]resp.Reply{fits: number(1), fits + 1: errTooMuchData} {
+		got := transactLine(entries, fmt.Sprint("zintercard ", count, strings.Repeat(" k", count)), nil)
+		if valkeytest.Show(got) != valkeytest.Show(want) {
+			t.Errorf("%d inputs: got %s, want %s", count, valkeytest.Show(got), valkeytest.Show(want))
+		}
+	}
 }

@@ -33,41 +33,38 @@ func (op bitOperation) apply(result, next []byte) {
 	}
 }
 
-// planBitOp plans BITOP AND|OR|XOR|NOT destination key [key ...]. Shorter values are padded with zeros.
-func planBitOp(args [][]byte) Plan {
+// bitOp executes BITOP AND|OR|XOR|NOT destination key [key ...]. Shorter values are padded with zeros.
+func bitOp(tx Tx, args [][]byte) resp.Reply {
 	name := lowerName(args[1])
 	op, isKnown := bitOperations[name]
 	switch {
 	case !isKnown:
-		return Plan{Reply: errSyntax}
+		return errSyntax
 	case name == "not" && len(args) != 4:
-		return Plan{Reply: resp.Errorf("ERR BITOP NOT must be called with a single source key.")}
+		return resp.Errorf("ERR BITOP NOT must be called with a single source key.")
 	}
-	return Plan{Sequence: func(r Runner) resp.Reply {
-		values := r.Run(Plan{Apply: onString(get), Args: args[3:], Width: 1, Join: joinList})
-		if values.Kind == resp.Error {
-			return values
+	operands := readStrings(tx, 1, len(args)-3)
+	length := 0
+	for _, value := range operands {
+		if value.Kind == resp.Error {
+			return value
 		}
-		length := 0
-		for _, value := range values.Items {
-			length = max(length, len(value.Text))
+		length = max(length, len(value.Text))
+	}
+	if length == 0 {
+		return unlessFailed(number(0), tx.ApplyAs(Deletes, resultKey, del, nil))
+	}
+	var first []byte
+	if name != "not" {
+		first = operands[0].Text
+		operands = operands[1:]
+	}
+	result := extended(first, int64(length))
+	for _, value := range operands {
+		op.apply(result, value.Text)
+		if name == "and" {
+			clear(result[len(value.Text):])
 		}
-		var first []byte
-		operands := values.Items
-		if name != "not" {
-			first = operands[0].Text
-			operands = operands[1:]
-		}
-		result := extended(first, int64(length))
-		for _, value := range operands {
-			op.apply(result, value.Text)
-			if name == "and" {
-				clear(result[len(value.Text):])
-			}
-		}
-		if len(result) == 0 {
-			return unlessFailed([]resp.Reply{r.Call("del", args[2])}, number(0))
-		}
-		return unlessFailed([]resp.Reply{r.Call("set", args[2], result)}, number(len(result)))
-	}}
+	}
+	return unlessFailed(number(length), tx.ApplyAs(Overwrites, resultKey, set, [][]byte{args[0], args[2], result}))
 }

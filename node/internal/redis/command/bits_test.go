@@ -44,25 +44,12 @@ func TestBitCountAndBitPosEqualALoopOverBits(t *testing.T) {
 	})
 }
 
-// storingRunner is an interleavedRunner that keeps the value of the last SET.
-type storingRunner struct {
-	interleavedRunner
-	value []byte
-}
-
-func (r *storingRunner) Call(_ string, args ...[]byte) resp.Reply {
-	r.value = args[1]
-	return resp.OK
-}
-
 func TestBitOpEqualsALoopOverBytes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := drawBitmap(t)
 		b := drawBitmap(t)
-		runner := &storingRunner{interleavedRunner: interleavedRunner{
-			entries: map[string]*Entry{"a": {Exists: true, Value: a}, "b": {Exists: true, Value: b}},
-			between: func() {},
-		}}
+		result := new(Entry)
+		entries := map[string]*Entry{"a": {Exists: true, Value: a}, "b": {Exists: true, Value: b}, "result": result}
 		length := max(len(a), len(b))
 		x := append(bytes.Clone(a), make([]byte, length)...)
 		y := append(bytes.Clone(b), make([]byte, length)...)
@@ -76,9 +63,9 @@ func TestBitOpEqualsALoopOverBytes(t *testing.T) {
 			wants["not result a"] = append(wants["not result a"], ^a[i])
 		}
 		for line, want := range wants {
-			planBitOp(bytes.Fields([]byte("bitop " + line))).Sequence(runner)
-			if !bytes.Equal(runner.value, want) {
-				t.Fatalf("bitop %s: got %x, want %x", line, runner.value, want)
+			transactLine(entries, "bitop "+line, nil)
+			if !bytes.Equal(result.Value, want) {
+				t.Fatalf("bitop %s: got %x, want %x", line, result.Value, want)
 			}
 		}
 	})

@@ -86,7 +86,7 @@ func TestEveryCommandChecksTheType(t *testing.T) {
 			applyLine(entry, create)
 			entry = stored(entry)
 			takesSets := own == collection.SortedSet && c.Flags&MovableKeys != 0 && c.Name != "zmpop"
-			if !isTyped || c.Has(Blocks) || line == "" || entry.Type == own || takesSets && entry.Type == collection.Set {
+			if !isTyped || c.Wait != nil || line == "" || entry.Type == own || takesSets && entry.Type == collection.Set {
 				continue
 			}
 			if reply := applyLine(entry, line); !bytes.Equal(reply.Text, errWrongType.Text) || entry.Changed {

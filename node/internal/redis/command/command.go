@@ -42,8 +42,11 @@ type Command struct {
 
 	// Apply executes a command on one key.
 	Apply ApplyFunc
-	// Plan splits a command into one step per key, or into a sequence of operations.
-	Plan func(args [][]byte) Plan
+	// Transact executes a command on several keys. Callers use it through Run.
+	Transact TxFunc
+	// Wait is set for a blocking command, whose Transact is then one attempt. It returns nil if args do not ask for
+	// blocking, and also an error reply if they are invalid.
+	Wait func(args [][]byte) (*Wait, resp.Reply)
 	// Keyless executes a command that needs no state. If Handle is also set, only scripts use Keyless.
 	Keyless func(args [][]byte, now time.Time) resp.Reply
 	// Handle executes a command on the connection, the node or a database.
@@ -134,7 +137,18 @@ func hasArity(args [][]byte, arity int) bool {
 	return len(args) == arity || arity < 0 && len(args) >= -arity
 }
 
-// Keys returns the keys that the command names, or an error reply if its key count is invalid.
+// Run executes a command that has Transact. A blocking command does not block.
+func (c *Command) Run(tx Tx, args [][]byte) resp.Reply {
+	if c.Wait != nil {
+		if _, problem := c.Wait(args); problem.Kind == resp.Error {
+			return problem
+		}
+	}
+	return c.Transact(tx, args)
+}
+
+// Keys returns the keys that the command names, or an error reply if its key count is invalid. The result may
+// be a part of args, and must not be modified.
 func (c *Command) Keys(args [][]byte) ([][]byte, resp.Reply) {
 	switch {
 	case c.FindKeys != nil:
@@ -146,8 +160,16 @@ func (c *Command) Keys(args [][]byte) ([][]byte, resp.Reply) {
 	if last < 0 {
 		last += len(args)
 	}
-	var keys [][]byte
-	for i := c.KeyArgs.First; i > 0 && i <= last && i < len(args); i += c.KeyArgs.Step {
+	first := c.KeyArgs.First
+	last = min(last, len(args)-1)
+	switch {
+	case first == 0 || first > last:
+		return nil, resp.Reply{}
+	case c.KeyArgs.Step == 1:
+		return args[first : last+1], resp.Reply{}
+	}
+	keys := make([][]byte, 0, (last-first)/c.KeyArgs.Step+1)
+	for i := first; i <= last; i += c.KeyArgs.Step {
 		keys = append(keys, args[i])
 	}
 	return keys, resp.Reply{}

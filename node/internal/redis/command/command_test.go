@@ -198,7 +198,7 @@ func TestRegistryRowsAreConsistent(t *testing.T) {
 	}
 	for _, c := range registry {
 		handlers := 0
-		for _, isSet := range []bool{c.Apply != nil, c.Plan != nil, c.Handle != nil || c.Keyless != nil, c.Publish != nil, c.Has(RunsScript)} {
+		for _, isSet := range []bool{c.Apply != nil, c.Transact != nil, c.Handle != nil || c.Keyless != nil, c.Publish != nil, c.Has(RunsScript)} {
 			if isSet {
 				handlers++
 			}
@@ -213,6 +213,8 @@ func TestRegistryRowsAreConsistent(t *testing.T) {
 			"has Apply but not exactly one key":     c.Apply != nil && (c.KeyArgs.First == 0 || c.KeyArgs.Last != c.KeyArgs.First),
 			"has the wrong role for its flags":      (mayWrite || c.Publish != nil) != (c.Role >= token.Write),
 			"needs no token":                        c.Role == token.None && c.Flags&NoAuth == 0 && c.Name != "ping",
+			"blocks without Transact":               c.Wait != nil && c.Transact == nil,
+			"declares a derived trait":              c.Has(Overwrites | Takes),
 			"is a blind write but does not write":   c.Blind != nil && !mayWrite,
 			"is a barrier or immediate key command": (c.Barrier || c.Immediate) && c.Handle == nil,
 		} {

@@ -12,6 +12,15 @@ import (
 // ReplyOverhead is the approximate memory that a reply needs in addition to its text.
 const ReplyOverhead = 80
 
+// ReplySize returns the approximate memory usage of a reply.
+func ReplySize(r resp.Reply) int64 {
+	size := int64(len(r.Text)) + ReplyOverhead
+	for _, item := range r.Items {
+		size += ReplySize(item)
+	}
+	return size
+}
+
 func dbSize(env *Env, _ [][]byte) resp.Reply { return resp.Number(env.Session.Database().Size()) }
 
 func randomKey(env *Env, _ [][]byte) resp.Reply {
@@ -78,7 +87,7 @@ func scan(env *Env, args [][]byte) resp.Reply {
 	var types []resp.Reply
 	if o.typeName != nil { // a listing has no content types, so the keys are read
 		types = env.Session.TypesOf(names)
-		if failure := firstError(types); failure.Kind == resp.Error {
+		if failure := unlessFailed(resp.OK, types...); failure.Kind == resp.Error {
 			return failure
 		}
 	}

@@ -8,12 +8,23 @@
 //
 //   - Apply is for a command on one key. It is a function from the key's [Entry] to the next
 //     entry and a reply, so the caller may run it again on a newer entry.
-//   - Plan is for a command on several keys. It splits the command into one Apply step per key, or
-//     into a sequence of operations, which share one transaction.
+//   - Transact is for a command on several keys. It receives the command's transaction as a [Tx], and
+//     executes steps in it. A step is an Apply function on one of the keys.
 //   - Keyless is for a command that needs only its arguments and the time.
 //   - A script has no handler, but the trait [RunsScript].
 //   - Handle is for a command on the connection, the node or a whole database. It reaches these
 //     through the interfaces in [Env].
+//
+// # Commands on several keys
+//
+// A transaction is not rolled back when a command replies with an error, so a handler checks all keys before
+// it changes any. It validates its arguments before its first step, which reports an invalid or forbidden key.
+//
+// A step has the traits of its row, which decide whether it needs free space and whether it discards elements that
+// await redelivery. A handler uses Tx.ApplyAs where they differ: LMOVE pops in one step and pushes in another.
+//
+// A blocking command also has a Wait function, and its handler is one attempt. The caller repeats the attempt
+// while the reply is null. Inside MULTI and scripts there is only one.
 //
 // # Collections
 //

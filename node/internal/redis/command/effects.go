@@ -40,10 +40,12 @@ const (
 	VisitsAllKeys
 	// PicksKey marks RANDOMKEY, which may have to visit every dead key.
 	PicksKey
-	// Blocks marks commands whose plan can have a Wait.
-	Blocks
 	// Timed marks commands that store or compare cluster times. They fail while the cluster time is unknown.
 	Timed
+	// Overwrites marks a write that does not use the previous value, and Takes a pop whose elements may exist only in
+	// the reply. No row declares them, see Effects.
+	Overwrites
+	Takes
 
 	// RunsScript marks EVAL and its variants, and ByHash those that name a cached script.
 	RunsScript
@@ -84,7 +86,22 @@ const (
 )
 
 // Has reports whether the command has any of the given traits.
-func (c *Command) Has(traits Traits) bool { return c.Traits&traits != 0 }
+func (c *Command) Has(traits Traits) bool { return c.Traits.Has(traits) }
+
+// Has reports whether t includes any of the given traits.
+func (t Traits) Has(traits Traits) bool { return t&traits != 0 }
+
+// Effects returns the traits of one call of the command, including those that follow from Blind and Undo.
+func (c *Command) Effects(args [][]byte) Traits {
+	effects := c.Traits
+	if c.Blind != nil && c.Blind(args) {
+		effects |= Overwrites
+	}
+	if c.Undo != nil {
+		effects |= Takes
+	}
+	return effects
+}
 
 // ofType sets the Type of commands.
 func ofType(kind collection.Type, commands []Command) []Command {
@@ -94,13 +111,13 @@ func ofType(kind collection.Type, commands []Command) []Command {
 	return commands
 }
 
-// HasDiscarded reports whether a step of the command, which has just been applied to entry, has deleted or
+// HasDiscarded reports whether a step with these traits, which has just been applied to entry, has deleted or
 // replaced the value as a whole. Removing the last member does not count.
-func (c *Command) HasDiscarded(entry *Entry) bool {
+func (t Traits) HasDiscarded(entry *Entry) bool {
 	if !entry.Changed {
 		return entry.DeletedMissing
 	}
-	return c.Has(Replaces) || entry.Type == collection.String && (c.Has(Clears) || !c.Has(Decodes))
+	return t.Has(Replaces) || entry.Type == collection.String && (t.Has(Clears) || !t.Has(Decodes))
 }
 
 // UndoPop returns the command, without its key, that puts the elements in the reply of a pop back where they
@@ -113,7 +130,7 @@ func (c *Command) UndoPop(args [][]byte, reply resp.Reply) (undo [][]byte) {
 		undo = append(undo, []byte(word))
 	}
 	texts := appendTexts(nil, reply)
-	if c.Plan != nil { // the reply starts with the key
+	if c.Transact != nil { // the reply starts with the key
 		texts = texts[1:]
 	}
 	slices.Reverse(texts) // this also puts each score before its member
@@ -141,7 +158,10 @@ func undoMultiPop(args [][]byte) []string {
 	if !ok {
 		from, _ = parseSide(args[len(args)-3], "left", "right")
 	}
-	return []string{from.prefix() + "push"}
+	if from == right {
+		return []string{"rpush"}
+	}
+	return []string{"lpush"}
 }
 
 // selectsOther is the ChangesContext function of SELECT.

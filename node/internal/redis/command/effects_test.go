@@ -40,7 +40,7 @@ func TestSynonymsDeclareTheSameEffects(t *testing.T) {
 		first := byName[names[0]]
 		for _, name := range names[1:] {
 			c := byName[name]
-			if c.Traits&^Blocks != first.Traits || c.Type != first.Type || (c.Undo == nil) != (first.Undo == nil) {
+			if c.Traits != first.Traits || c.Type != first.Type || (c.Undo == nil) != (first.Undo == nil) {
 				t.Errorf("%s and %s differ in their traits (%b and %b), type or Undo",
 					name, first.Name, c.Traits, first.Traits)
 			}

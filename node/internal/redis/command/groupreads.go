@@ -7,24 +7,27 @@ import (
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
-// planGroupRead plans XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key
+// xreadGroup executes XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key
 // [key ...] id [id ...].
-func planGroupRead(args [][]byte) Plan {
+func xreadGroup(tx Tx, args [][]byte) resp.Reply {
 	r, problem := parseStreamRead(args, true)
 	if problem.Kind == resp.Error {
-		return Plan{Reply: problem}
+		return problem
 	}
-	plan := r.groupPlan()
-	if r.wait != nil {
-		plan.Wait = r.wait
-		r.wait.Keys = r.keys
-		r.wait.Group = fmt.Sprintf("%q %q", r.group, r.keys)
-		r.wait.Retry = func() Plan {
-			r.isWaiting = true
-			return plan
-		}
+	return r.readGroups(tx)
+}
+
+// waitForGroup is the Wait function of XREADGROUP.
+func waitForGroup(args [][]byte) (*Wait, resp.Reply) {
+	r, problem := parseStreamRead(args, true)
+	if problem.Kind == resp.Error || r.wait == nil {
+		return nil, problem
 	}
-	return plan
+	r.isWaiting = true // only Retry uses r
+	r.wait.Keys = r.keys
+	r.wait.Group = fmt.Sprintf("%q %q", r.group, r.keys)
+	r.wait.Retry = func(tx Tx, _ [][]byte) resp.Reply { return r.readGroups(tx) }
+	return r.wait, resp.Reply{}
 }
 
 func groupReadKeys(args [][]byte) ([][]byte, resp.Reply) {
@@ -32,33 +35,27 @@ func groupReadKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return r.keys, problem
 }
 
-// groupPlan checks all streams before it reads any. An error must not hide entries that have become pending.
-func (r *streamRead) groupPlan() Plan {
-	read := Plan{Apply: onStream(r.readForGroup), Args: r.stepArgs(), Width: 2, Join: r.join}
-	if len(r.keys) == 1 {
-		return read
-	}
-	check := read
-	check.Join = joinList
-	check.Apply = onStream(func(c *members, args [][]byte) resp.Reply {
-		_, _, problem := r.findGroup(c, args)
-		return problem
-	})
-	return Plan{Sequence: func(runner Runner) resp.Reply {
-		if problem := runner.Run(check); problem.Kind == resp.Error {
+// readGroups checks all streams before it reads any. An error must not hide entries that have become pending.
+func (r *streamRead) readGroups(tx Tx) resp.Reply {
+	if len(r.keys) > 1 {
+		checks := r.applyEach(tx, func(c *members, args [][]byte) resp.Reply {
+			_, _, problem := r.findGroup(c, args)
+			return problem
+		})
+		if problem := unlessFailed(resp.OK, checks...); problem.Kind == resp.Error {
 			return problem
 		}
-		return runner.Run(read)
-	}}
+	}
+	return r.join(r.applyEach(tx, r.readForGroup))
 }
 
-// findGroup returns the group in one stream and the ID in args[2], which is MaxID for ">".
+// findGroup returns the group in the stream args[0], and the ID in args[1], which is MaxID for ">".
 func (r *streamRead) findGroup(c *members, args [][]byte) (*group, streamID, resp.Reply) {
 	g := c.group(r.group)
-	id, ok := collection.ParseID(args[2], 0)
-	switch text := string(args[2]); {
+	id, ok := collection.ParseID(args[1], 0)
+	switch text := string(args[1]); {
 	case g == nil:
-		return nil, id, errNoGroup(args[1], r.group, " in XREADGROUP with GROUP option")
+		return nil, id, errNoGroup(args[0], r.group, " in XREADGROUP with GROUP option")
 	case text == "$" || text == "+":
 		return nil, id, resp.Errorf("ERR The %[1]s ID is meaningless in the context of XREADGROUP: you want to read "+
 			"the history of this consumer by specifying a proper ID, or use the > ID to get new messages. "+

@@ -1,7 +1,9 @@
 package command
 
 import (
+	"bytes"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/redis/internal/hyperloglog"
@@ -56,9 +58,9 @@ func pfAdd(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	return number(0)
 }
 
-// pfCount executes PFCOUNT key. Unlike Redis, it caches the count in the entry instead of the value, so that it stays
-// a read.
-func pfCount(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
+// countSketch is pfCount for one key. Unlike Redis, it caches the count in the entry instead of the value, so that it
+// stays a read.
+func countSketch(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	if entry.sketchCount == 0 {
 		sketch, err := hyperloglog.Decode(sketchIn(entry))
 		if err != nil {
@@ -69,58 +71,49 @@ func pfCount(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	return resp.Number(entry.sketchCount)
 }
 
-// planUnion returns a plan that reads each key in its own step, and passes the union of the sketches to use.
-func planUnion(keys [][]byte, use func(*hyperloglog.Sketch) resp.Reply) Plan {
-	return Plan{Apply: onString(get), Args: keys, Width: 1, Join: func(values []resp.Reply) resp.Reply {
-		merged := new(hyperloglog.Sketch)
-		for _, value := range values {
-			switch value.Kind {
-			case resp.Error:
-				return value
-			case resp.Null:
-				continue
-			}
-			if err := merged.MergeValue(value.Text); err != nil {
-				return sketchError(err)
-			}
+// mergeSketches merges the first count keys into merged. It returns an error reply if one is not a valid sketch.
+func mergeSketches(tx Tx, count int, merged *hyperloglog.Sketch) resp.Reply {
+	for _, value := range readStrings(tx, 0, count) {
+		switch value.Kind {
+		case resp.Error:
+			return value
+		case resp.Null:
+			continue
 		}
-		return use(merged)
-	}}
+		if err := merged.MergeValue(value.Text); err != nil {
+			return sketchError(err)
+		}
+	}
+	return resp.Reply{}
 }
 
-// planPFCount plans PFCOUNT key [key ...].
-func planPFCount(args [][]byte) Plan {
+// pfCount executes PFCOUNT key [key ...].
+func pfCount(tx Tx, args [][]byte) resp.Reply {
 	if len(args) == 2 {
-		return planStep(args[1], onString(pfCount))
+		return tx.Apply(0, onString(countSketch), nil)
 	}
-	return planUnion(args[1:], func(merged *hyperloglog.Sketch) resp.Reply { return resp.Number(merged.Count()) })
+	merged := new(hyperloglog.Sketch)
+	if problem := mergeSketches(tx, len(args)-1, merged); problem.Kind == resp.Error {
+		return problem
+	}
+	return resp.Number(merged.Count())
 }
 
-// planPFMerge plans PFMERGE destination [source ...]. The destination is read with the sources,
-// because Redis reports an invalid destination first.
-func planPFMerge(args [][]byte) Plan {
-	write := func(sources *hyperloglog.Sketch) Plan {
-		return planStep(args[1], onString(func(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
-			sketch, err := hyperloglog.Decode(sketchIn(entry))
-			if err != nil {
-				return sketchError(err)
-			}
-			sketch.Merge(sources)
-			return storeSketch(entry, sketch.Encode(), resp.OK)
-		}))
-	}
-	if areSame(args[1:]) {
-		return write(new(hyperloglog.Sketch))
-	}
-	return Plan{Sequence: func(r Runner) resp.Reply {
-		var sources *hyperloglog.Sketch
-		read := r.Run(planUnion(args[1:], func(merged *hyperloglog.Sketch) resp.Reply {
-			sources = merged
-			return resp.OK
-		}))
-		if read.Kind == resp.Error {
-			return read
+// pfMerge executes PFMERGE destination [source ...]. The destination is read with the sources, because Redis reports
+// an invalid destination first.
+func pfMerge(tx Tx, args [][]byte) resp.Reply {
+	sources := new(hyperloglog.Sketch)
+	if slices.ContainsFunc(args[2:], func(key []byte) bool { return !bytes.Equal(key, args[1]) }) {
+		if problem := mergeSketches(tx, len(args)-1, sources); problem.Kind == resp.Error {
+			return problem
 		}
-		return r.Run(write(sources))
-	}}
+	}
+	return tx.Apply(resultKey, onString(func(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
+		sketch, err := hyperloglog.Decode(sketchIn(entry))
+		if err != nil {
+			return sketchError(err)
+		}
+		sketch.Merge(sources)
+		return storeSketch(entry, sketch.Encode(), resp.OK)
+	}), nil)
 }

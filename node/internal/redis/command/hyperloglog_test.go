@@ -1,11 +1,9 @@
 package command
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -49,35 +47,16 @@ func TestAHyperLogLogAboveTheSizeLimitIsNotWritten(t *testing.T) {
 	}
 }
 
-// interleavedRunner runs the plans of a sequence on entries, and calls between after each.
-type interleavedRunner struct {
-	Runner
-	entries map[string]*Entry
-	between func()
-}
-
-func (r interleavedRunner) Run(plan Plan) resp.Reply {
-	defer r.between()
-	replies := make([]resp.Reply, plan.Steps())
-	for i := range replies {
-		replies[i] = plan.Apply(r.entries[string(plan.Key(i))], plan.StepArgs(nil, i), time.Now())
-	}
-	return plan.Join(replies)
-}
-
 func TestPFMergeKeepsConcurrentAdditionsToItsDestination(t *testing.T) {
 	destination := new(Entry)
 	source := new(Entry)
 	applyLine(source, "pfadd source a b")
 	added := 0
-	runner := interleavedRunner{
-		entries: map[string]*Entry{"destination": destination, "source": source},
-		between: func() {
-			added++
-			applyLine(destination, fmt.Sprint("pfadd destination ", added))
-		},
-	}
-	reply := planPFMerge(bytes.Fields([]byte("pfmerge destination source"))).Sequence(runner)
+	entries := map[string]*Entry{"destination": destination, "source": source}
+	reply := transactLine(entries, "pfmerge destination source", func() {
+		added++
+		applyLine(destination, fmt.Sprint("pfadd destination ", added))
+	})
 	count := applyLine(destination, "pfcount destination").Integer
 	if got := valkeytest.Show(reply); got != "OK" || count != int64(2+added) {
 		t.Errorf("got %s and the count %d, want OK and %d", got, count, 2+added)

@@ -54,6 +54,29 @@ func exists(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	return resp.OneIf(entry.Exists)
 }
 
+// rename executes RENAME source destination.
+func rename(tx Tx, args [][]byte) resp.Reply {
+	if found := tx.Apply(sourceKey, exists, nil); isZeroOrError(found) {
+		return unlessFailed(errNoSuchKey, found)
+	}
+	if !bytes.Equal(args[1], args[2]) {
+		tx.Rename(sourceKey, destinationKey)
+	}
+	return resp.OK
+}
+
+// renameNX executes RENAMENX source destination.
+func renameNX(tx Tx, _ [][]byte) resp.Reply {
+	if found := tx.Apply(sourceKey, exists, nil); isZeroOrError(found) {
+		return unlessFailed(errNoSuchKey, found)
+	}
+	if tx.Apply(destinationKey, exists, nil).Integer > 0 {
+		return number(0)
+	}
+	tx.Rename(sourceKey, destinationKey)
+	return number(1)
+}
+
 func typeOf(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	if entry.Exists {
 		return resp.StatusText(entry.Type.String())

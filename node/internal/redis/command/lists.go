@@ -247,8 +247,31 @@ func parseMove(args [][]byte) (from, to side, ok bool) {
 	return from, to, isFromValid && isToValid
 }
 
-// rotate executes LMOVE source destination LEFT|RIGHT LEFT|RIGHT or RPOPLPUSH source destination for a
-// source that is also the destination.
+// lmove executes LMOVE source destination LEFT|RIGHT LEFT|RIGHT or RPOPLPUSH source destination.
+func lmove(tx Tx, args [][]byte) resp.Reply {
+	if bytes.Equal(args[1], args[2]) {
+		return tx.Apply(sourceKey, onList(rotate), args)
+	}
+	from, to, ok := parseMove(args)
+	if !ok {
+		return unlessFailed(errSyntax, tx.CheckKeys())
+	}
+	length := onList(countMembers)
+	if n := tx.Apply(sourceKey, length, nil); isZeroOrError(n) {
+		return unlessFailed(null, n)
+	}
+	if n := tx.Apply(destinationKey, length, nil); n.Kind == resp.Error {
+		return n
+	}
+	element := tx.ApplyAs(Decodes|Removes|Pops|Takes, sourceKey, onList(popElements(from)), args[:2])
+	if element.Kind != resp.Bulk {
+		return element
+	}
+	pushed := tx.ApplyAs(Decodes|Pushes, destinationKey, onList(push(to)), [][]byte{args[0], args[2], element.Text})
+	return unlessFailed(element, pushed)
+}
+
+// rotate is the only step of lmove for a source that is also the destination.
 func rotate(c *members, args [][]byte) resp.Reply {
 	from, to, ok := parseMove(args)
 	if !ok {

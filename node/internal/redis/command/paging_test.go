@@ -226,11 +226,16 @@ func TestApproximateTrimmingRemovesWholePages(t *testing.T) {
 
 func TestABlockedReadWaitsAfterTheLastID(t *testing.T) {
 	args := bytes.Fields([]byte("xread block 1500 streams k k $ 9"))
-	plan := planStreamRead(args)
-	reply := oneEntry{pagedEntry("xadd k 5-%d a b", 3), time.Now()}.Run(plan)
-	retry := string(bytes.Join(plan.Wait.Retry().Args, []byte(" ")))
-	if reply.Kind != resp.NullArray || retry != "k 5-2 k 9-0" || plan.Wait.Timeout != 1500*time.Millisecond {
-		t.Errorf("got %s, then %q for %v", valkeytest.Show(reply), retry, plan.Wait.Timeout)
+	wait := byName["xread"].WaitOf(args)
+	entry := pagedEntry("xadd k 5-%d a b", 3)
+	reply := wait.First(txOnOne(entry, time.Now()), args)
+	retry := string(bytes.Join(wait.Resolved[4:], []byte(" ")))
+	if reply.Kind != resp.NullArray || retry != "k k 5-2 9-0" || wait.Timeout != 1500*time.Millisecond {
+		t.Errorf("got %s, then %q for %v", valkeytest.Show(reply), retry, wait.Timeout)
+	}
+	applyLine(entry, "xadd k 5-3 a b")
+	if got := valkeytest.Show(wait.Retry(txOnOne(entry, time.Now()), args)); !strings.Contains(got, `"5-3"`) {
+		t.Errorf("the retry got %s, want the entry 5-3", got)
 	}
 }
 
@@ -245,14 +250,7 @@ func TestIntersectionsAndDifferencesDoNotListALargeInput(t *testing.T) {
 	} {
 		pages.Evict()
 		pages.Reads = 0
-		args := bytes.Fields([]byte(line))
-		c, _ := Find(args[0])
-		plan := c.Plan(args)
-		var parts []resp.Reply
-		for i := range plan.Steps() {
-			parts = append(parts, plan.Apply(entries[string(plan.Key(i))], plan.StepArgs(args[0], i), time.Now()))
-		}
-		if got := valkeytest.Show(plan.Join(parts)); got != want || pages.Reads > 10 {
+		if got := valkeytest.Show(transactLine(entries, line, nil)); got != want || pages.Reads > 10 {
 			t.Errorf("%s: got %s after reading %d pages, want %s", line, got, pages.Reads, want)
 		}
 	}

@@ -109,7 +109,7 @@ func deleteRange(kind rangeKind) collectionFunc {
 type rangeQuery struct {
 	kind                  rangeKind
 	isReverse, withScores bool
-	// isStored is set for ZRANGESTORE, which needs the scores and has no WITHSCORES.
+	// isStored is set for ZRANGESTORE, which has no WITHSCORES.
 	isStored bool
 	// offset and count are the arguments of LIMIT. A negative count means all.
 	offset, count int64
@@ -168,31 +168,40 @@ func (q *rangeQuery) limit(c *members, from, to int) []member {
 	return c.take(from, to, count, side(q.isReverse))
 }
 
+// selectMembers returns a copy of the members that the arguments of ZRANGE select, or an error reply.
+func (q *rangeQuery) selectMembers(c *members, args [][]byte) ([]member, resp.Reply) {
+	if problem := q.parse(args[4:]); problem.Kind == resp.Error {
+		return nil, problem
+	}
+	low := args[2]
+	high := args[3]
+	if q.isReverse && q.kind != byRank {
+		low, high = high, low
+	}
+	from, to, problem := c.between(q.kind, low, high)
+	if problem.Kind == resp.Error {
+		return nil, problem
+	}
+	if q.isReverse && q.kind == byRank {
+		from, to = to, from
+		from = c.Len() - from
+		to = c.Len() - to
+	}
+	return q.limit(c, from, to), resp.Reply{}
+}
+
 // zrange returns the handler of ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count]
 // [WITHSCORES], or of an older variant whose name implies the options in preset.
 func zrange(preset rangeQuery) collectionFunc {
 	return func(c *members, args [][]byte) resp.Reply {
 		q := preset
-		if problem := q.parse(args[4:]); problem.Kind == resp.Error {
+		list, problem := q.selectMembers(c, args)
+		switch {
+		case problem.Kind == resp.Error:
 			return problem
+		case q.withScores:
+			return scoresReply(resp.Pairs, list)
 		}
-		low := args[2]
-		high := args[3]
-		if q.isReverse && q.kind != byRank {
-			low, high = high, low
-		}
-		from, to, problem := c.between(q.kind, low, high)
-		if problem.Kind == resp.Error {
-			return problem
-		}
-		if q.isReverse && q.kind == byRank {
-			from, to = to, from
-			from = c.Len() - from
-			to = c.Len() - to
-		}
-		if q.withScores || q.isStored {
-			return scoresReply(resp.Pairs, q.limit(c, from, to))
-		}
-		return namesReply(resp.Array, q.limit(c, from, to))
+		return namesReply(resp.Array, list)
 	}
 }

@@ -10,12 +10,12 @@ var hyperLogLogCommands = []Command{
 	},
 	{
 		Name: "pfcount", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: allKeys,
-		Plan:  planPFCount,
-		Since: "2.8.9", Group: "hyperloglog", Summary: "Estimates the number of distinct elements in HyperLogLogs",
+		Transact: pfCount,
+		Since:    "2.8.9", Group: "hyperloglog", Summary: "Estimates the number of distinct elements in HyperLogLogs",
 	},
 	{
 		Name: "pfmerge", Arity: -2, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
-		Plan:  planPFMerge,
-		Since: "2.8.9", Group: "hyperloglog", Summary: "Merges HyperLogLogs into the first one",
+		Transact: pfMerge,
+		Since:    "2.8.9", Group: "hyperloglog", Summary: "Merges HyperLogLogs into the first one",
 	},
 }

@@ -42,7 +42,7 @@ var streamCommands = []Command{
 	},
 	{
 		Name: "xread", Arity: -4, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: streamKeys,
-		Plan: planStreamRead, Traits: Blocks | MetersReply,
+		Transact: xread, Wait: waitForEntries, Traits: MetersReply,
 		Since: "5.0.0", Group: "stream", Summary: "Returns or waits for the entries after an ID",
 	},
 	{
@@ -57,7 +57,7 @@ var streamCommands = []Command{
 	},
 	{
 		Name: "xreadgroup", Arity: -7, Flags: Write | MovableKeys, Role: token.Write, FindKeys: groupReadKeys,
-		Plan: planGroupRead, Traits: Blocks | Removes | Timed | MetersReply,
+		Transact: xreadGroup, Wait: waitForGroup, Traits: Removes | Timed | MetersReply,
 		Since: "5.0.0", Group: "stream", Summary: "Delivers entries to a consumer, or waits for them",
 	},
 	{

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"time"
 
@@ -144,6 +145,28 @@ func setNX(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 		return reply
 	}
 	return resp.OneIf(written)
+}
+
+// mset executes MSET key value [key value ...]. For a repeated key, the last value wins.
+func mset(tx Tx, args [][]byte) resp.Reply {
+	if len(args)%2 == 0 {
+		return WrongArity("mset")
+	}
+	// Each pair starts at position 1 of its slice, as it does in SET.
+	replies := collect(tx, len(args)/2, func(i int) resp.Reply { return tx.Apply(i, set, args[2*i:2*i+3]) })
+	return unlessFailed(resp.OK, replies...)
+}
+
+// msetNX executes MSETNX key value [key value ...].
+func msetNX(tx Tx, args [][]byte) resp.Reply {
+	if len(args)%2 == 0 {
+		return WrongArity("msetnx")
+	}
+	found := collect(tx, len(args)/2, func(i int) resp.Reply { return tx.Apply(i, exists, nil) })
+	if slices.ContainsFunc(found, func(r resp.Reply) bool { return r.Kind == resp.Error || r.Integer > 0 }) {
+		return unlessFailed(number(0), found...)
+	}
+	return unlessFailed(number(1), mset(tx, args))
 }
 
 func getSet(entry *Entry, args [][]byte, now time.Time) resp.Reply {

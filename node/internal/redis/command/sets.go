@@ -1,6 +1,10 @@
 package command
 
-import "github.com/protocol7/snakes/node/internal/redis/resp"
+import (
+	"bytes"
+
+	"github.com/protocol7/snakes/node/internal/redis/resp"
+)
 
 // sadd executes SADD key member [member ...].
 func sadd(c *members, args [][]byte) resp.Reply {
@@ -31,5 +35,22 @@ func spop(c *members, args [][]byte) resp.Reply {
 	return namesReply(resp.Set, popped)
 }
 
-// smove executes SMOVE source destination member for a source that is also the destination.
-func smove(c *members, args [][]byte) resp.Reply { return isPresent(c.Get(args[3])) }
+// smove executes SMOVE source destination member.
+func smove(tx Tx, args [][]byte) resp.Reply {
+	withMember := args[1:] // the member is at position 2, as in SADD
+	if found := tx.Apply(sourceKey, exists, nil); isZeroOrError(found) {
+		return found
+	}
+	if size := tx.Apply(destinationKey, onSet(countMembers), nil); size.Kind == resp.Error {
+		return size
+	}
+	found := tx.Apply(sourceKey, onSet(lookUp(isPresent)), withMember)
+	if isZeroOrError(found) || bytes.Equal(args[1], args[2]) {
+		return found
+	}
+	// Unlike the removal, the addition needs free space.
+	if added := tx.ApplyAs(Decodes, destinationKey, onSet(sadd), withMember); added.Kind == resp.Error {
+		return added
+	}
+	return tx.Apply(sourceKey, onSet(removeMembers), withMember)
+}

@@ -11,49 +11,36 @@ import (
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
-// This file plans the commands that read some keys and then overwrite another one: COPY and the
+// This file holds the commands that read some keys and then overwrite another one: COPY and the
 // commands that end in STORE. The destination is written once, or not at all.
 
-// planStore plans a command that stores the result of read, a set or pairs of members and scores, as a
-// collection of the given type.
-func planStore(destination []byte, kind collection.Type, read Plan) Plan {
-	write := func(result resp.Reply) ApplyFunc {
-		list := membersOf(result)
-		for i := range list {
-			list[i].Score = withoutNegativeZero(list[i].Score)
+// storeMembers replaces the destination and its TTL by a collection with the given members, and returns their
+// number. It deletes the key if there are none. It takes ownership of list.
+func storeMembers(tx Tx, kind collection.Type, list []member) resp.Reply {
+	for i, m := range list {
+		list[i] = member{Name: m.Name}
+		if kind == collection.SortedSet {
+			list[i].Score = withoutNegativeZero(m.Score)
 		}
-		return func(entry *Entry, _ [][]byte, _ time.Time) resp.Reply { return entry.replace(kind, list) }
 	}
-	return Plan{Sequence: func(r Runner) resp.Reply {
-		result := r.Run(read)
-		if result.Kind == resp.Error {
-			return result
+	return tx.Apply(resultKey, func(entry *Entry, _ [][]byte, now time.Time) resp.Reply {
+		if len(list) == 0 {
+			del(entry, nil, now)
+			return number(0)
 		}
-		return r.Run(planStep(destination, write(result)))
-	}}
+		next := Entry{MaxValue: entry.MaxValue, Pages: entry.Pages}
+		if problem, ok := noMembers(&next, kind).put(list...); !ok {
+			return problem
+		}
+		*entry = next
+		return number(len(list))
+	}, nil)
 }
 
-// replace replaces the value and its TTL by a collection with the given members, and returns their
-// number. It deletes the key if there are none.
-func (e *Entry) replace(kind collection.Type, list []member) resp.Reply {
-	if len(list) == 0 {
-		del(e, nil, time.Time{})
-		return number(0)
-	}
-	next := Entry{MaxValue: e.MaxValue, Pages: e.Pages}
-	c := noMembers(&next, kind)
-	if problem, ok := c.put(slices.Clone(list)...); !ok {
-		return problem
-	}
-	*e = next
-	return number(len(list))
-}
-
-// planSetStore returns the Plan function of SUNIONSTORE, SINTERSTORE or SDIFFSTORE destination key
-// [key ...].
-func planSetStore(op operation) planFunc {
-	return func(args [][]byte) Plan {
-		return planStore(args[1], collection.Set, planSetOperation(op)(args[1:]))
+// storeSets returns the handler of SUNIONSTORE, SINTERSTORE or SDIFFSTORE destination key [key ...].
+func storeSets(op operation) TxFunc {
+	return func(tx Tx, args [][]byte) resp.Reply {
+		return (&combination{operation: op, isStored: true}).run(tx, len(args)-2)
 	}
 }
 
@@ -69,89 +56,74 @@ func sortedSetStoreKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return slices.Concat(args[1:2], sources), resp.Reply{}
 }
 
-// planSortedSetStore returns the Plan function of ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE destination
-// numkeys key [key ...] [option ...].
-func planSortedSetStore(op operation) planFunc {
-	planRead := planSortedSetOperation(combination{operation: op, isStored: true})
-	return func(args [][]byte) Plan {
-		read := planRead(withoutDestination(args))
-		if read.Apply == nil {
-			return read
-		}
-		return planStore(args[1], collection.SortedSet, read)
+// storeSortedSets returns the handler of ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE destination numkeys key [key ...]
+// [option ...].
+func storeSortedSets(op operation) TxFunc {
+	combine := combineSortedSets(combination{operation: op, isStored: true})
+	return func(tx Tx, args [][]byte) resp.Reply { return combine(tx, withoutDestination(args)) }
+}
+
+// zrangeStore executes ZRANGESTORE destination source start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count].
+func zrangeStore(tx Tx, args [][]byte) resp.Reply {
+	var list []member
+	read := onSortedSet(func(c *members, args [][]byte) (problem resp.Reply) {
+		list, problem = (&rangeQuery{isStored: true}).selectMembers(c, args)
+		return problem
+	})
+	if problem := tx.Apply(resultKey+1, read, args[1:]); problem.Kind == resp.Error {
+		return problem
 	}
+	return storeMembers(tx, collection.SortedSet, list)
 }
 
-// planRangeStore plans ZRANGESTORE destination source start stop [BYSCORE | BYLEX] [REV] [LIMIT offset
-// count].
-func planRangeStore(args [][]byte) Plan {
-	read := planWhole(args[2], withoutDestination(args), onSortedSet(zrange(rangeQuery{isStored: true})))
-	return planStore(args[1], collection.SortedSet, read)
-}
+var errCopyToItself = resp.Errorf("ERR source and destination objects are the same")
 
-// planCopy plans COPY source destination [DB number] [REPLACE].
-func planCopy(args [][]byte) Plan {
-	c := &copying{source: args[1], destination: args[2], database: -1}
+// copyKey executes COPY source destination [DB number] [REPLACE].
+func copyKey(tx Tx, args [][]byte) resp.Reply {
+	c := new(copying)
+	database := -1
 	for options := args[3:]; len(options) > 0; options = options[1:] {
 		switch {
 		case isOption(options[0], "replace"):
 			c.replaces = true
 		case isOption(options[0], "db") && len(options) > 1:
 			options = options[1:]
-			number, err := strconv.Atoi(string(options[0]))
-			if err != nil {
-				return Plan{Reply: errNotInteger}
+			var err error
+			if database, err = strconv.Atoi(string(options[0])); err != nil {
+				return errNotInteger
 			}
-			if number < 0 || number > keyspace.MaxDatabase {
-				return Plan{Reply: errNoSuchDatabase}
+			if database < 0 || database > keyspace.MaxDatabase {
+				return errNoSuchDatabase
 			}
-			c.database = number
 		default:
-			return Plan{Reply: errSyntax}
+			return errSyntax
 		}
 	}
-	if c.database < 0 && bytes.Equal(c.source, c.destination) {
-		return Plan{Reply: errCopyToItself}
+	if database >= 0 {
+		if problem := unlessFailed(tx.CheckDatabase(database), tx.CheckKeys()); problem.Kind == resp.Error {
+			return problem
+		}
 	}
-	return Plan{Sequence: c.run}
-}
-
-var errCopyToItself = resp.Errorf("ERR source and destination objects are the same")
-
-// copying is one COPY command. It copies the value with its type and expiry time.
-type copying struct {
-	source, destination []byte
-	database            int // of the destination, or -1 for the selected one
-	replaces            bool
-
-	copied Entry
-}
-
-func (c *copying) run(r Runner) resp.Reply {
-	if c.database < 0 {
-		c.database = r.Database()
-	}
-	if c.database == r.Database() && bytes.Equal(c.source, c.destination) {
+	if bytes.Equal(args[1], args[2]) {
 		return errCopyToItself
 	}
-	if problem := r.CheckKey(c.database, c.destination); problem.Kind == resp.Error {
-		return problem
+	if found := tx.Apply(sourceKey, c.read, nil); isZeroOrError(found) {
+		return found
 	}
-	if reply := r.Run(planStep(c.source, c.read)); reply.Kind == resp.Error {
-		return reply
-	}
-	if !c.copied.Exists {
-		return number(0)
-	}
-	return r.Run(planStep(c.destination, c.write))
+	return tx.Apply(destinationKey, c.write, nil)
 }
 
-// read returns the value as its reply, so that its memory counts against the limit for replies.
+// copying holds the steps of one COPY, which copies the value with its type and expiry time.
+type copying struct {
+	replaces bool
+	copied   Entry
+}
+
 func (c *copying) read(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	entry.Encode()
 	c.copied = *entry
 	c.copied.members = nil
-	return resp.Value(entry.Value)
+	return resp.OneIf(entry.Exists)
 }
 
 func (c *copying) write(entry *Entry, _ [][]byte, now time.Time) resp.Reply {

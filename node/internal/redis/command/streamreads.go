@@ -181,12 +181,12 @@ func (r *streamRead) parseStreams(args [][]byte, needsGroup bool) resp.Reply {
 	return resp.Reply{}
 }
 
-// stepArgs returns each key followed by its ID.
-func (r *streamRead) stepArgs() (args [][]byte) {
-	for i, key := range r.keys {
-		args = append(args, key, r.ids[i])
-	}
-	return args
+// applyEach returns the reply of a step for each stream. The step receives the key and its ID.
+func (r *streamRead) applyEach(tx Tx, step collectionFunc) []resp.Reply {
+	apply := onStream(step)
+	return collect(tx, len(r.keys), func(i int) resp.Reply {
+		return tx.Apply(i, apply, [][]byte{r.keys[i], r.ids[i]})
+	})
 }
 
 // join combines the replies for the streams. Those that are not arrays are left out.
@@ -212,15 +212,26 @@ func streamKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return r.keys, problem
 }
 
-// planStreamRead plans XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...].
-func planStreamRead(args [][]byte) Plan {
+// xread executes XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...].
+func xread(tx Tx, args [][]byte) resp.Reply {
 	r, problem := parseStreamRead(args, false)
 	if problem.Kind == resp.Error {
-		return Plan{Reply: problem}
+		return problem
 	}
-	plan := Plan{Apply: onStream(r.readOne), Args: r.stepArgs(), Width: 2, Wait: r.wait}
+	return r.join(r.applyEach(tx, r.readOne))
+}
+
+// waitForEntries is the Wait function of XREAD.
+func waitForEntries(args [][]byte) (*Wait, resp.Reply) {
+	r, problem := parseStreamRead(args, false)
+	if problem.Kind == resp.Error || r.wait == nil {
+		return nil, problem
+	}
 	resolved := slices.Clone(args)
-	plan.Join = func(parts []resp.Reply) resp.Reply {
+	r.wait.Keys = r.keys
+	r.wait.Resolved = resolved
+	r.wait.First = func(tx Tx, _ [][]byte) resp.Reply {
+		parts := r.applyEach(tx, r.readOne)
 		for i, part := range parts {
 			if part.Kind == resp.Bulk {
 				resolved[len(args)-len(parts)+i] = part.Text
@@ -228,18 +239,14 @@ func planStreamRead(args [][]byte) Plan {
 		}
 		return r.join(parts)
 	}
-	if r.wait != nil {
-		r.wait.Keys = r.keys
-		r.wait.Resolved = resolved
-		r.wait.Retry = func() Plan { return planStreamRead(resolved) }
-	}
-	return plan
+	r.wait.Retry = func(tx Tx, _ [][]byte) resp.Reply { return xread(tx, resolved) }
+	return r.wait, resp.Reply{}
 }
 
-// readOne returns the entries after the ID in args[2]. If there are none, it returns the ID to wait for.
+// readOne returns the entries after the ID in args[1]. If there are none, it returns the ID to wait for.
 func (r *streamRead) readOne(c *members, args [][]byte) resp.Reply {
-	id, ok := collection.ParseID(args[2], 0)
-	switch text := string(args[2]); {
+	id, ok := collection.ParseID(args[1], 0)
+	switch text := string(args[1]); {
 	case ok && c.endsBatch(0):
 		return idReply(id)
 	case text == "+" && c.Get(c.stream().LastID.Name()) != nil:

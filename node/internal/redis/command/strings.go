@@ -15,6 +15,18 @@ func get(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	return resp.Value(entry.Value)
 }
 
+// mget executes MGET key [key ...].
+func mget(tx Tx, args [][]byte) resp.Reply {
+	values := collect(tx, len(args)-1, func(i int) resp.Reply { return tx.Apply(i, get, nil) })
+	return unlessFailed(resp.List(values...), values...)
+}
+
+// readStrings returns the replies of GET for count keys, starting with the key first.
+func readStrings(tx Tx, first, count int) []resp.Reply {
+	read := onString(get)
+	return collect(tx, count, func(i int) resp.Reply { return tx.Apply(first+i, read, nil) })
+}
+
 func strlen(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	return resp.Number(int64(len(entry.Value)))
 }

@@ -1,15 +1,24 @@
 package command
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
-// oneEntry is a Runner for which all keys refer to the same entry.
-type oneEntry struct {
-	entry *Entry
-	now   time.Time
+// fakeTx is a Tx on entries in memory. It cannot rename.
+type fakeTx struct {
+	Tx
+	entryOf func(key int) *Entry
+	now     time.Time
+	// afterStep, unless nil, is called after each step.
+	afterStep func()
+}
+
+// txOnOne returns a transaction in which all keys refer to entry.
+func txOnOne(entry *Entry, now time.Time) fakeTx {
+	return fakeTx{entryOf: func(int) *Entry { return entry }, now: now}
 }
 
 // applyToOne executes a command whose keys all refer to entry.
@@ -20,28 +29,29 @@ func (c *Command) applyToOne(entry *Entry, args [][]byte, now time.Time) resp.Re
 	case c.Keyless != nil:
 		return c.Keyless(args, now)
 	}
-	return oneEntry{entry, now}.Run(c.Plan(args))
+	return c.Run(txOnOne(entry, now), args)
 }
 
-func (r oneEntry) Run(plan Plan) resp.Reply {
-	switch {
-	case plan.Sequence != nil:
-		return plan.Sequence(r)
-	case plan.Apply == nil:
-		return plan.Reply
+// transactLine executes a command on several keys. afterStep may be nil.
+func transactLine(entries map[string]*Entry, line string, afterStep func()) resp.Reply {
+	args := bytes.Fields([]byte(line))
+	c, _ := Find(args[0])
+	keys, _ := c.Keys(args)
+	entryOf := func(key int) *Entry { return entries[string(keys[key])] }
+	return c.Run(fakeTx{entryOf: entryOf, now: time.Now(), afterStep: afterStep}, args)
+}
+
+func (fakeTx) CheckKeys() resp.Reply { return resp.Reply{} }
+
+func (fakeTx) CheckDatabase(int) resp.Reply { return resp.Reply{} }
+
+func (tx fakeTx) Apply(key int, apply ApplyFunc, args [][]byte) resp.Reply {
+	if tx.afterStep != nil {
+		defer tx.afterStep()
 	}
-	replies := make([]resp.Reply, plan.Steps())
-	for i := range replies {
-		replies[i] = plan.Apply(r.entry, plan.StepArgs(nil, i), r.now)
-	}
-	return plan.Join(replies)
+	return apply(tx.entryOf(key), args, tx.now)
 }
 
-func (r oneEntry) Call(name string, args ...[]byte) resp.Reply {
-	c, _ := Find([]byte(name))
-	return c.applyToOne(r.entry, append([][]byte{[]byte(name)}, args...), r.now)
+func (tx fakeTx) ApplyAs(_ Traits, key int, apply ApplyFunc, args [][]byte) resp.Reply {
+	return tx.Apply(key, apply, args)
 }
-
-func (oneEntry) Database() int { return 0 }
-
-func (oneEntry) CheckKey(int, []byte) resp.Reply { return resp.Reply{} }

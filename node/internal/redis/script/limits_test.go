@@ -141,7 +141,7 @@ var greedyScripts = []string{
 	keep("select(2, pcall(function() error(s) end))"),
 	keep("select(2, pcall(assert, false, s))"),
 	keep("select(2, pcall(function() return _G[s] end))"),
-	"redis.call('setbit', 'k', 8e6, 1) local t = {} for i = 1, 99 do t[i] = 'k' end redis.call('mget', unpack(t))",
+	"redis.call('setbit', 'k', 8e6, 1) local t = {} for i = 1, 60 do t[i] = 'k' end redis.call('mget', unpack(t))",
 
 	// Arguments and frames on the stack
 	"local o = {} function o:f(...) o:f(...) end o:f(('x'):rep(2e4):byte(1, -1))",

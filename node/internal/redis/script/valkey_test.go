@@ -50,7 +50,20 @@ func execute(t *testing.T, engine *Engine, keys map[string]*command.Entry, args 
 	})
 }
 
-// runOn runs a call whose commands each need one step per key. entryOf returns the entry of a key.
+// fakeTx is a command.Tx for the commands that only apply steps to their keys.
+type fakeTx struct {
+	command.Tx
+	keys    [][]byte
+	entryOf func(key []byte) *command.Entry
+}
+
+func (fakeTx) CheckKeys() resp.Reply { return resp.Reply{} }
+
+func (tx fakeTx) Apply(key int, apply command.ApplyFunc, args [][]byte) resp.Reply {
+	return apply(tx.entryOf(tx.keys[key]), args, time.Now())
+}
+
+// runOn runs a call on entries in memory. entryOf returns the entry of a key.
 func runOn(call *Call, maxValue int64, entryOf func(key []byte) *command.Entry) resp.Reply {
 	execute := func(c *command.Command, args [][]byte) (resp.Reply, error) {
 		now := time.Now()
@@ -59,18 +72,11 @@ func runOn(call *Call, maxValue int64, entryOf func(key []byte) *command.Entry) 
 			return c.Keyless(args, now), nil
 		case c.Apply != nil:
 			return c.Apply(entryOf(args[min(c.KeyArgs.First, len(args)-1)]), args, now), nil
-		case c.Plan == nil:
+		case c.Transact == nil:
 			return resp.Errorf("ERR the test has no database"), nil
 		}
-		plan := c.Plan(args)
-		if plan.Apply == nil {
-			return plan.Reply, nil
-		}
-		replies := make([]resp.Reply, plan.Steps())
-		for i := range replies {
-			replies[i] = plan.Apply(entryOf(plan.Key(i)), plan.StepArgs(args[0], i), now)
-		}
-		return plan.Join(replies), nil
+		keys, _ := c.Keys(args)
+		return c.Run(fakeTx{keys: keys, entryOf: entryOf}, args), nil
 	}
 	reply, err := call.Run(context.Background(), maxValue, false, execute)
 	if err != nil {

@@ -29,11 +29,11 @@ func (d *Database) Key(name []byte) (string, error) {
 	return key, err
 }
 
-// KeysOf returns the key for every step-th name, starting with the first.
-func (d *Database) KeysOf(names [][]byte, step int) ([]string, error) {
-	keys := make([]string, 0, len(names)/step)
-	for i := 0; i < len(names); i += step {
-		key, err := d.Key(names[i])
+// KeysOf returns the key for each name.
+func (d *Database) KeysOf(names [][]byte) ([]string, error) {
+	keys := make([]string, 0, len(names))
+	for _, name := range names {
+		key, err := d.Key(name)
 		if err != nil {
 			return nil, err
 		}

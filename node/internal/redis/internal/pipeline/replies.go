@@ -121,19 +121,10 @@ func (b *Replies) ErrTooLarge() error {
 	return errreply.Unserved(fmt.Sprintf("ERR the reply would exceed %d bytes; request less data at a time", b.limit))
 }
 
-// ReplySize returns the approximate memory usage of a reply.
-func ReplySize(r resp.Reply) int64 {
-	size := int64(len(r.Text)) + command.ReplyOverhead
-	for _, item := range r.Items {
-		size += ReplySize(item)
-	}
-	return size
-}
-
 // ChargeReply accounts for a reply that no stage has produced. It returns that reply, or an error reply if
 // the unsent replies would be too large.
 func (b *Replies) ChargeReply(reply resp.Reply) resp.Reply {
-	if err := b.Charge(ReplySize(reply)); err != nil {
+	if err := b.Charge(command.ReplySize(reply)); err != nil {
 		return errreply.ForRead(err)
 	}
 	return reply
@@ -143,7 +134,7 @@ func (b *Replies) ChargeReply(reply resp.Reply) resp.Reply {
 // a large reply by an error if there is none. A small reply is kept, because its command may have changed the
 // state of the connection.
 func (b *Replies) ReserveKeyless(reply resp.Reply) resp.Reply {
-	size := ReplySize(reply)
+	size := command.ReplySize(reply)
 	if err := b.Charge(size); err != nil {
 		return errreply.ForRead(err)
 	}

@@ -18,8 +18,8 @@ import (
 type Blocking struct {
 	*pipeline.Call
 	Names *keyspace.Database
-	Plan  command.Plan
-	// Keys are those of Plan.Wait.
+	Wait  *command.Wait
+	// Keys are those of Wait.
 	Keys []string
 	// CheckClient returns why the client must not take an element, or nil. It is called inside the transaction,
 	// or before that is forwarded, and again after the commit of a pop.
@@ -32,7 +32,7 @@ type Blocking struct {
 // Try runs b once. It returns engine.ErrWouldBlock if there is nothing to reply. It waits for an exclusive run
 // until ctx is done, and then returns context.Canceled.
 func (e *Executor) Try(ctx context.Context, b *Blocking) error {
-	t := e.newBlockingTransaction(b)
+	t := e.newBlockingTransaction(b, b.kind())
 	t.IsBlocking = true
 	e.Engine.Execute(ctx, b.Names.Number, []*engine.Transaction{&t.Transaction})
 	if t.Err == engine.ErrWouldBlock {
@@ -45,7 +45,7 @@ func (e *Executor) Try(ctx context.Context, b *Blocking) error {
 
 // Await runs b until it has a reply. It returns context.Canceled if ctx is done first.
 func (e *Executor) Await(ctx context.Context, b *Blocking) error {
-	t := e.newBlockingTransaction(b)
+	t := e.newBlockingTransaction(b, b.kind())
 	e.Engine.Await(ctx, b.Names.Number, &t.Transaction, b.Keys)
 	b.hasBlocked = b.hasBlocked || t.HasBlocked
 	if t.Err != context.Canceled {
@@ -62,21 +62,31 @@ type blockingTransaction struct {
 	popped engine.Popped
 }
 
-func (e *Executor) newBlockingTransaction(b *Blocking) *blockingTransaction {
+// kind returns the kind of the next attempt.
+func (b *Blocking) kind() kind {
+	if b.hasBlocked && b.Wait.Retry != nil {
+		return kindRetry
+	}
+	return kindBlocking
+}
+
+func (e *Executor) newBlockingTransaction(b *Blocking, k kind) *blockingTransaction {
 	t := &blockingTransaction{transaction: e.newTransaction(b.Names, &b.Reply, b.Call), blocking: b}
 	e.unused.Rest()
 	t.Keys = nil // a waiter that left the lane would lose its place
-	k := kindBlocking
-	if b.hasBlocked && b.Plan.Wait.Retry != nil {
-		k = kindRetry
+	attempt := b.Command.Transact
+	if k == kindRetry {
+		attempt = b.Wait.Retry
+	} else if b.Wait.First != nil {
+		attempt = b.Wait.First
 	}
 	if t.makePortable(k, b.Keys...); t.Portable != nil {
 		t.Portable = t
 	}
-	t.Group = b.Plan.Wait.Group
+	t.Group = b.Wait.Group
 	t.body = func(r *runner) (resp.Reply, error) {
 		defer r.noteRun(&b.Trace)
-		reply := r.executePlan(b.Command, b.Args, b.Plan)
+		reply := r.checkLimits(attempt(r.begin(b.Command, b.Args), b.Args))
 		if b.mustWait(r.tx, reply, b.hasBlocked || t.HasBlocked) {
 			return reply, engine.ErrWouldBlock
 		}
@@ -108,7 +118,7 @@ func (t *blockingTransaction) finish() {
 // mustWait reports whether a command that has the given reply stays blocked. As in Redis, a key that is
 // created with another type does not unblock it, unless it reads through a consumer group.
 func (b *Blocking) mustWait(tx *engine.Tx, reply resp.Reply, hasBlocked bool) bool {
-	if hasBlocked && isWrongType(reply) && b.Plan.Wait.Group == "" {
+	if hasBlocked && isWrongType(reply) && b.Wait.Group == "" {
 		hasType := func(key string) bool { return collection.TypeOf(tx.Get(key).ContentType) == b.Command.Type }
 		return !slices.ContainsFunc(b.Keys, hasType)
 	}

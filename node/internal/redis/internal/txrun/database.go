@@ -26,9 +26,11 @@ func (session) ReserveReply(int64) error { return nil }
 
 // TypesOf implements command.Session.
 func (s session) TypesOf(names [][]byte) []resp.Reply {
+	typeName := []byte("type")
+	cmd, _ := command.Find(typeName)
 	replies := make([]resp.Reply, len(names))
 	for i, name := range names {
-		replies[i] = sequence{runner: s.runner}.Call("type", name)
+		replies[i] = s.runner.execute(cmd, [][]byte{typeName, name})
 	}
 	return replies
 }

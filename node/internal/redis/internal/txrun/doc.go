@@ -6,8 +6,8 @@
 // While nodes compete, package engine may forward a transaction to the owner of its database, where a [Decoder]
 // builds it again. One that fails there, or needs its connection or its node, runs on its own node instead.
 //
-// The steps and sequences into which package command splits a command on several keys are atomic, because they share
-// one transaction. Only the local reads of a connection that has sent READONLY need no transaction (local.go).
+// The handler of a command on several keys receives its transaction as a command.Tx (commandtx.go), so its steps are
+// atomic. Only the local reads of a connection that has sent READONLY need no transaction (local.go).
 //
 // As in Redis, a command that fails leaves the earlier writes of its transaction in place. A command that
 // exceeds a limit aborts the whole transaction instead. Package engine may then repeat it in an exclusive run. A

@@ -121,7 +121,7 @@ func (t *transaction) KnownKeys() []string {
 	known := slices.AppendSeq(slices.Clone(t.keysToWatch), maps.Keys(t.watches))
 	for _, c := range t.calls {
 		names, _ := c.Command.Keys(c.Args) // the command reports invalid arguments and keys
-		keys, _ := t.names.KeysOf(names, 1)
+		keys, _ := t.names.KeysOf(names)
 		known = append(known, keys...)
 	}
 	return known
@@ -149,7 +149,7 @@ func (t *transaction) run(tx *engine.Tx) (err error) {
 
 // chargeReply accounts for the memory of the reply, and of the messages that have arrived with it.
 func (t *transaction) chargeReply(messageBytes int64) error {
-	size := pipeline.ReplySize(*t.reply) + messageBytes
+	size := command.ReplySize(*t.reply) + messageBytes
 	err := t.executor.Pipeline.Replies.ChargeAlone(size)
 	if err == nil {
 		t.replyBytes = size

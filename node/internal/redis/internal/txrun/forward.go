@@ -32,7 +32,7 @@ const (
 	kindWatch
 	kindBlock
 	kindBlocking // a blocking command
-	kindRetry    // the same with the plan of command.Wait.Retry
+	kindRetry    // the same with command.Wait.Retry
 )
 
 const (
@@ -57,7 +57,7 @@ func (t *transaction) makePortable(k kind, keys ...string) {
 	t.kind = k
 	size := t.requestBytes
 	for _, c := range t.calls {
-		if c.Command.Apply == nil && c.Command.Plan == nil && c.Script == nil {
+		if c.Command.Apply == nil && c.Command.Transact == nil && c.Script == nil {
 			return
 		}
 		size += int64(len(c.Args)) * fieldOverhead

@@ -33,7 +33,7 @@ func FuzzDecode(f *testing.F) {
 		args := bytes.Fields([]byte(line))
 		cmd, _ := command.Find(args[0])
 		sent := e.newCommand(nil, &pipeline.Call{Command: cmd, Args: args})
-		if cmd.Has(command.Blocks) {
+		if cmd.Wait != nil {
 			sent.kind = kindBlocking
 		}
 		request := sent.AppendRequest(nil)

@@ -3,7 +3,6 @@ package txrun
 import (
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/fields"
-	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
 )
@@ -21,7 +20,7 @@ func (t *blockingTransaction) CanForward() bool {
 // AppendRequest implements engine.Portable.
 func (t *blockingTransaction) AppendRequest(b []byte) []byte {
 	sent := *t.transaction
-	if resolved := t.blocking.Plan.Wait.Resolved; resolved != nil && t.kind == kindRetry {
+	if resolved := t.blocking.Wait.Resolved; resolved != nil && t.kind == kindRetry {
 		sent.calls = []*pipeline.Call{{Command: t.blocking.Command, Args: resolved}}
 	}
 	return sent.AppendRequest(b)
@@ -32,7 +31,7 @@ func (t *blockingTransaction) SetResult(result []byte) error {
 	r := fields.NewReader(result)
 	if isBlocked := r.Flag(); isBlocked {
 		t.refund() // of a local run whose round has failed
-		copy(t.blocking.Plan.Wait.Resolved, readArgs(r))
+		copy(t.blocking.Wait.Resolved, readArgs(r))
 		return engine.ErrWouldBlock
 	}
 	t.popped = engine.Popped{Key: string(r.Bytes()), Ends: int64(r.Number())}
@@ -41,17 +40,11 @@ func (t *blockingTransaction) SetResult(result []byte) error {
 
 // decodeBlocking is Decoder.Decode for a blocking command.
 func (e *Executor) decodeBlocking(names *keyspace.Database, c *pipeline.Call, k kind) (engine.Remote, error) {
-	b := &Blocking{Call: c, Names: names, CheckClient: func() error { return nil }}
-	if c.Command.Has(command.Blocks) && c.Command.Plan != nil {
-		b.Plan = c.Command.Plan(c.Args)
-	}
-	if b.Plan.Wait == nil || k == kindRetry && b.Plan.Wait.Retry == nil {
+	b := &Blocking{Call: c, Names: names, Wait: c.Command.WaitOf(c.Args), CheckClient: func() error { return nil }}
+	if b.Wait == nil || k == kindRetry && b.Wait.Retry == nil {
 		return engine.Remote{}, errBadForward
 	}
-	if k == kindRetry {
-		b.Plan = b.Plan.Wait.Retry()
-	}
-	t := e.newBlockingTransaction(b)
+	t := e.newBlockingTransaction(b, k)
 	return t.asRemote(t.runRemote), nil
 }
 
@@ -59,7 +52,7 @@ func (e *Executor) decodeBlocking(names *keyspace.Database, c *pipeline.Call, k 
 func (t *blockingTransaction) runRemote(tx *engine.Tx) ([]byte, error) {
 	switch err := t.run(tx); {
 	case err == engine.ErrWouldBlock:
-		return appendArgs(fields.AppendFlags(nil, true), t.blocking.Plan.Wait.Resolved), nil
+		return appendArgs(fields.AppendFlags(nil, true), t.blocking.Wait.Resolved), nil
 	case err != nil:
 		return nil, err
 	case isWrongType(*t.reply): // see Blocking.mustWait

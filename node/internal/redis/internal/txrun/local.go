@@ -20,12 +20,29 @@ const maxLocalCollection = 16 << 10
 // LocalRead is a command that reads one key from this node's copy, without a transaction.
 type LocalRead struct {
 	*pipeline.Call
-	Key   string
-	Apply command.ApplyFunc
+	Key string
 }
 
-// apply sets the reply for a record, and reports whether the key exists. The zero Record is a missing key.
-func (r LocalRead) apply(record replication.Record, now command.Instant) (found bool) {
+// localTx is the command.Tx of a local read with the handler Transact. Such a command calls only these methods.
+type localTx struct {
+	command.Tx
+	entry   *command.Entry
+	now     time.Time
+	hasRead bool
+}
+
+// CheckKeys implements command.Tx. The caller has checked the only key.
+func (*localTx) CheckKeys() resp.Reply { return resp.Reply{} }
+
+// Apply implements command.Tx.
+func (t *localTx) Apply(_ int, apply command.ApplyFunc, args [][]byte) resp.Reply {
+	t.hasRead = true
+	return apply(t.entry, args, t.now)
+}
+
+// apply sets the reply for a record, and reports whether the key exists. The zero Record is a missing key. hasRead is
+// false if the handler has rejected its arguments first.
+func (r LocalRead) apply(record replication.Record, now command.Instant) (found, hasRead bool) {
 	var entry command.Entry
 	if found = !record.Deleted && !record.Version.IsZero(); found {
 		entry.Exists = true
@@ -34,12 +51,18 @@ func (r LocalRead) apply(record replication.Record, now command.Instant) (found 
 		entry.ContentType = record.ContentType
 		entry.ExpiresAt = now.ToWall(record.Ends)
 	}
-	r.Reply = r.Apply(&entry, r.Args, now.Wall)
-	return found
+	if r.Command.Apply != nil {
+		r.Reply = r.Command.Apply(&entry, r.Args, now.Wall)
+		return found, true
+	}
+	tx := &localTx{entry: &entry, now: now.Wall}
+	r.Reply = r.Command.Run(tx, r.Args)
+	return found, tx.hasRead
 }
 
-// ReadCached executes a read if its value is small and in memory, and reports whether it has. It needs no admission,
-// which makes it faster than ReadLocal. buffered is the size of the unsent replies. No command may be pending.
+// ReadCached executes a read with the handler Apply if its value is small and in memory, and reports whether it has.
+// It needs no admission, which makes it faster than ReadLocal. buffered is the size of the unsent replies. No command
+// may be pending.
 func (e *Executor) ReadCached(r LocalRead, buffered int) (hasReply bool) {
 	started := time.Now()
 	now := e.Clock.Read()
@@ -47,8 +70,8 @@ func (e *Executor) ReadCached(r LocalRead, buffered int) (hasReply bool) {
 	if !known || buffered+len(record.Value) > backpressure.SmallBody { // larger replies need a reservation
 		return false
 	}
-	found := r.apply(record, now)
-	if r.Reply.Items != nil && pipeline.ReplySize(r.Reply) > backpressure.SmallBody {
+	found, _ := r.apply(record, now)
+	if r.Reply.Items != nil && command.ReplySize(r.Reply) > backpressure.SmallBody {
 		return false // it can repeat the members of a collection
 	}
 	e.finishLocal(r, started)
@@ -63,13 +86,14 @@ func (e *Executor) ReadLocal(r LocalRead) (hasReply bool) {
 	defer func(expected int64) { replies.Expected = expected }(replies.Expected) // for the pending commands
 	started := time.Now()
 	local, _ := e.Store.Lookup(r.Key) // zero without a readable record
-	var found, needsTransaction bool
+	var found, hasRead, needsTransaction bool
 	run := func(context.Context) time.Time {
 		now := e.Clock.Read()
 		record, ok := e.Records.ReadLocal(r.Key, e.Policy)
 		needsTransaction = !ok || r.Command.Has(command.Decodes) && isLargeCollection(record)
 		if !needsTransaction {
-			found = r.apply(record, now)
+			found, hasRead = r.apply(record, now)
+			needsTransaction = !hasRead
 		}
 		return time.Time{}
 	}
@@ -109,7 +133,7 @@ func isLargeCollection(r replication.Record) bool {
 // coverReply accounts for the reply of a local read, which may be larger than the record in the store.
 func (e *Executor) coverReply(reply resp.Reply) error {
 	replies := &e.Pipeline.Replies
-	size := pipeline.ReplySize(reply)
+	size := command.ReplySize(reply)
 	if err := replies.Charge(size); err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 var batchLimits = [...]int64{8 << 20, 256 << 10, 1}
 
 // meterFor returns the meter for a command, or nil. The replies that a script receives do not reach the client.
-func (r *runner) meterFor(cmd *command.Command) command.Meter {
-	if r.isInScript || !cmd.Has(command.MetersReply) {
+func (r *runner) meterFor(effects command.Traits) command.Meter {
+	if r.isInScript || !effects.Has(command.MetersReply) {
 		return nil
 	}
 	return r

@@ -5,6 +5,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/cputime"
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
@@ -89,7 +90,7 @@ func (r *runner) runAll(calls []*pipeline.Call, budget *pipeline.Replies) (_ res
 		if c.Reply, err = r.run(c); err != nil {
 			return replies, err
 		}
-		size += pipeline.ReplySize(c.Reply)
+		size += command.ReplySize(c.Reply)
 		if err := budget.CheckSize(size); err != nil {
 			return replies, err
 		}

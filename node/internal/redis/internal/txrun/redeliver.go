@@ -53,7 +53,8 @@ func Redeliver(tx *engine.Tx, key string, encoded []byte, ends int64) error {
 		return errBadHold
 	}
 	existed := tx.Get(key).Exists
-	(&runner{Config: new(Config), tx: tx}).apply(cmd, key, cmd.Apply, slices.Insert(args, 1, []byte(key)))
+	args = slices.Insert(args, 1, []byte(key))
+	(&runner{Config: new(Config), tx: tx}).apply(cmd.Effects(args), key, cmd.Apply, args)
 	if v := *tx.Get(key); !existed && v.Exists {
 		v.Ends = ends
 		tx.Put(key, v)

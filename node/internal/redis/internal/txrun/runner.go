@@ -40,6 +40,7 @@ type runner struct {
 
 	longNames map[string]string // by their shortened keys
 	ownNames  keyspace.Database // what names points to, which saves an allocation
+	current   commandTx         // of the running command, which also saves an allocation
 }
 
 // run runs a command or script. An error aborts the transaction.
@@ -55,7 +56,7 @@ func (r *runner) run(c *pipeline.Call) (resp.Reply, error) {
 		return c.Script.Run(r.ScriptContext, maxArgument, r.tx.IsExclusive(), r.tryExecute)
 	}
 	if key := r.transaction.key; key != "" {
-		return r.apply(c.Command, key, c.Command.Apply, c.Args), nil
+		return r.apply(c.Command.Effects(c.Args), key, c.Command.Apply, c.Args), nil
 	}
 	return r.execute(c.Command, c.Args), nil
 }
@@ -82,9 +83,9 @@ func (r *runner) execute(cmd *command.Command, args [][]byte) resp.Reply {
 		if err != nil {
 			return r.checkLimits(errreply.ForRead(err))
 		}
-		return r.apply(cmd, key, cmd.Apply, args)
-	case cmd.Plan != nil:
-		return r.executePlan(cmd, args, cmd.Plan(args))
+		return r.apply(cmd.Effects(args), key, cmd.Apply, args)
+	case cmd.Transact != nil:
+		return r.checkLimits(cmd.Run(r.begin(cmd, args), args))
 	case cmd.Keyless != nil:
 		return cmd.Keyless(args, r.now.Wall)
 	case r.env == nil:
@@ -102,32 +103,6 @@ func (r *runner) tryExecute(cmd *command.Command, args [][]byte) (reply resp.Rep
 		return nil
 	})
 	return reply, err
-}
-
-// executePlan is execute for a command that has been planned.
-func (r *runner) executePlan(cmd *command.Command, args [][]byte, plan command.Plan) resp.Reply {
-	s := sequence{r, cmd, args[0]}
-	if plan.Rename == nil && plan.Sequence == nil {
-		return s.Run(plan)
-	}
-	names, _ := cmd.Keys(args) // the plan has validated their count
-	keys, problem := r.resolve(names, 1)
-	switch {
-	case keys == nil:
-		return problem
-	case plan.Rename != nil:
-		return r.rename(keys[0], keys[1], plan.Rename.IfAbsent)
-	}
-	return plan.Sequence(s)
-}
-
-// resolve returns the key for every step-th name, or nil and an error reply.
-func (r *runner) resolve(names [][]byte, step int) ([]string, resp.Reply) {
-	keys, err := r.names.KeysOf(names, step)
-	if err != nil {
-		return nil, r.checkLimits(errreply.ForRead(err))
-	}
-	return keys, resp.Reply{}
 }
 
 // checkLimits returns reply, or aborts the transaction if the reply says that a limit was exceeded.
@@ -150,18 +125,18 @@ func (d *decoded) Encode() []byte {
 	return d.Value
 }
 
-// apply executes one step of cmd on a key.
-func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc, args [][]byte) resp.Reply {
-	if cmd.Has(command.Timed) && !r.now.Known {
+// apply executes a command on one key, or one step of a command on several keys.
+func (r *runner) apply(effects command.Traits, key string, apply command.ApplyFunc, args [][]byte) resp.Reply {
+	if effects.Has(command.Timed) && !r.now.Known {
 		r.tx.Abort(replication.ErrClusterTimeUnknown)
 	}
-	if cmd.Has(command.Deletes) {
+	if effects.Has(command.Deletes) {
 		existed := r.tx.Delete(key)
 		r.trace.AddLookup(existed)
 		return apply(&command.Entry{Exists: existed}, args, r.now.Wall)
 	}
 	var v *engine.Value
-	if cmd.Blind != nil && cmd.Blind(args) {
+	if effects.Has(command.Overwrites) {
 		v = r.tx.GetToReplace(key)
 	} else {
 		v = r.tx.Get(key)
@@ -186,27 +161,27 @@ func (r *runner) apply(cmd *command.Command, key string, apply command.ApplyFunc
 	d.DeletedMissing = false
 	mayDecode := v.Exists && d.MemberBytes() == 0
 	growth := r.tx.Growth()
-	meter := r.meterFor(cmd)
+	meter := r.meterFor(effects)
 	d.Meter = meter
 	reply := r.checkLimits(apply(&d.Entry, args, r.now.Wall))
 	d.Meter = nil // the cache keeps d
 	if meter != nil && d.Type == collection.String {
-		r.tx.NoteReply(int64(len(reply.Text))) // sequence.Run limits the total
+		r.tx.NoteReply(int64(len(reply.Text))) // the handler limits the total
 	}
 	if mayDecode && d.MemberBytes() > 0 {
 		r.tx.ChargeMembers(key, d.MemberBytes())
 	}
-	if cmd.HasDiscarded(&d.Entry) {
+	if effects.HasDiscarded(&d.Entry) {
 		r.tx.DropHolds(key)
 	}
 	if d.Changed {
-		if cmd.Has(command.Removes) {
+		if effects.Has(command.Removes) {
 			r.tx.NoteRemoval(r.tx.Growth() - growth)
-		} else if cmd.Has(command.Pushes) {
+		} else if effects.Has(command.Pushes) {
 			r.tx.NotePush()
 		}
-		// A script that moves a job to another list can find it there again.
-		r.hasPopped = r.hasPopped || cmd.Undo != nil || cmd.Has(command.Pops) && !r.isInScript
+		// A script that only rotates a list can find its element there again.
+		r.hasPopped = r.hasPopped || effects.Has(command.Takes) || effects.Has(command.Pops) && !r.isInScript
 		r.store(key, d, v.Ends)
 	}
 	return reply
@@ -227,71 +202,4 @@ func (r *runner) store(key string, d *decoded, ends int64) {
 		d.ContentType = command.ContentTypeOf(d.Value)
 	}
 	r.tx.Put(key, engine.Value{Exists: true, ContentType: d.ContentType, Ends: ends, Decoded: d})
-}
-
-func (r *runner) rename(source, destination string, ifAbsent bool) resp.Reply {
-	switch {
-	case !r.tx.Get(source).Exists:
-		return resp.Errorf("ERR no such key")
-	case ifAbsent && r.tx.Get(destination).Exists:
-		return resp.Number(0)
-	}
-	r.tx.Rename(source, destination)
-	if ifAbsent {
-		return resp.Number(1)
-	}
-	return resp.OK
-}
-
-// sequence implements command.Runner for one command.
-type sequence struct {
-	runner *runner
-	cmd    *command.Command
-	name   []byte
-}
-
-// Run implements command.Runner.
-func (s sequence) Run(plan command.Plan) resp.Reply {
-	if plan.Apply == nil {
-		return plan.Reply
-	}
-	keys, problem := s.runner.resolve(plan.Args, plan.Width)
-	if keys == nil {
-		return problem
-	}
-	replies := make([]resp.Reply, len(keys))
-	size := int64(0)
-	for i, key := range keys {
-		replies[i] = s.runner.apply(s.cmd, key, plan.Apply, plan.StepArgs(s.name, i))
-		size += pipeline.ReplySize(replies[i])
-		if i > 0 && size > maxStepBytes {
-			s.runner.tx.Abort(errTooMuchData)
-		}
-	}
-	return s.runner.checkLimits(plan.Join(replies))
-}
-
-// maxStepBytes limits the replies of the steps of one command. The limit on reads does not, because a command
-// can name a key many times.
-const maxStepBytes = 64 << 20
-
-const errTooMuchData = errreply.Error(command.CodeTooLarge + " the keys of the command hold too much data; " +
-	"use fewer keys at a time")
-
-// Call implements command.Runner.
-func (s sequence) Call(name string, args ...[]byte) resp.Reply {
-	cmd, _ := command.Find([]byte(name))
-	return s.runner.execute(cmd, append([][]byte{[]byte(name)}, args...))
-}
-
-// Database implements command.Runner.
-func (s sequence) Database() int { return s.runner.names.Number }
-
-// CheckKey implements command.Runner.
-func (s sequence) CheckKey(database int, name []byte) resp.Reply {
-	if database != s.Database() {
-		return ErrOtherDatabase.Reply()
-	}
-	_, problem := s.runner.resolve([][]byte{name}, 1)
-	return problem
 }
