@@ -21,11 +21,11 @@ import (
 const advertisedDatabases = 100
 
 const (
-	slowThresholdSetting = "slowlog-log-slower-than"
-	slowLengthSetting    = "slowlog-max-len"
-	keyEventsSetting     = "notify-keyspace-events"
-	atomicSetting        = "atomic-database"
-	atomicLimitSetting   = "atomic-max-bulk-len"
+	slowThresholdSetting   = "slowlog-log-slower-than"
+	slowLengthSetting      = "slowlog-max-len"
+	keyEventsSetting       = "notify-keyspace-events"
+	hasTransactionsSetting = "atomic-database"
+	maxValueSetting        = "atomic-max-bulk-len"
 )
 
 var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG SET for %s, %s and %s; "+
@@ -35,11 +35,11 @@ var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG S
 // config executes CONFIG GET and CONFIG SET.
 func config(env *Env, args [][]byte) resp.Reply {
 	switch {
-	case isOption(args[1], "get") && len(args) == 3 && isOption(args[2], atomicSetting):
-		return resp.Reply{Kind: resp.Map, Items: []resp.Reply{bulk(atomicSetting), bulk("yes")}}
-	case isOption(args[1], "get") && len(args) == 3 && isOption(args[2], atomicLimitSetting): // for 'snakes import'
+	case isOption(args[1], "get") && len(args) == 3 && isOption(args[2], hasTransactionsSetting):
+		return resp.Reply{Kind: resp.Map, Items: []resp.Reply{bulk(hasTransactionsSetting), bulk("yes")}}
+	case isOption(args[1], "get") && len(args) == 3 && isOption(args[2], maxValueSetting): // for 'snakes import'
 		limit := strconv.FormatInt(env.Session.MaxValue(), 10)
-		return resp.Reply{Kind: resp.Map, Items: []resp.Reply{bulk(atomicLimitSetting), bulk(limit)}}
+		return resp.Reply{Kind: resp.Map, Items: []resp.Reply{bulk(maxValueSetting), bulk(limit)}}
 	case isOption(args[1], "get") && len(args) > 2:
 		return getConfig(env, args[2:])
 	case isOption(args[1], "set") && len(args) == 4 && isOption(args[2], keyEventsSetting):
