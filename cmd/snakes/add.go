@@ -37,17 +37,17 @@ unknown.`,
 			}
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				sum, receipt, err := c.Add(ctx, args[0], n, time.Duration(ttl), client.Level(level))
-				if err := r.warnOfMissing(receipt, err); err != nil {
+				if err := r.console().WarnOfMissing(receipt, err); err != nil {
 					return err
 				}
 				if r.wantsJSON() {
-					return r.printJSON(struct {
+					return r.console().PrintJSON(struct {
 						Key   string    `json:"key"`
 						Value int64     `json:"value"`
 						Ends  time.Time `json:"ends,omitzero"`
 					}{args[0], sum, receipt.Ends})
 				}
-				return r.print(fmt.Appendln(nil, sum))
+				return r.console().Print(fmt.Appendln(nil, sum))
 			})
 		},
 	}

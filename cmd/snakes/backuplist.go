@@ -90,7 +90,7 @@ func (r *remoteCommands) printBackups(store backupstore.Store, entries []backups
 		rows = nil
 		fmt.Fprintln(r.stderr, "no backups in", store.Location(""))
 	}
-	return r.printResult(map[string]any{"backups": listed}, alignColumns(rows))
+	return r.console().PrintResult(map[string]any{"backups": listed}, cli.AlignColumns(rows))
 }
 
 // describeBackupState returns the state of a file, or the flaw of its content if the file is complete.

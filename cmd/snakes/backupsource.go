@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 )
@@ -48,7 +49,7 @@ func (r *remoteCommands) openStore(
 ) (store backupstore.Store, name string, err error) {
 	if backupstore.IsURL(location) {
 		if err := backupstore.Validate(location); err != nil {
-			return nil, "", &usageError{err.Error(), "Specify a FILE, a directory or s3://BUCKET/PATH."}
+			return nil, "", cli.NewUsageError(err.Error(), "Specify a FILE, a directory or s3://BUCKET/PATH.")
 		}
 		return backupstore.OpenURL(cmd.Context(), location, r.storeOptions(cmd))
 	}

@@ -61,7 +61,8 @@ func (r *remoteCommands) confirmReplace(ctx context.Context, store backupstore.S
 	if _, exists := files[name]; !exists {
 		return err
 	}
-	return r.confirm(ctx, store.Location(name)+" already exists and will be replaced once the backup is complete.")
+	return r.console().Confirm(ctx,
+		store.Location(name)+" already exists and will be replaced once the backup is complete.")
 }
 
 // storeTarget writes a backup to a directory or to S3.
@@ -110,10 +111,10 @@ type fileTarget struct {
 func (r *remoteCommands) createFileTarget(ctx context.Context, path string) (backupTarget, error) {
 	switch info, err := os.Stat(path); {
 	case err == nil && !info.Mode().IsRegular():
-		return nil, &usageError{path + " is not a regular file", "Specify a FILE, or - for standard output."}
+		return nil, cli.NewUsageError(path+" is not a regular file", "Specify a FILE, or - for standard output.")
 	case err == nil:
 		warning := path + " already exists and will be replaced once the backup is complete."
-		if err := r.confirm(ctx, warning); err != nil {
+		if err := r.console().Confirm(ctx, warning); err != nil {
 			return nil, err
 		}
 		if path, err = filepath.EvalSymlinks(path); err != nil {

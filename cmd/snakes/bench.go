@@ -132,7 +132,7 @@ func (b *bench) runBench(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := b.confirm(ctx, b.describeEffect(members)); err != nil {
+		if err := b.console().Confirm(ctx, b.describeEffect(members)); err != nil {
 			return err
 		}
 		report := benchReport{
@@ -149,7 +149,7 @@ func (b *bench) runBench(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := b.printResult(report, report.formatTable()); err != nil {
+		if err := b.console().PrintResult(report, report.formatTable()); err != nil {
 			return err
 		}
 		return report.checkFailures()

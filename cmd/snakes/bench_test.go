@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -12,7 +11,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/node/client"
 )
@@ -126,21 +124,6 @@ func TestBenchWithFailuresExitsWithOneAndAnExample(t *testing.T) {
 	if code != 1 || !strings.Contains(stderr, "requests failed (") || !strings.Contains(stderr, "x 404), for example with 404: 404 page not found") {
 		t.Errorf("got exit code %d, %q; want 1 and what failed", code, stderr)
 	}
-}
-
-func TestBenchGoesOnOnlyAfterYes(t *testing.T) {
-	for answer, want := range map[string]bool{"y\n": true, "Yes\n": true, " y ": true, "\n": false, "": false, "no\n": false, "yeah\n": false} {
-		if got, err := readYes(t.Context(), strings.NewReader(answer)); got != want || err != nil {
-			t.Errorf("%q: got %t, error %v; want %t", answer, got, err, want)
-		}
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	r, w := io.Pipe()
-	if _, err := readYes(ctx, r); !errors.Is(err, cli.ErrInterrupted) {
-		t.Errorf("interrupted: got %v", err)
-	}
-	_ = w.Close() // unblocks the read
 }
 
 func TestBenchTableIsAligned(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -48,7 +49,7 @@ written in the meantime, nothing is changed and the exit code is 6.`,
 					receipt, err := c.Pick(ctx, all, quoteETag(pick), client.Level(level))
 					return r.printWritten(args[0], receipt, err)
 				}
-				return r.printResult(all.Body, formatValues(all))
+				return r.console().PrintResult(all.Body, formatValues(all))
 			})
 		},
 	}
@@ -73,7 +74,7 @@ func (r *remoteCommands) listConflicts(ctx context.Context, c *client.Client) er
 		for _, found := range page.Conflicts {
 			fmt.Fprintf(&text, "%s %4d  %s\n", found.Since.Format(time.RFC3339), found.Lost, found.Key)
 		}
-		if err := r.printResult(page.Body, text.String()); err != nil {
+		if err := r.console().PrintResult(page.Body, text.String()); err != nil {
 			return err
 		}
 		if after = page.Next; after == "" {
@@ -93,7 +94,7 @@ func formatValues(all client.Values) string {
 			strings.Trim(v.ETag, `"`), state, v.Written.Format(time.RFC3339), cmp.Or(v.Node, "-"), v.Size,
 			excerptOf(v)))
 	}
-	return alignColumns(rows)
+	return cli.AlignColumns(rows)
 }
 
 // maxExcerpt is how many characters of a value a table shows.

@@ -77,7 +77,7 @@ func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeleti
 		if err != nil {
 			return err
 		}
-		if err := r.confirm(cmd.Context(), what); err != nil {
+		if err := r.console().Confirm(cmd.Context(), what); err != nil {
 			return err
 		}
 	}
@@ -85,7 +85,7 @@ func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeleti
 	return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 		done, err := c.DeletePrefix(ctx, many)
 		if r.wantsJSON() {
-			return cmp.Or(err, r.printJSON(done))
+			return cmp.Or(err, r.console().PrintJSON(done))
 		}
 		if err == nil || done.Deleted > 0 {
 			fmt.Fprintf(r.stderr, "deleted %s\n", text.Pluralize(done.Deleted, "key"))

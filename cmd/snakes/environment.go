@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/textfile"
 )
 
@@ -54,10 +55,8 @@ func (p program) setFlagsFromEnvironment(flags *pflag.FlagSet, ignore func(name,
 		}
 	})
 	if err := errors.Join(errs...); err != nil {
-		return nil, &usageError{
-			problem: err.Error(),
-			hint:    "Correct or unset the variable, or override it with a command-line flag.",
-		}
+		return nil, cli.NewUsageError(err.Error(),
+			"Correct or unset the variable, or override it with a command-line flag.")
 	}
 	return used, nil
 }

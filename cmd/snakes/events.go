@@ -72,7 +72,7 @@ func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) e
 	}
 	slices.SortStableFunc(events, func(a, b client.LogEvent) int { return a.Time.Compare(b.Time) })
 	for _, event := range events {
-		if err := r.printResult(event, event.Node+" "+formatEvent(event)); err != nil {
+		if err := r.console().PrintResult(event, event.Node+" "+formatEvent(event)); err != nil {
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ func (r *remoteCommands) printEvents(events iter.Seq2[client.LogEvent, error]) e
 			fmt.Fprintf(r.stderr, "now showing the events of %s\n", event.Node)
 		}
 		node = event.Node
-		if err := r.printResult(event, formatEvent(event)); err != nil {
+		if err := r.console().PrintResult(event, formatEvent(event)); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/textfile"
@@ -352,5 +353,5 @@ func rejectRepetition(cmd *cobra.Command, names ...string) {
 // adviseDashes explains a flag error of a command that runs a COMMAND, to which the flag may belong.
 func adviseDashes(cmd *cobra.Command, err error) error {
 	hint := fmt.Sprintf(`Run '%s --help' for usage. Put "--" before a COMMAND that has flags.`, cmd.CommandPath())
-	return &usageError{describeFlagError(err), hint}
+	return cli.NewUsageError(describeFlagError(err), hint)
 }

@@ -21,7 +21,7 @@ import (
 // This file connects the commands import and export to package transfer.
 
 func (r *remoteCommands) newJob(cmd *cobra.Command, options importOptions) *transfer.Job {
-	console := transfer.Console{Stderr: r.stderr, ListsKeys: r.wantsJSON(), Confirm: r.confirm}
+	console := transfer.Console{Stderr: r.stderr, ListsKeys: r.wantsJSON(), Confirm: r.console().Confirm}
 	return transfer.NewJob(cmd.Name(), options.Options, console)
 }
 
@@ -35,7 +35,7 @@ func (r *remoteCommands) runJob(cmd *cobra.Command, job *transfer.Job, run func(
 	if err != nil {
 		result.Error = errorText(err)
 	}
-	return cmp.Or(err, r.printJSON(result))
+	return cmp.Or(err, r.console().PrintJSON(result))
 }
 
 // withCluster calls f with the cluster of the configured servers.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -27,7 +28,7 @@ func (r *remoteCommands) newInspectCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return r.print(formatInspection(found))
+				return r.console().Print(formatInspection(found))
 			})
 		},
 	}
@@ -58,5 +59,5 @@ func formatInspection(found client.Inspection) []byte {
 		}
 		rows = append(rows, strings.Join(cells, "\t"))
 	}
-	return append(b.Bytes(), alignColumns(rows)...)
+	return append(b.Bytes(), cli.AlignColumns(rows)...)
 }

@@ -34,7 +34,7 @@ With -o json, it prints one line with the value and its ETag, which you can pass
 					c = c.Session() // so that Get returns the renewed value or a newer one
 					receipt, err := c.SetTTL(ctx, args[0], time.Duration(ttl.timeToLive), client.Condition{},
 						client.Default)
-					if err := r.warnOfMissing(receipt, err); err != nil {
+					if err := r.console().WarnOfMissing(receipt, err); err != nil {
 						return err
 					}
 				}
@@ -70,7 +70,7 @@ func (r *remoteCommands) getValue(ctx context.Context, c *client.Client, key str
 	if n := len(value.Data); n > 0 && value.Data[n-1] != '\n' && cli.IsTerminal(r.stdout) {
 		value.Data = append(value.Data, '\n') // so that the prompt of the shell starts a new line
 	}
-	return r.print(value.Data)
+	return r.console().Print(value.Data)
 }
 
 func (r *remoteCommands) newPutCommand() *cobra.Command {
@@ -117,10 +117,10 @@ With -o json, it prints one line with the ETag of the new value.`,
 	addMatchFlag(cmd.Flags(), &condition)
 	cmd.Flags().BoolVar(&condition.Absent, "if-absent", false, "write only if the key does not exist")
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return &usageError{
+		return cli.NewUsageError(
 			describeFlagError(err),
-			suggestFlag(cmd, err) + ` Put "--" before a VALUE that starts with a dash.`,
-		}
+			suggestFlag(cmd, err)+` Put "--" before a VALUE that starts with a dash.`,
+		)
 	})
 	return cmd
 }
@@ -137,10 +137,10 @@ func (r *remoteCommands) readValue(ctx context.Context, args []string) ([]byte, 
 	}
 	data, err := readInput(ctx, r.stdin, "standard input", client.DefaultMaxValue)
 	if err == nil && len(data) == 0 && len(args) == 0 {
-		return nil, &usageError{
+		return nil, cli.NewUsageError(
 			"nothing was written: no VALUE was given and standard input is empty",
 			"To store an empty value: snakes put KEY ''",
-		}
+		)
 	}
 	return data, err
 }
@@ -160,7 +160,7 @@ func addLevelFlag(f *pflag.FlagSet, level *string, name, short, what string) {
 // printWritten reports the result of a write: with -o json the new version of the key, and on
 // standard error the members that did not take part. It returns err if the write failed.
 func (r *remoteCommands) printWritten(key string, receipt client.Receipt, err error) error {
-	if err := r.warnOfMissing(receipt, err); err != nil || !r.wantsJSON() {
+	if err := r.console().WarnOfMissing(receipt, err); err != nil || !r.wantsJSON() {
 		return err
 	}
 	return r.printVersion(key, receipt, nil)
@@ -169,20 +169,11 @@ func (r *remoteCommands) printWritten(key string, receipt client.Receipt, err er
 // printVersion prints the version of a key as JSON, and its value unless that is nil. The field
 // names match those of key listings.
 func (r *remoteCommands) printVersion(key string, receipt client.Receipt, value *client.Value) error {
-	return r.printJSON(struct {
+	return r.console().PrintJSON(struct {
 		Key     string    `json:"key"`
 		ETag    string    `json:"etag"`
 		Written time.Time `json:"written,omitzero"`
 		Ends    time.Time `json:"ends,omitzero"`
 		client.Content
 	}{key, receipt.ETag, receipt.Modified, receipt.Ends, client.ContentOf(value)})
-}
-
-// warnOfMissing prints which members did not take part in a write that succeeded. It returns err.
-func (r *remoteCommands) warnOfMissing(receipt client.Receipt, err error) error {
-	if err == nil && len(receipt.Missing) > 0 {
-		fmt.Fprintf(r.stderr, "acknowledged by %d of %d members; missing: %s\n",
-			receipt.Acks, receipt.N, strings.Join(receipt.Missing, ", "))
-	}
-	return err
 }

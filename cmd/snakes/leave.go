@@ -74,7 +74,7 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 		effect := fmt.Sprintf("This permanently removes %s at %s from cluster %s.\n"+
 			"The cluster has %s and will have %d.",
 			members.Self, node.Servers()[0], members.Cluster, text.Pluralize(members.Known, "member"), remaining)
-		if err := r.confirm(ctx, effect); err != nil {
+		if err := r.console().Confirm(ctx, effect); err != nil {
 			return err
 		}
 		leaving, err := r.startOnConfirmed(ctx, node, members, (*client.Client).Leave,
@@ -82,7 +82,7 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := r.printResult(leaving.Body, ""); err != nil {
+		if err := r.console().PrintResult(leaving.Body, ""); err != nil {
 			return err
 		}
 		fmt.Fprintf(r.stderr, "%s is leaving. %s\n", leaving.Name, leaving.Detail)

@@ -80,7 +80,7 @@ func (r *remoteCommands) listKeys(
 				return err
 			}
 		}
-		if err := r.printResult(page.Body, formatKeys(page, long, r.selection.prefix)); err != nil {
+		if err := r.console().PrintResult(page.Body, formatKeys(page, long, r.selection.prefix)); err != nil {
 			return err
 		}
 		listed += len(page.Keys) + len(page.Folders)

@@ -66,7 +66,7 @@ func (r *remoteCommands) watchMembers(ctx context.Context, c *client.Client) err
 			if terminal {
 				answer = append([]byte(clearScreen), answer...)
 			}
-			if err := r.print(answer); err != nil {
+			if err := r.console().Print(answer); err != nil {
 				return err
 			}
 			shown = state

@@ -28,7 +28,7 @@ or omitted, it is read from standard input. Messages are not stored.`,
 				if err != nil {
 					return err
 				}
-				return r.printResult(map[string]int{"receivers": receivers}, fmt.Sprintln(receivers))
+				return r.console().PrintResult(map[string]int{"receivers": receivers}, fmt.Sprintln(receivers))
 			})
 		},
 	}
@@ -97,7 +97,7 @@ func (r *remoteCommands) printMessage(m client.Message) error {
 		content = client.ContentOf(&client.Value{Data: m.Data})
 		text = quoteUnprintable(m.Channel) + " " + quoteUnprintable(string(m.Data)) + "\n"
 	}
-	return r.printResult(struct {
+	return r.console().PrintResult(struct {
 		Event   client.MessageType `json:"event"`
 		Channel string             `json:"channel,omitempty"`
 		Reason  string             `json:"reason,omitempty"`

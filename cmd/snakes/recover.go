@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/client"
 )
 
@@ -28,10 +29,10 @@ may be missing because part of the journal is unreadable.`,
 				return err
 			}
 			if !acceptLoss {
-				return &usageError{
+				return cli.NewUsageError(
 					"recover requires --accept-loss, because data that only dead members have will be lost",
 					"Run 'snakes recover --help' to learn when to use it.",
-				}
+				)
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
 				members, err := r.fetchMembers(cmd.Context(), c)
@@ -41,7 +42,7 @@ may be missing because part of the journal is unreadable.`,
 				effect := fmt.Sprintf("%s at %s will continue without the data that only dead members have. "+
 					"That data will be lost.\nThis can undo the recent revocation of a token.",
 					members.Self, c.Servers()[0])
-				if err := r.confirm(cmd.Context(), effect); err != nil {
+				if err := r.console().Confirm(cmd.Context(), effect); err != nil {
 					return err
 				}
 				begun, err := r.startOnConfirmed(cmd.Context(), c, members, (*client.Client).Repair,

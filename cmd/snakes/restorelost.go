@@ -22,7 +22,7 @@ func (r *remoteCommands) confirmLostCluster(
 		fmt.Fprintln(r.stderr, what)
 		return lost, nil
 	}
-	return lost, r.confirm(ctx, what)
+	return lost, r.console().Confirm(ctx, what)
 }
 
 // findLostCluster returns the only cluster besides target, or "" if there are several or a backup of target has keys.

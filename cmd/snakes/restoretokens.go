@@ -25,7 +25,7 @@ func (r *remoteCommands) confirmTokens(
 ) error {
 	warning := "restore --tokens adds the tokens in " + name + ", even if they have been revoked since."
 	if file.seeker == nil {
-		return r.confirm(cmd.Context(), warning+" To list them, pass --dry-run.")
+		return r.console().Confirm(cmd.Context(), warning+" To list them, pass --dry-run.")
 	}
 	options := client.RestoreOptions{Keys: keys, OnlyTokens: true, DryRun: true}
 	predicted, err := r.restoreBackup(cmd.Context(), c, file, options, r.idleTimeout(cmd))
@@ -36,7 +36,7 @@ func (r *remoteCommands) confirmTokens(
 		return err
 	}
 	fmt.Fprint(r.stderr, formatStoredTokens(predicted.Tokens))
-	return r.confirm(cmd.Context(), warning)
+	return r.console().Confirm(cmd.Context(), warning)
 }
 
 // describeRestoredTokens returns the result of a restore with --tokens.

@@ -170,7 +170,7 @@ func (r *remoteCommands) printStatus(views []client.View) (verdict.Word, error) 
 	now := time.Now()
 	report := newStatusReport(views, now)
 	r.completeCommands(report.Problems)
-	return report.Word, r.printResult(report, formatStatus(report, now))
+	return report.Word, r.console().PrintResult(report, formatStatus(report, now))
 }
 
 // completeCommands adds --token-file and --cacert to the suggested commands, so
@@ -348,7 +348,7 @@ func writeAdvice(w io.Writer, p verdict.Problem) {
 		for _, row := range p.Table.Rows {
 			rows = append(rows, "  "+strings.Join(row, "\t"))
 		}
-		fmt.Fprint(w, alignColumns(rows))
+		fmt.Fprint(w, cli.AlignColumns(rows))
 	}
 	fmt.Fprintf(w, "  %s\n", p.Do)
 	if p.Command != "" {
@@ -425,7 +425,7 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 		addRow(m.Name, layoutOf(m), m.Address, formatState(m), text.Ago(now.Sub(m.Since)), ready, writes, sees,
 			fmt.Sprint(m.Keys), fmt.Sprint(m.Behind), fmt.Sprint(m.Blocks), skewOf(m.ID), disk, m.Version)
 	}
-	fmt.Fprint(b, alignColumns(rows))
+	fmt.Fprint(b, cli.AlignColumns(rows))
 	if omitted := len(nodes) - len(listed); omitted > 0 {
 		fmt.Fprintf(b, "and %s; 'snakes members' lists all nodes\n", text.Pluralize(omitted, "more replica"))
 	}

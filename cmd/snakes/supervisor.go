@@ -5,6 +5,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node"
 )
 
@@ -16,10 +17,10 @@ func (n *nodeCommand) notifySupervisor(cfg *node.Config) error {
 	}
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
-		return &usageError{
+		return cli.NewUsageError(
 			fmt.Sprintf("invalid watchdog settings: %v", err),
 			"systemd sets WATCHDOG_USEC and WATCHDOG_PID, see sd_watchdog_enabled(3).",
-		}
+		)
 	}
 	cfg.Watchdog = interval
 	cfg.Notify = func(state string) error {

@@ -60,7 +60,7 @@ func (t *tokenCommand) update(cmd *cobra.Command, name string) error {
 	}
 	err := t.withStoredTokens(cmd, send)
 	if risk, ok := errors.AsType[*client.Error](err); ok && risk.Code == "needs-force" {
-		if err := t.confirm(cmd.Context(), cli.Printable(risk.Detail)); err != nil {
+		if err := t.console().Confirm(cmd.Context(), cli.Printable(risk.Detail)); err != nil {
 			return err
 		}
 		change.Force = true
@@ -74,5 +74,5 @@ func (t *tokenCommand) update(cmd *cobra.Command, name string) error {
 		fmt.Fprintf(t.stderr, "warning: the token file of %s also has a token with that name, which keeps its limit\n",
 			cli.Printable(strings.Join(updated.InFiles, ", ")))
 	}
-	return t.printResult(updated, formatStoredTokens(updated.Tokens))
+	return t.console().PrintResult(updated, formatStoredTokens(updated.Tokens))
 }

@@ -63,7 +63,7 @@ func (r *remoteCommands) newVersionCommand() *cobra.Command {
 		Example:     "  snakes version\n  snakes version -o json",
 		Annotations: localWithFormats,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.printResult(readBuild(), readBuild().String()+"\n")
+			return r.console().PrintResult(readBuild(), readBuild().String()+"\n")
 		},
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // Printable replaces each unprintable character with a space, because text from a server may
@@ -36,4 +38,23 @@ func SuggestLocal(err error) error {
 		return fmt.Errorf("%w\nIf the other members are lost, pass -r 1 to save the data of this node alone", err)
 	}
 	return err
+}
+
+// AlignColumns formats a table whose rows have their cells separated by tabs.
+func AlignColumns(rows []string) string {
+	var b strings.Builder
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintln(table, row)
+	}
+	_ = table.Flush() // writing to a strings.Builder does not fail
+	return b.String()
+}
+
+// DescribeDatabases returns the start of a sentence, such as "database 9 is" or "databases 0-15 are".
+func DescribeDatabases(numbers []int, singular, plural string) string {
+	if len(numbers) == 1 {
+		return fmt.Sprintf("database %d %s", numbers[0], singular)
+	}
+	return fmt.Sprintf("databases %s %s", text.FormatRanges(numbers), plural)
 }
