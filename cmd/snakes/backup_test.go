@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/backup"
-	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	versions "github.com/protocol7/snakes/replication/version"
@@ -147,17 +146,5 @@ func TestRestoreWaitsForItsInput(t *testing.T) {
 	got := runHere(t.Context(), in, "restore", "-", "--server", url, "--timeout", "300ms")
 	if want := (result{0, "restored 1 of 1 record: 0 already present, 0 superseded by newer writes\n", ""}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
-	}
-}
-
-func TestWhatARestoreDidIsSaidInWords(t *testing.T) {
-	for want, r := range map[string]client.Restored{
-		"restored 2 of 7 records: 1 already present, 3 superseded by newer writes, 1 deleted since the backup; use --as-new to overwrite the newer writes": {Keys: 5, Deletions: 2, Written: 2, Present: 1, Newer: 3, Forgotten: 1},
-		"would restore 1 of 1 record: 0 already present, 0 superseded by newer writes":                                                                     {Keys: 1, Written: 1, DryRun: true},
-		"restored 1 of 3 records as new: 1 unchanged, 1 deletion skipped":                                                                                  {Keys: 2, Deletions: 1, Written: 1, Present: 1, Skipped: 1, AsNew: true},
-	} {
-		if got := describeRestored(r); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
 	}
 }

@@ -4,8 +4,9 @@
 // node/docs/reference/cli.md lists the commands, node flags and exit codes. Its tables are generated from
 // the help.
 //
-// Package node runs the node, and package node/client sends the requests. Imports and exports run in
-// internal/transfer. This package handles flags, environment variables, signals, output and exit codes.
+// Package node runs the node, and package node/client sends the requests. The longer commands run in
+// the packages transfer, backupcmd, checkcmd and benchcmd below internal. This package handles flags,
+// environment variables, signals, output and exit codes.
 //
 // # Node configuration
 //
@@ -52,11 +53,6 @@
 //
 // leave, forget, recover, bench and bulk deletes prompt for confirmation. Without a terminal they
 // require --yes.
-//
-// backup writes to a temporary file next to FILE and verifies the data as it arrives. The file is
-// renamed once it is complete and synced. restore reads FILE twice, first to verify it and then to
-// send it. Both commands fail if the transfer stalls for 30 s, or for --timeout. backup prompts
-// before it replaces a file, and restore --as-new prompts before it overwrites keys.
 //
 // # Signals
 //

@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/textfile"
 )
 
@@ -354,4 +355,24 @@ func rejectRepetition(cmd *cobra.Command, names ...string) {
 func adviseDashes(cmd *cobra.Command, err error) error {
 	hint := fmt.Sprintf(`Run '%s --help' for usage. Put "--" before a COMMAND that has flags.`, cmd.CommandPath())
 	return cli.NewUsageError(describeFlagError(err), hint)
+}
+
+// formatGivenFlags returns the flags that the user has set, except for the omitted ones, each after a space.
+func formatGivenFlags(cmd *cobra.Command, omitted ...string) (flags string) {
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		if slices.Contains(omitted, flag.Name) {
+			return
+		}
+		values := []string{flag.Value.String()}
+		if list, ok := flag.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			flags += " --" + flag.Name
+			if value != flag.NoOptDefVal || value == "" {
+				flags += "=" + text.Quote(value)
+			}
+		}
+	})
+	return flags
 }

@@ -1,25 +1,11 @@
-package main
+package backupcmd
 
 import (
 	"io"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 )
-
-// defaultIdleTimeout is how long a transfer may stall if --timeout is not given. It is generous,
-// because a node catches up before it starts a backup, and waits for slow members between batches.
-const defaultIdleTimeout = 30 * time.Second
-
-// idleTimeout returns how long a transfer may stall. Zero means no limit.
-func (r *remoteCommands) idleTimeout(cmd *cobra.Command) time.Duration {
-	if !cmd.Flags().Changed("timeout") {
-		return defaultIdleTimeout
-	}
-	return r.timeout
-}
 
 // transferReader shows the progress of a transfer and restarts its idle timer at each read.
 type transferReader struct {

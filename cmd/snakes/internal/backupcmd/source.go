@@ -1,7 +1,6 @@
-package main
+package backupcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,49 +11,41 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 )
 
-// sourceFlags select and decrypt the backup that verify or restore reads.
-type sourceFlags struct {
-	identityFiles []string
-	before        string
-	scope         backup.Scope
-	// chooseCluster, unless nil, selects one of several clusters by their backups, or returns "".
-	chooseCluster func([]backupstore.Entry) (backupstore.Owner, error)
+// Source selects and decrypts the backup that Verify or Restore reads.
+type Source struct {
+	// Location is a file, a directory, an S3 URL, or "-" for standard input.
+	Location string
+	// IdentityFiles and Before are the values of --identity and --before.
+	IdentityFiles []string
+	Before        string
+	// Scope selects keys within the backup.
+	Scope backup.Scope
 }
 
-// addTo adds the flags to cmd. verb is what the command does with the keys.
-func (s *sourceFlags) addTo(cmd *cobra.Command, verb string) {
-	addScopeFlags(cmd, &s.scope, verb)
-	cmd.Flags().StringArrayVar(&s.identityFiles, "identity", nil,
-		"`FILE` with the age private key that decrypts the backup; repeatable")
-	cmd.Flags().StringVar(&s.before, "before", "",
-		"use the newest backup from before `TIME`, such as 2026-01-31T14:30Z, or 2h for two hours ago")
-}
+// clusterChooser selects one of several clusters by their backups, or returns "".
+type clusterChooser func([]backupstore.Entry) (backupstore.Owner, error)
 
 // storeOptions applies --timeout and --cacert to S3.
-func (r *remoteCommands) storeOptions(cmd *cobra.Command) backupstore.Options {
-	return backupstore.Options{IdleTimeout: r.idleTimeout(cmd), CAFile: cmp.Or(r.caFile, r.setting("SNAKES_CACERT"))}
+func (r *Runner) storeOptions() backupstore.Options {
+	return backupstore.Options{IdleTimeout: r.IdleTimeout, CAFile: r.CAFile}
 }
 
 // openStore returns the store for a directory or an S3 URL, and the name of the object that the URL
 // selects, if any. The store is nil for all other paths.
-func (r *remoteCommands) openStore(
-	cmd *cobra.Command, location string,
-) (store backupstore.Store, name string, err error) {
+func (r *Runner) openStore(ctx context.Context, location string) (store backupstore.Store, name string, err error) {
 	if backupstore.IsURL(location) {
 		if err := backupstore.Validate(location); err != nil {
 			return nil, "", cli.NewUsageError(err.Error(), "Specify a FILE, a directory or s3://BUCKET/PATH.")
 		}
-		return backupstore.OpenURL(cmd.Context(), location, r.storeOptions(cmd))
+		return backupstore.OpenURL(ctx, location, r.storeOptions())
 	}
 	if info, statErr := os.Stat(location); statErr == nil && info.IsDir() && location != "-" {
-		store, err = backupstore.Open(cmd.Context(), location, backupstore.Options{})
+		store, err = backupstore.Open(ctx, location, backupstore.Options{})
 	}
 	return store, "", err
 }
@@ -80,35 +71,36 @@ type backupFile struct {
 	stored io.ReadCloser
 }
 
-// openBackup opens the backup at location, or standard input if location is "-".
-func (r *remoteCommands) openBackup(cmd *cobra.Command, location string, flags sourceFlags) (*backupFile, error) {
-	ctx := cmd.Context()
-	if slices.Contains(flags.identityFiles, "") {
-		return nil, usageErrorf(cmd, "--identity is empty; check for an unset shell variable")
+// openBackup opens the backup that source selects. chooseCluster may be nil.
+func (r *Runner) openBackup(ctx context.Context, source Source, chooseCluster clusterChooser) (*backupFile, error) {
+	location := source.Location
+	if slices.Contains(source.IdentityFiles, "") {
+		return nil, cli.UsageErrorf(r.Command, "--identity is empty; check for an unset shell variable")
 	}
-	identities, err := backupstore.ReadIdentities(flags.identityFiles)
+	identities, err := backupstore.ReadIdentities(source.IdentityFiles)
 	if err != nil {
 		return nil, fmt.Errorf("--identity: %w", err)
 	}
 	var before time.Time
-	if flags.before != "" {
-		if before, err = parseBefore(flags.before, time.Now()); err != nil {
-			return nil, usageErrorf(cmd, "--before %v", err)
+	if source.Before != "" {
+		if before, err = parseBefore(source.Before, time.Now()); err != nil {
+			return nil, cli.UsageErrorf(r.Command, "--before %v", err)
 		}
 	}
-	store, name, err := r.openStore(cmd, location)
+	store, name, err := r.openStore(ctx, location)
 	if err != nil {
 		return nil, err
 	}
 	f := &backupFile{name: location, identities: identities, store: store, isChosen: store != nil && name == ""}
 	switch {
 	case f.isChosen:
-		name, err = r.chooseBackup(ctx, store, before, identities, flags)
-	case flags.before != "":
-		err = usageErrorf(cmd, "--before needs a directory or an S3 prefix with backups, but got %s", location)
+		name, err = r.chooseBackup(ctx, store, before, identities, source.Scope, chooseCluster)
+	case source.Before != "":
+		err = cli.UsageErrorf(r.Command,
+			"--before needs a directory or an S3 prefix with backups, but got %s", location)
 	case location == "-":
 		f.name = "standard input"
-		f.stored = io.NopCloser(r.stdin)
+		f.stored = io.NopCloser(r.Stdin)
 		return f, nil
 	case store == nil:
 		return f, f.openPath(location)

@@ -1,14 +1,11 @@
-package main
+package backupcmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backupstore"
@@ -18,9 +15,9 @@ import (
 
 // checkIsNewest returns an error if the cluster has a later scheduled backup than file, and the directory of file
 // lacks it. Unless that directory is shared, each machine has only the backups that it took.
-func (r *remoteCommands) checkIsNewest(cmd *cobra.Command, c *client.Client, file *backupFile) error {
+func (r *Runner) checkIsNewest(ctx context.Context, c *client.Client, file *backupFile) error {
 	chosen, _ := backupstore.ParseName(filepath.Base(file.name)) // chooseBackup has parsed it
-	newest, holder, err := r.findNewerBackup(cmd, c, chosen)
+	newest, holder, err := r.findNewerBackup(ctx, c, chosen)
 	if err != nil {
 		return err
 	}
@@ -29,16 +26,16 @@ func (r *remoteCommands) checkIsNewest(cmd *cobra.Command, c *client.Client, fil
 	}
 	return fmt.Errorf("the node %s has a newer backup, %s; nothing was restored\n"+
 		"Run this command on that node's machine. To restore the older backup anyway:\n  $ snakes restore %s%s",
-		cli.Printable(holder), newest, text.Quote(file.name), formatGivenFlags(cmd))
+		cli.Printable(holder), newest, text.Quote(file.name), r.Flags)
 }
 
 // noBackupError reports that a directory or an S3 prefix has no usable backup.
 type noBackupError struct{ error }
 
 // describeBackupHolder returns a further line for a noBackupError that names the node with the newest backup, or "".
-func (r *remoteCommands) describeBackupHolder(cmd *cobra.Command) (line string) {
-	_ = r.withClient(cmd.Context(), func(c *client.Client) error { // the missing backup is the error to report
-		newest, holder, err := r.findNewerBackup(cmd, c, backupstore.Name{})
+func (r *Runner) describeBackupHolder(ctx context.Context) (line string) {
+	_ = r.WithClient(ctx, func(c *client.Client) error { // the missing backup is the error to report
+		newest, holder, err := r.findNewerBackup(ctx, c, backupstore.Name{})
 		if holder != "" {
 			line = fmt.Sprintf("\nThe node %s took the newest backup, %s. "+
 				"Run this command on that node's machine, with its --backup-to.", cli.Printable(holder), newest)
@@ -50,10 +47,10 @@ func (r *remoteCommands) describeBackupHolder(cmd *cobra.Command) (line string) 
 
 // findNewerBackup returns the cluster's newest scheduled backup and the node that took it. It returns known, which
 // may be zero, and no node unless that backup is a later one of the same cluster.
-func (r *remoteCommands) findNewerBackup(
-	cmd *cobra.Command, c *client.Client, known backupstore.Name,
+func (r *Runner) findNewerBackup(
+	ctx context.Context, c *client.Client, known backupstore.Name,
 ) (newest backupstore.Name, holder string, _ error) {
-	ctx, cancel := r.withTimeout(cmd.Context())
+	ctx, cancel := cli.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	views, err := c.Survey(ctx)
 	newest = known
@@ -65,24 +62,4 @@ func (r *remoteCommands) findNewerBackup(
 		}
 	}
 	return newest, holder, err
-}
-
-// formatGivenFlags returns the flags that the user has set, except for the omitted ones, each after a space.
-func formatGivenFlags(cmd *cobra.Command, omitted ...string) (flags string) {
-	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if slices.Contains(omitted, flag.Name) {
-			return
-		}
-		values := []string{flag.Value.String()}
-		if list, ok := flag.Value.(pflag.SliceValue); ok {
-			values = list.GetSlice()
-		}
-		for _, value := range values {
-			flags += " --" + flag.Name
-			if value != flag.NoOptDefVal || value == "" {
-				flags += "=" + text.Quote(value)
-			}
-		}
-	})
-	return flags
 }

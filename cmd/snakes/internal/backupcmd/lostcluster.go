@@ -1,15 +1,17 @@
-package main
+package backupcmd
 
 import (
 	"context"
 	"fmt"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backupstore"
+	"github.com/protocol7/snakes/node/client"
 )
 
 // confirmLostCluster returns the cluster that the target of a restore replaces, or "" if the backups do not show one.
 // After a total loss, the new cluster adds empty backups to those of the old one.
-func (r *remoteCommands) confirmLostCluster(
+func (r *Runner) confirmLostCluster(
 	ctx context.Context, entries []backupstore.Entry, isDryRun bool,
 ) (backupstore.Owner, error) {
 	target, err := r.requestMembers(ctx)
@@ -18,11 +20,11 @@ func (r *remoteCommands) confirmLostCluster(
 		return "", err
 	}
 	what := fmt.Sprintf("The backups of this cluster are empty, so restore uses those of the cluster %s.", lost)
-	if isDryRun || r.yes {
-		fmt.Fprintln(r.stderr, what)
+	if isDryRun || r.Yes {
+		fmt.Fprintln(r.Stderr, what)
 		return lost, nil
 	}
-	return lost, r.console().Confirm(ctx, what)
+	return lost, r.Confirm(ctx, what)
 }
 
 // findLostCluster returns the only cluster besides target, or "" if there are several or a backup of target has keys.
@@ -39,4 +41,14 @@ func findLostCluster(entries []backupstore.Entry, target backupstore.Owner) (los
 		}
 	}
 	return lost
+}
+
+func (r *Runner) requestMembers(ctx context.Context) (members client.Members, err error) {
+	err = r.WithClient(ctx, func(c *client.Client) error {
+		limited, cancel := cli.WithTimeout(ctx, r.Timeout)
+		defer cancel()
+		members, err = c.Members(limited)
+		return err
+	})
+	return members, err
 }

@@ -1,4 +1,4 @@
-package main
+package backupcmd
 
 import (
 	"context"
@@ -7,8 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"github.com/spf13/cobra"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
@@ -25,16 +23,15 @@ type backupTarget interface {
 
 // createTarget returns the target for the argument of the backup command. isFull is false if the
 // backup may lack keys.
-func (r *remoteCommands) createTarget(cmd *cobra.Command, location string, isFull bool) (backupTarget, error) {
+func (r *Runner) createTarget(ctx context.Context, location string, isFull bool) (backupTarget, error) {
 	if location == "-" {
-		if cli.IsTerminal(r.stdout) {
-			return nil, usageErrorf(cmd,
+		if cli.IsTerminal(r.Stdout) {
+			return nil, cli.UsageErrorf(r.Command,
 				"cannot write a backup to a terminal; specify a FILE or redirect standard output")
 		}
-		return outputTarget{r.stdout}, nil
+		return outputTarget{r.Stdout}, nil
 	}
-	ctx := cmd.Context()
-	store, name, err := r.openStore(cmd, location)
+	store, name, err := r.openStore(ctx, location)
 	if err != nil {
 		return nil, err
 	}
@@ -42,8 +39,8 @@ func (r *remoteCommands) createTarget(cmd *cobra.Command, location string, isFul
 		return r.createFileTarget(ctx, location)
 	}
 	if name == "" && !isFull { // restore would take it for the newest backup of all keys
-		return nil, usageErrorf(cmd, "a backup with --db, --prefix or -r 1 needs a file name, but %s is a directory",
-			location)
+		return nil, cli.UsageErrorf(r.Command,
+			"a backup with --db, --prefix or -r 1 needs a file name, but %s is a directory", location)
 	}
 	if err := r.confirmReplace(ctx, store, name); err != nil {
 		store.Close()
@@ -53,15 +50,15 @@ func (r *remoteCommands) createTarget(cmd *cobra.Command, location string, isFul
 }
 
 // confirmReplace asks for confirmation if store has a file with this name.
-func (r *remoteCommands) confirmReplace(ctx context.Context, store backupstore.Store, name string) error {
-	if name == "" || r.yes {
+func (r *Runner) confirmReplace(ctx context.Context, store backupstore.Store, name string) error {
+	if name == "" || r.Yes {
 		return nil
 	}
 	files, err := store.List(ctx, name)
 	if _, exists := files[name]; !exists {
 		return err
 	}
-	return r.console().Confirm(ctx,
+	return r.Confirm(ctx,
 		store.Location(name)+" already exists and will be replaced once the backup is complete.")
 }
 
@@ -108,13 +105,13 @@ type fileTarget struct {
 
 // createFileTarget creates a temporary file in the directory of path. If there is a file at path,
 // it asks for confirmation first.
-func (r *remoteCommands) createFileTarget(ctx context.Context, path string) (backupTarget, error) {
+func (r *Runner) createFileTarget(ctx context.Context, path string) (backupTarget, error) {
 	switch info, err := os.Stat(path); {
 	case err == nil && !info.Mode().IsRegular():
 		return nil, cli.NewUsageError(path+" is not a regular file", "Specify a FILE, or - for standard output.")
 	case err == nil:
 		warning := path + " already exists and will be replaced once the backup is complete."
-		if err := r.console().Confirm(ctx, warning); err != nil {
+		if err := r.Confirm(ctx, warning); err != nil {
 			return nil, err
 		}
 		if path, err = filepath.EvalSymlinks(path); err != nil {

@@ -1,4 +1,4 @@
-package main
+package backupcmd
 
 import (
 	"cmp"
@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
@@ -21,34 +19,21 @@ import (
 
 const chooseAdvice = "list the backups with 'snakes backups', and select one with --before TIME"
 
-func (r *remoteCommands) newBackupsCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "backups DESTINATION", Short: "List the backups in a directory or in S3",
-		Long: `Lists the backups in a directory or below s3://BUCKET/PREFIX, oldest first, with the number of keys
-in each Redis database. It needs no private key, and does not contact the cluster.
-
-The state is "complete" if a file has the size in its manifest, "truncated" if it has another size,
-"unchecked" if there is no manifest, and "archived" if the manifest is in a storage class such as
-Glacier. To check the content, use snakes verify.
-"incomplete" means that the backup lacks unreadable keys, and "suspect" that it has a suspect database.`,
-		Example:     "  snakes backups /var/backups/snakes\n  snakes backups s3://my-bucket/snakes",
-		Annotations: localWithStorage,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := backupstore.Validate(args[0]); err != nil {
-				return usageErrorf(cmd, "%v", err)
-			}
-			store, err := backupstore.Open(cmd.Context(), args[0], r.storeOptions(cmd))
-			if err != nil {
-				return err
-			}
-			defer store.Close()
-			entries, err := backupstore.Catalog(cmd.Context(), store)
-			if err != nil {
-				return err
-			}
-			return r.printBackups(store, entries)
-		},
+// List prints the backups in a directory or below an S3 prefix.
+func (r *Runner) List(ctx context.Context, location string) error {
+	if err := backupstore.Validate(location); err != nil {
+		return cli.UsageErrorf(r.Command, "%v", err)
 	}
+	store, err := backupstore.Open(ctx, location, r.storeOptions())
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	entries, err := backupstore.Catalog(ctx, store)
+	if err != nil {
+		return err
+	}
+	return r.printBackups(store, entries)
 }
 
 // listedBackup is an element of the JSON output of the backups command.
@@ -62,7 +47,7 @@ type listedBackup struct {
 	State     backupstore.State `json:"state"`
 }
 
-func (r *remoteCommands) printBackups(store backupstore.Store, entries []backupstore.Entry) error {
+func (r *Runner) printBackups(store backupstore.Store, entries []backupstore.Entry) error {
 	listed := []listedBackup{}
 	rows := []string{"TIME\tBYTES\tSTATE\tNAME\tKEYS"}
 	for _, e := range slices.Backward(entries) {
@@ -88,9 +73,9 @@ func (r *remoteCommands) printBackups(store backupstore.Store, entries []backups
 	}
 	if len(entries) == 0 {
 		rows = nil
-		fmt.Fprintln(r.stderr, "no backups in", store.Location(""))
+		fmt.Fprintln(r.Stderr, "no backups in", store.Location(""))
 	}
-	return r.console().PrintResult(map[string]any{"backups": listed}, cli.AlignColumns(rows))
+	return r.PrintResult(map[string]any{"backups": listed}, cli.AlignColumns(rows))
 }
 
 // describeBackupState returns the state of a file, or the flaw of its content if the file is complete.
@@ -131,9 +116,9 @@ func parseBefore(text string, now time.Time) (time.Time, error) {
 
 // chooseBackup returns the name of the newest intact backup in store. Unless before is zero, it
 // considers only the backups that started earlier.
-func (r *remoteCommands) chooseBackup(
+func (r *Runner) chooseBackup(
 	ctx context.Context, store backupstore.Store, before time.Time, identities backupstore.Identities,
-	flags sourceFlags,
+	scope backup.Scope, chooseCluster clusterChooser,
 ) (string, error) {
 	entries, err := backupstore.Catalog(ctx, store)
 	if err != nil {
@@ -150,10 +135,10 @@ func (r *remoteCommands) chooseBackup(
 		entries = slices.DeleteFunc(entries, func(e backupstore.Entry) bool { return !e.Time.Before(before) })
 	}
 	if ambiguity := checkOneCluster(store, entries); ambiguity != nil {
-		if flags.chooseCluster == nil {
+		if chooseCluster == nil {
 			return "", ambiguity
 		}
-		owner, err := flags.chooseCluster(all)
+		owner, err := chooseCluster(all)
 		if owner == "" || err != nil {
 			return "", cmp.Or(err, ambiguity)
 		}
@@ -162,13 +147,13 @@ func (r *remoteCommands) chooseBackup(
 	for i, entry := range entries {
 		switch err := checkEntry(ctx, store, entry, identities); {
 		case errors.Is(err, backup.ErrDamaged):
-			fmt.Fprintf(r.stderr, "warning: skipping %s: %v\n", store.Location(entry.String()), err)
+			fmt.Fprintf(r.Stderr, "warning: skipping %s: %v\n", store.Location(entry.String()), err)
 			continue
 		case err != nil:
 			return "", fmt.Errorf("%s: %w", store.Location(entry.String()), err)
 		}
-		fmt.Fprintf(r.stderr, "using the newest backup%s, %s\n", limit, store.Location(entry.String()))
-		fmt.Fprint(r.stderr, describeLoss(entry, entries[i+1:], flags.scope), describeLastGood(entry, entries[i+1:]))
+		fmt.Fprintf(r.Stderr, "using the newest backup%s, %s\n", limit, store.Location(entry.String()))
+		fmt.Fprint(r.Stderr, describeLoss(entry, entries[i+1:], scope), describeLastGood(entry, entries[i+1:]))
 		return entry.String(), nil
 	}
 	return "", noBackupError{fmt.Errorf("%s has no intact backup%s; list the backups with 'snakes backups'",

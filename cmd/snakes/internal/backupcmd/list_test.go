@@ -1,4 +1,4 @@
-package main
+package backupcmd
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 )
 
@@ -60,12 +61,12 @@ func TestAnArchivedBackupIsNamedAndNotSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	r := &remoteCommands{stderr: io.Discard}
-	chosen, err := r.chooseBackup(t.Context(), store, time.Time{}, nil, sourceFlags{})
+	r := &Runner{Stderr: io.Discard}
+	chosen, err := r.chooseBackup(t.Context(), store, time.Time{}, nil, backup.Scope{}, nil)
 	if err == nil || !strings.Contains(err.Error(), archived) || !strings.Contains(err.Error(), "is archived") {
 		t.Errorf("got %q, %v, want an error that names %s", chosen, err, archived)
 	}
-	if chosen, err := r.chooseBackup(t.Context(), store, name(2).Time, nil, sourceFlags{}); chosen != older || err != nil {
+	if chosen, err := r.chooseBackup(t.Context(), store, name(2).Time, nil, backup.Scope{}, nil); chosen != older || err != nil {
 		t.Errorf("with --before: got %q, %v, want %s", chosen, err, older)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package backupcmd
 
 import (
 	"cmp"
@@ -9,46 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/replication"
 )
-
-// addScopeFlags adds --db and --prefix to a command, and stores their value in scope before the
-// command runs. verb is what the command does with the keys.
-func addScopeFlags(cmd *cobra.Command, scope *backup.Scope, verb string) {
-	database := cmd.Flags().String("db", "",
-		verb+" only the Redis database with this `NUMBER`, or with none the keys without a number")
-	prefix := cmd.Flags().String("prefix", "", verb+" only the keys that start with `TEXT`, within --db if it is given")
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
-		*scope, err = backup.ParseScope(*database, cli.EncodeKey(*prefix))
-		if err != nil {
-			return usageErrorf(cmd, "--%v", err)
-		}
-		return nil
-	}
-}
-
-// parseSavedLevel reports whether the read level of backup or export is 1, so that the command
-// saves what a single node has.
-func parseSavedLevel(cmd *cobra.Command, level string) (isLocal bool, err error) {
-	switch level {
-	case "", "quorum":
-		return false, nil
-	case "1", "one":
-		return true, nil
-	}
-	return false, usageErrorf(cmd, "--read-level must be quorum or 1, not %q", level)
-}
-
-// addSavedLevelFlag adds the flag that parseSavedLevel parses.
-func addSavedLevelFlag(cmd *cobra.Command, level *string) {
-	cmd.Flags().StringVarP(level, "read-level", "r", "",
-		"consistency `LEVEL`: quorum (default), or 1 to save the possibly incomplete data of a single node")
-}
 
 // backupGroup counts the records of one database or top-level prefix in a backup.
 type backupGroup struct {
