@@ -6,13 +6,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/protocol7/snakes/cmd/snakes/load"
-	"github.com/protocol7/snakes/node/client"
 )
 
 // benchNode is a fake node that records its keys.
@@ -77,17 +73,6 @@ func runBench(ctx context.Context, server string, args ...string) (code int, std
 	return p.run(ctx), words.String()
 }
 
-func TestBenchLoadsTheServersThatItsRequestsGoTo(t *testing.T) {
-	c, err := client.New(client.Config{Servers: []string{"localhost"}}) // without a port
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := bench{remoteCommands: new(remoteCommands), client: c}
-	if got, want := b.newLoad(load.Put).Servers, c.Servers(); !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
 func TestBenchDeletesItsKeysAfterAnInterrupt(t *testing.T) {
 	n, server := newBenchNode(t)
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -123,30 +108,5 @@ func TestBenchWithFailuresExitsWithOneAndAnExample(t *testing.T) {
 	<-done
 	if code != 1 || !strings.Contains(stderr, "requests failed (") || !strings.Contains(stderr, "x 404), for example with 404: 404 page not found") {
 		t.Errorf("got exit code %d, %q; want 1 and what failed", code, stderr)
-	}
-}
-
-func TestBenchTableIsAligned(t *testing.T) {
-	report := benchReport{
-		Cluster: "c", Known: 3, Alive: 2, Connections: 64, Keys: 10, Size: 16 << 10, Rate: 100,
-		Results: []benchResult{
-			{Workload: "put", Seconds: 9, Requests: 135000, PerSecond: 15000.4, P50: 4.1, P99: 9.25, P999: 12, Max: 30.125},
-			{Workload: "mix", Seconds: 9, Requests: 9, PerSecond: 1, P50: 400, P99: 1000, P999: 1000, Max: 1000, Failures: 12},
-		},
-	}
-	want := `cluster c: 3 members, 2 alive; 64 connections, 10 keys of 16KiB, target rate 100 requests/s
-  WORKLOAD  REQUESTS/S  P50 MS   P99 MS  P99.9 MS   MAX MS  REQUESTS  FAILED
-       put       15000    4.10     9.25     12.00    30.12    135000       0
-       mix           1  400.00  1000.00   1000.00  1000.00         9      12
-`
-	if got := report.formatTable(); got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
-}
-
-func TestExamplesFromServersDoNotControlTheTerminal(t *testing.T) {
-	report := benchReport{Results: []benchResult{{Workload: "put", Failures: 1, example: "503: \x1b[2Jno\n"}}}
-	if err := report.checkFailures(); err == nil || strings.ContainsAny(err.Error(), "\x1b\n") {
-		t.Errorf("got %q, want an error without control characters", err)
 	}
 }

@@ -19,8 +19,6 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/protocol7/snakes/cmd/snakes/check"
-	"github.com/protocol7/snakes/cmd/snakes/history"
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/test/support/cluster"
@@ -284,24 +282,6 @@ func TestOutputThatFailsIsAnError(t *testing.T) {
 type failingWriter struct{}
 
 func (failingWriter) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
-
-func TestWrongAnswersAreShownEvenIfTheirReportCannotBeSaved(t *testing.T) {
-	var stdout, stderr bytes.Buffer
-	c := checker{remoteCommands: newRemoteCommands(program{stdout: &stdout, stderr: &stderr}), report: filepath.Join(t.TempDir(), "none", "report")}
-	lost := history.Violationf(history.LostWrite, "a write is lost")
-	err := c.reportResult(check.Result{Violations: []history.Violation{lost}, History: history.New()})
-	if !errors.Is(err, errViolation) || !strings.Contains(stdout.String(), "a write is lost") || !strings.Contains(stderr.String(), "could not save") {
-		t.Errorf("got %v, %q, %q", err, &stdout, &stderr)
-	}
-}
-
-func TestCheckSaysHowToGoOnWithItsFile(t *testing.T) {
-	for kept, want := range map[string]string{"": "snakes delete --prefix xyz", "written.txt": "snakes check --resume written.txt"} {
-		if got := formatCheckResult(check.Result{Prefix: "xyz"}, "", kept); !strings.Contains(got, want) || strings.Count(got, "snakes ") != 1 {
-			t.Errorf("with the file %q: got %s, want %s", kept, got, want)
-		}
-	}
-}
 
 func TestDemoTakesFreePortsWhenOneIsTaken(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")

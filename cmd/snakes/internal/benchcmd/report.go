@@ -1,4 +1,4 @@
-package main
+package benchcmd
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/cmd/snakes/load"
 	"github.com/protocol7/snakes/node/text"
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 // benchReport is the result of bench, as -o json prints it.
@@ -16,20 +17,8 @@ type benchReport struct {
 	Cluster string `json:"cluster"`
 	Known   int    `json:"known"`
 	Alive   int    `json:"alive"`
-	benchOptions
+	Options
 	Results []benchResult `json:"results"`
-}
-
-// benchOptions are the options that the report repeats.
-type benchOptions struct {
-	Servers     []string `json:"servers"`
-	Connections int      `json:"connections"`
-	Size        int64    `json:"size"`
-	Keys        int      `json:"keys"`
-	Fresh       bool     `json:"fresh"`
-	Rate        float64  `json:"rate"`        // 0: unlimited
-	ReadLevel   string   `json:"read_level"`  // empty: the default
-	WriteLevel  string   `json:"write_level"` // empty: the default
 }
 
 // benchResult is the result of one workload. The latencies are those of the successful requests.
@@ -71,7 +60,7 @@ func (r benchReport) checkFailures() error {
 func (r benchReport) formatTable() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s: %s, %d alive; %d connections, %d keys of %v",
-		r.Cluster, text.Pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, new(byteSize(r.Size)))
+		r.Cluster, text.Pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, textfile.FormatSize(r.Size))
 	if r.Rate > 0 {
 		fmt.Fprintf(&b, ", target rate %v requests/s", r.Rate)
 	}
