@@ -62,7 +62,7 @@ func (c *Catalogue) Info(ctx context.Context, number int) (Info, error) {
 	return info, nil
 }
 
-// List returns the atomic and the suspect databases in ascending order.
+// List returns the databases that exist or are suspect, in ascending order.
 func (c *Catalogue) List(ctx context.Context) ([]Info, error) {
 	numbers := c.recovery.Suspects()
 	span := replication.Span{Prefix: replication.HeadPrefix, Limit: replication.MaxSpan}

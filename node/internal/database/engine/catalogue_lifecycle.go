@@ -360,7 +360,7 @@ func (c *Catalogue) beginDrop(ctx context.Context, number int, force bool) error
 	return c.engine.administer(ctx, number, func(tx *Tx) error {
 		switch h := tx.head; {
 		case h.State == Absent:
-			return errNotAtomic(number)
+			return errNoDatabase(number)
 		case h.State == Creating || h.State == Cancelled:
 			tx.control().State = Cancelled
 		case h.State == Dropping:

@@ -78,31 +78,31 @@ func isGrowing(view *replication.View) bool {
 	return time.Since(view.Since) < tickInterval || slices.ContainsFunc(view.Members, isJoining)
 }
 
-// Resolve is like IsAtomic, but briefly waits for a database that is pending or being created. If that does not
+// Resolve is like Exists, but briefly waits for a database that is pending or being created. If that does not
 // finish, it fails with errkind.ErrDatabaseBusy, except that a pending database can be read. c may be nil.
-func (c *Catalogue) Resolve(ctx context.Context, number int, l level, isWrite bool) (isAtomic bool, err error) {
+func (c *Catalogue) Resolve(ctx context.Context, number int, l level, isWrite bool) (exists bool, err error) {
 	if c == nil {
 		return false, nil
 	}
 	m := c.mode(number)
 	status := c.store.status(number)
 	for {
-		isAtomic, err = c.IsAtomic(ctx, number, l)
+		exists, err = c.Exists(ctx, number, l)
 		if err != nil {
 			return false, err
 		}
-		if isAtomic && !c.isBeingCreated(number) && (status.isCreated.Load() || c.isStillAtomic(number)) ||
-			!isAtomic && !c.isPending(number) {
+		if exists && !c.isBeingCreated(number) && (status.isCreated.Load() || c.stillExists(number)) ||
+			!exists && !c.isPending(number) {
 			if m.awaitedSince.Load() != nil {
 				m.awaitedSince.Store(nil)
 			}
-			return isAtomic, nil
+			return exists, nil
 		}
 		if !c.mayWait(number) || sleep.For(ctx, confirmationPause) != nil {
 			break
 		}
 	}
-	if !isAtomic && !isWrite {
+	if !exists && !isWrite {
 		return false, nil
 	}
 	return false, c.errUnfinished(number)
@@ -115,8 +115,8 @@ func (c *Catalogue) errUnfinished(number int) error {
 		number, c.describeWait(number))
 }
 
-// isStillAtomic reports false if the head that IsAtomic has found was that of a creation that has been cancelled.
-func (c *Catalogue) isStillAtomic(number int) bool {
+// stillExists reports false if the head that Exists has found was that of a creation that has been cancelled.
+func (c *Catalogue) stillExists(number int) bool {
 	return c.store.HasHead(number) || !c.mode(number).isKnown(c.cfg.Replica.Members.View())
 }
 

@@ -38,9 +38,9 @@ func (m *mode) isKnown(view *replication.View) bool {
 	return cluster != nil && *cluster == view.Cluster
 }
 
-// IsAtomic reports whether a database exists, for a request at level l. A node that is catching up or
+// Exists reports whether a database exists, for a request at level l. A node that is catching up or
 // was absent may not have the head yet, so it asks a majority, unless it can serve the request alone. c may be nil.
-func (c *Catalogue) IsAtomic(ctx context.Context, number int, l level) (bool, error) {
+func (c *Catalogue) Exists(ctx context.Context, number int, l level) (bool, error) {
 	if c == nil || number == None {
 		return false, nil
 	}
@@ -70,10 +70,10 @@ func (c *Catalogue) IsAtomic(ctx context.Context, number int, l level) (bool, er
 
 // beginWrite decides how a write of key is executed. If the key is in a database, it returns its
 // number. Otherwise it returns None, and the caller makes a plain write and then calls finish on the result.
-func (c *Catalogue) beginWrite(ctx context.Context, key string, l level) (atomicNumber int, w plainWrite, _ error) {
+func (c *Catalogue) beginWrite(ctx context.Context, key string, l level) (_ int, w plainWrite, _ error) {
 	number := NumberOf(key)
 	if c.listed[number] != nil || number != None && c.store.HasHead(number) && c.isBeingCreated(number) {
-		if isAtomic, err := c.Resolve(ctx, number, l, true); isAtomic || err != nil {
+		if exists, err := c.Resolve(ctx, number, l, true); exists || err != nil {
 			return number, w, withoutEffect(err)
 		}
 	}
@@ -93,12 +93,12 @@ func (c *Catalogue) beginWriteIn(ctx context.Context, number int, l level) (_ in
 	if isBlank || c.mayHaveMissed(number, l) { // it must not decide alone, because the write would be a stray
 		readLevel = replication.LevelQuorum
 	}
-	isAtomic, err := c.IsAtomic(ctx, number, readLevel)
-	if isBlank && !isAtomic && !m.isKnown(c.cfg.Replica.Members.View()) {
+	exists, err := c.Exists(ctx, number, readLevel)
+	if isBlank && !exists && !m.isKnown(c.cfg.Replica.Members.View()) {
 		err = errkind.Errorf(replication.ErrNotReady, "This node has not caught up, so it does not know whether "+
 			"database %d exists. Nothing was written. Retry, or use another member.", number)
 	}
-	if isAtomic || err != nil {
+	if exists || err != nil {
 		m.writes.Add(-1)
 		return number, w, withoutEffect(err)
 	}

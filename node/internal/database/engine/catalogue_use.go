@@ -27,7 +27,7 @@ func (c *Catalogue) Use(ctx context.Context, number int, l level, mayWrite bool)
 }
 
 func (c *Catalogue) use(ctx context.Context, number int, l level, wanted creation) error {
-	exists, err := c.IsAtomic(ctx, number, l)
+	exists, err := c.Exists(ctx, number, l)
 	if err != nil || exists && c.isUsable(number) {
 		return err
 	}

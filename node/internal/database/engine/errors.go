@@ -58,7 +58,7 @@ func errNotReady(number int, s State) error {
 			"Retry, or check it with: snakes db list", number, s)
 }
 
-func errNotAtomic(number int) error {
+func errNoDatabase(number int) error {
 	return errkind.Errorf(errkind.ErrNoResource, "Database %d does not exist.", number)
 }
 

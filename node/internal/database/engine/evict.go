@@ -13,10 +13,10 @@ import (
 // keeps the keys that have been written since. The keys of databases are deleted in transactions, and
 // the others by the coordinator.
 func (e *Engine) DeleteVersions(ctx context.Context, entries []replication.Entry) (deleted int, err error) {
-	var atomic, others []replication.Entry
+	var writeBacks, others []replication.Entry
 	for _, listed := range entries {
 		if listed.Version.IsWriteBack() {
-			atomic = append(atomic, listed)
+			writeBacks = append(writeBacks, listed)
 		} else {
 			others = append(others, listed)
 		}
@@ -28,8 +28,8 @@ func (e *Engine) DeleteVersions(ctx context.Context, entries []replication.Entry
 			return deleted, err
 		}
 	}
-	slices.SortFunc(atomic, func(a, b replication.Entry) int { return strings.Compare(a.Key, b.Key) })
-	more, err := e.deleteListed(ctx, atomic, true)
+	slices.SortFunc(writeBacks, func(a, b replication.Entry) int { return strings.Compare(a.Key, b.Key) })
+	more, err := e.deleteListed(ctx, writeBacks, true)
 	return deleted + more, err
 }
 

@@ -10,9 +10,9 @@ func (s *Store) HasLiveKeys(number int, stored int64) bool {
 	if h == nil || len(h.holds) > 0 || h.State == Converting {
 		return true
 	}
-	isAtomic := h.State == Ready || h.State == Restoring
+	isCounted := h.State == Ready || h.State == Restoring
 	remaining := stored
-	if isAtomic {
+	if isCounted {
 		remaining = h.Keys
 	}
 	if h.State == Dropping || remaining == 0 {
@@ -25,7 +25,7 @@ func (s *Store) HasLiveKeys(number int, stored int64) bool {
 		}
 	}
 	for key, meta := range s.localRecords(Prefix(number)) {
-		if meta.Deleted || isAtomic && (h.entries[key] != nil || !h.isVisible(meta)) {
+		if meta.Deleted || isCounted && (h.entries[key] != nil || !h.isVisible(meta)) {
 			continue
 		}
 		if !now.IsExpired(meta.Ends) {

@@ -17,7 +17,7 @@ type Recovery struct {
 	mu sync.Mutex // held while isPending changes together with the saved state
 	// isPending is set from a forced recovery of this node until its marks are stored.
 	isPending atomic.Bool
-	// candidates has the databases that were suspect or atomic at the last tick.
+	// candidates has the databases that existed or were suspect at the last tick.
 	candidates atomic.Pointer[[]int]
 }
 

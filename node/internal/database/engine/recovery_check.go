@@ -62,7 +62,7 @@ func (r *Recovery) Check(ctx context.Context, number int, repair bool) (Report, 
 	c.head = c.snapshot.heads[number]
 	switch {
 	case c.head == nil:
-		return Report{}, errNotAtomic(number)
+		return Report{}, errNoDatabase(number)
 	case c.head.State == Unreadable:
 		return Report{}, errUnreadableHead(number)
 	case c.head.State != Ready:

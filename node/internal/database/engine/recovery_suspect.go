@@ -117,7 +117,7 @@ func (r *Recovery) clearSuspect(ctx context.Context, number int) (wasSuspect boo
 }
 
 // Accept removes the mark of a suspect database, and reports whether there was one. The error wraps
-// errkind.ErrNoResource if the database is neither atomic nor suspect.
+// errkind.ErrNoResource if the database neither exists nor is suspect.
 func (r *Recovery) Accept(ctx context.Context, number int) (wasSuspect bool, _ error) {
 	h, err := r.store.readHeadOrDamage(ctx, number)
 	switch {
@@ -138,7 +138,7 @@ func (r *Recovery) Accept(ctx context.Context, number int) (wasSuspect bool, _ e
 	}
 	wasSuspect, err = r.clearSuspect(ctx, number)
 	if err == nil && !wasSuspect && h.State == Absent {
-		return false, errNotAtomic(number)
+		return false, errNoDatabase(number)
 	}
 	return wasSuspect, err
 }

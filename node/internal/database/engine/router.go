@@ -39,7 +39,7 @@ func (r Router) GetCached(key string) (_ record, known bool) {
 
 // Get implements access.Backend.
 func (r Router) Get(ctx context.Context, key string, l level) (record, receipt, error) {
-	if result, isAtomic := r.getAtomic(ctx, key, l); isAtomic {
+	if result, isInDatabase := r.getFromDatabase(ctx, key, l); isInDatabase {
 		return result.Record, result.Receipt, result.Err
 	}
 	return r.Backend.Get(ctx, key, l)
@@ -47,18 +47,18 @@ func (r Router) Get(ctx context.Context, key string, l level) (record, receipt, 
 
 // GetWithLocal implements access.Backend.
 func (r Router) GetWithLocal(ctx context.Context, key string, l level) (record, receipt, error) {
-	if result, isAtomic := r.getAtomic(ctx, key, l); isAtomic {
+	if result, isInDatabase := r.getFromDatabase(ctx, key, l); isInDatabase {
 		return result.Record, result.Receipt, result.Err
 	}
 	return r.Backend.GetWithLocal(ctx, key, l)
 }
 
-// getAtomic reads key and returns true, unless the key is known to be a plain key.
-func (r Router) getAtomic(ctx context.Context, key string, l level) (result replication.Result, isAtomic bool) {
+// getFromDatabase reads key and returns true, unless the key is known to be a plain key.
+func (r Router) getFromDatabase(ctx context.Context, key string, l level) (result replication.Result, isInDatabase bool) {
 	d := r.Databases
 	number := NumberOf(key)
-	isAtomic, result.Err = d.Catalogue.IsAtomic(ctx, number, l)
-	if !isAtomic {
+	isInDatabase, result.Err = d.Catalogue.Exists(ctx, number, l)
+	if !isInDatabase {
 		return result, result.Err != nil
 	}
 	if l == replication.LevelOne {

@@ -13,7 +13,7 @@ import (
 // within returns the databases that can have keys with prefix.
 func (d Databases) within(ctx context.Context, prefix string, l level) ([]int, error) {
 	if number := NumberOf(prefix); number != None {
-		if isAtomic, err := d.Catalogue.IsAtomic(ctx, number, l); !isAtomic {
+		if exists, err := d.Catalogue.Exists(ctx, number, l); !exists {
 			return nil, err
 		}
 		return []int{number}, nil
@@ -234,7 +234,7 @@ func (d Databases) Name(ctx context.Context, key string, l level) (string, error
 	if !isShortened {
 		return longname.Name(key, nil), nil
 	}
-	if isAtomic, err := d.Catalogue.IsAtomic(ctx, NumberOf(key), l); !isAtomic {
+	if exists, err := d.Catalogue.Exists(ctx, NumberOf(key), l); !exists {
 		return longname.Name(key, nil), err
 	}
 	stored, _ := d.Store.readLocal(recordKey)

@@ -1,7 +1,7 @@
-// Package longname defines the records in which an atomic database keeps the whole names of shortened keys.
+// Package longname defines the records in which a database keeps the whole names of shortened keys.
 //
 // The value of a name record is the name, with the prefix of its database. Its key is below the prefix of
-// pages, so all releases with atomic databases back it up, restore it, flush it and count it towards size
+// pages, so all releases with transactions back it up, restore it, flush it and count it towards size
 // limits.
 //
 // # Invariants

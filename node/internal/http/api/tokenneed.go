@@ -15,7 +15,7 @@ func (r *Route) needOf(a *API, request *http.Request, args arguments) tokenstore
 	case r.isLocal, a.isBelowMajority(args, "r"):
 		return tokenstore.ReadsLocally
 	case a.isBelowMajority(args, "w") && r.isPlainWrite(request, args):
-		isAtomic, err := a.Databases.Catalogue.IsAtomic(request.Context(), engine.NumberOf(args.key), args.level)
+		isAtomic, err := a.Databases.Catalogue.Exists(request.Context(), engine.NumberOf(args.key), args.level)
 		if err == nil && !isAtomic {
 			return tokenstore.WritesLocally
 		}
