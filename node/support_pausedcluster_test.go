@@ -131,17 +131,25 @@ func createDatabase(t *testing.T, cluster map[string]*pausableNode) {
 
 // addDatabases sets n.router.
 func (n *pausableNode) addDatabases(t *testing.T) {
-	databases := engine.New(engine.Config{
-		Coordinator: n.Node, Replica: n.Replica, State: syncedState(n.id), Logger: hclog.NewNullLogger(),
-		CacheBytes: 1 << 20, WorkBytes: 64 << 20, MaxValue: 1 << 20, MinOmitted: replication.MinRenewalBytes,
-		RangeValues:      pausingStore{n.store, n.pauser}.Range,
-		Preload:          func(context.Context, []string) {}, // the records are in memory
-		HasSlowSyncs:     func() bool { return false },
-		CheckFeature:     func(membership.Feature) error { return nil },
-		Distance:         func(string) time.Duration { return 0 },
-		HasNotifications: func(string) bool { return false },
-		Redeliver:        redis.Redeliver,
-		Forward: func(_ context.Context, id string, message []byte) ([]byte, error) {
+	databases := engine.NewDatabases(engine.DatabasesConfig{
+Store: engine.StoreConfig{
+Coordinator: n.Node,
+Replica: n.Replica,
+Logger: hclog.NewNullLogger(),
+Preload:          func(context.Context, []string) {}, // the records are in memory
+CheckFeature:     func(membership.Feature) error { return nil },
+},
+Engine: engine.Config{
+CacheBytes: 1 << 20,
+WorkBytes: 64 << 20,
+MaxValue: 1 << 20,
+MinOmitted: replication.MinRenewalBytes,
+RangeValues:      pausingStore{n.store, n.pauser}.Range,
+HasSlowSyncs:     func() bool { return false },
+Distance:         func(string) time.Duration { return 0 },
+HasNotifications: func(string) bool { return false },
+Redeliver:        redis.Redeliver,
+Forward: func(_ context.Context, id string, message []byte) ([]byte, error) {
 			n.step()
 			defer n.step()
 			if n.cluster[id].isPaused() {
@@ -149,9 +157,11 @@ func (n *pausableNode) addDatabases(t *testing.T) {
 			}
 			return n.cluster[id].router.Databases.Engine.HandleForwarded(message)
 		},
-		Decode: func(number int, request []byte) (engine.Remote, error) {
+Decode: func(number int, request []byte) (engine.Remote, error) {
 			return n.commands.DecodeForwarded(number, request)
 		},
+},
+Admin: engine.AdminConfig{State: syncedState(n.id)},
 	})
 	t.Cleanup(databases.Engine.Close)
 	n.router = engine.Router{Backend: pausingCoordinator{n.Node, n.pauser}, Databases: databases}

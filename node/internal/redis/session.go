@@ -240,7 +240,7 @@ func (s *session) Flush(all bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.draining, func() { time.AfterFunc(flushGrace, cancel) })()
-	deleted, err := s.server.config.Databases.Flush(ctx, prefix)
+	deleted, err := s.server.config.Databases.Catalogue.Flush(ctx, prefix)
 	if deleted > 0 {
 		grant := s.client.Grant
 		var where []any

@@ -2,27 +2,73 @@ package engine
 
 import "context"
 
-// transactor is the part of the Engine that the catalogue and recovery use. Their transactions read the
-// state of a database in Tx.head, and change it through Tx.control.
-type transactor interface {
-	// Do runs a transaction if the database is ready, and administer runs one in any state.
+// Transactor is the part of engine.Engine that this package uses.
+type Transactor interface {
 	Do(ctx context.Context, number int, run func(*Tx) error) error
-	administer(ctx context.Context, number int, run func(*Tx) error) error
-	// settle waits until all committed writes are records, and awaitSweep until all flushed records are deleted.
-	settle(ctx context.Context, number int) (*head, error)
-	awaitSweep(ctx context.Context, number int) error
-	// pin keeps all later writes in the head until unpin.
-	pin(ctx context.Context, number int, id uint64) (*head, error)
-	unpin(ctx context.Context, number int, id uint64) (*head, error)
+	Administer(ctx context.Context, number int, run func(AdminTx) error) error
+	Configure(ctx context.Context, number int, settings Settings) error
+	FlushPrefix(ctx context.Context, number int, prefix string) (deleted int, _ error)
+	Settle(ctx context.Context, number int) (*Head, error)
+	AwaitSweep(ctx context.Context, number int) error
+	Pin(ctx context.Context, number int, id uint64) (*Head, error)
+	Unpin(ctx context.Context, number int, id uint64) (*Head, error)
+	HasFailingWriteBacks(number int) bool
 }
 
-// administer runs a transaction in any state of the database.
+// AdminTx is a transaction of the catalogue or of recovery. It has no policy, and can change the state of its database.
+type AdminTx struct{ *Tx }
+
+// Head returns the state that the transaction sees. A change to it lasts only if ChangeHead has been called.
+func (tx AdminTx) Head() *Head { return tx.head }
+
+// ChangeHead is like Head, and makes the transaction commit.
+func (tx AdminTx) ChangeHead() *Head {
+	tx.control()
+	return tx.head
+}
+
+// Overwrite writes any record of the database without reading it. Unless it is cached, a key counts as new.
+func (tx AdminTx) Overwrite(key string, v Value) { tx.overwrite(key, v) }
+
+// Add writes a key unless it has a value that has not expired, and reports whether it has written.
+func (tx AdminTx) Add(key string, v Value) bool {
+	it := tx.load(key)
+	if it.Exists && !tx.now.IsExpired(it.Ends) {
+		return false
+	}
+	tx.write(it, v)
+	return true
+}
+
+// StampOf returns the stamp of the last write of a key, or 0.
+func (tx AdminTx) StampOf(key string) int64 { return tx.load(key).stamp }
+
+// CheckGrowth returns an error if the writes so far lack space. Without it, the transaction ignores a full disk.
+func (tx AdminTx) CheckGrowth() error { return tx.checkGrowth() }
+
+// Administer runs a transaction in any state of the database, and without size limits. run is subject to the rules of
+// Transaction.Run.
+func (e *Engine) Administer(ctx context.Context, number int, run func(AdminTx) error) error {
+	return e.administer(ctx, number, func(tx *Tx) error { return run(AdminTx{tx}) })
+}
+
+// Configure changes the settings of a database.
+func (e *Engine) Configure(ctx context.Context, number int, settings Settings) error {
+	return e.Do(ctx, number, func(tx *Tx) error {
+		if tx.Settings() != settings {
+			tx.control().Settings = settings
+		}
+		return nil
+	})
+}
+
+// administer is Administer for the transactions of this package.
 func (e *Engine) administer(ctx context.Context, number int, run func(tx *Tx) error) error {
 	return e.do(ctx, number, &Transaction{Run: run, isInternal: true, hasWaited: true})
 }
 
-// settle returns the current head of a database, once a majority has all its entries as records.
-func (e *Engine) settle(ctx context.Context, number int) (h *head, _ error) {
+// Settle returns the current head of a database, once a majority has all its entries as records.
+func (e *Engine) Settle(ctx context.Context, number int) (h *Head, _ error) {
 	t := &Transaction{ReadOnly: true, isInternal: true, settles: true}
 	t.Run = func(tx *Tx) error {
 		h = tx.head
@@ -34,6 +80,6 @@ func (e *Engine) settle(ctx context.Context, number int) (h *head, _ error) {
 
 // WriteBackAll waits until a majority has all committed writes of a database as records.
 func (e *Engine) WriteBackAll(ctx context.Context, number int) error {
-	_, err := e.settle(ctx, number)
+	_, err := e.Settle(ctx, number)
 	return err
 }

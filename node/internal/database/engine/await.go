@@ -94,10 +94,10 @@ func (l *lane) checkWaitedKeys(isTicked bool) {
 
 // checkReceivesCommits returns why this node would not notice the commits of other nodes, or nil.
 func (l *lane) checkReceivesCommits() error {
-	if err := l.cfg.Coordinator.Writable(); err != nil && !isOutOfSpace(err) {
+	if err := l.cfg.Coordinator.Writable(); err != nil && !IsOutOfSpace(err) {
 		return err
 	}
-	if err := l.cfg.Replica.Store.Writable(); err != nil && !isOutOfSpace(err) {
+	if err := l.cfg.Replica.Store.Writable(); err != nil && !IsOutOfSpace(err) {
 		return replication.ErrReadOnly
 	}
 	return nil
@@ -127,4 +127,4 @@ func (r *round) peek(key string) (it *item, _ error) {
 }
 
 // hasFullHead implements waiterHost.
-func (r *round) hasFullHead() bool { return r.pass.headBytes >= maxHeadBytes }
+func (r *round) hasFullHead() bool { return r.pass.headBytes >= MaxHeadBytes }

@@ -31,7 +31,7 @@ type item struct {
 	cause version.Cause
 	// isHidden is set if the key has a live record that counts as missing.
 	isHidden bool
-	// isUnreadable is set if the key exists, but Value lacks its content because the record is corrupt or about
+	// IsUnreadable is set if the key exists, but Value lacks its content because the record is corrupt or about
 	// to be deleted. Such an item is never reused, because the record may be repaired at any time.
 	isUnreadable bool
 	// epoch is the cache's epoch in which the item was current.
@@ -68,8 +68,8 @@ type cache struct {
 }
 
 // begin prepares the cache for a round on base. The round must set validFor if it succeeds.
-func (c *cache) begin(base *head) {
-	if c.validFor == 0 || c.validFor != base.id() {
+func (c *cache) begin(base *Head) {
+	if c.validFor == 0 || c.validFor != base.ID() {
 		c.epoch++
 	}
 	c.validFor = 0

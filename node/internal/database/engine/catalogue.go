@@ -18,9 +18,9 @@ import (
 // Catalogue creates, lists and drops databases, and decides whether a database exists. It is safe for
 // concurrent use.
 type Catalogue struct {
-	cfg      *Config
+	cfg      *adminConfig
 	store    *Store
-	engine   transactor
+	engine   Transactor
 	recovery *Recovery // for suspect databases and unreadable heads
 
 	modes       [token.MaxDatabase + 1]atomic.Pointer[mode]
@@ -36,6 +36,29 @@ type Catalogue struct {
 	hasRefusedZero atomic.Bool
 }
 
+// NewAdmin returns the catalogue and the recovery of a node. The caller must call Catalogue.LoadPristine and
+// Catalogue.Run, and pass the catalogue to engine.Engine.Run.
+func NewAdmin(s *Store, e Transactor, cfg AdminConfig) (*Catalogue, *Recovery) {
+	if cfg.MayMiss == nil {
+		cfg.MayMiss = func(string) bool { return false }
+	}
+	all := &adminConfig{cfg, s.Config()}
+	recovery := newRecovery(all, s, e)
+	return &Catalogue{cfg: all, store: s, engine: e, recovery: recovery, listed: newListed(cfg.Listed)}, recovery
+}
+
+// Run creates the listed databases, tracks whether database 0 is shared, and finishes recoveries, until ctx is done.
+func (c *Catalogue) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	running.Go(func() { c.recovery.runRecoveries(ctx) })
+	running.Go(func() { c.createListed(ctx) })
+	running.Go(func() { c.trackSharing(ctx) })
+	running.Wait()
+}
+
+// NoteLocal implements engine.Lifecycle.
+func (c *Catalogue) NoteLocal(local []int) { c.recovery.noteCandidates(local) }
+
 // Info describes a database.
 type Info struct {
 	Number int
@@ -50,11 +73,11 @@ type Info struct {
 
 // Info returns the committed state of a database.
 func (c *Catalogue) Info(ctx context.Context, number int) (Info, error) {
-	h, err := c.store.readHeadOrDamage(ctx, number)
+	h, err := c.store.ReadHeadOrDamage(ctx, number)
 	if err != nil {
 		return Info{}, err
 	}
-	info := Info{Number: number, State: h.State, Settings: h.Settings, Keys: h.Keys, Held: len(h.holds)}
+	info := Info{Number: number, State: h.State, Settings: h.Settings, Keys: h.Keys, Held: len(h.Holds)}
 	info.Suspect = c.recovery.IsSuspect(number)
 	if info.Suspect && info.State == Absent {
 		info.State = Lost
@@ -72,12 +95,12 @@ func (c *Catalogue) List(ctx context.Context) ([]Info, error) {
 			return nil, err
 		}
 		for _, e := range page.Keys {
-			numbers = append(numbers, numberOfHead(e.Key))
+			numbers = append(numbers, NumberOfHead(e.Key))
 		}
 		span.After = page.Next
 	}
 	slices.Sort(numbers)
-	all, err := visitAll(slices.Compact(numbers), func(number int) (Info, error) { return c.Info(ctx, number) })
+	all, err := VisitAll(slices.Compact(numbers), func(number int) (Info, error) { return c.Info(ctx, number) })
 	if err != nil {
 		return nil, err
 	}
@@ -92,12 +115,12 @@ func (c *Catalogue) CheckRestore(ctx context.Context, number int, replace bool) 
 		return Info{}, err
 	}
 	_, _ = c.Resolve(ctx, number, replication.LevelQuorum, true) // the head shows whether a creation has finished
-	h, err := c.store.readHeadOrDamage(ctx, number)
+	h, err := c.store.ReadHeadOrDamage(ctx, number)
 	if err != nil {
 		return Info{}, err
 	}
 	if h.State != Absent && h.State != Creating && h.State != Cancelled {
-		return Info{Number: number, State: h.State, Keys: h.Keys}, h.checkReplace(number, replace)
+		return Info{Number: number, State: h.State, Keys: h.Keys}, checkReplace(h, number, replace)
 	}
 	hides, err := c.chooseHiding(ctx, number)
 	if err == nil {

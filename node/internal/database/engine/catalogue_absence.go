@@ -14,7 +14,7 @@ import (
 
 // needsAll reports whether, as far as this node knows, even default nodes could be writing plain keys under a prefix.
 func (c *Catalogue) needsAll(number int) bool {
-	return c.isPlainByDefault(number) || c.store.hasPlainRecords(number)
+	return c.isPlainByDefault(number) || c.hasPlainRecords(number)
 }
 
 // mustConfirm reports whether a creation has to wait for a node even if a majority has confirmed it.
@@ -23,7 +23,7 @@ func (c *Catalogue) mustConfirm(m replication.Member, needsAll bool) bool {
 }
 
 // awaitedBy returns the nodes whose confirmation the creation in h still needs.
-func (c *Catalogue) awaitedBy(h *head) []replication.Member {
+func (c *Catalogue) awaitedBy(h *Head) []replication.Member {
 	view := c.cfg.Replica.Members.View()
 	hasConfirmed := func(i int) bool { return slices.Contains(h.Confirmed, view.Members[i].ID) }
 	hasMajority := view.HasMajority(hasConfirmed)
@@ -54,17 +54,17 @@ func (c *Catalogue) describeAbsent(number int) string {
 		"Start them, or run 'snakes forget %s' against a member", reason, down, strings.ReplaceAll(down, ",", ""))
 }
 
-// mayLackHeads reports whether a request on several databases must ask a majority which ones exist. A synced node
+// MayLackHeads reports whether a request on several databases must ask a majority which ones exist. A synced node
 // without a majority uses its own list, like any other data that it serves then.
-func (c *Catalogue) mayLackHeads() bool {
+func (c *Catalogue) MayLackHeads() bool {
 	view := c.cfg.Replica.Members.View()
 	isLive := func(i int) bool { return view.Members[i].Live }
 	return !view.Synced || c.cfg.MayBeAbsent && c.cfg.Replica.SyncState.IsBehind() && view.HasMajority(isLive)
 }
 
 // hasPlainRecords reports whether this node has a plain value or tombstone under the prefix of a database.
-func (s *Store) hasPlainRecords(number int) bool {
-	for _, meta := range s.localRecords(Prefix(number)) {
+func (c *Catalogue) hasPlainRecords(number int) bool {
+	for _, meta := range c.store.LocalRecords(Prefix(number)) {
 		if !meta.Version.IsWriteBack() {
 			return true
 		}

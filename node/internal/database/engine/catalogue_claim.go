@@ -22,12 +22,12 @@ func (c *Catalogue) mayHaveMissed(number int, l level) bool {
 		return false
 	}
 	m := c.mode(number)
-	if c.store.leadingPlainKey(number) == "" {
+	if c.leadingPlainKey(number) == "" {
 		m.isClaimed.Store(false) // the tombstones have been purged
-		return !c.isPlainByDefault(number) || c.isMajority(l) || c.mayLackHeads()
+		return !c.isPlainByDefault(number) || c.isMajority(l) || c.MayLackHeads()
 	}
 	// The local records may be strays if this process has written them, or if it has not caught up since an absence.
-	return !m.isClaimed.Load() && c.isMajority(l) && (m.hasWritten.Load() || c.mayLackHeads())
+	return !m.isClaimed.Load() && c.isMajority(l) && (m.hasWritten.Load() || c.MayLackHeads())
 }
 
 // isMajority reports whether a request at level l involves a majority.
@@ -39,8 +39,8 @@ func (c *Catalogue) isMajority(l level) bool {
 
 // leadingPlainKey returns the key of this node's first record under the prefix of a database if that record is plain,
 // and otherwise "".
-func (s *Store) leadingPlainKey(number int) string {
-	first, _ := s.cfg.Replica.Store.Range(replication.Span{Prefix: Prefix(number), Limit: 1})
+func (c *Catalogue) leadingPlainKey(number int) string {
+	first, _ := c.cfg.Replica.Store.Range(replication.Span{Prefix: Prefix(number), Limit: 1})
 	if len(first.Entries) == 0 || first.Entries[0].Version.IsWriteBack() {
 		return ""
 	}
@@ -54,7 +54,7 @@ func (c *Catalogue) claim(ctx context.Context, number int) bool {
 	if err != nil {
 		return false
 	}
-	h, err := c.store.readHead(ctx, number)
+	h, err := c.store.ReadHead(ctx, number)
 	if err != nil {
 		return false
 	}
@@ -64,7 +64,7 @@ func (c *Catalogue) claim(ctx context.Context, number int) bool {
 
 // claimByRead claims a prefix with a record that this node has, so that later requests need not read the head.
 func (c *Catalogue) claimByRead(ctx context.Context, number int) {
-	key := c.store.leadingPlainKey(number)
+	key := c.leadingPlainKey(number)
 	if key == "" || !c.cfg.MayBeAbsent {
 		return
 	}

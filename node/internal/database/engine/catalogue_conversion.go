@@ -21,13 +21,13 @@ import (
 // Values do not change meanwhile, so every live record has the right one, whether or not it has been converted.
 
 // maxConvertedBytes is the size of the values from which a batch takes no further one.
-const maxConvertedBytes = maxHeadBytes / 2
+const maxConvertedBytes = MaxHeadBytes / 2
 
 // Convert is like Create, but keeps the plain keys of the database. It returns when their conversion has finished,
 // which the members complete in the background if ctx is done first. hidesShared lets database 0 hide the keys without
 // a number from Redis clients.
 func (c *Catalogue) Convert(ctx context.Context, number int, s Settings, hidesShared bool) (isNew bool, _ error) {
-	wanted := creation{Settings: s, hides: hideAll, mayConvert: true}
+	wanted := creation{Settings: s, hides: HideAll, mayConvert: true}
 	var err error
 	if hidesShared {
 		_ = c.recordSharing(ctx) // without the mark, the operator may have to decide again after a drop
@@ -44,15 +44,15 @@ func (c *Catalogue) convert(ctx context.Context, number int, wanted creation) (i
 		if step, err = replication.NextStep(ctx); err != nil {
 			break
 		}
-		var h *head
-		switch h, err = c.store.readHead(step, number); {
+		var h *Head
+		switch h, err = c.store.ReadHead(step, number); {
 		case err != nil:
 		case h.State == Ready:
 			return isNew, nil
 		case h.State == Converting:
 			err = c.awaitLocalConversion(ctx, number)
 		default:
-			err = errNotReady(number, h.State)
+			err = NotReadyError(number, h.State)
 		}
 	}
 	return false, err
@@ -65,7 +65,7 @@ func (c *Catalogue) awaitLocalConversion(ctx context.Context, number int) error 
 		if err := sleep.For(ctx, confirmationPause); err != nil {
 			return err
 		}
-		if r, _ := c.store.readLocal(HeadKey(number)); r.ContentType != convertingHeadType {
+		if r, _ := c.store.LocalRecord(HeadKey(number)); r.ContentType != ConvertingHeadType {
 			return nil
 		}
 	}
@@ -73,7 +73,7 @@ func (c *Catalogue) awaitLocalConversion(ctx context.Context, number int) error 
 
 // checkConversion returns nil if every node can convert a database and has all its records. It is the counterpart
 // of checkEmpty.
-func (c *Catalogue) checkConversion(ctx context.Context, number int, l level, hides hiding) error {
+func (c *Catalogue) checkConversion(ctx context.Context, number int, l level, hides Hiding) error {
 	if err := c.checkShared(ctx, number, l, hides); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *Catalogue) findObstacle(ctx context.Context, number int) string {
 	if c.recovery.IsSuspect(number) { // its collections may refer to pages
 		return "The database is suspect. Restore or drop it."
 	}
-	if err := c.cfg.Coordinator.Writable(); err != nil && isOutOfSpace(err) {
+	if err := c.cfg.Coordinator.Writable(); err != nil && IsOutOfSpace(err) {
 		return "Too few members have disk space. Free some, and retry."
 	}
 	if err := c.cfg.Coordinator.AwaitEverywhere(ctx); err != nil {
@@ -101,29 +101,29 @@ func (c *Catalogue) findObstacle(ctx context.Context, number int) string {
 	return ""
 }
 
-// continueConversion converts the keys that follow those in the local head h, and opens the database. It returns
+// ContinueConversion converts the keys that follow those in the local head h, and opens the database. It returns
 // early if another node has got further.
-func (c *Catalogue) continueConversion(ctx context.Context, number int, h *head) error {
+func (c *Catalogue) ContinueConversion(ctx context.Context, number int, h *Head) error {
 	for after := h.Converted; ; {
 		values, last, err := c.readBatch(ctx, number, h.Copies, after)
 		if err == nil && last == "" { // clients at level one read only records
-			_, err = c.engine.settle(ctx, number)
+			_, err = c.engine.Settle(ctx, number)
 		}
 		if err != nil {
 			return err
 		}
 		var isCurrent bool
 		var keys int64
-		err = c.engine.administer(ctx, number, func(tx *Tx) error {
-			next := tx.head
+		err = c.engine.Administer(ctx, number, func(tx AdminTx) error {
+			next := tx.Head()
 			isCurrent = next.State == Converting && next.Created == h.Created && next.Converted == after
 			if !isCurrent {
 				return nil
 			}
-			if err := tx.addBatch(values, after); err != nil {
+			if err := addBatch(tx, values, after); err != nil {
 				return err
 			}
-			tx.control().Converted = last
+			tx.ChangeHead().Converted = last
 			if last == "" {
 				next.State = Ready
 			}
@@ -154,12 +154,12 @@ func (c *Catalogue) readBatch(ctx context.Context, number int, copies bool, afte
 }
 
 // addBatch writes the result of readBatch.
-func (tx *Tx) addBatch(values []record, after string) error {
+func addBatch(tx AdminTx, values []record, after string) error {
 	if strings.HasPrefix(after, copyCursor) {
-		return tx.addCopies(values)
+		return addCopies(tx, values)
 	}
 	for _, r := range values {
-		tx.overwrite(r.Key, Value{Exists: true, ContentType: r.ContentType, Bytes: r.Value, Ends: r.Ends})
+		tx.Overwrite(r.Key, Value{Exists: true, ContentType: r.ContentType, Bytes: r.Value, Ends: r.Ends})
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (c *Catalogue) readListed(
 		last = e.Key
 	}
 	records, err := c.readConfirmed(ctx, keys)
-	if isDamage(err) {
+	if IsDamage(err) {
 		records, err = c.readReadable(ctx, number, keys)
 	}
 	for _, r := range records {
@@ -207,7 +207,7 @@ func (c *Catalogue) readConfirmed(ctx context.Context, keys []string) ([]record,
 	records := make([]record, len(keys))
 	known := make([]replication.KeyVersion, len(keys))
 	for i, key := range keys {
-		records[i], _ = c.store.readLocal(key) // an unreadable record has no version, so it differs
+		records[i], _ = c.store.LocalRecord(key) // an unreadable record has no version, so it differs
 		known[i] = replication.KeyVersion{Key: key, Version: records[i].Version}
 	}
 	differing, _, err := c.cfg.Coordinator.Confirm(ctx, known, math.MaxInt64) // readListed has limited the size
@@ -227,7 +227,7 @@ func (c *Catalogue) readReadable(ctx context.Context, number int, keys []string)
 	}
 	results := concurrently(keys, func(key string) replication.Result {
 		result := read(key)
-		for began := time.Now(); c.store.isLostHead(result.Err) && time.Since(began) < repairTime; result = read(key) {
+		for began := time.Now(); c.store.IsLostHead(result.Err) && time.Since(began) < repairTime; result = read(key) {
 			if err := sleep.For(ctx, repairTime/10); err != nil {
 				return replication.Result{Err: err}
 			}
@@ -240,7 +240,7 @@ func (c *Catalogue) readReadable(ctx context.Context, number int, keys []string)
 		case result.Err == nil:
 			records = append(records, result.Record)
 		case errors.Is(result.Err, replication.ErrNotFound):
-		case !c.store.isLostHead(result.Err):
+		case !c.store.IsLostHead(result.Err):
 			return nil, result.Err
 		default:
 			if err := c.recovery.MarkSuspect(ctx, number); err != nil {
@@ -252,8 +252,8 @@ func (c *Catalogue) readReadable(ctx context.Context, number int, keys []string)
 	return records, nil
 }
 
-// isUnconverted reports whether a local record is a plain value. In a database that is ready, this node may then
+// IsUnconverted reports whether a local record is a plain value. In a database that is ready, this node may then
 // lack the write-back of the conversion, so it must not conclude that the key is missing.
-func isUnconverted(m replication.Meta) bool {
+func IsUnconverted(m replication.Meta) bool {
 	return !m.Deleted && !m.Version.IsZero() && !m.Version.IsWriteBack()
 }

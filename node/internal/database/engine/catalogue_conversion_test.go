@@ -33,7 +33,7 @@ func (n *backupNode) convertFirstKey() {
 	n.commitTime.Store(int64(time.Second))
 	_, err := n.d.Catalogue.create(n.t.Context(), 9, creation{mayConvert: true})
 	n.must(err)
-	for n.d.Store.localHead(9, nil).Converted == "" {
+	for n.d.Store.LocalHead(9, nil).Converted == "" {
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -78,7 +78,7 @@ func TestSnapshotOfAConversionHasEveryKey(t *testing.T) {
 		n.wantSnapshot("a=aaaaaaaaaa b=bbbbbbbbbb c=cccccccccc d=dddddddddd e=eeeeeeeeee", func() {
 			time.Sleep(1500 * time.Millisecond)
 		})
-		health := n.d.Health([]int{9})[0]
+		health := n.d.Catalogue.Health([]int{9})[0]
 		if health.State != dbhealth.Converting || health.ConvertedKeys == 0 || health.ConvertedKeys > 4 {
 			t.Errorf("got %+v, want a conversion in progress", health)
 		}
@@ -89,10 +89,10 @@ func TestOnlyAnUnfinishedConversionHasHeadFormat3(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		n.makeOrdinary("a", "b", "c")
 		n.convertFirstKey()
-		during, _ := n.d.Store.readLocal(HeadKey(9))
+		during, _ := n.d.Store.LocalRecord(HeadKey(9))
 		n.convert()
-		after, _ := n.d.Store.readLocal(HeadKey(9))
-		if during.ContentType != convertingHeadType || after.ContentType != headType {
+		after, _ := n.d.Store.LocalRecord(HeadKey(9))
+		if during.ContentType != ConvertingHeadType || after.ContentType != HeadType {
 			t.Errorf("got %q during the conversion, and %q after it", during.ContentType, after.ContentType)
 		}
 	})

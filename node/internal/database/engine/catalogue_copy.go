@@ -26,21 +26,21 @@ var errCopying = errkind.Errorf(errkind.ErrDatabaseBusy,
 // CopyZero is like Convert for database 0, and also gives it a copy of the keys without a number. If both x and 0/x
 // exist, it fails with errkind.ErrNeedsForce, unless force is set. The database then keeps the value of 0/x.
 func (c *Catalogue) CopyZero(ctx context.Context, s Settings, force bool) (isNew bool, _ error) {
-	h, err := c.store.readHead(ctx, 0)
-	if err == nil && !h.isCreated() && !force {
+	h, err := c.store.ReadHead(ctx, 0)
+	if err == nil && !h.IsCreated() && !force {
 		err = c.checkCollisions(ctx)
 	}
 	if err == nil {
 		err = c.recordSharing(ctx)
 	}
 	if err == nil {
-		isNew, err = c.convert(ctx, 0, creation{Settings: s, hides: hideAll, mayConvert: true, copies: true})
+		isNew, err = c.convert(ctx, 0, creation{Settings: s, hides: HideAll, mayConvert: true, copies: true})
 	}
 	if err == nil {
 		ctx, err = replication.NextStep(ctx)
 	}
 	if err == nil {
-		h, err = c.store.readHead(ctx, 0)
+		h, err = c.store.ReadHead(ctx, 0)
 	}
 	if err == nil && !h.Copies {
 		err = errkind.Errorf(errkind.ErrDatabaseState, "Database 0 exists already, so nothing was copied. "+
@@ -57,7 +57,7 @@ func (c *Catalogue) checkCollisions(ctx context.Context) error {
 	const maxNamed = 10
 	var keys []string
 	now := c.cfg.Replica.Instant()
-	for key := range c.store.unnumberedKeys {
+	for key := range c.unnumberedKeys {
 		meta, err := c.cfg.Replica.Store.Lookup(longname.KeyOf(nameOfCopy(key)))
 		if err == nil && !meta.Deleted && !now.IsExpired(meta.Ends) {
 			keys = append(keys, key)
@@ -94,19 +94,18 @@ func (c *Catalogue) readCopied(ctx context.Context, after string) (values []reco
 
 // addCopies writes the copies of values into database 0. It never replaces a key, because that would delete the only
 // instance of its value.
-func (tx *Tx) addCopies(values []record) error {
+func addCopies(tx AdminTx, values []record) error {
 	for _, r := range values {
 		name := nameOfCopy(r.Key)
-		it := tx.load(longname.KeyOf(name))
-		if it.Exists && !tx.now.IsExpired(it.Ends) {
+		key := longname.KeyOf(name)
+		if !tx.Add(key, Value{Exists: true, ContentType: r.ContentType, Bytes: r.Value, Ends: r.Ends}) {
 			continue
 		}
-		tx.write(it, Value{Exists: true, ContentType: r.ContentType, Bytes: r.Value, Ends: r.Ends})
-		if recordKey, isShortened := longname.RecordKey(it.key); isShortened {
-			tx.overwrite(recordKey, Value{Exists: true, ContentType: binaryType, Bytes: []byte(name)})
+		if recordKey, isShortened := longname.RecordKey(key); isShortened {
+			tx.Overwrite(recordKey, Value{Exists: true, ContentType: BinaryType, Bytes: []byte(name)})
 		}
 	}
-	return tx.checkGrowth()
+	return tx.CheckGrowth()
 }
 
 // DescribeUncopied returns a sentence for each group of keys that Redis clients may not find after CopyZero.
@@ -117,7 +116,7 @@ func (c *Catalogue) DescribeUncopied(numbers []int) (warnings []string) {
 			"with that number: %s.", text.FormatRanges(numbers)))
 	}
 	shortened := 0
-	for key := range c.store.unnumberedKeys {
+	for key := range c.unnumberedKeys {
 		if isShortened(key) {
 			shortened++
 		}

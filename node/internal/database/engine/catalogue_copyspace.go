@@ -22,7 +22,7 @@ type copySize struct{ diskBytes, files, indexBytes int64 }
 
 // checkCopyFits returns an error unless each member has the space for the copy. This node must have all keys.
 func (c *Catalogue) checkCopyFits(ctx context.Context) error {
-	size := c.store.measureCopy()
+	size := c.measureCopy()
 	ctx, cancel := context.WithTimeout(ctx, replication.RequestTimeout)
 	defer cancel()
 	var shortages []string
@@ -44,9 +44,9 @@ func (c *Catalogue) checkCopyFits(ctx context.Context) error {
 }
 
 // measureCopy returns the size of the copy according to this node's index.
-func (s *Store) measureCopy() (size copySize) {
+func (c *Catalogue) measureCopy() (size copySize) {
 	add := func(key string, meta replication.Meta) {
-		existing, err := s.cfg.Replica.Store.Lookup(key)
+		existing, err := c.cfg.Replica.Store.Lookup(key)
 		if err != nil { // otherwise the copy reuses the entry
 			size.indexBytes += index.EntryBytes(key, meta)
 		}
@@ -55,8 +55,8 @@ func (s *Store) measureCopy() (size copySize) {
 			size.files++
 		}
 	}
-	for key := range s.unnumberedKeys {
-		meta, _ := s.cfg.Replica.Store.Lookup(key) // zero without a readable record
+	for key := range c.unnumberedKeys {
+		meta, _ := c.cfg.Replica.Store.Lookup(key) // zero without a readable record
 		name := nameOfCopy(key)
 		copied := longname.KeyOf(name)
 		add(copied, meta)

@@ -32,7 +32,7 @@ func (c *Catalogue) Create(ctx context.Context, number int, settings Settings) (
 // creation is a request for a database.
 type creation struct {
 	Settings
-	hides      hiding
+	hides      Hiding
 	mayConvert bool
 	copies     bool
 	// isFirstUse is set if clients wait for the creation. After an error, the next client continues it.
@@ -49,7 +49,7 @@ func (c *Catalogue) create(ctx context.Context, number int, wanted creation) (is
 		if err != nil {
 			return false, err
 		}
-		h, err := c.store.readHead(step, number)
+		h, err := c.store.ReadHead(step, number)
 		switch {
 		case err != nil:
 		case h.State == Ready || h.State == Converting, h.State == Restoring && wanted.isFirstUse:
@@ -59,12 +59,12 @@ func (c *Catalogue) create(ctx context.Context, number int, wanted creation) (is
 			err = c.beginCreation(step, number, wanted)
 		case h.State == Creating:
 			err = c.finishCreation(step, number, h, wanted, time.Since(began) >= creationTimeout)
-			if wanted.hides == hideAll && errors.Is(err, errkind.ErrSharedKeys) ||
+			if wanted.hides == HideAll && errors.Is(err, errkind.ErrSharedKeys) ||
 				wanted.mayConvert && !h.Converts && errors.Is(err, errNotEmpty) { // the next creation allows those keys
 				err = nil
 			}
 		case h.State == Cancelled, h.State == Dropping && h.Swept == h.Floor:
-			err = c.removeHead(step, number)
+			err = c.RemoveHead(step, number)
 		default:
 			err = errkind.Errorf(errkind.ErrDatabaseState,
 				"Database %d is in the state %q. Retry when that has finished, or drop it if its keys are not needed.",
@@ -107,14 +107,14 @@ func (c *Catalogue) beginCreation(ctx context.Context, number int, wanted creati
 		return err
 	}
 	c.mode(number).awaitedSince.Store(nil) // whatever clients have waited for is over
-	return c.engine.administer(ctx, number, func(tx *Tx) error {
-		if h := tx.head; h.State == Absent {
-			*tx.control() = control{
+	return c.engine.Administer(ctx, number, func(tx AdminTx) error {
+		if h := tx.Head(); h.State == Absent {
+			tx.ChangeHead().Control = Control{
 				State: Creating, Settings: wanted.Settings, Created: rand.Int64(), ByReader: wanted.isByReader,
 				Hides: wanted.hides, Converts: converts, Copies: wanted.copies, NeedsAll: c.isPlainByDefault(number),
 			}
 			if wanted.copies { // release 1.13.0 ignores Copies, and must not finish this creation
-				h.Hides = hideNothing
+				h.Hides = HideNothing
 			}
 		}
 		return nil
@@ -154,7 +154,7 @@ func hasKeys(err error) bool {
 }
 
 // checkEmpty returns an error if a database has keys that a creation must not hide.
-func (c *Catalogue) checkEmpty(ctx context.Context, number int, l level, hides hiding) error {
+func (c *Catalogue) checkEmpty(ctx context.Context, number int, l level, hides Hiding) error {
 	switch found, err := c.findKey(ctx, Prefix(number), l); {
 	case found:
 		return errkind.Errorf(errNotEmpty,
@@ -167,11 +167,11 @@ func (c *Catalogue) checkEmpty(ctx context.Context, number int, l level, hides h
 }
 
 // checkShared returns an error if a creation would hide keys without a number from Redis clients, and must not.
-func (c *Catalogue) checkShared(ctx context.Context, number int, l level, hides hiding) error {
-	if number != 0 || hides == hideAll {
+func (c *Catalogue) checkShared(ctx context.Context, number int, l level, hides Hiding) error {
+	if number != 0 || hides == HideAll {
 		return nil
 	}
-	if hides == hideIfPristine { // a restore may have written the mark since chooseHiding
+	if hides == HideIfPristine { // a restore may have written the mark since chooseHiding
 		if mark, err := c.readMark(ctx); err != nil || !IsSharedMark(mark) {
 			return err
 		}
@@ -203,7 +203,7 @@ func (c *Catalogue) findKey(ctx context.Context, prefix string, l level) (found 
 
 // finishCreation opens the database or starts its conversion, if the creation in h has all the confirmations that it
 // needs. It cancels the creation if a write has got in first, or if it is overdue.
-func (c *Catalogue) finishCreation(ctx context.Context, number int, h *head, wanted creation, isOverdue bool) error {
+func (c *Catalogue) finishCreation(ctx context.Context, number int, h *Head, wanted creation, isOverdue bool) error {
 	var rejection error
 	switch awaited := c.awaitedBy(h); {
 	case len(awaited) == 0:
@@ -222,7 +222,7 @@ func (c *Catalogue) finishCreation(ctx context.Context, number int, h *head, wan
 	if err != nil {
 		return err
 	}
-	isChanged, err := c.changeCreation(ctx, number, h, func(next *head) {
+	isChanged, err := c.changeCreation(ctx, number, h, func(next *Head) {
 		if rejection == nil && (next.NeedsAll != h.NeedsAll || next.Hides != h.Hides) {
 			return // a later confirmation requires another check
 		}
@@ -236,23 +236,23 @@ func (c *Catalogue) finishCreation(ctx context.Context, number int, h *head, wan
 			next.Converts = false
 			next.NeedsAll = false
 			next.Confirmed = nil
-			next.Hides = hideNothing
-			next.Floor = next.stamp
-			next.Swept = next.stamp
+			next.Hides = HideNothing
+			next.Floor = next.Stamp
+			next.Swept = next.Stamp
 		}
 	})
 	if err != nil || !isChanged || rejection == nil {
 		return err
 	}
-	_ = c.removeHead(ctx, number) // maintenance retries it
+	_ = c.RemoveHead(ctx, number) // maintenance retries it
 	return rejection
 }
 
 // checkConfirmed repeats the check of the keys once the plain writes have stopped.
-func (c *Catalogue) checkConfirmed(ctx context.Context, number int, h *head) error {
+func (c *Catalogue) checkConfirmed(ctx context.Context, number int, h *Head) error {
 	switch {
 	case h.Converts && h.Copies:
-		return c.checkConversion(ctx, number, replication.LevelAll, hideAll)
+		return c.checkConversion(ctx, number, replication.LevelAll, HideAll)
 	case h.Converts:
 		return c.checkConversion(ctx, number, replication.LevelAll, h.Hides)
 	case c.memberNames(func(m replication.Member) bool { return !m.Replica && c.mustConfirm(m, h.NeedsAll) }) != "":
@@ -262,35 +262,34 @@ func (c *Catalogue) checkConfirmed(ctx context.Context, number int, h *head) err
 }
 
 // changeCreation changes the head if the creation in h is still in progress.
-func (c *Catalogue) changeCreation(ctx context.Context, number int, h *head, change func(*head)) (bool, error) {
+func (c *Catalogue) changeCreation(ctx context.Context, number int, h *Head, change func(*Head)) (bool, error) {
 	isSame := false
-	err := c.engine.administer(ctx, number, func(tx *Tx) error {
-		next := tx.head
+	err := c.engine.Administer(ctx, number, func(tx AdminTx) error {
+		next := tx.Head()
 		isSame = next.State == Creating && next.Created == h.Created && next.Converts == h.Converts
 		if isSame {
-			tx.changesHead = true
-			change(next)
+			change(tx.ChangeHead())
 		}
 		return nil
 	})
 	return isSame, err
 }
 
-// continueCreation is this node's part in the creation in its local head h. Its confirmation also raises the
+// ContinueCreation is this node's part in the creation in its local head h. Its confirmation also raises the
 // stamp above all its records in the database, which include its own plain writes.
-func (c *Catalogue) continueCreation(ctx context.Context, number int, h *head, idle time.Duration) (err error) {
+func (c *Catalogue) ContinueCreation(ctx context.Context, number int, h *Head, idle time.Duration) (err error) {
 	self := c.cfg.Replica.Members.View().Self
 	switch {
-	case idle > creationTimeout+takeoverTime: // the node that started it has failed
-		_, err = c.changeCreation(ctx, number, h, func(next *head) { next.State = Cancelled })
+	case idle > creationTimeout+TakeoverTime: // the node that started it has failed
+		_, err = c.changeCreation(ctx, number, h, func(next *Head) { next.State = Cancelled })
 	case !slices.Contains(h.Confirmed, self) && c.mode(number).writes.Load() == 0 && c.rangeWrites.Load() == 0:
-		highest := c.store.highestLocalWall(number)
+		highest := c.store.HighestLocalWall(number)
 		needsAll := c.needsAll(number)
-		_, err = c.changeCreation(ctx, number, h, func(next *head) {
-			next.stamp = max(next.stamp, highest)
+		_, err = c.changeCreation(ctx, number, h, func(next *Head) {
+			next.Stamp = max(next.Stamp, highest)
 			next.NeedsAll = next.NeedsAll || needsAll
-			if next.Hides == hideIfPristine && !c.isPristine.Load() {
-				next.Hides = hideNothing
+			if next.Hides == HideIfPristine && !c.isPristine.Load() {
+				next.Hides = HideNothing
 			}
 			if !slices.Contains(next.Confirmed, self) {
 				next.Confirmed = append(next.Confirmed, self)
@@ -298,16 +297,6 @@ func (c *Catalogue) continueCreation(ctx context.Context, number int, h *head, i
 		})
 	}
 	return err
-}
-
-// Configure changes the settings of a database.
-func (c *Catalogue) Configure(ctx context.Context, number int, settings Settings) error {
-	return c.engine.Do(ctx, number, func(tx *Tx) error {
-		if tx.Settings() != settings {
-			tx.control().Settings = settings
-		}
-		return nil
-	})
 }
 
 // Drop deletes a database. Unless force is set, it fails with errkind.ErrDatabaseState if there are keys. It fails
@@ -318,12 +307,12 @@ func (c *Catalogue) Drop(ctx context.Context, number int, force bool) error {
 	}
 	err := c.beginDrop(ctx, number, force)
 	// The large commits of a copy can use up the reserve of a full disk, until its next checkpoint.
-	for began := time.Now(); err != nil && isOutOfSpace(err) && time.Since(began) < replication.RequestTimeout; {
-		if err = sleep.For(ctx, tickInterval); err == nil {
+	for began := time.Now(); err != nil && IsOutOfSpace(err) && time.Since(began) < replication.RequestTimeout; {
+		if err = sleep.For(ctx, TickInterval); err == nil {
 			err = c.beginDrop(ctx, number, force)
 		}
 	}
-	if c.store.isLostHead(err) {
+	if c.store.IsLostHead(err) {
 		err = errUnreadableHead(number)
 		if force {
 			_, err = c.recovery.ensureHead(ctx, number)
@@ -340,7 +329,7 @@ func (c *Catalogue) Drop(ctx context.Context, number int, force bool) error {
 		return clearErr
 	}
 	if err == nil {
-		err = c.engine.awaitSweep(ctx, number)
+		err = c.engine.AwaitSweep(ctx, number)
 	}
 	if err == nil {
 		ctx, err = replication.NextStep(ctx)
@@ -348,7 +337,7 @@ func (c *Catalogue) Drop(ctx context.Context, number int, force bool) error {
 	if err != nil {
 		return err
 	}
-	return c.removeHead(ctx, number)
+	return c.RemoveHead(ctx, number)
 }
 
 // beginDrop deletes all keys of a database and closes it.
@@ -357,14 +346,14 @@ func (c *Catalogue) beginDrop(ctx context.Context, number int, force bool) error
 	if err != nil {
 		return err
 	}
-	return c.engine.administer(ctx, number, func(tx *Tx) error {
-		switch h := tx.head; {
+	return c.engine.Administer(ctx, number, func(tx AdminTx) error {
+		switch h := tx.Head(); {
 		case h.State == Absent:
 			return errNoDatabase(number)
 		case h.State == Creating || h.State == Cancelled:
-			tx.control().State = Cancelled
+			tx.ChangeHead().State = Cancelled
 		case h.State == Dropping:
-		case (h.Keys > 0 || len(h.holds) > 0 || h.State == Converting) && !force:
+		case (h.Keys > 0 || len(h.Holds) > 0 || h.State == Converting) && !force:
 			return errkind.Errorf(errkind.ErrDatabaseState,
 				"Database %d is not empty, and dropping it deletes its keys. Confirm that with force.", number)
 		default:
@@ -376,15 +365,15 @@ func (c *Catalogue) beginDrop(ctx context.Context, number int, force bool) error
 	})
 }
 
-// removeHead deletes the head of a database that was cancelled, or was dropped and has been swept.
-func (c *Catalogue) removeHead(ctx context.Context, number int) error {
-	settled, err := c.engine.settle(ctx, number)
+// RemoveHead deletes the head of a database that was cancelled, or was dropped and has been swept.
+func (c *Catalogue) RemoveHead(ctx context.Context, number int) error {
+	settled, err := c.engine.Settle(ctx, number)
 	if err != nil || settled.State != Cancelled && settled.State != Dropping || settled.Swept != settled.Floor {
 		return err
 	}
-	return c.engine.administer(ctx, number, func(tx *Tx) error {
-		if h := tx.head; h.Created == settled.Created && h.State == settled.State {
-			tx.control().State = Absent
+	return c.engine.Administer(ctx, number, func(tx AdminTx) error {
+		if h := tx.Head(); h.Created == settled.Created && h.State == settled.State {
+			tx.ChangeHead().State = Absent
 		}
 		return nil
 	})

@@ -62,10 +62,10 @@ func (c *Catalogue) isPending(number int) bool {
 
 // isBeingCreated reports whether the local head shows a creation that has not succeeded, or not yet.
 func (c *Catalogue) isBeingCreated(number int) bool {
-	if c.store.status(number).isCreated.Load() {
+	if c.store.Status(number).IsCreated.Load() {
 		return false
 	}
-	h := c.store.localHead(number, nil)
+	h := c.store.LocalHead(number, nil)
 	return h != nil && (h.State == Creating || h.State == Cancelled)
 }
 
@@ -75,7 +75,7 @@ func hasFormed(view *replication.View) bool { return !view.Joining() && !view.Fo
 // isGrowing reports whether a node is about to become a member, or has only just become one.
 func isGrowing(view *replication.View) bool {
 	isJoining := func(m replication.Member) bool { return m.Live && !m.Replica && !(m.Synced && view.InForce(m.ID)) }
-	return time.Since(view.Since) < tickInterval || slices.ContainsFunc(view.Members, isJoining)
+	return time.Since(view.Since) < TickInterval || slices.ContainsFunc(view.Members, isJoining)
 }
 
 // Resolve is like Exists, but briefly waits for a database that is pending or being created. If that does not
@@ -85,13 +85,13 @@ func (c *Catalogue) Resolve(ctx context.Context, number int, l level, isWrite bo
 		return false, nil
 	}
 	m := c.mode(number)
-	status := c.store.status(number)
+	status := c.store.Status(number)
 	for {
 		exists, err = c.Exists(ctx, number, l)
 		if err != nil {
 			return false, err
 		}
-		if exists && !c.isBeingCreated(number) && (status.isCreated.Load() || c.stillExists(number)) ||
+		if exists && !c.isBeingCreated(number) && (status.IsCreated.Load() || c.stillExists(number)) ||
 			!exists && !c.isPending(number) {
 			if m.awaitedSince.Load() != nil {
 				m.awaitedSince.Store(nil)
@@ -139,7 +139,7 @@ func (c *Catalogue) describeWait(number int) string {
 	if !hasFormed(c.cfg.Replica.Members.View()) {
 		return "the cluster has not formed"
 	}
-	if h := c.store.localHead(number, nil); h != nil && h.State == Creating {
+	if h := c.store.LocalHead(number, nil); h != nil && h.State == Creating {
 		return "the creation waits for " + cmp.Or(namesOf(c.awaitedBy(h)), "a last check")
 	}
 	if absent := c.describeAbsent(number); absent != "" {
@@ -200,7 +200,7 @@ func (c *Catalogue) isCreationDeferred() bool {
 func (c *Catalogue) createListed(ctx context.Context) {
 	slots := make(chan struct{}, maxCreations)
 	settledAt := time.Now()
-	for len(c.listed) > 0 && sleep.For(ctx, tickInterval) == nil {
+	for len(c.listed) > 0 && sleep.For(ctx, TickInterval) == nil {
 		view := c.cfg.Replica.Members.View()
 		if !hasFormed(view) || !isGrowing(view) {
 			settledAt = time.Now()
@@ -210,7 +210,7 @@ func (c *Catalogue) createListed(ctx context.Context) {
 		}
 		var attempts sync.WaitGroup
 		for number, listed := range c.listed {
-			if c.store.status(number).isCreated.Load() && listed.isConfigured || time.Now().Before(listed.retryAt) {
+			if c.store.Status(number).IsCreated.Load() && listed.isConfigured || time.Now().Before(listed.retryAt) {
 				continue
 			}
 			slots <- struct{}{}
@@ -249,7 +249,7 @@ func (c *Catalogue) ensureListed(ctx context.Context, number int, listed *listed
 	listed.attemptedSince.CompareAndSwap(nil, new(time.Now()))
 	isNew, err := c.createUnasked(ctx, number, creation{Settings: listed.Settings, mayConvert: true})
 	if err == nil && listed.Redeliver && !listed.isConfigured {
-		err = c.Configure(ctx, number, listed.Settings)
+		err = c.engine.Configure(ctx, number, listed.Settings)
 	}
 	if hasKeys(err) && !listed.hasPlainKeys.Load() {
 		listed.hasPlainKeys.Store(true)

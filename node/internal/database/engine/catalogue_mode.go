@@ -57,7 +57,7 @@ func (c *Catalogue) Exists(ctx context.Context, number int, l level) (bool, erro
 	}
 	// A creation waits only for the nodes that a member has enrolled, which it does before it serves a pull.
 	isEnrolled := view.InForce(view.Self) || c.cfg.Replica.SyncState.HasPulled.Load()
-	_, _, err := c.cfg.Coordinator.Get(ctx, c.store.status(number).headKey, replication.LevelQuorum)
+	_, _, err := c.cfg.Coordinator.Get(ctx, c.store.Status(number).HeadKey, replication.LevelQuorum)
 	if errors.Is(err, replication.ErrNotFound) {
 		if isEnrolled {
 			m.knownIn.Store(new(view.Cluster))
@@ -68,20 +68,20 @@ func (c *Catalogue) Exists(ctx context.Context, number int, l level) (bool, erro
 	return err == nil, err
 }
 
-// beginWrite decides how a write of key is executed. If the key is in a database, it returns its
-// number. Otherwise it returns None, and the caller makes a plain write and then calls finish on the result.
-func (c *Catalogue) beginWrite(ctx context.Context, key string, l level) (_ int, w plainWrite, _ error) {
+// BeginWrite decides how a write of key is executed. If the key is in a database, it returns its
+// number. Otherwise it returns None, and the caller makes a plain write and then calls Finish on the result.
+func (c *Catalogue) BeginWrite(ctx context.Context, key string, l level) (_ int, w PlainWrite, _ error) {
 	number := NumberOf(key)
 	if c.listed[number] != nil || number != None && c.store.HasHead(number) && c.isBeingCreated(number) {
 		if exists, err := c.Resolve(ctx, number, l, true); exists || err != nil {
-			return number, w, withoutEffect(err)
+			return number, w, WithoutEffect(err)
 		}
 	}
 	return c.beginWriteIn(ctx, number, l)
 }
 
-// beginWriteIn is beginWrite for any key of a database that is not pending.
-func (c *Catalogue) beginWriteIn(ctx context.Context, number int, l level) (_ int, w plainWrite, _ error) {
+// beginWriteIn is BeginWrite for any key of a database that is not pending.
+func (c *Catalogue) beginWriteIn(ctx context.Context, number int, l level) (_ int, w PlainWrite, _ error) {
 	if number == None || c.store.HasHead(number) {
 		return number, w, nil
 	}
@@ -100,7 +100,7 @@ func (c *Catalogue) beginWriteIn(ctx context.Context, number int, l level) (_ in
 	}
 	if exists || err != nil {
 		m.writes.Add(-1)
-		return number, w, withoutEffect(err)
+		return number, w, WithoutEffect(err)
 	}
 	w.count = &m.writes
 	if c.cfg.MayBeAbsent && !m.isClaimed.Load() {
@@ -116,18 +116,18 @@ func (c *Catalogue) beginWriteIn(ctx context.Context, number int, l level) (_ in
 // write to many keys. The caller must find out afterwards which databases exist.
 func (c *Catalogue) BeginRangeWrite() (end func(error)) {
 	c.rangeWrites.Add(1)
-	return plainWrite{count: &c.rangeWrites}.end
+	return PlainWrite{count: &c.rangeWrites}.end
 }
 
-// plainWrite is a write in flight that the creation of a database has to wait for.
-type plainWrite struct {
+// PlainWrite is a write in flight that the creation of a database has to wait for.
+type PlainWrite struct {
 	count *atomic.Int64
 	// claim is Catalogue.claim for the prefix of the write, or nil if the write needs no claim.
 	claim func(context.Context) bool
 }
 
-// finish ends the write of one key, and returns the error for its client.
-func (w plainWrite) finish(ctx context.Context, err error) error {
+// Finish ends the write of one key, and returns the error for its client.
+func (w PlainWrite) Finish(ctx context.Context, err error) error {
 	defer w.end(err)
 	if err == nil && w.claim != nil && !w.claim(ctx) {
 		return &replication.QuorumError{Op: "put", Written: replication.WrittenUnknown, Conditional: true}
@@ -137,10 +137,10 @@ func (w plainWrite) finish(ctx context.Context, err error) error {
 
 // end is called with the result of the write. A write with an unknown outcome continues in the background,
 // where it can get its version until its deadline.
-func (w plainWrite) end(err error) {
+func (w PlainWrite) end(err error) {
 	switch {
 	case w.count == nil:
-	case isUnknownOutcome(err):
+	case IsUnknownOutcome(err):
 		time.AfterFunc(replication.RequestTimeout, func() { w.count.Add(-1) })
 	default:
 		w.count.Add(-1)

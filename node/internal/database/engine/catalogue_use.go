@@ -47,7 +47,7 @@ func (c *Catalogue) PrepareWrite(ctx context.Context, key string, l level, needs
 	}
 	if needsRecord && !c.store.HasHead(number) {
 		if isPlain, err := c.hasPlainRecord(ctx, key, l); isPlain || err != nil {
-			return withoutEffect(err)
+			return WithoutEffect(err)
 		}
 	}
 	if err := c.use(ctx, number, l, creation{}); !errors.Is(err, errNotEmpty) {
@@ -66,7 +66,7 @@ func (c *Catalogue) isPlainByDefault(number int) bool {
 // at its last result, so that a write need not skip all tombstones.
 func (c *Catalogue) hasPlainKey(number int) bool {
 	now := c.cfg.Replica.Instant()
-	isLive := func(m replication.Meta) bool { return isUnconverted(m) && !now.CanExpire(m.Ends) }
+	isLive := func(m replication.Meta) bool { return IsUnconverted(m) && !now.CanExpire(m.Ends) }
 	found := &c.mode(number).plainKey
 	span := replication.Span{Prefix: Prefix(number)}
 	if last := found.Load(); last != nil {
@@ -75,7 +75,7 @@ func (c *Catalogue) hasPlainKey(number int) bool {
 		}
 		span.After = *last
 	}
-	for key, meta := range recordsIn(c.cfg.Replica.Store, span) {
+	for key, meta := range RecordsIn(c.cfg.Replica.Store, span) {
 		if isLive(meta) {
 			found.Store(&key)
 			return true
@@ -95,12 +95,12 @@ func (c *Catalogue) hasPlainRecord(ctx context.Context, key string, l level) (bo
 
 // isUsable reports whether a database whose head exists needs no creation. Its transactions can still fail.
 func (c *Catalogue) isUsable(number int) bool {
-	status := c.store.status(number)
-	if status.isCreated.Load() && !status.isClosed.Load() {
+	status := c.store.Status(number)
+	if status.IsCreated.Load() && !status.IsClosed.Load() {
 		return true
 	}
-	h, _ := c.store.sharedHead(number) // nil if it is unreadable, or has not arrived yet
-	return h == nil || h.isCreated() && h.State != Dropping
+	h, _ := c.store.SharedHead(number) // nil if it is unreadable, or has not arrived yet
+	return h == nil || h.IsCreated() && h.State != Dropping
 }
 
 // createForClients creates a database, and retries for as long as clients may wait.
@@ -119,12 +119,12 @@ func (c *Catalogue) createForClients(number int, wanted creation) error {
 		case errors.Is(err, errkind.ErrSharedKeys), errors.Is(err, errTooManyDatabases),
 			errors.Is(err, errNotEmpty) && !wanted.mayConvert:
 			return err
-		case !isOutOfSpace(err) && c.mayWait(number):
-			_ = sleep.For(ctx, tickInterval) // ctx is never done
+		case !IsOutOfSpace(err) && c.mayWait(number):
+			_ = sleep.For(ctx, TickInterval) // ctx is never done
 		case errors.Is(err, errkind.ErrDatabaseState):
 			return errkind.Errorf(errkind.ErrDatabaseBusy, "%s Nothing was written.", errkind.DetailWithoutLevel(err))
 		default:
-			return withoutEffect(err)
+			return WithoutEffect(err)
 		}
 	}
 }
@@ -156,7 +156,7 @@ func (c *Catalogue) checkCount(number int, wanted creation) error {
 	others := slices.DeleteFunc(c.store.Local(), func(n int) bool { return n == number || n < token.StandardDatabases })
 	if len(others) >= maxFirstUses { // only then are the heads worth reading
 		others = slices.DeleteFunc(others, func(n int) bool {
-			h, _ := c.store.sharedHead(n) // nil if it is unreadable
+			h, _ := c.store.SharedHead(n) // nil if it is unreadable
 			return (h != nil && h.ByReader) != wanted.isByReader
 		})
 	}
@@ -171,8 +171,8 @@ func (c *Catalogue) checkCount(number int, wanted creation) error {
 		"databases above 15. To add it, run: snakes db create %[1]d", number, creators, maxFirstUses)
 }
 
-// awaitCreation briefly waits if a database whose head exists is still being created.
-func (c *Catalogue) awaitCreation(ctx context.Context, number int) {
+// AwaitCreation briefly waits if a database whose head exists is still being created.
+func (c *Catalogue) AwaitCreation(ctx context.Context, number int) {
 	if c.isBeingCreated(number) {
 		_, _ = c.Resolve(ctx, number, replication.LevelQuorum, true) // the transaction reports the state
 	}

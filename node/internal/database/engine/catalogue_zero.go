@@ -19,15 +19,16 @@ import (
 // A node knows that it has run such a release, because it is not pristine. It hands that knowledge to the
 // cluster by writing the mark, or becomes pristine if no such key exists.
 
-// hiding states whether the creation of database 0 may hide the keys without a number from Redis clients.
-type hiding int
+// Hiding states whether the creation of database 0 may hide the keys without a number from Redis clients.
+type Hiding int
 
+// The values of Hiding.
 const (
-	hideNothing hiding = iota
-	// hideIfPristine becomes hideNothing when a member confirms that is not pristine. If all members are, only
+	HideNothing Hiding = iota
+	// HideIfPristine becomes HideNothing when a member confirms that is not pristine. If all members are, only
 	// HTTP clients can have written those keys.
-	hideIfPristine
-	hideAll
+	HideIfPristine
+	HideAll
 )
 
 // pristineState names the entry in Config.State that exists while Catalogue.isPristine is set.
@@ -49,22 +50,22 @@ var errSharedKeys = errkind.Errorf(errkind.ErrSharedKeys,
 
 // chooseHiding returns what a creation may hide without a decision by an operator. It fails with errSharedKeys if
 // database 0 needs that decision.
-func (c *Catalogue) chooseHiding(ctx context.Context, number int) (hiding, error) {
+func (c *Catalogue) chooseHiding(ctx context.Context, number int) (Hiding, error) {
 	if number != 0 {
-		return hideNothing, nil
+		return HideNothing, nil
 	}
-	h, err := c.store.readHead(ctx, 0)
-	if err != nil || h.State != Dropping && (h.isCreated() || h.Hides == hideAll || h.Copies) {
-		return hideNothing, err
+	h, err := c.store.ReadHead(ctx, 0)
+	if err != nil || h.State != Dropping && (h.IsCreated() || h.Hides == HideAll || h.Copies) {
+		return HideNothing, err
 	}
 	mark, err := c.readMark(ctx)
 	if err != nil {
-		return hideNothing, err
+		return HideNothing, err
 	}
 	if c.isPristine.Load() && !IsSharedMark(mark) {
-		return hideIfPristine, nil
+		return HideIfPristine, nil
 	}
-	return hideNothing, c.checkShared(ctx, 0, replication.LevelQuorum, hideNothing)
+	return HideNothing, c.checkShared(ctx, 0, replication.LevelQuorum, HideNothing)
 }
 
 // noteRefusal makes the status report a shared database 0 if err, which a client gets, is that refusal.
@@ -84,14 +85,14 @@ func (c *Catalogue) readMark(ctx context.Context) (record, error) {
 	switch {
 	case errors.Is(err, replication.ErrNotFound):
 		return record{}, nil
-	case c.store.isLostHead(err):
+	case c.store.IsLostHead(err):
 		return record{Key: SharedMarkKey, Value: []byte(markShared)}, nil
 	}
 	return mark, err
 }
 
 func (c *Catalogue) writeMark(ctx context.Context, value string) error {
-	w := replication.Write{Key: SharedMarkKey, ContentType: binaryType, Value: []byte(value)}
+	w := replication.Write{Key: SharedMarkKey, ContentType: BinaryType, Value: []byte(value)}
 	return c.recovery.writeMark(ctx, w)
 }
 
@@ -113,7 +114,7 @@ func (c *Catalogue) HasZero(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	h, err := c.store.readHeadOrDamage(ctx, 0)
+	h, err := c.store.ReadHeadOrDamage(ctx, 0)
 	return err == nil && h.State != Absent && h.State != Cancelled, err
 }
 
@@ -123,11 +124,11 @@ func (c *Catalogue) MayBeShared() bool {
 		return false
 	}
 	if c.store.HasHead(0) {
-		if h := c.store.localHead(0, nil); h == nil || h.State == Ready || h.State == Restoring {
+		if h := c.store.LocalHead(0, nil); h == nil || h.State == Ready || h.State == Restoring {
 			return false
 		}
 	}
-	mark, isReadable := c.store.readLocal(SharedMarkKey)
+	mark, isReadable := c.store.LocalRecord(SharedMarkKey)
 	return !isReadable || IsSharedMark(mark) || !c.isPristine.Load()
 }
 
@@ -174,7 +175,7 @@ func (c *Catalogue) recordSharing(ctx context.Context) error {
 		return err
 	}
 	facts := sharingFacts{isPristine: c.isPristine.Load()}
-	h, err := c.store.readHeadOrDamage(ctx, 0)
+	h, err := c.store.ReadHeadOrDamage(ctx, 0)
 	if err != nil {
 		return err
 	}
@@ -198,7 +199,7 @@ func (c *Catalogue) recordSharing(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if found || c.store.hasUnnumberedKeys() {
+		if found || c.hasUnnumberedKeys() {
 			return errors.Join(c.setPristine(false), c.writeMark(ctx, markShared))
 		}
 		return c.setPristine(true)
@@ -215,15 +216,15 @@ func (c *Catalogue) trackSharing(ctx context.Context) {
 	var recorded inputs
 	isFinal := c.isPristine.Load()
 	var retryAt time.Time
-	for ; ctx.Err() == nil; _ = sleep.For(ctx, tickInterval) {
+	for ; ctx.Err() == nil; _ = sleep.For(ctx, TickInterval) {
 		mark, _ := c.cfg.Replica.Store.Lookup(SharedMarkKey) // zero without a readable record
-		status := c.store.status(0)
-		now := inputs{mark: mark.Version, exists: status.isCreated.Load() && !status.isClosed.Load()}
+		status := c.store.Status(0)
+		now := inputs{mark: mark.Version, exists: status.IsCreated.Load() && !status.IsClosed.Load()}
 		if now == recorded && (isFinal || time.Now().Before(retryAt)) || !c.cfg.Replica.Members.View().Synced {
 			continue
 		}
 		err := c.recordSharing(ctx) // clients and the status report an unavailable cluster
-		local, _ := c.store.readLocal(SharedMarkKey)
+		local, _ := c.store.LocalRecord(SharedMarkKey)
 		isFinal = err == nil && (c.isPristine.Load() || IsSharedMark(local))
 		recorded = now
 		retryAt = time.Now().Add(retryPause)
@@ -231,24 +232,24 @@ func (c *Catalogue) trackSharing(ctx context.Context) {
 }
 
 // unnumberedKeys yields this node's live client keys without a number.
-func (s *Store) unnumberedKeys(yield func(string) bool) {
-	now := s.cfg.Replica.Instant()
-	for key, meta := range s.localRecords("") {
+func (c *Catalogue) unnumberedKeys(yield func(string) bool) {
+	now := c.cfg.Replica.Instant()
+	for key, meta := range c.store.LocalRecords("") {
 		if NumberOf(key) == None && !meta.Deleted && !now.IsExpired(meta.Ends) && !yield(key) {
 			return
 		}
 	}
 }
 
-func (s *Store) hasUnnumberedKeys() bool {
-	for range s.unnumberedKeys {
+func (c *Catalogue) hasUnnumberedKeys() bool {
+	for range c.unnumberedKeys {
 		return true
 	}
 	return false
 }
 
 // HasSharedRedisKeys reports whether this node has keys without a number that Redis clients may need.
-func (c *Catalogue) HasSharedRedisKeys() bool { return c.MayBeShared() && c.store.hasUnnumberedKeys() }
+func (c *Catalogue) HasSharedRedisKeys() bool { return c.MayBeShared() && c.hasUnnumberedKeys() }
 
 // LoadPristine must be called before the node serves clients. An empty node is pristine. Release 1.13.0 removes that
 // state before it serves a shared database 0, so it also reveals a downgrade.

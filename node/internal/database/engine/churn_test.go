@@ -91,7 +91,7 @@ func (n *backupNode) putExpiring(name string, count int, ends time.Time) {
 	n.forKeys(name, count, func(tx *Tx, key string) { tx.Put(key, Value{Exists: true, Ends: ends.UnixMilli()}) })
 }
 
-func (n *backupNode) countKeys() int64 { return n.d.Store.localHead(9, nil).Keys }
+func (n *backupNode) countKeys() int64 { return n.d.Store.LocalHead(9, nil).Keys }
 
 func TestExpiryKeepsUpWithWrites(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
@@ -173,24 +173,24 @@ func TestAnIdleDatabaseLeavesCacheToOthers(t *testing.T) {
 }
 
 func TestWhichHeadsAreReleased(t *testing.T) {
-	withValue := func(size int) *head { return &head{entries: map[string]*entry{"9/k": {value: make([]byte, size)}}} }
-	withResults := func(size int) *head {
-		return &head{Ownership: ownership{Marks: []mark{{Results: make([]byte, size)}}}}
+	withValue := func(size int) *Head { return &Head{Entries: map[string]*Entry{"9/k": {Value: make([]byte, size)}}} }
+	withResults := func(size int) *Head {
+		return &Head{Ownership: Ownership{Marks: []Mark{{Results: make([]byte, size)}}}}
 	}
 	const never = 1000
 	for name, c := range map[string]struct {
-		head  *head
+		head  *Head
 		ticks int
 	}{
 		"none":          {nil, never},
-		"empty":         {new(head), never},
-		"small entry":   {withValue(1), idleTicks},
+		"empty":         {new(Head), never},
+		"small entry":   {withValue(1), IdleTicks},
 		"large entry":   {withValue(largeHead), largeHeadTicks},
-		"hold":          {&head{holds: holds{{key: "9/k"}}}, idleTicks},
+		"hold":          {&Head{Holds: Holds{{Key: "9/k"}}}, IdleTicks},
 		"small results": {withResults(maxKeptResults), never},
-		"large results": {withResults(maxKeptResults + 1), idleTicks},
+		"large results": {withResults(maxKeptResults + 1), IdleTicks},
 	} {
-		if c.head.shouldRelease(c.ticks-1) || c.head.shouldRelease(c.ticks) != (c.ticks != never) {
+		if ShouldRelease(c.head, c.ticks-1) || ShouldRelease(c.head, c.ticks) != (c.ticks != never) {
 			t.Errorf("%s: the head is not released after exactly %d ticks", name, c.ticks)
 		}
 	}

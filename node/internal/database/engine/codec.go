@@ -11,22 +11,22 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// headType is the content type of a head, and names its format. The value consists of unsigned varints and
+// HeadType is the content type of a head, and names its format. The value consists of unsigned varints and
 // of byte strings that are preceded by their length:
 //
 //	control as JSON, sequence, stamp, writer
 //	count, ids of the lineage
 //	count, entries: key, age in stamps, age in commits, writer XOR that of the head, flags, expiry, type, value
 //	count, holds:   id, key, due time, expiry, elements
-const headType = "application/vnd.snakes.head; format=1"
+const HeadType = "application/vnd.snakes.head; format=1"
 
-// omittingHeadType is the content type of a head in which an entry has flagOmitted. In place of its value, that entry
+// OmittingHeadType is the content type of a head in which an entry has flagOmitted. In place of its value, that entry
 // has the age in stamps of the record with the value, and the size.
-const omittingHeadType = "application/vnd.snakes.head; format=2"
+const OmittingHeadType = "application/vnd.snakes.head; format=2"
 
-// convertingHeadType is the content type of a head in the state Converting. It has the layout of format 1. Release
+// ConvertingHeadType is the content type of a head in the state Converting. It has the layout of format 1. Release
 // 1.13.0 must not read it, because its backups would silently lack the converted keys.
-const convertingHeadType = "application/vnd.snakes.head; format=3"
+const ConvertingHeadType = "application/vnd.snakes.head; format=3"
 
 // These are added to the cause of an entry to give its flags.
 const (
@@ -34,68 +34,69 @@ const (
 	flagOmitted = 8
 )
 
-var errBadHead = fmt.Errorf("%w: the head of a database is invalid", replication.ErrDamaged)
+// ErrBadHead is returned by DecodeHead for an invalid record. It wraps replication.ErrDamaged.
+var ErrBadHead = fmt.Errorf("%w: the head of a database is invalid", replication.ErrDamaged)
 
-// record returns the record that stores h.
-func (h *head) record() replication.Record {
+// Record returns the record that stores h.
+func (h *Head) Record() replication.Record {
 	if h.State == Absent {
 		return replication.Record{Deleted: true}
 	}
-	text, _ := json.Marshal(&h.control) // cannot fail: only strings and numbers
-	size := int64(len(text) + (len(h.lineage)+8)*binary.MaxVarintLen64)
-	for key, e := range h.entries {
-		size += e.storedSize(key)
+	text, _ := json.Marshal(&h.Control) // cannot fail: only strings and numbers
+	size := int64(len(text) + (len(h.Lineage)+8)*binary.MaxVarintLen64)
+	for key, e := range h.Entries {
+		size += e.StoredSize(key)
 	}
-	b := fields.Append(make([]byte, 0, size+h.holds.size()), text)
-	b = fields.AppendNumbers(b, h.sequence, uint64(h.stamp), h.writer, uint64(len(h.lineage)))
-	b = fields.AppendNumbers(b, h.lineage...)
-	b = fields.AppendNumbers(b, uint64(len(h.entries)))
-	contentType := headType
+	b := fields.Append(make([]byte, 0, size+h.Holds.Size()), text)
+	b = fields.AppendNumbers(b, h.Sequence, uint64(h.Stamp), h.Writer, uint64(len(h.Lineage)))
+	b = fields.AppendNumbers(b, h.Lineage...)
+	b = fields.AppendNumbers(b, uint64(len(h.Entries)))
+	contentType := HeadType
 	if h.State == Converting { // its entries omit no value
-		contentType = convertingHeadType
+		contentType = ConvertingHeadType
 	}
-	for key, e := range h.entries {
-		flags := uint64(e.cause)
-		if e.isDeleted {
+	for key, e := range h.Entries {
+		flags := uint64(e.Cause)
+		if e.IsDeleted {
 			flags |= flagDeleted
 		}
-		if e.omitted.since != 0 {
+		if e.Omitted.Since != 0 {
 			flags |= flagOmitted
-			contentType = omittingHeadType
+			contentType = OmittingHeadType
 		}
 		b = fields.Append(b, key)
-		b = fields.AppendNumbers(b, uint64(h.stamp-e.stamp), h.sequence-e.sequence, e.writer^h.writer)
-		b = fields.AppendNumbers(b, flags, uint64(e.ends))
-		b = fields.Append(b, e.contentType)
-		if e.omitted.since != 0 {
-			b = fields.AppendNumbers(b, uint64(e.stamp-e.omitted.since), uint64(e.omitted.size))
+		b = fields.AppendNumbers(b, uint64(h.Stamp-e.Stamp), h.Sequence-e.Sequence, e.Writer^h.Writer)
+		b = fields.AppendNumbers(b, flags, uint64(e.Ends))
+		b = fields.Append(b, e.ContentType)
+		if e.Omitted.Since != 0 {
+			b = fields.AppendNumbers(b, uint64(e.Stamp-e.Omitted.Since), uint64(e.Omitted.Size))
 		} else {
-			b = fields.Append(b, e.value)
+			b = fields.Append(b, e.Value)
 		}
 	}
-	b = fields.AppendNumbers(b, uint64(len(h.holds)))
-	for _, held := range h.holds {
-		b = fields.AppendNumbers(b, uint64(held.id))
-		b = fields.Append(b, held.key)
-		b = fields.AppendNumbers(b, uint64(held.due), uint64(held.ends))
-		b = fields.Append(b, held.elements)
+	b = fields.AppendNumbers(b, uint64(len(h.Holds)))
+	for _, held := range h.Holds {
+		b = fields.AppendNumbers(b, uint64(held.ID))
+		b = fields.Append(b, held.Key)
+		b = fields.AppendNumbers(b, uint64(held.Due), uint64(held.Ends))
+		b = fields.Append(b, held.Elements)
 	}
 	return replication.Record{Value: b, ContentType: contentType}
 }
 
-// decodeHead returns the head in a record, whose value it shares. known may be nil, and is returned if it is
+// DecodeHead returns the head in a record, whose value it shares. known may be nil, and is returned if it is
 // that head. A missing record gives a head in the state Absent.
-func decodeHead(r replication.Record, known *head) (*head, error) {
+func DecodeHead(r replication.Record, known *Head) (*Head, error) {
 	if r.Deleted || r.ContentType == "" {
-		return new(head), nil
+		return new(Head), nil
 	}
-	if known != nil && known.id() != 0 && known.id() == idIn(r.Value) {
+	if known != nil && known.ID() != 0 && known.ID() == idIn(r.Value) {
 		return known, nil
 	}
-	h := new(head)
+	h := new(Head)
 	d := fields.NewReader(r.Value)
 	text := h.readHeader(d)
-	h.entries = make(map[string]*entry)
+	h.Entries = make(map[string]*Entry)
 	contentType := ""
 	for range d.Count() {
 		key := string(d.Bytes())
@@ -103,16 +104,16 @@ func decodeHead(r replication.Record, known *head) (*head, error) {
 		if string(encodedType) != contentType { // most entries have the same one
 			contentType = string(encodedType)
 		}
-		e.contentType = contentType
-		h.entries[key] = &e
+		e.ContentType = contentType
+		h.Entries[key] = &e
 	}
 	for range d.Count() {
-		h.holds = append(h.holds, readHold(d))
+		h.Holds = append(h.Holds, readHold(d))
 	}
-	isComplete := d.IsComplete() && json.Unmarshal(text, &h.control) == nil
-	isKnown := r.ContentType == headType || r.ContentType == omittingHeadType || r.ContentType == convertingHeadType
-	if !isKnown || !isComplete || h.id() == 0 || h.State == Absent {
-		return nil, errBadHead
+	isComplete := d.IsComplete() && json.Unmarshal(text, &h.Control) == nil
+	isKnown := r.ContentType == HeadType || r.ContentType == OmittingHeadType || r.ContentType == ConvertingHeadType
+	if !isKnown || !isComplete || h.ID() == 0 || h.State == Absent {
+		return nil, ErrBadHead
 	}
 	return h, nil
 }
@@ -131,34 +132,34 @@ func idIn(encoded []byte) uint64 {
 }
 
 // readHeader reads the fields before the entries, and returns the control without decoding it.
-func (h *head) readHeader(d *fields.Reader) []byte {
+func (h *Head) readHeader(d *fields.Reader) []byte {
 	text := d.Bytes()
-	h.sequence = d.Number()
-	h.stamp = int64(d.Number())
-	h.writer = d.Number()
-	h.lineage = make([]uint64, d.Count())
-	for i := range h.lineage {
-		h.lineage[i] = d.Number()
+	h.Sequence = d.Number()
+	h.Stamp = int64(d.Number())
+	h.Writer = d.Number()
+	h.Lineage = make([]uint64, d.Count())
+	for i := range h.Lineage {
+		h.Lineage[i] = d.Number()
 	}
 	return text
 }
 
 // readEntry returns the content type separately, because most callers need no copy of it.
-func readEntry(d *fields.Reader, h *head) (e entry, contentType []byte) {
-	e.stamp = h.stamp - int64(d.Number())
-	e.sequence = h.sequence - d.Number()
-	e.writer = h.writer ^ d.Number()
+func readEntry(d *fields.Reader, h *Head) (e Entry, contentType []byte) {
+	e.Stamp = h.Stamp - int64(d.Number())
+	e.Sequence = h.Sequence - d.Number()
+	e.Writer = h.Writer ^ d.Number()
 	flags := d.Number()
-	e.isDeleted = flags&flagDeleted != 0
-	e.cause = version.Cause(flags % flagDeleted)
-	e.ends = int64(d.Number())
+	e.IsDeleted = flags&flagDeleted != 0
+	e.Cause = version.Cause(flags % flagDeleted)
+	e.Ends = int64(d.Number())
 	contentType = d.Bytes()
 	if flags&flagOmitted == 0 {
-		e.value = d.Bytes()
+		e.Value = d.Bytes()
 		return e, contentType
 	}
-	e.omitted = omission{since: e.stamp - int64(d.Number()), size: int64(d.Number())}
-	if e.omitted.since == 0 {
+	e.Omitted = Omission{Since: e.Stamp - int64(d.Number()), Size: int64(d.Number())}
+	if e.Omitted.Since == 0 {
 		d.Fail()
 	}
 	return e, contentType
@@ -178,9 +179,9 @@ type EncodedValue struct {
 func ValuesIn(encoded []byte) iter.Seq[EncodedValue] {
 	return func(yield func(EncodedValue) bool) {
 		d := fields.NewReader(encoded)
-		var h head
+		var h Head
 		h.readHeader(d)
-		if ids := h.lineage; len(ids) == recentHeads {
+		if ids := h.Lineage; len(ids) == recentHeads {
 			end := len(encoded) - len(d.Rest())
 			kept := EncodedValue{nil, int64(ids[0]), end - sizeOf(ids), end - sizeOf(ids[recentHeads-1:]), false}
 			inherited := EncodedValue{nil, int64(ids[1]), end - sizeOf(ids[1:]), end, true}
@@ -192,8 +193,8 @@ func ValuesIn(encoded []byte) iter.Seq[EncodedValue] {
 			key := d.Bytes()
 			e, _ := readEntry(d, &h)
 			end := len(encoded) - len(d.Rest())
-			value := EncodedValue{key, e.stamp, end - len(e.value), end, e.sequence != h.sequence}
-			if len(e.value) > 0 && !yield(value) {
+			value := EncodedValue{key, e.Stamp, end - len(e.Value), end, e.Sequence != h.Sequence}
+			if len(e.Value) > 0 && !yield(value) {
 				return
 			}
 		}
@@ -205,11 +206,11 @@ func sizeOf(ids []uint64) int {
 	return len(fields.AppendNumbers(make([]byte, 0, recentHeads*binary.MaxVarintLen64), ids...))
 }
 
-func readHold(d *fields.Reader) (held hold) {
-	held.id = HoldID(d.Number())
-	held.key = string(d.Bytes())
-	held.due = int64(d.Number())
-	held.ends = int64(d.Number())
-	held.elements = d.Bytes()
+func readHold(d *fields.Reader) (held Hold) {
+	held.ID = HoldID(d.Number())
+	held.Key = string(d.Bytes())
+	held.Due = int64(d.Number())
+	held.Ends = int64(d.Number())
+	held.Elements = d.Bytes()
 	return held
 }

@@ -54,7 +54,7 @@ func (l *lane) commitRound(a *attempt) (clients int) {
 		// Keyspace events need the records of a transaction in the order of one write-back.
 		l.replied = l.writeBacks.writeThrough(wanted, l.cfg.HasNotifications(l.prefix))
 	}
-	settleErr := withoutEffect(l.settle(r))
+	settleErr := WithoutEffect(l.settle(r))
 	clients = l.arrived() + len(r.pass.progress)
 	l.finish(r, result, settleErr)
 	return clients
@@ -112,7 +112,7 @@ func (l *lane) isQueueReadOnly() bool {
 // have revealed a newer head may have been collected.
 func (a *attempt) checkRead() error {
 	if a.err == nil && replication.TimeLeft(a.ctx) <= 0 {
-		return errContended
+		return ErrContended
 	}
 	return a.err
 }
@@ -123,7 +123,7 @@ func (a *attempt) change(current record) (next record, write bool) {
 	if a.round != nil {
 		known = a.round.base
 	}
-	base, err := decodeHead(current, known)
+	base, err := DecodeHead(current, known)
 	if err != nil {
 		a.err = err
 		return next, false
@@ -132,7 +132,7 @@ func (a *attempt) change(current record) (next record, write bool) {
 	if r != nil && r.isExclusive {
 		a.err = nil
 		if base != r.base {
-			a.err = errContended
+			a.err = ErrContended
 		}
 	} else if r == nil || base != r.base || r.pass.serving.hasServed() && time.Since(r.finishedAt) > maxWaiterAge {
 		r.discard()
@@ -169,7 +169,7 @@ func (tx *Tx) reserveMemory() {
 		m.hasSlot = true
 	case <-time.After(replication.TimeLeft(tx.round.ctx) - minTimeLeft - finishTime):
 		if tx.transaction.Run != nil { // the round's own bookkeeping cannot be rolled back
-			tx.Abort(errContended)
+			tx.Abort(ErrContended)
 		}
 	}
 }
@@ -197,7 +197,7 @@ func (l *lane) adopt(r *round, began context.Context) {
 		}
 	}
 	if r.pass.next.Floor == r.base.Floor {
-		l.cache.validFor = l.committed.id()
+		l.cache.validFor = l.committed.ID()
 	}
 	r.releases.adopt(r.pass.writes, r.pass.hasReleased)
 	l.writeBacks.noteHead(l.committed, began)
@@ -234,7 +234,7 @@ func (l *lane) finish(r *round, result receipt, settleErr error) {
 	case r.pass.isHeadFull && settleErr != nil:
 		l.failUnlessReadable(settleErr)
 	case l.committed.State != Ready:
-		l.releaseWaiters(errNotReady(l.number, l.committed.State))
+		l.releaseWaiters(NotReadyError(l.number, l.committed.State))
 	}
 }
 
@@ -253,10 +253,10 @@ func (l *lane) fail(r *round, err error) {
 	if p, ok := errors.AsType[*replication.PanicError](err); ok {
 		l.cfg.reportPanic("panic in a round", l.number, p)
 	}
-	rejection := withoutEffect(err)
-	if r != nil && isUnknownOutcome(err) {
+	rejection := WithoutEffect(err)
+	if r != nil && IsUnknownOutcome(err) {
 		for _, p := range r.pass.progress {
-			if isOutOfSpace(rejection) && p.request.isPlainRead() && !p.hasWritten() {
+			if IsOutOfSpace(rejection) && p.request.isPlainRead() && !p.hasWritten() {
 				continue // it runs again, see failUnlessReadable
 			}
 			for _, t := range p.request.transactions[:p.finished] {

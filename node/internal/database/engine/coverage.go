@@ -20,11 +20,11 @@ const (
 // need no confirmation (A13). A catch-up covers the past, and the lane then checks each entry that leaves. The proof
 // ends when the lane misses a head. Only the goroutine of the lane may call its methods.
 type coverage struct {
-	cfg *Config
+	cfg *engineConfig
 	// background starts a goroutine that Engine.Close waits for.
 	background func(func())
 
-	head *head // the last one of an unbroken chain of committed heads, or nil
+	head *Head // the last one of an unbroken chain of committed heads, or nil
 	view *replication.View
 	// lacking maps keys to the stamps of write-backs that have not arrived here yet.
 	lacking map[string]int64
@@ -36,14 +36,14 @@ type coverage struct {
 }
 
 // beginRound decides whether the proof applies to a round on base.
-func (c *coverage) beginRound(base *head) {
+func (c *coverage) beginRound(base *Head) {
 	c.holds = base == c.head && c.cfg.Replica.Members.View() == c.view && c.hasCaughtUp.Load() &&
 		c.cfg.Coordinator.IsIndexVerified()
 }
 
 // covers reports whether the local record of key needs no confirmation. c may be nil.
 func (c *coverage) covers(key string) bool {
-	return c != nil && c.holds && c.lacking[key] == 0 && c.head.entries[key] == nil
+	return c != nil && c.holds && c.lacking[key] == 0 && c.head.Entries[key] == nil
 }
 
 // coversSpan is like covers for all keys of span that have no entry.
@@ -57,7 +57,7 @@ func (c *coverage) coversSpan(span replication.Span) bool {
 }
 
 // adopt extends the proof by a round that has succeeded, and starts a catch-up if it needs one.
-func (c *coverage) adopt(base, committed *head) {
+func (c *coverage) adopt(base, committed *Head) {
 	isContinued := base == c.head // while nodes take turns, each catch-up would be wasted
 	c.advance(base)
 	c.advance(committed)
@@ -77,18 +77,18 @@ func (c *coverage) adopt(base, committed *head) {
 }
 
 // advance adds a committed head to the chain, or starts another chain with it.
-func (c *coverage) advance(h *head) {
+func (c *coverage) advance(h *Head) {
 	view := c.cfg.Replica.Members.View()
 	switch {
-	case !h.follows(c.head) || view != c.view || len(c.lacking) > maxLacking:
+	case !h.Follows(c.head) || view != c.view || len(c.lacking) > maxLacking:
 		c.view = view
 		c.lacking = make(map[string]int64)
 		c.hasCaughtUp = new(atomic.Bool)
 	case h != c.head:
 		maps.DeleteFunc(c.lacking, c.hasArrived)
-		for key, e := range c.head.entries {
-			if h.entries[key] == nil && !c.hasArrived(key, e.stamp) {
-				c.lacking[key] = e.stamp
+		for key, e := range c.head.Entries {
+			if h.Entries[key] == nil && !c.hasArrived(key, e.Stamp) {
+				c.lacking[key] = e.Stamp
 			}
 		}
 	}

@@ -13,11 +13,11 @@ func TestLateStepDoesNotChangeALaterCreation(t *testing.T) {
 		// The wall time of a clock stands still while it is ahead.
 		n.Replica.Clock.Observe(version.Timestamp{Wall: time.Now().Add(version.MaxAhead).UnixNano()})
 		n.must(n.d.Catalogue.beginCreation(ctx, 8, creation{}))
-		first, err := n.d.Store.readHead(ctx, 8)
+		first, err := n.d.Store.ReadHead(ctx, 8)
 		n.must(err)
 		n.must(n.d.Catalogue.Drop(ctx, 8, false))
 		n.must(n.d.Catalogue.beginCreation(ctx, 8, creation{}))
-		isChanged, err := n.d.Catalogue.changeCreation(ctx, 8, first, func(next *head) { next.State = Ready })
+		isChanged, err := n.d.Catalogue.changeCreation(ctx, 8, first, func(next *Head) { next.State = Ready })
 		if isChanged || err != nil {
 			t.Errorf("a step of the cancelled creation returned %t, %v, want no change", isChanged, err)
 		}

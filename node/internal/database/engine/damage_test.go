@@ -44,7 +44,7 @@ func putList(key string, pages int) func(*Tx) {
 
 // storedKeys returns the keys of the live records with a prefix.
 func (n *backupNode) storedKeys(prefix string) (keys []string) {
-	for key, meta := range n.d.Store.localRecords(prefix) {
+	for key, meta := range n.d.Store.LocalRecords(prefix) {
 		if !meta.Deleted {
 			keys = append(keys, key)
 		}
@@ -179,7 +179,7 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 			n.wantInfo(Ready, 1, false)
 		},
 		"flush": func(n *backupNode) {
-			_, err := n.d.Flush(n.t.Context(), "9/")
+			_, err := n.d.Catalogue.Flush(n.t.Context(), "9/")
 			n.must(err)
 			n.wantValue("9/a", "")
 			n.wantInfo(Ready, 0, true)
@@ -196,7 +196,7 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 				n.memory().Damage(HeadKey(9))
 				time.Sleep(time.Second)
 				n.wantInfo(Unreadable, 0, false)
-				if n.d.Store.recentState(9) != Unreadable {
+				if n.d.Store.RecentState(9) != Unreadable {
 					t.Error("the status does not report the head")
 				}
 				_, checkErr := n.d.Recovery.Check(t.Context(), 9, false)
@@ -212,7 +212,7 @@ func TestAnUnreadableHeadCanBeRebuiltRestoredFlushedOrDropped(t *testing.T) {
 				}
 				recoverFrom(n)
 				time.Sleep(time.Second)
-				if n.d.Store.recentState(9) == Unreadable {
+				if n.d.Store.RecentState(9) == Unreadable {
 					t.Error("the status still reports the head")
 				}
 			})
@@ -314,13 +314,13 @@ func TestWriteBacksThatKeepFailingAreReported(t *testing.T) {
 			want  bool
 		}{{failureTime / 2, false}, {failureTime, true}} {
 			time.Sleep(step.after)
-			if got := dbhealth.Has(n.d.Health([]int{9})[0], dbhealth.Stalled); got != step.want {
+			if got := dbhealth.Has(n.d.Catalogue.Health([]int{9})[0], dbhealth.Stalled); got != step.want {
 				t.Errorf("got %t after another %v", got, step.after)
 			}
 		}
 		n.failsWriteBacks.Store(false)
 		time.Sleep(2 * time.Second)
-		if dbhealth.Has(n.d.Health([]int{9})[0], dbhealth.Stalled) {
+		if dbhealth.Has(n.d.Catalogue.Health([]int{9})[0], dbhealth.Stalled) {
 			t.Error("the report outlasts the failures")
 		}
 	})

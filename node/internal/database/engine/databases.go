@@ -9,7 +9,6 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -45,17 +44,22 @@ type Coordinator interface {
 	Writable() error
 }
 
-// Config configures the databases of a node. Fields are required unless noted otherwise.
-type Config struct {
+// StoreConfig is a node's access to its cluster, which all layers share. All fields are required.
+type StoreConfig struct {
 	Coordinator Coordinator
 	// Replica provides the local records, the members and the clocks.
 	Replica *replication.Replica
-	// State stores a pending recovery.
-	State replication.State
-	// RangeValues is disk.Store.RangeValues for the local records.
-	RangeValues func(replication.Span) (replication.RangeResult, error)
 	// Preload is disk.Store.Preload for the local records.
 	Preload func(ctx context.Context, keys []string)
+	// CheckFeature is membership.Snapshot.Check for the current snapshot.
+	CheckFeature func(membership.Feature) error
+	Logger       hclog.Logger
+}
+
+// Config configures an Engine. Fields are required unless noted otherwise.
+type Config struct {
+	// RangeValues is disk.Store.RangeValues for the local records.
+	RangeValues func(replication.Span) (replication.RangeResult, error)
 	// HasSlowSyncs is disk.Store.HasSlowSyncs for the local records.
 	HasSlowSyncs func() bool
 	// CacheBytes limits the values and pages that all lanes keep between rounds. WorkBytes is the memory for
@@ -65,20 +69,8 @@ type Config struct {
 	MaxValue int64
 	// AllowsLarge raises that to LargeValue while the cluster has membership.LargeValues.
 	AllowsLarge bool
-	// CheckFeature is membership.Snapshot.Check for the current snapshot.
-	CheckFeature func(membership.Feature) error
 	// MinOmitted is the size of the smallest unchanged value that a head omits.
 	MinOmitted int
-	// RemoveStopped is membership.Membership.RemoveStoppedReplicas. It may be nil.
-	RemoveStopped func(context.Context) error
-	// Listed has the databases that this node creates if they are missing. It may be nil.
-	Listed map[int]Settings
-	// MayMiss reports whether a node has announced MayBeAbsent. It may be nil.
-	MayMiss func(id string) bool
-	// MayBeAbsent is set if this node calls Catalogue.PrepareWrite, or lets no client write a key with a number.
-	MayBeAbsent bool
-	// HasOtherSeeds reports whether a seed may lead this node from a cluster of its own to another one. It may be nil.
-	HasOtherSeeds func() bool
 	// HasNotifications reports whether keyspace notifications are enabled for any key with the given prefix.
 	// They are derived from records, so each commit is then written back before the next one.
 	HasNotifications func(prefix string) bool
@@ -90,16 +82,52 @@ type Config struct {
 	Forward func(ctx context.Context, id string, message []byte) ([]byte, error)
 	// Decode returns the transaction for the request of a Portable. After an error, that runs on its own node.
 	Decode func(number int, request []byte) (Remote, error)
-	// ViewOf returns the view of a member, which may be this node. Only Catalogue.CopyZero requires it.
-	ViewOf func(ctx context.Context, id string) (client.Members, error)
 	// Distance returns the shortest round trip to another node, or for this node to a majority. It is 0 if unknown.
 	Distance func(id string) time.Duration
-	Logger   hclog.Logger
 	// OnPanic, if not nil, is called for each recovered panic.
 	OnPanic func()
 }
 
-func (c *Config) reportPanic(message string, number int, p *replication.PanicError) {
+// engineConfig combines the configurations of an Engine and of its store.
+type engineConfig struct {
+	Config
+	sharedConfig
+}
+
+type sharedConfig = StoreConfig
+
+// AdminConfig configures the catalogue and recovery. Fields are required unless noted otherwise.
+type AdminConfig struct {
+	// State stores a pending recovery.
+	State replication.State
+	// RemoveStopped is membership.Membership.RemoveStoppedReplicas. It may be nil.
+	RemoveStopped func(context.Context) error
+	// Listed has the databases that this node creates if they are missing. It may be nil.
+	Listed map[int]Settings
+	// MayMiss reports whether a node has announced MayBeAbsent. It may be nil.
+	MayMiss func(id string) bool
+	// MayBeAbsent is set if this node calls Catalogue.PrepareWrite, or lets no client write a key with a number.
+	MayBeAbsent bool
+	// HasOtherSeeds reports whether a seed may lead this node from a cluster of its own to another one. It may be nil.
+	HasOtherSeeds func() bool
+	// ViewOf returns the view of a member, which may be this node. Only Catalogue.CopyZero requires it.
+	ViewOf func(ctx context.Context, id string) (client.Members, error)
+}
+
+// adminConfig combines AdminConfig with the configuration of the store.
+type adminConfig struct {
+	AdminConfig
+	sharedConfig
+}
+
+// DatabasesConfig has the configuration of each layer.
+type DatabasesConfig struct {
+	Store  StoreConfig
+	Engine Config
+	Admin  AdminConfig
+}
+
+func (c *engineConfig) reportPanic(message string, number int, p *replication.PanicError) {
 	c.Logger.Error(message, "db", number, "panic", p.Value, "stack", string(p.Stack))
 	if c.OnPanic != nil {
 		c.OnPanic()
@@ -113,39 +141,20 @@ type Databases struct {
 	Engine    *Engine
 	Catalogue *Catalogue
 	Recovery  *Recovery
-	strays    *strayGuard
 }
 
-// New returns the databases of a node. The caller must call Catalogue.LoadPristine, Run and Engine.Close.
-func New(cfg Config) Databases {
-	cfg.CacheBytes = min(cfg.CacheBytes, maxCacheBytes)
-	if cfg.MayMiss == nil {
-		cfg.MayMiss = func(string) bool { return false }
-	}
-	store := &Store{cfg: &cfg}
-	engine := newEngine(&cfg, store)
-	recovery := newRecovery(&cfg, store, engine)
-	catalogue := &Catalogue{cfg: &cfg, store: store, engine: engine, recovery: recovery, listed: newListed(cfg.Listed)}
-	strays := &strayGuard{store: store, engine: engine, pending: make(map[string]replication.Meta)}
-	cfg.Replica.SetStrayGuard(strays)
-	return Databases{Store: store, Engine: engine, Catalogue: catalogue, Recovery: recovery, strays: strays}
+// NewDatabases returns the databases of a node. The caller must call Catalogue.LoadPristine, Run and Engine.Close.
+func NewDatabases(cfg DatabasesConfig) Databases {
+	s := NewStore(cfg.Store)
+	e := NewEngine(s, cfg.Engine)
+	catalogue, recovery := NewAdmin(s, e, cfg.Admin)
+	return Databases{Store: s, Engine: e, Catalogue: catalogue, Recovery: recovery}
 }
 
 // Run maintains the databases until ctx is done. It writes nothing while they are idle.
 func (d Databases) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { d.Recovery.runRecoveries(ctx) })
-	running.Go(func() { d.Catalogue.createListed(ctx) })
-	running.Go(func() { d.Catalogue.trackSharing(ctx) })
-	running.Go(func() { d.strays.run(ctx) })
-	maintainers := &maintainers{engine: d.Engine, lifecycle: d.Catalogue, start: running.Go}
-	heads := make(headVersions)
-	for sleep.For(ctx, tickInterval) == nil {
-		d.Store.cfg.Replica.UpdateWallOffset()
-		local := heads.update(d.Store, d.Engine.wakeMaintainer)
-		d.Recovery.noteCandidates(local)
-		maintainers.ensure(ctx, local)
-		d.Engine.tick()
-	}
+	running.Go(func() { d.Catalogue.Run(ctx) })
+	d.Engine.Run(ctx, d.Catalogue)
 }

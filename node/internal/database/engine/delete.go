@@ -57,11 +57,11 @@ func (tx *Tx) loadToDelete(key string) *item {
 func (r *round) wouldRead(key string, meta replication.Meta) bool {
 	_, hasRecord := r.records[key]
 	it := r.cache.items[key]
-	if hasRecord || it != nil && it.epoch == r.cache.epoch || r.base.entries[key] != nil {
+	if hasRecord || it != nil && it.epoch == r.cache.epoch || r.base.Entries[key] != nil {
 		return false
 	}
 	local, err := r.cfg.Replica.Store.Lookup(key)
-	return err == nil && local == meta && r.pass.next.isVisible(meta) && r.stalePasses < maxStalePasses
+	return err == nil && local == meta && r.pass.next.IsVisible(meta) && r.stalePasses < maxStalePasses
 }
 
 // forgetRecord frees the round's copy of a record. It returns false if a further pass would need that copy, because

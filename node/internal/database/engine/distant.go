@@ -57,7 +57,7 @@ func (a *attempt) getHead() (record, receipt, error) {
 // cancelOnceOwned cancels a slow step once another node is the active owner.
 func (l *lane) cancelOnceOwned(ctx context.Context, cancel func()) {
 	for pause := competitionTime; sleep.For(ctx, pause) == nil; pause = minRivalTime {
-		if l.store.isOwnedElsewhere(l.store.localHead(l.number, nil)) {
+		if l.store.isOwnedElsewhere(l.store.LocalHead(l.number, nil)) {
 			cancel()
 		}
 	}
@@ -67,9 +67,9 @@ func (l *lane) cancelOnceOwned(ctx context.Context, cancel func()) {
 func (l *lane) hasActiveOwner() bool { return l.store.isOwnedElsewhere(l.peekHead()) }
 
 // isOwnedElsewhere is hasActiveOwner for any head, which may be nil.
-func (s *Store) isOwnedElsewhere(h *head) bool {
+func (s *storage) isOwnedElsewhere(h *Head) bool {
 	view := s.cfg.Replica.Members.View()
-	return h != nil && h.Ownership.isActive(firstStamp(h, s.cfg.Replica)) &&
+	return h != nil && isActive(&h.Ownership, FirstStamp(h, s.cfg.Replica)) &&
 		h.Ownership.Owner != view.Self && canOwn(view, h.Ownership.Owner) &&
 		!s.cfg.Coordinator.Pace(h.Ownership.Owner).IsSilent
 }
@@ -83,7 +83,7 @@ func (l *lane) checkRetry(elapsed time.Duration) error {
 	if !l.isDistant() && (l.forwarding.avoidedTerm != 0 || slices.ContainsFunc(l.queue, isLocal)) {
 		patience = maxPatience
 	}
-	if elapsed < patience || l.ownReservation != (reservation{}) || !l.hasActiveOwner() {
+	if elapsed < patience || l.ownReservation != (Reservation{}) || !l.hasActiveOwner() {
 		return nil
 	}
 	l.forwarding.hasYielded = true

@@ -31,9 +31,9 @@ func (d *dormancy) wake() {
 // canSleep reports whether the head has been unchanged for long enough to have no work left.
 func (m *maintainer) canSleep() bool {
 	h := m.head
-	isSettled := h.State == Ready && len(h.entries) == 0 && len(h.holds) == 0 && h.Swept == h.Floor &&
-		h.Reserved == (reservation{})
-	return isSettled && m.sweep == nil && time.Since(m.changedAt) > takeoverTime+garbageInterval
+	isSettled := h.State == Ready && len(h.Entries) == 0 && len(h.Holds) == 0 && h.Swept == h.Floor &&
+		h.Reserved == (Reservation{})
+	return isSettled && m.sweep == nil && time.Since(m.changedAt) > TakeoverTime+garbageInterval
 }
 
 // sleep returns when the local head has changed or a key has expired, or after dormantPause.
@@ -54,7 +54,7 @@ type headVersions map[int]version.Version
 
 // update returns the result of Store.Local, and calls onChange for each head that has changed since the last call or is
 // corrupt.
-func (known headVersions) update(s *Store, onChange func(number int)) (local []int) {
+func (known headVersions) update(s *storage, onChange func(number int)) (local []int) {
 	note := func(number int, meta replication.Meta) {
 		if known[number] != meta.Version {
 			known[number] = meta.Version
@@ -62,7 +62,7 @@ func (known headVersions) update(s *Store, onChange func(number int)) (local []i
 		}
 	}
 	local = make([]int, 0, len(known))
-	for number, meta := range s.localHeads {
+	for number, meta := range s.LocalHeads {
 		note(number, meta)
 		if !meta.Deleted {
 			local = append(local, number)
@@ -70,7 +70,7 @@ func (known headVersions) update(s *Store, onChange func(number int)) (local []i
 	}
 	if count, _ := s.cfg.Replica.Store.Damaged(); count > 0 { // the walk does not show corruption, and may have failed
 		for number := range known {
-			meta, _ := s.cfg.Replica.Store.Lookup(s.status(number).headKey) // zero without a readable record
+			meta, _ := s.cfg.Replica.Store.Lookup(s.Status(number).HeadKey) // zero without a readable record
 			note(number, meta)
 		}
 	}

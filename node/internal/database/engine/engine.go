@@ -8,14 +8,16 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
 
 // Engine runs the transactions of all databases on this node, with one lane for each. It is safe for
 // concurrent use.
 type Engine struct {
-	cfg     *Config
-	store   *Store
+	cfg     *engineConfig
+	store   *storage
+	strays  *strayGuard
 	limits  *limits
 	expired *expiredKeys
 	ticks   int // only tick uses it
@@ -28,11 +30,41 @@ type Engine struct {
 	running sync.WaitGroup
 }
 
-func newEngine(cfg *Config, store *Store) *Engine {
-	floorOf := func(number int) int64 { return store.status(number).floor.Load() }
-	return &Engine{
-		cfg: cfg, store: store, limits: newLimits(cfg), lanes: make(map[int]*lane), closing: make(chan struct{}),
-		expired: &expiredKeys{replica: cfg.Replica, floorOf: floorOf},
+// storage adds the work on write-backs, which only the engine needs, to a store.
+type storage struct {
+	*Store
+	cfg *engineConfig
+}
+
+// NewEngine returns the engine of a node, and makes it the stray guard of the replica. The caller must call Run and
+// Close.
+func NewEngine(s *Store, cfg Config) *Engine {
+	cfg.CacheBytes = min(cfg.CacheBytes, maxCacheBytes)
+	all := &engineConfig{cfg, s.Config()}
+	floorOf := func(number int) int64 { return s.Status(number).Floor.Load() }
+	e := &Engine{
+		cfg: all, store: &storage{s, all}, limits: newLimits(all),
+		lanes: make(map[int]*lane), closing: make(chan struct{}),
+		expired: &expiredKeys{replica: all.Replica, floorOf: floorOf},
+	}
+	e.strays = &strayGuard{store: e.store, engine: e, pending: make(map[string]replication.Meta)}
+	all.Replica.SetStrayGuard(e.strays)
+	return e
+}
+
+// Run maintains the databases until ctx is done. It writes nothing while they are idle.
+func (e *Engine) Run(ctx context.Context, lifecycle Lifecycle) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { e.strays.run(ctx) })
+	maintainers := &maintainers{engine: e, lifecycle: lifecycle, start: running.Go}
+	heads := make(headVersions)
+	for sleep.For(ctx, TickInterval) == nil {
+		e.cfg.Replica.UpdateWallOffset()
+		local := heads.update(e.store, e.wakeMaintainer)
+		lifecycle.NoteLocal(local)
+		maintainers.ensure(ctx, local)
+		e.tick()
 	}
 }
 
@@ -86,7 +118,7 @@ func (e *Engine) tick() {
 		needsScan = needsScan || isAsleep && l.dormancy.hasKeys.Load()
 		if isSlow || !isAsleep { // otherwise the local head has long been empty
 			l.direct.releaseHead()
-			e.store.status(l.number).releaseHeads(e.ticks)
+			e.store.Status(l.number).ReleaseHeads(e.ticks)
 		}
 	}
 	if needsScan {
@@ -210,8 +242,8 @@ func (e *Engine) Stats() map[int]Stats {
 	return all
 }
 
-// hasFailingWriteBacks reports whether this node's write-backs in a database keep failing.
-func (e *Engine) hasFailingWriteBacks(number int) bool {
+// HasFailingWriteBacks reports whether this node's write-backs in a database keep failing.
+func (e *Engine) HasFailingWriteBacks(number int) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l := e.lanes[number]

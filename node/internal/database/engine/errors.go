@@ -9,19 +9,20 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-func isUnknownOutcome(err error) bool {
+// IsUnknownOutcome reports whether the write that has returned err may have taken effect.
+func IsUnknownOutcome(err error) bool {
 	missed, ok := errors.AsType[*replication.QuorumError](err)
 	return ok && missed.Written == replication.WrittenUnknown
 }
 
-// withoutEffect returns the error of another operation as that of a write that has not been attempted.
-func withoutEffect(err error) error {
+// WithoutEffect returns the error of another operation as that of a write that has not been attempted.
+func WithoutEffect(err error) error {
 	missed, ok := errors.AsType[*replication.QuorumError](err)
 	if !ok {
 		return err
 	}
 	if missed.Acks >= missed.Need {
-		return errContended
+		return ErrContended
 	}
 	own := *missed
 	own.Op = "update"
@@ -30,8 +31,8 @@ func withoutEffect(err error) error {
 	return &own
 }
 
-// asRead returns the error of a transaction or a write-back as that of a client's read.
-func asRead(err error) error {
+// AsRead returns the error of a transaction or a write-back as that of a client's read.
+func AsRead(err error) error {
 	missed, ok := errors.AsType[*replication.QuorumError](err)
 	if !ok {
 		return err
@@ -43,15 +44,16 @@ func asRead(err error) error {
 	return &own
 }
 
-var errContended = errkind.Errorf(errkind.ErrDatabaseBusy,
+// ErrContended is the error of a transaction that did not get its turn in time, and has had no effect.
+var ErrContended = errkind.Errorf(errkind.ErrDatabaseBusy,
 	"The database was too busy to run the request in time. Nothing was written. Retry the request. "+
 		"If this persists, check whether the disks or CPUs are saturated.")
 
 // IsContended reports whether a transaction has failed only because it did not get its turn in time.
-func IsContended(err error) bool { return errors.Is(err, errContended) }
+func IsContended(err error) bool { return errors.Is(err, ErrContended) }
 
-// errNotReady returns the error for a client of a database in another state than Ready.
-func errNotReady(number int, s State) error {
+// NotReadyError returns the error for a client of a database in another state than Ready.
+func NotReadyError(number int, s State) error {
 	s = cmp.Or(s, Dropping) // the client's next command creates it again
 	return errkind.Errorf(errkind.ErrDatabaseBusy,
 		"Database %d is being created, converted, restored or dropped (state %q). Nothing was written. "+
@@ -62,8 +64,8 @@ func errNoDatabase(number int) error {
 	return errkind.Errorf(errkind.ErrNoResource, "Database %d does not exist.", number)
 }
 
-// isDamage reports whether a corrupt record on any node has contributed to err.
-func isDamage(err error) bool {
+// IsDamage reports whether a corrupt record on any node has contributed to err.
+func IsDamage(err error) bool {
 	missed, ok := errors.AsType[*replication.QuorumError](err)
 	return errors.Is(err, replication.ErrDamaged) || ok && slices.ContainsFunc(missed.Causes,
 		func(c replication.Cause) bool { return errors.Is(c.Err, replication.ErrDamaged) })

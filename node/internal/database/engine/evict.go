@@ -29,24 +29,24 @@ func (e *Engine) DeleteVersions(ctx context.Context, entries []replication.Entry
 		}
 	}
 	slices.SortFunc(writeBacks, func(a, b replication.Entry) int { return strings.Compare(a.Key, b.Key) })
-	more, err := e.deleteListed(ctx, writeBacks, true)
+	more, err := e.DeleteListed(ctx, writeBacks, true)
 	return deleted + more, err
 }
 
 // TreeOf returns the prefix of the pages of this node's record of key, or "" if it has none.
 func (s *Store) TreeOf(key string) string {
-	r, _ := s.readLocal(key) // an unreadable record is empty
+	r, _ := s.LocalRecord(key) // an unreadable record is empty
 	return collection.TreeOf(r.ContentType, r.Value)
 }
 
 // Garbage returns the prefixes of the pages that belonged to keys with the given prefix, and are waiting to
 // be swept.
 func (s *Store) Garbage(prefix string) (trees []string) {
-	for key, meta := range s.localRecords(garbagePrefix) {
+	for key, meta := range s.LocalRecords(GarbagePrefix) {
 		if meta.Deleted {
 			continue
 		}
-		marker, _ := s.readLocal(key)
+		marker, _ := s.LocalRecord(key)
 		if tree := string(marker.Value); strings.HasPrefix(tree, replication.PagePrefix+prefix) {
 			trees = append(trees, tree)
 		}

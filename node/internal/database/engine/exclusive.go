@@ -138,7 +138,7 @@ func (e *Engine) admitExclusive(number int, r *request) (err error) {
 	case <-e.closing:
 		return replication.ErrClosed
 	}
-	if r.ctx, err = afterWait(r.ctx); err != nil {
+	if r.ctx, err = AfterWait(r.ctx); err != nil {
 		<-e.limits.exclusiveRuns.slot
 	}
 	return err
@@ -168,7 +168,7 @@ func (l *lane) runExclusive(r *request) {
 	case errors.Is(err, errReserved), errors.Is(err, errPinned):
 		l.turnAway(r)
 	default:
-		l.complete(r, withoutEffect(err))
+		l.complete(r, WithoutEffect(err))
 	}
 }
 
@@ -192,13 +192,13 @@ func (l *lane) runReserved(r *request) {
 	}
 	if err != nil {
 		a.round.discard()
-		l.complete(r, withoutEffect(err))
+		l.complete(r, WithoutEffect(err))
 		return
 	}
 	l.queue = a.round.queue
 	l.series.SetRiders(a.ctx, nil)
 	l.commitRound(a)
-	l.failQueued(errContended) // another node has ended the reservation
+	l.failQueued(ErrContended) // another node has ended the reservation
 	l.waiters.hasReadyKeys = !l.waiters.isEmpty()
 }
 
@@ -224,7 +224,7 @@ func (l *lane) runInternal(ctx context.Context, t *Transaction) error {
 	l.queue = []*request{r}
 	for !r.isDone() {
 		if replication.TimeLeft(r.ctx) < minTimeLeft {
-			l.failQueued(errContended)
+			l.failQueued(ErrContended)
 		} else {
 			l.runRound()
 		}

@@ -91,7 +91,7 @@ func (e *Engine) awaitTurn(caller context.Context, number int, last, next *reque
 		case caller.Err() != nil && t.IsBlocking:
 			return context.Canceled // as in Await
 		case caller.Err() != nil:
-			return errContended
+			return ErrContended
 		case !t.isInternal && !t.IsBlocking: // the client expects its result within the deadline
 			return checkTimeLeft(next.ctx)
 		}
@@ -99,14 +99,14 @@ func (e *Engine) awaitTurn(caller context.Context, number int, last, next *reque
 	if t.Err == errNeedsExclusive {
 		return e.admitExclusive(number, next)
 	}
-	next.ctx, err = afterWait(next.ctx)
+	next.ctx, err = AfterWait(next.ctx)
 	return err
 }
 
-// afterWait returns the context for a request that has only waited since step began. It has a new deadline if the
+// AfterWait returns the context for a request that has only waited since step began. It has a new deadline if the
 // client is still connected. Otherwise the client may have repeated its write elsewhere, or rely on a later delete,
 // so the deadline of step applies.
-func afterWait(step context.Context) (context.Context, error) {
+func AfterWait(step context.Context) (context.Context, error) {
 	renewed, err := replication.NextStep(step) // first, so that a pause after the check counts
 	if err == nil && replication.HasClientLeft(step) {
 		return step, checkTimeLeft(step)
@@ -117,7 +117,7 @@ func afterWait(step context.Context) (context.Context, error) {
 // checkTimeLeft returns an error if the deadline of ctx is too close for a round.
 func checkTimeLeft(ctx context.Context) error {
 	if replication.TimeLeft(ctx) < minTimeLeft {
-		return errContended
+		return ErrContended
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 const (
 	// A scan is repeated after minScanPause, plus pausePerKey for each key that it has visited. A visit takes well
 	// under a microsecond, so a backlog costs a node that only waits for other keys a small part of a core.
-	minScanPause = tickInterval / 2
+	minScanPause = TickInterval / 2
 	pausePerKey  = 5 * time.Microsecond
 	// The list of a database is limited to one in listShare of the keys that the previous scan has visited, but not
 	// below minListLimit. A database that has used up such a list scans again without a pause.

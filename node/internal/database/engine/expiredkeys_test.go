@@ -27,7 +27,7 @@ func (s *backlogStore) add(number, count int) {
 }
 
 func (s *backlogStore) ScanExpiring(int64) iter.Seq2[string, replication.Meta] {
-	r := (&entry{stamp: backlogStamp, ends: 1}).record("")
+	r := (&Entry{Stamp: backlogStamp, Ends: 1}).Record("")
 	return func(yield func(string, replication.Meta) bool) {
 		s.keys = slices.DeleteFunc(s.keys, func(key string) bool { return s.deleted[key] })
 		for _, key := range s.keys {

@@ -59,11 +59,11 @@ func (m *maintainer) findExpired(now replication.Instant, limit int) (keys []str
 	size := int64(0)
 	hasMore = m.engine.expired.take(m.lane.number, func(key string) bool {
 		meta, _ := m.lane.cfg.Replica.Store.Lookup(key) // zero without a readable record
-		if h.State != Ready || !h.isVisible(meta) || h.entries[key] != nil || !now.CanExpire(meta.Ends) {
+		if h.State != Ready || !h.IsVisible(meta) || h.Entries[key] != nil || !now.CanExpire(meta.Ends) {
 			return true
 		}
 		size += meta.Size
-		if len(keys) == limit || len(keys) > 0 && size > maxHeadBytes {
+		if len(keys) == limit || len(keys) > 0 && size > MaxHeadBytes {
 			return false
 		}
 		keys = append(keys, key)

@@ -19,7 +19,7 @@ func (tx *Tx) ForgetTrees() {
 }
 
 // ForgetHolds drops all holds.
-func (tx *Tx) ForgetHolds() { tx.round.pass.next.holds = nil }
+func (tx *Tx) ForgetHolds() { tx.round.pass.next.Holds = nil }
 
 // OmitUnstoredValues lets the entries omit unchanged values that no record has.
 func (tx *Tx) OmitUnstoredValues() {
@@ -31,20 +31,14 @@ func (tx *Tx) OmitUnstoredValues() {
 // ForgetMarks drops the marks of forwarded batches.
 func (tx *Tx) ForgetMarks() { tx.round.pass.next.Ownership.Marks = nil }
 
-// Owner returns the id of the owner in this node's copy of a head, or "".
-func (s *Store) Owner(number int) string { return s.localHead(number, nil).Ownership.Owner }
-
-// Term is like Owner for the id of its term.
-func (s *Store) Term(number int) uint64 { return s.localHead(number, nil).Ownership.Term }
-
 // SettleForMaintenance writes the head back like a maintainer that has seen the current head.
 func (e *Engine) SettleForMaintenance(ctx context.Context, number int) error {
-	return e.WriteBackAll(forMaintenance(ctx, e.store.localHead(number, nil)), number)
+	return e.WriteBackAll(forMaintenance(ctx, e.store.LocalHead(number, nil)), number)
 }
 
 // PlanMaintenance returns a function that commits like a maintainer that has seen the current head.
 func (e *Engine) PlanMaintenance(ctx context.Context, number int) (run func() error) {
-	ctx = forMaintenance(ctx, e.store.localHead(number, nil))
+	ctx = forMaintenance(ctx, e.store.LocalHead(number, nil))
 	return func() error {
 		return e.administer(ctx, number, func(tx *Tx) error {
 			tx.changesHead = true
@@ -103,23 +97,23 @@ func (e *Engine) ExposeWaiters(number int) (expose func()) {
 
 // UncommittedSuccessor returns a head that another process could have proposed after current.
 func UncommittedSuccessor(current record) record {
-	h, _ := decodeHead(current, nil)
-	next := h.successor(randomID(), randomID())
-	next.entries = h.entries
-	return next.record()
+	h, _ := DecodeHead(current, nil)
+	next := h.Successor(randomID(), randomID())
+	next.Entries = h.Entries
+	return next.Record()
 }
 
 // SwapAfterFailedRound returns the value on which an update bases its second swap. The first swap finds committed, and
 // a local round then shows it the value discarded.
 func (e *Engine) SwapAfterFailedRound(key, committed, discarded string) string {
-	u := &keyUpdate{engine: e, key: key, kind: editing, change: func(r record) (record, bool) { return r, true }}
+	u := &keyUpdate{engine: e, key: key, kind: Editing, change: func(r record) (record, bool) { return r, true }}
 	if err := u.SetResult(appendRecord([]byte{0}, record{Value: []byte(committed)})); err != nil {
 		return err.Error()
 	}
 	_ = e.Do(context.Background(), NumberOf(key), func(tx *Tx) error {
 		tx.Put(key, Value{Exists: true, Bytes: []byte(discarded)})
 		_ = u.run(tx)
-		return errContended
+		return ErrContended
 	})
 	u.CanForward()
 	return string(u.next.Value)
@@ -131,17 +125,11 @@ func IsListing(message []byte) bool {
 	return t.deadline == listingDeadline
 }
 
-// ListByMajority is List without coverage.
-func (r Router) ListByMajority(ctx context.Context, span replication.Span) (replication.Listing, error) {
-	page, _, err := r.list(ctx, span, replication.LevelQuorum, r.Backend.List)
-	return page, err
-}
-
 // ListWithoutEntries lists a covered page from the records alone.
 func (e *Engine) ListWithoutEntries(span replication.Span) (replication.Listing, bool) {
 	s, _ := e.beginScan(context.Background(), NumberOf(span.Prefix), span, false)
 	if s.isCovered {
-		s.head = s.head.successor(1, 1)
+		s.head = s.head.Successor(1, 1)
 	}
 	return s.listCovered()
 }
@@ -152,20 +140,5 @@ func (e *Engine) ListUnconfirmed(span replication.Span) (replication.Listing, bo
 	return scan{cfg: e.cfg, span: span, head: h, isCovered: h != nil}.listCovered()
 }
 
-// LocalState returns the state in this node's copy of a head.
-func (s *Store) LocalState(number int) State { return s.localHead(number, nil).State }
-
-// ContinueConversion does the work of the maintainer that takes a conversion over.
-func (c *Catalogue) ContinueConversion(ctx context.Context, number int) error {
-	h, err := c.store.readHead(ctx, number)
-	if err != nil {
-		return err
-	}
-	return c.continueConversion(ctx, number, h)
-}
-
 // StrayGuard returns the guard that New has passed to the replica.
-func (d Databases) StrayGuard() replication.StrayGuard { return d.strays }
-
-// AssumeClaimed makes this node trust its plain records under the prefix of a database.
-func (c *Catalogue) AssumeClaimed(number int) { c.mode(number).isClaimed.Store(true) }
+func (e *Engine) StrayGuard() replication.StrayGuard { return e.strays }

@@ -19,7 +19,7 @@ func (e *Engine) HasScanned() bool {
 }
 
 // HeadRef refers to a decoded head without keeping it in memory.
-type HeadRef struct{ head weak.Pointer[head] }
+type HeadRef struct{ head weak.Pointer[Head] }
 
 // IsReleased reports whether nothing else refers to the head.
 func (r HeadRef) IsReleased() bool {
@@ -31,7 +31,7 @@ func (r HeadRef) IsReleased() bool {
 func BaseOf(tx *Tx) HeadRef { return HeadRef{weak.Make(tx.base)} }
 
 // SharedHead returns the head on which a local read runs.
-func (s *Store) SharedHead(number int) HeadRef {
-	h, _ := s.sharedHead(number)
+func (e *Engine) SharedHead(number int) HeadRef {
+	h, _ := e.store.SharedHead(number)
 	return HeadRef{weak.Make(h)}
 }

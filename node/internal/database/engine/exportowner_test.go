@@ -6,7 +6,7 @@ import "testing/synctest"
 func (e *Engine) AssumeOwner(number int, owner string, term uint64) {
 	l := e.lane(number)
 	synctest.Wait()
-	l.forwarding.ownership = e.store.localHead(number, nil).Ownership
+	l.forwarding.ownership = e.store.LocalHead(number, nil).Ownership
 	l.forwarding.ownership.Owner = owner
 	l.forwarding.ownership.Term = term
 	l.competition.noteRival(0)

@@ -46,7 +46,7 @@ func TestAFlushSparesPlainKeys(t *testing.T) {
 			prefix string
 			want   int
 		}{{"2024/", 0}, {"g", 0}, {"9/app:", 2}, {"", 1}} {
-			if deleted, err := n.d.Flush(t.Context(), step.prefix); deleted != step.want || err != nil {
+			if deleted, err := n.d.Catalogue.Flush(t.Context(), step.prefix); deleted != step.want || err != nil {
 				t.Errorf("%q: deleted %d keys (%v), want %d", step.prefix, deleted, err, step.want)
 			}
 		}
@@ -60,8 +60,8 @@ func TestAFlushSparesPlainKeys(t *testing.T) {
 func TestAnUnknownOutcomeInOneDatabaseOverridesAnEarlierRejection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unknown := &replication.QuorumError{Written: replication.WrittenUnknown}
-		errs := []error{errContended, unknown}
-		_, err := visitAll([]int{0, 1}, func(i int) (int, error) {
+		errs := []error{ErrContended, unknown}
+		_, err := VisitAll([]int{0, 1}, func(i int) (int, error) {
 			time.Sleep(time.Duration(i+1) * time.Second) // on the fake clock
 			return 0, errs[i]
 		})

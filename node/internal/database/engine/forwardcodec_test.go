@@ -52,7 +52,7 @@ func FuzzDecodeReceipts(f *testing.F) {
 }
 
 func FuzzDecodeRequest(f *testing.F) {
-	d := &Engine{cfg: new(Config)}
+	d := &Engine{cfg: new(engineConfig)}
 	d.cfg.Decode = func(int, []byte) (Remote, error) { return withoutResult(nil), nil }
 	d.cfg.CheckFeature = func(membership.Feature) error { return nil }
 	swap := &keyUpdate{engine: d, key: "9/key", writes: true, next: record{Value: []byte("value")}}

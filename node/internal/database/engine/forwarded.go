@@ -140,7 +140,7 @@ func (r *round) runBatch(q *request) error {
 	b := q.batch
 	o := &r.pass.next.Ownership
 	b.response = batchResponse{}
-	b.isRepeated = o.markOf(b.origin).Serial >= b.serial
+	b.isRepeated = o.MarkOf(b.origin).Serial >= b.serial
 	r.pass.progress = append(r.pass.progress, progress{request: q})
 	if b.isRepeated || o.Term != b.term || o.Owner != r.cfg.Replica.Members.View().Self {
 		return nil
@@ -155,9 +155,9 @@ func (r *round) runBatch(q *request) error {
 		return err
 	}
 	b.response = batchResponse{hasRun: true, isShared: r.competition.noteSource(b.origin), outcomes: outcomes}
-	o.Stamp = r.pass.next.stamp
+	o.Stamp = r.pass.next.Stamp
 	if marked := outcomesToMark(outcomes); marked != nil {
-		o.setMark(mark{Origin: b.origin, Serial: b.serial, Stamp: o.Stamp, Results: appendOutcomes(nil, marked)})
+		o.SetMark(Mark{Origin: b.origin, Serial: b.serial, Stamp: o.Stamp, Results: appendOutcomes(nil, marked)})
 	}
 	return nil
 }

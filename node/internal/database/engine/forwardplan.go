@@ -37,7 +37,7 @@ func (l *lane) planBatch() (p batchPlan, ok bool) {
 		return p, false
 	}
 	// If the owner cannot commit a batch, only another commit could end its term, so the batch's reads would fail too.
-	if err := l.cfg.Coordinator.Writable(); err != nil && isOutOfSpace(err) {
+	if err := l.cfg.Coordinator.Writable(); err != nil && IsOutOfSpace(err) {
 		return p, false
 	}
 	p.requests = l.queue
@@ -117,8 +117,8 @@ func (l *lane) findOwner() bool {
 	}
 	f := &l.forwarding
 	o := h.Ownership
-	isNews := o.Stamp != f.ownership.Stamp && o.Stamp != o.markOf(origin).Stamp
-	if !isNews || !mayBeBehind && !o.isActive(firstStamp(h, l.cfg.Replica)) {
+	isNews := o.Stamp != f.ownership.Stamp && o.Stamp != o.MarkOf(origin).Stamp
+	if !isNews || !mayBeBehind && !isActive(&o, FirstStamp(h, l.cfg.Replica)) {
 		return false
 	}
 	f.ownership = o
@@ -127,8 +127,8 @@ func (l *lane) findOwner() bool {
 }
 
 // peekHead returns the local head, which may be stale or uncommitted, or nil if it is unreadable.
-func (l *lane) peekHead() *head {
+func (l *lane) peekHead() *Head {
 	f := &l.forwarding
-	f.peeked = l.store.localHead(l.number, cmp.Or(f.peeked, l.committed))
+	f.peeked = l.store.LocalHead(l.number, cmp.Or(f.peeked, l.committed))
 	return f.peeked
 }

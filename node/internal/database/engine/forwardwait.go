@@ -50,7 +50,7 @@ func (s pollSet) inOrder() []*request {
 
 // selectPolls adds the waiters of a changed key to polls, if they may find something according to the local head h.
 // It selects at most limit of those that compete for the same elements. origin is that of this process.
-func (w *waiters) selectPolls(polls pollSet, key string, h *head, origin uint64, limit int) {
+func (w *waiters) selectPolls(polls pollSet, key string, h *Head, origin uint64, limit int) {
 	q := w.queues[key]
 	stamp, exists := w.localState(h, key)
 	isCurrent := func(r *request) bool { return r.waiter.stamp >= stamp && r.waiter.floor >= h.Floor }
@@ -122,14 +122,14 @@ func (e *Engine) decodePoll(batch ticket, r *fields.Reader) (Remote, error) {
 			return nil, err
 		}
 		pass := &tx.round.pass
-		stamp := tx.base.stamp // that of the next head may never be committed
+		stamp := tx.base.Stamp // that of the next head may never be committed
 		for _, k := range keys {
 			it := tx.load(k.name)
 			stamp = max(stamp, it.stamp)
 			if it.writtenBy == tx.serial {
 				delete(pass.next.Turns, k.name)
 			} else if k.claims && !tx.changesHead && pass.next.Turns[k.name] == 0 {
-				pass.next.setTurn(k.name, batch.origin)
+				pass.next.SetTurn(k.name, batch.origin)
 				pass.serving.hasClaimed = true
 			}
 		}

@@ -29,7 +29,7 @@ func (p progress) hasWritten() bool {
 
 // failUnlessReadable is failAll, except that reads are retried if err is a lack of disk space.
 func (l *lane) failUnlessReadable(err error) {
-	if !isOutOfSpace(err) || l.ownReservation != (reservation{}) || l.readRetry.count == maxReadRetries {
+	if !IsOutOfSpace(err) || l.ownReservation != (Reservation{}) || l.readRetry.count == maxReadRetries {
 		l.failAll(err)
 		return
 	}

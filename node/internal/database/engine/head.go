@@ -41,24 +41,24 @@ type Settings struct {
 	Redeliver bool `json:"redeliver,omitempty"`
 }
 
-// control is the part of a head that is stored as JSON.
-type control struct {
+// Control is the part of a head that is stored as JSON.
+type Control struct {
 	Settings
 	State State `json:"state"`
 	// Created is the random id of the creation. A stamp would repeat after a clock was set back. Confirmed
 	// lists the members that have stopped their plain writes since.
 	Created   int64    `json:"created"`
 	Confirmed []string `json:"confirmed,omitempty"`
-	// NeedsAll is set during a creation by a node for which Catalogue.needsAll is true.
+	// NeedsAll is set during a creation by a node that needs the confirmation of all nodes (A18).
 	NeedsAll bool `json:"needs_all,omitempty"`
 	// Hides matters only while database 0 is being created.
-	Hides hiding `json:"hides,omitempty"`
+	Hides Hiding `json:"hides,omitempty"`
 	// Converts is set during a creation that leads to Converting. Converted is the last key that has been converted.
 	Converts  bool   `json:"converts,omitempty"`
 	Converted string `json:"converted,omitempty"`
-	// Copies is set if database 0 was created by Catalogue.CopyZero.
+	// Copies is set if database 0 was created by admin.Catalogue.CopyZero.
 	Copies bool `json:"copies,omitempty"`
-	// ByReader is set if only clients with a read token have asked for the creation. See maxFirstUses.
+	// ByReader is set if only clients with a read token have asked for the creation.
 	ByReader bool `json:"by_reader,omitempty"`
 	// Floor is the stamp of the last flush, and Swept is the floor up to which records have been deleted.
 	Floor int64 `json:"floor"`
@@ -69,117 +69,119 @@ type control struct {
 	Turns map[string]uint64 `json:"turns,omitempty"`
 	// Pins identifies the snapshots for which trimming is suspended.
 	Pins    []uint64        `json:"pins,omitempty"`
-	Restore restoreProgress `json:"restore,omitzero"`
+	Restore RestoreProgress `json:"restore,omitzero"`
 	// Handovers has at most one element for each recent writer, newest first.
-	Handovers []handover `json:"handovers,omitempty"`
-	Ownership ownership  `json:"ownership,omitzero"`
+	Handovers []Handover `json:"handovers,omitempty"`
+	Ownership Ownership  `json:"ownership,omitzero"`
 	// Reserved makes other nodes wait for an exclusive run.
-	Reserved reservation `json:"reserved,omitzero"`
+	Reserved Reservation `json:"reserved,omitzero"`
 }
 
 const (
 	// recentHeads is the length of the lineage.
 	recentHeads = 32
-	// entryOverhead is the approximate size of an entry without its key and value.
-	entryOverhead = 64
+	// EntryOverhead is the approximate size of an entry without its key and value.
+	EntryOverhead = 64
 )
 
-// head is a decoded head. Only the round that builds it may modify it.
-type head struct {
-	control
-	sequence uint64 // counts the commits
-	stamp    int64  // of the last transaction
-	writer   uint64 // the origin of the node that has committed it
-	// lineage has the random ids of this head and its recent predecessors, newest first.
-	lineage []uint64
-	entries map[string]*entry
-	holds   holds
+// Head is a decoded head. Only the round that builds it may modify it.
+type Head struct {
+	Control
+	Sequence uint64 // counts the commits
+	Stamp    int64  // of the last transaction
+	Writer   uint64 // the origin of the node that has committed it
+	// Lineage has the random ids of this head and its recent predecessors, newest first.
+	Lineage []uint64
+	Entries map[string]*Entry
+	Holds   Holds
 }
 
-// entry is a write in a head. It is immutable, except that the lane sets isStored and flight.
-type entry struct {
-	stamp    int64
-	sequence uint64 // of the head that added it
-	writer   uint64
+// Entry is a write in a head. It is immutable, except that the lane sets IsStored and Flight.
+type Entry struct {
+	Stamp    int64
+	Sequence uint64 // of the head that added it
+	Writer   uint64 // the origin of that head
 
-	isDeleted   bool
-	cause       version.Cause
-	contentType string
-	value       []byte
-	ends        int64
-	omitted     omission
+	// These fields are those of the write-back. Value may be nil if Omitted is set.
+	ContentType string
+	Value       []byte
+	Ends        int64
+	Omitted     Omission
+	Cause       version.Cause
+	IsDeleted   bool
 
-	// These fields are not stored. isHot is set if the entry has replaced another one, and growth is the
-	// disk space that its write-back adds. isStored is set once a majority is known to have that write-back.
-	isHot    bool
-	growth   int64
-	isStored bool
-	// flight is the write-back that is storing the entry, or nil.
-	flight *flightResult
+	// These fields are not stored. IsHot is set if the entry has replaced another one, and Growth is the
+	// disk space that its write-back adds. IsStored is set once a majority is known to have that write-back.
+	IsHot    bool
+	IsStored bool
+	Growth   int64
+	// Flight is the engine's handle of the write-back that is storing the entry, or nil.
+	Flight any
 }
 
-// size returns the approximate size of e with its value.
-func (e *entry) size(key string) int64 { return e.storedSize(key) + e.omitted.size }
+// Size returns the approximate size of e with its value.
+func (e *Entry) Size(key string) int64 { return e.StoredSize(key) + e.Omitted.Size }
 
-// storedSize returns the approximate number of bytes that e adds to a stored head, or to a write-back.
-func (e *entry) storedSize(key string) int64 {
-	if e.omitted.since != 0 {
-		return int64(len(key) + entryOverhead)
+// StoredSize returns the approximate number of bytes that e adds to a stored head, or to a write-back.
+func (e *Entry) StoredSize(key string) int64 {
+	if e.Omitted.Since != 0 {
+		return int64(len(key) + EntryOverhead)
 	}
-	return int64(len(key) + len(e.value) + entryOverhead)
+	return int64(len(key) + len(e.Value) + EntryOverhead)
 }
 
-// record returns the write-back of e, without a dot.
-func (e *entry) record(key string) replication.Record {
+// Record returns the write-back of e, without a dot.
+func (e *Entry) Record(key string) replication.Record {
 	return replication.Record{
 		Key:         key,
-		Version:     version.Version{Timestamp: version.WriteBackAt(e.stamp, e.cause)},
-		Deleted:     e.isDeleted,
-		ContentType: e.contentType,
-		Value:       e.value,
-		Ends:        e.ends,
+		Version:     version.Version{Timestamp: version.WriteBackAt(e.Stamp, e.Cause)},
+		Deleted:     e.IsDeleted,
+		ContentType: e.ContentType,
+		Value:       e.Value,
+		Ends:        e.Ends,
 	}
 }
 
-// id returns the random number that identifies h, or 0 for a missing head.
-func (h *head) id() uint64 {
-	if len(h.lineage) == 0 {
+// ID returns the random number that identifies h, or 0 for a missing head.
+func (h *Head) ID() uint64 {
+	if len(h.Lineage) == 0 {
 		return 0
 	}
-	return h.lineage[0]
+	return h.Lineage[0]
 }
 
-// follows reports whether h is other or its direct successor, and both are ready. Either may be nil.
-func (h *head) follows(other *head) bool {
+// Follows reports whether h is other or its direct successor, and both are ready. Either may be nil.
+func (h *Head) Follows(other *Head) bool {
 	return h != nil && other != nil && h.State == Ready && other.State == Ready &&
-		slices.Contains(h.lineage[:min(len(h.lineage), 2)], other.id())
+		slices.Contains(h.Lineage[:min(len(h.Lineage), 2)], other.ID())
 }
 
-// isVisible reports whether a record is a value of the database.
-func (h *head) isVisible(m replication.Meta) bool {
+// IsVisible reports whether a record is a value of the database.
+func (h *Head) IsVisible(m replication.Meta) bool {
 	return !m.Deleted && m.Version.IsWriteBack() && m.Version.Wall > h.Floor
 }
 
-// successor returns a modifiable copy of h with the given id, without entries.
-func (h *head) successor(id, writer uint64) *head {
-	next := &head{
-		control:  h.control,
-		sequence: h.sequence + 1,
-		stamp:    h.stamp,
-		writer:   writer,
-		lineage:  append([]uint64{id}, h.lineage[:min(len(h.lineage), recentHeads-1)]...),
-		holds:    slices.Clone(h.holds),
+// Successor returns a modifiable copy of h with the given id, without entries.
+func (h *Head) Successor(id, writer uint64) *Head {
+	next := &Head{
+		Control:  h.Control,
+		Sequence: h.Sequence + 1,
+		Stamp:    h.Stamp,
+		Writer:   writer,
+		Lineage:  append([]uint64{id}, h.Lineage[:min(len(h.Lineage), recentHeads-1)]...),
+		Holds:    slices.Clone(h.Holds),
 	}
 	next.Confirmed = slices.Clone(h.Confirmed)
 	next.Turns = maps.Clone(h.Turns)
 	return next
 }
 
-func (h *head) isCreated() bool {
+// IsCreated reports whether the creation of the database has succeeded.
+func (h *Head) IsCreated() bool {
 	return h.State != Absent && h.State != Creating && h.State != Cancelled
 }
 
-// hasPlainValues reports whether the values of a database are those of its live records, whatever their versions.
-func (h *head) hasPlainValues() bool {
+// HasPlainValues reports whether the values of a database are those of its live records, whatever their versions.
+func (h *Head) HasPlainValues() bool {
 	return h.State == Converting || h.State == Creating && h.Converts
 }

@@ -21,42 +21,44 @@ const (
 // HoldID identifies a hold. It is never 0.
 type HoldID uint64
 
-// hold keeps popped elements until their reply has been delivered.
-type hold struct {
-	id  HoldID
-	key string
-	// due is when the elements return to key, and ends is the expiry time that key had. Both are in the format
+// Hold keeps popped elements until their reply has been delivered.
+type Hold struct {
+	ID  HoldID
+	Key string // from which the elements were popped
+	// Due is when the elements return to Key, and Ends is the expiry time that it had. Both are in the format
 	// of replication.Record.Ends.
-	due, ends int64
-	elements  []byte // empty if they are in a record of their own
+	Due, Ends int64
+	Elements  []byte // empty if they are in a record of their own
 }
 
-// holds is the holds of a head, oldest first.
-type holds []hold
+// Holds is the holds of a head, oldest first.
+type Holds []Hold
 
-// size returns the approximate number of bytes that the holds add to their head.
-func (h holds) size() (bytes int64) {
+// Size returns the approximate number of bytes that the holds add to their head.
+func (h Holds) Size() (bytes int64) {
 	for i := range h {
-		bytes += int64(len(h[i].key)+len(h[i].elements)) + entryOverhead
+		bytes += int64(len(h[i].Key)+len(h[i].Elements)) + EntryOverhead
 	}
 	return bytes
 }
 
-func (h holds) contains(id HoldID) bool {
-	return slices.ContainsFunc(h, func(held hold) bool { return held.id == id })
+// Contains reports whether the hold with the given id exists.
+func (h Holds) Contains(id HoldID) bool {
+	return slices.ContainsFunc(h, func(held Hold) bool { return held.ID == id })
 }
 
-func (h holds) rename(from, to string) {
+// Rename moves the holds of one key to another one, in place.
+func (h Holds) Rename(from, to string) {
 	for i := range h {
-		if h[i].key == from {
-			h[i].key = to
+		if h[i].Key == from {
+			h[i].Key = to
 		}
 	}
 }
 
-// recordKey returns the key of the record for the elements.
-func (h hold) recordKey() string {
-	return fmt.Sprintf("%s%s%016x", heldPrefix, Prefix(NumberOf(h.key)), h.id)
+// RecordKey returns the key of the record for the elements.
+func (h Hold) RecordKey() string {
+	return fmt.Sprintf("%s%s%016x", heldPrefix, Prefix(NumberOf(h.Key)), h.ID)
 }
 
 // Hold keeps elements that the transaction has popped from key, whose expiry time was ends. Unless the caller
@@ -64,20 +66,20 @@ func (h hold) recordKey() string {
 func (tx *Tx) Hold(key string, elements []byte, ends int64) HoldID {
 	tx.requireLane()
 	tx.authorize(Policy.CheckWrite, key)
-	if len(tx.head.holds) >= maxHolds {
-		tx.Abort(errContended)
+	if len(tx.head.Holds) >= maxHolds {
+		tx.Abort(ErrContended)
 	}
 	tx.requireTime()
 	now, _ := tx.cfg.Replica.ClusterTime()
-	held := hold{id: HoldID(1 + rand.Uint64N(math.MaxUint64)), key: key, due: now.Add(HoldTime).UnixMilli(), ends: ends}
-	if len(elements) <= entryOverhead || tx.head.holds.size()+int64(len(elements)) <= maxInlineBytes {
-		held.elements = elements
+	held := Hold{ID: HoldID(1 + rand.Uint64N(math.MaxUint64)), Key: key, Due: now.Add(HoldTime).UnixMilli(), Ends: ends}
+	if len(elements) <= EntryOverhead || tx.head.Holds.Size()+int64(len(elements)) <= maxInlineBytes {
+		held.Elements = elements
 	} else {
-		tx.overwrite(held.recordKey(), Value{Exists: true, ContentType: binaryType, Bytes: elements})
+		tx.overwrite(held.RecordKey(), Value{Exists: true, ContentType: BinaryType, Bytes: elements})
 	}
-	tx.head.holds = append(tx.head.holds, held)
+	tx.head.Holds = append(tx.head.Holds, held)
 	tx.changesHead = true
-	return held.id
+	return held.ID
 }
 
 // DropHolds discards the held elements of a key that a client has deleted or replaced.
@@ -87,7 +89,7 @@ func (tx *Tx) DropHolds(key string) {
 }
 
 func (tx *Tx) dropHolds(key string) {
-	if tx.removeHolds(func(held hold) bool { return held.key == key }) {
+	if tx.removeHolds(func(held Hold) bool { return held.Key == key }) {
 		tx.changesHead = true
 	}
 }
@@ -96,19 +98,19 @@ func (tx *Tx) dropHolds(key string) {
 // A listing does not find the keys that pops have emptied.
 func (tx *Tx) DropHoldsWithin(prefix, after string) {
 	tx.authorize(checkFlush, prefix)
-	if tx.removeHolds(func(held hold) bool { return strings.HasPrefix(held.key, prefix) && held.key > after }) {
+	if tx.removeHolds(func(held Hold) bool { return strings.HasPrefix(held.Key, prefix) && held.Key > after }) {
 		tx.changesHead = true
 	}
 }
 
-func (tx *Tx) removeHolds(selects func(hold) bool) (found bool) {
+func (tx *Tx) removeHolds(selects func(Hold) bool) (found bool) {
 	tx.requireLane()
-	tx.head.holds = slices.DeleteFunc(tx.head.holds, func(held hold) bool {
+	tx.head.Holds = slices.DeleteFunc(tx.head.Holds, func(held Hold) bool {
 		if !selects(held) {
 			return false
 		}
-		if len(held.elements) == 0 {
-			tx.overwrite(held.recordKey(), Value{})
+		if len(held.Elements) == 0 {
+			tx.overwrite(held.RecordKey(), Value{})
 		}
 		found = true
 		return true
@@ -140,10 +142,10 @@ func (r *releases) add(id HoldID) {
 
 func (r *releases) isEmpty() bool { return len(r.ids) == 0 }
 
-func (r *releases) contains(held hold) bool { return r.ids[held.id] }
+func (r *releases) contains(held Hold) bool { return r.ids[held.ID] }
 
 // isDue reports whether the releases need a commit of their own, because no other is expected.
-func (r *releases) isDue() bool { return !r.isEmpty() && time.Since(r.committedAt) >= tickInterval }
+func (r *releases) isDue() bool { return !r.isEmpty() && time.Since(r.committedAt) >= TickInterval }
 
 // adopt is called after a round that has succeeded. hasFound is set if its head had any of the holds.
 func (r *releases) adopt(hasCommitted, hasFound bool) {

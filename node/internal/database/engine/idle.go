@@ -5,32 +5,32 @@ import "maps"
 // No budget covers the heads that a node keeps decoded, so it releases them soon after their last use. Only the
 // writer's lane runs the round that trims a head, and the other lanes may never run another one.
 const (
-	// A head is released after idleTicks, or after largeHeadTicks if it has more than largeHead bytes. That leaves its
-	// writer the time to trim it.
-	idleTicks      = 20
+	// IdleTicks is the time after which a head is released, or largeHeadTicks if it has more than largeHead bytes. That
+	// leaves its writer the time to trim it.
+	IdleTicks      = 20
 	largeHeadTicks = 3
 	largeHead      = 64 << 10
 	// maxKeptResults limits the results in the marks of a head that a node keeps indefinitely.
 	maxKeptResults = 1 << 10
 	// An idle lane gets one in slowTick ticks.
-	slowTick = int(dormantPause / tickInterval)
+	slowTick = int(dormantPause / TickInterval)
 )
 
-// shouldRelease reports whether h, which may be nil, has been unused for too many ticks. An empty head is kept, and
+// ShouldRelease reports whether h, which may be nil, has been unused for too many ticks. An empty head is kept, and
 // with it the coverage of its lane.
-func (h *head) shouldRelease(unusedTicks int) bool {
+func ShouldRelease(h *Head, unusedTicks int) bool {
 	if h == nil || unusedTicks < largeHeadTicks {
 		return false
 	}
-	size := h.holds.size()
-	for key, e := range h.entries {
-		size += e.size(key)
+	size := h.Holds.Size()
+	for key, e := range h.Entries {
+		size += e.Size(key)
 	}
 	hasValues := size > 0
 	for _, m := range h.Ownership.Marks {
 		size += int64(len(m.Results))
 	}
-	return size > largeHead || unusedTicks >= idleTicks && (hasValues || size > maxKeptResults)
+	return size > largeHead || unusedTicks >= IdleTicks && (hasValues || size > maxKeptResults)
 }
 
 // handleTick does the periodic work on the memory of the lane.
@@ -49,10 +49,10 @@ func (l *lane) handleTick() {
 	if !l.writeBacks.isIdle() || !l.releases.isEmpty() || l.sighting.head != nil || l.exclusive != nil {
 		l.noteActivity()
 	}
-	if l.committed.shouldRelease(l.headTicks) {
+	if ShouldRelease(l.committed, l.headTicks) {
 		l.releaseHead()
 	}
-	if l.quietTicks >= idleTicks {
+	if l.quietTicks >= IdleTicks {
 		l.becomeIdle()
 	}
 }
@@ -66,10 +66,10 @@ func (l *lane) noteActivity() {
 func (l *lane) releaseHead() {
 	h := l.committed
 	// Without an id, it matches no stored head.
-	l.committed = &head{Settings: h.Settings, State: h.State, Floor: h.Floor, stamp: h.stamp}
+	l.committed = &Head{Settings: h.Settings, State: h.State, Floor: h.Floor, Stamp: h.Stamp}
 	l.coverage.head = nil
 	l.coverage.lacking = nil
-	l.writeBacks.head = new(head)
+	l.writeBacks.head = new(Head)
 	l.writeBacks.stored = 0
 }
 
@@ -80,7 +80,7 @@ func (l *lane) becomeIdle() {
 	if l.isIdle.Swap(true) {
 		return
 	}
-	l.forwarding.ownership = ownership{}
+	l.forwarding.ownership = Ownership{}
 	l.releases.ids = nil
 	l.writeBacks.blocked = make(blockers)
 	l.waiters.queues = maps.Collect(maps.All(l.waiters.queues))
@@ -93,21 +93,21 @@ func (w *writeBacks) isIdle() bool {
 	return w.inFlight == nil && len(w.writeThroughs) == 0 && w.due.IsZero()
 }
 
-// releaseHeads is called periodically for the heads that are shared outside the lane, with the number of the tick.
-func (s *headStatus) releaseHeads(tick int) {
-	if last := s.shared.Load(); last != nil && last.shouldRelease(idleTicks) {
+// ReleaseHeads is called periodically for the heads that are shared outside the lane, with the number of the tick.
+func (s *Status) ReleaseHeads(tick int) {
+	if last := s.shared.Load(); last != nil && ShouldRelease(last.Head, IdleTicks) {
 		s.shared.CompareAndSwap(last, nil)
 	}
-	h := s.committed.Load()
+	h := s.Committed.Load()
 	if h == nil {
 		return
 	}
-	if h.id() != s.committedID {
-		s.committedID = h.id()
+	if h.ID() != s.committedID {
+		s.committedID = h.ID()
 		s.committedSince = tick
 	}
-	if h.shouldRelease(tick - s.committedSince) {
-		s.committed.CompareAndSwap(h, nil)
+	if ShouldRelease(h, tick-s.committedSince) {
+		s.Committed.CompareAndSwap(h, nil)
 	}
 }
 
@@ -115,7 +115,7 @@ func (s *headStatus) releaseHeads(tick int) {
 func (s *directReads) releaseHead() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.decoded.shouldRelease(idleTicks) {
+	if ShouldRelease(s.decoded, IdleTicks) {
 		s.decoded = nil
 	}
 }

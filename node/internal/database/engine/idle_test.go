@@ -21,7 +21,7 @@ func TestIdleNodesReleaseTheHeadsThatTheyHaveRead(t *testing.T) {
 				all[0].writeBackPause.Store(int64(500 * time.Millisecond)) // keeps the entry in the head
 				must(0, w.setOn(all[0], checkedKey, strings.Repeat("v", c.size)))
 				time.Sleep(100 * time.Millisecond) // until all nodes have the head
-				heads := map[string]engine.HeadRef{"local read": all[2].databases.Store.SharedHead(database)}
+				heads := map[string]engine.HeadRef{"local read": all[2].databases.Engine.SharedHead(database)}
 				for reader, p := range map[string]*process{"lane": all[1], "direct read": all[2]} {
 					must(0, w.doOn(p, reader != "lane", func(_ *process, tx *engine.Tx) error {
 						heads[reader] = engine.BaseOf(tx)

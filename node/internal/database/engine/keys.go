@@ -10,7 +10,7 @@ import (
 
 // The prefix of a database, such as "9/", follows each of these.
 const (
-	garbagePrefix = replication.InternalPrefix + "garbage/"
+	GarbagePrefix = replication.InternalPrefix + "garbage/"
 	heldPrefix    = replication.InternalPrefix + "held/"
 )
 
@@ -23,7 +23,7 @@ func Prefix(number int) string { return strconv.Itoa(number) + "/" }
 // Prefixes returns the prefixes of all records of a database, except for its head.
 func Prefixes(number int) []string {
 	prefix := Prefix(number)
-	return []string{prefix, replication.PagePrefix + prefix, garbagePrefix + prefix, heldPrefix + prefix}
+	return []string{prefix, replication.PagePrefix + prefix, GarbagePrefix + prefix, heldPrefix + prefix}
 }
 
 // None stands for no database.
@@ -32,8 +32,8 @@ const None = token.NoDatabase
 // NumberOf returns the number with which a client key or a prefix starts, or None.
 func NumberOf(key string) int { return token.DatabaseOf(key) }
 
-// numberOfHead is the inverse of HeadKey.
-func numberOfHead(key string) int {
+// NumberOfHead is the inverse of HeadKey.
+func NumberOfHead(key string) int {
 	return NumberOf(strings.TrimPrefix(key, replication.HeadPrefix) + "/")
 }
 

@@ -50,8 +50,8 @@ type request struct {
 
 // lane runs the transactions of one database on this node, in rounds.
 type lane struct {
-	cfg     *Config
-	store   *Store
+	cfg     *engineConfig
+	store   *storage
 	limits  *limits
 	closing <-chan struct{} // is closed by Engine.Close
 
@@ -63,7 +63,7 @@ type lane struct {
 	redeliverer                      *redeliverer
 	direct                           *directReads
 	dormancy                         dormancy // of the maintainer
-	// isIdle is set once quietTicks has reached idleTicks.
+	// isIdle is set once quietTicks has reached IdleTicks.
 	isIdle atomic.Bool
 	// missedAt is the time of the last miss, or nil.
 	missedAt atomic.Pointer[time.Time]
@@ -97,7 +97,7 @@ type lane struct {
 	// quietTicks counts the ticks since the lane last had work, and headTicks those since it last used committed.
 	quietTicks, headTicks int
 	// committed is the last head that a round has committed or confirmed, unless releaseHead has replaced it.
-	committed   *head
+	committed   *Head
 	coverage    coverage
 	competition competition
 	forwarding  forwarding
@@ -109,7 +109,7 @@ type lane struct {
 	allowances  *allowances
 	waiters     *waiters
 	// ownReservation is set during an exclusive run, and sighting during that of another node.
-	ownReservation reservation
+	ownReservation Reservation
 	sighting       sighting
 	turns          turns
 }
@@ -127,7 +127,7 @@ func newLane(e *Engine, number int) *lane {
 		vacant:      make(chan struct{}, 1),
 		alarm:       time.NewTimer(0),
 		cache:       cache{items: make(map[string]*item), total: &e.limits.cached},
-		committed:   new(head),
+		committed:   new(Head),
 		pinsSeen:    make(map[uint64]time.Time),
 		waiters:     newWaiters(e.cfg.Replica.Store.Lookup),
 		redeliverer: &redeliverer{number: number, run: e.do, putBack: e.cfg.Redeliver, logger: e.cfg.Logger},
@@ -137,7 +137,7 @@ func newLane(e *Engine, number int) *lane {
 	l.coverage = coverage{cfg: e.cfg, background: e.running.Go}
 	l.direct = &directReads{
 		cfg: e.cfg, number: number, prefix: l.prefix, headKey: l.headKey,
-		readLocal: e.store.readLocal, maxValue: e.limits.maxValue, committed: &e.store.status(number).committed,
+		readLocal: e.store.LocalRecord, maxValue: e.limits.maxValue, committed: &e.store.Status(number).Committed,
 	}
 	store := func(ctx context.Context, records []record, l level) (receipt, blockers, error) {
 		return e.store.storeEntries(ctx, number, records, l)
@@ -326,7 +326,7 @@ func (l *lane) readInbox() (isTicked bool) {
 	}
 	for _, r := range l.queue {
 		if replication.TimeLeft(r.ctx) < minTimeLeft {
-			l.complete(r, errContended)
+			l.complete(r, ErrContended)
 		}
 	}
 	l.queue = slices.DeleteFunc(l.queue, (*request).isDone)

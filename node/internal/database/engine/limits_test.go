@@ -60,7 +60,7 @@ func (n *backupNode) wantRejectedAlone(slow func(*Tx)) {
 	defer running.Wait()
 	running.Go(func() {
 		if err := n.run(nil, slow); !IsContended(err) {
-			n.t.Errorf("got %v, want %v", err, errContended)
+			n.t.Errorf("got %v, want %v", err, ErrContended)
 		}
 	})
 	synctest.Wait()
@@ -99,7 +99,7 @@ func TestEntriesThatOutlastADeadlineAreWrittenBackInParts(t *testing.T) {
 			}
 		}))
 		time.Sleep(time.Minute)
-		if left := len(n.d.Store.localHead(9, nil).entries); left > 0 {
+		if left := len(n.d.Store.LocalHead(9, nil).Entries); left > 0 {
 			t.Errorf("%d entries are still in the head", left)
 		}
 	})
@@ -127,7 +127,7 @@ func (q fakeQuota) CheckGrowth(_, unstored int64, isRemoval bool) error {
 
 // disableRedelivery removes the allowance for starting a worker.
 func (n *backupNode) disableRedelivery(t *testing.T) {
-	n.must(n.d.Catalogue.Configure(t.Context(), 9, Settings{}))
+	n.must(n.d.Engine.Configure(t.Context(), 9, Settings{}))
 }
 
 func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
@@ -198,7 +198,7 @@ func TestARolledBackTransactionLeavesNoAllowance(t *testing.T) {
 		quota := fakeQuota{prefix: "9/"}
 		popErr := n.run(quota, func(tx *Tx) {
 			tx.ShareAllowance()
-			tx.Abort(errContended)
+			tx.Abort(ErrContended)
 		})
 		if err := n.run(quota, putBytes("9/plain", 1)); popErr == nil || err == nil {
 			t.Errorf("got %v for the pop and %v for a write after it, want errors", popErr, err)

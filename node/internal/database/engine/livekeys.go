@@ -6,8 +6,8 @@ import "strings"
 // that awaits redelivery. Unreadable data counts. stored is the number of values under the database's prefix,
 // which matters only if it has no head.
 func (s *Store) HasLiveKeys(number int, stored int64) bool {
-	h := s.localHead(number, nil)
-	if h == nil || len(h.holds) > 0 || h.State == Converting {
+	h := s.LocalHead(number, nil)
+	if h == nil || len(h.Holds) > 0 || h.State == Converting {
 		return true
 	}
 	isCounted := h.State == Ready || h.State == Restoring
@@ -19,13 +19,13 @@ func (s *Store) HasLiveKeys(number int, stored int64) bool {
 		return false
 	}
 	now := s.cfg.Replica.Instant()
-	for key, e := range h.entries {
-		if strings.HasPrefix(key, Prefix(number)) && !e.isDeleted && now.IsExpired(e.ends) {
+	for key, e := range h.Entries {
+		if strings.HasPrefix(key, Prefix(number)) && !e.IsDeleted && now.IsExpired(e.Ends) {
 			remaining--
 		}
 	}
-	for key, meta := range s.localRecords(Prefix(number)) {
-		if meta.Deleted || isCounted && (h.entries[key] != nil || !h.isVisible(meta)) {
+	for key, meta := range s.LocalRecords(Prefix(number)) {
+		if meta.Deleted || isCounted && (h.Entries[key] != nil || !h.IsVisible(meta)) {
 			continue
 		}
 		if !now.IsExpired(meta.Ends) {

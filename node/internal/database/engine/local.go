@@ -13,13 +13,13 @@ import (
 
 // versionedHead is a decoded head with the version of its record.
 type versionedHead struct {
-	*head
+	*Head
 	version version.Version
 }
 
-// sharedHead combines HasHead and localHead for frequent readers, which share the decoded form of each version.
-func (s *Store) sharedHead(number int) (_ *head, isStored bool) {
-	status := s.status(number)
+// SharedHead combines HasHead and LocalHead for frequent readers, which share the decoded form of each version.
+func (s *Store) SharedHead(number int) (_ *Head, isStored bool) {
+	status := s.Status(number)
 	if h, isStored := s.findShared(status); h != nil || !isStored {
 		return h, isStored
 	}
@@ -28,8 +28,8 @@ func (s *Store) sharedHead(number int) (_ *head, isStored bool) {
 	if h, isStored := s.findShared(status); h != nil || !isStored {
 		return h, isStored
 	}
-	r, ok := s.readLocal(status.headKey)
-	h, err := decodeHead(r, status.committed.Load())
+	r, ok := s.LocalRecord(status.HeadKey)
+	h, err := DecodeHead(r, status.Committed.Load())
 	if !ok || err != nil {
 		return nil, true
 	}
@@ -37,65 +37,73 @@ func (s *Store) sharedHead(number int) (_ *head, isStored bool) {
 	return h, true
 }
 
-// findShared is sharedHead for a version that has been decoded already.
-func (s *Store) findShared(status *headStatus) (_ *head, isStored bool) {
-	meta, err := s.cfg.Replica.Store.Lookup(status.headKey)
+// findShared is SharedHead for a version that has been decoded already.
+func (s *Store) findShared(status *Status) (_ *Head, isStored bool) {
+	meta, err := s.cfg.Replica.Store.Lookup(status.HeadKey)
 	if err != nil {
 		return nil, !errors.Is(err, replication.ErrNotFound)
 	}
 	if last := status.shared.Load(); last != nil && last.version == meta.Version {
-		return last.head, !meta.Deleted
+		return last.Head, !meta.Deleted
 	}
 	return nil, !meta.Deleted
 }
 
-// localView is what a local read knows before it reads the record of its key.
-type localView struct {
+// LocalView is what a local read knows before it reads the record of its key.
+type LocalView struct {
 	// local is this node's copy of the head. committed is a recent head that is known to be committed, or nil.
-	local, committed *head
+	local, committed *Head
 	// began is zero if the caller has not read the time. No value then counts as expired.
 	began replication.Instant
 }
 
-// viewOf returns the view for the result of sharedHead, or false if the database is not known to be ready.
-func (s *Store) viewOf(number int, local *head) (localView, bool) {
-	committed := s.status(number).committed.Load()
-	if local == nil || local.State != Ready {
-		return localView{}, false
-	}
-	// An older head could revive a key whose tombstone has been purged.
-	if committed != nil && !local.follows(committed) && !committed.descendsFrom(local) {
-		committed = nil
-	}
-	return localView{local: local, committed: committed}, true
+// View returns the view for a local read whose caller has the record, or false if that read needs a transaction. It can
+// wait for the disk once for each version of the head.
+func (s *Store) View(number int) (LocalView, bool) {
+	local, _ := s.SharedHead(number)
+	view, ok := s.viewOf(number, local)
+	return view, ok && !shouldAskMajority(s.cfg.Replica.Members.View())
 }
 
-// resolve returns the value of key, given its local record, or false if the read needs a transaction. The result is
+// viewOf returns the view for the result of SharedHead, or false if the database is not known to be ready.
+func (s *Store) viewOf(number int, local *Head) (LocalView, bool) {
+	committed := s.Status(number).Committed.Load()
+	if local == nil || local.State != Ready {
+		return LocalView{}, false
+	}
+	// An older head could revive a key whose tombstone has been purged.
+	if committed != nil && !local.Follows(committed) && !committed.DescendsFrom(local) {
+		committed = nil
+	}
+	return LocalView{local: local, committed: committed}, true
+}
+
+// Resolve returns the value of key, given its local record, or false if the read needs a transaction. The result is
 // zero for a missing key. mayBeExpired is replication.Replica.MayBeExpired.
-func (v localView) resolve(key string, r record, mayBeExpired func(ends int64) bool) (_ record, ok bool) {
+func (v LocalView) Resolve(key string, r record, mayBeExpired func(ends int64) bool) (_ record, ok bool) {
 	if v.committed != nil { // so that clients see the commits of their own node before the write-backs
-		if e := v.committed.entryAfter(key, &r); e != nil && !e.lacksValue() {
-			r = e.record(key)
+		if e := v.committed.EntryAfter(key, &r); e != nil && !e.LacksValue() {
+			r = e.Record(key)
 		}
 	}
 	meta := r.Meta()
-	newer := v.local.entryAfter(key, &r)
+	newer := v.local.EntryAfter(key, &r)
 	switch {
-	case isUnconverted(meta):
+	case IsUnconverted(meta):
 		return record{}, false
-	case !v.local.isVisible(meta), v.committed != nil && !v.committed.isVisible(meta):
+	case !v.local.IsVisible(meta), v.committed != nil && !v.committed.IsVisible(meta):
 		return record{}, true
 	case newer == nil && v.began.IsGone(r.Ends):
 		return record{}, true
-	case mayBeExpired(r.Ends), newer != nil && mayBeExpired(newer.ends): // the entry may have shortened the TTL
+	case mayBeExpired(r.Ends), newer != nil && mayBeExpired(newer.Ends): // the entry may have shortened the TTL
 		return record{}, false
 	}
 	return r, !collection.IsPaged(r.ContentType) // the records of its pages may be from different commits
 }
 
-// entryAfter returns the entry of key if it is a later write than the record r, and otherwise nil.
-func (h *head) entryAfter(key string, r *record) *entry {
-	if e := h.entries[key]; e != nil && (!r.Version.IsWriteBack() || r.Version.Wall < e.stamp) {
+// EntryAfter returns the entry of key if it is a later write than the record r, and otherwise nil.
+func (h *Head) EntryAfter(key string, r *record) *Entry {
+	if e := h.Entries[key]; e != nil && (!r.Version.IsWriteBack() || r.Version.Wall < e.Stamp) {
 		return e
 	}
 	return nil
@@ -111,29 +119,35 @@ func shouldAskMajority(view *replication.View) bool {
 	return view.Members[view.SelfIndex].Disk.WriteError(false) != nil && view.HasMajority(canRead)
 }
 
+// ReadPolicy is the scope of a client. See access.Policy.
+type ReadPolicy interface {
+	CheckRead(key string) error
+	CountKey(key string, isWrite bool)
+}
+
 // ReadLocal returns a committed value of a key in a database, which may be stale. The record is zero if the key
 // is missing, and must not be modified. ReadLocal may read from the disk, but contacts no other node.
 //
 // It returns false if only a transaction can read the key, for example because it is a paged collection, is about to
 // expire, or is outside the scope of policy.
-func (s *Store) ReadLocal(key string, policy Policy) (_ replication.Record, ok bool) {
+func (s *Store) ReadLocal(key string, policy ReadPolicy) (_ replication.Record, ok bool) {
 	members := s.cfg.Replica.Members.View()
 	if policy.CheckRead(key) != nil || !members.ServesOne || shouldAskMajority(members) {
 		return record{}, false
 	}
 	began := s.cfg.Replica.Instant()
 	number := NumberOf(key)
-	local, _ := s.sharedHead(number)
+	local, _ := s.SharedHead(number)
 	view, ok := s.viewOf(number, local)
 	if !ok {
 		return record{}, false
 	}
 	view.began = began
-	r, ok := s.readLocal(key)
+	r, ok := s.LocalRecord(key)
 	if !ok {
 		return record{}, false
 	}
-	if r, ok = view.resolve(key, r, s.cfg.Replica.MayBeExpired); ok {
+	if r, ok = view.Resolve(key, r, s.cfg.Replica.MayBeExpired); ok {
 		policy.CountKey(key, false)
 	}
 	return r, ok

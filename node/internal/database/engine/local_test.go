@@ -9,44 +9,44 @@ import (
 
 func TestALocalReadChoosesACommittedValue(t *testing.T) {
 	const key, declined, expired = "9/key", "(declined)", 1
-	chain := func(floor int64, e *entry, lineage ...uint64) *head {
-		return &head{State: Ready, Floor: floor, lineage: lineage, entries: map[string]*entry{key: e}}
+	chain := func(floor int64, e *Entry, lineage ...uint64) *Head {
+		return &Head{State: Ready, Floor: floor, Lineage: lineage, Entries: map[string]*Entry{key: e}}
 	}
-	written := func(stamp int64, value string) *entry { return &entry{stamp: stamp, value: []byte(value)} }
-	old := written(10, "old").record(key)
+	written := func(stamp int64, value string) *Entry { return &Entry{Stamp: stamp, Value: []byte(value)} }
+	old := written(10, "old").Record(key)
 	newer := written(20, "new")
-	omitting := &entry{stamp: 20, omitted: omission{since: 10, size: 3}}
+	omitting := &Entry{Stamp: 20, Omitted: Omission{Since: 10, Size: 3}}
 	for name, c := range map[string]struct {
 		stored           record
-		local, committed *head
+		local, committed *Head
 		want             string
 	}{
 		"record":                  {old, chain(0, nil, 1), nil, "old"},
 		"no record":               {record{}, chain(0, nil, 1), nil, ""},
 		"plain record":            {record{Version: version.Version{Timestamp: version.Timestamp{Wall: 9}}, Value: old.Value}, chain(0, nil, 1), nil, declined},
 		"uncommitted entry":       {old, chain(0, newer, 2, 1), chain(0, nil, 1), "old"},
-		"uncommitted deletion":    {old, chain(0, &entry{stamp: 20, isDeleted: true}, 2, 1), nil, "old"},
+		"uncommitted deletion":    {old, chain(0, &Entry{Stamp: 20, IsDeleted: true}, 2, 1), nil, "old"},
 		"committed entry":         {old, chain(0, newer, 1), chain(0, newer, 1), "new"},
-		"committed deletion":      {old, chain(0, nil, 1), chain(0, &entry{stamp: 20, isDeleted: true}, 2, 1), ""},
+		"committed deletion":      {old, chain(0, nil, 1), chain(0, &Entry{Stamp: 20, IsDeleted: true}, 2, 1), ""},
 		"commit in flight":        {old, chain(0, written(30, "next"), 2, 1), chain(0, newer, 1), "new"},
 		"late local head":         {old, chain(0, nil, 1), chain(0, newer, 3, 2, 1), "new"},
-		"record after the entry":  {written(30, "next").record(key), chain(0, newer, 1), chain(0, newer, 1), "next"},
+		"record after the entry":  {written(30, "next").Record(key), chain(0, newer, 1), chain(0, newer, 1), "next"},
 		"omitted value":           {old, chain(0, omitting, 1), chain(0, omitting, 1), "old"},
 		"purged tombstone":        {record{}, chain(0, nil, 3, 2, 1), chain(0, newer, 1), ""},
 		"flush":                   {old, chain(10, nil, 1), nil, ""},
 		"flush after the entry":   {old, chain(20, nil, 2, 1), chain(0, newer, 1), ""},
 		"flush before local head": {old, chain(0, nil, 1), chain(10, nil, 2, 1), ""},
-		"expired record":          {(&entry{stamp: 10, ends: expired}).record(key), chain(0, nil, 1), nil, declined},
-		"expired entry":           {old, chain(0, &entry{stamp: 20, ends: expired}, 1), nil, declined},
-		"committed renewal":       {(&entry{stamp: 10, ends: expired}).record(key), chain(0, newer, 1), chain(0, newer, 1), "new"},
-		"restore":                 {old, &head{State: Restoring}, nil, declined},
+		"expired record":          {(&Entry{Stamp: 10, Ends: expired}).Record(key), chain(0, nil, 1), nil, declined},
+		"expired entry":           {old, chain(0, &Entry{Stamp: 20, Ends: expired}, 1), nil, declined},
+		"committed renewal":       {(&Entry{Stamp: 10, Ends: expired}).Record(key), chain(0, newer, 1), chain(0, newer, 1), "new"},
+		"restore":                 {old, &Head{State: Restoring}, nil, declined},
 		"unreadable head":         {old, nil, nil, declined},
 	} {
 		s := new(Store)
-		s.status(9).committed.Store(c.committed)
+		s.Status(9).Committed.Store(c.committed)
 		got := declined
 		if view, ok := s.viewOf(9, c.local); ok {
-			if r, ok := view.resolve(key, c.stored, func(ends int64) bool { return ends == expired }); ok {
+			if r, ok := view.Resolve(key, c.stored, func(ends int64) bool { return ends == expired }); ok {
 				got = string(r.Value)
 			}
 		}

@@ -13,27 +13,32 @@ import (
 )
 
 const (
-	// tickInterval is how often a node looks for maintenance work in its own store.
-	tickInterval = 100 * time.Millisecond
-	// takeoverTime is how long a head must stay unchanged before other nodes than its writer maintain it.
-	takeoverTime = time.Second
+	// TickInterval is how often a node looks for maintenance work in its own store.
+	TickInterval = 100 * time.Millisecond
+	// TakeoverTime is how long a head must stay unchanged before other nodes than its writer maintain it.
+	TakeoverTime = time.Second
 	// garbageInterval is how often a node looks for garbage markers.
 	garbageInterval = time.Second
 	// sweepBatch is the number of records that one transaction removes.
 	sweepBatch = 500
 )
 
-// lifecycle is the part of the Catalogue that a maintainer calls, to finish creations, conversions and drops.
-type lifecycle interface {
-	continueCreation(ctx context.Context, number int, h *head, idle time.Duration) error
-	continueConversion(ctx context.Context, number int, h *head) error
-	removeHead(ctx context.Context, number int) error
+// Lifecycle is the part of the catalogue that maintenance calls. Its steps are correct on any node at any time.
+type Lifecycle interface {
+	// NoteLocal receives the result of store.Store.Local at each tick.
+	NoteLocal(local []int)
+	// ContinueCreation is this node's part in the creation in its local head h, which has been unchanged for idle.
+	ContinueCreation(ctx context.Context, number int, h *Head, idle time.Duration) error
+	// ContinueConversion continues the conversion in the local head h.
+	ContinueConversion(ctx context.Context, number int, h *Head) error
+	// RemoveHead deletes the head of a database that was cancelled, or was dropped and has been swept.
+	RemoveHead(ctx context.Context, number int) error
 }
 
 // maintainers runs one maintainer for each database.
 type maintainers struct {
 	engine    *Engine
-	lifecycle lifecycle
+	lifecycle Lifecycle
 	start     func(func()) // starts a goroutine
 	running   [token.MaxDatabase + 1]atomic.Bool
 }
@@ -47,7 +52,7 @@ func (all *maintainers) ensure(ctx context.Context, numbers []int) {
 		if l := all.engine.lane(number); l != nil {
 			all.start(func() {
 				defer all.running[number].Store(false)
-				(&maintainer{engine: all.engine, lifecycle: all.lifecycle, lane: l, head: new(head)}).run(ctx)
+				(&maintainer{engine: all.engine, lifecycle: all.lifecycle, lane: l, head: new(Head)}).run(ctx)
 			})
 		}
 	}
@@ -57,9 +62,9 @@ func (all *maintainers) ensure(ctx context.Context, numbers []int) {
 // node at any time. To avoid contention, the work is left to the node that has written the head.
 type maintainer struct {
 	engine    *Engine
-	lifecycle lifecycle
+	lifecycle Lifecycle
 	lane      *lane
-	head      *head // the local copy
+	head      *Head // the local copy
 	changedAt time.Time
 
 	sweep      *sweep // in progress, or nil
@@ -69,23 +74,23 @@ type maintainer struct {
 
 func (m *maintainer) run(ctx context.Context) {
 	l := m.lane
-	defer l.store.status(l.number).isCreated.Store(false)
-	defer l.store.status(l.number).isClosed.Store(false)
-	defer l.store.status(l.number).isUnreadable.Store(false)
+	defer l.store.Status(l.number).IsCreated.Store(false)
+	defer l.store.Status(l.number).IsClosed.Store(false)
+	defer l.store.Status(l.number).IsUnreadable.Store(false)
 	for l.store.HasHead(l.number) {
 		began := time.Now()
 		hasMore, err := m.step(ctx)
-		pause := tickInterval
+		pause := TickInterval
 		switch {
 		case err != nil && errkind.Of(err).Class == errkind.Internal:
 			l.cfg.Logger.Warn("cannot maintain a database", "db", l.number, "error", err)
-			pause = takeoverTime
+			pause = TakeoverTime
 		case err != nil: // clients and the status report an unavailable cluster
-			pause = takeoverTime / 2
+			pause = TakeoverTime / 2
 		case hasMore && m.backlog.growth > 0:
 			pause = 0
 		case hasMore:
-			pause = min(time.Since(began), tickInterval) // leaves half of the time to clients
+			pause = min(time.Since(began), TickInterval) // leaves half of the time to clients
 		case m.canSleep():
 			m.sleep(ctx)
 			pause = 0
@@ -98,38 +103,38 @@ func (m *maintainer) run(ctx context.Context) {
 
 func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	l := m.lane
-	h := l.store.localHead(l.number, m.head)
+	h := l.store.LocalHead(l.number, m.head)
 	if h == nil { // until the record has been repaired or rebuilt
-		_, err := l.store.readHead(ctx, l.number)
-		l.store.status(l.number).isUnreadable.Store(l.store.isLostHead(err))
-		return false, errContended
+		_, err := l.store.ReadHead(ctx, l.number)
+		l.store.Status(l.number).IsUnreadable.Store(l.store.IsLostHead(err))
+		return false, ErrContended
 	}
-	l.store.status(l.number).isUnreadable.Store(false)
+	l.store.Status(l.number).IsUnreadable.Store(false)
 	if h != m.head {
 		h.Ownership.Marks = nil // their results would stay in memory while the database is idle
 		m.head = h
 		m.changedAt = time.Now()
-		l.store.status(l.number).isClosed.Store(h.State != Ready)
-		l.store.status(l.number).isCreated.Store(h.isCreated())
-		l.store.status(l.number).floor.Store(h.Floor)
+		l.store.Status(l.number).IsClosed.Store(h.State != Ready)
+		l.store.Status(l.number).IsCreated.Store(h.IsCreated())
+		l.store.Status(l.number).Floor.Store(h.Floor)
 	}
 	idle := time.Since(m.changedAt)
 	if h.State == Creating {
-		return false, m.lifecycle.continueCreation(ctx, l.number, h, idle)
+		return false, m.lifecycle.ContinueCreation(ctx, l.number, h, idle)
 	}
-	if h.writer != l.cfg.Replica.Origin() && idle < m.takeoverTime() {
+	if h.Writer != l.cfg.Replica.Origin() && idle < m.takeoverTime() {
 		return false, nil
 	}
 	if h.State == Converting {
-		return false, m.lifecycle.continueConversion(ctx, l.number, h)
+		return false, m.lifecycle.ContinueConversion(ctx, l.number, h)
 	}
 	if h.State == Cancelled || h.State == Dropping && h.Swept == h.Floor {
-		return false, m.lifecycle.removeHead(ctx, l.number)
+		return false, m.lifecycle.RemoveHead(ctx, l.number)
 	}
-	m.lane.redeliverer.redeliver(ctx, m.head.holds, m.lane.cfg.Replica.Instant())
+	m.lane.redeliverer.redeliver(ctx, m.head.Holds, m.lane.cfg.Replica.Instant())
 	ctx = forMaintenance(ctx, h)
 	var trimErr error
-	if len(h.entries) > 0 && idle >= tickInterval || h.Reserved != (reservation{}) {
+	if len(h.Entries) > 0 && idle >= TickInterval || h.Reserved != (Reservation{}) {
 		trimErr = m.trim(ctx, h)
 	}
 	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())
@@ -140,8 +145,8 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 type maintainedHeadKey struct{}
 
 // forMaintenance returns the context for the transactions that a maintainer has planned for the head h.
-func forMaintenance(ctx context.Context, h *head) context.Context {
-	return context.WithValue(ctx, maintainedHeadKey{}, h.id())
+func forMaintenance(ctx context.Context, h *Head) context.Context {
+	return context.WithValue(ctx, maintainedHeadKey{}, h.ID())
 }
 
 // settlesForClient reports whether a request waits for write-backs, and is not maintenance.
@@ -158,15 +163,15 @@ func (l *lane) dropObsoleteMaintenance() {
 			return false
 		}
 		planned, isMaintenance := r.ctx.Value(maintainedHeadKey{}).(uint64)
-		if !isMaintenance || !l.hasActiveOwner() || l.forwarding.peeked.id() == planned {
+		if !isMaintenance || !l.hasActiveOwner() || l.forwarding.peeked.ID() == planned {
 			return false
 		}
-		l.complete(r, errContended)
+		l.complete(r, ErrContended)
 		return true
 	})
 }
 
-// takeoverTime returns how long this node leaves an unchanged head to its writer. A head also stays unchanged while a
+// TakeoverTime returns how long this node leaves an unchanged head to its writer. A head also stays unchanged while a
 // large successor is in flight, or while this node cannot keep up with the owner. Nodes that competed for a conversion
 // would each read every batch.
 func (m *maintainer) takeoverTime() time.Duration {
@@ -176,17 +181,17 @@ func (m *maintainer) takeoverTime() time.Duration {
 	if hasOwner || m.head.State == Converting || m.lane.cfg.Coordinator.IsTransferring() {
 		return ownershipTime
 	}
-	return takeoverTime
+	return TakeoverTime
 }
 
 // trim empties the head of an idle database, unless an owner has resumed committing.
-func (m *maintainer) trim(ctx context.Context, idle *head) error {
+func (m *maintainer) trim(ctx context.Context, idle *Head) error {
 	l := m.lane
-	if h, err := m.engine.settle(ctx, l.number); err != nil || h.id() != idle.id() && l.store.isOwnedElsewhere(h) {
+	if h, err := m.engine.Settle(ctx, l.number); err != nil || h.ID() != idle.ID() && l.store.isOwnedElsewhere(h) {
 		return err
 	}
 	return m.engine.administer(ctx, l.number, func(tx *Tx) error {
-		tx.changesHead = len(tx.base.entries) > 0
+		tx.changesHead = len(tx.base.Entries) > 0
 		return nil
 	})
 }
@@ -217,8 +222,8 @@ func (m *maintainer) findSweep(ctx context.Context) (*sweep, error) {
 	}
 	m.searchedAt = time.Now()
 	var markers []string
-	for key, meta := range l.store.localRecords(garbagePrefix + l.prefix) {
-		if m.head.isVisible(meta) && m.head.entries[key] == nil {
+	for key, meta := range l.store.LocalRecords(GarbagePrefix + l.prefix) {
+		if m.head.IsVisible(meta) && m.head.Entries[key] == nil {
 			markers = append(markers, key)
 		}
 		if len(markers) == maxSweptTrees {

@@ -73,6 +73,10 @@ func (b bug) expireRecords(w *world) {
 type coordinator struct{ *process }
 
 func (c coordinator) Get(ctx context.Context, key string, l replication.Level) (replication.Record, replication.Receipt, error) {
+	if c.readsAlone.Load() {
+		local, err := c.Replica.Store.Get(key)
+		return local, replication.Receipt{Version: local.Version}, err
+	}
 	defer c.pause()
 	if replication.IsHeadKey(key) {
 		c.w.headReads.Add(1)

@@ -235,7 +235,7 @@ func runReadAfterMissedDowngrade(restarts bool) func(*world) {
 			w.isolate(absent)
 		}
 		if w.bug == trustedStray {
-			absent.databases.Catalogue.AssumeClaimed(16)
+			absent.claimAlone(16)
 		}
 		nodes[0].writeBackPause.Store(int64(time.Second))
 		must(0, w.putOverRedis(nodes[0], "16/other"))
@@ -246,4 +246,11 @@ func runReadAfterMissedDowngrade(restarts bool) func(*world) {
 		w.await(stuck, func() error { return w.expect(absent, "16/other", "16/other") })
 		w.count("audits")
 	}
+}
+
+// claimAlone makes p claim a prefix without a majority, so that it trusts its own plain records there.
+func (p *process) claimAlone(number int) {
+	p.readsAlone.Store(true)
+	defer p.readsAlone.Store(false)
+	must(p.databases.Catalogue.Exists(p.life, number, replication.LevelQuorum))
 }

@@ -22,7 +22,7 @@ func TestAMemberThatWarmsUpDoesNotStayTheOwner(t *testing.T) {
 		first := w.startOwner()
 		w.announce(func(m *replication.Member) { m.WarmingUp = m.ID == first.id })
 		w.latencies(5*time.Second, w.all()...)
-		if owner := first.databases.Store.Owner(database); owner == first.id || owner == "" {
+		if owner := first.localHead().Ownership.Owner; owner == first.id || owner == "" {
 			w.report(stuck, "the owner is %q, want a ready member", owner)
 		}
 	})
@@ -38,7 +38,7 @@ func TestAWarmMemberSucceedsAFailedOwner(t *testing.T) {
 			w.announce(func(m *replication.Member) { m.Cold = m.ID == cold.id })
 			first.vanish()
 			w.latencies(time.Second, cold, cold, cold, warm)
-			if owner := cold.databases.Store.Owner(database); owner != warm.id {
+			if owner := cold.localHead().Ownership.Owner; owner != warm.id {
 				w.report(stuck, "the owner is %q, want the warm member %q", owner, warm.id)
 			}
 		})
@@ -65,7 +65,7 @@ func TestColdNodesKeepAnOwnerThatReadsFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			check(t, func(w *world) {
 				owner := w.startOwner()
-				term := owner.databases.Store.Term(database)
+				term := owner.localHead().Ownership.Term
 				w.announce(func(m *replication.Member) {
 					m.Cold = c.areCold || m.ID == owner.id
 					m.Reading = c.isReading && m.ID == owner.id
@@ -81,7 +81,7 @@ func TestColdNodesKeepAnOwnerThatReadsFiles(t *testing.T) {
 					})
 				})
 				w.latencies(6*time.Second, others...)
-				if isReplaced := others[0].databases.Store.Term(database) != term; isReplaced != c.isReplaced {
+				if isReplaced := others[0].localHead().Ownership.Term != term; isReplaced != c.isReplaced {
 					w.report(stuck, "the owner was replaced: %t, want %t", isReplaced, c.isReplaced)
 				}
 			})
@@ -123,7 +123,7 @@ func TestOnlyAFasterMemberReplacesAnOwnerWithSlowReads(t *testing.T) {
 				if c.isSlow && c.isFast {
 					want = successor
 				}
-				if got := successor.databases.Store.Owner(database); got != want.id {
+				if got := successor.localHead().Ownership.Owner; got != want.id {
 					w.report(stuck, "the owner is %q, want %q", got, want.id)
 				}
 			})

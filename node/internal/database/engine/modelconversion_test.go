@@ -44,7 +44,9 @@ func (c coordinator) ListStored(
 	return page, err
 }
 
-func (p *process) databaseState() engine.State { return p.databases.Store.LocalState(database) }
+func (p *process) databaseState() engine.State {
+	return p.localHead().State
+}
 
 // ordinaryKeys has the acknowledged writes of a scenario. Each key is written once, and never deleted.
 type ordinaryKeys struct {
@@ -201,7 +203,7 @@ func runConversionOnALearner(w *world) {
 	w.losesPulls.Store(true)
 	learner := w.start(w.newMachine(), first.ledger.Roster())
 	first.crash()
-	w.await(stuck, func() error { return learner.databases.Catalogue.ContinueConversion(learner.life, database) })
+	w.await(stuck, learner.continueConversion)
 	w.syncTime.Store(0)
 	w.losesPulls.Store(false)
 	w.start(first.machine, roster.Roster{})
@@ -252,4 +254,13 @@ func runRequestsDuringConversion(w *world) {
 	}
 	laggard.beforeApply.Store(nil)
 	k.audit()
+}
+
+// ContinueConversion does the work of the maintainer that takes a conversion over.
+func (p *process) continueConversion() error {
+	h, err := p.databases.Store.ReadHead(p.life, database)
+	if err != nil {
+		return err
+	}
+	return p.databases.Catalogue.ContinueConversion(p.life, database, h)
 }

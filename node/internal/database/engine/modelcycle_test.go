@@ -14,7 +14,7 @@ import (
 func (w *world) startChain() (nodes []*process, term uint64) {
 	owner, _ := w.startForwarding()
 	time.Sleep(5 * time.Second) // a round of the maintenance would correct the assumed owners
-	term = owner.databases.Store.Term(database)
+	term = owner.localHead().Ownership.Term
 	nodes = slices.DeleteFunc(w.all(), func(p *process) bool { return p == owner })
 	nodes = slices.Insert(nodes, 0, owner)
 	for i, p := range nodes[1:] {
@@ -67,7 +67,7 @@ func TestASlowOwnerKeepsItsTermWhenABatchIsTurnedAway(t *testing.T) {
 		nodes, term := w.startChain()
 		before := nodes[1].forwarded()
 		w.incrementOnEach(nodes[1:3], replication.DefaultSilence/2, time.Millisecond)
-		if nodes[0].databases.Store.Term(database) != term || nodes[1].forwarded() != before+1 {
+		if nodes[0].localHead().Ownership.Term != term || nodes[1].forwarded() != before+1 {
 			w.report(stuck, "the owner has lost its term, or has not run the slow batch")
 		}
 		w.wantLength(nodes[0], "9/n", 2)

@@ -128,7 +128,7 @@ func (w *world) compete(isDone func() bool, nodes ...*process) *process {
 	if !isDone() {
 		w.report(stuck, "the competition has not reached its goal")
 	}
-	return w.running(nodes[0].databases.Store.Owner(database))
+	return w.running(nodes[0].localHead().Ownership.Owner)
 }
 
 func (p *process) forwarded() uint64 { return p.databases.Engine.Stats()[database].Forwarded }

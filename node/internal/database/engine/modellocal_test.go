@@ -30,27 +30,28 @@ func (anyKey) CountKey(string, bool)  {}
 // readLocally reads like a Redis connection: from memory if it can, and otherwise from the disk. It reports a value
 // that had expired or was flushed when the read began.
 func (w *world) readLocally(p *process, key string) (r replication.Record, ok bool) {
-	store := p.databases.Store
+	reader := p.router
 	switch w.bug {
 	case trustedLocalHead:
-		store.TrustLocalHead(database)
+		p.databases.Store.Status(database).Committed.Store(p.localHead())
 	case ignoredFloor:
-		store.ForgetFloor(database)
+		reader.Databases.Store = p.storeWith(func(h *engine.Head) { h.Floor = 0 })
 	case keptSharedHead:
-		store.KeepSharedHead(database)
+		p.keptHead.CompareAndSwap(nil, p.localHead())
+		reader.Databases.Store = p.storeWith(func(h *engine.Head) { *h = *p.keptHead.Load() })
 	case ignoredShortened:
-		store.ForgetEntries(database)
+		reader.Databases.Store = p.storeWith(func(h *engine.Head) { h.Entries = nil })
 	}
 	began := p.Replica.Instant()
-	floor := store.LocalFloor(database)
+	floor := p.localFloor()
 	if w.draw(2) == 0 {
-		r, ok = p.router.GetCached(key)
+		r, ok = reader.GetCached(key)
 	}
 	if !ok {
-		r, ok = store.ReadLocal(key, anyKey{})
+		r, ok = reader.Databases.Store.ReadLocal(key, anyKey{})
 	}
 	if w.bug == ignoredExpiry {
-		r, ok = store.ReadLocalIgnoringExpiry(key)
+		r, ok = p.readIgnoringExpiry(key)
 	}
 	if !ok || r.Version.IsZero() {
 		return r, ok
@@ -59,10 +60,37 @@ func (w *world) readLocally(p *process, key string) (r replication.Record, ok bo
 	if began.IsExpired(r.Ends) {
 		w.report(wrongLocalRead, "%s has read the expired value %q", p, r.Value)
 	}
-	if r.Version.Wall <= min(floor, store.LocalFloor(database)) { // an uncommitted floor can be replaced meanwhile
+	if r.Version.Wall <= min(floor, p.localFloor()) { // an uncommitted floor can be replaced meanwhile
 		w.report(wrongLocalRead, "%s has read the flushed value %q", p, r.Value)
 	}
 	return r, true
+}
+
+// storeWith returns another store on the records of p, whose local reads use a changed copy of the local head.
+func (p *process) storeWith(change func(*engine.Head)) *engine.Store {
+	s := engine.NewStore(p.databases.Store.Config())
+	if h, _ := s.SharedHead(database); h != nil {
+		change(h)
+	}
+	return s
+}
+
+// localFloor returns the floor of this node's copy of the head, or 0.
+func (p *process) localFloor() int64 {
+	if h := p.localHead(); h != nil {
+		return h.Floor
+	}
+	return 0
+}
+
+// readIgnoringExpiry is a local read without a clock.
+func (p *process) readIgnoringExpiry(key string) (replication.Record, bool) {
+	view, isReady := p.databases.Store.View(database)
+	r, ok := p.databases.Store.LocalRecord(key)
+	if !isReady || !ok {
+		return replication.Record{}, false
+	}
+	return view.Resolve(key, r, func(int64) bool { return false })
 }
 
 // declined stands for the result of a local read that needs a transaction.

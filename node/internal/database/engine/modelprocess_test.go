@@ -66,6 +66,10 @@ type process struct {
 	beforeWrite atomic.Pointer[func()]
 	// missesHead makes the next read of a head find nothing.
 	missesHead atomic.Bool
+	// readsAlone makes each read of the coordinator return the local record.
+	readsAlone atomic.Bool
+	// keptHead is the head of the first local read, for the bug keptSharedHead.
+	keptHead atomic.Pointer[engine.Head]
 	// linkDelay is added to each message from or to the process.
 	linkDelay atomic.Int64
 	// stalls, if set, returns how long a message from or to the process is held up.
@@ -104,20 +108,33 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 		Window:     func(string) int { return int(w.window.Load()) },
 		OnRollback: func(err error) { w.report(stuck, "a node suspects an old copy of its data: %v", err) },
 	}))
-	p.databases = engine.New(engine.Config{
-		Coordinator: coordinator{p}, Replica: p.Replica, State: v, CacheBytes: int64(w.draw(3)) << 12, MaxValue: 1 << 20,
-		Preload:          func(context.Context, []string) {}, // the records are in memory
-		HasSlowSyncs:     w.hasSlowSyncs.Load,
-		RangeValues:      v.rangeValues,
-		CheckFeature:     m.checkFeature,
-		HasNotifications: func(string) bool { return false },
-		Redeliver:        push,
-		Forward:          p.forward, Decode: p.decode, Distance: p.distanceTo,
-		MayMiss: w.mayMiss, MayBeAbsent: m.mayBeAbsent,
-		ViewOf: func(context.Context, string) (client.Members, error) { return client.Members{}, nil }, // no limits
-		Logger: hclog.NewNullLogger(),
+	p.databases = engine.NewDatabases(engine.DatabasesConfig{
+		Store: engine.StoreConfig{
+			Coordinator:  coordinator{p},
+			Replica:      p.Replica,
+			Preload:      func(context.Context, []string) {}, // the records are in memory
+			CheckFeature: m.checkFeature,
+			Logger:       hclog.NewNullLogger(),
+		},
+		Engine: engine.Config{
+			CacheBytes:       int64(w.draw(3)) << 12,
+			MaxValue:         1 << 20,
+			HasSlowSyncs:     w.hasSlowSyncs.Load,
+			RangeValues:      v.rangeValues,
+			HasNotifications: func(string) bool { return false },
+			Redeliver:        push,
+			Forward:          p.forward,
+			Decode:           p.decode,
+			Distance:         p.distanceTo,
+		},
+		Admin: engine.AdminConfig{
+			State:       v,
+			MayMiss:     w.mayMiss,
+			MayBeAbsent: m.mayBeAbsent,
+			ViewOf:      func(context.Context, string) (client.Members, error) { return client.Members{}, nil }, // no limits
+		},
 	})
-	p.Replica.SetStrayGuard(faultyGuard{p.databases.StrayGuard(), w.bug})
+	p.Replica.SetStrayGuard(faultyGuard{p.databases.Engine.StrayGuard(), w.bug})
 	if m.hasNoGuard {
 		p.Replica.SetStrayGuard(nil)
 	}
@@ -136,6 +153,9 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 }
 
 func (p *process) String() string { return "node " + strings.TrimLeft(p.id, "0") }
+
+// LocalHead returns this node's copy of the head, or nil if it is unreadable.
+func (p *process) localHead() *engine.Head { return p.databases.Store.LocalHead(database, nil) }
 
 func (p *process) crash() {
 	p.w.note("%s: crash", p)

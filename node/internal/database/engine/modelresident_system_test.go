@@ -84,7 +84,7 @@ func runFailingOwners(w *world) {
 		}
 		saboteur := func() error {
 			time.Sleep(2*time.Second + w.upTo(time.Second))
-			if owner := w.running(w.pick().databases.Store.Owner(database)); owner != nil {
+			if owner := w.running(w.pick().localHead().Ownership.Owner); owner != nil {
 				victims.Store(owner.id, time.Now())
 				w.failOwner(owner)
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -41,11 +42,22 @@ func (p *process) handleListing(message []byte) ([]byte, error) {
 	return response, err
 }
 
+// majorityLister turns Router.ListWithLocal into Router.List without coverage.
+type majorityLister struct{ access.Backend }
+
+func (m majorityLister) ListWithLocal(
+	ctx context.Context, span replication.Span, l replication.Level,
+) (replication.Listing, replication.Receipt, error) {
+	return m.List(ctx, span, l)
+}
+
 func (p *process) list(span replication.Span) (page replication.Listing, err error) {
 	ok := false
 	switch {
 	case p.isOldRelease.Load():
-		return p.router.ListByMajority(context.Background(), span)
+		r := engine.Router{Backend: majorityLister{p.router.Backend}, Databases: p.databases}
+		page, _, err = r.ListWithLocal(context.Background(), span, replication.LevelQuorum)
+		return page, err
 	case p.w.bug == ignoredEntries:
 		page, ok = p.databases.Engine.ListWithoutEntries(span)
 	case p.w.bug == unconfirmedScan && span.KeysOnly:
@@ -177,7 +189,7 @@ func scanBesideFailingOwners(w *world, d time.Duration) {
 	checkScans(w, func(write, scan func()) {
 		saboteur := func() {
 			time.Sleep(3*time.Second + w.upTo(time.Second))
-			if owner := w.running(w.pick().databases.Store.Owner(database)); owner != nil {
+			if owner := w.running(w.pick().localHead().Ownership.Owner); owner != nil {
 				w.failOwner(owner)
 			}
 		}

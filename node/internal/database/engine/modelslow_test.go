@@ -81,7 +81,7 @@ func (w *world) latencies(d time.Duration, nodes ...*process) (all []time.Durati
 func (w *world) startOwner() *process {
 	w.create()
 	w.latencies(3*time.Second, w.all()...)
-	return w.running(w.pick().databases.Store.Owner(database))
+	return w.running(w.pick().localHead().Ownership.Owner)
 }
 
 // copiesOfCommit commits a write on p, and returns how many disks had it before the reply.
@@ -139,7 +139,7 @@ func TestOwnershipLeavesASlowOwner(t *testing.T) {
 				own.Go(func() { w.latencies(20*time.Second, slow) })
 				w.latencies(15*time.Second, w.allBut(slow)...)
 				all := w.latencies(5*time.Second, w.allBut(slow)...)
-				if w.allBut(slow)[0].databases.Store.Owner(database) == slow.id {
+				if w.allBut(slow)[0].localHead().Ownership.Owner == slow.id {
 					w.report(stuck, "the slow member is still the owner")
 				}
 				if p90 := all[len(all)*9/10]; p90 > 60*time.Millisecond {
@@ -170,10 +170,10 @@ func TestOwnershipStaysUnlessTheOwnerIsToBlame(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			check(t, func(w *world) {
 				owner := w.startOwner()
-				term := owner.databases.Store.Term(database)
+				term := owner.localHead().Ownership.Term
 				slowDown(w, owner)
 				w.latencies(10*time.Second, w.all()...)
-				if owner.databases.Store.Term(database) != term {
+				if owner.localHead().Ownership.Term != term {
 					w.report(stuck, "the term of the owner has ended")
 				}
 			})
@@ -213,7 +213,7 @@ func TestAnAwaitedOwnerIsReplacedOnlyIfItIsSlowerThanOthers(t *testing.T) {
 	for _, isSlower := range []bool{false, true} {
 		check(t, func(w *world) {
 			owner := w.startOwner()
-			term := owner.databases.Store.Term(database)
+			term := owner.localHead().Ownership.Term
 			for _, p := range w.allBut(owner) {
 				p.SetAwaited([]string{owner.id})
 				for _, other := range w.allBut(p) {
@@ -227,7 +227,7 @@ func TestAnAwaitedOwnerIsReplacedOnlyIfItIsSlowerThanOthers(t *testing.T) {
 				}
 			}
 			w.latencies(2*time.Second, w.all()...)
-			if isReplaced := owner.databases.Store.Term(database) != term; isReplaced != isSlower {
+			if isReplaced := owner.localHead().Ownership.Term != term; isReplaced != isSlower {
 				w.report(stuck, "the owner was replaced: %t, want %t", isReplaced, isSlower)
 			}
 		})
@@ -349,7 +349,7 @@ func runSlowByTurns(w *world) {
 		var slowUntil sync.Map
 		saboteur := func() error {
 			p := w.pick()
-			if owner := w.running(p.databases.Store.Owner(database)); owner != nil && w.draw(2) == 0 {
+			if owner := w.running(p.localHead().Ownership.Owner); owner != nil && w.draw(2) == 0 {
 				p = owner
 			}
 			d := time.Second + w.upTo(3*time.Second)

@@ -16,7 +16,7 @@ func (tx *Tx) KeepName(key, name string) {
 	}
 	recordKey, _ := longname.RecordKey(key)
 	if it := tx.load(recordKey); string(it.Bytes) != name {
-		tx.write(it, Value{Exists: true, ContentType: binaryType, Bytes: []byte(name)})
+		tx.write(it, Value{Exists: true, ContentType: BinaryType, Bytes: []byte(name)})
 	}
 }
 

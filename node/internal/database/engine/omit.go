@@ -12,11 +12,11 @@ import (
 // stored head. It refers to a write-back that a majority has instead (A11). The node that has made the entry keeps the
 // value in memory, and the others read it from the record.
 
-// omission describes the value of an entry that the stored head lacks. It is zero for other entries.
-type omission struct {
-	// since is the stamp of a write-back that a majority has. All later ones up to the entry have the same value.
-	since int64
-	size  int64
+// Omission describes the value of an entry that the stored head lacks. It is zero for other entries.
+type Omission struct {
+	// Since is the stamp of a write-back that a majority has. All later ones up to the entry have the same value.
+	Since int64
+	Size  int64 // of the value
 }
 
 // recordedValue is a value that an entry could omit.
@@ -25,13 +25,13 @@ type recordedValue struct {
 	since int64 // 0 if there is none
 }
 
-// lacksValue reports whether the value of e must be read from the record of its key.
-func (e *entry) lacksValue() bool { return e.omitted.since != 0 && e.value == nil }
+// LacksValue reports whether the value of e must be read from the record of its key.
+func (e *Entry) LacksValue() bool { return e.Omitted.Since != 0 && e.Value == nil }
 
-// isValueIn reports whether a record has the value that e omits.
-func (e *entry) isValueIn(r record) bool {
-	return !r.Deleted && r.Version.IsWriteBack() && e.omitted.since <= r.Version.Wall && r.Version.Wall <= e.stamp &&
-		int64(len(r.Value)) == e.omitted.size
+// IsValueIn reports whether a record has the value that e omits.
+func (e *Entry) IsValueIn(r record) bool {
+	return !r.Deleted && r.Version.IsWriteBack() && e.Omitted.Since <= r.Version.Wall && r.Version.Wall <= e.Stamp &&
+		int64(len(r.Value)) == e.Omitted.Size
 }
 
 // findRecorded returns the value of an item before its first write in the round, if a majority has it as a record.
@@ -40,32 +40,32 @@ func (tx *Tx) findRecorded(it *item) recordedValue {
 	if len(it.Bytes) == 0 || tx.transaction.isInternal || len(it.Bytes) < r.cfg.MinOmitted {
 		return recordedValue{}
 	}
-	if e := r.base.entries[it.key]; e != nil && !e.isStored {
-		return recordedValue{it.Bytes, e.omitted.since}
+	if e := r.base.Entries[it.key]; e != nil && !e.IsStored {
+		return recordedValue{it.Bytes, e.Omitted.Since}
 	}
 	return recordedValue{it.Bytes, it.stamp}
 }
 
 // takeOmission returns what the entry of a written item omits.
-func (r *round) takeOmission(it *item) omission {
+func (r *round) takeOmission(it *item) Omission {
 	recorded := it.recorded
 	it.recorded = recordedValue{}
 	next := r.pass.next
 	// A flush deletes the record, and the backup of a pin may have been started before the record was stored.
 	isSafe := next.Floor == r.base.Floor && len(next.Pins)+len(r.base.Pins) == 0
 	if recorded.since == 0 || !isSafe || !it.Exists || !bytes.Equal(it.Bytes, recorded.value) {
-		return omission{}
+		return Omission{}
 	}
-	return omission{recorded.since, int64(len(it.Bytes))}
+	return Omission{recorded.since, int64(len(it.Bytes))}
 }
 
 // readOmitted is readRecord for an entry that lacks its value. If the record has another one, it is stale or newer
 // than the base, and the round runs again. Otherwise it is corrupt.
-func (tx *Tx) readOmitted(key string, e *entry) record {
+func (tx *Tx) readOmitted(key string, e *Entry) record {
 	source := tx.readStored(key)
-	hasValue := e.isValueIn(source)
+	hasValue := e.IsValueIn(source)
 	tx.round.setUnreadable(key, !hasValue)
-	stored := e.record(key)
+	stored := e.Record(key)
 	if hasValue {
 		stored.Value = source.Value
 	}
@@ -76,18 +76,18 @@ func (tx *Tx) readOmitted(key string, e *entry) record {
 var errReplaced = errors.New("a later write has replaced the entry")
 
 // fetchOmitted returns the value that an entry lacks.
-func (s *Store) fetchOmitted(ctx context.Context, key string, e *entry) ([]byte, error) {
-	if local, _ := s.readLocal(key); e.isValueIn(local) {
+func (s *storage) fetchOmitted(ctx context.Context, key string, e *Entry) ([]byte, error) {
+	if local, _ := s.LocalRecord(key); e.IsValueIn(local) {
 		return local.Value, nil
 	}
 	newest, _, err := s.cfg.Coordinator.Confirm(ctx, []replication.KeyVersion{{Key: key}}, 0)
 	switch {
-	case isDamage(err), err == nil && len(newest) == 0:
+	case IsDamage(err), err == nil && len(newest) == 0:
 	case err != nil:
 		return nil, err
-	case e.isValueIn(newest[0]):
+	case e.IsValueIn(newest[0]):
 		return newest[0].Value, nil
-	case newest[0].Version.IsWriteBack() && newest[0].Version.Wall > e.stamp:
+	case newest[0].Version.IsWriteBack() && newest[0].Version.Wall > e.Stamp:
 		return nil, errReplaced
 	}
 	return nil, errUnreadableKey(key)
@@ -95,10 +95,10 @@ func (s *Store) fetchOmitted(ctx context.Context, key string, e *entry) ([]byte,
 
 // addValues completes the records of a flight whose entries lack their values, and returns those to store. One
 // without a readable value does not hold up the others.
-func (f *flight) addValues(ctx context.Context, h *head, fetch fetchFunc) (complete []record) {
+func (f *flight) addValues(ctx context.Context, h *Head, fetch fetchFunc) (complete []record) {
 	for _, r := range f.records {
 		var err error
-		if e := h.entries[r.Key]; e.lacksValue() {
+		if e := h.Entries[r.Key]; e.LacksValue() {
 			r.Value, err = fetch(ctx, r.Key, e)
 		}
 		switch {
@@ -114,4 +114,4 @@ func (f *flight) addValues(ctx context.Context, h *head, fetch fetchFunc) (compl
 	return complete
 }
 
-type fetchFunc = func(ctx context.Context, key string, e *entry) ([]byte, error)
+type fetchFunc = func(ctx context.Context, key string, e *Entry) ([]byte, error)

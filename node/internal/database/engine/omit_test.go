@@ -16,26 +16,26 @@ func (n *backupNode) touch(key string) string {
 		tx.Put("9/"+key, *tx.Get("9/" + key))
 		return nil
 	}))
-	stored, _ := n.d.Store.readLocal(HeadKey(9))
+	stored, _ := n.d.Store.LocalRecord(HeadKey(9))
 	return stored.ContentType
 }
 
 func TestAHeadOmitsOnlyValuesThatAreRecords(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		n.must(n.set("long value", "long"))
-		if got := n.touch("long"); got != headType {
+		if got := n.touch("long"); got != HeadType {
 			t.Errorf("before the write-back, the head has the type %s", got)
 		}
 		n.must(n.set("short", "short"))
 		time.Sleep(time.Second)
-		if got := n.touch("short"); got != headType {
+		if got := n.touch("short"); got != HeadType {
 			t.Errorf("with a value that MinOmitted excludes, the head has the type %s", got)
 		}
-		if got := n.touch("long"); got != omittingHeadType {
+		if got := n.touch("long"); got != OmittingHeadType {
 			t.Errorf("with an unchanged value, the head has the type %s", got)
 		}
 		time.Sleep(time.Second)
-		if stored, _ := n.d.Store.readLocal(HeadKey(9)); stored.ContentType != headType {
+		if stored, _ := n.d.Store.LocalRecord(HeadKey(9)); stored.ContentType != HeadType {
 			t.Errorf("the head of an idle database has the type %s", stored.ContentType)
 		}
 	})
@@ -70,19 +70,19 @@ func TestAnEntryWhoseValueIsLostAffectsOnlyItsKey(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		ctx := t.Context()
 		_, err := n.UpdateHead(ctx, HeadKey(9), nil, func(current record) (record, bool) {
-			base, _ := decodeHead(current, nil)
-			h := base.successor(randomID(), 1)
-			h.stamp++
+			base, _ := DecodeHead(current, nil)
+			h := base.Successor(randomID(), 1)
+			h.Stamp++
 			h.Keys = 2
-			h.entries = map[string]*entry{
-				"9/lost":  {stamp: h.stamp, writer: 1, omitted: omission{since: 1, size: 9}},
-				"9/other": {stamp: h.stamp, writer: 1, value: []byte("other")},
+			h.Entries = map[string]*Entry{
+				"9/lost":  {Stamp: h.Stamp, Writer: 1, Omitted: Omission{Since: 1, Size: 9}},
+				"9/other": {Stamp: h.Stamp, Writer: 1, Value: []byte("other")},
 			}
-			return h.record(), true
+			return h.Record(), true
 		})
 		n.must(err)
 		time.Sleep(5 * time.Second)
-		if n.d.Store.isStored("9/lost") || !n.d.Store.isStored("9/other") {
+		if n.d.Store.IsStored("9/lost") || !n.d.Store.IsStored("9/other") {
 			t.Error("want a write-back of only the entry with a value")
 		}
 		err = n.d.Engine.Do(ctx, 9, func(tx *Tx) error {
@@ -110,9 +110,9 @@ func (m fixedMajority) Confirm(context.Context, []replication.KeyVersion, int64)
 // All values have the same size, so only their stamps distinguish them.
 func TestFetchOmittedAcceptsOnlyTheOmittedValue(t *testing.T) {
 	const key = "9/key"
-	omitting := &entry{stamp: 30, omitted: omission{since: 20, size: 5}}
+	omitting := &Entry{Stamp: 30, Omitted: Omission{Since: 20, Size: 5}}
 	at := func(stamp int64, value string) []record {
-		return []record{(&entry{stamp: stamp, value: []byte(value)}).record(key)}
+		return []record{(&Entry{Stamp: stamp, Value: []byte(value)}).Record(key)}
 	}
 	for name, c := range map[string]struct {
 		local, majority []record
@@ -130,8 +130,8 @@ func TestFetchOmittedAcceptsOnlyTheOmittedValue(t *testing.T) {
 		withBackupNode(t, func(t *testing.T, n *backupNode) {
 			_, _, err := n.Node.WriteBack(t.Context(), c.local, replication.LevelQuorum)
 			n.must(err)
-			store := &Store{cfg: &Config{Replica: n.Replica, Coordinator: fixedMajority{newest: c.majority}}}
-			got, err := store.fetchOmitted(t.Context(), key, omitting)
+			s := &storage{n.d.Store, &engineConfig{Coordinator: fixedMajority{newest: c.majority}}}
+			got, err := s.fetchOmitted(t.Context(), key, omitting)
 			if string(got) != c.want || fmt.Sprint(err) != fmt.Sprint(c.wantErr) {
 				t.Errorf("%s: got %q, %v, want %q, %v", name, got, err, c.want, c.wantErr)
 			}

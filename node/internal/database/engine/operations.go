@@ -43,7 +43,7 @@ func (e *Engine) decodeRequest(batch ticket, request []byte) (remote Remote, _ e
 		remote = decodeSwap(r, batch.number)
 	case opGetHead:
 		remote.ReadOnly = true
-		remote.Run = func(tx *Tx) ([]byte, error) { return appendRecord(nil, tx.base.record()), nil }
+		remote.Run = func(tx *Tx) ([]byte, error) { return appendRecord(nil, tx.base.Record()), nil }
 	default:
 		r.Fail()
 	}

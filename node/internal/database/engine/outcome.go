@@ -22,64 +22,64 @@ var (
 	errYielded   = errors.New("another node keeps committing first")
 )
 
-// handover identifies the last head of a process before another process has committed. A fast writer replaces the
+// Handover identifies the last head of a process before another process has committed. A fast writer replaces the
 // whole lineage within milliseconds, whereas a handover stays.
-type handover struct {
+type Handover struct {
 	Writer uint64 `json:"writer"`
 	Head   uint64 `json:"head"`
 	Stamp  int64  `json:"stamp"` // of the head that has followed
 }
 
-// noteHandover updates the handovers of h, the successor of base.
-func (h *head) noteHandover(base *head) {
-	isNew := base.writer != h.writer && base.id() != 0
+// NoteHandover updates the handovers of h, the successor of base.
+func (h *Head) NoteHandover(base *Head) {
+	isNew := base.Writer != h.Writer && base.ID() != 0
 	h.Handovers = nil
 	if isNew {
-		h.Handovers = append(h.Handovers, handover{base.writer, base.id(), h.stamp})
+		h.Handovers = append(h.Handovers, Handover{base.Writer, base.ID(), h.Stamp})
 	}
 	for _, old := range base.Handovers {
-		isCurrent := time.Duration(h.stamp-old.Stamp) < handoverTime && !(isNew && old.Writer == base.writer)
+		isCurrent := time.Duration(h.Stamp-old.Stamp) < handoverTime && !(isNew && old.Writer == base.Writer)
 		if isCurrent && len(h.Handovers) < maxHandovers {
 			h.Handovers = append(h.Handovers, old)
 		}
 	}
 }
 
-// descendsFrom reports whether h is known to be other or to follow it.
-func (h *head) descendsFrom(other *head) bool {
-	return slices.Contains(h.lineage, other.id()) || h.hasHandoverFrom(other)
+// DescendsFrom reports whether h is known to be other or to follow it.
+func (h *Head) DescendsFrom(other *Head) bool {
+	return slices.Contains(h.Lineage, other.ID()) || h.hasHandoverFrom(other)
 }
 
-func (h *head) hasHandoverFrom(other *head) bool {
-	return slices.ContainsFunc(h.Handovers, func(o handover) bool { return o.Head == other.id() })
+func (h *Head) hasHandoverFrom(other *Head) bool {
+	return slices.ContainsFunc(h.Handovers, func(o Handover) bool { return o.Head == other.ID() })
 }
 
-// excludes reports whether the committed head h shows that next, the successor of base, is not in the chain. base
+// Excludes reports whether the committed head h shows that next, the successor of base, is not in the chain. base
 // itself may never have been committed. h must not be known to descend from next.
-func (h *head) excludes(base, next *head) bool {
-	return slices.Index(h.lineage, base.id()) > 0 || base.writer == next.writer && h.hasHandoverFrom(base) ||
+func (h *Head) Excludes(base, next *Head) bool {
+	return slices.Index(h.Lineage, base.ID()) > 0 || base.Writer == next.Writer && h.hasHandoverFrom(base) ||
 		h.hasRivalOf(next) || next.hasRivalOf(h)
 }
 
 // hasRivalOf reports whether the lineage of h has another head in the position of other.
-func (h *head) hasRivalOf(other *head) bool {
-	if h.Created != other.Created || h.sequence < other.sequence || other.id() == 0 {
+func (h *Head) hasRivalOf(other *Head) bool {
+	if h.Created != other.Created || h.Sequence < other.Sequence || other.ID() == 0 {
 		return false
 	}
-	age := h.sequence - other.sequence
-	return age < uint64(len(h.lineage)) && h.lineage[age] != other.id()
+	age := h.Sequence - other.Sequence
+	return age < uint64(len(h.Lineage)) && h.Lineage[age] != other.ID()
 }
 
-// hasAllHandoversSince reports whether h is a later head that would still have the handover from other.
-func (h *head) hasAllHandoversSince(other *head) bool {
-	return h.Created == other.Created && h.sequence > other.sequence && len(h.Handovers) < maxHandovers &&
-		time.Duration(h.stamp-other.stamp) < handoverTime
+// HasAllHandoversSince reports whether h is a later head that would still have the handover from other.
+func (h *Head) HasAllHandoversSince(other *Head) bool {
+	return h.Created == other.Created && h.Sequence > other.Sequence && len(h.Handovers) < maxHandovers &&
+		time.Duration(h.Stamp-other.Stamp) < handoverTime
 }
 
 // isOvertaken reports whether a commit has an unknown outcome only because of other commits.
 func isOvertaken(err error) bool {
 	missed, _ := errors.AsType[*replication.QuorumError](err)
-	return isUnknownOutcome(err) && (missed.Acks >= missed.Need || missed.Err == errYielded)
+	return IsUnknownOutcome(err) && (missed.Acks >= missed.Need || missed.Err == errYielded)
 }
 
 // onMajority turns the receipt of a later head into that of an earlier commit. The later head may no
@@ -98,21 +98,21 @@ func (a *attempt) resolve(unknown error) (receipt, error) {
 		if err != nil {
 			return result, unknown
 		}
-		h, err := decodeHead(current, nil)
+		h, err := DecodeHead(current, nil)
 		switch {
 		case err != nil:
 			return result, unknown
-		case h.descendsFrom(r.pass.next):
+		case h.DescendsFrom(r.pass.next):
 			return result, nil
-		case h.excludes(r.base, r.pass.next), h.hasAllHandoversSince(r.pass.next):
+		case h.Excludes(r.base, r.pass.next), h.HasAllHandoversSince(r.pass.next):
 			return result, errOvertaken
-		case !slices.Contains(r.base.lineage, h.id()) || replication.TimeLeft(a.ctx) < minTimeLeft:
+		case !slices.Contains(r.base.Lineage, h.ID()) || replication.TimeLeft(a.ctx) < minTimeLeft:
 			return result, unknown
 		}
 		// A reader has only given a new version to the base, or to the predecessor of an uncommitted base. Proposing
 		// the same head again repeats nothing.
 		result, err = l.cfg.Coordinator.UpdateHead(a.ctx, l.headKey, &l.series, func(current record) (record, bool) {
-			found, _ := decodeHead(current, h) // nil after an error
+			found, _ := DecodeHead(current, h) // nil after an error
 			return r.record, found == h
 		})
 		if err == nil {

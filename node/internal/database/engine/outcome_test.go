@@ -10,32 +10,32 @@ import (
 func TestHandoversOutlastTheLineage(t *testing.T) {
 	const self, rival, third = 1, 2, 3
 	lastID := uint64(0)
-	extend := func(h *head, writers ...uint64) *head {
+	extend := func(h *Head, writers ...uint64) *Head {
 		for _, writer := range writers {
 			for range 2 * recentHeads {
 				lastID++
-				next := h.successor(lastID, writer)
-				next.noteHandover(h)
+				next := h.Successor(lastID, writer)
+				next.NoteHandover(h)
 				h = next
 			}
 		}
 		return h
 	}
-	base := extend(new(head), rival, self)
-	next := base.successor(1<<40, self)
-	next.noteHandover(base)
+	base := extend(new(Head), rival, self)
+	next := base.Successor(1<<40, self)
+	next.NoteHandover(base)
 
-	if h := extend(next, rival, third, rival); !h.descendsFrom(next) {
+	if h := extend(next, rival, third, rival); !h.DescendsFrom(next) {
 		t.Error("a commit that other nodes have built on is not found")
 	}
-	if h := extend(base, rival, third, rival); h.descendsFrom(next) || !h.excludes(base, next) {
+	if h := extend(base, rival, third, rival); h.DescendsFrom(next) || !h.Excludes(base, next) {
 		t.Error("an overtaken commit is not excluded")
 	}
 	// The successor of a rival's head may be this node's, so its handover proves nothing.
-	foreign := extend(new(head), rival)
-	own := foreign.successor(1<<41, self)
-	own.noteHandover(foreign)
-	if h := extend(own, self); h.excludes(foreign, own) {
+	foreign := extend(new(Head), rival)
+	own := foreign.Successor(1<<41, self)
+	own.NoteHandover(foreign)
+	if h := extend(own, self); h.Excludes(foreign, own) {
 		t.Error("a commit that is part of the chain is excluded")
 	}
 }
@@ -47,13 +47,13 @@ func TestOvertakenCommitsAreResolved(t *testing.T) {
 	for range 2000 {
 		writers := []uint64{1, 3, 4 * maxHandovers}[random.IntN(3)]
 		pause := []time.Duration{time.Millisecond, time.Second}[random.IntN(2)]
-		extend := func(h *head, writer uint64) *head {
-			next := h.successor(random.Uint64(), writer)
-			next.stamp += int64(pause)
-			next.noteHandover(h)
+		extend := func(h *Head, writer uint64) *Head {
+			next := h.Successor(random.Uint64(), writer)
+			next.Stamp += int64(pause)
+			next.NoteHandover(h)
 			return next
 		}
-		branch := []*head{extend(new(head), 0)}
+		branch := []*Head{extend(new(Head), 0)}
 		for range random.IntN(4) {
 			branch = append(branch, extend(branch[len(branch)-1], random.Uint64N(writers)))
 		}
@@ -65,14 +65,14 @@ func TestOvertakenCommitsAreResolved(t *testing.T) {
 		for range random.IntN([]int{4, 3 * recentHeads}[random.IntN(2)]) {
 			h = extend(h, random.Uint64N(writers))
 		}
-		isCommitted := h.descendsFrom(next)
-		isExcluded := !isCommitted && (h.excludes(base, next) || h.hasAllHandoversSince(next))
-		isOpen := slices.Contains(base.lineage, h.id())
-		mustKnow := writers < maxHandovers && pause < time.Second || h.sequence < recentHeads
+		isCommitted := h.DescendsFrom(next)
+		isExcluded := !isCommitted && (h.Excludes(base, next) || h.HasAllHandoversSince(next))
+		isOpen := slices.Contains(base.Lineage, h.ID())
+		mustKnow := writers < maxHandovers && pause < time.Second || h.Sequence < recentHeads
 		if isCommitted && fork != next || isExcluded && (fork == next || isOpen) ||
 			mustKnow && !isCommitted && !isExcluded && !isOpen {
 			t.Fatalf("head %d, which forks at %d, reports commit %d as committed: %t, excluded: %t",
-				h.sequence, fork.sequence, next.sequence, isCommitted, isExcluded)
+				h.Sequence, fork.Sequence, next.Sequence, isCommitted, isExcluded)
 		}
 	}
 }

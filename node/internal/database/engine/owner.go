@@ -40,8 +40,8 @@ const (
 	replacedTime = 30 * time.Second
 )
 
-// ownership is the part of a head that controls forwarding. It is zero unless the database was recently busy.
-type ownership struct {
+// Ownership is the part of a head that controls forwarding. It is zero unless the database was recently busy.
+type Ownership struct {
 	// ID is random. As long as it stays the same, Marks has the last batch of each process that has written (A10).
 	ID uint64 `json:"id"`
 	// Term is the random id of the appointment of the node Owner, or 0 if it has ended.
@@ -50,11 +50,11 @@ type ownership struct {
 	// Stamp is that of the last head with an appointment, a batch or the owner's own clients.
 	Stamp int64 `json:"stamp"`
 	// Marks is shared between heads, so it is copied before each change.
-	Marks []mark `json:"marks,omitempty"`
+	Marks []Mark `json:"marks,omitempty"`
 }
 
-// mark shows that a batch has taken effect.
-type mark struct {
+// Mark shows that a batch has taken effect.
+type Mark struct {
 	Origin uint64 `json:"origin"`
 	Serial uint64 `json:"serial"`
 	Stamp  int64  `json:"stamp"`
@@ -64,35 +64,36 @@ type mark struct {
 
 func randomID() uint64 { return 1 + rand.Uint64N(math.MaxUint64) }
 
-// markOf returns the mark of a process, or the zero mark.
-func (o *ownership) markOf(origin uint64) mark {
-	if i := slices.IndexFunc(o.Marks, func(m mark) bool { return m.Origin == origin }); i >= 0 {
+// MarkOf returns the mark of a process, or the zero mark.
+func (o *Ownership) MarkOf(origin uint64) Mark {
+	if i := slices.IndexFunc(o.Marks, func(m Mark) bool { return m.Origin == origin }); i >= 0 {
 		return o.Marks[i]
 	}
-	return mark{}
+	return Mark{}
 }
 
-func (o *ownership) setMark(m mark) {
-	others := slices.DeleteFunc(slices.Clone(o.Marks), func(old mark) bool { return old.Origin == m.Origin })
+// SetMark replaces the mark of the process that m names.
+func (o *Ownership) SetMark(m Mark) {
+	others := slices.DeleteFunc(slices.Clone(o.Marks), func(old Mark) bool { return old.Origin == m.Origin })
 	o.Marks = append(others, m)
 }
 
 // isActive reports whether there is an owner that has served clients shortly before the given stamp.
-func (o *ownership) isActive(stamp int64) bool {
+func isActive(o *Ownership, stamp int64) bool {
 	return o.Term != 0 && time.Duration(stamp-o.Stamp) < competitionTime
 }
 
-// expire removes what no node can need any more at the given stamp. With a wrong clock that happens too early,
+// expireOwnership removes what no node can need any more at the given stamp. With a wrong clock that happens too early,
 // which can only leave an outcome unknown.
-func (o *ownership) expire(stamp int64) {
-	isRecent := func(m mark) bool { return time.Duration(stamp-m.Stamp) <= ownershipTime }
+func expireOwnership(o *Ownership, stamp int64) {
+	isRecent := func(m Mark) bool { return time.Duration(stamp-m.Stamp) <= ownershipTime }
 	if time.Duration(stamp-o.Stamp) > ownershipTime || len(o.Marks) > 0 && !slices.ContainsFunc(o.Marks, isRecent) {
-		*o = ownership{}
+		*o = Ownership{}
 	}
 	for _, m := range o.Marks {
 		if m.Results != nil && time.Duration(stamp-m.Stamp) > resultTime {
 			m.Results = nil
-			o.setMark(m)
+			o.SetMark(m)
 		}
 	}
 }
@@ -149,7 +150,7 @@ func (r *round) mayAppoint(multiple int) bool {
 		return true
 	}
 	isStarving := func(q *request) bool { return q.isPortable() && time.Since(q.arrival) >= competitionTime }
-	if r.base.writer != r.pass.next.writer && slices.ContainsFunc(r.queue, isStarving) {
+	if r.base.Writer != r.pass.next.Writer && slices.ContainsFunc(r.queue, isStarving) {
 		return true
 	}
 	return c.rounds >= minRivalRounds &&
@@ -204,7 +205,7 @@ func (l *lane) noteOwnership(r *round) {
 	if l.committed.Ownership.Owner == l.cfg.Replica.Members.View().Self {
 		l.competition.ownedAt = time.Now()
 	}
-	isRivalHead := r.isNewHead && r.base.writer != l.cfg.Replica.Origin() && !l.competition.hasForwarded
+	isRivalHead := r.isNewHead && r.base.Writer != l.cfg.Replica.Origin() && !l.competition.hasForwarded
 	l.competition.hasForwarded = false
 	clients := r.countPortable()
 	if clients == 0 {
@@ -234,28 +235,28 @@ func (r *round) countPortable() (clients int) {
 func (r *round) updateOwnership() {
 	next := r.pass.next
 	o := &next.Ownership
-	o.expire(next.stamp)
+	expireOwnership(o, next.Stamp)
 	if o.Owner == r.cfg.Replica.Members.View().Self && r.countPortable() > 0 {
-		o.Stamp = next.stamp
+		o.Stamp = next.Stamp
 	}
 	owner := r.chooseOwner(o)
 	if owner == "" {
 		return
 	}
 	if o.ID == 0 || len(o.Marks) >= maxMarks {
-		*o = ownership{ID: randomID()}
+		*o = Ownership{ID: randomID()}
 	}
 	o.Term = randomID()
 	o.Owner = owner
-	o.Stamp = next.stamp
+	o.Stamp = next.Stamp
 	r.pass.hasAppointed = true
 }
 
 // chooseOwner returns the node to appoint, or "".
-func (r *round) chooseOwner(o *ownership) string {
+func (r *round) chooseOwner(o *Ownership) string {
 	c := r.competition
 	view := r.cfg.Replica.Members.View()
-	if c.commits >= minBusyCommits && !o.isActive(r.pass.next.stamp) && canOwn(view, view.Self) {
+	if c.commits >= minBusyCommits && !isActive(o, r.pass.next.Stamp) && canOwn(view, view.Self) {
 		return view.Self
 	}
 	isOwnerUnfit := o.Term != 0 && o.Term == c.unfitTerm

@@ -27,7 +27,7 @@ func (e *Engine) listAtOwner(
 	if l == nil || !span.KeysOnly {
 		return page, receipt{}, false
 	}
-	h := e.store.localHead(number, l.direct.committed.Load())
+	h := e.store.LocalHead(number, l.direct.committed.Load())
 	if !e.store.isOwnedElsewhere(h) {
 		return page, receipt{}, false
 	}

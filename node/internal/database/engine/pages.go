@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	binaryType = "application/octet-stream"
+	// BinaryType is the content type of the internal records of a database, other than its head.
+	BinaryType = "application/octet-stream"
 	// maxOwnerBytes is how much of its first key the name of a tree repeats. Quotas count the pages for the
 	// scopes that contain that key.
 	maxOwnerBytes = 200
@@ -39,11 +40,12 @@ func (p pages) NewTree() string {
 	return tree
 }
 
-func pageKey(tree string, n uint64) string { return tree + strconv.FormatUint(n, 10) }
+// PageKey returns the key of page n of a tree.
+func PageKey(tree string, n uint64) string { return tree + strconv.FormatUint(n, 10) }
 
 // Load implements collection.Pages.
 func (p pages) Load(tree string, n uint64, decode func([]byte) (collection.Page, error)) collection.Page {
-	it := p.cache.tx.load(pageKey(tree, n))
+	it := p.cache.tx.load(PageKey(tree, n))
 	if it.Decoded != nil {
 		return it.Decoded
 	}
@@ -70,11 +72,11 @@ func errBrokenCollection(number int, cause error) error {
 
 // Store implements collection.Pages.
 func (p pages) Store(tree string, n uint64, page collection.Page) {
-	p.cache.tx.overwrite(pageKey(tree, n), Value{Exists: true, ContentType: binaryType, Decoded: page})
+	p.cache.tx.overwrite(PageKey(tree, n), Value{Exists: true, ContentType: BinaryType, Decoded: page})
 }
 
 // Free implements collection.Pages.
-func (p pages) Free(tree string, n uint64) { p.cache.tx.overwrite(pageKey(tree, n), Value{}) }
+func (p pages) Free(tree string, n uint64) { p.cache.tx.overwrite(PageKey(tree, n), Value{}) }
 
 // markGarbage adds a garbage marker for each tree that the round has left without a key. The dirty values
 // must have been encoded.
@@ -97,8 +99,8 @@ func (r *round) markGarbage() {
 	}
 	tx := r.begin(&Transaction{isInternal: true})
 	for tree := range unused {
-		key := fmt.Sprintf("%s%s%016x", garbagePrefix, r.prefix, rand.Uint64())
-		tx.overwrite(key, Value{Exists: true, ContentType: binaryType, Bytes: []byte(tree)})
+		key := fmt.Sprintf("%s%s%016x", GarbagePrefix, r.prefix, rand.Uint64())
+		tx.overwrite(key, Value{Exists: true, ContentType: BinaryType, Bytes: []byte(tree)})
 	}
 	tx.finish()
 }

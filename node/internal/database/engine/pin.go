@@ -13,11 +13,11 @@ const (
 	// maxPinTime outlasts the two waits of a backup for missing writes.
 	maxPinTime = 12 * time.Second
 	// Once a pinned head has maxPinnedBytes, writers retry every pinPause until the pin is maxPinStall old.
-	maxPinnedBytes = maxHeadBytes / 2
+	maxPinnedBytes = MaxHeadBytes / 2
 	maxPinStall    = 2 * time.Second
 	pinPause       = 10 * time.Millisecond
 	// pinLimit is the size at which pins end regardless, because waiters and maintenance do not wait.
-	pinLimit = 2 * maxHeadBytes
+	pinLimit = 2 * MaxHeadBytes
 )
 
 // expirePins removes the overdue pins from the next head, and reports whether writers must wait for the others.
@@ -27,8 +27,8 @@ func (r *round) expirePins() (mustWait bool) {
 		return false
 	}
 	size := int64(0)
-	for key, e := range r.base.entries {
-		size += e.size(key)
+	for key, e := range r.base.Entries {
+		size += e.Size(key)
 	}
 	isFull := size >= maxPinnedBytes
 	r.pass.next.Pins = nil
@@ -44,9 +44,9 @@ func (r *round) expirePins() (mustWait bool) {
 	return isFull && len(r.pass.next.Pins) > 0
 }
 
-// pin adds a pin to a database if it is ready, and returns the head that it has found. Overlapping pins
+// Pin adds a pin to a database if it is ready, and returns the head that it has found. Overlapping pins
 // could suspend trimming forever, so it waits while the head is full.
-func (e *Engine) pin(ctx context.Context, number int, id uint64) (h *head, err error) {
+func (e *Engine) Pin(ctx context.Context, number int, id uint64) (h *Head, err error) {
 	err = e.administer(ctx, number, func(tx *Tx) error {
 		h = tx.base
 		if tx.round.pass.isStalled {
@@ -60,8 +60,8 @@ func (e *Engine) pin(ctx context.Context, number int, id uint64) (h *head, err e
 	return h, err
 }
 
-// unpin removes a pin, and returns the committed head that it has found.
-func (e *Engine) unpin(ctx context.Context, number int, id uint64) (h *head, err error) {
+// Unpin removes a pin, and returns the committed head that it has found.
+func (e *Engine) Unpin(ctx context.Context, number int, id uint64) (h *Head, err error) {
 	err = e.administer(ctx, number, func(tx *Tx) error {
 		h = tx.base
 		if i := slices.Index(tx.head.Pins, id); i >= 0 {

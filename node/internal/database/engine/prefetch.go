@@ -48,7 +48,7 @@ type KeyList []string
 // KnownKeys implements KeySource.
 func (l KeyList) KnownKeys() []string { return l }
 
-// readLocal is round.readLocal, except that it may abort the transaction with a miss, and may omit a flushed value.
+// LocalRecord is round.LocalRecord, except that it may abort the transaction with a miss, and may omit a flushed value.
 func (tx *Tx) readLocal(key string) (record, bool) {
 	r := tx.round
 	if r.isDirect {
@@ -59,7 +59,7 @@ func (tx *Tx) readLocal(key string) (record, bool) {
 		local.Key = key
 		return local, err == nil || errors.Is(err, replication.ErrNotFound)
 	}
-	if meta, err := store.Lookup(key); err == nil && !r.base.isVisible(meta) {
+	if meta, err := store.Lookup(key); err == nil && !r.base.IsVisible(meta) {
 		return record{Key: key, Version: meta.Version, Deleted: meta.Deleted}, true
 	}
 	if tx.mayMiss() {

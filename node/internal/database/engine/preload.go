@@ -80,7 +80,7 @@ func (e *Engine) preload(t *Transaction) {
 				return
 			}
 			e.limits.preloads <- struct{}{}
-			local, isReadable := e.store.readLocal(key)
+			local, isReadable := e.store.LocalRecord(key)
 			<-e.limits.preloads
 			bytes += len(local.Value)
 			if isReadable && len(local.Value) > 0 && !collection.IsPaged(local.ContentType) {

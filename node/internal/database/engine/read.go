@@ -43,7 +43,7 @@ func (tx *Tx) noteRead(it *item) *item {
 	it.isRecent = true
 	tx.read = append(tx.read, it)
 	tx.largestRead = max(tx.largestRead, it.size)
-	tx.chargeRead(it.size + entryOverhead)
+	tx.chargeRead(it.size + EntryOverhead)
 	if len(tx.read) > exclusiveKeyLimit && tx.round.isExclusive {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
 			"A command, transaction or script may use at most %d keys and pages. Nothing was written.",
@@ -90,7 +90,7 @@ func (r *round) newItem(stored record, stale *item) *item {
 		it.stamp = stored.Version.Wall
 		it.cause = stored.Version.Cause()
 	}
-	if !r.pass.next.isVisible(stored.Meta()) {
+	if !r.pass.next.IsVisible(stored.Meta()) {
 		it.isHidden = !stored.Deleted && !stored.Version.IsZero()
 		return it
 	}
@@ -98,7 +98,7 @@ func (r *round) newItem(stored record, stale *item) *item {
 	if stale != nil && !stale.isUnreadable && stale.ContentType == stored.ContentType &&
 		bytes.Equal(stale.Bytes, stored.Value) {
 		it.Value = stale.Value
-	} else if r.base.entries[it.key] != nil {
+	} else if r.base.Entries[it.key] != nil {
 		it.Bytes = bytes.Clone(stored.Value) // it would keep the whole head in memory
 	} else {
 		it.Bytes = stored.Value
@@ -114,13 +114,13 @@ func (r *round) newItem(stored record, stale *item) *item {
 // readRecord returns the entry of a key in the base, or else its record. That is normally the local one,
 // which the round confirms after the pass.
 func (tx *Tx) readRecord(key string) record {
-	switch e := tx.base.entries[key]; {
+	switch e := tx.base.Entries[key]; {
 	case e == nil:
 		return tx.readStored(key)
-	case e.lacksValue():
+	case e.LacksValue():
 		return tx.readOmitted(key, e)
 	default:
-		return e.record(key)
+		return e.Record(key)
 	}
 }
 
@@ -149,12 +149,12 @@ func (tx *Tx) readStored(key string) record {
 	tx.requireLane()
 	if replication.TimeLeft(r.ctx) < finishTime ||
 		tx.confirmTime > maxConfirmTime && !tx.transaction.isInternal {
-		tx.Abort(errContended)
+		tx.Abort(ErrContended)
 	}
 	r.noteRecord(local)
 	began := time.Now()
 	differing, _, err := r.cfg.Coordinator.Confirm(r.ctx, []replication.KeyVersion{known}, 0)
-	if isDamage(err) {
+	if IsDamage(err) {
 		err = r.noteUnreadable(key)
 	}
 	tx.confirmTime += time.Since(began)
@@ -176,7 +176,7 @@ func (r *round) noteRecord(stored record) {
 
 func (r *round) noteVersion(v version.Version) {
 	r.newest = max(r.newest, v.Wall)
-	if v.IsWriteBack() && v.Wall > r.base.stamp {
+	if v.IsWriteBack() && v.Wall > r.base.Stamp {
 		r.hasSeenNewer = true
 	}
 }
@@ -196,7 +196,7 @@ func (r *round) confirm() (isCurrent bool, _ error) {
 		maxBytes = r.maxRead
 	}
 	differing, remaining, err := r.cfg.Coordinator.Confirm(r.ctx, unconfirmed, maxBytes)
-	if isDamage(err) { // the next pass confirms each key separately, to find the corrupt ones
+	if IsDamage(err) { // the next pass confirms each key separately, to find the corrupt ones
 		remaining = unconfirmed
 		r.stalePasses = maxStalePasses
 		err = nil
@@ -231,10 +231,10 @@ func (tx *Tx) List(span replication.Span) replication.Listing {
 		}
 	}
 	for _, e := range page.Keys {
-		note(e.Key, r.pass.next.isVisible(e.Meta), e.Ends)
+		note(e.Key, r.pass.next.IsVisible(e.Meta), e.Ends)
 	}
-	for key, e := range r.base.entries {
-		note(key, !e.isDeleted, e.ends)
+	for key, e := range r.base.Entries {
+		note(key, !e.IsDeleted, e.Ends)
 	}
 	for _, it := range r.pass.dirty {
 		note(it.key, it.Exists, it.Ends)
@@ -242,10 +242,10 @@ func (tx *Tx) List(span replication.Span) replication.Listing {
 	page.Keys = nil
 	for _, key := range slices.Sorted(maps.Keys(exists)) {
 		if exists[key] {
-			tx.chargeRead(int64(len(key)) + entryOverhead)
+			tx.chargeRead(int64(len(key)) + EntryOverhead)
 			page.Keys = append(page.Keys, replication.Entry{Key: key})
 		} else {
-			tx.skippedBytes += int64(len(key)) + entryOverhead
+			tx.skippedBytes += int64(len(key)) + EntryOverhead
 		}
 	}
 	return page

@@ -10,9 +10,9 @@ import (
 // Recovery checks, repairs, snapshots and restores databases, and tracks the suspect ones. It is safe for
 // concurrent use.
 type Recovery struct {
-	cfg    *Config
+	cfg    *adminConfig
 	store  *Store
-	engine transactor
+	engine Transactor
 
 	mu sync.Mutex // held while isPending changes together with the saved state
 	// isPending is set from a forced recovery of this node until its marks are stored.
@@ -22,7 +22,7 @@ type Recovery struct {
 }
 
 // newRecovery resumes the forced recovery of an earlier process. An unreadable entry counts as one.
-func newRecovery(cfg *Config, store *Store, engine transactor) *Recovery {
+func newRecovery(cfg *adminConfig, store *Store, engine Transactor) *Recovery {
 	r := &Recovery{cfg: cfg, store: store, engine: engine}
 	_, err := cfg.State.LoadState(recoveryState)
 	r.isPending.Store(!errors.Is(err, fs.ErrNotExist))

@@ -18,8 +18,12 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// maxNamedKeys limits the corrupt keys that a Report names.
-const maxNamedKeys = 1000
+const (
+	// maxNamedKeys limits the corrupt keys that a Report names.
+	maxNamedKeys = 1000
+	// repairBatch is the number of unused pages that one transaction deletes.
+	repairBatch = 500
+)
 
 // Report is the result of Recovery.Check. It describes the database before any repair.
 type Report struct {
@@ -66,7 +70,7 @@ func (r *Recovery) Check(ctx context.Context, number int, repair bool) (Report, 
 	case c.head.State == Unreadable:
 		return Report{}, errUnreadableHead(number)
 	case c.head.State != Ready:
-		return Report{}, errNotReady(number, c.head.State)
+		return Report{}, NotReadyError(number, c.head.State)
 	}
 	c.report.CountedKeys = c.head.Keys
 	for _, step := range []func() error{c.checkKeys, c.checkHolds, c.correctCount, c.findUnusedPages} {
@@ -84,7 +88,7 @@ type checker struct {
 	number   int
 	repairs  bool
 	snapshot *Snapshot
-	head     *head
+	head     *Head
 	report   Report
 	// trees has the pages that were reached in each tree. The set is nil if the tree has a garbage marker.
 	trees map[string]pageSet
@@ -117,15 +121,15 @@ type corruption struct{ error }
 
 // read returns the value of a record that must exist.
 func (c *checker) read(key string) (stored record, err error) {
-	if e := c.head.entries[key]; e != nil {
-		stored, err = c.snapshot.readEntry(c.ctx, e.record(key))
+	if e := c.head.Entries[key]; e != nil {
+		stored, err = c.snapshot.readEntry(c.ctx, e.Record(key))
 	} else {
 		stored, err = c.snapshot.Fetch(c.ctx, key)
 	}
 	switch {
 	case errors.Is(err, replication.ErrDamaged):
 		return stored, corruption{errors.New("no member has a readable copy")}
-	case errors.Is(err, replication.ErrNotFound), err == nil && !c.head.isVisible(stored.Meta()):
+	case errors.Is(err, replication.ErrNotFound), err == nil && !c.head.IsVisible(stored.Meta()):
 		return stored, corruption{errors.New("the record is missing")}
 	}
 	return stored, cmp.Or(err, c.ctx.Err())
@@ -151,7 +155,7 @@ func (c *checker) checkKeys() error {
 		case !replication.IsInternalKey(e.Key):
 			c.report.Keys++
 			err = c.note(e.Key, c.checkKey(e.Key))
-		case strings.HasPrefix(e.Key, garbagePrefix):
+		case strings.HasPrefix(e.Key, GarbagePrefix):
 			if marker, err := c.read(e.Key); err == nil { // otherwise the pages count as unused
 				c.trees[string(marker.Value)] = nil
 			}
@@ -182,7 +186,7 @@ func (c *checker) checkKey(key string) (err error) {
 	defer func() {
 		switch value := recover().(type) {
 		case nil:
-		case abortion:
+		case pageFailure:
 			err = value.err
 		default:
 			err = corruption{fmt.Errorf("%v", value)}
@@ -191,6 +195,9 @@ func (c *checker) checkKey(key string) (err error) {
 	paged.Verify()
 	return nil
 }
+
+// pageFailure is the panic with which checkedPages reports a page that it cannot read.
+type pageFailure struct{ err error }
 
 // checkedPages implements the part of collection.Pages that collection.Paged.Verify uses.
 type checkedPages struct {
@@ -206,9 +213,9 @@ func (p checkedPages) Load(tree string, n uint64, decode func([]byte) (collectio
 	}
 	p.reached.add(n)
 	p.c.report.Pages++
-	stored, err := p.c.read(pageKey(tree, n))
+	stored, err := p.c.read(PageKey(tree, n))
 	if err != nil {
-		panic(abortion{fmt.Errorf("page %d: %w", n, err)})
+		panic(pageFailure{fmt.Errorf("page %d: %w", n, err)})
 	}
 	page, err := decode(stored.Value)
 	if err != nil {
@@ -219,12 +226,12 @@ func (p checkedPages) Load(tree string, n uint64, decode func([]byte) (collectio
 
 // checkHolds reads the held elements that have a record of their own.
 func (c *checker) checkHolds() error {
-	for _, held := range c.head.holds {
-		if len(held.elements) > 0 {
+	for _, held := range c.head.Holds {
+		if len(held.Elements) > 0 {
 			continue
 		}
-		if _, err := c.read(held.recordKey()); err != nil {
-			if err := c.note(held.key, fmt.Errorf("popped elements that await redelivery: %w", err)); err != nil {
+		if _, err := c.read(held.RecordKey()); err != nil {
+			if err := c.note(held.Key, fmt.Errorf("popped elements that await redelivery: %w", err)); err != nil {
 				return err
 			}
 		}
@@ -247,7 +254,7 @@ func (c *checker) findUnusedPages() error {
 		}
 		c.report.UnusedPages++
 		batch = append(batch, e)
-		if len(batch) == sweepBatch {
+		if len(batch) == repairBatch {
 			if err := c.deleteUnchanged(batch); err != nil {
 				return err
 			}
@@ -290,10 +297,10 @@ func (c *checker) deleteUnchanged(pages []replication.Entry) error {
 	if len(pages) == 0 {
 		return nil
 	}
-	return c.repair(func(tx *Tx) error {
+	return c.repair(func(tx AdminTx) error {
 		for _, e := range pages {
-			if tx.load(e.Key).stamp == e.Version.Wall {
-				tx.overwrite(e.Key, Value{})
+			if tx.StampOf(e.Key) == e.Version.Wall {
+				tx.Overwrite(e.Key, Value{})
 			}
 		}
 		return nil
@@ -306,19 +313,19 @@ func (c *checker) correctCount() error {
 	if c.report.Keys == c.report.CountedKeys {
 		return nil
 	}
-	return c.repair(func(tx *Tx) error {
-		if tx.head.Restore != c.head.Restore {
+	return c.repair(func(tx AdminTx) error {
+		if tx.Head().Restore != c.head.Restore {
 			return errkind.Errorf(errkind.ErrDatabaseBusy,
 				"Another repair has changed database %d meanwhile. Repeat the check.", c.number)
 		}
-		tx.control().Restore = restoreProgress{ID: 1 + rand.Uint64N(math.MaxUint64)}
-		tx.control().Keys += c.report.Keys - c.report.CountedKeys
+		tx.ChangeHead().Restore = RestoreProgress{ID: 1 + rand.Uint64N(math.MaxUint64)}
+		tx.ChangeHead().Keys += c.report.Keys - c.report.CountedKeys
 		return nil
 	})
 }
 
 // repair runs a transaction if repairs are allowed, unless a flush has removed the checked records.
-func (c *checker) repair(run func(*Tx) error) error {
+func (c *checker) repair(run func(AdminTx) error) error {
 	if !c.repairs {
 		return nil
 	}
@@ -326,8 +333,8 @@ func (c *checker) repair(run func(*Tx) error) error {
 	if err != nil {
 		return err
 	}
-	return c.recovery.engine.administer(ctx, c.number, func(tx *Tx) error {
-		if h := tx.head; h.State != Ready || h.Created != c.head.Created || h.Floor != c.head.Floor {
+	return c.recovery.engine.Administer(ctx, c.number, func(tx AdminTx) error {
+		if h := tx.Head(); h.State != Ready || h.Created != c.head.Created || h.Floor != c.head.Floor {
 			return nil
 		}
 		return run(tx)

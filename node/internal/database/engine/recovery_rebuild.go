@@ -23,11 +23,11 @@ func (r *Recovery) ensureHead(ctx context.Context, number int) (isRebuilt bool, 
 		return false, err
 	}
 	for began := time.Now(); ; {
-		step, err := afterWait(ctx)
+		step, err := AfterWait(ctx)
 		if err != nil {
 			return false, err
 		}
-		h, err := r.store.readHeadOrDamage(step, number)
+		h, err := r.store.ReadHeadOrDamage(step, number)
 		if err != nil || h.State != Unreadable {
 			return false, err
 		}
@@ -43,9 +43,9 @@ func (r *Recovery) ensureHead(ctx context.Context, number int) (isRebuilt bool, 
 // rebuildHead replaces a head by one without entries. A corrupt record takes no part in consensus, so this is
 // a plain write.
 func (r *Recovery) rebuildHead(ctx context.Context, number int) error {
-	h := new(head).successor(1+rand.Uint64N(math.MaxUint64), r.cfg.Replica.Origin())
-	h.control = control{State: Ready, Created: rand.Int64()}
-	h.stamp = max(firstStamp(h, r.cfg.Replica), r.store.highestLocalWall(number))
+	h := new(Head).Successor(1+rand.Uint64N(math.MaxUint64), r.cfg.Replica.Origin())
+	h.Control = Control{State: Ready, Created: rand.Int64()}
+	h.Stamp = max(FirstStamp(h, r.cfg.Replica), r.store.HighestLocalWall(number))
 	span := replication.Span{Prefix: Prefix(number), Limit: replication.MaxSpan}
 	for more := true; more; more = span.After != "" {
 		page, err := r.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
@@ -53,8 +53,8 @@ func (r *Recovery) rebuildHead(ctx context.Context, number int) error {
 			return err
 		}
 		for _, e := range page.Keys {
-			h.stamp = max(h.stamp, e.Version.Wall)
-			if h.isVisible(e.Meta) {
+			h.Stamp = max(h.Stamp, e.Version.Wall)
+			if h.IsVisible(e.Meta) {
 				h.Keys++
 			}
 		}
@@ -67,7 +67,7 @@ func (r *Recovery) rebuildHead(ctx context.Context, number int) error {
 	if err != nil {
 		return err
 	}
-	rebuilt := h.record()
+	rebuilt := h.Record()
 	_, err = r.cfg.Coordinator.Write(ctx, replication.Write{
 		Key:         HeadKey(number),
 		Value:       rebuilt.Value,

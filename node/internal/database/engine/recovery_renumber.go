@@ -63,7 +63,7 @@ func (n *Renumbering) Record(r record) (record, error) {
 	}
 	if tree := collection.TreeOf(r.ContentType, r.Value); tree != "" {
 		r.Value = collection.WithTree(r.Value, n.Key(tree))
-	} else if strings.HasPrefix(r.Key, garbagePrefix) && !r.Deleted {
+	} else if strings.HasPrefix(r.Key, GarbagePrefix) && !r.Deleted {
 		r.Value = []byte(n.Key(string(r.Value)))
 	}
 	if isShortened(r.Key) {

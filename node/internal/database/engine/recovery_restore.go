@@ -20,8 +20,8 @@ const (
 	restorePause     = 100 * time.Millisecond
 )
 
-// restoreProgress identifies the latest restore of a database, and counts its committed steps.
-type restoreProgress struct {
+// RestoreProgress identifies the latest restore of a database, and counts its committed steps.
+type RestoreProgress struct {
 	ID    uint64 `json:"id"`
 	Steps uint64 `json:"steps"`
 }
@@ -35,10 +35,10 @@ type Restore struct {
 
 	recovery *Recovery
 	number   int
-	progress restoreProgress
+	progress RestoreProgress
 }
 
-func (h *head) checkReplace(number int, replace bool) error {
+func checkReplace(h *Head, number int, replace bool) error {
 	switch {
 	case h.State == Restoring: // it has only the remains of another restore
 	case h.State == Unreadable && !replace:
@@ -47,7 +47,7 @@ func (h *head) checkReplace(number int, replace bool) error {
 	case h.State != Ready:
 		return errkind.Errorf(errkind.ErrDatabaseState,
 			"Database %d is being created, converted or dropped. Repeat the restore when that has finished.", number)
-	case (h.Keys > 0 || len(h.holds) > 0) && !replace:
+	case (h.Keys > 0 || len(h.Holds) > 0) && !replace:
 		return errkind.Errorf(errkind.ErrDatabaseState,
 			"Database %d is not empty, and a restore would delete all its current keys (%d). "+
 				"Confirm that with ?replace=1, which also deletes the keys of every other restored database. "+
@@ -64,15 +64,15 @@ func (r *Recovery) BeginRestore(ctx context.Context, number int, replace bool) (
 			return nil, err
 		}
 	}
-	restore := &Restore{recovery: r, number: number, progress: restoreProgress{ID: 1 + rand.Uint64N(math.MaxUint64)}}
-	return restore, restore.step(ctx, func(tx *Tx) error {
-		if err := tx.head.checkReplace(number, replace); err != nil {
+	restore := &Restore{recovery: r, number: number, progress: RestoreProgress{ID: 1 + rand.Uint64N(math.MaxUint64)}}
+	return restore, restore.step(ctx, func(tx AdminTx) error {
+		if err := checkReplace(tx.Head(), number, replace); err != nil {
 			return err
 		}
 		restore.Deleted = tx.Len()
 		tx.Flush()
-		tx.control().State = Restoring
-		tx.control().Pins = nil
+		tx.ChangeHead().State = Restoring
+		tx.ChangeHead().Pins = nil
 		return nil
 	})
 }
@@ -80,12 +80,12 @@ func (r *Recovery) BeginRestore(ctx context.Context, number int, replace bool) (
 // Write adds about a MiB of values and pages. Each key may be written only once. An expired value is written
 // too, so that its expiry removes its pages.
 func (r *Restore) Write(ctx context.Context, records []record) error {
-	return r.step(ctx, func(tx *Tx) error {
+	return r.step(ctx, func(tx AdminTx) error {
 		for _, saved := range records {
-			tx.overwrite(saved.Key,
+			tx.Overwrite(saved.Key,
 				Value{Exists: true, ContentType: saved.ContentType, Bytes: saved.Value, Ends: saved.Ends})
 		}
-		return tx.checkGrowth()
+		return tx.CheckGrowth()
 	})
 }
 
@@ -106,8 +106,8 @@ func (r *Restore) Finish(ctx context.Context, saved *backup.AtomicDatabase, isSu
 }
 
 func (r *Restore) open(ctx context.Context, saved *backup.AtomicDatabase) error {
-	return r.step(ctx, func(tx *Tx) error {
-		h := tx.head
+	return r.step(ctx, func(tx AdminTx) error {
+		h := tx.Head()
 		h.State = Ready
 		if saved == nil {
 			return nil
@@ -115,26 +115,26 @@ func (r *Restore) open(ctx context.Context, saved *backup.AtomicDatabase) error 
 		h.Redeliver = saved.Redeliver
 		for _, held := range saved.Holds {
 			ends := r.recovery.cfg.Replica.Time.FromWall(held.Ends)
-			h.holds = append(h.holds,
-				hold{id: HoldID(held.ID), key: held.Key, due: 1, ends: ends, elements: held.Elements})
+			h.Holds = append(h.Holds,
+				Hold{ID: HoldID(held.ID), Key: held.Key, Due: 1, Ends: ends, Elements: held.Elements})
 		}
 		return nil
 	})
 }
 
 // step commits run exactly once. The head counts the steps, so an unknown outcome can be retried.
-func (r *Restore) step(ctx context.Context, run func(tx *Tx) error) error {
+func (r *Restore) step(ctx context.Context, run func(tx AdminTx) error) error {
 	previous := r.progress
 	r.progress.Steps++
-	once := func(tx *Tx) error {
-		switch h := tx.head; {
+	once := func(tx AdminTx) error {
+		switch h := tx.Head(); {
 		case h.Restore == r.progress:
 			return nil
 		case previous.Steps > 0 && (h.State != Restoring || h.Restore != previous):
 			return errkind.Errorf(errkind.ErrDatabaseState,
 				"Database %d was dropped, or another restore has taken it over.", r.number)
 		}
-		tx.control().Restore = r.progress
+		tx.ChangeHead().Restore = r.progress
 		return run(tx)
 	}
 	ctx, err := replication.NextStep(ctx)
@@ -142,13 +142,13 @@ func (r *Restore) step(ctx context.Context, run func(tx *Tx) error) error {
 		return err
 	}
 	for began := time.Now(); ; {
-		step, err := afterWait(ctx)
+		step, err := AfterWait(ctx)
 		if err != nil {
 			return err
 		}
-		err = r.recovery.engine.administer(step, r.number, once)
+		err = r.recovery.engine.Administer(step, r.number, once)
 		_, isMissed := errors.AsType[*replication.QuorumError](err)
-		isTransient := isMissed && !isOutOfSpace(err) || errors.Is(err, errkind.ErrDatabaseBusy)
+		isTransient := isMissed && !IsOutOfSpace(err) || errors.Is(err, errkind.ErrDatabaseBusy)
 		if !isTransient || time.Since(began) > restoreRetryTime || sleep.For(ctx, restorePause) != nil {
 			return err
 		}

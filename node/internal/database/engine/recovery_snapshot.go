@@ -37,7 +37,7 @@ var errNoSnapshot = errkind.Errorf(errkind.ErrDatabaseBusy,
 type Snapshot struct {
 	*replication.Backup
 	// heads has the selected databases, and entries their live entries in key order.
-	heads   map[int]*head
+	heads   map[int]*Head
 	entries []record
 	suspect map[int]bool
 	isLocal bool
@@ -54,11 +54,11 @@ func (r *Recovery) Snapshot(
 			return nil, err
 		}
 		id := rand.Uint64()
-		begin := func(ctx context.Context, n int) (*head, error) { return r.store.readHeadOrDamage(ctx, n) }
+		begin := func(ctx context.Context, n int) (*Head, error) { return r.store.ReadHeadOrDamage(ctx, n) }
 		end := begin
 		if attempt > 0 && len(numbers) > 0 {
-			begin = r.withPin(r.engine.pin, id)
-			end = r.withPin(r.engine.unpin, id)
+			begin = r.withPin(r.engine.Pin, id)
+			end = r.withPin(r.engine.Unpin, id)
 		}
 		before, beginErr := forEachHead(ctx, numbers, begin)
 		records, err := start()
@@ -68,8 +68,8 @@ func (r *Recovery) Snapshot(
 		}
 		now, err := r.selectedBy(scope)
 		failure = cmp.Or(beginErr, endErr, err)
-		isIntact := func(before, after *head) bool {
-			return before.id() == after.id() || slices.Contains(after.Pins, id) ||
+		isIntact := func(before, after *Head) bool {
+			return before.ID() == after.ID() || slices.Contains(after.Pins, id) ||
 				before.State == after.State && before.Created == after.Created && after.State != Ready
 		}
 		if failure == nil && slices.Equal(numbers, now) && maps.EqualFunc(before, after, isIntact) {
@@ -77,19 +77,19 @@ func (r *Recovery) Snapshot(
 		}
 		records.Close()
 	}
-	return nil, cmp.Or(asRead(failure), error(errNoSnapshot))
+	return nil, cmp.Or(AsRead(failure), error(errNoSnapshot))
 }
 
 // headFunc returns the head of a database.
-type headFunc = func(ctx context.Context, number int) (*head, error)
+type headFunc = func(ctx context.Context, number int) (*Head, error)
 
 // withPin returns a function that adds or removes the pin id. That returns a head in the state Unreadable instead of
 // failing because of one.
-func (r *Recovery) withPin(change func(context.Context, int, uint64) (*head, error), id uint64) headFunc {
-	return func(ctx context.Context, number int) (*head, error) {
+func (r *Recovery) withPin(change func(context.Context, int, uint64) (*Head, error), id uint64) headFunc {
+	return func(ctx context.Context, number int) (*Head, error) {
 		h, err := change(ctx, number, id)
-		if r.store.isLostHead(err) {
-			return unreadableHead(), nil
+		if r.store.IsLostHead(err) {
+			return UnreadableHead(), nil
 		}
 		return h, err
 	}
@@ -99,14 +99,14 @@ func (r *Recovery) withPin(change func(context.Context, int, uint64) (*head, err
 // can contain a part of a transaction. It closes records if it fails.
 func (r *Recovery) LocalSnapshot(scope backup.Scope, records *replication.Backup) (*Snapshot, error) {
 	numbers, err := r.selectedBy(scope)
-	heads := make(map[int]*head)
+	heads := make(map[int]*Head)
 	for i := 0; err == nil && i < len(numbers); i++ {
 		var stored record
 		if stored, err = records.Get(HeadKey(numbers[i])); err == nil {
-			heads[numbers[i]], err = decodeHead(stored, nil)
+			heads[numbers[i]], err = DecodeHead(stored, nil)
 		}
-		if isDamage(err) {
-			heads[numbers[i]] = unreadableHead()
+		if IsDamage(err) {
+			heads[numbers[i]] = UnreadableHead()
 			err = nil
 		}
 	}
@@ -147,12 +147,12 @@ func Selects(scope backup.Scope, number int) (bool, error) {
 }
 
 // forEachHead calls read concurrently for all databases, as one step of a request.
-func forEachHead(ctx context.Context, numbers []int, read headFunc) (map[int]*head, error) {
+func forEachHead(ctx context.Context, numbers []int, read headFunc) (map[int]*Head, error) {
 	ctx, err := replication.NextStep(ctx)
 	if err != nil {
 		return nil, err
 	}
-	heads := make(map[int]*head)
+	heads := make(map[int]*Head)
 	var mu sync.Mutex // guards heads and err
 	var calls sync.WaitGroup
 	for _, number := range numbers {
@@ -170,21 +170,21 @@ func forEachHead(ctx context.Context, numbers []int, read headFunc) (map[int]*he
 
 // newSnapshot closes records if it fails.
 func (r *Recovery) newSnapshot(
-	records *replication.Backup, scope backup.Scope, heads map[int]*head,
+	records *replication.Backup, scope backup.Scope, heads map[int]*Head,
 ) (*Snapshot, error) {
 	if h := heads[0]; h != nil && h.State == Converting && h.Copies {
 		records.Close()
 		return nil, errCopying
 	}
 	// In the other states, a database has at most plain keys.
-	maps.DeleteFunc(heads, func(_ int, h *head) bool { return !h.hasContent() && h.State != Restoring })
+	maps.DeleteFunc(heads, func(_ int, h *Head) bool { return !hasContent(h) && h.State != Restoring })
 	s := &Snapshot{Backup: records, heads: heads, suspect: make(map[int]bool)}
 	for number, h := range heads {
 		s.suspect[number] = h.State == Unreadable || r.IsSuspect(number)
-		for key, e := range h.entries {
-			if stored := e.record(key); h.State == Ready && h.isVisible(stored.Meta()) {
-				stored.Version.Dot = placeholderDot // a restore does not use the version
-				if local, _ := r.store.cfg.Replica.Store.Lookup(key); local.Version.IsSameWrite(stored.Version) {
+		for key, e := range h.Entries {
+			if stored := e.Record(key); h.State == Ready && h.IsVisible(stored.Meta()) {
+				stored.Version.Dot = PlaceholderDot // a restore does not use the version
+				if local, _ := r.cfg.Replica.Store.Lookup(key); local.Version.IsSameWrite(stored.Version) {
 					stored.Version = local.Version
 				}
 				s.entries = append(s.entries, stored)
@@ -205,7 +205,7 @@ func (r *Recovery) newSnapshot(
 
 // hasContent reports whether a snapshot has the records of the database. Without a head, they are all that is
 // left of it.
-func (h *head) hasContent() bool {
+func hasContent(h *Head) bool {
 	return h.State == Ready || h.State == Converting || h.State == Unreadable
 }
 
@@ -215,7 +215,7 @@ func (s *Snapshot) includes(e replication.Entry) bool {
 		if h.State == Converting {
 			return !e.Deleted
 		}
-		return h.hasContent() && h.isVisible(e.Meta) && h.entries[e.Key] == nil
+		return hasContent(h) && h.IsVisible(e.Meta) && h.Entries[e.Key] == nil
 	}
 	return !e.Version.IsWriteBack() && !replication.IsHeadKey(e.Key) && !strings.HasPrefix(e.Key, suspectPrefix)
 }
@@ -224,11 +224,11 @@ func (s *Snapshot) includes(e replication.Entry) bool {
 func (s *Snapshot) Databases(toWall func(ends int64) int64) (all []backup.AtomicDatabase) {
 	for _, number := range slices.Sorted(maps.Keys(s.heads)) {
 		h := s.heads[number]
-		database := backup.AtomicDatabase{Number: number, Redeliver: h.Redeliver, Omitted: !h.hasContent()}
-		database.Suspect = s.suspect[number] && h.hasContent()
-		for _, held := range h.holds {
+		database := backup.AtomicDatabase{Number: number, Redeliver: h.Redeliver, Omitted: !hasContent(h)}
+		database.Suspect = s.suspect[number] && hasContent(h)
+		for _, held := range h.Holds {
 			database.Holds = append(database.Holds,
-				backup.Hold{ID: uint64(held.id), Key: held.key, Ends: toWall(held.ends), Elements: held.elements})
+				backup.Hold{ID: uint64(held.ID), Key: held.Key, Ends: toWall(held.Ends), Elements: held.Elements})
 		}
 		all = append(all, database)
 	}
@@ -251,7 +251,7 @@ func (s *Snapshot) CountKeys() (uint64, error) {
 func (s *Snapshot) Records(ctx context.Context) iter.Seq2[record, error] {
 	return func(yield func(record, error) bool) {
 		for _, number := range slices.Sorted(maps.Keys(s.heads)) {
-			if s.heads[number].State == Unreadable && !yield(record{Key: HeadKey(number)}, errBadHead) {
+			if s.heads[number].State == Unreadable && !yield(record{Key: HeadKey(number)}, ErrBadHead) {
 				return
 			}
 		}
@@ -284,18 +284,18 @@ func (s *Snapshot) Records(ctx context.Context) iter.Seq2[record, error] {
 func (s *Snapshot) isReplacement(stored record) bool {
 	number := backup.OwnerOf(stored.Key)
 	h := s.heads[number]
-	return h != nil && stored.Version.Wall > h.stamp && !s.isLocal && !s.suspect[number]
+	return h != nil && stored.Version.Wall > h.Stamp && !s.isLocal && !s.suspect[number]
 }
 
 // readEntry returns the record for an entry of the snapshot, with its value. After an error it has only its key.
 func (s *Snapshot) readEntry(ctx context.Context, r record) (record, error) {
-	e := s.heads[backup.OwnerOf(r.Key)].entries[r.Key]
-	if !e.lacksValue() {
+	e := s.heads[backup.OwnerOf(r.Key)].Entries[r.Key]
+	if !e.LacksValue() {
 		return r, nil
 	}
 	source, err := s.Fetch(ctx, r.Key)
 	switch {
-	case err == nil && e.isValueIn(source):
+	case err == nil && e.IsValueIn(source):
 		r.Value = source.Value
 		return r, nil
 	case err == nil, errors.Is(err, replication.ErrNotFound), errors.Is(err, replication.ErrDamaged):

@@ -55,7 +55,7 @@ func (r *Recovery) finishRecovery(ctx context.Context) (marked []int, _ error) {
 
 // runRecoveries finishes each recovery and checks its databases, until ctx is done.
 func (r *Recovery) runRecoveries(ctx context.Context) {
-	for sleep.For(ctx, takeoverTime/2) == nil {
+	for sleep.For(ctx, TakeoverTime/2) == nil {
 		marked, _ := r.finishRecovery(ctx) // the databases count as suspect until a retry succeeds
 		for _, number := range marked {
 			report, err := r.Check(ctx, number, false)
@@ -76,7 +76,7 @@ func (r *Recovery) LacksRecord(archived record) int {
 		return None
 	}
 	if replication.IsHeadKey(archived.Key) { // a head that only this node had may never have been committed
-		if number := numberOfHead(archived.Key); !r.store.HasHead(number) {
+		if number := NumberOfHead(archived.Key); !r.store.HasHead(number) {
 			return number
 		}
 		return None
@@ -90,7 +90,7 @@ func (r *Recovery) LacksRecord(archived record) int {
 
 // MarkSuspect marks one database as suspect, even if it has no head.
 func (r *Recovery) MarkSuspect(ctx context.Context, number int) error {
-	return r.writeMark(ctx, replication.Write{Key: suspectKey(number), ContentType: binaryType})
+	return r.writeMark(ctx, replication.Write{Key: suspectKey(number), ContentType: BinaryType})
 }
 
 func (r *Recovery) writeMark(ctx context.Context, w replication.Write) error {
@@ -110,7 +110,7 @@ func (r *Recovery) clearSuspect(ctx context.Context, number int) (wasSuspect boo
 	switch {
 	case errors.Is(err, replication.ErrNotFound):
 		return false, nil
-	case err != nil && !isDamage(err):
+	case err != nil && !IsDamage(err):
 		return false, err
 	}
 	return true, r.writeMark(ctx, replication.Write{Key: suspectKey(number), Delete: true})
@@ -119,17 +119,19 @@ func (r *Recovery) clearSuspect(ctx context.Context, number int) (wasSuspect boo
 // Accept removes the mark of a suspect database, and reports whether there was one. The error wraps
 // errkind.ErrNoResource if the database neither exists nor is suspect.
 func (r *Recovery) Accept(ctx context.Context, number int) (wasSuspect bool, _ error) {
-	h, err := r.store.readHeadOrDamage(ctx, number)
+	h, err := r.store.ReadHeadOrDamage(ctx, number)
 	switch {
 	case err != nil:
 		return false, err
 	case h.State == Unreadable:
 		return false, errUnreadableHead(number)
 	}
-	if highest := r.store.highestLocalWall(number); h.State == Ready && highest > h.stamp { // later heads were lost
-		err := r.engine.administer(ctx, number, func(tx *Tx) error {
-			tx.changesHead = tx.head.State == Ready
-			tx.head.stamp = max(tx.head.stamp, highest)
+	if highest := r.store.HighestLocalWall(number); h.State == Ready && highest > h.Stamp { // later heads were lost
+		err := r.engine.Administer(ctx, number, func(tx AdminTx) error {
+			if tx.Head().State == Ready {
+				tx.ChangeHead()
+			}
+			tx.Head().Stamp = max(tx.Head().Stamp, highest)
 			return nil
 		})
 		if err != nil {
@@ -145,12 +147,12 @@ func (r *Recovery) Accept(ctx context.Context, number int) (wasSuspect bool, _ e
 
 // IsSuspect reports whether a database is suspect, according to this node. It does not block.
 func (r *Recovery) IsSuspect(number int) bool {
-	return r.store.isStored(suspectKey(number)) || r.isPending.Load() && r.store.HasHead(number)
+	return r.store.IsStored(suspectKey(number)) || r.isPending.Load() && r.store.HasHead(number)
 }
 
 // Suspects returns the databases for which IsSuspect is true, in ascending order.
 func (r *Recovery) Suspects() (numbers []int) {
-	for key, meta := range r.store.localRecords(suspectPrefix) {
+	for key, meta := range r.store.LocalRecords(suspectPrefix) {
 		if number := NumberOf(strings.TrimPrefix(key, suspectPrefix) + "/"); number != None && !meta.Deleted {
 			numbers = append(numbers, number)
 		}

@@ -29,19 +29,19 @@ type redeliverer struct {
 
 // redeliver returns the overdue holds. Each key has a round of its own, because an unreadable record fails the
 // whole round.
-func (d *redeliverer) redeliver(ctx context.Context, all holds, now replication.Instant) {
-	if time.Since(d.failedAt) < takeoverTime/2 {
+func (d *redeliverer) redeliver(ctx context.Context, all Holds, now replication.Instant) {
+	if time.Since(d.failedAt) < TakeoverTime/2 {
 		return
 	}
 	overdue := make(map[string]bool)
 	for _, held := range all {
-		if now.IsExpired(held.due) {
-			overdue[held.key] = true
+		if now.IsExpired(held.Due) {
+			overdue[held.Key] = true
 		}
 	}
 	began := time.Now()
 	for key := range overdue { // the order is random, so a slow key cannot starve the others
-		if ctx.Err() != nil || time.Since(began) > takeoverTime {
+		if ctx.Err() != nil || time.Since(began) > TakeoverTime {
 			return
 		}
 		err := d.redeliverKey(ctx, key)
@@ -63,16 +63,16 @@ func (d *redeliverer) redeliverKey(ctx context.Context, key string) error {
 	t := &Transaction{isInternal: true}
 	t.Run = func(tx *Tx) error {
 		returned = make(map[HoldID]bool)
-		for _, held := range slices.Backward(slices.Clone(tx.head.holds)) {
-			if held.key != key || !tx.now.IsExpired(held.due) || tx.writeBytes > maxHeadBytes {
+		for _, held := range slices.Backward(slices.Clone(tx.head.Holds)) {
+			if held.Key != key || !tx.now.IsExpired(held.Due) || tx.writeBytes > MaxHeadBytes {
 				continue
 			}
-			returned[held.id] = true
+			returned[held.ID] = true
 			if err := d.returnHold(tx, held); err != nil {
 				return err
 			}
 		}
-		tx.changesHead = tx.removeHolds(func(held hold) bool { return returned[held.id] })
+		tx.changesHead = tx.removeHolds(func(held Hold) bool { return returned[held.ID] })
 		return nil
 	}
 	err := d.run(ctx, d.number, t)
@@ -82,13 +82,13 @@ func (d *redeliverer) redeliverKey(ctx context.Context, key string) error {
 	return err
 }
 
-func (d *redeliverer) returnHold(tx *Tx, held hold) error {
-	exists := tx.Get(held.key).Exists // this drops the holds of an expired key
-	if !tx.head.holds.contains(held.id) || !exists && tx.now.IsExpired(held.ends) {
+func (d *redeliverer) returnHold(tx *Tx, held Hold) error {
+	exists := tx.Get(held.Key).Exists // this drops the holds of an expired key
+	if !tx.head.Holds.Contains(held.ID) || !exists && tx.now.IsExpired(held.Ends) {
 		return nil
 	}
-	if len(held.elements) == 0 {
-		held.elements = tx.Get(held.recordKey()).Bytes
+	if len(held.Elements) == 0 {
+		held.Elements = tx.Get(held.RecordKey()).Bytes
 	}
-	return d.putBack(tx, held.key, held.elements, held.ends)
+	return d.putBack(tx, held.Key, held.Elements, held.Ends)
 }

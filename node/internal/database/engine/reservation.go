@@ -25,17 +25,17 @@ var (
 	errPinned   = errors.New("a snapshot has pinned the database")
 )
 
-// reservation is the zero value unless an exclusive run is in progress.
-type reservation struct {
+// Reservation is the zero value unless an exclusive run is in progress.
+type Reservation struct {
 	Node string `json:"node"` // the id of the node of that run
 	ID   uint64 `json:"id"`
 }
 
 // sighting is the reservation of another node that a lane has found.
 type sighting struct {
-	reservation
+	Reservation
 	since time.Time
-	head  *head // the last one with the reservation, or nil once it no longer applies
+	head  *Head // the last one with the reservation, or nil once it no longer applies
 	// checked is the version of the local head at the last check.
 	checked version.Version
 }
@@ -50,11 +50,11 @@ func (s *sighting) applies(view *replication.View) bool {
 // an exclusive run has left behind.
 func (r *round) checkReservation() error {
 	found := r.base.Reserved
-	if found == (reservation{}) || found == r.ownReservation {
+	if found == (Reservation{}) || found == r.ownReservation {
 		return nil
 	}
-	if r.sighting.reservation != found {
-		*r.sighting = sighting{reservation: found, since: time.Now()}
+	if r.sighting.Reservation != found {
+		*r.sighting = sighting{Reservation: found, since: time.Now()}
 	}
 	if r.sighting.applies(r.cfg.Replica.Members.View()) {
 		r.sighting.head = r.base
@@ -70,11 +70,11 @@ func (r *round) checkReservation() error {
 // endReservation removes the reservation from the next head. No node could release a hold meanwhile, so the holds
 // get their full time again.
 func (r *round) endReservation() {
-	r.pass.next.Reserved = reservation{}
+	r.pass.next.Reserved = Reservation{}
 	r.pass.writes = true
 	if now, isKnown := r.cfg.Replica.ClusterTime(); isKnown {
-		for i := range r.pass.next.holds {
-			r.pass.next.holds[i].due = max(r.pass.next.holds[i].due, now.Add(HoldTime).UnixMilli())
+		for i := range r.pass.next.Holds {
+			r.pass.next.Holds[i].Due = max(r.pass.next.Holds[i].Due, now.Add(HoldTime).UnixMilli())
 		}
 	}
 }
@@ -89,14 +89,14 @@ func (l *lane) isReservedElsewhere() bool {
 	local := s.head
 	if meta, _ := l.cfg.Replica.Store.Lookup(l.headKey); meta.Version != s.checked { // the head may be very large
 		s.checked = meta.Version
-		local = l.store.localHead(l.number, s.head)
+		local = l.store.LocalHead(l.number, s.head)
 	}
 	switch {
 	case local == nil || !s.applies(l.cfg.Replica.Members.View()):
 		s.head = nil
-	case local.Reserved == s.reservation:
+	case local.Reserved == s.Reservation:
 		s.head = local
-	case local.sequence >= s.head.sequence || local.Created != s.head.Created: // otherwise it is behind
+	case local.Sequence >= s.head.Sequence || local.Created != s.head.Created: // otherwise it is behind
 		s.head = nil
 	}
 	return s.head != nil
@@ -108,7 +108,7 @@ func (l *lane) reserve(ctx context.Context) error {
 	if l.isReservedElsewhere() {
 		return errReserved
 	}
-	l.ownReservation = reservation{Node: l.cfg.Replica.Members.View().Self, ID: rand.Uint64()}
+	l.ownReservation = Reservation{Node: l.cfg.Replica.Members.View().Self, ID: rand.Uint64()}
 	err := l.runInternal(ctx, &Transaction{settles: true, Run: func(tx *Tx) error {
 		if len(tx.head.Pins) > 0 {
 			return errPinned
@@ -117,7 +117,7 @@ func (l *lane) reserve(ctx context.Context) error {
 		return nil
 	}})
 	if err != nil {
-		l.ownReservation = reservation{} // if it was committed, the next round ends it
+		l.ownReservation = Reservation{} // if it was committed, the next round ends it
 	}
 	return err
 }
@@ -132,7 +132,7 @@ func (l *lane) endOwnReservation() {
 			break
 		}
 	}
-	l.ownReservation = reservation{}
+	l.ownReservation = Reservation{}
 	_ = l.runInternal(context.Background(), &Transaction{Run: nothing}) // the maintainer retries
 }
 

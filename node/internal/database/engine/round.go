@@ -16,8 +16,8 @@ const (
 	// MaxRoundTime is the time after which a round starts no further transaction. The head should reach the
 	// replicas while this node has its lease, or other nodes overtake the round.
 	MaxRoundTime = 25 * time.Millisecond
-	// maxHeadBytes is the size of the head from which a round starts no further write.
-	maxHeadBytes = 2 << 20
+	// MaxHeadBytes is the size of the head from which a round starts no further write.
+	MaxHeadBytes = 2 << 20
 	// largeRound is the amount of data above which a round needs a slot of limits.largeRounds. It then
 	// starts no further transaction.
 	largeRound = 4 << 20
@@ -33,7 +33,7 @@ const (
 type round struct {
 	// A round does not know its lane. It reaches the node through the first group of fields, and the state that
 	// outlasts it through the second.
-	cfg               *Config
+	cfg               *engineConfig
 	number            int
 	prefix            string
 	maxRead, maxWrite int64
@@ -54,7 +54,7 @@ type round struct {
 	sighting    *sighting
 	missedAt    *atomic.Pointer[time.Time]
 	// ownReservation is that of the lane. isExclusive is set for the round that it was made for.
-	ownReservation reservation
+	ownReservation Reservation
 	isExclusive    bool
 	// isDirect is set for a direct read. It has a cache of its own and no other state, and must not modify pass.next.
 	isDirect bool
@@ -62,7 +62,7 @@ type round struct {
 	commitErr error
 
 	queue       []*request
-	base        *head
+	base        *Head
 	isNewHead   bool // the lane's last round has ended with another head than base
 	hasCollided bool // another node has committed since the previous round of the attempt
 	finishedAt  time.Time
@@ -93,7 +93,7 @@ type round struct {
 
 // pass is the part of a round that a rollback discards.
 type pass struct {
-	next   *head
+	next   *Head
 	dirty  []*item
 	trees  []string // created in this pass
 	writes bool     // next must be committed
@@ -123,7 +123,7 @@ type progress struct {
 // errRolledBack ends a pass.
 var errRolledBack = errors.New("a transaction was rolled back")
 
-func (a *attempt) newRound(base *head) *round {
+func (a *attempt) newRound(base *Head) *round {
 	l := a.lane
 	l.cache.begin(base)
 	l.writeBacks.markStored(base)
@@ -139,7 +139,7 @@ func (a *attempt) newRound(base *head) *round {
 	}
 	return &round{
 		cfg: l.cfg, number: l.number, prefix: l.prefix, maxRead: max(l.limits.maxRead, maxWrite), maxWrite: maxWrite,
-		maxValue: l.limits.maxValue(), readLocal: l.store.readLocal, ctx: a.ctx, memory: &a.memory,
+		maxValue: l.limits.maxValue(), readLocal: l.store.LocalRecord, ctx: a.ctx, memory: &a.memory,
 		exclusiveSlot: exclusiveSlot, commitErr: l.readRetry.cause,
 		cache: &l.cache, writeBacks: l.writeBacks, waiters: l.waiters, releases: released,
 		allowances: l.allowances, pinsSeen: l.pinsSeen, sighting: &l.sighting, ownReservation: l.ownReservation,
@@ -202,15 +202,15 @@ func (r *round) discard() {
 
 func (r *round) runPass() error {
 	r.discard()
-	r.pass = pass{next: r.base.successor(randomID(), r.cfg.Replica.Origin())}
-	r.pass.next.stamp = firstStamp(r.base, r.cfg.Replica)
-	for key, e := range r.base.entries {
-		if !e.isStored {
-			r.pass.headBytes += e.size(key)
-			r.pass.growth += e.growth
+	r.pass = pass{next: r.base.Successor(randomID(), r.cfg.Replica.Origin())}
+	r.pass.next.Stamp = FirstStamp(r.base, r.cfg.Replica)
+	for key, e := range r.base.Entries {
+		if !e.IsStored {
+			r.pass.headBytes += e.Size(key)
+			r.pass.growth += e.Growth
 		}
 	}
-	r.pass.isHeadFull = r.pass.headBytes >= maxHeadBytes
+	r.pass.isHeadFull = r.pass.headBytes >= MaxHeadBytes
 	if err := r.checkReservation(); err != nil {
 		return err
 	}
@@ -282,7 +282,7 @@ func (r *round) runTransaction(t *Transaction) error {
 	t.Stamp = 0
 	t.Err = r.rejected[t]
 	if t.Err == nil && r.pass.next.State != Ready && !t.isInternal {
-		t.Err = errNotReady(r.number, r.pass.next.State)
+		t.Err = NotReadyError(r.number, r.pass.next.State)
 	}
 	if t.Err != nil {
 		return nil
@@ -364,36 +364,36 @@ func (r *round) buildHead() {
 	}
 	r.markGarbage()
 	next := r.pass.next
-	next.stamp = max(next.stamp, r.newest)
-	next.noteHandover(r.base)
+	next.Stamp = max(next.Stamp, r.newest)
+	next.NoteHandover(r.base)
 	r.updateOwnership()
-	next.entries = make(map[string]*entry, len(r.base.entries)+len(r.pass.dirty))
-	for key, e := range r.base.entries {
-		if !e.isStored || len(next.Pins) > 0 {
-			next.entries[key] = e
+	next.Entries = make(map[string]*Entry, len(r.base.Entries)+len(r.pass.dirty))
+	for key, e := range r.base.Entries {
+		if !e.IsStored || len(next.Pins) > 0 {
+			next.Entries[key] = e
 		}
 	}
 	for _, it := range r.pass.dirty {
-		e := &entry{
-			stamp:       it.stamp,
-			sequence:    next.sequence,
-			writer:      next.writer,
-			isDeleted:   !it.Exists,
-			cause:       it.cause,
-			contentType: it.ContentType,
-			value:       it.Bytes,
-			ends:        it.Ends,
-			omitted:     r.takeOmission(it),
-			isHot:       r.base.entries[it.key] != nil,
-			growth:      it.growth,
+		e := &Entry{
+			Stamp:       it.stamp,
+			Sequence:    next.Sequence,
+			Writer:      next.Writer,
+			IsDeleted:   !it.Exists,
+			Cause:       it.cause,
+			ContentType: it.ContentType,
+			Value:       it.Bytes,
+			Ends:        it.Ends,
+			Omitted:     r.takeOmission(it),
+			IsHot:       r.base.Entries[it.key] != nil,
+			Growth:      it.growth,
 		}
-		if replaced := next.entries[it.key]; replaced != nil {
-			e.growth += replaced.growth
+		if replaced := next.Entries[it.key]; replaced != nil {
+			e.Growth += replaced.Growth
 		}
-		next.entries[it.key] = e
+		next.Entries[it.key] = e
 	}
-	if len(next.entries) == 0 {
-		next.entries = nil // an idle lane keeps this head, and the map has room for the entries of the base
+	if len(next.Entries) == 0 {
+		next.Entries = nil // an idle lane keeps this head, and the map has room for the entries of the base
 	}
-	r.record = next.record()
+	r.record = next.Record()
 }

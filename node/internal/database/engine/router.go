@@ -24,17 +24,15 @@ func (r Router) GetCached(key string) (_ record, known bool) {
 	if number == None {
 		return record{}, false
 	}
-	store := r.Databases.Store
-	local, _ := store.sharedHead(number)
-	view, ok := store.viewOf(number, local)
-	if !ok || shouldAskMajority(store.cfg.Replica.Members.View()) {
+	view, ok := r.Databases.Store.View(number)
+	if !ok {
 		return record{}, false
 	}
 	stored, known := r.Backend.GetCached(key)
 	if !known {
 		return record{}, false
 	}
-	return view.resolve(key, stored, store.cfg.Replica.MayBeExpired)
+	return view.Resolve(key, stored, r.Databases.Store.Config().Replica.MayBeExpired)
 }
 
 // Get implements access.Backend.
@@ -62,22 +60,27 @@ func (r Router) getFromDatabase(ctx context.Context, key string, l level) (resul
 		return result, result.Err != nil
 	}
 	if l == replication.LevelOne {
-		if result, ok := d.Store.getLocal(number, key); ok {
+		if result, ok := d.Engine.GetLocal(number, key); ok {
 			return result, true
 		}
 	}
-	d.Catalogue.awaitCreation(ctx, number)
+	d.Catalogue.AwaitCreation(ctx, number)
+	return d.Engine.Get(ctx, key, l), true
+}
+
+// Get is the coordinator's Get as a transaction. It needs a majority at any level.
+func (e *Engine) Get(ctx context.Context, key string, l level) (result replication.Result) {
 	ctx = replication.EnsureDeadline(ctx)
-	read := &keyUpdate{engine: d.Engine, key: key, kind: editing, level: l}
+	read := &keyUpdate{engine: e, key: key, kind: Editing, level: l}
 	result.Receipt, result.Err = read.execute(ctx)
 	result.Record = read.current
-	return d.Store.completeRead(ctx, result, read.awaitRecord), true
+	return e.store.completeRead(ctx, result, read.awaitRecord)
 }
 
 // completeRead gives the record that a transaction has read the version of its write-back. await may be nil.
-func (s *Store) completeRead(ctx context.Context, result replication.Result, await awaitFunc) replication.Result {
+func (s *storage) completeRead(ctx context.Context, result replication.Result, await awaitFunc) replication.Result {
 	if result.Err != nil {
-		return replication.Result{Err: asRead(result.Err)}
+		return replication.Result{Err: AsRead(result.Err)}
 	}
 	found, ok := s.findVersion(ctx, result.Record, await)
 	switch {
@@ -89,12 +92,12 @@ func (s *Store) completeRead(ctx context.Context, result replication.Result, awa
 		committed := result.Record
 		committed.Version.Dot = version.Dot{}
 		written, err := s.writeBackAlone(ctx, committed, replication.LevelQuorum)
-		if err != nil && isOutOfSpace(err) { // the value is committed even without its write-back
+		if err != nil && IsOutOfSpace(err) { // the value is committed even without its write-back
 			result.Receipt.Version = result.Record.Version
 			break
 		}
 		result.Receipt = written
-		result.Err = asRead(err)
+		result.Err = AsRead(err)
 	}
 	return finishRead(result)
 }
@@ -110,19 +113,20 @@ func finishRead(result replication.Result) replication.Result {
 	return result
 }
 
-// getLocal reads this node's record of key, which is committed but may be stale. Unlike ReadLocal, it ignores entries,
-// because they have no complete version.
-func (s *Store) getLocal(number int, key string) (result replication.Result, ok bool) {
+// GetLocal reads this node's record of key, which is committed but may be stale, or returns false if the read needs
+// Get. Unlike store.Store.ReadLocal, it ignores entries, because they have no complete version.
+func (e *Engine) GetLocal(number int, key string) (result replication.Result, ok bool) {
+	s := e.store
 	view := s.cfg.Replica.Members.View()
-	h, _ := s.sharedHead(number)
-	result.Record, ok = s.readLocal(key)
+	h, _ := s.SharedHead(number)
+	result.Record, ok = s.LocalRecord(key)
 	if !ok || h == nil || h.State != Ready || !view.ServesOne || s.cfg.Replica.MayBeExpired(result.Record.Ends) {
 		return result, false
 	}
-	if isUnconverted(result.Record.Meta()) {
+	if IsUnconverted(result.Record.Meta()) {
 		return result, false
 	}
 	result.Receipt = receipt{Version: result.Record.Version, Acks: 1, N: len(view.Indexes[0])}
-	result.Record.Deleted = !h.isVisible(result.Record.Meta())
+	result.Record.Deleted = !h.IsVisible(result.Record.Meta())
 	return finishRead(result), true
 }

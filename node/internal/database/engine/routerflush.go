@@ -11,34 +11,37 @@ import (
 
 // Flush deletes the keys of a database that start with prefix, or those of all databases if prefix is empty. It
 // returns their number, even with an error. It creates no database, and never deletes plain keys.
-func (d Databases) Flush(ctx context.Context, prefix string) (deleted int, _ error) {
-	numbers, err := d.findFlushable(ctx, prefix)
+func (c *Catalogue) Flush(ctx context.Context, prefix string) (deleted int, _ error) {
+	numbers, err := c.findFlushable(ctx, prefix)
 	if err != nil {
-		return 0, withoutEffect(err)
+		return 0, WithoutEffect(err)
 	}
 	isWhole := prefix == "" || prefix == Prefix(NumberOf(prefix))
-	counts, err := visitAll(numbers, func(number int) (n int, err error) {
+	counts, err := VisitAll(numbers, func(number int) (n int, err error) {
 		if ctx.Err() != nil {
 			return 0, ctx.Err()
 		}
 		if isWhole {
-			n, err = d.flushWhole(ctx, number)
+			n, err = c.flushWhole(ctx, number)
 		} else {
-			n, err = d.flushPart(ctx, number, prefix)
+			n, err = c.engine.FlushPrefix(ctx, number, prefix)
 		}
 		if errors.Is(err, errkind.ErrNoResource) { // a database that has just been dropped is empty
 			return n, nil
 		}
 		return n, err
 	})
-	return sum(counts), err
+	for _, count := range counts {
+		deleted += count
+	}
+	return deleted, err
 }
 
 // findFlushable returns the databases that Flush must empty. It asks a majority, because this node may have missed
 // their creation.
-func (d Databases) findFlushable(ctx context.Context, prefix string) ([]int, error) {
+func (c *Catalogue) findFlushable(ctx context.Context, prefix string) ([]int, error) {
 	if prefix == "" {
-		all, err := d.Catalogue.List(ctx)
+		all, err := c.List(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -48,7 +51,7 @@ func (d Databases) findFlushable(ctx context.Context, prefix string) ([]int, err
 	if number == None {
 		return nil, nil
 	}
-	info, err := d.Catalogue.Info(ctx, number)
+	info, err := c.Info(ctx, number)
 	if err != nil {
 		return nil, err
 	}
@@ -64,28 +67,28 @@ func chooseFlushable(all []Info) (numbers []int, _ error) {
 		case Ready, Unreadable:
 			numbers = append(numbers, info.Number)
 		case Converting, Restoring:
-			return nil, errNotReady(info.Number, info.State)
+			return nil, NotReadyError(info.Number, info.State)
 		}
 	}
 	return numbers, nil
 }
 
 // flushWhole deletes all keys of a database atomically.
-func (d Databases) flushWhole(ctx context.Context, number int) (deleted int, _ error) {
+func (c *Catalogue) flushWhole(ctx context.Context, number int) (deleted int, _ error) {
 	flush := func() error {
 		step, err := replication.NextStep(ctx)
 		if err != nil {
 			return err
 		}
-		return d.Engine.Do(step, number, func(tx *Tx) error {
+		return c.engine.Do(step, number, func(tx *Tx) error {
 			deleted = int(tx.Len())
 			tx.Flush()
 			return nil
 		})
 	}
 	err := flush()
-	if d.Store.isLostHead(err) {
-		if _, err = d.Recovery.ensureHead(ctx, number); err == nil {
+	if c.store.IsLostHead(err) {
+		if _, err = c.recovery.ensureHead(ctx, number); err == nil {
 			err = flush()
 		}
 	}
@@ -95,33 +98,33 @@ func (d Databases) flushWhole(ctx context.Context, number int) (deleted int, _ e
 	// Clients expect the space to be free and the counts to be right afterwards, but they time out on a large
 	// database. The keys are gone either way, and maintenance finishes the sweep. The wait also keeps the sweeps of all
 	// databases from running at the same time.
-	ctx, cancel := context.WithTimeout(ctx, takeoverTime)
+	ctx, cancel := context.WithTimeout(ctx, TakeoverTime)
 	defer cancel()
-	_ = d.Engine.awaitSweep(ctx, number)
+	_ = c.engine.AwaitSweep(ctx, number)
 	return deleted, nil
 }
 
-// flushPart deletes the keys of a database that start with prefix, each in a transaction of its own.
-func (d Databases) flushPart(ctx context.Context, number int, prefix string) (deleted int, _ error) {
-	if err := d.Engine.dropHolds(ctx, number, prefix, ""); err != nil {
+// FlushPrefix deletes the keys of a database that start with prefix, each in a transaction of its own.
+func (e *Engine) FlushPrefix(ctx context.Context, number int, prefix string) (deleted int, _ error) {
+	if err := e.DropHolds(ctx, number, prefix, ""); err != nil {
 		return 0, err
 	}
-	h, err := d.Engine.settle(ctx, number) // the listing sees only records
+	h, err := e.Settle(ctx, number) // the listing sees only records
 	if err != nil {
 		return 0, err
 	}
-	isHidden := func(e replication.Entry) bool { return !h.isVisible(e.Meta) }
+	isHidden := func(e replication.Entry) bool { return !h.IsVisible(e.Meta) }
 	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
 	for ctx.Err() == nil {
 		step, err := replication.NextStep(ctx)
 		if err != nil {
 			return deleted, err
 		}
-		page, err := d.Store.cfg.Coordinator.ListStored(step, span, replication.LevelQuorum)
+		page, err := e.cfg.Coordinator.ListStored(step, span, replication.LevelQuorum)
 		if err != nil {
 			return deleted, err
 		}
-		n, err := d.Engine.deleteListed(ctx, slices.DeleteFunc(page.Keys, isHidden), false)
+		n, err := e.DeleteListed(ctx, slices.DeleteFunc(page.Keys, isHidden), false)
 		deleted += n
 		if err != nil || page.Next == "" {
 			return deleted, err

@@ -32,7 +32,7 @@ const (
 type keyUpdate struct {
 	engine *Engine
 	key    string
-	kind   writeKind
+	kind   WriteKind
 	change change // nil for a read
 	level  level
 
@@ -53,7 +53,7 @@ type keyUpdate struct {
 
 // execute runs u until it has an outcome.
 func (u *keyUpdate) execute(ctx context.Context) (receipt, error) {
-	if u.change != nil && u.kind != overwriting { // CanForward reads the record in the lane
+	if u.change != nil && u.kind != Overwriting { // CanForward reads the record in the lane
 		u.engine.cfg.Replica.Prefetcher.Load(u.KnownKeys(), maxLoadTime, false)
 	}
 	for {
@@ -93,7 +93,7 @@ func (u *keyUpdate) isMajorityEnough() bool {
 }
 
 func (u *keyUpdate) run(tx *Tx) error {
-	if u.kind == editing {
+	if u.kind == Editing {
 		u.current = currentRecord(tx, u.key)
 	} else {
 		u.current = recordOf(tx, u.key, tx.GetToReplace(u.key))
@@ -126,8 +126,8 @@ func (u *keyUpdate) CanForward() bool {
 		return false
 	}
 	u.current = u.found
-	if u.swaps == 0 && u.change != nil && u.kind != overwriting {
-		u.current, _ = u.engine.store.readLocal(u.key) // the owner detects a wrong record
+	if u.swaps == 0 && u.change != nil && u.kind != Overwriting {
+		u.current, _ = u.engine.store.LocalRecord(u.key) // the owner detects a wrong record
 		if !u.current.Version.IsWriteBack() {
 			u.current = record{Key: u.key, Deleted: true}
 		}
@@ -173,7 +173,7 @@ func (u *keyUpdate) SetResult(result []byte) error {
 
 // decodeSwap returns the transaction for the request of a keyUpdate.
 func decodeSwap(r *fields.Reader, number int) Remote {
-	u := &keyUpdate{key: readKey(r, number), kind: writeKind(r.Number())}
+	u := &keyUpdate{key: readKey(r, number), kind: WriteKind(r.Number())}
 	writes := r.Flag()
 	expected := r.Number()
 	next := readRecord(r, u.key)
@@ -186,7 +186,7 @@ func decodeSwap(r *fields.Reader, number int) Remote {
 		}
 	}
 	u.change = func(current record) (record, bool) {
-		return next, writes && (u.kind == overwriting || valueStamp(current) == expected)
+		return next, writes && (u.kind == Overwriting || valueStamp(current) == expected)
 	}
 	return Remote{ReadOnly: !writes, Keys: u, writesThrough: writes && isAsked, Run: func(tx *Tx) ([]byte, error) {
 		err := run(tx)

@@ -22,7 +22,7 @@ func (d Databases) within(ctx context.Context, prefix string, l level) ([]int, e
 		return nil, nil
 	}
 	numbers := d.Store.Local()
-	if l != replication.LevelOne && d.Catalogue.mayLackHeads() {
+	if l != replication.LevelOne && d.Catalogue.MayLackHeads() {
 		all, err := d.Catalogue.List(ctx)
 		if err != nil {
 			return nil, err
@@ -39,24 +39,24 @@ func (d Databases) within(ctx context.Context, prefix string, l level) ([]int, e
 
 // settleWithin returns the heads of the databases within prefix. Unless l is one, all their committed writes
 // are records afterwards.
-func (d Databases) settleWithin(ctx context.Context, prefix string, l level) (map[int]*head, error) {
+func (d Databases) settleWithin(ctx context.Context, prefix string, l level) (map[int]*Head, error) {
 	numbers, err := d.within(ctx, prefix, l)
 	if err != nil {
 		return nil, err
 	}
-	settled, err := visitAll(numbers, func(number int) (h *head, err error) {
+	settled, err := VisitAll(numbers, func(number int) (h *Head, err error) {
 		if l == replication.LevelOne {
-			h = d.Store.localHead(number, nil)
+			h = d.Store.LocalHead(number, nil)
 		}
 		if h == nil {
-			h, err = d.Engine.settle(ctx, number)
+			h, err = d.Engine.Settle(ctx, number)
 		}
-		if d.Store.isLostHead(err) && number != NumberOf(prefix) { // the other databases remain usable
-			return unreadableHead(), nil
+		if d.Store.IsLostHead(err) && number != NumberOf(prefix) { // the other databases remain usable
+			return UnreadableHead(), nil
 		}
 		return h, err
 	})
-	heads := make(map[int]*head)
+	heads := make(map[int]*Head)
 	for i, number := range numbers {
 		heads[number] = settled[i]
 	}
@@ -75,10 +75,10 @@ func (d Databases) Flushed(ctx context.Context, prefix string) func(replication.
 	if len(numbers) == 0 {
 		return nil
 	}
-	found, _ := visitAll(numbers, func(number int) (floor int64, _ error) {
-		if h := d.Store.localHead(number, nil); h != nil && h.Swept == h.Floor {
+	found, _ := VisitAll(numbers, func(number int) (floor int64, _ error) {
+		if h := d.Store.LocalHead(number, nil); h != nil && h.Swept == h.Floor {
 			floor = h.Floor // the last tombstones of the sweep may not have been written back
-		} else if h, err := d.Engine.settle(ctx, number); err == nil {
+		} else if h, err := d.Engine.Settle(ctx, number); err == nil {
 			floor = h.Floor
 		}
 		return floor, nil
@@ -100,20 +100,20 @@ func (r Router) list(
 ) (replication.Listing, receipt, error) {
 	heads, err := r.Databases.settleWithin(ctx, s.Prefix, l)
 	if err != nil {
-		return replication.Listing{}, receipt{}, asRead(err)
+		return replication.Listing{}, receipt{}, AsRead(err)
 	}
 	page, result, err := f(ctx, s, l)
 	return withoutHidden(page, heads), result, err
 }
 
 // withoutHidden removes the records that the databases with the given heads hide.
-func withoutHidden(page replication.Listing, heads map[int]*head) replication.Listing {
+func withoutHidden(page replication.Listing, heads map[int]*Head) replication.Listing {
 	page.Keys = slices.DeleteFunc(page.Keys, func(e replication.Entry) bool {
 		h := heads[NumberOf(e.Key)]
 		if h != nil && h.State == Ready {
-			return !h.isVisible(e.Meta)
+			return !h.IsVisible(e.Meta)
 		}
-		return h != nil && !h.hasPlainValues() && e.Version.IsWriteBack()
+		return h != nil && !h.HasPlainValues() && e.Version.IsWriteBack()
 	})
 	return page
 }
@@ -124,23 +124,16 @@ func (r Router) List(ctx context.Context, span replication.Span, l level) (repli
 	if number == None || !l.AcceptsMajority() || span.Valid() != nil || !r.Databases.Store.HasHead(number) {
 		return r.list(ctx, span, l, r.Backend.List)
 	}
-	e := r.Databases.Engine
-	if page, result, ok := e.listAtOwner(ctx, number, span); ok {
-		return page, result, nil
+	page, err := r.Databases.Engine.ListPage(ctx, number, span)
+	switch {
+	case err != nil:
+		return replication.Listing{}, receipt{}, AsRead(err)
+	case page.IsListed:
+		return page.Listing, page.Receipt, nil
+	case page.Settled != nil:
+		listing, result, err := r.Backend.List(ctx, span, l)
+		return withoutHidden(listing, map[int]*Head{number: page.Settled}), result, err
 	}
-	scan, err := e.beginScan(ctx, number, span, true)
-	if err != nil {
-		return replication.Listing{}, receipt{}, asRead(err)
-	}
-	if page, ok := scan.listCovered(); ok {
-		return page, scan.receipt, nil
-	}
-	if !scan.isCovered { // the entries have just been written back
-		page, result, err := r.Backend.List(ctx, span, l)
-		return withoutHidden(page, map[int]*head{number: scan.head}), result, err
-	}
-	// The local index has failed, or the page would end with a key that has no record yet. beginScan has not waited
-	// for the write-backs of a covered span, so list does.
 	return r.list(ctx, span, l, r.Backend.List)
 }
 
@@ -166,39 +159,40 @@ func (r Router) DeletePrefix(
 	defer func() { end(err) }()
 	heads, err := r.Databases.settleWithin(ctx, deletion.Prefix, replication.LevelQuorum)
 	for number, h := range heads {
-		if err == nil && h.hasPlainValues() { // the write-back of a converted key would replace its tombstone
-			err = errNotReady(number, h.State)
+		if err == nil && h.HasPlainValues() { // the write-back of a converted key would replace its tombstone
+			err = NotReadyError(number, h.State)
 		}
 		// A deletion that continues must keep the elements that were pushed and popped since its start.
-		if err == nil && deletion.Began == nil && h.State == Ready && len(h.holds) > 0 {
-			err = r.Databases.Engine.dropHolds(ctx, number, deletion.Prefix, deletion.After)
+		if err == nil && deletion.Began == nil && h.State == Ready && len(h.Holds) > 0 {
+			err = r.Databases.Engine.DropHolds(ctx, number, deletion.Prefix, deletion.After)
 		}
 	}
 	if err != nil {
-		return replication.PrefixDeleted{}, receipt{}, withoutEffect(err)
+		return replication.PrefixDeleted{}, receipt{}, WithoutEffect(err)
 	}
 	deletion.DeleteAtomic = func(ctx context.Context, entries []replication.Entry) (int, error) {
-		return r.Databases.Engine.deleteListed(ctx, entries, true)
+		return r.Databases.Engine.DeleteListed(ctx, entries, true)
 	}
 	return r.Backend.DeletePrefix(ctx, deletion)
 }
 
-func (e *Engine) dropHolds(ctx context.Context, number int, prefix, after string) error {
+// DropHolds runs Tx.DropHoldsWithin in a transaction of its own.
+func (e *Engine) DropHolds(ctx context.Context, number int, prefix, after string) error {
 	return e.Do(ctx, number, func(tx *Tx) error {
 		tx.DropHoldsWithin(prefix, after)
 		return nil
 	})
 }
 
-// deleteListed deletes keys, each in a transaction of its own. If onlyUnchanged is set, it keeps those that have been
+// DeleteListed deletes keys, each in a transaction of its own. If onlyUnchanged is set, it keeps those that have been
 // written since they were listed.
-func (e *Engine) deleteListed(ctx context.Context, entries []replication.Entry, onlyUnchanged bool) (int, error) {
+func (e *Engine) DeleteListed(ctx context.Context, entries []replication.Entry, onlyUnchanged bool) (int, error) {
 	byNumber := make(map[int][]replication.Entry)
 	for _, listed := range entries {
 		number := NumberOf(listed.Key)
 		byNumber[number] = append(byNumber[number], listed)
 	}
-	counts, err := visitAll(slices.Sorted(maps.Keys(byNumber)), func(number int) (deleted int, _ error) {
+	counts, err := VisitAll(slices.Sorted(maps.Keys(byNumber)), func(number int) (deleted int, _ error) {
 		step, err := replication.NextStep(ctx)
 		if err != nil {
 			return 0, err
@@ -215,7 +209,7 @@ func (e *Engine) deleteListed(ctx context.Context, entries []replication.Entry, 
 		transactions[len(transactions)-1].settles = true
 		e.Execute(step, number, transactions)
 		for _, t := range transactions {
-			if t.Stamp != 0 && !isUnknownOutcome(t.Err) {
+			if t.Stamp != 0 && !IsUnknownOutcome(t.Err) {
 				deleted++
 			}
 			if t.Err != nil {
@@ -237,21 +231,22 @@ func (d Databases) Name(ctx context.Context, key string, l level) (string, error
 	if exists, err := d.Catalogue.Exists(ctx, NumberOf(key), l); !exists {
 		return longname.Name(key, nil), err
 	}
-	stored, _ := d.Store.readLocal(recordKey)
+	stored, _ := d.Store.LocalRecord(recordKey)
 	if len(stored.Value) > 0 {
 		return longname.Name(key, stored.Value), nil
 	}
 	// Only a transaction can distinguish a key without a name record from one that is being deleted or created.
 	var name string
-	err := d.Engine.do(ctx, NumberOf(key), &Transaction{ReadOnly: true, Keys: KeyList{key}, Run: func(tx *Tx) error {
+	t := &Transaction{ReadOnly: true, Keys: KeyList{key}, Run: func(tx *Tx) error {
 		name = ""
 		if tx.GetToReplace(key).Exists {
 			name = tx.Name(key)
 		}
 		return nil
-	}})
-	if err == nil && name == "" {
+	}}
+	d.Engine.Execute(ctx, NumberOf(key), []*Transaction{t})
+	if t.Err == nil && name == "" {
 		return "", replication.ErrNotFound
 	}
-	return name, asRead(err)
+	return name, AsRead(t.Err)
 }

@@ -25,16 +25,17 @@ func placeholderVersion(stamp int64, cause version.Cause) version.Version {
 	if stamp == 0 {
 		return version.Version{}
 	}
-	return version.Version{Timestamp: version.WriteBackAt(stamp, cause), Dot: placeholderDot}
+	return version.Version{Timestamp: version.WriteBackAt(stamp, cause), Dot: PlaceholderDot}
 }
 
-var placeholderDot = version.Dot{Origin: 1, Counter: 1}
+// PlaceholderDot is the dot in the version of a committed value whose write-back is unknown. It must not be changed.
+var PlaceholderDot = version.Dot{Origin: 1, Counter: 1}
 
 // IsPlaceholder reports whether v is the version of a committed value that had no write-back when it was read.
-func IsPlaceholder(v version.Version) bool { return v.IsWriteBack() && v.Dot == placeholderDot }
+func IsPlaceholder(v version.Version) bool { return v.IsWriteBack() && v.Dot == PlaceholderDot }
 
 // isComplete reports whether v has the dot of a write-back.
-func isComplete(v version.Version) bool { return v.IsWriteBack() && v.Dot != placeholderDot }
+func isComplete(v version.Version) bool { return v.IsWriteBack() && v.Dot != PlaceholderDot }
 
 // completeVersion returns the version of this node's record of a value, or else the version of read.
 func (tx *Tx) completeVersion(read record) version.Version {
@@ -50,7 +51,7 @@ func (tx *Tx) completeVersion(read record) version.Version {
 
 // findVersion returns the complete version of a value that a transaction has read, or false if the value has no
 // write-back. await is that of the transaction, and may be nil.
-func (s *Store) findVersion(ctx context.Context, read record, await awaitFunc) (version.Version, bool) {
+func (s *storage) findVersion(ctx context.Context, read record, await awaitFunc) (version.Version, bool) {
 	if isComplete(read.Version) {
 		return read.Version, true
 	}
@@ -73,7 +74,7 @@ func (s *Store) findVersion(ctx context.Context, read record, await awaitFunc) (
 
 // awaitWritten waits until a value that a transaction has written is a record on as many nodes as l needs. await is
 // that of the transaction, and may be nil.
-func (s *Store) awaitWritten(ctx context.Context, written record, l level, await awaitFunc) (receipt, error) {
+func (s *storage) awaitWritten(ctx context.Context, written record, l level, await awaitFunc) (receipt, error) {
 	written.Version.Dot = version.Dot{}
 	if await == nil {
 		return s.writeBackAlone(ctx, written, l)
@@ -97,7 +98,7 @@ func (s *Store) awaitWritten(ctx context.Context, written record, l level, await
 
 // writeBackAlone writes a committed value back without the lane. The deadline of ctx must have started before the
 // transaction.
-func (s *Store) writeBackAlone(ctx context.Context, committed record, l level) (receipt, error) {
+func (s *storage) writeBackAlone(ctx context.Context, committed record, l level) (receipt, error) {
 	records := []record{committed}
 	result, _, err := s.cfg.Coordinator.WriteBack(ctx, records, l) // the lane handles a newer record
 	result.Version = records[0].Version

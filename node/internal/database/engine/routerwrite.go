@@ -12,29 +12,30 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// A root record names its pages, so a client that could write one could read and delete those of others.
-var errRootRecord = errkind.Errorf(errkind.ErrDatabaseState,
+// ErrRootRecord is returned for a write of a root record. Such a record names its pages, so a client that could write
+// one could read and delete those of others.
+var ErrRootRecord = errkind.Errorf(errkind.ErrDatabaseState,
 	"A stream or a large collection can be written only with Redis commands in its database. "+
 		"Nothing was written.")
 
 // Write implements access.Backend.
 func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err error) {
 	if collection.IsPaged(w.ContentType) {
-		return receipt{}, errRootRecord
+		return receipt{}, ErrRootRecord
 	}
-	number, plain, err := r.Databases.Catalogue.beginWrite(ctx, w.Key, w.Level)
+	number, plain, err := r.Databases.Catalogue.BeginWrite(ctx, w.Key, w.Level)
 	if err != nil {
 		return receipt{}, err
 	}
 	if number == None {
-		defer func() { err = plain.finish(ctx, err) }()
+		defer func() { err = plain.Finish(ctx, err) }()
 		return r.Backend.Write(ctx, w)
 	}
-	kind := replacing
+	kind := Replacing
 	if w.If == nil && w.TTL != replication.KeepTTL {
-		kind = overwriting
+		kind = Overwriting
 	}
-	return r.Databases.Engine.update(ctx, w.Key, w.Level, kind, func(current record) (record, bool) {
+	return r.Databases.Engine.Update(ctx, w.Key, w.Level, kind, func(current record) (record, bool) {
 		next := record{Deleted: w.Delete, Value: w.Value, ContentType: w.ContentType}
 		holds := w.If == nil || w.If(current.Meta())
 		switch {
@@ -45,7 +46,7 @@ func (r Router) Write(ctx context.Context, w replication.Write) (_ receipt, err 
 			next.Ends = current.Ends
 			holds = holds && !current.Deleted
 		default:
-			now, _ := r.Databases.Store.cfg.Replica.ClusterTime() // Tx.Put checks that it is known
+			now, _ := r.Databases.Store.Config().Replica.ClusterTime() // Tx.Put checks that it is known
 			next.Ends = now.Add(w.TTL).UnixMilli()
 		}
 		return next, holds
@@ -77,28 +78,29 @@ func (r Router) routeUpdate(
 	ctx context.Context, key string, l level, c change,
 	update func(context.Context, string, level, change) (receipt, error),
 ) (_ receipt, err error) {
-	number, plain, err := r.Databases.Catalogue.beginWrite(ctx, key, l)
+	number, plain, err := r.Databases.Catalogue.BeginWrite(ctx, key, l)
 	switch {
 	case err != nil:
 		return receipt{}, err
 	case number != None:
-		return r.Databases.Engine.update(ctx, key, l, editing, c)
+		return r.Databases.Engine.Update(ctx, key, l, Editing, c)
 	}
-	defer func() { err = plain.finish(ctx, err) }()
+	defer func() { err = plain.Finish(ctx, err) }()
 	return update(ctx, key, l, c)
 }
 
-// writeKind is how a write relates to the previous value of its key.
-type writeKind int
+// WriteKind is how a write relates to the previous value of its key.
+type WriteKind int
 
+// The kinds of write.
 const (
-	replacing   writeKind = iota // such as PUT, which discards the holds of the key
-	editing                      // such as LPUSH, which keeps them if the result is a collection
-	overwriting                  // like replacing, and independent of the previous value
+	Replacing   WriteKind = iota // such as PUT, which discards the holds of the key
+	Editing                      // such as LPUSH, which keeps them if the result is a collection
+	Overwriting                  // like Replacing, and independent of the previous value
 )
 
-// update is the coordinator's Update as a transaction. The commit needs a majority at any level.
-func (e *Engine) update(ctx context.Context, key string, l level, kind writeKind, c change) (receipt, error) {
+// Update is the coordinator's Update as a transaction. The commit needs a majority at any level.
+func (e *Engine) Update(ctx context.Context, key string, l level, kind WriteKind, c change) (receipt, error) {
 	if err := replication.ValidKey(key); err != nil {
 		return receipt{}, err
 	}
@@ -118,7 +120,7 @@ func (e *Engine) update(ctx context.Context, key string, l level, kind writeKind
 	}
 	keyWait := time.Since(began)
 	result, err = e.store.awaitWritten(ctx, u.next, l, u.awaitRecord)
-	if kind == editing { // as for a plain key, only the last step shows the load of this node
+	if kind == Editing { // as for a plain key, only the last step shows the load of this node
 		result.KeyWait = keyWait
 	}
 	if err != nil {
@@ -133,9 +135,9 @@ func (e *Engine) update(ctx context.Context, key string, l level, kind writeKind
 }
 
 // replaceRecord writes next in place of current. As for a plain key, deleting a missing key is a write.
-func replaceRecord(tx *Tx, current, next record, kind writeKind) error {
+func replaceRecord(tx *Tx, current, next record, kind WriteKind) error {
 	keepsValue := !next.Deleted && next.ContentType == current.ContentType && bytes.Equal(next.Value, current.Value)
-	editsMembers := kind == editing && !next.Deleted && collection.TypeOf(next.ContentType) != collection.String
+	editsMembers := kind == Editing && !next.Deleted && collection.TypeOf(next.ContentType) != collection.String
 	if !keepsValue && !editsMembers {
 		tx.DropHolds(current.Key)
 	}
@@ -147,7 +149,7 @@ func replaceRecord(tx *Tx, current, next record, kind writeKind) error {
 		tx.write(tx.load(current.Key), Value{})
 		tx.changesHead = true
 	case collection.IsPaged(next.ContentType) && !keepsValue:
-		return errRootRecord
+		return ErrRootRecord
 	default:
 		if next.Ends < 0 {
 			next.Ends = 1 // any past time has the same effect

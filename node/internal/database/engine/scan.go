@@ -25,13 +25,44 @@ func isInSpan(key string, span replication.Span) bool {
 
 // scan is the request for one page, with a head that was current after that request began.
 type scan struct {
-	cfg  *Config
+	cfg  *engineConfig
 	span replication.Span
 	// began precedes the confirmation of head, so no key that had expired by then was renewed in a later head.
 	began     replication.Instant
-	head      *head
+	head      *Head
 	receipt   receipt
 	isCovered bool
+}
+
+// Page is the result of Engine.ListPage.
+type Page struct {
+	// Listing and Receipt are valid if IsListed is set. Otherwise a majority must list the page.
+	Listing  replication.Listing
+	Receipt  receipt
+	IsListed bool
+	// Settled is then the current head if a majority has all its entries as records. If it is nil, the caller must
+	// call Engine.Settle first.
+	Settled *Head
+}
+
+// ListPage lists a page of a database from the index of the owner or of this node, if either has coverage (A15).
+func (e *Engine) ListPage(ctx context.Context, number int, span replication.Span) (Page, error) {
+	if listing, result, ok := e.listAtOwner(ctx, number, span); ok {
+		return Page{Listing: listing, Receipt: result, IsListed: true}, nil
+	}
+	scan, err := e.beginScan(ctx, number, span, true)
+	if err != nil {
+		return Page{}, err
+	}
+	if listing, ok := scan.listCovered(); ok {
+		return Page{Listing: listing, Receipt: scan.receipt, IsListed: true}, nil
+	}
+	if !scan.isCovered { // the entries have just been written back
+		return Page{Settled: scan.head}, nil
+	}
+	// The local index has failed, or the page would end with a key that has no record yet. beginScan has not waited
+	// for the write-backs of a covered span.
+	return Page{}, nil
 }
 
 // beginScan confirms the head. If the result is not covered and settles is set, a majority has all its entries as
@@ -41,7 +72,7 @@ func (e *Engine) beginScan(ctx context.Context, number int, span replication.Spa
 	t := &Transaction{ReadOnly: true, isInternal: true}
 	t.Run = func(tx *Tx) error {
 		s.head = tx.base
-		s.isCovered = s.head.State == Ready && tx.round.coverage.coversSpan(span) && !s.head.needsRecords(span)
+		s.isCovered = s.head.State == Ready && tx.round.coverage.coversSpan(span) && !needsRecords(s.head, span)
 		t.settles = settles && !s.isCovered
 		return nil
 	}
@@ -54,9 +85,9 @@ func (e *Engine) beginScan(ctx context.Context, number int, span replication.Spa
 
 // needsRecords reports whether the caller of a listing needs the write-back of an entry. It reads the whole name of a
 // shortened key from a record, and only a record has a complete version.
-func (h *head) needsRecords(span replication.Span) bool {
-	for key, e := range h.entries {
-		if !e.isDeleted && (longname.IsRecordKey(key) || !span.KeysOnly && isInSpan(key, span)) {
+func needsRecords(h *Head, span replication.Span) bool {
+	for key, e := range h.Entries {
+		if !e.IsDeleted && (longname.IsRecordKey(key) || !span.KeysOnly && isInSpan(key, span)) {
 			return true
 		}
 	}
@@ -71,7 +102,7 @@ func (s scan) listCovered() (page replication.Listing, ok bool) {
 	}
 	h, span := s.head, s.span
 	isDead := func(e replication.Entry) bool {
-		return !h.isVisible(e.Meta) || s.began.IsExpired(e.Ends) || h.entries[e.Key] != nil
+		return !h.IsVisible(e.Meta) || s.began.IsExpired(e.Ends) || h.Entries[e.Key] != nil
 	}
 	rest := span
 	for range maxRanges {
@@ -99,14 +130,14 @@ func (s scan) listCovered() (page replication.Listing, ok bool) {
 		page.Next = page.Keys[span.Limit-1].Key
 	}
 	// Another node finds the position of a Redis cursor among its records, so a page must end with a key that has one.
-	return page, h.entries[page.Next] == nil
+	return page, h.Entries[page.Next] == nil
 }
 
 // addEntries adds the live entries of span to sorted keys that have none. Unless last is empty, it ends the span.
 func (s scan) addEntries(keys []replication.Entry, span replication.Span, last string) []replication.Entry {
 	before := len(keys)
-	for key, e := range s.head.entries {
-		if isInSpan(key, span) && (last == "" || key <= last) && !e.isDeleted && !s.began.IsExpired(e.ends) {
+	for key, e := range s.head.Entries {
+		if isInSpan(key, span) && (last == "" || key <= last) && !e.IsDeleted && !s.began.IsExpired(e.Ends) {
 			keys = append(keys, replication.Entry{Key: key})
 		}
 	}

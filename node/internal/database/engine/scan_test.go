@@ -18,7 +18,7 @@ import (
 func TestACoveredPageHasTheFirstLiveKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var store storetest.Memory
-		h := &head{State: Ready, Floor: 1, entries: make(map[string]*entry)}
+		h := &Head{State: Ready, Floor: 1, Entries: make(map[string]*Entry)}
 		var live []string
 		for i := range rapid.IntRange(0, 30).Draw(t, "keys") {
 			key := fmt.Sprintf("9/%02d", i)
@@ -36,7 +36,7 @@ func TestACoveredPageHasTheFirstLiveKeys(t *testing.T) {
 			exists := stored == "value"
 			if rapid.IntRange(0, 3).Draw(t, "has an entry") == 0 {
 				exists = rapid.Bool().Draw(t, "exists")
-				h.entries[key] = &entry{stamp: 3, isDeleted: !exists}
+				h.Entries[key] = &Entry{Stamp: 3, IsDeleted: !exists}
 			}
 			if exists {
 				live = append(live, key)
@@ -45,7 +45,7 @@ func TestACoveredPageHasTheFirstLiveKeys(t *testing.T) {
 		span := replication.Span{Prefix: "9/", Limit: rapid.IntRange(1, 12).Draw(t, "limit")}
 		span.After = fmt.Sprintf("9/%02d", rapid.IntRange(0, 9).Draw(t, "after"))
 		live = slices.DeleteFunc(live, func(key string) bool { return key <= span.After })
-		page, ok := scan{cfg: &Config{RangeValues: store.Range}, span: span, head: h, isCovered: true}.listCovered()
+		page, ok := scan{cfg: &engineConfig{RangeValues: store.Range}, span: span, head: h, isCovered: true}.listCovered()
 		var got []string
 		for _, e := range page.Keys {
 			got = append(got, e.Key)
@@ -72,8 +72,8 @@ func TestAListingWaitsForTheRecordsThatItsCallerNeeds(t *testing.T) {
 		{key: "9/other"},
 		{key: nameRecord, keysOnly: true, want: true},
 	} {
-		h := &head{entries: map[string]*entry{c.key: {isDeleted: c.isDeleted}}}
-		if got := h.needsRecords(replication.Span{Prefix: "9/k", KeysOnly: c.keysOnly}); got != c.want {
+		h := &Head{Entries: map[string]*Entry{c.key: {IsDeleted: c.isDeleted}}}
+		if got := needsRecords(h, replication.Span{Prefix: "9/k", KeysOnly: c.keysOnly}); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}
 	}

@@ -75,19 +75,28 @@ func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
 		n := &backupNode{Node: node, t: t}
 		n.must(err)
 		node.Replica.Time.SetAgreed()
-		n.d = New(Config{
-			Coordinator: n, Replica: node.Replica, State: soleMember{}, CacheBytes: 1 << 20, MaxValue: 1 << 20, Logger: hclog.NewNullLogger(),
-			Preload:          func(context.Context, []string) {}, // the records are in memory
-			HasSlowSyncs:     func() bool { return false },
-			RangeValues:      node.Replica.Store.Range,
-			MinOmitted:       8,
-			CheckFeature:     func(membership.Feature) error { return nil },
-			Distance:         func(string) time.Duration { return 0 },
-			HasNotifications: func(string) bool { return false },
-			Redeliver: func(tx *Tx, key string, elements []byte, _ int64) error {
-				tx.Put(key, Value{Exists: true, Bytes: elements})
-				return nil
+		n.d = NewDatabases(DatabasesConfig{
+			Store: StoreConfig{
+				Coordinator:  n,
+				Replica:      node.Replica,
+				Logger:       hclog.NewNullLogger(),
+				Preload:      func(context.Context, []string) {}, // the records are in memory
+				CheckFeature: func(membership.Feature) error { return nil },
 			},
+			Engine: Config{
+				CacheBytes:       1 << 20,
+				MaxValue:         1 << 20,
+				HasSlowSyncs:     func() bool { return false },
+				RangeValues:      node.Replica.Store.Range,
+				MinOmitted:       8,
+				Distance:         func(string) time.Duration { return 0 },
+				HasNotifications: func(string) bool { return false },
+				Redeliver: func(tx *Tx, key string, elements []byte, _ int64) error {
+					tx.Put(key, Value{Exists: true, Bytes: elements})
+					return nil
+				},
+			},
+			Admin: AdminConfig{State: soleMember{}},
 		})
 		var running sync.WaitGroup
 		running.Go(func() { n.d.Run(t.Context()) })
@@ -195,7 +204,7 @@ func TestSnapshotOmitsFlushedAndDroppedRecords(t *testing.T) {
 
 func TestAnAbandonedPinStallsWritersOnlyBriefly(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
-		_, err := n.d.Engine.pin(t.Context(), 9, 1)
+		_, err := n.d.Engine.Pin(t.Context(), 9, 1)
 		n.must(err)
 		began := time.Now()
 		for i := range 4 {
@@ -216,7 +225,7 @@ func NewAdmission(ctx context.Context) *backpressure.Admission {
 
 func TestWriteReleasesItsCapacityWhileItWaitsForABackup(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
-		_, err := n.d.Engine.pin(t.Context(), 9, 1)
+		_, err := n.d.Engine.Pin(t.Context(), 9, 1)
 		n.must(err)
 		n.must(n.set(strings.Repeat("x", maxPinnedBytes/2), "a", "b"))
 		plain := NewAdmission(t.Context())
@@ -250,7 +259,7 @@ func TestRestoreReplacesADatabaseAndExposesNothingPartial(t *testing.T) {
 		}))
 		records, databases := n.snapshot(nil)
 		n.must(n.set("new", "b", "c"))
-		n.must(n.d.Catalogue.Configure(ctx, 9, Settings{}))
+		n.must(n.d.Engine.Configure(ctx, 9, Settings{}))
 		if _, err := n.d.Recovery.BeginRestore(ctx, 9, false); !errors.Is(err, errkind.ErrDatabaseState) {
 			t.Fatalf("without replace: got %v", err)
 		}

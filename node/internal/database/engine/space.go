@@ -87,8 +87,8 @@ func (tx *Tx) admit(usesReserve bool) error {
 		return nil
 	}
 	// The headroom of a disk is small. Entries that do not fit stay in the head, which must keep space for deletes.
-	fitsHeadroom := usesReserve && tx.growth <= baseAllowance && (tx.isRemoval || r.pass.headBytes < maxHeadBytes/2)
-	if err := r.cfg.Coordinator.Writable(); err != nil && !fitsHeadroom && isOutOfSpace(err) {
+	fitsHeadroom := usesReserve && tx.growth <= baseAllowance && (tx.isRemoval || r.pass.headBytes < MaxHeadBytes/2)
+	if err := r.cfg.Coordinator.Writable(); err != nil && !fitsHeadroom && IsOutOfSpace(err) {
 		return err
 	}
 	if t.Policy == nil {
@@ -122,9 +122,9 @@ func (tx *Tx) unstoredGrowth() int64 {
 		}
 	}
 	s := scopeGrowth{prefix: prefix}
-	for key, e := range r.base.entries {
-		if !e.isStored {
-			s.count(key, e.growth)
+	for key, e := range r.base.Entries {
+		if !e.IsStored {
+			s.count(key, e.Growth)
 		}
 	}
 	for _, it := range r.pass.dirty {
@@ -134,4 +134,5 @@ func (tx *Tx) unstoredGrowth() int64 {
 	return s.bytes - tx.growth
 }
 
-func isOutOfSpace(err error) bool { return errkind.Of(err).Class == errkind.NoSpace }
+// IsOutOfSpace reports whether err is caused by a lack of space.
+func IsOutOfSpace(err error) bool { return errkind.Of(err).Class == errkind.NoSpace }

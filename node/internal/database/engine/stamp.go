@@ -9,24 +9,24 @@ import (
 // would lose against a record of the past, such as a tombstone that a node with a fast clock has written
 // before the database was created.
 
-// firstStamp returns the stamp from which a round on base counts.
-func firstStamp(base *head, replica *replication.Replica) int64 {
-	return max(base.stamp, replica.BoundedTimestamp().Wall)
+// FirstStamp returns the stamp from which a round on base counts.
+func FirstStamp(base *Head, replica *replication.Replica) int64 {
+	return max(base.Stamp, replica.BoundedTimestamp().Wall)
 }
 
-// highestLocalWall returns the highest wall time among this node's values and tombstones in a database.
-func (s *Store) highestLocalWall(number int) (wall int64) {
+// HighestLocalWall returns the highest wall time among this node's values and tombstones in a database.
+func (s *Store) HighestLocalWall(number int) (wall int64) {
 	for _, prefix := range Prefixes(number) {
-		for _, meta := range s.localRecords(prefix) {
+		for _, meta := range s.LocalRecords(prefix) {
 			wall = max(wall, meta.Version.Wall)
 		}
 	}
 	return wall
 }
 
-// isBelow reports whether the write-back of e loses against a record with the given timestamp.
-func (e *entry) isBelow(t version.Timestamp) bool {
-	return version.WriteBackAt(e.stamp, e.cause).Compare(t) < 0
+// IsBelow reports whether the write-back of e loses against a record with the given timestamp.
+func (e *Entry) IsBelow(t version.Timestamp) bool {
+	return version.WriteBackAt(e.Stamp, e.Cause).Compare(t) < 0
 }
 
 // restampBlocked writes the entries whose write-backs have lost once more, with a stamp above the winners.

@@ -14,52 +14,59 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Store reads heads and records outside of transactions, and stores write-backs. It is safe for concurrent use.
+// Store reads heads and records outside of transactions. It is safe for concurrent use.
 type Store struct {
-	cfg      *Config
-	statuses [token.MaxDatabase + 1]atomic.Pointer[headStatus]
+	cfg      StoreConfig
+	statuses [token.MaxDatabase + 1]atomic.Pointer[Status]
 }
 
-// headStatus is what this node has last seen of the head of a database. It spares requests and status reports from
+// NewStore returns the store of a node.
+func NewStore(cfg StoreConfig) *Store { return &Store{cfg: cfg} }
+
+// Config returns the argument of New.
+func (s *Store) Config() StoreConfig { return s.cfg }
+
+// Status is what this node has last seen of the head of a database. It spares requests and status reports from
 // reading that head.
-type headStatus struct {
-	headKey string
+type Status struct {
+	HeadKey string // the key of that head
 
 	// The maintainer sets these fields from the local head.
-	isCreated    atomic.Bool // its creation has succeeded
-	isClosed     atomic.Bool // its state is not Ready
-	isUnreadable atomic.Bool // too few members can read it
-	floor        atomic.Int64
+	IsCreated    atomic.Bool  // its creation has succeeded
+	IsClosed     atomic.Bool  // its state is not Ready
+	IsUnreadable atomic.Bool  // too few members can read it
+	Floor        atomic.Int64 // its floor
 
-	// shared is the last result of sharedHead, or nil. decoding is held while it is replaced.
+	// shared is the last result of SharedHead, or nil. decoding is held while it is replaced.
 	shared   atomic.Pointer[versionedHead]
 	decoding sync.Mutex
-	// committed is a recent head that is known to be committed, or nil.
-	committed atomic.Pointer[head]
-	// Only releaseHeads uses these fields, for the tick at which it has first seen committed.
+	// Committed is a recent head that is known to be committed, or nil.
+	Committed atomic.Pointer[Head]
+	// Only ReleaseHeads uses these fields, for the tick at which it has first seen Committed.
 	committedID    uint64
 	committedSince int
 }
 
-func (s *Store) status(number int) *headStatus {
+// Status returns the status of a database, which is always the same object.
+func (s *Store) Status(number int) *Status {
 	if s.statuses[number].Load() == nil {
-		s.statuses[number].CompareAndSwap(nil, &headStatus{headKey: HeadKey(number)})
+		s.statuses[number].CompareAndSwap(nil, &Status{HeadKey: HeadKey(number)})
 	}
 	return s.statuses[number].Load()
 }
 
 // HasHead reports whether this node stores the head of a database. A corrupt head counts.
-func (s *Store) HasHead(number int) bool { return s.isStored(s.status(number).headKey) }
+func (s *Store) HasHead(number int) bool { return s.IsStored(s.Status(number).HeadKey) }
 
-// isStored reports whether this node has a value of key, even a corrupt one.
-func (s *Store) isStored(key string) bool {
+// IsStored reports whether this node has a value of key, even a corrupt one.
+func (s *Store) IsStored(key string) bool {
 	meta, err := s.cfg.Replica.Store.Lookup(key)
 	return !errors.Is(err, replication.ErrNotFound) && (err != nil || !meta.Deleted)
 }
 
 // Local returns the numbers of the databases whose heads this node stores.
 func (s *Store) Local() (numbers []int) {
-	for number, meta := range s.localHeads {
+	for number, meta := range s.LocalHeads {
 		if !meta.Deleted {
 			numbers = append(numbers, number)
 		}
@@ -67,26 +74,26 @@ func (s *Store) Local() (numbers []int) {
 	return numbers
 }
 
-// localHeads yields this node's records of heads, including tombstones, with the numbers of their databases.
-func (s *Store) localHeads(yield func(int, replication.Meta) bool) {
-	for key, meta := range s.localRecords(replication.HeadPrefix) {
-		if number := numberOfHead(key); number != None && !yield(number, meta) {
+// LocalHeads yields this node's records of heads, including tombstones, with the numbers of their databases.
+func (s *Store) LocalHeads(yield func(int, replication.Meta) bool) {
+	for key, meta := range s.LocalRecords(replication.HeadPrefix) {
+		if number := NumberOfHead(key); number != None && !yield(number, meta) {
 			return
 		}
 	}
 }
 
-// localRecords yields this node's records with a prefix, including tombstones.
-func (s *Store) localRecords(prefix string) iter.Seq2[string, replication.Meta] {
+// LocalRecords yields this node's records with a prefix, including tombstones.
+func (s *Store) LocalRecords(prefix string) iter.Seq2[string, replication.Meta] {
 	return recordsOf(s.cfg.Replica.Store, prefix)
 }
 
 func recordsOf(store replication.Store, prefix string) iter.Seq2[string, replication.Meta] {
-	return recordsIn(store, replication.Span{Prefix: prefix})
+	return RecordsIn(store, replication.Span{Prefix: prefix})
 }
 
-// recordsIn yields the records of a span, and ignores its limit.
-func recordsIn(store replication.Store, all replication.Span) iter.Seq2[string, replication.Meta] {
+// RecordsIn yields the records of a span, and ignores its limit.
+func RecordsIn(store replication.Store, all replication.Span) iter.Seq2[string, replication.Meta] {
 	return func(yield func(string, replication.Meta) bool) {
 		span := all
 		span.Limit = replication.MaxSpan
@@ -105,9 +112,9 @@ func recordsIn(store replication.Store, all replication.Span) iter.Seq2[string, 
 	}
 }
 
-// readLocal returns this node's record of key, which is zero apart from the key if there is none. It returns
+// LocalRecord returns this node's record of key, which is zero apart from the key if there is none. It returns
 // false if the record is corrupt or the disk does not respond.
-func (s *Store) readLocal(key string) (record, bool) {
+func (s *Store) LocalRecord(key string) (record, bool) {
 	store := s.cfg.Replica.Store
 	r, isCached, err := store.Cached(key)
 	if !isCached {
@@ -133,55 +140,56 @@ func (s *Store) readLocal(key string) (record, bool) {
 	return r, true
 }
 
-// localHead returns this node's copy of a head, which may be stale or uncommitted, or nil if it is
-// unreadable. known is as for decodeHead.
-func (s *Store) localHead(number int, known *head) *head {
-	r, ok := s.readLocal(s.status(number).headKey)
-	h, err := decodeHead(r, known)
+// LocalHead returns this node's copy of a head, which may be stale or uncommitted, or nil if it is
+// unreadable. known is as for DecodeHead.
+func (s *Store) LocalHead(number int, known *Head) *Head {
+	r, ok := s.LocalRecord(s.Status(number).HeadKey)
+	h, err := DecodeHead(r, known)
 	if !ok || err != nil {
 		return nil
 	}
 	return h
 }
 
-// recentState returns the state of a database whose head this node stores. It reads that head unless the
+// RecentState returns the state of a database whose head this node stores. It reads that head unless the
 // maintainer has last seen it ready, so that the status recovers as soon as a restore has finished.
-func (s *Store) recentState(number int) State {
-	if s.status(number).isUnreadable.Load() {
+func (s *Store) RecentState(number int) State {
+	if s.Status(number).IsUnreadable.Load() {
 		return Unreadable
 	}
-	if s.status(number).isClosed.Load() || !s.status(number).isCreated.Load() {
-		if h := s.localHead(number, nil); h != nil {
+	if s.Status(number).IsClosed.Load() || !s.Status(number).IsCreated.Load() {
+		if h := s.LocalHead(number, nil); h != nil {
 			return cmp.Or(h.State, Dropping) // the head may just have been deleted
 		}
 	}
 	return Ready
 }
 
-// readHead returns the committed head of a database.
-func (s *Store) readHead(ctx context.Context, number int) (*head, error) {
+// ReadHead returns the committed head of a database.
+func (s *Store) ReadHead(ctx context.Context, number int) (*Head, error) {
 	current, _, err := s.cfg.Coordinator.Get(ctx, HeadKey(number), replication.LevelQuorum)
 	if err != nil && !errors.Is(err, replication.ErrNotFound) {
 		return nil, err
 	}
-	return decodeHead(current, nil)
+	return DecodeHead(current, nil)
 }
 
-// readHeadOrDamage is like readHead, but returns a head in the state Unreadable instead of failing if all
+// ReadHeadOrDamage is like ReadHead, but returns a head in the state Unreadable instead of failing if all
 // members are live and too few can read the head.
-func (s *Store) readHeadOrDamage(ctx context.Context, number int) (*head, error) {
-	h, err := s.readHead(ctx, number)
-	if s.isLostHead(err) {
-		return unreadableHead(), nil
+func (s *Store) ReadHeadOrDamage(ctx context.Context, number int) (*Head, error) {
+	h, err := s.ReadHead(ctx, number)
+	if s.IsLostHead(err) {
+		return UnreadableHead(), nil
 	}
 	return h, err
 }
 
-func unreadableHead() *head { return &head{State: Unreadable} }
+// UnreadableHead returns the head that stands for a corrupt one.
+func UnreadableHead() *Head { return &Head{State: Unreadable} }
 
-// isLostHead reports whether err, from a request for a head, shows that waiting for a member would not help.
-func (s *Store) isLostHead(err error) bool {
+// IsLostHead reports whether err, from a request for a head, shows that waiting for a member would not help.
+func (s *Store) IsLostHead(err error) bool {
 	view := s.cfg.Replica.Members.View()
 	isAbsent := func(m replication.Member) bool { return view.InForce(m.ID) && (!m.Live || !m.Synced) }
-	return isDamage(err) && !slices.ContainsFunc(view.Members, isAbsent)
+	return IsDamage(err) && !slices.ContainsFunc(view.Members, isAbsent)
 }

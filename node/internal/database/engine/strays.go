@@ -20,8 +20,8 @@ const maxPendingStrays = sweepBatch
 
 // strayGuard implements replication.StrayGuard.
 type strayGuard struct {
-	store  *Store
-	engine transactor
+	store  *storage
+	engine *Engine
 
 	mu      sync.Mutex // guards pending
 	pending map[string]replication.Meta
@@ -30,32 +30,32 @@ type strayGuard struct {
 // isStray reports whether a plain record must stay out of the database. During a creation, that includes the writes
 // that would otherwise cancel it too late. A value at or below the floor cannot replace a write-back, but nobody would
 // see it.
-func (h *head) isStray(m replication.Meta) bool {
+func isStray(h *Head, m replication.Meta) bool {
 	isClosed := h.State == Ready || h.State == Restoring || h.State == Creating && !h.Converts
 	return isClosed && (m.Version.Wall > h.Floor || !m.Deleted)
 }
 
 // headOf returns this node's head for a client key, or nil.
-func (g *strayGuard) headOf(key string) *head {
+func (g *strayGuard) headOf(key string) *Head {
 	number := NumberOf(key)
 	if number == None || !g.store.HasHead(number) {
 		return nil
 	}
-	h, _ := g.store.sharedHead(number)
+	h, _ := g.store.SharedHead(number)
 	return h
 }
 
 // Ignore implements replication.StrayGuard.
 func (g *strayGuard) Ignore(key string, m replication.Meta) bool {
 	h := g.headOf(key)
-	return h != nil && h.isStray(m) && m.Version.Wall > h.Floor
+	return h != nil && isStray(h, m) && m.Version.Wall > h.Floor
 }
 
 // Reject implements replication.StrayGuard. Only synced members reject records. Any other node may need the pull to
 // reach a majority or to learn that its head is outdated.
 func (g *strayGuard) Reject(key string, m replication.Meta) bool {
 	h := g.headOf(key)
-	if h == nil || !h.isStray(m) {
+	if h == nil || !isStray(h, m) {
 		return false
 	}
 	if view := g.store.cfg.Replica.Members.View(); !view.Synced || !view.InForce(view.Self) {
@@ -71,7 +71,7 @@ func (g *strayGuard) Reject(key string, m replication.Meta) bool {
 
 // run replaces the rejected strays until ctx is done.
 func (g *strayGuard) run(ctx context.Context) {
-	for sleep.For(ctx, tickInterval) == nil {
+	for sleep.For(ctx, TickInterval) == nil {
 		var replacements sync.WaitGroup
 		for key, stray := range g.take() {
 			replacements.Go(func() { _ = g.replace(ctx, key, stray) }) // the next pull delivers it again
@@ -90,11 +90,11 @@ func (g *strayGuard) take() map[string]replication.Meta {
 // replace overwrites a stray with the value of its key.
 func (g *strayGuard) replace(ctx context.Context, key string, stray replication.Meta) error {
 	number := NumberOf(key)
-	if _, err := g.store.readHead(ctx, number); err != nil { // this repairs an outdated local head
+	if _, err := g.store.ReadHead(ctx, number); err != nil { // this repairs an outdated local head
 		return err
 	}
 	return g.engine.administer(ctx, number, func(tx *Tx) error {
-		if tx.head.State == Ready && tx.head.isStray(stray) {
+		if tx.head.State == Ready && isStray(tx.head, stray) {
 			tx.round.newest = max(tx.round.newest, stray.Version.Wall)
 			value := *tx.Get(key)
 			tx.write(tx.load(key), value)

@@ -36,7 +36,7 @@ type sweep struct {
 
 // sweepFlushed returns the sweep of the records below the floor, or nil if there are none.
 func (e *Engine) sweepFlushed(ctx context.Context, number int) (*sweep, error) {
-	h, err := e.settle(ctx, number)
+	h, err := e.Settle(ctx, number)
 	if err != nil || h.Swept == h.Floor {
 		return nil, err
 	}
@@ -188,8 +188,8 @@ func (s *sweep) listFlushed(ctx context.Context) (keys []string, _ error) {
 	return keys, nil
 }
 
-// awaitSweep deletes the records of all earlier flushes.
-func (e *Engine) awaitSweep(ctx context.Context, number int) error {
+// AwaitSweep deletes the records of all earlier flushes.
+func (e *Engine) AwaitSweep(ctx context.Context, number int) error {
 	for s := (*sweep)(nil); ctx.Err() == nil; {
 		step, err := replication.NextStep(ctx)
 		if err == nil && s == nil {

@@ -27,7 +27,7 @@ const (
 // members. An owner that waits for a script or for slow disks still replies as quickly as the others.
 func (l *lane) awaitOwner(b *sentBatch) bool {
 	heardAt := b.sentAt
-	var last *head
+	var last *Head
 	for pause := replication.MinLag + 3*l.cfg.Distance(b.owner); !b.isDoneAfter(pause); {
 		pause = replication.PingInterval
 		l.turnAwayBatches()
@@ -127,7 +127,7 @@ func (b *sentBatch) lacksPollResults(outcomes []outcome) bool {
 
 // takeOver determines the outcomes of a batch without its owner. The requests that have had no effect stay queued.
 func (l *lane) takeOver(b *sentBatch) {
-	var found ownership
+	var found Ownership
 	t := &Transaction{Run: func(tx *Tx) error {
 		o := &tx.control().Ownership
 		found = *o
@@ -143,13 +143,13 @@ func (l *lane) takeOver(b *sentBatch) {
 	err := l.runInternal(context.Background(), t)
 	l.waiters.queues = waiting
 	l.queue = queue
-	l.forwarding.ownership = ownership{}
+	l.forwarding.ownership = Ownership{}
 	l.forwarding.avoidedTerm = b.term
 
 	if errors.Is(err, errReserved) {
 		<-b.done // no term can end during an exclusive run, so only the owner knows the outcomes
 	}
-	m := found.markOf(b.origin)
+	m := found.MarkOf(b.origin)
 	isKnown := err == nil && found.ID == b.ownershipID
 	if isKnown && m.Serial != b.serial {
 		return
@@ -183,18 +183,18 @@ func (l *lane) failUnresolved(b *sentBatch, cause error) {
 			continue
 		}
 		for _, t := range sent {
-			t.Err = errContended
+			t.Err = ErrContended
 			t.Stamp = 0
 			if !t.ReadOnly {
 				t.Err = unknownOutcome(cause)
-				t.Stamp = l.committed.stamp + 1 // the lowest one that is possible
+				t.Stamp = l.committed.Stamp + 1 // the lowest one that is possible
 			}
 		}
 		r.finished = len(sent)
 		if cause != nil {
 			r.awaitResults = func() { time.Sleep(time.Until(b.expiresAt)) }
 		}
-		l.complete(r, errContended)
+		l.complete(r, ErrContended)
 	}
 }
 

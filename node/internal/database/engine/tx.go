@@ -44,8 +44,8 @@ func (v *Value) Encode() []byte {
 // scope of its policy, or if a record cannot be read. All keys must belong to the database.
 type Tx struct {
 	// head is the state that the transaction sees and changes. base is the committed head that precedes it.
-	head, base *head
-	cfg        *Config
+	head, base *Head
+	cfg        *engineConfig
 
 	round       *round
 	transaction *Transaction
@@ -157,7 +157,7 @@ func (tx *Tx) Rename(from, to string) {
 	tx.Put(from, Value{})
 	tx.load(from).cause = version.ByRename
 	tx.Put(to, v)
-	tx.head.holds.rename(from, to)
+	tx.head.Holds.Rename(from, to)
 }
 
 // overwrite writes an internal key without reading it.
@@ -181,7 +181,7 @@ func (tx *Tx) write(it *item, v Value) {
 	if v.Decoded != nil {
 		size = v.Decoded.Size()
 	}
-	overhead := int64(len(it.key)) + entryOverhead
+	overhead := int64(len(it.key)) + EntryOverhead
 	if !it.isDirty {
 		it.isDirty = true
 		it.recorded = tx.findRecorded(it)
@@ -243,21 +243,21 @@ func (tx *Tx) finish() {
 	}
 	r.pass.writes = true
 	r.pass.growth += tx.growth
-	r.pass.next.stamp = max(r.pass.next.stamp, r.newest) + 1
+	r.pass.next.Stamp = max(r.pass.next.Stamp, r.newest) + 1
 	if tx.changesHead {
-		tx.transaction.Stamp = r.pass.next.stamp
+		tx.transaction.Stamp = r.pass.next.Stamp
 	}
 	for _, it := range tx.written {
-		it.stamp = r.pass.next.stamp
+		it.stamp = r.pass.next.Stamp
 		r.pass.serving.noteWrite(it.key)
 	}
 }
 
 // control returns the state of the database for a transaction that changes it.
-func (tx *Tx) control() *control {
+func (tx *Tx) control() *Control {
 	tx.requireLane()
 	tx.changesHead = true
-	return &tx.head.control
+	return &tx.head.Control
 }
 
 // Settings returns the settings of the database.
@@ -276,8 +276,8 @@ func (tx *Tx) Flush() {
 	r := tx.round
 	tx.authorize(checkFlush, r.prefix)
 	// Entries get tombstones, because their write-backs could arrive after the records have been listed.
-	for key, e := range r.base.entries {
-		if !e.isDeleted {
+	for key, e := range r.base.Entries {
+		if !e.IsDeleted {
 			tx.overwrite(key, Value{})
 		}
 	}
@@ -288,9 +288,9 @@ func (tx *Tx) Flush() {
 		tx.write(it, Value{})
 	}
 	r.pass.trees = nil
-	r.pass.next.holds = nil
+	r.pass.next.Holds = nil
 	c := tx.control()
-	c.Floor = r.pass.next.stamp
+	c.Floor = r.pass.next.Stamp
 	c.Keys = 0
 	r.pass.serving.noteFlush()
 }
@@ -308,7 +308,7 @@ func (tx *Tx) Watch(key string) Watch {
 	exists := tx.Get(key).Exists
 	it := tx.load(key)
 	r := tx.round
-	w := Watch{key: key, exists: exists, stamp: it.stamp, asOf: max(r.base.stamp, it.stamp)}
+	w := Watch{key: key, exists: exists, stamp: it.stamp, asOf: max(r.base.Stamp, it.stamp)}
 	// The stamp of the item reveals a later deletion even after the tombstone has been purged.
 	it.watchedUntil = r.began.Add(watchTime).UnixMilli()
 

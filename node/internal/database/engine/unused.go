@@ -22,6 +22,6 @@ func IsEmptyHead(r record) bool {
 	if !replication.IsHeadKey(r.Key) {
 		return false
 	}
-	h, err := decodeHead(r, nil)
-	return err == nil && h.Keys == 0 && len(h.entries) == 0 && len(h.holds) == 0 && h.State != Converting
+	h, err := DecodeHead(r, nil)
+	return err == nil && h.Keys == 0 && len(h.Entries) == 0 && len(h.Holds) == 0 && h.State != Converting
 }

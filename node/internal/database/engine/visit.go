@@ -11,10 +11,10 @@ import (
 // requests, until busy members count as failed.
 const maxVisits = 64
 
-// visitAll calls visit concurrently for items, each of which stands for one database. It starts no further call after
+// VisitAll calls visit concurrently for items, each of which stands for one database. It starts no further call after
 // an error. It returns the first error, or preferably an unknown outcome, because the request may then have had an
 // effect. The results are in the order of items, and include those of failed calls.
-func visitAll[T, R any](items []T, visit func(T) (R, error)) ([]R, error) {
+func VisitAll[T, R any](items []T, visit func(T) (R, error)) ([]R, error) {
 	results := make([]R, len(items))
 	errs := make([]error, len(items))
 	visits, failed := errgroup.WithContext(context.Background())
@@ -28,7 +28,7 @@ func visitAll[T, R any](items []T, visit func(T) (R, error)) ([]R, error) {
 		})
 	}
 	err := visits.Wait()
-	if i := slices.IndexFunc(errs, isUnknownOutcome); i >= 0 {
+	if i := slices.IndexFunc(errs, IsUnknownOutcome); i >= 0 {
 		err = errs[i]
 	}
 	return results, err

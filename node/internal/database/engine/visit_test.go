@@ -21,7 +21,7 @@ func TestRequestsOnAllDatabasesVisitThemConcurrently(t *testing.T) {
 			page, _, err := p.router.List(ctx, replication.Span{Limit: replication.MaxSpan}, replication.LevelQuorum)
 			return len(page.Keys), err
 		},
-		"flush": func(ctx context.Context, p *process) (int, error) { return p.databases.Flush(ctx, "") },
+		"flush": func(ctx context.Context, p *process) (int, error) { return p.databases.Catalogue.Flush(ctx, "") },
 		"delete by prefix": func(ctx context.Context, p *process) (int, error) {
 			done, _, err := p.router.DeletePrefix(ctx, replication.PrefixDeletion{})
 			return done.Keys, err

@@ -99,7 +99,7 @@ func (w *waiters) all() (requests []*request) {
 
 // changedKeys returns the keys that have changed since their waiters last ran, according to h and the local
 // records.
-func (w *waiters) changedKeys(h *head) (keys []string) {
+func (w *waiters) changedKeys(h *Head) (keys []string) {
 	for key, q := range w.queues {
 		if stamp, _ := w.localState(h, key); stamp > q.stamp || h.Floor > q.floor {
 			keys = append(keys, key)
@@ -109,12 +109,12 @@ func (w *waiters) changedKeys(h *head) (keys []string) {
 }
 
 // localState returns the stamp of a key and whether it has a value, according to h and the local record.
-func (w *waiters) localState(h *head, key string) (stamp int64, exists bool) {
-	if e := h.entries[key]; e != nil {
-		return e.stamp, !e.isDeleted
+func (w *waiters) localState(h *Head, key string) (stamp int64, exists bool) {
+	if e := h.Entries[key]; e != nil {
+		return e.Stamp, !e.IsDeleted
 	}
 	if meta, _ := w.lookup(key); meta.Version.IsWriteBack() { // zero without a readable record
-		return meta.Version.Wall, h.isVisible(meta)
+		return meta.Version.Wall, h.IsVisible(meta)
 	}
 	return 0, false
 }
@@ -133,7 +133,7 @@ type waiterHost interface {
 type waiterPass struct {
 	queues map[string]*waitQueue
 	host   waiterHost
-	next   *head
+	next   *Head
 
 	ready []string // the keys whose waiters are still to be served
 	// examined holds what the pass has found out about keys. served holds the waiters that have their result, and
@@ -152,7 +152,7 @@ type examination struct {
 }
 
 // beginPass starts a pass that builds next on base. isNewHead is set if the last round has ended with another head.
-func (w *waiters) beginPass(host waiterHost, base, next *head, isNewHead bool) waiterPass {
+func (w *waiters) beginPass(host waiterHost, base, next *Head, isNewHead bool) waiterPass {
 	p := waiterPass{queues: w.queues, host: host, next: next}
 	if w.hasReadyKeys || isNewHead {
 		p.ready = w.changedKeys(base)
@@ -247,7 +247,7 @@ func (p *waiterPass) serveKey(key string) error {
 		return err
 	}
 	q := p.queues[key]
-	hadTurn := p.next.Turns[key] == p.next.writer
+	hadTurn := p.next.Turns[key] == p.next.Writer
 	isDeferred := it.Exists && p.takeTurn(key, q)
 	var exhausted []string // the groups in which a waiter has found nothing
 	for _, w := range q.requests {
@@ -280,7 +280,7 @@ func (p *waiterPass) serveKey(key string) error {
 // takeTurn ends the claim on an existing key, or reports that its elements are left to another node for now.
 func (p *waiterPass) takeTurn(key string, q *waitQueue) (isDeferred bool) {
 	claimant := p.next.Turns[key]
-	if claimant != 0 && claimant != p.next.writer && (q.deferredAt.IsZero() || time.Since(q.deferredAt) < turnTime) {
+	if claimant != 0 && claimant != p.next.Writer && (q.deferredAt.IsZero() || time.Since(q.deferredAt) < turnTime) {
 		return true
 	}
 	delete(p.next.Turns, key)
@@ -295,12 +295,12 @@ func (p *waiterPass) claimTurn(it *item, q *waitQueue, hadTurn bool) {
 	if p.next.Turns[it.key] != 0 || !hadTurn && !hasMissed || time.Since(oldest.waiter.since) < starvationTime {
 		return
 	}
-	p.next.setTurn(it.key, p.next.writer)
+	p.next.SetTurn(it.key, p.next.Writer)
 	p.hasClaimed = p.hasClaimed || !hadTurn
 }
 
-// setTurn gives the next element of a key to the waiters of the process with the given origin.
-func (h *head) setTurn(key string, origin uint64) {
+// SetTurn gives the next element of a key to the waiters of the process with the given origin.
+func (h *Head) SetTurn(key string, origin uint64) {
 	if h.Turns == nil || len(h.Turns) >= maxTurns {
 		h.Turns = make(map[string]uint64)
 	}

@@ -23,7 +23,7 @@ func TestSweepDoesNotChangeAWatchedKey(t *testing.T) {
 		})
 		n.must(n.set("new", "reused"))
 		do(func(tx *Tx) { tx.Delete("9/reused") })
-		n.must(n.d.Engine.awaitSweep(t.Context(), 9))
+		n.must(n.d.Engine.AwaitSweep(t.Context(), 9))
 		do(func(tx *Tx) {
 			if a, b := tx.HasChanged(swept), tx.HasChanged(reused); a || !b {
 				t.Errorf("got changed=%t for the swept key and %t for the reused one, want false and true", a, b)

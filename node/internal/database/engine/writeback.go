@@ -54,7 +54,7 @@ type writeBacks struct {
 
 	// head is the last committed head, and confirmedAt is a context whose deadline counts from a time at which
 	// it was current.
-	head        *head
+	head        *Head
 	confirmedAt context.Context
 	// stored counts the entries of head that a majority has.
 	stored  int
@@ -95,41 +95,41 @@ func newWriteBacks(origin uint64, store storeFunc, fetch fetchFunc, wake func())
 		store:       store,
 		fetch:       fetch,
 		wake:        wake,
-		head:        new(head),
+		head:        new(Head),
 		confirmedAt: context.Background(),
 		blocked:     make(blockers),
 	}
 }
 
-// markStored copies isStored and flight to the entries of a head that has been decoded. The heads that the lane builds
+// markStored copies IsStored and Flight to the entries of a head that has been decoded. The heads that the lane builds
 // share their entries instead.
-func (w *writeBacks) markStored(h *head) {
+func (w *writeBacks) markStored(h *Head) {
 	if h == w.head {
 		return
 	}
-	for key, e := range h.entries {
-		known := w.head.entries[key]
-		if known == nil || known.stamp != e.stamp {
-			known = &entry{}
+	for key, e := range h.Entries {
+		known := w.head.Entries[key]
+		if known == nil || known.Stamp != e.Stamp {
+			known = &Entry{}
 		}
-		e.isStored = known.isStored
-		e.flight = known.flight
+		e.IsStored = known.IsStored
+		e.Flight = known.Flight
 	}
 }
 
 // markRecord is called with a write-back that a majority has.
 func (w *writeBacks) markRecord(r *record) {
-	if e := w.head.entries[r.Key]; e != nil && e.stamp == r.Version.Wall && !e.isStored {
-		e.isStored = true
+	if e := w.head.Entries[r.Key]; e != nil && e.Stamp == r.Version.Wall && !e.IsStored {
+		e.IsStored = true
 		w.stored++
 	}
 }
 
 // blockedIn yields the entries of h that need a higher stamp, with the timestamp to exceed.
-func (w *writeBacks) blockedIn(h *head) iter.Seq2[string, version.Timestamp] {
+func (w *writeBacks) blockedIn(h *Head) iter.Seq2[string, version.Timestamp] {
 	return func(yield func(string, version.Timestamp) bool) {
 		for key, winner := range w.blocked {
-			if e := h.entries[key]; e != nil && e.isBelow(winner) && !e.lacksValue() && !yield(key, winner) {
+			if e := h.Entries[key]; e != nil && e.IsBelow(winner) && !e.LacksValue() && !yield(key, winner) {
 				return
 			}
 		}
@@ -137,18 +137,18 @@ func (w *writeBacks) blockedIn(h *head) iter.Seq2[string, version.Timestamp] {
 }
 
 // noteHead is called with each head that is known to be committed.
-func (w *writeBacks) noteHead(h *head, confirmedAt context.Context) {
-	w.followsRival = h.sequence > w.head.sequence+1
+func (w *writeBacks) noteHead(h *Head, confirmedAt context.Context) {
+	w.followsRival = h.Sequence > w.head.Sequence+1
 	w.head = h
 	w.confirmedAt = confirmedAt
 	w.stored = 0
-	for _, e := range h.entries {
-		if e.isStored {
+	for _, e := range h.Entries {
+		if e.IsStored {
 			w.stored++
 		}
 	}
 	clear(w.blocked) // the round has given those entries a higher stamp
-	w.isNewHead = len(h.entries) > w.stored
+	w.isNewHead = len(h.Entries) > w.stored
 	switch {
 	case !w.isNewHead:
 	case w.due.IsZero():
@@ -162,17 +162,17 @@ func (w *writeBacks) noteHead(h *head, confirmedAt context.Context) {
 
 // riders returns the write-backs of the entries that next only repeats, and of the replaced ones if they are due.
 // They stay in next even though they travel with it, because read repair can spread a head without its riders.
-func (w *writeBacks) riders(base, next *head) (records []record) {
-	if base != w.head || base.writer != w.origin || w.inFlight != nil {
+func (w *writeBacks) riders(base, next *Head) (records []record) {
+	if base != w.head || base.Writer != w.origin || w.inFlight != nil {
 		return nil
 	}
 	bytes := int64(0)
-	records = make([]record, 0, min(len(base.entries)-w.stored, largeWriteBack/entryOverhead))
-	for key, e := range base.entries {
-		isRider := !e.isStored && e.flight == nil && (w.awaitsRide || next.entries[key] == e) && !e.lacksValue()
-		if isRider && !endsSweep(key, e) && bytes+e.storedSize(key) <= largeWriteBack {
-			records = append(records, e.record(key))
-			bytes += e.storedSize(key)
+	records = make([]record, 0, min(len(base.Entries)-w.stored, largeWriteBack/EntryOverhead))
+	for key, e := range base.Entries {
+		isRider := !e.IsStored && e.Flight == nil && (w.awaitsRide || next.Entries[key] == e) && !e.LacksValue()
+		if isRider && !endsSweep(key, e) && bytes+e.StoredSize(key) <= largeWriteBack {
+			records = append(records, e.Record(key))
+			bytes += e.StoredSize(key)
 		}
 	}
 	return records
@@ -187,7 +187,7 @@ func (w *writeBacks) noteStored(records []record) {
 		w.markRecord(&records[i])
 	}
 	w.noteResult(nil)
-	if w.stored == len(w.head.entries) {
+	if w.stored == len(w.head.Entries) {
 		w.due = time.Time{}
 	}
 }
@@ -202,8 +202,8 @@ func (w *writeBacks) poll() (after time.Duration) {
 	if w.inFlight != nil || w.due.IsZero() {
 		return 0
 	}
-	isOwn := func(e *entry) bool { return e.writer == w.origin || w.head.sequence-e.sequence >= orphanAge }
-	isCold := func(e *entry) bool { return !e.isHot && isOwn(e) }
+	isOwn := func(e *Entry) bool { return e.Writer == w.origin || w.head.Sequence-e.Sequence >= orphanAge }
+	isCold := func(e *Entry) bool { return !e.IsHot && isOwn(e) }
 	after = time.Until(w.due)
 	switch {
 	case after <= 0:
@@ -219,16 +219,16 @@ func (w *writeBacks) poll() (after time.Duration) {
 }
 
 // start starts to write the selected entries of the head back, if they have at least minBytes.
-func (w *writeBacks) start(minBytes int64, selects func(*entry) bool) {
+func (w *writeBacks) start(minBytes int64, selects func(*Entry) bool) {
 	w.inFlight = w.send(minBytes, selects, replication.LevelQuorum, w.wake)
 }
 
 // send is like start, but returns the flight, or nil. It calls onDone once that has its result.
-func (w *writeBacks) send(minBytes int64, selects func(*entry) bool, l level, onDone func()) *flight {
+func (w *writeBacks) send(minBytes int64, selects func(*Entry) bool, l level, onDone func()) *flight {
 	var keys, last []string
 	bytes := int64(0)
-	for key, e := range w.head.entries {
-		if e.isStored || e.flight != nil || !selects(e) {
+	for key, e := range w.head.Entries {
+		if e.IsStored || e.Flight != nil || !selects(e) {
 			continue
 		}
 		if endsSweep(key, e) {
@@ -236,7 +236,7 @@ func (w *writeBacks) send(minBytes int64, selects func(*entry) bool, l level, on
 		} else {
 			keys = append(keys, key)
 		}
-		bytes += e.storedSize(key)
+		bytes += e.StoredSize(key)
 	}
 	if bytes < minBytes {
 		return nil
@@ -246,10 +246,10 @@ func (w *writeBacks) send(minBytes int64, selects func(*entry) bool, l level, on
 	keys = keys[:min(len(keys), maxFlightRecords)]
 	f := &flight{records: make([]record, 0, len(keys)), flightResult: &flightResult{done: make(chan struct{})}}
 	for i := 0; i < len(keys) && f.bytes < maxFlightBytes; i++ {
-		e := w.head.entries[keys[i]]
-		f.records = append(f.records, e.record(keys[i]))
-		f.bytes += e.size(keys[i])
-		e.flight = f.flightResult
+		e := w.head.Entries[keys[i]]
+		f.records = append(f.records, e.Record(keys[i]))
+		f.bytes += e.Size(keys[i])
+		e.Flight = f.flightResult
 	}
 	ctx := w.confirmedAt
 	h := w.head
@@ -270,8 +270,8 @@ func (w *writeBacks) send(minBytes int64, selects func(*entry) bool, l level, on
 
 // endsSweep reports whether an entry deletes a garbage marker. It must be stored after the deletions of the pages,
 // because eviction counts pages without a marker as live data, and would delete other keys to make space.
-func endsSweep(key string, e *entry) bool {
-	return e.isDeleted && strings.HasPrefix(key, garbagePrefix)
+func endsSweep(key string, e *Entry) bool {
+	return e.IsDeleted && strings.HasPrefix(key, GarbagePrefix)
 }
 
 // await waits for the write-back in flight, if any. After an error, the entries stay in the head for a later
@@ -289,8 +289,8 @@ func (w *writeBacks) await() error {
 // collect applies the result of a flight that has finished.
 func (w *writeBacks) collect(f *flight) error {
 	for i := range f.records {
-		if e := w.head.entries[f.records[i].Key]; e != nil && e.flight == f.flightResult {
-			e.flight = nil
+		if e := w.head.Entries[f.records[i].Key]; e != nil && flightOf(e) == f.flightResult {
+			e.Flight = nil
 		}
 	}
 	err := f.err
@@ -320,12 +320,12 @@ func (w *writeBacks) awaitLarge() {
 // settle writes all entries of the head back. If ctx ends first, the write-back in flight continues.
 func (w *writeBacks) settle(ctx context.Context) error {
 	if !w.awaitWriteThroughs(ctx, 0) {
-		return errContended
+		return ErrContended
 	}
 	isEarlier := w.inFlight != nil // its entries get another try if it fails
 	for {
 		if w.inFlight == nil {
-			w.start(1, func(*entry) bool { return true })
+			w.start(1, func(*Entry) bool { return true })
 		}
 		if w.inFlight == nil {
 			return nil
@@ -333,7 +333,7 @@ func (w *writeBacks) settle(ctx context.Context) error {
 		select {
 		case <-w.inFlight.done:
 		case <-ctx.Done():
-			return errContended
+			return ErrContended
 		}
 		if err := w.await(); err != nil && !isEarlier {
 			return err
@@ -364,19 +364,19 @@ func (w *writeBacks) isFailing() bool {
 
 // storeEntries writes entries of a database back to at least a majority. A newer record is usually a later write of
 // the database. It is not if the current head still has an entry below it.
-func (s *Store) storeEntries(ctx context.Context, number int, records []record, l level) (receipt, blockers, error) {
+func (s *storage) storeEntries(ctx context.Context, number int, records []record, l level) (receipt, blockers, error) {
 	result, newer, err := s.cfg.Coordinator.WriteBack(ctx, records, l)
 	if err != nil || len(newer) == 0 {
 		return result, nil, err
 	}
-	current, err := s.readHead(ctx, number)
+	current, err := s.ReadHead(ctx, number)
 	if err != nil {
 		return result, nil, err
 	}
 	blocked := make(blockers)
 	for _, winner := range newer {
 		t := winner.Version.Timestamp
-		if e := current.entries[winner.Key]; e != nil && e.isBelow(t) && t.Compare(blocked[winner.Key]) > 0 {
+		if e := current.Entries[winner.Key]; e != nil && e.IsBelow(t) && t.Compare(blocked[winner.Key]) > 0 {
 			blocked[winner.Key] = t
 		}
 	}

@@ -10,19 +10,19 @@ import (
 
 // An entry that is wrongly marked as stored would leave the head without a write-back (A3).
 func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
-	headOf := func(stamps map[string]int64) *head {
-		h := &head{entries: make(map[string]*entry)}
+	headOf := func(stamps map[string]int64) *Head {
+		h := &Head{Entries: make(map[string]*Entry)}
 		for key, stamp := range stamps {
-			h.entries[key] = &entry{stamp: stamp}
+			h.Entries[key] = &Entry{Stamp: stamp}
 		}
 		return h
 	}
 	w := newWriteBacks(1, nil, nil, nil)
-	want := func(h *head, stored ...string) {
+	want := func(h *Head, stored ...string) {
 		t.Helper()
-		for key, e := range h.entries {
-			if e.isStored != slices.Contains(stored, key) {
-				t.Errorf("%s is marked as stored: %t", key, e.isStored)
+		for key, e := range h.Entries {
+			if e.IsStored != slices.Contains(stored, key) {
+				t.Errorf("%s is marked as stored: %t", key, e.IsStored)
 			}
 		}
 		if w.stored != len(stored) {
@@ -31,7 +31,7 @@ func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
 	}
 	first := headOf(map[string]int64{"kept": 1, "replaced": 2, "dropped": 3, "outdated": 5, "pending": 6})
 	w.noteHead(first, context.Background())
-	written := func(key string, stamp int64) record { return (&entry{stamp: stamp}).record(key) }
+	written := func(key string, stamp int64) record { return (&Entry{Stamp: stamp}).Record(key) }
 	w.noteStored([]record{
 		written("kept", 1), written("kept", 1), written("replaced", 2), written("dropped", 3),
 		written("outdated", 4), written("unknown", 1),
@@ -45,7 +45,7 @@ func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
 }
 
 func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
-	const added, deleted = garbagePrefix + "9/added", garbagePrefix + "9/deleted"
+	const added, deleted = GarbagePrefix + "9/added", GarbagePrefix + "9/deleted"
 	const page = replication.PagePrefix + "9/list~1.0"
 	keysOf := func(records []record) (keys []string) {
 		for _, r := range records {
@@ -59,8 +59,8 @@ func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
 		return receipt{}, nil, nil
 	}
 	w := newWriteBacks(1, store, nil, func() {})
-	h := &head{writer: 1, entries: map[string]*entry{
-		added: {stamp: 1}, deleted: {stamp: 1, isDeleted: true}, page: {stamp: 1, isDeleted: true},
+	h := &Head{Writer: 1, Entries: map[string]*Entry{
+		added: {Stamp: 1}, deleted: {Stamp: 1, IsDeleted: true}, page: {Stamp: 1, IsDeleted: true},
 	}}
 	w.noteHead(h, context.Background())
 	riders := keysOf(w.riders(h, h))

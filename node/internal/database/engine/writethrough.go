@@ -36,6 +36,12 @@ type flightResult struct {
 	err      error
 }
 
+// flightOf returns the write-back that is storing an entry, or nil.
+func flightOf(e *Entry) *flightResult {
+	f, _ := e.Flight.(*flightResult)
+	return f
+}
+
 // awaitKey returns the function that waits for the write-back of key. f may be nil, and so is the result then.
 func (f *flightResult) awaitKey(key string) awaitFunc {
 	if f == nil {
@@ -58,13 +64,13 @@ func (tx *Tx) wantRecord(key string, l level) {
 	r := tx.round
 	t := tx.transaction
 	t.awaitRecord = nil
-	e := r.base.entries[key]
+	e := r.base.Entries[key]
 	switch {
 	case r.isDirect:
-	case tx.load(key).isDirty, e != nil && !e.isStored && e.flight == nil:
+	case tx.load(key).isDirty, e != nil && !e.IsStored && e.Flight == nil:
 		r.pass.wanted = append(r.pass.wanted, wantedRecord{t, key, l})
 	case e != nil:
-		t.awaitRecord = e.flight.awaitKey(key)
+		t.awaitRecord = flightOf(e).awaitKey(key)
 	}
 }
 
@@ -72,22 +78,22 @@ func (tx *Tx) wantRecord(key string, l level) {
 // this node. The result is closed when the write-through has finished, and is nil if none is needed.
 func (w *writeBacks) writeThrough(wanted []wantedRecord, withAll bool) (done <-chan struct{}) {
 	l := replication.LevelQuorum
-	isWanted := make(map[*entry]bool, len(wanted))
+	isWanted := make(map[*Entry]bool, len(wanted))
 	for _, r := range wanted {
-		isWanted[w.head.entries[r.key]] = true
+		isWanted[w.head.Entries[r.key]] = true
 		if r.level == replication.LevelDefault {
 			l = r.level
 		}
 	}
-	selects := func(e *entry) bool { return e.writer == w.origin && (withAll || isWanted[e]) }
+	selects := func(e *Entry) bool { return e.Writer == w.origin && (withAll || isWanted[e]) }
 	// The lane needs no wakeup, because it collects the result before its next round.
 	if f := w.send(1, selects, l, func() {}); f != nil {
 		w.writeThroughs = append(w.writeThroughs, f)
 		done = f.done
 	}
 	for _, r := range wanted {
-		if e := w.head.entries[r.key]; e != nil {
-			r.transaction.awaitRecord = e.flight.awaitKey(r.key)
+		if e := w.head.Entries[r.key]; e != nil {
+			r.transaction.awaitRecord = flightOf(e).awaitKey(r.key)
 		}
 	}
 	return done

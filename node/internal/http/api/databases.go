@@ -186,7 +186,7 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 		return fmt.Errorf("read database: %w", err)
 	}
 	if args.hasAny("redeliver") && info.Settings != settings {
-		if err := a.Databases.Catalogue.Configure(ctx, number, settings); err != nil {
+		if err := a.Databases.Engine.Configure(ctx, number, settings); err != nil {
 			return fmt.Errorf("configure database: %w", err)
 		}
 		info.Settings = settings
