@@ -85,7 +85,7 @@ system_cpu='
   replication/model                     all
   node/internal/cluster/lifecycle/simulation:Planted all
   disk                                  all
-  node/internal/database/engine       all
+  node/internal/database/engine         all
   test/programs                         all
   test/deploy/container                 all
   test/smoke                            all

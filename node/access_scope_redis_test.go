@@ -10,7 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/test/support/resptest"
 )
@@ -231,7 +231,7 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 func TestNoCommandLeavesItsScopeWithinADatabase(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, "admin "+adminToken+"\nwrite "+webToken+" prefix=9/web:\n")
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	admin := n.dialAs(t, adminToken)
 	admin.want("select 9", "+OK", "mset other "+canary+" "+canary+" 1", "+OK", "watch other "+canary, "+OK")
 	_ = admin.SetDeadline(time.Time{}) // it stays open during all examples

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
@@ -67,7 +67,7 @@ func runShared(t testing.TB, tokens string) *sharedNode {
 func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 	t.Helper()
 	var backend access.Backend = n.replication // unlike the router, it works before the node is ready
-	if number := engine.NumberOf(key); number != engine.None && n.databases.Store.HasHead(number) {
+	if number := head.NumberOf(key); number != head.None && n.databases.Store.HasHead(number) {
 		backend = n.router
 	}
 	receipt, err := backend.Write(t.Context(), replication.Write{Key: key, Value: []byte(value), ContentType: web.PlainText})

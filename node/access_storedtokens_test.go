@@ -16,7 +16,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -218,7 +218,7 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 	t.Parallel()
 	nodes, _ := runThreeWithTokens(t, onlyAdmin)
 	n := nodes[0]
-	_, err := n.databases.Catalogue.Create(t.Context(), 1, engine.Settings{})
+	_, err := n.databases.Catalogue.Create(t.Context(), 1, head.Settings{})
 	cluster.Must(t, err)
 	shop := n.createToken(t, "shop", "").Token
 	n.wantStatus(t, adminToken, "PUT /1/local?w=all v", 201)

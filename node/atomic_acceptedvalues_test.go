@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func TestAcceptedValuesOutliveALowerLimit(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", Memory: mediumNode})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	job := strings.Repeat("j", 2*DefaultMaxValue)
 	largest := strings.Repeat("j", 9<<20) // a sorted set stores it twice, which exceeds the usual limit on writes
 	check := func(c atomicClient, want string, command ...string) {

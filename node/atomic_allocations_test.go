@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/cmd/snakes/redis"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func TestAPipelinedAtomicGetMakesFewAllocations(t *testing.T) {
 	const keys, limit = 64, 8
 	a, _, _ := runThree(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	var pipeline []byte
 	for i := range keys {

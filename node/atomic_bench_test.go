@@ -9,13 +9,13 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // BenchmarkAtomic is for profiling. It sends commands from 64 clients to one of three nodes.
 func BenchmarkAtomic(b *testing.B) {
 	a, _, _ := runThree(b, Config{})
-	a.createAtomic(b, engine.Settings{})
+	a.createAtomic(b, head.Settings{})
 	setup := a.dialAtomic(b)
 	const fields = 20_000
 	setup.fill("hash", fields)

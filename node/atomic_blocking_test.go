@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // block sends a blocking command on a new connection, and waits until it has found nothing.
@@ -37,7 +38,7 @@ func (r *running) awaitHolds(t *testing.T, want int) {
 func TestAPushWakesWaitersOnAnotherNodeInOrder(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	first := b.block(t, "blpop other queue 0")
 	second := b.block(t, "blmove queue next left right 0")
 	third := b.block(t, "blmpop 0 1 queue left count 5")
@@ -59,7 +60,7 @@ func TestAPushWakesWaitersOnAnotherNodeInOrder(t *testing.T) {
 func TestBlockingCommandsInPipelinesTransactionsAndScripts(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.wantExec("[nil nil]", "blpop queue 0", "brpoplpush queue other 0")
 	c.want(`eval "return redis.call('brpop', 'queue', 0)" 0`, "nil")
@@ -78,7 +79,7 @@ func TestBlockingCommandsInPipelinesTransactionsAndScripts(t *testing.T) {
 func TestWaitersAreReleasedWithoutTakingElements(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	_ = a.block(t, "brpop queue 0").Close()
 	a.awaitWaiters(t, 0)
 	drained := b.block(t, "brpop queue 0")
@@ -97,7 +98,7 @@ func TestWaitersAreReleasedWithoutTakingElements(t *testing.T) {
 func TestWaitersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	remote := b.block(t, "brpop queue 0")
 	for range 2 {
 		local := a.block(t, "brpop queue 0")
@@ -122,7 +123,7 @@ func TestPopsAreRedeliveredUnlessDeliveredOrDeleted(t *testing.T) {
 	}
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{Redeliver: true})
+	a.createAtomic(t, head.Settings{Redeliver: true})
 	c := a.dialAtomic(t)
 	c.want("rpush queue 1 2 3 4 5", "5")
 	c.want("blpop queue 0", "[queue 1]")
@@ -150,7 +151,7 @@ func TestARevokedTokenReleasesItsWaiter(t *testing.T) {
 	t.Parallel()
 	const admin = "admin " + adminToken + "\n"
 	n := runShared(t, admin+"write "+shopToken+" db=9\n")
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	waiter := atomicClient{n.dialAs(t, shopToken)}
 	waiter.send("brpop queue 0")
 	n.awaitWaiters(t, 1)
@@ -162,7 +163,7 @@ func TestARevokedTokenReleasesItsWaiter(t *testing.T) {
 func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens+"write "+cacheToken+" prefix=9/part\n")
-	n.createAtomic(t, engine.Settings{Redeliver: true})
+	n.createAtomic(t, head.Settings{Redeliver: true})
 	n.transact(t, func(tx *engine.Tx) {
 		for _, key := range []string{"9/jobs", "9/http1", "9/part1"} {
 			tx.Hold(key, []byte("invalid, so it is never redelivered"), 0)
@@ -189,7 +190,7 @@ func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
 func TestInfoCountsAWaiterOnceItHasItsPlace(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	operator := a.dialAtomic(t)
 	awaitBlocked := func(count int) {
 		t.Helper()

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -46,7 +46,7 @@ func TestOneDeleteClearsMoreThanATransactionMayRead(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Bind: loopback, Data: t.TempDir(), Memory: 256 << 20}
 	n := run(t, cfg)
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
 	c.fill("paged", 1000)

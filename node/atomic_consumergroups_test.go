@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func TestAnEntryWakesOneReaderOfEachGroupOnAnotherNode(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.wantExec("[OK OK]", "xgroup create s g $ mkstream", "xgroup create s other $")
 	first := b.block(t, "xreadgroup group g first block 0 streams s >")
@@ -29,7 +29,7 @@ func TestAnEntryWakesOneReaderOfEachGroupOnAnotherNode(t *testing.T) {
 func TestGroupReadersStopWaitingWhenTheirGroupIsGone(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	for line, want := range map[string]string{
 		"del s": "-NOGROUP...", "xgroup destroy s g": "-NOGROUP...", "rename s t": "-NOGROUP...",
@@ -47,7 +47,7 @@ func TestGroupReadersStopWaitingWhenTheirGroupIsGone(t *testing.T) {
 func TestGroupReadersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	producer := a.dialAtomic(t)
 	producer.want("xgroup create s g $ mkstream", "OK")
 	remote := b.block(t, "xreadgroup group g remote block 0 streams s >")
@@ -71,7 +71,7 @@ func TestGroupReadersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 func TestIdleGroupReadersDoNotWrite(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.wantExec("[OK 1]", "xgroup create s g $ mkstream", "xgroup createconsumer s g c")
 	watcher := a.dialAtomic(t)
@@ -87,7 +87,7 @@ func TestIdleGroupReadersDoNotWrite(t *testing.T) {
 func TestAFailedGroupReadDeliversNothing(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.wantExec("[1-0 OK]", "xadd s 1-0 f v", "xgroup create s g 0")
 	c.want("xreadgroup group g c streams s missing > >", "-NOGROUP...")

@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/test/support/cluster"
 )
@@ -214,7 +215,7 @@ func TestListedDatabasesSurviveARestartWithoutAMember(t *testing.T) {
 	awaitStates(t, "3: alive alive alive", a, b, c)
 	awaitTrue(t, "all databases", func() bool {
 		all, err := c.databases.Catalogue.List(t.Context())
-		isPending := func(info engine.Info) bool { return info.State != engine.Ready }
+		isPending := func(info admin.Info) bool { return info.State != head.Ready }
 		return err == nil && len(all) == 4 && !slices.ContainsFunc(all, isPending)
 	})
 	b.stop(t)()

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -24,7 +24,7 @@ func (r *running) awaitPages(t *testing.T, exist bool) {
 func TestKeyspaceEventsNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.want("config set notify-keyspace-events KA", "OK")
 	subscriber := b.dialAtomic(t)
@@ -60,7 +60,7 @@ func TestKeyspaceEventsNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 func TestWatchesNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.fill("big", 500)
 	b.awaitPages(t, true)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // rivals are two nodes that can compete for database 9.
@@ -70,7 +71,7 @@ func runWithFastSyncs(t *testing.T, cfg Config) *running {
 	return started(t, n)
 }
 
-func startRivals(t *testing.T, settings engine.Settings) *rivals {
+func startRivals(t *testing.T, settings head.Settings) *rivals {
 	tokens := savedFile(t, "admin "+adminToken+"\nwrite "+shopToken+" prefix=9/app\n")
 	cfg := Config{Name: "a", TokenFile: tokens, SecretFile: savedFile(t, oldSecret), Bind: loopback, AnyKeys: true}
 	a := runWithFastSyncs(t, cfg)
@@ -91,7 +92,7 @@ func startRivals(t *testing.T, settings engine.Settings) *rivals {
 
 func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{Redeliver: true})
+	r := startRivals(t, head.Settings{Redeliver: true})
 	r.untilForwarded(5, func(sender int, key string) { // a pipeline
 		c := r.admin[sender]
 		c.send("set "+key+" 1", "incr "+key, "lpush "+key+" x", "mget "+key+" missing", "getex "+key+" ex 100")
@@ -165,7 +166,7 @@ func (r *rivals) block(node int, line string) atomicClient {
 
 func TestBlockingCommandsAreForwarded(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	const group, readGroup = "xgroup create KEY g $ mkstream", "xreadgroup group g c block 0 streams KEY >"
 	for _, c := range []struct {
 		before, command, after, want string
@@ -200,7 +201,7 @@ func TestBlockingCommandsAreForwarded(t *testing.T) {
 // A result that does not fit into the mark would be lost with the owner.
 func TestLargeJobsAndMessagesStayOnTheirNode(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	large := strings.Repeat("j", 20<<10)
 	r.admin[0].do("rpush", "jobs", large, large, large, large, large)
 	r.admin[0].do("sadd", "set", large)
@@ -228,7 +229,7 @@ func TestLargeJobsAndMessagesStayOnTheirNode(t *testing.T) {
 
 func TestScriptsThatPublishAreForwarded(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	const publish = "redis.call([[publish]],KEYS[1],redis.call([[incr]],KEYS[1]))"
 	for _, c := range []struct {
 		script, want string
@@ -251,7 +252,7 @@ func TestScriptsThatPublishAreForwarded(t *testing.T) {
 // The client's node publishes the messages of a script, so the owner must not commit one whose messages would be lost.
 func TestAForwardedScriptFailsIfItsNodeCannotPublish(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	const script = "redis.call('publish', KEYS[1], 'news') return redis.call('incr', KEYS[1])"
 	r.untilForwarded(1, func(sender int, key string) {
 		r.nodes[sender].hub.Close()
@@ -266,7 +267,7 @@ func TestAForwardedScriptFailsIfItsNodeCannotPublish(t *testing.T) {
 
 func TestHTTPRequestsAreForwarded(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	// Forwarding may stop between two requests on a slow machine, so each of them can succeed in another attempt.
 	wasForwarded := make(map[int]bool)
 	awaitTrue(t, "each request to be forwarded", func() bool {
@@ -312,7 +313,7 @@ func TestAForwardedPopReturnsTheJobOfADisconnectedWorker(t *testing.T) {
 		t.Skip("only Linux reports that a client has disconnected")
 	}
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	r.untilForwarded(2, func(sender int, key string) { // the pop and its reversal
 		owner := r.admin[1-sender]
 		owner.wantExec("[2 1]", "rpush "+key+" a b", "expire "+key+" 1000")

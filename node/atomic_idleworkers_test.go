@@ -3,13 +3,13 @@ package node
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // A node admits 512 writes at a time, so the final push also shows that waiters hold no admission slot.
 func TestAThousandIdleWorkersWriteNothing(t *testing.T) {
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{Redeliver: true})
+	a.createAtomic(t, head.Settings{Redeliver: true})
 	workers := make([]atomicClient, 1000)
 	for i := range workers {
 		workers[i] = b.dialAtomic(t)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // addEntries appends entries of a megabyte to a stream that has the group g. Their only field is named after it.
@@ -20,7 +20,7 @@ func (c atomicClient) addEntries(stream string, count int) {
 func TestStreamReadsReturnFewerEntriesOnlyAboveTheLimits(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: smallNode}) // a transaction reads at most 20 MB
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	c.addEntries("a", 24)
 	c.addEntries("b", 2)
@@ -48,7 +48,7 @@ func TestStreamReadsReturnFewerEntriesOnlyAboveTheLimits(t *testing.T) {
 func TestAnOversizedReplyFailsBeforeAnExclusiveRun(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	c.addEntries("a", 70)
 	// Maintenance commits too, and so does a read that takes seconds, but an exclusive run always does.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // transact runs a transaction in database 9.
@@ -24,7 +25,7 @@ func (r *running) transact(t *testing.T, f func(*engine.Tx)) {
 func TestLookupsInPagedSetsAreLimited(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.want(`eval "for i = 1, 2000 do redis.call('sadd', 's', i) end" 0`, "nil")
 	c.want("sintercard 3 s s s", "2000")
@@ -34,7 +35,7 @@ func TestLookupsInPagedSetsAreLimited(t *testing.T) {
 func TestDecodedMembersAreLimited(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Memory: mediumNode})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	list := engine.Value{Exists: true, ContentType: collection.List.ContentType()}
 	list.Bytes = []byte("[1" + strings.Repeat(",1", 199_999) + "]")
 	var reads []string

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 )
 
@@ -19,7 +19,7 @@ func (r *running) dialReadOnly(t testing.TB) atomicClient {
 func TestLocalReadsOfAnAtomicDatabaseNeedNoMajority(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	replica := runReplica(t, a, Config{Name: "r"})
 	writer := a.dialAtomic(t)
 	writer.want("set flushed v", "OK")
@@ -63,7 +63,7 @@ func TestLocalReadsOfAnAtomicDatabaseNeedNoMajority(t *testing.T) {
 func TestLocalReadsReplyLikeTransactions(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Name: "a"})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	strict, local := n.dialAtomic(t), n.dialReadOnly(t)
 	keys := []string{"missing", "paged", "sketch", strings.Repeat("long", 300)}
 	strict.fill("paged", 100)
@@ -99,7 +99,7 @@ func TestLocalReadsReplyLikeTransactions(t *testing.T) {
 func TestLocalReadsBecomeTransactionsBehindWritesAndWatches(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Name: "a"})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialReadOnly(t)
 	c.send("get k", "set k 1", "get k", "exists k")
 	for _, want := range []string{"nil", "OK", "1", "1"} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/replication"
 )
@@ -20,7 +21,7 @@ var longName = "cart:" + strings.Repeat("товар", 30) + ":end"
 func TestAnAtomicDatabaseListsWholeNames(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c, other := a.dialAtomic(t), b.dialAtomic(t)
 	listed := "[" + longName + "]"
 	c.want("rpush "+longName+" job", "1")
@@ -56,7 +57,7 @@ func TestAnAtomicDatabaseListsWholeNames(t *testing.T) {
 func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	shortened := strings.TrimPrefix(client.ShortenName("9/"+longName), "9/")
 	c.want("set "+shortened+" 1", "OK")
@@ -77,7 +78,7 @@ func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
 func TestKeyspaceEventsHaveWholeNames(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.want("config set notify-keyspace-events KA", "OK")
 	subscriber := b.dialAtomic(t)
@@ -93,7 +94,7 @@ func TestKeyspaceEventsHaveWholeNames(t *testing.T) {
 func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{AnyKeys: true})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	name := strings.Repeat("k", 300)
 	c.fill(longName, 2500)
@@ -138,7 +139,7 @@ func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 func TestListingsOmitLongKeysThatAreBeingDeleted(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	writer, reader := a.dialAtomic(t), b.dialAtomic(t)
 	forKeys := func(call string) string {
 		return `eval "for i = 1, 100 do ` + call + ` end return 1" 0 ` + longName

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // wantPipeline sends commands in one write, and checks their replies. Both are separated by ", ".
@@ -47,7 +48,7 @@ func (r *rivals) throughEachNode(scenario func(node int, key string, subscriber 
 func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 	t.Parallel()
 	const steps = 100
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	for step, reply := range map[string]string{
 		"incr NAME, publish NAME #":                    "#, ...",
 		"multi, incr NAME, publish NAME #, ping, exec": "OK, QUEUED, QUEUED, QUEUED, [# ... PONG]",
@@ -79,7 +80,7 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 
 func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	const (
 		begin       = "multi, incr NAME, publish NAME discarded, "
 		beginQueued = "OK, QUEUED, QUEUED, "
@@ -108,7 +109,7 @@ func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 
 func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	awaitTrue(t, "database 1 on both nodes", func() bool { // its creation could time out within the pipeline
 		return r.isUsable(0, "1") && r.isUsable(1, "1")
 	})
@@ -129,7 +130,7 @@ func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T)
 func TestAMessageWaitsForTheWritesBeforeIt(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	subscriber, other := n.dialAtomic(t), n.dialAtomic(t)
 	subscriber.want("subscribe news", "[subscribe news 1]")
 	other.want("set warm 1", "OK")

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 	"github.com/protocol7/snakes/node/token"
@@ -25,7 +25,7 @@ func TestEveryFormOfListPopLetsTheWorkerRecordItsJob(t *testing.T) {
 		tokens += fmt.Sprintf("write token-of-the-worker-number-%d prefix=9/%[1]d: max-size=64KiB\n", i)
 	}
 	n := runShared(t, tokens)
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	admin := n.dialAtomicAs(t, adminToken)
 	for i, pop := range pops {
 		admin.want(fmt.Sprintf("rpush %d:jobs job %s job", i, strings.Repeat("j", 62<<10)), "3")
@@ -42,7 +42,7 @@ func TestEveryFormOfListPopLetsTheWorkerRecordItsJob(t *testing.T) {
 func TestScriptsAboveTheLimitsAreReportedInAnAtomicDatabase(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	const script = `eval "local n = 0 for i = 1, 200 do n = n + #string.rep('r', 500000 + i) end" 0`
 	c.want(script, unserved+"the script exceeded its memory limit...")
@@ -61,7 +61,7 @@ func TestTheBusiestKeysIncludeThoseOfScriptsAndBlockingPops(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
 	n.quotas.HotKeys.SamplesAll = true
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	c.fill("paged", 1000) // its pages are not client keys
 	c.want(`eval "redis.call('get', 'paused') return redis.call('rpush', 'queue', 'a', 'b')" 0`, "2")
@@ -87,7 +87,7 @@ func countSlots(l *backpressure.Limiter) (slots int64) {
 func TestTransactionsRaiseTheWriteLimit(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	initial := countSlots(n.limits.Writes) // its last request has to wait, which lets the limit grow
 	awaitTrue(t, "a higher limit", func() bool {
@@ -99,7 +99,7 @@ func TestTransactionsRaiseTheWriteLimit(t *testing.T) {
 func TestTheSlowLogHasTheCommandsOfAnAtomicTransaction(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	c.want("config set slowlog-log-slower-than 1", "OK")
 	c.wantExec("[1]", "incr counted")
@@ -111,7 +111,7 @@ func TestTheSlowLogHasTheCommandsOfAnAtomicTransaction(t *testing.T) {
 func TestAPipelineKeepsItsOrderAcrossDatabases(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	c.send("set k first", "select 0", "get k", "set k second", "select 9", "get k", "flushall", "select 0", "get k")
 	for _, want := range []string{"OK", "OK", "nil", "OK", "OK", "first", "OK", "OK", "nil"} {

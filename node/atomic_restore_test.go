@@ -6,7 +6,8 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -14,7 +15,7 @@ import (
 func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := b.newClient(t, "")
 	var view client.Members
 	reports := func(want ...int) func() bool {
@@ -24,9 +25,9 @@ func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 			return err == nil && slices.Equal(view.RestoringDatabases, want)
 		}
 	}
-	for _, resolve := range []func(*engine.Restore) error{
-		func(r *engine.Restore) error { return r.Finish(t.Context(), nil, false) },
-		func(*engine.Restore) error { return c.DropDatabase(t.Context(), 9, true) },
+	for _, resolve := range []func(*admin.Restore) error{
+		func(r *admin.Restore) error { return r.Finish(t.Context(), nil, false) },
+		func(*admin.Restore) error { return c.DropDatabase(t.Context(), 9, true) },
 	} {
 		restore, err := a.databases.Recovery.BeginRestore(t.Context(), 9, false)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
@@ -76,7 +77,7 @@ func (u *reuseClient) run(t *testing.T, stop chan struct{}) {
 // Connections reuse their calls and transactions. With the race detector, this test also finds any late use of those.
 func TestPipelinesKeepTheirRepliesThroughTimeoutsAndDisconnects(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	start := func(node int) (clients []*reuseClient, stop func()) {
 		var running sync.WaitGroup
 		stopped := make(chan struct{})

@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -31,7 +31,7 @@ func (n *sharedNode) wantResponse(t *testing.T, token, request, want string) {
 func TestManagingAndMonitoringAtomicDatabases(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	for _, path := range []string{"/-/databases", "/-/members", "/-/metrics"} {
 		got := n.askAs(t, shopToken, "GET", path, "")
 		if strings.Contains(got, `"number"`) || strings.Contains(got, `"atomic_databases":`) || strings.Contains(got, `db="9"`) {
@@ -70,7 +70,7 @@ func TestManagingAndMonitoringAtomicDatabases(t *testing.T) {
 func TestKeyRoutesInAnAtomicDatabase(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	redis := n.dialAtomicAs(t, adminToken)
 	send := func(status int, method, target, body string, header ...string) (etag string) {
 		t.Helper()
@@ -135,7 +135,7 @@ func TestKeyRoutesInAnAtomicDatabase(t *testing.T) {
 func TestWatchesAndLocksInAnAtomicDatabase(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{AnyKeys: true})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	c, err := client.New(client.Config{Servers: []string{b.Address()}})
@@ -174,9 +174,9 @@ func TestWatchesAndLocksInAnAtomicDatabase(t *testing.T) {
 func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", AnyKeys: true})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	b := run(t, Config{Name: "b", AnyKeys: true})
-	b.createAtomic(t, engine.Settings{})
+	b.createAtomic(t, head.Settings{})
 	put := func(n *running, path string) {
 		t.Helper()
 		if got := n.ask(t, "PUT", path, n.cfg.Name); !strings.HasPrefix(got, "20") {
@@ -224,7 +224,7 @@ func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
 func TestANewWatchOmitsFlushedKeys(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{AnyKeys: true})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c, err := client.New(client.Config{Servers: []string{a.Address()}})
 	if err != nil {
 		t.Fatal(err)

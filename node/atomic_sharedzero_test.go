@@ -14,7 +14,8 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/test/support/cluster"
 )
@@ -65,7 +66,7 @@ func (r *running) download(t *testing.T) (file string, isShared bool) {
 func TestRedisClientsOfASharedDatabaseZeroAreRefusedUntilTheChoice(t *testing.T) {
 	t.Parallel()
 	n := runUpgraded(t, "cart")
-	awaitTrue(t, "the mark", func() bool { return n.countRecords(engine.SharedMarkKey) == 1 })
+	awaitTrue(t, "the mark", func() bool { return n.countRecords(admin.SharedMarkKey) == 1 })
 	if health := n.databaseHealth(); len(health) > 0 {
 		t.Errorf("got %+v before any Redis client was refused", health)
 	}
@@ -163,7 +164,7 @@ func TestDroppingACopyThatLacksMemoryFreesThatMemory(t *testing.T) {
 	defer copying.Wait()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	copying.Go(func() { _, _ = n.databases.Catalogue.CopyZero(ctx, engine.Settings{}, false) }) // the drop fails it
+	copying.Go(func() { _, _ = n.databases.Catalogue.CopyZero(ctx, head.Settings{}, false) }) // the drop fails it
 	awaitTrue(t, "a full index", func() bool { return n.index.Admit("new", false) != nil })
 	if health := n.databaseHealth(); len(health) != 1 || !health[0].Copying {
 		t.Fatalf("got %+v, want a copy in progress", health)

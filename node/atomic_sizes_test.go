@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/dbhealth"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/internal/http/sizes"
 	"github.com/protocol7/snakes/replication"
@@ -34,7 +34,7 @@ func listedSizes(t *testing.T, response string) map[string]int64 {
 func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialDatabase(t, adminToken, 9)
 	c.want("set small abc", "OK")
 	c.fill("big", 1000) // of 200 bytes each
@@ -156,9 +156,9 @@ var markup = regexp.MustCompile(`(\s|<[^>]*>)+`)
 func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, redisTokens)
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	for _, number := range []int{1, 2, 3, 4, 7} {
-		if _, err := n.databases.Catalogue.Create(t.Context(), number, engine.Settings{}); err != nil {
+		if _, err := n.databases.Catalogue.Create(t.Context(), number, head.Settings{}); err != nil {
 			t.Fatal(err)
 		}
 	}

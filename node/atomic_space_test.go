@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -42,7 +42,7 @@ func (c atomicClient) wantDrainable(t *testing.T) {
 func TestAFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens+"write "+cacheToken+" name=jobs db=9 max-size=1MiB\n")
-	n.createAtomic(t, engine.Settings{Redeliver: true})
+	n.createAtomic(t, head.Settings{Redeliver: true})
 	c := n.dialAtomicAs(t, cacheToken)
 	c.want("set small x", "OK")
 	job := "job" + strings.Repeat("j", 30<<10)
@@ -66,7 +66,7 @@ func TestAFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
 func TestAFullIndexAllowsDraining(t *testing.T) {
 	t.Parallel()
 	n := runSmall(t, smallIndex)
-	n.createAtomic(t, engine.Settings{Redeliver: true})
+	n.createAtomic(t, head.Settings{Redeliver: true})
 	c := n.dialAtomicAs(t, adminToken)
 	c.want("set small x", "OK")
 	c.want("rpush waiting job job job job job job", "6")
@@ -83,7 +83,7 @@ func TestAFullIndexAllowsDraining(t *testing.T) {
 func TestAFullQuotaAllowsRecordingAJobAndLargeRemovals(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens+"write "+cacheToken+" name=jobs db=9 max-size=6MiB\n")
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	admin := n.dialAtomicAs(t, adminToken)
 	job := strings.Repeat("j", 300<<10)
 	admin.do("rpush", "jobs", job)

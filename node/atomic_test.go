@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/redis"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/support/resptest"
 )
 
 // createAtomic creates database 9.
-func (r *running) createAtomic(t testing.TB, settings engine.Settings) {
+func (r *running) createAtomic(t testing.TB, settings head.Settings) {
 	t.Helper()
 	awaitTrue(t, "a ready node", func() bool { return r.status.Ready() == nil })
 	// On a busy machine, a member can miss a deadline. Create is idempotent.
@@ -147,7 +147,7 @@ func (r *running) countRecords(prefix string) (count int) {
 func TestAtomicCommandsOnSeveralKeys(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	x := a.dialAtomic(t)
 	y := b.dialAtomic(t)
 	x.want("msetnx a 1 b 2", "1")
@@ -178,7 +178,7 @@ func TestAtomicCommandsOnSeveralKeys(t *testing.T) {
 func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Memory: smallNode})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.wantExec("[OK -WRONGTYPE ... 2]", "set a 1", "lpush a x", "incr a")
 	c.want(`eval "redis.call('incr', 'a'); error('stop')" 0`, "-ERR ...")
@@ -203,7 +203,7 @@ func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
 func TestAtomicWatchCoversAllKeys(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	watcher := a.dialAtomic(t)
 	rival := b.dialAtomic(t)
 	for change, want := range map[string]string{
@@ -224,7 +224,7 @@ func TestAtomicWatchCoversAllKeys(t *testing.T) {
 func TestAtomicTransfersKeepTheirTotal(t *testing.T) {
 	t.Parallel()
 	nodes := runCluster(t, Config{}, "a", "b", "c")
-	nodes[0].createAtomic(t, engine.Settings{})
+	nodes[0].createAtomic(t, head.Settings{})
 	const total = "local sum = 0; for i = 0, 9 do sum = sum + (redis.call('get', i) or 0) end return sum"
 	var clients sync.WaitGroup
 	for n := range 9 {
@@ -245,7 +245,7 @@ func TestAtomicTransfersKeepTheirTotal(t *testing.T) {
 func TestKeysOfADatabaseAreReachableOverHTTPButNotFromDatabaseZero(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	wantHTTP := func(method, path, body, want string) {
 		t.Helper()
@@ -277,7 +277,7 @@ func TestKeysOfADatabaseAreReachableOverHTTPButNotFromDatabaseZero(t *testing.T)
 func TestPagesAreReclaimed(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	for _, removal := range []string{"del big", "pexpire big 50", "set big text", "flushdb"} {
 		c.fill("first", 500)
@@ -297,12 +297,12 @@ func TestCreatingAndDroppingADatabase(t *testing.T) {
 	a, b := runTwo(t, Config{AnyKeys: true})
 	c := b.dialAtomic(t)
 	b.call(t, "PUT /9/key 1").want("201")
-	if _, err := a.databases.Catalogue.Create(t.Context(), 9, engine.Settings{}); !errors.Is(err, errkind.ErrDatabaseState) {
+	if _, err := a.databases.Catalogue.Create(t.Context(), 9, head.Settings{}); !errors.Is(err, errkind.ErrDatabaseState) {
 		t.Errorf("create with a key: got %v", err)
 	}
 	b.call(t, "DELETE /9/key").want("204")
 	for _, want := range []bool{true, false} {
-		if isNew, err := a.databases.Catalogue.Create(t.Context(), 9, engine.Settings{}); isNew != want || err != nil {
+		if isNew, err := a.databases.Catalogue.Create(t.Context(), 9, head.Settings{}); isNew != want || err != nil {
 			t.Errorf("create: got %t, %v, want %t", isNew, err, want)
 		}
 	}
@@ -321,7 +321,7 @@ func TestCreatingAndDroppingADatabase(t *testing.T) {
 func TestAtomicMessagesAndNotificationsFollowTheCommit(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{Memory: smallNode})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.want("config set notify-keyspace-events KA", "OK")
 	subscriber := b.dialAtomic(t)

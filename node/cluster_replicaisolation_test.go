@@ -10,7 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/verdict"
 )
 
@@ -30,7 +30,7 @@ func runReplica(t *testing.T, member *running, cfg Config) *running {
 func TestASmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", Memory: largeNode})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	r := runReplica(t, a, Config{Name: "r", Memory: smallNode})
 	a.dialAtomic(t).want("setrange large 1999999 v", "2000000")
 	r.dialAtomic(t).want("strlen large", "2000000")
@@ -42,7 +42,7 @@ func TestASmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
 func TestARestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	a.ask(t, "PUT", "/plain", "value")
 	a.dialAtomic(t).want("set atomic value", "OK")
 	r := runReplica(t, a, Config{Name: "r"})
@@ -81,11 +81,11 @@ func TestAStoppedReplicaDoesNotBlockACreation(t *testing.T) {
 			return known.State == membership.Stopped
 		})
 	}
-	_, err := other.databases.Catalogue.Create(t.Context(), 9, engine.Settings{})
+	_, err := other.databases.Catalogue.Create(t.Context(), 9, head.Settings{})
 	if err == nil || !strings.Contains(err.Error(), "--keys any") || !strings.Contains(err.Error(), "snakes forget r'") {
 		t.Errorf("got %v through a replica, want the reason and the command", err)
 	}
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	if _, isKnown := a.membership.Snapshot().Member(r.id); isKnown {
 		t.Error("the replica can return with records from before the creation")
 	}
@@ -159,7 +159,7 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 	fillTo(6800 << 10)
 	awaitState(membership.Joining)
 	awaitTrue(t, "a replica that still reports the reason", isTooSmall)
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	if now, _ := a.membership.Snapshot().Member(r.ID); now.State != membership.Joining {
 		t.Errorf("the replica is %q, want it to stay out", now.State)
 	}

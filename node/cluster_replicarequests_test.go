@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func TestReplicaServesEveryKindOfRequest(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	x := run(t, Config{Name: "x", Join: []string{a.Address()}, Replica: true})
 	awaitTrue(t, "a ready replica that the member knows", func() bool {
 		known, _ := a.membership.Snapshot().Member(x.id)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/service/sentinel"
 	"github.com/protocol7/snakes/node/verdict"
 )
@@ -31,7 +31,7 @@ func rebootAnHourAhead(t *testing.T, stopped, seed *running) *running {
 func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 	t.Parallel()
 	a, b, c := runThree(t, Config{AnyKeys: true})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	databases := []string{"8", "9"} // plain keys and a database
 	for _, db := range databases {
 		for _, key := range []string{"live", "put", "delete", "set", "del"} {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/http/web"
 )
 
@@ -49,7 +50,7 @@ func TestPanicsOfRequestsAndTransactionsAreReported(t *testing.T) {
 		return opened.checkRequest(w, r)
 	}
 	n := started(t, opened)
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	n.wantCrashReport(t, client.Members{}, "snakes_panics_total 0")
 	n.ask(t, http.MethodGet, "/panic", "")
 	n.wantCrashReport(t, client.Members{RecentPanic: true}, "snakes_panics_total 1")

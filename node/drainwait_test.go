@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -132,7 +132,7 @@ func TestAStopContinuesTheWaitOfADrain(t *testing.T) {
 func TestATransactionFinishesDuringADrain(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	for _, isAtomic := range []bool{false, true} {
 		inMulti := a.dialAtomic(t)
 		watching := a.dialAtomic(t)

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func TestOnlyCommandsOnKeysCreateADatabase(t *testing.T) {
@@ -83,7 +83,7 @@ func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
 	if got := c.ask("set key value"); !strings.Contains(got, "snakes db create 5000") {
 		t.Fatalf("got %s, want the command that creates the database", got)
 	}
-	if _, err := a.databases.Catalogue.Create(t.Context(), 5000, engine.Settings{}); err != nil {
+	if _, err := a.databases.Catalogue.Create(t.Context(), 5000, head.Settings{}); err != nil {
 		t.Fatal(err)
 	}
 	c.want("set key value", "OK")

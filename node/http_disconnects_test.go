@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -60,7 +61,7 @@ func runImpatientCluster(t *testing.T) impatientCluster {
 		view := a.members.View()
 		return view.Synced && len(view.Others) == 1 && view.Others[0].Synced && view.InForce(view.Others[0].ID)
 	})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	return impatientCluster{a, t}
 }
 
@@ -178,7 +179,7 @@ func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {
 	n := runImpatientCluster(t)
 	catalogue := n.databases.Catalogue
 	// A member of a busy machine can miss a deadline, so each request is repeated. Only a complete request succeeds.
-	finish := func(method, request string, want engine.Info) {
+	finish := func(method, request string, want admin.Info) {
 		t.Helper()
 		awaitTrue(t, method+" "+request, func() bool {
 			n.send(beforeHandler, method, request)
@@ -189,12 +190,12 @@ func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {
 	markSuspect := func() {
 		awaitTrue(t, "the mark", func() bool { return n.databases.Recovery.MarkSuspect(t.Context(), 7) == nil })
 	}
-	ready := engine.Info{Number: 7, State: engine.Ready}
+	ready := admin.Info{Number: 7, State: head.Ready}
 	finish(http.MethodPut, "/-/databases/7?atomic=true", ready)
 	markSuspect()
 	finish(http.MethodPost, "/-/accept/7", ready)
 	markSuspect()
-	finish(http.MethodDelete, "/-/databases/7", engine.Info{Number: 7, State: engine.Absent})
+	finish(http.MethodDelete, "/-/databases/7", admin.Info{Number: 7, State: head.Absent})
 }
 
 func TestADisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {
@@ -210,7 +211,7 @@ func TestADisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {
 	})
 	awaitTrue(t, "the state of the database", func() bool {
 		info, err := n.databases.Catalogue.Info(t.Context(), 7)
-		if info.State == engine.Creating {
+		if info.State == head.Creating {
 			t.Error("the restore has left its database in the middle of the creation")
 		}
 		return err == nil

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
 )
 
@@ -343,6 +343,6 @@ func forPlainKeysAndADatabase(t *testing.T, test func(t *testing.T, prepare func
 	})
 	t.Run("database", func(t *testing.T) {
 		t.Parallel()
-		test(t, func(r *running) { r.createAtomic(t, engine.Settings{}) })
+		test(t, func(r *running) { r.createAtomic(t, head.Settings{}) })
 	})
 }

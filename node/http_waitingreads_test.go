@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func (r *running) awaitWatchSlots(t *testing.T, want int64) {
@@ -32,7 +32,7 @@ func (r *running) startWait(t *testing.T, path string) *httpCall {
 func TestAWaitingReadReturnsAfterEachKindOfChange(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{AnyKeys: true})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	for _, db := range []string{"5", "9"} {
 		for _, step := range [][2]string{
 			{`["SET","k","` + strings.Repeat("x", 100_000) + `"]`, "200 xx..."},
@@ -60,7 +60,7 @@ func TestAWaitingReadReturnsAfterEachKindOfChange(t *testing.T) {
 func TestAWaitingReadKeepsWaitingIfItsClientKnowsOfTheDelete(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{AnyKeys: true})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	for _, db := range []string{"5", "9"} {
 		path := "/" + db + "/k"
 		for _, removal := range []string{`["DEL","k"]`, `["FLUSHDB"]`, `["PEXPIRE","k",1]`} {
@@ -95,7 +95,7 @@ func TestAWaitingReadKeepsWaitingIfItsClientKnowsOfTheDelete(t *testing.T) {
 func TestWaitingReadsMissNoConcurrentChange(t *testing.T) {
 	t.Parallel()
 	nodes := runCluster(t, Config{}, "a", "b", "c")
-	nodes[0].createAtomic(t, engine.Settings{})
+	nodes[0].createAtomic(t, head.Settings{})
 	for _, path := range []string{"/k", "/9/k"} {
 		tag := ""
 		for i := range 20 {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -44,7 +44,7 @@ func (n *sharedNode) writeAll(t *testing.T, records []replication.Record) {
 	t.Helper()
 	for i := range records {
 		records[i].Version = version.Version{Wall: time.Now().UnixNano(), Dot: n.replication.Replica.NextDot()}
-		if n.databases.Store.HasHead(engine.NumberOf(records[i].Key)) {
+		if n.databases.Store.HasHead(head.NumberOf(records[i].Key)) {
 			records[i].Version.Timestamp = version.WriteBackAt(records[i].Version.Wall, version.ByClient)
 		}
 	}

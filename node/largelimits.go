@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // checkFeature returns why the cluster cannot use a feature, or nil.
@@ -26,7 +27,7 @@ func (n *Node) largestArgument() int64 {
 
 // maxValueOf returns the current limit on the size of the value of a key.
 func (n *Node) maxValueOf(key string) int64 {
-	if number := engine.NumberOf(key); number != engine.None && n.databases.Store.HasHead(number) {
+	if number := head.NumberOf(key); number != head.None && n.databases.Store.HasHead(number) {
 		return n.databases.Engine.MaxValue()
 	}
 	return n.cfg.MaxValue

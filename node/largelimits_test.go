@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 )
 
@@ -18,7 +19,7 @@ const (
 func TestDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{Memory: mediumNode, AnyKeys: true})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	value := strings.Repeat("v", DefaultMaxValue+1)
 	for _, command := range [][]string{
@@ -61,7 +62,7 @@ func TestASmallNodeOrTheFlagKeepsTheLimitOnValues(t *testing.T) {
 	t.Parallel()
 	for _, cfg := range []Config{{Memory: smallNode}, {Memory: largeNode, MaxValue: DefaultMaxValue}} {
 		n := run(t, cfg)
-		n.createAtomic(t, engine.Settings{})
+		n.createAtomic(t, head.Settings{})
 		if got := n.dialAtomic(t).doRetrying("set", "k", strings.Repeat("v", DefaultMaxValue+1)); !strings.HasPrefix(got, "-TOOLARGE") {
 			t.Errorf("got %.300s with %d bytes of memory", got, cfg.Memory)
 		}
@@ -74,7 +75,7 @@ const readMuch = `eval "for i = 1, 100 do redis.call('get', KEYS[1]) end return 
 func TestAScriptAboveTheUsualLimitsRunsOnceAndInOrder(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	c.retry("setrange value 999999 v", "1000000")
 	// A busy node may reject the script and run its neighbours, so each attempt starts from zero.
@@ -105,7 +106,7 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 		largeNode:  {"memory limit of 402653184 bytes"},
 	} {
 		n := run(t, Config{Name: "a", Memory: memory})
-		n.createAtomic(t, engine.Settings{})
+		n.createAtomic(t, head.Settings{})
 		c := n.dialAtomic(t)
 		c.retry("setrange value 999999 v", "1000000")
 		hash := c.doRetrying("script", "load", "redis.call('incr', 'runs') while true do redis.call('get', 'value') end")
@@ -129,7 +130,7 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 func TestAnEndlessLoopGetsNoHigherLimits(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	got := n.dialAtomic(t).doRetrying("eval", "while true do string.rep('v', 1e6) end", "0")
 	if !strings.Contains(got, "memory limit of 50331648 bytes") {
 		t.Errorf("got %s", got)

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/support/cluster"
 )
@@ -18,7 +18,7 @@ func runWithDatabase(t *testing.T, name string, isAtomic bool) *running {
 	n := run(t, Config{Name: name, AnyKeys: true})
 	awaitTrue(t, "a ready node", func() bool { return n.status.Ready() == nil })
 	if isAtomic {
-		_, err := n.databases.Catalogue.Create(t.Context(), 1, engine.Settings{})
+		_, err := n.databases.Catalogue.Create(t.Context(), 1, head.Settings{})
 		cluster.Must(t, err)
 	}
 	return n
@@ -75,7 +75,7 @@ func TestAKeyThatIsOnlyInTheHeadPreventsAMerge(t *testing.T) {
 	t.Parallel()
 	source := runWithDatabase(t, "source", true)
 	source.ask(t, "PUT", "/1/k", "v")
-	head, err := source.store.Get(engine.HeadKey(1))
+	head, err := source.store.Get(head.Key(1))
 	cluster.Must(t, err)
 	n, err := Open(Config{Data: t.TempDir()})
 	cluster.Must(t, err)
@@ -113,7 +113,7 @@ func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 			t.Parallel()
 			other := runWithDatabase(t, "other", false)
 			if row.isAtomicThere {
-				_, err := other.databases.Catalogue.Create(t.Context(), 0, engine.Settings{})
+				_, err := other.databases.Catalogue.Create(t.Context(), 0, head.Settings{})
 				cluster.Must(t, err)
 			}
 			n := runWithDatabase(t, "single", false)

@@ -3,13 +3,13 @@ package node
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func TestRandomKeySkipsExpiredKeys(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c, other := a.dialAtomic(t), b.dialAtomic(t)
 	c.want("set z 1", "OK")
 	c.want(`eval "for i = 1, 5000 do redis.call('set', 'k' .. i, 1, 'px', 1) end return 1" 0`, "1")
@@ -23,7 +23,7 @@ func TestRandomKeySkipsExpiredKeys(t *testing.T) {
 func TestRandomKeyRunsOutsideTransactions(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	c.want("mset a 1 b 2", "OK")
 	const calls = 100
@@ -43,7 +43,7 @@ func TestRandomKeyRunsOutsideTransactions(t *testing.T) {
 func TestRandomKeyFindsAKeyThatIsBeingRenamed(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c, other := a.dialAtomic(t), b.dialAtomic(t)
 	c.want("set a 1", "OK")
 	for range 100 {
@@ -60,7 +60,7 @@ func TestRandomKeyFindsAKeyThatIsBeingRenamed(t *testing.T) {
 func TestRandomKeyConfirmsAnEmptyDatabaseInATransaction(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, engine.Settings{})
+	a.createAtomic(t, head.Settings{})
 	c := a.dialAtomic(t)
 	const calls = 100
 	countTransactions := func(command, reply string) uint64 {

@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func TestDelexInBothKindsOfDatabase(t *testing.T) {
 	t.Parallel()
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	steps := [][2]string{
 		{"delex NAME, delex NAME ifeq a, delex NAME ifne a", "0, 0, 0"},
 		{"set NAME a, delex NAME ifeq b, delex NAME IFNE a, delex NAME IFEQ a, get NAME", "OK, 0, 0, 1, nil"},

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/test/support/cluster"
 )
@@ -40,7 +40,7 @@ func (c atomicClient) wantLarge(replies ...string) {
 func TestPipelinedRequestsDoNotShareTheReplyLimit(t *testing.T) {
 	t.Parallel()
 	const count = 90
-	r := startRivals(t, engine.Settings{})
+	r := startRivals(t, head.Settings{})
 	value := r.admin[0].storeLargeField()
 	c := r.admin[r.compete()]
 	c.send(slices.Repeat([]string{"hget large f"}, 2*count)...)
@@ -55,7 +55,7 @@ func TestAClientMaySendALongPipelineBeforeItReadsLargeReplies(t *testing.T) {
 	t.Parallel()
 	const count, fillers = 40, 400 // both directions exceed the buffers of the sockets
 	n := run(t, Config{Memory: 8 << 30})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	value := n.dialAtomic(t).storeLargeField()
 	c := n.dialAtomic(t)
 	filler := "hexists missing " + strings.Repeat("f", 50_000)
@@ -71,7 +71,7 @@ func TestAPipelineWaitsForItsReaderAndEndsWithItsToken(t *testing.T) {
 	const count = 24 // they fit into one read
 	admin := "admin " + adminToken + "\n"
 	n := runWithTokens(t, Config{}, admin+"write "+shopToken+"\n")
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	r := rivals{t: t, nodes: [2]*running{n.running}}
 	observer, c := r.dial(0, adminToken), r.dial(0, shopToken)
 	observer.storeLargeField()
@@ -92,7 +92,7 @@ func TestAPipelineWaitsForItsReaderAndEndsWithItsToken(t *testing.T) {
 func TestALargeReplyAfterSmallOnesIsNotKeptWithoutMemory(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	reader, writer := n.dialAtomic(t), n.dialAtomic(t)
 	older, newer := strings.Repeat("o", 500_000), strings.Repeat("n", 500_000)
 	memory := n.limits.Responses
@@ -113,7 +113,7 @@ func TestALargeReplyAfterSmallOnesIsNotKeptWithoutMemory(t *testing.T) {
 func TestAPipelineWithAWriteIsNotRepeatedForLackOfMemory(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
-	n.createAtomic(t, engine.Settings{})
+	n.createAtomic(t, head.Settings{})
 	c := n.dialAtomic(t)
 	c.do("set", "large", strings.Repeat("v", 500_000))
 	c.want("get missing", "nil")

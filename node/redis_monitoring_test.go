@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // runWithAtomic returns a single node whose database 9 is atomic.
 func runWithAtomic(t *testing.T) *running {
 	r := run(t, Config{})
-	r.createAtomic(t, engine.Settings{})
+	r.createAtomic(t, head.Settings{})
 	return r
 }
 

@@ -14,7 +14,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/database/admin"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/router"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
@@ -80,7 +84,7 @@ type pausableNode struct {
 	id       string
 	cluster  map[string]*pausableNode
 	store    *storetest.Memory
-	router   engine.Router
+	router   router.Router
 	commands *redis.Server
 	view     atomic.Pointer[replication.View]
 	accepted chan net.Conn
@@ -124,47 +128,47 @@ func createDatabase(t *testing.T, cluster map[string]*pausableNode) {
 	for _, n := range cluster {
 		running.Go(func() { n.router.Databases.Run(ctx) })
 	}
-	if _, err := cluster["b"].router.Databases.Catalogue.Create(ctx, 0, engine.Settings{}); err != nil {
+	if _, err := cluster["b"].router.Databases.Catalogue.Create(ctx, 0, head.Settings{}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // addDatabases sets n.router.
 func (n *pausableNode) addDatabases(t *testing.T) {
-	databases := engine.NewDatabases(engine.DatabasesConfig{
-Store: engine.StoreConfig{
-Coordinator: n.Node,
-Replica: n.Replica,
-Logger: hclog.NewNullLogger(),
-Preload:          func(context.Context, []string) {}, // the records are in memory
-CheckFeature:     func(membership.Feature) error { return nil },
-},
-Engine: engine.Config{
-CacheBytes: 1 << 20,
-WorkBytes: 64 << 20,
-MaxValue: 1 << 20,
-MinOmitted: replication.MinRenewalBytes,
-RangeValues:      pausingStore{n.store, n.pauser}.Range,
-HasSlowSyncs:     func() bool { return false },
-Distance:         func(string) time.Duration { return 0 },
-HasNotifications: func(string) bool { return false },
-Redeliver:        redis.Redeliver,
-Forward: func(_ context.Context, id string, message []byte) ([]byte, error) {
-			n.step()
-			defer n.step()
-			if n.cluster[id].isPaused() {
-				return nil, context.DeadlineExceeded
-			}
-			return n.cluster[id].router.Databases.Engine.HandleForwarded(message)
+	databases := router.New(router.Config{
+		Store: store.Config{
+			Coordinator:  n.Node,
+			Replica:      n.Replica,
+			Logger:       hclog.NewNullLogger(),
+			Preload:      func(context.Context, []string) {}, // the records are in memory
+			CheckFeature: func(membership.Feature) error { return nil },
 		},
-Decode: func(number int, request []byte) (engine.Remote, error) {
-			return n.commands.DecodeForwarded(number, request)
+		Engine: engine.Config{
+			CacheBytes:       1 << 20,
+			WorkBytes:        64 << 20,
+			MaxValue:         1 << 20,
+			MinOmitted:       replication.MinRenewalBytes,
+			RangeValues:      pausingStore{n.store, n.pauser}.Range,
+			HasSlowSyncs:     func() bool { return false },
+			Distance:         func(string) time.Duration { return 0 },
+			HasNotifications: func(string) bool { return false },
+			Redeliver:        redis.Redeliver,
+			Forward: func(_ context.Context, id string, message []byte) ([]byte, error) {
+				n.step()
+				defer n.step()
+				if n.cluster[id].isPaused() {
+					return nil, context.DeadlineExceeded
+				}
+				return n.cluster[id].router.Databases.Engine.HandleForwarded(message)
+			},
+			Decode: func(number int, request []byte) (engine.Remote, error) {
+				return n.commands.DecodeForwarded(number, request)
+			},
 		},
-},
-Admin: engine.AdminConfig{State: syncedState(n.id)},
+		Admin: admin.Config{State: syncedState(n.id)},
 	})
 	t.Cleanup(databases.Engine.Close)
-	n.router = engine.Router{Backend: pausingCoordinator{n.Node, n.pauser}, Databases: databases}
+	n.router = router.Router{Backend: pausingCoordinator{n.Node, n.pauser}, Databases: databases}
 }
 
 // setDown makes n consider the member with the given id as failed, and all others as live.

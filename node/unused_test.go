@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
@@ -15,7 +15,7 @@ func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := run(t, Config{})
-			a.createAtomic(t, engine.Settings{Redeliver: true})
+			a.createAtomic(t, head.Settings{Redeliver: true})
 			c := a.dialAtomic(t)
 			c.want("get key", "nil")
 			if !a.hasOnlyOwnWrites() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
@@ -54,7 +55,7 @@ func (b *blockedCall) serve() {
 		return
 	case s.request != nil: // an HTTP library would repeat the whole request after a disconnect
 		b.Reply = errreply.For(err, s.request.hasWritten())
-	case engine.IsContended(err),
+	case store.IsContended(err),
 		errkind.Of(err).Class == errkind.Unavailable && !errors.Is(err, errkind.ErrDatabaseBusy):
 		// All queue libraries reconnect after a closed connection, whereas an error reply stops some workers.
 		s.server.config.Log.Warn("disconnected a blocked client", "db", b.Names.Number, "error", err)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/router"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
@@ -53,7 +53,7 @@ type Config struct {
 	// Copies serves WAIT and WAITAOF.
 	Copies pipeline.CopyCounter
 	// Databases runs the commands on keys.
-	Databases engine.Databases
+	Databases router.Databases
 	// Now returns the cluster time, by which values expire, and whether this node knows it. ToWall converts
 	// an expiry time to wall time. See replication.ClusterTime.
 	Now    func() (now time.Time, known bool)

@@ -40,7 +40,7 @@ type Store interface {
 type Keeper struct {
 	Dir   string // the data directory
 	Store Store
-	// Past is that of the membership, SeenByMajority that of the monitor, and HasSuspects that of engine.Recovery.
+	// Past is that of the membership, SeenByMajority that of the monitor, and HasSuspects that of admin.Recovery.
 	Past           func(id string) (wasMember, wasVacated bool)
 	SeenByMajority func() func(version.Dot) bool
 	HasSuspects    func(context.Context) (bool, error)

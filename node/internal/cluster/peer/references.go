@@ -9,7 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -57,7 +57,7 @@ func (r *compactRecord) addReferences(minSize int) {
 	case replication.IsHeadKey(r.record.Key):
 		end := 0
 		hasEntry := false
-		for v := range engine.ValuesIn(whole) {
+		for v := range head.ValuesIn(whole) {
 			isLineage := len(v.Key) == 0
 			if isLineage && len(whole) >= replication.LargeMessage {
 				continue // a peer that has skipped one head would need the large values again
@@ -177,7 +177,7 @@ type resolver struct {
 func (s *resolver) complete(ctx context.Context, r *compactRecord) (replication.Record, error) {
 	if !s.findValues(r) && r.referredBytes() >= replication.LargeMessage && s.Transfers.IsReceiving() {
 		s.Transfers.Await(ctx, func() bool { // no head arrives after a newer one
-			return s.findValues(r) || s.loaded[engine.HeadKeyOf(r.record.Key)].Compare(r.record.Version) > 0
+			return s.findValues(r) || s.loaded[head.KeyOf(r.record.Key)].Compare(r.record.Version) > 0
 		})
 	}
 	if !s.hasValues(r) {
@@ -214,16 +214,16 @@ func (s *resolver) findValues(r *compactRecord) (hasAll bool) {
 		s.loaded = make(map[string]version.Version)
 	}
 	// After any error, the Client sends the whole record.
-	key := engine.HeadKeyOf(r.record.Key)
+	key := head.KeyOf(r.record.Key)
 	if current, err := s.Replica.Lookup(key); err == nil && current.Version != s.loaded[key] {
 		stored, _ := s.Replica.Fetch(key)
 		s.loaded[key] = current.Version
 		s.unscanned = append(s.unscanned, stored.Value)
 	}
-	for _, head := range s.unscanned {
-		for v := range engine.ValuesIn(head) {
+	for _, encoded := range s.unscanned {
+		for v := range head.ValuesIn(encoded) {
 			if v.End-v.Start >= minReferredBytes {
-				s.values[valueID(v.Key, v.Stamp)] = head[v.Start:v.End]
+				s.values[valueID(v.Key, v.Stamp)] = encoded[v.Start:v.End]
 			}
 		}
 	}

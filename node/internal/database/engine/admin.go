@@ -1,28 +1,19 @@
 package engine
 
-import "context"
+import (
+	"context"
 
-// Transactor is the part of engine.Engine that this package uses.
-type Transactor interface {
-	Do(ctx context.Context, number int, run func(*Tx) error) error
-	Administer(ctx context.Context, number int, run func(AdminTx) error) error
-	Configure(ctx context.Context, number int, settings Settings) error
-	FlushPrefix(ctx context.Context, number int, prefix string) (deleted int, _ error)
-	Settle(ctx context.Context, number int) (*Head, error)
-	AwaitSweep(ctx context.Context, number int) error
-	Pin(ctx context.Context, number int, id uint64) (*Head, error)
-	Unpin(ctx context.Context, number int, id uint64) (*Head, error)
-	HasFailingWriteBacks(number int) bool
-}
+	"github.com/protocol7/snakes/node/internal/database/head"
+)
 
 // AdminTx is a transaction of the catalogue or of recovery. It has no policy, and can change the state of its database.
 type AdminTx struct{ *Tx }
 
 // Head returns the state that the transaction sees. A change to it lasts only if ChangeHead has been called.
-func (tx AdminTx) Head() *Head { return tx.head }
+func (tx AdminTx) Head() *head.Head { return tx.head }
 
 // ChangeHead is like Head, and makes the transaction commit.
-func (tx AdminTx) ChangeHead() *Head {
+func (tx AdminTx) ChangeHead() *head.Head {
 	tx.control()
 	return tx.head
 }
@@ -53,7 +44,7 @@ func (e *Engine) Administer(ctx context.Context, number int, run func(AdminTx) e
 }
 
 // Configure changes the settings of a database.
-func (e *Engine) Configure(ctx context.Context, number int, settings Settings) error {
+func (e *Engine) Configure(ctx context.Context, number int, settings head.Settings) error {
 	return e.Do(ctx, number, func(tx *Tx) error {
 		if tx.Settings() != settings {
 			tx.control().Settings = settings
@@ -68,7 +59,7 @@ func (e *Engine) administer(ctx context.Context, number int, run func(tx *Tx) er
 }
 
 // Settle returns the current head of a database, once a majority has all its entries as records.
-func (e *Engine) Settle(ctx context.Context, number int) (h *Head, _ error) {
+func (e *Engine) Settle(ctx context.Context, number int) (h *head.Head, _ error) {
 	t := &Transaction{ReadOnly: true, isInternal: true, settles: true}
 	t.Run = func(tx *Tx) error {
 		h = tx.head

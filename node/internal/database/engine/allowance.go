@@ -4,6 +4,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 const (
@@ -43,7 +45,7 @@ func newAllowances(limit int64) *allowances {
 //
 // In a database with redelivery, each scope starts with an allowance, because Celery and RQ workers register before
 // their first pop. Only pops refill it, so other writes cannot use up the reserves.
-func (a *allowances) beginPass(now time.Time, settings Settings) {
+func (a *allowances) beginPass(now time.Time, settings head.Settings) {
 	clear(a.changed)
 	a.now = now
 	a.lasting = 0

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
@@ -87,17 +89,17 @@ func (l *lane) checkWaitedKeys(isTicked bool) {
 	}
 	l.waiters.checkedHead = meta.Version
 	h := l.peekHead()
-	if h == nil || h.State != Ready || len(l.waiters.changedKeys(h)) > 0 {
+	if h == nil || h.State != head.Ready || len(l.waiters.changedKeys(h)) > 0 {
 		l.waiters.hasReadyKeys = true
 	}
 }
 
 // checkReceivesCommits returns why this node would not notice the commits of other nodes, or nil.
 func (l *lane) checkReceivesCommits() error {
-	if err := l.cfg.Coordinator.Writable(); err != nil && !IsOutOfSpace(err) {
+	if err := l.cfg.Coordinator.Writable(); err != nil && !store.IsOutOfSpace(err) {
 		return err
 	}
-	if err := l.cfg.Replica.Store.Writable(); err != nil && !IsOutOfSpace(err) {
+	if err := l.cfg.Replica.Store.Writable(); err != nil && !store.IsOutOfSpace(err) {
 		return replication.ErrReadOnly
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -68,7 +69,7 @@ type cache struct {
 }
 
 // begin prepares the cache for a round on base. The round must set validFor if it succeeds.
-func (c *cache) begin(base *Head) {
+func (c *cache) begin(base *head.Head) {
 	if c.validFor == 0 || c.validFor != base.ID() {
 		c.epoch++
 	}

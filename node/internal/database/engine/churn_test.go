@@ -12,7 +12,7 @@ import (
 // forKeys calls use for the keys 9/NAME0 and so on, in one transaction.
 func (n *backupNode) forKeys(name string, count int, use func(tx *Tx, key string)) {
 	n.t.Helper()
-	n.must(n.d.Engine.Do(n.t.Context(), 9, func(tx *Tx) error {
+	n.must(n.Engine.Do(n.t.Context(), 9, func(tx *Tx) error {
 		for i := range count {
 			use(tx, fmt.Sprint("9/", name, i))
 		}
@@ -62,7 +62,7 @@ func TestDeadKeysLeaveTheCache(t *testing.T) {
 				n.inLane(func(tx *Tx) { tx.cfg.CacheBytes = math.MaxInt64 })
 				n.forKeys("live", live, putEmpty)
 				n.inLane(func(tx *Tx) { tx.Watch("9/watched") })
-				go n.d.Engine.Await(t.Context(), 9, &Transaction{Run: func(tx *Tx) error {
+				go n.Engine.Await(t.Context(), 9, &Transaction{Run: func(tx *Tx) error {
 					tx.Get("9/awaited")
 					return ErrWouldBlock
 				}}, []string{"9/awaited"})
@@ -91,12 +91,12 @@ func (n *backupNode) putExpiring(name string, count int, ends time.Time) {
 	n.forKeys(name, count, func(tx *Tx, key string) { tx.Put(key, Value{Exists: true, Ends: ends.UnixMilli()}) })
 }
 
-func (n *backupNode) countKeys() int64 { return n.d.Store.LocalHead(9, nil).Keys }
+func (n *backupNode) countKeys() int64 { return n.Store.LocalHead(9, nil).Keys }
 
 func TestExpiryKeepsUpWithWrites(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		const perRound, rounds = 2 * sweepBatch, 24
-		n.commitTime.Store(int64(100 * time.Millisecond))
+		n.CommitTime.Store(int64(100 * time.Millisecond))
 		var halfway int64
 		for i := range rounds {
 			now, _ := n.Replica.ClusterTime()
@@ -118,7 +118,7 @@ func TestMassExpiryLeavesHalfOfTheTimeToClients(t *testing.T) {
 		for i := range batches {
 			n.putExpiring(fmt.Sprint(i, "-"), sweepBatch, now.Add(time.Second))
 		}
-		n.commitTime.Store(int64(commitTime))
+		n.CommitTime.Store(int64(commitTime))
 		awaitAtMost := func(keys int64) time.Time {
 			for n.countKeys() > keys {
 				time.Sleep(commitTime / 10)
@@ -156,7 +156,7 @@ func TestExpiryBatchFollowsTheGrowthOfTheBacklog(t *testing.T) {
 
 func TestAnIdleDatabaseLeavesCacheToOthers(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
-		e := n.d.Engine
+		e := n.Engine
 		n.forKeys("key", int(e.cfg.CacheBytes/itemOverhead), putEmpty)
 		time.Sleep(2 * dormantPause)
 		if got := e.limits.cached.Load(); got > e.cfg.CacheBytes*3/4 || got < e.cfg.CacheBytes/2 {
@@ -170,28 +170,4 @@ func TestAnIdleDatabaseLeavesCacheToOthers(t *testing.T) {
 			}
 		})
 	})
-}
-
-func TestWhichHeadsAreReleased(t *testing.T) {
-	withValue := func(size int) *Head { return &Head{Entries: map[string]*Entry{"9/k": {Value: make([]byte, size)}}} }
-	withResults := func(size int) *Head {
-		return &Head{Ownership: Ownership{Marks: []Mark{{Results: make([]byte, size)}}}}
-	}
-	const never = 1000
-	for name, c := range map[string]struct {
-		head  *Head
-		ticks int
-	}{
-		"none":          {nil, never},
-		"empty":         {new(Head), never},
-		"small entry":   {withValue(1), IdleTicks},
-		"large entry":   {withValue(largeHead), largeHeadTicks},
-		"hold":          {&Head{Holds: Holds{{Key: "9/k"}}}, IdleTicks},
-		"small results": {withResults(maxKeptResults), never},
-		"large results": {withResults(maxKeptResults + 1), IdleTicks},
-	} {
-		if ShouldRelease(c.head, c.ticks-1) || ShouldRelease(c.head, c.ticks) != (c.ticks != never) {
-			t.Errorf("%s: the head is not released after exactly %d ticks", name, c.ticks)
-		}
-	}
 }

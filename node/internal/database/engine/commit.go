@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -54,7 +56,7 @@ func (l *lane) commitRound(a *attempt) (clients int) {
 		// Keyspace events need the records of a transaction in the order of one write-back.
 		l.replied = l.writeBacks.writeThrough(wanted, l.cfg.HasNotifications(l.prefix))
 	}
-	settleErr := WithoutEffect(l.settle(r))
+	settleErr := store.WithoutEffect(l.settle(r))
 	clients = l.arrived() + len(r.pass.progress)
 	l.finish(r, result, settleErr)
 	return clients
@@ -112,7 +114,7 @@ func (l *lane) isQueueReadOnly() bool {
 // have revealed a newer head may have been collected.
 func (a *attempt) checkRead() error {
 	if a.err == nil && replication.TimeLeft(a.ctx) <= 0 {
-		return ErrContended
+		return store.ErrContended
 	}
 	return a.err
 }
@@ -123,7 +125,7 @@ func (a *attempt) change(current record) (next record, write bool) {
 	if a.round != nil {
 		known = a.round.base
 	}
-	base, err := DecodeHead(current, known)
+	base, err := head.Decode(current, known)
 	if err != nil {
 		a.err = err
 		return next, false
@@ -132,7 +134,7 @@ func (a *attempt) change(current record) (next record, write bool) {
 	if r != nil && r.isExclusive {
 		a.err = nil
 		if base != r.base {
-			a.err = ErrContended
+			a.err = store.ErrContended
 		}
 	} else if r == nil || base != r.base || r.pass.serving.hasServed() && time.Since(r.finishedAt) > maxWaiterAge {
 		r.discard()
@@ -169,7 +171,7 @@ func (tx *Tx) reserveMemory() {
 		m.hasSlot = true
 	case <-time.After(replication.TimeLeft(tx.round.ctx) - minTimeLeft - finishTime):
 		if tx.transaction.Run != nil { // the round's own bookkeeping cannot be rolled back
-			tx.Abort(ErrContended)
+			tx.Abort(store.ErrContended)
 		}
 	}
 }
@@ -233,8 +235,8 @@ func (l *lane) finish(r *round, result receipt, settleErr error) {
 	switch {
 	case r.pass.isHeadFull && settleErr != nil:
 		l.failUnlessReadable(settleErr)
-	case l.committed.State != Ready:
-		l.releaseWaiters(NotReadyError(l.number, l.committed.State))
+	case l.committed.State != head.Ready:
+		l.releaseWaiters(store.NotReadyError(l.number, l.committed.State))
 	}
 }
 
@@ -253,10 +255,10 @@ func (l *lane) fail(r *round, err error) {
 	if p, ok := errors.AsType[*replication.PanicError](err); ok {
 		l.cfg.reportPanic("panic in a round", l.number, p)
 	}
-	rejection := WithoutEffect(err)
-	if r != nil && IsUnknownOutcome(err) {
+	rejection := store.WithoutEffect(err)
+	if r != nil && store.IsUnknownOutcome(err) {
 		for _, p := range r.pass.progress {
-			if IsOutOfSpace(rejection) && p.request.isPlainRead() && !p.hasWritten() {
+			if store.IsOutOfSpace(rejection) && p.request.isPlainRead() && !p.hasWritten() {
 				continue // it runs again, see failUnlessReadable
 			}
 			for _, t := range p.request.transactions[:p.finished] {
@@ -269,7 +271,7 @@ func (l *lane) fail(r *round, err error) {
 			l.complete(p.request, rejection)
 		}
 	}
-	if IsContended(rejection) { // the cluster is available, so parked waiters keep their places
+	if store.IsContended(rejection) { // the cluster is available, so parked waiters keep their places
 		l.failQueued(rejection)
 	} else {
 		l.failUnlessReadable(rejection)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -20,11 +21,11 @@ const (
 // need no confirmation (A13). A catch-up covers the past, and the lane then checks each entry that leaves. The proof
 // ends when the lane misses a head. Only the goroutine of the lane may call its methods.
 type coverage struct {
-	cfg *engineConfig
+	cfg *config
 	// background starts a goroutine that Engine.Close waits for.
 	background func(func())
 
-	head *Head // the last one of an unbroken chain of committed heads, or nil
+	head *head.Head // the last one of an unbroken chain of committed heads, or nil
 	view *replication.View
 	// lacking maps keys to the stamps of write-backs that have not arrived here yet.
 	lacking map[string]int64
@@ -36,7 +37,7 @@ type coverage struct {
 }
 
 // beginRound decides whether the proof applies to a round on base.
-func (c *coverage) beginRound(base *Head) {
+func (c *coverage) beginRound(base *head.Head) {
 	c.holds = base == c.head && c.cfg.Replica.Members.View() == c.view && c.hasCaughtUp.Load() &&
 		c.cfg.Coordinator.IsIndexVerified()
 }
@@ -57,12 +58,12 @@ func (c *coverage) coversSpan(span replication.Span) bool {
 }
 
 // adopt extends the proof by a round that has succeeded, and starts a catch-up if it needs one.
-func (c *coverage) adopt(base, committed *Head) {
+func (c *coverage) adopt(base, committed *head.Head) {
 	isContinued := base == c.head // while nodes take turns, each catch-up would be wasted
 	c.advance(base)
 	c.advance(committed)
 	hasCaughtUp := c.hasCaughtUp
-	if hasCaughtUp.Load() || !isContinued || committed.State != Ready || !c.view.Synced ||
+	if hasCaughtUp.Load() || !isContinued || committed.State != head.Ready || !c.view.Synced ||
 		time.Since(c.triedAt) < catchUpTime {
 		return
 	}
@@ -77,7 +78,7 @@ func (c *coverage) adopt(base, committed *Head) {
 }
 
 // advance adds a committed head to the chain, or starts another chain with it.
-func (c *coverage) advance(h *Head) {
+func (c *coverage) advance(h *head.Head) {
 	view := c.cfg.Replica.Members.View()
 	switch {
 	case !h.Follows(c.head) || view != c.view || len(c.lacking) > maxLacking:

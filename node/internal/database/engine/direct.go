@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -33,16 +35,16 @@ var errNeedsLane = errors.New("the transaction must run in the lane")
 
 // directReads runs the direct reads of a database. It is safe for concurrent use.
 type directReads struct {
-	cfg       *engineConfig
+	cfg       *config
 	number    int
 	prefix    string
 	headKey   string
 	readLocal func(key string) (record, bool)
 	maxValue  func() int64
 
-	committed *atomic.Pointer[Head] // see Status
-	running   atomic.Int64          // counts transactions
-	served    atomic.Uint64         // likewise
+	committed *atomic.Pointer[head.Head] // see Status
+	running   atomic.Int64               // counts transactions
+	served    atomic.Uint64              // likewise
 	// failures counts consecutive failures, and skipped the reads that have used the lane since the last one.
 	failures, skipped atomic.Int64
 	// hasNoWindow is cleared only by a round, because asking for the window takes a lock for each peer.
@@ -52,7 +54,7 @@ type directReads struct {
 
 	mu      sync.Mutex // guards the last result of decode
 	version version.Version
-	decoded *Head
+	decoded *head.Head
 }
 
 // try reports whether it has set the outcomes of transactions.
@@ -88,7 +90,7 @@ func (s *directReads) try(ctx context.Context, transactions []*Transaction) bool
 		s.served.Add(uint64(count))
 	}
 	for _, t := range transactions {
-		t.Err = WithoutEffect(err)
+		t.Err = store.WithoutEffect(err)
 		t.Stamp = 0
 		t.Receipt = result
 	}
@@ -139,7 +141,7 @@ func (s *directReads) read(ctx context.Context, transactions []*Transaction) (re
 	isValid := false
 	switch {
 	case r.isUnchanged(base, newest): // a majority may still be syncing base
-		isValid = committed != nil && committed.State == Ready && base.DescendsFrom(committed) &&
+		isValid = committed != nil && committed.State == head.Ready && base.DescendsFrom(committed) &&
 			r.isUnchanged(committed, base)
 	case found.IsNewestCommitted: // the value of a hot key is in the head
 		again := s.run(ctx, newest, transactions)
@@ -153,8 +155,8 @@ func (s *directReads) read(ctx context.Context, transactions []*Transaction) (re
 }
 
 // run runs the transactions on base, which may be nil. It returns nil if they need the lane.
-func (s *directReads) run(ctx context.Context, base *Head, transactions []*Transaction) *round {
-	if base == nil || base.State != Ready || base.Reserved != (Reservation{}) {
+func (s *directReads) run(ctx context.Context, base *head.Head, transactions []*Transaction) *round {
+	if base == nil || base.State != head.Ready || base.Reserved != (head.Reservation{}) {
 		return nil
 	}
 	r := &round{
@@ -176,8 +178,8 @@ func (s *directReads) run(ctx context.Context, base *Head, transactions []*Trans
 	return r
 }
 
-// readSmall is LocalRecord, except that a record above the limit counts as unreadable. On short links, so does one whose
-// file is slow to arrive.
+// readSmall is LocalRecord, except that a record above the limit counts as unreadable. On short links, so does one
+// whose file is slow to arrive.
 func (s *directReads) readSmall(key string, limit int64) (record, bool) {
 	local, _ := s.cfg.Replica.Store.Lookup(key) // LocalRecord reports errors
 	if local.Size > limit || s.hasNoWindow.Load() && !s.load(key) {
@@ -203,7 +205,7 @@ func (s *directReads) load(key string) bool {
 }
 
 // decode returns the head in a record, or nil if it is invalid or too large.
-func (s *directReads) decode(r record) *Head {
+func (s *directReads) decode(r record) *head.Head {
 	if len(r.Value) == 0 || len(r.Value) > maxDirectHead {
 		return nil
 	}
@@ -211,14 +213,14 @@ func (s *directReads) decode(r record) *Head {
 	defer s.mu.Unlock()
 	if r.Version != s.version || s.decoded == nil {
 		s.version = r.Version
-		s.decoded, _ = DecodeHead(r, s.committed.Load()) // the lane reports errors
+		s.decoded, _ = head.Decode(r, s.committed.Load()) // the lane reports errors
 	}
 	return s.decoded
 }
 
 // isUnchanged reports whether h has no flush, and no entry for a key of a direct read, that is later than its ancestor.
 // It misses the entries that have left h, but those are committed (A2), and a majority has their records (A3).
-func (r *round) isUnchanged(ancestor, h *Head) bool {
+func (r *round) isUnchanged(ancestor, h *head.Head) bool {
 	for key := range r.cache.items {
 		if e := h.Entries[key]; e != nil && e.Sequence > ancestor.Sequence {
 			return false

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/fields"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
@@ -67,9 +69,9 @@ func (l *lane) cancelOnceOwned(ctx context.Context, cancel func()) {
 func (l *lane) hasActiveOwner() bool { return l.store.isOwnedElsewhere(l.peekHead()) }
 
 // isOwnedElsewhere is hasActiveOwner for any head, which may be nil.
-func (s *storage) isOwnedElsewhere(h *Head) bool {
+func (s *storage) isOwnedElsewhere(h *head.Head) bool {
 	view := s.cfg.Replica.Members.View()
-	return h != nil && isActive(&h.Ownership, FirstStamp(h, s.cfg.Replica)) &&
+	return h != nil && isActive(&h.Ownership, store.FirstStamp(h, s.cfg.Replica)) &&
 		h.Ownership.Owner != view.Self && canOwn(view, h.Ownership.Owner) &&
 		!s.cfg.Coordinator.Pace(h.Ownership.Owner).IsSilent
 }
@@ -83,7 +85,7 @@ func (l *lane) checkRetry(elapsed time.Duration) error {
 	if !l.isDistant() && (l.forwarding.avoidedTerm != 0 || slices.ContainsFunc(l.queue, isLocal)) {
 		patience = maxPatience
 	}
-	if elapsed < patience || l.ownReservation != (Reservation{}) || !l.hasActiveOwner() {
+	if elapsed < patience || l.ownReservation != (head.Reservation{}) || !l.hasActiveOwner() {
 		return nil
 	}
 	l.forwarding.hasYielded = true

@@ -26,8 +26,8 @@
 //
 //   - Consecutive commits of a node share one ballot. A write-back can be a rider, which shares the messages and
 //     the sync of a later head.
-//   - The clients of [Router] need the version of a record. The lane that has committed their values writes these
-//     back immediately, in one write-through for the whole round (writethrough.go, forwardreceipts.go).
+//   - The clients of [Engine.Update] need the version of a record. The lane that has committed their values writes
+//     these back immediately, in one write-through for the whole round (writethrough.go, forwardreceipts.go).
 //   - The only client of an idle lane runs its round inline, in place of the lane's goroutine (inline.go).
 //   - A lane with coverage, the proof that its node has every write-back, skips step 2 (coverage.go).
 //   - On long links or slow disks, a read-only transaction is usually a direct read. It runs outside the lane, and
@@ -37,7 +37,7 @@
 //     time, so safety does not depend on who the owner is (forward.go, owner.go, takeover.go). A busy member is the
 //     owner even without a rival, so that rare and distant writers need no round (forwardplan.go, distant.go).
 //   - A client that accepts stale values makes a local read, which needs neither a transaction nor a majority
-//     (local.go).
+//     (package store).
 //   - A page of a listing comes from the index of a node with coverage, which may be the owner (scan.go, ownerlist.go).
 //   - An entry that changes only an expiry time may omit its value (omit.go).
 //   - A transaction whose file is slow to arrive has a miss. It waits outside the lane, and runs again (prefetch.go).
@@ -53,7 +53,7 @@
 //   - waiter: a transaction that runs again when one of its keys changes (waiters.go).
 //   - hold: popped elements that return to their key unless the reply reaches the client (holds.go).
 //   - poll: one run of a waiter by the owner (forwardwait.go).
-//   - pin: a mark in the head that keeps all entries there while a backup takes its [Snapshot] (pin.go).
+//   - pin: a mark in the head that keeps all entries there while a backup takes its snapshot (pin.go).
 //   - exclusive run: a round for one large transaction, with higher limits and without a deadline. A reservation in
 //     the head makes all other transactions of the database wait for it (exclusive.go).
 //   - allowance: disk space that a removal earns, and that may be used even if space has run out (space.go).
@@ -61,18 +61,11 @@
 //
 // # Structure
 //
-// [Databases] combines four parts. Each depends only on those above it:
+// Package head defines the format of the head, and package store reads outside of transactions. The catalogue and
+// recovery in package admin use [AdminTx], and maintenance calls them back through [Lifecycle]. The operations on one
+// key for package router (key*.go) are ordinary transactions, which know neither lanes nor rounds.
 //
-//   - [Store] reads heads and records outside of transactions.
-//   - [Engine] runs transactions, and is the only part that knows lanes and rounds.
-//   - [Recovery] checks, repairs, snapshots and restores databases (recovery*.go).
-//   - [Catalogue] creates, converts, lists and drops databases, and knows which exist (catalogue*.go).
-//
-// The last two use the engine only through the interface transactor. In the other direction, the engine's
-// maintenance finishes creations and drops through the interface lifecycle. [Router] uses all parts to offer the
-// coordinator's interface for the keys of both kinds of database (router*.go).
-//
-// Within the engine, the state that outlasts a round is divided between types that do not know the lane:
+// The state that outlasts a round is divided between types that do not know the lane:
 //
 //   - cache: the values and pages that the lane has used.
 //   - coverage: the write-backs that this node is known to have.
@@ -88,8 +81,8 @@
 //
 // # Invariants
 //
-//   - A1: the heads form one chain, because each replaces its predecessor by consensus. All writes of a
-//     transaction are in one head. The promises for a head never expire, so this does not depend on clocks.
+// Package head has A1, package store A16, and package admin A7, A17 and A18.
+//
 //   - A2: only entries of a committed head are written back, within a deadline. A late write-back loses,
 //     because its version is lower than that of any later write.
 //   - A3: an entry leaves the head only when a majority has its write-back, so step 2 finds it.
@@ -97,8 +90,6 @@
 //     exists, so no result mixes two states.
 //   - A5: a transaction whose commit may have succeeded never runs again.
 //   - A6: a value expires only through a transaction that commits its deletion.
-//   - A7: a database accepts transactions only after a majority, and every node that could write a plain record under
-//     its prefix, has stored the head and finished those writes. From then on, none of them starts another one.
 //   - A8: every tree belongs to a key or has a garbage marker, which is committed with the change that
 //     has dropped the tree.
 //   - A9: a write-back loses only against a later write of its database. A creation starts above the records
@@ -114,44 +105,16 @@
 //     began has changed its keys.
 //   - A15: a page that one node lists combines the entries of a head, which a majority has confirmed after the request
 //     began, with records that include every write-back that has left the heads up to that one.
-//   - A16: a local read returns a record, or an entry of a head that is known to be committed. It returns no value that
-//     has expired, or that is at or below the floor of the local head.
-//   - A17: a conversion starts only when every node has every plain write of the database, and no value changes
-//     until it has finished. Any majority therefore has all values, and all conflicts have been detected.
-//   - A18: a creation leaves a node out only if it has announced that it runs without --keys any, and no confirming
-//     node has a plain record under the prefix. Above database 15, each confirming node must also see one of release
-//     1.14.0. A node that may be left out asks a majority before it concludes that a head is missing. It acknowledges
-//     a plain write at a majority only if every creation must find that write (catalogue_claim.go).
 //   - A19: a stray, which is a plain record that reaches a database nevertheless, gets no majority and changes no
 //     transaction. It becomes a conflicting value (strays.go).
 //
-// The model in model_test.go checks these invariants under faults, and finds a planted bug for each.
-//
-// # The catalogue
-//
-// [State] shows the life of a database. The catalogue adds these terms:
-//
-//   - first use: the creation of a database by a client (catalogue_use.go).
-//   - claimed: a prefix that has a plain record on a majority, so that its creation needs every node.
-//   - listed: a database that this node creates if it is missing. It is pending, and rejects writes, until it
-//     exists or is found to have plain keys that cannot be converted yet.
-//   - conversion: the creation of a database that has plain keys, which it keeps (catalogue_conversion.go).
-//   - shared: database 0 while Redis clients of an earlier release may need the keys without a number
-//     (catalogue_zero.go).
-//   - pristine: a node that has no reason to assume that database 0 is shared.
-//
-// # Recovery
-//
-// The invariants need the records of a majority. A forced recovery without them may leave parts of transactions,
-// so it marks the database as suspect until an operator restores, accepts or drops it. [Recovery.Check] finds the
-// faults that are visible in its structure. A key without a readable copy fails only the transactions that read
-// it, and such a head can be rebuilt.
+// The model in model_test.go checks the invariants of all layers under faults, and finds a planted bug for each.
 //
 // # Goroutines
 //
-// [Databases.Run] starts one goroutine for the maintenance of each database, and one each for recoveries, strays and
-// the listed databases. A lane starts with its first transaction, and has one more goroutine for each
-// write-back, batch or catch-up in flight. [Engine.Close] stops the lanes.
+// [Engine.Run] starts one goroutine for the maintenance of each database, and one for strays. A lane starts with its
+// first transaction, and has one more goroutine for each write-back, batch or catch-up in flight. [Engine.Close] stops
+// the lanes.
 //
 // The maintainer of an idle database sleeps until its head changes or one of its keys expires (dormant.go). All
 // maintainers share one scan for expired keys (expiredkeys.go). An idle lane releases the heads that it has decoded,

@@ -5,8 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // dormantPause is how long the maintainer of an idle database sleeps unless its head changes or a key expires. It still
@@ -31,8 +30,8 @@ func (d *dormancy) wake() {
 // canSleep reports whether the head has been unchanged for long enough to have no work left.
 func (m *maintainer) canSleep() bool {
 	h := m.head
-	isSettled := h.State == Ready && len(h.Entries) == 0 && len(h.Holds) == 0 && h.Swept == h.Floor &&
-		h.Reserved == (Reservation{})
+	isSettled := h.State == head.Ready && len(h.Entries) == 0 && len(h.Holds) == 0 && h.Swept == h.Floor &&
+		h.Reserved == (head.Reservation{})
 	return isSettled && m.sweep == nil && time.Since(m.changedAt) > TakeoverTime+garbageInterval
 }
 
@@ -47,32 +46,4 @@ func (m *maintainer) sleep(ctx context.Context) {
 	case <-time.After(dormantPause):
 	case <-ctx.Done():
 	}
-}
-
-// headVersions follows the heads in the local store. One walk over them is much cheaper than a lookup for each.
-type headVersions map[int]version.Version
-
-// update returns the result of Store.Local, and calls onChange for each head that has changed since the last call or is
-// corrupt.
-func (known headVersions) update(s *storage, onChange func(number int)) (local []int) {
-	note := func(number int, meta replication.Meta) {
-		if known[number] != meta.Version {
-			known[number] = meta.Version
-			onChange(number)
-		}
-	}
-	local = make([]int, 0, len(known))
-	for number, meta := range s.LocalHeads {
-		note(number, meta)
-		if !meta.Deleted {
-			local = append(local, number)
-		}
-	}
-	if count, _ := s.cfg.Replica.Store.Damaged(); count > 0 { // the walk does not show corruption, and may have failed
-		for number := range known {
-			meta, _ := s.cfg.Replica.Store.Lookup(s.Status(number).HeadKey) // zero without a readable record
-			note(number, meta)
-		}
-	}
-	return local
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
@@ -15,7 +16,7 @@ import (
 // Engine runs the transactions of all databases on this node, with one lane for each. It is safe for
 // concurrent use.
 type Engine struct {
-	cfg     *engineConfig
+	cfg     *config
 	store   *storage
 	strays  *strayGuard
 	limits  *limits
@@ -32,15 +33,15 @@ type Engine struct {
 
 // storage adds the work on write-backs, which only the engine needs, to a store.
 type storage struct {
-	*Store
-	cfg *engineConfig
+	*store.Store
+	cfg *config
 }
 
-// NewEngine returns the engine of a node, and makes it the stray guard of the replica. The caller must call Run and
+// New returns the engine of a node, and makes it the stray guard of the replica. The caller must call Run and
 // Close.
-func NewEngine(s *Store, cfg Config) *Engine {
+func New(s *store.Store, cfg Config) *Engine {
 	cfg.CacheBytes = min(cfg.CacheBytes, maxCacheBytes)
-	all := &engineConfig{cfg, s.Config()}
+	all := &config{cfg, s.Config()}
 	floorOf := func(number int) int64 { return s.Status(number).Floor.Load() }
 	e := &Engine{
 		cfg: all, store: &storage{s, all}, limits: newLimits(all),
@@ -58,10 +59,10 @@ func (e *Engine) Run(ctx context.Context, lifecycle Lifecycle) {
 	defer running.Wait()
 	running.Go(func() { e.strays.run(ctx) })
 	maintainers := &maintainers{engine: e, lifecycle: lifecycle, start: running.Go}
-	heads := make(headVersions)
+	heads := make(store.HeadVersions)
 	for sleep.For(ctx, TickInterval) == nil {
 		e.cfg.Replica.UpdateWallOffset()
-		local := heads.update(e.store, e.wakeMaintainer)
+		local := heads.Update(e.store.Store, e.wakeMaintainer)
 		lifecycle.NoteLocal(local)
 		maintainers.ensure(ctx, local)
 		e.tick()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
 )
@@ -168,7 +169,7 @@ func (l *lane) runExclusive(r *request) {
 	case errors.Is(err, errReserved), errors.Is(err, errPinned):
 		l.turnAway(r)
 	default:
-		l.complete(r, WithoutEffect(err))
+		l.complete(r, store.WithoutEffect(err))
 	}
 }
 
@@ -192,13 +193,13 @@ func (l *lane) runReserved(r *request) {
 	}
 	if err != nil {
 		a.round.discard()
-		l.complete(r, WithoutEffect(err))
+		l.complete(r, store.WithoutEffect(err))
 		return
 	}
 	l.queue = a.round.queue
 	l.series.SetRiders(a.ctx, nil)
 	l.commitRound(a)
-	l.failQueued(ErrContended) // another node has ended the reservation
+	l.failQueued(store.ErrContended) // another node has ended the reservation
 	l.waiters.hasReadyKeys = !l.waiters.isEmpty()
 }
 
@@ -224,7 +225,7 @@ func (l *lane) runInternal(ctx context.Context, t *Transaction) error {
 	l.queue = []*request{r}
 	for !r.isDone() {
 		if replication.TimeLeft(r.ctx) < minTimeLeft {
-			l.failQueued(ErrContended)
+			l.failQueued(store.ErrContended)
 		} else {
 			l.runRound()
 		}

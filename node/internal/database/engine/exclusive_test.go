@@ -12,6 +12,8 @@ import (
 
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
@@ -137,7 +139,7 @@ func TestClientsOfAllNodesWaitForAnExclusiveRun(t *testing.T) {
 			clients.Go(func() { // a client that expects a response within its deadline
 				began := time.Now()
 				err := p.databases.Engine.Do(t.Context(), database, func(*engine.Tx) error { return nil })
-				if !engine.IsContended(err) || time.Since(began) > replication.RequestTimeout {
+				if !store.IsContended(err) || time.Since(began) > replication.RequestTimeout {
 					t.Errorf("got %v after %v", err, time.Since(began))
 				}
 			})
@@ -199,7 +201,7 @@ func TestAnExclusiveRunThatHasLostItsReservationHasNoEffect(t *testing.T) {
 	withCluster(t, func(t *testing.T, w *world, clients *sync.WaitGroup) {
 		holder := w.all()[0]
 		clients.Go(func() {
-			if err := new(sender).send(holder, large(holder, 2*time.Minute, appendText("L"))); !engine.IsContended(err) {
+			if err := new(sender).send(holder, large(holder, 2*time.Minute, appendText("L"))); !store.IsContended(err) {
 				t.Errorf("got %v, want a retryable error", err)
 			}
 		})
@@ -267,7 +269,7 @@ func TestAPopThatIsAcknowledgedDuringAnExclusiveRunIsNotRedelivered(t *testing.T
 	withCluster(t, func(t *testing.T, w *world, clients *sync.WaitGroup) {
 		holder := w.all()[0]
 		other := w.all()[1]
-		var held engine.HoldID
+		var held head.HoldID
 		wantError(t, new(sender).send(other, func(tx *engine.Tx) { held = tx.Hold(logKey, []byte("job"), 0) }), nil)
 		clients.Go(func() { wantError(t, new(sender).send(holder, large(holder, 20*time.Second, appendText("L"))), nil) })
 		time.Sleep(time.Second)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/replication"
 )
@@ -91,7 +92,7 @@ func (e *Engine) awaitTurn(caller context.Context, number int, last, next *reque
 		case caller.Err() != nil && t.IsBlocking:
 			return context.Canceled // as in Await
 		case caller.Err() != nil:
-			return ErrContended
+			return store.ErrContended
 		case !t.isInternal && !t.IsBlocking: // the client expects its result within the deadline
 			return checkTimeLeft(next.ctx)
 		}
@@ -117,7 +118,7 @@ func AfterWait(step context.Context) (context.Context, error) {
 // checkTimeLeft returns an error if the deadline of ctx is too close for a round.
 func checkTimeLeft(ctx context.Context) error {
 	if replication.TimeLeft(ctx) < minTimeLeft {
-		return ErrContended
+		return store.ErrContended
 	}
 	return nil
 }

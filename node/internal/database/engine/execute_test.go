@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -59,7 +60,7 @@ func TestOnlyTheTransactionWithTheReservationOutlastsItsClient(t *testing.T) {
 		for range 3 {
 			clients.Go(func() {
 				err := leavingAfter(time.Second).send(p, large(p, 12*time.Second, appendText("L")), appendText("s"))
-				if !engine.IsContended(err) {
+				if !store.IsContended(err) {
 					t.Errorf("got %v for the write behind the large transaction, want a retryable error", err)
 				}
 			})

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -49,8 +50,8 @@ func (x *expiredKeys) scan() {
 	now := x.replica.Instant()
 	for key, meta := range x.replica.Store.ScanExpiring(now.Time().UnixMilli()) {
 		x.visited++
-		number := NumberOf(key)
-		if number == None || !meta.Version.IsWriteBack() || meta.Version.Wall <= x.floorOf(number) ||
+		number := head.NumberOf(key)
+		if number == head.None || !meta.Version.IsWriteBack() || meta.Version.Wall <= x.floorOf(number) ||
 			!now.CanExpire(meta.Ends) {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -22,12 +23,12 @@ const backlogStamp = 10
 
 func (s *backlogStore) add(number, count int) {
 	for i := range count {
-		s.keys = append(s.keys, fmt.Sprint(Prefix(number), i))
+		s.keys = append(s.keys, fmt.Sprint(head.Prefix(number), i))
 	}
 }
 
 func (s *backlogStore) ScanExpiring(int64) iter.Seq2[string, replication.Meta] {
-	r := (&Entry{Stamp: backlogStamp, Ends: 1}).Record("")
+	r := (&head.Entry{Stamp: backlogStamp, Ends: 1}).Record("")
 	return func(yield func(string, replication.Meta) bool) {
 		s.keys = slices.DeleteFunc(s.keys, func(key string) bool { return s.deleted[key] })
 		for _, key := range s.keys {

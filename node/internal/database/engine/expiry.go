@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -59,7 +60,7 @@ func (m *maintainer) findExpired(now replication.Instant, limit int) (keys []str
 	size := int64(0)
 	hasMore = m.engine.expired.take(m.lane.number, func(key string) bool {
 		meta, _ := m.lane.cfg.Replica.Store.Lookup(key) // zero without a readable record
-		if h.State != Ready || !h.IsVisible(meta) || h.Entries[key] != nil || !now.CanExpire(meta.Ends) {
+		if h.State != head.Ready || !h.IsVisible(meta) || h.Entries[key] != nil || !now.CanExpire(meta.Ends) {
 			return true
 		}
 		size += meta.Size

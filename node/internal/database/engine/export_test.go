@@ -3,6 +3,8 @@ package engine
 import (
 	"context"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -97,7 +99,7 @@ func (e *Engine) ExposeWaiters(number int) (expose func()) {
 
 // UncommittedSuccessor returns a head that another process could have proposed after current.
 func UncommittedSuccessor(current record) record {
-	h, _ := DecodeHead(current, nil)
+	h, _ := head.Decode(current, nil)
 	next := h.Successor(randomID(), randomID())
 	next.Entries = h.Entries
 	return next.Record()
@@ -110,10 +112,10 @@ func (e *Engine) SwapAfterFailedRound(key, committed, discarded string) string {
 	if err := u.SetResult(appendRecord([]byte{0}, record{Value: []byte(committed)})); err != nil {
 		return err.Error()
 	}
-	_ = e.Do(context.Background(), NumberOf(key), func(tx *Tx) error {
+	_ = e.Do(context.Background(), head.NumberOf(key), func(tx *Tx) error {
 		tx.Put(key, Value{Exists: true, Bytes: []byte(discarded)})
 		_ = u.run(tx)
-		return ErrContended
+		return store.ErrContended
 	})
 	u.CanForward()
 	return string(u.next.Value)
@@ -127,7 +129,7 @@ func IsListing(message []byte) bool {
 
 // ListWithoutEntries lists a covered page from the records alone.
 func (e *Engine) ListWithoutEntries(span replication.Span) (replication.Listing, bool) {
-	s, _ := e.beginScan(context.Background(), NumberOf(span.Prefix), span, false)
+	s, _ := e.beginScan(context.Background(), head.NumberOf(span.Prefix), span, false)
 	if s.isCovered {
 		s.head = s.head.Successor(1, 1)
 	}
@@ -136,7 +138,7 @@ func (e *Engine) ListWithoutEntries(span replication.Span) (replication.Listing,
 
 // ListUnconfirmed lists a page on the last head of the lane, as if that were current and covered.
 func (e *Engine) ListUnconfirmed(span replication.Span) (replication.Listing, bool) {
-	h := e.lane(NumberOf(span.Prefix)).direct.committed.Load()
+	h := e.lane(head.NumberOf(span.Prefix)).direct.committed.Load()
 	return scan{cfg: e.cfg, span: span, head: h, isCovered: h != nil}.listCovered()
 }
 

@@ -3,6 +3,8 @@ package engine
 import (
 	"runtime"
 	"weak"
+
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // IsDormant reports whether neither the maintainer nor the lane of a database needs each tick.
@@ -19,7 +21,7 @@ func (e *Engine) HasScanned() bool {
 }
 
 // HeadRef refers to a decoded head without keeping it in memory.
-type HeadRef struct{ head weak.Pointer[Head] }
+type HeadRef struct{ head weak.Pointer[head.Head] }
 
 // IsReleased reports whether nothing else refers to the head.
 func (r HeadRef) IsReleased() bool {

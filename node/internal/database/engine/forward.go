@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/fields"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -47,12 +49,12 @@ type Portable interface {
 // forwarding is the state of a lane as a sender of batches.
 type forwarding struct {
 	// ownership is that of the last head that the lane has committed, confirmed or taken its owner from.
-	ownership Ownership
+	ownership head.Ownership
 	// avoidedTerm is a term that gets no batch before the next local round.
 	avoidedTerm uint64
-	hasYielded  bool  // the last attempt, see checkRetry
-	peeked      *Head // the last result of peekHead, or nil
-	served      int   // the waiters that the last batch has served
+	hasYielded  bool       // the last attempt, see checkRetry
+	peeked      *head.Head // the last result of peekHead, or nil
+	served      int        // the waiters that the last batch has served
 	resumesAt   time.Time
 	serial      uint64        // of the last batch
 	lastRound   time.Duration // of the last round or batch
@@ -93,7 +95,7 @@ func (l *lane) forwardRound(plan batchPlan) (clients int) {
 }
 
 // sendBatch starts to send a batch to the owner in o. The caller must call cancel.
-func (l *lane) sendBatch(plan batchPlan, o Ownership) (_ *sentBatch, cancel func()) {
+func (l *lane) sendBatch(plan batchPlan, o head.Ownership) (_ *sentBatch, cancel func()) {
 	b, message := l.newBatch(plan, o)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*replication.RequestTimeout)
 	go func() { // ends with ctx
@@ -109,7 +111,7 @@ func (l *lane) sendBatch(plan batchPlan, o Ownership) (_ *sentBatch, cancel func
 }
 
 // newBatch returns a batch of the first requests of plan, and its message.
-func (l *lane) newBatch(plan batchPlan, o Ownership) (*sentBatch, []byte) {
+func (l *lane) newBatch(plan batchPlan, o head.Ownership) (*sentBatch, []byte) {
 	f := &l.forwarding
 	f.serial++
 	b := &sentBatch{owner: o.Owner, ownershipID: o.ID, sentAt: time.Now(), done: make(chan struct{})}
@@ -215,12 +217,12 @@ func (l *lane) applyResult(t *Transaction, r result, receipt receipt) {
 func (t *Transaction) setResult(r result, receipt receipt) {
 	t.Stamp = r.stamp
 	t.Receipt = receipt
-	t.Err = ErrContended
+	t.Err = store.ErrContended
 	if len(r.encoded) > 0 {
 		t.Err = t.Portable.SetResult(r.encoded)
 	}
 	if t.Err != nil && t.Err != ErrWouldBlock {
-		t.Err = ErrContended
+		t.Err = store.ErrContended
 		if t.Stamp != 0 && !t.ReadOnly {
 			t.Err = unknownOutcome(nil)
 		}

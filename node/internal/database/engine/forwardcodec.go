@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/fields"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication/version"
@@ -65,7 +66,7 @@ type result struct {
 }
 
 // encodeBatch returns the message for a batch. body has as many transactions as counts adds up to.
-func encodeBatch(t ticket, released []HoldID, counts []int, body []byte) []byte {
+func encodeBatch(t ticket, released []head.HoldID, counts []int, body []byte) []byte {
 	b := fields.AppendNumbers(nil, uint64(t.number), t.term, t.origin, t.serial, uint64(t.deadline))
 	b = fields.AppendNumbers(b, uint64(len(released)))
 	for _, id := range released {
@@ -78,12 +79,12 @@ func encodeBatch(t ticket, released []HoldID, counts []int, body []byte) []byte 
 	return append(fields.AppendNumbers(b, uint64(total)), body...)
 }
 
-func decodeBatch(message []byte) (t ticket, released []HoldID, stages [][]sentTransaction, _ error) {
+func decodeBatch(message []byte) (t ticket, released []head.HoldID, stages [][]sentTransaction, _ error) {
 	r := fields.NewReader(message)
 	number := r.Number()
 	t = ticket{number: int(number), term: r.Number(), origin: r.Number(), serial: r.Number()}
 	t.deadline = int64(r.Number())
-	released = fields.List(r, func(r *fields.Reader) HoldID { return HoldID(r.Number()) })
+	released = fields.List(r, func(r *fields.Reader) head.HoldID { return head.HoldID(r.Number()) })
 	for range r.Count() {
 		if r.Flag() || stages == nil {
 			stages = append(stages, nil)

@@ -8,11 +8,12 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/database/fields"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 func FuzzDecodeBatch(f *testing.F) {
 	body := fields.Append(fields.AppendFlags(nil, true, false), "request")
-	f.Add(encodeBatch(ticket{number: 9, term: 1, origin: 2, serial: 3, deadline: 4}, []HoldID{5}, []int{1}, body))
+	f.Add(encodeBatch(ticket{number: 9, term: 1, origin: 2, serial: 3, deadline: 4}, []head.HoldID{5}, []int{1}, body))
 	f.Fuzz(func(t *testing.T, message []byte) {
 		_, _, stages, err := decodeBatch(message)
 		if err == nil && (len(stages) == 0 || len(stages[0]) == 0) {
@@ -52,7 +53,7 @@ func FuzzDecodeReceipts(f *testing.F) {
 }
 
 func FuzzDecodeRequest(f *testing.F) {
-	d := &Engine{cfg: new(engineConfig)}
+	d := &Engine{cfg: new(config)}
 	d.cfg.Decode = func(int, []byte) (Remote, error) { return withoutResult(nil), nil }
 	d.cfg.CheckFeature = func(membership.Feature) error { return nil }
 	swap := &keyUpdate{engine: d, key: "9/key", writes: true, next: record{Value: []byte("value")}}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -157,7 +158,7 @@ func (r *round) runBatch(q *request) error {
 	b.response = batchResponse{hasRun: true, isShared: r.competition.noteSource(b.origin), outcomes: outcomes}
 	o.Stamp = r.pass.next.Stamp
 	if marked := outcomesToMark(outcomes); marked != nil {
-		o.SetMark(Mark{Origin: b.origin, Serial: b.serial, Stamp: o.Stamp, Results: appendOutcomes(nil, marked)})
+		o.SetMark(head.Mark{Origin: b.origin, Serial: b.serial, Stamp: o.Stamp, Results: appendOutcomes(nil, marked)})
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -37,7 +39,7 @@ func (l *lane) planBatch() (p batchPlan, ok bool) {
 		return p, false
 	}
 	// If the owner cannot commit a batch, only another commit could end its term, so the batch's reads would fail too.
-	if err := l.cfg.Coordinator.Writable(); err != nil && IsOutOfSpace(err) {
+	if err := l.cfg.Coordinator.Writable(); err != nil && store.IsOutOfSpace(err) {
 		return p, false
 	}
 	p.requests = l.queue
@@ -71,7 +73,7 @@ func (l *lane) planPolls(p *batchPlan) bool {
 	p.polls = make(pollSet)
 	if l.waiters.hasReadyKeys {
 		h := l.peekHead()
-		if h == nil || h.State != Ready {
+		if h == nil || h.State != head.Ready {
 			return false
 		}
 		for _, key := range l.waiters.changedKeys(h) {
@@ -118,7 +120,7 @@ func (l *lane) findOwner() bool {
 	f := &l.forwarding
 	o := h.Ownership
 	isNews := o.Stamp != f.ownership.Stamp && o.Stamp != o.MarkOf(origin).Stamp
-	if !isNews || !mayBeBehind && !isActive(&o, FirstStamp(h, l.cfg.Replica)) {
+	if !isNews || !mayBeBehind && !isActive(&o, store.FirstStamp(h, l.cfg.Replica)) {
 		return false
 	}
 	f.ownership = o
@@ -127,7 +129,7 @@ func (l *lane) findOwner() bool {
 }
 
 // peekHead returns the local head, which may be stale or uncommitted, or nil if it is unreadable.
-func (l *lane) peekHead() *Head {
+func (l *lane) peekHead() *head.Head {
 	f := &l.forwarding
 	f.peeked = l.store.LocalHead(l.number, cmp.Or(f.peeked, l.committed))
 	return f.peeked

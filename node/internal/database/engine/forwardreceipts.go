@@ -62,7 +62,7 @@ func (e *Engine) awaitReceipts(t ticket) []byte {
 }
 
 // requestReceipts returns the receipts of the write-throughs of a batch, or nil if the owner does not respond in time.
-func (b *sentBatch) requestReceipts(cfg *engineConfig) []receipt {
+func (b *sentBatch) requestReceipts(cfg *config) []receipt {
 	body := fields.Append(fields.AppendFlags(nil, true, false), appendOperation(nil, opNothing))
 	message := encodeBatch(b.receiptsTicket(), nil, []int{1}, body)
 	responses := make(chan []byte, 1)
@@ -88,7 +88,7 @@ func (b *sentBatch) requestReceipts(cfg *engineConfig) []receipt {
 
 // shareReceipts lets the clients of a batch wait for the write-throughs of the owner. If there are writers among them,
 // it requests the receipts, and the result is closed when that has finished. Readers rarely need them.
-func (b *sentBatch) shareReceipts(cfg *engineConfig) (finished <-chan struct{}) {
+func (b *sentBatch) shareReceipts(cfg *config) (finished <-chan struct{}) {
 	isAsked := func(r *request) bool {
 		u, ok := r.transactions[0].Portable.(*keyUpdate)
 		return ok && u.hasAskedOwner

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/fields"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // A waiter stays on its node, which watches its own copy of the head. The owner runs each poll, which is one run of the
@@ -50,7 +51,7 @@ func (s pollSet) inOrder() []*request {
 
 // selectPolls adds the waiters of a changed key to polls, if they may find something according to the local head h.
 // It selects at most limit of those that compete for the same elements. origin is that of this process.
-func (w *waiters) selectPolls(polls pollSet, key string, h *Head, origin uint64, limit int) {
+func (w *waiters) selectPolls(polls pollSet, key string, h *head.Head, origin uint64, limit int) {
 	q := w.queues[key]
 	stamp, exists := w.localState(h, key)
 	isCurrent := func(r *request) bool { return r.waiter.stamp >= stamp && r.waiter.floor >= h.Floor }

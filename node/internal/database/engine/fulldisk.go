@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -29,7 +31,7 @@ func (p progress) hasWritten() bool {
 
 // failUnlessReadable is failAll, except that reads are retried if err is a lack of disk space.
 func (l *lane) failUnlessReadable(err error) {
-	if !IsOutOfSpace(err) || l.ownReservation != (Reservation{}) || l.readRetry.count == maxReadRetries {
+	if !store.IsOutOfSpace(err) || l.ownReservation != (head.Reservation{}) || l.readRetry.count == maxReadRetries {
 		l.failAll(err)
 		return
 	}

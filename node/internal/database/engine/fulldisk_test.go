@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -51,7 +52,7 @@ func inOneRound(t *testing.T, w *world, p *process, clients ...func()) {
 func TestFullDisksPostponeAReleaseAndServeReads(t *testing.T) {
 	for _, size := range []int{10, 300 << 10} { // in the head, and in a record of its own
 		withCheckedKey(t, func(t *testing.T, w *world, p *process) {
-			var id engine.HoldID
+			var id head.HoldID
 			wantError(t, w.doOn(p, false, func(_ *process, tx *engine.Tx) error {
 				id = tx.Hold(logKey, []byte(strings.Repeat("j", size)), 0)
 				return nil
@@ -107,7 +108,7 @@ func TestAReadSurvivesACommitThatOnlyOneDiskHasStored(t *testing.T) {
 	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
 		time.Sleep(5 * time.Second) // until the database is idle
 		for _, full := range w.all()[1:] {
-			full.rejectWrites(engine.HeadKey(database))
+			full.rejectWrites(head.Key(database))
 		}
 		inOneRound(t, w, p, func() { wantReadable(t, w, p, "v") }, func() {
 			if err := w.setOn(p, otherKey, "new"); !isUnknown(err) {
@@ -122,7 +123,7 @@ func TestAReadOnlyTransactionThatHasWrittenKeepsItsUnknownOutcome(t *testing.T) 
 	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
 		time.Sleep(5 * time.Second) // until the database is idle
 		for _, full := range w.all()[1:] {
-			full.rejectWrites(engine.HeadKey(database))
+			full.rejectWrites(head.Key(database))
 		}
 		err := w.doOn(p, true, func(_ *process, tx *engine.Tx) error {
 			tx.Delete(checkedKey)
@@ -140,7 +141,7 @@ func TestAReadSurvivesTheLastCommitBeforeTheDisksAreFull(t *testing.T) {
 		time.Sleep(5 * time.Second) // until the database is idle
 		reader := w.all()[1]
 		overtake := sync.OnceFunc(func() {
-			reader.rejectWrites(engine.HeadKey(database))
+			reader.rejectWrites(head.Key(database))
 			wantError(t, w.setOn(p, otherKey, "last"), nil)
 			time.Sleep(2 * time.Second) // for the write-back
 			w.lacksCommitSpace.Store(true)
@@ -162,7 +163,7 @@ func TestAReadCommitsAnInterruptedHeadOnFullDisks(t *testing.T) {
 	withCheckedKey(t, func(t *testing.T, w *world, p *process) {
 		time.Sleep(5 * time.Second) // until the database is idle
 		w.lacksCommitSpace.Store(true)
-		head := must(p.memory.Get(engine.HeadKey(database)))
+		head := must(p.memory.Get(head.Key(database)))
 		next := func() version.Version {
 			time.Sleep(time.Millisecond) // for a later timestamp
 			return version.Version{Wall: time.Now().UnixNano(), Dot: p.Replica.NewDot()}

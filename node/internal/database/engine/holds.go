@@ -1,12 +1,12 @@
 package engine
 
 import (
-	"fmt"
-	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 )
 
 const (
@@ -18,64 +18,21 @@ const (
 	maxHolds = 10_000
 )
 
-// HoldID identifies a hold. It is never 0.
-type HoldID uint64
-
-// Hold keeps popped elements until their reply has been delivered.
-type Hold struct {
-	ID  HoldID
-	Key string // from which the elements were popped
-	// Due is when the elements return to Key, and Ends is the expiry time that it had. Both are in the format
-	// of replication.Record.Ends.
-	Due, Ends int64
-	Elements  []byte // empty if they are in a record of their own
-}
-
-// Holds is the holds of a head, oldest first.
-type Holds []Hold
-
-// Size returns the approximate number of bytes that the holds add to their head.
-func (h Holds) Size() (bytes int64) {
-	for i := range h {
-		bytes += int64(len(h[i].Key)+len(h[i].Elements)) + EntryOverhead
-	}
-	return bytes
-}
-
-// Contains reports whether the hold with the given id exists.
-func (h Holds) Contains(id HoldID) bool {
-	return slices.ContainsFunc(h, func(held Hold) bool { return held.ID == id })
-}
-
-// Rename moves the holds of one key to another one, in place.
-func (h Holds) Rename(from, to string) {
-	for i := range h {
-		if h[i].Key == from {
-			h[i].Key = to
-		}
-	}
-}
-
-// RecordKey returns the key of the record for the elements.
-func (h Hold) RecordKey() string {
-	return fmt.Sprintf("%s%s%016x", heldPrefix, Prefix(NumberOf(h.Key)), h.ID)
-}
-
 // Hold keeps elements that the transaction has popped from key, whose expiry time was ends. Unless the caller
 // releases the hold within HoldTime, some node passes them to Config.Redeliver.
-func (tx *Tx) Hold(key string, elements []byte, ends int64) HoldID {
+func (tx *Tx) Hold(key string, elements []byte, ends int64) head.HoldID {
 	tx.requireLane()
 	tx.authorize(Policy.CheckWrite, key)
 	if len(tx.head.Holds) >= maxHolds {
-		tx.Abort(ErrContended)
+		tx.Abort(store.ErrContended)
 	}
 	tx.requireTime()
 	now, _ := tx.cfg.Replica.ClusterTime()
-	held := Hold{ID: HoldID(1 + rand.Uint64N(math.MaxUint64)), Key: key, Due: now.Add(HoldTime).UnixMilli(), Ends: ends}
-	if len(elements) <= EntryOverhead || tx.head.Holds.Size()+int64(len(elements)) <= maxInlineBytes {
+	held := head.Hold{ID: head.HoldID(randomID()), Key: key, Due: now.Add(HoldTime).UnixMilli(), Ends: ends}
+	if len(elements) <= head.EntryOverhead || tx.head.Holds.Size()+int64(len(elements)) <= maxInlineBytes {
 		held.Elements = elements
 	} else {
-		tx.overwrite(held.RecordKey(), Value{Exists: true, ContentType: BinaryType, Bytes: elements})
+		tx.overwrite(held.RecordKey(), Value{Exists: true, ContentType: head.BinaryType, Bytes: elements})
 	}
 	tx.head.Holds = append(tx.head.Holds, held)
 	tx.changesHead = true
@@ -89,7 +46,7 @@ func (tx *Tx) DropHolds(key string) {
 }
 
 func (tx *Tx) dropHolds(key string) {
-	if tx.removeHolds(func(held Hold) bool { return held.Key == key }) {
+	if tx.removeHolds(func(held head.Hold) bool { return held.Key == key }) {
 		tx.changesHead = true
 	}
 }
@@ -98,14 +55,14 @@ func (tx *Tx) dropHolds(key string) {
 // A listing does not find the keys that pops have emptied.
 func (tx *Tx) DropHoldsWithin(prefix, after string) {
 	tx.authorize(checkFlush, prefix)
-	if tx.removeHolds(func(held Hold) bool { return strings.HasPrefix(held.Key, prefix) && held.Key > after }) {
+	if tx.removeHolds(func(held head.Hold) bool { return strings.HasPrefix(held.Key, prefix) && held.Key > after }) {
 		tx.changesHead = true
 	}
 }
 
-func (tx *Tx) removeHolds(selects func(Hold) bool) (found bool) {
+func (tx *Tx) removeHolds(selects func(head.Hold) bool) (found bool) {
 	tx.requireLane()
-	tx.head.Holds = slices.DeleteFunc(tx.head.Holds, func(held Hold) bool {
+	tx.head.Holds = slices.DeleteFunc(tx.head.Holds, func(held head.Hold) bool {
 		if !selects(held) {
 			return false
 		}
@@ -119,7 +76,7 @@ func (tx *Tx) removeHolds(selects func(Hold) bool) (found bool) {
 }
 
 // Release ends a hold whose reply has reached the client. It takes effect with this node's next commit.
-func (e *Engine) Release(number int, id HoldID) {
+func (e *Engine) Release(number int, id head.HoldID) {
 	if l := e.lane(number); l != nil {
 		l.inbox.Lock()
 		defer l.inbox.Unlock()
@@ -129,20 +86,20 @@ func (e *Engine) Release(number int, id HoldID) {
 
 // releases holds the ids of the holds that a lane removes with its next commit. The zero value has none.
 type releases struct {
-	ids         map[HoldID]bool
+	ids         map[head.HoldID]bool
 	committedAt time.Time // of the lane's last commit
 }
 
-func (r *releases) add(id HoldID) {
+func (r *releases) add(id head.HoldID) {
 	if r.ids == nil {
-		r.ids = make(map[HoldID]bool)
+		r.ids = make(map[head.HoldID]bool)
 	}
 	r.ids[id] = true
 }
 
 func (r *releases) isEmpty() bool { return len(r.ids) == 0 }
 
-func (r *releases) contains(held Hold) bool { return r.ids[held.ID] }
+func (r *releases) contains(held head.Hold) bool { return r.ids[held.ID] }
 
 // isDue reports whether the releases need a commit of their own, because no other is expected.
 func (r *releases) isDue() bool { return !r.isEmpty() && time.Since(r.committedAt) >= TickInterval }

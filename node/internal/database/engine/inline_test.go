@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -18,7 +19,7 @@ import (
 
 // runAsClient runs a transaction that may run inline, and reports whether it has.
 func (n *backupNode) runAsClient(f func(*Tx)) (isInline bool) {
-	n.must(n.d.Engine.do(n.t.Context(), 9, &Transaction{Portable: encodedRequest(nil), Run: func(tx *Tx) error {
+	n.must(n.Engine.do(n.t.Context(), 9, &Transaction{Portable: encodedRequest(nil), Run: func(tx *Tx) error {
 		isInline = bytes.Contains(debug.Stack(), []byte("runInline"))
 		f(tx)
 		return nil
@@ -41,7 +42,7 @@ func TestAnInlineWriteIsWrittenBackOnTime(t *testing.T) {
 			t.Error("the transaction of a lone client has not run inline")
 		}
 		time.Sleep(writeBackDelay + time.Millisecond)
-		if _, err := n.memory().Lookup("9/key"); err != nil {
+		if _, err := n.Memory().Lookup("9/key"); err != nil {
 			t.Errorf("got %v, want the write-back", err)
 		}
 	})
@@ -49,7 +50,7 @@ func TestAnInlineWriteIsWrittenBackOnTime(t *testing.T) {
 
 func TestNoRoundRunsInlineAfterConcurrentClients(t *testing.T) {
 	withIdleLane(t, func(t *testing.T, n *backupNode) {
-		n.commitTime.Store(int64(time.Millisecond))
+		n.CommitTime.Store(int64(time.Millisecond))
 		var running sync.WaitGroup
 		for range 3 {
 			running.Go(func() { n.runAsClient(putBytes("9/key", 1)) })
@@ -70,7 +71,7 @@ func TestAClientDoesNotOvertakeTheInbox(t *testing.T) {
 			putBytes("9/key", 1)(tx)
 			return nil
 		}}
-		l := n.d.Engine.lane(9)
+		l := n.Engine.lane(9)
 		l.inbox.Lock()
 		l.inbox.expected = 2 // as if the lane's goroutine had not woken up yet
 		l.inbox.Unlock()
@@ -85,7 +86,7 @@ func TestAClientDoesNotOvertakeTheInbox(t *testing.T) {
 
 func TestTheLaneRepeatsAnInlineRoundThatWasOvertaken(t *testing.T) {
 	withIdleLane(t, func(t *testing.T, n *backupNode) {
-		n.d.Engine.cfg.Coordinator = &yieldingOnce{Coordinator: n}
+		n.Engine.cfg.Coordinator = &yieldingOnce{Coordinator: n}
 		began := time.Now()
 		if n.runAsClient(putBytes("9/key", 1)) {
 			t.Error("the second round has run inline")
@@ -98,7 +99,7 @@ func TestTheLaneRepeatsAnInlineRoundThatWasOvertaken(t *testing.T) {
 
 // yieldingOnce loses its first commit to another node.
 type yieldingOnce struct {
-	Coordinator
+	store.Coordinator
 	hasYielded bool
 }
 
@@ -115,7 +116,7 @@ func TestAPanicOfTheLaneEndsTheProcessEvenIfTheClientRecovers(t *testing.T) {
 	if os.Getenv(isChild) != "" {
 		withIdleLane(t, func(_ *testing.T, n *backupNode) {
 			defer os.Exit(0)
-			n.d.Engine.cfg.HasNotifications = func(string) bool { panic("planted") }
+			n.Engine.cfg.HasNotifications = func(string) bool { panic("planted") }
 			n.runAsClient(putBytes("9/key", 1))
 		})
 	}

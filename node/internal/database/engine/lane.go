@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
@@ -50,7 +52,7 @@ type request struct {
 
 // lane runs the transactions of one database on this node, in rounds.
 type lane struct {
-	cfg     *engineConfig
+	cfg     *config
 	store   *storage
 	limits  *limits
 	closing <-chan struct{} // is closed by Engine.Close
@@ -74,7 +76,7 @@ type lane struct {
 		requests   []*request
 		exclusive  *request // or nil
 		cancelled  []*request
-		released   []HoldID
+		released   []head.HoldID
 		expected   int // the number of requests below which submit need not wake the lane
 		isTicked   bool
 		isHeld     bool // see holdWrites
@@ -97,7 +99,7 @@ type lane struct {
 	// quietTicks counts the ticks since the lane last had work, and headTicks those since it last used committed.
 	quietTicks, headTicks int
 	// committed is the last head that a round has committed or confirmed, unless releaseHead has replaced it.
-	committed   *Head
+	committed   *head.Head
 	coverage    coverage
 	competition competition
 	forwarding  forwarding
@@ -109,7 +111,7 @@ type lane struct {
 	allowances  *allowances
 	waiters     *waiters
 	// ownReservation is set during an exclusive run, and sighting during that of another node.
-	ownReservation Reservation
+	ownReservation head.Reservation
 	sighting       sighting
 	turns          turns
 }
@@ -121,13 +123,13 @@ func newLane(e *Engine, number int) *lane {
 		limits:      e.limits,
 		closing:     e.closing,
 		number:      number,
-		prefix:      Prefix(number),
-		headKey:     HeadKey(number),
+		prefix:      head.Prefix(number),
+		headKey:     head.Key(number),
 		wake:        make(chan struct{}, 1),
 		vacant:      make(chan struct{}, 1),
 		alarm:       time.NewTimer(0),
 		cache:       cache{items: make(map[string]*item), total: &e.limits.cached},
-		committed:   new(Head),
+		committed:   new(head.Head),
 		pinsSeen:    make(map[uint64]time.Time),
 		waiters:     newWaiters(e.cfg.Replica.Store.Lookup),
 		redeliverer: &redeliverer{number: number, run: e.do, putBack: e.cfg.Redeliver, logger: e.cfg.Logger},
@@ -326,7 +328,7 @@ func (l *lane) readInbox() (isTicked bool) {
 	}
 	for _, r := range l.queue {
 		if replication.TimeLeft(r.ctx) < minTimeLeft {
-			l.complete(r, ErrContended)
+			l.complete(r, store.ErrContended)
 		}
 	}
 	l.queue = slices.DeleteFunc(l.queue, (*request).isDone)

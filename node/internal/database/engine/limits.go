@@ -25,7 +25,7 @@ const (
 
 // limits are the size limits of transactions, and the memory that all lanes of a node share.
 type limits struct {
-	cfg               *engineConfig
+	cfg               *config
 	maxWrite, maxRead int64
 	// largeRounds is a semaphore for the rounds that use more than largeRound bytes.
 	largeRounds   chan struct{}
@@ -34,7 +34,7 @@ type limits struct {
 	cached        atomic.Int64 // bytes in all caches
 }
 
-func newLimits(cfg *engineConfig) *limits {
+func newLimits(cfg *config) *limits {
 	maxWrite := min(max(minWriteLimit, 2*cfg.MaxValue), maxWriteLimit)
 	return &limits{
 		cfg:           cfg,

@@ -8,25 +8,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
-func (n *backupNode) Confirm(
-	ctx context.Context, known []replication.KeyVersion, maxBytes int64,
-) (stale []record, _ []replication.KeyVersion, _ error) {
-	for _, k := range known {
-		stale = append(stale, record{Key: k.Key})
-	}
-	if !n.isBehind.Load() {
-		return n.Node.Confirm(ctx, known, maxBytes)
-	}
-	time.Sleep(10 * time.Millisecond) // a round trip, on the fake clock
-	return stale, nil, nil
-}
-
 // run runs a transaction under quota, which may be nil.
 func (n *backupNode) run(quota Policy, f func(*Tx)) error {
-	return n.d.Engine.do(n.t.Context(), 9, &Transaction{Policy: quota, Run: func(tx *Tx) error {
+	return n.Engine.do(n.t.Context(), 9, &Transaction{Policy: quota, Run: func(tx *Tx) error {
 		f(tx)
 		return nil
 	}})
@@ -40,7 +29,7 @@ func TestRedeliverySurvivesLargeAndUnreadableHolds(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		n.must(n.set("value", "unreadable"))
 		n.rest()
-		n.memory().Damage("9/unreadable")
+		n.Memory().Damage("9/unreadable")
 		n.must(n.run(nil, putBytes("9/large", 9<<20)))
 		n.must(n.run(nil, func(tx *Tx) {
 			tx.Hold("9/small", []byte("job"), 0)
@@ -48,7 +37,7 @@ func TestRedeliverySurvivesLargeAndUnreadableHolds(t *testing.T) {
 			tx.Hold("9/unreadable", []byte("job"), 0)
 		}))
 		time.Sleep(HoldTime + time.Second) // the holds become overdue, on the fake clock
-		if got := n.d.Engine.Stats()[9].Redelivered; got != 2 {
+		if got := n.Engine.Stats()[9].Redelivered; got != 2 {
 			t.Errorf("got %d redeliveries, want 2", got)
 		}
 	})
@@ -59,8 +48,8 @@ func (n *backupNode) wantRejectedAlone(slow func(*Tx)) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() {
-		if err := n.run(nil, slow); !IsContended(err) {
-			n.t.Errorf("got %v, want %v", err, ErrContended)
+		if err := n.run(nil, slow); !store.IsContended(err) {
+			n.t.Errorf("got %v, want %v", err, store.ErrContended)
 		}
 	})
 	synctest.Wait()
@@ -69,7 +58,7 @@ func (n *backupNode) wantRejectedAlone(slow func(*Tx)) {
 
 func TestALargeReadOnAStaleNodeFailsAlone(t *testing.T) {
 	withBackupNode(t, func(_ *testing.T, n *backupNode) {
-		n.isBehind.Store(true)
+		n.IsBehind.Store(true)
 		page := 0 // each pass finds other pages
 		n.wantRejectedAlone(func(tx *Tx) {
 			for range 1000 {
@@ -82,8 +71,8 @@ func TestALargeReadOnAStaleNodeFailsAlone(t *testing.T) {
 
 func TestATransactionWithoutMemoryFailsAlone(t *testing.T) {
 	withBackupNode(t, func(_ *testing.T, n *backupNode) {
-		n.d.Engine.limits.largeRounds <- struct{}{}
-		release := time.AfterFunc(time.Minute, func() { <-n.d.Engine.limits.largeRounds })
+		n.Engine.limits.largeRounds <- struct{}{}
+		release := time.AfterFunc(time.Minute, func() { <-n.Engine.limits.largeRounds })
 		defer release.Stop()
 		n.wantRejectedAlone(putBytes("9/large", largeRound))
 	})
@@ -92,14 +81,14 @@ func TestATransactionWithoutMemoryFailsAlone(t *testing.T) {
 func TestEntriesThatOutlastADeadlineAreWrittenBackInParts(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		const keys = 3 * maxFlightRecords
-		n.recordTime.Store(int64(replication.RequestTimeout / keys * 2))
+		n.RecordTime.Store(int64(replication.RequestTimeout / keys * 2))
 		n.must(n.run(nil, func(tx *Tx) {
 			for i := range keys {
 				putBytes(fmt.Sprint("9/", i), 1)(tx)
 			}
 		}))
 		time.Sleep(time.Minute)
-		if left := len(n.d.Store.LocalHead(9, nil).Entries); left > 0 {
+		if left := len(n.Store.LocalHead(9, nil).Entries); left > 0 {
 			t.Errorf("%d entries are still in the head", left)
 		}
 	})
@@ -127,7 +116,7 @@ func (q fakeQuota) CheckGrowth(_, unstored int64, isRemoval bool) error {
 
 // disableRedelivery removes the allowance for starting a worker.
 func (n *backupNode) disableRedelivery(t *testing.T) {
-	n.must(n.d.Engine.Configure(t.Context(), 9, Settings{}))
+	n.must(n.Engine.Configure(t.Context(), 9, head.Settings{}))
 }
 
 func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
@@ -141,7 +130,7 @@ func TestAQuotaCountsOnlyTheUnstoredGrowthOfItsScope(t *testing.T) {
 				return nil
 			}})
 		}
-		n.d.Engine.Execute(t.Context(), 9, batch)
+		n.Engine.Execute(t.Context(), 9, batch)
 		for i, done := range batch {
 			if (done.Err != nil) != (i == 3) {
 				t.Errorf("write %d: got %v, want only the last one to fail", i, done.Err)
@@ -198,7 +187,7 @@ func TestARolledBackTransactionLeavesNoAllowance(t *testing.T) {
 		quota := fakeQuota{prefix: "9/"}
 		popErr := n.run(quota, func(tx *Tx) {
 			tx.ShareAllowance()
-			tx.Abort(ErrContended)
+			tx.Abort(store.ErrContended)
 		})
 		if err := n.run(quota, putBytes("9/plain", 1)); popErr == nil || err == nil {
 			t.Errorf("got %v for the pop and %v for a write after it, want errors", popErr, err)
@@ -234,7 +223,7 @@ func TestTheCacheCountsDecodedMembers(t *testing.T) {
 		n.must(n.run(nil, func(tx *Tx) {
 			tx.Get("9/list").Decoded = manyMembers{}
 			tx.ChargeMembers("9/list", 1<<30)
-			if got := n.d.Engine.limits.cached.Load(); got < 1<<30 {
+			if got := n.Engine.limits.cached.Load(); got < 1<<30 {
 				t.Errorf("got %d cached bytes, want at least 1 GiB", got)
 			}
 		}))
@@ -243,7 +232,7 @@ func TestTheCacheCountsDecodedMembers(t *testing.T) {
 
 func TestADiscardedPassDoesNotBlockAWaiter(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
-		n.isBehind.Store(true)
+		n.IsBehind.Store(true)
 		var seen []bool
 		waiter := new(Transaction)
 		waiter.Run = func(tx *Tx) error {
@@ -253,24 +242,17 @@ func TestADiscardedPassDoesNotBlockAWaiter(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		n.d.Engine.Await(ctx, 9, waiter, []string{"9/queue"})
+		n.Engine.Await(ctx, 9, waiter, []string{"9/queue"})
 		if len(seen) < 2 || seen[1] || !waiter.HasBlocked {
 			t.Errorf("got HasBlocked=%v and then %t, want it set only after two passes", seen, waiter.HasBlocked)
 		}
 	})
 }
 
-func (n *backupNode) Writable() error {
-	if n.isFull.Load() {
-		return replication.ErrDiskFull
-	}
-	return n.Node.Writable()
-}
-
 func TestAFullDiskAdmitsOnlySmallWritesAfterAPop(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		n.disableRedelivery(t)
-		n.isFull.Store(true)
+		n.IsFull.Store(true)
 		quota := fakeQuota{free: 1 << 30}
 		early := n.run(quota, putBytes("9/job", 1))
 		for range 10 {

@@ -1,13 +1,10 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -65,50 +62,10 @@ func TestASlowListingOfExpiredKeysGetsAnExclusiveRun(t *testing.T) {
 				time.Sleep(2 * slowRound)
 				return nil
 			}}
-			n.d.Engine.Execute(t.Context(), 9, []*Transaction{listing})
+			n.Engine.Execute(t.Context(), 9, []*Transaction{listing})
 			if listing.Err != nil || isExclusive != want {
 				t.Errorf("with %d expired keys, the last run was exclusive: %t; error: %v", expired, isExclusive, listing.Err)
 			}
 		})
 	}
-}
-
-func TestAListedKeyIsNeverShortenedByMistake(t *testing.T) {
-	name := "9/" + strings.Repeat("n", 300)
-	key := longname.KeyOf(name)
-	recordKey, _ := longname.RecordKey(key)
-	withBackupNode(t, func(t *testing.T, n *backupNode) {
-		want := func(when, want string, isError func(error) bool) {
-			t.Helper()
-			got, err := n.d.Name(t.Context(), key, replication.LevelQuorum)
-			if !isError(err) || err == nil && got != want {
-				t.Errorf("%s: got %q, %v", when, got, err)
-			}
-		}
-		isNil := func(err error) bool { return err == nil }
-		isNotFound := func(err error) bool { return errors.Is(err, replication.ErrNotFound) }
-		create := func(tx *Tx) {
-			tx.Put(key, Value{Exists: true})
-			tx.KeepName(key, name)
-		}
-		n.failsWriteBacks.Store(true)
-		n.must(n.run(nil, create))
-		want("before the write-back", name, isNil)
-		n.failsWriteBacks.Store(false)
-
-		n.must(n.run(nil, func(tx *Tx) { tx.Delete(key) }))
-		n.rest()
-		want("after a delete", "", isNotFound)
-
-		n.must(n.run(nil, putBytes(key, 1)))
-		n.rest()
-		want("after a write of the shortened name", key, isNil)
-
-		n.must(n.run(nil, create))
-		n.rest()
-		n.memory().Damage(recordKey)
-		want("with a corrupt name record", "", func(err error) bool { return err != nil && !isNotFound(err) })
-		n.must(n.run(nil, create))
-		want("after the next write", name, isNil)
-	})
 }

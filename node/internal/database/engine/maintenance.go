@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/node/token"
@@ -28,9 +30,9 @@ type Lifecycle interface {
 	// NoteLocal receives the result of store.Store.Local at each tick.
 	NoteLocal(local []int)
 	// ContinueCreation is this node's part in the creation in its local head h, which has been unchanged for idle.
-	ContinueCreation(ctx context.Context, number int, h *Head, idle time.Duration) error
+	ContinueCreation(ctx context.Context, number int, h *head.Head, idle time.Duration) error
 	// ContinueConversion continues the conversion in the local head h.
-	ContinueConversion(ctx context.Context, number int, h *Head) error
+	ContinueConversion(ctx context.Context, number int, h *head.Head) error
 	// RemoveHead deletes the head of a database that was cancelled, or was dropped and has been swept.
 	RemoveHead(ctx context.Context, number int) error
 }
@@ -52,7 +54,7 @@ func (all *maintainers) ensure(ctx context.Context, numbers []int) {
 		if l := all.engine.lane(number); l != nil {
 			all.start(func() {
 				defer all.running[number].Store(false)
-				(&maintainer{engine: all.engine, lifecycle: all.lifecycle, lane: l, head: new(Head)}).run(ctx)
+				(&maintainer{engine: all.engine, lifecycle: all.lifecycle, lane: l, head: new(head.Head)}).run(ctx)
 			})
 		}
 	}
@@ -64,7 +66,7 @@ type maintainer struct {
 	engine    *Engine
 	lifecycle Lifecycle
 	lane      *lane
-	head      *Head // the local copy
+	head      *head.Head // the local copy
 	changedAt time.Time
 
 	sweep      *sweep // in progress, or nil
@@ -107,34 +109,34 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	if h == nil { // until the record has been repaired or rebuilt
 		_, err := l.store.ReadHead(ctx, l.number)
 		l.store.Status(l.number).IsUnreadable.Store(l.store.IsLostHead(err))
-		return false, ErrContended
+		return false, store.ErrContended
 	}
 	l.store.Status(l.number).IsUnreadable.Store(false)
 	if h != m.head {
 		h.Ownership.Marks = nil // their results would stay in memory while the database is idle
 		m.head = h
 		m.changedAt = time.Now()
-		l.store.Status(l.number).IsClosed.Store(h.State != Ready)
+		l.store.Status(l.number).IsClosed.Store(h.State != head.Ready)
 		l.store.Status(l.number).IsCreated.Store(h.IsCreated())
 		l.store.Status(l.number).Floor.Store(h.Floor)
 	}
 	idle := time.Since(m.changedAt)
-	if h.State == Creating {
+	if h.State == head.Creating {
 		return false, m.lifecycle.ContinueCreation(ctx, l.number, h, idle)
 	}
 	if h.Writer != l.cfg.Replica.Origin() && idle < m.takeoverTime() {
 		return false, nil
 	}
-	if h.State == Converting {
+	if h.State == head.Converting {
 		return false, m.lifecycle.ContinueConversion(ctx, l.number, h)
 	}
-	if h.State == Cancelled || h.State == Dropping && h.Swept == h.Floor {
+	if h.State == head.Cancelled || h.State == head.Dropping && h.Swept == h.Floor {
 		return false, m.lifecycle.RemoveHead(ctx, l.number)
 	}
 	m.lane.redeliverer.redeliver(ctx, m.head.Holds, m.lane.cfg.Replica.Instant())
 	ctx = forMaintenance(ctx, h)
 	var trimErr error
-	if len(h.Entries) > 0 && idle >= TickInterval || h.Reserved != (Reservation{}) {
+	if len(h.Entries) > 0 && idle >= TickInterval || h.Reserved != (head.Reservation{}) {
 		trimErr = m.trim(ctx, h)
 	}
 	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())
@@ -145,7 +147,7 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 type maintainedHeadKey struct{}
 
 // forMaintenance returns the context for the transactions that a maintainer has planned for the head h.
-func forMaintenance(ctx context.Context, h *Head) context.Context {
+func forMaintenance(ctx context.Context, h *head.Head) context.Context {
 	return context.WithValue(ctx, maintainedHeadKey{}, h.ID())
 }
 
@@ -166,7 +168,7 @@ func (l *lane) dropObsoleteMaintenance() {
 		if !isMaintenance || !l.hasActiveOwner() || l.forwarding.peeked.ID() == planned {
 			return false
 		}
-		l.complete(r, ErrContended)
+		l.complete(r, store.ErrContended)
 		return true
 	})
 }
@@ -178,14 +180,14 @@ func (m *maintainer) takeoverTime() time.Duration {
 	view := m.lane.cfg.Replica.Members.View()
 	owner, _ := view.Member(m.head.Ownership.Owner)
 	hasOwner := owner.ID != view.Self && canOwn(view, owner.ID) && owner.Disk == ""
-	if hasOwner || m.head.State == Converting || m.lane.cfg.Coordinator.IsTransferring() {
+	if hasOwner || m.head.State == head.Converting || m.lane.cfg.Coordinator.IsTransferring() {
 		return ownershipTime
 	}
 	return TakeoverTime
 }
 
 // trim empties the head of an idle database, unless an owner has resumed committing.
-func (m *maintainer) trim(ctx context.Context, idle *Head) error {
+func (m *maintainer) trim(ctx context.Context, idle *head.Head) error {
 	l := m.lane
 	if h, err := m.engine.Settle(ctx, l.number); err != nil || h.ID() != idle.ID() && l.store.isOwnedElsewhere(h) {
 		return err
@@ -217,12 +219,12 @@ func (m *maintainer) findSweep(ctx context.Context) (*sweep, error) {
 	if m.head.Swept != m.head.Floor {
 		return m.engine.sweepFlushed(ctx, l.number)
 	}
-	if time.Since(m.searchedAt) < garbageInterval || m.head.State != Ready {
+	if time.Since(m.searchedAt) < garbageInterval || m.head.State != head.Ready {
 		return nil, nil
 	}
 	m.searchedAt = time.Now()
 	var markers []string
-	for key, meta := range l.store.LocalRecords(GarbagePrefix + l.prefix) {
+	for key, meta := range l.store.LocalRecords(head.GarbagePrefix + l.prefix) {
 		if m.head.IsVisible(meta) && m.head.Entries[key] == nil {
 			markers = append(markers, key)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -50,7 +51,7 @@ func (w *world) putOverHTTP(p *process, key string, l replication.Level) error {
 // putOverRedis is putOverHTTP for a Redis client. The value may be only in the head afterwards.
 func (w *world) putOverRedis(p *process, key string) error {
 	ctx := context.Background()
-	number := engine.NumberOf(key)
+	number := head.NumberOf(key)
 	if err := p.databases.Catalogue.Use(ctx, number, replication.LevelQuorum, true); err != nil {
 		return err
 	}
@@ -85,7 +86,7 @@ func runPlainWritesAndCreations(first int, hasDowngrades bool) func(*world) {
 		const numbers = 15
 		w.restartWithDefaults(w.all()...)
 		for number := first; number < first+numbers; number += 3 {
-			write := replication.Write{Key: engine.Prefix(number) + "old", Level: replication.LevelAll}
+			write := replication.Write{Key: head.Prefix(number) + "old", Level: replication.LevelAll}
 			must(w.pick().Write(context.Background(), write))
 		}
 		began := time.Now()
@@ -131,7 +132,7 @@ func runUnreplicatedWrite(number int) func(*world) {
 	return func(w *world) {
 		w.restartWithDefaults(w.all()...)
 		nodes := w.all()
-		key := engine.Prefix(number) + "key"
+		key := head.Prefix(number) + "key"
 		w.losesPulls.Store(true)
 		nodes[2].beforeWrite.Store(new(func() { nodes[2].losesWrites.Store(true) }))
 		if number >= token.StandardDatabases { // one copy is enough

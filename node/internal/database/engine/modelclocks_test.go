@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -82,7 +83,7 @@ func runRestores(w *world) {
 			}
 		}
 		value := fmt.Sprint(w.serial.Add(1))
-		if _, err := p.databases.Catalogue.Create(ctx, database, engine.Settings{}); err != nil || w.restore(p, value) != nil {
+		if _, err := p.databases.Catalogue.Create(ctx, database, head.Settings{}); err != nil || w.restore(p, value) != nil {
 			return
 		}
 		w.wantValues(lostRestore, value, value, value)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -35,7 +36,7 @@ func (c coordinator) ListStored(
 	ctx context.Context, span replication.Span, l replication.Level,
 ) (replication.Listing, error) {
 	page, err := c.Node.ListStored(ctx, span, l)
-	if c.w.bug == localConversion && c.databaseState() == engine.Converting {
+	if c.w.bug == localConversion && c.databaseState() == head.Converting {
 		page.Keys = slices.DeleteFunc(page.Keys, func(e replication.Entry) bool {
 			_, err := c.memory.Lookup(e.Key)
 			return err != nil
@@ -44,7 +45,7 @@ func (c coordinator) ListStored(
 	return page, err
 }
 
-func (p *process) databaseState() engine.State {
+func (p *process) databaseState() head.State {
 	return p.localHead().State
 }
 
@@ -132,7 +133,7 @@ func (w *world) withOrdinaryKeys(count int) *ordinaryKeys {
 }
 
 func (w *world) convertOn(p *process) error {
-	_, err := p.databases.Catalogue.Convert(p.life, database, engine.Settings{}, false)
+	_, err := p.databases.Catalogue.Convert(p.life, database, head.Settings{}, false)
 	w.note("%s: convert: %v", p, err)
 	return err
 }
@@ -140,11 +141,11 @@ func (w *world) convertOn(p *process) error {
 // beginConversion returns as soon as p has the head of a conversion. The others finish it if p crashes.
 func (w *world) beginConversion(p *process) {
 	w.background.Go(func() { // like an operator, it retries while a node lacks writes
-		for w.convertOn(p) != nil && !p.hasCrashed() && p.databaseState() != engine.Converting {
+		for w.convertOn(p) != nil && !p.hasCrashed() && p.databaseState() != head.Converting {
 			time.Sleep(time.Second) // fake time, in which the node catches up
 		}
 	})
-	for began := time.Now(); p.databaseState() != engine.Converting; time.Sleep(time.Millisecond) {
+	for began := time.Now(); p.databaseState() != head.Converting; time.Sleep(time.Millisecond) {
 		if time.Since(began) > patience {
 			w.report(stuck, "the conversion has not started")
 			return
@@ -157,7 +158,7 @@ func runConversion(w *world) {
 	k := w.withOrdinaryKeys(20)
 	isFirstHalf := func() bool { return time.Since(w.began) < faultTime/2 }
 	writer := func() {
-		if p := w.pick(); p.databaseState() != engine.Ready {
+		if p := w.pick(); p.databaseState() != head.Ready {
 			k.write(p, replication.LevelQuorum)
 		}
 	}
@@ -239,7 +240,7 @@ func runRequestsDuringConversion(w *world) {
 		laggard.beforeApply.Store(nil)
 		return
 	}
-	for nodes[0].databaseState() == engine.Converting {
+	for nodes[0].databaseState() == head.Converting {
 		if _, err := k.list(nodes[1]); err == nil {
 			w.count("listings of a conversion")
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -45,7 +46,7 @@ func TestAMemberCountsAsACopyOnlyOnceItHasTheWrite(t *testing.T) {
 			if got := count(); got != 2 {
 				w.report(lostWrite, "%s has %d copies while a member lacks it, want 2", key, got)
 			}
-			headKey := engine.HeadKey(database)
+			headKey := head.Key(database)
 			if must(lagging.memory.Lookup(headKey)).Version != must(p.memory.Lookup(headKey)).Version {
 				w.report(stuck, "the member lacks the latest head")
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -342,7 +343,7 @@ func TestACommitOnAnUncommittedHeadHasAKnownOutcome(t *testing.T) {
 			time.Sleep(5 * time.Second) // for the maintenance after a creation
 			p, rival := w.all()[0], w.all()[1]
 			overtake := func(change changeFunc) error {
-				current, _, err := p.Get(p.life, engine.HeadKey(database), replication.LevelQuorum)
+				current, _, err := p.Get(p.life, head.Key(database), replication.LevelQuorum)
 				change(engine.UncommittedSuccessor(must(current, err)))
 				if hasRival {
 					must(w.increment(rival, "9/other", 0))

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -35,12 +37,12 @@ func (w *world) readLocally(p *process, key string) (r replication.Record, ok bo
 	case trustedLocalHead:
 		p.databases.Store.Status(database).Committed.Store(p.localHead())
 	case ignoredFloor:
-		reader.Databases.Store = p.storeWith(func(h *engine.Head) { h.Floor = 0 })
+		reader.Databases.Store = p.storeWith(func(h *head.Head) { h.Floor = 0 })
 	case keptSharedHead:
 		p.keptHead.CompareAndSwap(nil, p.localHead())
-		reader.Databases.Store = p.storeWith(func(h *engine.Head) { *h = *p.keptHead.Load() })
+		reader.Databases.Store = p.storeWith(func(h *head.Head) { *h = *p.keptHead.Load() })
 	case ignoredShortened:
-		reader.Databases.Store = p.storeWith(func(h *engine.Head) { h.Entries = nil })
+		reader.Databases.Store = p.storeWith(func(h *head.Head) { h.Entries = nil })
 	}
 	began := p.Replica.Instant()
 	floor := p.localFloor()
@@ -67,8 +69,8 @@ func (w *world) readLocally(p *process, key string) (r replication.Record, ok bo
 }
 
 // storeWith returns another store on the records of p, whose local reads use a changed copy of the local head.
-func (p *process) storeWith(change func(*engine.Head)) *engine.Store {
-	s := engine.NewStore(p.databases.Store.Config())
+func (p *process) storeWith(change func(*head.Head)) *store.Store {
+	s := store.New(p.databases.Store.Config())
 	if h, _ := s.SharedHead(database); h != nil {
 		change(h)
 	}

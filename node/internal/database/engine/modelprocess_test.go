@@ -14,7 +14,11 @@ import (
 
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/database/admin"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/router"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
@@ -54,8 +58,8 @@ type process struct {
 	clock     *version.Clock
 	ledger    *roster.Ledger
 	members   *members
-	databases engine.Databases
-	router    engine.Router
+	databases router.Databases
+	router    router.Router
 	// writeBackPause delays the next write-back, and nextPause is the length of the next pause.
 	writeBackPause, nextPause atomic.Int64
 	// interceptBatch, if set, is called with each batch that the process forwards, instead of delivering it.
@@ -69,7 +73,7 @@ type process struct {
 	// readsAlone makes each read of the coordinator return the local record.
 	readsAlone atomic.Bool
 	// keptHead is the head of the first local read, for the bug keptSharedHead.
-	keptHead atomic.Pointer[engine.Head]
+	keptHead atomic.Pointer[head.Head]
 	// linkDelay is added to each message from or to the process.
 	linkDelay atomic.Int64
 	// stalls, if set, returns how long a message from or to the process is held up.
@@ -108,8 +112,8 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 		Window:     func(string) int { return int(w.window.Load()) },
 		OnRollback: func(err error) { w.report(stuck, "a node suspects an old copy of its data: %v", err) },
 	}))
-	p.databases = engine.NewDatabases(engine.DatabasesConfig{
-		Store: engine.StoreConfig{
+	p.databases = router.New(router.Config{
+		Store: store.Config{
 			Coordinator:  coordinator{p},
 			Replica:      p.Replica,
 			Preload:      func(context.Context, []string) {}, // the records are in memory
@@ -127,7 +131,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 			Decode:           p.decode,
 			Distance:         p.distanceTo,
 		},
-		Admin: engine.AdminConfig{
+		Admin: admin.Config{
 			State:       v,
 			MayMiss:     w.mayMiss,
 			MayBeAbsent: m.mayBeAbsent,
@@ -138,7 +142,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 	if m.hasNoGuard {
 		p.Replica.SetStrayGuard(nil)
 	}
-	p.router = engine.Router{Backend: coordinator{p}, Databases: p.databases}
+	p.router = router.Router{Backend: coordinator{p}, Databases: p.databases}
 	w.locked(func() { w.processes[m.id] = p })
 	w.note("%s: start", p)
 	w.background.Go(func() {
@@ -155,7 +159,7 @@ func (w *world) start(m *machine, r roster.Roster) *process {
 func (p *process) String() string { return "node " + strings.TrimLeft(p.id, "0") }
 
 // LocalHead returns this node's copy of the head, or nil if it is unreadable.
-func (p *process) localHead() *engine.Head { return p.databases.Store.LocalHead(database, nil) }
+func (p *process) localHead() *head.Head { return p.databases.Store.LocalHead(database, nil) }
 
 func (p *process) crash() {
 	p.w.note("%s: crash", p)

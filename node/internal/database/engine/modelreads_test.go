@@ -10,6 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -208,7 +209,7 @@ func runLateFlush(w *world) {
 // A newer head proves a commit only if it has kept the ballot of its predecessor.
 func runReplacedHead(w *world) {
 	all := w.startWithOldValue()
-	key := engine.HeadKey(database)
+	key := head.Key(database)
 	all[0].losesWrites.Store(true)
 	if w.setOn(all[0], checkedKey, "lost") == nil {
 		w.report(notSerializable, "a write has succeeded without a majority")
@@ -229,7 +230,7 @@ func runReplacedHead(w *world) {
 func runUncommittedHead(w *world) {
 	all := w.startWithOldValue()
 	for _, p := range all[1:] {
-		p.rejectWrites(engine.HeadKey(database))
+		p.rejectWrites(head.Key(database))
 	}
 	if w.setOn(all[0], checkedKey, "lost") == nil {
 		w.report(notSerializable, "a write has succeeded without a majority")
@@ -320,7 +321,7 @@ func runUncommittedChange(change func(*engine.Tx)) func(*world) {
 		all := w.startWithOldValue()
 		w.wantChecked(all[1], "old")
 		all[2].crash()
-		all[1].rejectWrites(engine.HeadKey(database))
+		all[1].rejectWrites(head.Key(database))
 		err := w.doOn(all[0], false, func(_ *process, tx *engine.Tx) error {
 			change(tx)
 			return nil

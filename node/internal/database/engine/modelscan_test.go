@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/router"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/replication"
 )
@@ -55,7 +56,7 @@ func (p *process) list(span replication.Span) (page replication.Listing, err err
 	ok := false
 	switch {
 	case p.isOldRelease.Load():
-		r := engine.Router{Backend: majorityLister{p.router.Backend}, Databases: p.databases}
+		r := router.Router{Backend: majorityLister{p.router.Backend}, Databases: p.databases}
 		page, _, err = r.ListWithLocal(context.Background(), span, replication.LevelQuorum)
 		return page, err
 	case p.w.bug == ignoredEntries:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -106,7 +107,7 @@ func runQueue(w *world) {
 // pop waits for a job. It returns "" if the request fails or its reply is lost.
 func (w *world) pop(ctx context.Context) (job string) {
 	p := w.pick()
-	var held engine.HoldID
+	var held head.HoldID
 	t := &engine.Transaction{Run: func(tx *engine.Tx) error {
 		var rest string
 		job, rest, _ = strings.Cut(string(tx.Get(queueKey).Bytes), " ")
@@ -141,7 +142,7 @@ func runLifecycle(w *world) {
 				w.count("drops")
 			}
 			created.Store(false)
-		} else if isNew, err := d.Catalogue.Create(ctx, database, engine.Settings{}); err == nil {
+		} else if isNew, err := d.Catalogue.Create(ctx, database, head.Settings{}); err == nil {
 			created.Store(true)
 			if isNew {
 				w.count("creations")
@@ -232,7 +233,7 @@ func runHiddenLearner(w *world) {
 	w.locked(func() { w.cut = [2]string{creator.id, m.id} })
 	end := w.start(m, creator.ledger.Roster()).databases.Catalogue.BeginRangeWrite()
 	time.Sleep(2 * time.Second)
-	if _, err := creator.databases.Catalogue.Create(context.Background(), database, engine.Settings{}); err == nil {
+	if _, err := creator.databases.Catalogue.Create(context.Background(), database, head.Settings{}); err == nil {
 		w.report(lostWrite, "the database was created during a plain write of a learner")
 	}
 	end(nil)
@@ -247,7 +248,7 @@ func runUnknownLearner(w *world) {
 		learner.members.hear(member)
 	}
 	synctest.Wait()
-	_, err := learner.router.Write(context.Background(), replication.Write{Key: engine.Prefix(database) + "key"})
+	_, err := learner.router.Write(context.Background(), replication.Write{Key: head.Prefix(database) + "key"})
 	if !errors.Is(err, replication.ErrNotReady) {
 		w.report(lostWrite, "the write of a learner that has not pulled returned %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -411,7 +412,7 @@ func TestLateMaintenanceDoesNotCompeteWithTheOwner(t *testing.T) {
 	withBusyOwner(t, func(w *world, _, sender *process) {
 		run := sender.databases.Engine.PlanMaintenance(context.Background(), database)
 		time.Sleep(time.Second) // the owner commits further heads
-		if err := run(); !engine.IsContended(err) {
+		if err := run(); !store.IsContended(err) {
 			w.report(stuck, "the maintenance was not left to the owner: %v", err)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -28,7 +29,7 @@ func (t portablePop) SetResult(result []byte) error {
 }
 
 // awaitJob pops a job with a waiter that p may forward. If isHeld is set, the caller must release the hold.
-func (w *world) awaitJob(ctx context.Context, p *process, isHeld bool) (job string, held engine.HoldID, _ error) {
+func (w *world) awaitJob(ctx context.Context, p *process, isHeld bool) (job string, held head.HoldID, _ error) {
 	pop := &portable{request: fmt.Sprint(w.serial.Add(1)), isVital: !isHeld}
 	pop.run = func(tx *engine.Tx) []string {
 		defer w.bug.afterRun(tx)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/protocol7/snakes/membership/roster"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -290,7 +291,7 @@ func (w *world) changeRoster(old *process) {
 
 func (w *world) create() {
 	w.await(stuck, func() error {
-		_, err := w.pick().databases.Catalogue.Create(context.Background(), database, engine.Settings{})
+		_, err := w.pick().databases.Catalogue.Create(context.Background(), database, head.Settings{})
 		return err
 	})
 }
@@ -339,7 +340,7 @@ func (w *world) awaitRecords(want int) {
 			var keys []string
 			for key, meta := range p.memory.Scan("") {
 				hasPrefix := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
-				if !meta.Deleted && slices.ContainsFunc(engine.Prefixes(database), hasPrefix) {
+				if !meta.Deleted && slices.ContainsFunc(head.Prefixes(database), hasPrefix) {
 					keys = append(keys, key)
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -27,7 +28,7 @@ func runCopyOfZero(w *world) {
 		})
 	}
 	copyOn := func(p *process) error {
-		_, err := p.databases.Catalogue.CopyZero(p.life, engine.Settings{}, false)
+		_, err := p.databases.Catalogue.CopyZero(p.life, head.Settings{}, false)
 		return err
 	}
 	check := func() error {

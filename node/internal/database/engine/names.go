@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/longname"
 )
 
@@ -16,7 +17,7 @@ func (tx *Tx) KeepName(key, name string) {
 	}
 	recordKey, _ := longname.RecordKey(key)
 	if it := tx.load(recordKey); string(it.Bytes) != name {
-		tx.write(it, Value{Exists: true, ContentType: BinaryType, Bytes: []byte(name)})
+		tx.write(it, Value{Exists: true, ContentType: head.BinaryType, Bytes: []byte(name)})
 	}
 }
 

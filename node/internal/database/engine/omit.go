@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -12,26 +14,10 @@ import (
 // stored head. It refers to a write-back that a majority has instead (A11). The node that has made the entry keeps the
 // value in memory, and the others read it from the record.
 
-// Omission describes the value of an entry that the stored head lacks. It is zero for other entries.
-type Omission struct {
-	// Since is the stamp of a write-back that a majority has. All later ones up to the entry have the same value.
-	Since int64
-	Size  int64 // of the value
-}
-
 // recordedValue is a value that an entry could omit.
 type recordedValue struct {
 	value []byte
 	since int64 // 0 if there is none
-}
-
-// LacksValue reports whether the value of e must be read from the record of its key.
-func (e *Entry) LacksValue() bool { return e.Omitted.Since != 0 && e.Value == nil }
-
-// IsValueIn reports whether a record has the value that e omits.
-func (e *Entry) IsValueIn(r record) bool {
-	return !r.Deleted && r.Version.IsWriteBack() && e.Omitted.Since <= r.Version.Wall && r.Version.Wall <= e.Stamp &&
-		int64(len(r.Value)) == e.Omitted.Size
 }
 
 // findRecorded returns the value of an item before its first write in the round, if a majority has it as a record.
@@ -47,21 +33,21 @@ func (tx *Tx) findRecorded(it *item) recordedValue {
 }
 
 // takeOmission returns what the entry of a written item omits.
-func (r *round) takeOmission(it *item) Omission {
+func (r *round) takeOmission(it *item) head.Omission {
 	recorded := it.recorded
 	it.recorded = recordedValue{}
 	next := r.pass.next
 	// A flush deletes the record, and the backup of a pin may have been started before the record was stored.
 	isSafe := next.Floor == r.base.Floor && len(next.Pins)+len(r.base.Pins) == 0
 	if recorded.since == 0 || !isSafe || !it.Exists || !bytes.Equal(it.Bytes, recorded.value) {
-		return Omission{}
+		return head.Omission{}
 	}
-	return Omission{recorded.since, int64(len(it.Bytes))}
+	return head.Omission{Since: recorded.since, Size: int64(len(it.Bytes))}
 }
 
 // readOmitted is readRecord for an entry that lacks its value. If the record has another one, it is stale or newer
 // than the base, and the round runs again. Otherwise it is corrupt.
-func (tx *Tx) readOmitted(key string, e *Entry) record {
+func (tx *Tx) readOmitted(key string, e *head.Entry) record {
 	source := tx.readStored(key)
 	hasValue := e.IsValueIn(source)
 	tx.round.setUnreadable(key, !hasValue)
@@ -76,13 +62,13 @@ func (tx *Tx) readOmitted(key string, e *Entry) record {
 var errReplaced = errors.New("a later write has replaced the entry")
 
 // fetchOmitted returns the value that an entry lacks.
-func (s *storage) fetchOmitted(ctx context.Context, key string, e *Entry) ([]byte, error) {
+func (s *storage) fetchOmitted(ctx context.Context, key string, e *head.Entry) ([]byte, error) {
 	if local, _ := s.LocalRecord(key); e.IsValueIn(local) {
 		return local.Value, nil
 	}
 	newest, _, err := s.cfg.Coordinator.Confirm(ctx, []replication.KeyVersion{{Key: key}}, 0)
 	switch {
-	case IsDamage(err), err == nil && len(newest) == 0:
+	case store.IsDamage(err), err == nil && len(newest) == 0:
 	case err != nil:
 		return nil, err
 	case e.IsValueIn(newest[0]):
@@ -95,7 +81,7 @@ func (s *storage) fetchOmitted(ctx context.Context, key string, e *Entry) ([]byt
 
 // addValues completes the records of a flight whose entries lack their values, and returns those to store. One
 // without a readable value does not hold up the others.
-func (f *flight) addValues(ctx context.Context, h *Head, fetch fetchFunc) (complete []record) {
+func (f *flight) addValues(ctx context.Context, h *head.Head, fetch fetchFunc) (complete []record) {
 	for _, r := range f.records {
 		var err error
 		if e := h.Entries[r.Key]; e.LacksValue() {
@@ -114,4 +100,4 @@ func (f *flight) addValues(ctx context.Context, h *Head, fetch fetchFunc) (compl
 	return complete
 }
 
-type fetchFunc = func(ctx context.Context, key string, e *Entry) ([]byte, error)
+type fetchFunc = func(ctx context.Context, key string, e *head.Entry) ([]byte, error)

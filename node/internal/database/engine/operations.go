@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/protocol7/snakes/node/internal/database/fields"
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // operation is a kind of forwarded request that this package decodes itself. Such a request starts with a zero, which
@@ -15,7 +16,7 @@ const (
 	opPoll    operation = iota + 1 // see forwardwait.go
 	opNothing                      // lets a batch carry only released holds
 	opPutBack                      // key, elements, expiry time, stamp of the pop
-	opSwap                         // see routerforward.go
+	opSwap                         // see keyupdate.go
 	opGetHead                      // returns the base of the owner's round as a record
 	opList                         // see ownerlist.go
 )
@@ -56,7 +57,7 @@ func (e *Engine) decodeRequest(batch ticket, request []byte) (remote Remote, _ e
 // readKey reads a key, which must belong to the given database.
 func readKey(r *fields.Reader, number int) string {
 	key := string(r.Bytes())
-	if NumberOf(key) != number {
+	if head.NumberOf(key) != number {
 		r.Fail()
 	}
 	return key
@@ -94,7 +95,7 @@ func (e *Engine) PutBack(ctx context.Context, p Popped) {
 	request := fields.Append(fields.Append(appendOperation(nil, opPutBack), p.Key), p.Elements)
 	request = fields.AppendNumbers(request, uint64(p.Ends), uint64(p.Stamp))
 	t := &Transaction{Run: p.putBack, Portable: encodedRequest(request), IsBlocking: true}
-	if err := e.do(ctx, NumberOf(p.Key), t); err != nil {
+	if err := e.do(ctx, head.NumberOf(p.Key), t); err != nil {
 		e.cfg.Logger.Warn("cannot return the popped elements of a disconnected client", "key", p.Key, "error", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -40,55 +41,19 @@ const (
 	replacedTime = 30 * time.Second
 )
 
-// Ownership is the part of a head that controls forwarding. It is zero unless the database was recently busy.
-type Ownership struct {
-	// ID is random. As long as it stays the same, Marks has the last batch of each process that has written (A10).
-	ID uint64 `json:"id"`
-	// Term is the random id of the appointment of the node Owner, or 0 if it has ended.
-	Term  uint64 `json:"term,omitempty"`
-	Owner string `json:"owner,omitempty"`
-	// Stamp is that of the last head with an appointment, a batch or the owner's own clients.
-	Stamp int64 `json:"stamp"`
-	// Marks is shared between heads, so it is copied before each change.
-	Marks []Mark `json:"marks,omitempty"`
-}
-
-// Mark shows that a batch has taken effect.
-type Mark struct {
-	Origin uint64 `json:"origin"`
-	Serial uint64 `json:"serial"`
-	Stamp  int64  `json:"stamp"`
-	// Results has the encoded outcomes of the batch, or is empty after resultTime.
-	Results []byte `json:"results,omitempty"`
-}
-
 func randomID() uint64 { return 1 + rand.Uint64N(math.MaxUint64) }
 
-// MarkOf returns the mark of a process, or the zero mark.
-func (o *Ownership) MarkOf(origin uint64) Mark {
-	if i := slices.IndexFunc(o.Marks, func(m Mark) bool { return m.Origin == origin }); i >= 0 {
-		return o.Marks[i]
-	}
-	return Mark{}
-}
-
-// SetMark replaces the mark of the process that m names.
-func (o *Ownership) SetMark(m Mark) {
-	others := slices.DeleteFunc(slices.Clone(o.Marks), func(old Mark) bool { return old.Origin == m.Origin })
-	o.Marks = append(others, m)
-}
-
 // isActive reports whether there is an owner that has served clients shortly before the given stamp.
-func isActive(o *Ownership, stamp int64) bool {
+func isActive(o *head.Ownership, stamp int64) bool {
 	return o.Term != 0 && time.Duration(stamp-o.Stamp) < competitionTime
 }
 
 // expireOwnership removes what no node can need any more at the given stamp. With a wrong clock that happens too early,
 // which can only leave an outcome unknown.
-func expireOwnership(o *Ownership, stamp int64) {
-	isRecent := func(m Mark) bool { return time.Duration(stamp-m.Stamp) <= ownershipTime }
+func expireOwnership(o *head.Ownership, stamp int64) {
+	isRecent := func(m head.Mark) bool { return time.Duration(stamp-m.Stamp) <= ownershipTime }
 	if time.Duration(stamp-o.Stamp) > ownershipTime || len(o.Marks) > 0 && !slices.ContainsFunc(o.Marks, isRecent) {
-		*o = Ownership{}
+		*o = head.Ownership{}
 	}
 	for _, m := range o.Marks {
 		if m.Results != nil && time.Duration(stamp-m.Stamp) > resultTime {
@@ -244,7 +209,7 @@ func (r *round) updateOwnership() {
 		return
 	}
 	if o.ID == 0 || len(o.Marks) >= maxMarks {
-		*o = Ownership{ID: randomID()}
+		*o = head.Ownership{ID: randomID()}
 	}
 	o.Term = randomID()
 	o.Owner = owner
@@ -253,7 +218,7 @@ func (r *round) updateOwnership() {
 }
 
 // chooseOwner returns the node to appoint, or "".
-func (r *round) chooseOwner(o *Ownership) string {
+func (r *round) chooseOwner(o *head.Ownership) string {
 	c := r.competition
 	view := r.cfg.Replica.Members.View()
 	if c.commits >= minBusyCommits && !isActive(o, r.pass.next.Stamp) && canOwn(view, view.Self) {

@@ -3,17 +3,15 @@ package engine
 import (
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
 )
 
 const (
-	// BinaryType is the content type of the internal records of a database, other than its head.
-	BinaryType = "application/octet-stream"
 	// maxOwnerBytes is how much of its first key the name of a tree repeats. Quotas count the pages for the
 	// scopes that contain that key.
 	maxOwnerBytes = 200
@@ -40,12 +38,9 @@ func (p pages) NewTree() string {
 	return tree
 }
 
-// PageKey returns the key of page n of a tree.
-func PageKey(tree string, n uint64) string { return tree + strconv.FormatUint(n, 10) }
-
 // Load implements collection.Pages.
 func (p pages) Load(tree string, n uint64, decode func([]byte) (collection.Page, error)) collection.Page {
-	it := p.cache.tx.load(PageKey(tree, n))
+	it := p.cache.tx.load(head.PageKey(tree, n))
 	if it.Decoded != nil {
 		return it.Decoded
 	}
@@ -58,7 +53,7 @@ func (p pages) Load(tree string, n uint64, decode func([]byte) (collection.Page,
 		page, err = decode(it.Bytes)
 	}
 	if err != nil {
-		p.cache.tx.Abort(errBrokenCollection(NumberOf(p.owner), fmt.Errorf("page %d: %w", n, err)))
+		p.cache.tx.Abort(errBrokenCollection(head.NumberOf(p.owner), fmt.Errorf("page %d: %w", n, err)))
 	}
 	it.Decoded = page
 	return page
@@ -72,11 +67,11 @@ func errBrokenCollection(number int, cause error) error {
 
 // Store implements collection.Pages.
 func (p pages) Store(tree string, n uint64, page collection.Page) {
-	p.cache.tx.overwrite(PageKey(tree, n), Value{Exists: true, ContentType: BinaryType, Decoded: page})
+	p.cache.tx.overwrite(head.PageKey(tree, n), Value{Exists: true, ContentType: head.BinaryType, Decoded: page})
 }
 
 // Free implements collection.Pages.
-func (p pages) Free(tree string, n uint64) { p.cache.tx.overwrite(PageKey(tree, n), Value{}) }
+func (p pages) Free(tree string, n uint64) { p.cache.tx.overwrite(head.PageKey(tree, n), Value{}) }
 
 // markGarbage adds a garbage marker for each tree that the round has left without a key. The dirty values
 // must have been encoded.
@@ -99,8 +94,8 @@ func (r *round) markGarbage() {
 	}
 	tx := r.begin(&Transaction{isInternal: true})
 	for tree := range unused {
-		key := fmt.Sprintf("%s%s%016x", GarbagePrefix, r.prefix, rand.Uint64())
-		tx.overwrite(key, Value{Exists: true, ContentType: BinaryType, Bytes: []byte(tree)})
+		key := fmt.Sprintf("%s%s%016x", head.GarbagePrefix, r.prefix, rand.Uint64())
+		tx.overwrite(key, Value{Exists: true, ContentType: head.BinaryType, Bytes: []byte(tree)})
 	}
 	tx.finish()
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
 // A pin in a head suspends trimming, for a snapshot. A round may remove any pin, which only makes that snapshot
@@ -46,13 +48,13 @@ func (r *round) expirePins() (mustWait bool) {
 
 // Pin adds a pin to a database if it is ready, and returns the head that it has found. Overlapping pins
 // could suspend trimming forever, so it waits while the head is full.
-func (e *Engine) Pin(ctx context.Context, number int, id uint64) (h *Head, err error) {
+func (e *Engine) Pin(ctx context.Context, number int, id uint64) (h *head.Head, err error) {
 	err = e.administer(ctx, number, func(tx *Tx) error {
 		h = tx.base
 		if tx.round.pass.isStalled {
 			return postponement(pinPause)
 		}
-		if h.State == Ready {
+		if h.State == head.Ready {
 			tx.control().Pins = append(tx.head.Pins, id)
 		}
 		return nil
@@ -61,7 +63,7 @@ func (e *Engine) Pin(ctx context.Context, number int, id uint64) (h *Head, err e
 }
 
 // Unpin removes a pin, and returns the committed head that it has found.
-func (e *Engine) Unpin(ctx context.Context, number int, id uint64) (h *Head, err error) {
+func (e *Engine) Unpin(ctx context.Context, number int, id uint64) (h *head.Head, err error) {
 	err = e.administer(ctx, number, func(tx *Tx) error {
 		h = tx.base
 		if i := slices.Index(tx.head.Pins, id); i >= 0 {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -43,7 +45,7 @@ func (tx *Tx) noteRead(it *item) *item {
 	it.isRecent = true
 	tx.read = append(tx.read, it)
 	tx.largestRead = max(tx.largestRead, it.size)
-	tx.chargeRead(it.size + EntryOverhead)
+	tx.chargeRead(it.size + head.EntryOverhead)
 	if len(tx.read) > exclusiveKeyLimit && tx.round.isExclusive {
 		tx.Abort(errkind.Errorf(errkind.ErrTransactionSize,
 			"A command, transaction or script may use at most %d keys and pages. Nothing was written.",
@@ -149,12 +151,12 @@ func (tx *Tx) readStored(key string) record {
 	tx.requireLane()
 	if replication.TimeLeft(r.ctx) < finishTime ||
 		tx.confirmTime > maxConfirmTime && !tx.transaction.isInternal {
-		tx.Abort(ErrContended)
+		tx.Abort(store.ErrContended)
 	}
 	r.noteRecord(local)
 	began := time.Now()
 	differing, _, err := r.cfg.Coordinator.Confirm(r.ctx, []replication.KeyVersion{known}, 0)
-	if IsDamage(err) {
+	if store.IsDamage(err) {
 		err = r.noteUnreadable(key)
 	}
 	tx.confirmTime += time.Since(began)
@@ -196,7 +198,7 @@ func (r *round) confirm() (isCurrent bool, _ error) {
 		maxBytes = r.maxRead
 	}
 	differing, remaining, err := r.cfg.Coordinator.Confirm(r.ctx, unconfirmed, maxBytes)
-	if IsDamage(err) { // the next pass confirms each key separately, to find the corrupt ones
+	if store.IsDamage(err) { // the next pass confirms each key separately, to find the corrupt ones
 		remaining = unconfirmed
 		r.stalePasses = maxStalePasses
 		err = nil
@@ -242,10 +244,10 @@ func (tx *Tx) List(span replication.Span) replication.Listing {
 	page.Keys = nil
 	for _, key := range slices.Sorted(maps.Keys(exists)) {
 		if exists[key] {
-			tx.chargeRead(int64(len(key)) + EntryOverhead)
+			tx.chargeRead(int64(len(key)) + head.EntryOverhead)
 			page.Keys = append(page.Keys, replication.Entry{Key: key})
 		} else {
-			tx.skippedBytes += int64(len(key)) + EntryOverhead
+			tx.skippedBytes += int64(len(key)) + head.EntryOverhead
 		}
 	}
 	return page
@@ -274,4 +276,10 @@ func (r *round) setUnreadable(key string, isUnreadable bool) {
 		r.unreadable = make(map[string]bool)
 	}
 	r.unreadable[key] = isUnreadable
+}
+
+func errUnreadableKey(key string) error {
+	return errkind.Errorf(errkind.ErrDatabaseBusy,
+		"The record %s is corrupt, and too few members have a readable copy. Nothing was written. "+
+			"Start all members and retry. If that fails, replace or delete the key, or restore the database.", key)
 }

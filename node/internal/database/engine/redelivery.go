@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -29,7 +30,7 @@ type redeliverer struct {
 
 // redeliver returns the overdue holds. Each key has a round of its own, because an unreadable record fails the
 // whole round.
-func (d *redeliverer) redeliver(ctx context.Context, all Holds, now replication.Instant) {
+func (d *redeliverer) redeliver(ctx context.Context, all head.Holds, now replication.Instant) {
 	if time.Since(d.failedAt) < TakeoverTime/2 {
 		return
 	}
@@ -59,10 +60,10 @@ func (d *redeliverer) redeliver(ctx context.Context, all Holds, now replication.
 // redeliverKey returns the overdue holds of a key. It starts with the newest, so that the elements of a list
 // regain their order.
 func (d *redeliverer) redeliverKey(ctx context.Context, key string) error {
-	var returned map[HoldID]bool
+	var returned map[head.HoldID]bool
 	t := &Transaction{isInternal: true}
 	t.Run = func(tx *Tx) error {
-		returned = make(map[HoldID]bool)
+		returned = make(map[head.HoldID]bool)
 		for _, held := range slices.Backward(slices.Clone(tx.head.Holds)) {
 			if held.Key != key || !tx.now.IsExpired(held.Due) || tx.writeBytes > MaxHeadBytes {
 				continue
@@ -72,7 +73,7 @@ func (d *redeliverer) redeliverKey(ctx context.Context, key string) error {
 				return err
 			}
 		}
-		tx.changesHead = tx.removeHolds(func(held Hold) bool { return returned[held.ID] })
+		tx.changesHead = tx.removeHolds(func(held head.Hold) bool { return returned[held.ID] })
 		return nil
 	}
 	err := d.run(ctx, d.number, t)
@@ -82,7 +83,7 @@ func (d *redeliverer) redeliverKey(ctx context.Context, key string) error {
 	return err
 }
 
-func (d *redeliverer) returnHold(tx *Tx, held Hold) error {
+func (d *redeliverer) returnHold(tx *Tx, held head.Hold) error {
 	exists := tx.Get(held.Key).Exists // this drops the holds of an expired key
 	if !tx.head.Holds.Contains(held.ID) || !exists && tx.now.IsExpired(held.Ends) {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -25,17 +26,11 @@ var (
 	errPinned   = errors.New("a snapshot has pinned the database")
 )
 
-// Reservation is the zero value unless an exclusive run is in progress.
-type Reservation struct {
-	Node string `json:"node"` // the id of the node of that run
-	ID   uint64 `json:"id"`
-}
-
 // sighting is the reservation of another node that a lane has found.
 type sighting struct {
-	Reservation
+	head.Reservation
 	since time.Time
-	head  *Head // the last one with the reservation, or nil once it no longer applies
+	head  *head.Head // the last one with the reservation, or nil once it no longer applies
 	// checked is the version of the local head at the last check.
 	checked version.Version
 }
@@ -50,7 +45,7 @@ func (s *sighting) applies(view *replication.View) bool {
 // an exclusive run has left behind.
 func (r *round) checkReservation() error {
 	found := r.base.Reserved
-	if found == (Reservation{}) || found == r.ownReservation {
+	if found == (head.Reservation{}) || found == r.ownReservation {
 		return nil
 	}
 	if r.sighting.Reservation != found {
@@ -70,7 +65,7 @@ func (r *round) checkReservation() error {
 // endReservation removes the reservation from the next head. No node could release a hold meanwhile, so the holds
 // get their full time again.
 func (r *round) endReservation() {
-	r.pass.next.Reserved = Reservation{}
+	r.pass.next.Reserved = head.Reservation{}
 	r.pass.writes = true
 	if now, isKnown := r.cfg.Replica.ClusterTime(); isKnown {
 		for i := range r.pass.next.Holds {
@@ -108,7 +103,7 @@ func (l *lane) reserve(ctx context.Context) error {
 	if l.isReservedElsewhere() {
 		return errReserved
 	}
-	l.ownReservation = Reservation{Node: l.cfg.Replica.Members.View().Self, ID: rand.Uint64()}
+	l.ownReservation = head.Reservation{Node: l.cfg.Replica.Members.View().Self, ID: rand.Uint64()}
 	err := l.runInternal(ctx, &Transaction{settles: true, Run: func(tx *Tx) error {
 		if len(tx.head.Pins) > 0 {
 			return errPinned
@@ -117,7 +112,7 @@ func (l *lane) reserve(ctx context.Context) error {
 		return nil
 	}})
 	if err != nil {
-		l.ownReservation = Reservation{} // if it was committed, the next round ends it
+		l.ownReservation = head.Reservation{} // if it was committed, the next round ends it
 	}
 	return err
 }
@@ -132,7 +127,7 @@ func (l *lane) endOwnReservation() {
 			break
 		}
 	}
-	l.ownReservation = Reservation{}
+	l.ownReservation = head.Reservation{}
 	_ = l.runInternal(context.Background(), &Transaction{Run: nothing}) // the maintainer retries
 }
 

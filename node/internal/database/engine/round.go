@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -33,7 +35,7 @@ const (
 type round struct {
 	// A round does not know its lane. It reaches the node through the first group of fields, and the state that
 	// outlasts it through the second.
-	cfg               *engineConfig
+	cfg               *config
 	number            int
 	prefix            string
 	maxRead, maxWrite int64
@@ -54,7 +56,7 @@ type round struct {
 	sighting    *sighting
 	missedAt    *atomic.Pointer[time.Time]
 	// ownReservation is that of the lane. isExclusive is set for the round that it was made for.
-	ownReservation Reservation
+	ownReservation head.Reservation
 	isExclusive    bool
 	// isDirect is set for a direct read. It has a cache of its own and no other state, and must not modify pass.next.
 	isDirect bool
@@ -62,7 +64,7 @@ type round struct {
 	commitErr error
 
 	queue       []*request
-	base        *Head
+	base        *head.Head
 	isNewHead   bool // the lane's last round has ended with another head than base
 	hasCollided bool // another node has committed since the previous round of the attempt
 	finishedAt  time.Time
@@ -93,7 +95,7 @@ type round struct {
 
 // pass is the part of a round that a rollback discards.
 type pass struct {
-	next   *Head
+	next   *head.Head
 	dirty  []*item
 	trees  []string // created in this pass
 	writes bool     // next must be committed
@@ -123,7 +125,7 @@ type progress struct {
 // errRolledBack ends a pass.
 var errRolledBack = errors.New("a transaction was rolled back")
 
-func (a *attempt) newRound(base *Head) *round {
+func (a *attempt) newRound(base *head.Head) *round {
 	l := a.lane
 	l.cache.begin(base)
 	l.writeBacks.markStored(base)
@@ -203,7 +205,7 @@ func (r *round) discard() {
 func (r *round) runPass() error {
 	r.discard()
 	r.pass = pass{next: r.base.Successor(randomID(), r.cfg.Replica.Origin())}
-	r.pass.next.Stamp = FirstStamp(r.base, r.cfg.Replica)
+	r.pass.next.Stamp = store.FirstStamp(r.base, r.cfg.Replica)
 	for key, e := range r.base.Entries {
 		if !e.IsStored {
 			r.pass.headBytes += e.Size(key)
@@ -281,8 +283,8 @@ func (r *round) runTransaction(t *Transaction) error {
 	r.pass.steps++
 	t.Stamp = 0
 	t.Err = r.rejected[t]
-	if t.Err == nil && r.pass.next.State != Ready && !t.isInternal {
-		t.Err = NotReadyError(r.number, r.pass.next.State)
+	if t.Err == nil && r.pass.next.State != head.Ready && !t.isInternal {
+		t.Err = store.NotReadyError(r.number, r.pass.next.State)
 	}
 	if t.Err != nil {
 		return nil
@@ -367,14 +369,14 @@ func (r *round) buildHead() {
 	next.Stamp = max(next.Stamp, r.newest)
 	next.NoteHandover(r.base)
 	r.updateOwnership()
-	next.Entries = make(map[string]*Entry, len(r.base.Entries)+len(r.pass.dirty))
+	next.Entries = make(map[string]*head.Entry, len(r.base.Entries)+len(r.pass.dirty))
 	for key, e := range r.base.Entries {
 		if !e.IsStored || len(next.Pins) > 0 {
 			next.Entries[key] = e
 		}
 	}
 	for _, it := range r.pass.dirty {
-		e := &Entry{
+		e := &head.Entry{
 			Stamp:       it.stamp,
 			Sequence:    next.Sequence,
 			Writer:      next.Writer,

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/replication"
 )
@@ -25,11 +26,11 @@ func isInSpan(key string, span replication.Span) bool {
 
 // scan is the request for one page, with a head that was current after that request began.
 type scan struct {
-	cfg  *engineConfig
+	cfg  *config
 	span replication.Span
 	// began precedes the confirmation of head, so no key that had expired by then was renewed in a later head.
 	began     replication.Instant
-	head      *Head
+	head      *head.Head
 	receipt   receipt
 	isCovered bool
 }
@@ -42,7 +43,7 @@ type Page struct {
 	IsListed bool
 	// Settled is then the current head if a majority has all its entries as records. If it is nil, the caller must
 	// call Engine.Settle first.
-	Settled *Head
+	Settled *head.Head
 }
 
 // ListPage lists a page of a database from the index of the owner or of this node, if either has coverage (A15).
@@ -72,7 +73,7 @@ func (e *Engine) beginScan(ctx context.Context, number int, span replication.Spa
 	t := &Transaction{ReadOnly: true, isInternal: true}
 	t.Run = func(tx *Tx) error {
 		s.head = tx.base
-		s.isCovered = s.head.State == Ready && tx.round.coverage.coversSpan(span) && !needsRecords(s.head, span)
+		s.isCovered = s.head.State == head.Ready && tx.round.coverage.coversSpan(span) && !needsRecords(s.head, span)
 		t.settles = settles && !s.isCovered
 		return nil
 	}
@@ -85,7 +86,7 @@ func (e *Engine) beginScan(ctx context.Context, number int, span replication.Spa
 
 // needsRecords reports whether the caller of a listing needs the write-back of an entry. It reads the whole name of a
 // shortened key from a record, and only a record has a complete version.
-func needsRecords(h *Head, span replication.Span) bool {
+func needsRecords(h *head.Head, span replication.Span) bool {
 	for key, e := range h.Entries {
 		if !e.IsDeleted && (longname.IsRecordKey(key) || !span.KeysOnly && isInSpan(key, span)) {
 			return true

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/storetest"
@@ -18,7 +19,7 @@ import (
 func TestACoveredPageHasTheFirstLiveKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var store storetest.Memory
-		h := &Head{State: Ready, Floor: 1, Entries: make(map[string]*Entry)}
+		h := &head.Head{State: head.Ready, Floor: 1, Entries: make(map[string]*head.Entry)}
 		var live []string
 		for i := range rapid.IntRange(0, 30).Draw(t, "keys") {
 			key := fmt.Sprintf("9/%02d", i)
@@ -36,7 +37,7 @@ func TestACoveredPageHasTheFirstLiveKeys(t *testing.T) {
 			exists := stored == "value"
 			if rapid.IntRange(0, 3).Draw(t, "has an entry") == 0 {
 				exists = rapid.Bool().Draw(t, "exists")
-				h.Entries[key] = &Entry{Stamp: 3, IsDeleted: !exists}
+				h.Entries[key] = &head.Entry{Stamp: 3, IsDeleted: !exists}
 			}
 			if exists {
 				live = append(live, key)
@@ -45,7 +46,7 @@ func TestACoveredPageHasTheFirstLiveKeys(t *testing.T) {
 		span := replication.Span{Prefix: "9/", Limit: rapid.IntRange(1, 12).Draw(t, "limit")}
 		span.After = fmt.Sprintf("9/%02d", rapid.IntRange(0, 9).Draw(t, "after"))
 		live = slices.DeleteFunc(live, func(key string) bool { return key <= span.After })
-		page, ok := scan{cfg: &engineConfig{RangeValues: store.Range}, span: span, head: h, isCovered: true}.listCovered()
+		page, ok := scan{cfg: &config{RangeValues: store.Range}, span: span, head: h, isCovered: true}.listCovered()
 		var got []string
 		for _, e := range page.Keys {
 			got = append(got, e.Key)
@@ -72,7 +73,7 @@ func TestAListingWaitsForTheRecordsThatItsCallerNeeds(t *testing.T) {
 		{key: "9/other"},
 		{key: nameRecord, keysOnly: true, want: true},
 	} {
-		h := &Head{Entries: map[string]*Entry{c.key: {IsDeleted: c.isDeleted}}}
+		h := &head.Head{Entries: map[string]*head.Entry{c.key: {IsDeleted: c.isDeleted}}}
 		if got := needsRecords(h, replication.Span{Prefix: "9/k", KeysOnly: c.keysOnly}); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}
@@ -83,7 +84,7 @@ func FuzzDecodeListRequest(f *testing.F) {
 	f.Add(encodeListRequest(replication.Span{Prefix: "9/a", After: "9/ab", Limit: 10}))
 	f.Add(encodeListRequest(replication.Span{Prefix: "8/", Limit: 10}))
 	f.Fuzz(func(t *testing.T, request []byte) {
-		if span, err := decodeListRequest(request, 9); err == nil && (NumberOf(span.Prefix) != 9 || span.Valid() != nil) {
+		if span, err := decodeListRequest(request, 9); err == nil && (head.NumberOf(span.Prefix) != 9 || span.Valid() != nil) {
 			t.Errorf("%+v was accepted", span)
 		}
 	})

@@ -3,7 +3,7 @@ package engine
 import (
 	"strings"
 
-	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -88,7 +88,7 @@ func (tx *Tx) admit(usesReserve bool) error {
 	}
 	// The headroom of a disk is small. Entries that do not fit stay in the head, which must keep space for deletes.
 	fitsHeadroom := usesReserve && tx.growth <= baseAllowance && (tx.isRemoval || r.pass.headBytes < MaxHeadBytes/2)
-	if err := r.cfg.Coordinator.Writable(); err != nil && !fitsHeadroom && IsOutOfSpace(err) {
+	if err := r.cfg.Coordinator.Writable(); err != nil && !fitsHeadroom && store.IsOutOfSpace(err) {
 		return err
 	}
 	if t.Policy == nil {
@@ -133,6 +133,3 @@ func (tx *Tx) unstoredGrowth() int64 {
 	r.pass.scopes = append(r.pass.scopes, s)
 	return s.bytes - tx.growth
 }
-
-// IsOutOfSpace reports whether err is caused by a lack of space.
-func IsOutOfSpace(err error) bool { return errkind.Of(err).Class == errkind.NoSpace }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
@@ -30,15 +31,15 @@ type strayGuard struct {
 // isStray reports whether a plain record must stay out of the database. During a creation, that includes the writes
 // that would otherwise cancel it too late. A value at or below the floor cannot replace a write-back, but nobody would
 // see it.
-func isStray(h *Head, m replication.Meta) bool {
-	isClosed := h.State == Ready || h.State == Restoring || h.State == Creating && !h.Converts
+func isStray(h *head.Head, m replication.Meta) bool {
+	isClosed := h.State == head.Ready || h.State == head.Restoring || h.State == head.Creating && !h.Converts
 	return isClosed && (m.Version.Wall > h.Floor || !m.Deleted)
 }
 
 // headOf returns this node's head for a client key, or nil.
-func (g *strayGuard) headOf(key string) *Head {
-	number := NumberOf(key)
-	if number == None || !g.store.HasHead(number) {
+func (g *strayGuard) headOf(key string) *head.Head {
+	number := head.NumberOf(key)
+	if number == head.None || !g.store.HasHead(number) {
 		return nil
 	}
 	h, _ := g.store.SharedHead(number)
@@ -89,12 +90,12 @@ func (g *strayGuard) take() map[string]replication.Meta {
 
 // replace overwrites a stray with the value of its key.
 func (g *strayGuard) replace(ctx context.Context, key string, stray replication.Meta) error {
-	number := NumberOf(key)
+	number := head.NumberOf(key)
 	if _, err := g.store.ReadHead(ctx, number); err != nil { // this repairs an outdated local head
 		return err
 	}
 	return g.engine.administer(ctx, number, func(tx *Tx) error {
-		if tx.head.State == Ready && isStray(tx.head, stray) {
+		if tx.head.State == head.Ready && isStray(tx.head, stray) {
 			tx.round.newest = max(tx.round.newest, stray.Version.Wall)
 			value := *tx.Get(key)
 			tx.write(tx.load(key), value)

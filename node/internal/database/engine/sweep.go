@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -41,7 +42,7 @@ func (e *Engine) sweepFlushed(ctx context.Context, number int) (*sweep, error) {
 		return nil, err
 	}
 	s := &sweep{engine: e, number: number, floor: h.Floor}
-	for _, prefix := range Prefixes(number) {
+	for _, prefix := range head.Prefixes(number) {
 		s.add(prefix)
 	}
 	return s, nil

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
@@ -27,7 +29,7 @@ const (
 // members. An owner that waits for a script or for slow disks still replies as quickly as the others.
 func (l *lane) awaitOwner(b *sentBatch) bool {
 	heardAt := b.sentAt
-	var last *Head
+	var last *head.Head
 	for pause := replication.MinLag + 3*l.cfg.Distance(b.owner); !b.isDoneAfter(pause); {
 		pause = replication.PingInterval
 		l.turnAwayBatches()
@@ -101,7 +103,7 @@ func (b *sentBatch) awaitLateResponse(isFutile func() bool) bool {
 
 // setLateResults sets the outcomes of request i, for which the mark has only marked. It runs in the goroutine of the
 // client, so that no other client waits for it.
-func (b *sentBatch) setLateResults(c Coordinator, i int, marked outcome, receipt receipt) {
+func (b *sentBatch) setLateResults(c store.Coordinator, i int, marked outcome, receipt receipt) {
 	results := marked.results
 	if b.awaitLateResponse(c.IsIsolated) && b.response.hasRun && len(b.response.outcomes[i].results) == len(results) {
 		results = b.response.outcomes[i].results
@@ -127,7 +129,7 @@ func (b *sentBatch) lacksPollResults(outcomes []outcome) bool {
 
 // takeOver determines the outcomes of a batch without its owner. The requests that have had no effect stay queued.
 func (l *lane) takeOver(b *sentBatch) {
-	var found Ownership
+	var found head.Ownership
 	t := &Transaction{Run: func(tx *Tx) error {
 		o := &tx.control().Ownership
 		found = *o
@@ -143,7 +145,7 @@ func (l *lane) takeOver(b *sentBatch) {
 	err := l.runInternal(context.Background(), t)
 	l.waiters.queues = waiting
 	l.queue = queue
-	l.forwarding.ownership = Ownership{}
+	l.forwarding.ownership = head.Ownership{}
 	l.forwarding.avoidedTerm = b.term
 
 	if errors.Is(err, errReserved) {
@@ -183,7 +185,7 @@ func (l *lane) failUnresolved(b *sentBatch, cause error) {
 			continue
 		}
 		for _, t := range sent {
-			t.Err = ErrContended
+			t.Err = store.ErrContended
 			t.Stamp = 0
 			if !t.ReadOnly {
 				t.Err = unknownOutcome(cause)
@@ -194,7 +196,7 @@ func (l *lane) failUnresolved(b *sentBatch, cause error) {
 		if cause != nil {
 			r.awaitResults = func() { time.Sleep(time.Until(b.expiresAt)) }
 		}
-		l.complete(r, ErrContended)
+		l.complete(r, store.ErrContended)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -44,8 +45,8 @@ func (v *Value) Encode() []byte {
 // scope of its policy, or if a record cannot be read. All keys must belong to the database.
 type Tx struct {
 	// head is the state that the transaction sees and changes. base is the committed head that precedes it.
-	head, base *Head
-	cfg        *engineConfig
+	head, base *head.Head
+	cfg        *config
 
 	round       *round
 	transaction *Transaction
@@ -181,7 +182,7 @@ func (tx *Tx) write(it *item, v Value) {
 	if v.Decoded != nil {
 		size = v.Decoded.Size()
 	}
-	overhead := int64(len(it.key)) + EntryOverhead
+	overhead := int64(len(it.key)) + head.EntryOverhead
 	if !it.isDirty {
 		it.isDirty = true
 		it.recorded = tx.findRecorded(it)
@@ -254,14 +255,14 @@ func (tx *Tx) finish() {
 }
 
 // control returns the state of the database for a transaction that changes it.
-func (tx *Tx) control() *Control {
+func (tx *Tx) control() *head.Control {
 	tx.requireLane()
 	tx.changesHead = true
 	return &tx.head.Control
 }
 
 // Settings returns the settings of the database.
-func (tx *Tx) Settings() Settings { return tx.head.Settings }
+func (tx *Tx) Settings() head.Settings { return tx.head.Settings }
 
 // Len returns the number of keys. An expired value counts until it has been deleted.
 func (tx *Tx) Len() int64 {

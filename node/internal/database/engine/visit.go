@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/protocol7/snakes/node/internal/database/store"
 )
 
 // maxVisits is the number of databases that one request uses concurrently. More would delay the messages of other
@@ -28,7 +30,7 @@ func VisitAll[T, R any](items []T, visit func(T) (R, error)) ([]R, error) {
 		})
 	}
 	err := visits.Wait()
-	if i := slices.IndexFunc(errs, IsUnknownOutcome); i >= 0 {
+	if i := slices.IndexFunc(errs, store.IsUnknownOutcome); i >= 0 {
 		err = errs[i]
 	}
 	return results, err

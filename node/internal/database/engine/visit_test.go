@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -32,10 +33,10 @@ func TestRequestsOnAllDatabasesVisitThemConcurrently(t *testing.T) {
 				p := w.all()[0]
 				for number := range databases {
 					clients.Go(func() {
-						_, err := p.databases.Catalogue.Create(t.Context(), number+1, engine.Settings{})
+						_, err := p.databases.Catalogue.Create(t.Context(), number+1, head.Settings{})
 						wantError(t, err, nil)
 						wantError(t, p.databases.Engine.Do(t.Context(), number+1, func(tx *engine.Tx) error {
-							tx.Put(engine.Prefix(number+1)+"key", text("value"))
+							tx.Put(head.Prefix(number+1)+"key", text("value"))
 							return nil
 						}), nil)
 					})

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -17,8 +18,6 @@ const (
 	starvationTime = 100 * time.Millisecond
 	// turnTime is how long other nodes leave an element to that node.
 	turnTime = 250 * time.Millisecond
-	// maxTurns limits the claims in a head.
-	maxTurns = 64
 )
 
 // waiter describes a request that may block.
@@ -99,7 +98,7 @@ func (w *waiters) all() (requests []*request) {
 
 // changedKeys returns the keys that have changed since their waiters last ran, according to h and the local
 // records.
-func (w *waiters) changedKeys(h *Head) (keys []string) {
+func (w *waiters) changedKeys(h *head.Head) (keys []string) {
 	for key, q := range w.queues {
 		if stamp, _ := w.localState(h, key); stamp > q.stamp || h.Floor > q.floor {
 			keys = append(keys, key)
@@ -109,7 +108,7 @@ func (w *waiters) changedKeys(h *Head) (keys []string) {
 }
 
 // localState returns the stamp of a key and whether it has a value, according to h and the local record.
-func (w *waiters) localState(h *Head, key string) (stamp int64, exists bool) {
+func (w *waiters) localState(h *head.Head, key string) (stamp int64, exists bool) {
 	if e := h.Entries[key]; e != nil {
 		return e.Stamp, !e.IsDeleted
 	}
@@ -133,7 +132,7 @@ type waiterHost interface {
 type waiterPass struct {
 	queues map[string]*waitQueue
 	host   waiterHost
-	next   *Head
+	next   *head.Head
 
 	ready []string // the keys whose waiters are still to be served
 	// examined holds what the pass has found out about keys. served holds the waiters that have their result, and
@@ -152,7 +151,7 @@ type examination struct {
 }
 
 // beginPass starts a pass that builds next on base. isNewHead is set if the last round has ended with another head.
-func (w *waiters) beginPass(host waiterHost, base, next *Head, isNewHead bool) waiterPass {
+func (w *waiters) beginPass(host waiterHost, base, next *head.Head, isNewHead bool) waiterPass {
 	p := waiterPass{queues: w.queues, host: host, next: next}
 	if w.hasReadyKeys || isNewHead {
 		p.ready = w.changedKeys(base)
@@ -231,7 +230,7 @@ func (p *waiterPass) run(w *request) error {
 
 // serve runs the waiters of the keys that are ready. They may make further keys ready.
 func (p *waiterPass) serve() error {
-	for len(p.ready) > 0 && p.next.State == Ready && !p.host.hasFullHead() {
+	for len(p.ready) > 0 && p.next.State == head.Ready && !p.host.hasFullHead() {
 		key := p.ready[0]
 		p.ready = p.ready[1:]
 		if err := p.serveKey(key); err != nil {
@@ -297,12 +296,4 @@ func (p *waiterPass) claimTurn(it *item, q *waitQueue, hadTurn bool) {
 	}
 	p.next.SetTurn(it.key, p.next.Writer)
 	p.hasClaimed = p.hasClaimed || !hadTurn
-}
-
-// SetTurn gives the next element of a key to the waiters of the process with the given origin.
-func (h *Head) SetTurn(key string, origin uint64) {
-	if h.Turns == nil || len(h.Turns) >= maxTurns {
-		h.Turns = make(map[string]uint64)
-	}
-	h.Turns[key] = origin
 }

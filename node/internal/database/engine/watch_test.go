@@ -8,7 +8,7 @@ import (
 func TestSweepDoesNotChangeAWatchedKey(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
 		do := func(run func(*Tx)) {
-			n.must(n.d.Engine.Do(t.Context(), 9, func(tx *Tx) error {
+			n.must(n.Engine.Do(t.Context(), 9, func(tx *Tx) error {
 				run(tx)
 				return nil
 			}))
@@ -23,7 +23,7 @@ func TestSweepDoesNotChangeAWatchedKey(t *testing.T) {
 		})
 		n.must(n.set("new", "reused"))
 		do(func(tx *Tx) { tx.Delete("9/reused") })
-		n.must(n.d.Engine.AwaitSweep(t.Context(), 9))
+		n.must(n.Engine.AwaitSweep(t.Context(), 9))
 		do(func(tx *Tx) {
 			if a, b := tx.HasChanged(swept), tx.HasChanged(reused); a || !b {
 				t.Errorf("got changed=%t for the swept key and %t for the reused one, want false and true", a, b)

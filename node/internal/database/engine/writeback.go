@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
@@ -54,7 +56,7 @@ type writeBacks struct {
 
 	// head is the last committed head, and confirmedAt is a context whose deadline counts from a time at which
 	// it was current.
-	head        *Head
+	head        *head.Head
 	confirmedAt context.Context
 	// stored counts the entries of head that a majority has.
 	stored  int
@@ -95,7 +97,7 @@ func newWriteBacks(origin uint64, store storeFunc, fetch fetchFunc, wake func())
 		store:       store,
 		fetch:       fetch,
 		wake:        wake,
-		head:        new(Head),
+		head:        new(head.Head),
 		confirmedAt: context.Background(),
 		blocked:     make(blockers),
 	}
@@ -103,14 +105,14 @@ func newWriteBacks(origin uint64, store storeFunc, fetch fetchFunc, wake func())
 
 // markStored copies IsStored and Flight to the entries of a head that has been decoded. The heads that the lane builds
 // share their entries instead.
-func (w *writeBacks) markStored(h *Head) {
+func (w *writeBacks) markStored(h *head.Head) {
 	if h == w.head {
 		return
 	}
 	for key, e := range h.Entries {
 		known := w.head.Entries[key]
 		if known == nil || known.Stamp != e.Stamp {
-			known = &Entry{}
+			known = &head.Entry{}
 		}
 		e.IsStored = known.IsStored
 		e.Flight = known.Flight
@@ -126,7 +128,7 @@ func (w *writeBacks) markRecord(r *record) {
 }
 
 // blockedIn yields the entries of h that need a higher stamp, with the timestamp to exceed.
-func (w *writeBacks) blockedIn(h *Head) iter.Seq2[string, version.Timestamp] {
+func (w *writeBacks) blockedIn(h *head.Head) iter.Seq2[string, version.Timestamp] {
 	return func(yield func(string, version.Timestamp) bool) {
 		for key, winner := range w.blocked {
 			if e := h.Entries[key]; e != nil && e.IsBelow(winner) && !e.LacksValue() && !yield(key, winner) {
@@ -137,7 +139,7 @@ func (w *writeBacks) blockedIn(h *Head) iter.Seq2[string, version.Timestamp] {
 }
 
 // noteHead is called with each head that is known to be committed.
-func (w *writeBacks) noteHead(h *Head, confirmedAt context.Context) {
+func (w *writeBacks) noteHead(h *head.Head, confirmedAt context.Context) {
 	w.followsRival = h.Sequence > w.head.Sequence+1
 	w.head = h
 	w.confirmedAt = confirmedAt
@@ -162,12 +164,12 @@ func (w *writeBacks) noteHead(h *Head, confirmedAt context.Context) {
 
 // riders returns the write-backs of the entries that next only repeats, and of the replaced ones if they are due.
 // They stay in next even though they travel with it, because read repair can spread a head without its riders.
-func (w *writeBacks) riders(base, next *Head) (records []record) {
+func (w *writeBacks) riders(base, next *head.Head) (records []record) {
 	if base != w.head || base.Writer != w.origin || w.inFlight != nil {
 		return nil
 	}
 	bytes := int64(0)
-	records = make([]record, 0, min(len(base.Entries)-w.stored, largeWriteBack/EntryOverhead))
+	records = make([]record, 0, min(len(base.Entries)-w.stored, largeWriteBack/head.EntryOverhead))
 	for key, e := range base.Entries {
 		isRider := !e.IsStored && e.Flight == nil && (w.awaitsRide || next.Entries[key] == e) && !e.LacksValue()
 		if isRider && !endsSweep(key, e) && bytes+e.StoredSize(key) <= largeWriteBack {
@@ -202,8 +204,8 @@ func (w *writeBacks) poll() (after time.Duration) {
 	if w.inFlight != nil || w.due.IsZero() {
 		return 0
 	}
-	isOwn := func(e *Entry) bool { return e.Writer == w.origin || w.head.Sequence-e.Sequence >= orphanAge }
-	isCold := func(e *Entry) bool { return !e.IsHot && isOwn(e) }
+	isOwn := func(e *head.Entry) bool { return e.Writer == w.origin || w.head.Sequence-e.Sequence >= orphanAge }
+	isCold := func(e *head.Entry) bool { return !e.IsHot && isOwn(e) }
 	after = time.Until(w.due)
 	switch {
 	case after <= 0:
@@ -219,12 +221,12 @@ func (w *writeBacks) poll() (after time.Duration) {
 }
 
 // start starts to write the selected entries of the head back, if they have at least minBytes.
-func (w *writeBacks) start(minBytes int64, selects func(*Entry) bool) {
+func (w *writeBacks) start(minBytes int64, selects func(*head.Entry) bool) {
 	w.inFlight = w.send(minBytes, selects, replication.LevelQuorum, w.wake)
 }
 
 // send is like start, but returns the flight, or nil. It calls onDone once that has its result.
-func (w *writeBacks) send(minBytes int64, selects func(*Entry) bool, l level, onDone func()) *flight {
+func (w *writeBacks) send(minBytes int64, selects func(*head.Entry) bool, l level, onDone func()) *flight {
 	var keys, last []string
 	bytes := int64(0)
 	for key, e := range w.head.Entries {
@@ -270,8 +272,8 @@ func (w *writeBacks) send(minBytes int64, selects func(*Entry) bool, l level, on
 
 // endsSweep reports whether an entry deletes a garbage marker. It must be stored after the deletions of the pages,
 // because eviction counts pages without a marker as live data, and would delete other keys to make space.
-func endsSweep(key string, e *Entry) bool {
-	return e.IsDeleted && strings.HasPrefix(key, GarbagePrefix)
+func endsSweep(key string, e *head.Entry) bool {
+	return e.IsDeleted && strings.HasPrefix(key, head.GarbagePrefix)
 }
 
 // await waits for the write-back in flight, if any. After an error, the entries stay in the head for a later
@@ -320,12 +322,12 @@ func (w *writeBacks) awaitLarge() {
 // settle writes all entries of the head back. If ctx ends first, the write-back in flight continues.
 func (w *writeBacks) settle(ctx context.Context) error {
 	if !w.awaitWriteThroughs(ctx, 0) {
-		return ErrContended
+		return store.ErrContended
 	}
 	isEarlier := w.inFlight != nil // its entries get another try if it fails
 	for {
 		if w.inFlight == nil {
-			w.start(1, func(*Entry) bool { return true })
+			w.start(1, func(*head.Entry) bool { return true })
 		}
 		if w.inFlight == nil {
 			return nil
@@ -333,7 +335,7 @@ func (w *writeBacks) settle(ctx context.Context) error {
 		select {
 		case <-w.inFlight.done:
 		case <-ctx.Done():
-			return ErrContended
+			return store.ErrContended
 		}
 		if err := w.await(); err != nil && !isEarlier {
 			return err

@@ -5,20 +5,21 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
 // An entry that is wrongly marked as stored would leave the head without a write-back (A3).
 func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
-	headOf := func(stamps map[string]int64) *Head {
-		h := &Head{Entries: make(map[string]*Entry)}
+	headOf := func(stamps map[string]int64) *head.Head {
+		h := &head.Head{Entries: make(map[string]*head.Entry)}
 		for key, stamp := range stamps {
-			h.Entries[key] = &Entry{Stamp: stamp}
+			h.Entries[key] = &head.Entry{Stamp: stamp}
 		}
 		return h
 	}
 	w := newWriteBacks(1, nil, nil, nil)
-	want := func(h *Head, stored ...string) {
+	want := func(h *head.Head, stored ...string) {
 		t.Helper()
 		for key, e := range h.Entries {
 			if e.IsStored != slices.Contains(stored, key) {
@@ -31,7 +32,7 @@ func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
 	}
 	first := headOf(map[string]int64{"kept": 1, "replaced": 2, "dropped": 3, "outdated": 5, "pending": 6})
 	w.noteHead(first, context.Background())
-	written := func(key string, stamp int64) record { return (&Entry{Stamp: stamp}).Record(key) }
+	written := func(key string, stamp int64) record { return (&head.Entry{Stamp: stamp}).Record(key) }
 	w.noteStored([]record{
 		written("kept", 1), written("kept", 1), written("replaced", 2), written("dropped", 3),
 		written("outdated", 4), written("unknown", 1),
@@ -45,7 +46,7 @@ func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
 }
 
 func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
-	const added, deleted = GarbagePrefix + "9/added", GarbagePrefix + "9/deleted"
+	const added, deleted = head.GarbagePrefix + "9/added", head.GarbagePrefix + "9/deleted"
 	const page = replication.PagePrefix + "9/list~1.0"
 	keysOf := func(records []record) (keys []string) {
 		for _, r := range records {
@@ -59,7 +60,7 @@ func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
 		return receipt{}, nil, nil
 	}
 	w := newWriteBacks(1, store, nil, func() {})
-	h := &Head{Writer: 1, Entries: map[string]*Entry{
+	h := &head.Head{Writer: 1, Entries: map[string]*head.Entry{
 		added: {Stamp: 1}, deleted: {Stamp: 1, IsDeleted: true}, page: {Stamp: 1, IsDeleted: true},
 	}}
 	w.noteHead(h, context.Background())

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -37,7 +38,7 @@ type flightResult struct {
 }
 
 // flightOf returns the write-back that is storing an entry, or nil.
-func flightOf(e *Entry) *flightResult {
+func flightOf(e *head.Entry) *flightResult {
 	f, _ := e.Flight.(*flightResult)
 	return f
 }
@@ -78,14 +79,14 @@ func (tx *Tx) wantRecord(key string, l level) {
 // this node. The result is closed when the write-through has finished, and is nil if none is needed.
 func (w *writeBacks) writeThrough(wanted []wantedRecord, withAll bool) (done <-chan struct{}) {
 	l := replication.LevelQuorum
-	isWanted := make(map[*Entry]bool, len(wanted))
+	isWanted := make(map[*head.Entry]bool, len(wanted))
 	for _, r := range wanted {
 		isWanted[w.head.Entries[r.key]] = true
 		if r.level == replication.LevelDefault {
 			l = r.level
 		}
 	}
-	selects := func(e *Entry) bool { return e.Writer == w.origin && (withAll || isWanted[e]) }
+	selects := func(e *head.Entry) bool { return e.Writer == w.origin && (withAll || isWanted[e]) }
 	// The lane needs no wakeup, because it collects the result before its next round.
 	if f := w.send(1, selects, l, func() {}); f != nil {
 		w.writeThroughs = append(w.writeThroughs, f)

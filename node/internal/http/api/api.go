@@ -10,7 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/router"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
@@ -102,7 +102,7 @@ type Config struct {
 	// Quotas measures the scopes of tokens. It is required if a token has a size limit.
 	Quotas *access.Quotas
 	// Databases are the databases. It may be zero if no request concerns one.
-	Databases engine.Databases
+	Databases router.Databases
 	// Locks holds the requests that wait for locks. It may be nil if no request concerns a lock.
 	Locks *lockqueue.Queues
 	// Tokens changes the stored tokens. It may be nil if no request concerns them.

@@ -8,8 +8,9 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/database/admin"
 	"github.com/protocol7/snakes/node/internal/database/dbhealth"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
@@ -137,7 +138,7 @@ func addHealth(databases []client.Database, all []dbhealth.Record) []client.Data
 }
 
 // describeDatabase returns a database as clients see it.
-func describeDatabase(info engine.Info) client.Database {
+func describeDatabase(info admin.Info) client.Database {
 	return client.Database{
 		Number:    info.Number,
 		State:     string(info.State),
@@ -160,7 +161,7 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	if err != nil {
 		return err
 	}
-	settings := engine.Settings{Redeliver: redeliver}
+	settings := head.Settings{Redeliver: redeliver}
 	fields := requestlog.AppendTokenName([]any{"database", number, "redeliver", redeliver}, w.Grant)
 	var isNew bool
 	switch force := args.hasAny("force"); {
@@ -211,7 +212,7 @@ func (a *API) describeUncopied() []string {
 	warnings := a.Databases.Catalogue.DescribeUncopied(numbers)
 	var labels []string
 	for _, grant := range a.Tokens.Grants() {
-		if grant.Prefix != "" && engine.NumberOf(grant.Prefix) == engine.None {
+		if grant.Prefix != "" && head.NumberOf(grant.Prefix) == head.None {
 			labels = append(labels, grant.Label())
 		}
 	}

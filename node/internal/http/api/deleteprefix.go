@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
@@ -76,8 +76,8 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		grant := w.Grant
 		grant.Role = a.roleOf(r) // also recognises a local operator
 		var where []any
-		if prefix, err := parseKeyPrefix(args); err == nil && engine.NumberOf(prefix) != engine.None {
-			where = []any{"db", engine.NumberOf(prefix)}
+		if prefix, err := parseKeyPrefix(args); err == nil && head.NumberOf(prefix) != head.None {
+			where = []any{"db", head.NumberOf(prefix)}
 		}
 		requestlog.LogDeletion(a.EventLog, keys, all, grant, address, where...)
 	}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/web"
@@ -72,7 +72,7 @@ func (c *commandRequest) parse() (err error) {
 	path := strings.TrimPrefix(web.Path(c.r), web.RedisPath+"/")
 	c.Database, _, _ = strings.Cut(path, "/")
 	c.Form = redisjson.Form(path[len(c.Database):])
-	if engine.NumberOf(c.Database+"/") == engine.None {
+	if head.NumberOf(c.Database+"/") == head.None {
 		return explainCommandPath(errkind.ErrBadParameter, c.r)
 	}
 	var body []byte

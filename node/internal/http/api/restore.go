@@ -8,7 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
@@ -91,14 +91,14 @@ func (a *API) parseRestoreOptions(args arguments) (o restore.Options, err error)
 	return o, a.Tokens.CheckAvailable()
 }
 
-// parseInto returns the number under which the database of scope is restored, or engine.None.
+// parseInto returns the number under which the database of scope is restored, or head.None.
 func parseInto(args arguments, scope backup.Scope) (int, error) {
 	text, present := args.lookup("into")
 	if !present {
-		return engine.None, nil
+		return head.None, nil
 	}
 	into, isValid := token.ParseDatabase(text)
-	if !isValid || !scope.DatabaseZero && engine.NumberOf(scope.Prefix) == engine.None {
+	if !isValid || !scope.DatabaseZero && head.NumberOf(scope.Prefix) == head.None {
 		return 0, errkind.Errorf(errkind.ErrBadParameter,
 			"into needs db, and must be a number from 0 to %d.", token.MaxDatabase)
 	}

@@ -3,7 +3,7 @@ package api
 import (
 	"net/http"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/replication"
@@ -15,7 +15,7 @@ func (r *Route) needOf(a *API, request *http.Request, args arguments) tokenstore
 	case r.isLocal, a.isBelowMajority(args, "r"):
 		return tokenstore.ReadsLocally
 	case a.isBelowMajority(args, "w") && r.isPlainWrite(request, args):
-		isAtomic, err := a.Databases.Catalogue.Exists(request.Context(), engine.NumberOf(args.key), args.level)
+		isAtomic, err := a.Databases.Catalogue.Exists(request.Context(), head.NumberOf(args.key), args.level)
 		if err == nil && !isAtomic {
 			return tokenstore.WritesLocally
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/backup"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -27,8 +27,8 @@ type Source struct {
 		BackupLocal() (*replication.Backup, error)
 	}
 	// Catalogue and Recovery may be nil.
-	Catalogue *engine.Catalogue
-	Recovery  *engine.Recovery
+	Catalogue *admin.Catalogue
+	Recovery  *admin.Recovery
 	// ToWall converts an expiry time from cluster time to wall time.
 	ToWall func(ends int64) int64
 }
@@ -51,7 +51,7 @@ func (s Source) NewHeader() backup.Header {
 
 // Open takes a snapshot of header.Scope, which the caller must close. If header.Incomplete is set, it
 // does not consult the other members.
-func (s Source) Open(ctx context.Context, header backup.Header) (*engine.Snapshot, replication.Receipt, error) {
+func (s Source) Open(ctx context.Context, header backup.Header) (*admin.Snapshot, replication.Receipt, error) {
 	var receipt replication.Receipt
 	if header.Incomplete {
 		records, err := s.Coordinator.BackupLocal()
@@ -71,7 +71,7 @@ func (s Source) Open(ctx context.Context, header backup.Header) (*engine.Snapsho
 // Write writes a snapshot as a backup. It stops at an unreadable record, unless isLenient is set. It then writes
 // an intact file without that record, and returns an error that matches backup.ErrIncomplete.
 func (s Source) Write(
-	ctx context.Context, to io.Writer, header backup.Header, from *engine.Snapshot, isLenient bool,
+	ctx context.Context, to io.Writer, header backup.Header, from *admin.Snapshot, isLenient bool,
 ) (backup.Trailer, error) {
 	keys, err := from.CountKeys()
 	if err != nil {

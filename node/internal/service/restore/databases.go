@@ -8,15 +8,17 @@ import (
 	"slices"
 
 	"github.com/protocol7/snakes/node/backup"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/router"
 	"github.com/protocol7/snakes/replication"
 )
 
 // databaseRestorer replaces the databases that exist in a backup or in the cluster.
 type databaseRestorer struct {
-	target          engine.Databases // zero only in tests of ordinary backups
+	target          router.Databases // zero only in tests of ordinary backups
 	scope           backup.Scope
-	renumbering     *engine.Renumbering
+	renumbering     *admin.Renumbering
 	replace, dryRun bool
 	// createsZero is set if database 0 is the target of a renumbering, even from ordinary keys.
 	createsZero bool
@@ -31,8 +33,8 @@ type databaseRestorer struct {
 }
 
 type databaseRestore struct {
-	*engine.Restore                        // nil in a dry run
-	saved           *backup.AtomicDatabase // nil if the backup has its keys as ordinary ones
+	*admin.Restore                        // nil in a dry run
+	saved          *backup.AtomicDatabase // nil if the backup has its keys as ordinary ones
 }
 
 // begin creates and empties the selected databases of a backup. It checks and creates all of
@@ -43,7 +45,7 @@ func (r *databaseRestorer) begin(ctx context.Context, from *backup.Reader) error
 	var selected []backup.AtomicDatabase
 	var missing []int
 	for _, saved := range from.AtomicDatabases() {
-		switch isSelected, err := engine.Selects(r.scope, saved.Number); {
+		switch isSelected, err := admin.Selects(r.scope, saved.Number); {
 		case err != nil:
 			return err
 		case !isSelected:
@@ -60,7 +62,7 @@ func (r *databaseRestorer) begin(ctx context.Context, from *backup.Reader) error
 		if err != nil {
 			return err
 		}
-		if current.State == engine.Absent && !r.dryRun {
+		if current.State == head.Absent && !r.dryRun {
 			missing = append(missing, saved.Number)
 		}
 		selected = append(selected, saved)
@@ -70,13 +72,13 @@ func (r *databaseRestorer) begin(ctx context.Context, from *backup.Reader) error
 		if err != nil {
 			return err
 		}
-		if current.State == engine.Absent && !r.dryRun {
+		if current.State == head.Absent && !r.dryRun {
 			missing = append(missing, 0)
 		}
 	}
 	for _, number := range missing {
 		// An interrupted creation would close the database until it times out.
-		_, err := r.target.Catalogue.Create(context.WithoutCancel(ctx), number, engine.Settings{})
+		_, err := r.target.Catalogue.Create(context.WithoutCancel(ctx), number, head.Settings{})
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
@@ -112,7 +114,7 @@ func (r *databaseRestorer) route(
 	ctx context.Context, batch []replication.Record, ordinary func() error,
 ) (skipped uint64, err error) {
 	number := backup.OwnerOf(batch[0].Key)
-	if r.target.Catalogue == nil || number == engine.None {
+	if r.target.Catalogue == nil || number == head.None {
 		return 0, ordinary()
 	}
 	if r.unfinished[number] == nil {
@@ -137,7 +139,7 @@ func (r *databaseRestorer) write(ctx context.Context, number int, values []repli
 	if r.unfinished[number] == nil { // it was created after the backup
 		for _, scope := range []backup.Scope{r.scope, r.savedScope} {
 			scope.Prefix = r.renumbering.Key(scope.Prefix)
-			if _, err := engine.Selects(scope, number); err != nil {
+			if _, err := admin.Selects(scope, number); err != nil {
 				return err
 			}
 		}
@@ -164,8 +166,8 @@ func (r *databaseRestorer) finish(ctx context.Context, from *backup.Reader) erro
 	ctx = context.WithoutCancel(ctx)
 	isSuspect := make(map[int]bool)
 	for _, number := range from.SuspectDatabases() {
-		if r.scope.Contains(engine.Prefix(number)) {
-			isSuspect[engine.NumberOf(r.renumbering.Key(engine.Prefix(number)))] = true
+		if r.scope.Contains(head.Prefix(number)) {
+			isSuspect[head.NumberOf(r.renumbering.Key(head.Prefix(number)))] = true
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(r.unfinished)) {

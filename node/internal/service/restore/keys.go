@@ -11,7 +11,8 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -27,16 +28,16 @@ func (r *Restorer) selectKeys(ctx context.Context, from *backup.Reader) error {
 	scope := r.options.Scope
 	into := r.options.Into
 	r.scope = scope.Resolve(from.HasAtomicZero() || from.Header().SeparateZero)
-	if into != engine.None {
-		r.renumbering = engine.Renumbering{From: engine.NumberOf(r.scope.Prefix), To: into}
+	if into != head.None {
+		r.renumbering = admin.Renumbering{From: head.NumberOf(r.scope.Prefix), To: into}
 	}
-	if r.scope.DatabaseZero && into != engine.None {
-		r.renumbering.From = engine.None
+	if r.scope.DatabaseZero && into != head.None {
+		r.renumbering.From = head.None
 	}
 	r.databases.scope = r.scope
 	r.databases.renumbering = &r.renumbering
 	r.databases.createsZero = into == 0
-	if into != engine.None || r.tokens.omitsKeys || engine.NumberOf(r.scope.Prefix) != engine.None {
+	if into != head.None || r.tokens.omitsKeys || head.NumberOf(r.scope.Prefix) != head.None {
 		return nil
 	}
 	return r.zero.begin(ctx, from, scope, r.databases.dryRun)

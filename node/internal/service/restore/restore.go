@@ -8,7 +8,9 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/router"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/replication"
@@ -25,7 +27,7 @@ type Target struct {
 		Lookup(key string) (replication.Meta, error)
 	}
 	// Databases may be zero if neither the backup nor the cluster has a database.
-	Databases engine.Databases
+	Databases router.Databases
 	// Tokens may be nil unless Options.Tokens is set.
 	Tokens *tokenstore.Store
 	// FromWall converts an expiry time from wall time to cluster time.
@@ -36,7 +38,7 @@ type Target struct {
 type Options struct {
 	// Scope selects the keys of the backup.
 	Scope backup.Scope
-	// Into is the number under which the database of Scope is restored, or engine.None. A number implies AsNew.
+	// Into is the number under which the database of Scope is restored, or head.None. A number implies AsNew.
 	Into int
 	// DryRun only counts the records. AsNew stores the values as new writes. Replace allows the deletion of the
 	// current keys of a database.
@@ -57,7 +59,7 @@ type Restorer struct {
 	zero        zeroRestorer
 	from        *backup.Reader
 	scope       backup.Scope // options.Scope, resolved for this backup
-	renumbering engine.Renumbering
+	renumbering admin.Renumbering
 	onProgress  func()
 
 	selected backup.Trailer // the totals of the records in the scope
@@ -72,7 +74,7 @@ type Restorer struct {
 
 // Begin returns a Restorer, or the coordinator's error if the cluster cannot accept a restore. It writes nothing.
 func Begin(ctx context.Context, target Target, o Options) (*Restorer, error) {
-	o.AsNew = o.AsNew || o.Into != engine.None // a version belongs to one key
+	o.AsNew = o.AsNew || o.Into != head.None // a version belongs to one key
 	to, err := target.Coordinator.Restore(ctx, replication.RestoreOptions{DryRun: o.DryRun, AsNew: o.AsNew})
 	if err != nil {
 		return nil, err

@@ -4,7 +4,8 @@ import (
 	"context"
 
 	"github.com/protocol7/snakes/node/backup"
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/admin"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
 )
@@ -15,7 +16,7 @@ const sharedBackupAdvice = "If Redis clients need them, first restore with --db 
 // zeroRestorer keeps database 0 from looking empty after the restore of a backup in which it was shared with HTTP
 // clients. The cluster inherits that state, unless it has a database 0 already.
 type zeroRestorer struct {
-	catalogue *engine.Catalogue // nil only in tests of ordinary backups
+	catalogue *admin.Catalogue // nil only in tests of ordinary backups
 	// isHTTPOnly is set if the client has stated that no Redis client needs the keys without a number.
 	isHTTPOnly bool
 
@@ -42,12 +43,12 @@ func (z *zeroRestorer) begin(ctx context.Context, from *backup.Reader, scope bac
 
 // skips reports whether a record is the mark of the backup's cluster, and does not apply to this one.
 func (z *zeroRestorer) skips(r replication.Record) bool {
-	return r.Key == engine.SharedMarkKey && !(z.isShared && engine.IsSharedMark(r))
+	return r.Key == admin.SharedMarkKey && !(z.isShared && admin.IsSharedMark(r))
 }
 
 // note must precede the restore of each record.
 func (z *zeroRestorer) note(ctx context.Context, r replication.Record) error {
-	if !z.isShared || r.Deleted || engine.NumberOf(r.Key) != engine.None || replication.IsInternalKey(r.Key) {
+	if !z.isShared || r.Deleted || head.NumberOf(r.Key) != head.None || replication.IsInternalKey(r.Key) {
 		return nil
 	}
 	if z.httpOnly++; z.httpOnly > 1 || z.dryRun {

@@ -3,7 +3,7 @@ package txrun
 import (
 	"context"
 
-	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
@@ -38,11 +38,11 @@ func (s session) TypesOf(names [][]byte) []resp.Reply {
 // Flush implements command.Session.
 func (s session) Flush(all bool) error {
 	r := s.runner
-	prefix, err := r.Policy.NarrowWrite(engine.Prefix(r.names.Number))
+	prefix, err := r.Policy.NarrowWrite(head.Prefix(r.names.Number))
 	switch {
 	case err != nil:
 		return err
-	case all && engine.NumberOf(r.Policy.Grant.Prefix) != r.names.Number:
+	case all && head.NumberOf(r.Policy.Grant.Prefix) != r.names.Number:
 		return ErrOtherDatabase
 	case r.reachesAll():
 		r.tx.Flush()
@@ -62,7 +62,7 @@ func (s session) Flush(all bool) error {
 	}
 }
 
-func (r *runner) reachesAll() bool { return r.Policy.Grant.Reaches(engine.Prefix(r.names.Number)) }
+func (r *runner) reachesAll() bool { return r.Policy.Grant.Reaches(head.Prefix(r.names.Number)) }
 
 // lister implements keyspace.Lister.
 type lister struct{ *runner }

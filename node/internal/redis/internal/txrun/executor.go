@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
@@ -29,7 +31,7 @@ type Config struct {
 	Policy *access.Policy
 	Store  *access.Store
 	// Records and GetCached serve local reads. GetCached is access.Coordinator.GetCached.
-	Records   *engine.Store
+	Records   *store.Store
 	GetCached func(key string) (_ replication.Record, known bool)
 	Clock     command.Clock
 	PubSub    *pubsub.Hub
@@ -91,9 +93,9 @@ type transaction struct {
 	watches     Watches
 
 	requestBytes, replyBytes int64
-	held                     engine.HoldID // of the elements that a pop has taken, or 0
-	isVital                  bool          // see engine.Remote.IsVital
-	shortenings              int           // see batchLimits
+	held                     head.HoldID // of the elements that a pop has taken, or 0
+	isVital                  bool        // see engine.Remote.IsVital
+	shortenings              int         // see batchLimits
 }
 
 // newTransaction returns a transaction without a body.

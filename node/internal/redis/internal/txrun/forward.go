@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/fields"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/internal/redis/internal/pipeline"
@@ -117,7 +118,7 @@ func readArgs(r *fields.Reader) [][]byte {
 // SetResult implements engine.Portable.
 func (t *transaction) SetResult(result []byte) error {
 	r := fields.NewReader(result)
-	held := engine.HoldID(r.Number())
+	held := head.HoldID(r.Number())
 	reply := readReply(r)
 	for i := range t.states {
 		t.states[i] = engine.ReadWatch(r)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
@@ -26,7 +27,7 @@ type runner struct {
 	now   command.Instant
 
 	trace *pipeline.Trace // of the running call, or nil
-	held  engine.HoldID
+	held  head.HoldID
 	// hasPopped is set once a command has taken elements that the client would lose with the reply.
 	hasPopped bool
 	// changedKey is the last key that was written, and changedEnds its expiry time before that.
