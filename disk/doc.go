@@ -78,7 +78,7 @@
 //	journal/<16 hex>    a journal segment; see package journal
 //	journal/spare*      files of removed segments, kept for reuse; removed by Open and Close
 //	index-a, index-b    the two snapshots
-//	fences/<16 hex>     a segment of the promise journal; created with the first record or promise
+//	fences/<16 hex>     a segment of the promise journal
 //	begin               after archiving: the origins and clock floor to continue with
 //	state/roster        named state
 //	state/loss          the data lost from the journal, and whether an operator has accepted the loss

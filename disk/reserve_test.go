@@ -34,6 +34,19 @@ func openFilled(t *testing.T, isNeeded bool) *Store {
 	return s
 }
 
+func TestANewStoreCanPromiseOnAFullDisk(t *testing.T) {
+	files := newMemFS()
+	s := mustOpen(t, Config{fs: files, segmentBytes: 1 << 20, noGoroutines: true})
+	files.on = func(next step) error {
+		if files.needsRoom(next) {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	_, err := s.Promise(headKey, at(1))
+	must(t, err)
+}
+
 func isRejectedAsFull(s *Store, r replication.Record) bool {
 	return errors.Is(s.Apply([]replication.Record{r})[0].Err, replication.ErrDiskFull)
 }

@@ -3,6 +3,7 @@
 package fulldisk
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -30,8 +31,10 @@ func startOnVolume(t *testing.T, kind volume.Kind, size int64) (*cluster.Cluster
 // keepFull waits for the node's reserves, and then takes all free space until the test ends.
 func keepFull(t *testing.T, c *cluster.Cluster, v *volume.Volume) {
 	c.Await(time.Minute, "the reserves", func() error {
-		_, err := os.Stat(filepath.Join(c.Node(0).Data, "fences", "0000000000000001"))
-		return err
+		if segments, _ := filepath.Glob(filepath.Join(c.Node(0).Data, "journal", "0*")); len(segments) < 2 {
+			return errors.New("the next segment of the journal is missing")
+		}
+		return nil
 	})
 	must(t, v.Fill(0))
 	t.Cleanup(cluster.Repeat(50*time.Millisecond, func() { _ = v.Fill(0) })) // a full disk may reject that too

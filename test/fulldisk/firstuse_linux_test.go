@@ -3,8 +3,6 @@
 package fulldisk
 
 import (
-	"errors"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -17,6 +15,19 @@ import (
 
 func TestReadsAndDeletesInAnUnusedDatabaseWorkOnFullDisks(t *testing.T) {
 	t.Parallel()
+	c, volumes := startThreeOnVolumes(t)
+	c.Await(time.Minute, "a plain key", func() error { return c.Node(0).Put("plain?w=3", "value").Expect(201) })
+	checkFirstUseOnFullDisks(t, c, volumes)
+}
+
+// The nodes have stored no record and made no promise before their disks fill.
+func TestReadsAndDeletesInANewClusterWorkOnFullDisks(t *testing.T) {
+	t.Parallel()
+	c, volumes := startThreeOnVolumes(t)
+	checkFirstUseOnFullDisks(t, c, volumes)
+}
+
+func startThreeOnVolumes(t *testing.T) (*cluster.Cluster, []*volume.Volume) {
 	c := cluster.New(t, cluster.Options{Nodes: 3})
 	var volumes []*volume.Volume
 	for _, n := range c.Nodes() {
@@ -26,15 +37,11 @@ func TestReadsAndDeletesInAnUnusedDatabaseWorkOnFullDisks(t *testing.T) {
 		volumes = append(volumes, v)
 	}
 	c.Start()
-	c.Await(time.Minute, "a plain key", func() error { return c.Node(0).Put("plain?w=3", "value").Expect(201) })
-	c.Await(time.Minute, "the journals for promises", func() error {
-		var errs []error
-		for _, n := range c.Nodes() {
-			_, err := os.Stat(filepath.Join(n.Data, "fences"))
-			errs = append(errs, err)
-		}
-		return errors.Join(errs...)
-	})
+	return c, volumes
+}
+
+// checkFirstUseOnFullDisks fills all disks, and then sends the first commands to two databases.
+func checkFirstUseOnFullDisks(t *testing.T, c *cluster.Cluster, volumes []*volume.Volume) {
 	for _, v := range volumes {
 		must(t, v.Fill(0))
 	}
