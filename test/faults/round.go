@@ -179,7 +179,7 @@ func (s *testbed) checkStoredData(r *report, prefix string, active activeFault) 
 			"a node set its data aside because it lacks writes that it had reported, although no disk was lost")
 	}
 	s.asides = asides
-	stored, err := contents.Scan(s.nodes)
+	stored, err := contents.Scan(s.Nodes())
 	if err != nil {
 		r.addViolation(history.InvalidResponse, "%v", err)
 		return nil

@@ -440,7 +440,7 @@ func (r *rig) checkNode() error {
 func (r *rig) checkHistory() error {
 	node := []history.Endpoint{contents.EndpointOf(r.node)}
 	defer node[0].HTTP.CloseIdleConnections()
-	has, err := contents.Scan(node)
+	has, err := contents.Scan([]*cluster.Node{r.node})
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -13,9 +12,6 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/cmd/snakes/history"
-	"github.com/protocol7/snakes/node/backup"
-	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/histories"
@@ -28,78 +24,32 @@ func EndpointOf(n *cluster.Node) history.Endpoint {
 }
 
 // Scan returns all keys of the nodes. It returns an error unless all nodes have the same keys and
-// versions, and each node's digest matches its keys.
-func Scan(nodes []history.Endpoint) (map[string]histories.Found, error) {
+// versions, and each node's digest matches its records.
+func Scan(nodes []*cluster.Node) (map[string]histories.Found, error) {
 	var all map[string]histories.Found
 	for i, n := range nodes {
-		has, err := listKeys(n)
+		has, err := scanNode(n)
 		if err != nil {
 			return nil, err
-		}
-		var d cluster.Digest
-		if err := getJSON(n, "/-/digest", &d); err != nil {
-			return nil, err
-		}
-		want := digestOf(has)
-		if d.Digest != want && d.Keys == len(has) && (hasConflicts(n) || hasDatabases(n)) {
-			want = d.Digest // conflicting values and the heads of databases are part of the digest, but not of lists
-		}
-		if d.Digest != want { // a cluster that has run an earlier release has an internal record
-			if want, err = digestWithInternalKeys(n, has); err != nil {
-				return nil, err
-			}
-		}
-		if d.Digest != want || d.Keys != len(has) {
-			return nil, fmt.Errorf("%s reports digest %s of %d keys, but its listing has digest %s of %d keys",
-				n.URL, d.Digest, d.Keys, want, len(has))
 		}
 		if i == 0 {
 			all = has
 		} else if !maps.EqualFunc(all, has, func(a, b histories.Found) bool { return a.Version == b.Version }) {
-			return nil, fmt.Errorf("%s has other keys or versions than %s, with the same digest", n.URL, nodes[0].URL)
+			return nil, fmt.Errorf("%s has other keys or versions than %s, with the same digest", n, nodes[0])
 		}
 	}
 	return all, nil
 }
 
-func digestOf(has map[string]histories.Found) string {
-	var sum uint64
-	for key, f := range has {
-		sum ^= replication.DigestOf(key, f.Version)
+// scanNode returns the keys that n lists, after it has checked them against the node's digest.
+func scanNode(n *cluster.Node) (map[string]histories.Found, error) {
+	e := EndpointOf(n)
+	defer e.HTTP.CloseIdleConnections()
+	has, err := listKeys(e)
+	if err != nil {
+		return nil, err
 	}
-	return fmt.Sprintf("%016x", sum)
-}
-
-// digestWithInternalKeys returns the digest of listed keys and a node's internal ones, which only a backup shows.
-func digestWithInternalKeys(e history.Endpoint, listed map[string]histories.Found) (string, error) {
-	a := e.Request(http.MethodGet, "/-/backup?r=1", "", nil)
-	if a.Err != nil || a.Status != http.StatusOK {
-		return "", fmt.Errorf("backup of %s: status %d %.200q: %w", e.URL, a.Status, a.Body, a.Err)
-	}
-	all := maps.Clone(listed)
-	reader, err := backup.NewReader(strings.NewReader(a.Body))
-	for err == nil {
-		var r replication.Record
-		if r, err = reader.Next(); err == nil && !r.Deleted && replication.IsInternalKey(r.Key) {
-			all[r.Key] = histories.Found{Version: r.Version}
-		}
-	}
-	if err != io.EOF {
-		return "", fmt.Errorf("backup of %s: %w", e.URL, err)
-	}
-	return digestOf(all), nil
-}
-
-// hasConflicts reports whether a node has conflicting values.
-func hasConflicts(e history.Endpoint) bool {
-	a := e.Request(http.MethodGet, "/-/conflicts?limit=1", "", nil)
-	return a.Err == nil && a.Status == http.StatusOK && strings.Contains(a.Body, `"lost":`)
-}
-
-// hasDatabases reports whether a node has a database.
-func hasDatabases(e history.Endpoint) bool {
-	var members client.Members
-	return getJSON(e, "/-/members", &members) == nil && len(members.AtomicDatabases) > 0
+	return has, checkDigest(n, has)
 }
 
 func getJSON(e history.Endpoint, path string, into any) error {
