@@ -27,8 +27,7 @@ func (n *Node) awaitResource(ctx context.Context, try func() error, mayAppear fu
 		if time.Since(reminded) >= awaitReminderInterval {
 			reminded = time.Now()
 			n.logger.Warn("a resource that the node needs is not available yet; waiting", "error", err)
-			n.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Waiting for a resource that is not available yet: %v",
-				startExtension.Microseconds(), err))
+			n.supervisor.ExtendStart(fmt.Sprintf("Waiting for a resource that is not available yet: %v", err))
 		}
 		if sleep.For(ctx, awaitInterval) != nil {
 			return fmt.Errorf("still waiting after this error: %v: %w", err, ctx.Err())

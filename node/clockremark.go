@@ -3,13 +3,16 @@ package node
 import (
 	"math"
 
+	"github.com/protocol7/snakes/node/internal/health/machinetime"
 	"github.com/protocol7/snakes/replication"
 )
 
 // reliesOnOwnClock reports whether this node stores values with a TTL while the machine's clock is
 // not synchronised, for example by NTP. After all machines have been off, only their wall clocks
 // can tell how much time has passed.
-func (n *Node) reliesOnOwnClock() bool { return isUnsynchronised() && n.hasExpiringValues() }
+func (n *Node) reliesOnOwnClock() bool {
+	return machinetime.IsUnsynchronised() && n.hasExpiringValues()
+}
 
 // hasExpiringValues reports whether this node stores a client's value with a TTL.
 func (n *Node) hasExpiringValues() bool {

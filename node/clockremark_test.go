@@ -3,6 +3,8 @@ package node
 import (
 	"strings"
 	"testing"
+
+	"github.com/protocol7/snakes/node/internal/health/machinetime"
 )
 
 // The kernel decides whether the clock counts as synchronised, so the test accepts either state.
@@ -25,7 +27,7 @@ func TestTheClockIsRemarkedOnOnlyWhileValuesExpire(t *testing.T) {
 		}
 		await(t, "a remark only if values expire by a clock that is not synchronised", func() bool {
 			isRemarked := strings.Contains(n.ask(t, "GET", "/-/ready", ""), "[!] this machine's clock is not synchronised")
-			return isRemarked == (step.expires && isUnsynchronised())
+			return isRemarked == (step.expires && machinetime.IsUnsynchronised())
 		})
 	}
 }

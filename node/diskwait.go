@@ -55,7 +55,7 @@ func (n *Node) awaitDisk(ctx context.Context, state replication.Disk) error {
 	activity := fmt.Sprintf("%s: %s. It rejoins automatically once the disk works and has %d MiB and %d inodes free",
 		verdict.AwaitsDisk, disks.What(), need.Bytes>>20+1, need.Files)
 	n.logger.Error("this node cannot rejoin its cluster yet", "directory", n.cfg.Data, "reason", "it "+activity)
-	n.notify("READY=1\nSTATUS=Not serving: this node " + activity)
+	n.supervisor.Notify("READY=1\nSTATUS=Not serving: this node " + activity)
 
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()

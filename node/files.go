@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/health/deduplog"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -107,11 +108,11 @@ func (n *Node) reloadFiles(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-n.cfg.Reload:
-			n.handleReload()
+			n.supervisor.Reload(n.reloadAllFiles)
 		case <-tick:
 			for _, f := range n.files {
 				if f.hasChanged() {
-					f.reload(n, withFreshHistory(n.logger))
+					f.reload(n, deduplog.WithFreshHistory(n.logger))
 				}
 			}
 			reminded = n.remindOfExpiry(reminded)
@@ -122,7 +123,7 @@ func (n *Node) reloadFiles(ctx context.Context) {
 
 // reloadAllFiles reloads all files, whether or not they have changed.
 func (n *Node) reloadAllFiles() {
-	logger := withFreshHistory(n.logger)
+	logger := deduplog.WithFreshHistory(n.logger)
 	if len(n.files) == 0 {
 		logger.Info("nothing to reload: this node has no secret file")
 	}

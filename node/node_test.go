@@ -19,8 +19,8 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/replication"
-
 	"github.com/protocol7/snakes/test/support/cluster"
 )
 
@@ -448,5 +448,16 @@ func TestTheBannerPromisesWhatHolds(t *testing.T) {
 			t.Errorf("%s: got %q, want %q and not %q", row.name, got, row.want, row.lack)
 		}
 		n.stop(t)()
+	}
+}
+
+func TestNoLineOfANodeNamesAKey(t *testing.T) {
+	out, log := webtest.Log(hclog.Info)
+	n := newNode(Config{Logger: log})
+	for _, of := range []hclog.Logger{n.logger, n.logger.Named("disk"), n.cfg.Logger.Named("http"), n.cfg.Logger.With("error", "key Secret: bad")} {
+		of.Warn("request", "key", "Secret", "error", errors.New("put: open data/keys/2c/Secret: is a directory"))
+	}
+	if got := out.Take(t); len(got) != 4 || strings.Contains(fmt.Sprint(got), "Secret") {
+		t.Errorf("got %v, want four lines without the key", got)
 	}
 }

@@ -1,4 +1,5 @@
-// Package health groups what a node reports about itself: its status, metrics, events and crashes.
+// Package health groups what a node reports about itself: its status, metrics, log, events and crashes,
+// and the messages to its supervisor.
 //
 // It may import the groups frontend, database and service.
 package health

@@ -1,4 +1,4 @@
-package node
+package machinetime
 
 import (
 	"testing"
@@ -35,7 +35,7 @@ func TestTheUptimeGoesOnWhileTheMachineSleeps(t *testing.T) {
 			t.Errorf("%s: got %v after asking %d times, want %v after %d", row.what, got, asked, up, row.asks)
 		}
 	}
-	if got, want := newUptime()(), readUptime(); want-got > time.Minute || got > want {
+	if got, want := NewUptime()(), readUptime(); want-got > time.Minute || got > want {
 		t.Errorf("the machine is up for %v, and a moment later for %v", got, want)
 	}
 }
@@ -57,13 +57,13 @@ func TestOnlyTheKernelSaysThatTheClockIsUnsynchronised(t *testing.T) {
 		}
 	}
 	var clock unix.Timex
-	if _, err := unix.Adjtimex(&clock); err == nil && clock.Status&unix.STA_UNSYNC != 0 && !isUnsynchronised() {
+	if _, err := unix.Adjtimex(&clock); err == nil && clock.Status&unix.STA_UNSYNC != 0 && !IsUnsynchronised() {
 		t.Errorf("got a synchronised clock, but the kernel has the status %#x", clock.Status)
 	}
 }
 
 func BenchmarkUptime(b *testing.B) {
-	for name, uptime := range map[string]func() time.Duration{"cached": newUptime(), "asked": readUptime} {
+	for name, uptime := range map[string]func() time.Duration{"cached": NewUptime(), "asked": readUptime} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				uptime()

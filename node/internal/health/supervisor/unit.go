@@ -1,4 +1,4 @@
-package node
+package supervisor
 
 import (
 	"os"
@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// findUnit returns the systemd unit whose main process this is, or "".
-func findUnit() string {
+// FindUnit returns the systemd unit whose main process this is, or "".
+func FindUnit() string {
 	groups, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return "" // not on Linux

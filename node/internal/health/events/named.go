@@ -1,23 +1,22 @@
-package node
+package events
 
 import (
 	"maps"
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/health/events"
 )
 
-// namedEvents returns events in which members have their names instead of their IDs. It replaces them when the
+// Named returns events in which members have their names instead of their IDs. It replaces them when the
 // events are read, because most components know only IDs, and may log while the membership is locked.
-type namedEvents struct {
-	log      *events.Log
-	snapshot func() *membership.Snapshot
+type Named struct {
+	Log      *Log
+	Snapshot func() *membership.Snapshot
 }
 
-// After is like [events.Log.After]. The field "id" keeps its value, and so distinguishes members with one name.
-func (e namedEvents) After(number uint64) ([]events.Event, <-chan struct{}) {
-	kept, changed := e.log.After(number)
+// After is like [Log.After]. The field "id" keeps its value, and so distinguishes members with one name.
+func (e Named) After(number uint64) ([]Event, <-chan struct{}) {
+	kept, changed := e.Log.After(number)
 	if len(kept) == 0 {
 		return kept, changed
 	}
@@ -35,14 +34,14 @@ func (e namedEvents) After(number uint64) ([]events.Event, <-chan struct{}) {
 }
 
 // newReplacer knows the current members, and the former ones whose changes of state are among the events.
-func (e namedEvents) newReplacer() *strings.Replacer {
+func (e Named) newReplacer() *strings.Replacer {
 	var pairs []string
-	for _, m := range e.snapshot().Members {
+	for _, m := range e.Snapshot().Members {
 		if m.ID != "" && m.Name != "" {
 			pairs = append(pairs, m.ID, m.Name)
 		}
 	}
-	all, _ := e.log.After(0)
+	all, _ := e.Log.After(0)
 	for _, event := range all {
 		if id, name := event.Fields["id"], event.Fields["node"]; id != "" && name != "" {
 			pairs = append(pairs, id, name)

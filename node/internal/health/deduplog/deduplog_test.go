@@ -1,4 +1,4 @@
-package node
+package deduplog
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ import (
 func quieted(level hclog.Level) (*webtest.Lines, hclog.Logger, *time.Time) {
 	out, log := webtest.Log(level)
 	now := time.Unix(0, 0)
-	q := newDedupLogger(log, events.New())
+	q := New(log, events.New()).(*dedupLogger)
 	q.history.now = func() time.Time { return now }
 	return out, q, &now
 }
@@ -131,17 +131,6 @@ func TestFailuresThatAreKnownAgainAreBounded(t *testing.T) {
 	}
 }
 
-func TestNoLineOfANodeNamesAKey(t *testing.T) {
-	out, log := webtest.Log(hclog.Info)
-	n := newNode(Config{Logger: log})
-	for _, of := range []hclog.Logger{n.logger, n.logger.Named("disk"), n.cfg.Logger.Named("http"), n.cfg.Logger.With("error", "key Secret: bad")} {
-		of.Warn("request", "key", "Secret", "error", errors.New("put: open data/keys/2c/Secret: is a directory"))
-	}
-	if got := out.Take(t); len(got) != 4 || strings.Contains(fmt.Sprint(got), "Secret") {
-		t.Errorf("got %v, want four lines without the key", got)
-	}
-}
-
 func TestLinesOfAllPartsBecomeEventsWhateverTheLevelOfTheLog(t *testing.T) {
 	_, log, _ := quieted(hclog.Error)
 	log.Info("began")
@@ -165,7 +154,7 @@ func TestLinesOfAllPartsBecomeEventsWhateverTheLevelOfTheLog(t *testing.T) {
 
 func TestEachDifferentPanicIsLogged(t *testing.T) {
 	out, output := webtest.Log(hclog.Info)
-	log := newDedupLogger(output, events.New()).Named("databases").With("db", 9)
+	log := New(output, events.New()).Named("databases").With("db", 9)
 	for _, p := range []struct{ value, stack string }{
 		{"index out of range [3]", "goroutine 7: pop(0x1a40)"},
 		{"index out of range [4]", "goroutine 8: pop(0x2b80)"}, // the same panic again

@@ -1,4 +1,4 @@
-package node
+package supervisor
 
 import (
 	"context"
@@ -43,7 +43,7 @@ func TestWatchdogIsFedByProgressAlone(t *testing.T) {
 					return nil
 				}
 				last, longest, times := began, time.Duration(0), 0
-				progress{since(row.syncs), probe, since(row.rounds)}.feedWatchdog(ctx, patience, func() {
+				Progress{since(row.syncs), probe, since(row.rounds)}.feedWatchdog(ctx, patience, func() {
 					if ctx.Err() != nil {
 						return // the hang is over
 					}

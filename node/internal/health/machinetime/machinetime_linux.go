@@ -1,4 +1,4 @@
-package node
+package machinetime
 
 import (
 	"os"
@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newUptime returns a function that returns the machine's uptime, including time spent suspended.
-func newUptime() func() time.Duration { return cacheUptime(time.Now, readUptime) }
+// NewUptime returns a function that returns the machine's uptime, including time spent suspended.
+func NewUptime() func() time.Duration { return cacheUptime(time.Now, readUptime) }
 
 // readUptime reads the uptime from the kernel. See clock_gettime(2).
 func readUptime() time.Duration {
@@ -48,17 +48,17 @@ func cacheUptime(now func() time.Time, read func() time.Duration) func() time.Du
 	}
 }
 
-// bootID returns the random ID of the current boot, or "" if it is unavailable. See random(4).
-func bootID() string {
+// BootID returns the random ID of the current boot, or "" if it is unavailable. See random(4).
+func BootID() string {
 	// Without the ID, the node falls back to the wall clock to measure its downtime.
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return strings.TrimSpace(string(id))
 }
 
-// isUnsynchronised reports whether the kernel marks the wall clock as unsynchronised. It returns
+// IsUnsynchronised reports whether the kernel marks the wall clock as unsynchronised. It returns
 // false if the state is unavailable. Without a mode, adjtimex(2) only reads the state and needs no
 // capability.
-func isUnsynchronised() bool { return saysUnsynchronised(unix.Adjtimex(new(unix.Timex))) }
+func IsUnsynchronised() bool { return saysUnsynchronised(unix.Adjtimex(new(unix.Timex))) }
 
 // saysUnsynchronised reports whether the results of adjtimex indicate an unsynchronised clock.
 func saysUnsynchronised(state int, err error) bool { return err == nil && state == unix.TIME_ERROR }

@@ -1,4 +1,4 @@
-package node
+package deduplog
 
 import (
 	"fmt"
@@ -31,14 +31,17 @@ type dedupLogger struct {
 	implied []any
 }
 
-// newDedupLogger wraps log in the root logger of a node.
-func newDedupLogger(log hclog.Logger, events *events.Log) *dedupLogger {
+// Redact returns a logger that only redacts keys. It is for the lines about single requests.
+func Redact(log hclog.Logger) hclog.Logger { return &dedupLogger{Logger: log} }
+
+// New wraps log in the root logger of a node, which records its lines in events.
+func New(log hclog.Logger, events *events.Log) hclog.Logger {
 	return &dedupLogger{Logger: log, history: newFailureHistory(), events: events, part: "node"}
 }
 
-// withFreshHistory returns a logger that does not suppress lines that log has already written. It
+// WithFreshHistory returns a logger that does not suppress lines that log has already written. It
 // is for the results of operator actions, which should be logged every time.
-func withFreshHistory(log hclog.Logger) hclog.Logger {
+func WithFreshHistory(log hclog.Logger) hclog.Logger {
 	if d, ok := log.(*dedupLogger); ok {
 		fresh := *d
 		fresh.history = newFailureHistory()
