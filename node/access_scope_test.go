@@ -152,7 +152,7 @@ func forEachRestrictedToken(
 			t.Parallel()
 			n := runShared(t, tokens)
 			plant(n, t)
-			grant := n.tokens.Load().Lookup(text)
+			grant := n.credentials.Tokens.Load().Lookup(text)
 			before := n.foreignState(t, grant)
 			walk(t, n, text, func(request, response string) {
 				t.Helper()
@@ -424,8 +424,9 @@ func TestAScopedTokenUsesItsOwnKeysOverHTTP(t *testing.T) {
 func (n *sharedNode) reload(t *testing.T, tokens string) {
 	t.Helper()
 	writeSecrets(t, n.tokenFile, tokens)
-	if err := n.reloadTokens(n.logger); err != nil {
-		t.Fatal(err)
+	n.newReloader().ReloadAll()
+	if problems := n.credentials.FileProblems(); problems != nil {
+		t.Fatal(problems)
 	}
 }
 

@@ -70,7 +70,7 @@ func (n *sharedNode) backUp(t testing.TB) []byte {
 func TestConcurrentTokenChangesApplyToAllNodes(t *testing.T) {
 	t.Parallel()
 	nodes, _ := runThreeWithTokens(t, onlyAdmin)
-	digests := nodes[0].tokenDigests()
+	digests := nodes[0].credentials.TokenDigests()
 	created := make([]client.CreatedToken, len(nodes))
 	var creating sync.WaitGroup
 	for i, n := range nodes {
@@ -87,7 +87,7 @@ func TestConcurrentTokenChangesApplyToAllNodes(t *testing.T) {
 		})
 	}
 	creating.Wait()
-	if got := nodes[0].tokenDigests(); !slices.Equal(got, digests) {
+	if got := nodes[0].credentials.TokenDigests(); !slices.Equal(got, digests) {
 		t.Errorf("stored tokens changed the digests from %q to %q", digests, got)
 	}
 	nodes[2].reload(t, sharedTokens)
@@ -269,7 +269,7 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 func TestAStartingNodeDoesNotCallAStoredTokenInvalid(t *testing.T) {
 	t.Parallel()
 	n := newNode(Config{Password: adminToken})
-	cluster.Must(t, n.loadCredentials())
+	cluster.Must(t, n.credentials.Load(n.logger))
 	rejection := func() error { return replication.ErrClosed }
 	stored, _ := token.GenerateStored()
 	for text, want := range map[string]int{stored: 503, shopToken: 401} {

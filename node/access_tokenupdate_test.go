@@ -60,7 +60,7 @@ func TestTheOverviewShowsAReachedSizeLimit(t *testing.T) {
 		page, err := io.ReadAll(response.Body)
 		cluster.Must(t, errors.Join(err, response.Body.Close()))
 		if got := strings.Contains(string(page), "shop cannot add data"); got != want {
-			t.Errorf("the overview for %s shows the limit: %t, want %t", n.tokens.Load().Lookup(text).Label(), got, want)
+			t.Errorf("the overview for %s shows the limit: %t, want %t", n.credentials.Tokens.Load().Lookup(text).Label(), got, want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestUsageTellsTwoTokensOfAnApplicationApart(t *testing.T) {
 
 	n.reload(t, sharedTokens+"write "+newToken+" name=shop db=1\n")
 	m := n.membersAs(t, monitorToken)
-	if len(digests) != 1 || slices.Equal(m.TokenDigests, digests) || digests[0] == n.tokens.Load().Digest(nil) {
+	if len(digests) != 1 || slices.Equal(m.TokenDigests, digests) || digests[0] == n.credentials.Tokens.Load().Digest(nil) {
 		t.Errorf("got the digests %q before the reload and %q after it", digests, m.TokenDigests)
 	}
 	if got := m.Tokens[1]; got.Connections != 2 || got.LastUsed.IsZero() || got.IsCaller {

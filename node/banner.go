@@ -13,6 +13,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/credentials"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
@@ -36,15 +37,15 @@ func (n *Node) printBanner() {
 	next, _ := strconv.Atoi(port)
 	curlOptions := ""
 	redisOptions := ""
-	if n.certificate != nil {
-		host, curlOptions = n.certificate.CurlAdvice(host)
+	if n.credentials.HasTLS() {
+		host, curlOptions = n.credentials.Certificate().CurlAdvice(host)
 		redisOptions = "--tls " + curlOptions // redis-cli has the same --cacert option
 	}
 	if n.cfg.hasTokens() {
 		curlOptions += `-H "Authorization: Bearer TOKEN" `
 		redisOptions += "-a TOKEN "
 	}
-	url := client.ServerURL(net.JoinHostPort(host, port), n.certificate != nil)
+	url := client.ServerURL(net.JoinHostPort(host, port), n.credentials.HasTLS())
 	wait := n.describeWait()
 	example := text.Quote(url + "/foo")
 	switch {
@@ -236,7 +237,7 @@ func (n *Node) currentAdvice() string {
 			"replace the certificate, or pass a name that it covers to --advertise"
 	}
 	if n.countOtherTokenFiles() > 0 {
-		return "other nodes have different tokens; " + alignTokens
+		return "other nodes have different tokens; " + credentials.AlignTokens
 	}
 	if s.Joined() && s.Known() == 2 {
 		return twoMembersAdvice

@@ -93,7 +93,7 @@ func TestANodeInNoClusterAsksForTheSameTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.tokens.Store(set)
+	n.credentials.Tokens.Store(set)
 	refusal := func() error { return replication.ErrClosed }
 	h := n.newOutsideHandler("started", refusal, refusal)
 	for _, row := range []struct {

@@ -191,7 +191,7 @@ func (c *commandTable) measure() (m counters) {
 	}
 	reads, writes := commands.KeyRequests()
 	m.timed = reads.Count + writes.Count
-	for _, key := range c.node.quotas.Policy(c.node.tokens.Load().Lookup(freeToken)).HotKeys(10) {
+	for _, key := range c.node.quotas.Policy(c.node.credentials.Tokens.Load().Lookup(freeToken)).HotKeys(10) {
 		m.reads += key.Reads
 		m.writes += key.Writes
 	}

@@ -1,4 +1,4 @@
-package node
+package web
 
 import (
 	"crypto/tls"
@@ -29,7 +29,7 @@ func TestPeersAndHealthChecksAreUrgent(t *testing.T) {
 		"PUT /key HTTP/1.1\r\n\r\nGET /-/healthy": false,
 		"*1\r\n$4\r\nPING\r\n":                    false,
 	} {
-		if got := isUrgent([]byte(first)); got != want {
+		if got := IsUrgent([]byte(first)); got != want {
 			t.Errorf("got %t for %q, want %t", got, first, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package node
+package web
 
 import (
 	"bytes"
@@ -9,9 +9,9 @@ import (
 	"github.com/protocol7/snakes/node/secret"
 )
 
-// isUrgent implements transport.Config.IsUrgent. It recognizes other nodes and health checks by their ALPN protocol,
+// IsUrgent implements transport.Config.IsUrgent. It recognizes other nodes and health checks by their ALPN protocol,
 // or without TLS by their path. A client that imitates them only skips a queue.
-func isUrgent(first []byte) bool {
+func IsUrgent(first []byte) bool {
 	const tlsHandshake = "\x16"
 	marks := []string{secret.Protocol, client.HealthProtocol}
 	if !bytes.HasPrefix(first, []byte(tlsHandshake)) {

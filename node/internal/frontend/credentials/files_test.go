@@ -1,4 +1,4 @@
-package node
+package credentials
 
 import (
 	"crypto/sha256"
@@ -30,7 +30,7 @@ func TestAFileIsTakenInOnceTwoLooksFindTheSame(t *testing.T) {
 		found = "a"
 		f.loaded = f.hash()
 		var got strings.Builder
-		f.load = func(*Node, hclog.Logger) error { got.WriteString(found); return nil }
+		f.load = func(*Reloader, hclog.Logger) error { got.WriteString(found); return nil }
 		for look := range strings.SplitSeq(row.looks, "") {
 			if found = look; f.hasChanged() {
 				f.reload(nil, nil)
@@ -74,11 +74,11 @@ func lasting(t *testing.T, lifetime time.Duration) *certs.Certificate {
 func TestTheLogSaysOnceADayThatTheCertificateEndsSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := new(strings.Builder)
-		n := &Node{logger: hclog.New(&hclog.LoggerOptions{Output: log}), credentials: &credentials{certificate: lasting(t, 90*24*time.Hour)}}
+		r := &Reloader{Logger: hclog.New(&hclog.LoggerOptions{Output: log}), Store: &Store{certificate: lasting(t, 90*24*time.Hour)}}
 		var last time.Time
 		for day := range 62 { // the certificate is close to expiry after 60 days
 			for range 24 {
-				last = n.remindOfExpiry(last)
+				last = r.remindOfExpiry(last)
 				time.Sleep(time.Hour)
 			}
 			if got, want := strings.Count(log.String(), "expires soon"), max(0, day-59); got != want {

@@ -1,4 +1,4 @@
-package node
+package credentials
 
 import (
 	"crypto/ecdsa"
@@ -52,16 +52,6 @@ func pemPairOf(t *testing.T, template *x509.Certificate) (cert, key string) {
 		t.Fatal(err)
 	}
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
-}
-
-// savedFile returns the path of a file that only its owner can read.
-func savedFile(t testing.TB, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 func TestFilesMeanTheSameHoweverTheyWereSaved(t *testing.T) {
@@ -148,4 +138,14 @@ func TestFilesWithMixedEncodingsAreRejected(t *testing.T) {
 			}
 		}
 	}
+}
+
+// savedFile returns the path of a file that only its owner can read.
+func savedFile(t testing.TB, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
