@@ -16,6 +16,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/cluster/joincheck"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/node/token"
@@ -319,7 +320,7 @@ func TestASingleNodeWithStoredTokensStaysOutOfAMerge(t *testing.T) {
 	n.rollbacks <- membership.ErrOtherHistory // stops the node with this cause
 	err := <-n.done
 	n.done <- nil
-	if !errors.Is(err, errMergeCancelled) {
+	if !errors.Is(err, joincheck.ErrMergeCancelled) {
 		t.Errorf("got %v, want a cancelled merge", err)
 	}
 }

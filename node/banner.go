@@ -13,6 +13,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/cluster/addresses"
 	"github.com/protocol7/snakes/node/internal/frontend/credentials"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/node/text"
@@ -73,14 +74,14 @@ func (n *Node) printBanner() {
 
 // printWarnings warns of unauthenticated network access, and of settings that have no effect.
 func (n *Node) printWarnings() {
-	if n.settings.BootstrapExpectIgnored {
+	if n.settings.Own.BootstrapExpectIgnored {
 		n.logger.Warn("--bootstrap-expect has no effect without --join, so this node bootstraps a new cluster " +
 			"whenever its data directory is empty; add --join with the addresses of all members")
 	}
 	if n.cfg.isExposed() {
 		fmt.Fprintf(n.cfg.Output,
 			"WARNING: --insecure: any client that can connect to %s can read and write all keys.\n", n.address)
-	} else if n.cfg.Insecure && !isLoopback(n.cfg.Bind) {
+	} else if n.cfg.Insecure && !addresses.IsLoopback(n.cfg.Bind) {
 		fmt.Fprintln(n.cfg.Output, "NOTE: --insecure has no effect, because this node has a secret or a password.")
 	} else if n.cfg.Insecure {
 		fmt.Fprintf(n.cfg.Output,
@@ -130,8 +131,8 @@ func (n *Node) sharedFlags() (flags string) {
 	addIf(c.OpenToClients, "--open-to-clients")
 	addIf(c.Replica, "--replica")
 	addIf(c.Cluster != DefaultCluster, "--cluster "+c.Cluster)
-	for _, flag := range slices.Sorted(maps.Keys(n.settings.Flags)) {
-		flags += " " + flag + " " + text.Quote(n.settings.Flags[flag])
+	for _, flag := range slices.Sorted(maps.Keys(n.settings.Own.Flags)) {
+		flags += " " + flag + " " + text.Quote(n.settings.Own.Flags[flag])
 	}
 	return flags
 }
@@ -227,20 +228,25 @@ func (n *Node) currentAdvice() string {
 	}
 	s := n.membership.Snapshot()
 	for _, m := range s.Members {
-		if m.ID != n.id && m.Live && m.Name == shortenName(n.cfg.Name) {
+		if m.ID != n.id && m.Live && m.Name == addresses.ShortenName(n.cfg.Name) {
 			return fmt.Sprintf("the node at %s is also named %s; restart one of the two with a different --name",
 				m.Address, m.Name)
 		}
 	}
-	if n.hasCertificateMismatch() {
+	if n.settings.HasCertificateMismatch() {
 		return "the TLS certificate is not valid for this node's address " + n.Address() + "; " +
 			"replace the certificate, or pass a name that it covers to --advertise"
 	}
-	if n.countOtherTokenFiles() > 0 {
+	if n.settings.CountOtherTokenFiles() > 0 {
 		return "other nodes have different tokens; " + credentials.AlignTokens
 	}
 	if s.Joined() && s.Known() == 2 {
 		return twoMembersAdvice
 	}
-	return n.trustAdvice()
+	return n.settings.TrustAdvice()
+}
+
+// formatCommand returns a command line for the node at address, which is assumed to use TLS if this node does.
+func (n *Node) formatCommand(command, address string) string {
+	return "snakes " + command + " --server " + text.Quote(client.ServerURL(address, n.credentials.HasTLS()))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/certs"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/cluster/settings"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/test/support/cluster"
@@ -94,7 +95,7 @@ func TestSettingsReportSANsAndAnIgnoredBootstrapExpect(t *testing.T) {
 		`[]string{} false`:                    {TLSCAKey: "ca.key", BootstrapExpect: 3, Join: []string{"db1"}},
 		`[]string{"::1", "lb.example"} false`: {TLSCAKey: "ca.key", TLSSANs: []string{"LB.example., [0::1]", "lb.example"}},
 	} {
-		s := parseSettings(string(wire.EncodeLine(cfg.settings(nil))))
+		s := settings.Parse(string(wire.EncodeLine(cfg.settings(nil))))
 		if got := fmt.Sprintf("%#v %t", s.SANs, s.BootstrapExpectIgnored); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

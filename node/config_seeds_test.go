@@ -5,13 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/protocol7/snakes/node/internal/cluster/addresses"
 )
 
 func TestJoinMixesSRVNamesWithAddresses(t *testing.T) {
 	c := Config{Join: []string{"a, DNSSRV+_snakes._tcp.example.", "mdns,dnssrv+b"}}
 	want := []string{"a:9000", "dnssrv+_snakes._tcp.example.", "dnssrv+b"}
-	if got, err := c.parseJoin(); err != nil || !slices.Equal(got, want) {
-		t.Errorf("parseJoin: got %q and %v, want %q", got, err, want)
+	if got, err := addresses.ParseSeeds(c.Join, DefaultPort); err != nil || !slices.Equal(got, want) {
+		t.Errorf("ParseSeeds: got %q and %v, want %q", got, err, want)
 	}
 	if got, err := c.Seeds(); err != nil || !slices.Equal(got, want[:1]) {
 		t.Errorf("Seeds: got %q and %v, want %q", got, err, want[:1])
@@ -33,19 +35,4 @@ func TestJoinRejectsInvalidSRVNames(t *testing.T) {
 			t.Errorf("%s: got %v, want an error with %q", seed, err, want)
 		}
 	}
-}
-
-func FuzzParseSeed(f *testing.F) {
-	for _, text := range []string{"a", "[::1]:1", "http://a:1/", "DNSSRV+_a._tcp.b.", "dnssrv+a:1"} {
-		f.Add(text)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		seed, err := parseSeed(text)
-		if err != nil || !strings.HasPrefix(seed, "dnssrv+") {
-			return
-		}
-		if again, err := parseSeed(seed); err != nil || again != seed || strings.Contains(seed, ":") {
-			t.Errorf("%q gives %q, which gives %q and %v", text, seed, again, err)
-		}
-	})
 }

@@ -45,7 +45,7 @@ func TestRejectedDirectoryStaysOut(t *testing.T) {
 			nodes[2].stop(t)()
 			if second == "original" {
 				rejected.Data = t.TempDir()
-			} else if err := os.Remove(filepath.Join(rejected.Data, "state", duplicateState)); err != nil {
+			} else if err := os.Remove(filepath.Join(rejected.Data, "state", "duplicate")); err != nil {
 				t.Fatal(err)
 			}
 			nodes[2] = run(t, rejected)

@@ -101,7 +101,7 @@ func TestAStandaloneNodeWithEmptyDatabasesStartsEmptyOnceItHasSeeds(t *testing.T
 		t.Fatal(err)
 	}
 	defer server.Close()
-	if n := server.node.Load(); n.membership.Snapshot().Joined() || n.writeCount() > 0 {
+	if n := server.node.Load(); n.membership.Snapshot().Joined() || n.usage.WriteCount() > 0 {
 		t.Error("the node has kept its cluster or its databases, so it is ready without reaching a member")
 	}
 }

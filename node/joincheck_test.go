@@ -8,30 +8,10 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/cluster/joincheck"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/test/support/cluster"
 )
-
-func TestANewMemberIsOutvotedOnlyWithoutDoubt(t *testing.T) {
-	for members, want := range map[string]bool{
-		"k:a | k:a":           true,
-		"k:b | k:a | k:a":     true,
-		"k:a new:x | k:a":     true, // the secret is being rotated
-		"k:a":                 false,
-		"k:a | k:b":           false,
-		"k:a | k:a | k:own":   false, // the tokens are being rotated
-		"k:a | k:a | ":        false, // an older release
-		"k:a | k:a | other:x": false, // no common secret
-	} {
-		var settings []sharedSettings
-		for digests := range strings.SplitSeq(members, "|") {
-			settings = append(settings, sharedSettings{Digests: strings.Fields(digests)})
-		}
-		if got := isOutvoted([]string{"k:own"}, settings); got != want {
-			t.Errorf("%q: got %t, want %t", members, got, want)
-		}
-	}
-}
 
 // runWithTokens starts a node with its own token file.
 func runWithTokens(t *testing.T, cfg Config, tokens string) *sharedNode {
@@ -55,22 +35,22 @@ func TestANewMemberWaitsForTheCurrentTokenFileButAReplicaDoesNot(t *testing.T) {
 	t.Parallel()
 	_, cfg := runThreeWithTokens(t, sharedTokens)
 	n := runWithTokens(t, cfg, evictingTokens)
-	awaitTrue(t, "the exclusion", func() bool { return errors.Is(n.status.Ready(), errOtherTokens) })
+	awaitTrue(t, "the exclusion", func() bool { return errors.Is(n.status.Ready(), joincheck.ErrOtherTokens) })
 	cfg.Replica = true
 	replica := runWithTokens(t, cfg, evictingTokens)
 	cluster.Must(t, os.WriteFile(n.tokenFile, []byte(sharedTokens), 0o600))
 	awaitTrue(t, "ready nodes", func() bool { return n.status.Ready() == nil && replica.status.Ready() == nil })
-	awaitTrue(t, "the replica as the only node with another file", func() bool { return n.countOtherTokenFiles() == 1 })
+	awaitTrue(t, "the replica as the only node with another file", func() bool { return n.settings.CountOtherTokenFiles() == 1 })
 }
 
 func TestANodeDoesNotEvictAgainstAMajority(t *testing.T) {
 	t.Parallel()
 	nodes, _ := runThreeWithTokens(t, evictingTokens)
 	a := nodes[0]
-	mayEvict := func() bool { return a.checkEviction(token.Scope{Prefix: "9/"}) == nil }
+	mayEvict := func() bool { return a.settings.CheckEviction(token.Scope{Prefix: "9/"}) == nil }
 	for i, want := range []bool{true, false} {
 		cluster.Must(t, os.WriteFile(nodes[i+1].tokenFile, []byte(sharedTokens), 0o600))
-		awaitTrue(t, "the reload", func() bool { return a.countOtherTokenFiles() == i+1 && mayEvict() == want })
+		awaitTrue(t, "the reload", func() bool { return a.settings.CountOtherTokenFiles() == i+1 && mayEvict() == want })
 	}
 	awaitTrue(t, "the obstacle", func() bool { return strings.Contains(a.evictor.Cache("9/").Obstacle(), "Most members") })
 	if got := a.askAs(t, monitorToken, "GET", "/-/metrics", ""); !strings.Contains(got, "snakes_members_with_other_tokens 2") {
@@ -100,8 +80,8 @@ func TestANodeRelaysOnlyTheViewsOfKnownNodes(t *testing.T) {
 func TestOnlyAContradictedNodeWaitsForSlowMembers(t *testing.T) {
 	t.Parallel()
 	n := runWithTokens(t, Config{}, sharedTokens)
-	same := n.encodeSettings()
-	other := runWithTokens(t, Config{}, evictingTokens).encodeSettings()
+	same := n.settings.Encode()
+	other := runWithTokens(t, Config{}, evictingTokens).settings.Encode()
 	for name, row := range map[string]struct {
 		survey membership.JoinSurvey
 		want   string
@@ -110,7 +90,7 @@ func TestOnlyAContradictedNodeWaitsForSlowMembers(t *testing.T) {
 		"contradicted": {membership.JoinSurvey{Settings: []string{other}, Awaited: []string{"b"}}, "a response from b"},
 		"no majority":  {membership.JoinSurvey{Settings: []string{other}}, "<nil>"},
 	} {
-		if got := fmt.Sprint(n.checkJoin(row.survey)); !strings.Contains(got, row.want) {
+		if got := fmt.Sprint(n.newTokenCheck().Check(row.survey)); !strings.Contains(got, row.want) {
 			t.Errorf("%s: got %s, want %s", name, got, row.want)
 		}
 	}
@@ -158,7 +138,7 @@ func TestANewInstanceWithAnotherPasswordNamesAProcedureThatWorks(t *testing.T) {
 	for _, s := range servers {
 		awaitTrue(t, "four members with one password", func() bool {
 			n := s.node.Load()
-			return n.status.View().Alive == 4 && n.countOtherTokenFiles() == 0
+			return n.status.View().Alive == 4 && n.settings.CountOtherTokenFiles() == 0
 		})
 	}
 }
@@ -170,7 +150,7 @@ func TestANewInstanceJoinsWithThePasswordInATokenFile(t *testing.T) {
 	cfg.Data = t.TempDir()
 	cfg.Password = ""
 	cfg.TokenFile = savedFile(t, "admin "+oldPassword+"\n")
-	if got := startReady(t, cfg).node.Load().countOtherTokenFiles(); got != 0 {
+	if got := startReady(t, cfg).node.Load().settings.CountOtherTokenFiles(); got != 0 {
 		t.Errorf("got %d nodes with other tokens, want none", got)
 	}
 }
@@ -180,7 +160,7 @@ func TestANodeThatBypassesTheTokensOfTheMembersIsCounted(t *testing.T) {
 	t.Parallel()
 	a := runWithTokens(t, Config{}, sharedTokens)
 	open := newNode(Config{Data: t.TempDir(), SecretFile: a.cfg.SecretFile, Bind: loopback, Join: []string{a.Address()}})
-	open.settings.OpenToClients = true
+	open.settings.Own.OpenToClients = true
 	cluster.Must(t, open.open(t.Context()))
 	started(t, open)
 	awaitTrue(t, "the metric", func() bool {

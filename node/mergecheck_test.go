@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/cluster/joincheck"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/support/cluster"
@@ -95,7 +96,7 @@ func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
 	n.rollbacks <- membership.ErrOtherHistory // stops the node with this cause
 	err := <-n.done
 	n.done <- nil
-	if archives, _ := filepath.Glob(filepath.Join(n.cfg.Data, "aside", "*")); !errors.Is(err, errMergeCancelled) || archives != nil {
+	if archives, _ := filepath.Glob(filepath.Join(n.cfg.Data, "aside", "*")); !errors.Is(err, joincheck.ErrMergeCancelled) || archives != nil {
 		t.Errorf("got %v and the archives %v, want a cancelled merge", err, archives)
 	}
 }

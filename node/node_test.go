@@ -337,29 +337,6 @@ func TestDataOfAnotherClusterNameIsRefusedPlainly(t *testing.T) {
 	}
 }
 
-func TestSeedsAreWrittenInManyWays(t *testing.T) {
-	for given, want := range map[string]string{
-		"host":              "host:9000",
-		"host:9001":         "host:9001",
-		"http://host:9001":  "host:9001",
-		"http://host:9001/": "host:9001",
-		"http://host":       "host:9000",
-		"127.0.0.1":         "127.0.0.1:9000",
-		"[::1]:9001":        "[::1]:9001",
-		"::1":               "[::1]:9000",
-		"[fe80::1%eth0]:9":  "[fe80::1%eth0]:9",
-	} {
-		if got, err := parseAddress(given, DefaultPort); err != nil || got != want {
-			t.Errorf("%q: got %q, %v, want %q", given, got, err, want)
-		}
-	}
-	for _, given := range []string{"", "host:", "host:0", "host:70000", "host:x", "ftp://host", "http://u:p@host", "http://host/x", "a b", "http://"} {
-		if got, err := parseAddress(given, DefaultPort); err == nil {
-			t.Errorf("%q: got %q, want an error", given, got)
-		}
-	}
-}
-
 func TestAPortThatIsTakenIsNamed(t *testing.T) {
 	a := run(t, Config{})
 	port := int(a.transport.Addr().Port())

@@ -9,13 +9,13 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/cluster/aside"
 	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
@@ -176,7 +176,7 @@ func TestWhoStillWritesWhatWasSetAsideIsNotReadyAndCannotLeave(t *testing.T) {
 	t.Parallel()
 	a, _ := runTwo(t, Config{})
 	await(t, "ready", func() bool { return strings.HasPrefix(a.ask(t, "GET", "/-/ready", ""), "200") })
-	a.isMerged.Store(false)
+	a.merger.IsMerged.Store(false)
 	if err := a.Leave(); !errors.Is(err, replication.ErrNotReady) {
 		t.Errorf("leave: got %v, want ErrNotReady", err)
 	}
@@ -192,7 +192,7 @@ func TestANewNodeHasNothingSetAsideFromTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.close()
-	if !n.isMerged.Load() {
+	if !n.merger.IsMerged.Load() {
 		t.Error("before it runs, it says that it still writes what was set aside")
 	}
 }
@@ -306,10 +306,10 @@ func archiveOf(t *testing.T, reason string, records int) (*Node, disk.Archive) {
 
 // In all other cases, such records are kept as conflicting values.
 func TestRecordsThatOnlyAnArchiveHasAreWrittenAgainIfTheNodeWentBack(t *testing.T) {
-	const records = maxArchiveRecords + 50 // more than one batch
+	const records = aside.MaxBatchRecords + 50 // more than one batch
 	for reason, want := range map[string]int{lifecycle.ReasonRolledBack: records, lifecycle.ReasonRemoved: 1} {
 		n, archive := archiveOf(t, reason, records)
-		if err := n.mergeArchive(t.Context(), archive); err != nil {
+		if err := n.merger.Merge(t.Context(), archive); err != nil {
 			t.Fatal(err)
 		}
 		if got := n.store.Len(); got != want {
@@ -325,21 +325,11 @@ func TestRecordsThatOnlyAnArchiveHasAreWrittenAgainIfTheNodeWentBack(t *testing.
 	}
 }
 
-func TestNothingIsWrittenAgainOfANodeThatWasRemovedSince(t *testing.T) {
-	var got []string
-	for _, archive := range updateReasons([]disk.Archive{{Reason: lifecycle.ReasonRolledBack}, {Reason: lifecycle.ReasonRemoved}, {Reason: lifecycle.ReasonRolledBack}}) {
-		got = append(got, archive.Reason)
-	}
-	if want := []string{lifecycle.ReasonRemoved, lifecycle.ReasonRemoved, lifecycle.ReasonRolledBack}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
 func TestAnArchiveIsNotSettledBeforeItsRecordsAreWritten(t *testing.T) {
 	n, archive := archiveOf(t, lifecycle.ReasonRolledBack, 3)
 	full := errors.New("no room")
 	n.replication.Replica.Freeze(full)
-	if err := n.mergeArchive(t.Context(), archive); !errors.Is(err, full) {
+	if err := n.merger.Merge(t.Context(), archive); !errors.Is(err, full) {
 		t.Errorf("got %v, want %v", err, full)
 	}
 	if archives, err := n.store.Archives(); err != nil || archives[0].Settled {
@@ -356,7 +346,7 @@ func TestADamagedRecordOfAnArchiveHoldsNobodyUp(t *testing.T) {
 	if err := os.WriteFile(files[0], []byte("nonsense"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.mergeArchive(t.Context(), archive); err != nil {
+	if err := n.merger.Merge(t.Context(), archive); err != nil {
 		t.Error(err)
 	}
 	if got := n.store.Len(); got != 2 {

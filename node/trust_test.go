@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/service/sentinel"
@@ -33,7 +32,7 @@ func TestAMemberWithOtherTLSSettingsIsNotTheSentinelMaster(t *testing.T) {
 			}
 			odd := nodes[0] // the most senior member
 			isPassedOver := func() bool {
-				if odd.status.Ready() != nil || odd.trustAdvice() == "" || odd.sentinelHealth() != sentinel.Degraded {
+				if odd.status.Ready() != nil || odd.settings.TrustAdvice() == "" || odd.sentinelHealth() != sentinel.Degraded {
 					return false
 				}
 				master, err := nodes[1].elector.Master()
@@ -49,32 +48,5 @@ func TestAMemberWithOtherTLSSettingsIsNotTheSentinelMaster(t *testing.T) {
 			}
 			awaitTrue(t, "the failed handshake", func() bool { return odd.connections.FailedHandshakes.Load() > before })
 		})
-	}
-}
-
-func TestAMasterKeepsItsRoleWhileClientsAcceptBothCAs(t *testing.T) {
-	// In each step, the node is like the majority (=), unlike it (x) or undecided (?). M marks the master, and ! a
-	// failed handshake.
-	for steps, wantDistrusted := range map[string]bool{
-		"=M xM xM":     false,
-		"=M! ?M xM":    false,
-		"=M xM! xM":    true,
-		"=M xM! =M xM": false,
-		"= x":          true,
-		"= x xM":       true,
-		"?M xM":        true,
-		"?!":           false,
-	} {
-		var trust clientTrust
-		var failures uint64
-		var got bool
-		for step := range strings.FieldsSeq(steps) {
-			failures += uint64(strings.Count(step, "!"))
-			agreement := map[byte]tlsAgreement{'=': tlsLikeMajority, 'x': tlsUnlikeMajority, '?': tlsUndecided}[step[0]]
-			got = trust.update(agreement, strings.Contains(step, "M"), failures)
-		}
-		if got != wantDistrusted {
-			t.Errorf("%s: got %t, want %t", steps, got, wantDistrusted)
-		}
 	}
 }

@@ -18,17 +18,17 @@ func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
 			a.createAtomic(t, head.Settings{Redeliver: true})
 			c := a.dialAtomic(t)
 			c.want("get key", "nil")
-			if !a.hasOnlyOwnWrites() {
+			if !a.usage.HasOnlyOwnWrites() {
 				t.Fatal("the creation of a database or a read counts as a client's write")
 			}
 			for _, command := range commands {
 				c.ask(command)
 			}
-			if a.hasOnlyOwnWrites() {
+			if a.usage.HasOnlyOwnWrites() {
 				t.Fatal("the writes of the client do not count")
 			}
-			a.awaitFirstUse(t.Context())
-			if _, err := a.store.LoadState(unusedState); err == nil {
+			a.usage.AwaitFirstUse(t.Context())
+			if _, err := a.store.LoadState("unused"); err == nil {
 				t.Error("the node would count as unused again once its tombstones are purged")
 			}
 		})

@@ -1,5 +1,8 @@
-// Package aside measures the archives in the directory aside/ of a node, and frees the space of spare ones. Package
-// disk creates the archives, and package node merges them.
+// Package aside handles the archives in the directory aside/ of a node, which package disk creates.
+//
+//   - [Merger] rewrites the records that exist only in an archive.
+//   - [Keeper] measures the archives, and frees the space of spare ones.
+//   - [DiskWait] delays the rejoining of a removed node until its disk works.
 //
 // An archive is spare if the members had vacated the seat of its node, or if it is the partial copy of a learner that
 // was returning from such a vacancy. A node often learns of its removal from a rejected request, which has no reason.

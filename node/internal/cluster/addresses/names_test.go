@@ -1,4 +1,4 @@
-package node
+package addresses
 
 import "testing"
 
@@ -10,7 +10,7 @@ func TestLongNamesAreShortenedInTheMiddle(t *testing.T) {
 		name + "-0":  "sessions-of-the-shop-in-the-north.rele-a2442920-e.with-a-name-0",
 		name + "-10": "sessions-of-the-shop-in-the-north.rele-d2e17c34-with-a-name-10",
 	} {
-		if got := shortenName(given); got != want {
+		if got := ShortenName(given); got != want {
 			t.Errorf("%s: got %s, want %s", given, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package node
+package aside
 
 import (
 	"context"
@@ -8,15 +8,17 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/internal/cluster/aside"
 	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
 	"github.com/protocol7/snakes/node/internal/database/admin"
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/database/router"
 	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/node/sleep"
@@ -27,88 +29,76 @@ import (
 const (
 	syncCheckInterval = 250 * time.Millisecond // between checks of replication progress
 	archiveRetryPause = 10 * time.Second       // before retrying after an error
-	maxArchiveRecords = 100                    // per batch
-	maxArchiveBytes   = 1 << 20                // per batch
 )
 
-func (n *Node) newArchiveKeeper() *aside.Keeper {
-	return &aside.Keeper{
-		Dir: n.cfg.Data, Store: n.store, Logger: n.logger,
-		Past:           n.membership.Past,
-		SeenByMajority: n.replication.Monitor.SeenByMajority,
-		HasSuspects:    n.databases.Recovery.HasSuspects,
-	}
+// A [Merger] writes the records in batches. A batch ends when it reaches either limit.
+const (
+	MaxBatchRecords = 100
+	maxBatchBytes   = 1 << 20
+)
+
+// Merger rewrites the archived records that the cluster lacks. FindUnmerged needs only Store, so a node can call it
+// before it creates its other components.
+type Merger struct {
+	Dir         string // the data directory
+	Store       *disk.Store
+	Replication *replication.Node
+	Databases   router.Databases
+	Logger      hclog.Logger
+
+	// IsMerged is set when no archive remains to be merged.
+	IsMerged atomic.Bool
 }
 
-// mayBeVacated reports whether a node that was removed with the given error may have lost its seat to a vacancy, or
-// was still returning from one. Its archive would then make space for the new copy; see package aside.
-func (n *Node) mayBeVacated(cause error) bool {
-	wasMember := false
-	if n.membership != nil { // otherwise the saved roster has revealed the removal, and cause is precise
-		wasMember, _ = n.membership.Past(n.id)
-	}
-	return wasMember || errors.Is(cause, membership.ErrVacated) || !n.isMerged.Load()
-}
-
-// markAndArchive archives the data as planArchive has decided, and closes the store.
-func (n *Node) markAndArchive() (path string, err error) {
-	if n.archive.Reason == lifecycle.ReasonRemoved {
-		if err := n.store.SaveState(aside.FormerIDState, []byte(n.store.NodeID())); err != nil {
-			return "", errors.Join(err, n.store.Close())
-		}
-	}
-	return n.store.Archive(*n.archive)
-}
-
-// mergeArchives waits until this node is synced, and then merges each unsettled disk.Archive into
+// Run waits until this node is synced, and then merges each unsettled disk.Archive into
 // the live data. It returns when the merged records are replicated or ctx is done.
-func (n *Node) mergeArchives(ctx context.Context) {
-	archives, err := n.findUnmerged()
-	for ; err != nil; archives, err = n.findUnmerged() {
-		n.logger.Error("cannot read archived data", "error", err, "again_in", archiveRetryPause)
+func (m *Merger) Run(ctx context.Context) {
+	archives, err := m.FindUnmerged()
+	for ; err != nil; archives, err = m.FindUnmerged() {
+		m.Logger.Error("cannot read archived data", "error", err, "again_in", archiveRetryPause)
 		if sleep.For(ctx, archiveRetryPause) != nil {
 			return
 		}
 	}
 	for _, archive := range archives {
 		if archive.Reason == lifecycle.ReasonDiscarded {
-			n.deleteArchive(archive)
+			m.deleteArchive(archive)
 			continue
 		}
-		for !n.replication.Syncer.Synced() {
+		for !m.Replication.Syncer.Synced() {
 			if sleep.For(ctx, syncCheckInterval) != nil {
 				return
 			}
 		}
-		for err := n.mergeArchive(ctx, archive); err != nil; err = n.mergeArchive(ctx, archive) {
+		for err := m.Merge(ctx, archive); err != nil; err = m.Merge(ctx, archive) {
 			if ctx.Err() != nil {
 				return
 			}
-			n.logger.Warn("cannot merge archived data yet",
+			m.Logger.Warn("cannot merge archived data yet",
 				"path", archive.Path, "error", err, "again_in", archiveRetryPause)
 			if sleep.For(ctx, archiveRetryPause) != nil {
 				return
 			}
 		}
 	}
-	n.isMerged.Store(true)
+	m.IsMerged.Store(true)
 }
 
 // deleteArchive deletes the old data of a replica. After an error or a crash, the next start retries.
-func (n *Node) deleteArchive(archive disk.Archive) {
-	if err := os.RemoveAll(filepath.Join(n.cfg.Data, filepath.FromSlash(archive.Path))); err != nil {
-		n.logger.Warn("cannot delete the old data of this replica", "path", archive.Path, "error", err)
+func (m *Merger) deleteArchive(archive disk.Archive) {
+	if err := os.RemoveAll(filepath.Join(m.Dir, filepath.FromSlash(archive.Path))); err != nil {
+		m.Logger.Warn("cannot delete the old data of this replica", "path", archive.Path, "error", err)
 	}
 }
 
-// findUnmerged returns the archives that have not been merged yet, and updates isMerged.
-func (n *Node) findUnmerged() ([]disk.Archive, error) {
-	archives, err := n.store.Archives()
+// FindUnmerged returns the archives that have not been merged yet, and updates IsMerged.
+func (m *Merger) FindUnmerged() ([]disk.Archive, error) {
+	archives, err := m.Store.Archives()
 	if err != nil {
 		return nil, err
 	}
 	archives = slices.DeleteFunc(updateReasons(archives), func(a disk.Archive) bool { return a.Settled })
-	n.isMerged.Store(len(archives) == 0)
+	m.IsMerged.Store(len(archives) == 0)
 	return archives, nil
 }
 
@@ -128,7 +118,7 @@ func updateReasons(archives []disk.Archive) []disk.Archive {
 	return archives
 }
 
-// mergeArchive writes the archived records that no member has. This node is synced, so those are
+// Merge writes the archived records that no member has. This node is synced, so those are
 // the records that are missing from its seen set. A record whose key has a newer value becomes a
 // conflicting value.
 //
@@ -138,13 +128,13 @@ func updateReasons(archives []disk.Archive) []disk.Archive {
 //
 // The archive is marked as settled only after awaitCopies succeeds. A node that restarts before
 // then waits for the copies again.
-func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
+func (m *Merger) Merge(ctx context.Context, archive disk.Archive) error {
 	var missing, damaged, skipped int
 	var batch []replication.Record
 	batchBytes := 0
 	suspect := make(map[int]bool)
-	seen := n.store.Seen()
-	for record, err := range n.store.Records(archive.Path) {
+	seen := m.Store.Seen()
+	for record, err := range m.Store.Records(archive.Path) {
 		switch {
 		case errors.Is(err, replication.ErrDamaged):
 			damaged++
@@ -158,13 +148,13 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 		case tokenstore.IsKey(record.Key) && archive.Reason != lifecycle.ReasonRolledBack:
 			// A cloned machine has the ID of this cluster, so its record could undo a revocation.
 			if !tokenstore.IsEmpty(record.Value) {
-				n.logger.Warn("the archived data has other stored tokens, which are not merged; "+
+				m.Logger.Warn("the archived data has other stored tokens, which are not merged; "+
 					"see snakes token list --stored for the valid ones", "path", archive.Path)
 			}
 			continue
 		}
 		// The cluster has continued without a removed node, so it needs nothing from that data.
-		number := n.databases.Recovery.LacksRecord(record)
+		number := m.Databases.Recovery.LacksRecord(record)
 		if number != head.None && archive.Reason != lifecycle.ReasonRemoved {
 			suspect[number] = true
 		}
@@ -175,41 +165,41 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 		missing++
 		batch = append(batch, record)
 		batchBytes += len(record.Value)
-		if len(batch) >= maxArchiveRecords || batchBytes >= maxArchiveBytes {
-			if err := n.writeArchived(archive, batch); err != nil {
+		if len(batch) >= MaxBatchRecords || batchBytes >= maxBatchBytes {
+			if err := m.writeArchived(archive, batch); err != nil {
 				return err
 			}
 			batch = nil
 			batchBytes = 0
 		}
 	}
-	if err := n.writeArchived(archive, batch); err != nil {
+	if err := m.writeArchived(archive, batch); err != nil {
 		return err
 	}
 	for number := range suspect {
-		if err := n.databases.Recovery.MarkSuspect(ctx, number); err != nil {
+		if err := m.Databases.Recovery.MarkSuspect(ctx, number); err != nil {
 			return fmt.Errorf("mark database %d as suspect: %w", number, err)
 		}
 	}
-	if err := n.awaitCopies(ctx); err != nil {
+	if err := m.awaitCopies(ctx); err != nil {
 		return err
 	}
-	if err := n.store.MarkMerged(archive.Path); err != nil {
+	if err := m.Store.MarkMerged(archive.Path); err != nil {
 		return err
 	}
 	fields := []any{"path", archive.Path, "records", missing, "damaged", damaged}
 	switch {
 	case skipped > 0:
-		n.logger.Warn("merged the archived data except for Redis databases, which only a backup can restore; "+
+		m.Logger.Warn("merged the archived data except for Redis databases, which only a backup can restore; "+
 			"see snakes conflicts for their small values", append(fields, "skipped", skipped)...)
 	case missing == 0 && damaged == 0:
-		n.logger.Info("the cluster has all archived data", fields...)
+		m.Logger.Info("the cluster has all archived data", fields...)
 	case missing == 0:
-		n.logger.Warn("the cluster has all archived data except unreadable records", fields...)
+		m.Logger.Warn("the cluster has all archived data except unreadable records", fields...)
 	case archive.Reason != lifecycle.ReasonRemoved:
-		n.logger.Warn("rewrote records that existed only in the archived data", fields...)
+		m.Logger.Warn("rewrote records that existed only in the archived data", fields...)
 	default:
-		n.logger.Warn(
+		m.Logger.Warn(
 			"records that existed only in the archived data are kept as conflicting values; see snakes conflicts",
 			fields...)
 	}
@@ -223,23 +213,23 @@ func isDatabaseStructure(r replication.Record) bool {
 		r.Version.IsWriteBack() && (replication.IsInternalKey(r.Key) || collection.IsPaged(r.ContentType))
 }
 
-func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) error {
-	end := n.databases.Catalogue.BeginRangeWrite()
+func (m *Merger) writeArchived(archive disk.Archive, batch []replication.Record) error {
+	end := m.Databases.Catalogue.BeginRangeWrite()
 	defer end(nil)
 	var conflicting, merged []replication.Record
 	for _, r := range batch {
 		number := head.NumberOf(r.Key)
-		isAtomic := number != head.None && n.databases.Store.HasHead(number)
-		if archive.Reason == lifecycle.ReasonRemoved || r.Version.IsWriteBack() || isAtomic {
+		isInDatabase := number != head.None && m.Databases.Store.HasHead(number)
+		if archive.Reason == lifecycle.ReasonRemoved || r.Version.IsWriteBack() || isInDatabase {
 			conflicting = append(conflicting, r)
 		} else {
 			merged = append(merged, r)
 		}
 	}
-	if err := n.replication.Replica.KeepAsConflicts(conflicting); err != nil {
+	if err := m.Replication.Replica.KeepAsConflicts(conflicting); err != nil {
 		return err
 	}
-	for i, outcome := range n.replication.Replica.Merge(merged) {
+	for i, outcome := range m.Replication.Replica.Merge(merged) {
 		if outcome.Err != nil {
 			return fmt.Errorf("rewrite %s: %w", merged[i].Key, outcome.Err)
 		}
@@ -250,10 +240,10 @@ func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) e
 // awaitCopies waits until everything that this node currently has is on as many members as a write
 // at the default consistency level requires. The other members pull the records as they would any
 // missed write. It returns an error only if ctx is done.
-func (n *Node) awaitCopies(ctx context.Context) error {
-	merged := n.replication.Replica.Seen()
+func (m *Merger) awaitCopies(ctx context.Context) error {
+	merged := m.Replication.Replica.Seen()
 	for {
-		if writes, known := n.replication.Monitor.UnderReplicated(merged); known && writes == 0 {
+		if writes, known := m.Replication.Monitor.UnderReplicated(merged); known && writes == 0 {
 			return nil
 		}
 		if sleep.For(ctx, syncCheckInterval) != nil {
@@ -262,14 +252,14 @@ func (n *Node) awaitCopies(ctx context.Context) error {
 	}
 }
 
-// checkMerged returns nil if all archives are merged, and otherwise an error that describes the
+// Check returns nil if all archives are merged, and otherwise an error that describes the
 // remaining work.
-func (n *Node) checkMerged() error {
-	if n.isMerged.Load() {
+func (m *Merger) Check() error {
+	if m.IsMerged.Load() {
 		return nil
 	}
 	const what = "this node is still replicating its archived data to the other members"
-	if writes, _ := n.replication.Monitor.UnderReplicated(n.replication.Replica.Seen()); writes > 0 {
+	if writes, _ := m.Replication.Monitor.UnderReplicated(m.Replication.Replica.Seen()); writes > 0 {
 		return fmt.Errorf(
 			"%s: %s still on too few members, and reads through other members may return 404 for those keys",
 			what, text.Count(int(writes), "record is", "records are"))

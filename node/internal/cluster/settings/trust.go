@@ -1,4 +1,4 @@
-package node
+package settings
 
 import (
 	"sync"
@@ -23,13 +23,13 @@ func compareTLS(s *membership.Snapshot) tlsAgreement {
 		ca     string
 	}
 	self, _ := s.Member(s.Self)
-	own := parseSettings(self.Settings)
+	own := Parse(self.Settings)
 	counts := make(map[issuer]int)
 	for _, m := range s.Members {
 		if !self.Counted || !m.Counted || m.Settings == "" {
 			continue
 		}
-		if other := parseSettings(m.Settings); !other.CertificateMismatch {
+		if other := Parse(m.Settings); !other.CertificateMismatch {
 			counts[issuer{other.TLS, other.CA}]++
 		}
 	}
@@ -69,12 +69,18 @@ func (c *clientTrust) update(agreement tlsAgreement, isMaster bool, failedHandsh
 	return !c.isExempt
 }
 
-// trustAdvice returns a warning if the TLS settings of this node differ from those of the majority, or "".
-func (n *Node) trustAdvice() string {
+// IsDistrusted reports whether other members should be preferred as the Sentinel master, because clients may reject
+// the TLS settings of this node. It must be called regularly, with the total number of failed handshakes.
+func (t *Tracker) IsDistrusted(isMaster bool, failedHandshakes uint64) bool {
+	return t.trust.update(t.parseSnapshot().tls, isMaster, failedHandshakes)
+}
+
+// TrustAdvice returns a warning if the TLS settings of this node differ from those of the majority, or "".
+func (t *Tracker) TrustAdvice() string {
 	switch {
-	case n.parseSnapshot().tls != tlsUnlikeMajority:
+	case t.parseSnapshot().tls != tlsUnlikeMajority:
 		return ""
-	case n.cfg.TLSCAKey != "":
+	case t.authority() != nil:
 		return "most members do not use this node's CA, so clients may reject it; unless you are switching to " +
 			"this CA, replace the file in --tls-ca-key with theirs, or restart this node with their TLS flags"
 	}
