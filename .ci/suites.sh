@@ -14,7 +14,8 @@ declare -A areas=(
   [redis]='node/internal/ node/glob/ node/token/ cmd/snakes/redis/ test/redis/ test/support/release/
     node/docs/libraries.md node/docs/redis.md node/docs/queues.md'
   [pubsub]='node/pubsub.go node/internal/service/pubsub/ node/internal/service/keyevents/
-    node/internal/http/api/pubsub.go node/internal/cluster/peer/ cmd/snakes/check/'
+    node/internal/http/api/pubsub.go node/internal/cluster/peer/ node/internal/cluster/lifecycle/pubsub.go
+    cmd/snakes/check/'
   [packaging]='deploy/ cmd/snakes/ node/*.go node/certs/ node/osinfo/ node/secret/ node/textfile/ node/token/
     node/internal/http/web/ test/deploy/ test/support/release/ go.mod
     node/docs/deployment.md node/docs/operations.md node/docs/security.md'

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/cluster/shutdown"
 )
 
 func TestSurplusMemberLeavesWhenItStopsAndRejoinsDespiteNoRejoin(t *testing.T) {
@@ -27,7 +29,7 @@ func TestSurplusStepOutlastsItsDeadlineOnlyForTheQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	hasLeftAfterDeadline := func(n *running) bool {
-		if err := n.runStep(t.Context(), n.surplusStep(time.Now().Add(-time.Minute))); err != nil {
+		if err := n.stepRunner().RunStep(t.Context(), n.surplusStep(time.Now().Add(-time.Minute))); err != nil {
 			t.Error(err)
 		}
 		return !slices.Contains(n.membership.Snapshot().Rosters[0], n.id)
@@ -36,7 +38,7 @@ func TestSurplusStepOutlastsItsDeadlineOnlyForTheQuorum(t *testing.T) {
 		t.Fatal("c has left without its turn")
 	}
 	awaitStates(t, "4: alive alive draining alive", nodes[3])
-	time.AfterFunc(10*minStepTime, rival.EndTurnToLeave)
+	time.AfterFunc(10*shutdown.MinStepTime, rival.EndTurnToLeave)
 	if !hasLeftAfterDeadline(nodes[3]) {
 		t.Error("d has stopped trying to leave, although c is stopping too")
 	}

@@ -349,11 +349,11 @@ func TestANodeSaysWhomItWaitsFor(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	for _, n := range []*running{a, b} {
-		await(t, "advice for two", func() bool { return strings.Contains(n.currentAdvice(), "has only two members") })
+		await(t, "advice for two", func() bool { return strings.Contains(n.newAdvisor().Current(), "has only two members") })
 	}
 	c := run(t, Config{Name: "c", Join: []string{a.Address()}})
 	awaitStates(t, "3: alive alive alive", a, b, c)
-	if got := a.currentAdvice(); got != "" {
+	if got := a.newAdvisor().Current(); got != "" {
 		t.Errorf("three are alive: got %q, want nothing", got)
 	}
 	for _, n := range []*running{a, b, c} {
@@ -361,7 +361,7 @@ func TestANodeSaysWhomItWaitsFor(t *testing.T) {
 	}
 	var out strings.Builder
 	a = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.port, Output: &out})
-	for _, got := range []string{out.String(), a.currentAdvice()} {
+	for _, got := range []string{out.String(), a.newAdvisor().Current()} {
 		if want := fmt.Sprintf("b at %s, c at %s", b.Address(), c.Address()); !strings.Contains(got, want) || !strings.Contains(got, "2 of 3 members") {
 			t.Errorf("of three one is started: got %q, want that it waits for %s", got, want)
 		}
@@ -378,7 +378,7 @@ func TestNodesSayThatTheyHaveOneName(t *testing.T) {
 	b := run(t, Config{Name: "debian-9000", Join: []string{a.Address()}})
 	for n, other := range map[*running]*running{a: b, b: a} {
 		await(t, "advice", func() bool {
-			return n.currentAdvice() == "the node at "+other.Address()+" is also named debian-9000; restart one of the two with a different --name"
+			return n.newAdvisor().Current() == "the node at "+other.Address()+" is also named debian-9000; restart one of the two with a different --name"
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
 )
 
@@ -51,7 +52,7 @@ func subscribeHTTP(t *testing.T, c *client.Client, sub client.Subscription) func
 func awaitRoster(t *testing.T, nodes ...*running) {
 	for _, n := range nodes {
 		for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-			view := newPubSubView(n.membership.Snapshot())
+			view := (&lifecycle.PubSubViews{Membership: n.membership}).Current()
 			if len(view.Rosters) == 1 && len(view.Rosters[0]) == len(nodes) && len(view.Peers) == len(nodes)-1 {
 				break
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/internal/cluster/shutdown"
 )
 
 func TestShutdownKeepsToTheDrainTimeout(t *testing.T) {
@@ -32,15 +32,15 @@ func TestShutdownKeepsToTheDrainTimeout(t *testing.T) {
 	} {
 		now := time.Now()
 		steps := new(Node).shutdownSteps(now, row.timeout, nil)
-		if got := steps[0].deadline.Sub(now); got != row.requests {
+		if got := steps[0].Deadline.Sub(now); got != row.requests {
 			t.Errorf("%v: requests get %v, want %v", row.timeout, got, row.requests)
 		}
-		if got := steps[len(steps)-1].deadline.Sub(now); got != row.end {
+		if got := steps[len(steps)-1].Deadline.Sub(now); got != row.end {
 			t.Errorf("%v: ends after %v, want %v", row.timeout, got, row.end)
 		}
 		for i := range steps[1:] {
-			if steps[i+1].deadline.Before(steps[i].deadline) {
-				t.Errorf("%v: %s ends before %s", row.timeout, steps[i+1].awaited, steps[i].awaited)
+			if steps[i+1].Deadline.Before(steps[i].Deadline) {
+				t.Errorf("%v: %s ends before %s", row.timeout, steps[i+1].Awaited, steps[i].Awaited)
 			}
 		}
 	}
@@ -58,7 +58,7 @@ func TestShutdownLeavesBehindWhatHangs(t *testing.T) {
 			var taken atomic.Int32
 			broken := errors.New("broken")
 			for i := range steps {
-				steps[i].run = func(context.Context) error {
+				steps[i].Run = func(context.Context) error {
 					taken.Add(1)
 					if i == hanging {
 						<-release
@@ -66,15 +66,15 @@ func TestShutdownLeavesBehindWhatHangs(t *testing.T) {
 					return broken
 				}
 			}
-			err := n.runSteps(t.Context(), steps)
+			err := n.stepRunner().Run(t.Context(), steps)
 			if int(taken.Load()) != len(steps) || !errors.Is(err, broken) {
-				t.Errorf("%s hangs: got %d steps and error %v, want all %d and their errors", steps[hanging].awaited, taken.Load(), err, len(steps))
+				t.Errorf("%s hangs: got %d steps and error %v, want all %d and their errors", steps[hanging].Awaited, taken.Load(), err, len(steps))
 			}
-			if got, want := time.Since(start), steps[hanging].deadline.Sub(start); got != want {
-				t.Errorf("%s hangs: ended after %v, want %v", steps[hanging].awaited, got, want)
+			if got, want := time.Since(start), steps[hanging].Deadline.Sub(start); got != want {
+				t.Errorf("%s hangs: ended after %v, want %v", steps[hanging].Awaited, got, want)
 			}
-			if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, steps[hanging].awaited) {
-				t.Errorf("%s hangs: got log %q, want one line that names it", steps[hanging].awaited, got)
+			if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, steps[hanging].Awaited) {
+				t.Errorf("%s hangs: got log %q, want one line that names it", steps[hanging].Awaited, got)
 			}
 		})
 	}
@@ -91,7 +91,7 @@ func TestDataIsSetAsideHoweverLongThatTakes(t *testing.T) {
 		done, err bool
 	}{
 		{name: "many files", ends: needed, done: true},
-		{name: "a disk that hangs", hangs: 5 * time.Minute, ends: 5*time.Minute + 2*stallTimeout, err: true},
+		{name: "a disk that hangs", hangs: 5 * time.Minute, ends: 5*time.Minute + 2*shutdown.StallTimeout, err: true},
 		{name: "told to end", told: 5 * time.Minute, ends: 5*time.Minute + timeout},
 		{name: "told to end at the start", told: 1, ends: timeout},
 		{name: "told to end when nearly done", told: needed - timeout/2, ends: needed, done: true},
@@ -107,10 +107,10 @@ func TestDataIsSetAsideHoweverLongThatTakes(t *testing.T) {
 				began := time.Now()
 				steps := n.shutdownSteps(began, timeout, nil)
 				last := steps[len(steps)-1]
-				if last.progress == nil {
+				if last.Progress == nil {
 					t.Fatal("nobody looks how far it is")
 				}
-				last.progress = func() int64 {
+				last.Progress = func() int64 {
 					if since := time.Since(began); row.hangs == 0 || since < row.hangs {
 						return int64(since)
 					}
@@ -118,7 +118,7 @@ func TestDataIsSetAsideHoweverLongThatTakes(t *testing.T) {
 				}
 				done, release := false, make(chan struct{})
 				defer close(release)
-				last.run = func(context.Context) error {
+				last.Run = func(context.Context) error {
 					if row.hangs > 0 {
 						<-release
 						return nil
@@ -130,24 +130,13 @@ func TestDataIsSetAsideHoweverLongThatTakes(t *testing.T) {
 					}
 					return nil
 				}
-				err := n.runSteps(process, []step{last})
+				err := n.stepRunner().Run(process, []shutdown.Step{last})
 				if took := time.Since(began); took > row.ends || done != row.done || (err != nil) != row.err {
 					t.Errorf("ended after %v, done %v, %v; want that within %v, done %v, an error %v", took, done, err, row.ends, row.done, row.err)
 				}
 			})
 		})
 	}
-}
-
-func TestStepsHaveAMomentEvenIfTheTimeIsUsedUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var log bytes.Buffer
-		n := &Node{logger: hclog.New(&hclog.LoggerOptions{Output: &log})}
-		quick := func(context.Context) error { time.Sleep(minStepTime / 2); return nil }
-		if err := n.runSteps(t.Context(), []step{{awaited: "a", deadline: time.Now(), run: quick}, {awaited: "b", deadline: time.Now(), run: quick}}); err != nil || log.Len() > 0 {
-			t.Errorf("got error %v, log %q; want neither", err, log.String())
-		}
-	})
 }
 
 func TestARequestThatNeverEndsDoesNotKeepTheNode(t *testing.T) {
@@ -169,64 +158,6 @@ func TestARequestThatNeverEndsDoesNotKeepTheNode(t *testing.T) {
 		if took, most := time.Since(start), max(timeout, minReserve)+DefaultDrainTimeout/2; took > most { // a busy machine may pause
 			t.Errorf("drain timeout %v: ended after %v, want at most %v", timeout, took, most)
 		}
-	}
-}
-
-// When the shutdown starts, one request is still arriving and another is being handled.
-func TestWhatWasAcceptedIsAnswered(t *testing.T) {
-	entered, leave := make(chan struct{}), make(chan struct{})
-	s := web.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/slow" {
-			close(entered)
-			<-leave
-		}
-		w.WriteHeader(http.StatusServiceUnavailable)
-	}), nil)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := s.Start(l)
-	send := func(text string) net.Conn {
-		t.Helper()
-		conn, err := net.Dial("tcp", l.Addr().String())
-		if err == nil {
-			_, err = io.WriteString(conn, text)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		return conn
-	}
-	idle := send("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-	if _, err := idle.Read(make([]byte, 1)); err != nil {
-		t.Fatal(err)
-	}
-	begun := send("GET /begun HTTP/1.1\r\n") // accepted before the next one, as they queue
-	slow := send("GET /slow HTTP/1.1\r\nHost: x\r\n\r\n")
-	<-entered
-	drained := make(chan error, 1)
-	go func() { drained <- s.Drain(t.Context()) }()
-	<-served
-	if _, err := io.Copy(io.Discard, idle); err != nil { // until it is closed, which comes first
-		t.Error(err)
-	}
-	_ = idle.Close() // now closed on both sides
-	if _, err := io.WriteString(begun, "Host: x\r\n\r\n"); err != nil {
-		t.Error(err)
-	}
-	for _, conn := range []net.Conn{begun, slow} {
-		if conn == slow {
-			close(leave)
-		}
-		answer, err := io.ReadAll(conn)
-		if !strings.HasPrefix(string(answer), "HTTP/1.1 503 ") || err != nil {
-			t.Errorf("got %q, %v; want an answer", answer, err)
-		}
-		_ = conn.Close() // all was read
-	}
-	if err := <-drained; err != nil {
-		t.Error(err)
 	}
 }
 

@@ -39,7 +39,7 @@ var messageBugs = []messageBug{
 	{
 		name: "messages are also sent to their own node",
 		patch: patch{
-			file: "node/pubsub.go",
+			file: "node/internal/cluster/lifecycle/pubsub.go",
 			old:  "if m.Live && m.ID != s.Self {",
 			new:  "if m.Live {",
 		},

@@ -1,5 +1,5 @@
 // Package health groups what a node reports about itself: its status, metrics, log, events and crashes,
-// and the messages to its supervisor.
+// its advice to the operator, and the messages to its supervisor.
 //
 // It may import the groups frontend, database and service.
 package health
