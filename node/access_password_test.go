@@ -25,7 +25,7 @@ func TestThePasswordDoesNotAuthenticateNodes(t *testing.T) {
 		"the same password":          run(t, Config{Password: password}),
 		"the password as its secret": runProtected(t, Config{}, password),
 	} {
-		peers := plainPeers(t, other.tls.Identity, map[string]string{a.id: a.Address()}, io.Discard)
+		peers := plainPeers(t, other.endpoint.tls.Identity, map[string]string{a.id: a.Address()}, io.Discard)
 		if _, err := peers.Reported(t.Context(), a.id); !errors.Is(err, secret.ErrOtherSecret) {
 			t.Errorf("a node with %s: got %v, want %v", name, err, secret.ErrOtherSecret)
 		}

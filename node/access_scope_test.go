@@ -342,8 +342,8 @@ func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
 				}
 			}
 		}
-		n.api.Routes(walk)
-		n.page.Routes(walk)
+		n.http.api.Routes(walk)
+		n.http.page.Routes(walk)
 	})
 }
 

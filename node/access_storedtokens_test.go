@@ -316,8 +316,8 @@ func TestASingleNodeWithStoredTokensStaysOutOfAMerge(t *testing.T) {
 	n.revokeToken(t, "shop")
 	cluster.Must(t, n.checkMerge(t.Context(), "", ""))
 	n.createToken(t, "late", "")
-	n.isServed = true
-	n.rollbacks <- membership.ErrOtherHistory // stops the node with this cause
+	n.restart.isServed = true
+	n.restart.rollbacks <- membership.ErrOtherHistory // stops the node with this cause
 	err := <-n.done
 	n.done <- nil
 	if !errors.Is(err, joincheck.ErrMergeCancelled) {

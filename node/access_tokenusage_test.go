@@ -101,9 +101,9 @@ func TestBusiestKeysOfBothProtocolsAreShownWithinTheScope(t *testing.T) {
 	shop := n.dialAs(t, shopToken)
 	shop.want("readonly", "+OK") // reads from the cache
 	reads := strings.Repeat(`{"get":"config/web/theme"}`, 100)
-	for deadline := time.Now().Add(time.Minute); len(n.api.HotKeys(10)) < 2; {
+	for deadline := time.Now().Add(time.Minute); len(n.http.api.HotKeys(10)) < 2; {
 		if time.Now().After(deadline) {
-			t.Fatalf("got %+v, want two keys", n.api.HotKeys(10))
+			t.Fatalf("got %+v, want two keys", n.http.api.HotKeys(10))
 		}
 		n.askAs(t, webToken, "POST", "/-/batch", reads)
 		for range 100 {

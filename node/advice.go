@@ -22,7 +22,7 @@ func (n *Node) printBanner() {
 		Name:            n.Name(),
 		Cluster:         n.cfg.Cluster,
 		Directory:       n.directory(),
-		Address:         n.address,
+		Address:         n.endpoint.address,
 		Certificate:     n.credentials.Certificate(),
 		HasTokens:       n.cfg.hasTokens(),
 		IsReplica:       n.cfg.Replica,
@@ -43,7 +43,7 @@ func (n *Node) warnOfRedisFiles() {
 	}
 	if path := advice.FindRedisFile(n.cfg.Data); path != "" {
 		n.cfg.Logger.Warn("found data of Redis, which this node does not load; import it once and remove it",
-			"command", n.formatCommand("import "+text.Quote(path), n.address))
+			"command", n.formatCommand("import "+text.Quote(path), n.endpoint.address))
 	}
 }
 
@@ -68,7 +68,7 @@ func (n *Node) printWarnings() {
 	}
 	if n.cfg.isExposed() {
 		fmt.Fprintf(n.cfg.Output,
-			"WARNING: --insecure: any client that can connect to %s can read and write all keys.\n", n.address)
+			"WARNING: --insecure: any client that can connect to %s can read and write all keys.\n", n.endpoint.address)
 	} else if n.cfg.Insecure && !addresses.IsLoopback(n.cfg.Bind) {
 		fmt.Fprintln(n.cfg.Output, "NOTE: --insecure has no effect, because this node has a secret or a password.")
 	} else if n.cfg.Insecure {

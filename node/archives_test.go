@@ -25,7 +25,7 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 	}
 	b.stop(t)()
 	a := run(t, Config{Name: "a", SyncLimit: 1})
-	cfg := Config{Name: "b", Data: b.cfg.Data, Port: b.port, Join: []string{a.Address()}}
+	cfg := Config{Name: "b", Data: b.cfg.Data, Port: b.endpoint.port, Join: []string{a.Address()}}
 	ready := func() string { return ask(t, b.Address(), "GET", "/-/ready", "") }
 	isSettled := func() bool {
 		found, err := filepath.Glob(filepath.Join(cfg.Data, "aside", "*-joined", "settled"))
@@ -52,7 +52,7 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 	await(t, "b to count again what a lacks", func() bool { return waits.MatchString(ready()) })
 
 	a.stop(t)()
-	a = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.port})
+	a = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.endpoint.port})
 	await(t, "b to be ready", func() bool { return strings.HasPrefix(ready(), "200") })
 	for i := range 4 {
 		if r, err := a.store.Get(fmt.Sprint("only", i)); err != nil || string(r.Value) != value {

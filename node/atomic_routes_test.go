@@ -204,7 +204,7 @@ func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	serve(t, Config{Name: "b", AnyKeys: true, Data: b.cfg.Data, Port: b.port, Join: []string{a.Address()}})
+	serve(t, Config{Name: "b", AnyKeys: true, Data: b.cfg.Data, Port: b.endpoint.port, Join: []string{a.Address()}})
 	awaitTrue(t, "the merge", func() bool {
 		return a.ask(t, "GET", "/ordinary", "") == "200 b" && strings.HasPrefix(b.ask(t, "GET", "/-/ready", ""), "200")
 	})

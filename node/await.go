@@ -21,7 +21,7 @@ func (n *Node) awaitResource(ctx context.Context, try func() error, mayAppear fu
 	var reminded time.Time
 	for {
 		err := try()
-		if err == nil || !n.isServed || !mayAppear() {
+		if err == nil || !n.restart.isServed || !mayAppear() {
 			return err
 		}
 		if time.Since(reminded) >= awaitReminderInterval {

@@ -186,7 +186,7 @@ func newBenchNode(b *testing.B, id, dir string, source *benchNode) *benchNode {
 		Self: id, Replica: n.Replica, Exchange: n.Monitor.HandleExchange, Roster: idleRoster{}, Clock: clock, BodyMemory: backpressure.NewLimiter(128 << 20),
 		Links: new(peer.LinkProber), Log: hclog.NewNullLogger(),
 	})
-	n.address = benchServe(b, web.NewMux(web.Config{}, (&Node{peerServer: answers}).peerRoutes), &n.bytes)
+	n.address = benchServe(b, web.NewMux(web.Config{}, (&Node{http: httpServers{peerServer: answers}}).peerRoutes), &n.bytes)
 	return n
 }
 

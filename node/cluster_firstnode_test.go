@@ -12,7 +12,7 @@ func TestRequestsWaitUntilANewNodeHasBootstrapped(t *testing.T) {
 	t.Parallel()
 	old := run(t, Config{})
 	old.stop(t)()
-	n := run(t, Config{Port: old.port})
+	n := run(t, Config{Port: old.endpoint.port})
 	overRedis := make(chan struct{})
 	go func() {
 		defer close(overRedis)

@@ -43,7 +43,7 @@ func TestPanicsOfRequestsAndTransactionsAreReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	opened.mux.Guard = func(w *web.Response, r *http.Request) error {
+	opened.http.mux.Guard = func(w *web.Response, r *http.Request) error {
 		if r.URL.Path == "/panic" {
 			panic("in a handler")
 		}

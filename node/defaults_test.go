@@ -72,7 +72,7 @@ func TestANodeThatIsItsOnlySeedCreatesTheListedDatabases(t *testing.T) {
 	first := run(t, Config{}) // only to find a port that is free for TCP and UDP
 	address := first.Address()
 	first.stop(t)()
-	r := run(t, Config{Port: first.port, Join: []string{address}, AtomicDatabases: []string{"0-3"}})
+	r := run(t, Config{Port: first.endpoint.port, Join: []string{address}, AtomicDatabases: []string{"0-3"}})
 	awaitTrue(t, "the databases, without any client", func() bool {
 		view := r.status.View()
 		return verdict.AreAtomic(&view, "0-3")

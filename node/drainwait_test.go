@@ -43,9 +43,9 @@ func (r *running) startDrain(t *testing.T) drainState {
 }
 
 func (r *running) currentDrain() drainState {
-	r.drainMu.Lock()
-	defer r.drainMu.Unlock()
-	return r.drain
+	r.drain.mu.Lock()
+	defer r.drain.mu.Unlock()
+	return r.drain.drainState
 }
 
 func (c *redisClient) wantEndAfter(earliest time.Time) {
@@ -59,7 +59,7 @@ func TestDrainKeepsClientsUntilBalancersHaveNoticed(t *testing.T) {
 	t.Parallel()
 	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers}, true)
 	noticedAt := time.Now().Add(a.status.Probes.TimeToNotice())
-	if a.startDrain(t).move == nil || !a.keepsMasterRole.Load() {
+	if a.startDrain(t).move == nil || !a.drain.keepsMasterRole.Load() {
 		t.Error("the clients have moved before Drain returned")
 	}
 	if got := a.ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "503") {
@@ -67,7 +67,7 @@ func TestDrainKeepsClientsUntilBalancersHaveNoticed(t *testing.T) {
 	}
 	a.startDrain(t)
 	client.wantEndAfter(noticedAt)
-	if a.keepsMasterRole.Load() {
+	if a.drain.keepsMasterRole.Load() {
 		t.Error("the node can remain the Sentinel master")
 	}
 }
@@ -109,7 +109,7 @@ func TestUndrainCancelsThePendingDisconnect(t *testing.T) {
 			t.Fatalf("got %s, want the connection to stay open", got)
 		}
 	}
-	if a.keepsMasterRole.Load() {
+	if a.drain.keepsMasterRole.Load() {
 		t.Error("the node would remain the Sentinel master when it becomes unready")
 	}
 }

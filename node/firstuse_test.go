@@ -34,7 +34,7 @@ func TestFirstUseWorksWithoutAMemberAfterARestart(t *testing.T) {
 	absent.stop(t)()
 	a.stop(t)()
 	cfg := a.cfg
-	cfg.Port = a.port
+	cfg.Port = a.endpoint.port
 	a = run(t, cfg)
 	awaitTrue(t, "a majority", func() bool { return strings.HasPrefix(a.ask(t, "PUT", "/plain?w=2", "v"), "20") })
 	c := a.dialAtomic(t)

@@ -38,7 +38,7 @@ func runImpatientCluster(t *testing.T) impatientCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.mux.Guard = func(w *web.Response, r *http.Request) error {
+	n.http.mux.Guard = func(w *web.Response, r *http.Request) error {
 		if when := r.Header.Get(disconnectHeader); when != never {
 			ctx, cancel := context.WithCancel(r.Context())
 			*r = *r.WithContext(ctx)
@@ -164,8 +164,8 @@ func TestEveryRouteSurvivesAClientThatHasDisconnected(t *testing.T) {
 			store()
 		}
 	}
-	n.api.Routes(walk)
-	n.page.Routes(walk)
+	n.http.api.Routes(walk)
+	n.http.page.Routes(walk)
 	for _, abandon := range last {
 		abandon()
 	}

@@ -74,7 +74,7 @@ func TestOnlyPagesAndNodesAreServedOutsideTheAPI(t *testing.T) {
 	for _, room := range []struct {
 		path   string
 		routes func(web.HandleFunc)
-	}{{api.PagePath, n.page.Routes}, {wire.PeerPath, n.peerRoutes}} {
+	}{{api.PagePath, n.http.page.Routes}, {wire.PeerPath, n.peerRoutes}} {
 		served := 0
 		room.routes(func(path string, _ token.Role, _ web.Handler, _ ...string) {
 			if served++; !strings.HasPrefix(path+"/", room.path) {

@@ -116,8 +116,8 @@ func runMute(t *testing.T, cfg Config, mute *atomic.Pointer[running]) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answers := n.server.Handler
-	n.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	answers := n.http.server.Handler
+	n.http.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		to := mute.Load()
 		if to == nil || !strings.HasPrefix(r.URL.Path, wire.PeerPath) {
 			answers.ServeHTTP(w, r)

@@ -51,7 +51,7 @@ func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 				n.dialRedis(t).want("select 1", "+OK", row.command, row.reply)
 			}
 			n.stop(t)()
-			stop := serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.port, Join: []string{other.Address()}, AtomicDatabases: row.flag})
+			stop := serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.endpoint.port, Join: []string{other.Address()}, AtomicDatabases: row.flag})
 			if row.wantMerge {
 				await(t, "the merged key", func() bool { return other.ask(t, "GET", "/plain", "") == "200 v" })
 				return
@@ -92,8 +92,8 @@ func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
 	n := runWithDatabase(t, "single", true)
 	cluster.Must(t, n.checkMerge(t.Context(), "", ""))
 	n.ask(t, "PUT", "/1/k", "v")
-	n.isServed = true
-	n.rollbacks <- membership.ErrOtherHistory // stops the node with this cause
+	n.restart.isServed = true
+	n.restart.rollbacks <- membership.ErrOtherHistory // stops the node with this cause
 	err := <-n.done
 	n.done <- nil
 	if archives, _ := filepath.Glob(filepath.Join(n.cfg.Data, "aside", "*")); !errors.Is(err, joincheck.ErrMergeCancelled) || archives != nil {
@@ -123,7 +123,7 @@ func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 			if row.isUpgraded {
 				forgetPristine(t, n)
 			}
-			serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.port, Join: []string{other.Address()}})
+			serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.endpoint.port, Join: []string{other.Address()}})
 			await(t, "the outcome", func() bool {
 				if row.wantMerge {
 					return other.ask(t, "GET", "/k", "") == "200 v"

@@ -91,7 +91,7 @@ func TestMetricsTellWhatHappensToANode(t *testing.T) {
 		`snakes_tombstones_waiting{peer="b"}`: "more than 0", `snakes_peer_request_failures_total{op="exchange",peer="b"}`: "more than 0",
 	})
 
-	b = run(t, Config{Name: "b", Data: b.cfg.Data, Port: b.port})
+	b = run(t, Config{Name: "b", Data: b.cfg.Data, Port: b.endpoint.port})
 	awaitStates(t, "3: alive alive alive", a, b, c)
 	b.awaitMetrics(t, "when b is back", map[string]string{
 		`snakes_sync_pulls_total{result="complete"}`: "more than 0", `snakes_sync_records_total`: "2",

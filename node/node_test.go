@@ -360,7 +360,7 @@ func TestANodeSaysWhomItWaitsFor(t *testing.T) {
 		n.stop(t)()
 	}
 	var out strings.Builder
-	a = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.port, Output: &out})
+	a = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.endpoint.port, Output: &out})
 	for _, got := range []string{out.String(), a.newAdvisor().Current()} {
 		if want := fmt.Sprintf("b at %s, c at %s", b.Address(), c.Address()); !strings.Contains(got, want) || !strings.Contains(got, "2 of 3 members") {
 			t.Errorf("of three one is started: got %q, want that it waits for %s", got, want)

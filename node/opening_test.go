@@ -52,14 +52,14 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 		{"GET", "/-/members", 503, "error:not-ready"},
 		{"PUT", "/foo", 503, "has read 45% of the journal"},
 	} {
-		if got := ask(t, n.address, row.method, row.path, ""); !strings.HasPrefix(got, fmt.Sprint(row.status)) || !strings.Contains(got, row.says) {
+		if got := ask(t, n.endpoint.address, row.method, row.path, ""); !strings.HasPrefix(got, fmt.Sprint(row.status)) || !strings.Contains(got, row.says) {
 			t.Errorf("%s %s: got %q, want %d and %q", row.method, row.path, got, row.status, row.says)
 		}
 	}
-	if got := ask(t, n.address, "POST", wire.PeerPath+"exchange", ""); !strings.HasSuffix(got, "EOF") {
+	if got := ask(t, n.endpoint.address, "POST", wire.PeerPath+"exchange", ""); !strings.HasSuffix(got, "EOF") {
 		t.Errorf("another node got %q, want no answer", got)
 	}
-	gossip, err := net.Dial("tcp", n.address)
+	gossip, err := net.Dial("tcp", n.endpoint.address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 	if n, err := gossip.Read(make([]byte, 1)); n > 0 || !errors.Is(err, io.EOF) {
 		t.Errorf("gossip: got %d bytes, %v; want the end, at once, so that nobody waits for this node", n, err)
 	}
-	if want := "Starting at " + n.address + ": read 45% of the journal"; len(told) != 1 || !strings.Contains(told[0], want) {
+	if want := "Starting at " + n.endpoint.address + ": read 45% of the journal"; len(told) != 1 || !strings.Contains(told[0], want) {
 		t.Errorf("the supervisor was told %q, want %q", told, want)
 	}
 
@@ -79,7 +79,7 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 	took := web.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }), nil)
 	took.Start(n.newListener(nil))
 	defer took.Close()
-	if got := ask(t, n.address, "GET", "/-/ready", ""); got != "418" {
+	if got := ask(t, n.endpoint.address, "GET", "/-/ready", ""); got != "418" {
 		t.Errorf("after the start: got %s, want the answer of the node itself", got)
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/cluster/aside"
 	"github.com/protocol7/snakes/node/internal/cluster/joincheck"
@@ -14,6 +16,22 @@ import (
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
+
+// restart is the state from which Serve decides whether and how a node starts again.
+type restart struct {
+	isServed bool // the node is run by Serve, which archives invalid data
+	// rollbacks receives an error if the data of this node turns out to be an old copy.
+	rollbacks chan error
+	hasLeft   bool // set by Run when the node has left
+	// isOutgrown is set once the keys do not fit into the memory of this replica; see leaveWhenOutgrown.
+	isOutgrown atomic.Bool
+
+	archive       *disk.ArchiveOptions // how close archives the data; nil if the data is valid
+	isMerging     bool                 // the node stops in order to merge into another cluster
+	isArchived    atomic.Bool          // the data has been archived
+	diskWait      *aside.DiskWait      // nil unless the node was removed and is going to rejoin
+	isStoreClosed atomic.Bool
+}
 
 // newTokenCheck returns the check that precedes this node's first join.
 func (n *Node) newTokenCheck() *joincheck.Tokens {
@@ -63,25 +81,25 @@ func (n *Node) mayBeVacated(cause error) bool {
 
 // markAndArchive archives the data as planArchive has decided, and closes the store.
 func (n *Node) markAndArchive() (path string, err error) {
-	if n.archive.Reason == lifecycle.ReasonRemoved {
+	if n.restart.archive.Reason == lifecycle.ReasonRemoved {
 		if err := n.store.SaveState(aside.FormerIDState, []byte(n.store.NodeID())); err != nil {
 			return "", errors.Join(err, n.store.Close())
 		}
 	}
-	return n.store.Archive(*n.archive)
+	return n.store.Archive(*n.restart.archive)
 }
 
 // planArchive decides, from the error that stopped the node, whether and how close archives its
 // data.
 func (n *Node) planArchive(cause error) {
-	if !n.isServed || n.isLeaving.Load() {
+	if !n.restart.isServed || n.isLeaving.Load() {
 		return
 	}
-	n.isMerging = errors.Is(cause, membership.ErrOtherHistory)
+	n.restart.isMerging = errors.Is(cause, membership.ErrOtherHistory)
 	options, message := lifecycle.PlanArchive(cause, n.merger.IsMerged.Load())
 	if errors.Is(cause, membership.ErrRemoved) {
 		keepsArchive := options.Reason != lifecycle.ReasonDiscarded && !n.mayBeVacated(cause)
-		n.diskWait = aside.NewDiskWait(n.store, keepsArchive)
+		n.restart.diskWait = aside.NewDiskWait(n.store, keepsArchive)
 	}
 	switch {
 	case options == nil:
@@ -92,20 +110,20 @@ func (n *Node) planArchive(cause error) {
 			n.logger.Error("cannot discard the old copy", "error", err)
 			return
 		}
-		n.archive = options
+		n.restart.archive = options
 	default:
 		n.logger.Warn(message)
-		n.archive = options
+		n.restart.archive = options
 	}
 }
 
 // closeStore closes the store, archiving its data first if planArchive decided so.
 func (n *Node) closeStore() error {
-	defer n.isStoreClosed.Store(true)
-	if n.archive == nil {
+	defer n.restart.isStoreClosed.Store(true)
+	if n.restart.archive == nil {
 		return n.store.Close()
 	}
-	if n.isMerging && n.mergeCheck != nil && n.mergeCheck.IsOutdated() {
+	if n.restart.isMerging && n.mergeCheck != nil && n.mergeCheck.IsOutdated() {
 		n.logger.Warn("restarting without archiving the data", "reason", joincheck.ErrMergeCancelled)
 		return errors.Join(joincheck.ErrMergeCancelled, n.store.Close())
 	}
@@ -113,8 +131,8 @@ func (n *Node) closeStore() error {
 	if err != nil {
 		return err
 	}
-	n.logger.Warn("data set aside", "directory", n.cfg.Data, "path", path, "reason", n.archive.Reason)
-	n.isArchived.Store(true)
+	n.logger.Warn("data set aside", "directory", n.cfg.Data, "path", path, "reason", n.restart.archive.Reason)
+	n.restart.isArchived.Store(true)
 	return nil
 }
 
@@ -149,16 +167,16 @@ func (n *Node) archiveData() (path string, err error) {
 // blockingDisk returns the state of the disk if it keeps a removed node from rejoining, and otherwise "".
 // err is the error with which the node has stopped.
 func (n *Node) blockingDisk(err error) replication.Disk {
-	if n.diskWait == nil || n.isArchived.Load() {
+	if n.restart.diskWait == nil || n.restart.isArchived.Load() {
 		return ""
 	}
-	return n.diskWait.Blocker(err)
+	return n.restart.diskWait.Blocker(err)
 }
 
 // awaitDisk returns when the disk of a removed node works again, or ctx is done. Until then the node
 // responds to all requests with the reason.
 func (n *Node) awaitDisk(ctx context.Context, state replication.Disk) error {
-	activity := n.diskWait.Describe(n.name, state)
+	activity := n.restart.diskWait.Describe(n.endpoint.name, state)
 	n.logger.Error("this node cannot rejoin its cluster yet", "directory", n.cfg.Data, "reason", "it "+activity)
 	n.supervisor.Notify("READY=1\nSTATUS=Not serving: this node " + activity)
 
@@ -166,7 +184,7 @@ func (n *Node) awaitDisk(ctx context.Context, state replication.Disk) error {
 	defer stop()
 	go func() { // not awaited, because a hung disk must not keep the process from exiting
 		defer stop()
-		n.diskWait.Await(waiting, n.storeConfig(), n.isStoreClosed.Load, n.logger)
+		n.restart.diskWait.Await(waiting, n.storeConfig(), n.restart.isStoreClosed.Load, n.logger)
 	}()
 	return n.idleOutside(waiting, "disk", activity)
 }

@@ -30,7 +30,7 @@ func (n *Node) checkReplicaMemory() error {
 
 // checkOutgrown returns an error once leaveWhenOutgrown has started to leave.
 func (n *Node) checkOutgrown() error {
-	if n.isOutgrown.Load() {
+	if n.restart.isOutgrown.Load() {
 		return n.tooSmallError()
 	}
 	return nil
@@ -48,7 +48,7 @@ func (n *Node) leaveWhenOutgrown(ctx context.Context) {
 		if x := n.index.Usage(); !n.members.View().IsReplica() || x.Used < x.Limit/100*outgrownPercent {
 			continue
 		}
-		if !n.isOutgrown.Swap(true) {
+		if !n.restart.isOutgrown.Swap(true) {
 			n.logger.Error("leaving the cluster", "error", n.tooSmallError())
 		}
 		if n.membership.Leave(ctx) == nil {

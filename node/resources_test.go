@@ -104,7 +104,7 @@ func TestAllReservationsAreReleasedWheneverClientsDisconnect(t *testing.T) {
 func TestAnotherTokenIsServedWhileOneHoldsEveryLimiter(t *testing.T) {
 	n := runShared(t, sharedTokens)
 	limits := n.limits
-	flood := n.applications.For(n.api.LookupToken(webToken))
+	flood := n.applications.For(n.http.api.LookupToken(webToken))
 	for _, l := range []*backpressure.Limiter{limits.Reads, limits.Writes, limits.Requests, limits.Responses} {
 		if err := l.For(flood).Acquire(t.Context(), l.Size()); err != nil {
 			t.Fatal(err)

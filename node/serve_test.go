@@ -64,13 +64,13 @@ func TestRemovedNodeJoinsAsANewOneAndBringsNothing(t *testing.T) {
 		t.Fatal(got)
 	}
 	c.stop(t)()
-	a, b = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.port}), run(t, Config{Name: "b", Data: b.cfg.Data, Port: b.port})
+	a, b = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.endpoint.port}), run(t, Config{Name: "b", Data: b.cfg.Data, Port: b.endpoint.port})
 	awaitStates(t, "3: alive alive failed", a, b)
 	if got := a.ask(t, "DELETE", "/-/members/c", ""); got != "204" {
 		t.Fatal(got)
 	}
 
-	end := serve(t, Config{Name: "c", Data: data, Port: c.port})
+	end := serve(t, Config{Name: "c", Data: data, Port: c.endpoint.port})
 	await(t, "c to be ready", func() bool { return strings.HasPrefix(ask(t, c.Address(), "GET", "/-/ready", ""), "200") })
 	for _, n := range []*running{a, b} {
 		if got := n.ask(t, "GET", "/only?r=1", ""); !strings.HasPrefix(got, "404 ") {
@@ -134,7 +134,7 @@ func TestANodeWithDataOfAnotherClusterJoinsWithoutIt(t *testing.T) {
 	a.stop(t)()
 
 	data := a.cfg.Data
-	serve(t, Config{Name: "a", Data: data, Port: a.port, Join: []string{b.Address()}})
+	serve(t, Config{Name: "a", Data: data, Port: a.endpoint.port, Join: []string{b.Address()}})
 	awaitStates(t, "2: alive alive", b)
 	await(t, "settled archive", func() bool {
 		found, err := filepath.Glob(filepath.Join(data, "aside", "*-joined", "settled"))
@@ -202,7 +202,7 @@ func TestAFirstNodeThatLostItsDataIsNotReady(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.stop(t)()
-	a = run(t, Config{Name: "a", Port: a.port})
+	a = run(t, Config{Name: "a", Port: a.endpoint.port})
 	await(t, "not ready", func() bool {
 		got := a.ask(t, "GET", "/-/ready", "")
 		return strings.HasPrefix(got, "503") && strings.Contains(got, "[-] joined: ") && strings.Contains(got, b.Address())
@@ -220,20 +220,20 @@ func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
 	n.store.RefuseConflicts(func(version.Version, version.Version) bool { close(entered); <-release; return false })
 	go n.store.Apply([]replication.Record{{Key: "foo", Version: numbered(1)}, {Key: "foo", Version: numbered(2)}})
 	<-entered // the store waits for operations in progress
-	n.archive = &disk.ArchiveOptions{Reason: lifecycle.ReasonRemoved}
+	n.restart.archive = &disk.ArchiveOptions{Reason: lifecycle.ReasonRemoved}
 	closed := make(chan error, 1)
 	go func() { closed <- n.close() }()
-	await(t, "healthy", func() bool { return strings.HasPrefix(ask(t, n.address, "GET", "/-/healthy", ""), "200") })
+	await(t, "healthy", func() bool { return strings.HasPrefix(ask(t, n.endpoint.address, "GET", "/-/healthy", ""), "200") })
 	for _, path := range []string{"/-/ready", "/foo"} {
-		if got := ask(t, n.address, "GET", path, ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "is archiving its data") {
+		if got := ask(t, n.endpoint.address, "GET", path, ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "is archiving its data") {
 			t.Errorf("GET %s: got %s, want 503 and why", path, got)
 		}
 	}
 	close(release)
-	if err := <-closed; err != nil || !n.isArchived.Load() {
-		t.Errorf("got %v, set archive: %v", err, n.isArchived.Load())
+	if err := <-closed; err != nil || !n.restart.isArchived.Load() {
+		t.Errorf("got %v, set archive: %v", err, n.restart.isArchived.Load())
 	}
-	l, err := net.Listen("tcp", n.address)
+	l, err := net.Listen("tcp", n.endpoint.address)
 	if err != nil {
 		t.Fatalf("the port is not free for the node that begins anew: %v", err)
 	}
@@ -251,15 +251,15 @@ func TestServeEndsWithWhatEndsANode(t *testing.T) {
 	}
 	for _, err := range []error{membership.ErrDuplicateID, errors.New("port is gone"), nil} {
 		n := newNode(Config{})
-		n.isServed = true
-		if n.planArchive(err); n.archive != nil {
+		n.restart.isServed = true
+		if n.planArchive(err); n.restart.archive != nil {
 			t.Errorf("%v: data is set aside", err)
 		}
 	}
 	n := newNode(Config{})
-	n.isServed = true
+	n.restart.isServed = true
 	n.isLeaving.Store(true)
-	if n.planArchive(membership.ErrRemoved); n.archive != nil {
+	if n.planArchive(membership.ErrRemoved); n.restart.archive != nil {
 		t.Error("a node that leaves sets its data aside; it is to end")
 	}
 }

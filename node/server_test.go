@@ -450,7 +450,7 @@ func TestCloseDoesNotWaitForAPausedWatch(t *testing.T) {
 	t.Parallel()
 	s := startReady(t, Config{DrainTimeout: time.Minute})
 	cluster.Must(t, putText(t.Context(), s, "key", "value"))
-	stallTimeout := s.node.Load().mux.StallTimeout
+	stallTimeout := s.node.Load().http.mux.StallTimeout
 	for _, err := range s.Client().Watch(t.Context(), client.Watch{Key: "key", Marker: client.Beginning}) {
 		cluster.Must(t, err)
 		paused := time.Now()

@@ -38,7 +38,7 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 	membersEnd := requestsEnd.Add(reserve * 3 / 4)
 	end := requestsEnd.Add(reserve)
 	var progress func() int64
-	if n.archive != nil {
+	if n.restart.archive != nil {
 		progress = n.store.BytesWritten
 	}
 	return []shutdown.Step{
@@ -48,17 +48,17 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 				n.membership.SetDraining(true)
 				n.redis.Stop()
 			})
-			n.stoppingServer.Start(n.newListener(n.redis.Serve))
-			n.streams.Close()
-			n.peerServer.Disconnect()
+			n.http.stoppingServer.Start(n.newListener(n.redis.Serve))
+			n.http.streams.Close()
+			n.http.peerServer.Disconnect()
 			commands := make(chan error, 1)
 			go func() { commands <- n.redis.Drain(ctx) }()
-			return errors.Join(n.server.Drain(ctx), n.peerServer.Await(ctx), <-commands)
+			return errors.Join(n.http.server.Drain(ctx), n.http.peerServer.Await(ctx), <-commands)
 		}},
 		{Awaited: "connections", Deadline: requestsEnd, Run: func(context.Context) error {
-			n.peerServer.Close()
+			n.http.peerServer.Close()
 			n.redis.Close()
-			return n.server.Close()
+			return n.http.server.Close()
 		}},
 		{Awaited: "writes to other members", Deadline: requestsEnd, Run: func(ctx context.Context) error {
 			n.hub.Flush(ctx)
@@ -78,7 +78,7 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 			// Close the port before its server. Otherwise a new connection would be reset, and the
 			// client could not tell why.
 			err := n.transport.StopAccepting()
-			n.stoppingServer.DrainAndClose(lastRequestTimeout)
+			n.http.stoppingServer.DrainAndClose(lastRequestTimeout)
 			return errors.Join(err, n.close())
 		}},
 	}

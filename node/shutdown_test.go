@@ -103,7 +103,7 @@ func TestDataIsSetAsideHoweverLongThatTakes(t *testing.T) {
 				if row.told > 0 {
 					time.AfterFunc(row.told, end)
 				}
-				n := &Node{cfg: Config{DrainTimeout: timeout}, logger: hclog.NewNullLogger(), store: new(disk.Store), archive: new(disk.ArchiveOptions)}
+				n := &Node{cfg: Config{DrainTimeout: timeout}, logger: hclog.NewNullLogger(), store: new(disk.Store), restart: restart{archive: new(disk.ArchiveOptions)}}
 				began := time.Now()
 				steps := n.shutdownSteps(began, timeout, nil)
 				last := steps[len(steps)-1]
