@@ -231,7 +231,7 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 func TestNoCommandLeavesItsScopeWithinADatabase(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, "admin "+adminToken+"\nwrite "+webToken+" prefix=9/web:\n")
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	admin := n.dialAs(t, adminToken)
 	admin.want("select 9", "+OK", "mset other "+canary+" "+canary+" 1", "+OK", "watch other "+canary, "+OK")
 	_ = admin.SetDeadline(time.Time{}) // it stays open during all examples

@@ -160,8 +160,8 @@ func TestRevocationClosesIdleListeners(t *testing.T) {
 
 func TestAttributesOfStoredTokensApplyOnANodeWithAPassword(t *testing.T) {
 	t.Parallel()
-	for _, atomic := range [][]string{nil, {"1-2"}} {
-		n := &sharedNode{running: run(t, Config{Password: adminToken, AnyKeys: true, AtomicDatabases: atomic})}
+	for _, databases := range [][]string{nil, {"1-2"}} {
+		n := &sharedNode{running: run(t, Config{Password: adminToken, AnyKeys: true, AtomicDatabases: databases})}
 		awaitTrue(t, "a ready node", func() bool { return n.status.Ready() == nil })
 		shop := n.createToken(t, "shop", "db=1 max-size=16KiB bulk-delete=deny")
 		n.wantStatus(t, shop.Token, "PUT /2/k v", 403)

@@ -30,10 +30,10 @@ func runReplica(t *testing.T, member *running, cfg Config) *running {
 func TestASmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", Memory: largeNode})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	r := runReplica(t, a, Config{Name: "r", Memory: smallNode})
-	a.dialAtomic(t).want("setrange large 1999999 v", "2000000")
-	r.dialAtomic(t).want("strlen large", "2000000")
+	a.dialDatabase(t).want("setrange large 1999999 v", "2000000")
+	r.dialDatabase(t).want("strlen large", "2000000")
 	if own, others := r.status.View().UnavailableFeatures, a.status.View().UnavailableFeatures; len(own) != 2 || others != nil {
 		t.Errorf("the replica lacks %v and the member %v, want two features and none", own, others)
 	}
@@ -42,9 +42,9 @@ func TestASmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
 func TestARestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	a.ask(t, "PUT", "/plain", "value")
-	a.dialAtomic(t).want("set atomic value", "OK")
+	a.dialDatabase(t).want("set atomic value", "OK")
 	r := runReplica(t, a, Config{Name: "r"})
 	a.stop(t)()
 	cfg := Config{Name: "r", Data: r.cfg.Data, Join: r.cfg.Join, Replica: true}
@@ -85,7 +85,7 @@ func TestAStoppedReplicaDoesNotBlockACreation(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "--keys any") || !strings.Contains(err.Error(), "snakes forget r'") {
 		t.Errorf("got %v through a replica, want the reason and the command", err)
 	}
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	if _, isKnown := a.membership.Snapshot().Member(r.id); isKnown {
 		t.Error("the replica can return with records from before the creation")
 	}
@@ -159,7 +159,7 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 	fillTo(6800 << 10)
 	awaitState(membership.Joining)
 	awaitTrue(t, "a replica that still reports the reason", isTooSmall)
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	if now, _ := a.membership.Snapshot().Member(r.ID); now.State != membership.Joining {
 		t.Errorf("the replica is %q, want it to stay out", now.State)
 	}

@@ -14,7 +14,7 @@ import (
 func TestReplicaServesEveryKindOfRequest(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	x := run(t, Config{Name: "x", Join: []string{a.Address()}, Replica: true})
 	awaitTrue(t, "a ready replica that the member knows", func() bool {
 		known, _ := a.membership.Snapshot().Member(x.id)
@@ -70,11 +70,11 @@ func TestReplicaServesEveryKindOfRequest(t *testing.T) {
 			}
 		}
 	})
-	t.Run("atomic database", func(t *testing.T) {
-		x.dialAtomic(t).wantExec("[OK 1]", "set a 1", "incr b")
+	t.Run("database", func(t *testing.T) {
+		x.dialDatabase(t).wantExec("[OK 1]", "set a 1", "incr b")
 		onReplica, onMember := x.block(t, "blpop first 0"), a.block(t, "blpop second 0")
-		a.dialAtomic(t).want("rpush first 1", "1")
-		x.dialAtomic(t).want("rpush second 2", "1")
+		a.dialDatabase(t).want("rpush first 1", "1")
+		x.dialDatabase(t).want("rpush second 2", "1")
 		onReplica.wantNext("[first 1]")
 		onMember.wantNext("[second 2]")
 	})

@@ -31,7 +31,7 @@ func rebootAnHourAhead(t *testing.T, stopped, seed *running) *running {
 func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 	t.Parallel()
 	a, b, c := runThree(t, Config{AnyKeys: true})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	databases := []string{"8", "9"} // plain keys and a database
 	for _, db := range databases {
 		for _, key := range []string{"live", "put", "delete", "set", "del"} {

@@ -50,7 +50,7 @@ func TestPanicsOfRequestsAndTransactionsAreReported(t *testing.T) {
 		return opened.checkRequest(w, r)
 	}
 	n := started(t, opened)
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	n.wantCrashReport(t, client.Members{}, "snakes_panics_total 0")
 	n.ask(t, http.MethodGet, "/panic", "")
 	n.wantCrashReport(t, client.Members{RecentPanic: true}, "snakes_panics_total 1")

@@ -132,12 +132,12 @@ func TestAStopContinuesTheWaitOfADrain(t *testing.T) {
 func TestATransactionFinishesDuringADrain(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	for _, isAtomic := range []bool{false, true} {
-		inMulti := a.dialAtomic(t)
-		watching := a.dialAtomic(t)
-		idle := a.dialAtomic(t)
-		if !isAtomic {
+	a.createDatabase(t, head.Settings{})
+	for _, isCreated := range []bool{false, true} {
+		inMulti := a.dialDatabase(t)
+		watching := a.dialDatabase(t)
+		idle := a.dialDatabase(t)
+		if !isCreated {
 			inMulti.want("select 0", "OK")
 			watching.want("select 0", "OK")
 		}

@@ -14,7 +14,7 @@ import (
 func TestOnlyCommandsOnKeysCreateADatabase(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	c := a.dialAtomic(t)
+	c := a.dialDatabase(t)
 	for _, command := range []string{"ping", "info", "client list", "config get maxmemory", "publish news 1"} {
 		c.ask(command)
 	}
@@ -37,9 +37,9 @@ func TestFirstUseWorksWithoutAMemberAfterARestart(t *testing.T) {
 	cfg.Port = a.endpoint.port
 	a = run(t, cfg)
 	awaitTrue(t, "a majority", func() bool { return strings.HasPrefix(a.ask(t, "PUT", "/plain?w=2", "v"), "20") })
-	c := a.dialAtomic(t)
+	c := a.dialDatabase(t)
 	awaitTrue(t, "the first command", func() bool { return c.ask("set key value") == "+OK" })
-	b.dialAtomic(t).want("get key", "value")
+	b.dialDatabase(t).want("get key", "value")
 }
 
 func TestFirstUseWaitsForAMemberThatAcceptsAnyKey(t *testing.T) {
@@ -48,7 +48,7 @@ func TestFirstUseWaitsForAMemberThatAcceptsAnyKey(t *testing.T) {
 	absent := run(t, Config{Name: "absent", AnyKeys: true, Join: []string{a.Address()}})
 	awaitStates(t, "3: alive alive alive", a, b, absent)
 	absent.stop(t)()
-	c := a.dialAtomic(t)
+	c := a.dialDatabase(t)
 	awaitTrue(t, "an error that names the member", func() bool {
 		got := c.ask("set key value")
 		if !strings.HasPrefix(got, "-") {
@@ -63,7 +63,7 @@ func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
 	a := run(t, Config{})
 	var clients sync.WaitGroup
 	for first := range 100 {
-		c := a.dialAtomic(t)
+		c := a.dialDatabase(t)
 		clients.Go(func() {
 			for number := 16 + first; number < 1016; number += 100 {
 				c.ask(fmt.Sprint("select ", number))
@@ -78,7 +78,7 @@ func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	c := a.dialAtomic(t)
+	c := a.dialDatabase(t)
 	c.want("select 5000", "OK")
 	if got := c.ask("set key value"); !strings.Contains(got, "snakes db create 5000") {
 		t.Fatalf("got %s, want the command that creates the database", got)
@@ -94,7 +94,7 @@ func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
 func TestAStandaloneNodeWithEmptyDatabasesStartsEmptyOnceItHasSeeds(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.dialAtomic(t).want("get key", "nil")
+	a.dialDatabase(t).want("get key", "nil")
 	a.stop(t)()
 	server, err := Start(t.Context(), Config{Data: a.cfg.Data, Join: []string{"127.0.0.1:1"}})
 	if err != nil {

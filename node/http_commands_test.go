@@ -83,7 +83,7 @@ func (r *running) post(t *testing.T, request string, header ...string) *httpCall
 func TestRedisCommandsOverHTTP(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	increments := `[["INCR","n"]` + strings.Repeat(`,["INCR","n"]`, 1999) + "]"
 	large := strings.Repeat("x", 900_000)
 	for _, step := range [][2]string{
@@ -150,7 +150,7 @@ func TestMistakenCommandRequestsGetAWorkingExample(t *testing.T) {
 func TestHTTPRefusesCommandsForConnectionsAndNodes(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	allowed := strings.Fields("pubsub scan keys randomkey dbsize flushdb flushall script function ping command info role")
 	for _, name := range command.Names() {
 		if cmd, found := command.Find([]byte(name)); found && cmd.Handle != nil && !slices.Contains(allowed, name) {
@@ -171,7 +171,7 @@ const skippedResult = `{"error":"ERR not executed...","written":false}`
 func TestAPipelineStopsAfterARejectedChangeOfContext(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	for _, db := range []string{"5", "9"} {
 		for rejected, stops := range map[string]bool{
 			`"SELECT",2`: true, `"select",null`: true, `"SELECT",2,` + db: true, `"MULTI"`: true, `"WATCH","n"`: true,
@@ -200,7 +200,7 @@ func TestHTTPCommandsFollowRolesScopesAndRevocations(t *testing.T) {
 	t.Parallel()
 	const reader = "token-that-only-reads"
 	n := runShared(t, sharedTokens+"read "+reader+"\n")
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	stored := n.createToken(t, "jobs", "db=9 bulk-delete=deny").Token
 	for _, step := range [][3]string{
 		{"wrong", `9 ["PING"]`, `401 ..."error":...`},
@@ -225,7 +225,7 @@ func TestHTTPWorkersAreReleasedWithoutTakingJobs(t *testing.T) {
 	const pop = `9 ["BRPOP","q",0]`
 	const upstash = "Upstash-Sync-Token"
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	departed := a.post(t, pop)
 	a.awaitWaiters(t, 1)
 	departed.cancel()
@@ -262,7 +262,7 @@ func TestHTTPWorkersAreReleasedWithoutTakingJobs(t *testing.T) {
 func TestWaitingHTTPWorkersLeaveMemoryAndSlotsToOthers(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: 64 << 20}) // 256 watches, and 64 workers
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	large := n.post(t, `9/pipeline [["ECHO","`+strings.Repeat("x", 640<<10)+`"],["BRPOP","large",0]]`) // counts 11 times
 	n.awaitWaiters(t, 1)
 	n.awaitFreeRequestMemory(t)
@@ -287,8 +287,8 @@ func TestHTTPPopsAreRedeliveredUnlessTheWholeResponseArrives(t *testing.T) {
 	}
 	t.Parallel()
 	n := run(t, Config{})
-	n.createAtomic(t, head.Settings{Redeliver: true})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{Redeliver: true})
+	c := n.dialDatabase(t)
 	for _, key := range []string{"received", "partial", "unread"} {
 		c.do("rpush", key, strings.Repeat("x", 500_000))
 	}

@@ -23,7 +23,7 @@ const (
 	duringCreation   = "creation"
 )
 
-// impatientCluster is the first of two members that have the atomic database 9.
+// impatientCluster is the first of two members that have database 9.
 type impatientCluster struct {
 	*running
 	t *testing.T
@@ -61,7 +61,7 @@ func runImpatientCluster(t *testing.T) impatientCluster {
 		view := a.members.View()
 		return view.Synced && len(view.Others) == 1 && view.Others[0].Synced && view.InForce(view.Others[0].ID)
 	})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	return impatientCluster{a, t}
 }
 

@@ -309,7 +309,7 @@ func TestReleasedLockExpiresAfterItsTTLAndItsToken(t *testing.T) {
 		if err := semaphore.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		n.dialAtomic(t).want("ttl semaphore", "-1")
+		n.dialDatabase(t).want("ttl semaphore", "-1")
 	})
 }
 
@@ -343,6 +343,6 @@ func forPlainKeysAndADatabase(t *testing.T, test func(t *testing.T, prepare func
 	})
 	t.Run("database", func(t *testing.T) {
 		t.Parallel()
-		test(t, func(r *running) { r.createAtomic(t, head.Settings{}) })
+		test(t, func(r *running) { r.createDatabase(t, head.Settings{}) })
 	})
 }

@@ -32,7 +32,7 @@ func (r *running) startWait(t *testing.T, path string) *httpCall {
 func TestAWaitingReadReturnsAfterEachKindOfChange(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{AnyKeys: true})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	for _, db := range []string{"5", "9"} {
 		for _, step := range [][2]string{
 			{`["SET","k","` + strings.Repeat("x", 100_000) + `"]`, "200 xx..."},
@@ -60,7 +60,7 @@ func TestAWaitingReadReturnsAfterEachKindOfChange(t *testing.T) {
 func TestAWaitingReadKeepsWaitingIfItsClientKnowsOfTheDelete(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{AnyKeys: true})
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	for _, db := range []string{"5", "9"} {
 		path := "/" + db + "/k"
 		for _, removal := range []string{`["DEL","k"]`, `["FLUSHDB"]`, `["PEXPIRE","k",1]`} {
@@ -95,7 +95,7 @@ func TestAWaitingReadKeepsWaitingIfItsClientKnowsOfTheDelete(t *testing.T) {
 func TestWaitingReadsMissNoConcurrentChange(t *testing.T) {
 	t.Parallel()
 	nodes := runCluster(t, Config{}, "a", "b", "c")
-	nodes[0].createAtomic(t, head.Settings{})
+	nodes[0].createDatabase(t, head.Settings{})
 	for _, path := range []string{"/k", "/9/k"} {
 		tag := ""
 		for i := range 20 {

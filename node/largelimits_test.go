@@ -19,8 +19,8 @@ const (
 func TestDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{Memory: mediumNode, AnyKeys: true})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	value := strings.Repeat("v", DefaultMaxValue+1)
 	for _, command := range [][]string{
 		{"set", "string", value},
@@ -40,7 +40,7 @@ func TestDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	if got := a.ask(t, "PUT", "/9/http", value); !strings.HasPrefix(got, "20") {
 		t.Errorf("got %.300s for a PUT", got)
 	}
-	other := b.dialAtomic(t)
+	other := b.dialDatabase(t)
 	for _, read := range []string{"get string", "get http", "hget job data", "lpop list"} {
 		if got := other.doRetrying(strings.Fields(read)...); got != value {
 			t.Errorf("%s: got %d bytes: %.100s", read, len(got), got)
@@ -62,8 +62,8 @@ func TestASmallNodeOrTheFlagKeepsTheLimitOnValues(t *testing.T) {
 	t.Parallel()
 	for _, cfg := range []Config{{Memory: smallNode}, {Memory: largeNode, MaxValue: DefaultMaxValue}} {
 		n := run(t, cfg)
-		n.createAtomic(t, head.Settings{})
-		if got := n.dialAtomic(t).doRetrying("set", "k", strings.Repeat("v", DefaultMaxValue+1)); !strings.HasPrefix(got, "-TOOLARGE") {
+		n.createDatabase(t, head.Settings{})
+		if got := n.dialDatabase(t).doRetrying("set", "k", strings.Repeat("v", DefaultMaxValue+1)); !strings.HasPrefix(got, "-TOOLARGE") {
 			t.Errorf("got %.300s with %d bytes of memory", got, cfg.Memory)
 		}
 	}
@@ -75,8 +75,8 @@ const readMuch = `eval "for i = 1, 100 do redis.call('get', KEYS[1]) end return 
 func TestAScriptAboveTheUsualLimitsRunsOnceAndInOrder(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	c.retry("setrange value 999999 v", "1000000")
 	// A busy node may reject the script and run its neighbours, so each attempt starts from zero.
 	got := c.untilServed(func() string {
@@ -106,8 +106,8 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 		largeNode:  {"memory limit of 402653184 bytes"},
 	} {
 		n := run(t, Config{Name: "a", Memory: memory})
-		n.createAtomic(t, head.Settings{})
-		c := n.dialAtomic(t)
+		n.createDatabase(t, head.Settings{})
+		c := n.dialDatabase(t)
 		c.retry("setrange value 999999 v", "1000000")
 		hash := c.doRetrying("script", "load", "redis.call('incr', 'runs') while true do redis.call('get', 'value') end")
 		reply := c.doRetrying("evalsha", hash, "0")
@@ -130,8 +130,8 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 func TestAnEndlessLoopGetsNoHigherLimits(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
-	n.createAtomic(t, head.Settings{})
-	got := n.dialAtomic(t).doRetrying("eval", "while true do string.rep('v', 1e6) end", "0")
+	n.createDatabase(t, head.Settings{})
+	got := n.dialDatabase(t).doRetrying("eval", "while true do string.rep('v', 1e6) end", "0")
 	if !strings.Contains(got, "memory limit of 50331648 bytes") {
 		t.Errorf("got %s", got)
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/protocol7/snakes/test/support/cluster"
 )
 
-// runWithDatabase runs a single node. With isAtomic, it creates database 1 without the flag.
-func runWithDatabase(t *testing.T, name string, isAtomic bool) *running {
+// runWithDatabase runs a single node. With isCreated, it creates database 1 without the flag.
+func runWithDatabase(t *testing.T, name string, isCreated bool) *running {
 	n := run(t, Config{Name: name, AnyKeys: true})
 	awaitTrue(t, "a ready node", func() bool { return n.status.Ready() == nil })
-	if isAtomic {
+	if isCreated {
 		_, err := n.databases.Catalogue.Create(t.Context(), 1, head.Settings{})
 		cluster.Must(t, err)
 	}
@@ -28,23 +28,23 @@ func runWithDatabase(t *testing.T, name string, isAtomic bool) *running {
 func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
-		isAtomicHere, isAtomicThere bool
-		flag                        []string
-		command, reply              string // after a key has been set
-		wantMerge                   bool
+		isCreatedHere, isCreatedThere bool
+		flag                          []string
+		command, reply                string // after a key has been set
+		wantMerge                     bool
 	}{
-		"atomic here":          {isAtomicHere: true},
-		"atomic there":         {isAtomicThere: true},
-		"atomic after joining": {flag: []string{"0-3"}},
-		"plain":                {wantMerge: true},
-		"deleted":              {isAtomicHere: true, command: "del k", reply: ":1", wantMerge: true},
-		"flushed":              {isAtomicHere: true, command: "flushdb", reply: "+OK", wantMerge: true},
-		"expired":              {isAtomicHere: true, command: "pexpire k 900", reply: ":1", wantMerge: true},
+		"created here":          {isCreatedHere: true},
+		"created there":         {isCreatedThere: true},
+		"created after joining": {flag: []string{"0-3"}},
+		"plain":                 {wantMerge: true},
+		"deleted":               {isCreatedHere: true, command: "del k", reply: ":1", wantMerge: true},
+		"flushed":               {isCreatedHere: true, command: "flushdb", reply: "+OK", wantMerge: true},
+		"expired":               {isCreatedHere: true, command: "pexpire k 900", reply: ":1", wantMerge: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			other := runWithDatabase(t, "other", row.isAtomicThere)
-			n := runWithDatabase(t, "single", row.isAtomicHere)
+			other := runWithDatabase(t, "other", row.isCreatedThere)
+			n := runWithDatabase(t, "single", row.isCreatedHere)
 			n.ask(t, "PUT", "/plain", "v")
 			n.call(t, "PUT /1/k v").want("201")
 			if row.command != "" {
@@ -104,7 +104,7 @@ func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
 func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
-		isUpgraded, isAtomicThere, wantMerge bool
+		isUpgraded, isCreatedThere, wantMerge bool
 	}{
 		"shared, and database 0 exists": {true, true, false},
 		"shared, and no database 0":     {true, false, true},
@@ -113,7 +113,7 @@ func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			other := runWithDatabase(t, "other", false)
-			if row.isAtomicThere {
+			if row.isCreatedThere {
 				_, err := other.databases.Catalogue.Create(t.Context(), 0, head.Settings{})
 				cluster.Must(t, err)
 			}

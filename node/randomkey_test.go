@@ -9,8 +9,8 @@ import (
 func TestRandomKeySkipsExpiredKeys(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c, other := a.dialAtomic(t), b.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c, other := a.dialDatabase(t), b.dialDatabase(t)
 	c.want("set z 1", "OK")
 	c.want(`eval "for i = 1, 5000 do redis.call('set', 'k' .. i, 1, 'px', 1) end return 1" 0`, "1")
 	awaitTrue(t, "the expiry", func() bool { return c.do("keys", "*") == "[z]" })
@@ -23,8 +23,8 @@ func TestRandomKeySkipsExpiredKeys(t *testing.T) {
 func TestRandomKeyRunsOutsideTransactions(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.want("mset a 1 b 2", "OK")
 	const calls = 100
 	before := a.databases.Engine.Stats()[9].Commits
@@ -43,8 +43,8 @@ func TestRandomKeyRunsOutsideTransactions(t *testing.T) {
 func TestRandomKeyFindsAKeyThatIsBeingRenamed(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c, other := a.dialAtomic(t), b.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c, other := a.dialDatabase(t), b.dialDatabase(t)
 	c.want("set a 1", "OK")
 	for range 100 {
 		c.send("rename a z", "rename z a")
@@ -60,8 +60,8 @@ func TestRandomKeyFindsAKeyThatIsBeingRenamed(t *testing.T) {
 func TestRandomKeyConfirmsAnEmptyDatabaseInATransaction(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	const calls = 100
 	countTransactions := func(command, reply string) uint64 {
 		before := a.databases.Engine.Stats()[9].Transactions

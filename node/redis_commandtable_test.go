@@ -110,7 +110,7 @@ func newCommandTable(t *testing.T, number int) *commandTable {
 		"write %s prefix=%[4]d/free:\n"+
 		"write %[3]s prefix=%[4]d/full: max-size=1MiB\n", adminToken, freeToken, fullToken, number))
 	n.quotas.HotKeys.SamplesAll = true
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	c := &commandTable{T: t, node: n, number: number, admin: n.dialAs(t, adminToken)}
 	_ = c.admin.SetDeadline(time.Time{}) // it stays open during all commands
 	c.admin.want("select "+strconv.Itoa(number), "+OK", "config set slowlog-log-slower-than 0", "+OK",

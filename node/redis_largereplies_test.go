@@ -19,7 +19,7 @@ const unserved = "-ERR AUTHORITATIVE reply not available: "
 // largeBlock counts its runs, and returns the field that storeLargeField has stored.
 var largeBlock = []string{"multi", "incr runs", "hget large f", "exec"}
 
-func (c atomicClient) storeLargeField() string {
+func (c databaseClient) storeLargeField() string {
 	value := strings.Repeat("x", 900_000)
 	if got := c.do("hset", "large", "f", value); got != "1" {
 		c.t.Fatal(got)
@@ -28,7 +28,7 @@ func (c atomicClient) storeLargeField() string {
 }
 
 // wantLarge is wantNext for replies that are too long to print.
-func (c atomicClient) wantLarge(replies ...string) {
+func (c databaseClient) wantLarge(replies ...string) {
 	c.t.Helper()
 	for _, want := range replies {
 		if got := c.next(); got != want {
@@ -55,9 +55,9 @@ func TestAClientMaySendALongPipelineBeforeItReadsLargeReplies(t *testing.T) {
 	t.Parallel()
 	const count, fillers = 40, 400 // both directions exceed the buffers of the sockets
 	n := run(t, Config{Memory: 8 << 30})
-	n.createAtomic(t, head.Settings{})
-	value := n.dialAtomic(t).storeLargeField()
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	value := n.dialDatabase(t).storeLargeField()
+	c := n.dialDatabase(t)
 	filler := "hexists missing " + strings.Repeat("f", 50_000)
 	c.send(append(slices.Repeat(largeBlock, count), slices.Repeat([]string{filler}, fillers)...)...)
 	for i := range count {
@@ -71,7 +71,7 @@ func TestAPipelineWaitsForItsReaderAndEndsWithItsToken(t *testing.T) {
 	const count = 24 // they fit into one read
 	admin := "admin " + adminToken + "\n"
 	n := runWithTokens(t, Config{}, admin+"write "+shopToken+"\n")
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	r := rivals{t: t, nodes: [2]*running{n.running}}
 	observer, c := r.dial(0, adminToken), r.dial(0, shopToken)
 	observer.storeLargeField()
@@ -92,8 +92,8 @@ func TestAPipelineWaitsForItsReaderAndEndsWithItsToken(t *testing.T) {
 func TestALargeReplyAfterSmallOnesIsNotKeptWithoutMemory(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
-	n.createAtomic(t, head.Settings{})
-	reader, writer := n.dialAtomic(t), n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	reader, writer := n.dialDatabase(t), n.dialDatabase(t)
 	older, newer := strings.Repeat("o", 500_000), strings.Repeat("n", 500_000)
 	memory := n.limits.Responses
 	awaitTrue(t, "the value from after the wait", func() bool { // on a busy machine, the wait may time out
@@ -113,8 +113,8 @@ func TestALargeReplyAfterSmallOnesIsNotKeptWithoutMemory(t *testing.T) {
 func TestAPipelineWithAWriteIsNotRepeatedForLackOfMemory(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	c.do("set", "large", strings.Repeat("v", 500_000))
 	c.want("get missing", "nil")
 	n.awaitFreeRequestMemory(t)

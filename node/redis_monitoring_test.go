@@ -11,17 +11,17 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
-// runWithAtomic returns a single node whose database 9 is atomic.
-func runWithAtomic(t *testing.T) *running {
+// runWithDatabase9 returns a single node with database 9.
+func runWithDatabase9(t *testing.T) *running {
 	r := run(t, Config{})
-	r.createAtomic(t, head.Settings{})
+	r.createDatabase(t, head.Settings{})
 	return r
 }
 
 func TestClientListShowsABlockedClientAndItsIdleTime(t *testing.T) {
 	t.Parallel()
-	r := runWithAtomic(t)
-	worker, operator := r.block(t, "brpop jobs 0"), r.dialAtomic(t)
+	r := runWithDatabase9(t)
+	worker, operator := r.block(t, "brpop jobs 0"), r.dialDatabase(t)
 	isBlocked := regexp.MustCompile(`idle=[1-9]\d* flags=b db=9 .* cmd=brpop `)
 	awaitTrue(t, "the worker has been blocked for a second", func() bool {
 		return isBlocked.MatchString(operator.do("client", "list"))
@@ -33,10 +33,10 @@ func TestClientListShowsABlockedClientAndItsIdleTime(t *testing.T) {
 	}
 }
 
-func TestMonitorShowsTheCommandsOfAnAtomicDatabase(t *testing.T) {
+func TestMonitorShowsTheCommandsOfADatabase(t *testing.T) {
 	t.Parallel()
-	r := runWithAtomic(t)
-	client, reader := r.dialAtomic(t), r.dialAtomic(t)
+	r := runWithDatabase9(t)
+	client, reader := r.dialDatabase(t), r.dialDatabase(t)
 	reader.want("monitor", "OK")
 	client.wantExec("[OK 1]", "set a 1", "incr b")
 	client.send("blpop jobs 0")
@@ -49,7 +49,7 @@ func TestMonitorShowsTheCommandsOfAnAtomicDatabase(t *testing.T) {
 
 func TestInfoHasTheFieldsThatDashboardsRead(t *testing.T) {
 	t.Parallel()
-	client := runWithAtomic(t).dialAtomic(t)
+	client := runWithDatabase9(t).dialDatabase(t)
 	isBusy := regexp.MustCompile(`instantaneous_ops_per_sec:[1-9]`)
 	awaitTrue(t, "INFO reports a rate", func() bool { return isBusy.MatchString(client.do("info")) })
 	info := client.do("info", "memory")
@@ -82,8 +82,8 @@ func slowEntry(t *testing.T, log, args string) time.Duration {
 // The commands of a pipeline run in one round, so the two increments wait for the script as other clients do.
 func TestSlowLogChargesASlowScriptOnlyToItself(t *testing.T) {
 	t.Parallel()
-	r := runWithAtomic(t)
-	client := r.dialAtomic(t)
+	r := runWithDatabase9(t)
+	client := r.dialDatabase(t)
 	client.want("config set slowlog-log-slower-than 0", "OK")
 	const script = `eval "for i = 1, 5e5 do end" 1 k`
 	// A pause of the process can prolong a fast command, so one clean attempt suffices.
@@ -108,7 +108,7 @@ func TestEventsNameMembersAndTheDatabaseOfAFlush(t *testing.T) {
 	a.logger.Warn("cannot pull", "node", b.id, "error", "no reply from "+b.id)
 	a.logger.Info("member changed state", "node", "former", "id", "0123456789abcdef")
 	a.logger.Info("tombstones wait", "node", "0123456789abcdef")
-	client := a.dialAtomic(t)
+	client := a.dialDatabase(t)
 	client.want("set k v", "OK")
 	client.want("flushdb", "OK")
 	events := a.ask(t, "GET", "/-/events?follow=0", "")

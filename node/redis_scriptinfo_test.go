@@ -7,7 +7,7 @@ func TestScriptsCanInspectTheNode(t *testing.T) {
 	n := run(t, Config{})
 	n.dialRedis(t).want("subscribe news", "subscribe news :1")
 	const call = `eval "redis.call('incr', 'n') return redis.call(unpack(ARGV))" 0 `
-	client := n.dialAtomic(t)
+	client := n.dialDatabase(t)
 	client.want(call+"wait 5 0", "0")
 	client.want(call+"wait x 0", "-ERR value is out of range...")
 	client.want(call+"waitaof 0 5 0", "[0 0]")

@@ -32,7 +32,7 @@ func TestAScriptRunsThroughAnyNode(t *testing.T) {
 	user.want("evalsha "+late+" 0", "7")
 
 	other.want("script flush", "OK")
-	for _, client := range []atomicClient{loader, user, other} {
+	for _, client := range []databaseClient{loader, user, other} {
 		client.want("script exists "+strings.Join(hashes, " "), "[0 0 0 0]")
 		client.want("evalsha "+late+" 0", noScript)
 	}

@@ -15,7 +15,7 @@ type redisClient struct {
 	t testing.TB
 	net.Conn
 	in *bufio.Reader
-	// setup has the AUTH and SELECT commands that atomicClient repeats on a new connection.
+	// setup has the AUTH and SELECT commands that databaseClient repeats on a new connection.
 	setup []string
 }
 

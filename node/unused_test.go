@@ -15,8 +15,8 @@ func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := run(t, Config{})
-			a.createAtomic(t, head.Settings{Redeliver: true})
-			c := a.dialAtomic(t)
+			a.createDatabase(t, head.Settings{Redeliver: true})
+			c := a.dialDatabase(t)
 			c.want("get key", "nil")
 			if !a.usage.HasOnlyOwnWrites() {
 				t.Fatal("the creation of a database or a read counts as a client's write")

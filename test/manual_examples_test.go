@@ -166,7 +166,7 @@ func (p *pageNodes) checkDatabases(ctx context.Context, scheme string, ports []i
 			return err
 		}
 		if strings.Contains(string(body), `"missing_databases"`) {
-			return fmt.Errorf("the node at port %d lacks atomic databases: %s", port, body)
+			return fmt.Errorf("the node at port %d lacks databases: %s", port, body)
 		}
 	}
 	return nil

@@ -44,9 +44,9 @@ type appWorkload struct {
 	members appCollection
 	// groupKey is a stream with a consumer group that the workload needs. Empty means none.
 	groupKey string
-	// isAtomic selects atomicDatabase instead of database 0,
+	// usesDatabase selects benchDatabase instead of database 0,
 	// and usesAllNodes spreads the clients over the nodes of snakes.
-	isAtomic, usesAllNodes bool
+	usesDatabase, usesAllNodes bool
 }
 
 // planAppWorkloads returns the application workloads in the order in which they run.

@@ -68,7 +68,7 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 		return nil, nil, err
 	}
 	for _, s := range running {
-		if err := s.createAtomic(ctx, binary, "0"); err != nil {
+		if err := s.createDatabase(ctx, binary, "0"); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -93,8 +93,8 @@ func (b *bench) runApps(
 		able := slices.DeleteFunc(slices.Clone(running), func(s *system) bool { return s.isTooOldFor(ctx, w) })
 		for _, s := range able {
 			o.samples[s.name] = new(appSample)
-			if w.isAtomic {
-				err = errors.Join(err, s.createAtomic(ctx, binary, atomicDatabase))
+			if w.usesDatabase {
+				err = errors.Join(err, s.createDatabase(ctx, binary, benchDatabase))
 			}
 			if w.groupKey != "" && !stored[w.groupKey] {
 				err = errors.Join(err, createGroup(ctx, s, w))
@@ -129,7 +129,7 @@ func (s *system) isTooOldFor(ctx context.Context, w appWorkload) bool {
 	if s.name != "other" {
 		return false
 	}
-	return w.isAtomic && !s.supportsAtomic(ctx) || w.groupKey != "" && !s.supportsGroups(ctx)
+	return w.usesDatabase && !s.supportsDatabases(ctx) || w.groupKey != "" && !s.supportsGroups(ctx)
 }
 
 // startRedisSystems is startSystems for snakes and the rivals that speak the Redis protocol.

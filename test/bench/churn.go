@@ -38,10 +38,10 @@ func (b *bench) churn(ctx context.Context, binary string, running []*system) err
 	end := time.Now().Add(b.churnTime)
 	return inParallel(len(running), func(i int) error {
 		s := running[i]
-		if err := s.createAtomic(ctx, binary, atomicDatabase); err != nil {
+		if err := s.createDatabase(ctx, binary, benchDatabase); err != nil {
 			return err
 		}
-		err := inParallel(2, func(i int) error { return churnUntil(ctx, s, appWorkload{isAtomic: i == 1}, end) })
+		err := inParallel(2, func(i int) error { return churnUntil(ctx, s, appWorkload{usesDatabase: i == 1}, end) })
 		if err != nil {
 			return fmt.Errorf("churn on %s: %w", s.name, err)
 		}

@@ -99,7 +99,7 @@ func (b *bench) measureCommands(ctx context.Context, binary string, rivals []riv
 		return nil, err
 	}
 	node, err := startSingle(ctx, "snakes", dir, binary, "--data", filepath.Join(dir, "snakes"),
-		"--atomic-db", atomicDatabase)
+		"--atomic-db", benchDatabase)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (s *singleServer) connect(ctx context.Context, port int) error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.add("SELECT", atomicDatabase).add("SET", "ready", "1").roundTrip(); err != nil {
+	if _, err := c.add("SELECT", benchDatabase).add("SET", "ready", "1").roundTrip(); err != nil {
 		return errors.Join(err, c.conn.Close())
 	}
 	c.expectsMisses = true

@@ -35,13 +35,13 @@ func (b *bench) measureCopies(ctx context.Context, binary string, rivals []rival
 			}
 			link := time.Duration(milliseconds) * time.Millisecond
 			err := b.onFreshHosts(ctx, c.program, link, func(s distantSystem) error {
-				full, err := runWriters(ctx, s, c.client.isAtomic, b.duration, 0)
+				full, err := runWriters(ctx, s, c.client.usesDatabase, b.duration, 0)
 				if err != nil {
 					return err
 				}
 				duration := time.Duration(b.rounds) * b.duration
 				interval := 2 * copyWriters * b.duration / time.Duration(max(1, full.all.Load()))
-				half, err := runWriters(ctx, s, c.client.isAtomic, duration, interval)
+				half, err := runWriters(ctx, s, c.client.usesDatabase, duration, interval)
 				t.addRow(fmt.Sprint(milliseconds, " ms"), c.String(),
 					formatCount(float64(full.all.Load())/b.duration.Seconds()), full.formatShare(),
 					formatCount(float64(half.all.Load())/duration.Seconds()), half.formatShare(),
@@ -58,7 +58,7 @@ func (b *bench) measureCopies(ctx context.Context, binary string, rivals []rival
 
 // runWriters writes for the given duration. interval is the mean time from one request of a client to its next.
 func runWriters(
-	ctx context.Context, s distantSystem, isAtomic bool, duration, interval time.Duration,
+	ctx context.Context, s distantSystem, usesDatabase bool, duration, interval time.Duration,
 ) (*writeCounts, error) {
 	round, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
@@ -68,7 +68,7 @@ func runWriters(
 	var writers sync.WaitGroup
 	for i := range copyWriters {
 		writers.Go(func() {
-			c, err := s.connect(ctx, i, latencyWorkload{isAtomic: isAtomic, usesHTTP: true})
+			c, err := s.connect(ctx, i, latencyWorkload{usesDatabase: usesDatabase, usesHTTP: true})
 			if err != nil {
 				errs[i] = err
 				return

@@ -39,7 +39,7 @@ func (b *bench) measureExpiry(ctx context.Context, binary string, rivals []rival
 
 // runExpiry adds a row to t.
 func (b *bench) runExpiry(ctx context.Context, binary string, s *system, t *table) error {
-	if err := s.createAtomic(ctx, binary, atomicDatabase); err != nil {
+	if err := s.createDatabase(ctx, binary, benchDatabase); err != nil {
 		return err
 	}
 	took, writes, err := b.runMassExpiry(ctx, s)
@@ -48,7 +48,7 @@ func (b *bench) runExpiry(ctx context.Context, binary string, s *system, t *tabl
 	}
 	const depth = 32
 	value := strings.Repeat("v", 200)
-	w := appWorkload{name: "keys that live for a second", isAtomic: true, connections: 16, operations: depth}
+	w := appWorkload{name: "keys that live for a second", usesDatabase: true, connections: 16, operations: depth}
 	w.run = func(c *appClient) error {
 		for range depth {
 			c.add("SET", "short:"+strconv.Itoa(rand.Int()), value, "EX", "1")
@@ -78,7 +78,7 @@ func (b *bench) runExpiry(ctx context.Context, binary string, s *system, t *tabl
 
 // runMassExpiry lets -keys keys expire together, and returns the sorted latencies of writes until they are gone.
 func (b *bench) runMassExpiry(ctx context.Context, s *system) (took time.Duration, writes latencies, _ error) {
-	c, err := dialWorkload(ctx, s, appWorkload{isAtomic: true, usesAllNodes: true}, 1)
+	c, err := dialWorkload(ctx, s, appWorkload{usesDatabase: true, usesAllNodes: true}, 1)
 	if err != nil {
 		return 0, nil, err
 	}

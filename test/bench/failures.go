@@ -112,7 +112,7 @@ func contestantsOf(binary string, rivals []rival) (all []contestant) {
 		}
 		all = append(all,
 			contestant{program, latencyWorkload{name: "HTTP", usesHTTP: true}},
-			contestant{program, latencyWorkload{name: "atomic", isAtomic: true}})
+			contestant{program, latencyWorkload{name: "atomic", usesDatabase: true}})
 	}
 	return all
 }

@@ -17,19 +17,19 @@ import (
 
 // latencyWorkload is traffic like that of a web application, which mostly reads sessions.
 type latencyWorkload struct {
-	name               string
-	clients, servers   int
-	workers            int // further clients, which wait in BRPOP
-	isAtomic, usesHTTP bool
-	runsOnEtcd         bool
+	name                   string
+	clients, servers       int
+	workers                int // further clients, which wait in BRPOP
+	usesDatabase, usesHTTP bool
+	runsOnEtcd             bool
 }
 
 var latencyWorkloads = []latencyWorkload{
-	{name: "atomic, one client", clients: 1, servers: 1, isAtomic: true, runsOnEtcd: true},
-	{name: "atomic, 18 on one node", clients: 18, servers: 1, isAtomic: true, runsOnEtcd: true},
-	{name: "atomic, 18 on three nodes", clients: 18, servers: 3, isAtomic: true, runsOnEtcd: true},
-	{name: "atomic, 18 on three nodes, BRPOP", clients: 18, servers: 3, isAtomic: true, workers: 6},
-	{name: "atomic, 18 on three nodes, HTTP", clients: 18, servers: 3, isAtomic: true, usesHTTP: true},
+	{name: "atomic, one client", clients: 1, servers: 1, usesDatabase: true, runsOnEtcd: true},
+	{name: "atomic, 18 on one node", clients: 18, servers: 1, usesDatabase: true, runsOnEtcd: true},
+	{name: "atomic, 18 on three nodes", clients: 18, servers: 3, usesDatabase: true, runsOnEtcd: true},
+	{name: "atomic, 18 on three nodes, BRPOP", clients: 18, servers: 3, usesDatabase: true, workers: 6},
+	{name: "atomic, 18 on three nodes, HTTP", clients: 18, servers: 3, usesDatabase: true, usesHTTP: true},
 	{name: "plain keys, 18 on one node, HTTP", clients: 18, servers: 1, usesHTTP: true},
 	{name: "plain keys, 18 on three nodes, HTTP", clients: 18, servers: 3, usesHTTP: true},
 }
@@ -76,8 +76,8 @@ type linkRun struct {
 
 // sessionStore identifies a database of a system.
 type sessionStore struct {
-	system   string
-	isAtomic bool
+	system       string
+	usesDatabase bool
 }
 
 // measure adds its results to t. It starts new clusters, because nodes remember their shortest round trips.
@@ -153,9 +153,9 @@ func (r *linkRun) meanPause(w latencyWorkload) time.Duration {
 
 // runRound runs w once on s. It first stores the keys, unless an earlier round has.
 func (r *linkRun) runRound(ctx context.Context, s distantSystem, w latencyWorkload, sample *latencySample) error {
-	store := sessionStore{s.name, w.isAtomic}
+	store := sessionStore{s.name, w.usesDatabase}
 	if r.stored[store] == nil {
-		keys, err := storeSessions(ctx, s, w, r.neededKeys(w.isAtomic))
+		keys, err := storeSessions(ctx, s, w, r.neededKeys(w.usesDatabase))
 		if err != nil {
 			return fmt.Errorf("store the keys: %w", err)
 		}
@@ -176,10 +176,10 @@ func (r *linkRun) runRound(ctx context.Context, s distantSystem, w latencyWorklo
 }
 
 // neededKeys returns the number of requests that a database can expect, but at most -keys.
-func (r *linkRun) neededKeys(isAtomic bool) int {
+func (r *linkRun) neededKeys(usesDatabase bool) int {
 	requests := 1
 	for _, w := range r.workloads {
-		if w.isAtomic == isAtomic {
+		if w.usesDatabase == usesDatabase {
 			requests += r.rounds * w.clients * int((r.warmup+r.duration)/(r.meanPause(w)+r.link))
 		}
 	}

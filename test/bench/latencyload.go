@@ -34,7 +34,7 @@ func storeSessions(ctx context.Context, s distantSystem, w latencyWorkload, coun
 	var running sync.WaitGroup
 	for i := range writers {
 		running.Go(func() {
-			c, err := s.connect(ctx, nodes-1, latencyWorkload{isAtomic: w.isAtomic, usesHTTP: !w.isAtomic})
+			c, err := s.connect(ctx, nodes-1, latencyWorkload{usesDatabase: w.usesDatabase, usesHTTP: !w.usesDatabase})
 			if err == nil {
 				defer c.Close()
 			}

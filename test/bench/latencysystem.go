@@ -52,7 +52,7 @@ func newDistantSystem(hosts *cluster.Hosts, name, binary, dir string, port int, 
 		data := filepath.Join(dir, name+strconv.Itoa(i))
 		args := []string{
 			"--bind", hosts.Address(i), "--port", strconv.Itoa(port), "--insecure", "--data", data,
-			"--name", fmt.Sprintf("n%d", i), "--keys", "any", "--atomic-db", atomicDatabase,
+			"--name", fmt.Sprintf("n%d", i), "--keys", "any", "--atomic-db", benchDatabase,
 		}
 		if i > 0 {
 			args = append(args, "--join", s.servers[0])
@@ -90,7 +90,7 @@ func (s distantSystem) checkReady(ctx context.Context, servers []string) error {
 		}
 	}
 	for i := range servers {
-		c, err := s.connect(ctx, i, latencyWorkload{isAtomic: true})
+		c, err := s.connect(ctx, i, latencyWorkload{usesDatabase: true})
 		if err != nil {
 			return err
 		}
@@ -139,12 +139,12 @@ func (s distantSystem) connect(ctx context.Context, server int, w latencyWorkloa
 		c.requestConn, err = newEtcdConn(conn)
 	case w.usesHTTP:
 		c.requestConn = &httpConn{Conn: conn, reader: bufio.NewReader(conn)}
-		if w.isAtomic {
-			c.prefix = atomicDatabase + "/"
+		if w.usesDatabase {
+			c.prefix = benchDatabase + "/"
 		}
 	default:
 		c.requestConn = &valkeyConn{Conn: redis.NewConn(conn), isSnakes: true}
-		_, err = c.command("SELECT", atomicDatabase)
+		_, err = c.command("SELECT", benchDatabase)
 	}
 	if err != nil {
 		return c, errors.Join(err, conn.Close())

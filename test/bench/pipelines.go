@@ -68,7 +68,7 @@ func (r *linkRun) addPipelineRows(ctx context.Context, p rival, t *table) error 
 	if err := s.start(ctx); err != nil {
 		return err
 	}
-	c, err := s.connect(ctx, 0, latencyWorkload{isAtomic: true})
+	c, err := s.connect(ctx, 0, latencyWorkload{usesDatabase: true})
 	if err != nil {
 		return err
 	}

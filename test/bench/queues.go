@@ -50,11 +50,11 @@ type bullMQ struct {
 
 // startBullMQ fills a queue on s. The program runs until ctx is done.
 func (b *bench) startBullMQ(ctx context.Context, s *system, binary string) (*bullMQ, error) {
-	if err := s.createAtomic(ctx, binary, atomicDatabase); err != nil {
+	if err := s.createDatabase(ctx, binary, benchDatabase); err != nil {
 		return nil, err
 	}
 	port := s.servers[0][strings.LastIndexByte(s.servers[0], ':')+1:]
-	cmd := exec.CommandContext(ctx, "node", "-e", bullMQProgram, port, atomicDatabase, strconv.Itoa(queueBacklog))
+	cmd := exec.CommandContext(ctx, "node", "-e", bullMQProgram, port, benchDatabase, strconv.Itoa(queueBacklog))
 	cmd.Stderr = b.progress
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	in, inErr := cmd.StdinPipe()

@@ -54,7 +54,7 @@ func (b *bench) measureRegions(ctx context.Context, binary string) (*table, erro
 func (b *bench) runRegions(
 	ctx context.Context, s distantSystem, w latencyWorkload, link time.Duration,
 ) (cells []string, err error) {
-	keys, err := storeInBatches(ctx, s, w.isAtomic)
+	keys, err := storeInBatches(ctx, s, w.usesDatabase)
 	if err != nil {
 		return nil, fmt.Errorf("store the keys: %w", err)
 	}
@@ -86,11 +86,11 @@ func (b *bench) runRegions(
 }
 
 // storeInBatches stores the keys through the first server. One request per key would take minutes.
-func storeInBatches(ctx context.Context, s distantSystem, isAtomic bool) (*sessions, error) {
-	if !isAtomic {
+func storeInBatches(ctx context.Context, s distantSystem, usesDatabase bool) (*sessions, error) {
+	if !usesDatabase {
 		return storePlainKeys(ctx, s)
 	}
-	c, err := s.connect(ctx, 0, latencyWorkload{isAtomic: true})
+	c, err := s.connect(ctx, 0, latencyWorkload{usesDatabase: true})
 	if err != nil {
 		return nil, err
 	}

@@ -79,7 +79,7 @@ func (b *bench) measureScans(ctx context.Context, binary string, rivals []rival)
 	running, stop, err := b.startRedisSystems(ctx, binary, dir, rivals)
 	defer stop()
 	for _, s := range running {
-		err = cmp.Or(err, s.createAtomic(ctx, binary, atomicDatabase))
+		err = cmp.Or(err, s.createDatabase(ctx, binary, benchDatabase))
 	}
 	t := &table{header: []string{"workload", "system", "CPU", "p50", "p99 of the writers"}}
 	data := appData{prefix: "big:", count: b.scannedKeys}
@@ -93,7 +93,7 @@ func (b *bench) measureScans(ctx context.Context, binary string, rivals []rival)
 
 // runScanRow adds a row to t.
 func (b *bench) runScanRow(ctx context.Context, s *system, row scanRow, d appData, t *table) error {
-	w := appWorkload{name: row.name, isAtomic: true, connections: 1, run: row.run}
+	w := appWorkload{name: row.name, usesDatabase: true, connections: 1, run: row.run}
 	if row.prepare != nil {
 		c, err := dialWorkload(ctx, s, w, 0)
 		if err != nil {
@@ -130,7 +130,7 @@ func (b *bench) runScanRow(ctx context.Context, s *system, row scanRow, d appDat
 func overwriteAtRate(ctx context.Context, s *system, d appData) (latencies, error) {
 	calls := make([]latencies, scanWriters)
 	err := inParallel(scanWriters, func(i int) error {
-		c, err := dialWorkload(context.WithoutCancel(ctx), s, appWorkload{isAtomic: true, usesAllNodes: true}, 1)
+		c, err := dialWorkload(context.WithoutCancel(ctx), s, appWorkload{usesDatabase: true, usesAllNodes: true}, 1)
 		if err != nil {
 			return err
 		}

@@ -256,7 +256,7 @@ func dialSizingClients(ctx context.Context, s distantSystem, count int) (clients
 		}
 		c := &appClient{conn: conn, reader: redis.NewReader(bufio.NewReader(conn))}
 		clients = append(clients, c)
-		if _, err := c.add("SELECT", atomicDatabase).roundTrip(); err != nil {
+		if _, err := c.add("SELECT", benchDatabase).roundTrip(); err != nil {
 			return clients, err
 		}
 	}

@@ -38,8 +38,8 @@ func planStreams() []appWorkload {
 		return check(c.add("XACK", "jobs", streamGroup, delivery.second).write())
 	}
 	return []appWorkload{
-		{name: "atomic: XADD and XREVRANGE", isAtomic: true, run: addAndRead},
-		{name: "atomic: XADD, XREADGROUP and XACK", goal: 0.6, isAtomic: true, groupKey: "jobs", run: consume},
+		{name: "atomic: XADD and XREVRANGE", usesDatabase: true, run: addAndRead},
+		{name: "atomic: XADD, XREADGROUP and XACK", goal: 0.6, usesDatabase: true, groupKey: "jobs", run: consume},
 	}
 }
 

@@ -58,7 +58,7 @@ const (
 	lastTTL   = 300 * time.Hour
 )
 
-func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
+func openDataAndBackup(t *testing.T, version string, isZeroCreated bool) {
 	old := build(t, version)
 	current := cluster.Binary(t)
 	hasTokens := isAtLeast(version, "1.9.0")
@@ -66,7 +66,7 @@ func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
 	c := cluster.New(t, options)
 	c.Start()
 	data := &dataset{t: t, version: version, binary: old, cluster: c}
-	data.createDatabases(isZeroAtomic)
+	data.createDatabases(isZeroCreated)
 
 	// All nodes stop in the same way, so none can repair what the others cannot read. The first half of the keys ends
 	// up in files, and the second half only in the journal.
@@ -84,7 +84,7 @@ func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
 	for _, n := range c.Nodes() {
 		n.Kill()
 	}
-	checkFormats(t, version, isZeroAtomic, c.Node(0), file)
+	checkFormats(t, version, isZeroCreated, c.Node(0), file)
 
 	var logged []int64
 	for _, n := range c.Nodes() {
@@ -125,11 +125,11 @@ func openDataAndBackup(t *testing.T, version string, isZeroAtomic bool) {
 var unreadableData = regexp.MustCompile(`(?m)^.*\[(WARN|ERROR)\].*(cannot (read|parse|load|decode)|corrupt|damaged).*$`)
 
 // checkFormats makes sure that a release has written its newest formats, so that the test needs their readers.
-func checkFormats(t *testing.T, version string, isZeroAtomic bool, n *cluster.Node, backup string) {
+func checkFormats(t *testing.T, version string, isZeroCreated bool, n *cluster.Node, backup string) {
 	t.Helper()
 	dataFormat, backupFormat := 1, 1
 	switch {
-	case isZeroAtomic:
+	case isZeroCreated:
 		dataFormat, backupFormat = 5, 4
 	case isAtLeast(version, "1.4.0"):
 		dataFormat, backupFormat = 4, 3
@@ -148,7 +148,7 @@ func checkFormats(t *testing.T, version string, isZeroAtomic bool, n *cluster.No
 			t.Errorf("%s starts with %q, want %q", path, got, want)
 		}
 	}
-	if (isZeroAtomic || isAtLeast(version, "1.7.0")) && !hasOmittingHead(t, n) {
+	if (isZeroCreated || isAtLeast(version, "1.7.0")) && !hasOmittingHead(t, n) {
 		t.Error("the journal has no head of format 2")
 	}
 }

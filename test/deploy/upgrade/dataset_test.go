@@ -23,7 +23,7 @@ import (
 // The numbered databases of a dataset.
 const (
 	ordinaryDatabase = 5
-	atomicDatabase   = 9
+	createdDatabase  = 9
 )
 
 // dataset stores every kind of data that a release has, and checks that another cluster returns it.
@@ -33,18 +33,18 @@ type dataset struct {
 	binary  string
 	cluster *cluster.Cluster
 
-	isAtomic map[int]bool // has the Redis databases in use
-	checks   []func(*cluster.Node) error
-	renewed  []string // prefixes of the keys that renew changes
+	isCreated map[int]bool // has the Redis databases in use
+	checks    []func(*cluster.Node) error
+	renewed   []string // prefixes of the keys that renew changes
 }
 
 // redisValue is one key of a dataset. In the commands, KEY stands for its name.
 type redisValue struct {
-	name       string
-	since      string // the first release that stores it
-	onlyAtomic bool
-	writes     []string
-	read, want string
+	name          string
+	since         string // the first release that stores it
+	needsCreation bool
+	writes        []string
+	read, want    string
 }
 
 var (
@@ -68,15 +68,15 @@ var redisValues = []redisValue{
 	{name: "list", since: "1.2.0", writes: []string{"rpush KEY b a"}, read: "lrange KEY 0 -1", want: "b a"},
 	{name: "hyperloglog", since: "1.5.0", writes: []string{"pfadd KEY a b c"}, read: "pfcount KEY", want: "3"},
 	{
-		name: "paged", since: "1.4.0", onlyAtomic: true, writes: []string{"rpush KEY " + manyElements},
+		name: "paged", since: "1.4.0", needsCreation: true, writes: []string{"rpush KEY " + manyElements},
 		read: "lrange KEY 0 -1", want: manyElements,
 	},
 	{
-		name: "stream", since: "1.4.0", onlyAtomic: true, writes: []string{"xadd KEY 1-1 f v", "xadd KEY 2-1 g w"},
+		name: "stream", since: "1.4.0", needsCreation: true, writes: []string{"xadd KEY 1-1 f v", "xadd KEY 2-1 g w"},
 		read: "xrange KEY - +", want: "1-1 f v 2-1 g w",
 	},
 	{
-		name: "group", since: "1.5.0", onlyAtomic: true,
+		name: "group", since: "1.5.0", needsCreation: true,
 		writes: []string{"xadd KEY 1-1 f v", "xgroup create KEY g 0", "xreadgroup group g worker streams KEY >"},
 		read:   "xpending KEY g", want: "1 1-1 1-1 worker 1",
 	},
@@ -102,17 +102,17 @@ func (d *dataset) run(args ...string) (output string) {
 	return output
 }
 
-func (d *dataset) createDatabases(isZeroAtomic bool) {
-	d.isAtomic = make(map[int]bool)
+func (d *dataset) createDatabases(isZeroCreated bool) {
+	d.isCreated = make(map[int]bool)
 	if d.has("1.1.0") {
-		d.isAtomic[0] = isZeroAtomic
-		d.isAtomic[ordinaryDatabase] = false
+		d.isCreated[0] = isZeroCreated
+		d.isCreated[ordinaryDatabase] = false
 	}
 	if d.has("1.4.0") {
-		d.isAtomic[atomicDatabase] = true
+		d.isCreated[createdDatabase] = true
 	}
-	for number, isAtomic := range d.isAtomic {
-		if isAtomic {
+	for number, isCreated := range d.isCreated {
+		if isCreated {
 			d.run("db", "create", strconv.Itoa(number), "--atomic")
 		}
 	}
@@ -122,9 +122,9 @@ func (d *dataset) createDatabases(isZeroAtomic bool) {
 func (d *dataset) write(prefix string) {
 	d.t.Helper()
 	d.writeHTTP(prefix)
-	for number, isAtomic := range d.isAtomic {
+	for number, isCreated := range d.isCreated {
 		for _, v := range redisValues {
-			if d.has(v.since) && (isAtomic || !v.onlyAtomic) {
+			if d.has(v.since) && (isCreated || !v.needsCreation) {
 				d.writeRedis(number, prefix+":"+v.name, v)
 			}
 		}
@@ -180,7 +180,7 @@ func (d *dataset) writeRedis(database int, key string, v redisValue) {
 	for _, line := range v.writes {
 		d.mustRedis(database, strings.ReplaceAll(line, "KEY", key))
 	}
-	isShortened := database == 0 && !d.isAtomic[0] && client.ShortenName(key) != key
+	isShortened := database == 0 && !d.isCreated[0] && client.ShortenName(key) != key
 	d.checks = append(d.checks, func(n *cluster.Node) error {
 		key := key
 		if isShortened { // the copy has only the shortened name, as it reports
@@ -250,7 +250,7 @@ func (d *dataset) renew(ttl time.Duration) {
 		next := ttl - time.Duration(2-round)*time.Hour
 		for _, prefix := range d.renewed {
 			d.send(http.MethodPut, "/"+prefix+"session?value=keep&w=all&ttl="+next.String(), "", http.StatusCreated)
-			for number := range d.isAtomic {
+			for number := range d.isCreated {
 				d.mustRedis(number, fmt.Sprintf("expire %s:session %.0f", prefix, next.Seconds()))
 			}
 		}
@@ -276,7 +276,7 @@ func (d *dataset) check(c *cluster.Cluster, ttl time.Duration) {
 // copyZero takes the upgrade step for a shared database 0. Numbered databases are converted by their first use.
 func (d *dataset) copyZero(c *cluster.Cluster) {
 	d.t.Helper()
-	if isAtomic, isUsed := d.isAtomic[0]; isAtomic || !isUsed {
+	if isCreated, isUsed := d.isCreated[0]; isCreated || !isUsed {
 		return
 	}
 	awaitRefusal(d.t, c, c.Node(0))
@@ -297,7 +297,7 @@ func (d *dataset) checkTTLs(n *cluster.Node, prefix string, want time.Duration) 
 		}
 		left["HTTP"] = time.Until(expires)
 	}
-	for number := range d.isAtomic {
+	for number := range d.isCreated {
 		seconds, err := doRedis(n, number, "ttl "+prefix+":session")
 		if err == nil {
 			left[fmt.Sprint("database ", number)], err = time.ParseDuration(seconds + "s")

@@ -51,7 +51,7 @@ func (c *counters) awaitProgress() {
 }
 
 // As behind a load balancer, a node has clients only while it is ready.
-func TestAClusterWithOnlyAtomicDatabasesChangesReleasesWithoutAFailedRequest(t *testing.T) {
+func TestAClusterWithOnlyCreatedDatabasesChangesReleasesWithoutAFailedRequest(t *testing.T) {
 	t.Parallel()
 	old := buildPrevious(t)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Binary: old})

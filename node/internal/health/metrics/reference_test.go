@@ -96,7 +96,7 @@ func scrapeEveryMetric(t *testing.T) map[string]*dto.MetricFamily {
 		return []token.Grant{{Role: token.Write, Name: "cache", Prefix: "1/", MaxSize: 1, Evict: true}}
 	})
 	m.Applications.CountDatabase(1, metrics.Traffic{Requests: 1})
-	m.AddAtomicDatabases(func(token.Grant) []metrics.AtomicStats { return make([]metrics.AtomicStats, 1) })
+	m.AddDatabases(func(token.Grant) []metrics.DatabaseStats { return make([]metrics.DatabaseStats, 1) })
 	m.AddCrashes(new(crashes.History).Stats)
 	m.AddIndex(func() metrics.Index { return metrics.Index{} })
 	m.AddPubSub(func() pubsub.Stats { return pubsub.Stats{Disconnects: map[pubsub.Reason]uint64{pubsub.Slow: 1}} })

@@ -7,8 +7,8 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// AtomicStats are the counters and the health of one database on this node.
-type AtomicStats struct {
+// DatabaseStats are the counters and the health of one database on this node.
+type DatabaseStats struct {
 	Transactions, Commits uint64
 	Forwarded             uint64
 	DirectReads           uint64
@@ -17,26 +17,26 @@ type AtomicStats struct {
 	Health                dbhealth.Record
 }
 
-// atomicTotals are the sums for the databases that share a label.
-type atomicTotals struct {
-	AtomicStats
+// databaseTotals are the sums for the databases that share a label.
+type databaseTotals struct {
+	DatabaseStats
 	suspect, unavailable, stalled float64
 }
 
-// AddAtomicDatabases enables the metrics of databases. stats returns those that a token may see, in
+// AddDatabases enables the metrics of databases. stats returns those that a token may see, in
 // ascending order. It must be called at most once, before the first request.
-func (m *Metrics) AddAtomicDatabases(stats func(token.Grant) []AtomicStats) {
-	m.Applications.atomic = stats
+func (m *Metrics) AddDatabases(stats func(token.Grant) []DatabaseStats) {
+	m.Applications.databaseStats = stats
 }
 
-// collectAtomic writes the metrics of the first MaxDatabases databases that the viewer may see, and
+// collectDatabases writes the metrics of the first MaxDatabases databases that the viewer may see, and
 // the sum of the others.
-func (a *Applications) collectAtomic(w metricWriter, viewer token.Grant) {
-	if a.atomic == nil {
+func (a *Applications) collectDatabases(w metricWriter, viewer token.Grant) {
+	if a.databaseStats == nil {
 		return
 	}
-	byLabel := make(map[string]atomicTotals)
-	for _, s := range a.atomic(viewer) {
+	byLabel := make(map[string]databaseTotals)
+	for _, s := range a.databaseStats(viewer) {
 		if s.Health.State == dbhealth.Ordinary && len(s.Health.Warnings) == 0 {
 			continue
 		}

@@ -28,10 +28,10 @@ func (n *sharedNode) wantResponse(t *testing.T, token, request, want string) {
 	}
 }
 
-func TestManagingAndMonitoringAtomicDatabases(t *testing.T) {
+func TestManagingAndMonitoringDatabases(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	for _, path := range []string{"/-/databases", "/-/members", "/-/metrics"} {
 		got := n.askAs(t, shopToken, "GET", path, "")
 		if strings.Contains(got, `"number"`) || strings.Contains(got, `"atomic_databases":`) || strings.Contains(got, `db="9"`) {
@@ -61,17 +61,17 @@ func TestManagingAndMonitoringAtomicDatabases(t *testing.T) {
 	} {
 		n.wantResponse(t, step[0], step[1], step[2])
 	}
-	n.dialAtomicAs(t, adminToken).send("blpop jobs 0")
+	n.dialDatabaseAs(t, adminToken).send("blpop jobs 0")
 	awaitTrue(t, "the metric of a blocked client", func() bool {
 		return strings.Contains(n.askAs(t, monitorToken, "GET", "/-/metrics", ""), `atomic_blocked_clients{db="9"} 1`)
 	})
 }
 
-func TestKeyRoutesInAnAtomicDatabase(t *testing.T) {
+func TestKeyRoutesInADatabase(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
-	n.createAtomic(t, head.Settings{})
-	redis := n.dialAtomicAs(t, adminToken)
+	n.createDatabase(t, head.Settings{})
+	redis := n.dialDatabaseAs(t, adminToken)
 	send := func(status int, method, target, body string, header ...string) (etag string) {
 		t.Helper()
 		response := n.request(t, adminToken, method, target, body, header...)
@@ -132,10 +132,10 @@ func TestKeyRoutesInAnAtomicDatabase(t *testing.T) {
 	want("GET /-/conflicts", `200 "conflicts":[]`)
 }
 
-func TestWatchesAndLocksInAnAtomicDatabase(t *testing.T) {
+func TestWatchesAndLocksInADatabase(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{AnyKeys: true})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	c, err := client.New(client.Config{Servers: []string{b.Address()}})
@@ -160,7 +160,7 @@ func TestWatchesAndLocksInAnAtomicDatabase(t *testing.T) {
 	}
 	defer response.Body.Close()
 	lines := bufio.NewScanner(response.Body)
-	redis := a.dialAtomic(t)
+	redis := a.dialDatabase(t)
 	for _, step := range [][2]string{{"set w first", "first"}, {"mset w second x y", "second"}, {"flushdb", "delete"}} {
 		redis.want(step[0], "OK")
 		for !strings.Contains(lines.Text(), step[1]) {
@@ -171,22 +171,22 @@ func TestWatchesAndLocksInAnAtomicDatabase(t *testing.T) {
 	}
 }
 
-func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
+func TestArchivesDoNotChangeDatabases(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", AnyKeys: true})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	b := run(t, Config{Name: "b", AnyKeys: true})
-	b.createAtomic(t, head.Settings{})
+	b.createDatabase(t, head.Settings{})
 	put := func(n *running, path string) {
 		t.Helper()
 		if got := n.ask(t, "PUT", path, n.cfg.Name); !strings.HasPrefix(got, "20") {
 			t.Fatalf("%s: got %s", path, got)
 		}
 	}
-	// Database 7 is atomic only on a, 8 only on b, and 9 on both. The values of b are newer.
+	// Database 7 exists only on a, 8 only on b, and 9 on both. The values of b are newer.
 	put(a, "/-/databases/7?atomic=true")
 	put(b, "/-/databases/8?atomic=true")
-	b.dialAtomic(t).fill("paged", 1000)
+	b.dialDatabase(t).fill("paged", 1000)
 	keys := []string{"/7/key", "/8/key", "/9/key"}
 	for _, key := range keys {
 		put(a, key)
@@ -224,13 +224,13 @@ func TestArchivesDoNotChangeAtomicDatabases(t *testing.T) {
 func TestANewWatchOmitsFlushedKeys(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{AnyKeys: true})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	c, err := client.New(client.Config{Servers: []string{a.Address()}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	redis := a.dialAtomic(t)
+	redis := a.dialDatabase(t)
 	redis.want(`eval "for i = 1, 600 do redis.call('set', i, 1) end" 0`, "nil")
 	redis.want("keys 1", "[1]") // this waits for the write-backs, so that the next commit trims the head
 	redis.want("del 1", "1")

@@ -18,11 +18,11 @@ import (
 
 var longName = "cart:" + strings.Repeat("товар", 30) + ":end"
 
-func TestAnAtomicDatabaseListsWholeNames(t *testing.T) {
+func TestADatabaseListsWholeNames(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c, other := a.dialAtomic(t), b.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c, other := a.dialDatabase(t), b.dialDatabase(t)
 	listed := "[" + longName + "]"
 	c.want("rpush "+longName+" job", "1")
 	for _, pattern := range []string{"*", "*:end", longName, longName[:250] + "*"} {
@@ -57,8 +57,8 @@ func TestAnAtomicDatabaseListsWholeNames(t *testing.T) {
 func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	shortened := strings.TrimPrefix(client.ShortenName("9/"+longName), "9/")
 	c.want("set "+shortened+" 1", "OK")
 	unused, _ := longname.RecordKey(longname.KeyOf("9/" + longName + "2"))
@@ -78,10 +78,10 @@ func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
 func TestKeyspaceEventsHaveWholeNames(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.want("config set notify-keyspace-events KA", "OK")
-	subscriber := b.dialAtomic(t)
+	subscriber := b.dialDatabase(t)
 	subscriber.want("psubscribe __key*", "...")
 	for _, step := range [][3]string{{"set", " 1", "OK"}, {"del", "", "1"}, {"set", " 2", "OK"}} {
 		c.want(step[0]+" "+longName+step[1], step[2])
@@ -94,8 +94,8 @@ func TestKeyspaceEventsHaveWholeNames(t *testing.T) {
 func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{AnyKeys: true})
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	name := strings.Repeat("k", 300)
 	c.fill(longName, 2500)
 	c.want("set "+name+" value", "OK")
@@ -139,8 +139,8 @@ func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 func TestListingsOmitLongKeysThatAreBeingDeleted(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	writer, reader := a.dialAtomic(t), b.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	writer, reader := a.dialDatabase(t), b.dialDatabase(t)
 	forKeys := func(call string) string {
 		return `eval "for i = 1, 100 do ` + call + ` end return 1" 0 ` + longName
 	}

@@ -13,9 +13,9 @@ import (
 func TestAFlushAfterARejectedSelectDeletesNothing(t *testing.T) {
 	t.Parallel()
 	const blocked = "-NOPERM nothing was flushed..."
-	for _, isAtomic := range []bool{false, true} {
+	for _, isCreated := range []bool{false, true} {
 		n := runShared(t, sharedTokens)
-		if isAtomic {
+		if isCreated {
 			n.awaitStatus(t, adminToken, "PUT /-/databases/1?atomic=true", 200)
 		}
 		for _, start := range [][]string{
@@ -28,7 +28,7 @@ func TestAFlushAfterARejectedSelectDeletesNothing(t *testing.T) {
 			{"auth " + adminToken, "select 1", "select 10000"},
 			{"auth " + adminToken, "select 1", "select cache"},
 		} {
-			t.Log(isAtomic, start)
+			t.Log(isCreated, start)
 			n.dialAs(t, shopToken).want("rpush jobs a", ":1")
 			c := n.dialRedis(t)
 			for _, command := range start {
@@ -46,8 +46,8 @@ func TestOneDeleteClearsMoreThanATransactionMayRead(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Bind: loopback, Data: t.TempDir(), Memory: 256 << 20}
 	n := run(t, cfg)
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
 	c.fill("paged", 1000)
 	keys := " paged"
@@ -58,7 +58,7 @@ func TestOneDeleteClearsMoreThanATransactionMayRead(t *testing.T) {
 	n.stop(t)()
 
 	n = run(t, cfg) // with empty caches
-	c = n.dialAtomic(t)
+	c = n.dialDatabase(t)
 	c.want("del"+keys, "41")
 	c.want("dbsize", "0")
 	awaitTrue(t, "the removal of the values and pages", func() bool {

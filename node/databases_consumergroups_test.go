@@ -11,8 +11,8 @@ import (
 func TestAnEntryWakesOneReaderOfEachGroupOnAnotherNode(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.wantExec("[OK OK]", "xgroup create s g $ mkstream", "xgroup create s other $")
 	first := b.block(t, "xreadgroup group g first block 0 streams s >")
 	second := b.block(t, "xreadgroup group g second block 0 streams s >")
@@ -29,8 +29,8 @@ func TestAnEntryWakesOneReaderOfEachGroupOnAnotherNode(t *testing.T) {
 func TestGroupReadersStopWaitingWhenTheirGroupIsGone(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	for line, want := range map[string]string{
 		"del s": "-NOGROUP...", "xgroup destroy s g": "-NOGROUP...", "rename s t": "-NOGROUP...",
 		"flushdb": "-NOGROUP...", "set s text": "-WRONGTYPE...",
@@ -47,8 +47,8 @@ func TestGroupReadersStopWaitingWhenTheirGroupIsGone(t *testing.T) {
 func TestGroupReadersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	producer := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	producer := a.dialDatabase(t)
 	producer.want("xgroup create s g $ mkstream", "OK")
 	remote := b.block(t, "xreadgroup group g remote block 0 streams s >")
 	for i := range 2 {
@@ -71,10 +71,10 @@ func TestGroupReadersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 func TestIdleGroupReadersDoNotWrite(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.wantExec("[OK 1]", "xgroup create s g $ mkstream", "xgroup createconsumer s g c")
-	watcher := a.dialAtomic(t)
+	watcher := a.dialDatabase(t)
 	watcher.want("watch s", "OK")
 	c.want("xreadgroup group g c streams s >", "nil")
 	c.want("xreadgroup group g c block 20 streams s >", "nil")
@@ -87,8 +87,8 @@ func TestIdleGroupReadersDoNotWrite(t *testing.T) {
 func TestAFailedGroupReadDeliversNothing(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.wantExec("[1-0 OK]", "xadd s 1-0 f v", "xgroup create s g 0")
 	c.want("xreadgroup group g c streams s missing > >", "-NOGROUP...")
 	c.want("xreadgroup group g c streams s >", "[[s [[1-0 [f v]]]]]")

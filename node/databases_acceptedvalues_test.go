@@ -10,22 +10,22 @@ import (
 func TestAcceptedValuesOutliveALowerLimit(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", Memory: mediumNode})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	job := strings.Repeat("j", 2*DefaultMaxValue)
 	largest := strings.Repeat("j", 9<<20) // a sorted set stores it twice, which exceeds the usual limit on writes
-	check := func(c atomicClient, want string, command ...string) {
+	check := func(c databaseClient, want string, command ...string) {
 		t.Helper()
 		if got := c.doRetrying(command...); !strings.HasPrefix(got, want) {
 			t.Fatalf("%.60q: got %.300s, want %.20s", command, got, want)
 		}
 	}
-	check(a.dialAtomic(t), "1", "rpush", "queue", job)
-	check(a.dialAtomic(t), "1", "rpush", "largest", largest)
+	check(a.dialDatabase(t), "1", "rpush", "queue", job)
+	check(a.dialDatabase(t), "1", "rpush", "largest", largest)
 	b := run(t, Config{Name: "b", Memory: smallNode, Join: []string{a.Address()}})
 	awaitTrue(t, "a small member", func() bool { return b.status.Ready() == nil })
-	check(b.dialAtomic(t), "1", "eval", "return redis.call('zadd', 'twice', 1, redis.call('lpop', 'largest'))", "0")
+	check(b.dialDatabase(t), "1", "eval", "return redis.call('zadd', 'twice', 1, redis.call('lpop', 'largest'))", "0")
 	for _, n := range []*running{a, b} {
-		c := n.dialAtomic(t)
+		c := n.dialDatabase(t)
 		check(c, "-TOOLARGE", "rpush", "queue", job)
 		check(c, "-TOOLARGE", "eval", "redis.call('rpush', 'new', ARGV[1])", "0", job)
 		check(c, job, "blmove", "queue", "active", "left", "right", "1")

@@ -12,11 +12,11 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
-// BenchmarkAtomic is for profiling. It sends commands from 64 clients to one of three nodes.
-func BenchmarkAtomic(b *testing.B) {
+// BenchmarkDatabase is for profiling. It sends commands from 64 clients to one of three nodes.
+func BenchmarkDatabase(b *testing.B) {
 	a, _, _ := runThree(b, Config{})
-	a.createAtomic(b, head.Settings{})
-	setup := a.dialAtomic(b)
+	a.createDatabase(b, head.Settings{})
+	setup := a.dialDatabase(b)
 	const fields = 20_000
 	setup.fill("hash", fields)
 	transfer := setup.do("script", "load", "redis.call('decr', KEYS[1]) return redis.call('incr', KEYS[2])")
@@ -32,7 +32,7 @@ func BenchmarkAtomic(b *testing.B) {
 			var sent atomic.Int64
 			var clients sync.WaitGroup
 			for range 64 {
-				c := a.dialAtomic(b)
+				c := a.dialDatabase(b)
 				clients.Go(func() {
 					for sent.Add(1) <= int64(b.N) {
 						if reply := c.do(command()...); strings.HasPrefix(reply, "-") && strings.Contains(reply, " ") {

@@ -9,7 +9,7 @@ import (
 )
 
 // addEntries appends entries of a megabyte to a stream that has the group g. Their only field is named after it.
-func (c atomicClient) addEntries(stream string, count int) {
+func (c databaseClient) addEntries(stream string, count int) {
 	c.want("xgroup create "+stream+" g 0 mkstream", "OK")
 	for i := range count {
 		id := fmt.Sprintf("%d-0", i+1)
@@ -20,8 +20,8 @@ func (c atomicClient) addEntries(stream string, count int) {
 func TestStreamReadsReturnFewerEntriesOnlyAboveTheLimits(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: smallNode}) // a transaction reads at most 20 MB
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	c.addEntries("a", 24)
 	c.addEntries("b", 2)
 	for _, step := range []struct {
@@ -48,8 +48,8 @@ func TestStreamReadsReturnFewerEntriesOnlyAboveTheLimits(t *testing.T) {
 func TestAnOversizedReplyFailsBeforeAnExclusiveRun(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: largeNode})
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	c.addEntries("a", 70)
 	// Maintenance commits too, and so does a read that takes seconds, but an exclusive run always does.
 	awaitTrue(t, "a failure without a commit", func() bool {

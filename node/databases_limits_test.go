@@ -25,8 +25,8 @@ func (r *running) transact(t *testing.T, f func(*engine.Tx)) {
 func TestLookupsInPagedSetsAreLimited(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.want(`eval "for i = 1, 2000 do redis.call('sadd', 's', i) end" 0`, "nil")
 	c.want("sintercard 3 s s s", "2000")
 	c.want("sintercard 2000"+strings.Repeat(" s", 2000), "-TOOLARGE ...")
@@ -35,7 +35,7 @@ func TestLookupsInPagedSetsAreLimited(t *testing.T) {
 func TestDecodedMembersAreLimited(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Memory: mediumNode})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	list := engine.Value{Exists: true, ContentType: collection.List.ContentType()}
 	list.Bytes = []byte("[1" + strings.Repeat(",1", 199_999) + "]")
 	var reads []string
@@ -43,7 +43,7 @@ func TestDecodedMembersAreLimited(t *testing.T) {
 		a.transact(t, func(tx *engine.Tx) { tx.Put(fmt.Sprint("9/", i), list) })
 		reads = append(reads, fmt.Sprint("llen ", i))
 	}
-	c := a.dialAtomic(t)
+	c := a.dialDatabase(t)
 	reply := c.untilServed(func() string {
 		c.want("multi", "OK")
 		for _, read := range reads {

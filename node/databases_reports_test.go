@@ -25,11 +25,11 @@ func TestEveryFormOfListPopLetsTheWorkerRecordItsJob(t *testing.T) {
 		tokens += fmt.Sprintf("write token-of-the-worker-number-%d prefix=9/%[1]d: max-size=64KiB\n", i)
 	}
 	n := runShared(t, tokens)
-	n.createAtomic(t, head.Settings{})
-	admin := n.dialAtomicAs(t, adminToken)
+	n.createDatabase(t, head.Settings{})
+	admin := n.dialDatabaseAs(t, adminToken)
 	for i, pop := range pops {
 		admin.want(fmt.Sprintf("rpush %d:jobs job %s job", i, strings.Repeat("j", 62<<10)), "3")
-		worker := n.dialAtomicAs(t, fmt.Sprint("token-of-the-worker-number-", i))
+		worker := n.dialDatabaseAs(t, fmt.Sprint("token-of-the-worker-number-", i))
 		record := fmt.Sprintf("hset %d:started job 1", i)
 		worker.want(record, "-OOM ...")
 		runExample(worker.redisClient, pop, "$A", fmt.Sprint(i, ":jobs"), "$B", fmt.Sprint(i, ":busy"))
@@ -39,11 +39,11 @@ func TestEveryFormOfListPopLetsTheWorkerRecordItsJob(t *testing.T) {
 	}
 }
 
-func TestScriptsAboveTheLimitsAreReportedInAnAtomicDatabase(t *testing.T) {
+func TestScriptsAboveTheLimitsAreReported(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	const script = `eval "local n = 0 for i = 1, 200 do n = n + #string.rep('r', 500000 + i) end" 0`
 	c.want(script, unserved+"the script exceeded its memory limit...")
 	c.wantExec(unserved+"the script exceeded its memory limit...", script)
@@ -61,8 +61,8 @@ func TestTheBusiestKeysIncludeThoseOfScriptsAndBlockingPops(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
 	n.quotas.HotKeys.SamplesAll = true
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	c.fill("paged", 1000) // its pages are not client keys
 	c.want(`eval "redis.call('get', 'paused') return redis.call('rpush', 'queue', 'a', 'b')" 0`, "2")
 	c.want("brpop queue 1", "[queue b]")
@@ -87,8 +87,8 @@ func countSlots(l *backpressure.Limiter) (slots int64) {
 func TestTransactionsRaiseTheWriteLimit(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	initial := countSlots(n.limits.Writes) // its last request has to wait, which lets the limit grow
 	awaitTrue(t, "a higher limit", func() bool {
 		c.want("set k v", "OK")
@@ -96,11 +96,11 @@ func TestTransactionsRaiseTheWriteLimit(t *testing.T) {
 	})
 }
 
-func TestTheSlowLogHasTheCommandsOfAnAtomicTransaction(t *testing.T) {
+func TestTheSlowLogHasTheCommandsOfATransaction(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	c.want("config set slowlog-log-slower-than 1", "OK")
 	c.wantExec("[1]", "incr counted")
 	if got := c.do("slowlog", "get"); !strings.Contains(got, "[incr counted]") {
@@ -111,8 +111,8 @@ func TestTheSlowLogHasTheCommandsOfAnAtomicTransaction(t *testing.T) {
 func TestAPipelineKeepsItsOrderAcrossDatabases(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, head.Settings{})
-	c := n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	c := n.dialDatabase(t)
 	c.send("set k first", "select 0", "get k", "set k second", "select 9", "get k", "flushall", "select 0", "get k")
 	for _, want := range []string{"OK", "OK", "nil", "OK", "OK", "first", "OK", "OK", "nil"} {
 		c.wantNext(want)

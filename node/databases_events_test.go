@@ -24,10 +24,10 @@ func (r *running) awaitPages(t *testing.T, exist bool) {
 func TestKeyspaceEventsNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.want("config set notify-keyspace-events KA", "OK")
-	subscriber := b.dialAtomic(t)
+	subscriber := b.dialDatabase(t)
 	subscriber.want("psubscribe __key*", "...")
 	wantEvent := func(event string) {
 		t.Helper()
@@ -60,8 +60,8 @@ func TestKeyspaceEventsNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 func TestWatchesNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.fill("big", 500)
 	b.awaitPages(t, true)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

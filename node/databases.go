@@ -99,12 +99,12 @@ func (n *Node) databaseHealth() []dbhealth.Record {
 	return n.databases.Catalogue.Health(n.databases.Store.Local())
 }
 
-// readAtomicStats returns the current values for metrics.Metrics.AddAtomicDatabases.
-func (n *Node) readAtomicStats(viewer token.Grant) (all []metrics.AtomicStats) {
+// readDatabaseStats returns the current values for metrics.Metrics.AddDatabases.
+func (n *Node) readDatabaseStats(viewer token.Grant) (all []metrics.DatabaseStats) {
 	used := n.databases.Engine.Stats()
 	for _, health := range dbhealth.Visible(viewer, n.databaseHealth()) {
 		stats := used[health.Number]
-		all = append(all, metrics.AtomicStats{
+		all = append(all, metrics.DatabaseStats{
 			Health:       health,
 			Transactions: stats.Transactions,
 			Commits:      stats.Commits,

@@ -12,7 +12,7 @@ import (
 )
 
 // wantPipeline sends commands in one write, and checks their replies. Both are separated by ", ".
-func (c atomicClient) wantPipeline(commands, replies string) {
+func (c databaseClient) wantPipeline(commands, replies string) {
 	c.t.Helper()
 	c.send(strings.Split(commands, ", ")...)
 	for want := range strings.SplitSeq(replies, ", ") {
@@ -33,7 +33,7 @@ func (r *rivals) isUsable(node int, database string) bool {
 
 // throughEachNode runs a scenario through the owner and through a node that forwards to it. The
 // subscriber listens to the channel that is named like the key.
-func (r *rivals) throughEachNode(scenario func(node int, key string, subscriber atomicClient)) {
+func (r *rivals) throughEachNode(scenario func(node int, key string, subscriber databaseClient)) {
 	r.untilForwarded(1, func(sender int, key string) {
 		for _, node := range []int{sender, 1 - sender} {
 			key := fmt.Sprint(key, "n", node)
@@ -53,7 +53,7 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 		"incr NAME, publish NAME #":                    "#, ...",
 		"multi, incr NAME, publish NAME #, ping, exec": "OK, QUEUED, QUEUED, QUEUED, [# ... PONG]",
 	} {
-		r.throughEachNode(func(node int, key string, subscriber atomicClient) {
+		r.throughEachNode(func(node int, key string, subscriber databaseClient) {
 			repeat := func(text string) (all []string) {
 				for i := range steps {
 					expanded := strings.NewReplacer("NAME", key, "#", fmt.Sprint(i+1)).Replace(text)
@@ -93,7 +93,7 @@ func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 		"watch NAME, set NAME 1, " + begin + "exec": "OK, OK, " + beginQueued + "nil",
 		"multi, incr outsideOfTheScope, exec":       "OK, QUEUED, [-NOPERM ...",
 	} {
-		r.throughEachNode(func(node int, key string, _ atomicClient) {
+		r.throughEachNode(func(node int, key string, _ databaseClient) {
 			subscriber := r.dial(1-node, shopToken) // each scope has its own channels
 			subscriber.want("subscribe "+key, "[subscribe "+key+" 1]")
 			commands := "multi, incr NAME, publish NAME 1, exec, publish NAME 2, " + failure +
@@ -117,7 +117,7 @@ func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T)
 	const commands = script + "1, publish NAME 2, multi, publish NAME 3, " + script + "4, exec, " +
 		"multi, publish NAME 5, client getname, exec, incr NAME, select 1, publish NAME 6, " + script + "7, " +
 		"select 9, incr NAME, publish NAME 8, blpop nothing 0"
-	r.throughEachNode(func(node int, key string, subscriber atomicClient) {
+	r.throughEachNode(func(node int, key string, subscriber databaseClient) {
 		c := r.dial(node, adminToken)
 		defer c.Close()
 		c.send(strings.Split(strings.ReplaceAll(commands, "NAME", key), ", ")...)
@@ -130,12 +130,12 @@ func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T)
 func TestAMessageWaitsForTheWritesBeforeIt(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	n.createAtomic(t, head.Settings{})
-	subscriber, other := n.dialAtomic(t), n.dialAtomic(t)
+	n.createDatabase(t, head.Settings{})
+	subscriber, other := n.dialDatabase(t), n.dialDatabase(t)
 	subscriber.want("subscribe news", "[subscribe news 1]")
 	other.want("set warm 1", "OK")
 	for _, commands := range []string{"incr k, publish news late", "multi, incr k, publish news late, exec"} {
-		writer := n.dialAtomic(t)
+		writer := n.dialDatabase(t)
 		whileOccupied := sync.OnceFunc(func() {
 			writer.send(strings.Split(commands, ", ")...)
 			awaitTrue(t, "the admission of the write", func() bool { return n.limits.Writes.Used() > 0 })

@@ -15,7 +15,7 @@ import (
 func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	c := b.newClient(t, "")
 	var view client.Members
 	reports := func(want ...int) func() bool {

@@ -10,16 +10,16 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-func (n *sharedNode) dialAtomicAs(t *testing.T, token string) atomicClient {
+func (n *sharedNode) dialDatabaseAs(t *testing.T, token string) databaseClient {
 	t.Helper()
-	c := atomicClient{n.dialAs(t, token)}
+	c := databaseClient{n.dialAs(t, token)}
 	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
 	c.want("select 9", "OK")
 	return c
 }
 
 // wantDrainable checks that a full database rejects growth, and lets a worker process the list "waiting".
-func (c atomicClient) wantDrainable(t *testing.T) {
+func (c databaseClient) wantDrainable(t *testing.T) {
 	t.Helper()
 	// A new worker can register, until it has used up the allowance of 256 KiB.
 	for i := range 4 {
@@ -42,8 +42,8 @@ func (c atomicClient) wantDrainable(t *testing.T) {
 func TestAFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens+"write "+cacheToken+" name=jobs db=9 max-size=1MiB\n")
-	n.createAtomic(t, head.Settings{Redeliver: true})
-	c := n.dialAtomicAs(t, cacheToken)
+	n.createDatabase(t, head.Settings{Redeliver: true})
+	c := n.dialDatabaseAs(t, cacheToken)
 	c.want("set small x", "OK")
 	job := "job" + strings.Repeat("j", 30<<10)
 	pushed := 0
@@ -66,8 +66,8 @@ func TestAFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
 func TestAFullIndexAllowsDraining(t *testing.T) {
 	t.Parallel()
 	n := runSmall(t, smallIndex)
-	n.createAtomic(t, head.Settings{Redeliver: true})
-	c := n.dialAtomicAs(t, adminToken)
+	n.createDatabase(t, head.Settings{Redeliver: true})
+	c := n.dialDatabaseAs(t, adminToken)
 	c.want("set small x", "OK")
 	c.want("rpush waiting job job job job job job", "6")
 	for i := 0; n.store.IndexMemory().Used <= smallIndex; i++ {
@@ -83,16 +83,16 @@ func TestAFullIndexAllowsDraining(t *testing.T) {
 func TestAFullQuotaAllowsRecordingAJobAndLargeRemovals(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens+"write "+cacheToken+" name=jobs db=9 max-size=6MiB\n")
-	n.createAtomic(t, head.Settings{})
-	admin := n.dialAtomicAs(t, adminToken)
+	n.createDatabase(t, head.Settings{})
+	admin := n.dialDatabaseAs(t, adminToken)
 	job := strings.Repeat("j", 300<<10)
 	admin.do("rpush", "jobs", job)
 	admin.want(`eval "for i = 1, 1000 do local v = string.rep('v', 3000) `+
 		`redis.call('rpush', 'log', v) redis.call('xadd', 'events', '*', 'f', v) end" 0`, "nil")
 	admin.want("keys jobs", "[jobs]") // this waits for the write-backs
-	c := n.dialAtomicAs(t, cacheToken)
+	c := n.dialDatabaseAs(t, cacheToken)
 	c.want("hset unacked 1 job", "-OOM ...")
-	n.dialAtomicAs(t, cacheToken).want("brpop jobs 1", "[jobs j...]")
+	n.dialDatabaseAs(t, cacheToken).want("brpop jobs 1", "[jobs j...]")
 	c.want("lpush jobs new", "-OOM ...")
 	if got := c.do("hset", "unacked", "1", job); got != "1" {
 		t.Errorf("recording the job: got %s, want 1", got)

@@ -20,13 +20,13 @@ import (
 )
 
 // dialZero returns a connection to database 0.
-func (r *running) dialZero(t testing.TB) atomicClient {
+func (r *running) dialZero(t testing.TB) databaseClient {
 	t.Helper()
-	return atomicClient{r.dialRedis(t)}
+	return databaseClient{r.dialRedis(t)}
 }
 
 // retry repeats a command for as long as it fails with TRYAGAIN, and checks its reply.
-func (c atomicClient) retry(line, want string) {
+func (c databaseClient) retry(line, want string) {
 	c.t.Helper()
 	got := c.untilServed(func() string {
 		c.send(line)
@@ -38,14 +38,14 @@ func (c atomicClient) retry(line, want string) {
 }
 
 // doRetrying is like do, but repeats the command for as long as it fails with TRYAGAIN.
-func (c atomicClient) doRetrying(args ...string) string {
+func (c databaseClient) doRetrying(args ...string) string {
 	c.t.Helper()
 	return c.untilServed(func() string { return c.do(args...) })
 }
 
 // untilServed returns the first reply of request that is not TRYAGAIN. It retries on a new connection, because a node
 // that is not ready closes the old one.
-func (c atomicClient) untilServed(request func() string) (reply string) {
+func (c databaseClient) untilServed(request func() string) (reply string) {
 	c.t.Helper()
 	cluster.Await(c.t, time.Minute, "a reply other than TRYAGAIN", func() error {
 		if reply = request(); !strings.HasPrefix(reply, "-TRYAGAIN") {
@@ -57,7 +57,7 @@ func (c atomicClient) untilServed(request func() string) (reply string) {
 	return reply
 }
 
-func (c atomicClient) reconnect() {
+func (c databaseClient) reconnect() {
 	setup := c.setup
 	conn, err := net.Dial("tcp", c.RemoteAddr().String())
 	c.Close()
@@ -124,7 +124,7 @@ func TestDatabaseZeroHasItsOwnKeys(t *testing.T) {
 	c.retry("get shared", "nil")
 }
 
-func TestKeyspaceNotificationsOfAnAtomicDatabaseZero(t *testing.T) {
+func TestKeyspaceNotificationsOfDatabaseZero(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{AtomicDatabases: []string{"0"}})
 	c := a.dialZero(t)
@@ -225,7 +225,7 @@ func TestListedDatabasesSurviveARestartWithoutAMember(t *testing.T) {
 	c.dialZero(t).retry("msetnx a 1 b 2", "1")
 }
 
-func TestScopesInAnAtomicDatabaseZero(t *testing.T) {
+func TestScopesInDatabaseZero(t *testing.T) {
 	t.Parallel()
 	const zero, shop = "token-of-database-zero", "token-of-the-shop-prefix"
 	dir := t.TempDir()

@@ -34,7 +34,7 @@ func listedSizes(t *testing.T, response string) map[string]int64 {
 func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens)
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	c := n.dialDatabase(t, adminToken, 9)
 	c.want("set small abc", "OK")
 	c.fill("big", 1000) // of 200 bytes each
@@ -63,8 +63,8 @@ func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
 
 func TestLongKeysAreNotReportedAsRenamed(t *testing.T) {
 	t.Parallel()
-	r := runWithAtomic(t)
-	c := r.dialAtomic(t)
+	r := runWithDatabase9(t)
+	c := r.dialDatabase(t)
 	c.want(`eval "for i = 1, 300 do redis.call('set', 'job' .. i, i) end" 0`, "nil")
 	c.want("set "+strings.Repeat("string", 60)+" v", "OK")
 	c.fill(strings.Repeat("queue", 60), 100)
@@ -91,8 +91,8 @@ func (c *readCounter) Get(key string) (replication.Record, error) {
 
 func TestMeasuringCollectionsDoesNotReadOtherRecords(t *testing.T) {
 	t.Parallel()
-	r := runWithAtomic(t)
-	c := r.dialAtomic(t)
+	r := runWithDatabase9(t)
+	c := r.dialDatabase(t)
 	c.want(`eval "for i = 1, 300 do redis.call('set', 'job' .. i, i) end" 0`, "nil")
 	c.fill("queue", 100)
 	store := &readCounter{Store: r.store}
@@ -127,11 +127,11 @@ func TestMeasuringCollectionsDoesNotReadOtherRecords(t *testing.T) {
 	}
 }
 
-func TestTheDatabasesPageKnowsAnAtomicDatabaseZero(t *testing.T) {
+func TestTheDatabasesPageKnowsDatabaseZero(t *testing.T) {
 	t.Parallel()
 	r := run(t, Config{AtomicDatabases: []string{"0-15"}})
 	awaitTrue(t, "the databases", func() bool { return len(dbhealth.Numbers(r.databaseHealth(), dbhealth.Ready)) == 16 })
-	c := r.dialAtomic(t)
+	c := r.dialDatabase(t)
 	c.want("select 0", "OK")
 	awaitTrue(t, "a write", func() bool { return c.do("set", "k", "v") == "OK" })
 	c.fill("queue", 100)
@@ -142,9 +142,9 @@ func TestTheDatabasesPageKnowsAnAtomicDatabaseZero(t *testing.T) {
 }
 
 // dialDatabase returns a connection with a token to a database.
-func (n *sharedNode) dialDatabase(t *testing.T, token string, database int) atomicClient {
+func (n *sharedNode) dialDatabase(t *testing.T, token string, database int) databaseClient {
 	t.Helper()
-	c := atomicClient{n.dialRedis(t)}
+	c := databaseClient{n.dialRedis(t)}
 	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
 	c.want("auth "+token, "OK")
 	c.want(fmt.Sprint("select ", database), "OK")
@@ -156,7 +156,7 @@ var markup = regexp.MustCompile(`(\s|<[^>]*>)+`)
 func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, redisTokens)
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	for _, number := range []int{1, 2, 3, 4, 7} {
 		if _, err := n.databases.Catalogue.Create(t.Context(), number, head.Settings{}); err != nil {
 			t.Fatal(err)

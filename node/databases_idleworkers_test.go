@@ -9,10 +9,10 @@ import (
 // A node admits 512 writes at a time, so the final push also shows that waiters hold no admission slot.
 func TestAThousandIdleWorkersWriteNothing(t *testing.T) {
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{Redeliver: true})
-	workers := make([]atomicClient, 1000)
+	a.createDatabase(t, head.Settings{Redeliver: true})
+	workers := make([]databaseClient, 1000)
 	for i := range workers {
-		workers[i] = b.dialAtomic(t)
+		workers[i] = b.dialDatabase(t)
 	}
 	written := func() [2]int64 {
 		return [2]int64{a.store.BytesWritten() + b.store.BytesWritten(), int64(a.syncs.Load() + b.syncs.Load())}
@@ -32,6 +32,6 @@ func TestAThousandIdleWorkersWriteNothing(t *testing.T) {
 		w.send("brpop urgent queue 0")
 	}
 	b.awaitWaiters(t, int64(len(workers)))
-	b.dialAtomic(t).want("lpush queue job", "1")
+	b.dialDatabase(t).want("lpush queue job", "1")
 	b.awaitWaiters(t, int64(len(workers)-1))
 }

@@ -17,12 +17,12 @@ import (
 type rivals struct {
 	t        *testing.T
 	nodes    [2]*running
-	admin    [2]atomicClient
+	admin    [2]databaseClient
 	attempts int
 }
 
-func (r *rivals) dial(node int, token string) atomicClient {
-	c := atomicClient{r.nodes[node].dialRedis(r.t)}
+func (r *rivals) dial(node int, token string) databaseClient {
+	c := databaseClient{r.nodes[node].dialRedis(r.t)}
 	_ = c.SetDeadline(time.Now().Add(10 * time.Minute))
 	c.want("auth "+token, "OK")
 	c.want("select 9", "OK")
@@ -84,9 +84,9 @@ func startRivals(t *testing.T, settings head.Settings) *rivals {
 			return view.Synced && view.InForce(view.Self) && len(view.Others) == 1 && view.Others[0].Synced
 		})
 	}
-	a.createAtomic(t, settings)
+	a.createDatabase(t, settings)
 	r := &rivals{t: t, nodes: [2]*running{a, b}}
-	r.admin = [2]atomicClient{r.dial(0, adminToken), r.dial(1, adminToken)}
+	r.admin = [2]databaseClient{r.dial(0, adminToken), r.dial(1, adminToken)}
 	return r
 }
 
@@ -156,7 +156,7 @@ func TestForwardedCommandsBehaveLikeLocalOnes(t *testing.T) {
 }
 
 // block sends a command on a new connection, and returns once it has found nothing.
-func (r *rivals) block(node int, line string) atomicClient {
+func (r *rivals) block(node int, line string) databaseClient {
 	c := r.dial(node, adminToken)
 	c.send(line)
 	r.nodes[node].awaitWaiters(r.t, 1)

@@ -12,13 +12,13 @@ import (
 )
 
 // block sends a blocking command on a new connection, and waits until it has found nothing.
-func (r *running) block(t *testing.T, line string) atomicClient {
+func (r *running) block(t *testing.T, line string) databaseClient {
 	t.Helper()
-	c := r.dialAtomic(t)
+	c := r.dialDatabase(t)
 	before := r.databases.Engine.Stats()[9].Waiters
 	c.send(line)
 	r.awaitWaiters(t, before+1)
-	r.dialAtomic(t).want("exists nothing", "0")
+	r.dialDatabase(t).want("exists nothing", "0")
 	return c
 }
 
@@ -38,14 +38,14 @@ func (r *running) awaitHolds(t *testing.T, want int) {
 func TestAPushWakesWaitersOnAnotherNodeInOrder(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	first := b.block(t, "blpop other queue 0")
 	second := b.block(t, "blmove queue next left right 0")
 	third := b.block(t, "blmpop 0 1 queue left count 5")
 	chained := a.block(t, "brpop next 0")
 	scored := b.block(t, "bzpopmin scores 0")
 	reader := b.block(t, "xread block 0 streams events $")
-	c := a.dialAtomic(t)
+	c := a.dialDatabase(t)
 	c.want("set scores wrong-type", "OK")
 	c.want("rpush queue 1 2 3 4", "4")
 	first.wantNext("[queue 1]")
@@ -60,8 +60,8 @@ func TestAPushWakesWaitersOnAnotherNodeInOrder(t *testing.T) {
 func TestBlockingCommandsInPipelinesTransactionsAndScripts(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.wantExec("[nil nil]", "blpop queue 0", "brpoplpush queue other 0")
 	c.want(`eval "return redis.call('brpop', 'queue', 0)" 0`, "nil")
 	c.want("blpop queue 0.05", "nil")
@@ -70,7 +70,7 @@ func TestBlockingCommandsInPipelinesTransactionsAndScripts(t *testing.T) {
 	c.wantNext("1")
 	a.awaitWaiters(t, 1)
 	c.send("incr n")
-	a.dialAtomic(t).wantExec("[1 1]", "get n", "lpush queue job")
+	a.dialDatabase(t).wantExec("[1 1]", "get n", "lpush queue job")
 	c.wantNext("[queue job]")
 	c.wantNext("2")
 	c.wantNext("3")
@@ -79,7 +79,7 @@ func TestBlockingCommandsInPipelinesTransactionsAndScripts(t *testing.T) {
 func TestWaitersAreReleasedWithoutTakingElements(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	_ = a.block(t, "brpop queue 0").Close()
 	a.awaitWaiters(t, 0)
 	drained := b.block(t, "brpop queue 0")
@@ -87,7 +87,7 @@ func TestWaitersAreReleasedWithoutTakingElements(t *testing.T) {
 		t.Fatal(err)
 	}
 	drained.wantNext("closed")
-	c := a.dialAtomic(t)
+	c := a.dialDatabase(t)
 	c.want("lpush queue job", "1")
 	c.want("llen queue", "1")
 	isolated := a.block(t, "brpop empty 0")
@@ -98,7 +98,7 @@ func TestWaitersAreReleasedWithoutTakingElements(t *testing.T) {
 func TestWaitersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	remote := b.block(t, "brpop queue 0")
 	for range 2 {
 		local := a.block(t, "brpop queue 0")
@@ -108,7 +108,7 @@ func TestWaitersOnTheProducersNodeDoNotStarveOthers(t *testing.T) {
 			}
 		}()
 	}
-	producer := a.dialAtomic(t)
+	producer := a.dialDatabase(t)
 	awaitTrue(t, "the remote waiter's turn", func() bool {
 		a.awaitWaiters(t, 2)
 		producer.want("lpush queue job", "...")
@@ -123,8 +123,8 @@ func TestPopsAreRedeliveredUnlessDeliveredOrDeleted(t *testing.T) {
 	}
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{Redeliver: true})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{Redeliver: true})
+	c := a.dialDatabase(t)
 	c.want("rpush queue 1 2 3 4 5", "5")
 	c.want("blpop queue 0", "[queue 1]")
 	a.awaitHolds(t, 0)
@@ -134,7 +134,7 @@ func TestPopsAreRedeliveredUnlessDeliveredOrDeleted(t *testing.T) {
 	c.do("rpush", "large", strings.Repeat("x", 500_000))
 
 	// This client reads nothing, so its machine never acknowledges the end of the replies.
-	stuck := a.dialAtomic(t)
+	stuck := a.dialDatabase(t)
 	_ = stuck.Conn.(*net.TCPConn).SetReadBuffer(4096)
 	stuck.send("rpop large", "lpop queue 2", "lmpop 1 queue left", "rpop deleted", "zpopmin scores")
 	a.awaitHolds(t, 5)
@@ -151,8 +151,8 @@ func TestARevokedTokenReleasesItsWaiter(t *testing.T) {
 	t.Parallel()
 	const admin = "admin " + adminToken + "\n"
 	n := runShared(t, admin+"write "+shopToken+" db=9\n")
-	n.createAtomic(t, head.Settings{})
-	waiter := atomicClient{n.dialAs(t, shopToken)}
+	n.createDatabase(t, head.Settings{})
+	waiter := databaseClient{n.dialAs(t, shopToken)}
 	waiter.send("brpop queue 0")
 	n.awaitWaiters(t, 1)
 	n.reload(t, admin)
@@ -163,7 +163,7 @@ func TestARevokedTokenReleasesItsWaiter(t *testing.T) {
 func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, sharedTokens+"write "+cacheToken+" prefix=9/part\n")
-	n.createAtomic(t, head.Settings{Redeliver: true})
+	n.createDatabase(t, head.Settings{Redeliver: true})
 	n.transact(t, func(tx *engine.Tx) {
 		for _, key := range []string{"9/jobs", "9/http1", "9/part1"} {
 			tx.Hold(key, []byte("invalid, so it is never redelivered"), 0)
@@ -180,7 +180,7 @@ func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
 	wantHolds(3)
 	t.Log(n.askAs(t, adminToken, "DELETE", "/-/keys?prefix=9/http", ""))
 	wantHolds(2)
-	n.dialAtomicAs(t, cacheToken).wantExec("[OK]", "flushdb")
+	n.dialDatabaseAs(t, cacheToken).wantExec("[OK]", "flushdb")
 	wantHolds(1)
 	outside.want("del jobs", ":1")
 	wantHolds(0)
@@ -190,16 +190,16 @@ func TestHoldsSurviveEditsButNotDeletionsByPrefix(t *testing.T) {
 func TestInfoCountsAWaiterOnceItHasItsPlace(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	operator := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	operator := a.dialDatabase(t)
 	awaitBlocked := func(count int) {
 		t.Helper()
 		line := fmt.Sprintf("blocked_clients:%d\r\n", count)
 		awaitTrue(t, line, func() bool { return strings.Contains(operator.do("info", "clients"), line) })
 	}
-	waiters := make([]atomicClient, 10)
+	waiters := make([]databaseClient, 10)
 	for i := range waiters {
-		waiters[i] = a.dialAtomic(t)
+		waiters[i] = a.dialDatabase(t)
 		waiters[i].send("blpop queue 0")
 		awaitBlocked(i + 1)
 	}

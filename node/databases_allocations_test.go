@@ -11,11 +11,11 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 )
 
-func TestAPipelinedAtomicGetMakesFewAllocations(t *testing.T) {
+func TestAPipelinedGetMakesFewAllocations(t *testing.T) {
 	const keys, limit = 64, 8
 	a, _, _ := runThree(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	var pipeline []byte
 	for i := range keys {
 		c.do("set", strconv.Itoa(i), "value")

@@ -17,8 +17,8 @@ import (
 	"github.com/protocol7/snakes/test/support/resptest"
 )
 
-// createAtomic creates database 9.
-func (r *running) createAtomic(t testing.TB, settings head.Settings) {
+// createDatabase creates database 9.
+func (r *running) createDatabase(t testing.TB, settings head.Settings) {
 	t.Helper()
 	awaitTrue(t, "a ready node", func() bool { return r.status.Ready() == nil })
 	// On a busy machine, a member can miss a deadline. Create is idempotent.
@@ -32,19 +32,19 @@ func (r *running) createAtomic(t testing.TB, settings head.Settings) {
 	})
 }
 
-// atomicClient is a connection to database 9.
-type atomicClient struct{ *redisClient }
+// databaseClient is a connection to database 9.
+type databaseClient struct{ *redisClient }
 
-func (r *running) dialAtomic(t testing.TB) atomicClient {
+func (r *running) dialDatabase(t testing.TB) databaseClient {
 	t.Helper()
-	c := atomicClient{r.dialRedis(t)}
+	c := databaseClient{r.dialRedis(t)}
 	_ = c.SetDeadline(time.Now().Add(3 * time.Minute))
 	c.want("select 9", "OK")
 	return c
 }
 
 // send sends inline commands without reading their replies.
-func (c atomicClient) send(lines ...string) {
+func (c databaseClient) send(lines ...string) {
 	c.t.Helper()
 	if _, err := io.WriteString(c, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
 		c.t.Error(err)
@@ -52,7 +52,7 @@ func (c atomicClient) send(lines ...string) {
 }
 
 // next returns the next reply, such as "OK", "nil", "-ERR ..." or "[a 1]". It returns "closed" at the end.
-func (c atomicClient) next() string {
+func (c databaseClient) next() string {
 	reply, err := resptest.Read(c.in)
 	if errors.Is(err, io.EOF) {
 		return "closed"
@@ -79,7 +79,7 @@ func plainReply(r resptest.Reply) string {
 }
 
 // wantNext checks the next reply. "..." in want matches any text.
-func (c atomicClient) wantNext(want string) {
+func (c databaseClient) wantNext(want string) {
 	c.t.Helper()
 	if got := c.next(); !matchesReply(got, want) {
 		c.t.Errorf("got %.300s, want %s", got, want)
@@ -92,7 +92,7 @@ func matchesReply(got, want string) bool {
 	return got == want || isPattern && strings.HasPrefix(got, start) && strings.HasSuffix(got, end)
 }
 
-func (c atomicClient) want(line, want string) {
+func (c databaseClient) want(line, want string) {
 	c.t.Helper()
 	c.send(line)
 	c.wantNext(want)
@@ -101,13 +101,13 @@ func (c atomicClient) want(line, want string) {
 	}
 }
 
-func (c atomicClient) do(args ...string) string {
+func (c databaseClient) do(args ...string) string {
 	_, _ = c.Write(redis.AppendCommand(nil, args...)) // the read reports an error
 	return c.next()
 }
 
 // wantExec runs commands in a transaction, and checks the reply to EXEC.
-func (c atomicClient) wantExec(want string, lines ...string) {
+func (c databaseClient) wantExec(want string, lines ...string) {
 	c.t.Helper()
 	c.want("multi", "OK")
 	for _, line := range lines {
@@ -117,7 +117,7 @@ func (c atomicClient) wantExec(want string, lines ...string) {
 }
 
 // fill adds the fields 0 to count-1 to a hash.
-func (c atomicClient) fill(key string, count int) {
+func (c databaseClient) fill(key string, count int) {
 	c.t.Helper()
 	script := "for i = 0, ARGV[1] - 1 do redis.call('hset', KEYS[1], i, string.rep('v', 200)) end return 1"
 	if got := c.do("eval", script, "1", key, fmt.Sprint(count)); got != "1" {
@@ -144,12 +144,12 @@ func (r *running) countRecords(prefix string) (count int) {
 	return count
 }
 
-func TestAtomicCommandsOnSeveralKeys(t *testing.T) {
+func TestCommandsOnSeveralKeys(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	x := a.dialAtomic(t)
-	y := b.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	x := a.dialDatabase(t)
+	y := b.dialDatabase(t)
 	x.want("msetnx a 1 b 2", "1")
 	y.want("msetnx b 3 c 4", "0")
 	x.want("mget a b c", "[1 2 nil]")
@@ -175,11 +175,11 @@ func TestAtomicCommandsOnSeveralKeys(t *testing.T) {
 	x.want("exists lost", "0")
 }
 
-func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
+func TestErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Memory: smallNode})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.wantExec("[OK -WRONGTYPE ... 2]", "set a 1", "lpush a x", "incr a")
 	c.want(`eval "redis.call('incr', 'a'); error('stop')" 0`, "-ERR ...")
 	c.want("get a", "3")
@@ -200,12 +200,12 @@ func TestAtomicErrorsKeepEarlierWritesAndLimitsKeepNone(t *testing.T) {
 	c.want("dbsize", "2")
 }
 
-func TestAtomicWatchCoversAllKeys(t *testing.T) {
+func TestWatchCoversAllKeys(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	watcher := a.dialAtomic(t)
-	rival := b.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	watcher := a.dialDatabase(t)
+	rival := b.dialDatabase(t)
 	for change, want := range map[string]string{
 		"get b":       "[OK]",
 		"set other 1": "[OK]",
@@ -221,14 +221,14 @@ func TestAtomicWatchCoversAllKeys(t *testing.T) {
 	}
 }
 
-func TestAtomicTransfersKeepTheirTotal(t *testing.T) {
+func TestTransfersKeepTheirTotal(t *testing.T) {
 	t.Parallel()
 	nodes := runCluster(t, Config{}, "a", "b", "c")
-	nodes[0].createAtomic(t, head.Settings{})
+	nodes[0].createDatabase(t, head.Settings{})
 	const total = "local sum = 0; for i = 0, 9 do sum = sum + (redis.call('get', i) or 0) end return sum"
 	var clients sync.WaitGroup
 	for n := range 9 {
-		c := nodes[n%3].dialAtomic(t)
+		c := nodes[n%3].dialDatabase(t)
 		clients.Go(func() {
 			for i := range 30 {
 				c.wantExec("[...]", fmt.Sprint("incr ", n), fmt.Sprint("decr ", i%10), "incr transfers")
@@ -239,14 +239,14 @@ func TestAtomicTransfersKeepTheirTotal(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	nodes[1].dialAtomic(t).want("get transfers", "270")
+	nodes[1].dialDatabase(t).want("get transfers", "270")
 }
 
 func TestKeysOfADatabaseAreReachableOverHTTPButNotFromDatabaseZero(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	wantHTTP := func(method, path, body, want string) {
 		t.Helper()
 		if got := b.ask(t, method, path, body); !strings.HasPrefix(got, want) {
@@ -257,7 +257,7 @@ func TestKeysOfADatabaseAreReachableOverHTTPButNotFromDatabaseZero(t *testing.T)
 	wantHTTP("GET", "/9/n", "", "200 1")
 	wantHTTP("PUT", "/9/n?w=1", "5", "20")
 	c.want("incr n", "6")
-	zero := b.dialAtomic(t)
+	zero := b.dialDatabase(t)
 	zero.want("select 0", "OK")
 	zero.want("incr 9/n", "1")
 	zero.want("flushdb", "OK")
@@ -277,8 +277,8 @@ func TestKeysOfADatabaseAreReachableOverHTTPButNotFromDatabaseZero(t *testing.T)
 func TestPagesAreReclaimed(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	for _, removal := range []string{"del big", "pexpire big 50", "set big text", "flushdb"} {
 		c.fill("first", 500)
 		c.want("rename first big", "OK")
@@ -295,7 +295,7 @@ func TestPagesAreReclaimed(t *testing.T) {
 func TestCreatingAndDroppingADatabase(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{AnyKeys: true})
-	c := b.dialAtomic(t)
+	c := b.dialDatabase(t)
 	b.call(t, "PUT /9/key 1").want("201")
 	if _, err := a.databases.Catalogue.Create(t.Context(), 9, head.Settings{}); !errors.Is(err, errkind.ErrDatabaseState) {
 		t.Errorf("create with a key: got %v", err)
@@ -315,16 +315,16 @@ func TestCreatingAndDroppingADatabase(t *testing.T) {
 	}
 	awaitTrue(t, "empty stores", func() bool { return a.countRecords("")+b.countRecords("") == 0 })
 	c.want("msetnx key 1 other 2", "1")
-	a.dialAtomic(t).want("dbsize", "2")
+	a.dialDatabase(t).want("dbsize", "2")
 }
 
-func TestAtomicMessagesAndNotificationsFollowTheCommit(t *testing.T) {
+func TestMessagesAndNotificationsFollowTheCommit(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{Memory: smallNode})
-	a.createAtomic(t, head.Settings{})
-	c := a.dialAtomic(t)
+	a.createDatabase(t, head.Settings{})
+	c := a.dialDatabase(t)
 	c.want("config set notify-keyspace-events KA", "OK")
-	subscriber := b.dialAtomic(t)
+	subscriber := b.dialDatabase(t)
 	subscriber.want("subscribe news", "...")
 	subscriber.want("subscribe __keyspace@9__:key", "...")
 	c.want(`eval "redis.call('publish', 'news', 'lost'); redis.call('setrange', 'a', 2e6, 'x')" 0`, "-TOOLARGE ...")
@@ -337,7 +337,7 @@ func TestAtomicMessagesAndNotificationsFollowTheCommit(t *testing.T) {
 	}
 }
 
-func TestAJoiningNodeDoesNotWriteToADatabaseThatMayBeAtomic(t *testing.T) {
+func TestAJoiningNodeDoesNotWriteToADatabaseThatMayExist(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -9,19 +9,19 @@ import (
 	"github.com/protocol7/snakes/node/internal/redis/command"
 )
 
-func (r *running) dialReadOnly(t testing.TB) atomicClient {
+func (r *running) dialReadOnly(t testing.TB) databaseClient {
 	t.Helper()
-	c := r.dialAtomic(t)
+	c := r.dialDatabase(t)
 	c.want("readonly", "OK")
 	return c
 }
 
-func TestLocalReadsOfAnAtomicDatabaseNeedNoMajority(t *testing.T) {
+func TestLocalReadsOfADatabaseNeedNoMajority(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	a.createAtomic(t, head.Settings{})
+	a.createDatabase(t, head.Settings{})
 	replica := runReplica(t, a, Config{Name: "r"})
-	writer := a.dialAtomic(t)
+	writer := a.dialDatabase(t)
 	writer.want("set flushed v", "OK")
 	writer.want("flushdb", "OK")
 	writer.want("set small v ex 3600", "OK")
@@ -63,8 +63,8 @@ func TestLocalReadsOfAnAtomicDatabaseNeedNoMajority(t *testing.T) {
 func TestLocalReadsReplyLikeTransactions(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Name: "a"})
-	n.createAtomic(t, head.Settings{})
-	strict, local := n.dialAtomic(t), n.dialReadOnly(t)
+	n.createDatabase(t, head.Settings{})
+	strict, local := n.dialDatabase(t), n.dialReadOnly(t)
 	keys := []string{"missing", "paged", "sketch", strings.Repeat("long", 300)}
 	strict.fill("paged", 100)
 	strict.want("pfadd sketch 1", "1")
@@ -99,7 +99,7 @@ func TestLocalReadsReplyLikeTransactions(t *testing.T) {
 func TestLocalReadsBecomeTransactionsBehindWritesAndWatches(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Name: "a"})
-	n.createAtomic(t, head.Settings{})
+	n.createDatabase(t, head.Settings{})
 	c := n.dialReadOnly(t)
 	c.send("get k", "set k 1", "get k", "exists k")
 	for _, want := range []string{"nil", "OK", "1", "1"} {
