@@ -69,7 +69,7 @@
 // # Layout
 //
 //	format              one line, "snakes data format 2", or 3 since the first renewal, 4 since the
-//	                    first atomic database, or 5 since the first atomic database 0;
+//	                    first database, or 5 since the first database 0;
 //	                    Open upgrades 1 and rejects anything else
 //	lock                locked by the process that has the directory open; contains its pid
 //	node                the node id, 32 hexadecimal digits
@@ -129,7 +129,7 @@
 //   - Neither dropping nor archiving lowers the clock floor.
 //   - A promise holds for replication.FenceTime, even across crashes, which may widen it to a
 //     horizon. Replay accepts records regardless of promises, because those records were accepted
-//     before the promises were made. A promise for the head of an atomic database never expires.
+//     before the promises were made. A promise for the head of a database never expires.
 //
 // # Damaged files
 //
@@ -187,7 +187,7 @@
 // If other programs use up the headroom, acknowledged values whose files do not fit stay in the
 // journal. Deletes and additions to the seen set continue while the journal has space, which is
 // between one and almost two segments of 4 MiB. State, snapshots and overwrites within the journal
-// may use the ballast. After that, Open, Close, reads and RegisterOrigin still work. Atomic databases
+// may use the ballast. After that, Open, Close, reads and RegisterOrigin still work. Databases
 // share that journal space; see [Store.LimitReserve]. btrfs with one device overwrites the journals
 // in place. With several devices, after a snapshot, or on ZFS, every write to them needs free blocks.
 // Deletes and RegisterOrigin can then fail once the space of the ballast is used.

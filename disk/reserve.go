@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// journalReserve shares out the allocated part of the journal once the headroom is gone. An atomic database needs
+// journalReserve shares out the allocated part of the journal once the headroom is gone. A database needs
 // it, because each delete commits a head, and a read may have to repair one. Its users stop in this order:
 //
 //  1. Write-backs, which keep the heads small, leave half a segment.
@@ -29,7 +29,7 @@ type journalReserve struct {
 	growth atomic.Int64
 }
 
-// LimitReserve lets atomic databases use the journal's last space on a full disk only while isNeeded reports that they
+// LimitReserve lets databases use the journal's last space on a full disk only while isNeeded reports that they
 // depend on this store. isNeeded must not block. LimitReserve must be called before the first write.
 func (s *Store) LimitReserve(isNeeded func() bool) { s.reserve.isNeeded = isNeeded }
 

@@ -23,7 +23,7 @@ func FileBytes(key string, valueBytes int64) int64 { return index.FileBytes(len(
 func (s *Store) Usage(prefix string) Usage { return s.index.Usage(prefix) }
 
 // Databases returns the usage of each Redis database that has keys. Database N, from 0 to 9999, has
-// the keys that start with "N/". Unless database 0 is atomic, it also has all other keys. The caller owns
+// the keys that start with "N/". Unless database 0 exists, it also has all other keys. The caller owns
 // the map.
 func (s *Store) Databases() map[int]Usage { return s.index.Databases() }
 

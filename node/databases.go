@@ -33,8 +33,8 @@ func (n *Node) createDatabases() error {
 		Engine: engine.Config{
 			RangeValues:      n.store.RangeValues,
 			HasSlowSyncs:     func() bool { return n.hasSlowSyncs() },
-			CacheBytes:       n.budget.AtomicDatabases / 2,
-			WorkBytes:        n.budget.AtomicDatabases / 2,
+			CacheBytes:       n.budget.Databases / 2,
+			WorkBytes:        n.budget.Databases / 2,
 			MaxValue:         n.cfg.MaxValue,
 			AllowsLarge:      n.largestValue() > n.cfg.MaxValue,
 			MinOmitted:       replication.MinRenewalBytes,

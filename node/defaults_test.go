@@ -75,7 +75,7 @@ func TestANodeThatIsItsOnlySeedCreatesTheListedDatabases(t *testing.T) {
 	r := run(t, Config{Port: first.endpoint.port, Join: []string{address}, AtomicDatabases: []string{"0-3"}})
 	awaitTrue(t, "the databases, without any client", func() bool {
 		view := r.status.View()
-		return verdict.AreAtomic(&view, "0-3")
+		return verdict.AreDatabasesReady(&view, "0-3")
 	})
 }
 

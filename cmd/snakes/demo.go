@@ -30,11 +30,11 @@ const (
 // demo holds the state of one run of 'snakes demo', which runs several nodes in this process.
 type demo struct {
 	program
-	nodes           int
-	port            int // of the first node; 0: free ports for all
-	logLevel        choice
-	keys            choice
-	atomicDatabases []string
+	nodes     int
+	port      int // of the first node; 0: free ports for all
+	logLevel  choice
+	keys      choice
+	databases []string
 }
 
 func newDemo(p program) *demo {
@@ -59,7 +59,7 @@ The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTE
 				return usageErrorf(cmd,
 					"--port %d is out of range: the ports of all %d nodes must be between 1 and 65535", d.port, d.nodes)
 			}
-			if err := (node.Config{AtomicDatabases: d.atomicDatabases}).Validate(); err != nil {
+			if err := (node.Config{AtomicDatabases: d.databases}).Validate(); err != nil {
 				return usageErrorf(cmd, "%v", err)
 			}
 			d.bufferStderr(cmd)
@@ -70,7 +70,7 @@ The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTE
 	cmd.Flags().IntVarP(&d.port, "port", "p", node.DefaultPort,
 		"`PORT` of the first node; 0 picks free ports for all nodes")
 	cmd.Flags().Var(&d.keys, "keys", keysUsage)
-	cmd.Flags().StringArrayVar(&d.atomicDatabases, "atomic-db", nil, atomicDatabasesUsage)
+	cmd.Flags().StringArrayVar(&d.databases, "atomic-db", nil, databasesUsage)
 	cmd.Flags().Var(&d.logLevel, "log-level", "minimum level of log messages")
 	return cmd
 }
@@ -104,7 +104,7 @@ func (d *demo) runDemo(ctx context.Context, flags *pflag.FlagSet) (err error) {
 		cfg := node.Config{
 			Port: port, Data: filepath.Join(dir, fmt.Sprintf("data%d", i+1)), Join: addresses[max(i-1, 0):],
 			Version: releaseName(), Logger: logger.Named(fmt.Sprintf("node%d", i+1)),
-			AtomicDatabases: d.atomicDatabases, BootstrapImmediately: true,
+			AtomicDatabases: d.databases, BootstrapImmediately: true,
 		}
 		setKeys(&cfg, flags, nil)
 		n, err := node.Open(cfg)
@@ -210,7 +210,7 @@ func (d *demo) formatGuide(dir string, addresses []string) string {
 		if d.keys.value == anyKeys {
 			b.WriteString(" --keys any")
 		}
-		for _, list := range d.atomicDatabases {
+		for _, list := range d.databases {
 			b.WriteString(" --atomic-db " + strings.Join(strings.Fields(list), ","))
 		}
 		b.WriteString("\n")

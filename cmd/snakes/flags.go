@@ -50,7 +50,7 @@ const (
 		"databases 0 to 15 (default: neither, and any key is allowed)"
 )
 
-const atomicDatabasesUsage = "`NUMBERS` of the Redis databases to create before their first use, such as 0-15, " +
+const databasesUsage = "`NUMBERS` of the Redis databases to create before their first use, such as 0-15, " +
 	"or 0-8,9:redeliver to also switch on redelivery"
 
 // newKeysFlag returns the value of --keys. It starts empty, because the default differs from both

@@ -83,7 +83,7 @@ confirmation and a complete copy. --match restricts both the copy and the deleti
 	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false,
 		"skip the keys and the parts of keys that snakes cannot store, instead of failing")
 	cmd.Flags().BoolVar(&options.KeepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
-	cmd.Flags().BoolVar(&options.Atomic, "atomic", false, "create the missing target databases first")
+	cmd.Flags().BoolVar(&options.CreateDatabases, "atomic", false, "create the missing target databases first")
 	cmd.Flags().BoolVar(&options.force, "force", false,
 		"import the base of an append-only file without its later writes")
 	options.addCopyFlags(cmd.Flags())

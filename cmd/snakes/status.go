@@ -226,7 +226,7 @@ func parseWaitCondition(text string) (waitCondition, error) {
 			"or list databases as in atomic=0-15", text)
 	}
 	return func(views []client.View) bool {
-		return everyResponse(views, func(m *client.Members) bool { return verdict.AreAtomic(m, list) })
+		return everyResponse(views, func(m *client.Members) bool { return verdict.AreDatabasesReady(m, list) })
 	}, nil
 }
 

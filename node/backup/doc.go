@@ -8,7 +8,7 @@
 // A file consists of one line of text followed by frames. Numbers are big-endian, and sizes in
 // parentheses are in bytes:
 //
-//	file      "snakes-backup 2\n" (3 with atomic databases, 4 with an atomic database 0, 1 with only
+//	file      "snakes-backup 2\n" (3 with databases, 4 with a database 0, 1 with only
 //	          alphanumeric keys without a TTL), then frames
 //	frame     kind (1), body length (4), body, checksum (4)
 //	kinds     h: Header, JSON
@@ -34,9 +34,9 @@
 // A backup of a [Scope] has the same format, with empty seen and collected sets. Every release
 // therefore restores it without drawing conclusions about the keys that it lacks.
 //
-// # Atomic databases
+// # Databases
 //
-// The records of atomic database N are its values, and internal records below "-/page/N/",
+// The records of database N are its values, and internal records below "-/page/N/",
 // "-/garbage/N/" and "-/held/N/". The value of a large collection only refers to its pages.
 //
 // Without a database 0, Redis clients of release 1.13.0 and earlier used the keys without a number.

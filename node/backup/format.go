@@ -45,7 +45,7 @@ type kind byte
 const (
 	kindHeader     kind = 'h'
 	kindSeen       kind = 's'
-	kindAtomic     kind = 'a'
+	kindDatabases  kind = 'a'
 	kindRecord     kind = 'r'
 	kindUnreadable kind = 'u'
 	kindCollected  kind = 'c'
@@ -84,7 +84,7 @@ type Header struct {
 	SeparateZero bool `json:"separate_zero,omitempty"`
 	// Snapshot can be zero in backups of formats 1 and 2.
 	Snapshot Snapshot `json:"snapshot,omitzero"`
-	// Format is the format of a backup that was read. It is 2, 3 if it has atomic databases, 4 if one of
+	// Format is the format of a backup that was read. It is 2, 3 if it has databases, 4 if one of
 	// them is database 0, or 0 for a backup of format 1. Writers ignore it.
 	Format int `json:"-"`
 }
@@ -108,7 +108,7 @@ type Trailer struct {
 	// Bytes is the total size of the values.
 	Bytes uint64 `json:"bytes"`
 	// Digest is the result of GET /-/digest in a cluster that has exactly these keys and versions,
-	// and no atomic database.
+	// and no database.
 	Digest string `json:"digest"`
 	// SHA256 is the hash of everything before the trailer, in hexadecimal.
 	SHA256 string `json:"sha256"`

@@ -32,7 +32,7 @@ type Reader struct {
 	tally      tally
 	header     Header
 	seen       *seen.Set
-	atomic     *[]AtomicDatabase // a pointer keeps Reader comparable
+	databases  *[]AtomicDatabase // a pointer keeps Reader comparable
 	unreadable *[]string         // likewise
 	collected  *seen.Set
 	trailer    Trailer
@@ -54,7 +54,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 		b.seen, err = b.readSet(kindSeen)
 	}
 	if err == nil && b.header.Format >= 3 {
-		err = b.readAtomicDatabases()
+		err = b.readDatabases()
 	}
 	if err != nil {
 		return nil, err
@@ -65,17 +65,17 @@ func NewReader(r io.Reader) (*Reader, error) {
 // Header returns the header of the backup.
 func (b *Reader) Header() Header { return b.header }
 
-// AtomicDatabases returns the atomic databases in ascending order. The caller must not modify them.
+// AtomicDatabases returns the databases in ascending order. The caller must not modify them.
 func (b *Reader) AtomicDatabases() []AtomicDatabase {
-	if b.atomic == nil {
+	if b.databases == nil {
 		return nil
 	}
-	return *b.atomic
+	return *b.databases
 }
 
 // Seen returns the writes that the node had seen when it wrote the backup. For each of these
 // writes, the backup contains its record or a newer record of the same key, unless the write was a
-// delete whose tombstone had been purged or was in an atomic database. The caller must not modify the
+// delete whose tombstone had been purged or was in a database. The caller must not modify the
 // set.
 func (b *Reader) Seen() *seen.Set { return b.seen }
 
@@ -220,13 +220,13 @@ func (b *Reader) readFrameOf(want kind) ([]byte, error) {
 	return body, err
 }
 
-func (b *Reader) readAtomicDatabases() error {
-	body, err := b.readFrameOf(kindAtomic)
+func (b *Reader) readDatabases() error {
+	body, err := b.readFrameOf(kindDatabases)
 	if err != nil {
 		return err
 	}
-	b.atomic = new([]AtomicDatabase)
-	if *b.atomic, err = parseAtomicDatabases(body); err != nil {
+	b.databases = new([]AtomicDatabase)
+	if *b.databases, err = parseDatabases(body); err != nil {
 		return damaged(b.offset, "atomic databases: %v", err)
 	}
 	return nil

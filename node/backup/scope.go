@@ -18,7 +18,7 @@ const (
 )
 
 // Scope selects the keys of a partial backup or restore. The zero Scope selects all records. Every
-// other scope excludes internal keys, such as conflicting values, except those of atomic databases.
+// other scope excludes internal keys, such as conflicting values, except those of databases.
 type Scope struct {
 	// Prefix selects the keys that start with it. It is URL-encoded like a key. The prefix of Redis
 	// database N is "N/".

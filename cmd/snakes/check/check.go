@@ -48,11 +48,11 @@ type Config struct {
 	// Redis adds clients that use the Redis protocol for sessions, counters, messages and a lock.
 	// Servers must then be nodes, not HTTP proxies.
 	Redis bool
-	// AtomicDatabase, unless 0, adds clients that run transactions in this database. They use the Redis
+	// Database, unless 0, adds clients that run transactions in this database. They use the Redis
 	// protocol too.
-	AtomicDatabase int
-	// AtomicZero is like AtomicDatabase, for database 0.
-	AtomicZero bool
+	Database int
+	// DatabaseZero is like Database, for database 0.
+	DatabaseZero bool
 	// Keep is the path of the ledger file. If it is empty, the ledger is only in memory. See
 	// Resume.
 	Keep string
@@ -93,7 +93,7 @@ type Result struct {
 	RedisPrefix string `json:"-"`
 	// Messages is the number of published messages that subscribers have received.
 	Messages uint64 `json:"messages"`
-	// Transactions is the number of successful transactions in Config.AtomicDatabase.
+	// Transactions is the number of successful transactions in Config.Database.
 	Transactions int64 `json:"transactions,omitempty"`
 	// Slowest is the highest latency of a successful request.
 	Slowest time.Duration `json:"-"`
@@ -111,17 +111,17 @@ type Result struct {
 // run is a check in progress.
 type run struct {
 	Config
-	each      []*client.Client // each[i] prefers server i, and fails over to the others
-	single    []*client.Client // single[i] only uses server i
-	endpoints []history.Endpoint
-	atomic    []history.Endpoint // for Config.AtomicDatabase, or nil
-	members   *observer
-	ledger    *ledger
-	locks     *lockers
-	mutex     *lockers // the lock of the Redis clients
-	copies    *copies
-	messages  *messageChecker
-	scenarios *scenarios
+	each       []*client.Client // each[i] prefers server i, and fails over to the others
+	single     []*client.Client // single[i] only uses server i
+	endpoints  []history.Endpoint
+	inDatabase []history.Endpoint // for Config.Database, or nil
+	members    *observer
+	ledger     *ledger
+	locks      *lockers
+	mutex      *lockers // the lock of the Redis clients
+	copies     *copies
+	messages   *messageChecker
+	scenarios  *scenarios
 	Result
 }
 
@@ -141,8 +141,8 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if cfg.AtomicDatabase != 0 || cfg.AtomicZero {
-		if err := r.connectAtomic(); err != nil {
+	if cfg.Database != 0 || cfg.DatabaseZero {
+		if err := r.connectToDatabase(); err != nil {
 			return Result{}, err
 		}
 	}
@@ -296,7 +296,7 @@ func newRun(cfg Config) (*run, error) {
 }
 
 func (r *run) closeClients() {
-	for _, e := range r.atomic {
+	for _, e := range r.inDatabase {
 		e.Redis.Close()
 	}
 	for i := range r.endpoints {

@@ -37,7 +37,7 @@ func (k *pullKeys) reorder(store kv.OrderedStore) {
 	ctx, cancel := context.WithCancel(context.Background())
 	k.cancel = cancel
 	k.done = make(chan struct{})
-	// Heads stay ahead of the data, because they show the receiver which databases are atomic.
+	// Heads stay ahead of the data, because they show the receiver which databases exist.
 	k.fixed, _ = slices.BinarySearch(k.sorted, kv.HeadPrefix)
 	for k.fixed < len(k.sorted) && strings.HasPrefix(k.sorted[k.fixed], kv.HeadPrefix) {
 		k.fixed++

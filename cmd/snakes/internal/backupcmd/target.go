@@ -71,7 +71,7 @@ type storeTarget struct {
 func (t storeTarget) save(ctx context.Context, source io.Reader, to backupstore.Recipients) (backupSummary, error) {
 	saved, err := backupstore.Save(ctx, t.store, source, backupstore.SaveOptions{File: t.name, Recipients: to})
 	summary := backupSummary{Location: t.store.Location(saved.File), Header: saved.Header, Trailer: saved.Trailer}
-	summary.setDatabases(saved.Atomic)
+	summary.setDatabases(saved.Databases)
 	summary.Suspect = saved.Suspect
 	summary.UnreadableKeys = saved.Unreadable
 	return summary, err

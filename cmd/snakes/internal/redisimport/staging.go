@@ -70,7 +70,7 @@ func (s *staging) flush(ctx context.Context) error {
 	return nil
 }
 
-// sortByPage makes each chunk change few pages of an atomic database. In the order of the source,
+// sortByPage makes each chunk change few pages of a database. In the order of the source,
 // every member would rewrite a page of its own.
 func sortByPage(members []member) {
 	type ranked struct {

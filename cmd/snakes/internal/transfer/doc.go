@@ -7,7 +7,7 @@
 //
 //  1. Validate the source, if it is a file.
 //  2. Check the target, and ask for confirmations.
-//  3. Make databases atomic, if that was requested.
+//  3. Create the missing databases, if that was requested.
 //  4. Copy the keys, and report the [Result].
 //
 // A dry run executes the same code up to the first change. Where the real run would receive the nodes'

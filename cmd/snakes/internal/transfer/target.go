@@ -30,8 +30,8 @@ func (c *Cluster) checkEmpty(ctx context.Context, number int) error {
 	}
 }
 
-// makeAtomic creates databases, or predicts that in a dry run. It is the first step that changes the target.
-func (j *Job) makeAtomic(ctx context.Context, c *Cluster, numbers []int) (err error) {
+// createMissing creates databases, or predicts that in a dry run. It is the first step that changes the target.
+func (j *Job) createMissing(ctx context.Context, c *Cluster, numbers []int) (err error) {
 	for _, number := range numbers {
 		if j.options.DryRun {
 			err = j.predictCreation(ctx, c, number)

@@ -173,7 +173,7 @@ func (r Router) DeletePrefix(
 	if err != nil {
 		return replication.PrefixDeleted{}, receipt{}, store.WithoutEffect(err)
 	}
-	deletion.DeleteAtomic = func(ctx context.Context, entries []replication.Entry) (int, error) {
+	deletion.DeleteInDatabases = func(ctx context.Context, entries []replication.Entry) (int, error) {
 		return r.Databases.Engine.DeleteListed(ctx, entries, true)
 	}
 	return r.Backend.DeletePrefix(ctx, deletion)

@@ -15,8 +15,8 @@ func (r *Route) needOf(a *API, request *http.Request, args arguments) tokenstore
 	case r.isLocal, a.isBelowMajority(args, "r"):
 		return tokenstore.ReadsLocally
 	case a.isBelowMajority(args, "w") && r.isPlainWrite(request, args):
-		isAtomic, err := a.Databases.Catalogue.Exists(request.Context(), head.NumberOf(args.key), args.level)
-		if err == nil && !isAtomic {
+		hasDatabase, err := a.Databases.Catalogue.Exists(request.Context(), head.NumberOf(args.key), args.level)
+		if err == nil && !hasDatabase {
 			return tokenstore.WritesLocally
 		}
 	}

@@ -27,8 +27,8 @@ type Budget struct {
 
 	// Index holds the keys and tombstones.
 	Index int64
-	// AtomicDatabases is the working memory of all databases.
-	AtomicDatabases int64
+	// Databases is the working memory of all databases.
+	Databases int64
 	// Watches holds the open watches, which take WatchBytes each.
 	Watches int64
 
@@ -76,10 +76,10 @@ func (b *Budget) flexibleShares() []share {
 // sizes if those fit next to the fixed ones. Otherwise they all shrink by the same factor.
 func Divide(memory int64) Budget {
 	b := Budget{
-		Memory:          memory,
-		Index:           max((memory-BaseBytes)/5*2, memory/4),
-		AtomicDatabases: max(1, memory/100*8),
-		Watches:         min(memory/8, 8192*WatchBytes), // a node has no more connections
+		Memory:    memory,
+		Index:     max((memory-BaseBytes)/5*2, memory/4),
+		Databases: max(1, memory/100*8),
+		Watches:   min(memory/8, 8192*WatchBytes), // a node has no more connections
 	}
 	shares := b.flexibleShares()
 	preferred := 1.0
@@ -87,7 +87,7 @@ func Divide(memory int64) Budget {
 		*s.size = min(memory/s.fraction, s.ceiling)
 		preferred += float64(*s.size) * s.copies
 	}
-	available := memory - min(BaseBytes, memory/4) - b.Index - b.AtomicDatabases - b.Watches
+	available := memory - min(BaseBytes, memory/4) - b.Index - b.Databases - b.Watches
 	factor := min(1, float64(available)/preferred)
 	for _, s := range shares {
 		*s.size = max(1, int64(float64(*s.size)*factor)) // zero would select a default
@@ -97,7 +97,7 @@ func Divide(memory int64) Budget {
 
 // Shares returns the size of each share by the label of its metric.
 func (b Budget) Shares() map[string]int64 {
-	sizes := map[string]int64{"index": b.Index, "atomic": b.AtomicDatabases, "watches": b.Watches}
+	sizes := map[string]int64{"index": b.Index, "atomic": b.Databases, "watches": b.Watches}
 	for _, s := range b.flexibleShares() {
 		sizes[s.name] = *s.size
 	}

@@ -40,7 +40,7 @@ func (r register) allows(number, acknowledged int) bool {
 	return number >= acknowledged
 }
 
-// head is a value that a client has proposed as the head of an atomic database.
+// head is a value that a client has proposed as the head of a database.
 type head struct {
 	parent *head
 	depth  int

@@ -6,48 +6,48 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// isAtomicRecord reports whether a record is a live head or write-back.
-func isAtomicRecord(key string, m replication.Meta) bool {
+// isDatabaseRecord reports whether a record is a live head or write-back.
+func isDatabaseRecord(key string, m replication.Meta) bool {
 	return !m.Deleted && (m.Version.IsWriteBack() || replication.IsHeadKey(key))
 }
 
-// zeroPrefix is the prefix of the keys of an atomic database 0.
+// zeroPrefix is the prefix of the keys of a database 0.
 const zeroPrefix = "0/"
 
-// markAtomicWrites durably sets the format to atomicFormat or zeroFormat if any of the writes needs that. If it
+// markDatabaseWrites durably sets the format to databaseFormat or zeroFormat if any of the writes needs that. If it
 // cannot, it fails those writes.
-func (s *Store) markAtomicWrites(writes []*pendingWrite) {
+func (s *Store) markDatabaseWrites(writes []*pendingWrite) {
 	m := &s.formatMark
 	if m.isZeroSynced.Load() {
 		return
 	}
 	for _, w := range writes {
 		isZero := w.record.Key == replication.ZeroHeadKey || strings.HasPrefix(w.record.Key, zeroPrefix)
-		if w.err == nil && (isZero || !m.isAtomicSynced.Load()) && isAtomicRecord(w.record.Key, w.record.Meta()) {
-			w.err = s.markAtomic(isZero)
+		if w.err == nil && (isZero || !m.isDatabaseSynced.Load()) && isDatabaseRecord(w.record.Key, w.record.Meta()) {
+			w.err = s.markDatabase(isZero)
 		}
 	}
 }
 
-func (s *Store) markAtomic(isZero bool) error {
+func (s *Store) markDatabase(isZero bool) error {
 	m := &s.formatMark
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.isZeroSynced.Load() || m.isAtomicSynced.Load() && !isZero {
+	if m.isZeroSynced.Load() || m.isDatabaseSynced.Load() && !isZero {
 		return nil
 	}
-	m.isAtomic.Store(true)
+	m.isDatabase.Store(true)
 	if isZero {
 		m.isZero.Store(true)
 	}
 	return s.volume.RetryWithBallast(s.writeMark)
 }
 
-// HasAtomicDatabase reports whether the store has the head of an atomic database, or may have one in an
+// HasAtomicDatabase reports whether the store has the head of a database, or may have one in an
 // unreadable file. It does no I/O. In data format 4, it blocks after Open until the keys are sorted.
 func (s *Store) HasAtomicDatabase() bool {
 	span := replication.Span{Prefix: replication.HeadPrefix, Limit: 16}
-	for more := s.formatMark.isAtomic.Load(); more; {
+	for more := s.formatMark.isDatabase.Load(); more; {
 		page, known := s.index.Range(span)
 		if !known {
 			return true

@@ -18,22 +18,22 @@ func writeBack(key string, n int, value string) replication.Record {
 	return r
 }
 
-func TestAnAtomicRecordNeedsFormat4(t *testing.T) {
+func TestARecordOfADatabaseNeedsFormat4(t *testing.T) {
 	for _, r := range []replication.Record{put(headKey, 1, "head"), writeBack("9/a", 1, "value")} {
 		files, s := openNew(t)
 		apply(t, s, r)
 		for seed := range uint64(10) {
-			wantFormat(t, files.clone().cut(seed), atomicFormat)
+			wantFormat(t, files.clone().cut(seed), databaseFormat)
 		}
 		must(t, s.Close())
-		wantFormat(t, files, atomicFormat)
+		wantFormat(t, files, databaseFormat)
 
 		s = mustOpen(t, Config{fs: files})
 		if got := s.HasAtomicDatabase(); got != (r.Key == headKey) {
 			t.Errorf("with %s: HasAtomicDatabase returned %t", r.Key, got)
 		}
 		must(t, s.markRenewals())
-		wantFormat(t, files, atomicFormat)
+		wantFormat(t, files, databaseFormat)
 		deleted := writeBack(r.Key, 2, "")
 		deleted = replication.Record{Key: r.Key, Version: deleted.Version, Deleted: true}
 		apply(t, s, deleted)
@@ -41,7 +41,7 @@ func TestAnAtomicRecordNeedsFormat4(t *testing.T) {
 			t.Error("a tombstone counts as an atomic database")
 		}
 		must(t, s.Close())
-		wantFormat(t, files, atomicFormat)
+		wantFormat(t, files, databaseFormat)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestDatabaseZeroNeedsFormat5(t *testing.T) {
 		apply(t, s, put(headKey, 1, "head"))
 		apply(t, s, put("0/ordinary", 1, "value"))
 		apply(t, s, put("unnumbered", 1, "value"))
-		wantFormat(t, files, atomicFormat)
+		wantFormat(t, files, databaseFormat)
 		apply(t, s, r)
 		for seed := range uint64(10) {
 			wantFormat(t, files.clone().cut(seed), zeroFormat)

@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// AtomicDatabase describes an atomic database in a backup. Its records are a consistent snapshot, and
+// AtomicDatabase describes a database in a backup. Its records are a consistent snapshot, and
 // their versions have no meaning.
 type AtomicDatabase struct {
 	Number int `json:"number"`
@@ -32,8 +32,8 @@ type Hold struct {
 	Elements []byte `json:"elements,omitempty"`
 }
 
-// OwnerOf returns the number of the Redis database to which a client key or an internal record of an
-// atomic database belongs. It returns -1 for all other internal keys, and for keys that do not start with a
+// OwnerOf returns the number of the Redis database to which a client key or an internal record of a
+// database belongs. It returns -1 for all other internal keys, and for keys that do not start with a
 // database number.
 func OwnerOf(key string) int {
 	key = withoutPartPrefix(key)
@@ -48,8 +48,8 @@ func OwnerOf(key string) int {
 func isNumbered(key string) bool { return strings.HasPrefix(key, "0/") || databaseOf(key) != "" }
 
 // IsRestorable reports whether a restore uses a record of the backup. It skips the tombstones of a dropped
-// atomic database, which backups of format 2 can contain. Any other record that would bypass
-// the head of an atomic database is an error that matches [ErrDamaged]. Nodes write no such backup, but a
+// database, which backups of format 2 can contain. Any other record that would bypass
+// the head of a database is an error that matches [ErrDamaged]. Nodes write no such backup, but a
 // program that copies only the records of a backup does.
 func (b *Reader) IsRestorable(r replication.Record) (bool, error) {
 	if !r.Version.IsWriteBack() && !replication.IsHeadKey(r.Key) {
@@ -66,7 +66,7 @@ func (b *Reader) IsRestorable(r replication.Record) (bool, error) {
 	return true, nil
 }
 
-// SuspectDatabases returns the atomic databases that may contain parts of transactions: those that were
+// SuspectDatabases returns the databases that may contain parts of transactions: those that were
 // suspect, lack a record, or come from a single node. It is valid once [Reader.Next] has returned [io.EOF].
 func (b *Reader) SuspectDatabases() (numbers []int) {
 	lacksRecord := make(map[int]bool)
@@ -81,7 +81,7 @@ func (b *Reader) SuspectDatabases() (numbers []int) {
 	return numbers
 }
 
-// withoutPartPrefix turns the key of an internal record of an atomic database, such as "-/page/9/x",
+// withoutPartPrefix turns the key of an internal record of a database, such as "-/page/9/x",
 // into a key of that database. It returns other keys unchanged.
 func withoutPartPrefix(key string) string {
 	if internal, ok := strings.CutPrefix(key, replication.InternalPrefix); ok {
@@ -93,8 +93,8 @@ func withoutPartPrefix(key string) string {
 	return key
 }
 
-// parseAtomicDatabases parses and validates the body of a frame of kindAtomic.
-func parseAtomicDatabases(body []byte) (databases []AtomicDatabase, _ error) {
+// parseDatabases parses and validates the body of a frame of kindDatabases.
+func parseDatabases(body []byte) (databases []AtomicDatabase, _ error) {
 	if err := json.Unmarshal(body, &databases); err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func parseAtomicDatabases(body []byte) (databases []AtomicDatabase, _ error) {
 	return databases, nil
 }
 
-// HasAtomicZero reports whether database 0 was atomic, and is among the selected keys of the backup.
+// HasAtomicZero reports whether database 0 existed, and is among the selected keys of the backup.
 func (b *Reader) HasAtomicZero() bool {
 	databases := b.AtomicDatabases()
 	return len(databases) > 0 && databases[0].Number == 0

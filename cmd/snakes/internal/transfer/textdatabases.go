@@ -15,7 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// This file handles the entries of a text file that need an atomic database, apart from large collections.
+// This file handles the entries of a text file that need a database, apart from large collections.
 
 // need is how much the keys under a number depend on its database.
 type need int
@@ -41,7 +41,7 @@ func (e importEntry) isShortened() bool { return client.DecodeName(e.key) != e.N
 // findMissing returns the databases that the import must create. It converts no plain keys.
 func (i *importer) findMissing(ctx context.Context) (missing []int, _ error) {
 	for _, number := range slices.Sorted(maps.Keys(i.databases)) {
-		isRequired := i.options.Atomic || i.databases[number] == required
+		isRequired := i.options.CreateDatabases || i.databases[number] == required
 		if !isRequired && i.databases[number] == optional {
 			continue
 		}
@@ -64,8 +64,8 @@ func (i *importer) findMissing(ctx context.Context) (missing []int, _ error) {
 
 // createDatabases creates the result of findMissing.
 func (i *importer) createDatabases(ctx context.Context, numbers []int) error {
-	if i.options.Atomic || i.options.DryRun {
-		return i.makeAtomic(ctx, i.cluster, numbers)
+	if i.options.CreateDatabases || i.options.DryRun {
+		return i.createMissing(ctx, i.cluster, numbers)
 	}
 	for _, number := range numbers {
 		if err := i.createDatabase(ctx, number); err != nil {

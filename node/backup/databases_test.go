@@ -10,7 +10,7 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-func TestOnlyAtomicDatabasesNeedFormat3(t *testing.T) {
+func TestOnlyDatabasesNeedFormat3(t *testing.T) {
 	for line, want := range map[string][]AtomicDatabase{
 		"snakes-backup 2\n": nil,
 		"snakes-backup 3\n": {{Number: 9, Redeliver: true, Holds: []Hold{{ID: 1, Key: "9/q", Elements: []byte("x")}}}},
@@ -33,12 +33,12 @@ func TestOnlyAtomicDatabasesNeedFormat3(t *testing.T) {
 	}
 }
 
-func FuzzAtomicDatabases(f *testing.F) {
+func FuzzDatabases(f *testing.F) {
 	f.Add(`[{"number":9,"holds":[{"id":1,"key":"8/q"}]}]`)
 	f.Add(`[{"number":10000}]`)
 	f.Add(`[{"number":0,"holds":[{"id":1,"key":"0/q"}]}]`)
 	f.Fuzz(func(t *testing.T, text string) {
-		databases, _ := parseAtomicDatabases([]byte(text))
+		databases, _ := parseDatabases([]byte(text))
 		for _, d := range databases {
 			if d.Number < 0 || d.Number > maxDatabase || len(d.Holds) > 0 && OwnerOf(d.Holds[0].Key) != d.Number {
 				t.Errorf("accepted %+v", d)
