@@ -178,10 +178,10 @@ func (s *directReads) run(ctx context.Context, base *head.Head, transactions []*
 	return r
 }
 
-// readSmall is LocalRecord, except that a record above the limit counts as unreadable. On short links, so does one
+// readSmall is readLocal, except that a record above the limit counts as unreadable. On short links, so does one
 // whose file is slow to arrive.
 func (s *directReads) readSmall(key string, limit int64) (record, bool) {
-	local, _ := s.cfg.Replica.Store.Lookup(key) // LocalRecord reports errors
+	local, _ := s.cfg.Replica.Store.Lookup(key) // readLocal reports errors
 	if local.Size > limit || s.hasNoWindow.Load() && !s.load(key) {
 		return record{Key: key}, false
 	}

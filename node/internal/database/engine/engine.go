@@ -153,7 +153,7 @@ type Transaction struct {
 	// Portable is nil unless the owner of the database may run the transaction instead of this node.
 	Portable Portable
 	// Policy confines the transaction of a client. It is nil if the caller has applied it already, as the callers of
-	// Router have.
+	// router.Router have.
 	Policy Policy
 	// Sender is nil for a waiter, and if the client expects its result within the deadline of a request.
 	Sender Sender

@@ -29,7 +29,7 @@ const (
 	maxSwapBytes = MaxPortableBytes / 2
 )
 
-// keyUpdate is an operation of Router on one key. It implements Portable.
+// keyUpdate is an operation of router.Router on one key. It implements Portable.
 type keyUpdate struct {
 	engine *Engine
 	key    string

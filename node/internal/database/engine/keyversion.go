@@ -7,8 +7,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// This file completes the versions that Router returns, which are the ETags of HTTP clients. A transaction knows only
-// the timestamp of a value. The dot comes from its write-back, so a node assigns one only if it finds none.
+// This file completes the versions that Get and Update return, which are the ETags of HTTP clients. A transaction knows
+// only the timestamp of a value. The dot comes from its write-back, so a node assigns one only if it finds none.
 
 // currentRecord returns the value of key as a record. Its version has a placeholder for the dot, and is equal to that
 // of the write-back according to version.Version.IsSameWrite.

@@ -11,11 +11,9 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-const (
-	// maxOwnerBytes is how much of its first key the name of a tree repeats. Quotas count the pages for the
-	// scopes that contain that key.
-	maxOwnerBytes = 200
-)
+// maxOwnerBytes is how much of its first key the name of a tree repeats. Quotas count the pages for the
+// scopes that contain that key.
+const maxOwnerBytes = 200
 
 // pages implements collection.Pages for the value of one key. Cached values keep it, so it refers to the cache
 // instead of a transaction, which would keep its whole round in memory.

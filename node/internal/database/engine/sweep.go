@@ -66,7 +66,7 @@ func (e *Engine) sweepTrees(ctx context.Context, number int, markers []string) (
 			if marker.Exists {
 				s.markers = append(s.markers, key)
 			}
-			if len(marker.Bytes) > 0 { // the pages of a corrupt marker are left to Recovery.Check
+			if len(marker.Bytes) > 0 { // the pages of a corrupt marker are left to admin.Recovery.Check
 				s.add(string(marker.Bytes))
 			}
 		}

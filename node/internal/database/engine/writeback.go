@@ -75,7 +75,7 @@ type writeBacks struct {
 	failures      atomic.Pointer[failures] // nil after a success
 }
 
-// storeFunc is Store.storeEntries for one database.
+// storeFunc is storage.storeEntries for one database.
 type storeFunc func(context.Context, []record, level) (receipt, blockers, error)
 
 // flight is a write-back in flight.

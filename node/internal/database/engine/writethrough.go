@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// A client of Router gets the version of its value, and only a record has a complete one. The lane that has committed
+// A client of Update gets the version of its value, and only a record has a complete one. The lane that has committed
 // the value therefore writes it back immediately, in one write-through for all such clients of the round. The clients
 // wait for it, whereas the lane can continue with the next round.
 

@@ -64,7 +64,7 @@ func (h *Head) HasPlainValues() bool {
 	return h.State == Converting || h.State == Creating && h.Converts
 }
 
-// maxTurns limits the claims in a head.
+// maxTurns limits Control.Turns.
 const maxTurns = 64
 
 // SetTurn gives the next element of a key to the waiters of the process with the given origin.

@@ -8,7 +8,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// The prefix of a database, such as "9/", follows each of these.
+// GarbagePrefix starts the keys of garbage markers, and heldPrefix those of held elements. The prefix of a database,
+// such as "9/", follows each.
 const (
 	GarbagePrefix = replication.InternalPrefix + "garbage/"
 	heldPrefix    = replication.InternalPrefix + "held/"
