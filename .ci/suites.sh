@@ -8,7 +8,8 @@ declare -A areas=(
     test/support/storesuite/'
   [cluster]='disk/ membership/ replication/ node/*.go node/backup/ node/client/ node/secret/ node/sleep/ node/verdict/
     node/internal/cluster/ node/internal/http/marker/ node/internal/health/status/ node/internal/memory/indexguard/
-    test/*.go test/support/clock/ test/support/membertest/ test/machines/ test/support/release/ go.mod'
+    node/internal/frontend/keyname/ test/*.go test/support/clock/
+    test/support/membertest/ test/machines/ test/support/release/ go.mod'
   [server]='cmd/snakes/ node/*.go node/internal/ node/backupstore/ node/certs/ node/client/ node/keyfile/ node/osinfo/
     node/text/ node/textfile/ node/token/ node/docs/*.go node/docs/reference/api.md test/programs/ go.mod'
   [redis]='node/internal/ node/glob/ node/token/ cmd/snakes/redis/ test/redis/ test/support/release/
