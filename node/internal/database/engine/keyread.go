@@ -19,6 +19,7 @@ func (e *Engine) ReadPaged(ctx context.Context, key string, read func(*collectio
 	var root record
 	t := &Transaction{ReadOnly: true, Keys: KeyList{key}, Run: func(tx *Tx) error {
 		root = currentRecord(tx, key)
+		root.Version = tx.completeVersion(root)
 		tx.wantRecord(key, replication.LevelQuorum)
 		if !collection.IsPaged(root.ContentType) {
 			return nil
