@@ -57,8 +57,8 @@ area_changed() {
   changed "${paths[@]}"
 }
 
-# affected_packages prints the packages outside test/ that have changed, or whose tests import a
-# changed package, directly or not. Many internal packages are tested through the package above them.
+# affected_packages prints the packages outside test/ or in test/inprocess that have changed, or whose tests
+# import a changed package, directly or not. Many internal packages are tested through the package above them.
 affected_packages() {
   local module tests dir package imports
   local -A is_changed=()
@@ -69,7 +69,7 @@ affected_packages() {
   done
   while read -r -a imports; do
     dir=${imports[0]#"$module"/}
-    [[ $dir = *.test && $dir != test[./]* ]] || continue
+    [[ $dir = *.test && ($dir != test[./]* || $dir = test/inprocess/*) ]] || continue
     dir=${dir%.test}
     if changed "$dir/*.go"; then echo "./$dir"; fi
     for package in "${imports[@]}"; do

@@ -8,6 +8,8 @@ declare -A areas=(
     test/support/storesuite/'
   [cluster]='disk/ membership/ replication/ node/*.go node/backup/ node/client/ node/secret/ node/sleep/ node/verdict/
     node/internal/cluster/ node/internal/http/marker/ node/internal/health/status/ node/internal/memory/indexguard/
+    node/internal/frontend/credentials/ node/internal/health/advice/ node/internal/health/deduplog/
+    node/internal/health/machinetime/ node/internal/health/supervisor/
     node/internal/frontend/keyname/ test/*.go test/support/clock/
     test/support/membertest/ test/machines/ test/support/release/ go.mod'
   [server]='cmd/snakes/ node/*.go node/internal/ node/backupstore/ node/certs/ node/client/ node/keyfile/ node/osinfo/
@@ -18,6 +20,9 @@ declare -A areas=(
     node/internal/http/api/pubsub.go node/internal/cluster/peer/ node/internal/cluster/lifecycle/pubsub.go
     cmd/snakes/check/'
   [packaging]='deploy/ cmd/snakes/ node/*.go node/certs/ node/osinfo/ node/secret/ node/textfile/ node/token/
+    node/internal/cluster/addresses/ node/internal/cluster/aside/ node/internal/cluster/joincheck/
+    node/internal/cluster/settings/ node/internal/cluster/shutdown/ node/internal/frontend/credentials/
+    node/internal/health/advice/ node/internal/health/deduplog/ node/internal/health/supervisor/
     node/internal/http/web/ test/deploy/ test/support/release/ go.mod
     node/docs/deployment.md node/docs/operations.md node/docs/security.md'
   [chart]='deploy/helm/ test/deploy/kubernetes/ node/docs/kubernetes.md'

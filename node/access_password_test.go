@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/secret"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 func TestThePasswordDoesNotAuthenticateNodes(t *testing.T) {
 	t.Parallel()
 	const password = "0123456789abcdef0123"
 	a := run(t, Config{Password: password})
-	a.dialRedis(t).want("get k", "-NOAUTH...", "auth "+password, "+OK")
+	a.DialRedis(t).Want("get k", "-NOAUTH...", "auth "+password, "+OK")
 
 	request := forge(t, http.MethodPost, "http://"+a.Address(), "fetch", a.Node, a.Node)
 	request.Header.Set("Authorization", "Bearer "+password)
@@ -34,9 +35,9 @@ func TestThePasswordDoesNotAuthenticateNodes(t *testing.T) {
 
 func TestNodesWithAPasswordAndASecretFormACluster(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Password: "0123456789abcdef", SecretFile: secretFile(t, oldSecret), Bind: loopback}
+	cfg := Config{Password: "0123456789abcdef", SecretFile: nodetest.SecretFile(t, nodetest.OldSecret), Bind: loopback}
 	cfg.Join = []string{run(t, cfg).Address()}
 	b := run(t, cfg)
-	awaitTrue(t, "two members", func() bool { return b.membership.Snapshot().Known() == 2 })
-	b.dialRedis(t).want("get k", "-NOAUTH...")
+	nodetest.Await(t, "two members", func() bool { return b.membership.Snapshot().Known() == 2 })
+	b.DialRedis(t).Want("get k", "-NOAUTH...")
 }

@@ -1,74 +1,17 @@
 package node
 
 import (
-	"io"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/command"
-	"github.com/protocol7/snakes/test/support/resptest"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
-
-// do sends a command and returns its reply. The elements of an array are joined by spaces.
-func (c *redisClient) do(args ...string) string {
-	c.t.Helper()
-	if _, err := c.Write(redis.AppendCommand(nil, args...)); err != nil {
-		c.t.Fatal(err)
-	}
-	return c.readReply()
-}
-
-func (c *redisClient) readReply() string {
-	c.t.Helper()
-	r, err := resptest.Read(c.in)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return formatReply(r)
-}
-
-// formatReply returns the content of a bulk string, the elements of an array joined by spaces, or
-// else the reply's line on the wire.
-func formatReply(r resptest.Reply) string {
-	switch {
-	case r.Null && r.Kind != '_':
-		return string(r.Kind) + "-1"
-	case r.Kind == '$':
-		return r.Text
-	case r.Items == nil:
-		return string(r.Kind) + r.Text
-	}
-	items := make([]string, len(r.Items))
-	for i, item := range r.Items {
-		items[i] = formatReply(item)
-	}
-	return strings.Join(items, " ")
-}
-
-// want sends commands and checks their replies. steps alternates between a command and its reply, in
-// which a trailing "..." matches anything.
-func (c *redisClient) want(steps ...string) {
-	c.t.Helper()
-	for step := range slices.Chunk(steps, 2) {
-		got := c.do(strings.Fields(step[0])...)
-		if start, isOpen := strings.CutSuffix(step[1], "..."); got != step[1] && !(isOpen && strings.HasPrefix(got, start)) {
-			c.t.Errorf("%.100s: got %.200q, want %q", step[0], got, step[1])
-		}
-	}
-}
-
-func (n *sharedNode) dialAs(t testing.TB, text string) *redisClient {
-	t.Helper()
-	c := n.dialRedis(t)
-	c.want("auth "+text, "+OK")
-	return c
-}
 
 // commandExamples exercises the commands that cannot be derived from the registry. An example is a
 // sequence of commands separated by semicolons, which run on a new connection. $KEY is replaced by each
@@ -168,28 +111,14 @@ func keyExamples(cmd *command.Command) (examples []string) {
 	return examples
 }
 
-// runExample sends the commands of an example, and returns their replies.
-func runExample(c *redisClient, example string, replacements ...string) (replies []string) {
-	last := ""
-	for line := range strings.SplitSeq(example, ";") {
-		args := strings.Fields(line)
-		for i := range args {
-			args[i] = strings.NewReplacer(append(replacements, "$REPLY", last)...).Replace(args[i])
-		}
-		last = c.do(args...)
-		replies = append(replies, last)
-	}
-	return replies
-}
-
 func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 	t.Parallel()
 	names := []string{"config/web/../k", "../10/k", "/../2/k"}
 	for _, key := range foreignKeys {
 		names = append(names, client.DecodeName(key))
 	}
-	forEachRestrictedToken(t, redisTokens, (*sharedNode).plantDatabaseCanaries, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
-		n.dialAs(t, adminToken).want("config set slowlog-log-slower-than 0", "+OK", "get 2/k"+canary, canary, "config set slowlog-log-slower-than -1", "+OK")
+	forEachRestrictedToken(t, nodetest.RedisTokens, (*sharedNode).plantDatabaseCanaries, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
+		n.DialAs(t, nodetest.AdminToken).Want("config set slowlog-log-slower-than 0", "+OK", "get 2/k"+canary, canary, "config set slowlog-log-slower-than -1", "+OK")
 		for _, name := range command.Names() {
 			cmd, _ := command.Find([]byte(name))
 			examples, isDerived := commandExamples[name], false
@@ -212,11 +141,11 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 				case strings.Contains(example, "$KEY"):
 					inputs = names
 				}
-				c := n.dialAs(t, text)
+				c := n.DialAs(t, text)
 				for _, input := range inputs {
-					replies := runExample(c, example, "$KEY", input, "$PREFIX", input, "$OWN", "config/web/own")
+					replies := nodetest.RunExample(c, example, "$KEY", input, "$PREFIX", input, "$OWN", "config/web/own")
 					check(example+" with "+input, strings.Join(replies, "\n"))
-					isForeign := text != shopToken && !strings.HasPrefix(input, "config/web/")
+					isForeign := text != nodetest.ShopToken && !strings.HasPrefix(input, "config/web/")
 					mustFail := isForeign && strings.Contains(example, "$KEY") && !strings.ContainsAny(example, ";(")
 					if mustFail && !strings.HasPrefix(replies[0], "-NOPERM") && !strings.HasPrefix(replies[0], "-CROSSSLOT") {
 						t.Errorf("%s with %s: got %s, want NOPERM; if the arguments are invalid, add the command to commandExamples", example, input, replies[0])
@@ -230,10 +159,10 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 
 func TestNoCommandLeavesItsScopeWithinADatabase(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, "admin "+adminToken+"\nwrite "+webToken+" prefix=9/web:\n")
+	n := runShared(t, "admin "+nodetest.AdminToken+"\nwrite "+nodetest.WebToken+" prefix=9/web:\n")
 	n.createDatabase(t, head.Settings{})
-	admin := n.dialAs(t, adminToken)
-	admin.want("select 9", "+OK", "mset other "+canary+" "+canary+" 1", "+OK", "watch other "+canary, "+OK")
+	admin := n.DialAs(t, nodetest.AdminToken)
+	admin.Want("select 9", "+OK", "mset other "+canary+" "+canary+" 1", "+OK", "watch other "+canary, "+OK")
 	_ = admin.SetDeadline(time.Time{}) // it stays open during all examples
 	for _, name := range command.Names() {
 		cmd, _ := command.Find([]byte(name))
@@ -243,8 +172,8 @@ func TestNoCommandLeavesItsScopeWithinADatabase(t *testing.T) {
 		}
 		for _, example := range examples {
 			for _, commands := range []string{example, "multi;" + example + ";exec"} {
-				c := n.dialAs(t, webToken)
-				got := strings.Join(runExample(c, commands, "$KEY", "other", "$PREFIX", "", "$OWN", "web:own"), " ")
+				c := n.DialAs(t, nodetest.WebToken)
+				got := strings.Join(nodetest.RunExample(c, commands, "$KEY", "other", "$PREFIX", "", "$OWN", "web:own"), " ")
 				mustFail := strings.Contains(example, "$KEY") && !strings.ContainsAny(commands, ";(")
 				if strings.Contains(got, canary) || mustFail && !strings.HasPrefix(got, "-NOPERM") {
 					t.Errorf("%s: got %.200s", commands, got)
@@ -253,96 +182,59 @@ func TestNoCommandLeavesItsScopeWithinADatabase(t *testing.T) {
 			}
 		}
 	}
-	admin.want("multi", "+OK", "get other", "+QUEUED", "exec", canary)
+	admin.Want("multi", "+OK", "get other", "+QUEUED", "exec", canary)
 }
 
 func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
 	t.Parallel()
 	const plainToken = "token-for-plain-keys"
-	n := runShared(t, redisTokens+"write "+plainToken+" prefix=config/\n")
+	n := runShared(t, nodetest.RedisTokens+"write "+plainToken+" prefix=config/\n")
 	n.plantDatabaseCanaries(t)
-	n.dialAs(t, plainToken).want("get config/k", "-NOPERM the keys of this token are in no Redis database...")
-	n.dialAs(t, shopToken).want("set k mine", "+OK", "keys *", "k", "dbsize", ":1", "randomkey", "k", "select 1", "+OK",
+	n.DialAs(t, plainToken).Want("get config/k", "-NOPERM the keys of this token are in no Redis database...")
+	n.DialAs(t, nodetest.ShopToken).Want("set k mine", "+OK", "keys *", "k", "dbsize", ":1", "randomkey", "k", "select 1", "+OK",
 		"select 0", "-NOPERM this token can access only database 1...", "script flush", "-NOPERM...", "reset", "+RESET", "get k", "-NOAUTH...")
 	n.awaitWriteBacks(t)
-	if got := n.dialAs(t, shopToken).do("info", "keyspace"); strings.Count(got, "keys=") != 1 || !strings.Contains(got, "db1:keys=1,") {
+	if got := n.DialAs(t, nodetest.ShopToken).Do("info", "keyspace"); strings.Count(got, "keys=") != 1 || !strings.Contains(got, "db1:keys=1,") {
 		t.Errorf("INFO: got %s, want only database 1", got)
 	}
-	n.dialRedis(t).want("hello 2 auth default "+shopToken, "server...", "get k", "mine")
-	n.dialRedis(t).want("auth "+adminToken, "+OK", "select 1", "+OK", "get k", "mine")
+	n.DialRedis(t).Want("hello 2 auth default "+nodetest.ShopToken, "server...", "get k", "mine")
+	n.DialRedis(t).Want("auth "+nodetest.AdminToken, "+OK", "select 1", "+OK", "get k", "mine")
 
-	site := n.dialAs(t, webToken)
-	site.want("mset config/web/a 1 config/k 2", "-NOPERM The token web can access only keys that start with 0/config/web/, which are in Redis database 0.", "dbsize", ":0", "randomkey", "$-1",
+	site := n.DialAs(t, nodetest.WebToken)
+	site.Want("mset config/web/a 1 config/k 2", "-NOPERM The token web can access only keys that start with 0/config/web/, which are in Redis database 0.", "dbsize", ":0", "randomkey", "$-1",
 		"mset config/web/a 1 config/web/b 2", "+OK", "keys *", "config/web/a config/web/b", "keys 2/*", "", "select 1", "-NOPERM...", "select 0", "+OK")
 	n.awaitWriteBacks(t) // DBSIZE counts the records of a part of a database
-	site.want("dbsize", ":2")
-	cursor, first, _ := strings.Cut(site.do("scan", "0", "count", "1"), " ")
-	if rest := site.do("scan", cursor); first != "config/web/a" || rest != "0 config/web/b" {
+	site.Want("dbsize", ":2")
+	cursor, first, _ := strings.Cut(site.Do("scan", "0", "count", "1"), " ")
+	if rest := site.Do("scan", cursor); first != "config/web/a" || rest != "0 config/web/b" {
 		t.Errorf("SCAN: got %s and %s", first, rest)
 	}
-	site.want("rename config/web/a config/k", "-NOPERM...", "rename config/k config/web/a", "-NOPERM...", "get config/web/a", "1")
-	site.want("flushall", "+OK", "keys *", "")
+	site.Want("rename config/web/a config/k", "-NOPERM...", "rename config/k config/web/a", "-NOPERM...", "get config/web/a", "1")
+	site.Want("flushall", "+OK", "keys *", "")
 	n.awaitWriteBacks(t)
-	site.want("dbsize", ":0")
-	n.dialAs(t, shopToken).want("dbsize", ":1")
+	site.Want("dbsize", ":0")
+	n.DialAs(t, nodetest.ShopToken).Want("dbsize", ":1")
 
-	n.dialAs(t, monitorToken).want("info server", "# Server...", "config get appendonly", "appendonly yes", "client setname exporter", "+OK", "dbsize", "-NOPERM...")
+	n.DialAs(t, nodetest.MonitorToken).Want("info server", "# Server...", "config get appendonly", "appendonly yes", "client setname exporter", "+OK", "dbsize", "-NOPERM...")
 }
 
 func TestAScopedTokenSeesAndClosesOnlyClientsInItsScope(t *testing.T) {
 	t.Parallel()
 	const neighbourToken = "token-of-database-ten"
-	n := runShared(t, sharedTokens+"write "+neighbourToken+" db=10\n")
-	admin, neighbour, shop := n.dialAs(t, adminToken), n.dialAs(t, neighbourToken), n.dialAs(t, shopToken)
-	admin.want("config set slowlog-log-slower-than 0", "+OK")
-	n.dialAs(t, shopToken)
-	neighbour.want("get "+canary, "$-1")
-	if got := shop.do("client", "list"); strings.Count(got, "\n") != 2 || strings.Count(got, "user=shop") != 2 {
+	n := runShared(t, nodetest.SharedTokens+"write "+neighbourToken+" db=10\n")
+	admin, neighbour, shop := n.DialAs(t, nodetest.AdminToken), n.DialAs(t, neighbourToken), n.DialAs(t, nodetest.ShopToken)
+	admin.Want("config set slowlog-log-slower-than 0", "+OK")
+	n.DialAs(t, nodetest.ShopToken)
+	neighbour.Want("get "+canary, "$-1")
+	if got := shop.Do("client", "list"); strings.Count(got, "\n") != 2 || strings.Count(got, "user=shop") != 2 {
 		t.Errorf("CLIENT LIST: got %s, want the two connections of the shop", got)
 	}
-	if got := shop.do("slowlog", "get", "-1"); strings.Contains(got, canary) {
+	if got := shop.Do("slowlog", "get", "-1"); strings.Contains(got, canary) {
 		t.Errorf("SLOWLOG GET shows a command of another database: %s", got)
 	}
-	shop.want("client kill type normal", ":1", "client kill "+neighbour.LocalAddr().String(), "-ERR No such client", "slowlog reset", "+OK")
-	neighbour.want("ping", "+PONG")
-	if got := admin.do("slowlog", "get", "-1"); !strings.Contains(got, canary) || strings.Contains(got, shopToken) {
+	shop.Want("client kill type normal", ":1", "client kill "+neighbour.LocalAddr().String(), "-ERR No such client", "slowlog reset", "+OK")
+	neighbour.Want("ping", "+PONG")
+	if got := admin.Do("slowlog", "get", "-1"); !strings.Contains(got, canary) || strings.Contains(got, nodetest.ShopToken) {
 		t.Errorf("SLOWLOG GET as admin: got %s, want the neighbour's command and no token", got)
 	}
-}
-
-func TestAConnectionNeverMixesThePermissionsOfTwoTokens(t *testing.T) {
-	t.Parallel()
-	const reader, shopReader = "token-that-only-reads", "token-that-reads-the-shop"
-	n := runShared(t, sharedTokens+"read "+reader+" db=2\nread "+shopReader+" db=1\n")
-	n.dialAs(t, adminToken).want("select 1", "+OK", "set k kept", "+OK", "select 2", "+OK", "set k kept", "+OK")
-	for _, text := range []string{reader, shopReader} {
-		n.dialAs(t, shopToken).want("multi", "+OK", "auth "+text, "+QUEUED", "set k x", "+QUEUED", "flushdb", "+QUEUED", "get k", "+QUEUED",
-			"exec", "-CROSSSLOT...", "get k", "kept")
-	}
-
-	pipeline := n.dialAs(t, shopToken)
-	if _, err := io.WriteString(pipeline, "set k mine\r\nauth "+reader+"\r\nget k\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	if got := pipeline.readReply() + pipeline.readReply() + pipeline.readReply(); got != "+OK+OKkept" {
-		t.Errorf("AUTH in a pipeline: got %s", got)
-	}
-}
-
-func TestOpenConnectionsFollowTheTokenFile(t *testing.T) {
-	t.Parallel()
-	n := runShared(t, redisTokens)
-	n.dialAs(t, adminToken).want("set config/web/secret x", "+OK", "select 2", "+OK", "set k two", "+OK")
-	shop, site, admin := n.dialAs(t, shopToken), n.dialAs(t, webToken), n.dialAs(t, adminToken)
-	site.want("multi", "+OK", "get config/web/secret", "+QUEUED")
-	admin.want("multi", "+OK", "flushall", "+QUEUED")
-
-	n.reload(t, "write "+shopToken+" db=2\nwrite "+webToken+" db=0 prefix=config/web/public/\n")
-	site.want("exec", "-EXECABORT...", "get config/web/secret", "-NOPERM...", "set config/web/public/a 1", "+OK")
-	admin.want("exec", "-NOAUTH...")
-	shop.want("set k x", "-NOPERM...")
-	if _, err := shop.in.ReadByte(); err != io.EOF {
-		t.Errorf("after the database of a token has changed: got %v, want the connection to close", err)
-	}
-	n.dialAs(t, shopToken).want("get k", "two")
 }

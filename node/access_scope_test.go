@@ -22,23 +22,8 @@ import (
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
-
-// The tokens of a sharedNode.
-const (
-	adminToken   = "token-of-the-operators"
-	shopToken    = "token-of-the-shop-app"
-	webToken     = "token-of-the-web-app"
-	monitorToken = "token-of-the-monitoring"
-
-	sharedTokens = "admin " + adminToken + "\n" +
-		"write " + shopToken + " name=shop db=1\n" +
-		"write " + webToken + " name=web prefix=config/web/\n" +
-		"monitor " + monitorToken + " name=prometheus\n"
-)
-
-// redisTokens is sharedTokens with the scope of webToken in database 0, where Redis clients can reach it.
-var redisTokens = strings.Replace(sharedTokens, "name=web", "name=web db=0", 1)
 
 // canary is in the value of every foreign key, and in the names of those that no request mentions. It
 // must never appear in a response to a restricted token.
@@ -59,8 +44,8 @@ type sharedNode struct {
 
 func runShared(t testing.TB, tokens string) *sharedNode {
 	t.Helper()
-	file := savedFile(t, tokens)
-	return &sharedNode{run(t, Config{TokenFile: file, SecretFile: savedFile(t, oldSecret), Bind: loopback, AnyKeys: true}), file}
+	file := nodetest.SavedFile(t, tokens)
+	return &sharedNode{run(t, Config{TokenFile: file, SecretFile: nodetest.SavedFile(t, nodetest.OldSecret), Bind: loopback, AnyKeys: true}), file}
 }
 
 // put stores a value without a token.
@@ -106,9 +91,9 @@ func (n *sharedNode) plantDatabaseCanaries(t testing.TB) {
 		n.put(t, "0/"+key+canary, canary)
 	}
 	for _, number := range []string{"0", "2", "10"} {
-		c := n.dialAs(t, adminToken)
-		c.want("select "+number, "+OK")
-		awaitTrue(t, "the conversion of database "+number, func() bool { return strings.HasPrefix(c.do("dbsize"), ":") })
+		c := n.DialAs(t, nodetest.AdminToken)
+		c.Want("select "+number, "+OK")
+		nodetest.Await(t, "the conversion of database "+number, func() bool { return strings.HasPrefix(c.Do("dbsize"), ":") })
 	}
 	n.awaitWriteBacks(t)
 }
@@ -147,7 +132,7 @@ func forEachRestrictedToken(
 	t *testing.T, tokens string, plant func(*sharedNode, testing.TB),
 	walk func(t *testing.T, n *sharedNode, text string, check func(request, response string)),
 ) {
-	for _, text := range []string{shopToken, webToken, monitorToken} {
+	for _, text := range []string{nodetest.ShopToken, nodetest.WebToken, nodetest.MonitorToken} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
 			n := runShared(t, tokens)
@@ -169,44 +154,6 @@ func forEachRestrictedToken(
 				t.Error("one of the last requests changed a foreign key")
 			}
 		})
-	}
-}
-
-// request sends an HTTP request with a token. The caller closes the body.
-func (n *sharedNode) request(t testing.TB, text, method, target, body string, header ...string) *http.Response {
-	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.Address(), strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.URL.Opaque = target // sent as it is
-	r.Header.Set("Authorization", "Bearer "+text)
-	for pair := range slices.Chunk(header, 2) {
-		r.Header.Set(pair[0], pair[1])
-	}
-	response, err := http.DefaultTransport.RoundTrip(r)
-	if err != nil {
-		t.Fatalf("%s %s: %v", method, target, err)
-	}
-	return response
-}
-
-// askAs returns the status and the body of a response. It reads a watch up to the end of the current
-// state, and the web UI's stream up to its first update.
-func (n *sharedNode) askAs(t testing.TB, text, method, target, body string) string {
-	t.Helper()
-	response := n.request(t, text, method, target, body, "Last-Event-ID", "0")
-	defer response.Body.Close()
-	answer := fmt.Sprint(response.StatusCode, " ")
-	for in := bufio.NewReader(response.Body); ; {
-		line, err := in.ReadString('\n')
-		answer += line
-		if err != nil && err != io.EOF {
-			t.Fatalf("%s %s: %v", method, target, err)
-		}
-		if err != nil || strings.HasPrefix(line, "data: ") && (strings.Contains(line, `"complete"`) || strings.Contains(line, `"build"`)) {
-			return answer
-		}
 	}
 }
 
@@ -321,7 +268,7 @@ func expand(example string) (requests []string, namesKey bool) {
 
 func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
 	t.Parallel()
-	forEachRestrictedToken(t, sharedTokens, (*sharedNode).plantCanaries, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
+	forEachRestrictedToken(t, nodetest.SharedTokens, (*sharedNode).plantCanaries, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
 		walk := func(path string, role token.Role, _ web.Handler, methods ...string) {
 			for _, method := range methods {
 				examples := examplesFor(method, path, role)
@@ -332,7 +279,7 @@ func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
 					requests, namesKey := expand(example)
 					for _, request := range requests {
 						target, body, _ := strings.Cut(request, " ")
-						answer := n.askAs(t, text, method, target, body)
+						answer := n.AskAs(t, text, method, target, body)
 						check(method+" "+request, answer)
 						mustFail := role == token.Admin || path == "/-/backup" || namesKey && !strings.HasPrefix(path, "/-/ui")
 						if mustFail && !strings.HasPrefix(answer, "403") {
@@ -351,7 +298,7 @@ func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
 // names keys must therefore reveal a canary or change a key.
 func TestTheRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
 	t.Parallel()
-	plain, databases := runShared(t, sharedTokens), runShared(t, sharedTokens)
+	plain, databases := runShared(t, nodetest.SharedTokens), runShared(t, nodetest.SharedTokens)
 	plain.plantCanaries(t)
 	databases.plantDatabaseCanaries(t)
 	for route, examples := range routeExamples {
@@ -372,7 +319,7 @@ func TestTheRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
 				_, _ = n.replication.Delete(t.Context(), "new"+foreignKeys[0], replication.LevelDefault)
 				before := n.foreignState(t, token.Grant{})
 				target, body, _ := strings.Cut(request, " ")
-				answer := n.askAs(t, adminToken, method, target, body)
+				answer := n.AskAs(t, nodetest.AdminToken, method, target, body)
 				n.awaitWriteBacks(t)
 				describesKey := strings.HasPrefix(answer, "200") && strings.Contains(answer, foreignKeys[0]) || strings.HasPrefix(answer, "409")
 				return strings.Contains(answer, canary) || describesKey || !maps.Equal(before, n.foreignState(t, token.Grant{}))
@@ -386,35 +333,35 @@ func TestTheRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
 
 func TestAScopedTokenUsesItsOwnKeysOverHTTP(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens+"read token-that-only-reads prefix=config/web/\n")
+	n := runShared(t, nodetest.SharedTokens+"read token-that-only-reads prefix=config/web/\n")
 	n.plantCanaries(t)
 	n.putConflicting(t, "config/web/x", "1")
 	n.putConflicting(t, "config/web/y", "2")
 	for _, step := range []struct{ token, request, want string }{
-		{webToken, "PUT /config/web/a/b blue", "201"},
+		{nodetest.WebToken, "PUT /config/web/a/b blue", "201"},
 		{"token-that-only-reads", "GET /config/web/a/b", "200 blue"},
 		{"token-that-only-reads", "PUT /config/web/a/b red", "403"},
-		{webToken, "POST /config/web/n?add=2", "200 2"},
-		{webToken, "GET /config/k", "The token web can access only keys that start with config/web/"},
-		{webToken, "GET /-/keys?limit=1", `{"keys":[{"key":"config/web/a/b"`},
-		{webToken, "GET /-/keys?prefix=2/", "403"},
-		{webToken, "GET /-/keys?delimiter=/", `{"keys":[],"folders":["config/"],"next":""}`},
-		{webToken, "GET /-/keys?delimiter=/&after=config/", `{"keys":[],"next":""}`},
-		{webToken, "GET /-/keys?delimiter=/&prefix=config/", `{"keys":[],"folders":["config/web/"],"next":""}`},
-		{webToken, "GET /-/keys?delimiter=/&prefix=config/web/", `"folders":["config/web/a/"]`},
-		{webToken, "GET /-/watch", `"key":"config/web/n"`},
-		{webToken, "GET /-/conflicts?limit=1", `"next":"config/web/x`},
-		{webToken, "GET /-/conflicts/config/web/y", `"value":"2"`},
-		{webToken, "GET /-/inspect/config/web/n", "200"},
-		{webToken, `POST /-/batch [{"get":"2/k"},{"get":"config/web/n"}]`, `"value":"2"`},
-		{webToken, "DELETE /-/keys?all=1", `"deleted":4`},
-		{monitorToken, "GET /-/metrics", "snakes_keys"},
-		{monitorToken, "GET /-/members", "200"},
-		{monitorToken, "GET /-/events?follow=0", "node rejected a write"},
+		{nodetest.WebToken, "POST /config/web/n?add=2", "200 2"},
+		{nodetest.WebToken, "GET /config/k", "The token web can access only keys that start with config/web/"},
+		{nodetest.WebToken, "GET /-/keys?limit=1", `{"keys":[{"key":"config/web/a/b"`},
+		{nodetest.WebToken, "GET /-/keys?prefix=2/", "403"},
+		{nodetest.WebToken, "GET /-/keys?delimiter=/", `{"keys":[],"folders":["config/"],"next":""}`},
+		{nodetest.WebToken, "GET /-/keys?delimiter=/&after=config/", `{"keys":[],"next":""}`},
+		{nodetest.WebToken, "GET /-/keys?delimiter=/&prefix=config/", `{"keys":[],"folders":["config/web/"],"next":""}`},
+		{nodetest.WebToken, "GET /-/keys?delimiter=/&prefix=config/web/", `"folders":["config/web/a/"]`},
+		{nodetest.WebToken, "GET /-/watch", `"key":"config/web/n"`},
+		{nodetest.WebToken, "GET /-/conflicts?limit=1", `"next":"config/web/x`},
+		{nodetest.WebToken, "GET /-/conflicts/config/web/y", `"value":"2"`},
+		{nodetest.WebToken, "GET /-/inspect/config/web/n", "200"},
+		{nodetest.WebToken, `POST /-/batch [{"get":"2/k"},{"get":"config/web/n"}]`, `"value":"2"`},
+		{nodetest.WebToken, "DELETE /-/keys?all=1", `"deleted":4`},
+		{nodetest.MonitorToken, "GET /-/metrics", "snakes_keys"},
+		{nodetest.MonitorToken, "GET /-/members", "200"},
+		{nodetest.MonitorToken, "GET /-/events?follow=0", "node rejected a write"},
 	} {
 		method, rest, _ := strings.Cut(step.request, " ")
 		target, body, _ := strings.Cut(rest, " ")
-		if got := n.askAs(t, step.token, method, target, body); !strings.Contains(got, step.want) {
+		if got := n.AskAs(t, step.token, method, target, body); !strings.Contains(got, step.want) {
 			t.Errorf("%s: got %.300s, want %s", step.request, got, step.want)
 		}
 	}
@@ -432,9 +379,9 @@ func (n *sharedNode) reload(t *testing.T, tokens string) {
 
 func TestAWatchStaysInItsScopeAndEndsWithItsToken(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
+	n := runShared(t, nodetest.SharedTokens)
 	watch := func(text string) *bufio.Scanner {
-		response := n.request(t, text, "GET", "/-/watch", "")
+		response := n.Request(t, text, "GET", "/-/watch", "")
 		t.Cleanup(func() { _ = response.Body.Close() })
 		return bufio.NewScanner(response.Body)
 	}
@@ -447,7 +394,7 @@ func TestAWatchStaysInItsScopeAndEndsWithItsToken(t *testing.T) {
 		}
 		return cmp.Or(stream.Err(), io.EOF).Error()
 	}
-	shop, site, admin := watch(shopToken), watch(webToken), watch(adminToken)
+	shop, site, admin := watch(nodetest.ShopToken), watch(nodetest.WebToken), watch(nodetest.AdminToken)
 	for _, key := range []string{"10/a", "1/a", "config/weba", "config/web/a"} {
 		n.put(t, key, "x")
 		nextKey(admin)
@@ -456,7 +403,7 @@ func TestAWatchStaysInItsScopeAndEndsWithItsToken(t *testing.T) {
 		t.Errorf("got changes of %s, want only those in the scopes", got)
 	}
 
-	n.reload(t, "write "+shopToken+" name=renamed db=1 max-size=1GiB\nwrite "+webToken+" prefix=config/web/public/\n")
+	n.reload(t, "write "+nodetest.ShopToken+" name=renamed db=1 max-size=1GiB\nwrite "+nodetest.WebToken+" prefix=config/web/public/\n")
 	if got := nextKey(site) + " " + nextKey(admin); got != "EOF EOF" {
 		t.Errorf("after a scope has changed and a token was removed: got %s, want both watches to end", got)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // Node a pulls so slowly that b is restarted before a has the records that only b had.
@@ -19,14 +20,14 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 	b := run(t, Config{Name: "b"})
 	value := strings.Repeat("x", 600<<10) // one of them is more than half a page of a pull
 	for i := range 4 {
-		if got := b.ask(t, "PUT", fmt.Sprint("/only", i), value); got != "201" {
+		if got := b.Ask(t, "PUT", fmt.Sprint("/only", i), value); got != "201" {
 			t.Fatal(got)
 		}
 	}
-	b.stop(t)()
+	b.Stop(t)()
 	a := run(t, Config{Name: "a", SyncLimit: 1})
 	cfg := Config{Name: "b", Data: b.cfg.Data, Port: b.endpoint.port, Join: []string{a.Address()}}
-	ready := func() string { return ask(t, b.Address(), "GET", "/-/ready", "") }
+	ready := func() string { return nodetest.Ask(t, b.Address(), "GET", "/-/ready", "") }
 	isSettled := func() bool {
 		found, err := filepath.Glob(filepath.Join(cfg.Data, "aside", "*-joined", "settled"))
 		return err == nil && len(found) > 0
@@ -51,7 +52,7 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 	serve(t, cfg)
 	await(t, "b to count again what a lacks", func() bool { return waits.MatchString(ready()) })
 
-	a.stop(t)()
+	a.Stop(t)()
 	a = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.endpoint.port})
 	await(t, "b to be ready", func() bool { return strings.HasPrefix(ready(), "200") })
 	for i := range 4 {
@@ -67,7 +68,7 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 func TestTheArchiveKeeperSeesASuspectDatabase(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
-	awaitTrue(t, "a cluster without suspects", func() bool {
+	nodetest.Await(t, "a cluster without suspects", func() bool {
 		hasSuspects, err := n.archives.HasSuspects(t.Context())
 		return err == nil && !hasSuspects
 	})

@@ -19,14 +19,14 @@ func TestTheClockIsRemarkedOnOnlyWhileValuesExpire(t *testing.T) {
 		{"PUT", "/ends?ttl=1h", true},
 		{"DELETE", "/ends", false},
 	} {
-		if got := n.ask(t, step.method, step.path, ""); !strings.HasPrefix(got, "20") {
+		if got := n.Ask(t, step.method, step.path, ""); !strings.HasPrefix(got, "20") {
 			t.Fatalf("%s %s: got %s", step.method, step.path, got)
 		}
 		if got := n.hasExpiringValues(); got != step.expires {
 			t.Errorf("after %s %s: got values that expire: %v, want %v", step.method, step.path, got, step.expires)
 		}
 		await(t, "a remark only if values expire by a clock that is not synchronised", func() bool {
-			isRemarked := strings.Contains(n.ask(t, "GET", "/-/ready", ""), "[!] this machine's clock is not synchronised")
+			isRemarked := strings.Contains(n.Ask(t, "GET", "/-/ready", ""), "[!] this machine's clock is not synchronised")
 			return isRemarked == (step.expires && machinetime.IsUnsynchronised())
 		})
 	}

@@ -1,28 +1,9 @@
 package node
 
 import (
-	"errors"
 	"strings"
 	"testing"
-
-	"github.com/protocol7/snakes/node/client"
 )
-
-func TestRequestsWaitUntilANewNodeHasBootstrapped(t *testing.T) {
-	t.Parallel()
-	old := run(t, Config{})
-	old.stop(t)()
-	n := run(t, Config{Port: old.endpoint.port})
-	overRedis := make(chan struct{})
-	go func() {
-		defer close(overRedis)
-		n.dialRedis(t).want("set b 1", "+OK")
-	}()
-	if _, _, err := n.newClient(t, "").Get(t.Context(), "a", client.Default); !errors.Is(err, client.ErrNotFound) {
-		t.Errorf("got %v, want ErrNotFound", err)
-	}
-	<-overRedis
-}
 
 func TestOnlyANodeThatMembersCouldFindMayBeExpected(t *testing.T) {
 	password := strings.Repeat("p", 32)

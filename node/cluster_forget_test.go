@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // Nodes a, d and e of five accept a write while b and c are down. Then d and e are permanently
@@ -20,7 +21,7 @@ func TestWhoIsForgottenTakesNoAcknowledgedWriteAlong(t *testing.T) {
 		return run(t, Config{Name: name, Join: []string{a.Address()}, SyncLimit: bytesPerSecond})
 	}
 	b, c, d, e := join("b", 1), join("c", 1), join("d", 0), join("e", 0)
-	awaitStates(t, "5: alive alive alive alive alive", a, b, c, d, e)
+	nodetest.AwaitStates(t, "5: alive alive alive alive alive", a, b, c, d, e)
 	write := func(key string, number uint64, nodes ...*running) {
 		t.Helper()
 		for _, n := range nodes {
@@ -32,12 +33,12 @@ func TestWhoIsForgottenTakesNoAcknowledgedWriteAlong(t *testing.T) {
 	}
 	write("before", 1, a, d, e)
 	for _, n := range []*running{b, c} { // which then fetch nothing for half a minute
-		await(t, "first value", func() bool { return strings.HasPrefix(n.ask(t, "GET", "/before?r=1", ""), "200") })
+		await(t, "first value", func() bool { return strings.HasPrefix(n.Ask(t, "GET", "/before?r=1", ""), "200") })
 	}
 	write("foo", 2, a, d, e)
-	d.end()
-	e.end()
-	awaitStates(t, "5: alive alive alive stopped stopped", a, b, c)
+	d.End()
+	e.End()
+	nodetest.AwaitStates(t, "5: alive alive alive stopped stopped", a, b, c)
 	for _, name := range []string{"d", "e"} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -45,9 +46,9 @@ func TestWhoIsForgottenTakesNoAcknowledgedWriteAlong(t *testing.T) {
 			t.Errorf("forget %s: got %v, want ErrNotSpared", name, err)
 		}
 	}
-	a.end()
+	a.End()
 	await(t, "end of a", func() bool { return len(ended(t, a)) == 1 })
-	if got := b.ask(t, "GET", "/foo", ""); strings.HasPrefix(got, "404") {
+	if got := b.Ask(t, "GET", "/foo", ""); strings.HasPrefix(got, "404") {
 		t.Errorf("read of what a majority of five had: got %q", got)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // runFounder runs the first of three nodes that bootstrap a cluster together.
@@ -12,13 +14,13 @@ func runFounder(t *testing.T, cfg Config) *running {
 	t.Helper()
 	cfg.Data = t.TempDir()
 	a := run(t, Config{Data: cfg.Data})
-	a.ask(t, "PUT", "/used", "v") // an unused node would discard its cluster
+	a.Ask(t, "PUT", "/used", "v") // an unused node would discard its cluster
 	founders := fmt.Appendf(nil, `{"cluster":%q,"count":3}`, a.membership.Snapshot().ClusterID)
 	if err := a.store.SaveState("founders", founders); err != nil {
 		t.Fatal(err)
 	}
 	cfg.Join = []string{a.Address()}
-	a.stop(t)()
+	a.Stop(t)()
 	return run(t, cfg)
 }
 
@@ -30,21 +32,21 @@ func TestTheFirstBackupWaitsUntilTheClusterHasFormed(t *testing.T) {
 		t.Errorf("a backup has failed: %s", failure.Reason)
 	}
 	run(t, Config{Join: []string{a.Address()}})
-	awaitTrue(t, "a backup", func() bool { return a.backups.Status().Last != nil })
+	nodetest.Await(t, "a backup", func() bool { return a.backups.Status().Last != nil })
 }
 
 func TestAFounderAcceptsWritesOnlyOnceAMajorityHasJoined(t *testing.T) {
 	t.Parallel()
 	a := runFounder(t, Config{})
-	if got := a.ask(t, "PUT", "/k", "v"); !strings.HasPrefix(got, "503") {
+	if got := a.Ask(t, "PUT", "/k", "v"); !strings.HasPrefix(got, "503") {
 		t.Errorf("PUT: got %s, want 503", got)
 	}
-	if got := a.ask(t, "GET", "/-/ready", ""); !strings.Contains(got, "waiting for 1 more member") {
+	if got := a.Ask(t, "GET", "/-/ready", ""); !strings.Contains(got, "waiting for 1 more member") {
 		t.Errorf("readiness: got %s", got)
 	}
-	a.dialRedis(t).want("set k v nx", "-TRYAGAIN...")
+	a.DialRedis(t).Want("set k v nx", "-TRYAGAIN...")
 	awaitRoster(t, a, run(t, Config{Join: []string{a.Address()}}))
-	if got := a.ask(t, "PUT", "/k", "v"); !strings.HasPrefix(got, "201") {
+	if got := a.Ask(t, "PUT", "/k", "v"); !strings.HasPrefix(got, "201") {
 		t.Errorf("PUT: got %s, want 201", got)
 	}
 }

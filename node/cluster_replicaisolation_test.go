@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // runReplica runs a replica of member, and waits until it is ready.
@@ -20,7 +21,7 @@ func runReplica(t *testing.T, member *running, cfg Config) *running {
 	cfg.Join = []string{member.Address()}
 	cfg.Replica = true
 	r := run(t, cfg)
-	awaitTrue(t, "a ready replica that the member knows", func() bool {
+	nodetest.Await(t, "a ready replica that the member knows", func() bool {
 		known, _ := member.membership.Snapshot().Member(r.id)
 		return known.Replica && known.Live && known.Settings != "" && r.status.Ready() == nil
 	})
@@ -29,11 +30,11 @@ func runReplica(t *testing.T, member *running, cfg Config) *running {
 
 func TestASmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
 	t.Parallel()
-	a := run(t, Config{Name: "a", Memory: largeNode})
+	a := run(t, Config{Name: "a", Memory: nodetest.LargeNode})
 	a.createDatabase(t, head.Settings{})
-	r := runReplica(t, a, Config{Name: "r", Memory: smallNode})
-	a.dialDatabase(t).want("setrange large 1999999 v", "2000000")
-	r.dialDatabase(t).want("strlen large", "2000000")
+	r := runReplica(t, a, Config{Name: "r", Memory: nodetest.SmallNode})
+	a.DialDatabase(t).Want("setrange large 1999999 v", "2000000")
+	r.DialDatabase(t).Want("strlen large", "2000000")
 	if own, others := r.status.View().UnavailableFeatures, a.status.View().UnavailableFeatures; len(own) != 2 || others != nil {
 		t.Errorf("the replica lacks %v and the member %v, want two features and none", own, others)
 	}
@@ -43,28 +44,28 @@ func TestARestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
 	a.createDatabase(t, head.Settings{})
-	a.ask(t, "PUT", "/plain", "value")
-	a.dialDatabase(t).want("set atomic value", "OK")
+	a.Ask(t, "PUT", "/plain", "value")
+	a.DialDatabase(t).Want("set atomic value", "OK")
 	r := runReplica(t, a, Config{Name: "r"})
-	a.stop(t)()
+	a.Stop(t)()
 	cfg := Config{Name: "r", Data: r.cfg.Data, Join: r.cfg.Join, Replica: true}
 	for range 2 {
-		r.stop(t)()
+		r.Stop(t)()
 		r = run(t, cfg)
 		for path, want := range map[string]string{
 			"/plain?r=1": "200", "/9/atomic?r=1": "200", "/-/keys?r=1": "200", "/missing?r=1": "404", "/-/ready": "503",
 		} {
-			if got := r.ask(t, "GET", path, ""); !strings.HasPrefix(got, want) {
+			if got := r.Ask(t, "GET", path, ""); !strings.HasPrefix(got, want) {
 				t.Errorf("%s: got %s, want %s", path, got, want)
 			}
 		}
-		r.dialRedis(t).want("readonly", "+OK", "select 9", "+OK", "get atomic", "value")
+		r.DialRedis(t).Want("readonly", "+OK", "select 9", "+OK", "get atomic", "value")
 	}
 	if err := r.store.RemoveState("synced"); err != nil {
 		t.Fatal(err)
 	}
-	r.stop(t)()
-	if got := run(t, cfg).ask(t, "GET", "/plain?r=1", ""); !strings.HasPrefix(got, "503") {
+	r.Stop(t)()
+	if got := run(t, cfg).Ask(t, "GET", "/plain?r=1", ""); !strings.HasPrefix(got, "503") {
 		t.Errorf("got %s from a replica that had not completed its copy", got)
 	}
 }
@@ -74,9 +75,9 @@ func TestAStoppedReplicaDoesNotBlockACreation(t *testing.T) {
 	a := run(t, Config{Name: "a"})
 	other := runReplica(t, a, Config{Name: "other"})
 	r := runReplica(t, a, Config{Name: "r", AnyKeys: true}) // any other replica may miss a creation
-	r.stop(t)()
+	r.Stop(t)()
 	for _, n := range []*running{a, other} {
-		awaitTrue(t, "a stopped replica", func() bool {
+		nodetest.Await(t, "a stopped replica", func() bool {
 			known, _ := n.membership.Snapshot().Member(r.id)
 			return known.State == membership.Stopped
 		})
@@ -111,7 +112,7 @@ func TestDifferentFlagsAreReportedWithoutQueryingTheNode(t *testing.T) {
 
 func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 	t.Parallel()
-	a := run(t, Config{Name: "a", Memory: largeNode})
+	a := run(t, Config{Name: "a", Memory: nodetest.LargeNode})
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error)
 	cfg := Config{Name: "r", Data: t.TempDir(), Join: []string{a.Address()}, Replica: true, Memory: 16 << 20}
@@ -125,7 +126,7 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 	var r membership.Member
 	awaitState := func(want membership.State) {
 		t.Helper()
-		awaitTrue(t, "a replica that is "+string(want), func() bool {
+		nodetest.Await(t, "a replica that is "+string(want), func() bool {
 			for _, r = range a.membership.Snapshot().Members {
 				if r.Replica && r.State == want {
 					return true
@@ -134,7 +135,7 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 			return false
 		})
 	}
-	c := a.dialRedis(t)
+	c := a.DialRedis(t)
 	_ = c.SetDeadline(time.Time{})
 	keys := 0
 	fillTo := func(bytes uint64) { // the index of the replica has a limit of 4 MiB
@@ -144,21 +145,21 @@ func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 				keys++
 				command = append(command, fmt.Sprintf("%0200d", keys), "")
 			}
-			if got := c.do(command...); got != "+OK" {
+			if got := c.Do(command...); got != "+OK" {
 				t.Fatalf("the member replies %s", got)
 			}
 		}
 	}
 	isTooSmall := func() bool {
-		got := ask(t, r.Address, "GET", "/-/ready", "")
+		got := nodetest.Ask(t, r.Address, "GET", "/-/ready", "")
 		return strings.HasPrefix(got, "503") && strings.Contains(got, "too little memory")
 	}
 	awaitState(membership.Alive)
 	fillTo(4800 << 10)
-	awaitTrue(t, "a replica that is not ready", isTooSmall)
+	nodetest.Await(t, "a replica that is not ready", isTooSmall)
 	fillTo(6800 << 10)
 	awaitState(membership.Joining)
-	awaitTrue(t, "a replica that still reports the reason", isTooSmall)
+	nodetest.Await(t, "a replica that still reports the reason", isTooSmall)
 	a.createDatabase(t, head.Settings{})
 	if now, _ := a.membership.Snapshot().Member(r.ID); now.State != membership.Joining {
 		t.Errorf("the replica is %q, want it to stay out", now.State)

@@ -6,19 +6,20 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/cluster/shutdown"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 func TestSurplusMemberLeavesWhenItStopsAndRejoinsDespiteNoRejoin(t *testing.T) {
 	t.Parallel()
 	nodes := runCluster(t, Config{ClusterSize: 3, DrainTimeout: time.Minute}, "a", "b", "c", "d")
 	surplus := nodes[3]
-	surplus.stop(t)()
+	surplus.Stop(t)()
 	if self, _ := surplus.membership.Snapshot().Member(surplus.id); self.Counted {
 		t.Fatal("the node has stopped as a member")
 	}
-	awaitStates(t, "3: alive alive alive", nodes[:3]...)
+	nodetest.AwaitStates(t, "3: alive alive alive", nodes[:3]...)
 	serve(t, Config{Name: "d", Data: surplus.cfg.Data, ClusterSize: 3, NoRejoin: true})
-	awaitStates(t, "4: alive alive alive alive", nodes[:3]...)
+	nodetest.AwaitStates(t, "4: alive alive alive alive", nodes[:3]...)
 }
 
 func TestSurplusStepOutlastsItsDeadlineOnlyForTheQuorum(t *testing.T) {
@@ -37,7 +38,7 @@ func TestSurplusStepOutlastsItsDeadlineOnlyForTheQuorum(t *testing.T) {
 	if hasLeftAfterDeadline(nodes[2]) {
 		t.Fatal("c has left without its turn")
 	}
-	awaitStates(t, "4: alive alive draining alive", nodes[3])
+	nodetest.AwaitStates(t, "4: alive alive draining alive", nodes[3])
 	time.AfterFunc(10*shutdown.MinStepTime, rival.EndTurnToLeave)
 	if !hasLeftAfterDeadline(nodes[3]) {
 		t.Error("d has stopped trying to leave, although c is stopping too")

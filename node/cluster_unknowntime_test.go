@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/service/sentinel"
 	"github.com/protocol7/snakes/node/verdict"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // rebootAnHourAhead starts a stopped node as if its machine had booted with a clock that is an hour ahead.
@@ -35,18 +36,18 @@ func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 	databases := []string{"8", "9"} // plain keys and a database
 	for _, db := range databases {
 		for _, key := range []string{"live", "put", "delete", "set", "del"} {
-			a.awaitResponse(t, "PUT", "/"+db+"/"+key+"?ttl=2h", "1", "20")
+			a.AwaitResponse(t, "PUT", "/"+db+"/"+key+"?ttl=2h", "1", "20")
 		}
-		a.awaitResponse(t, "PUT", "/"+db+"/doubtful?ttl=30m", "1", "20")
+		a.AwaitResponse(t, "PUT", "/"+db+"/doubtful?ttl=30m", "1", "20")
 	}
-	awaitTrue(t, "an agreed time", b.replication.Replica.Time.IsAgreed)
-	c.stop(t)()
-	a.stop(t)()
+	nodetest.Await(t, "an agreed time", b.replication.Replica.Time.IsAgreed)
+	c.Stop(t)()
+	a.Stop(t)()
 	a = rebootAnHourAhead(t, a, b)
 	a.awaitProblem(t, verdict.CodeTimeUnknown, "fail on a")
-	awaitTrue(t, "ready nodes", func() bool { return a.status.Ready() == nil && b.status.Ready() == nil })
+	nodetest.Await(t, "ready nodes", func() bool { return a.status.Ready() == nil && b.status.Ready() == nil })
 
-	redis := a.dialRedis(t)
+	redis := a.DialRedis(t)
 	_ = redis.SetDeadline(time.Now().Add(3 * time.Minute))
 	for _, db := range databases {
 		for _, step := range [][4]string{
@@ -68,19 +69,19 @@ func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 			{"PUT", "/%s/new?ttl=1h", "1", "cannot determine"},
 			{"POST", "/-/locks/%s/job", "", "cannot determine"},
 		} {
-			a.awaitResponse(t, step[0], fmt.Sprintf(step[1], db), step[2], step[3])
+			a.AwaitResponse(t, step[0], fmt.Sprintf(step[1], db), step[2], step[3])
 		}
 		if db == "9" {
 			const rejected = "-TRYAGAIN This node cannot determine..."
-			redis.want("select "+db, "+OK", "get live", rejected, "incr live", rejected, "exists live", rejected,
+			redis.Want("select "+db, "+OK", "get live", rejected, "incr live", rejected, "exists live", rejected,
 				"getdel live", rejected, "set live 3 get", rejected, "persist live", rejected, "rename live other", rejected,
 				"append live x", rejected,
 				"set set 2", "+OK", "get set", "2", "del del", ":1", "exists del", ":0",
 				"get doubtful", rejected, "exists doubtful", rejected, "set doubtful 2 nx", rejected,
 				"set new 1 ex 60", rejected, "expire live 60", rejected)
 		}
-		b.awaitResponse(t, "GET", "/"+db+"/doubtful", "", "200 1")
-		b.awaitResponse(t, "GET", "/"+db+"/live", "", "200 2")
+		b.AwaitResponse(t, "GET", "/"+db+"/doubtful", "", "200 1")
+		b.AwaitResponse(t, "GET", "/"+db+"/live", "", "200 2")
 		b.acquireLock(t, db+"/job")
 	}
 
@@ -88,7 +89,7 @@ func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 		t.Errorf("got the Sentinel health %d, want %d", got, sentinel.Degraded)
 	}
 	_, port, _ := net.SplitHostPort(b.Address())
-	awaitTrue(t, "b as the master", func() bool {
-		return strings.HasSuffix(redis.do("sentinel", "get-master-addr-by-name", "snakes"), port)
+	nodetest.Await(t, "b as the master", func() bool {
+		return strings.HasSuffix(redis.Do("sentinel", "get-master-addr-by-name", "snakes"), port)
 	})
 }

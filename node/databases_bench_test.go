@@ -16,10 +16,10 @@ import (
 func BenchmarkDatabase(b *testing.B) {
 	a, _, _ := runThree(b, Config{})
 	a.createDatabase(b, head.Settings{})
-	setup := a.dialDatabase(b)
+	setup := a.DialDatabase(b)
 	const fields = 20_000
-	setup.fill("hash", fields)
-	transfer := setup.do("script", "load", "redis.call('decr', KEYS[1]) return redis.call('incr', KEYS[2])")
+	setup.Fill("hash", fields)
+	transfer := setup.Do("script", "load", "redis.call('decr', KEYS[1]) return redis.call('incr', KEYS[2])")
 	random := func(n int) string { return strconv.Itoa(rand.N(n)) }
 	for name, command := range map[string]func() []string{
 		"Script": func() []string { return []string{"evalsha", transfer, "2", random(2000), random(2000)} },
@@ -32,10 +32,10 @@ func BenchmarkDatabase(b *testing.B) {
 			var sent atomic.Int64
 			var clients sync.WaitGroup
 			for range 64 {
-				c := a.dialDatabase(b)
+				c := a.DialDatabase(b)
 				clients.Go(func() {
 					for sent.Add(1) <= int64(b.N) {
-						if reply := c.do(command()...); strings.HasPrefix(reply, "-") && strings.Contains(reply, " ") {
+						if reply := c.Do(command()...); strings.HasPrefix(reply, "-") && strings.Contains(reply, " ") {
 							b.Error(reply)
 						}
 					}

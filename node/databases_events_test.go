@@ -10,12 +10,13 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // awaitPages waits until the node has the pages of a large collection, or no pages.
 func (r *running) awaitPages(t *testing.T, exist bool) {
 	t.Helper()
-	awaitTrue(t, "the write-back or sweep of the pages", func() bool {
+	nodetest.Await(t, "the write-back or sweep of the pages", func() bool {
 		count := r.countRecords(replication.PagePrefix)
 		return exist && count >= 10 || !exist && count == 0
 	})
@@ -25,35 +26,35 @@ func TestKeyspaceEventsNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.createDatabase(t, head.Settings{})
-	c := a.dialDatabase(t)
-	c.want("config set notify-keyspace-events KA", "OK")
-	subscriber := b.dialDatabase(t)
-	subscriber.want("psubscribe __key*", "...")
+	c := a.DialDatabase(t)
+	c.Want("config set notify-keyspace-events KA", "OK")
+	subscriber := b.DialDatabase(t)
+	subscriber.Want("psubscribe __key*", "...")
 	wantEvent := func(event string) {
 		t.Helper()
-		if got, want := subscriber.next(), "[pmessage __key* __keyspace@9__:"+event+"]"; got != want {
+		if got, want := subscriber.Next(), "[pmessage __key* __keyspace@9__:"+event+"]"; got != want {
 			t.Fatalf("got %s, want %s", got, want)
 		}
 	}
-	c.fill("big", 500)
+	c.Fill("big", 500)
 	wantEvent("big hset")
 	b.awaitPages(t, true)
-	c.want("hset big 7 "+strings.Repeat("w", 200), "0") // changes neither the length nor the size
+	c.Want("hset big 7 "+strings.Repeat("w", 200), "0") // changes neither the length nor the size
 	wantEvent("big hset")
-	c.want("expire big 3600", "1")
+	c.Want("expire big 3600", "1")
 	wantEvent("big expire")
-	c.wantExec("[0 1]", "hset big 7 "+strings.Repeat("x", 200), "expire big 7200")
+	c.WantExec("[0 1]", "hset big 7 "+strings.Repeat("x", 200), "expire big 7200")
 	wantEvent("big hset")
 	wantEvent("big expire")
-	c.want("copy big other", "1")
+	c.Want("copy big other", "1")
 	wantEvent("other hset")
 	wantEvent("other expire")
-	c.want("del big", "1")
+	c.Want("del big", "1")
 	wantEvent("big del")
-	c.want("del other", "1")
+	c.Want("del other", "1")
 	wantEvent("other del")
 	b.awaitPages(t, false)
-	c.want("set last 1", "OK")
+	c.Want("set last 1", "OK")
 	wantEvent("last set")
 }
 
@@ -61,12 +62,12 @@ func TestWatchesNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.createDatabase(t, head.Settings{})
-	c := a.dialDatabase(t)
-	c.fill("big", 500)
+	c := a.DialDatabase(t)
+	c.Fill("big", 500)
 	b.awaitPages(t, true)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	next, stop := iter.Pull2(b.newClient(t, "").Watch(ctx, client.Watch{Values: true, Marker: client.Beginning}))
+	next, stop := iter.Pull2(b.NewClient(t, "").Watch(ctx, client.Watch{Values: true, Marker: client.Beginning}))
 	defer stop()
 	// A watch may repeat a state, so awaitEvent skips other events of the expected keys.
 	awaitEvent := func(kind client.EventType, key, text string) {
@@ -84,11 +85,11 @@ func TestWatchesNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 		}
 	}
 	awaitEvent(client.Put, "9/big", `"499":"vvv`)
-	c.want("hset big 7 "+strings.Repeat("w", 200), "0") // changes neither the length nor the size
+	c.Want("hset big 7 "+strings.Repeat("w", 200), "0") // changes neither the length nor the size
 	awaitEvent(client.Put, "9/big", `"7":"www`)
-	c.want("del big", "1")
+	c.Want("del big", "1")
 	awaitEvent(client.Deleted, "9/big", "")
 	b.awaitPages(t, false)
-	c.want("set last 1", "OK")
+	c.Want("set last 1", "OK")
 	awaitEvent(client.Put, "9/last", "1")
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/command"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
-func (r *running) dialReadOnly(t testing.TB) databaseClient {
+func (r *running) dialReadOnly(t testing.TB) nodetest.DatabaseClient {
 	t.Helper()
-	c := r.dialDatabase(t)
-	c.want("readonly", "OK")
+	c := r.DialDatabase(t)
+	c.Want("readonly", "OK")
 	return c
 }
 
@@ -21,21 +22,21 @@ func TestLocalReadsOfADatabaseNeedNoMajority(t *testing.T) {
 	a, b := runTwo(t, Config{})
 	a.createDatabase(t, head.Settings{})
 	replica := runReplica(t, a, Config{Name: "r"})
-	writer := a.dialDatabase(t)
-	writer.want("set flushed v", "OK")
-	writer.want("flushdb", "OK")
-	writer.want("set small v ex 3600", "OK")
-	writer.want("setrange large 999999 v", "1000000")
-	writer.want("hset hash f v", "1")
-	writer.fill("paged", 100)
+	writer := a.DialDatabase(t)
+	writer.Want("set flushed v", "OK")
+	writer.Want("flushdb", "OK")
+	writer.Want("set small v ex 3600", "OK")
+	writer.Want("setrange large 999999 v", "1000000")
+	writer.Want("hset hash f v", "1")
+	writer.Fill("paged", 100)
 	for _, n := range []*running{b, replica} {
-		awaitTrue(t, "all records", func() bool {
+		nodetest.Await(t, "all records", func() bool {
 			_, err := n.store.Lookup("9/paged")
 			return err == nil && n.countRecords("9/") == 4
 		})
 	}
-	a.stop(t)()
-	b.stop(t)()
+	a.Stop(t)()
+	b.Stop(t)()
 	b = run(t, Config{Name: "b", Data: b.cfg.Data}) // with empty caches
 	for _, n := range []*running{b, replica} {
 		c := n.dialReadOnly(t)
@@ -47,14 +48,14 @@ func TestLocalReadsOfADatabaseNeedNoMajority(t *testing.T) {
 			reads["get small"] = "v"
 		}
 		for line, want := range reads {
-			c.want(line, want)
+			c.Want(line, want)
 		}
-		if got := c.do("get", "large"); len(got) != 1000000 {
+		if got := c.Do("get", "large"); len(got) != 1000000 {
 			t.Errorf("got %.100q, want the large value", got)
 		}
-		c.send("hlen paged", "hlen hash", "mget small hash")
+		c.Send("hlen paged", "hlen hash", "mget small hash")
 		for _, want := range []string{"-...", "1", "-..."} {
-			c.wantNext(want)
+			c.WantNext(want)
 		}
 	}
 }
@@ -64,16 +65,16 @@ func TestLocalReadsReplyLikeTransactions(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Name: "a"})
 	n.createDatabase(t, head.Settings{})
-	strict, local := n.dialDatabase(t), n.dialReadOnly(t)
+	strict, local := n.DialDatabase(t), n.dialReadOnly(t)
 	keys := []string{"missing", "paged", "sketch", strings.Repeat("long", 300)}
-	strict.fill("paged", 100)
-	strict.want("pfadd sketch 1", "1")
-	strict.want("set "+keys[3]+" 1", "OK")
+	strict.Fill("paged", 100)
+	strict.Want("pfadd sketch 1", "1")
+	strict.Want("set "+keys[3]+" 1", "OK")
 	for kind, seed := range seeds {
 		key := fmt.Sprint("type", kind)
 		keys = append(keys, key)
 		for line := range strings.SplitSeq(fmt.Sprintf(seed, key), ";") {
-			strict.do(strings.Fields(line)...)
+			strict.Do(strings.Fields(line)...)
 		}
 	}
 	if err := n.databases.Engine.WriteBackAll(t.Context(), 9); err != nil {
@@ -89,7 +90,7 @@ func TestLocalReadsReplyLikeTransactions(t *testing.T) {
 	for _, key := range keys {
 		for _, line := range lines {
 			args := strings.Fields(strings.NewReplacer("$A", key, "$B", key).Replace(line))
-			if got, want := local.do(args...), strict.do(args...); got != want {
+			if got, want := local.Do(args...), strict.Do(args...); got != want {
 				t.Errorf("%s on %.20s: got %.100s, want %.100s", line, key, got, want)
 			}
 		}
@@ -101,23 +102,23 @@ func TestLocalReadsBecomeTransactionsBehindWritesAndWatches(t *testing.T) {
 	n := run(t, Config{Name: "a"})
 	n.createDatabase(t, head.Settings{})
 	c := n.dialReadOnly(t)
-	c.send("get k", "set k 1", "get k", "exists k")
+	c.Send("get k", "set k 1", "get k", "exists k")
 	for _, want := range []string{"nil", "OK", "1", "1"} {
-		c.wantNext(want)
+		c.WantNext(want)
 	}
 	countTransactions := func() uint64 {
 		const reads = 50 // maintenance adds a few transactions
 		before := n.databases.Engine.Stats()[9].Transactions
 		for range reads {
-			c.want("get k", "1")
+			c.Want("get k", "1")
 		}
 		return (n.databases.Engine.Stats()[9].Transactions - before) / reads
 	}
-	c.want("watch k", "OK")
+	c.Want("watch k", "OK")
 	if got := countTransactions(); got != 1 {
 		t.Errorf("got %d transactions for each read after WATCH, want 1", got)
 	}
-	c.want("unwatch", "OK")
+	c.Want("unwatch", "OK")
 	if got := countTransactions(); got != 0 {
 		t.Errorf("got %d transactions for each read after UNWATCH, want none", got)
 	}

@@ -9,14 +9,15 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // wantPipeline sends commands in one write, and checks their replies. Both are separated by ", ".
-func (c databaseClient) wantPipeline(commands, replies string) {
-	c.t.Helper()
-	c.send(strings.Split(commands, ", ")...)
+func wantPipeline(c nodetest.DatabaseClient, commands, replies string) {
+	c.T.Helper()
+	c.Send(strings.Split(commands, ", ")...)
 	for want := range strings.SplitSeq(replies, ", ") {
-		c.wantNext(want)
+		c.WantNext(want)
 	}
 }
 
@@ -26,19 +27,19 @@ func (r *rivals) commits() uint64 {
 
 // isUsable reports whether a write to a database succeeds through a node.
 func (r *rivals) isUsable(node int, database string) bool {
-	c := r.dial(node, adminToken)
+	c := r.dial(node, nodetest.AdminToken)
 	defer c.Close()
-	return c.do("select", database) == "OK" && c.do("set", "used", "1") == "OK"
+	return c.Do("select", database) == "OK" && c.Do("set", "used", "1") == "OK"
 }
 
 // throughEachNode runs a scenario through the owner and through a node that forwards to it. The
 // subscriber listens to the channel that is named like the key.
-func (r *rivals) throughEachNode(scenario func(node int, key string, subscriber databaseClient)) {
+func (r *rivals) throughEachNode(scenario func(node int, key string, subscriber nodetest.DatabaseClient)) {
 	r.untilForwarded(1, func(sender int, key string) {
 		for _, node := range []int{sender, 1 - sender} {
 			key := fmt.Sprint(key, "n", node)
-			subscriber := r.dial(1-node, adminToken)
-			subscriber.want("subscribe "+key, "[subscribe "+key+" 1]")
+			subscriber := r.dial(1-node, nodetest.AdminToken)
+			subscriber.Want("subscribe "+key, "[subscribe "+key+" 1]")
 			scenario(node, key, subscriber)
 			_ = subscriber.Close()
 		}
@@ -53,7 +54,7 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 		"incr NAME, publish NAME #":                    "#, ...",
 		"multi, incr NAME, publish NAME #, ping, exec": "OK, QUEUED, QUEUED, QUEUED, [# ... PONG]",
 	} {
-		r.throughEachNode(func(node int, key string, subscriber databaseClient) {
+		r.throughEachNode(func(node int, key string, subscriber nodetest.DatabaseClient) {
 			repeat := func(text string) (all []string) {
 				for i := range steps {
 					expanded := strings.NewReplacer("NAME", key, "#", fmt.Sprint(i+1)).Replace(text)
@@ -62,13 +63,13 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 				return all
 			}
 			before, began := r.commits(), time.Now()
-			r.admin[node].send(repeat(step)...)
+			r.admin[node].Send(repeat(step)...)
 			for _, want := range repeat("[message NAME #]") {
-				subscriber.wantNext(want)
+				subscriber.WantNext(want)
 			}
-			r.admin[1-node].want("get "+key, fmt.Sprint(steps))
+			r.admin[1-node].Want("get "+key, fmt.Sprint(steps))
 			for _, want := range repeat(reply) {
-				r.admin[node].wantNext(want)
+				r.admin[node].WantNext(want)
 			}
 			splits := uint64(time.Since(began) / engine.MaxRoundTime) // a slow machine needs more rounds
 			if got := r.commits() - before; got > steps/5+splits {
@@ -93,15 +94,15 @@ func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 		"watch NAME, set NAME 1, " + begin + "exec": "OK, OK, " + beginQueued + "nil",
 		"multi, incr outsideOfTheScope, exec":       "OK, QUEUED, [-NOPERM ...",
 	} {
-		r.throughEachNode(func(node int, key string, _ databaseClient) {
-			subscriber := r.dial(1-node, shopToken) // each scope has its own channels
-			subscriber.want("subscribe "+key, "[subscribe "+key+" 1]")
+		r.throughEachNode(func(node int, key string, _ nodetest.DatabaseClient) {
+			subscriber := r.dial(1-node, nodetest.ShopToken) // each scope has its own channels
+			subscriber.Want("subscribe "+key, "[subscribe "+key+" 1]")
 			commands := "multi, incr NAME, publish NAME 1, exec, publish NAME 2, " + failure +
 				", multi, incr NAME, publish NAME 3, exec"
-			r.dial(node, shopToken).wantPipeline(strings.ReplaceAll(commands, "NAME", key),
+			wantPipeline(r.dial(node, nodetest.ShopToken), strings.ReplaceAll(commands, "NAME", key),
 				beginQueued+"[1 ...], ..., "+replies+", "+beginQueued+"[2 ...]")
 			for i := range 3 {
-				subscriber.wantNext(fmt.Sprintf("[message %s %d]", key, i+1))
+				subscriber.WantNext(fmt.Sprintf("[message %s %d]", key, i+1))
 			}
 		})
 	}
@@ -110,19 +111,19 @@ func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
 func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T) {
 	t.Parallel()
 	r := startRivals(t, head.Settings{})
-	awaitTrue(t, "database 1 on both nodes", func() bool { // its creation could time out within the pipeline
+	nodetest.Await(t, "database 1 on both nodes", func() bool { // its creation could time out within the pipeline
 		return r.isUsable(0, "1") && r.isUsable(1, "1")
 	})
 	const script = "eval redis.call([[incr]],KEYS[1])redis.call([[publish]],KEYS[1],ARGV[1]) 1 NAME "
 	const commands = script + "1, publish NAME 2, multi, publish NAME 3, " + script + "4, exec, " +
 		"multi, publish NAME 5, client getname, exec, incr NAME, select 1, publish NAME 6, " + script + "7, " +
 		"select 9, incr NAME, publish NAME 8, blpop nothing 0"
-	r.throughEachNode(func(node int, key string, subscriber databaseClient) {
-		c := r.dial(node, adminToken)
+	r.throughEachNode(func(node int, key string, subscriber nodetest.DatabaseClient) {
+		c := r.dial(node, nodetest.AdminToken)
 		defer c.Close()
-		c.send(strings.Split(strings.ReplaceAll(commands, "NAME", key), ", ")...)
+		c.Send(strings.Split(strings.ReplaceAll(commands, "NAME", key), ", ")...)
 		for i := range 8 {
-			subscriber.wantNext(fmt.Sprintf("[message %s %d]", key, i+1))
+			subscriber.WantNext(fmt.Sprintf("[message %s %d]", key, i+1))
 		}
 	})
 }
@@ -131,18 +132,18 @@ func TestAMessageWaitsForTheWritesBeforeIt(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
 	n.createDatabase(t, head.Settings{})
-	subscriber, other := n.dialDatabase(t), n.dialDatabase(t)
-	subscriber.want("subscribe news", "[subscribe news 1]")
-	other.want("set warm 1", "OK")
+	subscriber, other := n.DialDatabase(t), n.DialDatabase(t)
+	subscriber.Want("subscribe news", "[subscribe news 1]")
+	other.Want("set warm 1", "OK")
 	for _, commands := range []string{"incr k, publish news late", "multi, incr k, publish news late, exec"} {
-		writer := n.dialDatabase(t)
+		writer := n.DialDatabase(t)
 		whileOccupied := sync.OnceFunc(func() {
-			writer.send(strings.Split(commands, ", ")...)
-			awaitTrue(t, "the admission of the write", func() bool { return n.limits.Writes.Used() > 0 })
-			other.want("publish news lone", "1")
-			subscriber.wantNext("[message news lone]")
+			writer.Send(strings.Split(commands, ", ")...)
+			nodetest.Await(t, "the admission of the write", func() bool { return n.limits.Writes.Used() > 0 })
+			other.Want("publish news lone", "1")
+			subscriber.WantNext("[message news lone]")
 		})
 		n.transact(t, func(*engine.Tx) { whileOccupied() })
-		subscriber.wantNext("[message news late]")
+		subscriber.WantNext("[message news late]")
 	}
 }

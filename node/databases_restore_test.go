@@ -10,13 +10,14 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/http/api"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.createDatabase(t, head.Settings{})
-	c := b.newClient(t, "")
+	c := b.NewClient(t, "")
 	var view client.Members
 	reports := func(want ...int) func() bool {
 		return func() bool {
@@ -33,8 +34,8 @@ func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		awaitTrue(t, "the report of the restore", reports(9))
-		if metrics := b.ask(t, "GET", "/-/metrics", ""); !strings.Contains(metrics, `snakes_atomic_unavailable{db="9"} 1`) {
+		nodetest.Await(t, "the report of the restore", reports(9))
+		if metrics := b.Ask(t, "GET", "/-/metrics", ""); !strings.Contains(metrics, `snakes_atomic_unavailable{db="9"} 1`) {
 			t.Error("the metrics do not report that the database is unavailable")
 		}
 		if got := api.RestrictView(view, token.Grant{Role: token.Write, Prefix: "2/"}).RestoringDatabases; got != nil {
@@ -43,6 +44,6 @@ func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
 		if err := resolve(restore); err != nil {
 			t.Fatal(err)
 		}
-		awaitTrue(t, "the end of the report", reports())
+		nodetest.Await(t, "the end of the report", reports())
 	}
 }

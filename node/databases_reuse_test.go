@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // reuseClient sends pipelines in which every reply identifies its command.
@@ -46,19 +47,19 @@ func (u *reuseClient) pipeline(round int) (commands, replies []string) {
 
 // run sends pipelines until stop is closed. It abandons every fifth one, on a connection of its own.
 func (u *reuseClient) run(t *testing.T, stop chan struct{}) {
-	c := u.rivals.dial(u.node, adminToken)
+	c := u.rivals.dial(u.node, nodetest.AdminToken)
 	for round := 0; !sleep.IsClosed(stop) && !t.Failed(); round++ {
 		commands, replies := u.pipeline(round)
 		if round%5 == 4 {
 			abandoned, _ := (&reuseClient{name: "abandoned:" + u.name}).pipeline(round)
-			other := u.rivals.dial(u.node, adminToken)
-			other.send(append(abandoned, "blpop empty 0")...)
+			other := u.rivals.dial(u.node, nodetest.AdminToken)
+			other.Send(append(abandoned, "blpop empty 0")...)
 			_ = other.Close()
 		}
-		c.send(commands...)
+		c.Send(commands...)
 		for i, want := range replies {
-			got := c.next()
-			if matchesReply(got, want) {
+			got := c.Next()
+			if nodetest.MatchesReply(got, want) {
 				u.served.Add(1)
 				continue
 			}
@@ -68,7 +69,7 @@ func (u *reuseClient) run(t *testing.T, stop chan struct{}) {
 			// After a failure, the later replies of the pipeline are not predictable.
 			u.failed.Add(1)
 			_ = c.Close()
-			c = u.rivals.dial(u.node, adminToken)
+			c = u.rivals.dial(u.node, nodetest.AdminToken)
 			break
 		}
 	}
@@ -98,9 +99,9 @@ func TestPipelinesKeepTheirRepliesThroughTimeoutsAndDisconnects(t *testing.T) {
 	defer stopSecond()
 	awaitMore := func(what string, counter *atomic.Int64, count int64) {
 		want := counter.Load() + count
-		awaitTrue(t, what, func() bool { return counter.Load() >= want || t.Failed() })
+		nodetest.Await(t, what, func() bool { return counter.Load() >= want || t.Failed() })
 	}
-	awaitTrue(t, "forwarded commands", func() bool { return r.forwarded(0)+r.forwarded(1) > 50 || t.Failed() })
+	nodetest.Await(t, "forwarded commands", func() bool { return r.forwarded(0)+r.forwarded(1) > 50 || t.Failed() })
 
 	failedBefore := first[0].failed.Load()
 	stall := sync.OnceFunc(func() { time.Sleep(replication.RequestTimeout) })   // the queued requests time out meanwhile
@@ -108,11 +109,11 @@ func TestPipelinesKeepTheirRepliesThroughTimeoutsAndDisconnects(t *testing.T) {
 		stall()
 		return nil
 	})
-	awaitTrue(t, "a timeout", func() bool { return first[0].failed.Load() > failedBefore || t.Failed() })
+	nodetest.Await(t, "a timeout", func() bool { return first[0].failed.Load() > failedBefore || t.Failed() })
 	awaitMore("replies of the first node", &first[0].served, 100)
 	awaitMore("replies of the second node", &second[0].served, 100)
 
 	stopSecond()
-	r.nodes[1].end()
+	r.nodes[1].End()
 	awaitMore("failures without a majority", &first[0].failed, 3)
 }

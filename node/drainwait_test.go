@@ -9,10 +9,11 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // runBehindBalancer returns a member of a cluster of two that has recognized a load balancer, and a client.
-func runBehindBalancer(t *testing.T, cfg Config, isMaster bool) (*running, *redisClient) {
+func runBehindBalancer(t *testing.T, cfg Config, isMaster bool) (*running, *nodetest.RedisClient) {
 	t.Helper()
 	a, b := runTwo(t, cfg)
 	if isMaster {
@@ -22,10 +23,10 @@ func runBehindBalancer(t *testing.T, cfg Config, isMaster bool) (*running, *redi
 			return err == nil && a.elector.IsMaster()
 		})
 	}
-	client := a.dialRedis(t)
-	client.ask("echo hello")
+	client := a.DialRedis(t)
+	client.Ask("echo hello")
 	await(t, "a load balancer", func() bool {
-		a.ask(t, "GET", "/-/ready", "")
+		a.Ask(t, "GET", "/-/ready", "")
 		return a.status.Probes.TimeToNotice() > 2900*time.Millisecond
 	})
 	return a, client
@@ -48,10 +49,10 @@ func (r *running) currentDrain() drainState {
 	return r.drain.drainState
 }
 
-func (c *redisClient) wantEndAfter(earliest time.Time) {
-	c.t.Helper()
-	if _, err := c.in.ReadByte(); !errors.Is(err, io.EOF) || time.Now().Before(earliest) {
-		c.t.Errorf("got %v with %v left to wait, want a disconnect after the wait", err, time.Until(earliest))
+func wantEndAfter(c *nodetest.RedisClient, earliest time.Time) {
+	c.T.Helper()
+	if _, err := c.In.ReadByte(); !errors.Is(err, io.EOF) || time.Now().Before(earliest) {
+		c.T.Errorf("got %v with %v left to wait, want a disconnect after the wait", err, time.Until(earliest))
 	}
 }
 
@@ -62,11 +63,11 @@ func TestDrainKeepsClientsUntilBalancersHaveNoticed(t *testing.T) {
 	if a.startDrain(t).move == nil || !a.drain.keepsMasterRole.Load() {
 		t.Error("the clients have moved before Drain returned")
 	}
-	if got := a.ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "503") {
+	if got := a.Ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "503") {
 		t.Errorf("the health check got %s, want 503", got)
 	}
 	a.startDrain(t)
-	client.wantEndAfter(noticedAt)
+	wantEndAfter(client, noticedAt)
 	if a.drain.keepsMasterRole.Load() {
 		t.Error("the node can remain the Sentinel master")
 	}
@@ -78,11 +79,11 @@ func TestIdleConnectionsBehindABalancerGetALastCall(t *testing.T) {
 		a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers}, false)
 		noticedAt := time.Now().Add(a.status.Probes.TimeToNotice())
 		if stops {
-			a.end()
+			a.End()
 		} else {
 			a.startDrain(t)
 		}
-		client.wantEndAfter(noticedAt.Add(maxLastCall))
+		wantEndAfter(client, noticedAt.Add(maxLastCall))
 	}
 }
 
@@ -93,7 +94,7 @@ func TestDrainWaitsOnlyIfConfigured(t *testing.T) {
 		if a.startDrain(t).move != nil {
 			t.Error("the node waits for load balancers")
 		}
-		client.wantEndAfter(time.Time{})
+		wantEndAfter(client, time.Time{})
 	}
 }
 
@@ -105,7 +106,7 @@ func TestUndrainCancelsThePendingDisconnect(t *testing.T) {
 		t.Fatal(err)
 	}
 	for ; time.Since(drain.noticedAt) < 500*time.Millisecond; time.Sleep(50 * time.Millisecond) {
-		if got := client.ask("echo hello"); got != "hello" {
+		if got := client.Ask("echo hello"); got != "hello" {
 			t.Fatalf("got %s, want the connection to stay open", got)
 		}
 	}
@@ -118,12 +119,12 @@ func TestAStopContinuesTheWaitOfADrain(t *testing.T) {
 	t.Parallel()
 	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers, DrainTimeout: 6 * time.Second}, false)
 	drain := a.startDrain(t)
-	a.end()
+	a.End()
 	await(t, "the stop", func() bool { return a.currentDrain().isFinal })
 	if err := a.Undrain(); !errors.Is(err, replication.ErrClosed) {
 		t.Errorf("undraining a stopping node: got %v, want %v", err, replication.ErrClosed)
 	}
-	client.wantEndAfter(drain.noticedAt)
+	wantEndAfter(client, drain.noticedAt)
 	if extra := a.currentDrain().noticedAt.Sub(drain.noticedAt); extra != 0 {
 		t.Errorf("the stop has extended the wait by %v", extra)
 	}
@@ -134,24 +135,24 @@ func TestATransactionFinishesDuringADrain(t *testing.T) {
 	a := run(t, Config{})
 	a.createDatabase(t, head.Settings{})
 	for _, isCreated := range []bool{false, true} {
-		inMulti := a.dialDatabase(t)
-		watching := a.dialDatabase(t)
-		idle := a.dialDatabase(t)
+		inMulti := a.DialDatabase(t)
+		watching := a.DialDatabase(t)
+		idle := a.DialDatabase(t)
 		if !isCreated {
-			inMulti.want("select 0", "OK")
-			watching.want("select 0", "OK")
+			inMulti.Want("select 0", "OK")
+			watching.Want("select 0", "OK")
 		}
-		inMulti.want("multi", "OK")
-		watching.want("watch b", "OK")
+		inMulti.Want("multi", "OK")
+		watching.Want("watch b", "OK")
 		a.startDrain(t)
-		idle.wantNext("closed")
-		watching.want("multi", "OK")
-		watching.want("incr b", "QUEUED")
-		inMulti.want("incr a", "QUEUED")
-		watching.send("exec")
-		inMulti.want("exec", "[1]")
-		watching.wantNext("[1]")
-		inMulti.wantNext("closed")
-		watching.wantNext("closed")
+		idle.WantNext("closed")
+		watching.Want("multi", "OK")
+		watching.Want("incr b", "QUEUED")
+		inMulti.Want("incr a", "QUEUED")
+		watching.Send("exec")
+		inMulti.Want("exec", "[1]")
+		watching.WantNext("[1]")
+		inMulti.WantNext("closed")
+		watching.WantNext("closed")
 	}
 }

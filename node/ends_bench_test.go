@@ -12,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 var benchEnding = flag.Int("ending", 10_000, "benchmark of values that end: how many do, within ten seconds")
@@ -84,7 +85,7 @@ func latencies(b *testing.B, nodes []*running, goOn func() bool) time.Duration {
 	var took []time.Duration
 	var clients sync.WaitGroup
 	for i := range benchOthers {
-		client := dialBench(b, nodes[i%len(nodes)].Address())
+		client := nodetest.DialBench(b, nodes[i%len(nodes)].Address())
 		clients.Go(func() {
 			for turn := 0; goOn(); turn++ {
 				request := fmt.Appendf(nil, "PUT /other%d HTTP/1.1\r\nHost: localhost\r\nContent-Length: 256\r\n\r\n%256d", i, turn)
@@ -92,7 +93,7 @@ func latencies(b *testing.B, nodes []*running, goOn func() bool) time.Duration {
 					request = fmt.Appendf(nil, "GET /other%d HTTP/1.1\r\nHost: localhost\r\n\r\n", i)
 				}
 				began := time.Now()
-				if err := client.do(request); err != nil {
+				if err := client.Do(request); err != nil {
 					b.Error(err)
 					return
 				}

@@ -13,14 +13,15 @@ import (
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 func TestRejectedCertificatesAreLoggedAndCounted(t *testing.T) {
 	t.Parallel()
-	file, roots := newCA(t)
-	_, otherRoots := newCA(t)
+	file, roots := nodetest.NewCA(t)
+	_, otherRoots := nodetest.NewCA(t)
 	log, logger := webtest.Log(hclog.Info)
-	opened, err := Open(Config{Data: t.TempDir(), Bind: "127.0.0.1", SecretFile: secretFile(t, oldSecret), TLSCAKey: file, Logger: logger})
+	opened, err := Open(Config{Data: t.TempDir(), Bind: "127.0.0.1", SecretFile: nodetest.SecretFile(t, nodetest.OldSecret), TLSCAKey: file, Logger: logger})
 	cluster.Must(t, err)
 	n := started(t, opened)
 	failHandshake := func(version uint16, protocols ...string) (address string) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // BenchmarkKeySampling compares a token whose keys are sampled with one whose keys are not. They send
@@ -21,11 +23,11 @@ func BenchmarkKeySampling(b *testing.B) {
 		depth          = 1024 // so that most pipelines have several samples
 		keys           = 4 * depth
 	)
-	n := runShared(b, "write "+unsampledToken+"\nwrite "+shopToken)
+	n := runShared(b, "write "+unsampledToken+"\nwrite "+nodetest.ShopToken)
 	// A token's policy is created when the token is first used, and keeps the counter of that time.
 	hotKeys := n.quotas.HotKeys
 	n.quotas.HotKeys = nil
-	n.dialAs(b, unsampledToken)
+	n.DialAs(b, unsampledToken)
 	n.quotas.HotKeys = hotKeys
 
 	for _, c := range []struct {
@@ -37,7 +39,7 @@ func BenchmarkKeySampling(b *testing.B) {
 		{"cached-GET", "readonly", "get key:%d\r\n", 2},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			client := n.dialAs(b, shopToken)
+			client := n.DialAs(b, nodetest.ShopToken)
 			var pipelines [keys / depth]bytes.Buffer
 			var fill bytes.Buffer
 			for i := range keys {
@@ -45,14 +47,14 @@ func BenchmarkKeySampling(b *testing.B) {
 				fmt.Fprintf(&fill, "set key:%d abc\r\n", i)
 			}
 			timePipeline(b, client, fill.Bytes(), keys)
-			client.want(c.mode, "+OK")
+			client.Want(c.mode, "+OK")
 			random := rand.New(rand.NewPCG(1, 2))
 			var ratios []float64
 			for b.Loop() {
 				var took [2]time.Duration
 				// A random order keeps periodic work, such as garbage collection, from favouring one side.
 				for _, i := range random.Perm(2) {
-					client.want("auth "+[]string{unsampledToken, shopToken}[i], "+OK")
+					client.Want("auth "+[]string{unsampledToken, nodetest.ShopToken}[i], "+OK")
 					pipeline := pipelines[random.IntN(len(pipelines))].Bytes()
 					took[i] = timePipeline(b, client, pipeline, depth*c.replyLines)
 				}
@@ -66,12 +68,12 @@ func BenchmarkKeySampling(b *testing.B) {
 }
 
 // timePipeline sends commands, and returns the time until their replies have arrived.
-func timePipeline(b *testing.B, client *redisClient, commands []byte, replyLines int) time.Duration {
+func timePipeline(b *testing.B, client *nodetest.RedisClient, commands []byte, replyLines int) time.Duration {
 	_ = client.SetDeadline(time.Now().Add(time.Minute)) // if it fails, so does the read below
 	started := time.Now()
 	_, _ = client.Write(commands) // likewise
 	for range replyLines {
-		if reply, err := client.in.ReadSlice('\n'); err != nil || reply[0] == '-' {
+		if reply, err := client.In.ReadSlice('\n'); err != nil || reply[0] == '-' {
 			b.Fatalf("got %q, %v", reply, err)
 		}
 	}

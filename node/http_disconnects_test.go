@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // The values of disconnectHeader select when an impatientCluster cancels the context of a request.
@@ -32,7 +33,7 @@ type impatientCluster struct {
 func runImpatientCluster(t *testing.T) impatientCluster {
 	cfg := Config{
 		Name: "a", Data: t.TempDir(), Bind: loopback, AnyKeys: true,
-		TokenFile: savedFile(t, "admin "+adminToken+"\n"), SecretFile: savedFile(t, oldSecret),
+		TokenFile: nodetest.SavedFile(t, "admin "+nodetest.AdminToken+"\n"), SecretFile: nodetest.SavedFile(t, nodetest.OldSecret),
 	}
 	n, err := Open(cfg)
 	if err != nil {
@@ -57,7 +58,7 @@ func runImpatientCluster(t *testing.T) impatientCluster {
 	a := started(t, n)
 	cfg.Name, cfg.Data, cfg.Join = "b", "", []string{a.Address()}
 	run(t, cfg)
-	awaitTrue(t, "two synced members", func() bool {
+	nodetest.Await(t, "two synced members", func() bool {
 		view := a.members.View()
 		return view.Synced && len(view.Others) == 1 && view.Others[0].Synced && view.InForce(view.Others[0].ID)
 	})
@@ -73,7 +74,7 @@ func (c impatientCluster) send(disconnect, method, request string) (status int, 
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	r.Header.Set("Authorization", "Bearer "+adminToken)
+	r.Header.Set("Authorization", "Bearer "+nodetest.AdminToken)
 	r.Header.Set(disconnectHeader, disconnect)
 	response, err := http.DefaultTransport.RoundTrip(r)
 	if err != nil {
@@ -90,7 +91,7 @@ func (c impatientCluster) send(disconnect, method, request string) (status int, 
 // awaitSuccess repeats a request until it succeeds, and returns the body of the response.
 func (c impatientCluster) awaitSuccess(method, request string) (body string) {
 	c.t.Helper()
-	awaitTrue(c.t, "a response to "+method+" "+request, func() bool {
+	nodetest.Await(c.t, "a response to "+method+" "+request, func() bool {
 		var status int
 		status, body = c.send(never, method, request)
 		return status/100 == 2
@@ -181,14 +182,14 @@ func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {
 	// A member of a busy machine can miss a deadline, so each request is repeated. Only a complete request succeeds.
 	finish := func(method, request string, want admin.Info) {
 		t.Helper()
-		awaitTrue(t, method+" "+request, func() bool {
+		nodetest.Await(t, method+" "+request, func() bool {
 			n.send(beforeHandler, method, request)
 			got, err := catalogue.Info(t.Context(), 7)
 			return err == nil && got == want
 		})
 	}
 	markSuspect := func() {
-		awaitTrue(t, "the mark", func() bool { return n.databases.Recovery.MarkSuspect(t.Context(), 7) == nil })
+		nodetest.Await(t, "the mark", func() bool { return n.databases.Recovery.MarkSuspect(t.Context(), 7) == nil })
 	}
 	ready := admin.Info{Number: 7, State: head.Ready}
 	finish(http.MethodPut, "/-/databases/7?atomic=true", ready)
@@ -205,11 +206,11 @@ func TestADisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {
 	backup := n.awaitSuccess(http.MethodGet, "/-/backup?db=9")
 	n.awaitSuccess(http.MethodDelete, "/9/k")
 
-	awaitTrue(t, "a creation", func() bool {
+	nodetest.Await(t, "a creation", func() bool {
 		n.send(duringCreation, http.MethodPost, "/-/restore?db=9&into=7&replace=1 "+backup)
 		return n.databases.Store.HasHead(7)
 	})
-	awaitTrue(t, "the state of the database", func() bool {
+	nodetest.Await(t, "the state of the database", func() bool {
 		info, err := n.databases.Catalogue.Info(t.Context(), 7)
 		if info.State == head.Creating {
 			t.Error("the restore has left its database in the middle of the creation")

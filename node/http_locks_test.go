@@ -2,7 +2,6 @@ package node
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,27 +15,14 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 const someHolder = "holder=0123456789+abcdefghij"
 
-func (r *running) lockClient(t testing.TB, others ...*running) *client.Client {
-	t.Helper()
-	servers := []string{r.Address()}
-	for _, other := range others {
-		servers = append(servers, other.Address())
-	}
-	c, err := client.New(client.Config{Servers: servers})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
-}
-
 func (r *running) acquireLock(t testing.TB, target string) (grant wire.LockGrant) {
 	t.Helper()
-	got := r.ask(t, "POST", "/-/locks/"+target, "")
+	got := r.Ask(t, "POST", "/-/locks/"+target, "")
 	if err := json.Unmarshal([]byte(strings.TrimPrefix(got, "200 ")), &grant); err != nil {
 		t.Fatalf("%s: got %s", target, got)
 	}
@@ -47,7 +33,7 @@ func TestLockRoutes(t *testing.T) {
 	t.Parallel()
 	forPlainKeysAndADatabase(t, func(t *testing.T, prepare func(*running)) {
 		const reader, limited = "token-of-a-reading-app", "token-of-a-limited-app"
-		n := runShared(t, sharedTokens+"read "+reader+"\nwrite "+limited+" name=small db=9 max-size=1MiB\n")
+		n := runShared(t, nodetest.SharedTokens+"read "+reader+"\nwrite "+limited+" name=small db=9 max-size=1MiB\n")
 		prepare(n.running)
 		for _, step := range [][2]string{
 			{"GET ", `200 {"held":false}`},
@@ -71,25 +57,25 @@ func TestLockRoutes(t *testing.T) {
 			{"DELETE ?" + someHolder + "x", "409 lock-lost"},
 			{"GET ", `200 "host":"127.0.0.1","purpose":"backup"`},
 		} {
-			n.wantResponse(t, limited, strings.Replace(step[0], " ", " /-/locks/9/job", 1), step[1])
+			n.WantResponse(t, limited, strings.Replace(step[0], " ", " /-/locks/9/job", 1), step[1])
 		}
 		for _, step := range [][3]string{
 			{reader, "GET /-/locks/9/job", `200 "held":true`},
 			{reader, "DELETE /-/locks/9/job?" + someHolder, "403"},
-			{adminToken, "PUT /9/large " + strings.Repeat("x", 1<<20), "201"},
+			{nodetest.AdminToken, "PUT /9/large " + strings.Repeat("x", 1<<20), "201"},
 			{limited, "POST /-/locks/9/large", "409 not-a-lock"},
-			{adminToken, "PUT /9/empty", "201"},
+			{nodetest.AdminToken, "PUT /9/empty", "201"},
 			{limited, "POST /-/locks/9/empty?wait=1h", "409 not-a-lock"},
-			{adminToken, "POST /-/locks/", "404 name of the lock"},
+			{nodetest.AdminToken, "POST /-/locks/", "404 name of the lock"},
 		} {
-			n.wantResponse(t, step[0], step[1], step[2])
+			n.WantResponse(t, step[0], step[1], step[2])
 		}
-		awaitTrue(t, "the size limit", func() bool {
-			return strings.HasPrefix(n.askAs(t, limited, "POST", fmt.Sprint("/-/locks/9/", time.Now().UnixNano()), ""), "507")
+		nodetest.Await(t, "the size limit", func() bool {
+			return strings.HasPrefix(n.AskAs(t, limited, "POST", fmt.Sprint("/-/locks/9/", time.Now().UnixNano()), ""), "507")
 		})
-		n.wantResponse(t, limited, "PUT /-/locks/9/job?"+someHolder, `200 "valid_for":3600}`)
-		n.wantResponse(t, limited, "DELETE /-/locks/9/job?"+someHolder, "204")
-		n.wantResponse(t, limited, "DELETE /-/locks/9/job?"+someHolder, "409 lock-lost")
+		n.WantResponse(t, limited, "PUT /-/locks/9/job?"+someHolder, `200 "valid_for":3600}`)
+		n.WantResponse(t, limited, "DELETE /-/locks/9/job?"+someHolder, "204")
+		n.WantResponse(t, limited, "DELETE /-/locks/9/job?"+someHolder, "409 lock-lost")
 	})
 }
 
@@ -98,12 +84,12 @@ func TestLockWaitersKeepTheirPlaceWhenANodeIsDrained(t *testing.T) {
 	forPlainKeysAndADatabase(t, func(t *testing.T, prepare func(*running)) {
 		a, b := runTwo(t, Config{AnyKeys: true})
 		prepare(a)
-		awaitTrue(t, "a ready node", func() bool { return b.status.Ready() == nil })
+		nodetest.Await(t, "a ready node", func() bool { return b.status.Ready() == nil })
 		grant := a.acquireLock(t, "9/job?ttl=1h")
 		order := make(chan int, 2)
 		var lastArrival time.Time
 		var waiters sync.WaitGroup
-		for i, c := range []*client.Client{b.lockClient(t, a), a.lockClient(t)} {
+		for i, c := range []*client.Client{b.LockClient(t, a.Running), a.LockClient(t)} {
 			time.Sleep(time.Duration(i) * 2 * time.Second) // separates the arrivals
 			lastArrival = time.Now()
 			waits := make(chan string, 10)
@@ -119,27 +105,27 @@ func TestLockWaitersKeepTheirPlaceWhenANodeIsDrained(t *testing.T) {
 			})
 			<-waits
 		}
-		if list, err := a.lockClient(t).ListLock(t.Context(), "9/job"); err != nil || len(list.Holders) != 1 || len(list.Waiting) != 0 {
+		if list, err := a.LockClient(t).ListLock(t.Context(), "9/job"); err != nil || len(list.Holders) != 1 || len(list.Waiting) != 0 {
 			t.Errorf("got the list %+v, %v", list, err)
 		}
 		type entry struct{ Since time.Time }
 		listed := func() []entry {
 			var value struct{ Waiting []entry }
-			_ = json.Unmarshal([]byte(strings.TrimPrefix(a.ask(t, "GET", "/9/job", ""), "200 ")), &value)
+			_ = json.Unmarshal([]byte(strings.TrimPrefix(a.Ask(t, "GET", "/9/job", ""), "200 ")), &value)
 			return value.Waiting
 		}
 		// Until the second waiter is listed, the entry of b alone would satisfy the condition below.
-		awaitTrue(t, "a waiter at each node", func() bool { return len(listed()) == 2 })
+		nodetest.Await(t, "a waiter at each node", func() bool { return len(listed()) == 2 })
 		if err := b.Drain(); err != nil {
 			t.Fatal(err)
 		}
-		awaitTrue(t, "both waiters at one node", func() bool {
+		nodetest.Await(t, "both waiters at one node", func() bool {
 			entries := listed()
 			return len(entries) == 1 && entries[0].Since.Before(lastArrival.Add(-100*time.Millisecond))
 		})
-		a.ask(t, "DELETE", "/-/locks/9/job?holder="+grant.Holder, "")
+		a.Ask(t, "DELETE", "/-/locks/9/job?holder="+grant.Holder, "")
 		waiters.Wait()
-		if first, value := <-order, a.ask(t, "GET", "/9/job", ""); first != 0 || strings.Contains(value, "waiting") {
+		if first, value := <-order, a.Ask(t, "GET", "/9/job", ""); first != 0 || strings.Contains(value, "waiting") {
 			t.Errorf("waiter %d was first, and the value is %s", first, value)
 		}
 	})
@@ -156,83 +142,27 @@ func TestGrantIncludesTheWaitInItsValidity(t *testing.T) {
 	}
 }
 
-func TestWaitersDoNotExtendTheLifeOfALock(t *testing.T) {
-	t.Parallel()
-	c := run(t, Config{}).lockClient(t)
-	for holders := 1; holders <= 2; holders++ {
-		key := fmt.Sprint("job", holders)
-		cfg := client.LockConfig{Holders: holders, TTL: time.Hour, Waits: func(string) { t.Error("waiting for a free slot") }}
-		for range holders {
-			l, err := c.Lock(t.Context(), key, cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer l.Unlock(t.Context())
-		}
-		if _, err := c.SetTTL(t.Context(), key, 10*time.Minute, client.Condition{}, client.Default); err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		result := make(chan error)
-		go func() {
-			_, err := c.Lock(ctx, key, client.LockConfig{Holders: holders})
-			result <- err
-		}()
-		awaitTrue(t, "a waiter", func() bool {
-			value, _, _ := c.Get(ctx, key, client.Default)
-			return strings.Contains(string(value.Data), "waiting")
-		})
-		cancel()
-		err := <-result
-		value, _, _ := c.Get(t.Context(), key, client.Default)
-		if left := time.Until(value.Ends); !errors.Is(err, context.Canceled) || left < 0 || left > 10*time.Minute {
-			t.Errorf("%d holders: got %v, and the key expires in %v", holders, err, left)
-		}
-	}
-}
-
 func TestOnlyWaitingForALockCountsAsAWatch(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
 	for n.limits.Watches.For(nil).TryAcquire(1) {
 	}
 	n.acquireLock(t, "job?wait=1m")
-	if got := n.ask(t, "POST", "/-/locks/job?wait=1m", ""); !strings.Contains(got, "overloaded") {
+	if got := n.Ask(t, "POST", "/-/locks/job?wait=1m", ""); !strings.Contains(got, "overloaded") {
 		t.Errorf("got %s, want 503", got)
-	}
-}
-
-func TestErrorsPointToTheIntendedRoute(t *testing.T) {
-	t.Parallel()
-	n := runShared(t, sharedTokens)
-	for _, step := range [][2]string{
-		{"GET /health", "404 /-/healthy"},
-		{"GET /metrics", "404 /-/metrics"},
-		{"GET /members", "404 /-/members"},
-		{"PUT /health fine", "201"},
-		{"GET /health?wait=true", "400 such as 30s"},
-		{"PUT /-/value?key=health&wait=5s x", "400 /-/locks/"},
-		{"GET /-/keys?values=true", "200 fine"},
-		{"GET /-/watch?values=true", "200 fine"},
-		{"GET /-/keys?values=false", "400"},
-		{"DELETE /-/keys?all=false", "400"},
-		{"DELETE /-/keys?all=true", "400"},
-		{"GET /health", "200 fine"},
-	} {
-		n.wantResponse(t, adminToken, step[0], step[1])
 	}
 }
 
 func TestLostRaceOfAnOlderLockClientRequestsATurn(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
+	n := runShared(t, nodetest.SharedTokens)
 	outdated := fmt.Sprintf(`"%v"`, n.put(t, "job", `{"token":7}`+"\n").Version)
-	n.wantResponse(t, adminToken, "POST /-/locks/job", "200")
+	n.WantResponse(t, nodetest.AdminToken, "POST /-/locks/job", "200")
 	const attempt = `{"token":8,"holder":{"id":"A","host":"h","pid":1,"since":"2026-01-01T00:00:00Z","ttl":"15s","renewals":0}}` + "\n"
 	for _, body := range []string{`{"token":8}` + "\n", `{"token":8,"holder":{}}`, strings.Replace(attempt, ":0}", ":1}", 1), attempt} {
-		response := n.request(t, adminToken, "PUT", "/job", body, "If-Match", outdated)
+		response := n.Request(t, nodetest.AdminToken, "PUT", "/job", body, "If-Match", outdated)
 		response.Body.Close()
-		value := n.askAs(t, adminToken, "GET", "/job", "")
+		value := n.AskAs(t, nodetest.AdminToken, "GET", "/job", "")
 		if response.StatusCode != 412 || strings.Contains(value, "awaited") != (body == attempt) {
 			t.Errorf("after %s: got %d, and the value %s", body, response.StatusCode, value)
 		}
@@ -273,7 +203,7 @@ func BenchmarkWaitingRequests(b *testing.B) {
 					conn.Close()
 				}
 				clear(conns)
-				awaitTrue(b, "the requests to finish", func() bool { return runtime.NumGoroutine() < goroutines+10 })
+				nodetest.Await(b, "the requests to finish", func() bool { return runtime.NumGoroutine() < goroutines+10 })
 				b.ReportMetric(inUse()-before, "B-left/request")
 			}
 		})
@@ -285,7 +215,7 @@ func TestReleasedLockExpiresAfterItsTTLAndItsToken(t *testing.T) {
 	forPlainKeysAndADatabase(t, func(t *testing.T, prepare func(*running)) {
 		n := run(t, Config{AnyKeys: true})
 		prepare(n)
-		c := n.lockClient(t)
+		c := n.LockClient(t)
 		for key, row := range map[string]struct{ storedAhead, want time.Duration }{
 			"9/new":   {0, 41 * time.Minute},
 			"9/old":   {-time.Hour, 41 * time.Minute},
@@ -293,10 +223,10 @@ func TestReleasedLockExpiresAfterItsTTLAndItsToken(t *testing.T) {
 		} {
 			began := time.Now()
 			if row.storedAhead != 0 {
-				n.ask(t, "PUT", "/"+key, fmt.Sprintf(`{"token":%d}`, began.Add(row.storedAhead).UnixMicro()))
+				n.Ask(t, "PUT", "/"+key, fmt.Sprintf(`{"token":%d}`, began.Add(row.storedAhead).UnixMicro()))
 			}
 			grant := n.acquireLock(t, key+"?ttl=40m")
-			n.ask(t, "DELETE", "/-/locks/"+key+"?holder="+grant.Holder, "")
+			n.Ask(t, "DELETE", "/-/locks/"+key+"?holder="+grant.Holder, "")
 			value, _, err := c.Get(t.Context(), key, client.Default)
 			if err != nil || value.Ends.Sub(began) < row.want-2*time.Second || time.Until(value.Ends) > row.want+time.Second {
 				t.Errorf("%s: got %s, which expires at %v, and %v; want a TTL of %v", key, value.Data, value.Ends, err, row.want)
@@ -309,7 +239,7 @@ func TestReleasedLockExpiresAfterItsTTLAndItsToken(t *testing.T) {
 		if err := semaphore.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		n.dialDatabase(t).want("ttl semaphore", "-1")
+		n.DialDatabase(t).Want("ttl semaphore", "-1")
 	})
 }
 
@@ -323,10 +253,10 @@ func TestLockingLeavesOtherJSONAlone(t *testing.T) {
 			`{"token":482913}`:              1,
 			`{"places":[{"city":"Oslo"}]}`:  2,
 		} {
-			n.ask(t, "PUT", "/9/ann", record)
-			response := n.ask(t, "POST", "/-/locks/9/ann", "")
-			_, err := n.lockClient(t).Lock(t.Context(), "9/ann", client.LockConfig{Holders: holders, NoWait: true})
-			after := n.ask(t, "GET", "/9/ann", "")
+			n.Ask(t, "PUT", "/9/ann", record)
+			response := n.Ask(t, "POST", "/-/locks/9/ann", "")
+			_, err := n.LockClient(t).Lock(t.Context(), "9/ann", client.LockConfig{Holders: holders, NoWait: true})
+			after := n.Ask(t, "GET", "/9/ann", "")
 			if !strings.Contains(response, "not-a-lock") || !errors.Is(err, client.ErrNotLock) || after != "200 "+record {
 				t.Errorf("%s: got %s and %v, and then the value %s", record, response, err, after)
 			}
@@ -339,7 +269,7 @@ func TestLockingLeavesOtherJSONAlone(t *testing.T) {
 func forPlainKeysAndADatabase(t *testing.T, test func(t *testing.T, prepare func(*running))) {
 	t.Run("plain", func(t *testing.T) {
 		t.Parallel()
-		test(t, func(r *running) { awaitTrue(t, "a ready node", func() bool { return r.status.Ready() == nil }) })
+		test(t, func(r *running) { nodetest.Await(t, "a ready node", func() bool { return r.status.Ready() == nil }) })
 	})
 	t.Run("database", func(t *testing.T) {
 		t.Parallel()

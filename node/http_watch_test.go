@@ -7,16 +7,17 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // A client that copies the values of a watch to other keys gets collections of the same types.
 func TestAWatchPreservesTheTypeOfACollection(t *testing.T) {
 	t.Parallel()
-	n := runShared(t, sharedTokens)
-	redis := n.dialAs(t, adminToken)
-	redis.want("hset from:hash f v", ":1", "sadd from:set m", ":1", "zadd from:zset 1.5 m", ":1", "rpush from:list e", ":1")
+	n := runShared(t, nodetest.SharedTokens)
+	redis := n.DialAs(t, nodetest.AdminToken)
+	redis.Want("hset from:hash f v", ":1", "sadd from:set m", ":1", "zadd from:zset 1.5 m", ":1", "rpush from:list e", ":1")
 	n.awaitWriteBacks(t)
-	c, err := client.New(client.Config{Servers: []string{n.Address()}, Token: adminToken})
+	c, err := client.New(client.Config{Servers: []string{n.Address()}, Token: nodetest.AdminToken})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,5 +35,5 @@ func TestAWatchPreservesTheTypeOfACollection(t *testing.T) {
 			break
 		}
 	}
-	redis.want("hget copy:from:hash f", "v", "sismember copy:from:set m", ":1", "zscore copy:from:zset m", "1.5", "lindex copy:from:list 0", "e")
+	redis.Want("hget copy:from:hash f", "v", "sismember copy:from:set m", ":1", "zscore copy:from:zset m", "1.5", "lindex copy:from:list 0", "e")
 }

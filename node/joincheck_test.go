@@ -11,11 +11,12 @@ import (
 	"github.com/protocol7/snakes/node/internal/cluster/joincheck"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // runWithTokens starts a node with its own token file.
 func runWithTokens(t *testing.T, cfg Config, tokens string) *sharedNode {
-	cfg.TokenFile, cfg.SecretFile, cfg.Bind = savedFile(t, tokens), savedFile(t, oldSecret), loopback
+	cfg.TokenFile, cfg.SecretFile, cfg.Bind = nodetest.SavedFile(t, tokens), nodetest.SavedFile(t, nodetest.OldSecret), loopback
 	return &sharedNode{run(t, cfg), cfg.TokenFile}
 }
 
@@ -26,62 +27,45 @@ func runThreeWithTokens(t *testing.T, tokens string) (nodes []*sharedNode, cfg C
 		cfg.Join = []string{nodes[0].Address()}
 	}
 	for _, n := range nodes {
-		awaitTrue(t, "three members", func() bool { return n.status.Ready() == nil && n.status.View().Alive == 3 })
+		nodetest.Await(t, "three members", func() bool { return n.status.Ready() == nil && n.status.View().Alive == 3 })
 	}
 	return nodes, cfg
 }
 
 func TestANewMemberWaitsForTheCurrentTokenFileButAReplicaDoesNot(t *testing.T) {
 	t.Parallel()
-	_, cfg := runThreeWithTokens(t, sharedTokens)
-	n := runWithTokens(t, cfg, evictingTokens)
-	awaitTrue(t, "the exclusion", func() bool { return errors.Is(n.status.Ready(), joincheck.ErrOtherTokens) })
+	_, cfg := runThreeWithTokens(t, nodetest.SharedTokens)
+	n := runWithTokens(t, cfg, nodetest.EvictingTokens)
+	nodetest.Await(t, "the exclusion", func() bool { return errors.Is(n.status.Ready(), joincheck.ErrOtherTokens) })
 	cfg.Replica = true
-	replica := runWithTokens(t, cfg, evictingTokens)
-	cluster.Must(t, os.WriteFile(n.tokenFile, []byte(sharedTokens), 0o600))
-	awaitTrue(t, "ready nodes", func() bool { return n.status.Ready() == nil && replica.status.Ready() == nil })
-	awaitTrue(t, "the replica as the only node with another file", func() bool { return n.settings.CountOtherTokenFiles() == 1 })
+	replica := runWithTokens(t, cfg, nodetest.EvictingTokens)
+	cluster.Must(t, os.WriteFile(n.tokenFile, []byte(nodetest.SharedTokens), 0o600))
+	nodetest.Await(t, "ready nodes", func() bool { return n.status.Ready() == nil && replica.status.Ready() == nil })
+	nodetest.Await(t, "the replica as the only node with another file", func() bool { return n.settings.CountOtherTokenFiles() == 1 })
 }
 
 func TestANodeDoesNotEvictAgainstAMajority(t *testing.T) {
 	t.Parallel()
-	nodes, _ := runThreeWithTokens(t, evictingTokens)
+	nodes, _ := runThreeWithTokens(t, nodetest.EvictingTokens)
 	a := nodes[0]
 	mayEvict := func() bool { return a.settings.CheckEviction(token.Scope{Prefix: "9/"}) == nil }
 	for i, want := range []bool{true, false} {
-		cluster.Must(t, os.WriteFile(nodes[i+1].tokenFile, []byte(sharedTokens), 0o600))
-		awaitTrue(t, "the reload", func() bool { return a.settings.CountOtherTokenFiles() == i+1 && mayEvict() == want })
+		cluster.Must(t, os.WriteFile(nodes[i+1].tokenFile, []byte(nodetest.SharedTokens), 0o600))
+		nodetest.Await(t, "the reload", func() bool { return a.settings.CountOtherTokenFiles() == i+1 && mayEvict() == want })
 	}
-	awaitTrue(t, "the obstacle", func() bool { return strings.Contains(a.evictor.Cache("9/").Obstacle(), "Most members") })
-	if got := a.askAs(t, monitorToken, "GET", "/-/metrics", ""); !strings.Contains(got, "snakes_members_with_other_tokens 2") {
+	nodetest.Await(t, "the obstacle", func() bool { return strings.Contains(a.evictor.Cache("9/").Obstacle(), "Most members") })
+	if got := a.AskAs(t, nodetest.MonitorToken, "GET", "/-/metrics", ""); !strings.Contains(got, "snakes_members_with_other_tokens 2") {
 		t.Error("the metric does not count both members")
 	}
-	nodes[2].stop(t)()
-	awaitTrue(t, "eviction while a member is down", mayEvict)
-}
-
-func TestANodeRelaysOnlyTheViewsOfKnownNodes(t *testing.T) {
-	t.Parallel()
-	nodes, _ := runThreeWithTokens(t, evictingTokens)
-	var got string
-	awaitTrue(t, "the relayed view", func() bool {
-		got = nodes[0].askAs(t, shopToken, "GET", "/-/members?address="+nodes[1].Address(), "")
-		return strings.Contains(got, `"self":"n1"`)
-	})
-	if strings.Contains(got, `"9/"`) {
-		t.Errorf("the view reveals the scope of another token: %s", got)
-	}
-	stranger := runShared(t, sharedTokens)
-	if got := nodes[0].askAs(t, shopToken, "GET", "/-/members?address="+stranger.Address(), ""); !strings.HasPrefix(got, "404") {
-		t.Errorf("got %s for a node of another cluster", got)
-	}
+	nodes[2].Stop(t)()
+	nodetest.Await(t, "eviction while a member is down", mayEvict)
 }
 
 func TestOnlyAContradictedNodeWaitsForSlowMembers(t *testing.T) {
 	t.Parallel()
-	n := runWithTokens(t, Config{}, sharedTokens)
+	n := runWithTokens(t, Config{}, nodetest.SharedTokens)
 	same := n.settings.Encode()
-	other := runWithTokens(t, Config{}, evictingTokens).settings.Encode()
+	other := runWithTokens(t, Config{}, nodetest.EvictingTokens).settings.Encode()
 	for name, row := range map[string]struct {
 		survey membership.JoinSurvey
 		want   string
@@ -103,7 +87,7 @@ const (
 
 // startThreeWithPassword returns embedded members with oldPassword, and their configurations.
 func startThreeWithPassword(t *testing.T) (servers []*Server, configs []Config) {
-	cfg := Config{Password: oldPassword, SecretFile: savedFile(t, oldSecret), Bind: loopback}
+	cfg := Config{Password: oldPassword, SecretFile: nodetest.SavedFile(t, nodetest.OldSecret), Bind: loopback}
 	for range 3 {
 		cfg.Data = t.TempDir()
 		servers = append(servers, startReady(t, cfg))
@@ -111,7 +95,7 @@ func startThreeWithPassword(t *testing.T) (servers []*Server, configs []Config) 
 		cfg.Join = []string{servers[0].Address()}
 	}
 	for _, s := range servers {
-		awaitTrue(t, "three members", func() bool { return s.node.Load().status.View().Alive == 3 })
+		nodetest.Await(t, "three members", func() bool { return s.node.Load().status.View().Alive == 3 })
 	}
 	return servers, configs
 }
@@ -124,7 +108,7 @@ func TestANewInstanceWithAnotherPasswordNamesAProcedureThatWorks(t *testing.T) {
 	added.Password = newPassword
 	waiting := startServer(t, added)
 	const advice = "match those of no member; start it with the members' password in Config.Password"
-	awaitTrue(t, "the advice", func() bool { return strings.Contains(fmt.Sprint(waiting.checkReady(t.Context())), advice) })
+	nodetest.Await(t, "the advice", func() bool { return strings.Contains(fmt.Sprint(waiting.checkReady(t.Context())), advice) })
 	cluster.Must(t, waiting.Close())
 
 	added.Password = oldPassword
@@ -136,7 +120,7 @@ func TestANewInstanceWithAnotherPasswordNamesAProcedureThatWorks(t *testing.T) {
 		servers[i] = startReady(t, cfg)
 	}
 	for _, s := range servers {
-		awaitTrue(t, "four members with one password", func() bool {
+		nodetest.Await(t, "four members with one password", func() bool {
 			n := s.node.Load()
 			return n.status.View().Alive == 4 && n.settings.CountOtherTokenFiles() == 0
 		})
@@ -149,7 +133,7 @@ func TestANewInstanceJoinsWithThePasswordInATokenFile(t *testing.T) {
 	cfg := configs[1]
 	cfg.Data = t.TempDir()
 	cfg.Password = ""
-	cfg.TokenFile = savedFile(t, "admin "+oldPassword+"\n")
+	cfg.TokenFile = nodetest.SavedFile(t, "admin "+oldPassword+"\n")
 	if got := startReady(t, cfg).node.Load().settings.CountOtherTokenFiles(); got != 0 {
 		t.Errorf("got %d nodes with other tokens, want none", got)
 	}
@@ -158,12 +142,12 @@ func TestANewInstanceJoinsWithThePasswordInATokenFile(t *testing.T) {
 // A node of the previous release can still be open to clients without the confirmation.
 func TestANodeThatBypassesTheTokensOfTheMembersIsCounted(t *testing.T) {
 	t.Parallel()
-	a := runWithTokens(t, Config{}, sharedTokens)
+	a := runWithTokens(t, Config{}, nodetest.SharedTokens)
 	open := newNode(Config{Data: t.TempDir(), SecretFile: a.cfg.SecretFile, Bind: loopback, Join: []string{a.Address()}})
 	open.settings.Own.OpenToClients = true
 	cluster.Must(t, open.open(t.Context()))
 	started(t, open)
-	awaitTrue(t, "the metric", func() bool {
-		return strings.Contains(a.askAs(t, monitorToken, "GET", "/-/metrics", ""), "snakes_nodes_open_to_clients 1")
+	nodetest.Await(t, "the metric", func() bool {
+		return strings.Contains(a.AskAs(t, nodetest.MonitorToken, "GET", "/-/metrics", ""), "snakes_nodes_open_to_clients 1")
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/health/events"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // ended returns the nodes that have exited, and checks that they did so without an error.
@@ -22,8 +23,8 @@ func ended(t *testing.T, nodes ...*running) (of []*running) {
 	t.Helper()
 	for _, n := range nodes {
 		select {
-		case err := <-n.done:
-			n.done <- err // stop receives it too
+		case err := <-n.Done:
+			n.Done <- err // stop receives it too
 			if err != nil {
 				t.Fatalf("%s: %v", n.Name(), err)
 			}
@@ -37,7 +38,7 @@ func ended(t *testing.T, nodes ...*running) (of []*running) {
 func TestOfAllThatLeaveAtOnceTheLastStaysAndServes(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
-	if got := a.ask(t, "PUT", "/foo?w=all", "bar"); got != "201" {
+	if got := a.Ask(t, "PUT", "/foo?w=all", "bar"); got != "201" {
 		t.Fatal(got)
 	}
 	if err := errors.Join(a.Leave(), b.Leave()); err != nil {
@@ -48,20 +49,20 @@ func TestOfAllThatLeaveAtOnceTheLastStaysAndServes(t *testing.T) {
 	if ended(t, a, b)[0] == a {
 		stays = b
 	}
-	awaitStates(t, "1: alive", stays)
+	nodetest.AwaitStates(t, "1: alive", stays)
 	await(t, "end of leaving", func() bool { return !stays.isLeaving.Load() })
-	if got := stays.ask(t, "PUT", "/foo", "baz"); got != "201" {
+	if got := stays.Ask(t, "PUT", "/foo", "baz"); got != "201" {
 		t.Errorf("write: got %q, want 201", got)
 	}
-	if got := stays.ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "200") {
+	if got := stays.Ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "200") {
 		t.Errorf("ready: got %q, want 200", got)
 	}
 
 	// The failed attempt leaves no state behind, so the node can leave once there are other
 	// members.
 	c := run(t, Config{Name: "c", Join: []string{stays.Address()}})
-	awaitStates(t, "2: alive alive", stays, c)
-	if got := stays.ask(t, "PUT", "/foo?w=all", "qux"); got != "201" {
+	nodetest.AwaitStates(t, "2: alive alive", stays, c)
+	if got := stays.Ask(t, "PUT", "/foo?w=all", "qux"); got != "201" {
 		t.Errorf("write at both: got %q, want 201", got)
 	}
 	if gone := ended(t, stays, c); len(gone) > 0 {
@@ -71,8 +72,8 @@ func TestOfAllThatLeaveAtOnceTheLastStaysAndServes(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, "node that has left", func() bool { return len(ended(t, stays)) == 1 })
-	awaitStates(t, "1: alive", c)
-	if got := c.ask(t, "GET", "/foo", ""); got != "200 qux" {
+	nodetest.AwaitStates(t, "1: alive", c)
+	if got := c.Ask(t, "GET", "/foo", ""); got != "200 qux" {
 		t.Errorf("read: got %q, want what was there", got)
 	}
 }
@@ -81,19 +82,19 @@ func TestOfAllThatLeaveAtOnceTheLastStaysAndServes(t *testing.T) {
 func TestNobodyLeavesAClusterThatCouldNotServeWithoutIt(t *testing.T) {
 	t.Parallel()
 	a, b, c := runThree(t, Config{})
-	c.end()
-	awaitStates(t, "3: alive alive stopped", a, b)
+	c.End()
+	nodetest.AwaitStates(t, "3: alive alive stopped", a, b)
 	if err := b.Leave(); !errors.Is(err, membership.ErrTooFewStay) {
 		t.Errorf("leave while another is down: got %v, want ErrTooFewStay", err)
 	}
 
 	b.leaver.Start() // as if the request had arrived just before the other node stopped
 	await(t, "end of leaving", func() bool { return !b.isLeaving.Load() })
-	awaitStates(t, "3: alive alive stopped", a, b)
-	if got := b.ask(t, "PUT", "/foo", "bar"); got != "201" {
+	nodetest.AwaitStates(t, "3: alive alive stopped", a, b)
+	if got := b.Ask(t, "PUT", "/foo", "bar"); got != "201" {
 		t.Errorf("write after the leave was given up: got %q, want 201", got)
 	}
-	if got := b.ask(t, "GET", "/-/members", ""); !strings.Contains(got, `"stays":"Too few of the remaining members are alive`) {
+	if got := b.Ask(t, "GET", "/-/members", ""); !strings.Contains(got, `"stays":"Too few of the remaining members are alive`) {
 		t.Errorf("members: got %s, want why it stays", got)
 	}
 
@@ -104,7 +105,7 @@ func TestNobodyLeavesAClusterThatCouldNotServeWithoutIt(t *testing.T) {
 		t.Errorf("once that one is forgotten: got %v", err)
 	}
 	await(t, "node that has left", func() bool { return len(ended(t, b)) == 1 })
-	awaitStates(t, "1: alive", a)
+	nodetest.AwaitStates(t, "1: alive", a)
 }
 
 // runMute runs a node that stops responding to peers once it knows that the node in mute was
@@ -147,7 +148,7 @@ func TestWhoIsRemovedAlreadyWaitsForNobodyToHaveEverything(t *testing.T) {
 	var mute atomic.Pointer[running]
 	a := run(t, Config{Name: "a"})
 	b := runMute(t, Config{Name: "b", Join: []string{a.Address()}}, &mute)
-	awaitStates(t, "2: alive alive", a, b)
+	nodetest.AwaitStates(t, "2: alive alive", a, b)
 	mute.Store(a)
 	a.isLeaving.Store(true)
 	ctx, cancel := context.WithCancel(t.Context())

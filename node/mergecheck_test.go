@@ -12,12 +12,13 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // runWithDatabase runs a single node. With isCreated, it creates database 1 without the flag.
 func runWithDatabase(t *testing.T, name string, isCreated bool) *running {
 	n := run(t, Config{Name: name, AnyKeys: true})
-	awaitTrue(t, "a ready node", func() bool { return n.status.Ready() == nil })
+	nodetest.Await(t, "a ready node", func() bool { return n.status.Ready() == nil })
 	if isCreated {
 		_, err := n.databases.Catalogue.Create(t.Context(), 1, head.Settings{})
 		cluster.Must(t, err)
@@ -45,28 +46,28 @@ func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 			t.Parallel()
 			other := runWithDatabase(t, "other", row.isCreatedThere)
 			n := runWithDatabase(t, "single", row.isCreatedHere)
-			n.ask(t, "PUT", "/plain", "v")
-			n.call(t, "PUT /1/k v").want("201")
+			n.Ask(t, "PUT", "/plain", "v")
+			n.Call(t, "PUT /1/k v").Want("201")
 			if row.command != "" {
-				n.dialRedis(t).want("select 1", "+OK", row.command, row.reply)
+				n.DialRedis(t).Want("select 1", "+OK", row.command, row.reply)
 			}
-			n.stop(t)()
+			n.Stop(t)()
 			stop := serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.endpoint.port, Join: []string{other.Address()}, AtomicDatabases: row.flag})
 			if row.wantMerge {
-				await(t, "the merged key", func() bool { return other.ask(t, "GET", "/plain", "") == "200 v" })
+				await(t, "the merged key", func() bool { return other.Ask(t, "GET", "/plain", "") == "200 v" })
 				return
 			}
 			await(t, "the reason", func() bool {
-				return strings.Contains(ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 database (1)")
+				return strings.Contains(nodetest.Ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 database (1)")
 			})
 			for _, path := range []string{"/plain", "/plain?w=1", "/1/k"} {
-				if got := n.ask(t, "PUT", path, "late"); !strings.HasPrefix(got, "503") {
+				if got := n.Ask(t, "PUT", path, "late"); !strings.HasPrefix(got, "503") {
 					t.Errorf("PUT %s: got %s, want 503", path, got)
 				}
 			}
 			cluster.Must(t, stop())
 			// The flag may have started a conversion, which the node finishes after a restart without --join.
-			run(t, Config{Data: n.cfg.Data}).awaitResponse(t, "GET", "/1/k", "", "200 v")
+			run(t, Config{Data: n.cfg.Data}).AwaitResponse(t, "GET", "/1/k", "", "200 v")
 		})
 	}
 }
@@ -75,7 +76,7 @@ func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 func TestAKeyThatIsOnlyInTheHeadPreventsAMerge(t *testing.T) {
 	t.Parallel()
 	source := runWithDatabase(t, "source", true)
-	source.ask(t, "PUT", "/1/k", "v")
+	source.Ask(t, "PUT", "/1/k", "v")
 	head, err := source.store.Get(head.Key(1))
 	cluster.Must(t, err)
 	n, err := Open(Config{Data: t.TempDir()})
@@ -91,11 +92,11 @@ func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
 	t.Parallel()
 	n := runWithDatabase(t, "single", true)
 	cluster.Must(t, n.checkMerge(t.Context(), "", ""))
-	n.ask(t, "PUT", "/1/k", "v")
+	n.Ask(t, "PUT", "/1/k", "v")
 	n.restart.isServed = true
 	n.restart.rollbacks <- membership.ErrOtherHistory // stops the node with this cause
-	err := <-n.done
-	n.done <- nil
+	err := <-n.Done
+	n.Done <- nil
 	if archives, _ := filepath.Glob(filepath.Join(n.cfg.Data, "aside", "*")); !errors.Is(err, joincheck.ErrMergeCancelled) || archives != nil {
 		t.Errorf("got %v and the archives %v, want a cancelled merge", err, archives)
 	}
@@ -118,20 +119,20 @@ func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 				cluster.Must(t, err)
 			}
 			n := runWithDatabase(t, "single", false)
-			n.ask(t, "PUT", "/k", "v")
-			n.stop(t)()
+			n.Ask(t, "PUT", "/k", "v")
+			n.Stop(t)()
 			if row.isUpgraded {
 				forgetPristine(t, n)
 			}
 			serve(t, Config{Name: "single", Data: n.cfg.Data, Port: n.endpoint.port, Join: []string{other.Address()}})
 			await(t, "the outcome", func() bool {
 				if row.wantMerge {
-					return other.ask(t, "GET", "/k", "") == "200 v"
+					return other.Ask(t, "GET", "/k", "") == "200 v"
 				}
-				return strings.Contains(ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 database (0)")
+				return strings.Contains(nodetest.Ask(t, n.Address(), "GET", "/-/ready", ""), "keys in 1 database (0)")
 			})
 			if row.isUpgraded && row.wantMerge {
-				other.dialZero(t).retry("get k", refusedZero)
+				other.DialZero(t).Retry("get k", refusedZero)
 			}
 		})
 	}

@@ -1,12 +1,8 @@
 package node
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -17,23 +13,18 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
-func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "8") // the tests mostly wait; a flag on the command line overrides this
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { nodetest.Main(m) }
 
 // running is a node that serves until the test ends.
 type running struct {
 	*Node
-	end  context.CancelFunc
-	done chan error
+	*nodetest.Running
 }
 
 func run(t testing.TB, cfg Config) *running {
@@ -48,7 +39,7 @@ func mustOpen(t testing.TB, cfg Config) *Node {
 		cfg.Data = t.TempDir()
 	}
 	if testing.Verbose() {
-		cfg.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: testLog{t}})
+		cfg.Logger = nodetest.NewLogger(t)
 	}
 	n, err := Open(cfg)
 	if err != nil {
@@ -60,87 +51,7 @@ func mustOpen(t testing.TB, cfg Config) *Node {
 // started runs n until the test ends.
 func started(t testing.TB, n *Node) *running {
 	t.Helper()
-	ctx, end := context.WithCancel(context.Background())
-	r := &running{Node: n, end: end, done: make(chan error, 1)}
-	go func() { r.done <- n.Run(ctx) }()
-	t.Cleanup(http.DefaultClient.CloseIdleConnections)
-	t.Cleanup(r.stop(t))
-	return r
-}
-
-// stop shuts the node down gracefully.
-func (r *running) stop(t testing.TB) func() {
-	return func() {
-		t.Helper()
-		r.end()
-		select {
-		case err := <-r.done:
-			if err != nil {
-				t.Errorf("%s: %v", r.Name(), err)
-			}
-			r.done <- nil // for a second call
-		case <-time.After(30 * time.Second):
-			t.Errorf("%s has not ended", r.Name())
-		}
-	}
-}
-
-type testLog struct{ t testing.TB }
-
-func (l testLog) Write(b []byte) (int, error) {
-	l.t.Log(strings.TrimSpace(string(b)))
-	return len(b), nil
-}
-
-// ask sends a request and returns "status body", or the error if there is no response.
-func ask(t testing.TB, address, method, path, body string) string {
-	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+address+path, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return err.Error()
-	}
-	defer response.Body.Close()
-	b, err := io.ReadAll(response.Body)
-	if err != nil {
-		return err.Error()
-	}
-	return strings.TrimSpace(fmt.Sprintf("%d %s", response.StatusCode, b))
-}
-
-func (r *running) ask(t testing.TB, method, path, body string) string {
-	t.Helper()
-	return ask(t, r.Address(), method, path, body)
-}
-
-// states returns "known: states" as the node sees them.
-func (r *running) states(t testing.TB) string {
-	t.Helper()
-	answer := r.ask(t, http.MethodGet, "/-/members", "")
-	var members client.Members
-	if err := json.Unmarshal([]byte(strings.TrimPrefix(answer, "200 ")), &members); err != nil {
-		return answer
-	}
-	var states []string
-	for _, m := range members.Members {
-		states = append(states, m.State)
-	}
-	return fmt.Sprintf("%d: %s", members.Known, strings.Join(states, " "))
-}
-
-func awaitStates(t testing.TB, want string, nodes ...*running) {
-	t.Helper()
-	for _, n := range nodes {
-		cluster.Await(t, 20*time.Second, fmt.Sprintf("%q at %s", want, n.Name()), func() error {
-			if got := n.states(t); got != want {
-				return fmt.Errorf("it sees %q", got)
-			}
-			return nil
-		})
-	}
+	return &running{n, nodetest.Start(t, n)}
 }
 
 // runCluster runs nodes with these names as a cluster in which all are alive and accept watches. A new member rejects
@@ -151,7 +62,7 @@ func runCluster(t testing.TB, cfg Config, names ...string) (nodes []*running) {
 		nodes = append(nodes, run(t, cfg))
 		cfg.Join = []string{nodes[0].Address()}
 	}
-	awaitStates(t, fmt.Sprintf("%d:%s", len(names), strings.Repeat(" alive", len(names))), nodes...)
+	nodetest.AwaitStates(t, fmt.Sprintf("%d:%s", len(names), strings.Repeat(" alive", len(names))), nodes...)
 	for _, n := range nodes {
 		cluster.Await(t, 20*time.Second, "a watch at "+n.Name(), func() error {
 			w, err := n.replication.Replica.Watch(replication.Scope{}, nil)
@@ -176,44 +87,6 @@ func runThree(t testing.TB, cfg Config) (a, b, c *running) {
 	return nodes[0], nodes[1], nodes[2]
 }
 
-func TestThreeNodesInOneProcessAreACluster(t *testing.T) {
-	t.Parallel()
-	a := run(t, Config{Name: "a"})
-	b := run(t, Config{Name: "b", Join: []string{a.Address()}})
-	c := run(t, Config{Name: "c", Join: []string{"http://" + b.Address() + "/"}})
-	awaitStates(t, "3: alive alive alive", a, b, c)
-	for _, step := range []struct {
-		node                     *running
-		method, path, body, want string
-	}{
-		{a, "PUT", "/foo", "some value", "201"},
-		{c, "GET", "/foo?r=2", "", "200 some value"},
-		{b, "PUT", "/foo?w=4", "another", "201"},
-		{a, "GET", "/foo?r=all", "", "200 another"},
-		{c, "DELETE", "/foo", "", "204"},
-		{b, "GET", "/-/healthy", "", "200 healthy"},
-	} {
-		if got := step.node.ask(t, step.method, step.path, step.body); got != step.want {
-			t.Errorf("%s %s at %s: got %q, want %q", step.method, step.path, step.node.Name(), got, step.want)
-		}
-	}
-	if got := b.ask(t, "GET", "/foo", ""); !strings.HasPrefix(got, "404 ") {
-		t.Errorf("deleted key: got %q, want 404", got)
-	}
-	digests := map[string]bool{}
-	for _, n := range []*running{a, b, c} {
-		digests[n.ask(t, "GET", "/-/digest", "")] = true
-	}
-	if len(digests) != 1 {
-		t.Errorf("digests differ: %v", digests)
-	}
-	b.stop(t)()
-	awaitStates(t, "3: alive stopped alive", a, c)
-	if got := c.ask(t, "PUT", "/bar", "x"); got != "201" {
-		t.Errorf("put without b: got %q, want 201", got)
-	}
-}
-
 // A single node serves at the default consistency levels from its first request, which may arrive
 // before it runs.
 func TestALoneNodeServesItsFirstRequest(t *testing.T) {
@@ -225,30 +98,12 @@ func TestALoneNodeServesItsFirstRequest(t *testing.T) {
 			t.Fatal(err)
 		}
 		answer := make(chan string)
-		go func() { answer <- (&running{Node: n}).ask(t, http.MethodGet, "/nothing", "") }()
+		go func() { answer <- (&running{Node: n}).Ask(t, http.MethodGet, "/nothing", "") }()
 		r := started(t, n)
 		if got := <-answer; !strings.HasPrefix(got, "404 ") {
 			t.Errorf("%s start: a GET of a key that was never written has the answer %s, want 404", start, got)
 		}
-		r.stop(t)()
-	}
-}
-
-func TestSyncLimitHoldsBackANodeThatCatchesUp(t *testing.T) {
-	t.Parallel()
-	const limit = 1 << 20
-	value := strings.Repeat("x", limit)
-	a := run(t, Config{Name: "a"})
-	for i := range 4 { // none shares a page with the next
-		if got := a.ask(t, "PUT", fmt.Sprintf("/key%d", i), value); got != "201" {
-			t.Fatal(got)
-		}
-	}
-	started := time.Now()
-	b := run(t, Config{Name: "b", Join: []string{a.Address()}, SyncLimit: limit})
-	awaitStates(t, "2: alive alive", a, b)
-	if took := time.Since(started); took < 3*time.Second {
-		t.Errorf("4 MiB took %v, want 3 s at least with a limit of 1 MiB/s", took)
+		r.Stop(t)()
 	}
 }
 
@@ -264,7 +119,7 @@ func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
 		"v4 seed, neither":  {Config{Bind: "::1", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file FILE --token-file FILE"},
 		"no key":            {Config{TLSCert: "cert.pem"}, "--tls-cert and --tls-key must be used together"},
 		"TLS, no secret":    {Config{TLSCert: "cert.pem", TLSKey: "key.pem"}, "--tls-cert requires --secret-file"},
-		"no certificate":    {Config{TLSCert: "node.go", TLSKey: "node.go", SecretFile: secretFile(t, oldSecret), Bind: loopback}, "certificate"},
+		"no certificate":    {Config{TLSCert: "node.go", TLSKey: "node.go", SecretFile: nodetest.SecretFile(t, nodetest.OldSecret), Bind: loopback}, "certificate"},
 		"bad port":          {Config{Port: 70000}, "port 70000"},
 		"bad name":          {Config{Name: "A b"}, `"A b"`},
 		"bad cluster":       {Config{Cluster: "a_b"}, `"a_b"`},
@@ -328,15 +183,6 @@ func TestAdvertisedNameMustResolveBeforeAnythingIsPromised(t *testing.T) {
 	}
 }
 
-func TestDataOfAnotherClusterNameIsRefusedPlainly(t *testing.T) {
-	a := run(t, Config{Cluster: "red"})
-	a.stop(t)()
-	_, err := Open(Config{Data: a.cfg.Data, Cluster: "blue"})
-	if !errors.Is(err, membership.ErrOtherName) || !strings.Contains(err.Error(), a.cfg.Data) || !strings.Contains(err.Error(), "red") {
-		t.Errorf("got %v, want ErrOtherName with directory and name", err)
-	}
-}
-
 func TestAPortThatIsTakenIsNamed(t *testing.T) {
 	a := run(t, Config{})
 	port := int(a.transport.Addr().Port())
@@ -352,12 +198,12 @@ func TestANodeSaysWhomItWaitsFor(t *testing.T) {
 		await(t, "advice for two", func() bool { return strings.Contains(n.newAdvisor().Current(), "has only two members") })
 	}
 	c := run(t, Config{Name: "c", Join: []string{a.Address()}})
-	awaitStates(t, "3: alive alive alive", a, b, c)
+	nodetest.AwaitStates(t, "3: alive alive alive", a, b, c)
 	if got := a.newAdvisor().Current(); got != "" {
 		t.Errorf("three are alive: got %q, want nothing", got)
 	}
 	for _, n := range []*running{a, b, c} {
-		n.stop(t)()
+		n.Stop(t)()
 	}
 	var out strings.Builder
 	a = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.endpoint.port, Output: &out})
@@ -366,7 +212,7 @@ func TestANodeSaysWhomItWaitsFor(t *testing.T) {
 			t.Errorf("of three one is started: got %q, want that it waits for %s", got, want)
 		}
 	}
-	if got := a.ask(t, "PUT", "/foo", "bar"); !strings.Contains(got, "Missing: b, c. Start them") {
+	if got := a.Ask(t, "PUT", "/foo", "bar"); !strings.Contains(got, "Missing: b, c. Start them") {
 		t.Errorf("a write: got %q, want who is missing and what to do", got)
 	}
 }
@@ -385,10 +231,10 @@ func TestNodesSayThatTheyHaveOneName(t *testing.T) {
 
 func TestTheBannerPromisesWhatHolds(t *testing.T) {
 	t.Parallel()
-	secret, data := secretFile(t, oldSecret), t.TempDir()
-	tokens := secretFile(t, "admin "+strings.Repeat("t", 40))
+	secret, data := nodetest.SecretFile(t, nodetest.OldSecret), t.TempDir()
+	tokens := nodetest.SecretFile(t, "admin "+strings.Repeat("t", 40))
 	unusual := filepath.Join(t.TempDir(), "a;b$c")
-	cluster.Must(t, os.Rename(secretFile(t, oldSecret), unusual))
+	cluster.Must(t, os.Rename(nodetest.SecretFile(t, nodetest.OldSecret), unusual))
 	a := run(t, Config{})
 	for _, row := range []struct {
 		name       string
@@ -424,7 +270,7 @@ func TestTheBannerPromisesWhatHolds(t *testing.T) {
 		if got := out.String(); !strings.Contains(got, row.want) || strings.Contains(got, row.lack) {
 			t.Errorf("%s: got %q, want %q and not %q", row.name, got, row.want, row.lack)
 		}
-		n.stop(t)()
+		n.Stop(t)()
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // longOpening returns the startReporter of an unopened node, with its next report due immediately.
@@ -52,11 +53,11 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 		{"GET", "/-/members", 503, "error:not-ready"},
 		{"PUT", "/foo", 503, "has read 45% of the journal"},
 	} {
-		if got := ask(t, n.endpoint.address, row.method, row.path, ""); !strings.HasPrefix(got, fmt.Sprint(row.status)) || !strings.Contains(got, row.says) {
+		if got := nodetest.Ask(t, n.endpoint.address, row.method, row.path, ""); !strings.HasPrefix(got, fmt.Sprint(row.status)) || !strings.Contains(got, row.says) {
 			t.Errorf("%s %s: got %q, want %d and %q", row.method, row.path, got, row.status, row.says)
 		}
 	}
-	if got := ask(t, n.endpoint.address, "POST", wire.PeerPath+"exchange", ""); !strings.HasSuffix(got, "EOF") {
+	if got := nodetest.Ask(t, n.endpoint.address, "POST", wire.PeerPath+"exchange", ""); !strings.HasSuffix(got, "EOF") {
 		t.Errorf("another node got %q, want no answer", got)
 	}
 	gossip, err := net.Dial("tcp", n.endpoint.address)
@@ -79,7 +80,7 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 	took := web.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }), nil)
 	took.Start(n.newListener(nil))
 	defer took.Close()
-	if got := ask(t, n.endpoint.address, "GET", "/-/ready", ""); got != "418" {
+	if got := nodetest.Ask(t, n.endpoint.address, "GET", "/-/ready", ""); got != "418" {
 		t.Errorf("after the start: got %s, want the answer of the node itself", got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // validArguments has the arguments of the commands that fail if each argument other than a key is "1". $A and $B
@@ -78,7 +79,7 @@ type commandTable struct {
 	*testing.T
 	node   *sharedNode
 	number int
-	admin  *redisClient
+	admin  *nodetest.RedisClient
 	sha    string
 }
 
@@ -108,15 +109,15 @@ func TestEveryCommandTakesTheCommonPath(t *testing.T) {
 func newCommandTable(t *testing.T, number int) *commandTable {
 	n := runShared(t, fmt.Sprintf("admin %s\n"+
 		"write %s prefix=%[4]d/free:\n"+
-		"write %[3]s prefix=%[4]d/full: max-size=1MiB\n", adminToken, freeToken, fullToken, number))
+		"write %[3]s prefix=%[4]d/full: max-size=1MiB\n", nodetest.AdminToken, freeToken, fullToken, number))
 	n.quotas.HotKeys.SamplesAll = true
 	n.createDatabase(t, head.Settings{})
-	c := &commandTable{T: t, node: n, number: number, admin: n.dialAs(t, adminToken)}
+	c := &commandTable{T: t, node: n, number: number, admin: n.DialAs(t, nodetest.AdminToken)}
 	_ = c.admin.SetDeadline(time.Time{}) // it stays open during all commands
-	c.admin.want("select "+strconv.Itoa(number), "+OK", "config set slowlog-log-slower-than 0", "+OK",
+	c.admin.Want("select "+strconv.Itoa(number), "+OK", "config set slowlog-log-slower-than 0", "+OK",
 		"setrange full:ballast 1048575 x", ":1048576", "set foreign "+canary, "+OK")
-	c.sha = c.admin.do("script", "load", getScript)
-	awaitTrue(t, "a full scope", func() bool { return n.store.Usage(fmt.Sprint(number, "/full:")).Bytes >= 1<<20 })
+	c.sha = c.admin.Do("script", "load", getScript)
+	nodetest.Await(t, "a full scope", func() bool { return n.store.Usage(fmt.Sprint(number, "/full:")).Bytes >= 1<<20 })
 	return c
 }
 
@@ -129,7 +130,7 @@ func (c *commandTable) check(cmd *command.Command) {
 	c.seed(cmd, "free:", keys, "")
 	before := c.measure()
 	reply := c.send(freeToken, example, "free:")
-	awaitTrue(c.T, "the counts of AUTH and "+cmd.Name, func() bool { return c.measure().commands == before.commands+2 })
+	nodetest.Await(c.T, "the counts of AUTH and "+cmd.Name, func() bool { return c.measure().commands == before.commands+2 })
 	after := c.measure()
 	c.checkAccounting(cmd, before, after)
 	if len(keys) == 0 {
@@ -151,9 +152,9 @@ func (c *commandTable) check(cmd *command.Command) {
 
 // send sends an example on a new connection, with keys in the given scope.
 func (c *commandTable) send(token, example, scope string) string {
-	client := c.node.dialAs(c.T, token)
+	client := c.node.DialAs(c.T, token)
 	defer client.Close()
-	return runExample(client, example, "$A", scope+"a", "$B", scope+"b", "$SHA", c.sha)[0]
+	return nodetest.RunExample(client, example, "$A", scope+"a", "$B", scope+"b", "$SHA", c.sha)[0]
 }
 
 // seed creates the keys of a scope with the type that cmd needs, except for the missing one.
@@ -167,7 +168,7 @@ func (c *commandTable) seed(cmd *command.Command, scope string, keys []string, m
 			example += ";" + fmt.Sprintf(seedOf(cmd), key)
 		}
 	}
-	runExample(c.admin, example, "$A", scope+"a", "$B", scope+"b")
+	nodetest.RunExample(c.admin, example, "$A", scope+"a", "$B", scope+"b")
 }
 
 // counters are the totals that commands increase.
@@ -202,7 +203,7 @@ func (c *commandTable) checkAccounting(cmd *command.Command, before, after count
 	if got := after.ofDatabase - before.ofDatabase; got != 1 && cmd.AccessesKeys() {
 		c.Errorf("%s: the database has %d more commands, want 1", cmd.Name, got)
 	}
-	isLogged := slices.Contains(strings.Fields(c.admin.do("slowlog", "get", "1")), cmd.Name)
+	isLogged := slices.Contains(strings.Fields(c.admin.Do("slowlog", "get", "1")), cmd.Name)
 	if !isLogged && !cmd.Has(command.Waits|command.RunsQueue) && cmd.Name != "reset" { // RESET leaves the scope
 		c.Errorf("%s is missing from the slow log", cmd.Name)
 	}
@@ -223,7 +224,7 @@ func (c *commandTable) checkSampling(cmd *command.Command, before, after counter
 func (c *commandTable) checkScope(example, key string) {
 	example = strings.Replace(example, key, "foreign", 1)
 	reply := c.send(freeToken, example, "free:")
-	if !strings.HasPrefix(reply, "-NOPERM") || c.admin.do("get", "foreign") != canary {
+	if !strings.HasPrefix(reply, "-NOPERM") || c.admin.Do("get", "foreign") != canary {
 		c.Errorf("%s: got %s, want NOPERM and an unchanged key", example, reply)
 	}
 }
@@ -236,7 +237,7 @@ func (c *commandTable) checkQuota(cmd *command.Command, example string, keys []s
 	}
 	c.seed(cmd, "free:", keys, missing)
 	c.send(freeToken, example, "free:")
-	addsKey := c.admin.do("exists", "free:a", "free:b") == fmt.Sprint(":", len(keys))
+	addsKey := c.admin.Do("exists", "free:a", "free:b") == fmt.Sprint(":", len(keys))
 	c.seed(cmd, "full:", keys, missing)
 	reply := c.send(fullToken, example, "full:")
 	want := addsKey && !cmd.Has(command.Pops|command.Removes)

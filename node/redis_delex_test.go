@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 func TestDelexInBothKindsOfDatabase(t *testing.T) {
@@ -23,14 +24,14 @@ func TestDelexInBothKindsOfDatabase(t *testing.T) {
 	}
 	r.untilForwarded(1, func(sender int, key string) {
 		for _, database := range []string{"9", "1"} {
-			c := r.dial(sender, adminToken)
-			c.want("select "+database, "OK")
+			c := r.dial(sender, nodetest.AdminToken)
+			c.Want("select "+database, "OK")
 			for _, step := range steps {
-				c.wantPipeline(strings.ReplaceAll(step[0], "NAME", key), step[1])
+				wantPipeline(c, strings.ReplaceAll(step[0], "NAME", key), step[1])
 			}
 		}
 	})
 	r.untilForwarded(1, func(sender int, key string) {
-		r.admin[sender].want("eval return(redis.call([[delex]],KEYS[1])) 1 "+key, "0")
+		r.admin[sender].Want("eval return(redis.call([[delex]],KEYS[1])) 1 "+key, "0")
 	})
 }

@@ -1,12 +1,8 @@
 package node
 
 import (
-	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/head"
 )
@@ -18,100 +14,16 @@ func runWithDatabase9(t *testing.T) *running {
 	return r
 }
 
-func TestClientListShowsABlockedClientAndItsIdleTime(t *testing.T) {
-	t.Parallel()
-	r := runWithDatabase9(t)
-	worker, operator := r.block(t, "brpop jobs 0"), r.dialDatabase(t)
-	isBlocked := regexp.MustCompile(`idle=[1-9]\d* flags=b db=9 .* cmd=brpop `)
-	awaitTrue(t, "the worker has been blocked for a second", func() bool {
-		return isBlocked.MatchString(operator.do("client", "list"))
-	})
-	operator.want("lpush jobs a", "1")
-	worker.wantNext("[jobs a]")
-	if list := operator.do("client", "list"); strings.Contains(list, "flags=b") {
-		t.Errorf("a client is still flagged after its reply:\n%s", list)
-	}
-}
-
-func TestMonitorShowsTheCommandsOfADatabase(t *testing.T) {
-	t.Parallel()
-	r := runWithDatabase9(t)
-	client, reader := r.dialDatabase(t), r.dialDatabase(t)
-	reader.want("monitor", "OK")
-	client.wantExec("[OK 1]", "set a 1", "incr b")
-	client.send("blpop jobs 0")
-	for _, want := range []string{`"multi"`, `"set" "a" "1"`, `"incr" "b"`, `"exec"`, `"blpop" "jobs" "0"`} {
-		if got := reader.next(); !strings.Contains(got, " [9 ") || !strings.HasSuffix(got, "] "+want) {
-			t.Fatalf("got %s, want %s in database 9", got, want)
-		}
-	}
-}
-
-func TestInfoHasTheFieldsThatDashboardsRead(t *testing.T) {
-	t.Parallel()
-	client := runWithDatabase9(t).dialDatabase(t)
-	isBusy := regexp.MustCompile(`instantaneous_ops_per_sec:[1-9]`)
-	awaitTrue(t, "INFO reports a rate", func() bool { return isBusy.MatchString(client.do("info")) })
-	info := client.do("info", "memory")
-	field := func(name string) float64 {
-		_, rest, _ := strings.Cut(info, name+":")
-		text, _, _ := strings.Cut(rest, "\r")
-		value, _ := strconv.ParseFloat(text, 64)
-		return value
-	}
-	resident := field("used_memory_rss") // 0 without /proc
-	if want := resident / field("used_memory"); fmt.Sprintf("%.2f", want) != fmt.Sprintf("%.2f", field("mem_fragmentation_ratio")) {
-		t.Errorf("want a fragmentation ratio of %.2f in\n%s", want, info)
-	}
-	if resident > 0 && field("total_system_memory") <= resident {
-		t.Errorf("want more system memory than the process uses in\n%s", info)
-	}
-}
-
-// slowEntry returns the microseconds of the newest entry of the slow log that starts with the given arguments.
-func slowEntry(t *testing.T, log, args string) time.Duration {
-	t.Helper()
-	match := regexp.MustCompile(`(\d+) \[` + args).FindStringSubmatch(log)
-	if match == nil {
-		t.Fatalf("the slow log lacks %s: %s", args, log)
-	}
-	micros, _ := strconv.Atoi(match[1])
-	return time.Duration(micros) * time.Microsecond
-}
-
-// The commands of a pipeline run in one round, so the two increments wait for the script as other clients do.
-func TestSlowLogChargesASlowScriptOnlyToItself(t *testing.T) {
-	t.Parallel()
-	r := runWithDatabase9(t)
-	client := r.dialDatabase(t)
-	client.want("config set slowlog-log-slower-than 0", "OK")
-	const script = `eval "for i = 1, 5e5 do end" 1 k`
-	// A pause of the process can prolong a fast command, so one clean attempt suffices.
-	awaitTrue(t, "the script stands out", func() bool {
-		client.send("incr before", script, "incr after")
-		for range 3 {
-			client.next()
-		}
-		log := client.do("slowlog", "get", "3")
-		return slowEntry(t, log, "eval") > 10*max(slowEntry(t, log, "incr before"), slowEntry(t, log, "incr after"))
-	})
-
-	client.wantExec("[nil]", script)
-	if log := client.do("slowlog", "get", "2"); slowEntry(t, log, "exec") != slowEntry(t, log, "eval") {
-		t.Errorf("want the time of its commands for EXEC: %s", log)
-	}
-}
-
 func TestEventsNameMembersAndTheDatabaseOfAFlush(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.logger.Warn("cannot pull", "node", b.id, "error", "no reply from "+b.id)
 	a.logger.Info("member changed state", "node", "former", "id", "0123456789abcdef")
 	a.logger.Info("tombstones wait", "node", "0123456789abcdef")
-	client := a.dialDatabase(t)
-	client.want("set k v", "OK")
-	client.want("flushdb", "OK")
-	events := a.ask(t, "GET", "/-/events?follow=0", "")
+	client := a.DialDatabase(t)
+	client.Want("set k v", "OK")
+	client.Want("flushdb", "OK")
+	events := a.Ask(t, "GET", "/-/events?follow=0", "")
 	for _, want := range []string{
 		`{"error":"no reply from b","node":"b"}`, `{"node":"former"}`, `"db":"9","keys":"1"`,
 	} {

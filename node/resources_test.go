@@ -13,6 +13,7 @@ import (
 
 	"github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/test/support/nodetest"
 	"github.com/protocol7/snakes/test/support/seed"
 )
 
@@ -22,11 +23,11 @@ func heavyRequests() []string {
 	command := func(args ...string) string { return string(redis.AppendCommand(nil, args...)) }
 	request := func(line, body string) string {
 		return fmt.Sprintf("%s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s",
-			line, shopToken, len(body), body)
+			line, nodetest.ShopToken, len(body), body)
 	}
-	auth := command("auth", shopToken)
+	auth := command("auth", nodetest.ShopToken)
 	set := command("set", "large", value)
-	otherToken := command("auth", adminToken)
+	otherToken := command("auth", nodetest.AdminToken)
 	return []string{
 		auth + strings.Repeat(set, 3),
 		auth + strings.Repeat(command("get", "large"), 5000),
@@ -68,9 +69,9 @@ func abandon(address, request string, random *rand.Rand) error {
 }
 
 func TestAllReservationsAreReleasedWheneverClientsDisconnect(t *testing.T) {
-	n := runShared(t, sharedTokens)
-	shop := n.dialAs(t, shopToken)
-	shop.do("set", "large", strings.Repeat("v", 200_000))
+	n := runShared(t, nodetest.SharedTokens)
+	shop := n.DialAs(t, nodetest.ShopToken)
+	shop.Do("set", "large", strings.Repeat("v", 200_000))
 	var clients sync.WaitGroup
 	for seed := range seed.Series(2) {
 		for i, request := range heavyRequests() {
@@ -102,9 +103,9 @@ func TestAllReservationsAreReleasedWheneverClientsDisconnect(t *testing.T) {
 }
 
 func TestAnotherTokenIsServedWhileOneHoldsEveryLimiter(t *testing.T) {
-	n := runShared(t, sharedTokens)
+	n := runShared(t, nodetest.SharedTokens)
 	limits := n.limits
-	flood := n.applications.For(n.http.api.LookupToken(webToken))
+	flood := n.applications.For(n.http.api.LookupToken(nodetest.WebToken))
 	for _, l := range []*backpressure.Limiter{limits.Reads, limits.Writes, limits.Requests, limits.Responses} {
 		if err := l.For(flood).Acquire(t.Context(), l.Size()); err != nil {
 			t.Fatal(err)
@@ -112,28 +113,11 @@ func TestAnotherTokenIsServedWhileOneHoldsEveryLimiter(t *testing.T) {
 		defer l.For(flood).Release(l.Size())
 	}
 	value := strings.Repeat("v", 20_000)
-	n.dialAs(t, shopToken).want("set k "+value, "+OK", "get k", value)
-	if got := n.askAs(t, shopToken, http.MethodPut, "/1/k", value); !strings.HasPrefix(got, "201") {
+	n.DialAs(t, nodetest.ShopToken).Want("set k "+value, "+OK", "get k", value)
+	if got := n.AskAs(t, nodetest.ShopToken, http.MethodPut, "/1/k", value); !strings.HasPrefix(got, "201") {
 		t.Errorf("PUT: got %s", got)
 	}
-	if got := n.askAs(t, shopToken, http.MethodGet, "/1/k", ""); got != "200 "+value {
+	if got := n.AskAs(t, nodetest.ShopToken, http.MethodGet, "/1/k", ""); got != "200 "+value {
 		t.Errorf("GET: got %.200s", got)
 	}
-}
-
-func TestHTTPRejectsAnInvalidCollection(t *testing.T) {
-	n := runShared(t, sharedTokens)
-	shop := n.dialAs(t, shopToken)
-	shop.want("set k old", "+OK")
-	for kind, value := range map[string]string{"hash": `{"a":`, "set": `{}`, "zset": `{"a":"b"}`, "list": `[[]]`} {
-		contentType := "application/json; redis=" + kind
-		response := n.request(t, shopToken, http.MethodPut, "/1/k", value, "Content-Type", contentType)
-		_ = response.Body.Close()
-		batch := fmt.Sprintf(`[{"put":"1/k","value":%q,"type":%q}]`, value, contentType)
-		got := n.askAs(t, shopToken, http.MethodPost, "/-/batch", batch)
-		if response.StatusCode != http.StatusBadRequest || !strings.Contains(got, "invalid JSON for a Redis "+kind) {
-			t.Errorf("%s: got %d, and in a batch %s", kind, response.StatusCode, got)
-		}
-	}
-	shop.want("get k", "old")
 }

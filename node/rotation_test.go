@@ -10,6 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 func TestStatusNamesTheNodeThatAcceptsASecondSecret(t *testing.T) {
@@ -29,10 +30,10 @@ func TestStatusNamesTheNodeThatAcceptsASecondSecret(t *testing.T) {
 		return problems[i].What
 	}
 
-	writeSecrets(t, file, oldSecret, newSecret)
+	writeSecrets(t, file, nodetest.OldSecret, nodetest.NewSecret)
 	reload <- os.Interrupt
 	await(t, "a warning about node a only", func() bool { return strings.HasSuffix(warning(), " by a.") })
-	writeSecrets(t, file, oldSecret)
+	writeSecrets(t, file, nodetest.OldSecret)
 	reload <- os.Interrupt
 	await(t, "the end of the warning", func() bool { return warning() == "" })
 }

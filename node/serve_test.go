@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,6 +19,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // serve runs a node with Serve until the test finishes. The returned function stops the node and
@@ -57,33 +56,33 @@ func TestRemovedNodeJoinsAsANewOneAndBringsNothing(t *testing.T) {
 	a, b, c := runThree(t, Config{})
 	id, data := c.id, c.cfg.Data
 	for _, n := range []*running{a, b, c} {
-		n.stop(t)()
+		n.Stop(t)()
 	}
 	c = run(t, Config{Name: "c", Data: data})
-	if got := c.ask(t, "PUT", "/only?w=1", "here"); got != "201" {
+	if got := c.Ask(t, "PUT", "/only?w=1", "here"); got != "201" {
 		t.Fatal(got)
 	}
-	c.stop(t)()
+	c.Stop(t)()
 	a, b = run(t, Config{Name: "a", Data: a.cfg.Data, Port: a.endpoint.port}), run(t, Config{Name: "b", Data: b.cfg.Data, Port: b.endpoint.port})
-	awaitStates(t, "3: alive alive failed", a, b)
-	if got := a.ask(t, "DELETE", "/-/members/c", ""); got != "204" {
+	nodetest.AwaitStates(t, "3: alive alive failed", a, b)
+	if got := a.Ask(t, "DELETE", "/-/members/c", ""); got != "204" {
 		t.Fatal(got)
 	}
 
 	end := serve(t, Config{Name: "c", Data: data, Port: c.endpoint.port})
-	await(t, "c to be ready", func() bool { return strings.HasPrefix(ask(t, c.Address(), "GET", "/-/ready", ""), "200") })
+	await(t, "c to be ready", func() bool { return strings.HasPrefix(nodetest.Ask(t, c.Address(), "GET", "/-/ready", ""), "200") })
 	for _, n := range []*running{a, b} {
-		if got := n.ask(t, "GET", "/only?r=1", ""); !strings.HasPrefix(got, "404 ") {
+		if got := n.Ask(t, "GET", "/only?r=1", ""); !strings.HasPrefix(got, "404 ") {
 			t.Errorf("%s has what only the removed node had: %s", n.Name(), got)
 		}
 		if lost, err := n.store.Range(replication.Span{Prefix: "-/lost/", Limit: 10}); err != nil || len(lost.Entries) != 1 {
 			t.Errorf("c is ready, and %s has %d values that only c had, %v, want one beside its key", n.Name(), len(lost.Entries), err)
 		}
-		if got := n.ask(t, "GET", "/-/conflicts/only", ""); !strings.Contains(got, `"value":"here"`) {
+		if got := n.Ask(t, "GET", "/-/conflicts/only", ""); !strings.Contains(got, `"value":"here"`) {
 			t.Errorf("%s does not have what only the removed node had beside its key: %s", n.Name(), got)
 		}
 	}
-	awaitStates(t, "3: alive alive alive", a, b)
+	nodetest.AwaitStates(t, "3: alive alive alive", a, b)
 	if err := end(); err != nil {
 		t.Errorf("serve: %v", err)
 	}
@@ -95,92 +94,15 @@ func TestRemovedNodeJoinsAsANewOneAndBringsNothing(t *testing.T) {
 	}
 }
 
-// Both clusters restored the same backup, and each has since deleted one key and collected its
-// tombstone. The join must neither resurrect a deleted key nor delete an existing one.
-func TestANodeWithDataOfAnotherClusterJoinsWithoutIt(t *testing.T) {
-	t.Parallel()
-	a, b := run(t, Config{Name: "a", TombstoneAge: time.Millisecond}), run(t, Config{Name: "b", TombstoneAge: time.Millisecond})
-	awaitStates(t, "1: alive", a, b)
-	wants := func(n *running, method, path, want string) {
-		t.Helper()
-		if got := n.ask(t, method, path, ""); !strings.HasPrefix(got, want) {
-			t.Errorf("%s %s at %s: got %s, want %s", method, path, n.Name(), got, want)
-		}
-	}
-	for _, key := range []string{"/kept", "/deleted"} {
-		wants(a, "PUT", key, "201")
-	}
-	backup, err := http.Get("http://" + a.Address() + "/-/backup")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer backup.Body.Close()
-	restored, err := http.Post("http://"+b.Address()+"/-/restore", "", backup.Body)
-	if err != nil || restored.StatusCode != 200 {
-		t.Fatalf("restore: %v, %v", restored, err)
-	}
-	defer restored.Body.Close()
-	wants(a, "DELETE", "/kept", "204")
-	wants(b, "DELETE", "/deleted", "204")
-	wants(a, "PUT", "/new", "201")
-	for _, n := range []*running{a, b} {
-		if got := n.ask(t, "PUT", "/both", "of "+n.Name()); got != "201" {
-			t.Fatal(got)
-		}
-	}
-	for _, n := range []*running{a, b} {
-		await(t, "tombstone forgotten", func() bool { return strings.Contains(n.ask(t, "GET", "/-/members", ""), `"tombstones":0`) })
-	}
-	a.stop(t)()
-
-	data := a.cfg.Data
-	serve(t, Config{Name: "a", Data: data, Port: a.endpoint.port, Join: []string{b.Address()}})
-	awaitStates(t, "2: alive alive", b)
-	await(t, "settled archive", func() bool {
-		found, err := filepath.Glob(filepath.Join(data, "aside", "*-joined", "settled"))
-		return err == nil && len(found) == 1
-	})
-	await(t, "what only a had, at b", func() bool { return strings.HasPrefix(b.ask(t, "GET", "/new?r=1", ""), "200") })
-	for _, n := range []*running{a, b} {
-		wants(n, "GET", "/kept?r=1", "200")
-		wants(n, "GET", "/deleted?r=1", "404")
-		wants(n, "GET", "/deleted?r=all", "404")
-		wants(n, "GET", "/both", "200 of b")
-		await(t, "the other cluster's value beside the newer one", func() bool {
-			return strings.Contains(n.ask(t, "GET", "/-/conflicts/both", ""), `"value":"of a"`)
-		})
-	}
-}
-
-func TestWhoHasClosedItsSideGetsItsAnswer(t *testing.T) {
-	n := run(t, Config{})
-	awaitStates(t, "1: alive", n)
-	for range 50 {
-		c, err := net.Dial("tcp", n.Address())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.WriteString(c, "PUT /foo HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\nbar"); err != nil {
-			t.Fatal(err)
-		}
-		_ = c.(*net.TCPConn).CloseWrite()
-		answer, err := io.ReadAll(c)
-		if !strings.HasPrefix(string(answer), "HTTP/1.1 201 ") {
-			t.Fatalf("got %q, %v, want 201", answer, err)
-		}
-		_ = c.Close()
-	}
-}
-
 func TestWhoStillWritesWhatWasSetAsideIsNotReadyAndCannotLeave(t *testing.T) {
 	t.Parallel()
 	a, _ := runTwo(t, Config{})
-	await(t, "ready", func() bool { return strings.HasPrefix(a.ask(t, "GET", "/-/ready", ""), "200") })
+	await(t, "ready", func() bool { return strings.HasPrefix(a.Ask(t, "GET", "/-/ready", ""), "200") })
 	a.merger.IsMerged.Store(false)
 	if err := a.Leave(); !errors.Is(err, replication.ErrNotReady) {
 		t.Errorf("leave: got %v, want ErrNotReady", err)
 	}
-	if got := a.ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "[-] synced: this node is still replicating") {
+	if got := a.Ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "[-] synced: this node is still replicating") {
 		t.Errorf("ready: got %s", got)
 	}
 }
@@ -197,18 +119,6 @@ func TestANewNodeHasNothingSetAsideFromTheStart(t *testing.T) {
 	}
 }
 
-// With its original flags, a first node that lost its data would otherwise be ready with no keys.
-func TestAFirstNodeThatLostItsDataIsNotReady(t *testing.T) {
-	t.Parallel()
-	a, b := runTwo(t, Config{})
-	a.stop(t)()
-	a = run(t, Config{Name: "a", Port: a.endpoint.port})
-	await(t, "not ready", func() bool {
-		got := a.ask(t, "GET", "/-/ready", "")
-		return strings.HasPrefix(got, "503") && strings.Contains(got, "[-] joined: ") && strings.Contains(got, b.Address())
-	})
-}
-
 // Otherwise a supervisor would restart the process, and archiving would start over.
 func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
 	t.Parallel()
@@ -223,9 +133,11 @@ func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
 	n.restart.archive = &disk.ArchiveOptions{Reason: lifecycle.ReasonRemoved}
 	closed := make(chan error, 1)
 	go func() { closed <- n.close() }()
-	await(t, "healthy", func() bool { return strings.HasPrefix(ask(t, n.endpoint.address, "GET", "/-/healthy", ""), "200") })
+	await(t, "healthy", func() bool {
+		return strings.HasPrefix(nodetest.Ask(t, n.endpoint.address, "GET", "/-/healthy", ""), "200")
+	})
 	for _, path := range []string{"/-/ready", "/foo"} {
-		if got := ask(t, n.endpoint.address, "GET", path, ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "is archiving its data") {
+		if got := nodetest.Ask(t, n.endpoint.address, "GET", path, ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "is archiving its data") {
 			t.Errorf("GET %s: got %s, want 503 and why", path, got)
 		}
 	}
@@ -370,7 +282,7 @@ func TestWhoCannotLeaveOrNeedsNoRepairIsToldWhy(t *testing.T) {
 	if err := alone.AcceptLoss(); !errors.Is(err, errkind.ErrSynced) {
 		t.Errorf("repair of a synced node: got %v, want errSynced", err)
 	}
-	if got := alone.ask(t, "PUT", "/foo", "bar"); got != "201" {
+	if got := alone.Ask(t, "PUT", "/foo", "bar"); got != "201" {
 		t.Errorf("put: got %q, want 201 as before", got)
 	}
 }

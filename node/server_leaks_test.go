@@ -14,6 +14,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/test/support/cluster"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 // processUsage is what the process holds after a garbage collection.
@@ -38,7 +39,7 @@ func useAndCloseCluster(t *testing.T) (retained []func() string) {
 	servers := []*Server{startReady(t, cfg)}
 	cfg.Join = []string{servers[0].Address()}
 	servers = append(servers, startServer(t, cfg), startServer(t, cfg))
-	ctx := within(t, time.Minute)
+	ctx := nodetest.Within(t, time.Minute)
 	for _, s := range servers {
 		cluster.Must(t, s.WaitReady(ctx))
 	}
@@ -51,7 +52,7 @@ func useAndCloseCluster(t *testing.T) (retained []func() string) {
 		lock, err := c.Lock(ctx, "lock", client.LockConfig{})
 		cluster.Must(t, err)
 		_, err = c.Lock(ctx, "lock", client.LockConfig{NoWait: true}) // the node remembers the holder for a minute
-		wantError(t, err, client.ErrLockHeld, "")
+		nodetest.WantError(t, err, client.ErrLockHeld, "")
 		cluster.Must(t, lock.Unlock(ctx))
 		for _, err := range c.Watch(ctx, client.Watch{Key: "counter", Marker: client.Beginning}) {
 			cluster.Must(t, err)

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/http"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -154,79 +152,9 @@ func TestARequestThatNeverEndsDoesNotKeepTheNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		n.stop(t)()
+		n.Stop(t)()
 		if took, most := time.Since(start), max(timeout, minReserve)+DefaultDrainTimeout/2; took > most { // a busy machine may pause
 			t.Errorf("drain timeout %v: ended after %v, want at most %v", timeout, took, most)
-		}
-	}
-}
-
-func TestMembersLearnOfAStopThatWaitsForNothing(t *testing.T) {
-	t.Parallel()
-	a := run(t, Config{Name: "a"})
-	b := run(t, Config{Name: "b", Join: []string{a.Address()}, DrainTimeout: 1})
-	awaitStates(t, "2: alive alive", a, b)
-	b.stop(t)()
-	awaitStates(t, "2: alive stopped", a)
-}
-
-// One request delays the shutdown while other clients open new connections.
-func TestClientsAreAnsweredWhileANodeStops(t *testing.T) {
-	n := run(t, Config{DrainTimeout: 4 * time.Second})
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	get := func(path string) (int, string, error) {
-		resp, err := client.Get("http://" + n.Address() + path)
-		if err != nil {
-			return 0, "", err
-		}
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		return resp.StatusCode, string(body), err
-	}
-	await(t, "ready", func() bool { // a node that has just started cannot serve reads
-		status, _, _ := get("/-/ready")
-		return status == 200
-	})
-	conn, err := net.Dial("tcp", n.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, err := io.WriteString(conn, "PUT /foo HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := conn.Read(make([]byte, 1)); err != nil { // from now on the node waits for the body
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() {
-		n.stop(t)()
-		close(ended)
-	}()
-	stopping, cut := 0, 0
-	for {
-		status, body, err := get("/bar")
-		switch {
-		case status == 404 && stopping == 0: // the shutdown has not started yet
-		case status == 503 && strings.Contains(body, "urn:snakes:error:not-ready"):
-			if stopping++; stopping == 20 {
-				if status, _, err := get("/-/healthy"); status != 200 {
-					t.Errorf("healthy: got %d, %v; want 200", status, err)
-				}
-				if _, err := io.WriteString(conn, "123456789"); err != nil {
-					t.Errorf("the request under way: %v", err)
-				}
-			}
-		case errors.Is(err, syscall.ECONNREFUSED):
-			<-ended
-			if stopping < 20 {
-				t.Errorf("%d clients were told that the node stops, want 20", stopping)
-			}
-			return
-		case err != nil && cut == 0: // the request in flight when the port closes
-			cut++
-		default:
-			t.Fatalf("got %d %q, %v; want 503 not-ready until the port is closed", status, body, err)
 		}
 	}
 }

@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/service/sentinel"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
 func TestAMemberWithOtherTLSSettingsIsNotTheSentinelMaster(t *testing.T) {
 	t.Parallel()
-	current, _ := newCA(t)
-	old, _ := newCA(t)
+	current, _ := nodetest.NewCA(t)
+	old, _ := nodetest.NewCA(t)
 	for name, files := range map[string][]string{
 		"another CA":    {old, current, current},
 		"no TLS":        {"", current, current},
@@ -21,14 +22,14 @@ func TestAMemberWithOtherTLSSettingsIsNotTheSentinelMaster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var nodes []*running
-			cfg := Config{Bind: loopback, SecretFile: secretFile(t, oldSecret)}
+			cfg := Config{Bind: loopback, SecretFile: nodetest.SecretFile(t, nodetest.OldSecret)}
 			for i, file := range files {
 				cfg.Name, cfg.TLSCAKey = fmt.Sprint("n", i), file
 				nodes = append(nodes, run(t, cfg))
 				cfg.Join = []string{nodes[0].Address()}
 			}
 			for _, n := range nodes {
-				awaitTrue(t, "three members", func() bool { return n.status.Ready() == nil && n.status.View().Alive == 3 })
+				nodetest.Await(t, "three members", func() bool { return n.status.Ready() == nil && n.status.View().Alive == 3 })
 			}
 			odd := nodes[0] // the most senior member
 			isPassedOver := func() bool {
@@ -38,15 +39,15 @@ func TestAMemberWithOtherTLSSettingsIsNotTheSentinelMaster(t *testing.T) {
 				master, err := nodes[1].elector.Master()
 				return err == nil && master.ID != odd.id
 			}
-			awaitTrue(t, "another master", isPassedOver)
-			nodes[2].stop(t)()
-			awaitTrue(t, "another master while a member is down", func() bool { return odd.status.View().Alive == 2 && isPassedOver() })
+			nodetest.Await(t, "another master", isPassedOver)
+			nodes[2].Stop(t)()
+			nodetest.Await(t, "another master while a member is down", func() bool { return odd.status.View().Alive == 2 && isPassedOver() })
 
 			before := odd.connections.FailedHandshakes.Load()
 			if _, err := tls.Dial("tcp", odd.Address(), &tls.Config{RootCAs: x509.NewCertPool()}); err == nil {
 				t.Fatal("a client without roots has accepted the node")
 			}
-			awaitTrue(t, "the failed handshake", func() bool { return odd.connections.FailedHandshakes.Load() > before })
+			nodetest.Await(t, "the failed handshake", func() bool { return odd.connections.FailedHandshakes.Load() > before })
 		})
 	}
 }

@@ -16,13 +16,13 @@ func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
 			t.Parallel()
 			a := run(t, Config{})
 			a.createDatabase(t, head.Settings{Redeliver: true})
-			c := a.dialDatabase(t)
-			c.want("get key", "nil")
+			c := a.DialDatabase(t)
+			c.Want("get key", "nil")
 			if !a.usage.HasOnlyOwnWrites() {
 				t.Fatal("the creation of a database or a read counts as a client's write")
 			}
 			for _, command := range commands {
-				c.ask(command)
+				c.Ask(command)
 			}
 			if a.usage.HasOnlyOwnWrites() {
 				t.Fatal("the writes of the client do not count")

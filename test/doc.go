@@ -4,6 +4,9 @@
 // pages in node/docs describe it. The guarantees of single packages are left to their own tests,
 // which are faster. This package also runs the examples in the manual and checks its links.
 //
+// The suites in inprocess run their nodes in the test's own process, with package embedded, and use only the
+// public API. Tests that need the components of a node are in package node.
+//
 // A build tag assigns each test file in this directory and below to a tier: none, e2e or system.
 // CONTRIBUTING.md describes the tiers. Files tagged "e2e || system" hold helpers for both.
 //
@@ -19,8 +22,10 @@
 //	suites                    deploy, disks, endurance, fairness, faults, fulldisk, overload, power,
 //	                          programs, recovery, redis, scale, smoke, ui
 //	a suite and its library   machines
-//	libraries                 clock, cluster, collections, contents, histories, readme, reference,
-//	                          release, resptest, seed, volume
+//	suites without processes  inprocess/api, inprocess/databases, inprocess/lifecycle
+//	libraries, in support     clock, cluster, collections, contents, embedded, histories,
+//	                          membertest, nodetest, readme, reference, release, resptest, seed,
+//	                          storesuite, volume
 //	a program                 bench
 //
 // # Requirements

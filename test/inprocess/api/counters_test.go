@@ -1,4 +1,4 @@
-package node
+package api
 
 import (
 	"errors"
@@ -6,7 +6,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/test/support/embedded"
 )
 
 // Increments go through all nodes, and each must return a distinct sum.
@@ -17,7 +19,7 @@ import (
 func TestEachAdditionIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	const clients, additions = 12, 25
-	nodes := runCluster(t, Config{}, "a", "b", "c")
+	nodes := embedded.RunCluster(t, node.Config{}, "a", "b", "c")
 	var mu sync.Mutex // guards the following two
 	var sums []int64
 	unknown := 0

@@ -1,20 +1,55 @@
-package node
+package api
 
 import (
-	"bufio"
-	"bytes"
 	"fmt"
-	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/protocol7/snakes/node"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/test/support/embedded"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
+
+// BenchmarkHundred measures putting and getting a hundred keys, in one batch and as sequential
+// requests. The three nodes run in this process with their data on disk.
+func BenchmarkHundred(b *testing.B) {
+	nodes := embedded.RunCluster(b, node.Config{}, "a", "b", "c")
+	c, err := client.New(client.Config{Servers: []string{nodes[0].Address()}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(c.Close)
+	for _, method := range []string{http.MethodPut, http.MethodGet} {
+		operations := make([]client.Operation, 100)
+		for i := range operations {
+			operations[i] = client.Operation{Method: method, Key: fmt.Sprint("key", i)}
+			if method == http.MethodPut {
+				operations[i].Value = client.Value{Data: fmt.Appendf(nil, "%256d", i)}
+			}
+		}
+		for name, size := range map[string]int{"Batch": len(operations), "Alone": 1} {
+			b.Run(method+"/"+name, func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					for at := 0; at < len(operations); at += size {
+						if _, err := c.Batch(b.Context(), operations[at:at+size]); err != nil {
+							b.Fatal(err)
+						}
+					}
+				}
+			})
+		}
+	}
+}
 
 // BenchmarkThreeNodes measures the total cost of a client request on three nodes, which run in this
 // process with their data on disk. The client allocates nothing.
 func BenchmarkThreeNodes(b *testing.B) {
-	nodes := runCluster(b, Config{}, "a", "b", "c")
+	nodes := embedded.RunCluster(b, node.Config{}, "a", "b", "c")
 	const keys = 1000
 	put := func(i int) string { return fmt.Sprintf("PUT /key%d?w=3", i) }
 	get := func(i int) string { return fmt.Sprintf("GET /key%d?r=3", i) }
@@ -46,10 +81,10 @@ func BenchmarkThreeNodes(b *testing.B) {
 			var running sync.WaitGroup
 			b.ReportAllocs()
 			for c := range work.clients {
-				client := dialBench(b, nodes[c%len(nodes)].Address())
+				client := nodetest.DialBench(b, nodes[c%len(nodes)].Address())
 				running.Go(func() {
 					for i := asked.Add(1); i <= int64(b.N); i = asked.Add(1) {
-						if err := client.do(requests[i%keys]); err != nil {
+						if err := client.Do(requests[i%keys]); err != nil {
 							b.Error(err)
 							return
 						}
@@ -59,51 +94,4 @@ func BenchmarkThreeNodes(b *testing.B) {
 			running.Wait()
 		})
 	}
-}
-
-// benchClient sends requests on one connection.
-type benchClient struct {
-	conn    net.Conn
-	answers *bufio.Reader
-}
-
-func dialBench(b *testing.B, address string) *benchClient {
-	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { conn.Close() })
-	return &benchClient{conn, bufio.NewReader(conn)}
-}
-
-// do sends a request and reads the response. It fails if there is no response or an error status.
-func (c *benchClient) do(request []byte) error {
-	if _, err := c.conn.Write(request); err != nil {
-		return err
-	}
-	size, ok, status := 0, false, ""
-	for {
-		line, err := c.answers.ReadSlice('\n')
-		if err != nil {
-			return err
-		}
-		if line = bytes.TrimRight(line, "\r\n"); len(line) == 0 {
-			break
-		}
-		if ok = ok || bytes.HasPrefix(line, []byte("HTTP/1.1 2")); !ok && status == "" {
-			status = string(line)
-		}
-		if digits, found := bytes.CutPrefix(line, []byte("Content-Length: ")); found {
-			for _, digit := range digits {
-				size = 10*size + int(digit-'0')
-			}
-		}
-	}
-	if _, err := c.answers.Discard(size); err != nil {
-		return err
-	}
-	if !ok {
-		return fmt.Errorf("%.20q is refused: %s", request, status)
-	}
-	return nil
 }

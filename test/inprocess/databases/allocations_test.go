@@ -1,4 +1,4 @@
-package node
+package databases
 
 import (
 	"io"
@@ -8,17 +8,18 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/cmd/snakes/redis"
-	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node"
+	"github.com/protocol7/snakes/test/support/embedded"
 )
 
 func TestAPipelinedGetMakesFewAllocations(t *testing.T) {
 	const keys, limit = 64, 8
-	a, _, _ := runThree(t, Config{})
-	a.createDatabase(t, head.Settings{})
-	c := a.dialDatabase(t)
+	a, _, _ := embedded.RunThree(t, node.Config{})
+	a.CreateDatabase(t)
+	c := a.DialDatabase(t)
 	var pipeline []byte
 	for i := range keys {
-		c.do("set", strconv.Itoa(i), "value")
+		c.Do("set", strconv.Itoa(i), "value")
 		pipeline = redis.AppendCommand(pipeline, "get", strconv.Itoa(i))
 	}
 	want := strings.Repeat("$5\r\nvalue\r\n", keys)
@@ -29,7 +30,7 @@ func TestAPipelinedGetMakesFewAllocations(t *testing.T) {
 			if _, err := c.Write(pipeline); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := io.ReadFull(c.in, got); err != nil || string(got) != want {
+			if _, err := io.ReadFull(c.In, got); err != nil || string(got) != want {
 				t.Fatalf("got %q, %v", got, err)
 			}
 		}))

@@ -1,13 +1,49 @@
-package node
+package databases
 
 import (
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/protocol7/snakes/node"
+	"github.com/protocol7/snakes/test/support/embedded"
+	"github.com/protocol7/snakes/test/support/nodetest"
 )
+
+// BenchmarkRedis measures the cost of a command on a single node with 64 clients, with and without
+// pipelining.
+func BenchmarkRedis(b *testing.B) {
+	n := embedded.Run(b, node.Config{})
+	for _, command := range []string{"set key%d abc", "strlen key%d", "incr count%d"} {
+		for _, together := range []int{1, 16} {
+			b.Run(fmt.Sprintf("%.4s/%d", command, together), func(b *testing.B) {
+				var sent atomic.Int64
+				var clients sync.WaitGroup
+				for i := range 64 {
+					client := n.DialRedis(b)
+					lines := strings.Repeat(fmt.Sprintf(command+"\r\n", i), together)
+					clients.Go(func() {
+						for sent.Add(int64(together)) <= int64(b.N) {
+							_, _ = io.WriteString(client, lines) // the read below fails, too
+							for range together {
+								if reply, err := client.In.ReadSlice('\n'); err != nil || reply[0] == '-' {
+									b.Errorf("got %q, %v", reply, err)
+									return
+								}
+							}
+						}
+					})
+				}
+				clients.Wait()
+			})
+		}
+	}
+}
 
 // BenchmarkScopedToken compares a token that has a scope and a size limit with an unrestricted one.
 // Both send the same pipeline to a single node, where the checks weigh most, and take turns so that
@@ -15,7 +51,7 @@ import (
 func BenchmarkScopedToken(b *testing.B) {
 	const unscopedToken, depth = "token-without-a-scope", 64
 	for _, scope := range []string{"db=1", "prefix=1/app:"} {
-		n := runShared(b, "write "+unscopedToken+"\nwrite "+shopToken+" max-size=100GiB "+scope)
+		n := embedded.RunShared(b, "write "+unscopedToken+"\nwrite "+nodetest.ShopToken+" max-size=100GiB "+scope)
 		for _, c := range []struct {
 			name, command string
 			replyLines    int
@@ -25,7 +61,7 @@ func BenchmarkScopedToken(b *testing.B) {
 			{"SET-new-keys", "set app:%d:%d abc\r\n", 1},
 		} {
 			round := 0
-			measure := func(b *testing.B, client *redisClient) time.Duration {
+			measure := func(b *testing.B, client *nodetest.RedisClient) time.Duration {
 				var pipeline strings.Builder
 				round++
 				for i := range depth {
@@ -35,15 +71,15 @@ func BenchmarkScopedToken(b *testing.B) {
 				started := time.Now()
 				_, _ = io.WriteString(client, pipeline.String()) // the read below fails too
 				for range depth * c.replyLines {
-					if reply, err := client.in.ReadSlice('\n'); err != nil || reply[0] == '-' {
+					if reply, err := client.In.ReadSlice('\n'); err != nil || reply[0] == '-' {
 						b.Fatalf("got %q, %v", reply, err)
 					}
 				}
 				return time.Since(started)
 			}
 			b.Run(strings.ReplaceAll(scope, "/", "")+"/"+c.name, func(b *testing.B) {
-				clients := [2]*redisClient{n.dialAs(b, unscopedToken), n.dialAs(b, shopToken)}
-				clients[0].want("select 1", "+OK")
+				clients := [2]*nodetest.RedisClient{n.DialAs(b, unscopedToken), n.DialAs(b, nodetest.ShopToken)}
+				clients[0].Want("select 1", "+OK")
 				var ratios []float64
 				for b.Loop() {
 					var took [2]time.Duration
