@@ -6,11 +6,14 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/sleep"
+	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
@@ -332,5 +335,272 @@ func TestAForwardedPopReturnsTheJobOfADisconnectedWorker(t *testing.T) {
 			nodetest.Await(t, "the jobs", func() bool { return owner.Do("lrange", key, "0", "-1") == "[a b]" })
 			owner.Want("persist "+key, "1")
 		}
+	})
+}
+
+// wantPipeline sends commands in one write, and checks their replies. Both are separated by ", ".
+func wantPipeline(c nodetest.DatabaseClient, commands, replies string) {
+	c.T.Helper()
+	c.Send(strings.Split(commands, ", ")...)
+	for want := range strings.SplitSeq(replies, ", ") {
+		c.WantNext(want)
+	}
+}
+
+func (r *rivals) commits() uint64 {
+	return r.nodes[0].databases.Engine.Stats()[9].Commits + r.nodes[1].databases.Engine.Stats()[9].Commits
+}
+
+// isUsable reports whether a write to a database succeeds through a node.
+func (r *rivals) isUsable(node int, database string) bool {
+	c := r.dial(node, nodetest.AdminToken)
+	defer c.Close()
+	return c.Do("select", database) == "OK" && c.Do("set", "used", "1") == "OK"
+}
+
+// throughEachNode runs a scenario through the owner and through a node that forwards to it. The
+// subscriber listens to the channel that is named like the key.
+func (r *rivals) throughEachNode(scenario func(node int, key string, subscriber nodetest.DatabaseClient)) {
+	r.untilForwarded(1, func(sender int, key string) {
+		for _, node := range []int{sender, 1 - sender} {
+			key := fmt.Sprint(key, "n", node)
+			subscriber := r.dial(1-node, nodetest.AdminToken)
+			subscriber.Want("subscribe "+key, "[subscribe "+key+" 1]")
+			scenario(node, key, subscriber)
+			_ = subscriber.Close()
+		}
+	})
+}
+
+func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
+	t.Parallel()
+	const steps = 100
+	r := startRivals(t, head.Settings{})
+	for step, reply := range map[string]string{
+		"incr NAME, publish NAME #":                    "#, ...",
+		"multi, incr NAME, publish NAME #, ping, exec": "OK, QUEUED, QUEUED, QUEUED, [# ... PONG]",
+	} {
+		r.throughEachNode(func(node int, key string, subscriber nodetest.DatabaseClient) {
+			repeat := func(text string) (all []string) {
+				for i := range steps {
+					expanded := strings.NewReplacer("NAME", key, "#", fmt.Sprint(i+1)).Replace(text)
+					all = append(all, strings.Split(expanded, ", ")...)
+				}
+				return all
+			}
+			before, began := r.commits(), time.Now()
+			r.admin[node].Send(repeat(step)...)
+			for _, want := range repeat("[message NAME #]") {
+				subscriber.WantNext(want)
+			}
+			r.admin[1-node].Want("get "+key, fmt.Sprint(steps))
+			for _, want := range repeat(reply) {
+				r.admin[node].WantNext(want)
+			}
+			splits := uint64(time.Since(began) / engine.MaxRoundTime) // a slow machine needs more rounds
+			if got := r.commits() - before; got > steps/5+splits {
+				t.Errorf("%d times %q took %d commits", steps, step, got)
+			}
+		})
+	}
+}
+
+func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, head.Settings{})
+	const (
+		begin       = "multi, incr NAME, publish NAME discarded, "
+		beginQueued = "OK, QUEUED, QUEUED, "
+	)
+	for failure, replies := range map[string]string{
+		begin + "setrange NAME 400000000 x, exec":   beginQueued + "QUEUED, -TOOLARGE ...",
+		begin + "nosuch, exec":                      beginQueued + "-ERR ..., -EXECABORT ...",
+		begin + "select 1, exec":                    beginQueued + "QUEUED, -CROSSSLOT ...",
+		begin + "discard":                           beginQueued + "OK",
+		"watch NAME, set NAME 1, " + begin + "exec": "OK, OK, " + beginQueued + "nil",
+		"multi, incr outsideOfTheScope, exec":       "OK, QUEUED, [-NOPERM ...",
+	} {
+		r.throughEachNode(func(node int, key string, _ nodetest.DatabaseClient) {
+			subscriber := r.dial(1-node, nodetest.ShopToken) // each scope has its own channels
+			subscriber.Want("subscribe "+key, "[subscribe "+key+" 1]")
+			commands := "multi, incr NAME, publish NAME 1, exec, publish NAME 2, " + failure +
+				", multi, incr NAME, publish NAME 3, exec"
+			wantPipeline(r.dial(node, nodetest.ShopToken), strings.ReplaceAll(commands, "NAME", key),
+				beginQueued+"[1 ...], ..., "+replies+", "+beginQueued+"[2 ...]")
+			for i := range 3 {
+				subscriber.WantNext(fmt.Sprintf("[message %s %d]", key, i+1))
+			}
+		})
+	}
+}
+
+func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, head.Settings{})
+	nodetest.Await(t, "database 1 on both nodes", func() bool { // its creation could time out within the pipeline
+		return r.isUsable(0, "1") && r.isUsable(1, "1")
+	})
+	const script = "eval redis.call([[incr]],KEYS[1])redis.call([[publish]],KEYS[1],ARGV[1]) 1 NAME "
+	const commands = script + "1, publish NAME 2, multi, publish NAME 3, " + script + "4, exec, " +
+		"multi, publish NAME 5, client getname, exec, incr NAME, select 1, publish NAME 6, " + script + "7, " +
+		"select 9, incr NAME, publish NAME 8, blpop nothing 0"
+	r.throughEachNode(func(node int, key string, subscriber nodetest.DatabaseClient) {
+		c := r.dial(node, nodetest.AdminToken)
+		defer c.Close()
+		c.Send(strings.Split(strings.ReplaceAll(commands, "NAME", key), ", ")...)
+		for i := range 8 {
+			subscriber.WantNext(fmt.Sprintf("[message %s %d]", key, i+1))
+		}
+	})
+}
+
+func TestAMessageWaitsForTheWritesBeforeIt(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Bind: loopback})
+	n.createDatabase(t, head.Settings{})
+	subscriber, other := n.DialDatabase(t), n.DialDatabase(t)
+	subscriber.Want("subscribe news", "[subscribe news 1]")
+	other.Want("set warm 1", "OK")
+	for _, commands := range []string{"incr k, publish news late", "multi, incr k, publish news late, exec"} {
+		writer := n.DialDatabase(t)
+		whileOccupied := sync.OnceFunc(func() {
+			writer.Send(strings.Split(commands, ", ")...)
+			nodetest.Await(t, "the admission of the write", func() bool { return n.limits.Writes.Used() > 0 })
+			other.Want("publish news lone", "1")
+			subscriber.WantNext("[message news lone]")
+		})
+		n.transact(t, func(*engine.Tx) { whileOccupied() })
+		subscriber.WantNext("[message news late]")
+	}
+}
+
+// reuseClient sends pipelines in which every reply identifies its command.
+type reuseClient struct {
+	rivals         *rivals
+	node           int
+	name           string
+	mayBlock       bool
+	served, failed atomic.Int64 // count replies
+}
+
+// pipeline returns commands and their replies.
+func (u *reuseClient) pipeline(round int) (commands, replies []string) {
+	add := func(reply, format string, args ...any) {
+		commands = append(commands, fmt.Sprintf(format, args...))
+		replies = append(replies, reply)
+	}
+	for i := range 1 + round%7 {
+		id := fmt.Sprint(u.name, ":", round, ":", i)
+		add("OK", "set %s %s", u.name, id)
+		add(id, "get %s", u.name)
+		add(id, `eval "return ARGV[1]" 0 %s`, id)
+		add("-WRONGTYPE ...", "lpush %s x", u.name)
+		if u.mayBlock {
+			add("1", "rpush list:%s %s", id, id)
+			add(fmt.Sprintf("[list:%s %s]", id, id), "blpop list:%s 1", id)
+			add("nil", "blpop empty:%s 0.001", u.name)
+		}
+	}
+	return commands, replies
+}
+
+// run sends pipelines until stop is closed. It abandons every fifth one, on a connection of its own.
+func (u *reuseClient) run(t *testing.T, stop chan struct{}) {
+	c := u.rivals.dial(u.node, nodetest.AdminToken)
+	for round := 0; !sleep.IsClosed(stop) && !t.Failed(); round++ {
+		commands, replies := u.pipeline(round)
+		if round%5 == 4 {
+			abandoned, _ := (&reuseClient{name: "abandoned:" + u.name}).pipeline(round)
+			other := u.rivals.dial(u.node, nodetest.AdminToken)
+			other.Send(append(abandoned, "blpop empty 0")...)
+			_ = other.Close()
+		}
+		c.Send(commands...)
+		for i, want := range replies {
+			got := c.Next()
+			if nodetest.MatchesReply(got, want) {
+				u.served.Add(1)
+				continue
+			}
+			if got != "closed" && !strings.HasPrefix(got, "-") {
+				t.Errorf("%s: got %s, want %s", commands[i], got, want)
+			}
+			// After a failure, the later replies of the pipeline are not predictable.
+			u.failed.Add(1)
+			_ = c.Close()
+			c = u.rivals.dial(u.node, nodetest.AdminToken)
+			break
+		}
+	}
+}
+
+// Connections reuse their calls and transactions. With the race detector, this test also finds any late use of those.
+func TestPipelinesKeepTheirRepliesThroughTimeoutsAndDisconnects(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, head.Settings{})
+	start := func(node int) (clients []*reuseClient, stop func()) {
+		var running sync.WaitGroup
+		stopped := make(chan struct{})
+		for i := range 3 {
+			u := &reuseClient{rivals: r, node: node, name: fmt.Sprintf("client%d.%d", node, i), mayBlock: i > 0}
+			clients = append(clients, u)
+			running.Go(func() { u.run(t, stopped) })
+		}
+		stop = sync.OnceFunc(func() {
+			close(stopped)
+			running.Wait()
+		})
+		return clients, stop
+	}
+	first, stopFirst := start(0)
+	defer stopFirst()
+	second, stopSecond := start(1)
+	defer stopSecond()
+	awaitMore := func(what string, counter *atomic.Int64, count int64) {
+		want := counter.Load() + count
+		nodetest.Await(t, what, func() bool { return counter.Load() >= want || t.Failed() })
+	}
+	nodetest.Await(t, "forwarded commands", func() bool { return r.forwarded(0)+r.forwarded(1) > 50 || t.Failed() })
+
+	failedBefore := first[0].failed.Load()
+	stall := sync.OnceFunc(func() { time.Sleep(replication.RequestTimeout) })   // the queued requests time out meanwhile
+	_ = r.nodes[0].databases.Engine.Do(t.Context(), 9, func(*engine.Tx) error { // its own outcome does not matter
+		stall()
+		return nil
+	})
+	nodetest.Await(t, "a timeout", func() bool { return first[0].failed.Load() > failedBefore || t.Failed() })
+	awaitMore("replies of the first node", &first[0].served, 100)
+	awaitMore("replies of the second node", &second[0].served, 100)
+
+	stopSecond()
+	r.nodes[1].End()
+	awaitMore("failures without a majority", &first[0].failed, 3)
+}
+
+func TestDelexInBothKindsOfDatabase(t *testing.T) {
+	t.Parallel()
+	r := startRivals(t, head.Settings{})
+	steps := [][2]string{
+		{"delex NAME, delex NAME ifeq a, delex NAME ifne a", "0, 0, 0"},
+		{"set NAME a, delex NAME ifeq b, delex NAME IFNE a, delex NAME IFEQ a, get NAME", "OK, 0, 0, 1, nil"},
+		{"set NAME a, delex NAME ifne b, get NAME", "OK, 1, nil"},
+		{`set NAME "", delex NAME ifne "", delex NAME ifeq "", delex NAME ifeq ""`, "OK, 0, 1, 0"},
+		{"rpush NAME a, delex NAME ifeq a, delex NAME ifne a", "1, -WRONGTYPE ..., -WRONGTYPE ..."},
+		{"delex NAME, exists NAME, set NAME a", "1, 0, OK"},
+		{"delex NAME ifeq, delex NAME ifeq a ifne b", "-ERR wrong number..., -ERR wrong number..."},
+		{"delex NAME if a, delex NAME ifdeq 0123456789abcdef", "-ERR syntax error, -UNSUPPORTED ..."},
+		{"eval return(redis.call([[DELEX]],KEYS[1],[[ifeq]],[[a]])) 1 NAME", "1"},
+	}
+	r.untilForwarded(1, func(sender int, key string) {
+		for _, database := range []string{"9", "1"} {
+			c := r.dial(sender, nodetest.AdminToken)
+			c.Want("select "+database, "OK")
+			for _, step := range steps {
+				wantPipeline(c, strings.ReplaceAll(step[0], "NAME", key), step[1])
+			}
+		}
+	})
+	r.untilForwarded(1, func(sender int, key string) {
+		r.admin[sender].Want("eval return(redis.call([[delex]],KEYS[1])) 1 "+key, "0")
 	})
 }

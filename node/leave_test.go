@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"net/http"
@@ -10,8 +11,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/membership/roster"
+	"github.com/protocol7/snakes/node/internal/cluster/shutdown"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/health/events"
 	"github.com/protocol7/snakes/replication"
@@ -171,4 +176,110 @@ func TestWhoIsRemovedAlreadyWaitsForNobodyToHaveEverything(t *testing.T) {
 			return strings.HasPrefix(e.Message, "this node was forgotten before it could leave")
 		})
 	})
+}
+
+func TestSurplusMemberLeavesWhenItStopsAndRejoinsDespiteNoRejoin(t *testing.T) {
+	t.Parallel()
+	nodes := runCluster(t, Config{ClusterSize: 3, DrainTimeout: time.Minute}, "a", "b", "c", "d")
+	surplus := nodes[3]
+	surplus.Stop(t)()
+	if self, _ := surplus.membership.Snapshot().Member(surplus.id); self.Counted {
+		t.Fatal("the node has stopped as a member")
+	}
+	nodetest.AwaitStates(t, "3: alive alive alive", nodes[:3]...)
+	serve(t, Config{Name: "d", Data: surplus.cfg.Data, ClusterSize: 3, NoRejoin: true})
+	nodetest.AwaitStates(t, "4: alive alive alive alive", nodes[:3]...)
+}
+
+func TestSurplusStepOutlastsItsDeadlineOnlyForTheQuorum(t *testing.T) {
+	t.Parallel()
+	nodes := runCluster(t, Config{ClusterSize: 3, DrainTimeout: time.Minute}, "a", "b", "c", "d")
+	rival := nodes[0].membership
+	if err := rival.AwaitTurnToLeave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	hasLeftAfterDeadline := func(n *running) bool {
+		if err := n.stepRunner().RunStep(t.Context(), n.surplusStep(time.Now().Add(-time.Minute))); err != nil {
+			t.Error(err)
+		}
+		return !slices.Contains(n.membership.Snapshot().Rosters[0], n.id)
+	}
+	if hasLeftAfterDeadline(nodes[2]) {
+		t.Fatal("c has left without its turn")
+	}
+	nodetest.AwaitStates(t, "4: alive alive draining alive", nodes[3])
+	time.AfterFunc(10*shutdown.MinStepTime, rival.EndTurnToLeave)
+	if !hasLeftAfterDeadline(nodes[3]) {
+		t.Error("d has stopped trying to leave, although c is stopping too")
+	}
+}
+
+// Nodes a, d and e of five accept a write while b and c are down. Then d and e are permanently
+// lost, and b and c, which are still catching up, would form a majority without a.
+func TestWhoIsForgottenTakesNoAcknowledgedWriteAlong(t *testing.T) {
+	t.Parallel()
+	a := run(t, Config{Name: "a"})
+	join := func(name string, bytesPerSecond int64) *running {
+		return run(t, Config{Name: name, Join: []string{a.Address()}, SyncLimit: bytesPerSecond})
+	}
+	b, c, d, e := join("b", 1), join("c", 1), join("d", 0), join("e", 0)
+	nodetest.AwaitStates(t, "5: alive alive alive alive alive", a, b, c, d, e)
+	write := func(key string, number uint64, nodes ...*running) {
+		t.Helper()
+		for _, n := range nodes {
+			r := replication.Record{Key: key, Value: []byte("value"), ContentType: strings.Repeat("x", 100), Version: numbered(number)}
+			if out := n.replication.Replica.Write([]replication.Record{r}); out[0].Err != nil {
+				t.Fatal(out[0].Err)
+			}
+		}
+	}
+	write("before", 1, a, d, e)
+	for _, n := range []*running{b, c} { // which then fetch nothing for half a minute
+		await(t, "first value", func() bool { return strings.HasPrefix(n.Ask(t, "GET", "/before?r=1", ""), "200") })
+	}
+	write("foo", 2, a, d, e)
+	d.End()
+	e.End()
+	nodetest.AwaitStates(t, "5: alive alive alive stopped stopped", a, b, c)
+	for _, name := range []string{"d", "e"} {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		if err := b.membership.Forget(ctx, name, false); !errors.Is(err, membership.ErrNotSpared) {
+			t.Errorf("forget %s: got %v, want ErrNotSpared", name, err)
+		}
+	}
+	a.End()
+	await(t, "end of a", func() bool { return len(ended(t, a)) == 1 })
+	if got := b.Ask(t, "GET", "/foo", ""); strings.HasPrefix(got, "404") {
+		t.Errorf("read of what a majority of five had: got %q", got)
+	}
+}
+
+// A node can be stopped after it has saved its removal and before it has archived its data. NoRejoin
+// must not keep it down then, because it has not left.
+func TestAVacatedNodeRejoinsDespiteNoRejoin(t *testing.T) {
+	dir := t.TempDir()
+	store, err := disk.Open(disk.Config{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, _ := roster.New(strings.Repeat("a", 32)).With(roster.Change{Add: store.NodeID()})
+	change, _ := r.Vacate(store.NodeID())
+	r, _ = r.With(change)
+	saved, _ := json.Marshal(roster.Knowledge{Roster: r})
+	if err := errors.Join(store.SaveState("roster", saved), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(Config{Data: dir, Bind: "127.0.0.1"}); !errors.Is(err, membership.ErrVacated) {
+		t.Fatalf("Open: got %v, want ErrVacated", err)
+	}
+	end := serve(t, Config{Data: dir, NoRejoin: true})
+	for deadline := time.Now().Add(time.Minute); !fileExists(dir + "/aside"); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the node has not archived its data")
+		}
+	}
+	if err := end(); err != nil {
+		t.Error(err)
+	}
 }

@@ -1,91 +1,34 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/database/engine"
+	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/support/cluster"
 	"github.com/protocol7/snakes/test/support/nodetest"
 )
-
-func TestMain(m *testing.M) { nodetest.Main(m) }
-
-// running is a node that serves until the test ends.
-type running struct {
-	*Node
-	*nodetest.Running
-}
-
-func run(t testing.TB, cfg Config) *running {
-	t.Helper()
-	return started(t, mustOpen(t, cfg))
-}
-
-// mustOpen returns a node that does not run yet.
-func mustOpen(t testing.TB, cfg Config) *Node {
-	t.Helper()
-	if cfg.Data == "" {
-		cfg.Data = t.TempDir()
-	}
-	if testing.Verbose() {
-		cfg.Logger = nodetest.NewLogger(t)
-	}
-	n, err := Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
-
-// started runs n until the test ends.
-func started(t testing.TB, n *Node) *running {
-	t.Helper()
-	return &running{n, nodetest.Start(t, n)}
-}
-
-// runCluster runs nodes with these names as a cluster in which all are alive and accept watches. A new member rejects
-// watches until it has compared its data with that of every other member.
-func runCluster(t testing.TB, cfg Config, names ...string) (nodes []*running) {
-	t.Helper()
-	for _, cfg.Name = range names {
-		nodes = append(nodes, run(t, cfg))
-		cfg.Join = []string{nodes[0].Address()}
-	}
-	nodetest.AwaitStates(t, fmt.Sprintf("%d:%s", len(names), strings.Repeat(" alive", len(names))), nodes...)
-	for _, n := range nodes {
-		cluster.Await(t, 20*time.Second, "a watch at "+n.Name(), func() error {
-			w, err := n.replication.Replica.Watch(replication.Scope{}, nil)
-			if err == nil {
-				w.Close()
-			}
-			return err
-		})
-	}
-	return nodes
-}
-
-func runTwo(t testing.TB, cfg Config) (a, b *running) {
-	t.Helper()
-	nodes := runCluster(t, cfg, "a", "b")
-	return nodes[0], nodes[1]
-}
-
-func runThree(t testing.TB, cfg Config) (a, b, c *running) {
-	t.Helper()
-	nodes := runCluster(t, cfg, "a", "b", "c")
-	return nodes[0], nodes[1], nodes[2]
-}
 
 // A single node serves at the default consistency levels from its first request, which may arrive
 // before it runs.
@@ -104,73 +47,6 @@ func TestALoneNodeServesItsFirstRequest(t *testing.T) {
 			t.Errorf("%s start: a GET of a key that was never written has the answer %s, want 404", start, got)
 		}
 		r.Stop(t)()
-	}
-}
-
-func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
-	for name, test := range map[string]struct {
-		cfg  Config
-		want string
-	}{
-		"exposed":           {Config{Bind: "0.0.0.0", Port: 9000}, "snakes -p 9000 --bind 0.0.0.0 --insecure"},
-		"exposed, secretly": {Config{Bind: "0.0.0.0", Port: 9000}, "snakes secret secret.txt --tokens tokens.txt\n                                    snakes -p 9000 --bind 0.0.0.0 --secret-file secret.txt --token-file tokens.txt\n"},
-		"no secret file":    {Config{SecretFile: "none", OpenToClients: true}, "secret file: open none: "},
-		"v4 seed, secretly": {Config{Bind: "::1", SecretFile: "s", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file s --token-file FILE"},
-		"v4 seed, neither":  {Config{Bind: "::1", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file FILE --token-file FILE"},
-		"no key":            {Config{TLSCert: "cert.pem"}, "--tls-cert and --tls-key must be used together"},
-		"TLS, no secret":    {Config{TLSCert: "cert.pem", TLSKey: "key.pem"}, "--tls-cert requires --secret-file"},
-		"no certificate":    {Config{TLSCert: "node.go", TLSKey: "node.go", SecretFile: nodetest.SecretFile(t, nodetest.OldSecret), Bind: loopback}, "certificate"},
-		"bad port":          {Config{Port: 70000}, "port 70000"},
-		"bad name":          {Config{Name: "A b"}, `"A b"`},
-		"bad cluster":       {Config{Cluster: "a_b"}, `"a_b"`},
-		"bad seed":          {Config{Join: []string{"ftp://x"}}, `"ftp://x"`},
-		"seed with a path":  {Config{Join: []string{"http://x:1/foo"}}, `--join "http://x:1/foo" is not HOST`},
-		"seed is a port":    {Config{Join: []string{"9000"}}, `--join 9000 is a port without a host; for this machine, use 127.0.0.1:9000`},
-		"unreachable":       {Config{Join: []string{"192.0.2.1:9000"}}, "--advertise"},
-		"negative maximum":  {Config{MaxValue: -1}, "-1 bytes"},
-		"negative limit":    {Config{SyncLimit: -1}, "-1 bytes per second"},
-		"forget in a hurry": {Config{ForgetAfter: 24 * time.Second}, "--forget-after 24s is too short, because a member may still be restarting"},
-		"nothing to join":   {Config{JoinOnly: true}, "--join-only requires --join"},
-		"a page, no origin": {Config{AllowOrigins: []string{"app.example.com"}}, `--allow-origin: "app.example.com" is not an origin`},
-		"all, no tokens":    {Config{AllowOrigins: []string{"*"}}, "--allow-origin '*' requires --token-file"},
-		"tokens, no secret": {Config{TokenFile: "tokens"}, "--token-file requires --secret-file"},
-		"advertise no port": {Config{Advertise: "a b"}, `"a b"`},
-		"advertise all":     {Config{Advertise: "0.0.0.0"}, "advertised address 0.0.0.0 is a wildcard address"},
-		"advertise all, v6": {Config{Advertise: "[::]:9000"}, "advertised address :: is a wildcard address"},
-		"bind nonsense":     {Config{Bind: "nonsense"}, `bind address "nonsense" is not an IP address`},
-		"bind with a port":  {Config{Bind: "127.0.0.1:9005"}, "--bind 127.0.0.1 --port 9005"},
-		"bind bad brackets": {Config{Bind: "[127.0.0.1"}, `"[127.0.0.1"`},
-		"local v6 seed":     {Config{Join: []string{"[::1]:9000"}}, "use --bind ::1"},
-		"local v4 seed":     {Config{Bind: "::1", Join: []string{"127.0.0.1"}}, "use --bind 127.0.0.1"},
-		"v6 seed":           {Config{Bind: "0.0.0.0", Insecure: true, Join: []string{"2001:db8::1"}}, "use --bind :: --insecure"},
-		"nearby, locally":   {Config{Join: []string{"seed, MDNS"}}, "add --bind 0.0.0.0 --secret-file FILE --token-file FILE"},
-		"v4 seed":           {Config{Bind: "2001:db8::2", Insecure: true, Join: []string{"x", "192.0.2.1"}}, "use --bind 0.0.0.0 --insecure"},
-	} {
-		cfg := test.cfg
-		cfg.Data = t.TempDir()
-		_, err := Open(cfg)
-		var usage *UsageError
-		if !errors.As(err, &usage) || len(usage.Problems) != 1 || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: got %v, want a UsageError with %q alone", name, err, test.want)
-		}
-	}
-}
-
-func TestAddressesThatFitEachOtherAreTaken(t *testing.T) {
-	for _, cfg := range []Config{
-		{Bind: "[::1]", Join: []string{"[::1]:9000"}},
-		{Bind: "localhost", Join: []string{"[::1]:9000"}},
-		{Bind: "::", Insecure: true, Join: []string{"127.0.0.1:9000", "[::1]:9000"}},
-		{Bind: "[::]", Insecure: true, Join: []string{"192.0.2.1:9000"}, Advertise: "192.0.2.2"},
-		{Bind: "0.0.0.0", Insecure: true, Join: []string{"mdns"}},
-		{Bind: "127.0.0.2", Join: []string{"::ffff:127.0.0.1", "seed"}},
-	} {
-		if err := cfg.Validate(); err != nil {
-			t.Errorf("%+v: got %v", cfg, err)
-		}
-	}
-	if got := (Config{Bind: "[::1]"}).withDefaults().Bind; got != "::1" {
-		t.Errorf("bind [::1]: got %q, want ::1", got)
 	}
 }
 
@@ -283,4 +159,201 @@ func TestNoLineOfANodeNamesAKey(t *testing.T) {
 	if got := out.Take(t); len(got) != 4 || strings.Contains(fmt.Sprint(got), "Secret") {
 		t.Errorf("got %v, want four lines without the key", got)
 	}
+}
+
+// longOpening returns the startReporter of an unopened node, with its next report due immediately.
+// Its resources are released when the test finishes.
+func longOpening(t *testing.T, cfg Config) *startReporter {
+	t.Helper()
+	cfg.Data, cfg.Bind = t.TempDir(), loopback
+	n := newNode(cfg)
+	t.Cleanup(func() {
+		if err := n.close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return &startReporter{node: n, ctx: t.Context()}
+}
+
+func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
+	t.Parallel()
+	var told []string
+	o := longOpening(t, Config{Notify: func(state string) error { told = append(told, state); return nil }})
+	n := o.node
+	if err := o.report(disk.OpenProgress{Node: strings.Repeat("a", 32), What: "journal", Done: 9, Total: 20}); err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range []struct {
+		method, path string
+		status       int
+		says         string
+	}{
+		{"GET", "/-/healthy", 200, "healthy"}, // otherwise a supervisor would restart the process
+		{"GET", "/-/ready", 503, "[-] started: this node has read 45% of the journal"},
+		{"GET", "/-/members", 503, "error:not-ready"},
+		{"PUT", "/foo", 503, "has read 45% of the journal"},
+	} {
+		if got := nodetest.Ask(t, n.endpoint.address, row.method, row.path, ""); !strings.HasPrefix(got, fmt.Sprint(row.status)) || !strings.Contains(got, row.says) {
+			t.Errorf("%s %s: got %q, want %d and %q", row.method, row.path, got, row.status, row.says)
+		}
+	}
+	if got := nodetest.Ask(t, n.endpoint.address, "POST", wire.PeerPath+"exchange", ""); !strings.HasSuffix(got, "EOF") {
+		t.Errorf("another node got %q, want no answer", got)
+	}
+	gossip, err := net.Dial("tcp", n.endpoint.address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer gossip.Close()
+	_ = gossip.SetDeadline(time.Now().Add(10 * time.Second))
+	if _, err := gossip.Write([]byte{0xf4}); err != nil { // the first byte of a memberlist stream
+		t.Error(err)
+	}
+	if n, err := gossip.Read(make([]byte, 1)); n > 0 || !errors.Is(err, io.EOF) {
+		t.Errorf("gossip: got %d bytes, %v; want the end, at once, so that nobody waits for this node", n, err)
+	}
+	if want := "Starting at " + n.endpoint.address + ": read 45% of the journal"; len(told) != 1 || !strings.Contains(told[0], want) {
+		t.Errorf("the supervisor was told %q, want %q", told, want)
+	}
+
+	o.close()
+	took := web.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }), nil)
+	took.Start(n.newListener(nil))
+	defer took.Close()
+	if got := nodetest.Ask(t, n.endpoint.address, "GET", "/-/ready", ""); got != "418" {
+		t.Errorf("after the start: got %s, want the answer of the node itself", got)
+	}
+}
+
+// A node that has not joined rejects unauthorized requests itself, instead of leaving that to the
+// next node.
+func TestANodeInNoClusterAsksForTheSameTokens(t *testing.T) {
+	t.Parallel()
+	n := newNode(Config{TokenFile: "loaded below"})
+	set, err := token.Parse([]byte("read the-token-that-reads\nwrite the-token-that-writes\nadmin the-token-for-admins\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.credentials.Tokens.Store(set)
+	refusal := func() error { return replication.ErrClosed }
+	h := n.newOutsideHandler("started", refusal, refusal)
+	for _, row := range []struct {
+		request               string
+		reads, writes, admins int
+	}{
+		{"GET /-/healthy", 200, 200, 200},
+		{"GET /foo", 503, 503, 503},
+		{"POST /-/batch", 503, 503, 503},
+		{"PUT /foo", 403, 503, 503},
+		{"POST /-/ui/value", 403, 503, 503},
+		{"POST /-/leave", 403, 403, 503},
+		{"POST /-/nothing", 403, 403, 503},
+	} {
+		var got []int
+		for _, shown := range []string{"the-token-that-reads", "the-token-that-writes", "the-token-for-admins"} {
+			method, path, _ := strings.Cut(row.request, " ")
+			r, w := httptest.NewRequest(method, "http://localhost"+path, nil), httptest.NewRecorder()
+			r.Header.Set("Authorization", "Bearer "+shown)
+			h.ServeHTTP(w, r)
+			got = append(got, w.Code)
+		}
+		if want := []int{row.reads, row.writes, row.admins}; !slices.Equal(got, want) {
+			t.Errorf("%s: got %d, want %d", row.request, got, want)
+		}
+	}
+}
+
+func TestAShortStartTakesThePortOnlyWhenItIsOver(t *testing.T) {
+	t.Parallel()
+	o := longOpening(t, Config{})
+	o.next = time.Now().Add(time.Hour)
+	if err := o.report(disk.OpenProgress{}); err != nil || o.node.transport != nil {
+		t.Errorf("got error %v and port %v, want neither", err, o.node.transport)
+	}
+	o.close()
+}
+
+func TestALongStartEndsWhenThePortIsTaken(t *testing.T) {
+	t.Parallel()
+	other, err := net.Listen("tcp", loopback+":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	o := longOpening(t, Config{Port: other.Addr().(*net.TCPAddr).Port})
+	if err := o.report(disk.OpenProgress{Node: strings.Repeat("a", 32), Total: 1}); err == nil || !strings.HasPrefix(err.Error(), "tcp port ") {
+		t.Errorf("got %v, want that the port is taken", err)
+	}
+	o.close()
+}
+
+func TestANodeThatIsToEndWhileItReadsItsDataDoesSo(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	ctx, end := context.WithCancel(t.Context())
+	end()
+	if err := Serve(ctx, Config{Data: dir, Bind: loopback}); err != nil {
+		t.Error(err)
+	}
+	if _, err := disk.Open(disk.Config{Dir: dir, Opening: func(disk.OpenProgress) error { return ctx.Err() }}); !errors.Is(err, context.Canceled) {
+		t.Errorf("open: got %v, want why it was ended", err)
+	}
+	store, err := disk.Open(disk.Config{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := store.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// wantCrashReport checks the view and a metric of a node, which must be ready.
+func (r *running) wantCrashReport(t *testing.T, want client.Members, metric string) {
+	t.Helper()
+	nodetest.Await(t, "a ready node", func() bool { return r.status.Ready() == nil })
+	if got := r.status.View(); got.RecentCrashes != want.RecentCrashes || got.RecentPanic != want.RecentPanic {
+		t.Errorf("got %d crashes and panic=%t, want %d and %t", got.RecentCrashes, got.RecentPanic, want.RecentCrashes, want.RecentPanic)
+	}
+	if !strings.Contains(r.Ask(t, http.MethodGet, "/-/metrics", ""), "\n"+metric+"\n") {
+		t.Errorf("the metrics lack %s", metric)
+	}
+}
+
+func TestCrashesAreReportedAndGracefulRestartsAreNot(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Data: t.TempDir()}
+	run(t, cfg).Stop(t)()
+	n := run(t, cfg)
+	n.wantCrashReport(t, client.Members{}, "snakes_recent_crashes 0")
+	for range 3 {
+		n.recordStop = nil // a killed process does not reach that step
+		n.Stop(t)()
+		n = run(t, cfg)
+	}
+	n.wantCrashReport(t, client.Members{RecentCrashes: 3}, "snakes_recent_crashes 3")
+}
+
+func TestPanicsOfRequestsAndTransactionsAreReported(t *testing.T) {
+	t.Parallel()
+	opened, err := Open(Config{Data: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	opened.http.mux.Guard = func(w *web.Response, r *http.Request) error {
+		if r.URL.Path == "/panic" {
+			panic("in a handler")
+		}
+		return opened.checkRequest(w, r)
+	}
+	n := started(t, opened)
+	n.createDatabase(t, head.Settings{})
+	n.wantCrashReport(t, client.Members{}, "snakes_panics_total 0")
+	n.Ask(t, http.MethodGet, "/panic", "")
+	n.wantCrashReport(t, client.Members{RecentPanic: true}, "snakes_panics_total 1")
+	for range 2 {
+		if n.databases.Engine.Do(t.Context(), 9, func(*engine.Tx) error { panic("in a transaction") }) == nil {
+			t.Error("the transaction has succeeded")
+		}
+	}
+	n.wantCrashReport(t, client.Members{RecentPanic: true}, "snakes_panics_total 3")
 }

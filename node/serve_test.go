@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -9,45 +8,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/cluster/aside"
 	"github.com/protocol7/snakes/node/internal/cluster/lifecycle"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 	"github.com/protocol7/snakes/test/support/nodetest"
 )
-
-// serve runs a node with Serve until the test finishes. The returned function stops the node and
-// returns the result of Serve.
-func serve(t *testing.T, cfg Config) (end func() error) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- Serve(ctx, cfg) }()
-	end = func() error {
-		cancel()
-		select {
-		case err := <-done:
-			done <- err
-			return err
-		case <-time.After(30 * time.Second):
-			return errors.New("Serve has not ended")
-		}
-	}
-	t.Cleanup(func() {
-		if err := end(); err != nil {
-			t.Errorf("serve %s: %v", cfg.Name, err)
-		}
-	})
-	return end
-}
-
-var await = webtest.Await
 
 // The records that only a removed node has may be older than deletes whose tombstones were
 // collected.

@@ -10,10 +10,71 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/internal/health/machinetime"
 	"github.com/protocol7/snakes/node/internal/service/sentinel"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/test/support/nodetest"
 )
+
+func TestOnlyANodeThatMembersCouldFindMayBeExpected(t *testing.T) {
+	password := strings.Repeat("p", 32)
+	for name, row := range map[string]struct {
+		cfg  Config
+		want bool
+	}{
+		"fixed port":          {Config{Port: 9000}, true},
+		"password and secret": {Config{Port: 9000, Password: password, SecretFile: "secret"}, true},
+		"only a password":     {Config{Port: 9000, Password: password}, false},
+		"port 0":              {Config{}, false},
+		"temporary":           {Config{Port: 9000, BootstrapImmediately: true}, false},
+	} {
+		if got := row.cfg.mayBeExpected(); got != row.want {
+			t.Errorf("%s: got %t, want %t", name, got, row.want)
+		}
+	}
+}
+
+// runFounder runs the first of three nodes that bootstrap a cluster together.
+func runFounder(t *testing.T, cfg Config) *running {
+	t.Helper()
+	cfg.Data = t.TempDir()
+	a := run(t, Config{Data: cfg.Data})
+	a.Ask(t, "PUT", "/used", "v") // an unused node would discard its cluster
+	founders := fmt.Appendf(nil, `{"cluster":%q,"count":3}`, a.membership.Snapshot().ClusterID)
+	if err := a.store.SaveState("founders", founders); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Join = []string{a.Address()}
+	a.Stop(t)()
+	return run(t, cfg)
+}
+
+func TestTheFirstBackupWaitsUntilTheClusterHasFormed(t *testing.T) {
+	t.Parallel()
+	a := runFounder(t, Config{BackupTo: t.TempDir(), BackupInterval: time.Second})
+	time.Sleep(time.Second) // the scheduler checks about 20 times
+	if failure := a.backups.Status().Failure; failure != nil {
+		t.Errorf("a backup has failed: %s", failure.Reason)
+	}
+	run(t, Config{Join: []string{a.Address()}})
+	nodetest.Await(t, "a backup", func() bool { return a.backups.Status().Last != nil })
+}
+
+func TestAFounderAcceptsWritesOnlyOnceAMajorityHasJoined(t *testing.T) {
+	t.Parallel()
+	a := runFounder(t, Config{})
+	if got := a.Ask(t, "PUT", "/k", "v"); !strings.HasPrefix(got, "503") {
+		t.Errorf("PUT: got %s, want 503", got)
+	}
+	if got := a.Ask(t, "GET", "/-/ready", ""); !strings.Contains(got, "waiting for 1 more member") {
+		t.Errorf("readiness: got %s", got)
+	}
+	a.DialRedis(t).Want("set k v nx", "-TRYAGAIN...")
+	awaitRoster(t, a, run(t, Config{Join: []string{a.Address()}}))
+	if got := a.Ask(t, "PUT", "/k", "v"); !strings.HasPrefix(got, "201") {
+		t.Errorf("PUT: got %s, want 201", got)
+	}
+}
 
 // rebootAnHourAhead starts a stopped node as if its machine had booted with a clock that is an hour ahead.
 func rebootAnHourAhead(t *testing.T, stopped, seed *running) *running {
@@ -92,4 +153,29 @@ func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 	nodetest.Await(t, "b as the master", func() bool {
 		return strings.HasSuffix(redis.Do("sentinel", "get-master-addr-by-name", "snakes"), port)
 	})
+}
+
+// The kernel decides whether the clock counts as synchronised, so the test accepts either state.
+func TestTheClockIsRemarkedOnOnlyWhileValuesExpire(t *testing.T) {
+	t.Parallel()
+	n := run(t, Config{Name: "a"})
+	for _, step := range []struct {
+		method, path string
+		expires      bool
+	}{
+		{"PUT", "/stays", false},
+		{"PUT", "/ends?ttl=1h", true},
+		{"DELETE", "/ends", false},
+	} {
+		if got := n.Ask(t, step.method, step.path, ""); !strings.HasPrefix(got, "20") {
+			t.Fatalf("%s %s: got %s", step.method, step.path, got)
+		}
+		if got := n.hasExpiringValues(); got != step.expires {
+			t.Errorf("after %s %s: got values that expire: %v, want %v", step.method, step.path, got, step.expires)
+		}
+		await(t, "a remark only if values expire by a clock that is not synchronised", func() bool {
+			isRemarked := strings.Contains(n.Ask(t, "GET", "/-/ready", ""), "[!] this machine's clock is not synchronised")
+			return isRemarked == (step.expires && machinetime.IsUnsynchronised())
+		})
+	}
 }

@@ -1,3 +1,0 @@
-package node
-
-import _ "github.com/protocol7/snakes/test/support/seed" // fixes the seed of property tests
