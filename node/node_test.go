@@ -41,7 +41,7 @@ func TestALoneNodeServesItsFirstRequest(t *testing.T) {
 			t.Fatal(err)
 		}
 		answer := make(chan string)
-		go func() { answer <- (&running{Node: n}).Ask(t, http.MethodGet, "/nothing", "") }()
+		go func() { answer <- nodetest.Ask(t, n.Address(), http.MethodGet, "/nothing", "") }()
 		r := started(t, n)
 		if got := <-answer; !strings.HasPrefix(got, "404 ") {
 			t.Errorf("%s start: a GET of a key that was never written has the answer %s, want 404", start, got)
