@@ -102,8 +102,7 @@ func (r *Restorer) Run(ctx context.Context, in io.Reader, onProgress func()) err
 	if err := r.selectKeys(ctx, from); err != nil {
 		return err
 	}
-	isOwn := from.Header().ClusterID == r.target.Cluster.Snapshot().ClusterID
-	if isOwn && !r.options.AsNew && r.options.Scope.IsAll() {
+	if !r.options.AsNew && r.options.Scope.IsAll() && from.Header().ClusterID == r.target.Cluster.Snapshot().ClusterID {
 		if err := r.to.CatchUp(ctx, from.Seen()); err != nil {
 			return err
 		}
