@@ -54,7 +54,7 @@ func (n *backupNode) unreadableInSnapshot() (saved, unreadable []string, _ []bac
 }
 
 func TestAnUnreadableKeyFailsOnlyItsReaders(t *testing.T) {
-	withBackupNode(t, func(t *testing.T, n *backupNode) {
+	withUncachedNode(t, func(t *testing.T, n *backupNode) {
 		n.must(n.set("old", "deleted", "flushed", "other", "replaced"))
 		n.rest()
 		corrupt := []string{"9/deleted", "9/flushed", "9/replaced"}

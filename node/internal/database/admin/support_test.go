@@ -21,11 +21,20 @@ type backupNode struct {
 	t         *testing.T
 }
 
+// withBackupNode runs a test once with values from the lane's cache, and once with values from their records.
 func withBackupNode(t *testing.T, test func(*testing.T, *backupNode)) {
+	t.Run("cached", func(t *testing.T) { withCacheSize(t, 1<<20, test) })
+	t.Run("uncached", func(t *testing.T) { withUncachedNode(t, test) })
+}
+
+// withUncachedNode is for tests whose transactions must notice a record that was changed or corrupted.
+func withUncachedNode(t *testing.T, test func(*testing.T, *backupNode)) { withCacheSize(t, 0, test) }
+
+func withCacheSize(t *testing.T, cacheBytes int64, test func(*testing.T, *backupNode)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &backupNode{Node: dbtest.NewNode(t), t: t}
 		n.Engine = engine.New(n.Store, engine.Config{
-			CacheBytes:       0, // so that transactions notice corrupt records
+			CacheBytes:       cacheBytes,
 			MaxValue:         1 << 20,
 			MinOmitted:       8,
 			HasSlowSyncs:     func() bool { return false },

@@ -14,7 +14,8 @@ func TestAListedKeyIsNeverShortenedByMistake(t *testing.T) {
 	name := "9/" + strings.Repeat("n", 300)
 	key := longname.KeyOf(name)
 	recordKey, _ := longname.RecordKey(key)
-	withNode(t, func(t *testing.T, n *testNode) {
+	const noCache = 0 // so that transactions notice the corrupt record
+	withNode(t, noCache, func(t *testing.T, n *testNode) {
 		want := func(when, want string, isError func(error) bool) {
 			t.Helper()
 			got, err := n.databases.Name(t.Context(), key, replication.LevelQuorum)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestADatabaseRejectsReadsAtAnyLevelDuringItsRestore(t *testing.T) {
-	withNode(t, func(t *testing.T, n *testNode) {
+	withNode(t, 1<<20, func(t *testing.T, n *testNode) {
 		ctx := t.Context()
 		restore, err := n.databases.Recovery.BeginRestore(ctx, 9, false)
 		n.must(err)

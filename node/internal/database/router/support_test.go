@@ -19,13 +19,13 @@ type testNode struct {
 	t         *testing.T
 }
 
-func withNode(t *testing.T, test func(*testing.T, *testNode)) {
+func withNode(t *testing.T, cacheBytes int64, test func(*testing.T, *testNode)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &testNode{Node: dbtest.NewNode(t), t: t}
 		n.databases = New(Config{
 			Store: n.Store.Config(),
 			Engine: engine.Config{
-				CacheBytes:       0, // so that transactions notice corrupt records
+				CacheBytes:       cacheBytes,
 				MaxValue:         1 << 20,
 				HasSlowSyncs:     func() bool { return false },
 				Distance:         func(string) time.Duration { return 0 },
