@@ -29,7 +29,7 @@ func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
 				}
 			}
 			s := newTestbed(t, f, cluster.Options{})
-			contents.CreateDatabase(t, s.Node(0), 0) // the previous release does not create it at its first use
+			contents.CreateDatabase(t, s.Node(0), 0)
 			for i := range max(3, *rounds) {
 				r := s.runRound(f, *seed+uint64(i))
 				if len(r.violations) > 0 {

@@ -154,9 +154,9 @@ func TestBacklogOfFinishedJobsInBullMQ(t *testing.T) {
 
 func TestLargeValuesSurviveEveryWayOfCopying(t *testing.T) {
 	const size = 8 << 20
-	b := startBacklog(t, 1e9, "--keys", "any") // a text file is imported over HTTP, and BullMQ's keys have colons
+	b := startBacklog(t, 1e9)
 	first := b.Node(0)
-	b.retry(first, "db", "create", "9") // with that flag, a creation needs every node
+	b.retry(first, "db", "create", "9")
 	late := b.Node(2)
 	late.Stop()
 	b.driver("node", "bullmq_backlog.mjs")(fmt.Sprintf("1 run, %d bytes, 1 completed", size), "mail", strconv.Itoa(size), "10")
