@@ -23,6 +23,7 @@ declare -A areas=(
     node/internal/cluster/addresses/ node/internal/cluster/aside/ node/internal/cluster/joincheck/
     node/internal/cluster/settings/ node/internal/cluster/shutdown/ node/internal/frontend/credentials/
     node/internal/health/advice/ node/internal/health/deduplog/ node/internal/health/supervisor/
+    node/internal/health/machinetime/ node/internal/frontend/wire/ node/internal/frontend/errkind/
     node/internal/http/web/ test/deploy/ test/support/release/ go.mod
     node/docs/deployment.md node/docs/operations.md node/docs/security.md'
   [chart]='deploy/helm/ test/deploy/kubernetes/ node/docs/kubernetes.md'
