@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	_ "github.com/protocol7/snakes/test/support/seed"
 )
 
 func TestRenumberingGivesALongKeyTheKeyThatClientsUse(t *testing.T) {
