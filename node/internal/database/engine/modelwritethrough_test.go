@@ -287,27 +287,45 @@ func TestAReadJoinsTheWriteThroughOfItsValue(t *testing.T) {
 	})
 }
 
+// raceReadsWithWrites reports a violation if read returns a version that no write of a hot key has returned.
+func (w *world) raceReadsWithWrites(writer *process, read func(key string) (version.Version, error)) {
+	w.window.Store(replication.MaxWindow) // allows direct reads
+	var written, found sync.Map
+	put := func() error {
+		got, err := putAt(writer, "9/hot", replication.LevelQuorum)
+		written.Store(got.Version, true)
+		return err
+	}
+	get := func() error {
+		got, err := read("9/hot")
+		found.Store(got, true)
+		return err
+	}
+	must(0, put())
+	w.withoutFaults(3*time.Second, put, put, get, get, get)
+	for v := range found.Range {
+		if _, ok := written.Load(v); !ok {
+			w.report(wrongVersion, "a read has returned %v, which no write has", v)
+		}
+	}
+}
+
 func TestAReadOfAHotKeyReturnsTheVersionOfAWrite(t *testing.T) {
 	onBothPaths(t, func(w *world, _, writer *process) {
-		w.window.Store(replication.MaxWindow) // allows direct reads
-		var written, read sync.Map
-		put := func() error {
-			got, err := putAt(writer, "9/hot", replication.LevelQuorum)
-			written.Store(got.Version, true)
-			return err
-		}
-		get := func() error {
-			got, _, err := writer.router.Get(context.Background(), "9/hot", replication.LevelQuorum)
-			read.Store(got.Version, true)
-			return err
-		}
-		must(0, put())
-		w.withoutFaults(3*time.Second, put, put, get, get, get)
-		for v := range read.Range {
-			if _, ok := written.Load(v); !ok {
-				w.report(wrongVersion, "a read has returned %v, which no write has", v)
-			}
-		}
+		w.raceReadsWithWrites(writer, func(key string) (version.Version, error) {
+			got, _, err := writer.router.Get(context.Background(), key, replication.LevelQuorum)
+			return got.Version, err
+		})
+	})
+}
+
+// ReadPaged finds the version before it looks at the type, so a string shows the race too. It does not forward.
+func TestReadPagedOfAHotKeyReturnsTheVersionOfAWrite(t *testing.T) {
+	withBusyOwner(t, func(w *world, owner, _ *process) {
+		w.raceReadsWithWrites(owner, func(key string) (version.Version, error) {
+			got := owner.databases.Engine.ReadPaged(context.Background(), key, nil)
+			return got.Record.Version, got.Err
+		})
 	})
 }
 
