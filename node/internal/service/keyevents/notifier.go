@@ -41,7 +41,7 @@ type Notifier struct {
 	trackers, broadcasters atomic.Int64 // see StartTracking
 }
 
-// New returns a Notifier. The caller must call Run, and pass the hub's internal messages to HandleInternal.
+// New returns a Notifier. The caller must call Run.
 func New(cfg Config) *Notifier {
 	n := &Notifier{cfg: cfg, wake: make(chan struct{}, 1)}
 	n.setting.Store(new(setting))

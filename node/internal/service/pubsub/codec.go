@@ -47,11 +47,10 @@ func decodeBatch(data []byte) (b batch, err error) {
 	b.messages = make([]Message, 0, min(len(data)/32, 64)) // a guess that saves most reallocations
 	for len(d.data) > 0 && len(b.messages) < maxBatchBytes/messageOverhead {
 		var m Message
-		m.Kind = Kind(d.number(uint64(Internal)))
+		m.Kind = Kind(d.number(uint64(Shard)))
 		m.Scope = string(d.text(MaxChannel))
 		m.Channel = string(d.text(MaxChannel))
 		m.Payload = d.text(math.MaxInt32)
-		d.isInvalid = d.isInvalid || m.Kind == Pattern
 		b.messages = append(b.messages, m)
 	}
 	if d.isInvalid || len(d.data) > 0 || b.first == 0 || len(b.messages) == 0 {

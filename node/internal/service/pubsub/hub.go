@@ -32,8 +32,6 @@ const (
 	Shard
 	// Pattern is a subscription to all plain channels that match. No message has this kind.
 	Pattern
-	// Internal is the kind with which releases before 1.14.0 announce a rename. No subscription has this kind.
-	Internal
 )
 
 // Message is a published message.

@@ -63,6 +63,15 @@ func TestOneScopeCannotUseAllMemoryForSubscriptions(t *testing.T) {
 	})
 }
 
+func TestABatchHasOnlyTheKindsOfMessages(t *testing.T) {
+	for kind := range Pattern + 2 {
+		_, err := decodeBatch((&batch{origin: 1, first: 1, messages: []Message{{Kind: kind}}}).encode())
+		if isValid := kind == Channel || kind == Shard; isValid != (err == nil) {
+			t.Errorf("kind %d: got %v, want valid %t", kind, err, isValid)
+		}
+	}
+}
+
 func FuzzDecodeBatch(f *testing.F) {
 	f.Add((&batch{origin: 1, first: 2, messages: []Message{{Shard, "1/", "c", []byte("x")}, {}}}).encode())
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -68,7 +68,6 @@ func (h *Hub) IsAvailable() bool { return h.checkAvailable(h.cfg.View()) == nil 
 
 func (h *Hub) checkMessage(m *Message, view *View) error {
 	switch {
-	case m.Kind == Internal:
 	case int64(len(m.Payload)) > h.cfg.MaxPayload:
 		return errkind.Errorf(errkind.ErrTooLarge,
 			"The message has %d bytes, and --max-value limits it to %d.", len(m.Payload), h.cfg.MaxPayload)

@@ -89,7 +89,7 @@ func (h *Hub) addTopic(scopeName string, kind Kind, name string) *topic {
 // patterns that it could not check within the budget of the scope. The caller holds h.mu.
 func (h *Hub) matchTopics(m *Message, visit func(*topic)) (unchecked []*Subscriber) {
 	s := h.scopes[m.Scope]
-	if s == nil || m.Kind == Internal {
+	if s == nil {
 		return nil
 	}
 	if t := s.topics[m.Kind][m.Channel]; t != nil {
