@@ -57,7 +57,7 @@ func TestACrashOrErrorAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
 //   - Open (names in state): crash sweeps
 //   - format, node id, state (contents): crash sweeps; test/power
 //   - node id, state (names): crash sweeps
-//   - format (the mark for renewals; names of segments before the mark is removed): TestEachSyncOfTheFormatIsNeeded
+//   - format (when it rises): TestACrashAtAnyStepLosesNoRenewal; TestARecordOfADatabaseNeedsFormat4
 //   - ballast (contents): TestABallastWithoutSpaceAtItsSyncIsNone
 //   - a key file, where files are synced individually: TestAPowerCutBehindFUSELosesNothingAcknowledged in test/power
 //   - lock, where directory syncs may have no effect: the same test
