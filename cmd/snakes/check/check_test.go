@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -75,6 +77,57 @@ func TestOnlyABrokenPromiseCounts(t *testing.T) {
 			b.recordOperations(began, refused)
 			if got := b.judgeFailures(second(4).Add(viewsKept)); len(got) > 0 {
 				t.Errorf("judged by what is left of the views: %q", got)
+			}
+		})
+	}
+}
+
+// A node whose links drop large packets keeps suspecting its peers, and clears them at their next small packet.
+func TestASuspicionBetweenTwoPollsCounts(t *testing.T) {
+	ids := []string{"a", "b", "c"}
+	for _, c := range []struct {
+		name      string
+		suspected [3]string // by each server; the first one has rejected a write
+		want      int
+	}{
+		{"none", [3]string{}, 1},
+		{"of one peer", [3]string{"b", "", ""}, 1},
+		{"of both peers", [3]string{"bc", "", ""}, 0},
+		{"of the server", [3]string{"", "a", ""}, 0},
+		{"among the peers", [3]string{"", "c", "b"}, 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			began := time.Now()
+			var servers []*client.Client
+			for i, self := range ids {
+				var polls atomic.Int64
+				server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+					isLater := polls.Add(1) > 1
+					m := client.Members{SelfID: self, Known: len(ids)}
+					for _, id := range ids {
+						member := client.Member{ID: id, State: "alive", Synced: true, Since: began.Add(-time.Hour)}
+						if isLater && strings.Contains(c.suspected[i], id) {
+							member.Since = began
+						}
+						m.Members = append(m.Members, member)
+					}
+					w.Header().Set("Snakes-Node", self)
+					_ = json.NewEncoder(w).Encode(m) // the poll reports a failure
+				}))
+				defer server.Close()
+				polled, err := client.New(client.Config{Servers: []string{server.URL}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				servers = append(servers, polled)
+			}
+			b := newObserver(servers)
+			for i := range 2 * len(servers) {
+				b.pollServer(t.Context(), i%len(servers))
+			}
+			b.recordOperations(began, history.Operation{Setting: "d", Outcome: history.Refused, Status: 503})
+			if got := b.judgeFailures(began.Add(time.Minute)); len(got) != c.want {
+				t.Errorf("found %q, want %d", got, c.want)
 			}
 		})
 	}

@@ -34,11 +34,25 @@ const (
 type view struct {
 	from, to   time.Time
 	err        error
-	self       string          // the server's member id
-	absent     map[string]bool // the ids of the members that it considers unavailable
+	self       string               // the server's member id
+	absent     map[string]bool      // the ids of the members that it considers unavailable
+	since      map[string]time.Time // when each member entered its state
 	known      int
 	isLearner  bool // the server is a replica or another node that no majority needs
 	catchingUp bool // a member is catching up
+}
+
+// absentAfter returns the members that were unavailable at some time between the previous poll and
+// v. A suspicion can last only milliseconds, and then shows only in the time of the member's state.
+func (v view) absentAfter(previous view) map[string]bool {
+	absent := map[string]bool{}
+	maps.Copy(absent, v.absent)
+	for id, since := range previous.since {
+		if now, isListed := v.since[id]; isListed && !now.Equal(since) {
+			absent[id] = true
+		}
+	}
+	return absent
 }
 
 // failure is a request that was rejected or timed out.
@@ -96,7 +110,7 @@ func (b *observer) startPolling(ctx context.Context) (wait func()) {
 func (b *observer) pollServer(ctx context.Context, server int) {
 	limited, cancel := context.WithTimeout(ctx, pollLimit)
 	defer cancel()
-	v := view{from: time.Now(), absent: map[string]bool{}}
+	v := view{from: time.Now(), absent: map[string]bool{}, since: map[string]time.Time{}}
 	m, err := b.servers[server].Members(limited)
 	if ctx.Err() != nil {
 		return
@@ -111,7 +125,11 @@ func (b *observer) pollServer(ctx context.Context, server int) {
 		b.names[member.ID] = member.Name
 		v.isLearner = v.isLearner || member.ID == m.SelfID && member.Learner
 		v.catchingUp = v.catchingUp || member.Progress != nil
-		if !member.Learner && (member.State != "alive" || !member.Synced || member.Disk != "") {
+		if member.Learner {
+			continue
+		}
+		v.since[member.ID] = member.Since
+		if member.State != "alive" || !member.Synced || member.Disk != "" {
 			v.absent[member.ID] = true
 		}
 	}
@@ -318,7 +336,7 @@ func (b *observer) mustServe(f failure) bool {
 	self := ""
 	known := 0
 	seen := false
-	for _, v := range b.views[f.Node] {
+	for j, v := range b.views[f.Node] {
 		if !around(v) {
 			continue
 		}
@@ -328,15 +346,15 @@ func (b *observer) mustServe(f failure) bool {
 		self = v.self
 		known = v.known
 		seen = seen || !late || v.from.After(f.from) && v.to.Before(f.to)
-		maps.Copy(absent, v.absent)
+		maps.Copy(absent, v.absentAfter(b.views[f.Node][max(0, j-1)]))
 	}
 	for i, views := range b.views {
-		for _, v := range views {
+		for j, v := range views {
 			switch {
 			case i == f.Node || !around(v) || v.isLearner:
 			case v.err != nil:
 				absent[v.self] = true
-			case v.absent[self]:
+			case v.absentAfter(views[max(0, j-1)])[self]:
 				return false
 			}
 		}
