@@ -204,9 +204,15 @@ func TestSurplusStepOutlastsItsDeadlineOnlyForTheQuorum(t *testing.T) {
 		}
 		return !slices.Contains(n.membership.Snapshot().Rosters[0], n.id)
 	}
-	if hasLeftAfterDeadline(nodes[2]) {
-		t.Fatal("c has left without its turn")
-	}
+	// The step may expire while c is still asking the others for the cluster size, before it starts to leave.
+	await(t, "an attempt of c to leave", func() bool {
+		c := nodes[2]
+		if hasLeftAfterDeadline(c) {
+			t.Fatal("c has left without its turn")
+		}
+		self, _ := c.membership.Snapshot().Member(c.id)
+		return self.State == membership.Draining
+	})
 	nodetest.AwaitStates(t, "4: alive alive draining alive", nodes[3])
 	time.AfterFunc(10*shutdown.MinStepTime, rival.EndTurnToLeave)
 	if !hasLeftAfterDeadline(nodes[3]) {
