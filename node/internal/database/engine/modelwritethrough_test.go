@@ -192,7 +192,7 @@ func TestAForwardedWriteSucceedsIfTheOwnerFailsAfterTheCommit(t *testing.T) {
 				var failedAt time.Time
 				onReceipts := func(deliverFunc) ([]byte, error) {
 					fail(owner)
-					failedAt = time.Now()
+					w.locked(func() { failedAt = time.Now() })
 					time.Sleep(3 * time.Second)
 					return nil, errRefused
 				}
@@ -203,7 +203,9 @@ func TestAForwardedWriteSucceedsIfTheOwnerFailsAfterTheCommit(t *testing.T) {
 				}
 				sender.interceptBatch.Store(&onBatch)
 				got := must(putAt(sender, "9/key", replication.LevelDefault))
-				if took := time.Since(failedAt); took > 600*time.Millisecond {
+				var took time.Duration
+				w.locked(func() { took = time.Since(failedAt) })
+				if took > 600*time.Millisecond {
 					w.report(stuck, "the write has returned %v after the failure", took)
 				}
 				for _, p := range w.all() { // the owner may have sent another dot before its failure
