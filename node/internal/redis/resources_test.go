@@ -12,7 +12,6 @@ import (
 	redisclient "github.com/protocol7/snakes/cmd/snakes/redis"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/memory/budget"
-	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -196,13 +195,6 @@ func TestAPipelineThatTakesTooLongIsSplitInsteadOfRejected(t *testing.T) {
 	if got := c.commits.Load() - before; got < 6 {
 		t.Errorf("got %d commits for 6 slow scripts, want one for each", got)
 	}
-}
-
-func TestAnExpensivePatternIsRejectedInCollectionScans(t *testing.T) {
-	t.Parallel()
-	client := newCluster().start(t, nil).dial()
-	client.do("sadd", "s", strings.Repeat("a", 500_000))
-	client.want("sscan s 0 match *b*", `["0" []]`, "sscan s 0 match *"+strings.Repeat("a", 250)+"b", "-"+command.CodeTooLarge+"...")
 }
 
 func TestLongCommandsStopWhenTheirClientLeaves(t *testing.T) {

@@ -144,3 +144,17 @@ func FuzzCollectionCommand(f *testing.F) {
 		}
 	})
 }
+
+func TestAnExpensivePatternIsRejectedInCollectionScans(t *testing.T) {
+	t.Parallel()
+	set := new(Entry)
+	applyLine(set, "sadd s "+strings.Repeat("a", 500_000))
+	got := applyLine(set, "sscan s 0 match *b*")
+	if len(got.Items) != 2 || string(got.Items[0].Text) != "0" || len(got.Items[1].Items) != 0 {
+		t.Errorf("a simple pattern: got %v, want the last page without members", got)
+	}
+	got = applyLine(set, "sscan s 0 match *"+strings.Repeat("a", 250)+"b")
+	if got.Kind != resp.Error || !strings.HasPrefix(string(got.Text), CodeTooLarge) {
+		t.Errorf("an expensive pattern: got %v, want %s", got, CodeTooLarge)
+	}
+}
