@@ -288,18 +288,17 @@ func TestScopedTokenSeesOnlyItsOwnQuota(t *testing.T) {
 func TestBusiestKeysOfBothProtocolsAreShownWithinTheScope(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.SharedTokens)
+	n.quotas.HotKeys.SamplesAll = true
 	n.put(t, "1/cart", "x")
 	shop := n.DialAs(t, nodetest.ShopToken)
 	shop.Want("readonly", "+OK") // reads from the cache
-	reads := strings.Repeat(`{"get":"config/web/theme"}`, 100)
-	for deadline := time.Now().Add(time.Minute); len(n.http.api.HotKeys(10)) < 2; {
-		if time.Now().After(deadline) {
-			t.Fatalf("got %+v, want two keys", n.http.api.HotKeys(10))
-		}
-		n.AskAs(t, nodetest.WebToken, "POST", "/-/batch", reads)
-		for range 100 {
-			shop.Want("get cart", "x")
-		}
+	const reads = 10
+	n.AskAs(t, nodetest.WebToken, "POST", "/-/batch", strings.Repeat(`{"get":"config/web/theme"}`, reads))
+	for range reads {
+		shop.Want("get cart", "x")
+	}
+	if hot := n.http.api.HotKeys(10); len(hot) != 2 || hot[0].Reads == 0 || hot[1].Reads != hot[0].Reads {
+		t.Fatalf("got %+v, want two keys with equally many reads", hot)
 	}
 	for _, path := range []string{"/-/hot-keys", "/-/ui/clients"} {
 		for text, want := range map[string][2]bool{
