@@ -36,23 +36,23 @@ type view struct {
 	err        error
 	self       string               // the server's member id
 	absent     map[string]bool      // the ids of the members that it considers unavailable
+	changed    map[string]bool      // the ids of those whose state has changed since the previous poll
 	since      map[string]time.Time // when each member entered its state
 	known      int
 	isLearner  bool // the server is a replica or another node that no majority needs
 	catchingUp bool // a member is catching up
 }
 
-// absentAfter returns the members that were unavailable at some time between the previous poll and
-// v. A suspicion can last only milliseconds, and then shows only in the time of the member's state.
-func (v view) absentAfter(previous view) map[string]bool {
-	absent := map[string]bool{}
-	maps.Copy(absent, v.absent)
+// changesAfter returns the members whose state has changed between the previous poll and v. A
+// suspicion can last only milliseconds, and then shows only in the time of the member's state.
+func (v view) changesAfter(previous view) map[string]bool {
+	changed := map[string]bool{}
 	for id, since := range previous.since {
 		if now, isListed := v.since[id]; isListed && !now.Equal(since) {
-			absent[id] = true
+			changed[id] = true
 		}
 	}
-	return absent
+	return changed
 }
 
 // failure is a request that was rejected or timed out.
@@ -134,9 +134,14 @@ func (b *observer) pollServer(ctx context.Context, server int) {
 		}
 	}
 	all := b.views[server]
-	if v.err != nil && len(all) > 0 { // assume that the server is still the same member
-		v.self = all[len(all)-1].self
-		v.isLearner = all[len(all)-1].isLearner
+	var previous view
+	if len(all) > 0 {
+		previous = all[len(all)-1]
+	}
+	v.changed = v.changesAfter(previous)
+	if v.err != nil { // assume that the server is still the same member
+		v.self = previous.self
+		v.isLearner = previous.isLearner
 	}
 	all = append(all, v)
 	if first := slices.IndexFunc(all, func(v view) bool { return time.Since(v.to) < viewsKept }); first > 0 {
@@ -336,7 +341,7 @@ func (b *observer) mustServe(f failure) bool {
 	self := ""
 	known := 0
 	seen := false
-	for j, v := range b.views[f.Node] {
+	for _, v := range b.views[f.Node] {
 		if !around(v) {
 			continue
 		}
@@ -346,15 +351,16 @@ func (b *observer) mustServe(f failure) bool {
 		self = v.self
 		known = v.known
 		seen = seen || !late || v.from.After(f.from) && v.to.Before(f.to)
-		maps.Copy(absent, v.absentAfter(b.views[f.Node][max(0, j-1)]))
+		maps.Copy(absent, v.absent)
+		maps.Copy(absent, v.changed)
 	}
 	for i, views := range b.views {
-		for j, v := range views {
+		for _, v := range views {
 			switch {
 			case i == f.Node || !around(v) || v.isLearner:
 			case v.err != nil:
 				absent[v.self] = true
-			case v.absentAfter(views[max(0, j-1)])[self]:
+			case v.absent[self] || v.changed[self]:
 				return false
 			}
 		}
