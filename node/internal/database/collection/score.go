@@ -3,17 +3,12 @@ package collection
 import (
 	"bytes"
 	"math"
-	"math/big"
 	"strconv"
-	"sync"
 )
 
 // ParseScore parses a score as Redis does. It accepts decimal numbers, "inf" and "infinity", and
 // rejects NaN and numbers that overflow or underflow a float64.
 func ParseScore(text []byte) (float64, bool) {
-	if score, isTiny := parseTiny(text); isTiny {
-		return score, score != 0
-	}
 	score, err := strconv.ParseFloat(string(text), 64)
 	if err != nil || math.IsNaN(score) || bytes.IndexByte(text, '_') >= 0 {
 		return 0, false
@@ -26,57 +21,6 @@ func ParseScore(text []byte) (float64, bool) {
 		return score, !bytes.ContainsAny(mantissa, "123456789")
 	}
 	return score, true
-}
-
-const (
-	// The subnormal numbers are the multiples of 2^-subnormalShift. Their decimal exponents are
-	// between -maxTinyExponent and -minTinyExponent.
-	subnormalShift  = 1074
-	minTinyExponent = 308
-	maxTinyExponent = 324
-	// maxDecimals is the most digits that AppendScore writes after the point.
-	maxDecimals = 16
-)
-
-// tinyDivisors returns the powers of ten from 10^minTinyExponent upwards.
-var tinyDivisors = sync.OnceValue(func() (powers []*big.Int) {
-	for n := int64(minTinyExponent); n <= maxTinyExponent+maxDecimals; n++ {
-		powers = append(powers, new(big.Int).Exp(big.NewInt(10), big.NewInt(n), nil))
-	}
-	return powers
-})
-
-// parseTiny parses a subnormal number in the form that AppendScore writes, such as -4.94e-321. It
-// returns false for any other text. strconv.ParseFloat has no fast path for these numbers and needs
-// tens of microseconds for each, and every command on a sorted set parses all of its scores.
-func parseTiny(text []byte) (score float64, ok bool) {
-	end := len(text) - len("e-308")
-	if end < 1 || string(text[end:end+3]) != "e-3" {
-		return 0, false
-	}
-	mantissa, isNegative := bytes.CutPrefix(text[:end], []byte("-"))
-	whole, decimals, _ := bytes.Cut(mantissa, []byte("."))
-	exponent, err := strconv.Atoi(string(text[end+2:]))
-	if err != nil || exponent < minTinyExponent || exponent > maxTinyExponent {
-		return 0, false
-	}
-	digits, err := strconv.ParseUint(string(whole)+string(decimals), 10, 64)
-	if err != nil || len(whole) != 1 || len(decimals) > maxDecimals {
-		return 0, false
-	}
-	// The bits of a subnormal number are its value times 2^subnormalShift. Computing one more bit
-	// gives the rounding. A tie would need digits to be a multiple of 5^308.
-	n := new(big.Int).SetUint64(digits)
-	n.Lsh(n, subnormalShift+1)
-	n.Quo(n, tinyDivisors()[exponent+len(decimals)-minTinyExponent])
-	if n.BitLen() > 53 {
-		return 0, false // a normal number
-	}
-	score = math.Float64frombits((n.Uint64() + 1) / 2)
-	if isNegative {
-		score = -score
-	}
-	return score, digits != 0
 }
 
 // AppendScore formats a number as Redis does. Integers are written in full. Other numbers get the

@@ -8,14 +8,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestEverySubnormalScoreTakesTheFastPath(t *testing.T) {
+func TestEverySubnormalScoreIsParsedBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := math.Float64frombits(rapid.Uint64Range(1, 1<<52-1).Draw(t, "bits"))
 		if rapid.Bool().Draw(t, "negative") {
 			want = -want
 		}
 		text := AppendScore(nil, want)
-		if got, ok := parseTiny(text); !ok || got != want {
+		if got, ok := ParseScore(text); !ok || got != want {
 			t.Fatalf("%s: got %v, %t", text, got, ok)
 		}
 	})
@@ -25,7 +25,7 @@ func TestTinyScoresAreRoundedLikeOthers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`[-+]?[0-9]{0,2}(\.[0-9]{0,18})?e-3[0-2][0-9]`).Draw(t, "text")
 		want, err := strconv.ParseFloat(text, 64)
-		if got, ok := parseTiny([]byte(text)); ok && (err != nil || got != want) {
+		if got, ok := ParseScore([]byte(text)); ok && (err != nil || got != want) {
 			t.Fatalf("%s: got %v, want %v, %v", text, got, want, err)
 		}
 	})
