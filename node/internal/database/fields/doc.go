@@ -1,3 +1,3 @@
 // Package fields encodes sequences of unsigned varints and of byte strings that are preceded by their length. The
-// heads of databases and forwarded transactions consist of them.
+// heads of databases, forwarded transactions and batches of published messages consist of them.
 package fields

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/protocol7/snakes/node/internal/database/fields"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 )
 
@@ -24,36 +25,34 @@ func (b *batch) encode() []byte {
 		m := &b.messages[i]
 		size += len(m.Scope) + len(m.Channel) + len(m.Payload) + 3*binary.MaxVarintLen32
 	}
-	data := binary.AppendUvarint(make([]byte, 0, size), b.origin)
-	data = binary.AppendUvarint(data, b.first)
+	data := fields.AppendNumbers(make([]byte, 0, size), b.origin, b.first)
 	for _, m := range b.messages {
-		data = binary.AppendUvarint(data, uint64(m.Kind))
-		data = appendText(data, m.Scope)
-		data = appendText(data, m.Channel)
-		data = appendText(data, m.Payload)
+		data = fields.AppendNumbers(data, uint64(m.Kind))
+		data = fields.Append(data, m.Scope)
+		data = fields.Append(data, m.Channel)
+		data = fields.Append(data, m.Payload)
 	}
 	return data
 }
 
-func appendText[T string | []byte](data []byte, text T) []byte {
-	return append(binary.AppendUvarint(data, uint64(len(text))), text...)
-}
-
 // decodeBatch decodes a batch, whose payloads alias data.
 func decodeBatch(data []byte) (b batch, err error) {
-	d := decoder{data: data}
-	b.origin = d.number(math.MaxUint64)
-	b.first = d.number(math.MaxInt64)
+	r := fields.NewReader(data)
+	b.origin = r.Number()
+	b.first = readUpTo(r, math.MaxInt64)
 	b.messages = make([]Message, 0, min(len(data)/32, 64)) // a guess that saves most reallocations
-	for len(d.data) > 0 && len(b.messages) < maxBatchBytes/messageOverhead {
+	for len(r.Rest()) > 0 && len(b.messages) < maxBatchBytes/messageOverhead {
 		var m Message
-		m.Kind = Kind(d.number(uint64(Shard)))
-		m.Scope = string(d.text(MaxChannel))
-		m.Channel = string(d.text(MaxChannel))
-		m.Payload = d.text(math.MaxInt32)
+		m.Kind = Kind(readUpTo(r, uint64(Shard)))
+		m.Scope = string(r.Bytes())
+		m.Channel = string(r.Bytes())
+		m.Payload = r.Bytes()
+		if max(len(m.Scope), len(m.Channel)) > MaxChannel || len(m.Payload) > math.MaxInt32 {
+			r.Fail()
+		}
 		b.messages = append(b.messages, m)
 	}
-	if d.isInvalid || len(d.data) > 0 || b.first == 0 || len(b.messages) == 0 {
+	if !r.IsComplete() || b.first == 0 || len(b.messages) == 0 {
 		return batch{}, fmt.Errorf("%w: invalid batch of published messages", errkind.ErrBadMessage)
 	}
 	return b, nil
@@ -61,40 +60,22 @@ func decodeBatch(data []byte) (b batch, err error) {
 
 // decodeCounts decodes the response to a batch of n messages.
 func decodeCounts(data []byte, n int) ([]int, error) {
-	d := decoder{data: data}
+	r := fields.NewReader(data)
 	counts := make([]int, n)
 	for i := range counts {
-		counts[i] = int(d.number(math.MaxInt32))
+		counts[i] = int(readUpTo(r, math.MaxInt32))
 	}
-	if d.isInvalid || len(d.data) > 0 {
+	if !r.IsComplete() {
 		return nil, fmt.Errorf("%w: invalid response to published messages", errkind.ErrBadMessage)
 	}
 	return counts, nil
 }
 
-// decoder consumes data. After invalid input, its methods return zero values.
-type decoder struct {
-	data      []byte
-	isInvalid bool
-}
-
-func (d *decoder) number(limit uint64) uint64 {
-	n, size := binary.Uvarint(d.data)
-	if size <= 0 || n > limit {
-		*d = decoder{isInvalid: true}
-		return 0
+// readUpTo reads a number, and makes the input invalid if the number exceeds limit.
+func readUpTo(r *fields.Reader, limit uint64) uint64 {
+	n := r.Number()
+	if n > limit {
+		r.Fail()
 	}
-	d.data = d.data[size:]
 	return n
-}
-
-func (d *decoder) text(limit uint64) []byte {
-	n := d.number(limit)
-	if n > uint64(len(d.data)) {
-		*d = decoder{isInvalid: true}
-		return nil
-	}
-	text := d.data[:n:n]
-	d.data = d.data[n:]
-	return text
 }
