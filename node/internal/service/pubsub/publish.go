@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
+	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -191,21 +192,17 @@ func (h *Hub) awaits(l *link) bool {
 
 // isDoneAfter waits until p is done or has reached the given age, and reports whether it is done.
 func (p *Publication) isDoneAfter(age time.Duration) bool {
-	select {
-	case <-p.done:
+	if sleep.IsClosed(p.done) {
 		return true
-	default:
 	}
 	left := age - time.Since(p.started)
 	if left <= 0 {
 		return false
 	}
-	timer := time.NewTimer(left)
-	defer timer.Stop()
 	select {
 	case <-p.done:
 		return true
-	case <-timer.C:
+	case <-time.After(left):
 		return false
 	}
 }
@@ -307,11 +304,9 @@ func (h *Hub) gather(l *link) (hasTimedOut bool) {
 	gathered := make(chan struct{})
 	l.gathered = gathered
 	h.mu.Unlock()
-	timer := time.NewTimer(left)
-	defer timer.Stop()
 	select {
 	case <-gathered:
-	case <-timer.C:
+	case <-time.After(left):
 	}
 	h.mu.Lock()
 	l.gathered = nil

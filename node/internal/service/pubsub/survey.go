@@ -89,14 +89,13 @@ func (h *Hub) surveyQuorum(ctx context.Context, l *lease, timeout time.Duration)
 		asked = n
 	}
 	askUpTo(needed)
-	hedge := time.NewTimer(hedgeAfter)
-	defer hedge.Stop()
+	hedge := time.After(hedgeAfter)
 	for received := 0; received < len(members) && !l.isEnough(h.cfg.View(), h.cfg.Self, l.witnessesOf(&s)); {
 		if received == asked {
 			askUpTo(len(members))
 		}
 		select {
-		case <-hedge.C:
+		case <-hedge:
 			askUpTo(len(members))
 		case a := <-answers:
 			received++
