@@ -154,14 +154,18 @@ func (h *Hub) List(scope string, kind Kind, pattern []byte) ([]string, error) {
 		return nil, err
 	}
 	answers, err := h.askAll(query{Subject: askNames, Scope: scope, Kind: kind, Pattern: pattern}, publishTimeout)
-	var names []string
+	return sortedNames(answers...), err
+}
+
+// sortedNames returns the distinct names in answers.
+func sortedNames(answers ...answer) (names []string) {
 	for _, a := range answers {
 		for _, name := range a.Names {
 			names = append(names, string(name))
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), err
+	return slices.Compact(names)
 }
 
 func checkCounted(kind Kind, channels [][]byte) error {
@@ -185,16 +189,12 @@ func (h *Hub) CountEachLocal(scope string, kind Kind, channels [][]byte) ([]int,
 }
 
 // ListLocal is List for this node alone.
-func (h *Hub) ListLocal(scope string, kind Kind, pattern []byte) (names []string, _ error) {
+func (h *Hub) ListLocal(scope string, kind Kind, pattern []byte) ([]string, error) {
 	if err := CheckName(Pattern, string(pattern)); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, patience)
 	defer cancel()
 	own, err := h.answer(ctx, query{Subject: askNames, Scope: scope, Kind: kind, Pattern: pattern})
-	for _, name := range own.Names {
-		names = append(names, string(name))
-	}
-	slices.Sort(names)
-	return names, err
+	return sortedNames(own), err
 }
