@@ -79,20 +79,24 @@ func (o *combination) run(tx Tx, count int) (reply resp.Reply) {
 	return namesReply(resp.Array, result)
 }
 
+// firstInput returns the index of the first key that the command reads.
+func (o *combination) firstInput() int {
+	if o.isStored {
+		return resultKey + 1
+	}
+	return 0
+}
+
 // readInputs reads count keys, even if some fail, and returns the first error.
 func (o *combination) readInputs(tx Tx, count int) (failure resp.Reply) {
 	if problem := tx.CheckKeys(); problem.Kind == resp.Error {
 		return problem
 	}
-	first := 0
-	if o.isStored {
-		first = resultKey + 1
-	}
 	o.inputs = make([]input, 0, count)
 	read := o.readInput
 	size := int64(0)
 	for i := range count {
-		reply := tx.Apply(first+i, read, nil)
+		reply := tx.Apply(o.firstInput()+i, read, nil)
 		if size += ReplySize(reply) + reply.Integer; i > 0 && size > maxStepBytes {
 			return errTooMuchData
 		}
@@ -203,9 +207,10 @@ func zeroIfNaN(score float64) float64 {
 	return score
 }
 
-// combineSets returns the handler of SUNION, SINTER or SDIFF key [key ...].
-func combineSets(op operation) TxFunc {
-	return func(tx Tx, args [][]byte) resp.Reply { return (&combination{operation: op}).run(tx, len(args)-1) }
+// ofSets executes SUNION, SINTER or SDIFF key [key ...], or a variant that stores the result in its first key. Like
+// ofSortedSets, it works on a copy of o, so that all calls can share the one in the registry.
+func (o combination) ofSets(tx Tx, args [][]byte) resp.Reply {
+	return o.run(tx, len(args)-1-o.firstInput())
 }
 
 // setKeys returns the keys of SINTERCARD.
@@ -247,18 +252,19 @@ func sortedSetKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return args[2 : 2+n], resp.Reply{}
 }
 
-// combineSortedSets returns the handler of ZUNION, ZINTER, ZDIFF or ZINTERCARD numkeys key [key ...] [option ...].
-func combineSortedSets(preset combination) TxFunc {
-	preset.aggregate = aggregates["sum"]
-	return func(tx Tx, args [][]byte) resp.Reply {
-		keys, problem := sortedSetKeys(args)
-		if problem.Kind == resp.Error {
-			return problem
-		}
-		o := preset
-		o.invalid = o.parse(args[2+len(keys):], len(keys))
-		return o.run(tx, len(keys))
+// ofSortedSets executes ZUNION, ZINTER, ZDIFF or ZINTERCARD numkeys key [key ...] [option ...], or a variant that has
+// a destination before numkeys.
+func (o combination) ofSortedSets(tx Tx, args [][]byte) resp.Reply {
+	if o.isStored {
+		args = withoutDestination(args)
 	}
+	keys, problem := sortedSetKeys(args)
+	if problem.Kind == resp.Error {
+		return problem
+	}
+	o.aggregate = aggregates["sum"]
+	o.invalid = o.parse(args[2+len(keys):], len(keys))
+	return o.run(tx, len(keys))
 }
 
 // aggregates holds the values of AGGREGATE. Unlike math.Min and math.Max, Redis treats 0 and -0 as equal

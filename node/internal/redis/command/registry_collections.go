@@ -147,32 +147,32 @@ var setCommands = []Command{
 	},
 	{
 		Name: "sunion", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: allKeys,
-		Transact: combineSets(union),
+		Transact: combination{operation: union}.ofSets,
 		Since:    "1.0.0", Group: "set", Summary: "Returns the union of sets",
 	},
 	{
 		Name: "sinter", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: allKeys,
-		Transact: combineSets(intersection),
+		Transact: combination{operation: intersection}.ofSets,
 		Since:    "1.0.0", Group: "set", Summary: "Returns the intersection of sets",
 	},
 	{
 		Name: "sdiff", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: allKeys,
-		Transact: combineSets(difference),
+		Transact: combination{operation: difference}.ofSets,
 		Since:    "1.0.0", Group: "set", Summary: "Returns the difference of sets",
 	},
 	{
 		Name: "sunionstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
-		Transact: storeSets(union), Traits: Replaces,
+		Transact: combination{operation: union, isStored: true}.ofSets, Traits: Replaces,
 		Since: "1.0.0", Group: "set", Summary: "Stores the union of sets",
 	},
 	{
 		Name: "sinterstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
-		Transact: storeSets(intersection), Traits: Replaces,
+		Transact: combination{operation: intersection, isStored: true}.ofSets, Traits: Replaces,
 		Since: "1.0.0", Group: "set", Summary: "Stores the intersection of sets",
 	},
 	{
 		Name: "sdiffstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
-		Transact: storeSets(difference), Traits: Replaces,
+		Transact: combination{operation: difference, isStored: true}.ofSets, Traits: Replaces,
 		Since: "1.0.0", Group: "set", Summary: "Stores the difference of sets",
 	},
 	{
@@ -307,35 +307,35 @@ var sortedSetCommands = []Command{
 	},
 	{
 		Name: "zunion", Arity: -3, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: sortedSetKeys,
-		Transact: combineSortedSets(combination{operation: union}),
+		Transact: combination{operation: union}.ofSortedSets,
 		Since:    "6.2.0", Group: "sorted-set", Summary: "Returns the union of sorted sets",
 	},
 	{
 		Name: "zinter", Arity: -3, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: sortedSetKeys,
-		Transact: combineSortedSets(combination{operation: intersection}),
+		Transact: combination{operation: intersection}.ofSortedSets,
 		Since:    "6.2.0", Group: "sorted-set", Summary: "Returns the intersection of sorted sets",
 	},
 	{
 		Name: "zdiff", Arity: -3, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: sortedSetKeys,
-		Transact: combineSortedSets(combination{operation: difference}),
+		Transact: combination{operation: difference}.ofSortedSets,
 		Since:    "6.2.0", Group: "sorted-set", Summary: "Returns the difference of sorted sets",
 	},
 	{
 		Name: "zunionstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
 		FindKeys: sortedSetStoreKeys,
-		Transact: storeSortedSets(union), Traits: Replaces,
+		Transact: combination{operation: union, isStored: true}.ofSortedSets, Traits: Replaces,
 		Since: "2.0.0", Group: "sorted-set", Summary: "Stores the union of sorted sets",
 	},
 	{
 		Name: "zinterstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
 		FindKeys: sortedSetStoreKeys,
-		Transact: storeSortedSets(intersection), Traits: Replaces,
+		Transact: combination{operation: intersection, isStored: true}.ofSortedSets, Traits: Replaces,
 		Since: "2.0.0", Group: "sorted-set", Summary: "Stores the intersection of sorted sets",
 	},
 	{
 		Name: "zdiffstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
 		FindKeys: sortedSetStoreKeys,
-		Transact: storeSortedSets(difference), Traits: Replaces,
+		Transact: combination{operation: difference, isStored: true}.ofSortedSets, Traits: Replaces,
 		Since: "6.2.0", Group: "sorted-set", Summary: "Stores the difference of sorted sets",
 	},
 	{
@@ -345,7 +345,7 @@ var sortedSetCommands = []Command{
 	},
 	{
 		Name: "zintercard", Arity: -3, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: sortedSetKeys,
-		Transact: combineSortedSets(combination{operation: intersection, countOnly: true}),
+		Transact: combination{operation: intersection, countOnly: true}.ofSortedSets,
 		Since:    "7.0.0", Group: "sorted-set", Summary: "Counts the members of the intersection of sorted sets",
 	},
 }

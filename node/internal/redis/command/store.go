@@ -37,13 +37,6 @@ func storeMembers(tx Tx, kind collection.Type, list []member) resp.Reply {
 	}, nil)
 }
 
-// storeSets returns the handler of SUNIONSTORE, SINTERSTORE or SDIFFSTORE destination key [key ...].
-func storeSets(op operation) TxFunc {
-	return func(tx Tx, args [][]byte) resp.Reply {
-		return (&combination{operation: op, isStored: true}).run(tx, len(args)-2)
-	}
-}
-
 // withoutDestination returns a command without its first argument.
 func withoutDestination(args [][]byte) [][]byte { return slices.Concat(args[:1], args[2:]) }
 
@@ -54,13 +47,6 @@ func sortedSetStoreKeys(args [][]byte) ([][]byte, resp.Reply) {
 		return nil, problem
 	}
 	return slices.Concat(args[1:2], sources), resp.Reply{}
-}
-
-// storeSortedSets returns the handler of ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE destination numkeys key [key ...]
-// [option ...].
-func storeSortedSets(op operation) TxFunc {
-	combine := combineSortedSets(combination{operation: op, isStored: true})
-	return func(tx Tx, args [][]byte) resp.Reply { return combine(tx, withoutDestination(args)) }
 }
 
 // zrangeStore executes ZRANGESTORE destination source start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count].
