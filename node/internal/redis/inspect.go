@@ -9,9 +9,12 @@ import (
 
 // inspector implements command.Inspector. It has no session, because scripts run on other goroutines.
 type inspector struct {
-	nodeView
-	grant token.Grant
+	server *Server
+	grant  token.Grant
 }
+
+// Node implements command.Inspector.
+func (i inspector) Node() *command.Node { return &i.server.node }
 
 // Stats implements command.Totals.
 func (i inspector) Stats() command.Stats { return i.server.statsFor(i.grant) }

@@ -21,7 +21,7 @@ func (s *session) parseScript(args [][]byte) (*script.Call, resp.Reply) {
 	call, problem := s.server.scripts.Parse(s.view.scriptContext, args, &s.missingScripts)
 	if call != nil {
 		call.Publish = s.outbox.checkScriptMessages()
-		call.Inspector = inspector{nodeView{s.server}, s.client.Grant}
+		call.Inspector = inspector{s.server, s.client.Grant}
 	}
 	return call, problem
 }

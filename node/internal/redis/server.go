@@ -121,7 +121,7 @@ type Server struct {
 	rejections  *RejectionLog
 	watcher     masterWatcher
 	feeder      transport.Feeder
-	started     time.Time
+	node        command.Node
 	slowLog     *slowlog.Log
 	monitors    monitors
 	blocked     atomic.Int64 // sessions in WAIT or WAITAOF
@@ -152,9 +152,12 @@ func New(config Config) *Server {
 		scripts:    script.New(scripts),
 		rejections: cmp.Or(config.Rejections, &RejectionLog{Log: config.Log}),
 		watcher:    masterWatcher{config: &config.Sentinel, subscribers: make(map[*session]*subscriber)},
-		started:    time.Now(),
 		slowLog:    slowlog.New(),
 		sessions:   make(map[*session]struct{}),
+	}
+	s.node = command.Node{
+		Version: config.Version, Port: config.Port, Started: time.Now(), HasTokens: config.LookupToken != nil,
+		Name: config.Name, Members: config.Members, Ready: s.probe,
 	}
 	s.views.Quotas = config.Quotas
 	s.views.New = s.newView
@@ -303,31 +306,11 @@ func (s *Server) Close() {
 	}
 }
 
-// nodeView implements command.Node.
-type nodeView struct{ server *Server }
-
-// Settings implements command.Node.
-func (n nodeView) Settings() command.NodeSettings {
-	c := &n.server.config
-	return command.NodeSettings{
-		Version:   c.Version,
-		Port:      c.Port,
-		Started:   n.server.started,
-		HasTokens: c.LookupToken != nil,
-	}
-}
-
-// Status implements command.Node.
-func (n nodeView) Status() command.NodeStatus {
-	c := &n.server.config
-	return command.NodeStatus{Name: c.Name(), LiveMembers: c.Members()}
-}
-
-// Ready implements command.Node.
-func (n nodeView) Ready() error {
-	err := n.server.config.Ready()
-	if err == nil && n.server.config.OnProbe != nil {
-		n.server.config.OnProbe()
+// probe answers a health check. It implements command.Node.Ready.
+func (s *Server) probe() error {
+	err := s.config.Ready()
+	if err == nil && s.config.OnProbe != nil {
+		s.config.OnProbe()
 	}
 	return err
 }

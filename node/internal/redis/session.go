@@ -126,7 +126,7 @@ func newUnlistedSession(server *Server, raw *clientconn.Conn, token string) *ses
 	s.conn.Feed = s.feed
 	s.conn.FeedFew = s.subscriptions.feedFew
 	s.env = command.Env{
-		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server},
+		Client: &s.client, Session: s, Transaction: &s.transaction, Node: &server.node,
 		Sentinel: &s.sentinel,
 		PubSub:   &s.subscriptions,
 		Activity: activity{s},

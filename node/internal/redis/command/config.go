@@ -103,7 +103,7 @@ func setConfig(env *Env, pairs [][]byte) resp.Reply {
 				pair[0], lowest, highest)
 		}
 	}
-	if role := env.Client.Grant.Role; env.Node.Settings().HasTokens && role < token.Admin {
+	if role := env.Client.Grant.Role; env.Node.HasTokens && role < token.Admin {
 		return errRole("CONFIG SET", token.Admin, role)
 	}
 	for _, change := range changes {

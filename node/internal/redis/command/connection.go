@@ -19,7 +19,7 @@ func auth(env *Env, args [][]byte) resp.Reply {
 	switch {
 	case len(args) > 3:
 		return errSyntax
-	case len(args) == 2 && !env.Node.Settings().HasTokens:
+	case len(args) == 2 && !env.Node.HasTokens:
 		// redis-py compares the whole text, so nothing can be added.
 		return resp.Errorf("ERR AUTH <password> called without any password configured for the default user. " +
 			"Are you sure your configuration is correct?")
@@ -77,7 +77,7 @@ func hello(env *Env, args [][]byte) resp.Reply {
 		bulk("mode"), bulk("standalone"),
 		bulk("role"), bulk("master"),
 		bulk("modules"), resp.List(),
-		bulk("snakes_version"), bulk(env.Node.Settings().Version),
+		bulk("snakes_version"), bulk(env.Node.Version),
 	}}
 }
 

@@ -14,7 +14,7 @@ type Env struct {
 	Client      *Client
 	Session     Session
 	Transaction Transaction
-	Node        Node
+	Node        *Node
 	Sentinel    Sentinel
 	PubSub      PubSub
 	Activity    Activity
@@ -108,26 +108,16 @@ type Database interface {
 	Keys(pattern []byte) iter.Seq2[[][]byte, error]
 }
 
-// Node describes the node to which the client is connected.
-type Node interface {
-	// Settings returns the properties that do not change while the node runs.
-	Settings() NodeSettings
-	// Status returns the properties that change.
-	Status() NodeStatus
-	// Ready returns why clients should use another node, or nil.
-	Ready() error
-}
-
-// NodeSettings are the constant properties of a node.
-type NodeSettings struct {
+// Node describes the node to which the client is connected. All connections share it.
+type Node struct {
 	Version   string
 	Port      int
 	Started   time.Time
 	HasTokens bool
-}
 
-// NodeStatus is the current state of a node.
-type NodeStatus struct {
-	Name        string
-	LiveMembers int
+	// Name returns the name of the node, and Members the number of live members.
+	Name    func() string
+	Members func() int
+	// Ready returns why clients should use another node, or nil.
+	Ready func() error
 }

@@ -9,7 +9,7 @@ import (
 // Inspector is the state of a node as a script may see it. Its methods do not wait for other nodes,
 // because other clients wait for the script.
 type Inspector interface {
-	Node
+	Node() *Node
 	Totals
 	Channels
 }
@@ -19,7 +19,7 @@ type Inspector interface {
 func describeInScript(_ Inspector, args [][]byte) resp.Reply { return Describe(args) }
 
 func infoInScript(node Inspector, args [][]byte) resp.Reply {
-	return formatInfo(infoSections(node, node, "standalone"), args)
+	return formatInfo(infoSections(node.Node(), node, "standalone"), args)
 }
 
 func pubSubInScript(node Inspector, args [][]byte) resp.Reply { return describeChannels(node, args) }

@@ -58,22 +58,20 @@ func formatInfo(sections []infoSection, args [][]byte) resp.Reply {
 	return resp.Reply{Kind: resp.Verbatim, Text: text}
 }
 
-func infoSections(node Node, totals Totals, mode string) []infoSection {
-	settings := node.Settings()
-	status := node.Status()
-	uptime := int64(time.Since(settings.Started).Seconds())
+func infoSections(node *Node, totals Totals, mode string) []infoSection {
+	uptime := int64(time.Since(node.Started).Seconds())
 	stats := totals.Stats()
 	return []infoSection{
 		{"Server", []infoField{
 			{"redis_version", RedisVersion},
 			{"server_name", "snakes"},
-			{"snakes_version", settings.Version},
-			{"snakes_node", status.Name},
+			{"snakes_version", node.Version},
+			{"snakes_node", node.Name()},
 			{"redis_mode", mode},
 			{"os", runtime.GOOS},
 			{"arch_bits", strconv.IntSize},
 			{"process_id", os.Getpid()},
-			{"tcp_port", settings.Port},
+			{"tcp_port", node.Port},
 			{"uptime_in_seconds", uptime},
 			{"uptime_in_days", uptime / 86400},
 		}},
@@ -81,7 +79,7 @@ func infoSections(node Node, totals Totals, mode string) []infoSection {
 		{"Memory", memoryFields(stats)},
 		{"Persistence", []infoField{{"loading", 0}, {"aof_enabled", 1}}},
 		{"Stats", statsFields(stats)},
-		{"Replication", []infoField{{"role", "master"}, {"connected_slaves", max(0, status.LiveMembers-1)}}},
+		{"Replication", []infoField{{"role", "master"}, {"connected_slaves", max(0, node.Members()-1)}}},
 		{commandStats, commandFields(stats.ByCommand)},
 		{"Errorstats", errorFields(stats.ByError)},
 		{"Cluster", []infoField{{"cluster_enabled", 0}}},
