@@ -1,10 +1,7 @@
 package redis
 
 import (
-	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/redis/resp"
@@ -29,47 +26,6 @@ type invalidation struct {
 	keyevents.Change
 	isNull bool       // it invalidates all keys
 	batch  *time.Time // whose replies it must follow, or nil; see tracker.batch
-}
-
-// trackerList holds the trackers whose target is one session. It is safe for concurrent use.
-type trackerList struct {
-	all atomic.Pointer[[]*tracker] // the slice is never modified
-
-	mu       sync.Mutex // guards isClosed and the writes of all
-	isClosed bool
-}
-
-func (l *trackerList) list() []*tracker {
-	if all := l.all.Load(); all != nil {
-		return *all
-	}
-	return nil
-}
-
-// add adds t, and returns false if the target has closed.
-func (l *trackerList) add(t *tracker) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.isClosed {
-		l.all.Store(new(append(slices.Clip(l.list()), t)))
-	}
-	return !l.isClosed
-}
-
-func (l *trackerList) remove(t *tracker) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.all.Store(new(slices.DeleteFunc(slices.Clone(l.list()), func(other *tracker) bool { return other == t })))
-}
-
-// close is called when the target has closed.
-func (l *trackerList) close() {
-	l.mu.Lock()
-	l.isClosed = true
-	l.mu.Unlock()
-	for _, t := range l.list() {
-		t.closeReader()
-	}
 }
 
 // closeReader closes t and its reader, which would otherwise keep filling a cache that gets no invalidations.

@@ -2,10 +2,8 @@ package redis
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
@@ -20,30 +18,6 @@ const (
 	// maxMonitorLine is the length at which a line is truncated, so that large values do not fill the backlog.
 	maxMonitorLine = 16 << 10
 )
-
-// monitors holds the connections that have sent MONITOR. It is safe for concurrent use.
-type monitors struct {
-	mu   sync.Mutex                 // serializes changes
-	list atomic.Pointer[[]*monitor] // nil if there are none; a published slice is never modified
-}
-
-// update removes m, and adds it again if isWanted is set.
-func (all *monitors) update(m *monitor, isWanted bool) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	var list []*monitor
-	if current := all.list.Load(); current != nil {
-		list = slices.DeleteFunc(slices.Clone(*current), func(other *monitor) bool { return other == m })
-	}
-	if isWanted {
-		list = append(list, m)
-	}
-	if len(list) == 0 {
-		all.list.Store(nil)
-	} else {
-		all.list.Store(&list)
-	}
-}
 
 // monitor is the backlog of a connection that has sent MONITOR.
 type monitor struct {
@@ -98,14 +72,14 @@ func (a activity) Monitor() {
 	if s.monitor.Load() == nil {
 		m := &monitor{session: s, grant: s.client.Grant, memory: s.view.readAhead.Share}
 		s.monitor.Store(m)
-		s.server.monitors.update(m, true)
+		s.server.monitors.add(m)
 	}
 }
 
 // stopMonitor ends MONITOR and discards the backlog.
 func (s *session) stopMonitor() {
 	if m := s.monitor.Swap(nil); m != nil {
-		s.server.monitors.update(m, false)
+		s.server.monitors.remove(m)
 		m.take(true, func([]byte) {})
 	}
 }
@@ -128,12 +102,12 @@ func (s *session) feed() {
 
 // showToMonitors sends a command of this connection to the monitors whose scope covers that of the connection.
 func (s *session) showToMonitors(cmd *command.Command, args [][]byte) {
-	list := s.server.monitors.list.Load()
-	if list == nil || cmd.Has(command.Monitors) {
+	list := s.server.monitors.list()
+	if len(list) == 0 || cmd.Has(command.Monitors) {
 		return
 	}
 	var line []byte
-	for _, m := range *list {
+	for _, m := range list {
 		if !m.grant.Covers(s.client.Grant) {
 			continue
 		}

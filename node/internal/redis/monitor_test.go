@@ -49,7 +49,7 @@ func TestMonitorShowsExecutedCommandsInOrder(t *testing.T) {
 	reader.want("reset", "RESET")
 	client.want("ping", "PONG", "multi", "OK", "monitor", "-ERR Command not allowed inside a transaction")
 	reader.want("echo next", `"next"`)
-	if n.monitors.list.Load() != nil {
+	if len(n.monitors.list()) > 0 {
 		t.Error("commands are still formatted for a monitor after RESET")
 	}
 }
@@ -96,7 +96,7 @@ func TestMonitorThatDoesNotReadIsDisconnected(t *testing.T) {
 	reader, client := n.dial(), n.dial()
 	reader.want("monitor", "OK")
 	line := "exists " + strings.Repeat("k", maxMonitorLine)
-	for n.monitors.list.Load() != nil { // the deadline of the connection ends the loop
+	for len(n.monitors.list()) > 0 { // the deadline of the connection ends the loop
 		client.want(line, "0")
 	}
 	client.awaitText("info clients", "connected_clients:1\r")

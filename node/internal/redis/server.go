@@ -123,8 +123,8 @@ type Server struct {
 	feeder      transport.Feeder
 	node        command.Node
 	slowLog     *slowlog.Log
-	monitors    monitors
-	blocked     atomic.Int64 // sessions in WAIT or WAITAOF
+	monitors    sharedList[*monitor] // the connections that have sent MONITOR
+	blocked     atomic.Int64         // sessions in WAIT or WAITAOF
 	// switchEnd is when Sentinel clients have left this node after its last handover, or nil. See mayAbandon.
 	switchEnd atomic.Pointer[time.Time]
 

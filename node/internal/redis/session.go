@@ -70,7 +70,7 @@ type session struct {
 	subscriptions subscriptions
 	outbox        outbox
 	tracker       *tracker                // nil while tracking is off
-	trackers      trackerList             // those that send to this session
+	trackers      sharedList[*tracker]    // those that send to this session
 	monitor       atomic.Pointer[monitor] // nil without MONITOR; any goroutine may read it
 
 	sentinel sentinelSession
@@ -164,7 +164,9 @@ func (s *session) release() {
 	s.server.watcher.remove(s)
 	s.subscriptions.closeMessages()
 	s.endTracking()
-	s.trackers.close()
+	for _, t := range s.trackers.close() {
+		t.closeReader()
+	}
 	s.stopMonitor()
 	s.transaction.reset()
 	s.pipeline.EndBatch()
