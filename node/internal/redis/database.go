@@ -95,6 +95,9 @@ func (d *database) Watch(names [][]byte) resp.Reply {
 // addWatchedKeys returns the keys that are not watched yet, and marks their WATCH as failed for now.
 func (d *database) addWatchedKeys(t *transaction, names [][]byte) (keys []string, _ error) {
 	s := d.session
+	if err := s.useDatabase(); err != nil {
+		return nil, err
+	}
 	if t.watches.keys == nil {
 		t.watches = watches{s.client.Database, make(txrun.Watches)}
 	}

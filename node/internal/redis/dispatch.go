@@ -138,7 +138,7 @@ func knownName(name []byte) string {
 // reject replies to a command that is not executed. A transaction that it belongs to will abort.
 func (s *session) reject(name string, reply resp.Reply) {
 	s.transaction.poison()
-	s.calls = append(s.calls, s.rejectedCall(name, reply))
+	s.calls = append(s.calls, &call{Reply: reply, name: name, database: s.client.Database})
 }
 
 // handle validates a command, and then queues or starts it.
@@ -221,10 +221,6 @@ func (s *session) newCall(cmd *command.Command, args [][]byte) call {
 	return call{Call: started, name: cmd.Name, view: s.view, database: s.client.Database}
 }
 
-func (s *session) rejectedCall(name string, reply resp.Reply) *call {
-	return &call{Reply: reply, name: name, database: s.client.Database}
-}
-
 // start starts a command. The reply of a key command is available after the database has run.
 func (s *session) start(cmd *command.Command, args [][]byte) *call {
 	if cmd.Has(command.RunsQueue) {
@@ -235,9 +231,11 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 
 	c := s.unusedCalls.Get()
 	*c = s.newCall(cmd, args)
-	if err := s.prepareDatabase(cmd); err != nil {
-		c.Reply = errreply.ForRead(err)
-		return c
+	if cmd.AccessesKeys() {
+		if err := s.useDatabase(); err != nil {
+			c.Reply = errreply.ForRead(err)
+			return c
+		}
 	}
 	switch {
 	case cmd.AccessesKeys() && !cmd.Has(command.VisitsAllKeys):

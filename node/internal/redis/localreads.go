@@ -4,7 +4,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
-	"github.com/protocol7/snakes/node/internal/redis/internal/txrun"
 )
 
 // mayReadLocally reports whether a command outside MULTI may be served without a majority, depending on its keys.
@@ -41,7 +40,7 @@ func (d *database) readLocally(c *call) bool {
 	if err != nil { // the transaction reports it
 		return false
 	}
-	return d.executor.ReadLocal(txrun.LocalRead{Call: &c.Call, Key: key})
+	return d.executor.ReadLocal(&c.Call, key)
 }
 
 // replyFromCache is the fast path for local reads. It reports whether it has replied.
@@ -67,8 +66,7 @@ func (d *database) replyFromCache(cmd *command.Command, args [][]byte) bool {
 
 func (d *database) readCached(c *call, key string) bool {
 	defer d.recoverLocalRead()
-	read := txrun.LocalRead{Call: &c.Call, Key: key}
-	return d.executor.ReadCached(read, d.session.conn.Buffered())
+	return d.executor.ReadCached(&c.Call, key, d.session.conn.Buffered())
 }
 
 // recoverLocalRead must be deferred. After a panic, its caller returns false and the read runs as a transaction, in

@@ -187,10 +187,6 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 		t.poison()
 		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
 	}
-	if err := t.session.useDatabase(); err != nil {
-		t.isUnguarded = true
-		return errreply.ForRead(err)
-	}
 	return t.session.database.Watch(names)
 }
 

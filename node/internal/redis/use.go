@@ -3,7 +3,6 @@ package redis
 import (
 	"context"
 
-	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -29,14 +28,6 @@ func (s *session) useDatabase() error {
 func (s *session) checkScope() error {
 	if scope := s.client.Grant.Prefix; scope != "" && token.DatabaseOf(scope) == token.NoDatabase {
 		return errScopeOutsideDatabases
-	}
-	return nil
-}
-
-// prepareDatabase is useDatabase for the commands that need their database.
-func (s *session) prepareDatabase(cmd *command.Command) error {
-	if cmd.AccessesKeys() {
-		return s.useDatabase()
 	}
 	return nil
 }

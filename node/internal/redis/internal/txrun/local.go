@@ -17,12 +17,6 @@ import (
 // has not changed since its conversion. Only transactions cache its members and account for their memory.
 const maxLocalCollection = 16 << 10
 
-// LocalRead is a command that reads one key from this node's copy, without a transaction.
-type LocalRead struct {
-	*pipeline.Call
-	Key string
-}
-
 // localTx is the command.Tx of a local read with the handler Transact. Such a command calls only these methods.
 type localTx struct {
 	command.Tx
@@ -40,9 +34,9 @@ func (t *localTx) Apply(_ int, apply command.ApplyFunc, args [][]byte) resp.Repl
 	return apply(t.entry, args, t.now)
 }
 
-// apply sets the reply for a record, and reports whether the key exists. The zero Record is a missing key. hasRead is
-// false if the handler has rejected its arguments first.
-func (r LocalRead) apply(record replication.Record, now command.Instant) (found, hasRead bool) {
+// applyLocally sets the reply of c for a record, and reports whether the key exists. The zero Record is a missing key.
+// hasRead is false if the handler has rejected its arguments first.
+func applyLocally(c *pipeline.Call, record replication.Record, now command.Instant) (found, hasRead bool) {
 	var entry command.Entry
 	if found = !record.Deleted && !record.Version.IsZero(); found {
 		entry.Exists = true
@@ -51,54 +45,54 @@ func (r LocalRead) apply(record replication.Record, now command.Instant) (found,
 		entry.ContentType = record.ContentType
 		entry.ExpiresAt = now.ToWall(record.Ends)
 	}
-	if r.Command.Apply != nil {
-		r.Reply = r.Command.Apply(&entry, r.Args, now.Wall)
+	if c.Command.Apply != nil {
+		c.Reply = c.Command.Apply(&entry, c.Args, now.Wall)
 		return found, true
 	}
 	tx := &localTx{entry: &entry, now: now.Wall}
-	r.Reply = r.Command.Run(tx, r.Args)
+	c.Reply = c.Command.Run(tx, c.Args)
 	return found, tx.hasRead
 }
 
 // ReadCached executes a read with the handler Apply if its value is small and in memory, and reports whether it has.
 // It needs no admission, which makes it faster than ReadLocal. buffered is the size of the unsent replies. No command
 // may be pending.
-func (e *Executor) ReadCached(r LocalRead, buffered int) (hasReply bool) {
+func (e *Executor) ReadCached(c *pipeline.Call, key string, buffered int) (hasReply bool) {
 	started := time.Now()
 	now := e.Clock.Read()
-	record, known := e.GetCached(r.Key)
+	record, known := e.GetCached(key)
 	if !known || buffered+len(record.Value) > backpressure.SmallBody { // larger replies need a reservation
 		return false
 	}
-	found, _ := r.apply(record, now)
-	if r.Reply.Items != nil && command.ReplySize(r.Reply) > backpressure.SmallBody {
+	found, _ := applyLocally(c, record, now)
+	if c.Reply.Items != nil && command.ReplySize(c.Reply) > backpressure.SmallBody {
 		return false // it can repeat the members of a collection
 	}
-	e.finishLocal(r, started)
-	r.Trace.AddLookup(found)
+	e.finishLocal(c, started)
+	c.Trace.AddLookup(found)
 	return true
 }
 
-// ReadLocal immediately executes a read, within the same limits as a stage. It returns false if the read needs a
-// transaction.
-func (e *Executor) ReadLocal(r LocalRead) (hasReply bool) {
+// ReadLocal immediately executes a read of one key on this node's copy, within the same limits as a stage. It returns
+// false if the read needs a transaction.
+func (e *Executor) ReadLocal(c *pipeline.Call, key string) (hasReply bool) {
 	replies := &e.Pipeline.Replies
 	defer func(expected int64) { replies.Expected = expected }(replies.Expected) // for the pending commands
 	started := time.Now()
-	local, _ := e.Store.Lookup(r.Key) // zero without a readable record
+	local, _ := e.Store.Lookup(key) // zero without a readable record
 	var found, hasRead, needsTransaction bool
 	run := func(context.Context) time.Time {
 		now := e.Clock.Read()
-		record, ok := e.Records.ReadLocal(r.Key, e.Policy)
-		needsTransaction = !ok || r.Command.Has(command.Decodes) && isLargeCollection(record)
+		record, ok := e.Records.ReadLocal(key, e.Policy)
+		needsTransaction = !ok || c.Command.Has(command.Decodes) && isLargeCollection(record)
 		if !needsTransaction {
-			found, hasRead = r.apply(record, now)
+			found, hasRead = applyLocally(c, record, now)
 			needsTransaction = !hasRead
 		}
 		return time.Time{}
 	}
 	var err error
-	if !r.Command.Has(command.ShortReply) {
+	if !c.Command.Has(command.ShortReply) {
 		err = replies.Reserve(local.Size)
 	}
 	if err == nil {
@@ -108,22 +102,22 @@ func (e *Executor) ReadLocal(r LocalRead) (hasReply bool) {
 		return false
 	}
 	if err == nil {
-		err = e.coverReply(r.Reply)
+		err = e.coverReply(c.Reply)
 	}
 	if err != nil {
-		r.Reply = errreply.ForRead(err)
+		c.Reply = errreply.ForRead(err)
 	} else {
-		r.Trace.AddLookup(found)
+		c.Trace.AddLookup(found)
 	}
-	e.finishLocal(r, started)
+	e.finishLocal(c, started)
 	return true
 }
 
 // finishLocal accounts for a local read that has its reply.
-func (e *Executor) finishLocal(r LocalRead, started time.Time) {
-	r.Trace.Ran = time.Since(started)
-	e.Pipeline.EndStage(r.Trace.Ran)
-	e.Pipeline.RecordCommand(&r.Trace, false, r.Reply.IsFailure)
+func (e *Executor) finishLocal(c *pipeline.Call, started time.Time) {
+	c.Trace.Ran = time.Since(started)
+	e.Pipeline.EndStage(c.Trace.Ran)
+	e.Pipeline.RecordCommand(&c.Trace, false, c.Reply.IsFailure)
 }
 
 func isLargeCollection(r replication.Record) bool {
