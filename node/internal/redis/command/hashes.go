@@ -19,21 +19,9 @@ func hset(c *members, args [][]byte) resp.Reply {
 	return c.add(fields...)
 }
 
-// add is put with the number of new members as its reply.
-func (c *members) add(batch ...member) resp.Reply {
-	before := c.Len()
-	if problem, ok := c.put(batch...); !ok {
-		return problem
-	}
-	return number(c.Len() - before)
-}
-
 // hmset executes HMSET key field value [field value ...].
 func hmset(c *members, args [][]byte) resp.Reply {
-	if reply := hset(c, args); reply.Kind == resp.Error {
-		return reply
-	}
-	return resp.OK
+	return unlessFailed(resp.OK, hset(c, args))
 }
 
 // hsetNX executes HSETNX key field value.
@@ -116,10 +104,7 @@ func hincrBy(c *members, args [][]byte) resp.Reply {
 	if !ok {
 		return errOverflow
 	}
-	if problem, ok := c.put(member{Name: args[2], Value: strconv.AppendInt(nil, sum, 10)}); !ok {
-		return problem
-	}
-	return resp.Number(sum)
+	return unlessFailed(resp.Number(sum), c.add(member{Name: args[2], Value: strconv.AppendInt(nil, sum, 10)}))
 }
 
 // hincrByFloat executes HINCRBYFLOAT key field increment.
@@ -139,8 +124,5 @@ func hincrByFloat(c *members, args [][]byte) resp.Reply {
 	if !ok {
 		return errNotFinite
 	}
-	if problem, ok := c.put(member{Name: args[2], Value: sum}); !ok {
-		return problem
-	}
-	return resp.Value(sum)
+	return unlessFailed(resp.Value(sum), c.add(member{Name: args[2], Value: sum}))
 }

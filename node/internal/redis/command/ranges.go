@@ -86,10 +86,7 @@ func (c *members) between(kind rangeKind, low, high []byte) (from, to int, probl
 func countRange(kind rangeKind) collectionFunc {
 	return func(c *members, args [][]byte) resp.Reply {
 		from, to, problem := c.between(kind, args[2], args[3])
-		if problem.Kind == resp.Error {
-			return problem
-		}
-		return number(to - from)
+		return unlessFailed(number(to-from), problem)
 	}
 }
 

@@ -120,9 +120,7 @@ func (c *members) incrementScore(o addOptions, m member) resp.Reply {
 	case math.IsNaN(m.Score):
 		return resp.Errorf("ERR resulting score is not a number (NaN)")
 	case !exists || m.Score != current:
-		if problem, ok := c.put(member{Name: m.Name, Score: withoutNegativeZero(m.Score)}); !ok {
-			return problem
-		}
+		return unlessFailed(scoreReply(m.Score), c.add(member{Name: m.Name, Score: withoutNegativeZero(m.Score)}))
 	}
 	return scoreReply(m.Score)
 }

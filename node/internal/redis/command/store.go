@@ -29,7 +29,7 @@ func storeMembers(tx Tx, kind collection.Type, list []member) resp.Reply {
 			return number(0)
 		}
 		next := Entry{MaxValue: entry.MaxValue, Pages: entry.Pages}
-		if problem, ok := noMembers(&next, kind).put(list...); !ok {
+		if problem := noMembers(&next, kind).add(list...); problem.Kind == resp.Error {
 			return problem
 		}
 		*entry = next
