@@ -86,9 +86,5 @@ func incrByFloat(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	if !ok {
 		return errNotFinite
 	}
-	if reply, ok := entry.fits(int64(len(text))); !ok {
-		return reply
-	}
-	entry.set(text, entry.ExpiresAt)
-	return resp.Value(text)
+	return entry.update(text, resp.Value(text))
 }

@@ -57,6 +57,15 @@ func (e *Entry) set(value []byte, expiry time.Time) {
 	*e = Entry{Exists: true, Value: value, ExpiresAt: expiry, Changed: true, MaxValue: e.MaxValue, Pages: e.Pages}
 }
 
+// update stores a string and keeps the TTL. It returns success, unless the value is too large.
+func (e *Entry) update(value []byte, success resp.Reply) resp.Reply {
+	if problem, ok := e.fits(int64(len(value))); !ok {
+		return problem
+	}
+	e.set(value, e.ExpiresAt)
+	return success
+}
+
 // remove deletes the value.
 func (e *Entry) remove() {
 	*e = Entry{Changed: true, MaxValue: e.MaxValue, Pages: e.Pages}

@@ -36,24 +36,15 @@ func sketchError(err error) resp.Reply {
 	return errNotSketch
 }
 
-// storeSketch writes an encoded sketch and keeps the TTL. It returns success, unless the value is too large.
-func storeSketch(entry *Entry, value []byte, success resp.Reply) resp.Reply {
-	if problem, ok := entry.fits(int64(len(value))); !ok {
-		return problem
-	}
-	entry.set(value, entry.ExpiresAt)
-	return success
-}
-
 // pfAdd executes PFADD key [element ...].
 func pfAdd(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	switch updated, err := hyperloglog.Add(sketchIn(entry), args[2:]); {
 	case err != nil:
 		return sketchError(err)
 	case updated != nil:
-		return storeSketch(entry, updated, number(1))
+		return entry.update(updated, number(1))
 	case !entry.Exists:
-		return storeSketch(entry, emptySketch, number(1))
+		return entry.update(emptySketch, number(1))
 	}
 	return number(0)
 }
@@ -114,6 +105,6 @@ func pfMerge(tx Tx, args [][]byte) resp.Reply {
 			return sketchError(err)
 		}
 		sketch.Merge(sources)
-		return storeSketch(entry, sketch.Encode(), resp.OK)
+		return entry.update(sketch.Encode(), resp.OK)
 	}), nil)
 }

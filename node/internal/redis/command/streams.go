@@ -2,7 +2,6 @@ package command
 
 import (
 	"bytes"
-	"math"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
@@ -186,14 +185,11 @@ func (a *addition) parseID(text []byte, now time.Time) (ok bool) {
 
 // idAfter returns the ID for the new entry, or false if it would not be above last.
 func (a *addition) idAfter(last streamID) (streamID, bool) {
-	switch {
-	case a.id.Compare(last) > 0:
+	if a.id.Compare(last) > 0 {
 		return a.id, true
-	case last.Sequence == math.MaxUint64:
-		return streamID{Time: last.Time + 1}, a.choosesTime
 	}
-	last.Sequence++
-	return last, a.choosesTime || a.choosesSequence && a.id.Time == last.Time
+	next, ok := last.Next()
+	return next, ok && (a.choosesTime || a.choosesSequence && a.id.Time == next.Time)
 }
 
 // xadd executes XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~] threshold [LIMIT count]] *|id field value

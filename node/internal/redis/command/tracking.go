@@ -147,15 +147,11 @@ func trackingInfo(env *Env) resp.Reply {
 	addFlag(env.Client.HasOpted && o.Mode == TrackOptIn, "caching-yes")
 	addFlag(env.Client.HasOpted && o.Mode == TrackOptOut, "caching-no")
 	addFlag(o.NoLoop, "noloop")
-	prefixes := resp.List()
-	for _, prefix := range o.Prefixes {
-		prefixes.Items = append(prefixes.Items, bulk(prefix))
-	}
 	return resp.Reply{Kind: resp.Map, Items: []resp.Reply{
 		bulk("flags"),
 		{Kind: resp.Set, Items: flags},
 		bulk("redirect"), resp.Number(o.Redirect),
-		bulk("prefixes"), prefixes,
+		bulk("prefixes"), resp.List(bulks(o.Prefixes...)...),
 	}}
 }
 
