@@ -33,8 +33,8 @@ func Names() []string {
 
 // Describe executes COMMAND and its subcommands. args is the whole command.
 func Describe(args [][]byte) resp.Reply {
-	if len(args) == 1 {
-		return describeAll(nil)
+	if len(args) == 1 || len(args) == 2 && isOption(args[1], "info") {
+		return describeRegistry()
 	}
 	subcommand := strings.ToLower(string(args[1]))
 	names := args[2:]
@@ -43,7 +43,7 @@ func Describe(args [][]byte) resp.Reply {
 	}
 	switch subcommand {
 	case "info":
-		return describeAll(names)
+		return describeEach(named(names))
 	case "docs":
 		return docs(names)
 	case "count":
@@ -85,15 +85,8 @@ func named(names [][]byte) []*Command {
 // commands. Each name takes a few bytes to send, and a kilobyte to describe.
 const maxDescribed = 1024
 
-// describeRegistry returns the reply to COMMAND, which all calls share because it is large.
+// describeRegistry returns the description of all commands, which all calls share because it is large.
 var describeRegistry = sync.OnceValue(func() resp.Reply { return describeEach(named(nil)) })
-
-func describeAll(names [][]byte) resp.Reply {
-	if len(names) == 0 {
-		return describeRegistry()
-	}
-	return describeEach(named(names))
-}
 
 func describeEach(commands []*Command) resp.Reply {
 	var items []resp.Reply
