@@ -202,17 +202,14 @@ func (t *Tracker) RecordSuccess(started time.Time, info client.BackupInfo, field
 
 // RecordFailure records a backup that this node has not completed. fields are added to the event.
 func (t *Tracker) RecordFailure(isScheduled bool, err error, fields ...any) {
-	hasScheduledFailure := false
-	if failure := t.Status().Failure; failure != nil {
-		hasScheduledFailure = failure.Scheduled
-	}
+	previous := t.Status().Failure
 	t.mu.Lock()
 	if isScheduled {
 		t.counts.Scheduled.Failed++
 	} else {
 		t.counts.Manual.Failed++
 	}
-	if isScheduled || !hasScheduledFailure {
+	if isScheduled || previous == nil || !previous.Scheduled {
 		t.failedAt = time.Now()
 		t.failure = &client.BackupFailure{Scheduled: isScheduled, Reason: err.Error()}
 	}
