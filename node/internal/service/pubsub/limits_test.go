@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
@@ -68,6 +69,18 @@ func TestABatchHasOnlyTheKindsOfMessages(t *testing.T) {
 		_, err := decodeBatch((&batch{origin: 1, first: 1, messages: []Message{{Kind: kind}}}).encode())
 		if isValid := kind == Channel || kind == Shard; isValid != (err == nil) {
 			t.Errorf("kind %d: got %v, want valid %t", kind, err, isValid)
+		}
+	}
+}
+
+func TestABatchLimitsScopesAndChannels(t *testing.T) {
+	for _, length := range []int{MaxChannel, MaxChannel + 1} {
+		name := strings.Repeat("x", length)
+		for _, m := range []Message{{Scope: name}, {Channel: name}} {
+			_, err := decodeBatch((&batch{origin: 1, first: 1, messages: []Message{m}}).encode())
+			if isValid := length <= MaxChannel; isValid != (err == nil) {
+				t.Errorf("a name of %d bytes: got %v, want valid %t", length, err, isValid)
+			}
 		}
 	}
 }
