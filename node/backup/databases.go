@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -35,17 +36,10 @@ type Hold struct {
 // OwnerOf returns the number of the Redis database to which a client key or an internal record of a
 // database belongs. It returns -1 for all other internal keys, and for keys that do not start with a
 // database number.
-func OwnerOf(key string) int {
-	key = withoutPartPrefix(key)
-	if !isNumbered(key) {
-		return -1
-	}
-	number, _ := DatabaseOf(key)
-	return number
-}
+func OwnerOf(key string) int { return token.DatabaseOf(withoutPartPrefix(key)) }
 
 // isNumbered reports whether key starts with the number of a database, including 0, and a slash.
-func isNumbered(key string) bool { return strings.HasPrefix(key, "0/") || databaseOf(key) != "" }
+func isNumbered(key string) bool { return token.DatabaseOf(key) != token.NoDatabase }
 
 // IsRestorable reports whether a restore uses a record of the backup. It skips the tombstones of a dropped
 // database, which backups of format 2 can contain. Any other record that would bypass
@@ -100,7 +94,7 @@ func parseDatabases(body []byte) (databases []AtomicDatabase, _ error) {
 	}
 	previous := -1
 	for _, database := range databases {
-		if database.Number <= previous || database.Number > maxDatabase {
+		if database.Number <= previous || database.Number > token.MaxDatabase {
 			return nil, fmt.Errorf("database %d is out of order or range", database.Number)
 		}
 		previous = database.Number

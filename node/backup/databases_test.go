@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication/seen"
 )
 
@@ -40,7 +41,7 @@ func FuzzDatabases(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		databases, _ := parseDatabases([]byte(text))
 		for _, d := range databases {
-			if d.Number < 0 || d.Number > maxDatabase || len(d.Holds) > 0 && OwnerOf(d.Holds[0].Key) != d.Number {
+			if d.Number < 0 || d.Number > token.MaxDatabase || len(d.Holds) > 0 && OwnerOf(d.Holds[0].Key) != d.Number {
 				t.Errorf("accepted %+v", d)
 			}
 		}

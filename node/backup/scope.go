@@ -6,16 +6,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
 
-const (
-	// maxDatabase is the highest Redis database number.
-	maxDatabase = 9999
-	// maxPrefixGroups limits the groups that are not databases, because every key may have a
-	// top-level prefix of its own.
-	maxPrefixGroups = 100
-)
+// maxPrefixGroups limits the groups that are not databases, because every key may have a
+// top-level prefix of its own.
+const maxPrefixGroups = 100
 
 // Scope selects the keys of a partial backup or restore. The zero Scope selects all records. Every
 // other scope excludes internal keys, such as conflicting values, except those of databases.
@@ -34,8 +31,8 @@ type Scope struct {
 func ParseScope(database, prefix string) (Scope, error) {
 	s := Scope{Prefix: prefix, DatabaseZero: database == "0" || database == "none", Unnumbered: database == "none"}
 	if database != "" && !s.DatabaseZero {
-		if !isDatabase(database) {
-			return Scope{}, fmt.Errorf("db must be a number from 0 to %d, or none", maxDatabase)
+		if _, ok := token.ParseDatabase(database); !ok {
+			return Scope{}, fmt.Errorf("db must be a number from 0 to %d, or none", token.MaxDatabase)
 		}
 		s.Prefix = database + "/" + prefix
 	}
@@ -43,7 +40,7 @@ func ParseScope(database, prefix string) (Scope, error) {
 		return Scope{}, fmt.Errorf("prefix must be the start of a key: at most %d characters, "+
 			"not starting with / or -/, and without an empty, . or .. segment", replication.MaxKeyBytes)
 	}
-	if s.DatabaseZero && databaseOf(prefix) != "" {
+	if s.DatabaseZero && token.DatabaseOf(prefix) > 0 {
 		return Scope{}, errors.New("prefix selects another database than db " + database)
 	}
 	return s, nil
@@ -67,7 +64,7 @@ func (s Scope) Contains(key string) bool {
 	switch {
 	case s.IsAll():
 		return true
-	case replication.IsInternalKey(key), s.DatabaseZero && databaseOf(key) != "", s.Unnumbered && isNumbered(key):
+	case replication.IsInternalKey(key), s.DatabaseZero && token.DatabaseOf(key) > 0, s.Unnumbered && isNumbered(key):
 		return false
 	}
 	return strings.HasPrefix(key, s.Prefix)
@@ -75,9 +72,9 @@ func (s Scope) Contains(key string) bool {
 
 // String describes s, for example as "database 1" or "prefix shop/".
 func (s Scope) String() string {
-	database := databaseOf(s.Prefix)
-	if !s.DatabaseZero && strings.HasPrefix(s.Prefix, "0/") {
-		database = "0"
+	database := ""
+	if number := token.DatabaseOf(s.Prefix); number > 0 || number == 0 && !s.DatabaseZero {
+		database = strconv.Itoa(number)
 	}
 	rest := strings.TrimPrefix(s.Prefix, database+"/")
 	if s.DatabaseZero {
@@ -99,27 +96,7 @@ func (s Scope) String() string {
 // DatabaseOf returns the number of the Redis database that contains key. ok is false for an internal
 // key.
 func DatabaseOf(key string) (number int, ok bool) {
-	if database := databaseOf(key); database != "" {
-		number, _ = strconv.Atoi(database) // checked by databaseOf
-	}
-	return number, !replication.IsInternalKey(key)
-}
-
-// databaseOf returns the number of the Redis database that contains key, or "" for database 0.
-func databaseOf(key string) string {
-	if first, _, found := strings.Cut(key, "/"); found && isDatabase(first) {
-		return first
-	}
-	return ""
-}
-
-// isDatabase reports whether text is the canonical form of a number from 1 to maxDatabase.
-func isDatabase(text string) bool {
-	if text == "" || text[0] < '1' || text[0] > '9' {
-		return false
-	}
-	number, err := strconv.Atoi(text)
-	return err == nil && number <= maxDatabase
+	return max(0, token.DatabaseOf(key)), !replication.IsInternalKey(key)
 }
 
 // SettingsGroup is the group of the settings that are stored in the cluster.
