@@ -5,19 +5,19 @@ import (
 	"errors"
 )
 
-// detectFormat returns the format of text, judging by its first JSON value.
-func detectFormat(text []byte) (format Format, err error) {
-	switch start := bytes.TrimSpace(text); {
+// detectFormat returns the format of the file, judging by its first JSON value.
+func (p *pass) detectFormat() (format Format, err error) {
+	switch start := bytes.TrimSpace(p.text); {
 	case len(start) == 0:
 		return "", errorAt(0,
 			"it is empty, possibly because an export failed; if that is intended, specify its format with --format")
 	case start[0] != '{' && start[0] != '[' && start[0] != '/':
 		first, _, _ := bytes.Cut(start, []byte("\n"))
-		return "", errorAt((&pass{text: text}).lineAt(bytes.Index(text, first)),
+		return "", errorAt(p.lineAt(bytes.Index(p.text, first)),
 			"expected JSON, not %.40q; for YAML, a .env file or a table, pass --format tree, env or csv",
 			bytes.TrimSpace(first))
 	}
-	err = (&pass{text: text}).eachDocument(func(first jsonValue) error {
+	err = p.eachDocument(func(first jsonValue) error {
 		if isEtcdV2(first) || isEtcdV2(first.member("node")) {
 			return errorAt(0, "it is a dump of etcd's v2 API, which snakes cannot read; export the keys with "+
 				`'etcdctl get --prefix "" -w json' (v3), or convert them with this command:`+"\n  %s", convertEtcdV2)

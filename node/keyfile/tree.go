@@ -66,7 +66,7 @@ func (p *pass) walkJSON(v jsonValue, path []string) error {
 
 func (p *pass) skipEmpty(line int, path []string) {
 	p.notes.hold(line, noteEmpty)
-	p.notes.release(p.imports(Entry{Key: strings.Join(path, "/")}))
+	p.notes.release(p.Imports(Entry{Key: strings.Join(path, "/")}))
 }
 
 // treeWriter collects the entries of a tree, which can only be written once it is complete.
