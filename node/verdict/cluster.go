@@ -118,13 +118,11 @@ func (n *node) status() client.Member {
 		return client.Member{ID: n.id}
 	}
 	return slices.MinFunc(slices.Collect(maps.Values(n.by)), func(a, b client.Member) int {
-		switch {
-		case isDown(a.State) && !isDown(b.State):
-			return -1
-		case !isDown(a.State) && isDown(b.State):
-			return 1
-		}
-		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.State, b.State))
+		return cmp.Or(
+			compareBools(isDown(b.State), isDown(a.State)),
+			a.Since.Compare(b.Since),
+			cmp.Compare(a.State, b.State),
+		)
 	})
 }
 

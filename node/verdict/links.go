@@ -302,12 +302,7 @@ func (c *cluster) unreachedProblems() (problems []Problem) {
 		if !to.isEstablished() || to.link != nil {
 			continue
 		}
-		var from []*node
-		for _, n := range c.responding {
-			if n != to && n.isEstablished() && n.reportsLost(to) {
-				from = append(from, n)
-			}
-		}
+		from := c.selectNodes(func(n *node) bool { return n != to && n.isEstablished() && n.reportsLost(to) })
 		if len(from) == 0 {
 			continue
 		}

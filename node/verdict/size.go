@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -122,12 +123,7 @@ func (c *cluster) replacementProblems() []Problem {
 
 // findSuccessor returns the newest member if it may have been started to replace down, or nil.
 func (c *cluster) findSuccessor(down client.Member) *node {
-	admitted := func(n *node) time.Time {
-		if n.view.Admitted == nil {
-			return time.Time{}
-		}
-		return *n.view.Admitted
-	}
+	admitted := func(n *node) time.Time { return *cmp.Or(n.view.Admitted, new(time.Time)) }
 	members := slices.DeleteFunc(c.members(), func(n *node) bool { return n.view == nil || !isCounted(n.self) })
 	if len(members) == 0 {
 		return nil
