@@ -13,7 +13,7 @@ import (
 // covered by increments with an unknown outcome that had started by then.
 func (k *keyChecker) checkCounts() {
 	var known []Operation
-	var unknown []time.Duration // their start times
+	var unknown []time.Duration // their start times, in ascending order
 	for _, o := range k.past {
 		switch {
 		case o.Kind == Add && o.Outcome == Done, o.Kind == Get && o.Answered():
@@ -25,7 +25,7 @@ func (k *keyChecker) checkCounts() {
 	slices.SortFunc(known, func(a, b Operation) int { // a read follows the increment that produced its result
 		return cmp.Or(
 			cmp.Compare(a.Value, b.Value),
-			cmp.Compare(kindOrder(a), kindOrder(b)),
+			cmp.Compare(a.Kind, b.Kind), // Add sorts before Get
 			cmp.Compare(a.Start, b.Start),
 		)
 	})
@@ -47,23 +47,11 @@ func (k *keyChecker) checkCounts() {
 		if o.Start > latest.Start {
 			latest = o
 		}
-		begun := 0
-		for _, start := range unknown {
-			if start < o.End {
-				begun++
-			}
-		}
+		begun, _ := slices.BinarySearch(unknown, o.End) // those that started before o finished
 		if o.Value > acknowledged+uint64(begun) {
 			k.report(AppliedTwice, "%v: an increment was applied twice: %d were acknowledged up to this number, "+
 				"and %d more had an unknown outcome", o, acknowledged, begun)
 			return // all later results would be reported too
 		}
 	}
-}
-
-func kindOrder(o Operation) int {
-	if o.Kind == Add {
-		return 0
-	}
-	return 1
 }
