@@ -2,6 +2,7 @@ package redisimport
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -139,6 +140,16 @@ func (c *conn) receive(limit redis.Limit) ([]string, error) {
 func (c *conn) do(args ...string) ([]string, error) {
 	c.send(args...)
 	return c.receive(smallReply)
+}
+
+// scan sends a command such as SCAN or HSCAN, and returns the next cursor and the items of the page.
+func (c *conn) scan(limit redis.Limit, args ...string) (next string, items []string, _ error) {
+	c.send(args...)
+	reply, err := c.receive(limit)
+	if err != nil || len(reply) == 0 {
+		return "", nil, cmp.Or(err, redis.ErrProtocol)
+	}
+	return reply[0], reply[1:], nil
 }
 
 // receiveText returns the next reply, which must be a single small item.

@@ -52,19 +52,16 @@ func (p *pager) read(add func(member) error) (err error) {
 }
 
 func (p *pager) scan(add func(member) error) error {
+	command := dataTypes[p.record.kind].scan
 	for cursor := "0"; ; {
-		p.conn.send(dataTypes[p.record.kind].scan, p.record.name, cursor, "COUNT", strconv.Itoa(p.count))
-		reply, err := p.conn.receive(pageLimit)
+		next, items, err := p.conn.scan(pageLimit, command, p.record.name, cursor, "COUNT", strconv.Itoa(p.count))
 		if err != nil {
 			return err
 		}
-		if len(reply) == 0 {
-			return redis.ErrProtocol
-		}
-		cursor = reply[0]
-		if err := addItems(p.record, reply[1:], add); err != nil || cursor == "0" {
+		if err := addItems(p.record, items, add); err != nil || next == "0" {
 			return err
 		}
+		cursor = next
 	}
 }
 
