@@ -21,8 +21,7 @@ import (
 // This file connects the commands import and export to package transfer.
 
 func (r *remoteCommands) newJob(cmd *cobra.Command, options importOptions) *transfer.Job {
-	console := transfer.Console{Stderr: r.stderr, ListsKeys: r.wantsJSON(), Confirm: r.console().Confirm}
-	return transfer.NewJob(cmd.Name(), options.Options, console)
+	return transfer.NewJob(cmd.Name(), options.Options, r.console())
 }
 
 // runJob calls run with the cluster. With -o json, it prints the result of the job, even after an error.
