@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backupstore"
-	"github.com/protocol7/snakes/node/client"
 )
 
 // confirmLostCluster returns the cluster that the target of a restore replaces, or "" if the backups do not show one.
@@ -14,7 +12,7 @@ import (
 func (r *Runner) confirmLostCluster(
 	ctx context.Context, entries []backupstore.Entry, isDryRun bool,
 ) (backupstore.Owner, error) {
-	target, err := r.requestMembers(ctx)
+	target, err := r.RequestMembers(ctx)
 	lost := findLostCluster(entries, backupstore.Owner(target.Backups.Owner))
 	if err != nil || lost == "" {
 		return "", err
@@ -41,14 +39,4 @@ func findLostCluster(entries []backupstore.Entry, target backupstore.Owner) (los
 		}
 	}
 	return lost
-}
-
-func (r *Runner) requestMembers(ctx context.Context) (members client.Members, err error) {
-	err = r.WithClient(ctx, func(c *client.Client) error {
-		limited, cancel := cli.WithTimeout(ctx, r.Timeout)
-		defer cancel()
-		members, err = c.Members(limited)
-		return err
-	})
-	return members, err
 }

@@ -20,6 +20,8 @@ type Runner struct {
 	CAFile string
 	// WithClient calls f with a client for the cluster. List and Verify do not use it.
 	WithClient func(ctx context.Context, f func(*client.Client) error) error
+	// RequestMembers returns the members of that cluster within Timeout.
+	RequestMembers func(ctx context.Context) (client.Members, error)
 	// FormatTokens returns the table that 'snakes token list --stored' prints.
 	FormatTokens func([]client.StoredToken) string
 }
