@@ -52,11 +52,11 @@ func TestTheStatusOfFiftyNodesFitsAScreen(t *testing.T) {
 func TestWaitingIgnoresReplicasExceptTheServer(t *testing.T) {
 	views := fleetViews(time.Now())
 	views[49].Members.Unready = []client.Unready{{Check: "synced", Why: "it is catching up"}}
-	if !allReady(views) {
+	if !everyResponse(views, isReady) {
 		t.Error("a member waits for a replica")
 	}
 	views[0], views[49] = views[49], views[0]
-	if allReady(views) {
+	if everyResponse(views, isReady) {
 		t.Error("the replica at --server is not waited for")
 	}
 }

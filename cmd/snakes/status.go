@@ -202,18 +202,16 @@ func (r *remoteCommands) completeCommands(problems []verdict.Problem) {
 	}
 }
 
-// waitCondition reports whether the cluster is in the state that --wait waits for.
-type waitCondition func(views []client.View) bool
+// waitCondition reports whether one node sees the cluster in the state that --wait waits for.
+type waitCondition func(m *client.Members) bool
 
 func parseWaitCondition(text string) (waitCondition, error) {
 	if text == "ready" {
-		return allReady, nil
+		return isReady, nil
 	}
 	if count, found := strings.CutPrefix(text, "alive="); found {
 		if n, err := strconv.Atoi(count); err == nil && n > 0 {
-			return func(views []client.View) bool {
-				return everyResponse(views, func(m *client.Members) bool { return m.Alive >= n })
-			}, nil
+			return func(m *client.Members) bool { return m.Alive >= n }, nil
 		}
 	}
 	list, isValid := strings.CutPrefix(text, "atomic=")
@@ -225,24 +223,20 @@ func parseWaitCondition(text string) (waitCondition, error) {
 		return nil, fmt.Errorf("--wait %q must be ready or alive=N, where N is a positive integer, "+
 			"or list databases as in atomic=0-15", text)
 	}
-	return func(views []client.View) bool {
-		return everyResponse(views, func(m *client.Members) bool { return verdict.AreDatabasesReady(m, list) })
-	}, nil
+	return func(m *client.Members) bool { return verdict.AreDatabasesReady(m, list) }, nil
 }
 
-// allReady reports whether every responding node is ready and sees every member alive.
-func allReady(views []client.View) bool {
+// isReady reports whether the responding node is ready and sees every member alive.
+func isReady(m *client.Members) bool {
 	isMissing := func(m client.Member) bool {
 		return !m.Learner && m.State != "joining" && (m.State != "alive" || !m.Synced)
 	}
-	return everyResponse(views, func(m *client.Members) bool {
-		return len(m.Unready) == 0 && !slices.ContainsFunc(m.Members, isMissing)
-	})
+	return len(m.Unready) == 0 && !slices.ContainsFunc(m.Members, isMissing)
 }
 
 // everyResponse reports whether at least one node responded and condition holds for all responses.
 // It skips replicas other than the first server, because in a large fleet some are always starting.
-func everyResponse(views []client.View, condition func(m *client.Members) bool) bool {
+func everyResponse(views []client.View, condition waitCondition) bool {
 	answered := false
 	for i, v := range views {
 		if v.Err != nil || i > 0 && isReplica(v.Members) {
@@ -256,7 +250,7 @@ func everyResponse(views []client.View, condition func(m *client.Members) bool) 
 	return answered
 }
 
-// awaitStatus polls all nodes until reached returns true, and then prints the status. On timeout,
+// awaitStatus polls all nodes until reached holds for each, and then prints the status. On timeout,
 // it prints the last status and returns a *silentExit. wait is the value of --wait.
 func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait string, reached waitCondition) error {
 	var last []client.View
@@ -266,7 +260,7 @@ func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait
 		if ctx.Err() != nil {
 			break // the requests were cut short
 		}
-		if err == nil && reached(views) {
+		if err == nil && everyResponse(views, reached) {
 			_, err := r.printStatus(views)
 			return err
 		}

@@ -153,12 +153,12 @@ func TestWaitKnowsWhenAllAreReady(t *testing.T) {
 	} {
 		views := oneIsGone(now)
 		row.change(views)
-		if got := allReady(views); got != row.ready {
+		if got := everyResponse(views, isReady); got != row.ready {
 			t.Errorf("%s: got ready %v, want %v", row.name, got, row.ready)
 		}
 		two, err := parseWaitCondition("alive=2")
 		cluster.Must(t, err)
-		if got := two(views); got != row.twoAlive {
+		if got := everyResponse(views, two); got != row.twoAlive {
 			t.Errorf("%s: got two alive %v, want %v", row.name, got, row.twoAlive)
 		}
 	}
