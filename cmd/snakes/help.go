@@ -10,7 +10,7 @@ import (
 )
 
 // commandGroups arranges the commands in the root help by task, with the most common first.
-// Unlisted commands are appended to the last group.
+// A test fails if a command is missing.
 var commandGroups = []struct{ title, names string }{
 	{"Keys", "get put delete keys add watch lock"},
 	{"Cluster", "status members events drain undrain leave forget recover db"},
@@ -84,18 +84,8 @@ func nodeFlag(root *cobra.Command, name string) *pflag.Flag {
 
 // listCommands lists the commands of root by group, one per line.
 func listCommands(root *cobra.Command) string {
-	groups := slices.Clone(commandGroups)
-	last := &groups[len(groups)-1]
-	for _, cmd := range root.Commands() {
-		isListed := slices.ContainsFunc(groups, func(g struct{ title, names string }) bool {
-			return slices.Contains(strings.Fields(g.names), cmd.Name())
-		})
-		if !isListed && cmd.IsAvailableCommand() {
-			last.names += " " + cmd.Name()
-		}
-	}
 	var b strings.Builder
-	for _, group := range groups {
+	for _, group := range commandGroups {
 		fmt.Fprintf(&b, "\n%s:\n", group.title)
 		for name := range strings.FieldsSeq(group.names) {
 			if cmd, _, err := root.Find([]string{name}); err == nil && cmd != root {
