@@ -62,12 +62,7 @@ func rejectSingleKeyFlags(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return usageErrorf(cmd, "--prefix and --all cannot be used with a KEY (got %q)", args[0])
 	}
-	for _, name := range []string{"write-level", "if-match"} {
-		if cmd.Flags().Changed(name) {
-			return usageErrorf(cmd, "--%s only applies to a single KEY", name)
-		}
-	}
-	return nil
+	return rejectUnusedFlags(cmd, "a single KEY", "write-level", "if-match")
 }
 
 // deleteMany runs a bulk delete. It has no timeout unless --timeout is given.
