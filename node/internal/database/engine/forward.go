@@ -110,6 +110,21 @@ func (l *lane) sendBatch(plan batchPlan, o head.Ownership) (_ *sentBatch, cancel
 	return b, cancel
 }
 
+// forwardAlone starts to send one request to the owner as a batch of its own, outside the lane. The channel receives
+// the response, which is empty after an error.
+func (c *config) forwardAlone(owner string, t ticket, request []byte, timeout time.Duration) <-chan []byte {
+	body := fields.Append(fields.AppendFlags(nil, true, false), request)
+	message := encodeBatch(t, nil, []int{1}, body)
+	responses := make(chan []byte, 1)
+	go func() { // ends with its timeout
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		response, _ := c.Forward(ctx, owner, message) // each caller can continue without a response
+		responses <- response
+	}()
+	return responses
+}
+
 // newBatch returns a batch of the first requests of plan, and its message.
 func (l *lane) newBatch(plan batchPlan, o head.Ownership) (*sentBatch, []byte) {
 	f := &l.forwarding

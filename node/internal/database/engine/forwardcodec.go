@@ -72,11 +72,7 @@ func encodeBatch(t ticket, released []head.HoldID, counts []int, body []byte) []
 	for _, id := range released {
 		b = fields.AppendNumbers(b, uint64(id))
 	}
-	total := 0
-	for _, count := range counts {
-		total += count
-	}
-	return append(fields.AppendNumbers(b, uint64(total)), body...)
+	return append(fields.AppendNumbers(b, uint64(sum(counts))), body...)
 }
 
 func decodeBatch(message []byte) (t ticket, released []head.HoldID, stages [][]sentTransaction, _ error) {

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
@@ -63,15 +62,8 @@ func (e *Engine) awaitReceipts(t ticket) []byte {
 
 // requestReceipts returns the receipts of the write-throughs of a batch, or nil if the owner does not respond in time.
 func (b *sentBatch) requestReceipts(cfg *config) []receipt {
-	body := fields.Append(fields.AppendFlags(nil, true, false), appendOperation(nil, opNothing))
-	message := encodeBatch(b.receiptsTicket(), nil, []int{1}, body)
-	responses := make(chan []byte, 1)
-	go func() { // ends with its timeout
-		ctx, cancel := context.WithTimeout(context.Background(), maxPatience)
-		defer cancel()
-		response, _ := cfg.Forward(ctx, b.owner, message) // after an error, the clients write their values back
-		responses <- response
-	}()
+	// After an error, the clients write their values back.
+	responses := cfg.forwardAlone(b.owner, b.receiptsTicket(), appendOperation(nil, opNothing), maxPatience)
 	for pause := replication.MinLag + 3*cfg.Distance(b.owner); ; pause = replication.PingInterval {
 		select {
 		case response := <-responses:

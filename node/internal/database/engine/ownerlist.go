@@ -31,16 +31,9 @@ func (e *Engine) listAtOwner(
 	if !e.store.isOwnedElsewhere(h) {
 		return page, receipt{}, false
 	}
-	body := fields.Append(fields.AppendFlags(nil, true, false), encodeListRequest(span))
 	t := ticket{number: number, term: h.Ownership.Term, deadline: listingDeadline}
-	message := encodeBatch(t, nil, []int{1}, body)
-	responses := make(chan []byte, 1)
-	go func() { // ends with its timeout
-		ctx, cancel := context.WithTimeout(context.Background(), replication.RequestTimeout)
-		defer cancel()
-		response, _ := e.cfg.Forward(ctx, h.Ownership.Owner, message) // after an error, a majority lists the page
-		responses <- response
-	}()
+	// After an error, a majority lists the page.
+	responses := e.cfg.forwardAlone(h.Ownership.Owner, t, encodeListRequest(span), replication.RequestTimeout)
 	select {
 	case response := <-responses:
 		page, copies, ok := decodeListResponse(response, span)
