@@ -376,8 +376,7 @@ func (l *lane) gather(clients int, limit time.Duration) {
 }
 
 func (l *lane) awaitClients(clients int, limit time.Duration) {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
+	timeout := time.After(limit)
 	for {
 		l.inbox.Lock()
 		l.inbox.expected = clients
@@ -388,7 +387,7 @@ func (l *lane) awaitClients(clients int, limit time.Duration) {
 		}
 		select {
 		case <-l.wake:
-		case <-timer.C:
+		case <-timeout:
 			return
 		}
 	}

@@ -77,12 +77,10 @@ func (l *lane) isDown(id string) bool {
 
 // isDoneAfter waits for at most the given time until the batch has its response or has failed.
 func (b *sentBatch) isDoneAfter(limit time.Duration) bool {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
 	select {
 	case <-b.done:
 		return true
-	case <-timer.C:
+	case <-time.After(limit):
 		return sleep.IsClosed(b.done)
 	}
 }

@@ -108,8 +108,7 @@ func (r *request) writesThrough() bool {
 // holdWrites waits until the given number of clients has arrived, limit has passed, or done is closed. done may be nil.
 // It returns false as soon as a request arrives that does not write through.
 func (l *lane) holdWrites(clients int, limit time.Duration, done <-chan struct{}) bool {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
+	timeout := time.After(limit)
 	for isOver := false; ; {
 		l.inbox.Lock()
 		canHold := !slices.ContainsFunc(l.inbox.requests, func(r *request) bool { return !r.writesThrough() })
@@ -124,7 +123,7 @@ func (l *lane) holdWrites(clients int, limit time.Duration, done <-chan struct{}
 		case <-l.wake:
 		case <-done:
 			isOver = true
-		case <-timer.C:
+		case <-timeout:
 			isOver = true
 		}
 	}
