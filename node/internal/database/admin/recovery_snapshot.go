@@ -186,7 +186,7 @@ func (r *Recovery) newSnapshot(
 		s.suspect[number] = h.State == head.Unreadable || r.IsSuspect(number)
 		for key, e := range h.Entries {
 			if stored := e.Record(key); h.State == head.Ready && h.IsVisible(stored.Meta()) {
-				stored.Version.Dot = engine.PlaceholderDot // a restore does not use the version
+				stored.Version.Dot = engine.PlaceholderDot() // a restore does not use the version
 				if local, _ := r.cfg.Replica.Store.Lookup(key); local.Version.IsSameWrite(stored.Version) {
 					stored.Version = local.Version
 				}

@@ -25,17 +25,17 @@ func placeholderVersion(stamp int64, cause version.Cause) version.Version {
 	if stamp == 0 {
 		return version.Version{}
 	}
-	return version.Version{Timestamp: version.WriteBackAt(stamp, cause), Dot: PlaceholderDot}
+	return version.Version{Timestamp: version.WriteBackAt(stamp, cause), Dot: PlaceholderDot()}
 }
 
-// PlaceholderDot is the dot in the version of a committed value whose write-back is unknown. It must not be changed.
-var PlaceholderDot = version.Dot{Origin: 1, Counter: 1}
+// PlaceholderDot returns the dot in the version of a committed value whose write-back is unknown.
+func PlaceholderDot() version.Dot { return version.Dot{Origin: 1, Counter: 1} }
 
 // IsPlaceholder reports whether v is the version of a committed value that had no write-back when it was read.
-func IsPlaceholder(v version.Version) bool { return v.IsWriteBack() && v.Dot == PlaceholderDot }
+func IsPlaceholder(v version.Version) bool { return v.IsWriteBack() && v.Dot == PlaceholderDot() }
 
 // isComplete reports whether v has the dot of a write-back.
-func isComplete(v version.Version) bool { return v.IsWriteBack() && v.Dot != PlaceholderDot }
+func isComplete(v version.Version) bool { return v.IsWriteBack() && v.Dot != PlaceholderDot() }
 
 // completeVersion returns the version of this node's record of a value, or else the version of read.
 func (tx *Tx) completeVersion(read record) version.Version {
