@@ -145,12 +145,21 @@ func (c *Catalogue) ContinueConversion(ctx context.Context, number int, h *head.
 	}
 }
 
-// readBatch is readPlain for both phases of a conversion that may be a copy.
-func (c *Catalogue) readBatch(ctx context.Context, number int, copies bool, after string) ([]record, string, error) {
+// readBatch returns a batch of the values that follow a key, in either phase of a conversion that may be a copy. last
+// is the key up to which it has read, or "" if there is none left. Expired values are included, and the database
+// deletes them once it is ready.
+func (c *Catalogue) readBatch(
+	ctx context.Context, number int, copies bool, after string,
+) (values []record, last string, _ error) {
 	if key, isCopying := strings.CutPrefix(after, copyCursor); isCopying {
 		return c.readCopied(ctx, key)
 	}
-	values, last, err := c.readPlain(ctx, number, after)
+	span := replication.Span{Prefix: head.Prefix(number), After: after, Limit: replication.MaxSpan}
+	page, err := c.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
+	if err != nil {
+		return nil, "", err
+	}
+	values, last, err = c.readListed(ctx, number, page)
 	if last == "" && copies {
 		last = copyCursor
 	}
@@ -168,20 +177,7 @@ func addBatch(tx engine.AdminTx, values []record, after string) error {
 	return nil
 }
 
-// readPlain returns a batch of the values that follow a key. last is the key up to which it has read, or "" if
-// there is none left. Expired values are included, and the database deletes them once it is ready.
-func (c *Catalogue) readPlain(
-	ctx context.Context, number int, after string,
-) (values []record, last string, _ error) {
-	span := replication.Span{Prefix: head.Prefix(number), After: after, Limit: replication.MaxSpan}
-	page, err := c.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)
-	if err != nil {
-		return nil, "", err
-	}
-	return c.readListed(ctx, number, page)
-}
-
-// readListed is the part of readPlain that reads the first values of a page.
+// readListed is the part of readBatch that reads the first values of a page.
 func (c *Catalogue) readListed(
 	ctx context.Context, number int, page replication.Listing,
 ) (values []record, last string, _ error) {

@@ -76,7 +76,7 @@ func (c *Catalogue) checkCollisions(ctx context.Context) error {
 // nameOfCopy returns the whole name, with the number of the database, of the copy of a key.
 func nameOfCopy(key string) string { return head.Prefix(0) + longname.Name(key, nil) }
 
-// readCopied is readPlain for the second phase.
+// readCopied is readBatch for the second phase.
 func (c *Catalogue) readCopied(ctx context.Context, after string) (values []record, last string, _ error) {
 	span := replication.Span{After: after, Limit: replication.MaxSpan}
 	page, err := c.cfg.Coordinator.ListStored(ctx, span, replication.LevelQuorum)

@@ -79,11 +79,6 @@ func (c *Catalogue) BeginWrite(ctx context.Context, key string, l level) (_ int,
 			return number, w, store.WithoutEffect(err)
 		}
 	}
-	return c.beginWriteIn(ctx, number, l)
-}
-
-// beginWriteIn is BeginWrite for any key of a database that is not pending.
-func (c *Catalogue) beginWriteIn(ctx context.Context, number int, l level) (_ int, w PlainWrite, _ error) {
 	if number == head.None || c.store.HasHead(number) {
 		return number, w, nil
 	}

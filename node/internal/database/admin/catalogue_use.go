@@ -37,7 +37,10 @@ func (c *Catalogue) use(ctx context.Context, number int, l level, wanted creatio
 	_, err, _ = c.firstUses.Do(fmt.Sprint(number, wanted), func() (any, error) {
 		return nil, c.createForClients(number, wanted)
 	})
-	return c.noteRefusal(err)
+	if errors.Is(err, errkind.ErrSharedKeys) {
+		c.hasRefusedZero.Store(true) // the status then reports that database 0 is shared
+	}
+	return err
 }
 
 // PrepareWrite must precede each HTTP write on a node with Config.MayBeAbsent. It creates the database of key, unless

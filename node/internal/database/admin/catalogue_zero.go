@@ -58,14 +58,6 @@ func (c *Catalogue) chooseHiding(ctx context.Context, number int) (head.Hiding, 
 	return head.HideNothing, c.checkShared(ctx, 0, replication.LevelQuorum, head.HideNothing)
 }
 
-// noteRefusal makes the status report a shared database 0 if err, which a client gets, is that refusal.
-func (c *Catalogue) noteRefusal(err error) error {
-	if errors.Is(err, errkind.ErrSharedKeys) {
-		c.hasRefusedZero.Store(true)
-	}
-	return err
-}
-
 // IsSharedMark reports whether a record states that database 0 is shared.
 func IsSharedMark(r record) bool { return r.Key == SharedMarkKey && string(r.Value) == markShared }
 
