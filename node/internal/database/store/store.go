@@ -86,11 +86,7 @@ func (s *Store) localHeads(yield func(int, replication.Meta) bool) {
 
 // LocalRecords yields this node's records with a prefix, including tombstones.
 func (s *Store) LocalRecords(prefix string) iter.Seq2[string, replication.Meta] {
-	return recordsOf(s.cfg.Replica.Store, prefix)
-}
-
-func recordsOf(store replication.Store, prefix string) iter.Seq2[string, replication.Meta] {
-	return RecordsIn(store, replication.Span{Prefix: prefix})
+	return RecordsIn(s.cfg.Replica.Store, replication.Span{Prefix: prefix})
 }
 
 // RecordsIn yields the records of a span, and ignores its limit.

@@ -11,7 +11,7 @@ func HasOnlyEmptyHeads(store replication.Store) bool {
 	if first, err := store.Range(replication.Span{Limit: 1}); err != nil || len(first.Entries) > 0 {
 		return false // that range omits internal keys
 	}
-	for key := range recordsOf(store, replication.InternalPrefix) {
+	for key := range RecordsIn(store, replication.Span{Prefix: replication.InternalPrefix}) {
 		r, err := store.Get(key)
 		if err != nil || !IsEmptyHead(r) {
 			return false
