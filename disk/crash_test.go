@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -335,7 +336,7 @@ func (m *machine) doStep(s step) error {
 // applies to a key that is overwritten, a key that is deleted and dropped, and a key that is alone
 // in its directory.
 func isUnwritable(name string) bool {
-	dir, _ := splitPath(keyPath("last"))
+	dir := path.Dir(keyPath("last"))
 	return name == keyPath("Dd") || name == keyPath("b") || name == dir
 }
 

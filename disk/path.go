@@ -129,11 +129,3 @@ func joinPath(dir, name string) string {
 	}
 	return dir + "/" + name
 }
-
-// splitPath is the reverse of joinPath.
-func splitPath(path string) (dir, name string) {
-	if dir, name, found := strings.CutLast(path, "/"); found {
-		return dir, name
-	}
-	return topDir, path
-}

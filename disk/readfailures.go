@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"sync"
 	"syscall"
 	"time"
@@ -160,9 +161,8 @@ func (s *Store) handleReadFailure(e index.Entry, cause error) error {
 	if !e.Damaged && !isCorruption(cause) {
 		since, first := s.readFailures.add(e.Key, cause)
 		if first {
-			dir, _ := splitPath(keyPath(e.Key))
 			s.logger.Warn("cannot read some records; retrying, and fetching them from other nodes",
-				"directory", dir, "error", causeOf(cause))
+				"directory", path.Dir(keyPath(e.Key)), "error", causeOf(cause))
 		}
 		if time.Since(since) < damageAfter {
 			return fmt.Errorf("%w: %w", replication.ErrTemporarilyUnreadable, cause)
