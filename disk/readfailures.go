@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -145,14 +146,13 @@ func causeOf(err error) string {
 // isCorruption reports whether a read error means that the data is missing or corrupt, as opposed
 // to an I/O error.
 func isCorruption(err error) bool {
-	for _, known := range []error{
-		ErrBadContent, errMismatch, fs.ErrNotExist, journal.ErrDamaged, journal.ErrRemoved, io.EOF, io.ErrUnexpectedEOF,
-	} {
-		if errors.Is(err, known) {
-			return true
-		}
-	}
-	return false
+	return isAnyOf(err,
+		ErrBadContent, errMismatch, fs.ErrNotExist, journal.ErrDamaged, journal.ErrRemoved, io.EOF, io.ErrUnexpectedEOF)
+}
+
+// isAnyOf is errors.Is for several targets.
+func isAnyOf(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
 // handleReadFailure records that the record of e cannot be read because of cause, and returns the

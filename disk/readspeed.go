@@ -134,10 +134,8 @@ func (s *Store) runProbes() {
 		case <-s.stop:
 			return
 		}
-		select {
-		case <-time.After(verdictTime):
+		if s.pause(verdictTime) {
 			s.isFast.Store(false)
-		case <-s.stop:
 		}
 	}
 }
