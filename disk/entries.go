@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/protocol7/snakes/disk/journal"
 	"github.com/protocol7/snakes/replication"
@@ -74,14 +75,13 @@ func encodeDrop(key string, v version.Version) []byte {
 	return append(b, key...)
 }
 
-func decodeDots(b []byte) (versions []version.Version, err error) {
-	for ; len(b) > 0 && err == nil; b = b[min(version.Size, len(b)):] {
-		var v version.Version
-		v, err = version.Decode(b)
+func decodeDots(b []byte) (versions []version.Version, _ error) {
+	for encoded := range slices.Chunk(b, version.Size) {
+		v, err := version.Decode(encoded)
+		if err != nil {
+			return nil, fmt.Errorf("%w: dots: %w", ErrBadContent, err)
+		}
 		versions = append(versions, v)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: dots: %w", ErrBadContent, err)
 	}
 	return versions, nil
 }

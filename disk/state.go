@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // LoadState returns the data that the last successful SaveState stored under name. If a later
@@ -66,11 +67,8 @@ func (s *Store) useState(verb, name string, use func(file string) error) error {
 }
 
 func validateName(name string) error {
-	ok := 1 <= len(name) && len(name) <= 64
-	for _, c := range []byte(name) {
-		ok = ok && ('a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-')
-	}
-	if !ok {
+	const allowed = "abcdefghijklmnopqrstuvwxyz0123456789-"
+	if name == "" || len(name) > 64 || strings.Trim(name, allowed) != "" {
 		return fmt.Errorf("name %.80q: %w", name, fs.ErrInvalid)
 	}
 	return nil

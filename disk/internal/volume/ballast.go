@@ -116,8 +116,7 @@ func (v *Volume) RestoreBallast() error {
 	}
 	if err != nil {
 		v.DiscardFile(name)
-		var unsure syncError
-		if errors.As(err, &unsure) && IsFull(err) {
+		if unsure, ok := errors.AsType[syncError](err); ok && IsFull(err) {
 			err = unsure.error
 		}
 		return v.HandleError(err)
