@@ -113,14 +113,10 @@ func decodeCell(b []byte) cell {
 	_ = b[cellHeadSize-1]
 	return cell{
 		version: version.Version{
-			Timestamp: version.Timestamp{
-				Wall:    int64(binary.LittleEndian.Uint64(b)),
-				Logical: binary.LittleEndian.Uint32(b[40:]),
-			},
-			Dot: version.Dot{
-				Origin:  binary.LittleEndian.Uint64(b[8:]),
-				Counter: binary.LittleEndian.Uint64(b[16:]),
-			},
+			Wall:    int64(binary.LittleEndian.Uint64(b)),
+			Logical: binary.LittleEndian.Uint32(b[40:]),
+			Origin:  binary.LittleEndian.Uint64(b[8:]),
+			Counter: binary.LittleEndian.Uint64(b[16:]),
 		},
 		size:    int64(binary.LittleEndian.Uint64(b[24:])),
 		at:      shortPosition{binary.LittleEndian.Uint32(b[32:]), binary.LittleEndian.Uint32(b[36:])},
