@@ -252,7 +252,7 @@ func (c *Catalogue) readReadable(ctx context.Context, number int, keys []string)
 	return records, nil
 }
 
-// concurrently returns the result of run for each item. The transactions of the calls share their rounds.
+// concurrently returns the result of run for each item.
 func concurrently[T any](items []T, run func(T) replication.Result) []replication.Result {
 	results := make([]replication.Result, len(items))
 	var running sync.WaitGroup

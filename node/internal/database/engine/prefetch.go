@@ -48,7 +48,7 @@ type KeyList []string
 // KnownKeys implements KeySource.
 func (l KeyList) KnownKeys() []string { return l }
 
-// LocalRecord is round.LocalRecord, except that it may abort the transaction with a miss, and may omit a flushed value.
+// readLocal is round.readLocal, except that it may abort the transaction with a miss, and may omit a flushed value.
 func (tx *Tx) readLocal(key string) (record, bool) {
 	r := tx.round
 	if r.isDirect {
