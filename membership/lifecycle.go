@@ -117,9 +117,7 @@ func (m *Membership) runPublisher(ctx context.Context, broadcast func(timeout ti
 			return
 		case <-m.publishSignal:
 		}
-		m.mu.Lock()
-		at := m.self.At
-		m.mu.Unlock()
+		at := m.ownInfo().At
 		if at == sent || m.exit.isExiting.Load() {
 			continue
 		}
