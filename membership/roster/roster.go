@@ -44,13 +44,7 @@ func (r Roster) IsZero() bool { return r.Cluster == "" }
 
 // Members returns the ids that were added and not removed, in ascending order.
 func (r Roster) Members() []string {
-	members := make([]string, 0, len(r.Added))
-	for _, id := range r.Added {
-		if !r.HasRemoved(id) {
-			members = append(members, id)
-		}
-	}
-	return members
+	return slices.DeleteFunc(append([]string{}, r.Added...), r.HasRemoved)
 }
 
 // Has reports whether id is a member.
