@@ -17,13 +17,8 @@ type keyLock struct {
 	users int           // goroutines that hold or wait for the key; the last one removes the lock
 }
 
-// Lock blocks until it has locked key. If ctx is done first, it returns the error of ctx.
-func (m *KeyMutex) Lock(ctx context.Context, key string) (unlock func(), err error) {
-	return m.LockBefore(ctx, key, time.Time{})
-}
-
-// LockBefore is like Lock, but also fails at deadline unless that is zero. It allocates no timer if
-// the key is unlocked.
+// LockBefore blocks until it has locked key. If ctx is done or deadline passes first, it returns the
+// error of ctx or context.DeadlineExceeded. It allocates no timer if the key is unlocked.
 func (m *KeyMutex) LockBefore(ctx context.Context, key string, deadline time.Time) (unlock func(), err error) {
 	m.mu.Lock()
 	if m.locks == nil {
@@ -39,11 +34,8 @@ func (m *KeyMutex) LockBefore(ctx context.Context, key string, deadline time.Tim
 	l.users++
 	m.mu.Unlock()
 	if isTaken {
-		if !deadline.IsZero() {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithDeadline(ctx, deadline)
-			defer cancel()
-		}
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
 		select {
 		case <-l.free:
 		case <-ctx.Done():
