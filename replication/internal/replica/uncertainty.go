@@ -138,17 +138,11 @@ func (t *ClusterTime) SetMemberClocks(self string, clocks map[string]ClockRange)
 	}
 }
 
-// uncertainty returns how far the clocks of the members may be behind and ahead of this node's
-// cluster time. Both are at most ExpiryMargin, which is also the result without a measurement.
+// nowWithUncertainty returns the result of Now, and how far the clocks of the members may be behind
+// and ahead of it. Both are at most ExpiryMargin, which is also the result without a measurement.
 //
 // An old measurement still bounds ahead, so that a partitioned node can serve values until shortly
 // before they expire. It does not bound behind, because deleting a value early cannot be undone.
-func (t *ClusterTime) uncertainty() (behind, ahead time.Duration) {
-	_, behind, ahead = t.nowWithUncertainty()
-	return behind, ahead
-}
-
-// nowWithUncertainty returns the results of Now and uncertainty for the same moment.
 func (t *ClusterTime) nowWithUncertainty() (now time.Time, behind, ahead time.Duration) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
