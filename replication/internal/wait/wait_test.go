@@ -38,3 +38,19 @@ func TestUntilEndsWithAnError(t *testing.T) {
 		}
 	})
 }
+
+func TestLockBeforeFailsAtTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m KeyMutex
+		unlock, _ := m.TryLock("k")
+		deadline := time.Now().Add(time.Second)
+		_, err := m.LockBefore(t.Context(), "k", deadline)
+		if !errors.Is(err, context.DeadlineExceeded) || !time.Now().Equal(deadline) {
+			t.Errorf("got %v at %v, want %v at %v", err, time.Now(), context.DeadlineExceeded, deadline)
+		}
+		unlock()
+		if _, isLocked := m.TryLock("k"); !isLocked {
+			t.Error("the key is still locked after its holder has unlocked it")
+		}
+	})
+}
