@@ -56,7 +56,7 @@ func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 	t.Helper()
 	var backend access.Backend = n.replication // unlike the router, it works before the node is ready
 	if number := head.NumberOf(key); number != head.None && n.databases.Store.HasHead(number) {
-		backend = n.router
+		backend = n.router()
 	}
 	receipt, err := backend.Write(t.Context(), replication.Write{Key: key, Value: []byte(value), ContentType: web.PlainText})
 	if err != nil {

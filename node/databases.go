@@ -18,7 +18,7 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// createDatabases creates the databases, and the router through which clients reach all keys.
+// createDatabases creates the databases.
 func (n *Node) createDatabases() error {
 	listed, _ := admin.ParseList(n.cfg.AtomicDatabases) // Validate has checked it
 	n.hasSlowSyncs = n.store.HasSlowSyncs
@@ -55,8 +55,12 @@ func (n *Node) createDatabases() error {
 			ViewOf:        n.viewOf,
 		},
 	})
-	n.router = router.Router{Backend: n.replication, Databases: n.databases}
 	return n.databases.Catalogue.LoadPristine(n.store.Seen().Missing(new(seen.Set)) == 0)
+}
+
+// router returns the coordinator through which clients reach all keys.
+func (n *Node) router() router.Router {
+	return router.Router{Backend: n.replication, Databases: n.databases}
 }
 
 // mayMissCreation implements admin.Config.MayMiss.

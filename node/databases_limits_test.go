@@ -131,7 +131,7 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 		c.Retry("setrange value 999999 v", "1000000")
 		hash := c.DoRetrying("script", "load", "redis.call('incr', 'runs') while true do redis.call('get', 'value') end")
 		reply := c.DoRetrying("evalsha", hash, "0")
-		reported := n.rejections.Recent()
+		reported := n.status.RedisRejections()
 		if len(reported) != 1 || reported[0].Feature != resp.LargeTransactions.String() {
 			t.Fatalf("got the rejections %+v", reported)
 		}
@@ -302,7 +302,7 @@ func TestScriptsAboveTheLimitsAreReported(t *testing.T) {
 		isReported := func(r client.RedisRejection) bool {
 			return r.Command == name && r.Feature == resp.LargeTransactions.String()
 		}
-		if got := n.rejections.Recent(); !slices.ContainsFunc(got, isReported) {
+		if got := n.status.RedisRejections(); !slices.ContainsFunc(got, isReported) {
 			t.Errorf("got the rejections %+v, want one for %s", got, name)
 		}
 	}

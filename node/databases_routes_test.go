@@ -257,7 +257,7 @@ func TestMeasuringCollectionsDoesNotReadOtherRecords(t *testing.T) {
 	finder := sizes.Finder{Store: store}
 	countReads := func() int {
 		t.Helper()
-		page, _, err := r.router.List(t.Context(), replication.Span{Prefix: "9/", Limit: 1000}, replication.LevelQuorum)
+		page, _, err := r.router().List(t.Context(), replication.Span{Prefix: "9/", Limit: 1000}, replication.LevelQuorum)
 		store.reads = 0
 		finder.Correct(page.Keys)
 		if err != nil || len(page.Keys) != 301 || page.Keys[300].Size < 20_000 {

@@ -41,7 +41,7 @@ func TestKeysOfADatabaseAreReachableOverHTTPButNotFromDatabaseZero(t *testing.T)
 	c.Want("mget n m", "[6 1]")
 	wantHTTP("DELETE", "/9/m", "", "204")
 	c.Want("mset p1 1 p2 2", "OK")
-	deleted, _, err := b.router.DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "9/p"})
+	deleted, _, err := b.router().DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "9/p"})
 	if err != nil || deleted.Keys != 2 {
 		t.Errorf("delete by prefix: got %+v, %v", deleted, err)
 	}
