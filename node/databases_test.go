@@ -280,7 +280,7 @@ func TestAThousandIdleWorkersWriteNothing(t *testing.T) {
 		workers[i] = b.DialDatabase(t)
 	}
 	written := func() [2]int64 {
-		return [2]int64{a.store.BytesWritten() + b.store.BytesWritten(), int64(a.syncs.Load() + b.syncs.Load())}
+		return [2]int64{a.store.BytesWritten() + b.store.BytesWritten(), int64(a.metrics.SyncCount() + b.metrics.SyncCount())}
 	}
 	// The first cycles may overlap with the writes that have created the database.
 	nodetest.Await(t, "a cycle of timeouts without a write", func() bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/protocol7/snakes/node/token"
@@ -56,6 +57,13 @@ func New(version string) *Metrics {
 
 // ObserveSync records the duration of a journal sync. It implements disk.Config.Synced.
 func (m *Metrics) ObserveSync(took time.Duration) { m.syncs.Observe(took.Seconds()) }
+
+// SyncCount returns the number of calls of ObserveSync.
+func (m *Metrics) SyncCount() uint64 {
+	var syncs dto.Metric
+	_ = m.syncs.Write(&syncs) // it never fails for a histogram
+	return syncs.GetHistogram().GetSampleCount()
+}
 
 // Write writes all metrics in the Prometheus text format. If gathering or encoding them fails, it
 // writes nothing.
