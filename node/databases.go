@@ -109,16 +109,7 @@ func (n *Node) databaseHealth() []dbhealth.Record {
 func (n *Node) readDatabaseStats(viewer token.Grant) (all []metrics.DatabaseStats) {
 	used := n.databases.Engine.Stats()
 	for _, health := range dbhealth.Visible(viewer, n.databaseHealth()) {
-		stats := used[health.Number]
-		all = append(all, metrics.DatabaseStats{
-			Health:       health,
-			Transactions: stats.Transactions,
-			Commits:      stats.Commits,
-			Forwarded:    stats.Forwarded,
-			DirectReads:  stats.DirectReads,
-			Redelivered:  stats.Redelivered,
-			Waiters:      stats.Waiters,
-		})
+		all = append(all, metrics.DatabaseStats{Stats: used[health.Number], Health: health})
 	}
 	return all
 }

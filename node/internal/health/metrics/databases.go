@@ -4,22 +4,19 @@ import (
 	"strconv"
 
 	"github.com/protocol7/snakes/node/internal/database/dbhealth"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/token"
 )
 
 // DatabaseStats are the counters and the health of one database on this node.
 type DatabaseStats struct {
-	Transactions, Commits uint64
-	Forwarded             uint64
-	DirectReads           uint64
-	Redelivered           uint64
-	Waiters               int64
-	Health                dbhealth.Record
+	engine.Stats
+	Health dbhealth.Record
 }
 
 // databaseTotals are the sums for the databases that share a label.
 type databaseTotals struct {
-	DatabaseStats
+	engine.Stats
 	suspect, unavailable, stalled float64
 }
 
