@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 )
 
 const (
@@ -70,7 +72,7 @@ type response struct {
 func (e *Elector) HandleMessage(ctx context.Context, message []byte) ([]byte, error) {
 	var req request
 	if err := json.Unmarshal(message, &req); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrBadMessage, err)
+		return nil, fmt.Errorf("%w: %w: %w", errkind.ErrBadMessage, ErrBadMessage, err)
 	}
 	res, err := e.respond(ctx, req)
 	if err != nil {
