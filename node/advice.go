@@ -108,12 +108,9 @@ func (n *Node) sharedFlags() (flags string) {
 // newAdvisor returns the component that warns of problems in the setup of this node.
 func (n *Node) newAdvisor() *advice.Advisor {
 	return &advice.Advisor{
-		Name:             addresses.ShortenName(n.cfg.Name),
-		Address:          n.Address,
-		Snapshot:         n.membership.Snapshot,
-		Settings:         n.settings,
-		CheckMemory:      n.checkReplicaMemory,
-		LinkProblems:     n.links.Problems,
-		ReliesOnOwnClock: n.reliesOnOwnClock,
+		Name:     addresses.ShortenName(n.cfg.Name),
+		Address:  n.Address,
+		Settings: n.settings,
+		Status:   n.status,
 	}
 }

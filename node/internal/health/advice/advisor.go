@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/credentials"
+	"github.com/protocol7/snakes/node/internal/health/status"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/replication"
@@ -61,13 +62,9 @@ type Advisor struct {
 	// Name is the name that the operator has given the node, or "".
 	Name     string
 	Address  func() string
-	Snapshot func() *membership.Snapshot
 	Settings Settings
-	// CheckMemory returns an error if the node is a replica with too little memory.
-	CheckMemory  func() error
-	LinkProblems func() []client.LinkProblem
-	// ReliesOnOwnClock reports whether values expire by a clock that is not synchronised.
-	ReliesOnOwnClock func() bool
+	// Status must have its CheckMemory, even if the node is not a replica.
+	Status *status.Reporter
 }
 
 // Run logs warnings about common setup problems until ctx is done.
@@ -77,7 +74,7 @@ func (a *Advisor) Run(ctx context.Context, logger hclog.Logger) {
 	checks := 0
 	isClockLogged := false
 	for sleep.For(ctx, adviceInterval) == nil {
-		if !isClockLogged && a.ReliesOnOwnClock() {
+		if !isClockLogged && a.Status.ClockUnsynchronised() {
 			logger.Info("this machine's clock is not synchronised: " + verdict.ClockRisk)
 			isClockLogged = true
 		}
@@ -99,15 +96,15 @@ func (a *Advisor) Run(ctx context.Context, logger hclog.Logger) {
 
 // Current returns the most important warning about the cluster's setup, or "".
 func (a *Advisor) Current() string {
-	if err := a.CheckMemory(); err != nil {
+	if err := a.Status.CheckMemory(); err != nil {
 		return err.Error()
 	}
-	s := a.Snapshot()
+	s := a.Status.Cluster.Snapshot()
 	if missing := missingQuorum(s); missing != nil {
 		return fmt.Sprintf("reads and writes need %d of %d members; waiting for %s",
 			missing.Need, missing.Known, strings.Join(missing.Receipt.Missing, ", "))
 	}
-	for _, link := range a.LinkProblems() {
+	for _, link := range a.Status.LinkProblems() {
 		if link.Back == client.CauseSilent || link.Back == client.CauseRefused || link.Back == client.CauseNoRoute {
 			return membership.UnreachableError(link.Name, a.Address()).Error()
 		}
