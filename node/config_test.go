@@ -93,6 +93,20 @@ func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
 	}
 }
 
+func TestValidateListsTheProblemsOfScheduledBackups(t *testing.T) {
+	for want, cfg := range map[string]Config{
+		"^--backup-interval, --backup-keep and --backup-recipient require --backup-to$": {BackupKeep: 2},
+		"^--backup-to: .+\n--backup-interval 1ms must be at least 1s\n--backup-keep -1 must be at least 1\n--backup-recipient .+$": {
+			BackupTo: "ftp://backups", BackupInterval: time.Millisecond, BackupKeep: -1, BackupRecipients: []string{"nobody"},
+		},
+		"^<nil>$": {BackupTo: "backups", BackupInterval: time.Second, BackupKeep: 1},
+	} {
+		if err := cfg.Validate(); !regexp.MustCompile(want).MatchString(fmt.Sprint(err)) {
+			t.Errorf("got %v, want a match of %q", err, want)
+		}
+	}
+}
+
 func TestAddressesThatFitEachOtherAreTaken(t *testing.T) {
 	for _, cfg := range []Config{
 		{Bind: "[::1]", Join: []string{"[::1]:9000"}},

@@ -66,6 +66,24 @@ func TestThePageIsWholeWithoutAScript(t *testing.T) {
 	}
 }
 
+func TestPagesRejectUnknownParameters(t *testing.T) {
+	n := threeMembers().start(t)
+	for path, known := range map[string]string{
+		"": "key", "live": "", "databases": "", "clients": "", "events": "level", "keys": "db, prefix, after, flat",
+		"new": "prefix", "file": "etag, key", "value": "etag, offset, key", "delete": "etag, from, key",
+		"forget": "member", "drain": "member", assets["page.css"].name: "",
+	} {
+		want := `Unknown parameter "x" for GET on this path.`
+		if known != "" {
+			want = strings.TrimSuffix(want, ".") + "; supported parameters: " + known + "."
+		}
+		a := n.Request("GET", "/-/ui/"+path+"?x=1", "")
+		if got := a.Problem(t)["detail"]; a.StatusCode != 400 || got != want {
+			t.Errorf("%q: got %d and %q, want 400 and %q", path, a.StatusCode, got, want)
+		}
+	}
+}
+
 // This test renders every part of the overview for a node with a long history.
 func TestALargeClusterFitsOnThePage(t *testing.T) {
 	node := threeMembers()
