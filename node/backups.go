@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -19,24 +18,17 @@ const (
 	DefaultBackupKeep     = 7
 )
 
-// backupProblems validates the settings of scheduled backups.
-func (c Config) backupProblems() (problems []string) {
-	if c.BackupTo == "" && (c.BackupInterval != 0 || c.BackupKeep != 0 || len(c.BackupRecipients) > 0) {
-		problems = append(problems, "--backup-interval, --backup-keep and --backup-recipient require --backup-to")
-	}
-	if err := backupstore.Validate(c.BackupTo); err != nil {
-		problems = append(problems, fmt.Sprintf("--backup-to: %v", err))
-	}
-	if c.BackupInterval != 0 && c.BackupInterval < time.Second {
-		problems = append(problems, fmt.Sprintf("--backup-interval %v must be at least 1s", c.BackupInterval))
-	}
-	if c.BackupKeep < 0 {
-		problems = append(problems, fmt.Sprintf("--backup-keep %d must be at least 1", c.BackupKeep))
-	}
-	if _, err := backupstore.ParseRecipients(c.BackupRecipients); err != nil {
-		problems = append(problems, fmt.Sprintf("--backup-recipient %v", err))
-	}
-	return problems
+// checkBackups calls addIf for each rule about the settings of scheduled backups.
+func (c Config) checkBackups(addIf func(isBroken bool, format string, args ...any)) {
+	addIf(c.BackupTo == "" && (c.BackupInterval != 0 || c.BackupKeep != 0 || len(c.BackupRecipients) > 0),
+		"--backup-interval, --backup-keep and --backup-recipient require --backup-to")
+	err := backupstore.Validate(c.BackupTo)
+	addIf(err != nil, "--backup-to: %v", err)
+	addIf(c.BackupInterval != 0 && c.BackupInterval < time.Second,
+		"--backup-interval %v must be at least 1s", c.BackupInterval)
+	addIf(c.BackupKeep < 0, "--backup-keep %d must be at least 1", c.BackupKeep)
+	_, err = backupstore.ParseRecipients(c.BackupRecipients)
+	addIf(err != nil, "--backup-recipient %v", err)
 }
 
 func (c Config) backupRecipients() backupstore.Recipients {
