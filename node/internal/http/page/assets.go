@@ -57,10 +57,7 @@ var assets = func() map[string]asset {
 func build() string { return assets["page.css"].name + assets["page.js"].name }
 
 // serveAsset serves an asset, which clients may cache forever.
-func serveAsset(w *web.Response, r *http.Request) error {
-	if _, err := web.ParseQuery(r); err != nil {
-		return err
-	}
+func serveAsset(w *web.Response, r *http.Request, _ map[string]string) error {
 	name := strings.TrimPrefix(web.Path(r), api.PagePath)
 	for _, a := range assets {
 		if a.name == name {

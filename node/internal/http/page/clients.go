@@ -30,10 +30,7 @@ type clientList struct {
 
 // showClients serves the usage per token, and the Redis connections. All sources filter by
 // the user's grant.
-func (p *Page) showClients(w *web.Response, r *http.Request) error {
-	if _, err := web.ParseQuery(r); err != nil {
-		return err
-	}
+func (p *Page) showClients(w *web.Response, r *http.Request, _ map[string]string) error {
 	applications := p.api.Metrics.Applications
 	list := clientList{
 		dialog: p.newDialog(w, sectionClients, "Clients"), Now: time.Now(), HasTokens: p.api.LookupToken != nil,

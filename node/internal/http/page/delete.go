@@ -21,8 +21,8 @@ func parseOrigin(from, key string) position {
 }
 
 // showDeletePrompt serves the confirmation prompt for deleting a key.
-func (p *Page) showDeletePrompt(w *web.Response, r *http.Request) error {
-	key, parameters, err := parseKeyQuery(r, "etag", "from")
+func (p *Page) showDeletePrompt(w *web.Response, r *http.Request, parameters map[string]string) error {
+	key, err := parseKey(parameters["key"])
 	if err != nil {
 		return err
 	}
@@ -49,11 +49,7 @@ func (p *Page) showDeletePrompt(w *web.Response, r *http.Request) error {
 }
 
 // deleteValue deletes a value if it has not changed since the user saw it, and returns to the list.
-func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
-	fields, err := p.api.ReadForm(w, r, maxForm)
-	if err != nil {
-		return err
-	}
+func (p *Page) deleteValue(w *web.Response, r *http.Request, fields url.Values) error {
 	key, err := parseKey(fields.Get("key"))
 	if err != nil {
 		return err

@@ -24,11 +24,7 @@ type eventList struct {
 }
 
 // showEvents serves the events of this node. With level=warn, it omits those of level info.
-func (p *Page) showEvents(w *web.Response, r *http.Request) error {
-	parameters, err := web.ParseQuery(r, "level")
-	if err != nil {
-		return err
-	}
+func (p *Page) showEvents(w *web.Response, r *http.Request, parameters map[string]string) error {
 	list := eventList{
 		dialog: p.newDialog(w, sectionEvents, "Events"),
 		Now:    time.Now(),

@@ -13,8 +13,8 @@ import (
 
 // serveFile serves a value for image elements and for downloads. The headers keep browsers from
 // showing it as a page or running it.
-func (p *Page) serveFile(w *web.Response, r *http.Request) error {
-	key, _, err := parseKeyQuery(r, "etag")
+func (p *Page) serveFile(w *web.Response, r *http.Request, parameters map[string]string) error {
+	key, err := parseKey(parameters["key"])
 	if err != nil {
 		return err
 	}

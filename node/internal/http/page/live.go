@@ -56,10 +56,7 @@ type liveUpdate struct {
 }
 
 // streamUpdates sends updates to an open page as long as it is open.
-func (p *Page) streamUpdates(w *web.Response, r *http.Request) error {
-	if _, err := web.ParseQuery(r); err != nil {
-		return err
-	}
+func (p *Page) streamUpdates(w *web.Response, r *http.Request, _ map[string]string) error {
 	s, ctx, done := w.Stream(r)
 	defer done()
 	if r.Method == http.MethodHead {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
@@ -81,11 +82,7 @@ func (p *Page) findOperation(r *http.Request, id string) (name string, o operati
 }
 
 // showPrompt serves the confirmation prompt for an operation.
-func (p *Page) showPrompt(w *web.Response, r *http.Request) error {
-	parameters, err := web.ParseQuery(r, "member")
-	if err != nil {
-		return err
-	}
+func (p *Page) showPrompt(w *web.Response, r *http.Request, parameters map[string]string) error {
 	name, o, m := p.findOperation(r, parameters["member"])
 	question := o.ask(m)
 	if name != "forget" { // the overview of another node may have linked here
@@ -107,11 +104,7 @@ func (p *Page) showPrompt(w *web.Response, r *http.Request) error {
 }
 
 // runOperation runs an operation. The guard has already authorized the request.
-func (p *Page) runOperation(w *web.Response, r *http.Request) error {
-	fields, err := p.api.ReadForm(w, r, maxForm)
-	if err != nil {
-		return err
-	}
+func (p *Page) runOperation(w *web.Response, r *http.Request, fields url.Values) error {
 	if err := p.api.CheckNodeID(fields.Get("node")); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package page
 import (
 	"bytes"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -14,39 +15,56 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// Routes registers the routes of the web UI. Changing a value requires the same role as a PUT of
-// its key.
+// A queryHandler serves a GET with the parameters of its query, and a formHandler a POST with the fields of its form.
+type (
+	queryHandler func(w *web.Response, r *http.Request, parameters map[string]string) error
+	formHandler  func(w *web.Response, r *http.Request, fields url.Values) error
+)
+
+// Routes registers the routes of the web UI, each with its allowed parameters or the size limit of its form.
+// Changing a value requires the same role as a PUT of its key.
 func (p *Page) Routes(route web.HandleFunc) {
-	get := func(role token.Role, path string, h web.Handler) {
-		route(path, role, h, http.MethodGet, http.MethodHead)
+	get := func(role token.Role, path string, h queryHandler, allowed ...string) {
+		route(path, role, func(w *web.Response, r *http.Request) error {
+			parameters, err := web.ParseQuery(r, allowed...)
+			if err != nil {
+				return err
+			}
+			return h(w, r, parameters)
+		}, http.MethodGet, http.MethodHead)
 	}
-	get(token.Monitor, strings.TrimSuffix(api.PagePath, "/"), p.showPage)
-	get(token.Monitor, sectionOverview, p.showPage)
+	post := func(role token.Role, path string, h formHandler, limit int64) {
+		route(path, role, func(w *web.Response, r *http.Request) error {
+			fields, err := p.api.ReadForm(w, r, limit)
+			if err != nil {
+				return err
+			}
+			return h(w, r, fields)
+		}, http.MethodPost)
+	}
+	get(token.Monitor, strings.TrimSuffix(api.PagePath, "/"), p.showPage, "key")
+	get(token.Monitor, sectionOverview, p.showPage, "key")
 	get(token.Monitor, api.LivePath, p.streamUpdates)
 	get(token.Monitor, sectionDatabases, p.showDatabases)
 	get(token.Monitor, sectionClients, p.showClients)
-	get(token.Monitor, sectionEvents, p.showEvents)
-	get(token.Read, keysPath, p.showKeys)
-	get(token.Read, newPath, p.showNewKey)
-	get(token.Read, filePath, p.serveFile)
-	get(token.Read, editPath, p.showValue)
-	route(editPath, token.Write, p.submitValue, http.MethodPost)
-	get(token.Read, deletePath, p.showDeletePrompt)
-	route(deletePath, token.Write, p.deleteValue, http.MethodPost)
+	get(token.Monitor, sectionEvents, p.showEvents, "level")
+	get(token.Read, keysPath, p.showKeys, "db", "prefix", "after", "flat")
+	get(token.Read, newPath, p.showNewKey, "prefix")
+	get(token.Read, filePath, p.serveFile, "etag", "key")
+	get(token.Read, editPath, p.showValue, "etag", "offset", "key")
+	post(token.Write, editPath, p.submitValue, maxDraft)
+	get(token.Read, deletePath, p.showDeletePrompt, "etag", "from", "key")
+	post(token.Write, deletePath, p.deleteValue, maxForm)
 	for _, name := range operationNames {
-		get(token.Monitor, api.PagePath+name, p.showPrompt)
-		route(api.PagePath+name, token.Admin, p.runOperation, http.MethodPost)
+		get(token.Monitor, api.PagePath+name, p.showPrompt, "member")
+		post(token.Admin, api.PagePath+name, p.runOperation, maxForm)
 	}
 	get(token.None, api.PagePath+"{asset}", serveAsset) // the page that asks for a token needs them too
 }
 
 // showPage serves the overview. If it has to look up a key, everything above the result is sent
 // first, so that an unresponsive member delays only the result.
-func (p *Page) showPage(w *web.Response, r *http.Request) error {
-	parameters, err := web.ParseQuery(r, "key")
-	if err != nil {
-		return err
-	}
+func (p *Page) showPage(w *web.Response, r *http.Request, parameters map[string]string) error {
 	var findKey func() lookup
 	if key, found := parameters["key"]; found {
 		findKey = func() lookup { return p.inspectKey(w, r, key) }
