@@ -46,7 +46,7 @@ func (c *Conn) HasHungUp() bool {
 	if c.tracked == nil {
 		return hasHungUp(c.Conn)
 	}
-	return c.tracked.limiter.HasHungUp(c.tracked.Conn)
+	return c.tracked.HasHungUp()
 }
 
 // IsAboveLimit reports whether the connection was accepted above the limit. The server must then
