@@ -13,7 +13,6 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -54,7 +53,7 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 		found := client.Conflict{Key: c.Key, Lost: c.Count, Since: c.Since.Truncate(time.Millisecond)}
 		body.Conflicts[i] = conflict{found, nameOf(c.Key)}
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(body))
+	return w.SendJSON(http.StatusOK, body)
 }
 
 // getConflict responds with all values of a key as JSON or, given an etag parameter, with one
@@ -75,7 +74,7 @@ func (a *API) getConflict(w *web.Response, r *http.Request, args arguments) erro
 			return err
 		}
 		w.Set("Etag", body.ETag)
-		return w.Send(http.StatusOK, "application/json", wire.EncodeLine(body))
+		return w.SendJSON(http.StatusOK, body)
 	})
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -119,7 +118,7 @@ func (a *API) listDatabases(w *web.Response, r *http.Request, _ arguments) error
 		}
 		list.Databases = addHealth(list.Databases, RestrictView(a.Status.View(), w.Grant).DatabaseHealth)
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(list))
+	return w.SendJSON(http.StatusOK, list)
 }
 
 // addHealth adds this node's warnings and its pending databases to the committed states of the databases.
@@ -197,7 +196,7 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	if args.hasAny("copy") {
 		database.Warning = strings.Join(a.describeUncopied(), "\n")
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(database))
+	return w.SendJSON(http.StatusOK, database)
 }
 
 // describeUncopied returns a sentence for each reason why Redis clients may miss keys after the copy into database 0.
@@ -267,7 +266,7 @@ func (a *API) checkDatabase(w *web.Response, r *http.Request, args arguments) er
 	}
 	fields := []any{"database", number, "repair", repair, "corrupt_keys", report.CorruptKeys}
 	a.EventLog.Info("database checked", requestlog.AppendTokenName(fields, w.Grant)...)
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(result))
+	return w.SendJSON(http.StatusOK, result)
 }
 
 func (a *API) acceptDatabase(w *web.Response, r *http.Request, _ arguments) error {

@@ -11,7 +11,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -46,7 +45,7 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 		body.Marker = done.After + "," + a.markers.Text(done.Began)
 	}
 	a.recordDeletion(w, r, args, body)
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(body))
+	return w.SendJSON(http.StatusOK, body)
 }
 
 // openDeletion is an unfinished bulk deletion, which the client continues by sending marker.

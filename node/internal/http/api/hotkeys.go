@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/protocol7/snakes/node/client"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 )
 
@@ -13,5 +12,5 @@ func (a *API) HotKeys(limit int) []client.HotKey { return a.policy.HotKeys(limit
 
 func (a *API) getHotKeys(w *web.Response, _ *http.Request, _ arguments) error {
 	keys := append([]client.HotKey{}, a.HotKeys(client.MaxHotKeys)...) // not null in JSON
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(client.HotKeys{Keys: keys}))
+	return w.SendJSON(http.StatusOK, client.HotKeys{Keys: keys})
 }

@@ -79,7 +79,7 @@ func (a *API) acquireLock(w *web.Response, r *http.Request, args arguments) erro
 	case err != nil:
 		return err
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(encodeGrant(grant, received)))
+	return w.SendJSON(http.StatusOK, encodeGrant(grant, received))
 }
 
 // sendLockEvent ignores errors, because net/http cancels the request after a failed write.
@@ -111,7 +111,7 @@ func (a *API) renewLock(w *web.Response, r *http.Request, args arguments) error 
 		return err
 	}
 	grant := encodeGrant(lockqueue.Grant{Place: s.Place, Start: received}, received)
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(grant))
+	return w.SendJSON(http.StatusOK, grant)
 }
 
 func (a *API) releaseLock(w *web.Response, r *http.Request, args arguments) error {
@@ -152,7 +152,7 @@ func (a *API) getLock(w *web.Response, r *http.Request, args arguments) error {
 	if h := s.Holder; h != nil {
 		status = lockStatus{Held: true, Token: s.Token, Host: h.Host, PID: h.PID, Purpose: h.Purpose, Since: h.Since}
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(status))
+	return w.SendJSON(http.StatusOK, status)
 }
 
 // parseClaim validates an acquisition.

@@ -15,7 +15,6 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/verdict"
@@ -42,7 +41,7 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 	if a.MayChangeCluster(r) { // only administrators need to know the path
 		view.Disk.Directory = a.Status.Directory
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(view))
+	return w.SendJSON(http.StatusOK, view)
 }
 
 // relayMembers responds with the view of the known node that advertises address.
@@ -58,7 +57,7 @@ func (a *API) relayMembers(w *web.Response, r *http.Request, address string) err
 			continue
 		}
 		if view, err := a.FetchView(ctx, m.ID); err == nil { // a replaced node may have had the same address
-			return w.Send(http.StatusOK, "application/json", wire.EncodeLine(RestrictView(view, a.policy.Grant)))
+			return w.SendJSON(http.StatusOK, RestrictView(view, a.policy.Grant))
 		}
 	}
 	return errkind.Errorf(membership.ErrUnknownMember, "This node reaches no node of its cluster at %q.",

@@ -6,7 +6,6 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/verdict"
 )
@@ -45,8 +44,7 @@ func (a *API) CheckNodeID(id string) error {
 
 // sendAccepted responds with 202 for an operation that continues in the background.
 func (a *API) sendAccepted(w *web.Response, detail string) error {
-	return w.Send(http.StatusAccepted, "application/json",
-		wire.EncodeLine(client.Accepted{ID: a.Self, Name: a.Name(), Detail: detail}))
+	return w.SendJSON(http.StatusAccepted, client.Accepted{ID: a.Self, Name: a.Name(), Detail: detail})
 }
 
 func (a *API) drainNode(w *web.Response, r *http.Request, _ arguments) error {

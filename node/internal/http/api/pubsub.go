@@ -9,7 +9,6 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
 	"github.com/protocol7/snakes/node/token"
@@ -73,7 +72,7 @@ func (a *API) publish(w *web.Response, r *http.Request, args arguments) error {
 	if err != nil {
 		return err
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(published{receivers}))
+	return w.SendJSON(http.StatusOK, published{receivers})
 }
 
 // parseSubscription returns the channel or pattern of a request.

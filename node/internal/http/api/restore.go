@@ -12,7 +12,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/service/restore"
 	"github.com/protocol7/snakes/node/token"
@@ -49,7 +48,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		return err
 	}
 	a.recordRestore(w, restored, options.Scope)
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(restored))
+	return w.SendJSON(http.StatusOK, restored)
 }
 
 func (a *API) restoreTarget() restore.Target {

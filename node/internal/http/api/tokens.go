@@ -6,7 +6,6 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
-	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -94,7 +93,7 @@ func (a *API) listTokens(w *web.Response, r *http.Request, _ arguments) error {
 	if err != nil {
 		return err
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(client.TokenList{Tokens: tokens}))
+	return w.SendJSON(http.StatusOK, client.TokenList{Tokens: tokens})
 }
 
 func (a *API) createToken(w *web.Response, r *http.Request, args arguments) error {
@@ -118,7 +117,7 @@ func (a *API) createToken(w *web.Response, r *http.Request, args arguments) erro
 	}
 	a.logTokenChange(w, "token created", created.StoredToken)
 	w.Header().Set("Cache-Control", "no-store")
-	return w.Send(http.StatusCreated, "application/json", wire.EncodeLine(created))
+	return w.SendJSON(http.StatusCreated, created)
 }
 
 // selectedToken returns the values of tokenSelection.
@@ -146,7 +145,7 @@ func (a *API) updateToken(w *web.Response, r *http.Request, args arguments) erro
 	for _, t := range updated.Tokens {
 		a.logTokenChange(w, "token updated", t, "max_size", cmp.Or(t.Attributes["max-size"], "none"))
 	}
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(updated))
+	return w.SendJSON(http.StatusOK, updated)
 }
 
 func (a *API) revokeToken(w *web.Response, r *http.Request, args arguments) error {
@@ -159,7 +158,7 @@ func (a *API) revokeToken(w *web.Response, r *http.Request, args arguments) erro
 		return err
 	}
 	a.logTokenChange(w, "token revoked", revoked.StoredToken)
-	return w.Send(http.StatusOK, "application/json", wire.EncodeLine(revoked))
+	return w.SendJSON(http.StatusOK, revoked)
 }
 
 // logTokenChange records an event. The field "token" hides it from other applications.

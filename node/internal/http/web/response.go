@@ -114,6 +114,11 @@ func (w *Response) Send(status int, contentType string, body []byte) error {
 	return nil
 }
 
+// SendJSON is Send for a body that is v as one line of JSON.
+func (w *Response) SendJSON(status int, v any) error {
+	return w.Send(status, "application/json", wire.EncodeLine(v))
+}
+
 // SetAcks sets the header that reports how many replicas responded. It does nothing for the zero
 // Receipt.
 func (w *Response) SetAcks(r replication.Receipt) {
