@@ -34,7 +34,7 @@ type conflict struct {
 }
 
 func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) error {
-	after, _ := args.lookup("after")
+	after := args.get("after")
 	limit, err := parseLimit(args)
 	if err != nil {
 		return err

@@ -59,15 +59,13 @@ type openDeletion struct {
 // deletes a single key, which is counted but not logged.
 func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, done client.PrefixDeleted) {
 	keys := done.Deleted
-	marker, _ := args.lookup("marker")
-	if before := a.openDeletion.Load(); before != nil && before.marker == marker {
+	if before := a.openDeletion.Load(); before != nil && before.marker == args.get("marker") {
 		keys += before.keys
 	}
 	if done.Marker != "" {
 		a.openDeletion.Store(&openDeletion{done.Marker, keys})
 	}
 	if keys > 1 || keys == 1 && done.Marker == "" {
-		_, all := args.lookup("all")
 		address := r.RemoteAddr
 		if client := r.Header.Get("X-Forwarded-For"); client != "" { // unverified, so it is logged as an addition
 			address += " for " + errkind.Truncate(client)
@@ -78,7 +76,7 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		if prefix, err := parseKeyPrefix(args); err == nil && head.NumberOf(prefix) != head.None {
 			where = []any{"db", head.NumberOf(prefix)}
 		}
-		requestlog.LogDeletion(a.EventLog, keys, all, grant, address, where...)
+		requestlog.LogDeletion(a.EventLog, keys, args.hasAny("all"), grant, address, where...)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 // event if that ID is missing or comes from another process. Unless follow=0, it continues with new
 // events.
 func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error {
-	follow, _ := args.lookup("follow")
+	follow := args.get("follow")
 	if follow != "" && follow != "0" && follow != "1" {
 		return errkind.Errorf(errkind.ErrBadParameter, "follow must be 0 (return past events only) or 1, not %q.",
 			errkind.Truncate(follow))

@@ -179,11 +179,10 @@ func (a *API) parseClaim(r *http.Request, args arguments, received time.Time) (c
 // parseLockClient returns the ID and the description of a future holder.
 func parseLockClient(r *http.Request, args arguments) (h lockstate.Holder, err error) {
 	address, _, _ := net.SplitHostPort(r.RemoteAddr) // only informational
-	host, _ := args.lookup("host")
-	pid, _ := args.lookup("pid")
+	pid := args.get("pid")
 	number, err := strconv.ParseUint(cmp.Or(pid, "0"), 10, 31)
-	h = lockstate.Holder{ID: rand.Text(), Host: cmp.Or(host, address), PID: int(number)}
-	h.Purpose, _ = args.lookup("purpose")
+	h = lockstate.Holder{ID: rand.Text(), Host: cmp.Or(args.get("host"), address), PID: int(number)}
+	h.Purpose = args.get("purpose")
 	switch {
 	case err != nil:
 		err = errkind.Errorf(errkind.ErrBadParameter, "pid must be a process ID, not %q.", errkind.Truncate(pid))
@@ -196,7 +195,7 @@ func parseLockClient(r *http.Request, args arguments) (h lockstate.Holder, err e
 }
 
 func parseHolder(args arguments) (string, error) {
-	id, _ := args.lookup("holder")
+	id := args.get("holder")
 	if !holderPattern.MatchString(id) {
 		return "", errkind.Errorf(errkind.ErrBadParameter,
 			"holder must be a random ID of 20 to 128 ASCII characters, not %q. To renew or release a lock, "+

@@ -74,7 +74,7 @@ func (a *API) leaveCluster(w *web.Response, r *http.Request, _ arguments) error 
 }
 
 func (a *API) repairNode(w *web.Response, r *http.Request, args arguments) error {
-	if accepted, _ := args.lookup("accept-loss"); accepted != "1" {
+	if args.get("accept-loss") != "1" {
 		return errkind.Errorf(errkind.ErrBadParameter,
 			"A repair requires ?accept-loss=1. This node then counts as synced once it has the data of the live "+
 				"members, and data that only other members had is lost. "+

@@ -66,7 +66,7 @@ func snapshotRoute(name, profile, summary string) Route {
 }
 
 func (a *API) getCPUProfile(w *web.Response, r *http.Request, args arguments) error {
-	text, _ := args.lookup("seconds")
+	text := args.get("seconds")
 	seconds, err := strconv.Atoi(cmp.Or(text, defaultProfileSeconds))
 	if err != nil || seconds < 1 || seconds > maxProfileSeconds {
 		return errkind.Errorf(errkind.ErrBadParameter, "seconds must be an integer from 1 to %d, not %q.",

@@ -60,7 +60,7 @@ type message struct {
 }
 
 func (a *API) publish(w *web.Response, r *http.Request, args arguments) error {
-	channel, _ := args.lookup("channel")
+	channel := args.get("channel")
 	if channel == "" {
 		return errkind.Errorf(errkind.ErrBadParameter, "channel is required, as in /-/publish?channel=news.")
 	}
@@ -77,8 +77,8 @@ func (a *API) publish(w *web.Response, r *http.Request, args arguments) error {
 
 // parseSubscription returns the channel or pattern of a request.
 func parseSubscription(args arguments) (pubsub.Kind, string, error) {
-	channel, _ := args.lookup("channel")
-	pattern, _ := args.lookup("pattern")
+	channel := args.get("channel")
+	pattern := args.get("pattern")
 	switch {
 	case (channel == "") == (pattern == ""):
 		return 0, "", errkind.Errorf(errkind.ErrBadParameter,

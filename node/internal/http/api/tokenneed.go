@@ -36,8 +36,7 @@ func (a *API) isBelowMajority(args arguments, name string) bool {
 
 // isPlainWrite reports whether a request writes a key regardless of its current value.
 func (r *Route) isPlainWrite(request *http.Request, args arguments) bool {
-	ttl, _ := args.lookup("ttl")
 	isKeyRoute := r.Path == web.KeyPath || r.Path == valuePath
 	isConditional := request.Header[ifMatch.Name] != nil || request.Header[ifNoneMatch.Name] != nil
-	return isKeyRoute && !isConditional && ttl != keep && !args.hasAny("add", "value", "ID")
+	return isKeyRoute && !isConditional && args.get("ttl") != keep && !args.hasAny("add", "value", "ID")
 }

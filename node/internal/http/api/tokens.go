@@ -136,8 +136,7 @@ func (a *API) updateToken(w *web.Response, r *http.Request, args arguments) erro
 	if err != nil {
 		return err
 	}
-	change := client.TokenUpdate{Force: args.hasAny("force")}
-	change.MaxSize, _ = args.lookup("max-size")
+	change := client.TokenUpdate{MaxSize: args.get("max-size"), Force: args.hasAny("force")}
 	updated, err := a.Tokens.Resize(r.Context(), name, id, change)
 	if err != nil {
 		return err

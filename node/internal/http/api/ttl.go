@@ -52,8 +52,7 @@ func (a *API) parseEnds(args arguments) (int64, error) {
 	if !hasEnds {
 		return 0, nil
 	}
-	_, hasTTL := args.lookup("ttl")
-	if _, renews := args.lookup("value"); hasTTL || renews {
+	if args.hasAny("ttl", "value") {
 		return 0, errkind.Errorf(errkind.ErrBadParameter, "ends cannot be combined with ttl or value=keep.")
 	}
 	latest, err := a.Coordinator.ExpiryAfter(client.MaxTTL)
