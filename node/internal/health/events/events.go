@@ -3,6 +3,7 @@ package events
 import (
 	"fmt"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -43,12 +44,7 @@ func New() *Log { return &Log{changed: make(chan struct{})} }
 func (l *Log) After(number uint64) (events []Event, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i, _ := slices.BinarySearchFunc(l.kept, number, func(e Event, number uint64) int {
-		if e.Number <= number {
-			return -1
-		}
-		return 1
-	})
+	i := sort.Search(len(l.kept), func(i int) bool { return l.kept[i].Number > number })
 	return slices.Clone(l.kept[i:]), l.changed
 }
 
