@@ -105,3 +105,20 @@ func TestApplicationSeriesAreBounded(t *testing.T) {
 		t.Errorf("got %d requests in total, want %d", got, count)
 	}
 }
+
+func TestRedisLookupsAreCountedByResult(t *testing.T) {
+	m := New("")
+	m.NewCommands(nil).CountLookups(3, 2)
+	var text strings.Builder
+	if err := m.Write(&text); err != nil {
+		t.Fatal(err)
+	}
+	const want = `# HELP snakes_redis_lookups_total Keys that Redis commands read, by whether they existed.
+# TYPE snakes_redis_lookups_total counter
+snakes_redis_lookups_total{result="hit"} 3
+snakes_redis_lookups_total{result="miss"} 2
+`
+	if !strings.Contains(text.String(), want) {
+		t.Errorf("got %s, want it to contain %s", &text, want)
+	}
+}

@@ -43,12 +43,6 @@ func (m *Metrics) NewCommands(names []string) *Commands {
 	}
 	c.byName[other] = new(commandCounters)
 	m.registry.MustRegister(collector(c.write), durations)
-	for result, count := range map[string]*atomic.Uint64{"hit": &c.hits, "miss": &c.misses} {
-		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "snakes_redis_lookups_total", Help: "Keys that Redis commands read, by whether they existed.",
-			ConstLabels: prometheus.Labels{"result": result},
-		}, func() float64 { return float64(count.Load()) }))
-	}
 	return c
 }
 

@@ -110,4 +110,7 @@ func (c *Commands) write(w metricWriter) {
 	const help = "Reads and writes of keys that lacked a quorum, space or capacity, or hit an internal error."
 	w.writeCounter("redis_failures_total", help, c.reads.failed.Load(), "kind", "read")
 	w.writeCounter("redis_failures_total", help, c.writes.failed.Load(), "kind", "write")
+	const lookups = "Keys that Redis commands read, by whether they existed."
+	w.writeCounter("redis_lookups_total", lookups, c.hits.Load(), "result", "hit")
+	w.writeCounter("redis_lookups_total", lookups, c.misses.Load(), "result", "miss")
 }
