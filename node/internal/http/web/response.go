@@ -93,6 +93,9 @@ func (w *Response) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// BodyBytes returns how many bytes of the body have been written.
+func (w *Response) BodyBytes() int64 { return w.bytes }
+
 // Unwrap returns the underlying writer, for http.ResponseController.
 func (w *Response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
