@@ -109,16 +109,17 @@ type Progress struct {
 	Rounds func() uint64 // number of periodic membership rounds
 }
 
-// feedWatchdog calls feed several times per timeout until ctx is done, but only while the journal
-// and the membership make progress. If either hangs, the node is useless and must be restarted.
+// FeedWatchdog feeds the watchdog several times per timeout until ctx is done, but only while the journal
+// and the membership make progress. If either hangs, the node is useless and must be restarted. It returns
+// immediately if there is no watchdog.
 //
 // A disk that is full or returns errors does not count as hung. A restart would not help, and the
 // node can still serve reads.
-func (p Progress) feedWatchdog(ctx context.Context, timeout time.Duration, feed func()) {
-	for {
+func (n *Notifier) FeedWatchdog(ctx context.Context, p Progress) {
+	for n.watchdog > 0 {
 		syncs := p.Syncs()
 		rounds := p.Rounds()
-		if sleep.For(ctx, timeout/watchdogFraction) != nil {
+		if sleep.For(ctx, n.watchdog/watchdogFraction) != nil {
 			return
 		}
 		if p.Syncs() == syncs {
@@ -129,15 +130,7 @@ func (p Progress) feedWatchdog(ctx context.Context, timeout time.Duration, feed 
 				return
 			}
 		}
-		feed()
-	}
-}
-
-// FeedWatchdog feeds the watchdog while p shows progress, until ctx is done. It returns immediately if there is
-// no watchdog.
-func (n *Notifier) FeedWatchdog(ctx context.Context, p Progress) {
-	if n.watchdog > 0 {
-		p.feedWatchdog(ctx, n.watchdog, func() { n.Notify("WATCHDOG=1") })
+		n.Notify("WATCHDOG=1")
 	}
 }
 

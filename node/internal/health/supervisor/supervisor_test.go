@@ -43,13 +43,15 @@ func TestWatchdogIsFedByProgressAlone(t *testing.T) {
 					return nil
 				}
 				last, longest, times := began, time.Duration(0), 0
-				Progress{since(row.syncs), probe, since(row.rounds)}.feedWatchdog(ctx, patience, func() {
+				feed := func(string) error {
 					if ctx.Err() != nil {
-						return // the hang is over
+						return nil // the hang is over
 					}
 					longest, last = max(longest, time.Since(last)), time.Now()
 					times++
-				})
+					return nil
+				}
+				New(feed, patience, nil).FeedWatchdog(ctx, Progress{since(row.syncs), probe, since(row.rounds)})
 				if longest = max(longest, time.Since(last)); row.fed && longest >= patience {
 					t.Errorf("once not fed for %v, want it within %v always", longest, patience)
 				}
