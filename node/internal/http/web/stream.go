@@ -40,7 +40,7 @@ func (s *Streams) Disconnect() {
 	s.untilEnd, s.endAll = context.WithCancel(s.untilClose)
 }
 
-// OnDisconnect arranges for f to be called at the next End or Close, unless stop is called first.
+// OnDisconnect arranges for f to be called at the next Disconnect or Close, unless stop is called first.
 func (s *Streams) OnDisconnect(f func()) (stop func() bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
