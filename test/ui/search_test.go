@@ -29,7 +29,8 @@ func (b *tab) awaitTrue(expression string) {
 	cluster.Await(b.t, patience, expression, func() error {
 		isTrue, err := try(b, chromedp.Evaluate[bool](expression))
 		if err == nil && !isTrue {
-			err = fmt.Errorf("it is false on a page with the text %q", eval[string](b, textOf("main")))
+			text, _ := try(b, chromedp.Evaluate[string](textOf("main"))) // it fails while the page is being replaced
+			err = fmt.Errorf("it is false on a page with the text %q", text)
 		}
 		return err
 	})
