@@ -5,10 +5,10 @@
 //
 // [Run] runs clients through all servers, in rounds. In each round they read, write, delete and
 // watch the same few keys, with plain and conditional writes. Some keys mix plain writes with
-// increments and other updates. After the clients have stopped, every key is read once more, and
-// package history looks for results that no correct cluster returns. Two more kinds of clients run
-// across all rounds. One kind competes for a lock. The other writes a ledger, whose keys show
-// whether old acknowledged writes still exist.
+// increments and other updates, and one key is only incremented. After the clients have stopped,
+// every key is read once more, and package history looks for results that no correct cluster
+// returns. Two more kinds of clients run across all rounds. One kind competes for a lock. The other
+// writes a ledger, whose keys show whether old acknowledged writes still exist.
 //
 // Each server also has a publisher of numbered messages and a subscriber. While a subscriber stays
 // connected, it must receive the messages of each publisher once, in order and without gaps.

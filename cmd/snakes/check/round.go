@@ -60,6 +60,7 @@ func (r *run) runRound(ctx context.Context, n int) {
 	}
 	load := &history.Clients{
 		History: h, Nodes: r.endpoints, Prefix: prefix, Plain: plain, Mixed: mixed, Seed: rand.Uint64(),
+		HasCounter:  true,
 		RedisPrefix: r.RedisPrefix,
 		Rest:        func(_ *rand.Rand, o history.Operation) time.Duration { return r.restAfter(o) },
 	}

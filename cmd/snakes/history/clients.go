@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,9 @@ type Clients struct {
 	// per node. A repeated letter is chosen more often. Clients with the same list use the same
 	// setting at the same time, because ordering bugs need contention.
 	Plain, Mixed string
+	// HasCounter adds a client per node that only increments one key over HTTP. On a mixed key, the
+	// next write usually hides an increment that was applied twice.
+	HasCounter bool
 	// Each is the number of clients with Plain settings per node; 0 means 2.
 	Each int
 	// Broad, unless 0, is the number of keys per setting. A few keys still get a quarter of the
@@ -70,15 +74,14 @@ func (c *Clients) Pending() int { return int(c.pending.Load()) }
 func (c *Clients) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.end = cancel
+	lists := append(slices.Repeat([]string{c.Plain}, cmp.Or(c.Each, plainPerNode)), c.Mixed)
+	if c.HasCounter {
+		lists = append(lists, "i")
+	}
 	id := 0
 	for node := range c.Nodes {
-		plain := cmp.Or(c.Each, plainPerNode)
-		for i := range plain + 1 {
+		for _, letters := range lists {
 			client := id
-			letters := c.Plain
-			if i == plain {
-				letters = c.Mixed
-			}
 			c.work.Go(func() { c.runClient(ctx, client, node, letters) })
 			id++
 		}
@@ -156,6 +159,9 @@ func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operatio
 	if s.Redis {
 		return c.doRedis(o, s.Counts, random)
 	}
+	if s.Counts {
+		return overHTTP(Add, "?add=1")(c, o)
+	}
 	var query string
 	var header http.Header
 	n := random.IntN(40)
@@ -216,7 +222,7 @@ func (c *Clients) doRedis(o Operation, counts bool, random *rand.Rand) Operation
 func (c *Clients) drawKey(letter string, random *rand.Rand) string {
 	number := random.IntN(keysPerSetting)
 	if Settings[letter].Counts {
-		return c.Prefix + counted
+		return c.Prefix + letter + counted
 	}
 	if c.Broad > 0 {
 		letter = "any" + letter // see sizeOf

@@ -68,6 +68,8 @@ func (s Setting) String() string {
 		return "plain writes mixed with updates"
 	case s.Redis:
 		return "Redis commands"
+	case s.Counts:
+		return "increments over HTTP"
 	}
 	name := func(parameter, query string) string {
 		if query == "" {
@@ -87,6 +89,7 @@ var Settings = map[string]Setting{
 	"o": {Letter: "o", R: "?r=1", W: "?w=1"},
 	"s": {Letter: "s", Quorate: true, Redis: true},
 	"n": {Letter: "n", Quorate: true, Redis: true, Counts: true},
+	"i": {Letter: "i", Quorate: true, Counts: true},
 	"m": {Letter: "m", Quorate: true, Mixed: true},
 }
 
