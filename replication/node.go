@@ -78,7 +78,7 @@ func (n *Node) Await(ctx context.Context, key string, level Level, writes []vers
 			return true
 		}
 		current, err := n.Replica.Store.Lookup(key)
-		return err == nil && current.Version.Compare(v) >= 0
+		return err == nil && (current.Version.Compare(v) >= 0 || current.Version.IsSameWrite(v))
 	}
 	began := time.Now()
 	return wait.Until(ctx, func() (bool, error) {
@@ -87,11 +87,18 @@ func (n *Node) Await(ctx context.Context, key string, level Level, writes []vers
 			return false, ErrBehind
 		}
 		missing := slices.IndexFunc(writes, func(v version.Version) bool { return !hasArrived(v) })
-		if missing >= 0 && (view.Alone || time.Since(began) >= arrivalTime) {
-			// Only an exchange that finished at least an interval after began is certain to have
-			// started after the write.
-			return false, n.Monitor.Unseen(writes[missing], began.Add(repair.Interval))
+		if missing < 0 {
+			return true, nil
 		}
-		return missing < 0, nil
+		isWriteBack := writes[missing].IsWriteBack()
+		mayArrive := !view.Alone && !(isWriteBack && view.ShouldAskMajority())
+		if mayArrive && time.Since(began) < arrivalTime {
+			return false, nil
+		}
+		// Only an exchange that finished at least an interval after began is certain to have
+		// started after the write.
+		unseen := n.Monitor.Unseen(writes[missing], began.Add(repair.Interval))
+		unseen.AskMajority = isWriteBack && !unseen.Lost && view.CanReadMajority()
+		return false, unseen
 	})
 }

@@ -201,3 +201,52 @@ func TestASessionReadsNothingOlderThanItsOwn(t *testing.T) {
 		})
 	}
 }
+
+func TestAwaitLeavesAnUnseenWriteBackToAMajority(t *testing.T) {
+	const wait = 3 * time.Second
+	writeBack := at(60)
+	writeBack.Timestamp = version.WriteBackAt(writeBack.Wall, version.ByClient)
+	fillDisk := func(cl cluster) {
+		cl["b"].members.changeMember("b", func(m *replication.Member) { m.Disk = replication.DiskFull })
+	}
+	for name, row := range map[string]struct {
+		write       version.Version
+		fault       func(cl cluster)
+		askMajority bool
+		after       time.Duration
+	}{
+		"full disk":              {writeBack, fillDisk, true, 0},
+		"full disk, plain write": {at(60), fillDisk, false, wait},
+		"unreachable member":     {writeBack, func(cl cluster) { cl.cut("a") }, true, wait},
+		"no majority":            {writeBack, func(cl cluster) { cl.cut("b") }, false, 0},
+		"another cluster":        {writeBack, func(cluster) {}, false, wait},
+	} {
+		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+			cl.run(t)
+			time.Sleep(5 * time.Second)
+			row.fault(cl)
+			time.Sleep(5 * time.Second)
+			began := time.Now()
+			err := cl["b"].Await(t.Context(), "9/k", replication.LevelOne, []version.Version{row.write})
+			took := time.Since(began).Truncate(time.Second)
+			unseen, ok := errors.AsType[*replication.UnseenError](err)
+			if !ok || unseen.AskMajority != row.askMajority || took != row.after {
+				t.Errorf("got %#v after %v, want AskMajority=%t after %v", err, took, row.askMajority, row.after)
+			}
+		})
+	}
+}
+
+// Two nodes have written one commit back, and the node with the higher dot is gone.
+func TestAwaitAcceptsAnotherWriteBackOfTheSameCommit(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		stored := at(-9)
+		stored.Timestamp = version.WriteBackAt(stored.Wall, version.ByClient)
+		cl.put(t, "abc", record("9/k", "v", stored))
+		named := stored
+		named.Origin++
+		if err := cl["b"].Await(t.Context(), "9/k", replication.LevelOne, []version.Version{named}); err != nil {
+			t.Error(err)
+		}
+	})
+}

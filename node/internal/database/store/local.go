@@ -63,7 +63,7 @@ type LocalView struct {
 func (s *Store) View(number int) (LocalView, bool) {
 	local, _ := s.SharedHead(number)
 	view, ok := s.viewOf(number, local)
-	return view, ok && !shouldAskMajority(s.cfg.Replica.Members.View())
+	return view, ok && !s.cfg.Replica.Members.View().ShouldAskMajority()
 }
 
 // viewOf returns the view for the result of SharedHead, or false if the database is not known to be ready.
@@ -104,16 +104,6 @@ func (v LocalView) Resolve(
 	return r, !collection.IsPaged(r.ContentType) // the records of its pages may be from different commits
 }
 
-// shouldAskMajority reports whether this node's disk rejects the writes of other members, while a majority could serve
-// the current values. Its records then stay stale for as long as the disk is full or broken.
-func shouldAskMajority(view *replication.View) bool {
-	if len(view.Others) == 0 || view.SelfIndex < 0 || view.Members[view.SelfIndex].Disk == "" {
-		return false
-	}
-	canRead := func(i int) bool { return view.Members[i].Live && view.Members[i].Synced }
-	return view.Members[view.SelfIndex].Disk.WriteError(false) != nil && view.HasMajority(canRead)
-}
-
 // ReadPolicy is the scope of a client. See access.Policy.
 type ReadPolicy interface {
 	CheckRead(key string) error
@@ -127,7 +117,7 @@ type ReadPolicy interface {
 // expire, or is outside the scope of policy.
 func (s *Store) ReadLocal(key string, policy ReadPolicy) (_ replication.Record, ok bool) {
 	members := s.cfg.Replica.Members.View()
-	if policy.CheckRead(key) != nil || !members.ServesOne || shouldAskMajority(members) {
+	if policy.CheckRead(key) != nil || !members.ServesOne || members.ShouldAskMajority() {
 		return replication.Record{}, false
 	}
 	began := s.cfg.Replica.Instant()

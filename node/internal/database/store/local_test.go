@@ -56,30 +56,3 @@ func TestALocalReadChoosesACommittedValue(t *testing.T) {
 		}
 	}
 }
-
-func TestLocalReadsUseAMajorityWhileTheDiskRejectsWrites(t *testing.T) {
-	up := replication.Member{Live: true, Synced: true}
-	for name, row := range map[string]struct {
-		disk   replication.Disk
-		others []replication.Member
-		want   bool
-	}{
-		"healthy":           {"", []replication.Member{up, up}, false},
-		"full disk":         {replication.DiskFull, []replication.Member{up, up}, true},
-		"failed disk":       {replication.DiskFailed, []replication.Member{up, {}}, true},
-		"full index":        {replication.MemoryFull, []replication.Member{up, up}, false},
-		"no majority":       {replication.DiskFull, []replication.Member{{}, {}}, false},
-		"peer catching up":  {replication.DiskFull, []replication.Member{{Live: true}, {}}, false},
-		"without any peers": {replication.DiskFull, nil, false},
-	} {
-		view := replication.View{Self: "a", Rosters: [][]string{nil}}
-		view.Members = append([]replication.Member{{Live: true, Synced: true, Disk: row.disk}}, row.others...)
-		for i := range view.Members {
-			view.Members[i].ID = string(rune('a' + i))
-			view.Rosters[0] = append(view.Rosters[0], view.Members[i].ID)
-		}
-		if got := shouldAskMajority(replication.NewView(view, nil)); got != row.want {
-			t.Errorf("%s: got %t, want %t", name, got, row.want)
-		}
-	}
-}

@@ -25,8 +25,7 @@ type listQuery struct {
 }
 
 func parseListQuery(args arguments) (q listQuery, err error) {
-	q = listQuery{withValues: args.hasAny("values")}
-	q.level, q.writes = resolvePlaceholders(args.level, args.seen)
+	q = listQuery{level: args.level, writes: args.seen, withValues: args.hasAny("values")}
 	q.span.Prefix, err = parseKeyPrefix(args)
 	if err != nil {
 		return q, err
@@ -55,7 +54,7 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 		return err
 	}
 	if q.writes != nil {
-		if err := a.awaitWrites(r.Context(), "", q.level, q.writes); err != nil {
+		if q.level, err = a.awaitWrites(r.Context(), "", q.level, q.writes); err != nil {
 			return err
 		}
 	}

@@ -33,21 +33,31 @@ func parseSeen(_, text string, into *arguments) error {
 	return nil
 }
 
-// resolvePlaceholders returns the level and the writes for a read that must reflect writes. No node ever sees a
-// placeholder version, but it belongs to a commit, which every read at a majority reflects.
-func resolvePlaceholders(level replication.Level, writes []version.Version) (replication.Level, []version.Version) {
-	if !slices.ContainsFunc(writes, engine.IsPlaceholder) {
-		return level, writes
+// awaitWrites waits until this node has seen the writes, and returns the level at which a read reflects them. The error
+// is meant for the client.
+//
+// A write in a database belongs to a commit, which every read at a majority reflects. That read replaces the wait for a
+// placeholder version, which no node ever sees, and for write-backs that do not reach this node.
+func (a *API) awaitWrites(
+	ctx context.Context, key string, level replication.Level, writes []version.Version,
+) (replication.Level, error) {
+	leaveToMajority := func(isCommitted func(version.Version) bool) {
+		if level == replication.LevelOne && slices.ContainsFunc(writes, isCommitted) {
+			level = replication.LevelQuorum
+		}
+		writes = slices.DeleteFunc(slices.Clone(writes), isCommitted)
 	}
-	if level == replication.LevelOne {
-		level = replication.LevelQuorum
+	leaveToMajority(engine.IsPlaceholder)
+	err := a.Coordinator.Await(ctx, key, level, writes)
+	if unseen, ok := errors.AsType[*replication.UnseenError](err); ok && unseen.AskMajority {
+		leaveToMajority(version.Version.IsWriteBack)
+		err = a.Coordinator.Await(ctx, key, level, writes)
 	}
-	return level, slices.DeleteFunc(slices.Clone(writes), engine.IsPlaceholder)
+	return level, explainUnseen(err)
 }
 
-// awaitWrites waits until this node has seen the writes. The error is meant for the client.
-func (a *API) awaitWrites(ctx context.Context, key string, level replication.Level, writes []version.Version) error {
-	err := a.Coordinator.Await(ctx, key, level, writes)
+// explainUnseen rewords a *replication.UnseenError for the client, and returns other errors unchanged.
+func explainUnseen(err error) error {
 	unseen, ok := errors.AsType[*replication.UnseenError](err)
 	if !ok {
 		return err

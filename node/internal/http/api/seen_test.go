@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -77,5 +78,52 @@ func TestWhatIsNotThereHasTheETagOfItsDelete(t *testing.T) {
 	tag := formatETag(someVersion(7))
 	if a := n.Request("GET", "/foo", "", "If-None-Match", tag); a.StatusCode != 404 || a.Header.Get("ETag") != tag {
 		t.Errorf("got %d with ETag %q, want 404 with %q", a.StatusCode, a.Header.Get("ETag"), tag)
+	}
+}
+
+func TestAReadUsesAMajorityForCommitsThatThisNodeLacks(t *testing.T) {
+	config, coordinator := fakes()
+	plain, stored, unseen, placeholder := someVersion(6), someVersion(7), someVersion(8), someVersion(9)
+	for _, v := range []*version.Version{&stored, &unseen, &placeholder} {
+		v.Timestamp = version.WriteBackAt(v.Wall, version.ByClient)
+	}
+	placeholder.Dot = engine.PlaceholderDot()
+	var level replication.Level
+	var awaited []version.Version
+	coordinator.await = func(_ string, writes []version.Version) error {
+		awaited = writes
+		if slices.Contains(writes, unseen) {
+			return &replication.UnseenError{Version: unseen, AskMajority: true}
+		}
+		return nil
+	}
+	coordinator.get = func(_ string, l replication.Level) (replication.Record, replication.Receipt, error) {
+		level = l
+		return replication.Record{}, replication.Receipt{Acks: 1, N: 1}, nil
+	}
+	coordinator.list = func(_ replication.Span, l replication.Level) (replication.Listing, replication.Receipt, error) {
+		level = l
+		return replication.Listing{}, replication.Receipt{Acks: 1, N: 1}, nil
+	}
+	n := start(t, config)
+	for _, row := range []struct {
+		r       string
+		write   version.Version
+		level   replication.Level
+		awaited []version.Version
+	}{
+		{"1", stored, replication.LevelOne, []version.Version{stored, plain}},
+		{"1", unseen, replication.LevelQuorum, []version.Version{plain}},
+		{"1", placeholder, replication.LevelQuorum, []version.Version{plain}},
+		{"all", unseen, replication.LevelAll, []version.Version{plain}},
+	} {
+		for _, path := range []string{"/foo", "/-/keys"} {
+			target := fmt.Sprintf("%s?r=%s&seen=%v,%v", path, row.r, row.write, plain)
+			a := n.Request("GET", target, "")
+			if a.StatusCode != 200 || level != row.level || !slices.Equal(awaited, row.awaited) {
+				t.Errorf("%s: got %d at level %v after waiting for %v, want 200 at %v after %v",
+					target, a.StatusCode, level, awaited, row.level, row.awaited)
+			}
+		}
 	}
 }
