@@ -42,7 +42,10 @@ func (a *API) awaitWrites(
 	ctx context.Context, key string, level replication.Level, writes []version.Version,
 ) (replication.Level, error) {
 	leaveToMajority := func(isCommitted func(version.Version) bool) {
-		if level == replication.LevelOne && slices.ContainsFunc(writes, isCommitted) {
+		if !slices.ContainsFunc(writes, isCommitted) {
+			return
+		}
+		if level == replication.LevelOne {
 			level = replication.LevelQuorum
 		}
 		writes = slices.DeleteFunc(slices.Clone(writes), isCommitted)
