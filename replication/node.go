@@ -67,7 +67,8 @@ const arrivalTime = 3 * time.Second
 
 // Await waits until this node has seen the given writes, for at most the time that it takes to pull
 // a lost write. After it returns nil, GetWithLocal and ListWithLocal return data that is at least as new as
-// those writes.
+// those writes. It does not wait for a write-back while this node's disk rejects writes and a majority is
+// available; see UnseenError.AskMajority.
 //
 // For a Get, key is the key to read, and a newer record of that key also satisfies a write. For a
 // List, key is empty. The error is that of ctx, an *UnseenError, or ErrBehind if this node cannot

@@ -223,9 +223,9 @@ func TestAwaitLeavesAnUnseenWriteBackToAMajority(t *testing.T) {
 	} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			cl.run(t)
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second) // simulated time, until the nodes have exchanged their seen sets
 			row.fault(cl)
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second) // until they have noticed the fault
 			began := time.Now()
 			err := cl["b"].Await(t.Context(), "9/k", replication.LevelOne, []version.Version{row.write})
 			took := time.Since(began).Truncate(time.Second)

@@ -19,12 +19,16 @@ import (
 // soleMember is the membership and the saved state of a cluster of one node.
 type soleMember struct{}
 
+// View returns a roster whose only member is this node.
 func (soleMember) View() *replication.View {
 	return replication.NewView(replication.View{
 		Self: "a", Cluster: "c", Rosters: [][]string{{"a"}},
 		Members: []replication.Member{{ID: "a", Name: "a", Live: true, Synced: true}},
 	}, nil)
 }
+
+// The other methods have no effect, because the node has no peers and saves no state.
+
 func (soleMember) Failed(string, time.Time, error)  {}
 func (soleMember) Responded(string)                 {}
 func (soleMember) Enroll(string) error              { return nil }
