@@ -218,6 +218,7 @@ func TestAwaitLeavesAnUnseenWriteBackToAMajority(t *testing.T) {
 		"full disk":              {writeBack, fillDisk, true, 0},
 		"full disk, plain write": {at(60), fillDisk, false, wait},
 		"unreachable member":     {writeBack, func(cl cluster) { cl.cut("a") }, true, wait},
+		"unreachable, plain":     {at(60), func(cl cluster) { cl.cut("a") }, false, wait},
 		"no majority":            {writeBack, func(cl cluster) { cl.cut("b") }, false, 0},
 		"another cluster":        {writeBack, func(cluster) {}, false, wait},
 	} {
