@@ -9,7 +9,7 @@ import (
 )
 
 // sourceVersion is the version of this source tree. It equals the first heading of CHANGELOG.md.
-const sourceVersion = "1.15.0"
+const sourceVersion = "1.16.0"
 
 const (
 	modulePath = "github.com/protocol7/snakes"
