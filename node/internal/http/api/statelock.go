@@ -10,6 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/lockkey"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -20,12 +21,8 @@ import (
 // Clients do not renew their locks, so a lock has no TTL. It is stored under a separate key, with
 // the body of LOCK as its value.
 
-const (
-	// stateLockSuffix is appended to the key of a state to form the key of its lock.
-	stateLockSuffix = ".lock"
-	// maxStateLock is the maximum size of a lock in bytes. OpenTofu's locks have a few hundred.
-	maxStateLock = 64 << 10
-)
+// maxStateLock is the maximum size of a lock in bytes. OpenTofu's locks have a few hundred.
+const maxStateLock = 64 << 10
 
 // lockID returns the ID in the JSON of a lock, or "".
 func lockID(text []byte) string {
@@ -103,7 +100,7 @@ func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) erro
 func (a *API) updateLock(
 	w *web.Response, r *http.Request, key string, change func(lock []byte) (next []byte),
 ) (lock []byte, err error) {
-	key += stateLockSuffix
+	key += lockkey.TerraformSuffix
 	_, err = a.limitUpdate(w, r, key, func(ctx context.Context) (replication.Receipt, error) {
 		change := func(current replication.Record) (next replication.Record, write bool) {
 			var before []byte
@@ -113,7 +110,7 @@ func (a *API) updateLock(
 			lock = change(before)
 			return replication.Record{
 				Value:       lock,
-				ContentType: "application/json",
+				ContentType: lockkey.ContentType,
 				Deleted:     lock == nil,
 			}, !bytes.Equal(lock, before)
 		}
@@ -129,7 +126,7 @@ func (a *API) updateLock(
 // check is not atomic with the following write, but the lock can change hands in between only if an
 // operator forces it.
 func (a *API) rejectUnlessHolder(w *web.Response, r *http.Request, key, id string) (rejected bool, err error) {
-	lock, _, err := a.readValue(w, r, key+stateLockSuffix, replication.LevelDefault, nil)
+	lock, _, err := a.readValue(w, r, key+lockkey.TerraformSuffix, replication.LevelDefault, nil)
 	switch {
 	case err != nil && !errors.Is(err, replication.ErrNotFound):
 		return false, err

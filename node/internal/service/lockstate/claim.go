@@ -195,11 +195,7 @@ func ParseAttempt(text []byte) (s State, ok bool) {
 		return s, false
 	}
 	s, err := ParseFor(1, text)
-	if err != nil || s.Holder == nil {
-		return s, false
-	}
-	encoded, _ := s.Encode() // after an error it differs from text
-	return s, bytes.Equal(encoded, text)
+	return s, err == nil && s.Holder != nil && s.encodesTo(text)
 }
 
 // Await sets Awaited on behalf of the direct client whose attempt has failed, if a node may have been

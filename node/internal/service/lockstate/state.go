@@ -74,12 +74,29 @@ func (s *State) isLock(text []byte) bool {
 	if len(s.Places) > 0 {
 		return s.Place == Place{}
 	}
-	if s.Holder != nil || s.Awaited || len(s.Waiting) > 0 || s.Token >= minTimestamp && s.Token < maxTimestamp {
+	if s.Holder != nil || s.Awaited || len(s.Waiting) > 0 || s.hasTimestamp() {
 		return true
 	}
 	// A value such as {"token":482913} is a lock only if it was written with a clock that was never set.
+	return s.encodesTo(text)
+}
+
+func (p *Place) hasTimestamp() bool { return p.Token >= minTimestamp && p.Token < maxTimestamp }
+
+func (s *State) encodesTo(text []byte) bool {
 	encoded, _ := s.Encode() // after an error it differs from text
 	return bytes.Equal(encoded, text)
+}
+
+// IsEncoded reports whether text is exactly the output of Encode for a lock that has a holder or a token from a
+// set clock. It is stricter than Parse, because its callers examine keys that nobody has named as a lock.
+func IsEncoded(text []byte) bool {
+	hasStart := func(start string) bool { return bytes.HasPrefix(text, []byte(start)) }
+	if !slices.ContainsFunc([]string{`{"token":`, `{"awaited":`, `{"places":`}, hasStart) {
+		return false
+	}
+	s, err := Parse(text)
+	return err == nil && (s.isHeld() || s.AllPlaces()[0].hasTimestamp()) && s.encodesTo(text)
 }
 
 // ParseFor parses the value of a lock for the given number of holders. If the lock is
