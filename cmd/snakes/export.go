@@ -33,7 +33,8 @@ one of:
   csv      a table for spreadsheets, escaped so that no value is run as a formula
 
 If the cluster has lost its majority, -r 1 exports what the node at --server has, which may be
-incomplete. A token with a scope exports only the keys in that scope. Both cause a warning.
+incomplete. A token with a scope exports only the keys in that scope. Both cause a warning. Locks
+are skipped, and named on standard error.
 
 With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the
 command instead copies one database to a Redis or Valkey server, with all types and expiry times. It

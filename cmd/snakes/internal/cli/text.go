@@ -58,3 +58,8 @@ func DescribeDatabases(numbers []int, singular, plural string) string {
 	}
 	return fmt.Sprintf("databases %s %s", text.FormatRanges(numbers), plural)
 }
+
+// DescribeSkippedLocks names the locks that a bulk operation has left alone. The keys must be URL-encoded.
+func DescribeSkippedLocks(keys []string) string {
+	return fmt.Sprintf("skipped %s: %s", text.Pluralize(len(keys), "lock"), Printable(strings.Join(keys, ", ")))
+}
