@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/text"
@@ -349,12 +348,6 @@ func rejectRepetition(cmd *cobra.Command, names ...string) {
 		flag := cmd.Flags().Lookup(name)
 		flag.Value = &once{Value: flag.Value}
 	}
-}
-
-// adviseDashes explains a flag error of a command that runs a COMMAND, to which the flag may belong.
-func adviseDashes(cmd *cobra.Command, err error) error {
-	hint := fmt.Sprintf(`Run '%s --help' for usage. Put "--" before a COMMAND that has flags.`, cmd.CommandPath())
-	return cli.NewUsageError(describeFlagError(err), hint)
 }
 
 // formatGivenFlags returns the flags that the user has set, except for the omitted ones, each after a space.
