@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -219,4 +220,43 @@ func TestDeletePrefixConfirmsTheDeletesOfLargeValuesInSteps(t *testing.T) {
 			t.Errorf("got %+v and the error %v after %d repairs, want %d repairs", done, err, repaired.Load(), keys)
 		}
 	})
+}
+
+func TestDeletePrefixYieldsOnlyToOtherClients(t *testing.T) {
+	for name, row := range map[string]struct {
+		latency    time.Duration // of each call to a peer; a batch takes two round trips
+		hasClients bool
+		batches    []int
+		pause      time.Duration
+	}{
+		"alone":            {time.Millisecond, false, []int{100, 200, 400, 800, 999, 501}, 0},
+		"beside clients":   {time.Millisecond, true, slices.Repeat([]int{100}, 30), 6 * time.Millisecond},
+		"over a long link": {10 * time.Millisecond, true, slices.Repeat([]int{100}, 30), 20 * time.Millisecond},
+	} {
+		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+			const keys = 3000
+			a := cl["a"]
+			records := make([]replication.Record, keys)
+			for i := range records {
+				records[i] = record(fmt.Sprintf("k%04d", i), "v", at(i+1))
+			}
+			for _, n := range cl {
+				n.store.Apply(records)
+			}
+			cl.spoil("bc", takes(row.latency))
+			var batches []int
+			a.store.BeforeApply = func(tombstones []replication.Record) {
+				batches = append(batches, len(tombstones))
+				if row.hasClients {
+					_, _, _ = a.Get(t.Context(), "other", replication.LevelOne)
+				}
+			}
+			began := time.Now()
+			done, _, err := a.DeletePrefix(t.Context(), replication.PrefixDeletion{Began: exactly{a.store.Seen()}})
+			if err != nil || done.Keys != keys || !slices.Equal(batches, row.batches) {
+				t.Fatalf("got %+v and %v after the batches %v, want %v", done, err, batches, row.batches)
+			}
+			wantTook(t, began, time.Duration(len(batches))*(2*row.latency+row.pause)-row.pause)
+		})
+	}
 }
