@@ -73,8 +73,8 @@ func TestABatchHasWhatTheCallsAloneHave(t *testing.T) {
 		{},
 	})
 	want := []string{
-		`{"put":"a","ttl":"1m0s","type":"a/b","value":"v","w":"quorum"}`, `{"base64":"AP8=","if-none-match":"*","put":"b"}`, `{"put":"c","value":""}`,
-		`{"delete":"d","if-match":"\"1.0.1.1\"","w":"one"}`, `{"get":"text","r":"all"}`, `{"get":"bytes"}`, `{"get":"none"}`, `{"get":"much"}`, "GET /much",
+		`{"put":"a","type":"a/b","value":"v","w":"quorum","ttl":"1m0s"}`, `{"put":"b","base64":"AP8=","if-none-match":"*"}`, `{"put":"c","value":""}`,
+		`{"delete":"d","w":"one","if-match":"\"1.0.1.1\""}`, `{"get":"text","r":"all"}`, `{"get":"bytes"}`, `{"get":"none"}`, `{"get":"much"}`, "GET /much",
 		"PUT /large", `{"get":"text"}`, `{"get":"none"}`,
 	}
 	if diff := cmp.Diff(want, s.got); diff != "" {
