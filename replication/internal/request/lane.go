@@ -39,10 +39,10 @@ func NewLane[T any](size func(T) int, send func(batch []T, t *Turn)) *Lane[T] {
 	return l
 }
 
-// Enqueue adds a write, and sends the queue if it is due.
-func (l *Lane[T]) Enqueue(next T) {
+// Enqueue adds writes, and sends the queue if it is due.
+func (l *Lane[T]) Enqueue(writes ...T) {
 	l.mu.Lock()
-	l.queue = append(l.queue, next)
+	l.queue = append(l.queue, writes...)
 	l.queued = len(l.queue)
 	isDue := l.takeDue()
 	l.mu.Unlock()

@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/database/dbtest"
+	"github.com/protocol7/snakes/node/internal/frontend/access"
+	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/http/web/webtest"
 	"github.com/protocol7/snakes/node/internal/memory/budget"
@@ -186,6 +189,36 @@ func TestOperationsOnOneKeyAreDoneInTheirOrder(t *testing.T) {
 			t.Errorf("%s: got %d values, or not in their order", key, len(got))
 		}
 	}
+}
+
+// The operations that are not plain writes, or that fail early, must not hold the others back.
+func TestThePlainWritesOfABatchShareOneRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config, _ := fakes()
+		n := dbtest.NewNode(t)
+		config.Coordinator = slowStart{n.Node}
+		config.Limits.Writes = backpressure.NewRequestLimiter(1000, 1<<30)
+		var rounds []int
+		n.Memory().BeforeApply = func(records []replication.Record) { rounds = append(rounds, len(records)) }
+		batch := `{"get":"a"}{"delete":"b"}{"put":"c","value":"","ttl":"invalid"}{"delete":"d","if-match":"\"1.0.1.1\""}`
+		for i := range 99 {
+			batch += fmt.Sprintf(`{"put":"k%d","value":"%s"}`, i, strings.Repeat("v", i))
+		}
+		began := time.Now()
+		w := patient{httptest.NewRecorder()}
+		newSite(config).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/-/batch", strings.NewReader(batch)))
+		if took := time.Since(began); !slices.Equal(rounds, []int{100}) || took != 98*time.Microsecond {
+			t.Errorf("stored %v records in %v, want 100 as soon as the last has started: %s", rounds, took, w.Body)
+		}
+	})
+}
+
+// slowStart delays each write by a microsecond for each byte of its value.
+type slowStart struct{ access.Backend }
+
+func (s slowStart) Write(ctx context.Context, w replication.Write) (replication.Receipt, error) {
+	time.Sleep(time.Duration(len(w.Value)) * time.Microsecond)
+	return s.Backend.Write(ctx, w)
 }
 
 func TestEachOperationOfABatchNeedsItsRole(t *testing.T) {
