@@ -27,7 +27,8 @@ type importOptions struct {
 func (r *remoteCommands) newImportCommand() *cobra.Command {
 	options := importOptions{format: choice{"auto", append([]string{"auto"}, keyfile.Formats...)}}
 	cmd := &cobra.Command{
-		Use: "import FILE|URL|-", Short: "Import keys from Redis, RDB, JSON, YAML, CSV, .env, etcd or Consul",
+		Use:   "import FILE|DIRECTORY|URL|-",
+		Short: "Import keys from Redis, RDB, JSON, YAML, CSV, .env, etcd, Consul or a directory",
 		Long: `Stores all keys and values from FILE, or from standard input with "-". The supported formats are:
 
   json    the output of 'snakes export', one line per key: {"key":"greeting","value":"hello"},
@@ -40,6 +41,9 @@ func (r *remoteCommands) newImportCommand() *cobra.Command {
 
 The format is detected from the content or from the extensions .yaml, .yml, .env and .csv.
 Otherwise, pass --format.
+
+With a DIRECTORY and --prefix, each file is stored unchanged under its relative path. Names that
+start with a dot are skipped, and links are followed if they stay within the directory.
 
 The import fails if it would lose or change data, such as a misspelt ttl, a lease of etcd, a module
 type or the TTL of a hash field. It then writes nothing from a file, but still copies the other keys of
@@ -58,11 +62,17 @@ databases are created as for any Redis client.
 In a text file, a key such as 2024/report, with a number above 15, creates its database only if the
 file marks it or the value needs one. --atomic creates the databases of all numbers in the file.
 
-The command reports how many keys only the target database has. --delete-stale deletes them after a
-confirmation and a complete copy. --match restricts both the copy and the deletion.
+With --prefix, a text file or a directory is compared with the keys under that prefix. Unchanged keys
+are not written, and --dry-run lists the keys by name.
+
+The command reports how many keys only the target database or the prefix has. --delete-stale deletes
+them after a confirmation and a complete copy. --match restricts both the copy and the deletion. For
+a text file or a directory, --delete-stale needs a --prefix that ends with / or :, and never deletes
+locks, collections or keys with a TTL.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes import settings.yaml --prefix app/\n" +
+			"  snakes import config/ --prefix app/ --delete-stale --dry-run\n" +
 			"  etcdctl get --prefix \"\" -w json > keys.json\n" +
 			"  snakes import keys.json\n" +
 			"  consul kv export | snakes import - --if-absent\n" +
@@ -97,7 +107,7 @@ confirmation and a complete copy. --match restricts both the copy and the deleti
 // addCopyFlags adds the flags that import and export have in common.
 func (o *importOptions) addCopyFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.DryRun, "dry-run", false, "predict the result without writing anything")
-	f.BoolVar(&o.DeleteStale, "delete-stale", false, "delete the keys that only the target database has")
+	f.BoolVar(&o.DeleteStale, "delete-stale", false, "delete the keys that only the target has")
 	f.StringArrayVar(&o.Match, "match", nil, "copy only the keys that match `PATTERN`, such as 'cache:*'; repeatable")
 }
 
@@ -154,6 +164,9 @@ func (r *remoteCommands) importRedis(cmd *cobra.Command, rawURL string, options 
 // importFile imports a file, or standard input if path is "-".
 func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options importOptions) error {
 	ctx := cmd.Context()
+	if info, err := os.Stat(path); err == nil && info.IsDir() && path != "-" {
+		return r.importFolder(cmd, path, options)
+	}
 	file, err := transfer.OpenFile(ctx, path, r.stdin, options.format.value)
 	if err != nil {
 		return err
@@ -162,12 +175,7 @@ func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options imp
 	if file.IsDump() {
 		return r.importDump(cmd, file, options)
 	}
-	if cmd.Flags().Changed("db") {
-		return usageErrorf(cmd, "--db only applies to an import from a Redis URL or an RDB file; "+
-			"a text file has full key names, to which --prefix NUMBER/ adds a database")
-	}
-	if err := cmp.Or(rejectUnusedFlags(cmd, "an import from a Redis URL or an RDB file", "delete-stale"),
-		rejectUnusedFlags(cmd, "an import from an RDB file", "source-db", "force")); err != nil {
+	if err := options.checkTextFlags(cmd); err != nil {
 		return err
 	}
 	if err := file.LoadText(ctx); err != nil {
@@ -175,6 +183,36 @@ func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options imp
 	}
 	job := r.newJob(cmd, options)
 	return r.runJob(cmd, job, func(c *transfer.Cluster) error { return job.ImportText(ctx, c, file) })
+}
+
+// importFolder imports each file of a directory as a key.
+func (r *remoteCommands) importFolder(cmd *cobra.Command, dir string, options importOptions) error {
+	ctx := cmd.Context()
+	if options.Prefix == "" {
+		return transfer.RejectFolder(dir)
+	}
+	if err := cmp.Or(options.checkTextFlags(cmd), rejectUnusedFlags(cmd, "text files", "format")); err != nil {
+		return err
+	}
+	folder, err := transfer.OpenFolder(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	job := r.newJob(cmd, options)
+	return r.runJob(cmd, job, func(c *transfer.Cluster) error { return job.ImportText(ctx, c, folder) })
+}
+
+// checkTextFlags checks the flags for an import from a text file or a directory.
+func (o *importOptions) checkTextFlags(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("db") {
+		return usageErrorf(cmd, "--db only applies to an import from a Redis URL or an RDB file; "+
+			"a text file has full key names, to which --prefix NUMBER/ adds a database")
+	}
+	if err := o.CheckStalePrefix(); err != nil && o.DeleteStale {
+		return usageErrorf(cmd, "%v", err)
+	}
+	return rejectUnusedFlags(cmd, "an import from an RDB file", "source-db", "force")
 }
 
 // importDump copies the databases of an RDB file.

@@ -14,6 +14,7 @@
 //   - [Env]: the variables of a .env file.
 //   - [Table]: CSV with the columns key and value, and optionally the other fields of [Lines].
 //   - [Etcdctl]: a shell script with one command per key. This format is for export only.
+//   - [Folder]: a directory with one file per key. This format is for import only.
 //
 // A [Reader] detects the JSON formats automatically and accepts Windows encodings and line endings.
 // It does not check whether a cluster would accept the keys. It holds the file in memory, except for

@@ -24,6 +24,8 @@ const (
 	Table  Format = "csv"
 	// Etcdctl is for export only. It exists because etcdctl cannot import its own JSON output.
 	Etcdctl Format = "etcdctl"
+	// Folder is the format of a reader from [ReadFolder].
+	Folder Format = "folder"
 )
 
 // Formats are the names of all formats that a [Reader] reads. A [Writer] writes these and
@@ -59,6 +61,8 @@ type Entry struct {
 	// Flagged is set if the pair has non-zero flags in Consul, whose meaning is
 	// application-specific.
 	Flagged bool
+	// Problem is set for a file in a directory that has no value to import.
+	Problem error
 }
 
 // ErrBadKey is wrapped by the errors of StoredKey.

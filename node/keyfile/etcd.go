@@ -28,6 +28,7 @@ func (p *pass) readEtcd() error {
 		page, err := p.readEtcdResponse(v)
 		// The count of the next page is the number of keys that the previous page lacked.
 		if last.moreLine > 0 && (page.count == 0 || page.count != last.count-last.pairs) {
+			p.mayLackKeys = true
 			p.notes.add(last.moreLine, true, `keys may be missing: the response has "more": true, `+
 				"and the count of the next response does not match the rest")
 		}
@@ -62,6 +63,7 @@ func (p *pass) readEtcdResponse(v jsonValue) (page etcdPage, err error) {
 	if more := fields["more"]; more.String() == "true" {
 		page.moreLine = p.lineAt(more.offset)
 	} else if page.count > page.pairs {
+		p.mayLackKeys = true
 		p.notes.add(line, true, "keys may be missing: the response counts %d keys, but contains %d",
 			page.count, page.pairs)
 	}

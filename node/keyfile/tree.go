@@ -65,6 +65,7 @@ func (p *pass) walkJSON(v jsonValue, path []string) error {
 }
 
 func (p *pass) skipEmpty(line int, path []string) {
+	p.skipped = append(p.skipped, strings.Join(path, "/"))
 	p.notes.hold(line, noteEmpty)
 	p.notes.release(p.Imports(Entry{Key: strings.Join(path, "/")}))
 }

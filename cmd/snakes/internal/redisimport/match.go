@@ -68,8 +68,8 @@ func (all Patterns) MayMatch(name string) bool {
 	})
 }
 
-// mustMatch is like MayMatch, but reports whether the whole name is certainly selected.
-func (all Patterns) mustMatch(name string) bool {
+// MustMatch is like MayMatch, but reports whether the whole name is certainly selected.
+func (all Patterns) MustMatch(name string) bool {
 	kept, _, isShortened := client.CutShortened(name)
 	return all.any(func(p pattern) bool {
 		// A pattern that ends in a wildcard and matches a text also matches all its continuations.

@@ -18,9 +18,9 @@ func TestAShortenedNameIsMatchedConservatively(t *testing.T) {
 		ends := rapid.StringMatching(`[ab*]{0,3}`)
 		name := ends.Draw(t, "start") + strings.Repeat("x", 300) + ends.Draw(t, "end")
 		shortened := client.ShortenName(name)
-		if matches := patterns.Match(name); matches && !patterns.MayMatch(shortened) || !matches && patterns.mustMatch(shortened) {
+		if matches := patterns.Match(name); matches && !patterns.MayMatch(shortened) || !matches && patterns.MustMatch(shortened) {
 			t.Fatalf("the name matches: %t, but its shortened form may: %t, and must: %t",
-				matches, patterns.MayMatch(shortened), patterns.mustMatch(shortened))
+				matches, patterns.MayMatch(shortened), patterns.MustMatch(shortened))
 		}
 	})
 }

@@ -3,11 +3,13 @@ package transfer
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/rdb"
@@ -53,12 +55,21 @@ func explainDump(path string, err error) error {
 	return err
 }
 
-// rejectDirectory returns an error if path is a directory.
-func rejectDirectory(path string) error {
-	entries, err := os.ReadDir(path)
-	if err != nil {
-		return nil // it is a file, or opening it reports the error
+// rejectRedisFile returns an error if path, which is in a directory to import, is a file of Redis.
+func rejectRedisFile(path string) error {
+	name := filepath.Base(path)
+	isRedisFile := name == "appendonlydir" || slices.ContainsFunc([]string{".rdb", ".rdb.gz", ".aof", ".aof.manifest"},
+		func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+	if !isRedisFile {
+		return nil
 	}
+	return cmp.Or(rejectAOFDirectory(filepath.Dir(path)),
+		fmt.Errorf("%s is a file of Redis; pass that file instead of its directory", text.Quote(path)))
+}
+
+// rejectAOFDirectory returns an error if path is, or directly contains, the directory of an append-only file.
+func rejectAOFDirectory(path string) error {
+	entries, _ := os.ReadDir(path) // the caller rejects an unreadable directory in any case
 	for _, e := range entries {
 		inner := filepath.Join(path, e.Name())
 		switch {
@@ -66,10 +77,10 @@ func rejectDirectory(path string) error {
 			return fmt.Errorf("%s is the directory of an append-only file, which snakes cannot replay; %s",
 				path, adviseReplay(inner))
 		case e.Name() == "appendonlydir" && e.IsDir(): // the server's data directory
-			return rejectDirectory(inner)
+			return rejectAOFDirectory(inner)
 		}
 	}
-	return fmt.Errorf("%s is a directory; pass a file in it, such as dump.rdb", path)
+	return nil
 }
 
 // isAppendOnlyFile reports whether a file that is not an RDB file is a manifest or has Redis commands.

@@ -3,6 +3,7 @@ package transfer
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -49,7 +50,7 @@ func isCompressedByValkey(in *bufio.Reader) bool {
 // maxImport limits the part of a file that is kept in memory, which excludes large collections.
 const maxImport = 1 << 30
 
-// File is the open input of an import: an RDB file, or a text file in a format of package keyfile.
+// File is the open input of an import: an RDB file, or a text file or directory that package keyfile reads.
 type File struct {
 	Name string // for messages
 
@@ -69,9 +70,6 @@ type File struct {
 func OpenFile(ctx context.Context, path string, stdin io.Reader, format string) (_ *File, err error) {
 	f := &File{Name: "standard input", path: path, in: stdin, format: keyfile.Format(format)}
 	if path != "-" {
-		if err := rejectDirectory(path); err != nil {
-			return nil, err
-		}
 		if f.opened, err = os.Open(path); err != nil {
 			return nil, err
 		}
@@ -84,6 +82,26 @@ func OpenFile(ctx context.Context, path string, stdin io.Reader, format string) 
 		return nil, err
 	}
 	return f, nil
+}
+
+// RejectFolder returns the error for the import of a directory without a prefix.
+func RejectFolder(dir string) error {
+	return cmp.Or(rejectAOFDirectory(dir), fmt.Errorf("%s is a directory; pass a file in it, such as dump.rdb, "+
+		"or --prefix to store each of its files as a key", dir))
+}
+
+// OpenFolder reads the files of a directory for [Job.ImportText]. The caller must close the result.
+func OpenFolder(ctx context.Context, dir string) (*File, error) {
+	files, err := keyfile.ReadFolder(dir, maxImport, func(path string) error {
+		if ctx.Err() != nil {
+			return cli.ErrInterrupted
+		}
+		return rejectRedisFile(path)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the directory %s: %w", dir, err)
+	}
+	return &File{Name: dir, text: files}, nil
 }
 
 func (f *File) detectFormat(ctx context.Context) (err error) {
