@@ -47,7 +47,7 @@ func TestCommandFollowsKeysThroughTheLossOfNodes(t *testing.T) {
 	files, log := t.TempDir(), t.TempDir()
 	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
 	must(t, err)
-	watch := exec.Command(cluster.Binary(t), "watch", "--server", strings.Join(servers, ","), "site", "--", "sh", "-c", "cd "+files+"\n"+reaction, log)
+	watch := exec.Command(cluster.Binary(t), "watch", "--server", strings.Join(servers, ","), "site", "--parallel", "4", "--", "sh", "-c", "cd "+files+"\n"+reaction, log)
 	watch.Stdout, watch.Stderr = output, output
 	must(t, watch.Start())
 	t.Cleanup(func() {
@@ -106,4 +106,61 @@ func TestCommandFollowsKeysThroughTheLossOfNodes(t *testing.T) {
 		}
 		seen[line] = true
 	}
+}
+
+// The command of --all follows the keys through the loss of each node, and does not run with the
+// state of a node that has no majority.
+func TestWatchAllRunsOnlyWithAMajority(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	dir := t.TempDir()
+	output, err := os.Create(filepath.Join(dir, "output"))
+	must(t, err)
+	servers := c.Node(0).Addr() + "," + c.Node(1).Addr() + "," + c.Node(2).Addr()
+	watch := exec.Command(cluster.Binary(t), "watch", "--server", servers, "app/", "--all", "--", "sh", "-c", "cat > new && mv new input")
+	watch.Dir, watch.Stdout, watch.Stderr = dir, output, output
+	must(t, watch.Start())
+	t.Cleanup(func() {
+		_ = watch.Process.Kill() // it watches until then
+		_ = watch.Wait()
+		t.Logf("the watch has printed:\n%s", readFile(t, output.Name()))
+		_ = output.Close() // nothing writes to it any more
+	})
+	hasInput := func(want string) func() error {
+		return func() error {
+			if got, err := os.ReadFile(filepath.Join(dir, "input")); err != nil || string(got) != want {
+				return fmt.Errorf("got %q, %v, want %q", got, err, want)
+			}
+			return nil
+		}
+	}
+	c.Await(time.Minute, "a run for the empty prefix", hasInput(""))
+	var export string
+	for round, victim := range c.Nodes() {
+		writer := others(c, victim)[0]
+		must(t, writer.Put(fmt.Sprint("app/", round), "new").Expect(201))
+		victim.Kill()
+		must(t, writer.Delete(fmt.Sprint("app/", round-1)).Expect(204))
+		export = writer.MustSnakes(t, "export", "app/")
+		c.Await(time.Minute, "a run with the current keys", hasInput(export))
+		victim.Start()
+		c.AwaitMembers(time.Minute)
+	}
+
+	c.Node(1).Kill()
+	c.Node(2).Kill()
+	before := len(readFile(t, output.Name()))
+	must(t, c.Node(0).Retry("PUT", "/app/minority?w=1", "new").Expect(201))
+	c.Await(time.Minute, "a report", func() error {
+		if got := readFile(t, output.Name())[before:]; !strings.Contains(got, "snakes: ") {
+			return fmt.Errorf("got %q", got)
+		}
+		return nil
+	})
+	c.Throughout(2*time.Second, "no run", hasInput(export))
+	c.Node(1).Start()
+	c.Node(2).Start()
+	c.AwaitMembers(time.Minute)
+	c.AwaitConverged(time.Minute)
+	c.Await(time.Minute, "a run after the outage", hasInput(c.Node(0).MustSnakes(t, "export", "app/")))
 }

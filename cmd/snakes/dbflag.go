@@ -95,7 +95,7 @@ func (s keySelection) applyTo(cmd *cobra.Command, args []string) (err error) {
 	switch {
 	case len(args) > 0 && (cmd.Name() != "watch" || cmd.ArgsLenAtDash() != 0):
 		args[0], err = s.qualify(cmd, args[0], isPrefix)
-	case isAll:
+	case isAll && cmd.Name() == "delete":
 		return cmp.Or(s.checkReach(cmd, "", true), flags.Set("all", "false"), flags.Set("prefix", s.prefix))
 	case isPrefix:
 		return s.checkReach(cmd, "", true)
