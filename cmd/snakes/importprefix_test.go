@@ -206,3 +206,21 @@ func TestImportIntoAnEmptyPrefixReadsNoKeysAndWritesUnconditionally(t *testing.T
 		t.Errorf("got %+v after %d listings, want 1", got, listings.Load())
 	}
 }
+
+func TestImportWritesAllKeysThroughAProxyThatBlocksListings(t *testing.T) {
+	n := startConfigNode(t)
+	server := n.proxy(func(w http.ResponseWriter, r *http.Request, _ string) bool {
+		if strings.HasPrefix(r.URL.Path, "/-/") {
+			http.Error(w, "forbidden", http.StatusForbidden)
+		}
+		return strings.HasPrefix(r.URL.Path, "/-/")
+	})
+	if got := syncPrefix(t, server, "app/", map[string]string{"a": "1"}); got.code == 0 {
+		t.Errorf("with --delete-stale: got %+v, want a failure", got)
+	}
+	got := runHere(t.Context(), strings.NewReader("b=1"), "import", "-", "--format", "env", "--prefix", "app/", "--server", server)
+	if got.code != 0 || !strings.Contains(got.stderr, "cannot be compared") {
+		t.Errorf("got %+v", got)
+	}
+	n.expect("app/", map[string]string{"b": "1"})
+}

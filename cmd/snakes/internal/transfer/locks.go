@@ -28,9 +28,11 @@ func (i *importer) skipsLock(e importEntry) bool {
 	return i.locks[e.key]
 }
 
-// skipLocks adds the cluster's locks that the file would replace to i.locks, and reports all of i.locks.
-func (i *importer) skipLocks(ctx context.Context) (err error) {
-	if i.keys > 0 && !i.options.IfAbsent {
+// inspectKeys compares the prefix if there is one. In any case, it adds the cluster's locks that the file would
+// replace to i.locks, and reports all of i.locks.
+func (i *importer) inspectKeys(ctx context.Context) error {
+	isCompared, err := i.compare(ctx)
+	if err == nil && !isCompared && i.keys > 0 && !i.options.IfAbsent {
 		err = i.findLocks(ctx)
 	}
 	if len(i.locks) > 0 {
@@ -48,7 +50,7 @@ func (i *importer) findLocks(ctx context.Context) error {
 	page, err := i.cluster.fetchPage(ctx, client.Span{Prefix: i.commonPrefix, Limit: client.MaxPage})
 	isListed := err == nil
 	switch {
-	case errors.Is(err, client.ErrForbidden), errors.Is(err, client.ErrNotSnakes): // a proxy may allow only key paths
+	case isListingBlocked(err):
 	case err != nil || len(page.Keys) == 0 && page.Next == "":
 		return err
 	}

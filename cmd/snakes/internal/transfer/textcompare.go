@@ -3,6 +3,7 @@ package transfer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -33,106 +34,132 @@ func (i *importer) withPrefix(e keyfile.Entry) keyfile.Entry {
 }
 
 // namePrefix returns the start of all imported names. Like any name, it loses a leading slash.
-func (o Options) namePrefix() string { return keyfile.Entry{Key: o.Prefix, KeepSlash: o.KeepSlash}.Name() }
-
-// sourceIndex has the keys that the source names, even if the import skips them.
-type sourceIndex struct {
-	// digests is nil for a key that is written in any case, or not at all.
-	digests map[string]*plan.Digest
-	folders map[string]bool // the skipped names that end with a slash
+func (o Options) namePrefix() string {
+	return keyfile.Entry{Key: o.Prefix, KeepSlash: o.KeepSlash}.Name()
 }
 
-func (s sourceIndex) isInSkippedFolder(name string) bool {
+// sourceIndex has the keys that the source names.
+type sourceIndex struct {
+	// digests has the keys to import. A digest is nil if the key must be written in any case.
+	digests map[string]*plan.Digest
+	skipped map[string]bool // the other keys
+	folders map[string]bool // the skipped names that stand for all names that start with them
+}
+
+func (s sourceIndex) skips(key string) bool {
+	name := client.DecodeName(key)
 	for end := range len(name) {
 		if name[end] == '/' && s.folders[name[:end+1]] {
 			return true
 		}
 	}
-	return false
+	return s.skipped[key]
 }
 
 func (i *importer) indexSource() (sourceIndex, error) {
-	s := sourceIndex{make(map[string]*plan.Digest), make(map[string]bool)}
-	for e, err := range i.file.Entries() {
-		if err != nil {
+	s := sourceIndex{make(map[string]*plan.Digest), make(map[string]bool), make(map[string]bool)}
+	for e, err := range i.entries {
+		switch {
+		case err != nil:
 			return s, err
-		}
-		key, _ := storedKey(i.withPrefix(e)) // no key in the cluster has an invalid name
-		// A key can occur twice if one entry is skipped. The digest might then be that of the wrong entry.
-		_, isRepeated := s.digests[key]
-		s.digests[key] = nil
-		if !isRepeated && i.file.Imports(e) && e.TTL == 0 && e.ExpiresAt.IsZero() && e.Size() <= plan.MaxValue {
+		case !e.isImported():
+		case e.TTL != 0 || !e.ExpiresAt.IsZero() || e.Size() > plan.MaxValue:
+			s.digests[e.key] = nil
+		default:
 			data, err := e.ReadValue()
 			if err != nil {
 				return s, err
 			}
-			s.digests[key] = new(plan.DigestOf(client.Value{Data: data, ContentType: e.Type}))
+			s.digests[e.key] = new(plan.DigestOf(client.Value{Data: data, ContentType: e.Type}))
 		}
 	}
+	addName := func(e keyfile.Entry) {
+		key, _ := storedKey(i.withPrefix(e)) // no key in the cluster has an invalid name
+		if _, isImported := s.digests[key]; !isImported {
+			s.skipped[key] = true
+		}
+	}
+	for e, err := range i.file.Entries() {
+		if err != nil {
+			return s, err
+		}
+		addName(e)
+	}
 	for _, name := range i.file.Skipped() {
-		e := i.withPrefix(keyfile.Entry{Key: name})
-		key, _ := storedKey(e)
-		s.digests[key] = nil
-		s.folders[e.Name()] = strings.HasSuffix(name, "/")
+		addName(keyfile.Entry{Key: name})
+		s.folders[i.withPrefix(keyfile.Entry{Key: name}).Name()] = true // only those with a final slash can match
 	}
 	return s, nil
 }
 
-// compare sets i.comparison. If the prefix is empty, it costs one request.
-func (i *importer) compare(ctx context.Context) error {
+// compare sets i.comparison and adds the cluster's locks to i.locks. If the prefix is empty, it costs one
+// request. It returns false if there is no prefix, or if the prefix cannot be listed but the import can continue.
+func (i *importer) compare(ctx context.Context) (isCompared bool, _ error) {
 	prefix, err := client.EncodePrefix(i.options.namePrefix())
 	if i.options.Prefix == "" || err != nil { // no key starts with a prefix that is too long
-		return nil
+		return false, nil
 	}
-	i.result.comparedCounts = new(comparedCounts)
 	i.existing = make(map[string]plan.Action)
 	index := sync.OnceValues(i.indexSource)
+	isFirstPage := true
 	for keys, err := range i.cluster.forPlan().List(ctx, prefix) {
-		if err != nil {
-			return err
+		if isListingBlocked(err) && isFirstPage && !i.options.DeleteStale {
+			i.notef("all keys are written, because the prefix cannot be compared: %v", err)
+			return false, nil
 		}
+		if err != nil {
+			return false, err
+		}
+		isFirstPage = false
 		source, err := index()
-		if err != nil {
-			return err
+		if err == nil {
+			err = i.comparePage(ctx, source, keys)
 		}
-		if err := i.comparePage(ctx, source, keys); err != nil {
-			return err
+		if err != nil {
+			return false, err
 		}
 	}
-	return nil
+	i.result.comparedCounts = new(comparedCounts)
+	return true, nil
+}
+
+// isListingBlocked reports whether a listing may have failed at a proxy that allows only the paths of keys.
+func isListingBlocked(err error) bool {
+	return errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrNotSnakes)
 }
 
 // comparePage reads those of the listed keys whose values decide what the import does.
 func (i *importer) comparePage(ctx context.Context, source sourceIndex, keys []client.Key) error {
 	var undecided []client.Key
 	for _, key := range keys {
-		digest, isNamed := source.digests[key.Key]
-		name := client.DecodeName(key.Key)
+		digest, isImported := source.digests[key.Key]
+		name := strings.TrimPrefix(client.DecodeName(key.Key), i.options.namePrefix())
 		switch {
-		case isNamed && i.options.IfAbsent:
+		case isImported && i.options.IfAbsent:
 			i.existing[key.Key] = plan.Keep
-		case isNamed && digest == nil:
+		case isImported && digest == nil && key.Size > maxLock:
 			i.existing[key.Key] = plan.Change
-		case isNamed:
-			undecided = append(undecided, key)
-		case source.isInSkippedFolder(name), !i.patterns.MustMatch(strings.TrimPrefix(name, i.options.namePrefix())):
-		case i.options.DeleteStale:
+		case !isImported && (source.skips(key.Key) || !i.patterns.MustMatch(name)):
+		case isImported || i.options.DeleteStale:
 			undecided = append(undecided, key)
 		default:
 			i.addStale(plan.Step{Key: key.Key, Action: plan.Keep, Reason: "only in the cluster"})
 		}
 	}
 	for state, err := range i.cluster.forPlan().Read(ctx, undecided) {
-		if err != nil {
+		switch digest, isImported := source.digests[state.Key]; {
+		case err != nil:
 			return err
-		}
-		digest := source.digests[state.Key]
-		switch step := plan.Decide(state, digest); {
-		case state.Value == nil: // it was deleted after the listing
-		case digest != nil:
-			i.existing[state.Key] = step.Action
+		case state.Value == nil: // the listing has shown a failed write, or the key was deleted since
+		case !isImported:
+			i.addStale(plan.Decide(state, nil))
+		case state.IsLock():
+			i.locks[state.Key] = true
+			i.keys--
+		case digest == nil:
+			i.existing[state.Key] = plan.Change
 		default:
-			i.addStale(step)
+			i.existing[state.Key] = plan.Decide(state, digest).Action
 		}
 	}
 	return nil
