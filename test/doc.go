@@ -41,7 +41,7 @@
 //	prometheus-redis-exporter         INFO as monitoring tools read it
 //	haproxy                           the load balancer configuration
 //	weed (SeaweedFS), rclone          backups to S3
-//	setsid                            the jobs of snakes lock
+//	setsid, setpriv, su, flock        the jobs of snakes lock
 //	Django, Rails, Laravel, npm       the Sentinel settings in the manual (redis)
 //	Symfony, Laravel, phpredis        scripts on several keys (redis)
 //	valkey-server                     differential tests (redis)

@@ -17,18 +17,18 @@ import (
 
 const patience = 30 * time.Second
 
-var processJob = sync.OnceValues(New)
+var processJob = sync.OnceValues(func() (*Job, error) { return New(false) })
 
 // newJob resets the only job of the test process.
 func newJob(t *testing.T) *Job {
 	cluster.NeedPrograms(t, "setsid")
 	j, err := processJob()
 	cluster.Must(t, err)
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.isStopping = false
-	j.isKilled = false
-	clear(j.received)
+	r := j.runner.(*tree)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isStopping = false
+	r.isKilled.Store(false)
 	return j
 }
 
@@ -167,4 +167,38 @@ func TestNextSignal(t *testing.T) {
 			t.Errorf("%s: got %d and then %d, want %d and then %d", name, got, overdue, row.want, row.wantOverdue)
 		}
 	}
+}
+
+func TestKilledGuardianEndsOnlyItsOwnCommand(t *testing.T) {
+	j := newJob(t)
+	finished := startScript(t, j, `setsid sh -c "$PROGRAM" &`, "")
+	other := startScript(t, j, launchers["daemon"], "")
+	finished.awaitDone(t)
+	s := startScript(t, j, launchers["child"], "")
+	command := readProcess(s.program).parent
+	cluster.Must(t, syscall.Kill(readProcess(command).parent, syscall.SIGKILL))
+	s.awaitDone(t)
+	if s.exists() || !finished.exists() || !other.exists() {
+		t.Errorf("the programs exist: %t, %t, %t; want all but the first", s.exists(), finished.exists(), other.exists())
+	}
+	cluster.Must(t, other.input.Close())
+	other.awaitDone(t)
+}
+
+func TestSIGKILLDoesNotWaitForOtherSignals(t *testing.T) {
+	j := newJob(t)
+	s := startScript(t, j, launchers["child"], `trap "" TERM`)
+	r := j.runner.(*tree)
+	r.mu.Lock()
+	var terminating sync.WaitGroup
+	terminating.Go(func() { j.Terminate(0) })
+	defer terminating.Wait()
+	defer s.awaitDone(t)
+	defer r.mu.Unlock()
+	cluster.Await(t, patience, "the program to be killed", func() error {
+		if s.exists() {
+			return fmt.Errorf("process %d exists", s.program)
+		}
+		return nil
+	})
 }

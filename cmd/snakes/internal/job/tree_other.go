@@ -1,0 +1,5 @@
+//go:build !linux
+
+package job
+
+func newTree() (runner, error) { return nil, nil }
