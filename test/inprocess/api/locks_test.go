@@ -69,3 +69,59 @@ func TestErrorsPointToTheIntendedRoute(t *testing.T) {
 		n.WantResponse(t, nodetest.AdminToken, step[0], step[1])
 	}
 }
+
+func TestDeleteDoesNotHandAHeldLockToItsWaiter(t *testing.T) {
+	t.Parallel()
+	const ttl = 5 * time.Second
+	n := embedded.Run(t, node.Config{})
+	c := n.LockClient(t)
+	for _, prefix := range []string{"plain", "semaphore", "1/plain", "2/semaphore"} {
+		t.Run(prefix, func(t *testing.T) {
+			t.Parallel()
+			key := prefix + "/deploy"
+			cfg := client.LockConfig{Holders: 1 + strings.Count(prefix, "semaphore"), TTL: ttl}
+			for range cfg.Holders {
+				l, err := c.Lock(t.Context(), key, cfg)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer l.Unlock(t.Context())
+			}
+			granted := make(chan time.Time, 1)
+			go func() {
+				l, err := c.Lock(t.Context(), key, cfg)
+				granted <- time.Now()
+				if err == nil {
+					_ = l.Unlock(context.Background()) // the node may have stopped
+				}
+			}()
+			nodetest.Await(t, "a waiter", func() bool {
+				value, _, _ := c.Get(t.Context(), key, client.Default)
+				return strings.Contains(string(value.Data), "waiting")
+			})
+			deleted := time.Now()
+			if database, _, isInDatabase := strings.Cut(prefix, "/"); isInDatabase {
+				n.WantResponse(t, "", "POST /-/redis/"+database+` ["FLUSHDB"]`, "200 OK")
+			} else {
+				n.WantResponse(t, "", "DELETE /-/keys?prefix="+prefix+"/", "200")
+			}
+			if cfg.Holders == 1 { // the node has seen the holder, but this client has not
+				l, err := c.Lock(t.Context(), key, client.LockConfig{NoWait: true, Waits: func(string) {}})
+				if !errors.Is(err, client.ErrLockHeld) && time.Since(deleted) < ttl {
+					t.Errorf("without a wait: got %v, want ErrLockHeld", err)
+				}
+				if err == nil {
+					_ = l.Unlock(t.Context()) // the waiter must get the lock in any case
+				}
+			}
+			select {
+			case at := <-granted:
+				if at.Sub(deleted) < ttl {
+					t.Errorf("the waiter got the lock %v after the delete, want at least %v", at.Sub(deleted), ttl)
+				}
+			case <-time.After(time.Minute):
+				t.Error("the waiter did not get the lock")
+			}
+		})
+	}
+}

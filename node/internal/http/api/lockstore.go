@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
@@ -74,7 +75,13 @@ func (l lockStore) apply(
 	wall, offset, isWallCurrent := l.api.Coordinator.AgreedWall()
 	s.TokenTime = wall
 	stored := s.Token
-	if current.Version.IsZero() || current.Deleted {
+	setExpiry := func(ends int64) {
+		if ends != 0 && timeErr == nil {
+			s.Expiry = time.Now().Add(time.Duration(ends-now) * time.Millisecond)
+		}
+	}
+	setExpiry(current.Ends)
+	if s.IsMissing {
 		stored = 0
 		s.Token = wall.UnixMicro()
 		current.Ends = now // even a write that only lists waiters creates a key that expires
@@ -89,6 +96,8 @@ func (l lockStore) apply(
 			"token until it has compared its clock with a majority. Retry in a few seconds, or use another node.")
 	}
 	next = replication.Record{ContentType: lockstate.ContentType, Ends: s.KeyExpiry(current.Ends, now, offset)}
+	s.IsMissing = false
+	setExpiry(next.Ends)
 	next.Value, err = s.Encode()
 	if size := len(next.Value); size > len(current.Value) && int64(size) > l.api.maxValueFor(l.key) {
 		err = errkind.Errorf(errkind.ErrTooLarge, "The lock needs %d bytes, which exceeds --max-value.", size)
@@ -109,10 +118,10 @@ func (a *API) announceDirectClient(w *web.Response, r *http.Request, key string,
 	}
 }
 
-// parseLock returns the single-holder lock in a record. A missing key is a free lock.
+// parseLock returns the single-holder lock in a record.
 func parseLock(r replication.Record) (lockstate.State, error) {
 	if r.Version.IsZero() || r.Deleted {
-		return lockstate.New(1), nil
+		return lockstate.Missing(1), nil
 	}
 	s, err := lockstate.ParseFor(1, r.Value)
 	if err != nil {

@@ -58,6 +58,8 @@ func TestLockWritesUseTheTimeOfTheCluster(t *testing.T) {
 			}
 		} else if !write || s.Token != row.token || next.Ends != row.ends.Milliseconds() {
 			t.Errorf("%s: got %s until %d ms, and %v; want token %d until %v", name, next.Value, next.Ends, err, row.token, row.ends)
+		} else if left := time.Until(s.Expiry); row.clock != "unknown" && (left-(row.ends-hour)).Abs() > 30*time.Second {
+			t.Errorf("%s: the state expires in %v, want %v", name, left, row.ends-hour)
 		}
 	}
 }

@@ -29,7 +29,8 @@ func (qs *queueSet) retain(key string) *queue {
 	return q
 }
 
-// release finishes a request. After the last one, q remains only if that request has met another holder.
+// release finishes a request. After the last one, q remains only if that request has met another holder, or
+// the deleted key of one.
 func (qs *queueSet) release(q *queue, isGranted bool) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
@@ -37,7 +38,8 @@ func (qs *queueSet) release(q *queue, isGranted bool) {
 	if q.requests > 0 {
 		return
 	}
-	if h := q.seen.Holder(); isGranted || qs.isClosed || h == nil || len(h.ID) > maxIdleID {
+	h := q.seen.Holder()
+	if isGranted || qs.isClosed || h == nil && !q.seen.IsRevoked() || h != nil && len(h.ID) > maxIdleID {
 		delete(qs.byKey, q.key)
 		return
 	}

@@ -24,8 +24,9 @@ type testbed struct {
 	nodes [3]*Queues
 
 	mu          sync.Mutex // guards the fields below
-	value       []byte
-	uncommitted []byte // is passed to each change first, unless it is nil
+	value       []byte     // nil if the key is missing
+	updates     int        // since the last delete, including those without a write
+	uncommitted []byte     // is passed to each change first, unless it is nil
 	writes      int
 	followers   map[chan struct{}]bool
 	afterWrite  func() error // is called once, and gives the result of the update
@@ -65,8 +66,25 @@ func (b *testbed) CheckCurrent() (err error) {
 	return err
 }
 
+func (b *testbed) parse() (lockstate.State, error) {
+	if b.value == nil {
+		return lockstate.Missing(1), nil
+	}
+	return lockstate.Parse(b.value)
+}
+
+func (b *testbed) deleteKey() {
+	b.locked(func() {
+		b.value = nil
+		b.updates = 0
+		for c := range b.followers {
+			(&waiter{wake: c}).signal()
+		}
+	})
+}
+
 func (b *testbed) Peek() (s lockstate.State, err error) {
-	b.locked(func() { s, err = lockstate.Parse(b.value) })
+	b.locked(func() { s, err = b.parse() })
 	return s, err
 }
 
@@ -76,7 +94,8 @@ func (b *testbed) Update(_ context.Context, change func(*lockstate.State) bool) 
 		if trial, err := lockstate.Parse(b.uncommitted); err == nil {
 			change(&trial)
 		}
-		if s, err = lockstate.Parse(b.value); !change(&s) {
+		b.updates++
+		if s, err = b.parse(); !change(&s) {
 			return
 		}
 		next, _ := s.Encode()
@@ -85,6 +104,7 @@ func (b *testbed) Update(_ context.Context, change func(*lockstate.State) bool) 
 			return
 		}
 		b.value = next
+		s.IsMissing = false
 		b.writes++
 		after, b.afterWrite = b.afterWrite, nil
 		for c := range b.followers {
@@ -260,5 +280,50 @@ func TestHolderIsReportedBeforeTheFirstWriteAndThenRegularly(t *testing.T) {
 		if want := []string{"holder 0s 1", "holder 2.5s 2", "holder 5s 2"}; !slices.Equal(reports, want) {
 			b.Errorf("got %q, want %q", reports, want)
 		}
+	})
+}
+
+func TestWaitersWaitOneTTLAfterADelete(t *testing.T) {
+	simulate(t, func(b *testbed) {
+		b.want(0, "holder", 0, nil)
+		granted := make(chan time.Time, 6)
+		for i := range cap(granted) {
+			go func() {
+				grant := b.want(i%3, fmt.Sprint(i), time.Hour, nil)
+				b.release(fmt.Sprint(i))
+				granted <- grant.Start
+			}()
+		}
+		go b.want(1, "impatient", ttl, errkind.ErrLockHeld)
+		time.Sleep(ttl / 2)
+		deleted := time.Now()
+		b.deleteKey()
+		synctest.Sleep(ttl - time.Millisecond)
+		if b.value != nil || b.updates > 20 {
+			b.Errorf("got the value %s after %d updates, want no write and few reads", b.value, b.updates)
+		}
+		for range cap(granted) {
+			if took := (<-granted).Sub(deleted); took < ttl || took > ttl+time.Second {
+				b.Errorf("got the lock %v after the delete, want %v", took, ttl)
+			}
+		}
+	})
+}
+
+func TestPollsWaitOneTTLAfterADelete(t *testing.T) {
+	simulate(t, func(b *testbed) {
+		b.want(0, "holder", 0, nil)
+		b.want(1, "me", 0, errkind.ErrLockHeld)
+		b.deleteKey()
+		deleted := time.Now()
+		for range 5 {
+			b.want(1, "me", 0, errkind.ErrLockHeld)
+			time.Sleep(ttl / 5)
+		}
+		if took := b.want(1, "me", 0, nil).Start.Sub(deleted); took != ttl {
+			b.Errorf("got the lock %v after the delete, want %v", took, ttl)
+		}
+		b.deleteKey()
+		b.want(2, "newcomer", 0, nil)
 	})
 }

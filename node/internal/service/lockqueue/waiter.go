@@ -98,9 +98,8 @@ func (w *waiter) await(ctx context.Context) (Grant, error) {
 			if err != nil || grant.Holder != nil && grant.Holder.ID == claim.Client.ID {
 				return grant, err
 			}
-			if isOverdue && grant.Holder != nil && time.Until(w.retryAt) > lockstate.Precedence {
-				return Grant{}, errkind.Errorf(errkind.ErrLockHeld,
-					"The lock is %s. To wait longer, use a parameter such as wait=30s.", grant.Holder)
+			if isOverdue && time.Until(w.retryAt) > lockstate.Precedence {
+				return Grant{}, newHeldError(grant.Holder)
 			}
 		}
 		wakeAt := w.retryAt
@@ -120,6 +119,16 @@ func (w *waiter) await(ctx context.Context) (Grant, error) {
 		}
 	}
 	return Grant{}, context.Canceled
+}
+
+// newHeldError describes a lock that is not free. h is nil if its key was deleted.
+func newHeldError(h *lockstate.Holder) error {
+	state := lockstate.RevokedText
+	if h != nil {
+		state = h.String()
+	}
+	return errkind.Errorf(errkind.ErrLockHeld,
+		"The lock is %s. To wait longer, use a parameter such as wait=30s.", state)
 }
 
 // scheduleUpdate brings retryAt forward if the node's copy of the lock calls for it.

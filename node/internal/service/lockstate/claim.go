@@ -44,10 +44,17 @@ type Observation struct {
 	since time.Time // when the slot was first seen in this state
 	// followsDirect is set if the current or most recent holder may be a direct client.
 	followsDirect bool
+	witness       Witness
 }
 
 // Holder returns the holder in the last observed state, or nil. It must not be modified.
 func (o Observation) Holder() *Holder { return o.state.Holder }
+
+// IsRevoked reports whether the lock is not free because its key was deleted while it had a holder.
+func (o Observation) IsRevoked() bool {
+	_, mustWait := o.witness.FreeAt()
+	return mustWait
+}
 
 // IsListed reports whether the last observed state has an entry of the node.
 func (o Observation) IsListed(node string) bool {
@@ -56,6 +63,9 @@ func (o Observation) IsListed(node string) bool {
 
 // IsCurrent reports whether s differs from the last observed state at most in its hints.
 func (o Observation) IsCurrent(s State) bool {
+	if s.IsMissing || o.state.IsMissing { // the token of a missing key is only the time of the read
+		return s.IsMissing == o.state.IsMissing
+	}
 	return s.Token == o.state.Token && IsSameRenewal(s.Holder, o.state.Holder)
 }
 
@@ -70,13 +80,16 @@ func (o Observation) After(s State) Observation {
 		o.followsDirect = true
 	}
 	o.state = s
+	o.witness = o.witness.After(&s)
 	return o
 }
 
-// Compact returns o with only the fields that are needed to replace its holder, which must not be nil.
+// Compact returns o with only the fields that are needed to replace its holder.
 func (o Observation) Compact() Observation {
-	h := o.state.Holder
-	o.state = State{Place: Place{o.state.Token, &Holder{ID: h.ID, TTL: h.TTL, Renewals: h.Renewals}}}
+	o.state.Waiting = nil
+	if h := o.state.Holder; h != nil {
+		o.state.Holder = &Holder{ID: h.ID, TTL: h.TTL, Renewals: h.Renewals}
+	}
 	return o
 }
 
@@ -116,6 +129,9 @@ const (
 func (c Claim) Apply(s *State, o Observation) (outcome Outcome, retryAt time.Time) {
 	if s.Renew(c.Client.ID) {
 		return Repeated, retryAt
+	}
+	if freeAt, mustWait := o.witness.After(s).FreeAt(); mustWait {
+		return Unchanged, freeAt
 	}
 	stored := *s
 	rank := len(s.Waiting)
@@ -201,7 +217,7 @@ func ParseAttempt(text []byte) (s State, ok bool) {
 // Await sets Awaited on behalf of the direct client whose attempt has failed, if a node may have been
 // faster. It reports whether s has changed.
 func (s *State) Await(attempt State) bool {
-	if s.Awaited || s.Holder != nil && s.Holder.Renewals < minNodeRenewals {
+	if s.IsMissing || s.Awaited || s.Holder != nil && s.Holder.Renewals < minNodeRenewals {
 		return false
 	}
 	s.Awaited = attempt.Awaited || attempt.Holder.Renewals == 0 // otherwise it was a renewal

@@ -9,6 +9,8 @@
 //
 //   - A holder is replaced only after its ID and count of renewals have stayed the same for its TTL,
 //     on the monotonic clock of one observer. The holder counts its TTL from before its write.
+//   - An observer that has seen a holder, and finds the key missing before its expiry time, does not
+//     write the key for that holder's TTL. See [Witness]. To any other observer, a missing key is free.
 //   - Only committed values are observed. A failed renewal can leave a count on one replica that a
 //     later renewal uses again.
 //   - Each write that restarts a TTL changes the count. Nodes start it at a random number, because

@@ -14,11 +14,8 @@ const (
 // expiryDelay or more after all holders have lost the lock. If keep is true, the write must instead
 // preserve the key's expiry time.
 func (s *State) KeyTTL() (ttl time.Duration, keep bool) {
-	for _, p := range s.AllPlaces() {
-		if p.Holder != nil {
-			own := time.Duration(p.Holder.TTL)
-			ttl = max(ttl, own+max(own/driftDivisor, expiryDelay))
-		}
+	if ttl = s.longestTTL(); ttl > 0 {
+		ttl += max(ttl/driftDivisor, expiryDelay)
 	}
 	return ttl, s.isHeld() && !s.isRenewed
 }

@@ -34,6 +34,9 @@ type State struct {
 
 	// TokenTime is the time from which Grant takes a token. Zero means the clock of this process.
 	TokenTime time.Time `json:"-"`
+	// IsMissing is set if the key does not exist. Expiry is its expiry time on the clock of this process, or zero.
+	IsMissing bool      `json:"-"`
+	Expiry    time.Time `json:"-"`
 	// isRenewed is set by Grant and Renew. No other change may extend the life of a dead holder's key.
 	isRenewed bool
 }
@@ -52,6 +55,13 @@ func New(holders int) State {
 		return State{Place: first}
 	}
 	return State{Places: slices.Repeat([]Place{first}, holders)}
+}
+
+// Missing returns the state of a lock whose key does not exist.
+func Missing(holders int) State {
+	s := New(holders)
+	s.IsMissing = true
+	return s
 }
 
 // Parse parses the value of a lock. It returns ErrNotLock for other data, which a write would destroy.
@@ -145,6 +155,16 @@ func (s *State) FindPlace(id string) (*Place, int) {
 
 func (s *State) isHeld() bool {
 	return slices.ContainsFunc(s.AllPlaces(), func(p *Place) bool { return p.Holder != nil })
+}
+
+// longestTTL returns 0 if s has no holder.
+func (s *State) longestTTL() (ttl time.Duration) {
+	for _, p := range s.AllPlaces() {
+		if p.Holder != nil {
+			ttl = max(ttl, time.Duration(p.Holder.TTL))
+		}
+	}
+	return ttl
 }
 
 // FreePlace frees the slot of the holder id, if it has one.
