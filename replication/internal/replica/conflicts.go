@@ -42,11 +42,16 @@ func (r *Replica) applyKeeping(records []kv.Record, source *seen.Set, apply appl
 		return r.applyExcept(records, strays, source, apply)
 	}
 	r.snapshots.beforeApply(records)
+	var outcomes []kv.Outcome
 	if r.transitions != nil && r.transitions.observer.IsActive() {
-		return r.applyObserved(records, source, apply)
+		outcomes = r.applyObserved(records, source, apply)
+	} else {
+		outcomes = apply(records)
+		r.resolveConflicts(records, outcomes, source, apply)
 	}
-	outcomes := apply(records)
-	r.resolveConflicts(records, outcomes, source, apply)
+	if r.strays != nil && source == nil {
+		r.keepOvertaken(records, outcomes)
+	}
 	return outcomes
 }
 

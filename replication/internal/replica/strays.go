@@ -13,6 +13,8 @@ type StrayGuard interface {
 	Reject(key string, m kv.Meta) bool
 	// Ignore reports whether a confirmation must treat a replica's record as missing.
 	Ignore(key string, m kv.Meta) bool
+	// IsOvertaken reports whether a value that this node has just stored is a stray that its writer may not know of.
+	IsOvertaken(key string, m kv.Meta) bool
 }
 
 // SetStrayGuard sets the guard. It must be called before the first write.
@@ -53,4 +55,17 @@ func (r *Replica) applyExcept(records []kv.Record, strays []int, source *seen.Se
 		}
 	}
 	return outcomes
+}
+
+// keepOvertaken also keeps the strays that the guard could not reject as conflicting values, because a majority may
+// acknowledge them. That happens if the rule arrives while a record waits for the disk, or on a node that is not synced.
+func (r *Replica) keepOvertaken(records []kv.Record, outcomes []kv.Outcome) {
+	for i := range records {
+		record := &records[i]
+		isPlainValue := !record.Deleted && !record.Version.IsWriteBack()
+		if outcomes[i].Err == nil && isPlainValue && r.strays.IsOvertaken(record.Key, record.Meta()) {
+			value := kv.ConflictValue{Record: *record, Node: r.WriterName(record.Version.Origin)}
+			outcomes[i].Err = r.keepConflicts([]kv.ConflictValue{value})
+		}
+	}
 }

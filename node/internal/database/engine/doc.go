@@ -105,8 +105,8 @@
 //     began has changed its keys.
 //   - A15: a page that one node lists combines the entries of a head, which a majority has confirmed after the request
 //     began, with records that include every write-back that has left the heads up to that one.
-//   - A19: a stray, which is a plain record that reaches a database nevertheless, gets no majority and changes no
-//     transaction. It becomes a conflicting value (strays.go).
+//   - A19: a stray, which is a plain record that reaches a database nevertheless, changes no transaction. It
+//     becomes a conflicting value (strays.go).
 //
 // The model in model_test.go checks the invariants of all layers under faults, and finds a planted bug for each.
 //

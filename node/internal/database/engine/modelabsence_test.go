@@ -19,6 +19,7 @@ const (
 	storedStray         bug = "A19 a member stores a stray"
 	confirmedStray      bug = "A19 a transaction reads a stray"
 	droppedStray        bug = "A19 a stray is not kept as a conflicting value"
+	overtakenStray      bug = "A19 a member acknowledges a stray without keeping it as a conflicting value"
 )
 
 // mayMiss implements engine.Config.MayMiss.
@@ -50,6 +51,10 @@ func (g faultyGuard) isAbsent() bool { return g.bug == lowCreation || g.bug == e
 
 func (g faultyGuard) Reject(key string, m replication.Meta) bool {
 	return g.bug != storedStray && !g.isAbsent() && g.StrayGuard.Reject(key, m)
+}
+
+func (g faultyGuard) IsOvertaken(key string, m replication.Meta) bool {
+	return g.bug != overtakenStray && !g.isAbsent() && g.StrayGuard.IsOvertaken(key, m)
 }
 
 func (g faultyGuard) Ignore(key string, m replication.Meta) bool {

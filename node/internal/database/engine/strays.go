@@ -38,8 +38,8 @@ func isStray(h *head.Head, m replication.Meta) bool {
 
 // headOf returns this node's head for a client key, or nil.
 func (g *strayGuard) headOf(key string) *head.Head {
-	number := head.NumberOf(key)
-	if number == head.None || !g.store.HasHead(number) {
+	number := g.store.DatabaseOf(key)
+	if number == head.None {
 		return nil
 	}
 	h, _ := g.store.SharedHead(number)
@@ -50,6 +50,12 @@ func (g *strayGuard) headOf(key string) *head.Head {
 func (g *strayGuard) Ignore(key string, m replication.Meta) bool {
 	h := g.headOf(key)
 	return h != nil && isStray(h, m) && m.Version.Wall > h.Floor
+}
+
+// IsOvertaken implements replication.StrayGuard. A creation that needs all nodes has waited for their plain writes.
+func (g *strayGuard) IsOvertaken(key string, m replication.Meta) bool {
+	h := g.headOf(key)
+	return h != nil && isStray(h, m) && !h.NeedsAll
 }
 
 // Reject implements replication.StrayGuard. Only synced members reject records. Any other node may need the pull to
