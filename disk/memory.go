@@ -42,10 +42,6 @@ func (s *Store) IndexMemory() index.Memory { return s.index.Memory() }
 // no I/O and takes one addition per 200 keys. After Open, it returns zero until the keys are sorted.
 func (s *Store) Footprint(prefix string) index.Footprint { return s.index.Footprint(prefix) }
 
-// DatabaseFootprints returns the [Store.Footprint] of each database from 0 to 9999 that has keys or
-// tombstones. The caller owns the map.
-func (s *Store) DatabaseFootprints() map[int]index.Footprint { return s.index.DatabaseFootprints() }
-
 // TombstoneMemory returns the number and the memory of the tombstones in a [Store.Footprint].
 func (s *Store) TombstoneMemory(prefix string) (count, bytes int64) {
 	f := s.Footprint(prefix)

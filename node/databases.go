@@ -135,7 +135,7 @@ func (n *Node) largestArgument() int64 {
 
 // maxValueOf returns the current limit on the size of the value of a key.
 func (n *Node) maxValueOf(key string) int64 {
-	if number := head.NumberOf(key); number != head.None && n.databases.Store.HasHead(number) {
+	if n.databases.Store.DatabaseOf(key) != head.None {
 		return n.databases.Engine.MaxValue()
 	}
 	return n.cfg.MaxValue

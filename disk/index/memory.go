@@ -1,8 +1,6 @@
 package index
 
 import (
-	"maps"
-
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -95,14 +93,6 @@ func (x *Index) Footprint(prefix string) Footprint {
 		return x.footprints[databaseOf(prefix)]
 	}
 	return x.sumWithPages(prefix).memory
-}
-
-// DatabaseFootprints returns the memory of each database from 0 to 9999 that has entries. The caller owns
-// the map.
-func (x *Index) DatabaseFootprints() map[int]Footprint {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	return maps.Clone(x.footprints)
 }
 
 // addFootprint adds a change to the memory of a database. x is locked.

@@ -38,6 +38,18 @@ type Hold struct {
 // database number.
 func OwnerOf(key string) int { return token.DatabaseOf(withoutPartPrefix(key)) }
 
+// HasDatabase reports whether a database existed, and is among the selected keys of the backup. Otherwise the keys that
+// start with its number are plain keys.
+func (b *Reader) HasDatabase(number int) bool {
+	_, found := b.findDatabase(number)
+	return found
+}
+
+func (b *Reader) findDatabase(number int) (index int, found bool) {
+	byNumber := func(d AtomicDatabase, number int) int { return d.Number - number }
+	return slices.BinarySearchFunc(b.AtomicDatabases(), number, byNumber)
+}
+
 // isNumbered reports whether key starts with the number of a database, including 0, and a slash.
 func isNumbered(key string) bool { return token.DatabaseOf(key) != token.NoDatabase }
 
@@ -52,9 +64,7 @@ func (b *Reader) IsRestorable(r replication.Record) (bool, error) {
 	if r.Deleted {
 		return false, nil
 	}
-	databases := b.AtomicDatabases()
-	byNumber := func(d AtomicDatabase, number int) int { return d.Number - number }
-	if i, found := slices.BinarySearchFunc(databases, OwnerOf(r.Key), byNumber); !found || databases[i].Omitted {
+	if i, found := b.findDatabase(OwnerOf(r.Key)); !found || b.AtomicDatabases()[i].Omitted {
 		return false, fmt.Errorf("%w: key %s belongs to no database of the backup", ErrDamaged, r.Key)
 	}
 	return true, nil
@@ -109,10 +119,7 @@ func parseDatabases(body []byte) (databases []AtomicDatabase, _ error) {
 }
 
 // HasAtomicZero reports whether database 0 existed, and is among the selected keys of the backup.
-func (b *Reader) HasAtomicZero() bool {
-	databases := b.AtomicDatabases()
-	return len(databases) > 0 && databases[0].Number == 0
-}
+func (b *Reader) HasAtomicZero() bool { return b.HasDatabase(0) }
 
 // IsZeroShared reports whether the backup may have keys without a number that Redis clients used as database 0.
 func (b *Reader) IsZeroShared() bool {

@@ -93,8 +93,8 @@ func (s Scope) String() string {
 	return "prefix " + rest + " in database " + database
 }
 
-// DatabaseOf returns the number of the Redis database that contains key. ok is false for an internal
-// key.
+// DatabaseOf returns the number with which key starts, or else 0. ok is false for an internal key.
+// That database need not exist; see [Reader.HasDatabase].
 func DatabaseOf(key string) (number int, ok bool) {
 	return max(0, token.DatabaseOf(key)), !replication.IsInternalKey(key)
 }
@@ -107,6 +107,8 @@ const SettingsGroup = replication.SettingPrefix
 type Grouper struct {
 	// Within is a prefix of all keys. No group is wider than it.
 	Within string
+	// HasDatabase reports whether a database exists. If it is nil, every number counts as a database.
+	HasDatabase func(number int) bool
 
 	last     string // the most recent top-level prefix
 	prefixes int
@@ -118,12 +120,13 @@ type Grouper struct {
 func (g *Grouper) GroupOf(key string) string {
 	key = withoutPartPrefix(key)
 	prefix := key[:strings.IndexAny(key, "/:")+1]
+	isInDatabase := isNumbered(key) && (g.HasDatabase == nil || g.HasDatabase(token.DatabaseOf(key)))
 	switch {
 	case len(prefix) <= len(g.Within):
 		return g.Within
 	case strings.HasPrefix(key, SettingsGroup):
 		return SettingsGroup
-	case isNumbered(key), replication.IsInternalKey(key), prefix == g.last:
+	case isInDatabase, replication.IsInternalKey(key), prefix == g.last:
 		return prefix
 	case g.prefixes == maxPrefixGroups:
 		return g.Within

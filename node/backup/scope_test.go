@@ -47,6 +47,10 @@ func TestGroupsAreBoundedButIncludeEveryDatabase(t *testing.T) {
 	if len(groups) != 102 || groups["0user0099:"] != 2 || groups["7/"] != 1 || groups[""] != 1801 {
 		t.Errorf("got %d groups: %v", len(groups), groups)
 	}
+	g.HasDatabase = func(number int) bool { return number == 9 }
+	if plain, stored := g.GroupOf("8/a"), g.GroupOf("9/a"); plain != "" || stored != "9/" {
+		t.Errorf("got the groups %q and %q, want one only for the database that exists", plain, stored)
+	}
 	narrow := backup.Grouper{Within: "shop/cart/"}
 	if got := narrow.GroupOf("shop/cart/1"); got != "shop/cart/" {
 		t.Errorf("got the group %q, want the selected prefix", got)

@@ -26,7 +26,8 @@
 //   - [Prune] removes only the scheduled backups and partial uploads of one cluster.
 //   - Retention orders backups by sequence number, and uses no clock.
 //   - For every backup that was ever published, the store has that backup or a later one with more
-//     than half as many keys, however gradually keys are lost. The same holds for each database.
+//     than half as many keys, however gradually keys are lost. The same holds for each database,
+//     and for the plain keys together.
 //     Later publications cannot make a removal violate that, so it is safe to act on an old listing,
 //     for example after a pause.
 //

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// allDatabases stands for the whole cluster among the numbers of databases.
-const allDatabases = -1
+// allGroups stands for the whole cluster among the groups of a manifest.
+const allGroups = PlainGroup - 1
 
 // NextSequence returns the sequence number for the next scheduled backup of owner.
 func NextSequence(ctx context.Context, store Store, owner Owner) (uint64, error) {
@@ -63,8 +63,8 @@ func selectOld(entries []Entry, keep int) (expired, protected []Name) {
 	most := make(map[int]uint64) // among the later backups
 	kept := 0
 	for _, entry := range entries {
-		counts := map[int]uint64{allDatabases: entry.Keys}
-		maps.Copy(counts, entry.Manifest.Databases)
+		counts := entry.Manifest.Groups()
+		counts[allGroups] = entry.Keys
 		switch {
 		case kept < max(keep, 1):
 		case precedesLoss(counts, most, newest):
@@ -81,24 +81,24 @@ func selectOld(entries []Entry, keep int) (expired, protected []Name) {
 		if newest == nil {
 			newest = counts
 		}
-		for database, keys := range counts {
-			most[database] = max(most[database], keys)
+		for group, keys := range counts {
+			most[group] = max(most[group], keys)
 		}
 	}
 	return expired, protected
 }
 
-// precedesLoss reports whether a backup has more keys than every later one, in total or in one
-// database, and one of these rules applies to that number:
+// precedesLoss reports whether a backup has more keys than every later one, in total, in one
+// database or among the plain keys, and one of these rules applies to that number:
 //
 //   - It is more than twice that of the newest backup. This keeps the last complete backup from
 //     before a flush, even if other backups ran during the flush or new keys were written after it.
 //   - No later backup reaches the same power of two. A slow loss escapes the first rule, because
 //     each backup resembles its successors. Fixed thresholds keep such small steps from adding up.
 func precedesLoss(counts, mostLater, newest map[int]uint64) bool {
-	for database, keys := range counts {
-		most := mostLater[database]
-		if keys > most && (keys > 2*newest[database] || bits.Len64(keys) > bits.Len64(most)) {
+	for group, keys := range counts {
+		most := mostLater[group]
+		if keys > most && (keys > 2*newest[group] || bits.Len64(keys) > bits.Len64(most)) {
 			return true
 		}
 	}

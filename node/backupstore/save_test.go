@@ -21,12 +21,12 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// backupOf returns a backup of our cluster with the given sorted keys.
+// backupOf returns a backup of our cluster with the given sorted keys. The databases 0 to 2 exist.
 func backupOf(t *testing.T, keys ...string) []byte {
 	var file bytes.Buffer
-	w, err := backup.NewWriter(&file, backup.Header{
+	w, err := backup.NewAtomicWriter(&file, backup.Header{
 		Cluster: "snakes", ClusterID: "id1", Time: someTime, Snapshot: backup.Snapshot{Taken: true, Keys: uint64(len(keys))},
-	}, new(seen.Set))
+	}, new(seen.Set), []backup.AtomicDatabase{{Number: 0}, {Number: 1}, {Number: 2}})
 	must(t, err)
 	for i, key := range keys {
 		v := version.Version{Wall: 1, Origin: 1, Counter: uint64(i + 1)}
@@ -65,6 +65,33 @@ func TestRetentionKeepsTheLastBackupOfAFlushedDatabase(t *testing.T) {
 	_, err := Prune(t.Context(), store, saveKeys(t, store, 4, "2/a", "2/b", "2/c"), 1)
 	must(t, err)
 	wantCatalog(t, store, "4 complete", "2 complete")
+}
+
+func TestRetentionCountsAllPlainKeysAsOneGroup(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after string
+		isProtected   bool
+	}{
+		"a number is emptied":       {"100/a 101/a", "101/a 102/a", false},
+		"plain keys hide a flush":   {"0/a 100/a", "100/a 101/a", true},
+		"a database hides a delete": {"0/a 100/a b", "0/a 0/b 0/c", true},
+	} {
+		store := directoryWith(t)
+		saveKeys(t, store, 1, strings.Fields(c.before)...)
+		protected, err := Prune(t.Context(), store, saveKeys(t, store, 2, strings.Fields(c.after)...), 1)
+		if err != nil || (len(protected) > 0) != c.isProtected {
+			t.Errorf("%s: got the protected backups %v, %v", name, protected, err)
+		}
+	}
+}
+
+func TestRetentionKeepsWhatAManifestWithoutPlainKeysProtects(t *testing.T) {
+	entries := asComplete([]Name{{Sequence: 2, Keys: 5}, {Sequence: 1, Keys: 5}})
+	entries[0].Manifest.PlainKeys = new(uint64(5))
+	entries[1].Manifest.Databases = map[int]uint64{100: 5}
+	if expired, protected := selectExpired(entries, 1); len(expired) != 0 || len(protected) != 1 {
+		t.Errorf("got the expired backups %v, and the protected ones %v", expired, protected)
+	}
 }
 
 func TestOnlyCompleteBackupsDisplaceOlderOnes(t *testing.T) {

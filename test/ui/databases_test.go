@@ -67,9 +67,15 @@ func TestAQueueIsOneClickFromTheListOfDatabases(t *testing.T) {
 	}
 }
 
-func TestANumberedPrefixHoldsPlainKeysUntilItIsConverted(t *testing.T) {
+func TestNumberedKeysArePlainUntilTheirDatabaseExists(t *testing.T) {
 	n := startAny(t, 1).Node(0)
 	must(t, n.Put("2024/report", "text").Expect(201))
 	page := open(t, n, "/-/ui/databases", look{width: 1400})
-	page.await("#databases", "Database 2024", "plain keys", "snakes db create N")
+	page.await("#databases", "Plain keys")
+	if says(n, "/-/ui/databases", "Database 2024") == nil {
+		t.Error("the page lists a database that does not exist")
+	}
+	createDatabases(t, n, 2024)
+	page.visit(n, "/-/ui/databases")
+	page.await("#databases", "Database 2024")
 }

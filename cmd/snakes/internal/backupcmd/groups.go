@@ -30,7 +30,7 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 		return backupSummary{}, err
 	}
 	scope = scope.Resolve(from.HasAtomicZero() || from.Header().SeparateZero)
-	grouper := backup.Grouper{Within: cmp.Or(scope.Prefix, from.Header().Scope.Prefix)}
+	grouper := backup.Grouper{Within: cmp.Or(scope.Prefix, from.Header().Scope.Prefix), HasDatabase: from.HasDatabase}
 	groups := make(map[string]backupGroup)
 	var keys uint64
 	for {
@@ -91,7 +91,7 @@ func (s backupSummary) formatGroups() string {
 	for _, g := range s.Groups {
 		rows = append(rows, groupRow{g.Prefix, [3]uint64{g.Keys, g.Deletions, g.Bytes}})
 	}
-	return formatGroupTable("KEYS\tDELETIONS\tBYTES", rows)
+	return formatGroupTable("KEYS\tDELETIONS\tBYTES", rows, s.Databases)
 }
 
 // formatRestoredGroups returns a table of the outcome of a restore for each group.
@@ -100,24 +100,24 @@ func formatRestoredGroups(r client.Restored) string {
 	for _, g := range r.Groups {
 		rows = append(rows, groupRow{g.Prefix, [3]uint64{g.Written, g.Present, g.Newer + g.Forgotten + g.Skipped}})
 	}
-	return formatGroupTable("TO WRITE\tUNCHANGED\tSKIPPED", rows)
+	return formatGroupTable("TO WRITE\tUNCHANGED\tSKIPPED", rows, r.Replaced)
 }
 
 // formatGroupTable returns a table with the given count columns. It is empty if no key has a prefix,
 // because the table would only repeat the totals.
-func formatGroupTable(columns string, rows []groupRow) string {
+func formatGroupTable(columns string, rows []groupRow, databases []int) string {
 	if len(rows) == 0 || len(rows) == 1 && rows[0].prefix == "" {
 		return ""
 	}
 	lines := []string{"GROUP\t" + columns}
 	for _, row := range rows {
 		lines = append(lines, fmt.Sprintf("%s\t%d\t%d\t%d",
-			describeGroup(row.prefix), row.counts[0], row.counts[1], row.counts[2]))
+			describeGroup(row.prefix, databases), row.counts[0], row.counts[1], row.counts[2]))
 	}
 	return cli.AlignColumns(lines)
 }
 
-func describeGroup(prefix string) string {
+func describeGroup(prefix string, databases []int) string {
 	switch {
 	case prefix == "":
 		return "other keys"
@@ -125,6 +125,8 @@ func describeGroup(prefix string) string {
 		return "settings"
 	case replication.IsInternalKey(prefix):
 		return "conflicting values"
+	case !slices.Contains(databases, backup.OwnerOf(prefix)):
+		return "prefix " + cli.Printable(prefix)
 	}
 	return cli.Printable(backup.Scope{Prefix: prefix}.String())
 }

@@ -220,21 +220,29 @@ func describeLastGood(chosen backupstore.Entry, older []backupstore.Entry) strin
 }
 
 // describeLoss returns a warning if an older backup has more than twice the keys of chosen in a
-// database that scope selects, which suggests that chosen is from after an accident.
+// group that scope selects, which suggests that chosen is from after an accident.
 func describeLoss(chosen backupstore.Entry, older []backupstore.Entry, scope backup.Scope) string {
-	selected, _ := backup.DatabaseOf(scope.Prefix)
+	now := chosen.Manifest.Groups()
 	for _, entry := range older {
 		if entry.State != backupstore.Complete || chosen.State != backupstore.Complete {
 			continue
 		}
-		for _, number := range slices.Sorted(maps.Keys(entry.Manifest.Databases)) {
-			had := entry.Manifest.Databases[number]
-			has := chosen.Manifest.Databases[number]
-			if had > 2*has && (scope.IsAll() || number == selected) {
-				return fmt.Sprintf("warning: database %d has %s in this backup, but %d in the one that "+
-					"--before %s selects\n",
-					number, text.Pluralize(has, "key"), had, entry.Time.Add(time.Second).Format(time.RFC3339))
+		selected := entry.Manifest.GroupOf(scope.Resolve(entry.Manifest.Databases[0] > 0).Prefix)
+		before := entry.Manifest.Groups()
+		for _, group := range slices.Sorted(maps.Keys(before)) {
+			has := now[group]
+			if entry.Manifest.PlainKeys == nil && has == 0 { // its count may be that of plain keys
+				has = now[backupstore.PlainGroup]
 			}
+			if before[group] <= 2*has || !scope.IsAll() && group != selected {
+				continue
+			}
+			found := fmt.Sprintf("database %d has %s in this backup", group, text.Pluralize(has, "key"))
+			if group == backupstore.PlainGroup {
+				found = "this backup has " + text.Pluralize(has, "plain key")
+			}
+			return fmt.Sprintf("warning: %s, but %d in the one that --before %s selects\n",
+				found, before[group], entry.Time.Add(time.Second).Format(time.RFC3339))
 		}
 	}
 	return ""

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http/httptrace"
+	"net/textproto"
 	"time"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
@@ -173,7 +175,8 @@ func (r *Runner) printRestored(restored client.Restored) error {
 	return err
 }
 
-// restoreBackup uploads a backup to the cluster. It fails if the transfer stalls for IdleTimeout.
+// restoreBackup uploads a backup to the cluster. It fails if neither the upload nor the node makes progress for
+// IdleTimeout.
 func (r *Runner) restoreBackup(
 	ctx context.Context, c *client.Client, file *backupFile, options client.RestoreOptions,
 ) (client.Restored, error) {
@@ -194,7 +197,11 @@ func (r *Runner) restoreBackup(
 			io.Seeker
 		}{reader, file.seeker}
 	}
-	restored, err := c.Restore(timer.Context, body, options)
+	trace := &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
+		timer.Extend()
+		return nil
+	}}
+	restored, err := c.Restore(httptrace.WithClientTrace(timer.Context, trace), body, options)
 	reader.progress.Clear()
 	if readErr := file.readErr.Load(); err != nil && readErr != nil { // not a fault of the node
 		return client.Restored{}, fmt.Errorf("restore: cannot read %s: %w\nThe restore is incomplete; repeat it",

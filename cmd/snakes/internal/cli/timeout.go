@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,10 +29,11 @@ func (TimeoutError) Is(target error) bool { return target == context.DeadlineExc
 
 // IdleTimer cancels a context when a transfer has stalled for too long.
 type IdleTimer struct {
-	Context context.Context
-	Stop    func() // must be called to release the timer
-	limit   time.Duration
-	timer   *time.Timer // nil: no limit
+	Context  context.Context
+	Stop     func() // must be called to release the timer
+	limit    time.Duration
+	timer    *time.Timer // nil: no limit
+	isPaused atomic.Bool
 }
 
 // NewIdleTimer returns a running timer, whose context is derived from ctx. A limit of 0 means none.
@@ -39,7 +41,11 @@ func NewIdleTimer(ctx context.Context, limit time.Duration) *IdleTimer {
 	ctx, cancel := context.WithCancelCause(ctx)
 	t := &IdleTimer{Context: ctx, limit: limit, Stop: func() { cancel(nil) }}
 	if limit > 0 {
-		t.timer = time.AfterFunc(limit, func() { cancel(idleError(limit)) })
+		t.timer = time.AfterFunc(limit, func() {
+			if !t.isPaused.Load() {
+				cancel(idleError(limit))
+			}
+		})
 		t.Stop = func() {
 			t.timer.Stop()
 			cancel(nil)
@@ -48,17 +54,25 @@ func NewIdleTimer(ctx context.Context, limit time.Duration) *IdleTimer {
 	return t
 }
 
-// Restart resets the timer after the transfer has made progress.
-func (t *IdleTimer) Restart() {
-	if t != nil && t.timer != nil {
+// Extend resets the timer after the transfer has made progress. A paused timer stays paused.
+func (t *IdleTimer) Extend() {
+	if t.timer != nil {
 		t.timer.Reset(t.limit)
+	}
+}
+
+// Restart is like Extend, but also ends a pause.
+func (t *IdleTimer) Restart() {
+	if t != nil {
+		t.Extend()
+		t.isPaused.Store(false)
 	}
 }
 
 // Pause stops the timer until the next Restart.
 func (t *IdleTimer) Pause() {
-	if t != nil && t.timer != nil {
-		t.timer.Stop()
+	if t != nil {
+		t.isPaused.Store(true)
 	}
 }
 

@@ -218,8 +218,7 @@ func (m *Merger) writeArchived(archive disk.Archive, batch []replication.Record)
 	defer end(nil)
 	var conflicting, merged []replication.Record
 	for _, r := range batch {
-		number := head.NumberOf(r.Key)
-		isInDatabase := number != head.None && m.Databases.Store.HasHead(number)
+		isInDatabase := m.Databases.Store.DatabaseOf(r.Key) != head.None
 		if archive.Reason == lifecycle.ReasonRemoved || r.Version.IsWriteBack() || isInDatabase {
 			conflicting = append(conflicting, r)
 		} else {

@@ -23,21 +23,9 @@ func (d Databases) within(ctx context.Context, prefix string, l level) ([]int, e
 	if strings.Trim(prefix, "0123456789") != "" {
 		return nil, nil
 	}
-	numbers := d.Store.Local()
-	if l != replication.LevelOne && d.Catalogue.MayLackHeads() {
-		all, err := d.Catalogue.List(ctx)
-		if err != nil {
-			return nil, err
-		}
-		numbers = nil
-		for _, info := range all {
-			if info.State != head.Lost {
-				numbers = append(numbers, info.Number)
-			}
-		}
-	}
+	numbers, err := d.Catalogue.Numbers(ctx, l)
 	isOutside := func(number int) bool { return !strings.HasPrefix(head.Prefix(number), prefix) }
-	return slices.DeleteFunc(numbers, isOutside), nil
+	return slices.DeleteFunc(numbers, isOutside), err
 }
 
 // settleWithin returns the heads of the databases within prefix. Unless l is one, all their committed writes

@@ -59,6 +59,15 @@ func (s *Store) Status(number int) *Status {
 // HasHead reports whether this node stores the head of a database. A corrupt head counts.
 func (s *Store) HasHead(number int) bool { return s.IsStored(s.Status(number).HeadKey) }
 
+// DatabaseOf returns the database that contains a client key or a prefix, or head.None if the key is plain. A key that
+// starts with a number is plain unless this node has the head of that database. s may be nil.
+func (s *Store) DatabaseOf(key string) int {
+	if number := head.NumberOf(key); s != nil && number != head.None && s.HasHead(number) {
+		return number
+	}
+	return head.None
+}
+
 // IsStored reports whether this node has a value of key, even a corrupt one.
 func (s *Store) IsStored(key string) bool {
 	meta, err := s.cfg.Replica.Store.Lookup(key)

@@ -28,6 +28,13 @@ func (s keySizes) Usage(prefix string) (usage disk.Usage) {
 func (s keySizes) Databases() map[int]disk.Usage { return maps.Clone(s.databases) }
 func (s keySizes) Expired() uint64               { return 7 }
 
+func (s keySizes) DatabaseOf(key string) int {
+	if _, exists := s.databases[token.DatabaseOf(key)]; !exists {
+		return token.NoDatabase
+	}
+	return token.DatabaseOf(key)
+}
+
 func scrapeText(t *testing.T, m *Metrics) string {
 	t.Helper()
 	var text strings.Builder
@@ -75,6 +82,9 @@ func TestApplicationsAreReportedByTokenNameAndDatabase(t *testing.T) {
 	tokens, databases := m.Applications.Tokens(shop), m.Applications.Databases(shop)
 	if len(tokens) != 1 || tokens[0].Name != "shop" || len(databases) != 1 || databases[0].Number != 1 {
 		t.Errorf("a scoped token sees %+v and %+v, want only its own figures", tokens, databases)
+	}
+	if got := m.Applications.Databases(token.Grant{Role: token.Read, Prefix: "private/"}); got != nil {
+		t.Errorf("a token for plain keys sees the databases %+v", got)
 	}
 }
 

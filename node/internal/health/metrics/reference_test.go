@@ -83,6 +83,7 @@ func TestReferencePageOmitsNoMetric(t *testing.T) {
 type oneKey struct{}
 
 func (oneKey) Usage(string) disk.Usage       { return disk.Usage{Keys: 1} }
+func (oneKey) DatabaseOf(string) int         { return 1 }
 func (oneKey) Databases() map[int]disk.Usage { return map[int]disk.Usage{1: {Keys: 1}} }
 func (oneKey) Expired() uint64               { return 0 }
 

@@ -83,7 +83,7 @@ type Config struct {
 
 	Coordinator access.Backend
 	Cluster     cluster
-	Store       access.LocalStore
+	Store       Store
 	Operations  operations
 	Changes     changes
 	PubSub      *pubsub.Hub
@@ -157,4 +157,10 @@ func New(config Config) *API {
 	a.views.Quotas = config.Quotas
 	a.views.New = a.newView
 	return a
+}
+
+// Store holds the records of this node, and knows which databases exist.
+type Store interface {
+	access.LocalStore
+	metrics.UsageStore
 }

@@ -202,12 +202,11 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 // describeUncopied returns a sentence for each reason why Redis clients may miss keys after the copy into database 0.
 func (a *API) describeUncopied() []string {
 	var numbers []int
-	for number, usage := range a.Store.Databases() {
-		if number != 0 && usage.Keys > 0 {
+	for number := 1; number <= token.MaxDatabase; number++ { // its database need not exist
+		if a.Store.Usage(head.Prefix(number)).Keys > 0 {
 			numbers = append(numbers, number)
 		}
 	}
-	slices.Sort(numbers)
 	warnings := a.Databases.Catalogue.DescribeUncopied(numbers)
 	var labels []string
 	for _, grant := range a.Tokens.Grants() {

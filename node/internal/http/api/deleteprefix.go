@@ -73,7 +73,7 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		grant := w.Grant
 		grant.Role = a.roleOf(r) // also recognises a local operator
 		var where []any
-		if prefix, err := parseKeyPrefix(args); err == nil && head.NumberOf(prefix) != head.None {
+		if prefix, err := parseKeyPrefix(args); err == nil && a.Databases.Store.DatabaseOf(prefix) != head.None {
 			where = []any{"db", head.NumberOf(prefix)}
 		}
 		requestlog.LogDeletion(a.EventLog, keys, args.hasAny("all"), grant, address, where...)

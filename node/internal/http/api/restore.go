@@ -35,7 +35,12 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	w.Quiet = true
 	in := w.Reader(r)
-	if err := restorer.Run(r.Context(), in, in.ResetDeadline); err != nil {
+	report := w.ProgressReporter(r)
+	onProgress := func() {
+		in.ResetDeadline()
+		report() // the network may have buffered the whole upload, so the client sees no other progress
+	}
+	if err := restorer.Run(r.Context(), in, onProgress); err != nil {
 		effect, areDatabasesClosed := restorer.DescribeFailure()
 		if areDatabasesClosed {
 			a.EventLog.Error("restore interrupted", "effect", effect)

@@ -22,6 +22,8 @@ func (twoDatabases) Databases() map[int]disk.Usage {
 
 func (s twoDatabases) Usage(prefix string) disk.Usage { return s.Databases()[token.DatabaseOf(prefix)] }
 
+func (twoDatabases) DatabaseOf(key string) int { return token.DatabaseOf(key) }
+
 func TestTheClientsPageShowsEachApplication(t *testing.T) {
 	set, err := token.Parse([]byte("write the-token-of-the-shop name=shop db=1 max-size=4MiB\nwrite the-token-of-the-blog name=blog db=10\nmonitor the-token-of-prometheus\n"))
 	if err != nil {

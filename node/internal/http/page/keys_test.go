@@ -136,6 +136,8 @@ func TestADeleteReturnsToThePageOfTheList(t *testing.T) {
 
 // Whatever the UI shows as the name of a key can be typed or pasted to open that key.
 func TestADisplayedNameLeadsBackToItsKey(t *testing.T) {
+	p := threeMembers().page()
+	defer p.Close()
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.OneOf(rapid.StringMatching(`(/|:|%|20|ö| |a|\.|\x01|\x{202e}|<){0,6}[aö% ]`), rapid.StringN(1, 20, -1)).Draw(t, "name")
 		key, err := client.EncodeName(name)
@@ -145,7 +147,7 @@ func TestADisplayedNameLeadsBackToItsKey(t *testing.T) {
 		if got, err := parseKey(displayName(key)); got != key || err != nil {
 			t.Fatalf("%s is displayed as %q, which opens %s, %v", key, displayName(key), got, err)
 		}
-		if crumbs := breadcrumbs("", folderOf(key)); len(crumbs) != 1+strings.Count(key, "/")+strings.Count(key, ":") {
+		if crumbs := p.breadcrumbs("", folderOf(key)); len(crumbs) != 1+strings.Count(key, "/")+strings.Count(key, ":") {
 			t.Fatalf("%s has the breadcrumbs %q", key, crumbs)
 		}
 	})

@@ -79,22 +79,23 @@ func databasePrefix(number int) string {
 }
 
 // breadcrumbs returns links to root and to each folder from there down to folder.
-func breadcrumbs(root, folder string) []link {
+func (p *Page) breadcrumbs(root, folder string) []link {
 	crumbs := []link{{"All keys", keysPath}}
 	if root != "" {
-		crumbs[0].Name = crumbName("", root)
+		crumbs[0].Name = p.crumbName("", root)
 	}
 	for start := len(root); start < len(folder); {
 		end := start + strings.IndexAny(folder[start:], delimiters) + 1
-		crumbs = append(crumbs, link{crumbName(folder[:start], folder[:end]), position{Prefix: folder[:end]}.Path()})
+		name := p.crumbName(folder[:start], folder[:end])
+		crumbs = append(crumbs, link{name, position{Prefix: folder[:end]}.Path()})
 		start = end
 	}
 	return crumbs
 }
 
 // crumbName returns the name of a folder within its parent.
-func crumbName(parent, folder string) string {
-	if number := token.DatabaseOf(folder); number != token.NoDatabase && folder == databasePrefix(number) {
+func (p *Page) crumbName(parent, folder string) string {
+	if number := p.databaseOf(folder); number != token.NoDatabase && folder == databasePrefix(number) {
 		return "Database " + strconv.Itoa(number)
 	}
 	return displayName(folder[len(parent):])

@@ -85,6 +85,22 @@ func (w *Response) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
+// ProgressReporter returns a function that sends the interim response 102, at most once per second. The function does
+// nothing unless the request has "Prefer: processing" and "Expect: 100-continue". A proxy that cannot relay interim
+// responses, such as nginx, removes the latter.
+func (w *Response) ProgressReporter(r *http.Request) func() {
+	if r.Header.Get("Prefer") != "processing" || r.Header.Get("Expect") == "" {
+		return func() {}
+	}
+	var last time.Time
+	return func() {
+		if time.Since(last) >= time.Second {
+			last = time.Now()
+			w.ResponseWriter.WriteHeader(http.StatusProcessing)
+		}
+	}
+}
+
 // Write implements http.ResponseWriter.
 func (w *Response) Write(b []byte) (int, error) {
 	w.status = cmp.Or(w.status, http.StatusOK)

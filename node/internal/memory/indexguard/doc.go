@@ -1,7 +1,7 @@
 // Package indexguard keeps the index of keys and tombstones within its share of the memory.
 //
-// An application is the scope of a write token, or else a database. Its keys and tombstones count alike. As
-// the index fills, a [Guard] applies these steps:
+// An application is the scope of a write token, or else a database, or else all other plain keys. Its keys and
+// tombstones count alike. As the index fills, a [Guard] applies these steps:
 //
 //  1. Caches, which are scopes with eviction, may take three quarters of the memory that the other
 //     applications leave. Package eviction keeps their live keys at half of that share. At the full share,

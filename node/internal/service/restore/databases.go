@@ -24,6 +24,7 @@ type databaseRestorer struct {
 	createsZero bool
 
 	savedScope backup.Scope // of the backup
+	existing   []int        // the databases that the cluster had when the restore began
 	// unfinished has the databases that are closed to clients, or would be without dryRun.
 	unfinished map[int]*databaseRestore
 	// replaced, omitted and suspect list databases. written counts the client keys of the backup, and deleted
@@ -42,6 +43,12 @@ type databaseRestore struct {
 func (r *databaseRestorer) begin(ctx context.Context, from *backup.Reader) error {
 	r.savedScope = from.Header().Scope
 	r.unfinished = make(map[int]*databaseRestore)
+	if r.target.Catalogue != nil {
+		var err error
+		if r.existing, err = r.target.Catalogue.Numbers(ctx, replication.LevelQuorum); err != nil {
+			return err
+		}
+	}
 	var selected []backup.AtomicDatabase
 	var missing []int
 	for _, saved := range from.AtomicDatabases() {
@@ -108,21 +115,64 @@ func (r *databaseRestorer) beginDatabase(ctx context.Context, number int, saved 
 	return err
 }
 
-// route writes a batch of one database through its head, or passes it to ordinary. It returns the
-// number of tombstones that it has skipped.
+// hasDatabase reports whether a database is in the backup or in the cluster.
+func (r *databaseRestorer) hasDatabase(number int) bool {
+	return r.unfinished[number] != nil || slices.Contains(r.existing, number)
+}
+
+// plainWriter writes records that are in no database.
+type plainWriter func([]replication.Record) error
+
+// route writes the records of databases through their heads, and passes the others to ordinary. Plain keys under
+// different numbers share one write. It returns the number of tombstones that it has skipped.
 func (r *databaseRestorer) route(
-	ctx context.Context, batch []replication.Record, ordinary func() error,
+	ctx context.Context, batch []replication.Record, ordinary plainWriter,
 ) (skipped uint64, err error) {
-	number := backup.OwnerOf(batch[0].Key)
-	if r.target.Catalogue == nil || number == head.None {
-		return 0, ordinary()
+	isNumbered := func(record replication.Record) bool { return backup.OwnerOf(record.Key) != head.None }
+	if r.target.Catalogue == nil || !slices.ContainsFunc(batch, isNumbered) {
+		return 0, ordinary(batch)
 	}
+	for len(batch) > 0 && err == nil {
+		end := r.target.Catalogue.BeginRangeWrite() // a concurrent creation waits for the plain records
+		count := countLeading(batch, func(number int) bool {
+			return number == head.None || !r.hasDatabase(number) && !r.target.Catalogue.MayExist(number)
+		})
+		if count > 0 {
+			err = ordinary(batch[:count])
+		}
+		end(err)
+		if count == 0 {
+			first := backup.OwnerOf(batch[0].Key)
+			count = countLeading(batch, func(number int) bool { return number == first })
+			var tombstones uint64
+			tombstones, err = r.routeNumber(ctx, first, batch[:count], ordinary)
+			skipped += tombstones
+		}
+		batch = batch[count:]
+	}
+	return skipped, err
+}
+
+// countLeading returns how many records at the start of batch have a number that matches.
+func countLeading(batch []replication.Record, matches func(number int) bool) int {
+	for i, record := range batch {
+		if !matches(backup.OwnerOf(record.Key)) {
+			return i
+		}
+	}
+	return len(batch)
+}
+
+// routeNumber is route for the records under one number.
+func (r *databaseRestorer) routeNumber(
+	ctx context.Context, number int, batch []replication.Record, ordinary plainWriter,
+) (skipped uint64, err error) {
 	if r.unfinished[number] == nil {
 		// A listed database may be about to be created. Its head decides below.
 		_, _ = r.target.Catalogue.Resolve(ctx, number, replication.LevelQuorum, false)
 		end := r.target.Catalogue.BeginRangeWrite() // a concurrent creation waits for the batch
 		if !r.target.Store.HasHead(number) {
-			err = ordinary()
+			err = ordinary(batch)
 			end(err)
 			return 0, err
 		}

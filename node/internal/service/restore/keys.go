@@ -55,6 +55,7 @@ func (r *Restorer) restoreKeys(ctx context.Context, from *backup.Reader) error {
 	r.onProgress()
 	r.groups = make(map[string]client.RestoredGroup)
 	grouper := backup.Grouper{Within: r.renumbering.Key(cmp.Or(r.scope.Prefix, from.Header().Scope.Prefix))}
+	grouper.HasDatabase = r.databases.hasDatabase
 	for {
 		record, err := from.Next()
 		switch {
@@ -149,7 +150,8 @@ func (r *Restorer) flush(ctx context.Context) error {
 		return nil
 	}
 	before := r.counts()
-	skipped, err := r.databases.route(ctx, r.batch, func() error { return r.to.Apply(ctx, r.batch) })
+	apply := func(plain []replication.Record) error { return r.to.Apply(ctx, plain) }
+	skipped, err := r.databases.route(ctx, r.batch, apply)
 	if err != nil {
 		return err
 	}

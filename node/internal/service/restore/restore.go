@@ -66,7 +66,7 @@ type Restorer struct {
 	skipped  uint64         // the tombstones from and for databases
 	groups   map[string]client.RestoredGroup
 
-	// The records that have been read but not yet written. They all belong to one group and database.
+	// The records that have been read but not yet written. They all belong to one group.
 	batch      []replication.Record
 	batchBytes int
 	batchGroup string
