@@ -82,6 +82,10 @@ func (n *sharedNode) plantCanaries(t testing.TB) {
 		n.putConflicting(t, key, canary)
 		n.putConflicting(t, key+canary, canary)
 	}
+	n.AskAs(t, nodetest.AdminToken, "PUT", "/-/history-prefixes?prefix=config/", "")
+	for _, key := range []string{"config/web", "config/webx/k" + canary, "config/k" + canary} {
+		n.AskAs(t, nodetest.AdminToken, "PUT", "/"+key, canary)
+	}
 	n.events.Add("replication", hclog.Warn, "node rejected a write", []any{"key", "2/k" + canary, "error", errors.New("put 2/k" + canary)})
 }
 
@@ -196,6 +200,12 @@ var routeExamples = map[string][]string{
 	"GET /-/conflicts":       {"/-/conflicts", "/-/conflicts?limit=1", "/-/conflicts?limit=1&after=$PREFIX"},
 	"GET /-/conflicts/{key}": {"/-/conflicts/$PATH"},
 	"GET /-/inspect/{key}":   {"/-/inspect/$PATH"},
+
+	"GET /-/history/{key}": {"/-/history/$PATH", "/-/history/$PATH?at=2100-01-01"},
+	"GET /-/history":       {"/-/history?prefix=$PREFIX", "/-/history?after=$PREFIX"},
+	"GET /-/history-states": {
+		"/-/history-states?at=1h&prefix=$PREFIX", "/-/history-states?at=1h&after=$PREFIX", "/-/history-states?at=1h&key=$KEY",
+	},
 
 	"GET /-/locks/{key}":    {"/-/locks/$PATH"},
 	"POST /-/locks/{key}":   {"/-/locks/$PATH", "/-/locks/new$PATH?wait=1s"},

@@ -52,6 +52,7 @@ func (n *Node) createDatabases() error {
 			HasOtherSeeds: n.membership.HasOtherSeeds,
 			MayMiss:       n.mayMissCreation,
 			MayBeAbsent:   !n.cfg.AnyKeys,
+			HistoryWithin: n.history.PrefixWithin,
 			ViewOf:        n.viewOf,
 		},
 	})
@@ -60,7 +61,7 @@ func (n *Node) createDatabases() error {
 
 // router returns the coordinator through which clients reach all keys.
 func (n *Node) router() router.Router {
-	return router.Router{Backend: n.replication, Databases: n.databases}
+	return router.Router{Backend: n.history, Databases: n.databases}
 }
 
 // mayMissCreation implements admin.Config.MayMiss.

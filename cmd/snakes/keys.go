@@ -23,12 +23,19 @@ func (r *remoteCommands) newGetCommand() *cobra.Command {
 Exits with 3 if the key does not exist.
 
 With -o json, it prints one line with the value and its ETag, which you can pass to
-'snakes put --if-match'.`,
+'snakes put --if-match'.
+
+With --at, it prints the value that the key had at that time; see 'snakes history'. It exits with 3
+if the key did not exist then, and with 1 if the history does not cover that time.`,
 		Example: "  snakes get greeting\n" +
 			"  snakes get logo -r 1 > logo.png\n" +
 			"  snakes get session42 --ttl 30m\n" +
+			"  snakes get config/web/port --at 10m\n" +
 			"  snakes get greeting -o json | jq -r .etag",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("at") {
+				return r.getValueAt(cmd, args[0])
+			}
 			err := r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				if cmd.Flags().Changed("ttl") {
 					c = c.Session() // so that Get returns the renewed value or a newer one
@@ -45,6 +52,8 @@ With -o json, it prints one line with the value and its ETag, which you can pass
 	}
 	addLevelFlag(cmd.Flags(), &level, "read-level", "r", "respond to a read")
 	cmd.Flags().Var(&ttl, "ttl", "also set the TTL of the key, such as 30m; none removes the TTL (default: no change)")
+	cmd.Flags().String("at", "",
+		"print the value at this `TIME`, such as 2026-01-31T14:30Z, or 10m for ten minutes ago")
 	return cmd
 }
 
@@ -67,6 +76,10 @@ func (r *remoteCommands) getValue(ctx context.Context, c *client.Client, key str
 	if r.wantsJSON() {
 		return r.printVersion(key, receipt, &value)
 	}
+	return r.printValue(value)
+}
+
+func (r *remoteCommands) printValue(value client.Value) error {
 	if n := len(value.Data); n > 0 && value.Data[n-1] != '\n' && cli.IsTerminal(r.stdout) {
 		value.Data = append(value.Data, '\n') // so that the prompt of the shell starts a new line
 	}

@@ -126,6 +126,8 @@ func (g *Grouper) GroupOf(key string) string {
 		return g.Within
 	case strings.HasPrefix(key, SettingsGroup):
 		return SettingsGroup
+	case strings.HasPrefix(key, replication.HistoryPrefix):
+		return replication.HistoryPrefix
 	case isInDatabase, replication.IsInternalKey(key), prefix == g.last:
 		return prefix
 	case g.prefixes == maxPrefixGroups:

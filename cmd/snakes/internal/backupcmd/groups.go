@@ -123,6 +123,8 @@ func describeGroup(prefix string, databases []int) string {
 		return "other keys"
 	case prefix == backup.SettingsGroup:
 		return "settings"
+	case prefix == replication.HistoryPrefix:
+		return "revisions"
 	case replication.IsInternalKey(prefix):
 		return "conflicting values"
 	case !slices.Contains(databases, backup.OwnerOf(prefix)):

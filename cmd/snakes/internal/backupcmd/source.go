@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
+	"github.com/protocol7/snakes/node/client"
 )
 
 // Source selects and decrypts the backup that Verify or Restore reads.
@@ -83,7 +84,7 @@ func (r *Runner) openBackup(ctx context.Context, source Source, chooseCluster cl
 	}
 	var before time.Time
 	if source.Before != "" {
-		if before, err = parseBefore(source.Before, time.Now()); err != nil {
+		if before, err = client.ParseTime(source.Before, time.Now()); err != nil {
 			return nil, cli.UsageErrorf(r.Command, "--before %v", err)
 		}
 	}

@@ -114,6 +114,9 @@ func (c *Catalogue) CheckRestore(ctx context.Context, number int, replace bool) 
 	if h.State != head.Absent && h.State != head.Creating && h.State != head.Cancelled {
 		return Info{Number: number, State: h.State, Keys: h.Keys}, checkReplace(h, number, replace)
 	}
+	if err := c.checkHistory(ctx, number); err != nil {
+		return Info{}, err
+	}
 	hides, err := c.chooseHiding(ctx, number)
 	if err == nil {
 		err = c.checkEmpty(ctx, number, replication.LevelQuorum, hides)

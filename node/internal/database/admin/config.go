@@ -30,6 +30,8 @@ type Config struct {
 	MayBeAbsent bool
 	// HasOtherSeeds reports whether a seed may lead this node from a cluster of its own to another one. It may be nil.
 	HasOtherSeeds func() bool
+	// HistoryWithin returns a prefix with history among the keys of a database, or "". It may be nil.
+	HistoryWithin func(ctx context.Context, number int) (prefix string, _ error)
 	// ViewOf returns the view of a member, which may be this node. Only Catalogue.CopyZero requires it.
 	ViewOf func(ctx context.Context, id string) (client.Members, error)
 }

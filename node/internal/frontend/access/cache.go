@@ -23,9 +23,10 @@ type Cache interface {
 	Obstacle() string
 }
 
-// AwaitEviction must be called before each write. If the scope is a cache at its size limit, it waits
-// briefly for eviction, which slows a fast client down instead of rejecting its writes.
+// AwaitEviction must be called before each write. If the scope is at its size limit, it deletes the oldest revisions.
+// In a cache, it then waits briefly for eviction, which slows a fast client down instead of rejecting its writes.
 func (p *Policy) AwaitEviction(ctx context.Context) {
+	p.trimHistory(ctx)
 	if p.cache == nil {
 		return
 	}

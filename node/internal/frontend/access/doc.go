@@ -38,6 +38,8 @@
 // below the limit. Each node can therefore exceed the limit by one value, and by the writes that it
 // has not yet received from other members.
 //
+// The revisions of a scope count towards its usage, and a write deletes the oldest ones before it is rejected.
+//
 // A write of a token with eviction first waits briefly for its [Cache] to make space, and may then exceed
 // the limit; see [Policy.Limit].
 package access

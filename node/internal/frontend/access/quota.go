@@ -27,6 +27,8 @@ type Quotas struct {
 	HotKeys *HotKeys
 	// Cache returns the cache with a prefix. It is required if a token has eviction.
 	Cache func(prefix string) Cache
+	// TrimHistory makes space in a scope that has reached its limit. It may be nil.
+	TrimHistory TrimFunc
 
 	store LocalStore
 	log   hclog.Logger
@@ -55,7 +57,7 @@ func (q *Quotas) Policy(grant token.Grant) *Policy {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.meters[grant.Prefix] == nil {
-		q.meters[grant.Prefix] = &meter{store: q.store, log: q.log, prefix: grant.Prefix}
+		q.meters[grant.Prefix] = &meter{store: q.store, log: q.log, prefix: grant.Prefix, trim: q.TrimHistory}
 	}
 	p.meter = q.meters[grant.Prefix]
 	return p
@@ -66,6 +68,7 @@ type meter struct {
 	store  LocalStore
 	log    hclog.Logger
 	prefix string
+	trim   TrimFunc // may be nil
 
 	mu      sync.Mutex // guards the fields below
 	stored  int64      // the last measurement, plus the writes that have finished since

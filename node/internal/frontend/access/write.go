@@ -19,7 +19,7 @@ type Write = replication.Write
 // limit.
 func (c *Coordinator) Write(ctx context.Context, w Write) (receipt, error) {
 	c.policy.AwaitEviction(ctx)
-	reserved, err := c.policy.admit(w.Key, len(w.Value), w.Delete)
+	reserved, err := c.policy.admitOrTrim(ctx, w)
 	if err != nil {
 		return receipt{}, err
 	}

@@ -32,6 +32,7 @@ var (
 	ErrPlainHTTP      = errors.New("plain HTTP on a TLS port")
 	ErrInternal       = errors.New("internal error")
 	ErrStarting       = errors.New("node is starting")
+	ErrNotCovered     = errors.New("not covered by the history")
 	ErrBadBackup      = errors.New("backup is incomplete or corrupt")
 )
 
@@ -50,6 +51,8 @@ var (
 	ErrMaybeAlive = errors.New("member may be alive")
 	// ErrTokenState means that the nodes or the existing tokens do not allow a change of the stored tokens.
 	ErrTokenState = errors.New("stored tokens were not changed")
+	// ErrHistoryState means that the nodes, the databases or the other prefixes do not allow history for a prefix.
+	ErrHistoryState = errors.New("history was not turned on")
 	// ErrNeedsForce means that a change of a size limit could harm an application, and has not been confirmed.
 	ErrNeedsForce = errors.New("the change needs a confirmation")
 )
@@ -192,6 +195,8 @@ var kinds = []Kind{
 	newKind(ErrDatabaseBusy, "database-busy", Unavailable, "not-ready", "Database is busy", ""),
 	newKind(ErrDatabaseState, "database-state", Conflict, "conflict", "Not possible in this database", ""),
 	newKind(ErrTokenState, "token-state", Conflict, "conflict", "Tokens not changed", ""),
+	newKind(ErrHistoryState, "history-state", Conflict, "conflict", "History not turned on", ""),
+	newKind(ErrNotCovered, "not-covered", Conflict, "not-covered", "Not covered by the history", ""),
 	newKind(ErrNeedsForce, "needs-force", Conflict, "needs-force", "Confirm the change with force=1", ""),
 	newKind(ErrSharedKeys, "shared-keys", Conflict, "shared-keys", "Database 0 has keys", ""),
 	newKind(ErrNoQuorum, "no-quorum", Unavailable, "not-ready", "No majority of members", ""),

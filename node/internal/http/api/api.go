@@ -21,6 +21,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/http/sizes"
 	"github.com/protocol7/snakes/node/internal/service/lockqueue"
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
+	"github.com/protocol7/snakes/node/internal/service/revisions"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -107,6 +108,9 @@ type Config struct {
 	Locks *lockqueue.Queues
 	// Tokens changes the stored tokens. It may be nil if no request concerns them.
 	Tokens *tokenstore.Store
+	// History reads and configures the history of keys, without checking the scope. It may be nil if no request
+	// concerns it.
+	History *revisions.Recorder
 	// Backups records the backups of all keys that clients download. It may be nil.
 	Backups backupTracker
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may

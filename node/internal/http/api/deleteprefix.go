@@ -25,6 +25,7 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 	if err != nil {
 		return err
 	}
+	d.Author = a.authorOf(w, r)
 	w.Quiet = true // a long duration is normal
 	admission, err := w.Admit(r.Context(), a.Limits.Writes, 0)
 	if err != nil {

@@ -29,6 +29,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 			"The body is a multipart form, as sent by curl -F. Send the backup file as the raw body: "+
 				"curl --data-binary @FILE URL")
 	}
+	options.Author = a.authorOf(w, r)
 	restorer, err := restore.Begin(r.Context(), a.restoreTarget(), options)
 	if err != nil {
 		return err
@@ -63,6 +64,7 @@ func (a *API) restoreTarget() restore.Target {
 		Store:       a.Config.Store,
 		Databases:   a.Databases,
 		Tokens:      a.Tokens,
+		History:     a.History,
 		FromWall:    a.FromWall,
 	}
 }

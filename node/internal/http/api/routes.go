@@ -30,6 +30,7 @@ var routes []Route
 
 func init() {
 	addRoutes("Keys", keyRoutes, withKeyParameter(keyRoutes, valuePath), stateRoutes, manyKeysRoutes)
+	addRoutes("History", historyRoutes)
 	addRoutes("Redis commands", redisRoutes)
 	addRoutes("Locks", lockRoutes, withKeyParameter(lockRoutes, lockByKeyPath))
 	addRoutes("Pub/sub", pubSubRoutes)

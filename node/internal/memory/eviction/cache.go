@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -119,6 +120,10 @@ func (c *Cache) step(ctx context.Context, scope token.Scope) (hasExcess, isBehin
 		return false, false
 	}
 	e := c.cfg.measure(scope)
+	if c.trimHistory(ctx, e) {
+		c.obstacle.Store(nil)
+		return true, true
+	}
 	switch {
 	case e.isUnevictable:
 		c.obstacle.Store(new("The space is taken by keys in the narrower scopes of other tokens, " +
@@ -149,6 +154,14 @@ func (c *Cache) step(ctx context.Context, scope token.Scope) (hasExcess, isBehin
 		c.cfg.Logger.Warn("cannot evict keys", "token", scope.EvictedBy, "error", err)
 	}
 	return err == nil && len(victims) > 0, deleted > 0 && rest.exists()
+}
+
+// trimHistory deletes revisions in place of keys, and reports whether there were any.
+func (c *Cache) trimHistory(ctx context.Context, e excess) bool {
+	if !e.exists() || c.cfg.TrimHistory == nil || !c.cfg.IsSynced() {
+		return false
+	}
+	return c.cfg.TrimHistory(ctx, c.prefix, max(e.diskBytes, e.keys*disk.FileBytes("", 0), 1))
 }
 
 // isThisNodesTurn reports whether this node should evict. That is left to the nodes whose clients write to the

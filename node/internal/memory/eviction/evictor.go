@@ -33,7 +33,7 @@ type Pages interface {
 	Garbage(prefix string) (trees []string)
 }
 
-// Config configures an Evictor. All fields are required.
+// Config configures an Evictor. Fields are required unless noted otherwise.
 type Config struct {
 	Store Store
 	Pages Pages
@@ -41,6 +41,9 @@ type Config struct {
 	Scopes func() []token.Scope
 	// Delete deletes the given versions, and returns how many of them were still current.
 	Delete func(ctx context.Context, entries []replication.Entry) (deleted int, _ error)
+	// TrimHistory deletes revisions of the keys with a prefix to free the given disk space, and reports whether there
+	// were any. It may be nil.
+	TrimHistory func(ctx context.Context, prefix string, bytes int64) bool
 	// MemoryTarget returns the memory that the live keys of each cache may take.
 	MemoryTarget func() int64
 	// IsSynced reports whether the store has caught up with the other members.

@@ -13,6 +13,7 @@
 //   - Ordinary keys are merged, whereas a database is replaced as a whole. It is closed to clients until the whole
 //     backup has been verified and written. After a failure it stays closed until it is restored again or dropped.
 //   - Only the restore of all keys of a complete backup merges the backup's seen set.
+//   - Revisions are merged like ordinary keys. A backup of another cluster also turns history on for their prefixes.
 //   - The record of this cluster's tokens is restored only if the current one is corrupt, so a revoked token returns
 //     only on request.
 package restore

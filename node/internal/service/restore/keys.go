@@ -81,6 +81,9 @@ func (r *Restorer) restoreKeys(ctx context.Context, from *backup.Reader) error {
 		if record.Key == "" {
 			continue
 		}
+		if err := r.adoptHistory(ctx, record); err != nil {
+			return err
+		}
 		if err := r.zero.note(ctx, record); err != nil {
 			return err
 		}

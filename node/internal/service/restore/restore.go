@@ -11,6 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/admin"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/router"
+	"github.com/protocol7/snakes/node/internal/service/revisions"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/replication"
@@ -30,6 +31,8 @@ type Target struct {
 	Databases router.Databases
 	// Tokens may be nil unless Options.Tokens is set.
 	Tokens *tokenstore.Store
+	// History may be nil unless the backup has prefixes with history.
+	History *revisions.Recorder
 	// FromWall converts an expiry time from wall time to cluster time.
 	FromWall func(ends int64) int64
 }
@@ -47,6 +50,8 @@ type Options struct {
 	HTTPOnly bool
 	// Tokens adds the stored tokens of the backup. OnlyTokens also leaves out all keys.
 	Tokens, OnlyTokens bool
+	// Author names the client in the history of the keys that AsNew writes.
+	Author string
 }
 
 // Restorer restores one backup. It is not safe for concurrent use.
@@ -75,7 +80,8 @@ type Restorer struct {
 // Begin returns a Restorer, or the coordinator's error if the cluster cannot accept a restore. It writes nothing.
 func Begin(ctx context.Context, target Target, o Options) (*Restorer, error) {
 	o.AsNew = o.AsNew || o.Into != head.None // a version belongs to one key
-	to, err := target.Coordinator.Restore(ctx, replication.RestoreOptions{DryRun: o.DryRun, AsNew: o.AsNew})
+	options := replication.RestoreOptions{DryRun: o.DryRun, AsNew: o.AsNew, Author: o.Author}
+	to, err := target.Coordinator.Restore(ctx, options)
 	if err != nil {
 		return nil, err
 	}
