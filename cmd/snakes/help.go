@@ -15,7 +15,7 @@ var commandGroups = []struct{ title, names string }{
 	{"Keys", "get put delete keys add watch lock"},
 	{"Cluster", "status members events drain undrain leave forget recover db"},
 	{"Pub/sub", "publish subscribe"},
-	{"History", "history"},
+	{"History", "history rollback"},
 	{"Backup, import and export", "backup backups verify restore import export"},
 	{"Diagnostics", "healthy top inspect conflicts check bench"},
 	{"Other", "demo secret token completion man version"},

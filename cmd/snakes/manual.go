@@ -56,8 +56,8 @@ const exitStatus = `0  success
 6  the condition of a conditional request failed
 7  a lock was not acquired in time, or was lost
 8  'snakes check' found a violation of the guarantees
-126  the command of 'snakes lock' or 'snakes watch --key' is not executable
-127  the command of 'snakes lock' or 'snakes watch --key' was not found
+126  the command of 'snakes lock' or 'snakes watch' is not executable
+127  the command of 'snakes lock' or 'snakes watch' was not found
 130  interrupted
 134  the process crashed (SIGABRT)`
 

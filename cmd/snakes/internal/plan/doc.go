@@ -7,6 +7,8 @@
 //  2. [Decide] compares each state with the wanted value, and returns a [Step].
 //  3. A [Writer] sends the operations of the steps in batches.
 //
+// A [Rollback] leaves the first two steps to the nodes.
+//
 // # Invariants
 //
 //   - A state comes from a linearizable read, never from a listing. A listing can show a failed write

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 	"github.com/protocol7/snakes/node/lockkey"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 // plainText is the content type that nodes store for a value without one.
@@ -42,6 +45,14 @@ func (s Step) String() string {
 	return string(s.Action) + " " + s.Key
 }
 
+// Sort orders steps by their action and key. The writes come last, where the reader of a long list finds them.
+func Sort(steps []Step) {
+	order := []Action{Unchanged, Keep, Add, Change, Delete}
+	slices.SortFunc(steps, func(a, b Step) int {
+		return cmp.Or(slices.Index(order, a.Action)-slices.Index(order, b.Action), strings.Compare(a.Key, b.Key))
+	})
+}
+
 // Operation returns the conditional write of a step that adds, changes or deletes. A delete ignores value.
 func (s Step) Operation(value client.Value) client.Operation {
 	condition := client.Condition{ETag: s.ETag, Absent: s.Action == Add}
@@ -60,6 +71,13 @@ func DigestOf(v client.Value) Digest {
 	hash.Write([]byte(cmp.Or(v.ContentType, plainText) + "\n"))
 	hash.Write(v.Data)
 	return Digest(hash.Sum(nil))
+}
+
+// IsOlder reports whether the version with ETag a precedes the one with ETag b. Both must come from a node.
+func IsOlder(a, b string) bool {
+	versionA, _ := version.Parse(strings.Trim(a, `"`)) // nodes send only valid ETags
+	versionB, _ := version.Parse(strings.Trim(b, `"`))
+	return versionA.Compare(versionB) < 0
 }
 
 // State is the result of reading a key.

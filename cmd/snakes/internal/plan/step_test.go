@@ -59,3 +59,21 @@ func TestOperationIsConditional(t *testing.T) {
 		}
 	}
 }
+
+func TestStepBack(t *testing.T) {
+	for _, row := range []struct {
+		state client.PastState
+		want  Step
+	}{
+		{client.PastState{Covered: true, ETag: "old", CurrentETag: "new"}, Step{Action: Unchanged, ETag: "new"}},
+		{client.PastState{Covered: true, Changed: true, ETag: "old", CurrentETag: "new"}, Step{Action: Change, ETag: "new"}},
+		{client.PastState{Covered: true, Changed: true, ETag: "old"}, Step{Action: Add}},
+		{client.PastState{Covered: true, Changed: true, CurrentETag: "new"}, Step{Action: Delete, ETag: "new"}},
+		{client.PastState{Covered: true, Changed: true, Protected: true, Reason: "lock"}, Step{Action: Keep, Reason: "lock"}},
+		{client.PastState{Reason: "gap\x1b"}, Step{Action: Keep, Reason: "gap "}},
+	} {
+		if got := stepBack(row.state); got != row.want {
+			t.Errorf("%+v: got %#v, want %#v", row.state, got, row.want)
+		}
+	}
+}

@@ -11,8 +11,9 @@ import (
 // Writer sends operations in batches. It is not safe for concurrent use.
 type Writer struct {
 	Cluster
-	// OnResult is called for each operation that was applied, or whose condition did not hold.
-	OnResult func(key string, isApplied bool)
+	// OnResult is called for each operation that was applied, or whose condition did not hold. Only the
+	// latter has an error.
+	OnResult func(key string, r client.Result)
 	// OnBatch, unless nil, is called after the results of each batch.
 	OnBatch func()
 
@@ -40,7 +41,7 @@ func (w *Writer) Flush(ctx context.Context) (failure error) {
 		o := w.batch[i]
 		switch {
 		case r.Err == nil, errors.Is(r.Err, client.ErrPrecondition) && o.Condition != client.Condition{}:
-			w.OnResult(o.Key, r.Err == nil)
+			w.OnResult(o.Key, r)
 		case failure == nil:
 			failure = r.Err
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/protocol7/snakes/cmd/snakes/internal/cli"
@@ -15,7 +14,6 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/replication/version"
 )
 
 // The limits of the keys under a prefix, and of the total size of their values.
@@ -176,9 +174,7 @@ func reflects(etag string, e client.Event) bool {
 	if etag == "" {
 		return e.Type == client.Deleted // if a later delete has followed a put, its event replaces e
 	}
-	read, _ := version.Parse(strings.Trim(etag, `"`)) // nodes send only valid ETags
-	written, _ := version.Parse(strings.Trim(e.ETag, `"`))
-	return read.Compare(written) >= 0
+	return !plan.IsOlder(etag, e.ETag)
 }
 
 func (m *Mirror) encode(keys []string) ([]byte, error) {

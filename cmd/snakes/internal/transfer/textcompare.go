@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"sync"
 
@@ -210,11 +209,7 @@ func (i *importer) listSteps() error {
 		i.result.Steps = append(i.result.Steps, step)
 	}
 	i.result.Steps = append(i.result.Steps, i.stale...)
-	// The changes come last, where a reader of a long list finds them.
-	order := []plan.Action{plan.Unchanged, plan.Keep, plan.Add, plan.Change, plan.Delete}
-	slices.SortFunc(i.result.Steps, func(a, b plan.Step) int {
-		return cmp.Or(slices.Index(order, a.Action)-slices.Index(order, b.Action), strings.Compare(a.Key, b.Key))
-	})
+	plan.Sort(i.result.Steps)
 	for _, step := range i.result.Steps {
 		i.printf("%s", step)
 	}

@@ -112,8 +112,8 @@ func (i *importer) finishStale(ctx context.Context) error {
 }
 
 func (i *importer) deleteStale(ctx context.Context, deletions []plan.Step) error {
-	w := plan.Writer{Cluster: i.cluster.forPlan(), OnResult: func(key string, isApplied bool) {
-		if isApplied {
+	w := plan.Writer{Cluster: i.cluster.forPlan(), OnResult: func(key string, r client.Result) {
+		if r.Err == nil {
 			i.result.Deleted++
 		} else {
 			i.notef("%s is not deleted, because it has changed during the import", key)
