@@ -42,6 +42,7 @@ func (l *lane) runRound() (clients int) {
 
 // commitRound makes an attempt, and returns the outcomes to the requests.
 func (l *lane) commitRound(a *attempt) (clients int) {
+	beganAt := time.Now()
 	began := replication.EnsureDeadline(context.Background())
 	result, err := a.commit()
 	l.writeBacks.noteStored(l.series.TakeStoredRiders())
@@ -55,6 +56,9 @@ func (l *lane) commitRound(a *attempt) (clients int) {
 	if wanted := r.pass.wanted; len(wanted) > 0 {
 		// Keyspace events need the records of a transaction in the order of one write-back.
 		l.replied = l.writeBacks.writeThrough(wanted, l.cfg.HasNotifications(l.prefix))
+	}
+	if r.pass.writes {
+		l.writeBacks.noteCommit(beganAt)
 	}
 	settleErr := store.WithoutEffect(l.settle(r))
 	clients = l.arrived() + len(r.pass.progress)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
@@ -43,6 +45,49 @@ func TestAnEntryIsMarkedAsStoredOnlyForItsOwnWriteBack(t *testing.T) {
 	w.markStored(decoded)
 	w.noteHead(decoded, context.Background())
 	want(decoded, "kept")
+}
+
+func TestOnlyAnIsolatedCommitIsWrittenBackImmediately(t *testing.T) {
+	const ms = time.Millisecond
+	for name, row := range map[string]struct {
+		pauses []time.Duration // before each commit
+		took   time.Duration   // of each commit
+		want   []bool
+	}{
+		"isolated commits":  {[]time.Duration{0, 25 * ms, time.Hour}, ms, []bool{true, true, true}},
+		"a steady load":     {[]time.Duration{0, ms, ms, 100 * ms, ms}, ms, []bool{true, false, false, false, false}},
+		"slow syncs":        {[]time.Duration{0, 0, 0}, 2 * time.Second, []bool{true, false, false}},
+		"pairs of commands": {[]time.Duration{0, 0, 900 * ms, 0, 900 * ms}, ms, []bool{true, false, false, false, false}},
+		"after a load":      {[]time.Duration{0, 0, time.Second}, ms, []bool{true, false, true}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWriteBacks(1, nil, nil, nil)
+			var got []bool
+			for _, pause := range row.pauses {
+				time.Sleep(pause)
+				began := time.Now()
+				time.Sleep(row.took)
+				w.due = time.Time{}
+				w.noteHead(&head.Head{Entries: map[string]*head.Entry{"k": {}}}, context.Background())
+				w.noteCommit(began)
+				got = append(got, !w.due.After(time.Now()))
+			}
+			if !slices.Equal(got, row.want) {
+				t.Errorf("%s: the write-backs are due immediately: got %v, want %v", name, got, row.want)
+			}
+		})
+	}
+}
+
+func TestAnIsolatedWriteBecomesARecordWithoutDelay(t *testing.T) {
+	withIdleLane(t, func(t *testing.T, n *backupNode) {
+		time.Sleep(calmTime)
+		n.runAsClient(putBytes("9/key", 1))
+		synctest.Wait()
+		if _, err := n.Memory().Lookup("9/key"); err != nil {
+			t.Errorf("the key has no record: %v", err)
+		}
+	})
 }
 
 func TestTheDeletionOfAGarbageMarkerIsWrittenBackLast(t *testing.T) {
