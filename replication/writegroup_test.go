@@ -41,12 +41,37 @@ func TestWriteGroupSendsItsWritesInOneRound(t *testing.T) {
 func TestWriteGroupWaitsOnlyBrieflyForABlockedMember(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		ctx, _ := replication.NewWriteGroup(t.Context(), 3)
-		for _, want := range []time.Duration{3 * time.Millisecond, 0} { // a released group holds nothing
+		for _, want := range []time.Duration{2 * time.Millisecond, 0} { // a released group holds nothing
 			began := time.Now()
 			if _, err := cl["a"].Put(ctx, "k", nil, "", replication.LevelAll); err != nil {
 				t.Fatal(err)
 			}
 			wantTook(t, began, want)
+		}
+	})
+}
+
+func TestWriteGroupDoesNotWaitForMembersThatTrickleIn(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		const writers = 50
+		ctx, _ := replication.NewWriteGroup(t.Context(), writers)
+		var longest time.Duration
+		var running sync.WaitGroup
+		for i := range writers {
+			running.Go(func() {
+				began := time.Now()
+				if _, err := cl["a"].Put(ctx, fmt.Sprint("k", i), nil, "", replication.LevelAll); err != nil {
+					t.Error(err)
+				}
+				if i == 0 {
+					longest = time.Since(began)
+				}
+			})
+			time.Sleep(1500 * time.Microsecond)
+		}
+		running.Wait()
+		if longest != 20*time.Millisecond {
+			t.Errorf("the first write took %v, want 20 ms", longest)
 		}
 	})
 }

@@ -8,9 +8,12 @@ import (
 	"github.com/protocol7/snakes/replication/internal/request"
 )
 
-// maxGroupWait limits how long the writes of a group wait for its other members, which may be blocked, for example
-// by a limiter that the waiting writes exhaust. A few hundred members start within that time.
-const maxGroupWait = 3 * time.Millisecond
+// A group stops waiting for its other members once none has started a write for groupPatience, and after
+// maxGroupWait at the latest. They may be blocked, for example by a limiter that the held writes exhaust.
+const (
+	groupPatience = 2 * time.Millisecond
+	maxGroupWait  = 20 * time.Millisecond
+)
 
 // WriteGroup lets the plain writes of concurrent requests share one round. Without it, the first of them would be
 // sent alone, and the others would wait for its sync.
@@ -23,7 +26,8 @@ type WriteGroup struct {
 	missing int        // the members that may still start a write; not positive once the group is released
 	held    []*sharedWrite
 	lane    *request.Lane[*sharedWrite]
-	timer   *time.Timer // set with the first held write
+	timer   *time.Timer // set with the first held write, like lane and endsAt
+	endsAt  time.Time
 }
 
 type groupKey struct{}
@@ -58,7 +62,10 @@ func (g *WriteGroup) hold(s *sharedWrite, lane *request.Lane[*sharedWrite]) bool
 	if g.timer == nil {
 		missing := g.missing
 		g.lane = lane
-		g.timer = time.AfterFunc(maxGroupWait, func() { g.countDown(missing) })
+		g.endsAt = time.Now().Add(maxGroupWait)
+		g.timer = time.AfterFunc(groupPatience, func() { g.countDown(missing) })
+	} else {
+		g.timer.Reset(min(groupPatience, time.Until(g.endsAt)))
 	}
 	g.held = append(g.held, s)
 	return true
