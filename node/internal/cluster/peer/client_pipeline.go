@@ -30,7 +30,7 @@ import (
 //	response   length of the rest (4), tag of the request (8), status (2), body
 //
 // Integers are big-endian, and op and stamp are length-prefixed strings. The bodies and the status
-// are the same as over HTTP. Only writes, lookups, promises, published messages and forwarded
+// are the same as over HTTP. Only writes, lookups, promises, lists, published messages and forwarded
 // transactions use pipelines; see slotFor. A request falls back to HTTP if the request or its
 // response is too large for a frame, or if the pipeline fails.
 const (
@@ -68,6 +68,10 @@ var errNoResponse = fmt.Errorf("%w before the response arrived", errNoPipeline)
 // pipelineSlot holds the current pipeline to one peer for one class of requests. The zero value
 // is an empty slot.
 type pipelineSlot struct {
+	// opensInBackground is set for requests that are too rare to keep a pipeline open. They use HTTP until it is
+	// ready, instead of waiting two round trips for it.
+	opensInBackground bool
+
 	mu      sync.Mutex // guards the fields below
 	current *pipeline  // may be nil
 	retryAt time.Time  // no pipeline is opened before this time
@@ -101,13 +105,28 @@ func (p *Client) usablePipeline(ctx context.Context, slot *pipelineSlot, id, add
 		slot.current = nil
 		l = nil
 	}
+	if l == nil && !backingOff && slot.opensInBackground {
+		slot.retryAt = time.Now().Add(upgradeBackoff)
+	}
 	slot.mu.Unlock()
 	switch {
 	case l != nil:
 		return l, nil
 	case backingOff:
 		return nil, errNoPipeline
+	case slot.opensInBackground:
+		p.running.Go(func() { // the caller holds a count of p.running
+			ctx, cancel := p.batchContext(0)
+			defer cancel()
+			_, _ = p.fillSlot(ctx, slot, id, want) // the request over HTTP reports any problem with the peer
+		})
+		return nil, errNoPipeline
 	}
+	return p.fillSlot(ctx, slot, id, want)
+}
+
+// fillSlot opens a pipeline for the slot, and returns the one that the slot has afterwards.
+func (p *Client) fillSlot(ctx context.Context, slot *pipelineSlot, id string, want pipelineParams) (*pipeline, error) {
 	l, err := p.openPipeline(ctx, id, want)
 	slot.mu.Lock()
 	defer slot.mu.Unlock()

@@ -222,6 +222,7 @@ func FuzzMessages(f *testing.F) {
 	readers := []func([]byte) ([]byte, error){
 		rewrite(codeRecords), rewrite(codeMeta), rewrite(codeOutcomes), rewrite(codeStatus),
 		rewrite(codeSpan), rewrite(codeStretch), rewrite(codeKeys), rewrite(codeReported), rewrite(codePage), rewrite(codePull), rewrite(codePromises),
+		rewrite(codeKnownSpan), rewrite(codeKnownStretch),
 		rewrite(codeCompactRecords),
 	}
 	f.Fuzz(func(t *testing.T, reader byte, b []byte) {

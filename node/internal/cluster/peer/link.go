@@ -25,8 +25,8 @@ type link struct {
 	promises     batcher[[]replication.PromiseRequest, []replication.Outcome]
 
 	// Lookups and promises use a separate pipeline, so that they do not queue behind large values.
-	// So do published messages and forwarded transactions.
-	writeSlot, lookupSlot, publishSlot, forwardSlot pipelineSlot
+	// So do published messages, forwarded transactions and lists.
+	writeSlot, lookupSlot, publishSlot, forwardSlot, matchSlot pipelineSlot
 
 	references  referenceBudget
 	window      window
@@ -84,6 +84,7 @@ func (p *Client) newLink(id string) *link {
 		promises:     newBatcher(p, batched, promisesSize, promise),
 		fetches:      newBatcher(p, single, keySize, fetch),
 	}
+	l.matchSlot.opensInBackground = true
 	// Promises have no window, because they must stay in order with their releases.
 	l.lookups.window = &l.window
 	l.multiLookups.window = &l.window

@@ -74,8 +74,6 @@ var (
 	opPage = newMessage("page", codePageRequest, maxRequest, codePage, maxPeerBody)
 	// opExchange exchanges the replication status of two nodes.
 	opExchange = newMessage("exchange", codeStatus, maxState, codeStatus, maxState)
-	// opRange lists a range of keys with their metadata.
-	opRange = newMessage("range", codeSpan, maxRequest, codeStretch, maxState)
 	// opMembers returns the peer's view of the cluster.
 	opMembers = newMessage("members", codeNothing, maxRequest, codeMembers, maxState)
 	// opReported returns the seen sets that other nodes have reported to the peer.
@@ -361,21 +359,6 @@ func codePage(c *codec, p *replication.Page) {
 	codeNumber(c, &p.Next, math.MaxUint64)
 	codeFlags(c, &p.Incomplete)
 	codeRecords(c, &p.Records)
-}
-
-// codeSpan encodes or decodes a key range. It checks only the lengths and the limit.
-func codeSpan(c *codec, s *replication.Span) {
-	codeText(c, &s.Prefix, replication.MaxKeyBytes)
-	codeText(c, &s.After, replication.MaxKeyBytes)
-	codeNumber(c, &s.Limit, replication.MaxSpan)
-}
-
-func codeStretch(c *codec, s *replication.RangeResult) {
-	codeFlags(c, &s.More)
-	codeList(c, &s.Entries, minHeld+1, func(c *codec, e *replication.Entry) {
-		codeKey(c, &e.Key)
-		codeMeta(c, &e.Meta)
-	})
 }
 
 // codeMembers encodes or decodes a cluster view, in the JSON form that GET /-/members returns.

@@ -304,7 +304,9 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 	}
 	h, known := p.handlers[q.op]
 	// Only these ops may use a pipeline. The responses of the others need a memory reservation.
-	piped := []string{opWrite.op, opRenew.op, opRefer.op, opLookup.op, opPromise.op, opPublish.op, opForward.op}
+	piped := []string{
+		opWrite.op, opRenew.op, opRefer.op, opLookup.op, opPromise.op, opPublish.op, opForward.op, opMatch.op,
+	}
 	known = known && slices.Contains(piped, q.op)
 	err = q.err
 	if err == nil && !known {
