@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/frontend/wire"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -17,7 +19,7 @@ import (
 func TestPagesAreJSON(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := KeyPage{Keys: []ListedKey{}, Next: rapid.StringMatching(`([A-Za-z0-9._~:@/-]|%[0-9A-F]{2}){0,20}`).Draw(t, "next")}
-		p := newPageWriter(0)
+		p := newPageWriter()
 		for range rapid.IntRange(0, 3).Draw(t, "keys") {
 			e := replication.Entry{Key: rapid.StringMatching(`([A-Za-z0-9._~:@/-]|%[0-9A-F]{2}){1,20}`).Draw(t, "key"), Meta: replication.Meta{
 				Version: version.Version{
@@ -51,10 +53,38 @@ func TestPagesAreJSON(t *testing.T) {
 	})
 }
 
+func FuzzAddEvent(f *testing.F) {
+	f.Add("a/b", "text/plain", []byte("<a & \"b\">\n\u2028\u2029\x7f\u00e9"))
+	f.Add("a%20%22b%E2%80%A8", "a/b; c=\"d\"", []byte{0xff, 0})
+	f.Add("a", "", []byte{})
+	for c := range 256 {
+		for _, at := range []int{0, 7, 8, 17} {
+			data := []byte("0123456789abcdefgh")
+			data[at] = byte(c)
+			f.Add("a", "a/b", data)
+		}
+	}
+	f.Fuzz(func(t *testing.T, key, contentType string, data []byte) {
+		if replication.ValidKey(key) != nil || !wire.IsPrintable(contentType) {
+			return
+		}
+		value := &client.Value{Data: data, ContentType: contentType}
+		var got, want web.EventText
+		addEvent(&got, replication.KeyVersion{Key: key, Version: someVersion(1)}, value, "7")
+		want.AddEvent("put", "7", struct {
+			event
+			client.Content
+		}{event{client.Event{Key: key, ETag: formatETag(someVersion(1))}, nameOf(key)}, client.ContentOf(value)})
+		if string(got) != string(want) {
+			t.Errorf("got %q, want what encoding/json writes: %q", got, want)
+		}
+	})
+}
+
 func BenchmarkPage(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
-		p := newPageWriter(1000)
+		p := newPageWriter()
 		for n := range uint64(1000) {
 			p.addKey(replication.Entry{Key: "somekeyofalist", Meta: replication.Meta{Version: someVersion(n), Size: 256}}, nil)
 		}

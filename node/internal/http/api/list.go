@@ -72,7 +72,7 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 	for i := range found.Keys {
 		found.Keys[i].Ends = a.ToWall(found.Keys[i].Ends)
 	}
-	p := newPageWriter(len(found.Keys))
+	p := newPageWriter()
 	next := found.Next
 	if q.withValues {
 		next, err = a.addValues(w, r, p, found, q)
@@ -80,6 +80,7 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 			return err
 		}
 	} else {
+		*p = slices.Grow(*p, len(found.Keys)*keyBytes)
 		for _, e := range found.Keys {
 			p.addKey(e, nil)
 		}

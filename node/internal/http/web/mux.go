@@ -117,7 +117,7 @@ func (m *Mux) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 func (m *Mux) Respond(rw http.ResponseWriter, r *http.Request, h Handler) {
 	w := &Response{ResponseWriter: rw, ID: requestID(r.Header), mux: m, Pattern: m.findPattern(r)}
 	defer m.finishRequest(w, r, time.Now())
-	if r.ContentLength != 0 {
+	if _, isRead := r.Body.(readBody); r.ContentLength != 0 && !isRead {
 		w.extendReadDeadline() // even if no handler reads the body
 	}
 	w.Set("X-Request-Id", w.ID)

@@ -111,14 +111,20 @@ func (w *Response) WaitContext(r *http.Request) (ctx context.Context, done func(
 // Flush sends the buffered events. An error means that the client has disconnected, or has read
 // nothing for StallTimeout. The stream is then unusable.
 func (s *Stream) Flush() error {
-	err := s.Send(s.EventText)
-	s.EventText = s.EventText[:0]
+	err := s.Drain()
 	if cap(s.EventText) > 4<<10 {
 		s.EventText = nil // most streams are idle most of the time
 	}
 	if err == nil {
 		err = s.out.control.Flush()
 	}
+	return err
+}
+
+// Drain is like Flush if more events follow immediately. It keeps the buffer, and some events may wait for Flush.
+func (s *Stream) Drain() error {
+	err := s.Send(s.EventText)
+	s.EventText = s.EventText[:0]
 	return err
 }
 
