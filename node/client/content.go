@@ -27,17 +27,22 @@ func ContentOf(v *Value) Content {
 func isCompactText(data []byte) bool {
 	added := 0
 	for _, c := range data {
-		switch c {
-		case '"', '\\', '\b', '\t', '\n', '\f', '\r':
-			added++
-		default:
-			if c < ' ' {
-				added += 5
-			}
-		}
+		added += int(escapeBytes[c])
 	}
 	return added <= len(data) && utf8.Valid(data)
 }
+
+// escapeBytes has the number of bytes that JSON escaping adds to each byte. A table is several times faster than
+// comparisons.
+var escapeBytes = func() (table [256]byte) {
+	for c := range ' ' {
+		table[c] = 5
+	}
+	for _, c := range "\"\\\b\t\n\f\r" {
+		table[c] = 1
+	}
+	return table
+}()
 
 // Value returns the value, or nil if there is none.
 func (c Content) Value() *Value {
