@@ -19,6 +19,10 @@ const (
 	// lastRequestTimeout is the time allowed for requests on connections that were accepted just
 	// before the port was closed. It counts towards the last step.
 	lastRequestTimeout = 100 * time.Millisecond
+	// handshakeTime is the time allowed for the last TCP handshakes of a proxy. Connections that start
+	// meanwhile take a second longer. proxyRequestTime is the time allowed for the proxy's last requests.
+	handshakeTime    = 20 * time.Millisecond
+	proxyRequestTime = 200 * time.Millisecond
 )
 
 // shutdownSteps returns the steps of a shutdown that finishes within timeout of now:
@@ -77,11 +81,24 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 		{Awaited: "directory and port", Deadline: end, Progress: progress, Run: func(context.Context) error {
 			// Close the port before its server. Otherwise a new connection would be reset, and the
 			// client could not tell why.
-			err := n.transport.StopAccepting()
+			err := n.closePort(end)
 			n.http.stoppingServer.DrainAndClose(lastRequestTimeout)
 			return errors.Join(err, n.close())
 		}},
 	}
+}
+
+// closePort stops accepting connections. A proxy without health checks connects until the last moment, and must not
+// repeat a write after a reset. closePort therefore lets its established connections reach the stopping server.
+func (n *Node) closePort(deadline time.Time) error {
+	if !n.http.mux.HasProxy() {
+		return n.transport.StopAccepting()
+	}
+	n.transport.StopHandshakes()
+	time.Sleep(handshakeTime)
+	err := n.transport.StopAccepting()
+	time.Sleep(min(proxyRequestTime, time.Until(deadline)/2))
+	return err
 }
 
 func (n *Node) stepRunner() shutdown.Runner {

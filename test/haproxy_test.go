@@ -92,6 +92,12 @@ func TestHAProxyFailsOverBothProtocols(t *testing.T) {
 	if got, err := redisCommand(address, "get", "greeting"); got != "hello" {
 		t.Errorf("GET: got %q, %v; want the value written over HTTP", got, err)
 	}
+	unescaped, _ := http.NewRequest(http.MethodPut, url, strings.NewReader("raw")) // the URL is valid
+	unescaped.URL.Opaque = "/auth0|42[1]"
+	written, err := web.Do(unescaped)
+	must(t, err)
+	must(t, written.Body.Close())
+	must(t, c.Node(0).Get("auth0%7C42%5B1%5D").Expect(http.StatusOK, "raw"))
 	response, err := web.Post("http://"+address+"/-/drain", "", nil)
 	must(t, err)
 	if _ = response.Body.Close(); response.StatusCode != http.StatusForbidden {

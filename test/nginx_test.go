@@ -4,6 +4,7 @@ package test
 
 import (
 	"bufio"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -154,6 +156,7 @@ func TestNginxLetsThroughKeysAndViewsAlone(t *testing.T) {
 		{"POST", "/-/locks/job?holder=01234567890123456789", "", 200},
 		{"POST", "/-/locks/job", "", 409},
 		{"GET", "/-/locks/job", "", 200},
+		{"POST", "/-/locks/auth0|42[1]", "", 200},
 		{"PUT", "/-/locks/job?holder=01234567890123456789", "", 200},
 		{"DELETE", "/-/locks/job?holder=01234567890123456789", "", 204},
 		{"GET", "/-/members", "", 200},
@@ -209,7 +212,7 @@ func TestNginxPassesKeysOnAsTheyWereSent(t *testing.T) {
 	}
 	for way, upstreams := range map[string][]string{"at once": {n.Addr()}, "after another one": {cluster.FreeAddress(t), n.Addr()}} {
 		address := startNginx(t, nil, upstreams...)
-		for sent, key := range map[string]string{"ann%40example.com": "ann@example.com", "%c3%b6": "%C3%B6", "\xc3\xb6": "%C3%B6", "a=(b)": "a%3D%28b%29"} {
+		for sent, key := range map[string]string{"ann%40example.com": "ann@example.com", "%c3%b6": "%C3%B6", "\xc3\xb6": "%C3%B6", "a=(b)": "a%3D%28b%29", "auth0|42": "auth0%7C42", "a[0]{b}^": "a%5B0%5D%7Bb%7D%5E"} {
 			if status, text := throughNginx(t, address, "PUT", "/"+sent, way+sent, true); status != 201 {
 				t.Errorf("%s: PUT /%s: got %d %s", way, sent, status, text)
 			}
@@ -259,9 +262,9 @@ func TestNginxKeepsPasswordsAndSaysWhoAsks(t *testing.T) {
 	}
 }
 
-// Clients use TLS and a password. They must not notice that a node behind nginx is killed while
-// they write and read.
-func TestNginxWithTLSLosesNoRequestWhenANodeDies(t *testing.T) {
+// Clients use TLS and a password. If a node behind nginx is killed, only a write that nginx has sent
+// to it may fail.
+func TestNginxWithTLSLosesOnlySentWritesWhenANodeDies(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")
 	c := cluster.Start(t, 3)
@@ -299,7 +302,7 @@ func TestNginxWithTLSLosesNoRequestWhenANodeDies(t *testing.T) {
 	if status, _ := throughNginx(t, address, "GET", "/foo", "", true); status != 400 {
 		t.Errorf("without TLS: got %d, want 400", status)
 	}
-	killed, written := false, 0
+	killed, written, lost := false, 0, 0
 	for began := time.Now(); !killed || time.Since(began) < 3*time.Second; written++ {
 		if written == 30 {
 			c.Node(1).Kill()
@@ -307,7 +310,12 @@ func TestNginxWithTLSLosesNoRequestWhenANodeDies(t *testing.T) {
 		}
 		key := fmt.Sprintf("key%d", written)
 		for _, method := range []string{"PUT", "GET"} {
-			if err := send(method, key, key, true); err != nil {
+			err := send(method, key, key, true)
+			if killed && method == "PUT" && lost == 0 && strings.Contains(fmt.Sprint(err), "got 502") {
+				lost++
+				break
+			}
+			if err != nil {
 				t.Fatalf("%d written, a node killed: %t: %v", written, killed, err)
 			}
 		}
@@ -365,9 +373,8 @@ func TestNginxGoesOnAfterRefusalsThatAllNodesAgreeOn(t *testing.T) {
 	}
 }
 
-// A retry would fail the condition because of the first attempt, and the client would get 412 for
-// its own write.
-func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
+// A retry could undo the write of another client, or fail its condition because of the first attempt.
+func TestNginxSendsWritesOnce(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")
 	var arrived atomic.Int32
@@ -391,6 +398,8 @@ func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
 		method, target, header, tag, body string
 		status                            int // the status of a successful request
 	}{
+		{"PUT", "/foo", "Accept", "*/*", "some value", 201},
+		{"DELETE", "/foo", "Accept", "*/*", "", 204},
 		{"PUT", "/foo", "If-None-Match", "*", "some value", 201},
 		{"PUT", "/foo", "If-Match", "*", large, 201},
 		{"DELETE", "/foo", "If-Match", "*", "", 204},
@@ -425,6 +434,69 @@ func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
 			if status := send(true); status != way.status || arrived.Load() > 1 {
 				t.Errorf("%s: %s: got %d, want %d, and it was sent %d times", name, row.method, status, way.status, arrived.Load())
 			}
+		}
+	}
+}
+
+func TestNginxRetriesOnlyWritesWithoutEffect(t *testing.T) {
+	t.Parallel()
+	cluster.NeedPrograms(t, "nginx")
+	for _, row := range []struct {
+		nodes  string // r rejects, d is down, u has an unknown outcome, h hangs up, and w writes
+		status int
+		body   string
+	}{
+		{"rw", 201, ""},
+		{"rrw", 201, ""},
+		{"rwr", 201, ""},
+		{"wdr", 201, ""},
+		{"rdwww", 201, ""},
+		{"wwwrd", 201, ""},
+		{"rrr", 503, "a node's reason"},
+		{"rdr", 503, "a node's reason"},
+		{"ru", 503, `"written":"unknown"`},
+		{"du", 503, `"written":"unknown"`},
+		{"rrh", 502, ""},
+		{"dd", 502, ""},
+	} {
+		var executed atomic.Int32
+		var upstreams []string
+		for _, kind := range row.nodes {
+			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if body, _ := io.ReadAll(r.Body); r.Method != http.MethodPut || string(body) != "value" {
+					t.Errorf("%s: got %s with %q", row.nodes, r.Method, body)
+				}
+				if kind == 'r' {
+					w.Header().Set("Retry-After", "1")
+					http.Error(w, "a node's reason", http.StatusServiceUnavailable)
+					return
+				}
+				executed.Add(1)
+				if kind == 'h' {
+					panic(http.ErrAbortHandler)
+				}
+				w.WriteHeader(map[rune]int{'u': http.StatusServiceUnavailable, 'w': http.StatusCreated}[kind])
+			}))
+			t.Cleanup(s.Close)
+			upstreams = append(upstreams, s.Listener.Addr().String())
+			if kind == 'd' {
+				upstreams[len(upstreams)-1] = cluster.FreeAddress(t)
+			}
+		}
+		address := startNginx(t, nil, upstreams...)
+		const clients = 12 // concurrently, so that a round-robin retry could return to the same node
+		var running sync.WaitGroup
+		for range clients {
+			running.Go(func() {
+				status, body := throughNginx(t, address, "PUT", "/foo", "value", true)
+				if status != row.status || !strings.Contains(body, row.body) || strings.Contains(body, "written") && !json.Valid([]byte(body)) {
+					t.Errorf("%s: got %d %s, want %d %s", row.nodes, status, body, row.status, row.body)
+				}
+			})
+		}
+		running.Wait()
+		if got := executed.Load(); strings.ContainsAny(row.nodes, "uhw") && got != clients {
+			t.Errorf("%s: %d writes were executed %d times", row.nodes, clients, got)
 		}
 	}
 }

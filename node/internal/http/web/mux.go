@@ -70,9 +70,11 @@ type Mux struct {
 	Requests  *metrics.HTTP
 	slowLines requestlog.LineLimiter
 
-	isEnding  atomic.Bool  // set by EndKeepAlive
-	created   time.Time    // the origin of keptUntil
-	keptUntil atomic.Int64 // the time.Duration until which clients may rely on their connections
+	isEnding atomic.Bool // set by EndKeepAlive
+	// proxiedUntil is when HasProxy becomes false, as a time since created.
+	proxiedUntil atomic.Int64
+	created      time.Time    // the origin of keptUntil
+	keptUntil    atomic.Int64 // the time.Duration until which clients may rely on their connections
 }
 
 // NewMux returns a Mux with the routes that the given functions register. Paths are matched in
@@ -125,6 +127,9 @@ func (m *Mux) Respond(rw http.ResponseWriter, r *http.Request, h Handler) {
 	// Otherwise a cache may reuse a response with Last-Modified without revalidating it.
 	w.Set("Cache-Control", "no-cache")
 	w.conn = connOf(r)
+	if r.Header["X-Forwarded-For"] != nil {
+		m.proxiedUntil.Store(int64(time.Since(m.created) + 2*time.Second))
+	}
 	switch {
 	case IsPeer(r):
 	case m.isEnding.Load() || m.Drained() || w.conn.IsAboveLimit():
@@ -152,6 +157,9 @@ func (m *Mux) EndKeepAlive(ctx context.Context) {
 		}
 	}
 }
+
+// HasProxy reports whether an HTTP proxy has sent a request in the last two seconds.
+func (m *Mux) HasProxy() bool { return time.Since(m.created) < time.Duration(m.proxiedUntil.Load()) }
 
 // serveRequest calls the handler of r's route if r passes the connection limit and the guard.
 func (m *Mux) serveRequest(w *Response, r *http.Request) error {
