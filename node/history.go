@@ -15,6 +15,9 @@ func (n *Node) newRecorder() *revisions.Recorder {
 		Replica:      n.replication.Replica,
 		CheckFeature: n.checkFeature,
 		Logger:       n.logger.Named("history"),
+		MayBeBehind: func() bool {
+			return !n.members.View().Synced || n.replication.Replica.SyncState.IsBehind()
+		},
 		HasDatabase: func(ctx context.Context, number int) (bool, error) {
 			info, err := n.databases.Catalogue.Info(ctx, number)
 			return err == nil && info.State != head.Absent, err

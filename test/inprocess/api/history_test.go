@@ -185,22 +185,21 @@ func TestHistoryIsTrimmedBeforeAWriteIsRejectedOrAKeyEvicted(t *testing.T) {
 	}
 }
 
-func TestHistoryDoesNotTakeAnEvictedKeyForAbsent(t *testing.T) {
+// The evicted key has no revision, so only the horizon shows that it may have existed.
+func TestHistoryMovesTheHorizonPastAnEviction(t *testing.T) {
 	t.Parallel()
-	n, admin := runWithHistory(t, nodetest.OnlyAdmin+"write "+nodetest.WebToken+" prefix=config/ max-size=40KiB evict=true")
-	web := historian{n.NewClient(t, nodetest.WebToken), t}
+	n := embedded.RunShared(t, nodetest.OnlyAdmin+"write "+nodetest.WebToken+" prefix=config/ max-size=40KiB evict=true")
+	admin, web := historian{n.AdminClient(t), t}, historian{n.NewClient(t, nodetest.WebToken), t}
 	web.put("config/first", "1")
-	for i := 0; ; i++ {
-		before := time.Now()
-		web.put(fmt.Sprint("config/", i), "1")
-		if _, _, err := admin.Get(t.Context(), "config/first", client.Default); errors.Is(err, client.ErrNotFound) {
-			nodetest.Await(t, "the horizon to pass the eviction", func() bool {
-				prefixes, _ := admin.HistoryPrefixes(t.Context())
-				return len(prefixes) == 1 && prefixes[0].Since.After(before)
-			})
-			return
-		}
+	admin.must(admin.EnableHistory(t.Context(), "config/", client.HistoryLimits{}))
+	existed := time.Now()
+	for i := range 20 {
+		web.must(web.Put(t.Context(), fmt.Sprint("config/", i), client.Value{TTL: time.Hour}, client.Default))
 	}
+	nodetest.Await(t, "the horizon to pass the eviction", func() bool {
+		prefixes, _ := admin.HistoryPrefixes(t.Context())
+		return len(prefixes) == 1 && prefixes[0].Since.After(existed)
+	})
 }
 
 func TestHistoryInEachKindOfRestore(t *testing.T) {
@@ -273,6 +272,8 @@ func TestHistoryPreventsTheCreationOfItsDatabase(t *testing.T) {
 	admin := historian{n.AdminClient(t), t}
 	admin.must(admin.CreateAtomicDatabase(ctx, 2026, client.DatabaseOptions{}))
 	admin.put("2026/a", "in the database")
+	_, err := admin.GetAt(ctx, "2026/a", time.Now().Add(time.Hour))
+	nodetest.WantError(t, err, client.ErrNotCovered, "history is off")
 	saved := backUp(n, t)
 	cluster.Must(t, admin.DropDatabase(ctx, 2026, true))
 	admin.must(admin.EnableHistory(ctx, "2026/plan/", client.HistoryLimits{}))

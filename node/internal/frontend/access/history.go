@@ -11,7 +11,7 @@ import (
 const maxTrims = 10
 
 // TrimFunc deletes the oldest revisions of the keys with a prefix if excess returns a positive number of bytes. It
-// returns false if those keys have no history, or if an excess remains although no revision is left.
+// returns false if those keys have no history, or if an excess remains.
 type TrimFunc func(ctx context.Context, prefix string, excess func() int64) bool
 
 // trimHistory deletes revisions if the scope has reached its size limit, and reports whether a write may fit now.

@@ -120,9 +120,13 @@ func (c *Cache) step(ctx context.Context, scope token.Scope) (hasExcess, isBehin
 		return false, false
 	}
 	e := c.cfg.measure(scope)
-	if c.trimHistory(ctx, e) {
-		c.obstacle.Store(nil)
-		return true, true
+	if e.exists() && c.cfg.TrimHistory != nil && c.cfg.IsSynced() {
+		// Only a sufficient trim ends the step, because a stream of writes never runs out of new revisions.
+		if c.cfg.TrimHistory(ctx, c.prefix, max(e.diskBytes, e.keys*disk.FileBytes("", 0), 1)) {
+			c.obstacle.Store(nil)
+			return true, true
+		}
+		e = c.cfg.measure(scope)
 	}
 	switch {
 	case e.isUnevictable:
@@ -154,14 +158,6 @@ func (c *Cache) step(ctx context.Context, scope token.Scope) (hasExcess, isBehin
 		c.cfg.Logger.Warn("cannot evict keys", "token", scope.EvictedBy, "error", err)
 	}
 	return err == nil && len(victims) > 0, deleted > 0 && rest.exists()
-}
-
-// trimHistory deletes revisions in place of keys, and reports whether there were any.
-func (c *Cache) trimHistory(ctx context.Context, e excess) bool {
-	if !e.exists() || c.cfg.TrimHistory == nil || !c.cfg.IsSynced() {
-		return false
-	}
-	return c.cfg.TrimHistory(ctx, c.prefix, max(e.diskBytes, e.keys*disk.FileBytes("", 0), 1))
 }
 
 // isThisNodesTurn reports whether this node should evict. That is left to the nodes whose clients write to the

@@ -12,7 +12,7 @@
 //
 //   - A key is evicted only if the innermost scope that contains it has eviction.
 //   - A key without a TTL is evicted only if a token with that scope has evict=true.
-//   - A key is evicted only if its scope has no revisions that can be deleted instead.
+//   - A step evicts keys only if deleting the revisions of the scope does not free enough.
 //   - An eviction deletes the version that was sampled, and no later one.
 //   - Tombstones never count as excess, because evicting more would not reduce them.
 //   - A replica evicts only for the size limit of its own clients, and never because of its memory.

@@ -41,8 +41,8 @@ type Config struct {
 	Scopes func() []token.Scope
 	// Delete deletes the given versions, and returns how many of them were still current.
 	Delete func(ctx context.Context, entries []replication.Entry) (deleted int, _ error)
-	// TrimHistory deletes revisions of the keys with a prefix to free the given disk space, and reports whether there
-	// were any. It may be nil.
+	// TrimHistory deletes revisions of the keys with a prefix to free the given disk space, and reports whether they
+	// were enough. It may be nil.
 	TrimHistory func(ctx context.Context, prefix string, bytes int64) bool
 	// MemoryTarget returns the memory that the live keys of each cache may take.
 	MemoryTarget func() int64

@@ -67,7 +67,7 @@ func (d *decision) rejectedOwnerOf(key string, deleted bool) *application {
 	if !d.rejectsAny || deleted && (d.isAlone || replication.IsInternalKey(key)) {
 		return nil
 	}
-	key = strings.TrimPrefix(key, replication.PagePrefix)
+	key = strings.TrimPrefix(strings.TrimPrefix(key, replication.PagePrefix), replication.HistoryPrefix)
 	if a := d.applications.ownerOf(key); a != nil && a.rejection != nil && !replication.IsInternalKey(key) {
 		return a
 	}

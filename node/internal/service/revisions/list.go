@@ -19,9 +19,10 @@ func formatETag(v version.Version) string { return `"` + v.String() + `"` }
 // History returns the revisions of key. If history is off for key, it does not need a majority.
 func (s *Recorder) History(ctx context.Context, key string) (client.KeyHistory, error) {
 	history := client.KeyHistory{Key: key, Revisions: []client.Revision{}}
-	if history.Enabled = s.rulesFor(replication.LevelDefault).covers(key); !history.Enabled {
+	if all, _ := s.rulesFor(replication.LevelDefault); !all.covers(key) {
 		return history, nil
 	}
+	history.Enabled = true
 	g, _, err := s.readKey(ctx, key)
 	if err == nil {
 		history.Revisions, err = s.appendRevisions(ctx, history.Revisions, g)

@@ -30,6 +30,9 @@ type past struct {
 // lookBack reads the revisions of a key from the newest to the last one up to the given time.
 func (s *Recorder) lookBack(ctx context.Context, g group, current replication.Record, at time.Time) (past, error) {
 	p := past{current: current}
+	if current.Version.IsWriteBack() { // the head of its database may have a newer state
+		return p, nil
+	}
 	after := revision{Replaced: linkTo(current, g.newest())}
 	older := g.slots
 	if isLive(current.Meta()) && current.Version.Compare(g.newest()) > 0 {

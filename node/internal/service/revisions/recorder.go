@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
@@ -18,13 +17,9 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-const (
-	// maxClockError is how far the time of a write may be from the time on which the members agree. A revision gets
-	// the agreed time if the error is larger.
-	maxClockError = 2 * time.Second
-	// deleteWidth is the number of keys that a delete by prefix records concurrently. Each may hold a value.
-	deleteWidth = 32
-)
+// maxClockError is how far the time of a write may be from the time on which the members agree. A revision gets the
+// agreed time if the error is larger.
+const maxClockError = 2 * time.Second
 
 // Coordinator executes requests on the replicas. Package replication implements it and documents its methods.
 type Coordinator interface {
@@ -40,6 +35,8 @@ type Coordinator interface {
 type Config struct {
 	Coordinator Coordinator
 	Replica     *replication.Replica
+	// MayBeBehind reports whether this node is new or has been away, and has not caught up yet.
+	MayBeBehind func() bool
 	// CheckFeature returns why the cluster cannot use a feature, or nil.
 	CheckFeature func(membership.Feature) error
 	// HasDatabase reports whether a majority has the head of a database, in any state.
@@ -59,10 +56,12 @@ type Recorder struct {
 	cfg     Config
 	replica *replication.Replica
 
-	setting        atomic.Pointer[setting]
-	confirming     sync.Mutex // guards confirmedUntil, and makes writes wait for a confirmation
-	confirmedUntil time.Time
-	shrinking      sync.Mutex // admits one call of Shrink at a time
+	setting   atomic.Pointer[setting]
+	shrinking sync.Mutex // admits one call of Shrink at a time
+
+	confirming  sync.Mutex // guards the next two fields, and makes writes wait for a confirmation of the setting
+	confirmedAt time.Time  // the end of the last attempt
+	isInDoubt   bool       // that attempt has failed
 
 	mu      sync.Mutex      // guards written
 	written map[string]bool // the keys that Run has yet to trim
@@ -87,11 +86,17 @@ func isOutOfSpace(err error) bool { return err != nil && errkind.Of(err).Class =
 
 // Write implements access.Backend. If the write succeeds but cannot be recorded, its outcome is reported as unknown.
 func (s *Recorder) Write(ctx context.Context, w replication.Write) (replication.Receipt, error) {
-	if !s.rulesFor(w.Level).covers(w.Key) {
-		return s.Backend.Write(ctx, w)
+	switch all, isInDoubt := s.rulesFor(w.Level); {
+	case all.covers(w.Key):
+		return s.writeRecorded(ctx, w)
+	case isInDoubt:
+		return s.writeInDoubt(ctx, w)
 	}
-	next := replication.Record{Key: w.Key, Value: w.Value, ContentType: w.ContentType, Ends: w.Ends}
-	if !w.Delete && (w.TTL > 0 || !isRecordable(next)) {
+	return s.Backend.Write(ctx, w)
+}
+
+func (s *Recorder) writeRecorded(ctx context.Context, w replication.Write) (replication.Receipt, error) {
+	if !isRecordableWrite(w) {
 		if err := s.preserveBeforeTTL(ctx, w.Key, w.Level); err != nil {
 			return replication.Receipt{}, err
 		}
@@ -108,16 +113,42 @@ func (s *Recorder) Write(ctx context.Context, w replication.Write) (replication.
 	if found.isLost {
 		s.NoteUnrecordedDelete(w.Key)
 	}
-	if err != nil || receipt.ExpiresAt != 0 || w.Delete && found.isIgnored {
+	if err != nil || w.Delete && found.isIgnored {
 		return receipt, err
 	}
-	r := revision{Key: w.Key, Author: w.Author, Deleted: w.Delete, Replaced: found.link, version: receipt.Version}
+	return receipt, s.recordWrite(w, receipt, found.link)
+}
+
+// writeInDoubt writes a key that has no history according to an unconfirmed setting. If the write succeeds, a majority
+// has become reachable in the meantime, and may know better.
+func (s *Recorder) writeInDoubt(ctx context.Context, w replication.Write) (replication.Receipt, error) {
+	receipt, err := s.Backend.Write(ctx, w)
+	if err != nil || !isRecordableWrite(w) {
+		return receipt, err
+	}
+	if all, _ := s.confirm(true); all.covers(w.Key) {
+		err = s.recordWrite(w, receipt, link{})
+	}
+	return receipt, err
+}
+
+func isRecordableWrite(w replication.Write) bool {
+	next := replication.Record{Key: w.Key, Value: w.Value, ContentType: w.ContentType, Ends: w.Ends}
+	return w.Delete || w.TTL <= 0 && isRecordable(next)
+}
+
+// recordWrite records a write that has succeeded, unless it has kept a TTL.
+func (s *Recorder) recordWrite(w replication.Write, receipt replication.Receipt, replaced link) error {
+	if receipt.ExpiresAt != 0 {
+		return nil
+	}
+	r := revision{Key: w.Key, Author: w.Author, Deleted: w.Delete, Replaced: replaced, version: receipt.Version}
 	r.Time = s.correct(receipt.Version.Time())
 	if !w.Delete {
 		r.ContentType = w.ContentType
 		r.value = w.Value
 	}
-	return receipt, s.record(r, w.Level)
+	return s.record(r, w.Level)
 }
 
 // checkSpace rejects a put that would fit although its revision does not, as when it replaces a value of the same size.
@@ -135,7 +166,7 @@ func (s *Recorder) checkSpace(w replication.Write) error {
 func (s *Recorder) UpdateUnbatched(
 	ctx context.Context, key string, level replication.Level, change access.Change,
 ) (replication.Receipt, error) {
-	if s.rulesFor(level).covers(key) {
+	if all, _ := s.rulesFor(level); all.covers(key) {
 		if err := s.preserveBeforeTTL(ctx, key, level); err != nil {
 			return replication.Receipt{}, err
 		}
@@ -253,82 +284,6 @@ func (s *Recorder) NoteUnrecordedDelete(key string) {
 	if err := s.moveHorizon(context.Background(), key, nextSecond); err != nil {
 		s.cfg.Logger.Warn("cannot record that the history lacks a deleted key", "error", err)
 	}
-}
-
-// DeletePrefix implements access.Backend.
-func (s *Recorder) DeletePrefix(
-	ctx context.Context, d replication.PrefixDeletion,
-) (replication.PrefixDeleted, replication.Receipt, error) {
-	var unrecorded error
-	d.AroundBatch = func(ctx context.Context, tombstones []replication.Record, write func() error) error {
-		deletes, err := s.deleteBatch(ctx, tombstones, write)
-		if err == nil {
-			unrecorded = forEach(deletes, func(r *revision) error {
-				r.Author = d.Author
-				return s.record(*r, replication.LevelDefault)
-			})
-			err = unrecorded
-		}
-		return err
-	}
-	done, receipt, err := s.Backend.DeletePrefix(ctx, d)
-	if unrecorded != nil { // a call that merely ends early would be continued, and then acknowledged
-		return done, receipt, unrecorded
-	}
-	return done, receipt, err
-}
-
-// deleteBatch preserves the values that tombstones replace, calls write, and returns the revisions of the deletes.
-func (s *Recorder) deleteBatch(
-	ctx context.Context, tombstones []replication.Record, write func() error,
-) (deletes []revision, _ error) {
-	all := s.rulesFor(replication.LevelDefault)
-	var mu sync.Mutex // guards deletes and lost
-	var lost []string
-	if len(all) == 0 {
-		return nil, write()
-	}
-	err := forEach(tombstones, func(t *replication.Record) error {
-		if !all.covers(t.Key) {
-			return nil
-		}
-		step, err := replication.NextStep(ctx)
-		if err != nil {
-			return err
-		}
-		found, err := s.preserve(step, t.Key, replication.LevelDefault, true)
-		mu.Lock()
-		defer mu.Unlock()
-		if found.isLost {
-			lost = append(lost, t.Key)
-		}
-		if !found.isIgnored && found.link.Version.Compare(t.Version) < 0 { // a newer write survives
-			deletes = append(deletes, revision{Key: t.Key, Deleted: true, Replaced: found.link, version: t.Version})
-		}
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	now := s.correct(s.replica.Now()) // the versions of these tombstones have the times of their values
-	for i := range deletes {
-		deletes[i].Time = now
-	}
-	err = write()
-	for _, key := range lost {
-		s.NoteUnrecordedDelete(key)
-	}
-	return deletes, err
-}
-
-// forEach calls do for up to deleteWidth elements at a time, and returns the first error. It then skips the rest.
-func forEach[T any](all []T, do func(*T) error) error {
-	running, ctx := errgroup.WithContext(context.Background())
-	running.SetLimit(deleteWidth)
-	for i := 0; i < len(all) && ctx.Err() == nil; i++ {
-		running.Go(func() error { return do(&all[i]) })
-	}
-	return running.Wait()
 }
 
 // Restore implements access.Backend. It records the values that are restored as new writes.

@@ -30,6 +30,17 @@ type faultyNode struct {
 	*dbtest.Node
 	revisionErr error // fails the writes of revisions
 	calls       atomic.Int64
+	// missed makes the node behind, and is the setting that a majority has. Its first confirmations fail.
+	missed              *replication.Record
+	failedConfirmations int
+}
+
+func (n *faultyNode) Confirm(context.Context, []replication.KeyVersion, int64) ([]replication.Record, []replication.KeyVersion, error) {
+	n.calls.Add(1)
+	if n.failedConfirmations--; n.failedConfirmations >= 0 {
+		return nil, nil, replication.ErrNotReady
+	}
+	return []replication.Record{*n.missed}, nil, nil
 }
 
 func (n *faultyNode) Write(ctx context.Context, w replication.Write) (replication.Receipt, error) {
@@ -57,6 +68,7 @@ func withRecorder(t *testing.T, test func(f fixture)) {
 		n := &faultyNode{Node: dbtest.NewNode(t)}
 		s := New(Config{
 			Coordinator: n, Replica: n.Replica, Logger: hclog.NewNullLogger(),
+			MayBeBehind:  func() bool { return n.missed != nil },
 			CheckFeature: func(membership.Feature) error { return nil },
 			HasDatabase:  func(context.Context, int) (bool, error) { return false, nil },
 		})
@@ -413,11 +425,13 @@ func TestShrinkDeletesTheRevisionsThatWereReplacedFirst(t *testing.T) {
 		for _, key := range []string{"app/x/a", "app/y/a", "app/x/b", "app/y/a", "app/x/b", "app/x/a"} {
 			f.put(key, "v")
 		}
-		shrink := func() bool { return f.Shrink(f.t.Context(), "app/x/", func() int64 { return 1 }) }
-		shrink()
+		if !f.Shrink(f.t.Context(), "app/x/", func() int64 { return 1 }) {
+			t.Error("no byte was freed")
+		}
 		f.wantRevisions("app/x/a", 2)
 		f.wantRevisions("app/x/b", 1)
-		for shrink() {
+		if f.Shrink(f.t.Context(), "app/x/", func() int64 { return 1 << 30 }) {
+			t.Error("three revisions have freed a GiB")
 		}
 		f.wantRevisions("app/x/a", 0)
 		f.wantRevisions("app/y/a", 2)
@@ -458,4 +472,22 @@ func TestKeysWithoutHistoryCauseNoFurtherRequests(t *testing.T) {
 			t.Errorf("got %d requests for two writes", got)
 		}
 	})
+}
+
+func TestANodeThatHasMissedTheSettingRecordsItsWrites(t *testing.T) {
+	for failures := range 2 {
+		withRecorder(t, func(f fixture) {
+			f.node.failedConfirmations = failures
+			f.node.missed = &replication.Record{
+				Key: SettingKey("c"), Version: longestVersion, Value: []byte(`[{"prefix":"app/","revisions":20}]`),
+			}
+			f.must(f.Write(f.t.Context(), writeOf("app/k", "1")))
+			before := f.node.calls.Load()
+			f.must(f.Write(f.t.Context(), writeOf("other", "1")))
+			if got := f.node.calls.Load() - before; got != 1 {
+				t.Errorf("got %d requests, want the write to reuse the confirmation", got)
+			}
+			f.wantRevisions("app/k", 1)
+		})
+	}
 }

@@ -19,7 +19,7 @@ import (
 const confirmInterval = time.Second
 
 // SettingKey returns the key of a cluster's setting. The data of another cluster therefore cannot replace it.
-func SettingKey(clusterID string) string { return replication.SettingPrefix + "history/" + clusterID }
+func SettingKey(clusterID string) string { return replication.SettingPrefix + "history." + clusterID }
 
 // rule is a prefix with history. Its field Since is the horizon.
 type rule = client.HistoryPrefix
@@ -93,29 +93,35 @@ func (s *Recorder) adopt(record replication.Record) {
 }
 
 // rulesFor returns the rules for a write. A node that is new or has been away may have missed a change, so it first
-// asks a majority, unless the write needs none.
-func (s *Recorder) rulesFor(level replication.Level) rules {
+// asks a majority, unless the write needs none. If that fails, the rules are in doubt, but writes continue, because
+// most keys have no history.
+func (s *Recorder) rulesFor(level replication.Level) (_ rules, isInDoubt bool) {
 	known := s.localSetting()
-	view := s.replica.Members.View()
-	if view.Synced && !s.replica.SyncState.IsBehind() || !needsMajority(view, level) {
-		return known.rules
+	if !s.cfg.MayBeBehind() || !needsMajority(s.replica.Members.View(), level) {
+		return known.rules, false
 	}
+	return s.confirm(false)
+}
+
+// confirm asks a majority for the setting, unless there is a recent result. With retries, a failure counts only if it
+// occurs during the call.
+func (s *Recorder) confirm(retries bool) (_ rules, isInDoubt bool) {
+	arrived := time.Now()
 	s.confirming.Lock()
 	defer s.confirming.Unlock()
-	if time.Now().After(s.confirmedUntil) {
+	if time.Since(s.confirmedAt) > confirmInterval || retries && s.isInDoubt && !s.confirmedAt.After(arrived) {
 		ctx, cancel := context.WithTimeout(context.Background(), confirmInterval)
 		defer cancel()
-		// A failure must not affect keys without history. The links reveal a write that it leaves unrecorded.
-		newer, _, err := s.cfg.Coordinator.Confirm(ctx,
-			[]replication.KeyVersion{{Key: known.key, Version: known.version}}, 0)
-		if err == nil || ctx.Err() != nil { // the waiting writes must not time out one after the other
-			s.confirmedUntil = time.Now().Add(confirmInterval)
-		}
+		known := s.localSetting()
+		own := []replication.KeyVersion{{Key: known.key, Version: known.version}}
+		newer, _, err := s.cfg.Coordinator.Confirm(ctx, own, 0)
 		for _, record := range newer {
 			s.adopt(record)
 		}
+		s.confirmedAt = time.Now()
+		s.isInDoubt = err != nil
 	}
-	return s.setting.Load().rules
+	return s.setting.Load().rules, s.isInDoubt
 }
 
 func needsMajority(view *replication.View, level replication.Level) bool {

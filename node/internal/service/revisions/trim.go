@@ -144,7 +144,7 @@ func (s *Recorder) hasVanished(ctx context.Context, g group) bool {
 }
 
 // Shrink deletes the oldest revisions of the keys with a prefix, if excess returns a positive number of bytes. It
-// reports whether the keys have a history and there was either no excess or a revision to delete.
+// reports whether the keys have a history and no excess remains.
 func (s *Recorder) Shrink(ctx context.Context, prefix string, excess func() int64) bool {
 	if len(s.localSetting().rules.overlapping(prefix)) == 0 {
 		return false
@@ -158,17 +158,17 @@ func (s *Recorder) Shrink(ctx context.Context, prefix string, excess func() int6
 	if needed <= 0 {
 		return true
 	}
-	cutoff := s.cutoffToFree(ctx, prefix, needed)
+	cutoff, total := s.cutoffToFree(ctx, prefix, needed)
 	// After an error, the caller's write is rejected or its eviction continues. Their next call retries.
 	deleted, _ := s.trim(ctx, s.groups(ctx, prefix, ""), func(rule) int64 { return cutoff })
-	return deleted > 0
+	return deleted > 0 && total >= needed
 }
 
-// cutoffToFree returns the cutoff that frees the needed bytes among the revisions of a prefix, or all of them.
-func (s *Recorder) cutoffToFree(ctx context.Context, prefix string, needed int64) (cutoff int64) {
+// cutoffToFree returns the cutoff that frees the needed bytes among the revisions of a prefix, or all of them. total is
+// the disk space of all of them.
+func (s *Recorder) cutoffToFree(ctx context.Context, prefix string, needed int64) (cutoff, total int64) {
 	type candidate struct{ end, bytes int64 }
 	var candidates []candidate
-	var total int64
 	for g := range s.groups(ctx, prefix, "") { // trim meets any error again
 		for i, end := range g.ends(s.lookup(g.key)) {
 			for _, e := range g.slots[i].entries {
@@ -183,7 +183,7 @@ func (s *Recorder) cutoffToFree(ctx context.Context, prefix string, needed int64
 		cutoff = candidates[i].end
 		needed -= candidates[i].bytes
 	}
-	return cutoff
+	return cutoff, total
 }
 
 // requestTrim makes Run trim the revisions of key soon.
