@@ -260,10 +260,14 @@ func (s *Recorder) eraseSlot(ctx context.Context, stored slot) (hadValue bool, _
 		r.ContentType = ""
 		r.Erased = true
 		// A stub is written again, because an earlier attempt may have reached only this node. The write is
-		// conditional, so that full disks accept it and a trimmed revision does not return.
+		// conditional, so that a trimmed revision does not return.
 		stub := r.encode(replication.LevelDefault)
 		stub.If = func(m replication.Meta) bool { return !m.Version.IsZero() && !m.Deleted }
 		_, err = s.cfg.Coordinator.Write(context.Background(), stub)
+		if isOutOfSpace(err) { // removing a secret matters more than keeping its author
+			s.NoteUnrecordedDelete(r.Key)
+			_, err = s.cfg.Coordinator.Write(context.Background(), replication.Write{Key: e.Key, Delete: true})
+		}
 		if _, isTrimmed := errors.AsType[*replication.ConditionError](err); err != nil && !isTrimmed {
 			return false, err
 		}
