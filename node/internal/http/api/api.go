@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/router"
@@ -166,5 +167,8 @@ func New(config Config) *API {
 // Store holds the records of this node, and knows which databases exist.
 type Store interface {
 	access.LocalStore
-	metrics.UsageStore
+	// Databases returns the usage of each existing database that has keys. The caller owns the map.
+	Databases() map[int]disk.Usage
+	// DatabaseOf returns the existing database that contains a key, or token.NoDatabase.
+	DatabaseOf(key string) int
 }
