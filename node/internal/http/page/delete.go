@@ -26,7 +26,7 @@ func (p *Page) showDeletePrompt(w *web.Response, r *http.Request, parameters map
 	if err != nil {
 		return err
 	}
-	question := p.newDialog(w, sectionKeys, fmt.Sprintf("Delete %s?", displayName(key)))
+	question := p.newDialog(w, sectionKeys, fmt.Sprintf("Delete %s?", quoteName(p.wholeName(w, r, key))))
 	question.Text = []string{
 		"This deletes the key on all members. If another client changes the value first, nothing is deleted.",
 	}
@@ -54,6 +54,7 @@ func (p *Page) deleteValue(w *web.Response, r *http.Request, fields url.Values) 
 	if err != nil {
 		return err
 	}
+	name := quoteName(p.wholeName(w, r, key)) // the delete removes a long name
 	condition := http.Header{"If-Match": {fields.Get("etag")}}
 	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, condition, nil)
 	defer deleted.Close()
@@ -62,20 +63,20 @@ func (p *Page) deleteValue(w *web.Response, r *http.Request, fields url.Values) 
 		case err != nil:
 			return err
 		case current != nil:
-			return p.showNotDeleted(w, key, fields.Get("etag"), current)
+			return p.showNotDeleted(w, r, key, fields.Get("etag"), current)
 		}
 	} else if deleted.Err != nil {
 		return deleted.Err
 	}
 	list, _ := p.listKeys(w, r, parseOrigin(fields.Get("from"), key)) // the delete succeeded even if the listing fails
-	list.Text = []string{displayName(key) + " was deleted."}
+	list.Text = []string{name + " was deleted."}
 	list.Location = list.Path()
 	return sendPage(w, http.StatusOK, "keys", list)
 }
 
 // showNotDeleted shows the current value of a key that no longer has the ETag that the user saw.
-func (p *Page) showNotDeleted(w *web.Response, key, etag string, current *value) error {
-	v := p.newValuePage(w, key)
+func (p *Page) showNotDeleted(w *web.Response, r *http.Request, key, etag string, current *value) error {
+	v := p.newValuePage(w, r, key)
 	v.show(current)
 	v.Error = "This value was changed since you opened it, so it was not deleted. Below is the current value."
 	if isConflictETag(etag) {

@@ -69,14 +69,14 @@ func TestANewKeyIsCreatedOnlyIfItIsValidAndDoesNotExist(t *testing.T) {
 	form := formIn(t, n.Request("GET", "/-/ui/new?prefix=user:", "").Text)
 	form.Set("text", "mine")
 	form.Set("ttl", "1h")
-	for key, want := range map[string]string{"": "A key must have 1 to", "-/x": "reserved"} {
-		form.Set("key", key)
+	for key, want := range map[string]string{"": "A key must have 1 to", strings.Repeat("名", 29): "counts as three"} {
+		form.Set("name", key)
 		a := post(n, "/-/ui/value", form)
 		if expectText(t, a.Text, want); a.StatusCode != 400 || kept.value != nil || formIn(t, a.Text).Encode() != form.Encode() {
 			t.Errorf("%q: got %d, want 400 with the same form", key, a.StatusCode)
 		}
 	}
-	form.Set("key", " foo ")
+	form.Set("name", " foo ")
 	if a := post(n, "/-/ui/value", form); a.StatusCode != 200 || kept.value.Key != "foo" || kept.value.Ends == 0 {
 		t.Fatalf("got %d and %+v", a.StatusCode, kept.value)
 	}

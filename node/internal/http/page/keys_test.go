@@ -66,6 +66,9 @@ func TestASearchIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		"db=3&prefix=":              `3/ after "" by /,:`,
 		"prefix=J%C3%B6rg+B":        `J%C3%B6rg%20B after "" by /,:`,
 		"prefix=J%25C3%25B6":        `J%C3%B6 after "" by /,:`,
+		"db=-1&prefix=a%2520b":      `a%2520b after "" by /,:`,
+		"db=-1&prefix=50%25/":       `50%25/ after "" by /,:`,
+		"db=3&prefix=..":            `3/%01.. after "" by /,:`,
 		"prefix=page:https://a":     `page:https:/%01/a after "" by /,:`,
 		"prefix=a&after=a:b&flat=1": `a after "a:b" by nothing`,
 
@@ -134,17 +137,28 @@ func TestADeleteReturnsToThePageOfTheList(t *testing.T) {
 	expectText(t, post(n, "/-/ui/delete", form).Text, "user:1 was deleted.") // submitted twice
 }
 
+func TestNamesAreQuotedOnlyIfTheyCannotBeTyped(t *testing.T) {
+	for name, want := range map[string]string{
+		"a%20b": "a%20b", "50%/my café": "50%/my café", "folder/": "folder/", "..": "..", `"a"`: `"a"`,
+		"": `""`, " a": `" a"`, "a\n": `"a\n"`, "\xff": `"\xff"`, `"\n"`: `"\"\\n\""`,
+	} {
+		if got := quoteName(name); got != want || typedName(got) != name {
+			t.Errorf("%q is shown as %s, which stands for %q; want %s", name, got, typedName(got), want)
+		}
+	}
+}
+
 // Whatever the UI shows as the name of a key can be typed or pasted to open that key.
 func TestADisplayedNameLeadsBackToItsKey(t *testing.T) {
 	p := threeMembers().page()
 	defer p.Close()
 	rapid.Check(t, func(t *rapid.T) {
-		name := rapid.OneOf(rapid.StringMatching(`(/|:|%|20|ö| |a|\.|\x01|\x{202e}|<){0,6}[aö% ]`), rapid.StringN(1, 20, -1)).Draw(t, "name")
+		name := rapid.OneOf(rapid.StringMatching(`(/|:|%|20|ö| |a|\.|\x01|\x{202e}|<|"|\\n){0,7}`), rapid.StringN(1, 20, -1)).Draw(t, "name")
 		key, err := client.EncodeName(name)
-		if err != nil || isKeyPrefix(name) && name != key { // such as "a/", whose key is a/%01
+		if err != nil {
 			t.Skip()
 		}
-		if got, err := parseKey(displayName(key)); got != key || err != nil {
+		if got, err := parseName(displayName(key)); got != key || err != nil {
 			t.Fatalf("%s is displayed as %q, which opens %s, %v", key, displayName(key), got, err)
 		}
 		if crumbs := p.breadcrumbs("", folderOf(key)); len(crumbs) != 1+strings.Count(key, "/")+strings.Count(key, ":") {

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/keyname"
 	"github.com/protocol7/snakes/node/internal/http/api"
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -18,16 +20,52 @@ import (
 // delimiters are the characters that end a folder name.
 const delimiters = "/:"
 
-// displayName decodes a key, or part of one, for display: "J%C3%B6rg" becomes "Jörg". It keeps the
-// URL-encoded form if the name would be invisible or ambiguous.
-func displayName(key string) string {
-	name := keyname.DecodeName(key)
-	isHidden := func(c rune) bool { return !unicode.IsPrint(c) || c == '%' }
-	if name == "" || name != strings.TrimSpace(name) || !utf8.ValidString(name) ||
-		strings.ContainsFunc(name, isHidden) {
-		return key
+// Users see and type names literally, and links and hidden fields carry URL-encoded keys. Only a name that would be
+// invisible or could not be typed appears in quotes, with the escapes of Go, and can be typed in that form.
+
+// displayName returns the name of a key for display: "J%C3%B6rg" becomes "Jörg".
+func displayName(key string) string { return quoteName(keyname.DecodeName(key)) }
+
+// displayRest is displayName for the part of a key or prefix that follows parent. It returns "" if there is none.
+func displayRest(parent, key string) string {
+	rest := strings.TrimPrefix(keyname.DecodeName(key), keyname.DecodeName(parent))
+	if rest == "" {
+		return ""
+	}
+	return quoteName(rest)
+}
+
+// quoteName returns a name for display.
+func quoteName(name string) string {
+	if needsQuotes(name) {
+		return strconv.Quote(name)
 	}
 	return name
+}
+
+func needsQuotes(name string) bool {
+	isHidden := func(c rune) bool { return !unicode.IsPrint(c) }
+	return name == "" || !utf8.ValidString(name) || strings.ContainsFunc(name, isHidden) || typedName(name) != name
+}
+
+// typedName is the inverse of quoteName. It ignores white space around the text.
+func typedName(text string) string {
+	text = strings.TrimSpace(text)
+	if name, err := strconv.Unquote(text); err == nil && text == strconv.Quote(name) && needsQuotes(name) {
+		return name
+	}
+	return text
+}
+
+// wholeName returns the name of a key, of which the key has only the beginning if it is a long Redis key. That
+// beginning is the result if the name cannot be read.
+func (p *Page) wholeName(w *web.Response, r *http.Request, key string) string {
+	if _, _, isShortened := keyname.CutShortened(key); isShortened && w.Grant.Reaches(key) {
+		if name, err := p.api.Databases.Name(r.Context(), key, replication.LevelDefault); err == nil {
+			return name
+		}
+	}
+	return keyname.DecodeName(key)
 }
 
 // encodedKey matches a word of an error message that may be a URL-encoded key, with its quotes.
@@ -45,7 +83,15 @@ func describeError(err error) string {
 
 func isKeyPrefix(text string) bool { return replication.Span{Prefix: text, Limit: 1}.Valid() == nil }
 
-// parseKey returns the key that a user has typed, either URL-encoded or as displayName shows it.
+// parseName returns the key for a name that a user has typed.
+func parseName(text string) (string, error) {
+	if strings.TrimSpace(text) == "" {
+		return parseKey("")
+	}
+	return api.EncodeName(typedName(text))
+}
+
+// parseKey returns the key in a link. A link that was written by hand may lack the URL encoding.
 func parseKey(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	if !isKeyPrefix(text) {
@@ -98,7 +144,7 @@ func (p *Page) crumbName(parent, folder string) string {
 	if number := p.databaseOf(folder); number != token.NoDatabase && folder == databasePrefix(number) {
 		return "Database " + strconv.Itoa(number)
 	}
-	return displayName(folder[len(parent):])
+	return displayRest(parent, folder)
 }
 
 // valuePath returns the URL of the editor for key.

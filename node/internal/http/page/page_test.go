@@ -69,7 +69,7 @@ func TestThePageIsWholeWithoutAScript(t *testing.T) {
 func TestPagesRejectUnknownParameters(t *testing.T) {
 	n := threeMembers().start(t)
 	for path, known := range map[string]string{
-		"": "key", "live": "", "databases": "", "clients": "", "events": "level", "keys": "db, prefix, after, flat",
+		"": "key, name", "live": "", "databases": "", "clients": "", "events": "level", "keys": "db, prefix, after, flat",
 		"new": "prefix", "file": "etag, key", "value": "etag, offset, key", "delete": "etag, from, key",
 		"forget": "member", "drain": "member", assets["page.css"].name: "",
 	} {

@@ -26,29 +26,33 @@ func (p *Page) parsePosition(grant token.Grant, parameters map[string]string) (p
 		return position{}, errkind.Errorf(errkind.ErrBadParameter, "db must be a number from 0 to %d, not %q.",
 			token.MaxDatabase, errkind.Truncate(parameters["db"]))
 	}
-	typed := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
-	at := position{Prefix: parsePrefix(typed), After: parameters["after"], Flat: parameters["flat"] != ""}
+	text := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
+	at := position{Prefix: parsePrefix(text), After: parameters["after"], Flat: parameters["flat"] != ""}
 	if parameters["db"] != "" {
-		hasKeys := func(prefix string) bool { return p.api.For(grant).Store.Usage(storedPrefix(prefix)).Keys > 0 }
-		at.Prefix = resolveSearch(typed, database, grant.Prefix, hasKeys)
+		at.Prefix = resolveSearch(typedName(text), database, grant.Prefix, p.keyFinder(grant))
 		at.isEverywhere = database == allKeys
 	}
 	return at, nil
 }
 
+// keyFinder returns a function that reports whether this node has keys with a prefix.
+func (p *Page) keyFinder(grant token.Grant) func(prefix string) bool {
+	return func(prefix string) bool { return p.api.For(grant).Store.Usage(storedPrefix(prefix)).Keys > 0 }
+}
+
 // resolveSearch returns the key prefix for a search in a database, by a token with the given scope. Users may repeat
 // the number of the database, and omit the prefix of their scope. The first reading that has keys applies.
 func resolveSearch(typed string, database int, scope string, hasKeys func(prefix string) bool) string {
-	literal := joinPrefix(databasePrefix(database), typed)
+	literal := joinPrefix(databasePrefix(database), typed, hasKeys)
 	readings := []string{literal}
 	if database != allKeys && token.DatabaseOf(typed) == database {
-		readings = append(readings, parsePrefix(typed))
+		readings = append(readings, joinPrefix("", typed, hasKeys))
 	}
 	fallback := literal
 	if scope != "" && (database == allKeys || database == token.DatabaseOf(scope)) {
-		readings = append(readings, joinPrefix(scope, typed))
+		readings = append(readings, joinPrefix(scope, typed, hasKeys))
 		if !strings.HasPrefix(literal, scope) && !strings.HasPrefix(scope, literal) {
-			fallback = joinPrefix(scope, typed)
+			fallback = joinPrefix(scope, typed, hasKeys)
 		}
 	}
 	for _, prefix := range readings {
@@ -59,20 +63,16 @@ func resolveSearch(typed string, database int, scope string, hasKeys func(prefix
 	return fallback
 }
 
-// joinPrefix is like parsePrefix for text that follows a valid prefix.
-func joinPrefix(prefix, text string) string {
-	if isKeyPrefix(prefix + text) {
-		return prefix + text
+// joinPrefix returns the key prefix of the names that continue a valid prefix with text. It may be longer than a key.
+// If text ends with a segment such as "..", which has a special encoding, the keys with that segment come first.
+func joinPrefix(prefix, text string, hasKeys func(prefix string) bool) string {
+	name := keyname.DecodeName(prefix) + text
+	whole := keyname.EncodeLongName(name)
+	partial, err := keyname.EncodePrefix(name)
+	if err != nil || !strings.HasPrefix(whole, partial) && hasKeys(whole) {
+		return whole
 	}
-	return parsePrefix(keyname.DecodeName(prefix) + text)
-}
-
-// nameOfPrefix returns the beginning of the names that a result of parsePrefix stands for.
-func nameOfPrefix(prefix string) string {
-	if isKeyPrefix(prefix) {
-		return keyname.DecodeName(prefix)
-	}
-	return prefix // too long to encode
+	return partial
 }
 
 // storedPrefix returns what the keys with a prefix have in common in the index. That is the prefix itself, unless it
@@ -81,7 +81,7 @@ func storedPrefix(prefix string) string {
 	if token.DatabaseOf(prefix) == token.NoDatabase && isKeyPrefix(prefix) {
 		return prefix
 	}
-	name := nameOfPrefix(prefix)
+	name := keyname.DecodeName(prefix)
 	kept, _, _ := keyname.CutShortened(keyname.ShortenName(name + strings.Repeat("x", replication.MaxKeyBytes)))
 	if len(kept) >= len(name) {
 		return prefix
@@ -99,7 +99,7 @@ func (p *Page) findKeys(w *web.Response, r *http.Request, at position) (page api
 	}
 	listed, status, err := p.fetchKeys(w, r, position{Prefix: stored, After: at.After, Flat: true}, maxComparedNames)
 	page.Next = listed.Next
-	wanted := nameOfPrefix(at.Prefix)
+	wanted := keyname.DecodeName(at.Prefix)
 	for _, candidate := range listed.Keys {
 		key := candidate.Key.Key
 		name, err := p.api.Databases.Name(r.Context(), key, replication.LevelDefault)
@@ -122,7 +122,8 @@ func (p *Page) findKeys(w *web.Response, r *http.Request, at position) (page api
 // clients know their keys without the prefix of the database.
 func (p *Page) addDatabaseMatches(w *web.Response, r *http.Request, l *keyList) {
 	for _, option := range l.Databases {
-		at := position{Prefix: joinPrefix(databasePrefix(option.Number), l.Prefix), Flat: l.Flat}
+		prefix := joinPrefix(databasePrefix(option.Number), keyname.DecodeName(l.Prefix), p.keyFinder(w.Grant))
+		at := position{Prefix: prefix, Flat: l.Flat}
 		if strings.HasPrefix(at.Prefix, l.Prefix) { // the list has these keys already
 			continue
 		}

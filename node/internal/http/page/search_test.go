@@ -48,7 +48,7 @@ func TestStoredPrefixCoversEveryKeyWithThatName(t *testing.T) {
 		part := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "long:", "ö", "😀", " x", "/b", "//c"}), 0, 150)
 		typed := "3/a" + strings.Join(part.Draw(t, "typed"), "")
 		key := longname.KeyOf(typed + strings.Join(part.Draw(t, "rest"), ""))
-		if stored := storedPrefix(parsePrefix(typed)); !isKeyPrefix(stored) || !strings.HasPrefix(key, stored) {
+		if stored := storedPrefix(joinPrefix("", typed, func(string) bool { return false })); !isKeyPrefix(stored) || !strings.HasPrefix(key, stored) {
 			t.Fatalf("the key %s does not start with %s", key, stored)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/frontend/wire"
 	"github.com/protocol7/snakes/node/internal/http/api"
@@ -42,8 +43,8 @@ func (p *Page) Routes(route web.HandleFunc) {
 			return h(w, r, fields)
 		}, http.MethodPost)
 	}
-	get(token.Monitor, strings.TrimSuffix(api.PagePath, "/"), p.showPage, "key")
-	get(token.Monitor, sectionOverview, p.showPage, "key")
+	get(token.Monitor, strings.TrimSuffix(api.PagePath, "/"), p.showPage, "key", "name")
+	get(token.Monitor, sectionOverview, p.showPage, "key", "name")
 	get(token.Monitor, api.LivePath, p.streamUpdates)
 	get(token.Monitor, sectionDatabases, p.showDatabases)
 	get(token.Monitor, sectionClients, p.showClients)
@@ -68,6 +69,8 @@ func (p *Page) showPage(w *web.Response, r *http.Request, parameters map[string]
 	var findKey func() lookup
 	if key, found := parameters["key"]; found {
 		findKey = func() lookup { return p.inspectKey(w, r, key) }
+	} else if name, found := parameters["name"]; found {
+		findKey = func() lookup { return p.inspectName(w, r, name) }
 	}
 	state := p.loadState(r.Context(), w.Grant)
 	state.Banner = p.newBanner(w, sectionOverview)
@@ -81,14 +84,27 @@ func (p *Page) showPage(w *web.Response, r *http.Request, parameters map[string]
 	return nil
 }
 
+// inspectName is inspectKey for a name that the user has typed.
+func (p *Page) inspectName(w *web.Response, r *http.Request, text string) lookup {
+	key, err := parseName(text)
+	if name := typedName(text); p.databaseOf(name) != token.NoDatabase {
+		key, err = longname.KeyOf(name), nil
+	}
+	if err != nil {
+		return lookup{Name: text, Error: describeError(err)}
+	}
+	return p.inspectKey(w, r, key)
+}
+
 // inspectKey returns each member's replica of key.
 func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
 	if err != nil {
-		return lookup{Key: errkind.Truncate(key), Error: describeError(err)}
+		return lookup{Name: displayRest("", errkind.Truncate(key)), Error: describeError(err)}
 	}
 	slices.SortStableFunc(found.Replicas, func(a, b client.Replica) int { return strings.Compare(a.Name, b.Name) })
-	return lookup{Inspection: found, Conflict: p.findConflict(w, r, found.Key)}
+	name := quoteName(p.wholeName(w, r, found.Key))
+	return lookup{Inspection: found, Name: name, Conflict: p.findConflict(w, r, found.Key)}
 }
 
 // Show renders an error as HTML if the request is for the web UI and comes from a browser. It

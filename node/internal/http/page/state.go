@@ -83,6 +83,7 @@ type action struct {
 // lookup is the result of inspecting a key. Key is empty if the user has not entered one.
 type lookup struct {
 	client.Inspection
+	Name     string    // of the key, for display
 	Error    string    // why there is no result
 	Conflict *conflict // nil if the key has no conflicting values
 }

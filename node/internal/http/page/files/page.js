@@ -40,15 +40,19 @@
 
   // A submitted draft stays in the history entry of its form, in case the node is down and the user goes back.
   // It includes the ETag, so that it cannot overwrite a newer value.
-  // The session records the latest unsaved draft of each key, so that no draft returns after a save.
+  // The session records the latest unsaved draft of each key, so that no draft returns after a save. All forms for
+  // a new key share one slot, because the user may correct the name, or save the text in the editor of an existing key.
   const editor = byId("edit");
   editor?.addEventListener("submit", () => {
-    const draft = { slot: "draft " + editor.elements.key.value, id: String(Math.random()) };
+    const draft = { slot: "draft " + (editor.elements.new ? "" : editor.elements.key.value), id: String(Math.random()) };
     history.replaceState({ ...draft, fields: [...new FormData(editor)] }, "");
     sessionStorage.setItem(draft.slot, draft.id);
     sessionStorage.setItem("submitted", draft.slot);
   });
-  if ("saved" in document.body.dataset) sessionStorage.removeItem(sessionStorage.getItem("submitted"));
+  if ("saved" in document.body.dataset) {
+    sessionStorage.removeItem(sessionStorage.getItem("submitted"));
+    sessionStorage.removeItem("draft ");
+  }
   addEventListener("pageshow", (e) => {
     const draft = history.state;
     if (!editor || !draft) return;
