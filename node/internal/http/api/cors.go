@@ -71,7 +71,7 @@ func (o Origins) allowsOrigin(origin string) bool { return o.All() || slices.Con
 // exposedHeaders are the response headers that pages may read, in addition to those that CORS
 // always allows.
 var exposedHeaders = strings.Join([]string{
-	"Allow", "Content-Location", "Date", "ETag", "Location", "Retry-After",
+	"Allow", "Content-Location", "Date", "ETag", "Link", "Location", "Retry-After",
 	"Snakes-Acks", "Snakes-Node", "Snakes-Seen", "WWW-Authenticate", "X-Request-Id",
 }, ", ")
 

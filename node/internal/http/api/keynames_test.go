@@ -32,15 +32,15 @@ func TestAnyKeyHasOneSpelling(t *testing.T) {
 		"/foo": "", "/my-key": "", "/user:1": "", "/user/ann@example.com/name": "", "/J%C3%B6rg%20B.": "", "/50%25": "", "/%00%FF": "", "/-a": "", "/a/-/b": "",
 		"/favicon.ico": "", "/" + strings.Repeat("a/", 127) + "b": "", "/2f1c8a0e-9f0b-4c9e-8a39-0e6f2f6c2d11": "",
 		"/user%2f1":                              "This key must be URL-encoded as user/1, not",
-		"//foo":                                  "A key must not start with a slash; use foo",
-		"/foo/":                                  "empty, . or .. segment",
+		"//foo":                                  "A key must not start with a slash; use foo, or pass it as a name",
+		"/foo/":                                  "GET /-/keys?prefix=foo/",
 		"/a//b":                                  "empty, . or .. segment",
 		"/a/../b":                                "empty, . or .. segment",
 		"/a/%2e%2e/b":                            "empty, . or .. segment",
 		"/a/%2F":                                 "empty, . or .. segment",
 		"/.":                                     "empty, . or .. segment",
 		"/" + strings.Repeat("a/", 128) + "b":    "this key has 257",
-		"/" + strings.Repeat("%20", 86) + "?w=1": "this key has 258",
+		"/" + strings.Repeat("%20", 86) + "?w=1": "counts as three. This key has 258",
 	} {
 		for _, method := range []string{"PUT", "DELETE"} {
 			*keys = nil

@@ -88,7 +88,17 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 	if next != found.Next { // the values filled the page early, so drop the folders beyond its end
 		found.Folders = slices.DeleteFunc(found.Folders, func(folder string) bool { return folder > next })
 	}
+	linkNextPage(w, r, next)
 	return w.Send(http.StatusOK, "application/json", p.finish(found.Folders, next))
+}
+
+// linkNextPage sets the Link header to the URL of the page that follows the cursor next, unless that is empty.
+func linkNextPage(w *web.Response, r *http.Request, next string) {
+	if next != "" {
+		query := r.URL.Query()
+		query.Set("after", next)
+		w.Set("Link", "<"+r.URL.Path+"?"+query.Encode()+`>; rel="next"`)
+	}
 }
 
 func (a *API) findKeys(ctx context.Context, q listQuery) (replication.Listing, replication.Receipt, error) {

@@ -94,3 +94,21 @@ func TestListOfOneLevelHasFolders(t *testing.T) {
 		}
 	}
 }
+
+func TestListLinksToItsNextPage(t *testing.T) {
+	config, coordinator := fakes()
+	coordinator.list = func(span replication.Span, _ replication.Level) (replication.Listing, replication.Receipt, error) {
+		if span.After == "a%2520b" {
+			return replication.Listing{}, replication.Receipt{}, nil
+		}
+		return replication.Listing{Next: "a%2520b"}, replication.Receipt{}, nil
+	}
+	n := start(t, config)
+	const next = "/-/keys?after=a%252520b&limit=5&prefix=a"
+	if got, want := n.Request("GET", "/-/keys?prefix=a&limit=5&after=a", "").Header.Get("Link"), "<"+next+`>; rel="next"`; got != want {
+		t.Errorf("got the link %s, want %s", got, want)
+	}
+	if a := n.Request("GET", next, ""); a.StatusCode != 200 || a.Header["Link"] != nil {
+		t.Errorf("the last page: got %d and the link %q", a.StatusCode, a.Header["Link"])
+	}
+}

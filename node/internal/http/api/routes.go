@@ -464,7 +464,7 @@ var manyKeysRoutes = []Route{
 					"lists one level of the hierarchy and groups deeper keys into folders",
 			},
 		},
-		Responses: okResponse("one page of keys", jsonOf(KeyPage{}), "Snakes-Acks"),
+		Responses: okResponse("one page of keys", jsonOf(KeyPage{}), "Link", "Snakes-Acks"),
 		Errors:    append([]string{"precondition-failed"}, readErrors...),
 		serve:     (*API).listKeys,
 	},
