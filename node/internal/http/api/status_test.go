@@ -28,7 +28,7 @@ func threeMembers() (testConfig, *fakeCoordinator) {
 	member := func(id, name, address string, state membership.State, counted, live bool) membership.Member {
 		return membership.Member{
 			ID: id, Name: name, Address: address, Version: "1.0.0", State: state, Since: since,
-			Enrolled: true, Counted: counted, Live: live, Synced: counted, Protocol: 8, Memory: 1e9,
+			Enrolled: true, Counted: counted, Live: live, Synced: counted, Protocol: 9, Memory: 1e9,
 		}
 	}
 	config.Cluster.(*fakeCluster).snapshot = &membership.Snapshot{
@@ -58,13 +58,13 @@ func TestMembersAreListedInJSON(t *testing.T) {
 		`"unready":[],` +
 		`"disk":{"free":7516192768,"size":9663676416,"latched":false,"full":false,"damaged":0,"free_inodes":90,"inodes":100},"tombstones":7,"members":[` +
 		`{"id":"0000000000000000000000000000000a","name":"node-a","address":"127.0.0.1:9000","role":"member","state":"alive","version":"1.0.0",` +
-		`"since":"2026-11-22T12:00:00Z","protocol":8,"rtt_ms":0,"clock_skew_ms":0,"keys":1,"behind":0,"synced":true,"blocks":0},` +
+		`"since":"2026-11-22T12:00:00Z","protocol":9,"rtt_ms":0,"clock_skew_ms":0,"keys":1,"behind":0,"synced":true,"blocks":0},` +
 		`{"id":"0000000000000000000000000000000b","name":"node-b","address":"127.0.0.1:9001","role":"member","state":"suspect","version":"1.0.0",` +
-		`"since":"2026-11-22T12:00:00Z","protocol":8,"rtt_ms":0.312,"clock_skew_ms":-1.5,"keys":16,"behind":2,"synced":true,"blocks":0},` +
+		`"since":"2026-11-22T12:00:00Z","protocol":9,"rtt_ms":0.312,"clock_skew_ms":-1.5,"keys":16,"behind":2,"synced":true,"blocks":0},` +
 		`{"id":"0000000000000000000000000000000c","name":"node-c","address":"127.0.0.1:9002","role":"member","state":"failed","version":"1.0.0",` +
-		`"since":"2026-11-22T12:00:00Z","protocol":8,"rtt_ms":0,"clock_skew_ms":0,"keys":0,"behind":0,"synced":true,"blocks":7},` +
+		`"since":"2026-11-22T12:00:00Z","protocol":9,"rtt_ms":0,"clock_skew_ms":0,"keys":0,"behind":0,"synced":true,"blocks":7},` +
 		`{"id":"00000000000000000000000000000001","name":"zoe","address":"127.0.0.1:9003","role":"learner","state":"syncing","version":"1.0.0",` +
-		`"since":"2026-11-22T12:00:00Z","protocol":8,"rtt_ms":0.1,"clock_skew_ms":0,"keys":3,"behind":0,"synced":false,"learner":true,"blocks":0,"progress":{"pulled":3,"offered":17}}],"access":{"role":"write"}}` + "\n"
+		`"since":"2026-11-22T12:00:00Z","protocol":9,"rtt_ms":0.1,"clock_skew_ms":0,"keys":3,"behind":0,"synced":false,"learner":true,"blocks":0,"progress":{"pulled":3,"offered":17}}],"access":{"role":"write"}}` + "\n"
 	a := n.Request("GET", "/-/members", "")
 	if a.StatusCode != 200 || a.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("got %d with %s, want 200 with application/json", a.StatusCode, a.Header.Get("Content-Type"))
