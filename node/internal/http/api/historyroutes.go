@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	historyPath  = "/-/history"
+	// HistoryPath, a slash and a key form the path of that key's revisions.
+	HistoryPath  = "/-/history"
 	prefixesPath = "/-/history-prefixes"
 )
 
@@ -19,7 +20,7 @@ const timeFormats = "such as `2026-01-31T14:30Z`, or `10m` for ten minutes ago"
 var historyRoutes = []Route{
 	{
 		Name:        "getHistory",
-		Path:        historyPath + "/{key}",
+		Path:        HistoryPath + "/{key}",
 		Methods:     getMethods,
 		Role:        token.Read,
 		Summary:     "list the revisions of a key, or read an earlier value",
@@ -36,7 +37,7 @@ var historyRoutes = []Route{
 	},
 	{
 		Name:        "eraseHistory",
-		Path:        historyPath + "/{key}",
+		Path:        HistoryPath + "/{key}",
 		Methods:     []string{http.MethodDelete},
 		Role:        token.Admin,
 		Summary:     "remove the earlier and conflicting values of a key",
@@ -47,7 +48,7 @@ var historyRoutes = []Route{
 	},
 	{
 		Name:        "listRevisions",
-		Path:        historyPath,
+		Path:        HistoryPath,
 		Methods:     getMethods,
 		Role:        token.Read,
 		Summary:     "list the revisions under a prefix",

@@ -55,6 +55,6 @@
 //
 //   - Routes and shared layout: serve, page, layout, render, assets, commands, format.
 //   - Overview: state, views, live, history, plot, operate, conflict.
-//   - Key browser: keys, search, names, change, draft, delete, file, value, jsontext, collection.
+//   - Key browser: keys, search, names, change, draft, delete, revisions, file, value, jsontext, collection.
 //   - Other pages: databases, clients, events.
 package page

@@ -70,7 +70,7 @@ func TestPagesRejectUnknownParameters(t *testing.T) {
 	n := threeMembers().start(t)
 	for path, known := range map[string]string{
 		"": "key, name", "live": "", "databases": "", "clients": "", "events": "level", "keys": "db, prefix, after, flat",
-		"new": "prefix", "file": "etag, key", "value": "etag, offset, key", "delete": "etag, from, key",
+		"new": "prefix", "file": "etag, key", "value": "etag, offset, revision, key", "delete": "etag, from, key",
 		"forget": "member", "drain": "member", assets["page.css"].name: "",
 	} {
 		want := `Unknown parameter "x" for GET on this path.`

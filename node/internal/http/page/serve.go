@@ -52,7 +52,7 @@ func (p *Page) Routes(route web.HandleFunc) {
 	get(token.Read, keysPath, p.showKeys, "db", "prefix", "after", "flat")
 	get(token.Read, newPath, p.showNewKey, "prefix")
 	get(token.Read, filePath, p.serveFile, "etag", "key")
-	get(token.Read, editPath, p.showValue, "etag", "offset", "key")
+	get(token.Read, editPath, p.showValue, "etag", "offset", "revision", "key")
 	post(token.Write, editPath, p.submitValue, maxDraft)
 	get(token.Read, deletePath, p.showDeletePrompt, "etag", "from", "key")
 	post(token.Write, deletePath, p.deleteValue, maxForm)
