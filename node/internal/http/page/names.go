@@ -1,6 +1,7 @@
 package page
 
 import (
+	"crypto/sha256"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -139,12 +140,27 @@ func (p *Page) breadcrumbs(root, folder string) []link {
 	return crumbs
 }
 
-// crumbName returns the name of a folder within its parent.
+// crumbName is like folderName, but names a database as such.
 func (p *Page) crumbName(parent, folder string) string {
 	if number := p.databaseOf(folder); number != token.NoDatabase && folder == databasePrefix(number) {
 		return "Database " + strconv.Itoa(number)
 	}
+	return folderName(parent, folder)
+}
+
+// folderName returns the name of a folder within its parent.
+func folderName(parent, folder string) string {
+	if kept, isCut := cutHashMarker(folder); isCut {
+		return displayRest(parent, kept) + "…"
+	}
 	return displayRest(parent, folder)
+}
+
+// cutHashMarker returns the common beginning of the long keys in a folder, if the folder exists only because a colon
+// precedes their hashes.
+func cutHashMarker(folder string) (kept string, isCut bool) {
+	kept, _, isCut = keyname.CutShortened(folder + strings.Repeat("0", 2*sha256.Size))
+	return kept, isCut
 }
 
 // valuePath returns the URL of the editor for key.
