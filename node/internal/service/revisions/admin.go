@@ -181,8 +181,8 @@ func (s *Recorder) Disable(ctx context.Context, prefix string) (done client.Hist
 	}
 	limited, cancel := context.WithTimeout(ctx, maxDisableTime)
 	defer cancel()
-	done.Deleted, err = s.trim(limited, s.groups(limited, prefix, ""), keepAll)
-	done.More = err != nil && limited.Err() != nil
+	done.Deleted, err = s.trim(ctx, s.groups(limited, prefix, ""), keepAll) // a batch is not interrupted
+	done.More = errors.Is(err, context.DeadlineExceeded) && limited.Err() != nil
 	switch {
 	case err != nil && !done.More:
 		return done, err
