@@ -172,7 +172,7 @@ func benchAPI(b *testing.B, store *disk.Store) http.Handler {
 	b.Cleanup(c.Close)
 	name := func() string { return "a" }
 	return web.NewMux(web.Config{Name: name}, api.New(api.Config{
-		Name: name, Coordinator: c, Cluster: outsider{}, Store: store, Limits: budget.Divide(16 << 30).NewLimits(64 << 20),
+		Name: name, Coordinator: c, Cluster: outsider{}, Store: usageStore{Store: store}, Limits: budget.Divide(16 << 30).NewLimits(64 << 20),
 		Changes: c.Replica, Log: hclog.NewNullLogger(),
 		ToWall: c.Replica.Time.ToWall, FromWall: c.Replica.Time.FromWall,
 	}).Routes)

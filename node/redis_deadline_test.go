@@ -547,7 +547,7 @@ func (c pausingCoordinator) Update(
 
 // localReader is the store as the servers see it. They call no other methods during a write.
 type localReader struct {
-	access.LocalStore
+	api.Store
 	store pausingStore
 }
 
