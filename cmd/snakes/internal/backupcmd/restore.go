@@ -155,6 +155,9 @@ func (r *Runner) printRestored(restored client.Restored) error {
 		fmt.Fprintf(r.Stderr, "warning: the backup lacks database %d, whose restore had not finished\n", number)
 	}
 	r.warnOfSuspect(restored.Suspect)
+	if len(restored.Locks) > 0 {
+		fmt.Fprintln(r.Stderr, cli.DescribeSkippedLocks(restored.Locks))
+	}
 	if restored.HTTPOnly > 0 {
 		fmt.Fprintf(r.Stderr, "warning: only HTTP clients see %s without a database number; if Redis clients need "+
 			"them, run 'snakes db create 0 --copy', or restore with --db 0 --into 0 if database 0 exists\n",
@@ -220,11 +223,16 @@ func describeRestored(r client.Restored) string {
 	}
 	records := text.Pluralize(r.Written+r.Present+r.Newer+r.Forgotten+r.Skipped, "record")
 	if r.AsNew {
-		skipped := text.Pluralize(min(r.Skipped, r.Deletions), "deletion")
-		if r.Skipped > r.Deletions {
-			skipped += " and " + text.Pluralize(r.Skipped-r.Deletions, "expired or internal record")
+		others := r.Skipped - uint64(len(r.Locks))
+		skipped := []string{text.Pluralize(min(others, r.Deletions), "deletion")}
+		if others > r.Deletions {
+			skipped = append(skipped, text.Pluralize(others-r.Deletions, "expired or internal record"))
 		}
-		return fmt.Sprintf("%s %d of %s as new: %d unchanged, %s skipped", verb, r.Written, records, r.Present, skipped)
+		if len(r.Locks) > 0 {
+			skipped = append(skipped, text.Pluralize(len(r.Locks), "lock"))
+		}
+		return fmt.Sprintf("%s %d of %s as new: %d unchanged, %s skipped",
+			verb, r.Written, records, r.Present, text.Enumerate(skipped, "and"))
 	}
 	summary := fmt.Sprintf("%s %d of %s: %d already present, %d superseded by newer writes",
 		verb, r.Written, records, r.Present, r.Newer)

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/database/admin"
 	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/node/lockkey"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -118,6 +119,17 @@ func (r *Restorer) finishKeys(ctx context.Context, from *backup.Reader) error {
 		return nil
 	}
 	return r.to.Finish(from.Seen(), from.Collected())
+}
+
+// skipsLock reports whether a new write of saved would create or replace a lock, and then adds its key to r.locks.
+// Either would revoke the present holders, or bring back one that has finished.
+func (r *Restorer) skipsLock(saved, current replication.Record) bool {
+	isLock := lockkey.IsLock(saved.Key, saved.ContentType, saved.Value) ||
+		lockkey.IsLock(saved.Key, current.ContentType, current.Value)
+	if isLock {
+		r.locks = append(r.locks, saved.Key)
+	}
+	return isLock
 }
 
 // countUnreadable returns the number of selected records that the backup lacks.

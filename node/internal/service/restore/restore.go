@@ -69,6 +69,7 @@ type Restorer struct {
 
 	selected backup.Trailer // the totals of the records in the scope
 	skipped  uint64         // the tombstones from and for databases
+	locks    []string       // the keys that skipsLock has selected
 	groups   map[string]client.RestoredGroup
 
 	// The records that have been read but not yet written. They all belong to one group.
@@ -80,19 +81,19 @@ type Restorer struct {
 // Begin returns a Restorer, or the coordinator's error if the cluster cannot accept a restore. It writes nothing.
 func Begin(ctx context.Context, target Target, o Options) (*Restorer, error) {
 	o.AsNew = o.AsNew || o.Into != head.None // a version belongs to one key
-	options := replication.RestoreOptions{DryRun: o.DryRun, AsNew: o.AsNew, Author: o.Author}
-	to, err := target.Coordinator.Restore(ctx, options)
-	if err != nil {
-		return nil, err
-	}
-	return &Restorer{
+	r := &Restorer{
 		target:    target,
 		options:   o,
-		to:        to,
 		databases: databaseRestorer{target: target.Databases, replace: o.Replace, dryRun: o.DryRun},
 		tokens:    tokenRestorer{target: target, adds: o.Tokens, omitsKeys: o.OnlyTokens},
 		zero:      zeroRestorer{catalogue: target.Databases.Catalogue, isHTTPOnly: o.HTTPOnly},
-	}, nil
+	}
+	options := replication.RestoreOptions{DryRun: o.DryRun, AsNew: o.AsNew, Author: o.Author, Skip: r.skipsLock}
+	var err error
+	if r.to, err = target.Coordinator.Restore(ctx, options); err != nil {
+		return nil, err
+	}
+	return r, nil
 }
 
 // Run reads a backup from in, and restores its keys as they arrive. It calls onProgress before it continues to read
@@ -160,6 +161,7 @@ func (r *Restorer) Finish(ctx context.Context) (client.Restored, error) {
 		Suspect:    r.databases.suspect,
 		Deleted:    r.databases.deleted,
 		Shortened:  r.renumbering.Nameless(),
+		Locks:      r.locks,
 		HTTPOnly:   r.zero.httpOnly,
 		Unreadable: r.countUnreadable(r.from),
 
