@@ -12,6 +12,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -44,8 +45,66 @@ type snakesCrowdClient struct{ *client.Client }
 func (c snakesCrowdClient) close() { c.Close() }
 
 func (c snakesCrowdClient) put(ctx context.Context, key string) error {
-	_, err := c.Put(ctx, key, client.Value{Data: []byte("value")}, client.Default)
+	_, err := c.Put(ctx, key, client.Value{Data: []byte(crowdValue)}, client.Default)
 	return err
+}
+
+func (c snakesCrowdClient) set(ctx context.Context, key string) error {
+	number, name, _ := strings.Cut(key, "/")
+	command := strings.NewReader(fmt.Sprintf(`["SET",%q,%q]`, name, crowdValue))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Servers()[0]+"/-/redis/"+number, command)
+	if err != nil {
+		return err
+	}
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	reply, err := io.ReadAll(response.Body)
+	if err == nil && !bytes.Contains(reply, []byte(`"OK"`)) {
+		return fmt.Errorf("SET: %s", reply)
+	}
+	return err
+}
+
+func (c snakesCrowdClient) batch(ctx context.Context, keys []string) error {
+	value := client.Value{Data: []byte(crowdValue)}
+	operations := make([]client.Operation, len(keys))
+	for i, key := range keys {
+		operations[i] = client.Operation{Method: http.MethodPut, Key: key, Value: value}
+	}
+	_, err := c.Batch(ctx, operations)
+	return err
+}
+
+func (c snakesCrowdClient) list(ctx context.Context, prefix string) (keys int, _ error) {
+	span := client.Span{Prefix: prefix, Limit: client.MaxPage, Values: true}
+	for page, err := range c.Pages(ctx, span, client.Default) {
+		if err != nil {
+			return 0, err
+		}
+		keys += len(page.Keys)
+	}
+	return keys, nil
+}
+
+func (c snakesCrowdClient) load(ctx context.Context, prefix string) (keys int, _ error) {
+	watch := client.Watch{Prefix: prefix, Values: true, Complete: true, Marker: client.Beginning}
+	for e, err := range c.Watch(ctx, watch) {
+		if err != nil || e.Type == client.Complete {
+			return keys, err
+		}
+		if e.Value != nil {
+			keys++
+		}
+	}
+	return 0, io.EOF
+}
+
+func (c snakesCrowdClient) deletePrefix(ctx context.Context, prefix string) (int, error) {
+	done, err := c.DeletePrefix(ctx, client.PrefixDeletion{Prefix: prefix})
+	return done.Deleted, err
 }
 
 func (c snakesCrowdClient) lock(ctx context.Context, name string) (func(context.Context) error, error) {
@@ -103,7 +162,49 @@ func newEtcdCrowdClient(server string) *etcdCrowdClient {
 func (c *etcdCrowdClient) close() { c.transport.CloseIdleConnections() }
 
 func (c *etcdCrowdClient) put(ctx context.Context, key string) error {
-	return c.call(ctx, "etcdserverpb.KV/Put", protoMessage{}.text(1, key).text(2, "value"), nil)
+	return c.call(ctx, "etcdserverpb.KV/Put", protoMessage{}.text(1, key).text(2, crowdValue), nil)
+}
+
+func (c *etcdCrowdClient) set(ctx context.Context, key string) error { return c.put(ctx, key) }
+
+func (c *etcdCrowdClient) batch(ctx context.Context, keys []string) error {
+	var txn protoMessage
+	for _, key := range keys {
+		put := protoMessage{}.text(1, key).text(2, crowdValue)
+		txn = txn.text(2, string(protoMessage{}.text(2, string(put))))
+	}
+	return c.call(ctx, "etcdserverpb.KV/Txn", txn, nil)
+}
+
+// prefixRange returns the first two fields of a request for the keys with a prefix, which must not end in 0xff.
+func prefixRange(prefix string) protoMessage {
+	end := []byte(prefix)
+	end[len(end)-1]++
+	return protoMessage{}.text(1, prefix).text(2, string(end))
+}
+
+func (c *etcdCrowdClient) list(ctx context.Context, prefix string) (keys int, err error) {
+	err = c.call(ctx, "etcdserverpb.KV/Range", prefixRange(prefix), func(m protoMessage) { keys = m.count(4) })
+	return keys, err
+}
+
+// load omits the revision at which the watch would start, which does not change its cost.
+func (c *etcdCrowdClient) load(ctx context.Context, prefix string) (int, error) {
+	keys, err := c.list(ctx, prefix)
+	if err != nil {
+		return 0, err
+	}
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	if err := c.watch(watching, prefix, stop); watching.Err() == nil {
+		return 0, err
+	}
+	return keys, ctx.Err()
+}
+
+func (c *etcdCrowdClient) deletePrefix(ctx context.Context, prefix string) (keys int, err error) {
+	err = c.call(ctx, "etcdserverpb.KV/DeleteRange", prefixRange(prefix), func(m protoMessage) { keys = m.count(2) })
+	return keys, err
 }
 
 func (c *etcdCrowdClient) lock(ctx context.Context, name string) (func(context.Context) error, error) {
@@ -136,12 +237,12 @@ func (c *etcdCrowdClient) hold(ctx context.Context, name string, onHeld func()) 
 }
 
 func (c *etcdCrowdClient) watch(ctx context.Context, key string, onEvent func()) error {
-	create := protoMessage{}.text(1, key)
-	return cmp.Or(c.call(ctx, "etcdserverpb.Watch/Watch", protoMessage{}.text(1, string(create)), onEvent), io.EOF)
+	create := protoMessage{}.text(1, string(protoMessage{}.text(1, key)))
+	return cmp.Or(c.call(ctx, "etcdserverpb.Watch/Watch", create, func(protoMessage) { onEvent() }), io.EOF)
 }
 
 // call sends one message. It calls onMessage, unless that is nil, for each message of the response.
-func (c *etcdCrowdClient) call(ctx context.Context, method string, m protoMessage, onMessage func()) error {
+func (c *etcdCrowdClient) call(ctx context.Context, method string, m protoMessage, onMessage func(protoMessage)) error {
 	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(m))), m...)
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.server+"/"+method, bytes.NewReader(body))
 	if err != nil {
@@ -156,10 +257,11 @@ func (c *etcdCrowdClient) call(ctx context.Context, method string, m protoMessag
 	for err == nil {
 		var head [5]byte // a flag and the length
 		if _, err = io.ReadFull(response.Body, head[:]); err == nil {
-			_, err = io.CopyN(io.Discard, response.Body, int64(binary.BigEndian.Uint32(head[1:])))
+			m = make(protoMessage, binary.BigEndian.Uint32(head[1:]))
+			_, err = io.ReadFull(response.Body, m)
 		}
 		if err == nil && onMessage != nil {
-			onMessage()
+			onMessage(m)
 		}
 	}
 	if !errors.Is(err, io.EOF) {
@@ -181,4 +283,20 @@ func (m protoMessage) text(field protowire.Number, value string) protoMessage {
 
 func (m protoMessage) number(field protowire.Number, value uint64) protoMessage {
 	return protowire.AppendVarint(protowire.AppendTag(m, field, protowire.VarintType), value)
+}
+
+// count returns the value of a numeric field, or 0 if m lacks it.
+func (m protoMessage) count(field protowire.Number) int {
+	for len(m) > 0 {
+		found, _, size := protowire.ConsumeField(m)
+		if size < 0 {
+			break
+		}
+		if found == field {
+			value, _ := protowire.ConsumeVarint(m[protowire.SizeTag(field):])
+			return int(value)
+		}
+		m = m[size:]
+	}
+	return 0
 }

@@ -34,11 +34,19 @@ const (
 const crowdsText = `
 Each client has its own connection to one of three servers. Contenders wait for the lock again after each turn.
 Held locks have a TTL of 15 s, and are renewed every 5 s.
+Values have 256 bytes, and only etcd applies a batch atomically.
 Delivery counts from the start of a write until a watch has its value. etcd is called over gRPC.`
 
 // crowdClient is one client of one server.
 type crowdClient interface {
 	put(ctx context.Context, key string) error
+	// set is put by a Redis command, if the system has those. The key starts with the number of a database.
+	set(ctx context.Context, key string) error
+	batch(ctx context.Context, keys []string) error
+	// list, load and deletePrefix return the number of keys. load reads the values as the start of a watch.
+	list(ctx context.Context, prefix string) (int, error)
+	load(ctx context.Context, prefix string) (int, error)
+	deletePrefix(ctx context.Context, prefix string) (int, error)
 	lock(ctx context.Context, name string) (unlock func(context.Context) error, err error)
 	// hold acquires a lock with the default TTL, calls onHeld, and renews the lock until ctx is done.
 	hold(ctx context.Context, name string, onHeld func()) error
@@ -47,7 +55,21 @@ type crowdClient interface {
 	close()
 }
 
-// measureCrowds measures locks and watches with many clients, on one system at a time.
+type (
+	// crowdWork runs a workload, and returns its result.
+	crowdWork func(context.Context, []crowdClient) (string, error)
+	// crowdWrite is a method of crowdClient that writes a key.
+	crowdWrite func(c crowdClient, ctx context.Context, key string) error
+)
+
+// crowdRow is a workload. Its name follows the number of clients. A single client gets a connection to each server.
+type crowdRow struct {
+	name    string
+	clients int
+	run     crowdWork
+}
+
+// measureCrowds measures locks, watches, lists and batches, on one system at a time.
 func (b *bench) measureCrowds(ctx context.Context, binary string, rivals []rival) (*table, error) {
 	t := &table{header: []string{"work", "system", "result"}}
 	own := rival{name: "snakes", program: binary, newSystem: func(dir string) (*system, error) {
@@ -75,23 +97,22 @@ func (b *bench) addCrowdRows(ctx context.Context, t *table, r rival) error {
 	if err := s.start(ctx); err != nil {
 		return err
 	}
-	for _, w := range []struct {
-		name    string
-		clients int
-		run     func(context.Context, []crowdClient) (string, error)
-	}{
+	for _, w := range append([]crowdRow{
 		{"watches of their own keys, median delivery", crowdWatches, b.deliveryTo(crowdWatches)},
 		{"watches of one key, median delivery", crowdWatches, b.deliveryTo(1)},
-		{"contenders for one lock, turns per second", lockContenders, b.turnsOf(0)},
-		{"contenders that hold it for 10 ms, turns per second", lockContenders, b.turnsOf(lockHoldTime)},
-		{"client of a lock, turns per second", 1, b.turnsOf(0)},
+		{"contenders for one lock, turns per second", lockContenders, b.turnsOf(lockContenders, 0)},
+		{
+			"contenders that hold it for 10 ms, turns per second", lockContenders,
+			b.turnsOf(lockContenders, lockHoldTime),
+		},
+		{"client of a lock, turns per second", 1, b.turnsOf(1, 0)},
 		{"held locks, p99 of PUT", heldLocks, b.writeBesideLocks},
-	} {
+	}, b.configRows(s)...) {
 		name := formatCount(float64(w.clients)) + " " + w.name
 		if !b.chosen.MatchString(name) {
 			continue
 		}
-		clients, err := newCrowd(s, w.clients)
+		clients, err := newCrowd(s, max(w.clients, nodes))
 		if err != nil {
 			return err
 		}
@@ -141,10 +162,10 @@ func (b *bench) writeBesideLocks(ctx context.Context, clients []crowdClient) (st
 	return formatDuration(all.quantile(0.99)), context.Cause(ctx)
 }
 
-// turnsOf returns a workload whose clients hold one lock for the given time.
-func (b *bench) turnsOf(hold time.Duration) func(context.Context, []crowdClient) (string, error) {
+// turnsOf returns a workload in which n clients hold one lock for the given time.
+func (b *bench) turnsOf(n int, hold time.Duration) crowdWork {
 	return func(ctx context.Context, clients []crowdClient) (string, error) {
-		return b.countTurns(ctx, clients, hold)
+		return b.countTurns(ctx, clients[:n], hold)
 	}
 }
 
@@ -182,9 +203,24 @@ func (b *bench) countTurns(ctx context.Context, clients []crowdClient, hold time
 }
 
 // deliveryTo returns a workload whose clients watch the given number of keys, which change one at a time.
-func (b *bench) deliveryTo(keys int) func(context.Context, []crowdClient) (string, error) {
-	keyOf := func(i int) string { return "watched" + strconv.Itoa(i%keys) }
+func (b *bench) deliveryTo(keys int) crowdWork {
+	return b.measureDelivery(delivery{prefix: "watched", keys: keys, pause: changePause, write: crowdClient.put})
+}
+
+// delivery describes watched keys that change one at a time, with a pause after each delivery.
+type delivery struct {
+	prefix string
+	keys   int
+	pause  time.Duration
+	write  crowdWrite
+}
+
+func (b *bench) measureDelivery(d delivery) crowdWork {
+	keyOf := func(i int) string { return d.prefix + strconv.Itoa(i%d.keys) }
 	return func(ctx context.Context, clients []crowdClient) (string, error) {
+		if err := clients[0].put(ctx, d.prefix); err != nil { // creates the database, if any
+			return "", err
+		}
 		var watches sync.WaitGroup
 		defer watches.Wait()
 		ctx, cancel := context.WithCancelCause(ctx)
@@ -201,15 +237,14 @@ func (b *bench) deliveryTo(keys int) func(context.Context, []crowdClient) (strin
 			awaitArrivals(ctx, arrivals, 1, time.Now())
 		}
 		var took latencies
-		for end := time.Now().Add(b.duration); time.Now().Before(end) && sleepFor(ctx, changePause) == nil; {
+		for end := time.Now().Add(b.duration); time.Now().Before(end) && sleepFor(ctx, d.pause) == nil; {
 			began := time.Now()
-			if err := clients[0].put(ctx, keyOf(rand.N(keys))); err != nil {
+			if err := d.write(clients[rand.N(nodes)], ctx, keyOf(rand.N(d.keys))); err != nil {
 				return "", err
 			}
-			took = append(took, awaitArrivals(ctx, arrivals, len(clients)/keys, began)...)
+			took = append(took, awaitArrivals(ctx, arrivals, len(clients)/d.keys, began)...)
 		}
-		slices.Sort(took)
-		return formatDuration(took.quantile(0.5)), context.Cause(ctx)
+		return formatMedian(took), context.Cause(ctx)
 	}
 }
 

@@ -71,7 +71,8 @@
 //     -parts names it.
 //   - reboots: a rolling reboot and a power cut of three nodes on such volumes, under clients. -work
 //     selects among its cases, such as "power cut". It has the same requirements.
-//   - crowds: lock turns, writes beside held locks, and watch delivery, with etcd, if -parts names it.
+//   - crowds: lock turns, writes beside held locks, watch delivery, and the latency of lists, batches and deletes
+//     by prefix, with etcd, if -parts names it. -work selects among its rows.
 //   - sizing: the traffic between members and their CPU time at fixed rates, and the memory of each key and
 //     connection. It needs root, and runs only if -parts names it.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,

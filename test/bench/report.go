@@ -128,7 +128,7 @@ func (r *report) Markdown() string {
 		section("File creation", filesText, r.files)
 	}
 	if r.crowds != nil {
-		section("Locks and watches", crowdsText, r.crowds)
+		section("Locks, watches and configuration", crowdsText, r.crowds)
 	}
 	if r.disks != nil {
 		section("A slow volume", disksText, r.disks)

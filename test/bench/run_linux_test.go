@@ -169,3 +169,17 @@ func buildSnakes(t testing.TB) string {
 	}
 	return binary
 }
+
+func TestConfigurationWorkloadsRunOnRealProcesses(t *testing.T) {
+	var stdout, stderr bytes.Buffer
+	err := run(t.Context(), []string{
+		"-parts", "crowds", "-work", "^1 watch|batch", "-duration", "200ms", "-valkey", "", "-etcd", "", "-other", "",
+		"-dir", t.TempDir(), "-out", "", "-binary", buildSnakes(t),
+	}, &stdout, &stderr)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, stderr.String())
+	}
+	if rows := regexp.MustCompile(`(?m)^\| \d .*median.*\| snakes +\| +\d`).FindAllString(stdout.String(), -1); len(rows) != 5 {
+		t.Errorf("got %d rows with a result, want 5:\n%s", len(rows), stdout.String())
+	}
+}
