@@ -79,19 +79,19 @@ const meterWindow = 100 * time.Millisecond
 // requests, because requests take only milliseconds and a busy node may have none in flight at a
 // given moment.
 type clientMeter struct {
-	stats    *requestStats
-	finished uint64    // finished requests at the last sample
+	count    func() uint64 // returns a number that changes whenever a request finishes
+	finished uint64    // count at the last sample
 	sampled  time.Time // time of the last sample
 	isBusy   bool
 }
 
-func (c *Coordinator) newClientMeter() *clientMeter {
-	return &clientMeter{stats: &c.stats, finished: c.stats.total(), sampled: time.Now()}
+func newClientMeter(count func() uint64) *clientMeter {
+	return &clientMeter{count: count, finished: count(), sampled: time.Now()}
 }
 
 // busy reports whether any request has finished in the current or the previous interval.
 func (m *clientMeter) busy() bool {
-	finished := m.stats.total()
+	finished := m.count()
 	if time.Since(m.sampled) >= meterWindow {
 		m.isBusy = finished != m.finished
 		m.finished = finished

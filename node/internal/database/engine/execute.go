@@ -37,9 +37,7 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 		r.arrival = time.Now()
 	}
 	for {
-		if l = e.lane(number); !l.runInline(r) {
-			l.submit(r)
-		}
+		e.start(number, r)
 		r.await()
 		transactions = transactions[r.finished:]
 		if len(transactions) == 0 {
@@ -67,6 +65,17 @@ func (e *Engine) Execute(ctx context.Context, number int, transactions []*Transa
 			return
 		}
 		r = next
+	}
+}
+
+// start passes r to the lane of a database. The writes of an HTTP batch arrive together, so that they share a round.
+func (e *Engine) start(number int, r *request) {
+	l := e.lane(number)
+	if r.writesThrough() && replication.StartWithGroup(r.ctx, func() { l.submit(r) }) {
+		return
+	}
+	if !l.runInline(r) {
+		l.submit(r)
 	}
 }
 

@@ -161,7 +161,15 @@ func (r Router) DeletePrefix(
 	if err != nil {
 		return replication.PrefixDeleted{}, receipt{}, store.WithoutEffect(err)
 	}
+	var own uint64 // one transaction for each key
+	deletion.CountTransactions = func() (total uint64) {
+		for _, stats := range r.Databases.Engine.Stats() {
+			total += stats.Transactions
+		}
+		return total - own
+	}
 	deletion.DeleteInDatabases = func(ctx context.Context, entries []replication.Entry) (int, error) {
+		own += uint64(len(entries))
 		return r.Databases.Engine.DeleteListed(ctx, entries, true)
 	}
 	return r.Backend.DeletePrefix(ctx, deletion)

@@ -2,8 +2,12 @@ package router
 
 import (
 	"errors"
+	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/longname"
@@ -48,5 +52,61 @@ func TestAListedKeyIsNeverShortenedByMistake(t *testing.T) {
 		want("with a corrupt name record", "", func(err error) bool { return err != nil && !isNotFound(err) })
 		n.must(n.run(create))
 		want("after the next write", name, isNil)
+	})
+}
+
+func TestDeletePrefixInADatabaseYieldsOnlyToOtherClients(t *testing.T) {
+	for _, hasClients := range []bool{false, true} {
+		withNode(t, 1<<20, func(t *testing.T, n *testNode) {
+			const keys = 1500
+			n.must(n.run(func(tx *engine.Tx) {
+				for i := range keys {
+					tx.Put(fmt.Sprint("9/k", i), engine.Value{Exists: true})
+				}
+			}))
+			n.rest()
+			n.CommitTime.Store(int64(time.Millisecond))
+			var reader sync.WaitGroup
+			var isDone atomic.Bool
+			reader.Go(func() {
+				for hasClients && !isDone.Load() {
+					_ = n.run(func(tx *engine.Tx) { tx.Get("9/other") })
+					time.Sleep(time.Millisecond)
+				}
+			})
+			before := n.databases.Engine.Stats()[9].Commits
+			done, _, err := Router{n.Node.Node, n.databases}.DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "9/k"})
+			commits := n.databases.Engine.Stats()[9].Commits - before
+			isDone.Store(true)
+			reader.Wait()
+			if err != nil || done.Keys != keys || (commits >= keys/100) != hasClients {
+				t.Errorf("with clients %t: got %+v and %v after %d commits", hasClients, done, err, commits)
+			}
+		})
+	}
+}
+
+func TestTheWritesOfAGroupShareOneCommit(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *testNode) {
+		const writers = 50
+		n.rest()
+		before := n.databases.Engine.Stats()[9].Commits
+		n.CommitTime.Store(int64(time.Microsecond)) // writes that arrive meanwhile wait for the next commit
+		ctx, group := replication.NewWriteGroup(t.Context(), writers)
+		var running sync.WaitGroup
+		for i := range writers {
+			running.Go(func() {
+				defer group.Leave()
+				if _, err := (Router{n.Node.Node, n.databases}).Write(ctx, replication.Write{Key: fmt.Sprint("9/k", i)}); err != nil {
+					t.Error(err)
+				}
+			})
+			time.Sleep(10 * time.Microsecond)
+		}
+		running.Wait()
+		// The lane may wake up before the last write is in its inbox.
+		if commits := n.databases.Engine.Stats()[9].Commits - before; commits > 2 || len(n.StoredKeys("9/k")) != writers {
+			t.Errorf("got the keys %v after %d commits, want all after at most two", n.StoredKeys("9/k"), commits)
+		}
 	})
 }
