@@ -232,7 +232,7 @@ var routeExamples = map[string][]string{
 	"GET /-/ui/keys":    {"/-/ui/keys?prefix=$PREFIX", "/-/ui/keys?flat=1&after=$PREFIX", "/-/ui/keys?db=10&prefix=$PREFIX"},
 	"GET /-/ui/file":    {"/-/ui/file?key=$KEY"},
 	"GET /-/ui/value":   {"/-/ui/value?key=$KEY"},
-	"POST /-/ui/value":  {"/-/ui/value key=$KEY&text=x&etag=*", "/-/ui/value key=new$KEY&text=x&new=1"},
+	"POST /-/ui/value":  {"/-/ui/value key=$KEY&text=x&etag=*", "/-/ui/value name=new$NAME&text=x&new=1"},
 	"GET /-/ui/delete":  {"/-/ui/delete?key=$KEY"},
 	"POST /-/ui/delete": {"/-/ui/delete key=$KEY&etag=*"},
 	"GET /-/ui/new":     {"/-/ui/new?prefix=2/"},
