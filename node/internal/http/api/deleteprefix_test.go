@@ -43,7 +43,8 @@ func TestDeletePrefixGoesOnFromItsMarker(t *testing.T) {
 		t.Errorf("the last answer: got %s", a.Text)
 	}
 	if diff := cmp.Diff([]replication.PrefixDeletion{
-		{Prefix: "user", Limit: 3, Time: 20 * time.Second}, {After: "user5", Time: 20 * time.Second},
+		{Prefix: "user", Limit: 3, Time: 20 * time.Second, Author: "127.0.0.1"},
+		{After: "user5", Time: 20 * time.Second, Author: "127.0.0.1"},
 	}, asked); diff != "" {
 		t.Errorf("asked for (-want +got):\n%s", diff)
 	}

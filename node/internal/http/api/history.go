@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -22,10 +21,8 @@ func (a *API) authorOf(w *web.Response, r *http.Request) string {
 	if a.LookupToken != nil {
 		return w.Grant.Label()
 	}
-	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
-		return host
-	}
-	return r.RemoteAddr
+	host, _, _ := strings.CutLast(r.RemoteAddr, ":") // net.SplitHostPort allocates for an address without a port
+	return strings.Trim(host, "[]")
 }
 
 // hideAuthors removes the authors that a scoped token may not see, which are all but its own name.
