@@ -16,7 +16,7 @@ import (
 func TestListsBesideThePreviousReleaseHaveWhatOnlyThePeersHave(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces})
 	c.Node(1).Binary = buildPrevious(t)
-	c.StartAll()
+	c.Start()
 	for i, n := range c.Nodes() {
 		others := []int{(i + 1) % 3, (i + 2) % 3}
 		writer := c.Node(others[0])
