@@ -210,11 +210,14 @@ func (d *dataset) mustRedis(database int, line string) {
 	}
 }
 
-// takeLock leaves a lock held, because its command kills "snakes lock".
+// takeLock leaves a lock held, because its command kills "snakes lock". Since 1.16.0, a guardian process
+// is between them.
 func (d *dataset) takeLock(name string) {
 	d.t.Helper()
 	output, _ := d.cluster.Node(0).Exec(d.binary, "lock", name, "--ttl", "1h", "--",
-		"sh", "-c", "echo token=$SNAKES_LOCK_TOKEN; kill -KILL $PPID")
+		"sh", "-c", `echo token=$SNAKES_LOCK_TOKEN; holder=$PPID
+		if grep -qx guardian /proc/$PPID/comm; then holder=$(cut -d ' ' -f 4 /proc/$PPID/stat); fi
+		kill -KILL $holder`)
 	token := regexp.MustCompile(`token=(\d+)`).FindStringSubmatch(output)
 	if token == nil {
 		d.t.Fatalf("snakes lock: %s", output)
