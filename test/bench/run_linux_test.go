@@ -179,7 +179,7 @@ func TestConfigurationWorkloadsRunOnRealProcesses(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, stderr.String())
 	}
-	if rows := regexp.MustCompile(`(?m)^\| \d .*median.*\| snakes +\| +\d`).FindAllString(stdout.String(), -1); len(rows) != 5 {
+	if rows := regexp.MustCompile(`(?m)^\| +\d .*median.*\| snakes +\| +\d`).FindAllString(stdout.String(), -1); len(rows) != 5 {
 		t.Errorf("got %d rows with a result, want 5:\n%s", len(rows), stdout.String())
 	}
 }

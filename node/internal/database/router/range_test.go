@@ -79,7 +79,8 @@ func TestDeletePrefixInADatabaseYieldsOnlyToOtherClients(t *testing.T) {
 			commits := n.databases.Engine.Stats()[9].Commits - before
 			isDone.Store(true)
 			reader.Wait()
-			if err != nil || done.Keys != keys || (commits >= keys/100) != hasClients {
+			// Growing batches take four commits. Small ones take 15, or fewer if the reader is noticed late.
+			if err != nil || done.Keys != keys || (commits > 8) != hasClients {
 				t.Errorf("with clients %t: got %+v and %v after %d commits", hasClients, done, err, commits)
 			}
 		})
