@@ -80,8 +80,8 @@ const meterWindow = 100 * time.Millisecond
 // given moment.
 type clientMeter struct {
 	count    func() uint64 // returns a number that changes whenever a request finishes
-	finished uint64    // count at the last sample
-	sampled  time.Time // time of the last sample
+	finished uint64        // count at the last sample
+	sampled  time.Time     // time of the last sample
 	isBusy   bool
 }
 
