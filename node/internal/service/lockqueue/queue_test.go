@@ -299,9 +299,11 @@ func TestWaitersWaitOneTTLAfterADelete(t *testing.T) {
 		deleted := time.Now()
 		b.deleteKey()
 		synctest.Sleep(ttl - time.Millisecond)
-		if b.value != nil || b.updates > 20 {
-			b.Errorf("got the value %s after %d updates, want no write and few reads", b.value, b.updates)
-		}
+		b.locked(func() {
+			if b.value != nil || b.updates > 20 {
+				b.Errorf("got the value %s after %d updates, want no write and few reads", b.value, b.updates)
+			}
+		})
 		for range cap(granted) {
 			if took := (<-granted).Sub(deleted); took < ttl || took > ttl+time.Second {
 				b.Errorf("got the lock %v after the delete, want %v", took, ttl)
