@@ -21,15 +21,20 @@ func checkKey(key string) error {
 	if err != nil {
 		text = key
 	}
+	const literally = "pass it as a name, with --name or EncodeName"
 	switch escaped := EncodeKey(text); {
 	case key == "":
 		return fmt.Errorf("%w: the key is empty", ErrBadRequest)
 	case escaped != key:
 		return fmt.Errorf("%w: this key must be URL-encoded as %s", ErrBadRequest, escaped)
 	case strings.HasPrefix(key, "/") && path.Clean(key) == key && len(key) > 1:
-		return fmt.Errorf("%w: a key must not start with a slash; use %s", ErrBadRequest, key[1:])
+		return fmt.Errorf("%w: a key must not start with a slash; use %s, or %s", ErrBadRequest, key[1:], literally)
+	case path.Clean("/"+key)+"/" == "/"+key:
+		return fmt.Errorf("%w: a key must not end with a slash; to list the keys under it, use Keys or run "+
+			"'snakes keys %s', and to use it as one key, %s", ErrBadRequest, key, literally)
 	case path.Clean("/"+key) != "/"+key:
-		return fmt.Errorf("%w: a key must not have an empty, . or .. segment between slashes", ErrBadRequest)
+		return fmt.Errorf("%w: a key must not have an empty, . or .. segment between slashes; to use it anyway, %s",
+			ErrBadRequest, literally)
 	case strings.HasPrefix(key+"/", "-/"):
 		return fmt.Errorf("%w: keys that start with -/ are reserved for the nodes", ErrBadRequest)
 	}

@@ -40,8 +40,8 @@ func encodeMarked(name string, isComplete bool) (key string, err error) {
 		return "", fmt.Errorf("this name has %d bytes, but a key has at most %d characters", len(name), maxKey)
 	}
 	if key = markAndEncode(name, isComplete); len(key) > maxKey {
-		return "", fmt.Errorf("this name has %d characters when URL-encoded, but a key has at most %d",
-			len(key), maxKey)
+		return "", fmt.Errorf("this name has %d characters when URL-encoded, but a key has at most %d; "+
+			"each byte other than ASCII letters, digits and -._~:@/ counts as three", len(key), maxKey)
 	}
 	return key, nil
 }
