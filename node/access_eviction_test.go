@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 	"github.com/protocol7/snakes/replication/version"
 	"github.com/protocol7/snakes/test/support/nodetest"
 )
@@ -230,7 +231,7 @@ func (n *sharedNode) writeAll(t *testing.T, records []replication.Record) {
 	t.Helper()
 	for i := range records {
 		records[i].Version = version.Version{Wall: time.Now().UnixNano(), Dot: n.replication.Replica.NextDot()}
-		if n.databases.Store.HasHead(head.NumberOf(records[i].Key)) {
+		if n.databases.Store.HasHead(dbnumber.Of(records[i].Key)) {
 			records[i].Version.Timestamp = version.WriteBackAt(records[i].Version.Wall, version.ByClient)
 		}
 	}

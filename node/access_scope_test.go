@@ -24,6 +24,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 	"github.com/protocol7/snakes/replication/version"
 	"github.com/protocol7/snakes/test/support/nodetest"
 )
@@ -55,7 +56,7 @@ func runShared(t testing.TB, tokens string) *sharedNode {
 func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 	t.Helper()
 	var backend access.Backend = n.replication // unlike the router, it works before the node is ready
-	if number := head.NumberOf(key); number != head.None && n.databases.Store.HasHead(number) {
+	if number := dbnumber.Of(key); number != head.None && n.databases.Store.HasHead(number) {
 		backend = n.router()
 	}
 	receipt, err := backend.Write(t.Context(), replication.Write{Key: key, Value: []byte(value), ContentType: web.PlainText})

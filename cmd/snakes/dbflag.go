@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // normalizeFlagName accepts both spellings of the flags that take a database.
@@ -31,7 +32,7 @@ type keySelection struct {
 }
 
 func (s keySelection) excludes(key string) bool {
-	return s.isUnnumbered && token.DatabaseOf(key) != token.NoDatabase
+	return s.isUnnumbered && dbnumber.Of(key) != token.NoDatabase
 }
 
 // selectDatabase resolves the value of --db. The database 0 of an earlier release has no prefix.

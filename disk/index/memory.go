@@ -2,6 +2,7 @@ package index
 
 import (
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // The overhead of an entry besides its cell, in bytes, including the unused parts of the hash table
@@ -90,14 +91,14 @@ func (x *Index) Footprint(prefix string) Footprint {
 	case prefix == "":
 		return x.total.memory
 	case isDatabasePrefix(prefix):
-		return x.footprints[databaseOf(prefix)]
+		return x.footprints[dbnumber.Of(prefix)]
 	}
 	return x.sumWithPages(prefix).memory
 }
 
 // addFootprint adds a change to the memory of a database. x is locked.
 func (x *Index) addFootprint(number int, change Footprint) {
-	if number == unnumbered {
+	if number == dbnumber.None {
 		return
 	}
 	if sum := x.footprints[number].Plus(change); sum != (Footprint{}) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // AtomicDatabase describes a database in a backup. Its records are a consistent snapshot, and
@@ -36,7 +37,7 @@ type Hold struct {
 // OwnerOf returns the number of the Redis database to which a client key or an internal record of a
 // database belongs. It returns -1 for all other internal keys, and for keys that do not start with a
 // database number.
-func OwnerOf(key string) int { return token.DatabaseOf(withoutPartPrefix(key)) }
+func OwnerOf(key string) int { return dbnumber.Of(withoutPartPrefix(key)) }
 
 // HasDatabase reports whether a database existed, and is among the selected keys of the backup. Otherwise the keys that
 // start with its number are plain keys.
@@ -51,7 +52,7 @@ func (b *Reader) findDatabase(number int) (index int, found bool) {
 }
 
 // isNumbered reports whether key starts with the number of a database, including 0, and a slash.
-func isNumbered(key string) bool { return token.DatabaseOf(key) != token.NoDatabase }
+func isNumbered(key string) bool { return dbnumber.Of(key) != token.NoDatabase }
 
 // IsRestorable reports whether a restore uses a record of the backup. It skips the tombstones of a dropped
 // database, which backups of format 2 can contain. Any other record that would bypass

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // maxPrefixGroups limits the groups that are not databases, because every key may have a
@@ -40,7 +41,7 @@ func ParseScope(database, prefix string) (Scope, error) {
 		return Scope{}, fmt.Errorf("prefix must be the start of a key: at most %d characters, "+
 			"not starting with / or -/, and without an empty, . or .. segment", replication.MaxKeyBytes)
 	}
-	if s.DatabaseZero && token.DatabaseOf(prefix) > 0 {
+	if s.DatabaseZero && dbnumber.Of(prefix) > 0 {
 		return Scope{}, errors.New("prefix selects another database than db " + database)
 	}
 	return s, nil
@@ -64,7 +65,7 @@ func (s Scope) Contains(key string) bool {
 	switch {
 	case s.IsAll():
 		return true
-	case replication.IsInternalKey(key), s.DatabaseZero && token.DatabaseOf(key) > 0, s.Unnumbered && isNumbered(key):
+	case replication.IsInternalKey(key), s.DatabaseZero && dbnumber.Of(key) > 0, s.Unnumbered && isNumbered(key):
 		return false
 	}
 	return strings.HasPrefix(key, s.Prefix)
@@ -73,7 +74,7 @@ func (s Scope) Contains(key string) bool {
 // String describes s, for example as "database 1" or "prefix shop/".
 func (s Scope) String() string {
 	database := ""
-	if number := token.DatabaseOf(s.Prefix); number > 0 || number == 0 && !s.DatabaseZero {
+	if number := dbnumber.Of(s.Prefix); number > 0 || number == 0 && !s.DatabaseZero {
 		database = strconv.Itoa(number)
 	}
 	rest := strings.TrimPrefix(s.Prefix, database+"/")
@@ -96,7 +97,7 @@ func (s Scope) String() string {
 // DatabaseOf returns the number with which key starts, or else 0. ok is false for an internal key.
 // That database need not exist; see [Reader.HasDatabase].
 func DatabaseOf(key string) (number int, ok bool) {
-	return max(0, token.DatabaseOf(key)), !replication.IsInternalKey(key)
+	return max(0, dbnumber.Of(key)), !replication.IsInternalKey(key)
 }
 
 // SettingsGroup is the group of the settings that are stored in the cluster.
@@ -120,7 +121,7 @@ type Grouper struct {
 func (g *Grouper) GroupOf(key string) string {
 	key = withoutPartPrefix(key)
 	prefix := key[:strings.IndexAny(key, "/:")+1]
-	isInDatabase := isNumbered(key) && (g.HasDatabase == nil || g.HasDatabase(token.DatabaseOf(key)))
+	isInDatabase := isNumbered(key) && (g.HasDatabase == nil || g.HasDatabase(dbnumber.Of(key)))
 	switch {
 	case len(prefix) <= len(g.Within):
 		return g.Within

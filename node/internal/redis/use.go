@@ -5,6 +5,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 const errScopeOutsideDatabases = errreply.Error("NOPERM the keys of this token are in no Redis database; " +
@@ -26,7 +27,7 @@ func (s *session) useDatabase() error {
 
 // checkScope rejects a token that can reach only plain keys.
 func (s *session) checkScope() error {
-	if scope := s.client.Grant.Prefix; scope != "" && token.DatabaseOf(scope) == token.NoDatabase {
+	if scope := s.client.Grant.Prefix; scope != "" && dbnumber.Of(scope) == token.NoDatabase {
 		return errScopeOutsideDatabases
 	}
 	return nil

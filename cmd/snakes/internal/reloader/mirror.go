@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // The limits of the keys under a prefix, and of the total size of their values.
@@ -133,7 +134,7 @@ func (m *Mirror) entryOf(
 		Key: client.DecodeName(s.Key), KeepSlash: true,
 		Value: s.Value.Data, Type: s.Value.ContentType, ExpiresAt: s.Value.Ends,
 	}
-	if number := token.DatabaseOf(s.Key); number >= token.StandardDatabases {
+	if number := dbnumber.Of(s.Key); number >= token.StandardDatabases {
 		view, err := members()
 		if err != nil {
 			return e, err

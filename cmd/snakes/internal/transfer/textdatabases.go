@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // This file handles the entries of a text file that need a database, apart from large collections.
@@ -100,7 +101,7 @@ func nameInDatabase(name string) string {
 // storedKey returns the key for an entry, which is shortened if a database can keep its long name.
 func storedKey(e keyfile.Entry) (string, error) {
 	key, err := e.StoredKey()
-	if err == nil || token.DatabaseOf(e.Name()) == token.NoDatabase ||
+	if err == nil || dbnumber.Of(e.Name()) == token.NoDatabase ||
 		len(nameInDatabase(e.Name())) > redisimport.MaxName {
 		return key, err
 	}
@@ -110,7 +111,7 @@ func storedKey(e keyfile.Entry) (string, error) {
 // checkValue returns why the cluster would reject the value of an entry, or could not use it.
 func checkValue(e importEntry) error {
 	err := e.Check()
-	if err == nil && e.CollectionType() == "stream" && token.DatabaseOf(e.key) == token.NoDatabase {
+	if err == nil && e.CollectionType() == "stream" && dbnumber.Of(e.key) == token.NoDatabase {
 		return errors.New("a stream needs a database; give the key a number such as 9/")
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // This file deletes the keys under --prefix that a text file or a directory lacks.
@@ -30,9 +31,9 @@ func (o Options) CheckStalePrefix() error {
 	case !strings.HasSuffix(name, "/") && !strings.HasSuffix(name, ":"):
 		return fmt.Errorf("--delete-stale needs a --prefix that ends with / or :, because %q also matches %q",
 			name, name+"2/key")
-	case token.DatabaseOf(name) != token.NoDatabase && strings.Trim(nameInDatabase(name), "/:") == "":
+	case dbnumber.Of(name) != token.NoDatabase && strings.Trim(nameInDatabase(name), "/:") == "":
 		return fmt.Errorf("--delete-stale needs a name after the database in --prefix %q, such as %d/app/; "+
-			"check for an unset shell variable", o.Prefix, token.DatabaseOf(name))
+			"check for an unset shell variable", o.Prefix, dbnumber.Of(name))
 	}
 	return err
 }

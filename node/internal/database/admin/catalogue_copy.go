@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // A copy is a conversion of database 0 with a second phase, which commits the values of the keys without a number
@@ -83,9 +84,9 @@ func (c *Catalogue) readCopied(ctx context.Context, after string) (values []reco
 	if err != nil {
 		return nil, "", err
 	}
-	hasNumber := func(e replication.Entry) bool { return head.NumberOf(e.Key) != head.None }
+	hasNumber := func(e replication.Entry) bool { return dbnumber.Of(e.Key) != head.None }
 	page.Keys = slices.DeleteFunc(page.Keys, hasNumber)
-	if number := head.NumberOf(page.Next); number != head.None {
+	if number := dbnumber.Of(page.Next); number != head.None {
 		page.Next = (head.Prefix(number) + strings.Repeat("~", replication.MaxKeyBytes))[:replication.MaxKeyBytes]
 	}
 	values, last, err = c.readListed(ctx, 0, page)

@@ -9,6 +9,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // Flush deletes the keys of a database that start with prefix, or those of all databases if prefix is empty. It
@@ -18,7 +19,7 @@ func (c *Catalogue) Flush(ctx context.Context, prefix string) (deleted int, _ er
 	if err != nil {
 		return 0, store.WithoutEffect(err)
 	}
-	isWhole := prefix == "" || prefix == head.Prefix(head.NumberOf(prefix))
+	isWhole := prefix == "" || prefix == head.Prefix(dbnumber.Of(prefix))
 	counts, err := engine.VisitAll(numbers, func(number int) (n int, err error) {
 		if ctx.Err() != nil {
 			return 0, ctx.Err()
@@ -49,7 +50,7 @@ func (c *Catalogue) findFlushable(ctx context.Context, prefix string) ([]int, er
 		}
 		return chooseFlushable(all)
 	}
-	number := head.NumberOf(prefix)
+	number := dbnumber.Of(prefix)
 	if number == head.None {
 		return nil, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -217,7 +218,7 @@ func (c *Catalogue) trackSharing(ctx context.Context) {
 func (c *Catalogue) unnumberedKeys(yield func(string) bool) {
 	now := c.cfg.Replica.Instant()
 	for key, meta := range c.store.LocalRecords("") {
-		if head.NumberOf(key) == head.None && !meta.Deleted && !now.IsExpired(meta.Ends) && !yield(key) {
+		if dbnumber.Of(key) == head.None && !meta.Deleted && !now.IsExpired(meta.Ends) && !yield(key) {
 			return
 		}
 	}

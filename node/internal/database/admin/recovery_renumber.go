@@ -11,6 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // Renumbering moves the records of a backup from one numbered database, of either kind, to another one. From
@@ -59,7 +60,7 @@ func (n *Renumbering) Record(r record) (record, error) {
 	if n.From == n.To {
 		return r, nil
 	}
-	if longname.IsRecordKey(r.Key) && head.NumberOf(string(r.Value)) == n.From {
+	if longname.IsRecordKey(r.Key) && dbnumber.Of(string(r.Value)) == n.From {
 		return n.moveName(r), nil
 	}
 	if tree := collection.TreeOf(r.ContentType, r.Value); tree != "" {

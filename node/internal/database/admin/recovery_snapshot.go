@@ -18,6 +18,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // snapshotAttempts limits the attempts of a snapshot, including the first one without pins.
@@ -142,7 +143,7 @@ func (r *Recovery) selectedBy(scope backup.Scope) (numbers []int, _ error) {
 
 // Selects reports whether scope contains a database. It fails if scope is only a part of it.
 func Selects(scope backup.Scope, number int) (bool, error) {
-	if head.NumberOf(scope.Prefix) == number && scope.Prefix != head.Prefix(number) {
+	if dbnumber.Of(scope.Prefix) == number && scope.Prefix != head.Prefix(number) {
 		return false, errkind.Errorf(errkind.ErrDatabaseState,
 			"Database %d is backed up and restored as a whole, not by prefix.", number)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // A database is suspect if a recovery may have lost some of its records, so that it can contain parts of
@@ -157,7 +158,7 @@ func (r *Recovery) IsSuspect(number int) bool {
 // Suspects returns the databases for which IsSuspect is true, in ascending order.
 func (r *Recovery) Suspects() (numbers []int) {
 	for key, meta := range r.store.LocalRecords(suspectPrefix) {
-		if number := head.NumberOf(strings.TrimPrefix(key, suspectPrefix) + "/"); number != head.None && !meta.Deleted {
+		if number := dbnumber.Of(strings.TrimPrefix(key, suspectPrefix) + "/"); number != head.None && !meta.Deleted {
 			numbers = append(numbers, number)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // DeleteVersions deletes the values with the given versions, and returns their number, even with an error. It
@@ -48,7 +48,7 @@ func (e *Engine) DropHolds(ctx context.Context, number int, prefix, after string
 func (e *Engine) DeleteListed(ctx context.Context, entries []replication.Entry, onlyUnchanged bool) (int, error) {
 	byNumber := make(map[int][]replication.Entry)
 	for _, listed := range entries {
-		number := head.NumberOf(listed.Key)
+		number := dbnumber.Of(listed.Key)
 		byNumber[number] = append(byNumber[number], listed)
 	}
 	counts, err := VisitAll(slices.Sorted(maps.Keys(byNumber)), func(number int) (deleted int, _ error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 const (
@@ -50,7 +51,7 @@ func (x *expiredKeys) scan() {
 	now := x.replica.Instant()
 	for key, meta := range x.replica.Store.ScanExpiring(now.Time().UnixMilli()) {
 		x.visited++
-		number := head.NumberOf(key)
+		number := dbnumber.Of(key)
 		if number == head.None || !meta.Version.IsWriteBack() || meta.Version.Wall <= x.floorOf(number) ||
 			!now.CanExpire(meta.Ends) {
 			continue

@@ -6,6 +6,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // These methods let the model plant bugs in a round.
@@ -112,7 +113,7 @@ func (e *Engine) SwapAfterFailedRound(key, committed, discarded string) string {
 	if err := u.SetResult(appendRecord([]byte{0}, record{Value: []byte(committed)})); err != nil {
 		return err.Error()
 	}
-	_ = e.Do(context.Background(), head.NumberOf(key), func(tx *Tx) error {
+	_ = e.Do(context.Background(), dbnumber.Of(key), func(tx *Tx) error {
 		tx.Put(key, Value{Exists: true, Bytes: []byte(discarded)})
 		_ = u.run(tx)
 		return store.ErrContended
@@ -129,7 +130,7 @@ func IsListing(message []byte) bool {
 
 // ListWithoutEntries lists a covered page from the records alone.
 func (e *Engine) ListWithoutEntries(span replication.Span) (replication.Listing, bool) {
-	s, _ := e.beginScan(context.Background(), head.NumberOf(span.Prefix), span, false)
+	s, _ := e.beginScan(context.Background(), dbnumber.Of(span.Prefix), span, false)
 	if s.isCovered {
 		s.head = s.head.Successor(1, 1)
 	}
@@ -138,7 +139,7 @@ func (e *Engine) ListWithoutEntries(span replication.Span) (replication.Listing,
 
 // ListUnconfirmed lists a page on the last head of the lane, as if that were current and covered.
 func (e *Engine) ListUnconfirmed(span replication.Span) (replication.Listing, bool) {
-	h := e.lane(head.NumberOf(span.Prefix)).direct.committed.Load()
+	h := e.lane(dbnumber.Of(span.Prefix)).direct.committed.Load()
 	return scan{cfg: e.cfg, span: span, head: h, isCovered: h != nil}.listCovered()
 }
 

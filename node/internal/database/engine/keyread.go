@@ -8,6 +8,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -30,7 +31,7 @@ func (e *Engine) ReadPaged(ctx context.Context, key string, read func(*collectio
 		}
 		return err
 	}}
-	err := e.do(ctx, head.NumberOf(key), t)
+	err := e.do(ctx, dbnumber.Of(key), t)
 	return e.store.completeRead(ctx, replication.Result{Record: root, Receipt: t.Receipt, Err: err}, t.awaitRecord)
 }
 

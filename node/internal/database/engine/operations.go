@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/protocol7/snakes/node/internal/database/fields"
-	"github.com/protocol7/snakes/node/internal/database/head"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // operation is a kind of forwarded request that this package decodes itself. Such a request starts with a zero, which
@@ -57,7 +57,7 @@ func (e *Engine) decodeRequest(batch ticket, request []byte) (remote Remote, _ e
 // readKey reads a key, which must belong to the given database.
 func readKey(r *fields.Reader, number int) string {
 	key := string(r.Bytes())
-	if head.NumberOf(key) != number {
+	if dbnumber.Of(key) != number {
 		r.Fail()
 	}
 	return key
@@ -95,7 +95,7 @@ func (e *Engine) PutBack(ctx context.Context, p Popped) {
 	request := fields.Append(fields.Append(appendOperation(nil, opPutBack), p.Key), p.Elements)
 	request = fields.AppendNumbers(request, uint64(p.Ends), uint64(p.Stamp))
 	t := &Transaction{Run: p.putBack, Portable: encodedRequest(request), IsBlocking: true}
-	if err := e.do(ctx, head.NumberOf(p.Key), t); err != nil {
+	if err := e.do(ctx, dbnumber.Of(p.Key), t); err != nil {
 		e.cfg.Logger.Warn("cannot return the popped elements of a disconnected client", "key", p.Key, "error", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // maxOwnerBytes is how much of its first key the name of a tree repeats. Quotas count the pages for the
@@ -51,7 +52,7 @@ func (p pages) Load(tree string, n uint64, decode func([]byte) (collection.Page,
 		page, err = decode(it.Bytes)
 	}
 	if err != nil {
-		p.cache.tx.Abort(errBrokenCollection(head.NumberOf(p.owner), fmt.Errorf("page %d: %w", n, err)))
+		p.cache.tx.Abort(errBrokenCollection(dbnumber.Of(p.owner), fmt.Errorf("page %d: %w", n, err)))
 	}
 	it.Decoded = page
 	return page

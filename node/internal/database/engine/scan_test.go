@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 	"github.com/protocol7/snakes/replication/storetest"
 )
 
@@ -84,7 +85,7 @@ func FuzzDecodeListRequest(f *testing.F) {
 	f.Add(encodeListRequest(replication.Span{Prefix: "9/a", After: "9/ab", Limit: 10}))
 	f.Add(encodeListRequest(replication.Span{Prefix: "8/", Limit: 10}))
 	f.Fuzz(func(t *testing.T, request []byte) {
-		if span, err := decodeListRequest(request, 9); err == nil && (head.NumberOf(span.Prefix) != 9 || span.Valid() != nil) {
+		if span, err := decodeListRequest(request, 9); err == nil && (dbnumber.Of(span.Prefix) != 9 || span.Valid() != nil) {
 			t.Errorf("%+v was accepted", span)
 		}
 	})

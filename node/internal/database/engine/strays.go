@@ -8,6 +8,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // A node that has missed the creation of a database may return with another release or other flags than it has
@@ -96,7 +97,7 @@ func (g *strayGuard) take() map[string]replication.Meta {
 
 // replace overwrites a stray with the value of its key.
 func (g *strayGuard) replace(ctx context.Context, key string, stray replication.Meta) error {
-	number := head.NumberOf(key)
+	number := dbnumber.Of(key)
 	if _, err := g.store.ReadHead(ctx, number); err != nil { // this repairs an outdated local head
 		return err
 	}

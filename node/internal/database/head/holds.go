@@ -3,6 +3,8 @@ package head
 import (
 	"fmt"
 	"slices"
+
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // HoldID identifies a hold. It is never 0.
@@ -45,5 +47,5 @@ func (h Holds) Rename(from, to string) {
 
 // RecordKey returns the key of the record for the elements.
 func (h Hold) RecordKey() string {
-	return fmt.Sprintf("%s%s%016x", heldPrefix, Prefix(NumberOf(h.Key)), h.ID)
+	return fmt.Sprintf("%s%s%016x", heldPrefix, Prefix(dbnumber.Of(h.Key)), h.ID)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // GarbagePrefix starts the keys of garbage markers, and heldPrefix those of held elements. The prefix of a database,
@@ -30,12 +31,9 @@ func Prefixes(number int) []string {
 // None stands for no database.
 const None = token.NoDatabase
 
-// NumberOf returns the number with which a client key or a prefix starts, or None.
-func NumberOf(key string) int { return token.DatabaseOf(key) }
-
 // NumberOfHead is the inverse of Key.
 func NumberOfHead(key string) int {
-	return NumberOf(strings.TrimPrefix(key, replication.HeadPrefix) + "/")
+	return dbnumber.Of(strings.TrimPrefix(key, replication.HeadPrefix) + "/")
 }
 
 // KeyOf returns the key of the head that a head or a write-back belongs to.
@@ -46,7 +44,7 @@ func KeyOf(key string) string {
 	if rest, isInternal := strings.CutPrefix(key, replication.InternalPrefix); isInternal {
 		_, key, _ = strings.Cut(rest, "/") // see Prefixes
 	}
-	return Key(NumberOf(key))
+	return Key(dbnumber.Of(key))
 }
 
 // PageKey returns the key of page n of a tree.

@@ -10,11 +10,12 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/longname"
 	"github.com/protocol7/snakes/node/internal/database/store"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // within returns the databases that can have keys with prefix.
 func (d Databases) within(ctx context.Context, prefix string, l level) ([]int, error) {
-	if number := head.NumberOf(prefix); number != head.None {
+	if number := dbnumber.Of(prefix); number != head.None {
 		if exists, err := d.Catalogue.Exists(ctx, number, l); !exists {
 			return nil, err
 		}
@@ -42,7 +43,7 @@ func (d Databases) settleWithin(ctx context.Context, prefix string, l level) (ma
 		if h == nil {
 			h, err = d.Engine.Settle(ctx, number)
 		}
-		if d.Store.IsLostHead(err) && number != head.NumberOf(prefix) { // the other databases remain usable
+		if d.Store.IsLostHead(err) && number != dbnumber.Of(prefix) { // the other databases remain usable
 			return store.UnreadableHead(), nil
 		}
 		return h, err
@@ -79,7 +80,7 @@ func (d Databases) Flushed(ctx context.Context, prefix string) func(replication.
 		floors[number] = found[i]
 	}
 	return func(c replication.KeyVersion) bool {
-		return !c.Deleted && c.Version.IsWriteBack() && c.Version.Wall <= floors[head.NumberOf(c.Key)]
+		return !c.Deleted && c.Version.IsWriteBack() && c.Version.Wall <= floors[dbnumber.Of(c.Key)]
 	}
 }
 
@@ -100,7 +101,7 @@ func (r Router) list(
 // withoutHidden removes the records that the databases with the given heads hide.
 func withoutHidden(page replication.Listing, heads map[int]*head.Head) replication.Listing {
 	page.Keys = slices.DeleteFunc(page.Keys, func(e replication.Entry) bool {
-		h := heads[head.NumberOf(e.Key)]
+		h := heads[dbnumber.Of(e.Key)]
 		if h != nil && h.State == head.Ready {
 			return !h.IsVisible(e.Meta)
 		}
@@ -111,7 +112,7 @@ func withoutHidden(page replication.Listing, heads map[int]*head.Head) replicati
 
 // List implements access.Backend. Within a database, it prefers the index of one node (A15).
 func (r Router) List(ctx context.Context, span replication.Span, l level) (replication.Listing, receipt, error) {
-	number := head.NumberOf(span.Prefix)
+	number := dbnumber.Of(span.Prefix)
 	if number == head.None || !l.AcceptsMajority() || span.Valid() != nil || !r.Databases.Store.HasHead(number) {
 		return r.list(ctx, span, l, r.Backend.List)
 	}
@@ -182,7 +183,7 @@ func (d Databases) Name(ctx context.Context, key string, l level) (string, error
 	if !isShortened {
 		return longname.Name(key, nil), nil
 	}
-	if exists, err := d.Catalogue.Exists(ctx, head.NumberOf(key), l); !exists {
+	if exists, err := d.Catalogue.Exists(ctx, dbnumber.Of(key), l); !exists {
 		return longname.Name(key, nil), err
 	}
 	stored, _ := d.Store.LocalRecord(recordKey)
@@ -198,7 +199,7 @@ func (d Databases) Name(ctx context.Context, key string, l level) (string, error
 		}
 		return nil
 	}}
-	d.Engine.Execute(ctx, head.NumberOf(key), []*engine.Transaction{t})
+	d.Engine.Execute(ctx, dbnumber.Of(key), []*engine.Transaction{t})
 	if t.Err == nil && name == "" {
 		return "", replication.ErrNotFound
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/access"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // Short names for the signatures in this package.
@@ -28,7 +29,7 @@ type Router struct {
 // GetCached implements access.Backend. It is Store.ReadLocal for a record that is in memory, and declines keys that are
 // in no database. It can wait for the disk once for each version of the head.
 func (r Router) GetCached(key string) (_ record, known bool) {
-	number := head.NumberOf(key)
+	number := dbnumber.Of(key)
 	if number == head.None {
 		return record{}, false
 	}
@@ -62,7 +63,7 @@ func (r Router) GetWithLocal(ctx context.Context, key string, l level) (record, 
 // getFromDatabase reads key and returns true, unless the key is known to be a plain key.
 func (r Router) getFromDatabase(ctx context.Context, key string, l level) (_ replication.Result, isRead bool) {
 	d := r.Databases
-	number := head.NumberOf(key)
+	number := dbnumber.Of(key)
 	if exists, err := d.Catalogue.Exists(ctx, number, l); !exists {
 		return replication.Result{Err: err}, err != nil
 	}

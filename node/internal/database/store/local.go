@@ -6,6 +6,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -121,7 +122,7 @@ func (s *Store) ReadLocal(key string, policy ReadPolicy) (_ replication.Record, 
 		return replication.Record{}, false
 	}
 	began := s.cfg.Replica.Instant()
-	number := head.NumberOf(key)
+	number := dbnumber.Of(key)
 	local, _ := s.SharedHead(number)
 	view, ok := s.viewOf(number, local)
 	if !ok {

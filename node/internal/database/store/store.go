@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // Store reads heads and records outside of transactions. It is safe for concurrent use.
@@ -62,7 +63,7 @@ func (s *Store) HasHead(number int) bool { return s.IsStored(s.Status(number).He
 // DatabaseOf returns the database that contains a client key or a prefix, or head.None if the key is plain. A key that
 // starts with a number is plain unless this node has the head of that database. s may be nil.
 func (s *Store) DatabaseOf(key string) int {
-	if number := head.NumberOf(key); s != nil && number != head.None && s.HasHead(number) {
+	if number := dbnumber.Of(key); s != nil && number != head.None && s.HasHead(number) {
 		return number
 	}
 	return head.None

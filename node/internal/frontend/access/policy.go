@@ -6,6 +6,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // Policy applies the scope and the size limit of one grant. It is safe for concurrent use.
@@ -64,7 +65,7 @@ func (p *Policy) NarrowWrite(prefix string) (string, error) {
 // Forbidden returns the error for an operation outside the scope.
 func (p *Policy) Forbidden() error {
 	g := p.Grant
-	switch database := token.DatabaseOf(g.Prefix); {
+	switch database := dbnumber.Of(g.Prefix); {
 	case g.Role < token.Read:
 		return errkind.Errorf(errkind.ErrForbidden,
 			"%s cannot access keys, because it has the %s role.", p.subject(), g.Role)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // keySizes is a store that maps keys to their disk space.
@@ -29,10 +30,10 @@ func (s keySizes) Databases() map[int]disk.Usage { return maps.Clone(s.databases
 func (s keySizes) Expired() uint64               { return 7 }
 
 func (s keySizes) DatabaseOf(key string) int {
-	if _, exists := s.databases[token.DatabaseOf(key)]; !exists {
+	if _, exists := s.databases[dbnumber.Of(key)]; !exists {
 		return token.NoDatabase
 	}
-	return token.DatabaseOf(key)
+	return dbnumber.Of(key)
 }
 
 func scrapeText(t *testing.T, m *Metrics) string {

@@ -16,6 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 var databaseRoutes = []Route{
@@ -210,7 +211,7 @@ func (a *API) describeUncopied() []string {
 	warnings := a.Databases.Catalogue.DescribeUncopied(numbers)
 	var labels []string
 	for _, grant := range a.Tokens.Grants() {
-		if grant.Prefix != "" && head.NumberOf(grant.Prefix) == head.None {
+		if grant.Prefix != "" && dbnumber.Of(grant.Prefix) == head.None {
 			labels = append(labels, grant.Label())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/requestlog"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // maxDeleteTime limits how long one request deletes keys, so that it responds before proxies time
@@ -75,7 +76,7 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		grant.Role = a.roleOf(r) // also recognises a local operator
 		var where []any
 		if prefix, err := parseKeyPrefix(args); err == nil && a.Databases.Store.DatabaseOf(prefix) != head.None {
-			where = []any{"db", head.NumberOf(prefix)}
+			where = []any{"db", dbnumber.Of(prefix)}
 		}
 		requestlog.LogDeletion(a.EventLog, keys, args.hasAny("all"), grant, address, where...)
 	}

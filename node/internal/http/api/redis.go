@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/memory/budget"
 	"github.com/protocol7/snakes/node/internal/redis/redisjson"
 	"github.com/protocol7/snakes/node/text"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // workerCost is the memory of a waiting command with a small body, in watches.
@@ -72,7 +73,7 @@ func (c *commandRequest) parse() (err error) {
 	path := strings.TrimPrefix(web.Path(c.r), web.RedisPath+"/")
 	c.Database, _, _ = strings.Cut(path, "/")
 	c.Form = redisjson.Form(path[len(c.Database):])
-	if head.NumberOf(c.Database+"/") == head.None {
+	if dbnumber.Of(c.Database+"/") == head.None {
 		return explainCommandPath(errkind.ErrBadParameter, c.r)
 	}
 	var body []byte

@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/service/restore"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // restoreBackup restores the backup in the request body as it arrives.
@@ -104,7 +105,7 @@ func parseInto(args arguments, scope backup.Scope) (int, error) {
 		return head.None, nil
 	}
 	into, isValid := token.ParseDatabase(text)
-	if !isValid || !scope.DatabaseZero && head.NumberOf(scope.Prefix) == head.None {
+	if !isValid || !scope.DatabaseZero && dbnumber.Of(scope.Prefix) == head.None {
 		return 0, errkind.Errorf(errkind.ErrBadParameter,
 			"into needs db, and must be a number from 0 to %d.", token.MaxDatabase)
 	}

@@ -3,10 +3,10 @@ package api
 import (
 	"net/http"
 
-	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/internal/service/tokenstore"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // needOf returns what a request for this route needs from the cluster.
@@ -15,7 +15,7 @@ func (r *Route) needOf(a *API, request *http.Request, args arguments) tokenstore
 	case r.isLocal, a.isBelowMajority(args, "r"):
 		return tokenstore.ReadsLocally
 	case a.isBelowMajority(args, "w") && r.isPlainWrite(request, args):
-		hasDatabase, err := a.Databases.Catalogue.Exists(request.Context(), head.NumberOf(args.key), args.level)
+		hasDatabase, err := a.Databases.Catalogue.Exists(request.Context(), dbnumber.Of(args.key), args.level)
 		if err == nil && !hasDatabase {
 			return tokenstore.WritesLocally
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/frontend/clientconn"
 	"github.com/protocol7/snakes/node/internal/health/metrics"
 	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // twoDatabases is a store with keys in the databases 1 and 10.
@@ -20,9 +21,9 @@ func (twoDatabases) Databases() map[int]disk.Usage {
 	return map[int]disk.Usage{1: {Keys: 1234, Expiring: 1200, Bytes: 5 << 20}, 10: {Keys: 77, Bytes: 1 << 20}}
 }
 
-func (s twoDatabases) Usage(prefix string) disk.Usage { return s.Databases()[token.DatabaseOf(prefix)] }
+func (s twoDatabases) Usage(prefix string) disk.Usage { return s.Databases()[dbnumber.Of(prefix)] }
 
-func (twoDatabases) DatabaseOf(key string) int { return token.DatabaseOf(key) }
+func (twoDatabases) DatabaseOf(key string) int { return dbnumber.Of(key) }
 
 func TestTheClientsPageShowsEachApplication(t *testing.T) {
 	set, err := token.Parse([]byte("write the-token-of-the-shop name=shop db=1 max-size=4MiB\nwrite the-token-of-the-blog name=blog db=10\nmonitor the-token-of-prometheus\n"))

@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // maxComparedNames is the number of keys whose whole names one page of a long search examines.
@@ -45,11 +46,11 @@ func (p *Page) keyFinder(grant token.Grant) func(prefix string) bool {
 func resolveSearch(typed string, database int, scope string, hasKeys func(prefix string) bool) string {
 	literal := joinPrefix(databasePrefix(database), typed, hasKeys)
 	readings := []string{literal}
-	if database != allKeys && token.DatabaseOf(typed) == database {
+	if database != allKeys && dbnumber.Of(typed) == database {
 		readings = append(readings, joinPrefix("", typed, hasKeys))
 	}
 	fallback := literal
-	if scope != "" && (database == allKeys || database == token.DatabaseOf(scope)) {
+	if scope != "" && (database == allKeys || database == dbnumber.Of(scope)) {
 		readings = append(readings, joinPrefix(scope, typed, hasKeys))
 		if !strings.HasPrefix(literal, scope) && !strings.HasPrefix(scope, literal) {
 			fallback = joinPrefix(scope, typed, hasKeys)
@@ -78,7 +79,7 @@ func joinPrefix(prefix, text string, hasKeys func(prefix string) bool) string {
 // storedPrefix returns what the keys with a prefix have in common in the index. That is the prefix itself, unless it
 // extends into the part that a database replaces with a hash in a long key.
 func storedPrefix(prefix string) string {
-	if token.DatabaseOf(prefix) == token.NoDatabase && isKeyPrefix(prefix) {
+	if dbnumber.Of(prefix) == token.NoDatabase && isKeyPrefix(prefix) {
 		return prefix
 	}
 	name := keyname.DecodeName(prefix)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
-	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -126,7 +126,7 @@ func (n *Notifier) Observe(t replication.Transition) {
 	if len(events) == 0 || !isInDatabase(&t.After) {
 		return
 	}
-	database := strconv.Itoa(token.DatabaseOf(key))
+	database := strconv.Itoa(dbnumber.Of(key))
 	name := strings.TrimPrefix(n.nameOf(key), database+"/")
 	for scope, flags := range n.current() {
 		if !strings.HasPrefix(key, scope) {

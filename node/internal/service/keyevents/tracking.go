@@ -10,6 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // These scopes have a message for every change of a key; see ChangeOf. No token has them, so only the server can
@@ -99,5 +100,5 @@ func (n *Notifier) invalidate(t *replication.Transition) {
 
 // isInDatabase reports whether a record belongs to a database, and not to a plain key that starts with a number.
 func isInDatabase(r *replication.Record) bool {
-	return token.DatabaseOf(r.Key) != token.NoDatabase && r.Version.IsWriteBack()
+	return dbnumber.Of(r.Key) != token.NoDatabase && r.Version.IsWriteBack()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/router"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // databaseRestorer replaces the databases that exist in a backup or in the cluster.
@@ -217,7 +218,7 @@ func (r *databaseRestorer) finish(ctx context.Context, from *backup.Reader) erro
 	isSuspect := make(map[int]bool)
 	for _, number := range from.SuspectDatabases() {
 		if r.scope.Contains(head.Prefix(number)) {
-			isSuspect[head.NumberOf(r.renumbering.Key(head.Prefix(number)))] = true
+			isSuspect[dbnumber.Of(r.renumbering.Key(head.Prefix(number)))] = true
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(r.unfinished)) {

@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/lockkey"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // The limits of one batch, which are those of one page of a pull.
@@ -30,7 +31,7 @@ func (r *Restorer) selectKeys(ctx context.Context, from *backup.Reader) error {
 	into := r.options.Into
 	r.scope = scope.Resolve(from.HasAtomicZero() || from.Header().SeparateZero)
 	if into != head.None {
-		r.renumbering = admin.Renumbering{From: head.NumberOf(r.scope.Prefix), To: into}
+		r.renumbering = admin.Renumbering{From: dbnumber.Of(r.scope.Prefix), To: into}
 	}
 	if r.scope.DatabaseZero && into != head.None {
 		r.renumbering.From = head.None
@@ -38,7 +39,7 @@ func (r *Restorer) selectKeys(ctx context.Context, from *backup.Reader) error {
 	r.databases.scope = r.scope
 	r.databases.renumbering = &r.renumbering
 	r.databases.createsZero = into == 0
-	if into != head.None || r.tokens.omitsKeys || head.NumberOf(r.scope.Prefix) != head.None {
+	if into != head.None || r.tokens.omitsKeys || dbnumber.Of(r.scope.Prefix) != head.None {
 		return nil
 	}
 	return r.zero.begin(ctx, from, scope, r.databases.dryRun)

@@ -8,6 +8,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 const sharedBackupAdvice = "If Redis clients need them, first restore with --db 0 --into 0 (db=0&into=0). " +
@@ -48,7 +49,7 @@ func (z *zeroRestorer) skips(r replication.Record) bool {
 
 // note must precede the restore of each record.
 func (z *zeroRestorer) note(ctx context.Context, r replication.Record) error {
-	if !z.isShared || r.Deleted || head.NumberOf(r.Key) != head.None || replication.IsInternalKey(r.Key) {
+	if !z.isShared || r.Deleted || dbnumber.Of(r.Key) != head.None || replication.IsInternalKey(r.Key) {
 		return nil
 	}
 	if z.httpOnly++; z.httpOnly > 1 || z.dryRun {

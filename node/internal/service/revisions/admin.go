@@ -14,6 +14,7 @@ import (
 	"github.com/protocol7/snakes/node/sleep"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -93,7 +94,7 @@ func (all rules) without(prefix string) rules {
 
 // checkPrefix rejects a prefix that could cover the keys of a database that clients create at its first use.
 func checkPrefix(prefix string) error {
-	switch number := token.DatabaseOf(prefix); {
+	switch number := dbnumber.Of(prefix); {
 	case prefix == "":
 		return errkind.Errorf(errkind.ErrBadParameter,
 			"History needs a prefix, such as config/. It cannot be turned on for all keys.")
@@ -115,7 +116,7 @@ func errInDatabase(number int) error {
 
 // checkDatabase returns an error if prefix lies in an existing database.
 func (s *Recorder) checkDatabase(ctx context.Context, prefix string) error {
-	number := token.DatabaseOf(prefix)
+	number := dbnumber.Of(prefix)
 	if number == token.NoDatabase {
 		return nil
 	}
@@ -133,7 +134,7 @@ func (s *Recorder) PrefixWithin(ctx context.Context, number int) (string, error)
 	}
 	all, err := s.readRules(ctx)
 	for _, r := range all {
-		if token.DatabaseOf(r.Prefix) == number {
+		if dbnumber.Of(r.Prefix) == number {
 			return r.Prefix, nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/dbnumber"
 )
 
 // session is the command.Session for commands on the whole database. It replaces the methods that access keys.
@@ -42,7 +43,7 @@ func (s session) Flush(all bool) error {
 	switch {
 	case err != nil:
 		return err
-	case all && head.NumberOf(r.Policy.Grant.Prefix) != r.names.Number:
+	case all && dbnumber.Of(r.Policy.Grant.Prefix) != r.names.Number:
 		return ErrOtherDatabase
 	case r.reachesAll():
 		r.tx.Flush()
